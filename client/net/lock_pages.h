@@ -1,4 +1,5 @@
-// ReadLockPages: the held locks of the cluster, page by page, for a list that is too long to keep.
+// ReadLockPages, ReadSessionPages: the held locks or the sessions of the cluster, page by page, for
+// a list that is too long to keep.
 //
 // Threading: as those of Client; the pages come on the loop.
 #ifndef LOCKD_CLIENT_NET_LOCK_PAGES_H_
@@ -51,6 +52,8 @@ class PageCollector final : public PageTaker<Record> {
 void StartReadLockPages(std::shared_ptr<ClientShared> shared, std::string prefix,
                         PageTaker<LockRecord>* taker, ReadOptions options,
                         Completion<absl::Status> done);
+void StartReadSessionPages(std::shared_ptr<ClientShared> shared, PageTaker<SessionRecord>* taker,
+                           ReadOptions options, Completion<absl::Status> done);
 }  // namespace internal
 
 // void(absl::Status): OK when the taker, which must live until then, has all. The timeout is for
@@ -60,6 +63,13 @@ auto ReadLockPages(Client& client, std::string prefix, PageTaker<LockRecord>* ta
                    ReadOptions options, CompletionToken&& token) {
   return client.Initiate<absl::Status>(&internal::StartReadLockPages, token, std::move(prefix),
                                        taker, options);
+}
+
+// The same for Client::ListSessions.
+template <typename CompletionToken>
+auto ReadSessionPages(Client& client, PageTaker<SessionRecord>* taker, ReadOptions options,
+                      CompletionToken&& token) {
+  return client.Initiate<absl::Status>(&internal::StartReadSessionPages, token, taker, options);
 }
 
 }  // namespace lockd

@@ -135,6 +135,14 @@ asio::awaitable<void> ReadLocksInto(std::shared_ptr<ClientShared> shared, std::s
   done(status);
 }
 
+asio::awaitable<void> ReadSessionsInto(std::shared_ptr<ClientShared> shared,
+                                       PageTaker<SessionRecord>* taker, ReadOptions options,
+                                       Completion<absl::Status> done) {
+  const pb::ListSessionsRequest request;
+  const absl::Status status = co_await ReadPages<SessionList>(shared, request, options, taker);
+  done(status);
+}
+
 asio::awaitable<void> ReadStatus(std::shared_ptr<ClientShared> shared, std::string endpoint,
                                  ReadOptions options, Completion<absl::StatusOr<NodeStatus>> done) {
   const absl::StatusOr<HostPort> parsed = ParseHostPort(endpoint);
@@ -159,6 +167,12 @@ void internal::StartReadLockPages(std::shared_ptr<ClientShared> shared, std::str
                                   PageTaker<LockRecord>* taker, ReadOptions options,
                                   Completion<absl::Status> done) {
   Spawn(std::move(shared), std::move(done), ReadLocksInto, std::move(prefix), taker, options);
+}
+
+void internal::StartReadSessionPages(std::shared_ptr<ClientShared> shared,
+                                     PageTaker<SessionRecord>* taker, ReadOptions options,
+                                     Completion<absl::Status> done) {
+  Spawn(std::move(shared), std::move(done), ReadSessionsInto, taker, options);
 }
 
 void Client::StartGetLock(std::shared_ptr<Shared> shared, std::string name, ReadOptions options,

@@ -1,8 +1,8 @@
-// Prints the held locks while they come, so that a list of millions needs little memory: JSON as
-// one array, text as a table.
+// Prints held locks or sessions while they come, so that a list of millions needs little memory:
+// JSON as one array, text as a table.
 //
-// They are in order of name, up to a number that is sorted here. A longer list has the order in
-// which the node gives it.
+// They are in order of name or id, up to a number that is sorted here. A longer list has the order
+// in which the node gives it.
 //
 // Threading: pure value, but for the stream.
 #ifndef LOCKD_TOOLS_LOCKCTL_LOCK_LIST_H_
@@ -21,13 +21,15 @@
 
 namespace lockd::lockctl {
 
-class LockList final : public PageTaker<LockRecord> {
+template <typename Record>
+class PrintedList final : public PageTaker<Record> {
  public:
   static constexpr size_t kSortedMax = 10'000;
 
-  LockList(std::ostream& out, bool json, const cli::Screen& screen, size_t sorted_max = kSortedMax);
+  PrintedList(std::ostream& out, bool json, const cli::Screen& screen,
+              size_t sorted_max = kSortedMax);
 
-  absl::Status Add(std::vector<LockRecord> page) override;
+  absl::Status Add(std::vector<Record> page) override;
   // Unavailable once anything is printed, which cannot be taken back.
   absl::Status StartOver() override;
   // There are no more.
@@ -41,10 +43,13 @@ class LockList final : public PageTaker<LockRecord> {
   const cli::Screen screen_;
   const size_t sorted_max_;
   Table table_;
-  std::vector<LockRecord> locks_;  // not yet printed
+  std::vector<Record> records_;  // not yet printed
   bool has_printed_ = false;
   std::string source_;  // of a stale list
 };
+
+using LockList = PrintedList<LockRecord>;
+using SessionList = PrintedList<SessionRecord>;
 
 }  // namespace lockd::lockctl
 

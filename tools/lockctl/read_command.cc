@@ -34,6 +34,14 @@ void AddReadFlags(CLI::App& app, Arguments* arguments) {
       "show what the first node that answers has, and how old that is; default: ask the leader");
 }
 
+template <typename Record>
+int EndList(const Arguments& arguments, const absl::Status& status, PrintedList<Record>& list) {
+  if (!std::cout.good()) return kExitOk;  // the end of the program says so
+  if (!status.ok()) return Report(arguments, status);
+  list.End();
+  return kExitOk;
+}
+
 }  // namespace
 
 // ---- get
@@ -106,26 +114,26 @@ int ListCommand::Run(const Arguments& arguments) const {
   const auto status = Await<absl::Status>(arguments, [&](Client& client, auto done) {
     ReadLockPages(client, prefix, &list, arguments.read, std::move(done));
   });
-  if (!std::cout.good()) return kExitOk;  // the end of the program says so
-  if (!status.ok()) return Report(arguments, status);
-  list.End();
-  return kExitOk;
+  return EndList(arguments, status, list);
 }
 
 // ---- sessions
 
 CLI::App& SessionsCommand::AddTo(CLI::App& lockctl, Arguments* arguments) {
   CLI::App& app = *lockctl.add_subcommand(
-      "sessions", "Lists the sessions: one for each client process, with all that it holds.");
+      "sessions",
+      "Lists the sessions: one for each client process, with all that it holds. Of more than "
+      "10,000 sessions each is shown as soon as it comes, in no order.");
   AddReadFlags(app, arguments);
   return app;
 }
 
 int SessionsCommand::Run(const Arguments& arguments) const {
-  const auto sessions = Await<absl::StatusOr<std::vector<SessionRecord>>>(
-      arguments,
-      [&](Client& client, auto done) { client.ListSessions(arguments.read, std::move(done)); });
-  return Report(arguments, sessions);
+  SessionList list(std::cout, arguments.json, cli::ScreenOf(STDOUT_FILENO));
+  const auto status = Await<absl::Status>(arguments, [&](Client& client, auto done) {
+    ReadSessionPages(client, &list, arguments.read, std::move(done));
+  });
+  return EndList(arguments, status, list);
 }
 
 // ---- status

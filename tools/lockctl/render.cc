@@ -210,7 +210,6 @@ Json ToJson(const std::vector<Record>& records) {
   for (const Record& record : records) array.push_back(ToJson(record));
   return array;
 }
-template Json ToJson(const std::vector<SessionRecord>& records);
 template Json ToJson(const std::vector<cli::NodeReport>& records);
 template Json ToJson(const std::vector<MemberRecord>& records);
 
@@ -226,22 +225,6 @@ std::string ShownSource(uint64_t applied_index, const Age& age) {
       "entry ", applied_index, ", ",
       age.ms ? absl::StrCat(FormatDurationMs(*age.ms), " after the leader was last heard")
              : "the leader has not been heard yet");
-}
-
-std::string ToText(const std::vector<SessionRecord>& sessions, const cli::Screen& screen) {
-  if (sessions.empty()) return "no session is open\n";
-  Table table({"SESSION", "OWNER", "TTL", "GRACE", "REMAINING", "HOLDS", "WAITERS"}, screen, {1});
-  for (const SessionRecord& session : sessions) {
-    table.Add({Text(session.session_id), cli::Shown(session.owner_id, screen),
-               FormatDurationMs(session.ttl_ms),
-               session.grace_ms == 0 ? "off" : FormatDurationMs(session.grace_ms),
-               FormatDurationMs(session.remaining_ms), Text(session.holds), Text(session.waiters)});
-  }
-  const SessionRecord& last = sessions.back();
-  return absl::StrCat(table.Take(),
-                      last.age.is_stale
-                          ? absl::StrCat("stale: ", ShownSource(last.applied_index, last.age), "\n")
-                          : "");
 }
 
 std::string ToText(const std::vector<cli::NodeReport>& reports, const cli::Screen& screen) {

@@ -50,9 +50,7 @@ struct SettingList {
 template <typename Record>
 [[nodiscard]] nlohmann::ordered_json ToJson(const std::vector<Record>& records);
 
-// A table with a head line; a sentence when there is nothing to list.
-[[nodiscard]] std::string ToText(const std::vector<SessionRecord>& sessions,
-                                 const cli::Screen& screen = {});
+// A table with a head line.
 [[nodiscard]] std::string ToText(const std::vector<cli::NodeReport>& reports,
                                  const cli::Screen& screen = {});
 [[nodiscard]] std::string ToText(const cli::Health& health);

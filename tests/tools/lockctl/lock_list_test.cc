@@ -76,6 +76,22 @@ TEST(LockList, StartsOverAsLongAsNothingIsPrinted) {
   EXPECT_THAT(Names(out.str()), ::testing::ElementsAre("a", "b", "c"));
 }
 
+TEST(SessionList, IsSortedWhenShortAndPrintedWhileItComesWhenLong) {
+  std::vector<SessionRecord> page(2);
+  page[0].session_id = SessionId(10);
+  page[1].session_id = SessionId(9);
+  for (const bool is_long : {false, true}) {
+    std::ostringstream out;
+    SessionList list(out, true, {}, is_long ? 1 : 2);
+    EXPECT_TRUE(list.Add(page).ok());
+    EXPECT_EQ(out.str().empty(), !is_long);
+    list.End();
+    const auto sessions = nlohmann::json::parse(out.str());
+    ASSERT_EQ(sessions.size(), 2u);
+    EXPECT_EQ(sessions[0]["session_id"], is_long ? "10" : "9");
+  }
+}
+
 TEST(LockList, EndsWhenNobodyReadsIt) {
   std::ostringstream out;
   out.setstate(std::ios::badbit);

@@ -41,10 +41,11 @@ LockRecord HeldLock() {
   return lock;
 }
 
-std::string Listed(const std::vector<LockRecord>& locks) {
+template <typename Record = LockRecord>
+std::string Listed(const std::vector<Record>& records, bool json = false) {
   std::ostringstream out;
-  LockList list(out, false, {});
-  EXPECT_TRUE(list.Add(locks).ok());
+  PrintedList<Record> list(out, json, {});
+  EXPECT_TRUE(list.Add(records).ok());
   list.End();
   return out.str();
 }
@@ -69,7 +70,7 @@ TEST(LockctlRender, AStaleAnswerShowsItsAge) {
   session.age = {.is_stale = true, .ms = std::nullopt};
   EXPECT_TRUE(ToJson(session)["age_ms"].is_null());
   EXPECT_EQ(ToJson(session)["applied_index"], 9);
-  EXPECT_THAT(ToText(std::vector{session}),
+  EXPECT_THAT(Listed(std::vector{session}),
               HasSubstr("stale: entry 9, the leader has not been heard yet"));
 }
 
@@ -124,13 +125,13 @@ TEST(LockctlRender, AFreeLockHasTheSameKeysAndNulls) {
 }
 
 TEST(LockctlRender, NothingToListIsAnEmptyArray) {
-  EXPECT_EQ(ToJson(std::vector<SessionRecord>{}).dump(), "[]");
+  EXPECT_EQ(Listed(std::vector<SessionRecord>{}, true), "[]\n");
 }
 
 TEST(LockctlRender, ASessionShowsItsKeys) {
   SessionRecord session;
   session.session_id = SessionId(5);
-  const Json json = ToJson(std::vector{session});
+  const Json json = Json::parse(Listed(std::vector{session}, true));
   ASSERT_EQ(json.size(), 1u);
   EXPECT_THAT(Keys(json[0]), ElementsAre("session_id", "owner_id", "ttl_ms", "grace_ms",
                                          "remaining_ms", "holds", "waiters", "epoch"));
