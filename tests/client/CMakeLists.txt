@@ -31,6 +31,10 @@ lockd_test(client_rim_test LABEL e2e
 # ... and against nodes that are scripts.
 lockd_test(client_watch_test LABEL e2e SOURCES watch_test.cc DEPS lockd_client)
 
+# Several client processes, against three lockd processes.
+lockd_test(client_processes_test LABEL e2e TIMEOUT 300 SOURCES other_process.cc processes_test.cc DEPS lockd_e2e)
+add_dependencies(client_processes_test lockd)
+
 # What a release promised: each table in compat/ is a test, see compat_test.py. Those files are never edited.
 function(lockd_compat_test target label table)
   add_test(NAME ${target}/${table} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR}
