@@ -4,6 +4,7 @@
 
 #include "protocol/base/check.h"
 #include "server/state/lock_modes.h"
+#include "tests/sim/checks/state_words.h"
 #include "tests/support/history/check_history.h"
 
 namespace lockd::sim {
@@ -36,26 +37,6 @@ history::ReleaseOutcome OutcomeOf(client::ReleaseStatus status) {
     default:
       return history::ReleaseOutcome::kUnknown;
   }
-}
-
-state::LockMode StateModeOf(LockMode mode) {
-  switch (mode) {
-    case LockMode::kExclusive:
-      return state::LockMode::kExclusive;
-    case LockMode::kShared:
-      return state::LockMode::kShared;
-    case LockMode::kUpdate:
-      return state::LockMode::kUpdate;
-    case LockMode::kIntentShared:
-      return state::LockMode::kIntentShared;
-    case LockMode::kIntentExclusive:
-      return state::LockMode::kIntentExclusive;
-    case LockMode::kSharedIntentExclusive:
-      return state::LockMode::kSharedIntentExclusive;
-    case LockMode::kPermits:
-      return state::LockMode::kPermits;
-  }
-  LOCKD_UNREACHABLE("lock mode");
 }
 
 }  // namespace
@@ -183,6 +164,19 @@ void ClientChecks::OnClaimsBelieved(const ClientProcess& owner,
     }
     LOCKD_CHECK(permits <= claim.of || claim.permits == 0, "ClaimsFit: ", permits, " permits of ",
                 claim.name, " are given, there are ", claim.of);
+  }
+  CheckGates(claimed);
+}
+
+void ClientChecks::CheckGates(const ClientProcess::Claimed& claimed) {
+  if (eras_.era() > 0 || freed_now_.contains(claimed.token)) return;
+  for (const Claim& claim : claimed.claims) {
+    FenceGate& gate = claim_gates_[claim.name];
+    const bool is_admitted = gate.Admit(claimed.token, claim.mode, claimed.fence_floor);
+    LOCKD_CHECK(is_admitted, "FencedClaims: a valid holder of ", claim.name, " as ",
+                ToString(claim.mode), " under token ", claimed.token,
+                " was refused; the resource has seen token ", gate.largest_token(), " and floor ",
+                gate.floor());
   }
 }
 

@@ -5,6 +5,7 @@
 //   ClaimsFit       (P2) the same for other modes and several locks: all who believe in a hold of
 //                   one lock may have it at the same time, and no more permits than there are
 //   FencedWork      (P1) the resource never refuses a client that is right in believing so
+//   FencedClaims    the same for other modes and permits, with their floors; until a restore
 //   NoStaleWrite    no write is accepted under a token below one that the resource has seen
 //   NoLostUpdate    an accepted write is of what the resource holds: nobody wrote in between
 //   Histories       what all clients saw of one lock is what a fenced mutex would have done
@@ -111,11 +112,13 @@ class ClientChecks : public ClientListener {
     return eras_.MayMeet(a, b) || freed_now_.contains(std::min(a, b));
   }
   void CheckKnown(const ClientProcess& owner, FencingToken token) const;
+  void CheckGates(const ClientProcess::Claimed& claimed);
   bool Admit(const std::string& lock, Resource& resource, FencingToken token, bool is_believed);
 
   const Scheduler* const scheduler_;
   const std::vector<ClientProcess*>* const clients_;
   std::map<std::string, Resource> resources_;
+  std::map<std::string, FenceGate> claim_gates_;
   SessionLedger sessions_;
   EraLedger eras_;
   std::map<FencingToken, Time> freed_now_;  // and when its owner knows at the latest

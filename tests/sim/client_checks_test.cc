@@ -128,6 +128,17 @@ class PermitHolder : public Believer {
   const Claimed claimed_;
 };
 
+TEST(PermitHolderDeathTest, AFloorAboveAValidHolderTripsFencedClaims) {
+  const Scheduler scheduler;
+  PermitHolder first(FencingToken(5));
+  const std::vector<ClientProcess*> clients{&first};
+  ClientChecks checks(&scheduler, &clients);
+  checks.OnClaimsBelieved(first, {FencingToken(6), first.claimed().claims, FencingToken(5)});
+  checks.OnClaimsBelieved(first, first.claimed());
+  checks.OnClaimsBelieved(first, {FencingToken(7), first.claimed().claims, FencingToken(7)});
+  EXPECT_DEATH(checks.OnClaimsBelieved(first, first.claimed()), "FencedClaims");
+}
+
 TEST(PermitHolderDeathTest, OthersMayHaveThePermitsThatAnOperatorFreedAtOnce) {
   const Scheduler scheduler;
   PermitHolder first(FencingToken(5));

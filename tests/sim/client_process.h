@@ -36,6 +36,7 @@ class ClientProcess : public Host {
   struct Claimed {
     FencingToken token;
     std::vector<Claim> claims;
+    FencingToken fence_floor{};
   };
   // All of them that the program, looking now, would believe in.
   [[nodiscard]] virtual std::vector<Claimed> BelievedClaims() const { return {}; }

@@ -234,6 +234,7 @@ void LogChecker::Append(const raft::Entry& entry, raft::Term term) {
   CheckGrants(commands, result);
   if (commands != nullptr) TellFreedNow(*commands, result);
   TellEnds(entry.index, result);
+  listeners_.on_applied(entry.index, commands, result);
 }
 
 // The two were written independently, and only one of them is fast.

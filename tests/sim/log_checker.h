@@ -69,6 +69,9 @@ class LogChecker {
     std::function<void(const std::string& lock, FencingToken)> on_hold_ended;
     // Before that: an operator has freed the hold with this token, whatever its owner knows.
     std::function<void(FencingToken)> on_freed_now = [](FencingToken) {};
+    // What a committed entry did; the oracle agrees. The batch is null if it has no commands.
+    std::function<void(raft::Index, const state::Batch*, const state::ApplyResult&)> on_applied =
+        [](raft::Index, const state::Batch*, const state::ApplyResult&) {};
   };
   explicit LogChecker(Listeners listeners);
   // Of the cluster that was made from a backup of `before`'s, of the state after this entry, when

@@ -1,5 +1,6 @@
 #include "tests/sim/sim_client.h"
 
+#include <algorithm>
 #include <array>
 #include <chrono>
 #include <utility>
@@ -15,6 +16,8 @@ namespace {
 
 constexpr size_t kClaimingTask = 2;
 constexpr size_t kSentBytesKept = 64 * 1024;
+// Sections of a cached lock go on all the time: shorter ones would only slow the run down.
+constexpr Time kSectionTime = 100 * kMillis;
 
 const char* StatusName(client::AcquireStatus status) {
   switch (status) {
@@ -97,6 +100,7 @@ void SimClient::StartMachine(client::SessionConfig config) {
   timer_at_ = SimClock::kNever;
   lease_deadline_ = LocalTime(0);
   is_closing_ = false;
+  proclaimed_.clear();
   links_.clear();
   fsm_links_.clear();
   fsm_ = std::make_unique<client::SessionFsm>(std::move(config), std::move(nonce), random_.Next(),
@@ -229,9 +233,7 @@ void SimClient::NoteLease() {
   const LocalTime deadline = fsm_->lease().deadline();
   if (deadline == lease_deadline_ || fsm_->session_id().is_zero()) return;
   lease_deadline_ = deadline;
-  const int64_t ttl_ms = options_.swarm.ttl_ms;
-  options_.listener->OnLease(fsm_->session_id(),
-                             clock_.TrueTimeOf(deadline - ttl_ms * kNanosPerMilli), ttl_ms);
+  options_.listener->OnLease(fsm_->session_id(), RenewalSentAt(), options_.swarm.ttl_ms);
 }
 
 void SimClient::CarryOut(client::SessionActions actions) {
@@ -288,6 +290,8 @@ void SimClient::CarryOut(client::SessionActions actions) {
     EndTask(number);
   }
   for (const client::ConvertDone& done : actions.conversions) OnConverted(done);
+  for (const client::SetValueDone& done : actions.values) OnProclaimed(done);
+  CheckWanted();
   ArmTimer(actions.next_wakeup);
   const bool open_failed = actions.opened && actions.opened->status != client::OpenStatus::kOpened;
   if (actions.opened && !open_failed) DropAwaited();
@@ -338,8 +342,11 @@ void SimClient::BeginAcquire(size_t number) {
   task.is_busy = true;
   AcquireOptions options = client::OptionsOfMs(wait_ms, max_hold_ms);
   options.wants_notice = options_.swarm.converts_holds && random_.Chance(1, 2);
-  task.has_maximum = max_hold_ms != 0;
-  task.operation = fsm_->Acquire(clock_.Now(), task.lock, options);
+  MaybeCacheOrCampaign(number, &options);
+  task.has_maximum = options.max_hold.count() != 0;
+  client::Asked asked = client::AskedOf(task.lock, options);
+  asked.value = task.value;
+  task.operation = fsm_->Acquire(clock_.Now(), asked);
   Trace(absl::StrCat("acquires ", task.lock, " as ", task.operation, " wait ", wait_ms));
   options_.listener->OnAcquireCalled(*this, task.lock, task.operation);
   MaybeCancel(task.operation);
@@ -383,6 +390,7 @@ void SimClient::BeginClaim(size_t number) {
   Task& task = tasks_[number];
   task.is_busy = true;
   task.claims = request.claims;
+  task.value = request.value;
   task.has_maximum = request.options.max_hold.count() != 0;
   task.operation = fsm_->Acquire(clock_.Now(), client::AskedOf(std::move(request)));
   Trace(absl::StrCat("claims ", task.claims.size(), " locks as ", task.operation));
@@ -429,13 +437,15 @@ void SimClient::OnAcquired(const client::AcquireDone& done) {
   task->token = task->last_token = done.grant.token;
   task->acquire = done.grant.acquire;
   task->is_wanted = done.is_wanted;
+  task->fence_floor = done.grant.fence_floor;
+  CheckGrant(*task, done.grant);
   if (fsm_->IsHeld(task->operation, clock_.Now())) Look(*task);
   Work(number);
 }
 
 void SimClient::Work(size_t number) {
-  const Time pause =
-      static_cast<Time>(random_.Between(1, static_cast<uint64_t>(options_.swarm.hold_mean)));
+  const Time most = std::max(options_.swarm.hold_mean, tasks_[number].is_cached ? kSectionTime : 0);
+  const Time pause = static_cast<Time>(random_.Between(1, static_cast<uint64_t>(most)));
   InProcessAfter(pause, [this, number, session = session_, operation = tasks_[number].operation] {
     if (session != session_ || tasks_[number].operation != operation || !tasks_[number].is_busy)
       return;
@@ -443,9 +453,10 @@ void SimClient::Work(size_t number) {
     if (fsm_->IsHeld(task.operation, clock_.Now())) {
       Look(task);
       if (task.claims.empty()) ReadOrWrite(task);
+      if (task.claims.empty()) MaybeProclaim(task);
     }
     if (number >= kOuterTask ? MaybeNest(task) : MaybeConvert(task)) return;
-    if (!task.is_wanted && random_.Chance(1, 2)) {
+    if (!task.is_wanted && (task.is_cached ? !is_finishing_ : random_.Chance(1, 2))) {
       Work(number);
       return;
     }
@@ -469,7 +480,7 @@ void SimClient::Look(const Task& task) {
   if (task.claims.empty()) {
     options_.listener->OnHoldBelieved(*this, task.lock, task.token);
   } else {
-    options_.listener->OnClaimsBelieved(*this, {task.token, task.claims});
+    options_.listener->OnClaimsBelieved(*this, {task.token, task.claims, task.fence_floor});
   }
 }
 

@@ -7,6 +7,7 @@
 // of its own in all modes, for permits, and for several at once, and converts what it holds; the
 // others give back early what somebody waits for. In some runs two more tasks nest their locks: one
 // keeps its lock until the other has had another one, and gives way when that would never be.
+// In some runs one task caches its lock, and the others publish values on theirs.
 // When its session is lost the process opens another one. It crashes, is paused and starts again,
 // and now and then the next process goes on with the session of the last one.
 //
@@ -25,6 +26,7 @@
 
 #include "client/session/session_fsm.h"
 #include "protocol/base/random.h"
+#include "tests/sim/checks/hold_ledger.h"
 #include "tests/sim/client_process.h"
 #include "tests/sim/fault_book.h"
 #include "tests/sim/scheduler.h"
@@ -43,8 +45,9 @@ class SimClient : public ClientProcess {
     client::UsedNumbers used_numbers = {};  // by each of its sessions
     std::vector<std::string> endpoints;
     ClientListener* listener = nullptr;
-    Omissions omitted_operations;    // acquires of this run that are not made, for shrinking
-    uint64_t* operations = nullptr;  // counts the acquires of the whole run
+    const HoldLedger* holds = nullptr;  // null: this run does not follow the log
+    Omissions omitted_operations;       // acquires of this run that are not made, for shrinking
+    uint64_t* operations = nullptr;     // counts the acquires of the whole run
     std::function<void(const std::string&)> trace;  // may be empty
   };
 
@@ -89,9 +92,12 @@ class SimClient : public ClientProcess {
     std::vector<Claim> claims;  // ... what else it asks for
     FencingToken token;         // not zero: held, as far as the task knows
     FencingToken last_token;
+    FencingToken fence_floor;
+    std::string value;               // that it has asked with
     std::optional<uint64_t> seen;    // what it has read under this hold
     client::OperationId conversion;  // not zero: one of the hold is under way
     bool is_wanted = false;          // somebody waits for the hold: it is given back soon
+    bool is_cached = false;          // the hold is kept until then
     bool is_busy = false;            // an acquire, a hold or a release is under way
     bool is_awaited = false;         // the process before had the hold, and it has not come yet
     bool has_maximum = false;        // the hold ends by itself after a time
@@ -101,6 +107,12 @@ class SimClient : public ClientProcess {
     bool awaits_inner = false;
   };
 
+  struct Proclaimed {
+    HoldLedger::Id hold;
+    std::string value;
+  };
+
+  static constexpr size_t kCachingTask = 0;
   // Two tasks that nest their locks, in runs that have this.
   static constexpr size_t kOuterTask = 3;
   static constexpr size_t kInnerTask = 4;
@@ -133,6 +145,12 @@ class SimClient : public ClientProcess {
   bool MaybeConvert(Task& task);
   void OnChanged(const client::HoldChanged& changed);
   void OnConverted(const client::ConvertDone& done);
+  // sim_client_leads.cc
+  void MaybeCacheOrCampaign(size_t task, AcquireOptions* options);
+  void MaybeProclaim(const Task& task);
+  void OnProclaimed(const client::SetValueDone& done);
+  void CheckGrant(const Task& task, const client::Grant& grant) const;
+  void CheckWanted() const;
   // sim_client_nests.cc
   void BeginNested(size_t task);
   // False: its work under the outer lock goes on.
@@ -145,6 +163,13 @@ class SimClient : public ClientProcess {
   // The session is open: what has not come by now has ended on the way.
   void DropAwaited();
   void NoteLease();
+  // The last keep-alive or attach that was answered was sent at this true time, or later.
+  [[nodiscard]] Time RenewalSentAt() const {
+    return clock_.TrueTimeOf(lease_deadline_ - options_.swarm.ttl_ms * kNanosPerMilli);
+  }
+  [[nodiscard]] HoldLedger::Id IdOf(const Task& task) const {
+    return {fsm_->session_id(), task.acquire};
+  }
   void OnSessionEnded();
   void MaybeClose();
   Task* TaskOf(client::OperationId operation, size_t* number);
@@ -168,6 +193,7 @@ class SimClient : public ClientProcess {
   std::map<LinkId, client::LinkId> fsm_links_;
   std::string sent_;
   std::vector<Task> tasks_;
+  std::map<client::OperationId, Proclaimed> proclaimed_;  // not answered yet
   std::string ticket_;          // of the process before; empty: it left none
   bool is_taken_over_ = false;  // the session, by such a ticket
   std::deque<std::function<void()>> waiting_;

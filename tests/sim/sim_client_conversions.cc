@@ -30,6 +30,7 @@ void SimClient::OnChanged(const client::HoldChanged& changed) {
   if (task == nullptr || task->token.is_zero()) return;
   task->claims.at(0).mode = changed.mode;
   task->token = task->last_token = changed.grant.token;
+  task->fence_floor = changed.grant.fence_floor;
 }
 
 void SimClient::OnConverted(const client::ConvertDone& done) {

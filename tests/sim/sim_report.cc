@@ -14,6 +14,7 @@ void SimReport::Add(const SimReport& other) {
   reads += other.reads;
   works += other.works;
   stale_writes_refused += other.stale_writes_refused;
+  watched_events += other.watched_events;
   losses += other.losses;
   nodes_lost += other.nodes_lost;
   mixed_verdicts += other.mixed_verdicts;

@@ -24,6 +24,7 @@ struct SimReport {
   uint64_t reads = 0;  // linearizable, answered
   uint64_t works = 0;  // fenced writes accepted
   uint64_t stale_writes_refused = 0;
+  uint64_t watched_events = 0;
   uint64_t losses = 0;
   uint64_t nodes_lost = 0;  // whose disks were refused for good
   // Of the digest watch, told while a node of another version was up.

@@ -48,6 +48,12 @@ TEST(Simulation, SimpleClientsAreServedByNodesThatDoNotLead) {
   EXPECT_GT(report.marks[static_cast<size_t>(Reach::kRelayPassedOn)], 100u);
 }
 
+TEST(Simulation, AWatcherGetsEvents) {
+  uint64_t seed = 1;
+  while (!Swarm::Of(seed).caches_and_elects) ++seed;
+  EXPECT_GT(RunSeed(seed).watched_events, 100u) << seed;
+}
+
 // Verdicts are told while some nodes are of the version that knows none.
 TEST(Simulation, SlowDigestsAreComparedInTheMiddleOfAnUpgrade) {
   SimReport sum;

@@ -11,6 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "protocol/base/check.h"
 #include "tests/sim/bounds.h"
+#include "tests/sim/checks/hold_ledger.h"
 #include "tests/sim/checks/version_check.h"
 #include "tests/sim/client_checks.h"
 #include "tests/sim/fault_injector.h"
@@ -22,6 +23,7 @@
 #include "tests/sim/sim_node.h"
 #include "tests/sim/sim_reader.h"
 #include "tests/sim/sim_simple_client.h"
+#include "tests/sim/sim_watcher.h"
 #include "tests/sim/stranger.h"
 
 namespace lockd::sim {
@@ -41,6 +43,7 @@ class Simulation {
  private:
   void BuildNodes();
   void BuildClients();
+  void BuildWatcher();
   void RunUntil(Time deadline);
   // Runs until `done` says so; a bug if it does not by `deadline`.
   template <typename Done>
@@ -95,9 +98,11 @@ class Simulation {
   std::vector<ClientProcess*> all_clients_;  // both kinds
   std::unique_ptr<Stranger> stranger_;
   std::unique_ptr<SimReader> reader_;
+  std::unique_ptr<SimWatcher> watcher_;  // null: this run has none
   std::unique_ptr<Restorer> restorer_;
   std::unique_ptr<FaultInjector> injector_;
   ClientChecks client_checks_;
+  HoldLedger holds_;
   // One of each era, the present one last.
   std::vector<std::unique_ptr<Ledgers>> ledgers_;
   std::vector<std::unique_ptr<LogChecker>> logs_;
@@ -124,6 +129,11 @@ Simulation::Simulation(const SimOptions& options)
       .on_freed_now =
           [this](FencingToken token) {
             client_checks_.OnFreedNow(token, scheduler_.now() + swarm_.LongestSession());
+          },
+      .on_applied =
+          [this](raft::Index index, const state::Batch* batch, const state::ApplyResult& result) {
+            holds_.Applied(batch, result, scheduler_.now());
+            if (watcher_ != nullptr) watcher_->OnCommitted(index.value(), result.changes);
           }}));
   BuildNodes();
   BuildClients();
@@ -162,6 +172,7 @@ Simulation::Simulation(const SimOptions& options)
                                        .operations = &operations_,
                                        .trace = Tracer()});
   for (const auto& client : simple_clients_) all_clients_.push_back(client.get());
+  if (swarm_.caches_and_elects) BuildWatcher();
   injector_ = std::make_unique<FaultInjector>(
       FaultInjector::World{
           &scheduler_, &network_, &faults_, &nodes_, &clients_, &simple_clients_, stranger_.get(),
@@ -251,6 +262,7 @@ void Simulation::BuildClients() {
     client.swarm = swarm_;
     client.endpoints = endpoints;
     client.listener = &client_checks_;
+    client.holds = &holds_;
     client.omitted_operations = options_.omit_operations;
     client.operations = &operations_;
     client.trace = Tracer();
@@ -258,6 +270,14 @@ void Simulation::BuildClients() {
         std::make_unique<SimClient>(&scheduler_, &network_, &faults_, std::move(client)));
     all_clients_.push_back(clients_.back().get());
   }
+}
+
+// The last host: after the clients, the stranger, the reader and the operator.
+void Simulation::BuildWatcher() {
+  const SimWatcher::Options watcher{.host = HostId(nodes_.size() + all_clients_.size() + 4),
+                                    .seed = random_.Next(),
+                                    .nodes = nodes_.size()};
+  watcher_ = std::make_unique<SimWatcher>(&scheduler_, &network_, watcher);
 }
 
 std::function<void(const std::string&)> Simulation::Tracer() const {
@@ -303,6 +323,7 @@ SimReport Simulation::Report() const {
   report.reads = client_checks_.reads();
   report.works = client_checks_.works();
   report.stale_writes_refused = client_checks_.stale_writes_refused();
+  if (watcher_ != nullptr) report.watched_events = watcher_->events();
   report.mixed_verdicts = mixed_verdicts_;
   report.fault_occasions = faults_.occasions();
   report.faults = faults_.counts();
@@ -411,6 +432,7 @@ void Simulation::BeginEra(const Backup& backup) {
   client_checks_.OnRestored(last.last_token(), last.owners(), next->owners());
   ledgers_.push_back(std::make_unique<Ledgers>(*ledgers_.at(backup.era), Founders(), next->base()));
   logs_.push_back(std::move(next));
+  if (watcher_ != nullptr) watcher_->OnRestored();
   feature_level_ = log().reference().feature_level();
 }
 

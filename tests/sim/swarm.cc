@@ -111,6 +111,7 @@ constexpr uint64_t kApartForLockKinds = 0x6c6f636b6b696e64ULL;
 constexpr uint64_t kApartForRevocations = 0x7265766f6b656421ULL;
 constexpr uint64_t kApartForNests = 0x6e657374656421ULL;
 constexpr uint64_t kApartForTickets = 0x7469636b65747321ULL;
+constexpr uint64_t kApartForElections = 0x656c656374656421ULL;
 constexpr Fault kDrawnApart[] = {
     Fault::kNodeUpgraded,     Fault::kBackupSaved,       Fault::kClusterRestored,
     Fault::kLongCut,          Fault::kConnectionStalled, Fault::kDeathUntold,
@@ -205,6 +206,12 @@ void Swarm::DrawTickets(uint64_t seed) {
   DrawRate(&random, Fault::kSessionHandedOver, random.Chance(1, 5) && !begins_as_version_before());
 }
 
+// In one of four seeds. An older version has neither notices nor values nor watches.
+void Swarm::DrawElections(uint64_t seed) {
+  Random random(seed ^ kApartForElections);
+  caches_and_elects = random.Chance(1, 4) && !begins_as_version_before();
+}
+
 Time Swarm::LongestSession() const {
   return std::max(ttl_ms * 101 / 100 + grace_ms, simple_ttl_ms * 101 / 100) * kMillis;
 }
@@ -259,6 +266,7 @@ Swarm Swarm::Draw(Random* random, uint64_t seed) {
   swarm.DrawRevocations(seed);
   swarm.DrawNests(seed);
   swarm.DrawTickets(seed);
+  swarm.DrawElections(seed);
   return swarm;
 }
 

@@ -151,6 +151,8 @@ struct Swarm {
   bool converts_holds = false;
   // They wait for further locks while they have one, in any order, and say so.
   bool nests_locks = false;
+  // They keep locks until these are wanted, and publish values; a watcher observes it all.
+  bool caches_and_elects = false;
   int64_t clock_rate_ppm_max = 0;
   int64_t heartbeat_ms = 50;
   int64_t election_ms_min = 300;
@@ -181,6 +183,7 @@ struct Swarm {
   void DrawRevocations(uint64_t seed);
   void DrawNests(uint64_t seed);
   void DrawTickets(uint64_t seed);
+  void DrawElections(uint64_t seed);
 };
 
 }  // namespace lockd::sim
