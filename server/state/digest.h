@@ -50,17 +50,17 @@ enum class DigestTag : uint64_t {
 
 class Hasher {
  public:
-  explicit Hasher(DigestTag tag) { Word(static_cast<uint64_t>(tag)); }
+  [[gnu::always_inline]] explicit Hasher(DigestTag tag) { Word(static_cast<uint64_t>(tag)); }
 
-  Hasher& Word(uint64_t word) {
+  [[gnu::always_inline]] Hasher& Word(uint64_t word) {
     v3_ ^= word;
     Round();
     v0_ ^= word;
     return *this;
   }
-  Hasher& Word(int64_t word) { return Word(static_cast<uint64_t>(word)); }
+  [[gnu::always_inline]] Hasher& Word(int64_t word) { return Word(static_cast<uint64_t>(word)); }
   template <typename Tag, typename Rep>
-  Hasher& Word(StrongInt<Tag, Rep> number) {
+  [[gnu::always_inline]] Hasher& Word(StrongInt<Tag, Rep> number) {
     return Word(number.value());
   }
   Hasher& Bytes(absl::string_view bytes);
@@ -87,7 +87,8 @@ class Hasher {
   [[nodiscard]] Digest Finish();
 
  private:
-  void Round() {
+  // Inlined, the four words stay in registers from one round to the next. g++ -O2 would call it.
+  [[gnu::always_inline]] void Round() {
     v0_ += v1_;
     v1_ = std::rotl(v1_, 13) ^ v0_;
     v0_ = std::rotl(v0_, 32);

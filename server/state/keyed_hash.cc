@@ -12,7 +12,7 @@ namespace {
 struct SipState {
   uint64_t v0, v1, v2, v3;
 
-  void Round() {
+  [[gnu::always_inline]] void Round() {
     v0 += v1;
     v1 = std::rotl(v1, 13) ^ v0;
     v0 = std::rotl(v0, 32);
@@ -50,7 +50,9 @@ uint64_t KeyedHash(const HashKey& key, absl::string_view bytes) {
   std::memcpy(&tail, bytes.data(), bytes.size());
   state.Word(length | tail);
   state.v2 ^= 0xff;
-  for (int i = 0; i < 3; ++i) state.Round();
+  state.Round();
+  state.Round();
+  state.Round();
   return state.v0 ^ state.v1 ^ state.v2 ^ state.v3;
 }
 

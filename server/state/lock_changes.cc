@@ -1,5 +1,6 @@
 #include "server/state/lock_changes.h"
 
+#include <algorithm>
 #include <cstring>
 #include <type_traits>
 
@@ -51,10 +52,14 @@ void AppendLockChange(std::string* changes, const LockChange& change) {
   head.kind = change.kind;
   head.mode = change.mode;
   head.end = change.end;
-  changes->append(reinterpret_cast<const char*>(&head), sizeof(head));
-  for (const absl::string_view text : {change.name, change.owner_id, change.value}) {
-    changes->append(text.data(), text.size());
-  }
+  const size_t begin = changes->size();
+  changes->append(sizeof(head) + head.name_size + head.owner_id_size + head.value_size, '\0');
+  char* to = changes->data() + begin;
+  std::memcpy(to, &head, sizeof(head));
+  to += sizeof(head);
+  to = std::copy(change.name.begin(), change.name.end(), to);
+  to = std::copy(change.owner_id.begin(), change.owner_id.end(), to);
+  std::copy(change.value.begin(), change.value.end(), to);
 }
 
 bool NextLockChange(absl::string_view* changes, LockChange* change) {
