@@ -50,6 +50,7 @@ void LeaderFinder::OnMembers(const std::vector<std::string>& addresses) {
   }
   const std::string next = addresses_[next_];
   addresses_.clear();
+  has_hinted_ = false;
   for (size_t i = 0; i < std::max(endpoints_.size(), others.size()); ++i) {
     if (i < endpoints_.size()) addresses_.push_back(endpoints_[i]);
     if (i < others.size()) addresses_.push_back(others[i]);
@@ -60,10 +61,17 @@ void LeaderFinder::OnMembers(const std::vector<std::string>& addresses) {
 
 bool LeaderFinder::OnHint(absl::string_view address) {
   if (address.empty() || address.size() > kAddressBytesMax) return false;
+  KeepHinted(address);
   if (hints_in_a_row_ >= kHintsInARowMax) return false;
   ++hints_in_a_row_;
   hint_ = std::string(address);
   return true;
+}
+
+void LeaderFinder::KeepHinted(absl::string_view address) {
+  if (std::find(addresses_.begin(), addresses_.end(), address) != addresses_.end()) return;
+  if (std::exchange(has_hinted_, true)) addresses_.pop_back();
+  addresses_.emplace_back(address);
 }
 
 int64_t LeaderFinder::OnFailureNs() {

@@ -48,8 +48,13 @@ class LeaderFinder {
  private:
   static constexpr size_t kMembersMax = 32;
 
+  // A new leader may not serve at the first dial, and the node that named it may be gone by the
+  // second. So its address takes turns with the others until the members are known.
+  void KeepHinted(absl::string_view address);
+
   const std::vector<std::string> endpoints_;
   std::vector<std::string> addresses_;  // endpoints and members, in the order of their turns
+  bool has_hinted_ = false;             // the last of them is known only from a hint
   int64_t backoff_ms_min_;
   int64_t backoff_ms_max_;
   Random random_;

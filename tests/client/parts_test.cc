@@ -165,6 +165,18 @@ TEST(LeaderFinder, DoesNotTakeTheOneThatHasJustFailed) {
   }
 }
 
+TEST(LeaderFinder, ComesBackToTheLastLeaderThatWasNamed) {
+  LeaderFinder finder({"removed:1"}, 20, 1'000, 1);
+  EXPECT_TRUE(finder.OnHint("earlier:1"));
+  EXPECT_TRUE(finder.OnHint("leader:1"));
+  for (int i = 0; i < 3; ++i) {
+    EXPECT_EQ(finder.Next(), "leader:1");
+    EXPECT_EQ(finder.Next(), "removed:1");
+  }
+  finder.OnMembers({"member:1"});
+  for (int i = 0; i < 4; ++i) EXPECT_NE(finder.Next(), "leader:1");
+}
+
 TEST(LeaderFinder, RefusesHintsThatAreNoAddress) {
   LeaderFinder finder({"a:1"}, 20, 1'000, 1);
   EXPECT_FALSE(finder.OnHint(""));
