@@ -309,6 +309,8 @@ absl::StatusOr<Batch> DecodeBatch(absl::string_view payload) {
   Batch batch;
   batch.wall_time = WallTime(static_cast<int64_t>(reader.U64()));
   const uint32_t count = reader.U32();
+  // Bounded, so that a count alone allocates little.
+  batch.commands.reserve(count < 256 ? count : 256);
   for (uint32_t i = 0; i < count && reader.ok(); ++i) {
     const uint16_t version = reader.U16();
     const auto kind = static_cast<CommandKind>(reader.U8());
