@@ -48,14 +48,11 @@ TEST(LongTime, SlowFourHundredDays) {
   EXPECT_GT(world.committed(), 400u * 24 * 60 * 9 / 10);
   EXPECT_GT(world.grants(), 200u);
   EXPECT_GT(world.works(), 200u);
-  const auto cpu_seconds = static_cast<int64_t>(std::clock() / CLOCKS_PER_SEC);
-#ifdef LOCKD_RELEASE
-  EXPECT_LE(cpu_seconds, 60);  // of the whole process: ctest runs this test alone in one
-#endif
+  EXPECT_LT(world.events(), 45'000'000u);  // a cluster with nothing to do does next to nothing
   RecordProperty("entries", std::to_string(world.committed()));
   RecordProperty("events", std::to_string(world.events()));
   RecordProperty("grants", std::to_string(world.grants()));
-  RecordProperty("cpu_seconds", std::to_string(cpu_seconds));
+  RecordProperty("cpu_seconds", std::to_string(std::clock() / CLOCKS_PER_SEC));
 }
 
 // ---- Numbers that begin just below a power of two
