@@ -49,12 +49,12 @@ void Connection::Dial(const std::string& address) {
                               why = std::string(target.status().message())] { self->Fail(why); });
     return;
   }
-  if (loop_.tls != nullptr) codec_ = loop_.tls->Connect(target->host);
+  host_ = target->host;
   MakeDialer()->Start(*target, {}, OnDone());
 }
 
 void Connection::Dial(std::vector<Tcp::endpoint> addresses) {
-  if (loop_.tls != nullptr) codec_ = loop_.tls->Connect(addresses.front().address().to_string());
+  host_ = addresses.front().address().to_string();
   MakeDialer()->Start(std::move(addresses), {}, OnDone());
 }
 
@@ -83,7 +83,11 @@ net::Dialer::OnDone Connection::OnDone() {
 }
 
 std::string Connection::Greet() {
-  if (listener_ != nullptr && !std::exchange(was_reached_, true)) listener_->OnConnected(*this);
+  if (listener_ != nullptr && !std::exchange(was_reached_, true)) {
+    // Not before: its keys would be drawn for each dial to a dead node, too.
+    if (loop_.tls != nullptr) codec_ = loop_.tls->Connect(host_);
+    listener_->OnConnected(*this);
+  }
   return greeting_;
 }
 

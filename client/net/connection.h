@@ -89,6 +89,7 @@ class Connection final : public std::enable_shared_from_this<Connection>, public
   const Loop loop_;
   Listener* listener_;  // null once closed
   std::string failure_;
+  std::string host_;                      // as dialled
   std::unique_ptr<tls::TlsCodec> codec_;  // null: plain TCP
 
   // -- until an address has answered --

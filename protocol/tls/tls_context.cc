@@ -13,6 +13,7 @@
 #include <cerrno>
 #include <cstdio>
 #include <cstring>
+#include <ctime>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -32,6 +33,7 @@ struct Deleter {
   void operator()(T* object) const { Free(object); }
 };
 using Certificate = std::unique_ptr<X509, Deleter<X509, X509_free>>;
+using Ticket = std::unique_ptr<SSL_SESSION, Deleter<SSL_SESSION, SSL_SESSION_free>>;
 using Key = std::unique_ptr<EVP_PKEY, Deleter<EVP_PKEY, EVP_PKEY_free>>;
 struct FreeBio {
   void operator()(BIO* bio) const { BIO_free(bio); }
@@ -149,6 +151,16 @@ void DeriveTicketKeys(SSL_CTX* context, const TlsTexts& texts) {
   ERR_clear_error();
 }
 
+// To make a ticket costs as much as the rest of a short handshake, so a young one is not replaced.
+SSL_TICKET_RETURN OnTicketShown(SSL* /*connection*/, SSL_SESSION* ticket,
+                                const unsigned char* /*key_name*/, size_t /*key_name_bytes*/,
+                                SSL_TICKET_STATUS status, void* /*argument*/) {
+  if (status != SSL_TICKET_SUCCESS && status != SSL_TICKET_SUCCESS_RENEW)
+    return SSL_TICKET_RETURN_IGNORE_RENEW;
+  const bool is_young = std::time(nullptr) - SSL_SESSION_get_time(ticket) < kTicketSeconds / 7;
+  return is_young ? SSL_TICKET_RETURN_USE : SSL_TICKET_RETURN_USE_RENEW;
+}
+
 }  // namespace
 
 absl::StatusOr<TlsTexts> ReadTlsFiles(const TlsFiles& files) {
@@ -207,6 +219,7 @@ TlsContext::TlsContext() : context_(SSL_CTX_new(TLS_method())) {
   SSL_CTX_set_session_cache_mode(context_, SSL_SESS_CACHE_CLIENT | SSL_SESS_CACHE_NO_INTERNAL);
   SSL_CTX_set_app_data(context_, this);
   SSL_CTX_sess_set_new_cb(context_, OnTicket);
+  SSL_CTX_set_session_ticket_cb(context_, nullptr, OnTicketShown, nullptr);
 }
 
 TlsContext::~TlsContext() {
@@ -214,11 +227,13 @@ TlsContext::~TlsContext() {
   SSL_CTX_free(context_);
 }
 
+// No connection has the kept ticket itself: OpenSSL spoils that of a connection when it is used or
+// given up, and all others would need a full handshake.
 int TlsContext::OnTicket(SSL* connection, SSL_SESSION* ticket) {
   auto* const self = static_cast<TlsContext*>(SSL_CTX_get_app_data(SSL_get_SSL_CTX(connection)));
   const MutexLock lock(&self->mutex_);
-  SSL_SESSION_free(std::exchange(self->ticket_, ticket));
-  return 1;  // keeps it
+  SSL_SESSION_free(std::exchange(self->ticket_, SSL_SESSION_dup(ticket)));
+  return 0;
 }
 
 void TlsContext::OfferTicket(SSL* connection, const std::vector<std::string>& names) {
@@ -228,7 +243,9 @@ void TlsContext::OfferTicket(SSL* connection, const std::vector<std::string>& na
   // shows the node's next one.
   X509* const node = SSL_SESSION_get0_peer(ticket_);
   if (node == nullptr || X509_cmp_current_time(X509_get0_notAfter(node)) < 0) return;
-  if (HasAnyName(node, names)) SSL_set_session(connection, ticket_);
+  if (!HasAnyName(node, names)) return;
+  const Ticket copy(SSL_SESSION_dup(ticket_));
+  SSL_set_session(connection, copy.get());
 }
 
 }  // namespace lockd::tls

@@ -169,6 +169,19 @@ TEST_F(TlsCodecTest, ATicketOfOneNodeIsGoodForAllWithTheSameKey) {
   EXPECT_TRUE(client_.codec->is_established());
 }
 
+TEST_F(TlsCodecTest, ATicketServesManyConnectionsWhateverBecomesOfThem) {
+  const auto client = certificates_.Stranger();
+  const auto node = certificates_.Context(certificates_.Node());
+  Connect(client, node);
+  for (int i = 0; i < 3; ++i) {
+    End hasty{TlsCodec::Connect(client, {.hosts = {"node-a"}})};
+    End accepted{TlsCodec::Accept(node, {})};
+    accepted.Hear(hasty);
+    hasty.Hear(accepted);  // and goes before another ticket could come
+    EXPECT_TRUE(hasty.codec->is_resumed()) << i;
+  }
+}
+
 TEST_F(TlsCodecTest, ATicketOutlivesTheConnectionThatItCameOn) {
   const auto client = certificates_.Context(certificates_.Make(ClientNamed("billing")));
   const auto node = certificates_.Context(certificates_.Node());
