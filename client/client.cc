@@ -50,6 +50,10 @@ absl::Status CheckClientOptions(const ClientOptions& options) {
     return absl::InvalidArgumentError(
         absl::StrCat("client_name: at most ", kClientNameBytesMax, " bytes"));
   }
+  if (options.trace_id.size() > kTraceIdBytesMax) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("trace_id: at most ", kTraceIdBytesMax, " bytes"));
+  }
   if (options.connect_timeout.count() <= 0) {
     return absl::InvalidArgumentError("connect_timeout: above 0");
   }
@@ -72,10 +76,11 @@ absl::Status CheckSessionOptions(const SessionOptions& options) {
   return absl::OkStatus();
 }
 
-client::SessionConfig MakeConfig(const ClientOptions& client, const SessionOptions& session) {
+client::SessionConfig MakeConfig(const ClientShared& shared, const SessionOptions& session) {
+  const ClientOptions& client = shared.options;
   client::SessionConfig config;
   config.endpoints = client.endpoints;
-  config.client_name = client.client_name;
+  config.greeting = shared.greeting();
   config.owner_id = session.owner_id.empty() ? internal::DefaultOwnerId() : session.owner_id;
   config.ttl_ms = session.ttl.count();
   config.grace_ms = session.grace.count();
@@ -167,7 +172,7 @@ void Client::StartOpen(std::shared_ptr<Shared> shared, SessionOptions options,
              open_done(checked);
              return;
            }
-           client::SessionConfig config = MakeConfig(on_loop->options, options);
+           client::SessionConfig config = MakeConfig(*on_loop, options);
            config.cluster_id = *on_loop->loop.cluster_id;
            NewCore(*on_loop, std::move(config))->Open(std::move(open_done));
          });
@@ -186,7 +191,7 @@ void Client::StartResume(std::shared_ptr<Shared> shared, std::string ticket,
            const SessionOptions options{.owner_id = read.owner_id(),
                                         .ttl = std::chrono::milliseconds(read.ttl_ms()),
                                         .grace = std::chrono::milliseconds(read.grace_ms())};
-           client::SessionConfig config = MakeConfig(on_loop->options, options);
+           client::SessionConfig config = MakeConfig(*on_loop, options);
            config.cluster_id = ClusterId(read.cluster_id());
            NewCore(*on_loop, std::move(config))->Resume(read, std::move(resume_done));
          });

@@ -37,6 +37,7 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
 
+#include <lockd/base/policy.h>
 #include <lockd/completion.h>
 #include <lockd/options.h>
 #include <lockd/records.h>
@@ -159,6 +160,19 @@ class Client {
                                                           std::move(changes), options);
   }
 
+  // void(absl::StatusOr<Policy>): who may do what, as the leader has it.
+  template <typename CompletionToken>
+  auto GetPolicy(ReadOptions options, CompletionToken&& token) {
+    return Initiate<absl::StatusOr<Policy>>(&Client::StartGetPolicy, token, options);
+  }
+
+  // void(absl::Status): replaces the policy; an empty one removes it. InvalidArgument: nothing was
+  // changed, for example because this client could not set the next one.
+  template <typename CompletionToken>
+  auto SetPolicy(Policy policy, ReadOptions options, CompletionToken&& token) {
+    return Initiate<absl::Status>(&Client::StartSetPolicy, token, std::move(policy), options);
+  }
+
   // void(absl::StatusOr<ChangeMembersRecord>): adds, removes or promotes a member of the cluster,
   // or says where it is now. The leader answers when the change is committed. If the answer is
   // lost, the client asks again: an add then finds the member by its peer address, and completes
@@ -257,6 +271,10 @@ class Client {
   static void StartChangeSettings(std::shared_ptr<Shared> shared, std::vector<Setting> changes,
                                   ReadOptions options,
                                   internal::Completion<absl::StatusOr<std::vector<Setting>>> done);
+  static void StartGetPolicy(std::shared_ptr<Shared> shared, ReadOptions options,
+                             internal::Completion<absl::StatusOr<Policy>> done);
+  static void StartSetPolicy(std::shared_ptr<Shared> shared, Policy policy, ReadOptions options,
+                             internal::Completion<absl::Status> done);
   static void StartChangeMembers(std::shared_ptr<Shared> shared, MemberChange change,
                                  ReadOptions options,
                                  internal::Completion<absl::StatusOr<ChangeMembersRecord>> done);

@@ -106,6 +106,8 @@ absl::Status ConvertResult::ToStatus() const {
       return absl::UnavailableError(text);
     case ConvertStatus::kLimit:
       return absl::ResourceExhaustedError(text);
+    case ConvertStatus::kDenied:
+      return absl::PermissionDeniedError(text);
     case ConvertStatus::kInvalid:
       return absl::InvalidArgumentError(text);
   }
@@ -130,6 +132,8 @@ absl::Status AcquireResult::ToStatus() const {
       return absl::AbortedError(text);
     case AcquireStatus::kLimit:
       return absl::ResourceExhaustedError(text);
+    case AcquireStatus::kDenied:
+      return absl::PermissionDeniedError(text);
     case AcquireStatus::kInvalid:
       return absl::InvalidArgumentError(text);
   }

@@ -13,7 +13,8 @@ namespace lockd {
 namespace {
 
 bool CanNeverSucceed(const absl::Status& status) {
-  return absl::IsInvalidArgument(status) || absl::IsFailedPrecondition(status);
+  return absl::IsInvalidArgument(status) || absl::IsFailedPrecondition(status) ||
+         absl::IsPermissionDenied(status);
 }
 
 // Waits for its turn. A stop closes the session, which ends the wait.

@@ -64,6 +64,8 @@ struct LockRequest {
   std::vector<HoldId> waited_for_by{};
   // With this it is no refusal. The circle is told here, once, and the request waits.
   std::function<void(const std::string& circle)> on_deadlock{};
+  // As ClientOptions::trace_id, for this request alone. Nodes of version 0.1.0 refuse it.
+  std::string trace_id{};
 };
 
 }  // namespace lockd

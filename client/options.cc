@@ -22,6 +22,7 @@ TlsOptions TlsFrom(TlsOptions given) {
   complete("LOCKD_AUTHORITY", &given.authority);
   complete("LOCKD_CERTIFICATE", &given.certificate);
   complete("LOCKD_KEY", &given.key);
+  complete("LOCKD_TOKEN_FILE", &given.token_file);
   return given;
 }
 

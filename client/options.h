@@ -27,6 +27,8 @@ struct TlsOptions {
   std::string authority{};    // `lockd certificates` makes all three
   std::string certificate{};  // who the client is
   std::string key{};          // of that certificate
+  // Not PEM: has a secret that the cluster's policy knows. It counts before the certificate.
+  std::string token_file{};
 };
 
 struct ClientOptions {
@@ -39,6 +41,8 @@ struct ClientOptions {
   std::chrono::milliseconds backoff_min{20};
   std::chrono::milliseconds backoff_max{1'000};
   TlsOptions tls{};  // without it: plain TCP
+  // Nodes log each request of this client with this id, and its answer. At most 64 bytes.
+  std::string trace_id{};
 };
 
 struct SessionOptions {
@@ -128,7 +132,8 @@ struct EndSessionOptions {
 // The endpoints in a comma-separated list. If the list is empty, those in the environment variable
 // LOCKD_ENDPOINTS; if that is empty too, the default.
 [[nodiscard]] std::vector<std::string> EndpointsFrom(const std::string& list);
-// What is empty in `given` comes from LOCKD_AUTHORITY, LOCKD_CERTIFICATE and LOCKD_KEY.
+// What is empty in `given` comes from LOCKD_AUTHORITY, LOCKD_CERTIFICATE, LOCKD_KEY and
+// LOCKD_TOKEN_FILE.
 [[nodiscard]] TlsOptions TlsFrom(TlsOptions given = {});
 
 }  // namespace lockd

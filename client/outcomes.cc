@@ -18,6 +18,8 @@ absl::string_view ToString(AcquireStatus status) {
       return "session lost";
     case AcquireStatus::kLimit:
       return "limit reached";
+    case AcquireStatus::kDenied:
+      return "permission denied";
     case AcquireStatus::kInvalid:
       return "invalid";
     case AcquireStatus::kDeadlock:
@@ -76,6 +78,8 @@ absl::string_view ToString(ConvertStatus status) {
       return "session lost";
     case ConvertStatus::kLimit:
       return "limit reached";
+    case ConvertStatus::kDenied:
+      return "permission denied";
     case ConvertStatus::kInvalid:
       return "invalid";
   }

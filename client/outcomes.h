@@ -23,6 +23,7 @@ enum class AcquireStatus : uint8_t {
   kLimit,        // a limit named in the message is reached; try again later
   kInvalid,      // can never succeed; the message says why
   kDeadlock,     // it would wait for itself; the message says over whom. Nothing is held
+  kDenied,       // by the cluster's policy; the message names principal and lock
 };
 
 enum class ReleaseStatus : uint8_t {
@@ -56,6 +57,7 @@ enum class ConvertStatus : uint8_t {
   kSessionLost,  // the session is lost or closed, and the hold with it
   kLimit,        // a limit named in the message is reached; try again later
   kInvalid,      // can never succeed; the message says why
+  kDenied,       // by the cluster's policy
 };
 
 // How the last exclusive hold of a lock has ended. After anything but kReleased, what the lock

@@ -1,5 +1,5 @@
 lockd_library(lockd_base
-  SOURCES base/check.cc base/crc32c.cc base/local_clock.cc base/nearest_name.cc base/text.cc
+  SOURCES base/check.cc base/crc32c.cc base/local_clock.cc base/nearest_name.cc base/policy.cc base/text.cc base/text_file.cc
   DEPS absl::strings absl::status absl::statusor lockd::isal)
 
 # How all programs end.
@@ -19,12 +19,12 @@ add_library(lockd_proto STATIC ${proto_sources})
 target_link_libraries(lockd_proto PRIVATE lockd_options PUBLIC protobuf::libprotobuf)
 
 lockd_library(lockd_protocol
-  SOURCES metrics.cc opcode.cc frame.cc frame_decoder.cc
+  SOURCES metrics.cc opcode.cc frame.cc frame_decoder.cc policy_wire.cc
   DEPS lockd_base lockd_proto absl::status absl::statusor)
 
 # TLS without sockets.
 lockd_library(lockd_tls
-  SOURCES tls/node_certificate.cc tls/tls_codec.cc tls/tls_context.cc tls/tls_failure.cc tls/tls_peer.cc
+  SOURCES tls/node_certificate.cc tls/tls_codec.cc tls/tls_context.cc tls/tls_failure.cc tls/tls_peer.cc tls/token.cc
   DEPS lockd_base OpenSSL::SSL absl::status absl::statusor absl::strings)
 
 # Asio, compiled once. Pure parts do not link it, so that straying into it fails to link.

@@ -61,6 +61,8 @@ inline constexpr std::tuple kClientRequests{
                                                                   "change-settings"},
     FrameKind<pb::UnlockRequest, pb::UnlockReply>{Opcode::kUnlock, "unlock"},
     FrameKind<pb::EndSessionRequest, pb::EndSessionReply>{Opcode::kEndSession, "end-session"},
+    FrameKind<pb::GetPolicyRequest, pb::GetPolicyReply>{Opcode::kGetPolicy, "get-policy"},
+    FrameKind<pb::SetPolicyRequest, pb::SetPolicyReply>{Opcode::kSetPolicy, "set-policy"},
 };
 
 // Client port: the node tells a client without being asked.
@@ -84,6 +86,7 @@ inline constexpr std::tuple kPeerFrames{
     OneWay<pb::SnapshotChunkReply>{Opcode::kSnapshotChunkReply, "snapshot-chunk-reply"},
     OneWay<pb::DigestPoint>{Opcode::kDigestReport, "digest-report"},
     OneWay<pb::DigestPoint>{Opcode::kDigestVerdict, "digest-verdict"},
+    OneWay<pb::PolicyOverride>{Opcode::kPolicyOverride, "policy-override"},
 };
 
 // Both ports: how a connection begins, and why it ends.

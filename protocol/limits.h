@@ -18,7 +18,10 @@ inline constexpr size_t kClientNameBytesMax = 64;   // cut off above that: it is
 inline constexpr size_t kClusterNameBytesMax = 64;  // and at least one
 inline constexpr size_t kNoteBytesMax = 256;        // who ends what is not theirs, and why
 inline constexpr size_t kAddressBytesMax = 256;     // HOST:PORT
-inline constexpr size_t kNonceBytes = 16;           // exactly
+inline constexpr size_t kTraceIdBytesMax = 64;      // cut off above that: it is only for logs
+inline constexpr size_t kTokenBytesMin = 16;        // the secret of a principal
+inline constexpr size_t kTokenBytesMax = 256;
+inline constexpr size_t kNonceBytes = 16;  // exactly
 
 // ---- Numbers
 inline constexpr uint64_t kIdMax = (uint64_t{1} << 63) - 1;  // sessions, sequences, tokens, indexes

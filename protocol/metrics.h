@@ -85,6 +85,18 @@ inline constexpr Metric kMetrics[] = {
      "locks whose owners expired, disconnected, held them too long or lost them to an operator"},
     {"digest_alarms", MetricKind::kCounter, MetricUnit::kCount, "",
      "points at which the node, as leader, found states that differ and no majority for any"},
+    {"tls_handshakes", MetricKind::kCounter, MetricUnit::kCount, "",
+     "TLS handshakes that were completed, with clients and nodes"},
+    {"tls_resumptions", MetricKind::kCounter, MetricUnit::kCount, "",
+     "completed TLS handshakes that a ticket made short"},
+    {"tls_failures", MetricKind::kCounter, MetricUnit::kCount, "",
+     "TLS handshakes that were refused or not finished"},
+    {"policy_version", MetricKind::kGauge, MetricUnit::kCount, "",
+     "how often the cluster's policy was set or removed"},
+    {"requests_denied", MetricKind::kCounter, MetricUnit::kCount, "",
+     "requests that the policy did not allow"},
+    {"audit_lines_dropped", MetricKind::kCounter, MetricUnit::kCount, "",
+     "lines of the audit log that could not be written"},
 };
 inline constexpr size_t kMetricCount = std::size(kMetrics);
 

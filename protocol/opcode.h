@@ -26,9 +26,12 @@ inline constexpr uint64_t kPeerMagic = 0x315250444b434f4cu;
 inline constexpr uint64_t kClientFeatureSimple = 1;
 // It learns from answers which of its holds are wanted or revoked (HoldMarks).
 inline constexpr uint64_t kClientFeatureMarks = 2;
+// It knows ERROR_CODE_PERMISSION_DENIED.
+inline constexpr uint64_t kClientFeatureDenials = 4;
 
 // Bits of PeerHello.features: what a node understands beyond its version.
 inline constexpr uint64_t kPeerFeatureDigests = 1;  // digest-report, digest-verdict
+inline constexpr uint64_t kPeerFeatureOnlyTls = 2;  // it refuses plain connections
 
 // A request and its reply have the same opcode; a reply carries kFlagReply. Numbers never change
 // meaning and are never re-used.
@@ -69,6 +72,8 @@ enum class Opcode : uint8_t {
   kChangeSettings = 70,
   kUnlock = 71,
   kEndSession = 72,
+  kGetPolicy = 73,
+  kSetPolicy = 74,
   // Peer port.
   kVote = 128,
   kVoteReply = 129,
@@ -81,6 +86,7 @@ enum class Opcode : uint8_t {
   kSnapshotChunkReply = 137,
   kDigestReport = 138,
   kDigestVerdict = 139,
+  kPolicyOverride = 140,
 };
 
 // The name for logs and traces, or "unknown".

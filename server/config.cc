@@ -10,10 +10,14 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
+#include "protocol/base/bytes.h"
 #include "protocol/base/exit_status.h"
+#include "protocol/base/text_file.h"
 #include "protocol/limits.h"
+#include "protocol/tls/token.h"
 #include "server/config_file.h"
 #include "server/knobs.h"
+#include "server/policy_file.h"
 
 namespace lockd {
 
@@ -36,6 +40,7 @@ struct Typed {
   CertificatesOptions certificates{};
   std::string hosts{};
   std::string clients{};
+  std::string policy_override{};
 };
 
 void DeclareIdentity(Knobs& knobs, Config& config, Typed& typed) {
@@ -49,9 +54,10 @@ void DeclareIdentity(Knobs& knobs, Config& config, Typed& typed) {
                 "address told to clients; default: the listen address");
   knobs.Address("peer-advertise", &config.peer_advertise,
                 "address told to other nodes; default: the listen address");
-  knobs.Address("http-listen", &typed.http_listen,
-                "where load balancers, Prometheus and people see how this node is; anybody who "
-                "connects there can read the names of locks and owners; default: nowhere");
+  knobs.Address(
+      "http-listen", &typed.http_listen,
+      "where load balancers, Prometheus and people see how this node is; without a policy, anybody "
+      "who connects there can read the names of locks and owners; default: nowhere");
   knobs.Text("peers", &typed.peers,
              "all nodes of a new cluster as ID=HOST:PORT,..., by their peer addresses, this node "
              "included; needed only for the first start; default: this node alone");
@@ -75,6 +81,18 @@ void DeclareTls(Knobs& knobs, Config& config) {
                "in which a cluster moves from one to the other");
   knobs.Choice("client-certificates", &config.client_certificates, {"required", "optional"},
                "with --certificate: whether clients without a certificate are served");
+}
+
+void DeclareAccess(Knobs& knobs, Config& config, Typed& typed) {
+  knobs.Text("policy-override", &typed.policy_override,
+             "file that replaces the cluster's policy, for an operator who is locked out; each "
+             "content counts once");
+  knobs.Text(
+      "audit", &config.audit,
+      "file for one JSON line about each change by an operator, each denial and each lock that "
+      "ends without a release; -: standard output; SIGHUP opens it again; default: none");
+  knobs.Choice("audit-grants", &config.audit_grants, {"off", "on"},
+               "with --audit: a line for each grant, too");
 }
 
 void DeclareTiming(Knobs& knobs, Config& config) {
@@ -171,6 +189,16 @@ absl::Status CompleteJoin(const HostPort& join, const Knobs& knobs, Config& conf
   return absl::OkStatus();
 }
 
+absl::Status CompleteOverride(const std::string& path, Config& config) {
+  if (path.empty()) return absl::OkStatus();
+  const absl::StatusOr<std::string> bytes = ReadSmallFile("policy file", path);
+  absl::StatusOr<Policy> policy = bytes.ok() ? ParsePolicy(path, *bytes) : bytes.status();
+  if (!policy.ok()) return Invalid("--policy-override", policy.status().message());
+  const uint64_t hash = LoadLittle<uint64_t>(tls::Sha256(*bytes).data()) | 1;  // never zero
+  config.policy_override = state::SetPolicy{*std::move(policy), hash};
+  return absl::OkStatus();
+}
+
 // Subcommands; without one the node runs.
 void DeclareTasks(CLI::App& app, ParsedCommandLine& parsed, Typed& typed) {
   CLI::App* restore = app.add_subcommand(
@@ -223,6 +251,7 @@ absl::Status Complete(Config& config, const Typed& typed, const Knobs& knobs) {
       CompleteAdvertised("--client-advertise", config.client_listen, &config.client_advertise);
   if (!status.ok()) return status;
   status = CompleteAdvertised("--peer-advertise", config.peer_listen, &config.peer_advertise);
+  if (status.ok()) status = CompleteOverride(typed.policy_override, config);
   if (!status.ok()) return status;
   config.peers_given = !typed.peers.empty();
   config.rejoin = typed.rejoin;
@@ -306,6 +335,9 @@ absl::Status ValidateConfig(const Config& config) {
                                               : "--authority",
                    "is missing: TLS needs --certificate, --key and --authority");
   }
+  if (config.audit_grants == "on" && config.audit.empty()) {
+    return Invalid("--audit-grants", "needs --audit FILE");
+  }
   if (config.election_ms_min < 3 * config.heartbeat_ms) {
     return Invalid("--election-timeout-min",
                    absl::StrCat(FormatDurationMs(config.election_ms_min),
@@ -362,6 +394,7 @@ void DeclareAll(CLI::App& app, Knobs& knobs, ParsedCommandLine& parsed, Typed& t
   DeclareTasks(app, parsed, typed);
   DeclareIdentity(knobs, parsed.config, typed);
   DeclareTls(knobs, parsed.config);
+  DeclareAccess(knobs, parsed.config, typed);
   DeclareTiming(knobs, parsed.config);
   DeclareLimits(knobs, parsed.config);
   DeclareSettings(knobs, parsed.config.settings);

@@ -44,6 +44,9 @@ struct Config {
   std::string authority;
   std::string tls = "required";
   std::string client_certificates = "required";
+  std::optional<state::SetPolicy> policy_override;  // what the file says
+  std::string audit;  // a file; "-": standard output; empty: no audit log
+  std::string audit_grants = "off";
 
   bool log_json = false;
   std::string log_level = "info";

@@ -1,10 +1,7 @@
 #include "server/config_file.h"
 
 #include <algorithm>
-#include <cerrno>
 #include <cstdint>
-#include <cstdio>
-#include <cstring>
 #include <utility>
 
 #include "absl/strings/ascii.h"
@@ -15,14 +12,11 @@
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
 #include "protocol/base/text.h"
+#include "protocol/base/text_file.h"
 
 namespace lockd {
 namespace {
 
-// A file that is longer is something else, /dev/zero for example.
-constexpr size_t kConfigBytesMax = 1024 * 1024;
-
-constexpr absl::string_view kByteOrderMark = "\xEF\xBB\xBF";
 constexpr absl::string_view kNoBreakSpace = "\xC2\xA0";
 
 struct QuotePair {
@@ -32,66 +26,6 @@ struct QuotePair {
 // Word processors and web pages make curly ones.
 constexpr QuotePair kQuotes[] = {{"\"", "\""}, {"'", "'"}, {"“", "”"}, {"”", "”"},
                                  {"„", "“"},   {"‘", "’"}, {"’", "’"}};
-
-// ---- What an editor made of it
-
-void AppendUtf8(uint32_t code, std::string& text) {
-  const auto rest = [&text, code](int shift) {
-    text.push_back(static_cast<char>(0x80U | ((code >> shift) & 0x3FU)));
-  };
-  if (code < 0x80) {
-    text.push_back(static_cast<char>(code));
-  } else if (code < 0x800) {
-    text.push_back(static_cast<char>(0xC0U | (code >> 6)));
-    rest(0);
-  } else if (code < 0x10000) {
-    text.push_back(static_cast<char>(0xE0U | (code >> 12)));
-    rest(6);
-    rest(0);
-  } else {
-    text.push_back(static_cast<char>(0xF0U | (code >> 18)));
-    rest(12);
-    rest(6);
-    rest(0);
-  }
-}
-
-std::string FromUtf16(absl::string_view bytes, bool is_big_endian) {
-  const auto unit_at = [bytes, is_big_endian](size_t i) {
-    const auto first = static_cast<uint8_t>(bytes[i]);
-    const auto second = static_cast<uint8_t>(bytes[i + 1]);
-    return is_big_endian ? uint32_t{first} << 8 | second : uint32_t{second} << 8 | first;
-  };
-  std::string text;
-  text.reserve(bytes.size());
-  for (size_t i = 0; i + 1 < bytes.size(); i += 2) {
-    uint32_t code = unit_at(i);
-    if ((code & 0xFC00U) == 0xD800 && i + 3 < bytes.size()) {
-      const uint32_t low = unit_at(i + 2);
-      if ((low & 0xFC00U) == 0xDC00) {
-        code = 0x10000 + ((code & 0x3FFU) << 10) + (low & 0x3FFU);
-        i += 2;
-      }
-    }
-    AppendUtf8(code, text);
-  }
-  return text;
-}
-
-// As UTF-8 with "\n" at the ends of lines.
-std::string PlainText(absl::string_view bytes) {
-  std::string text;
-  // The text begins with ASCII, so UTF-16 shows even without its mark.
-  const bool has_zero = bytes.size() >= 2 && (bytes[0] == '\0') != (bytes[1] == '\0');
-  if (absl::StartsWith(bytes, "\xFF\xFE") || (has_zero && bytes[1] == '\0')) {
-    text = FromUtf16(bytes, /*is_big_endian=*/false);
-  } else if (absl::StartsWith(bytes, "\xFE\xFF") || has_zero) {
-    text = FromUtf16(bytes, /*is_big_endian=*/true);
-  } else {
-    text = std::string(bytes);
-  }
-  return absl::StrReplaceAll(text, {{"\r\n", "\n"}, {"\r", "\n"}});
-}
 
 // ---- What people typed
 
@@ -294,24 +228,9 @@ absl::StatusOr<std::vector<FileSetting>> ParseConfigText(absl::string_view path,
 }
 
 absl::StatusOr<std::vector<FileSetting>> LoadConfigFile(const std::string& path) {
-  std::FILE* const file = std::fopen(path.c_str(), "re");
-  std::string text;
-  if (file != nullptr) {
-    text.resize(kConfigBytesMax + 1);
-    text.resize(std::fread(text.data(), 1, text.size(), file));
-  }
-  const bool has_failed = file == nullptr || std::ferror(file) != 0;
-  const int error = errno;
-  if (file != nullptr) (void)std::fclose(file);
-  if (has_failed) {
-    return absl::InvalidArgumentError(
-        absl::StrCat("the configuration file ", path, " cannot be read: ", std::strerror(error)));
-  }
-  if (text.size() > kConfigBytesMax) {
-    return absl::InvalidArgumentError(
-        absl::StrCat(path, ": is no configuration file: it is longer than 1 MiB"));
-  }
-  return ParseConfigText(path, text);
+  const absl::StatusOr<std::string> text = ReadSmallFile("configuration file", path);
+  if (!text.ok()) return text.status();
+  return ParseConfigText(path, *text);
 }
 
 std::string QuoteSetting(absl::string_view value) {

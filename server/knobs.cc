@@ -20,8 +20,9 @@ namespace {
 
 // Of lockctl, of the clients, and of the commands that lockctl runs.
 constexpr absl::string_view kVariablesOfOthers[] = {
-    "LOCKD_ENDPOINTS", "LOCKD_LOCK",        "LOCKD_TOKEN", "LOCKD_SESSION",   "LOCKD_ACTOR",
-    "LOCKD_PREVIOUS",  "LOCKD_CERTIFICATE", "LOCKD_KEY",   "LOCKD_AUTHORITY", "LOCKD_TOKEN_FILE"};
+    "LOCKD_ENDPOINTS", "LOCKD_LOCK",       "LOCKD_TOKEN",       "LOCKD_SESSION",
+    "LOCKD_ACTOR",     "LOCKD_PREVIOUS",   "LOCKD_CERTIFICATE", "LOCKD_KEY",
+    "LOCKD_AUTHORITY", "LOCKD_TOKEN_FILE", "LOCKD_TRACE_ID"};
 
 // "512", "64KiB", "16MiB", "1GiB".
 absl::StatusOr<uint64_t> ParseBytes(absl::string_view text) {

@@ -41,17 +41,26 @@ std::string Shown(absl::string_view text) {
   return g_json ? nlohmann::json(safe).dump() : safe;
 }
 
-void Log(spdlog::level::level_enum level, absl::string_view text) {
-  spdlog::log(level, "{}", Shown(text));
+void Log(spdlog::level::level_enum level, absl::string_view text, const LogFields& fields) {
+  spdlog::log(level, "{}{}", Shown(text), g_json ? JsonMembers(fields) : "");
 }
 
 }  // namespace
 
-void StartLog(bool json, const std::string& level) {
+std::string JsonMembers(const LogFields& fields) {
+  std::string members;
+  for (const auto& [key, value] : fields) {
+    absl::StrAppend(&members, ",\"", key, "\":", nlohmann::json(EscapeName(value)).dump());
+  }
+  return members;
+}
+
+void StartLog(bool json, const std::string& level, NodeId node) {
   g_json = json;
-  const std::string pattern = json
-                                  ? R"({"time":"%Y-%m-%dT%H:%M:%S.%e%z","level":"%l","message":%v})"
-                                  : "%Y-%m-%d %H:%M:%S.%e %l: %v";
+  const std::string pattern =
+      json ? absl::StrCat(R"({"time":"%Y-%m-%dT%H:%M:%S.%e%z","level":"%l","message":%v,"node":")",
+                          node, "\"}")
+           : "%Y-%m-%d %H:%M:%S.%e %l: %v";
   const auto formatter = std::make_shared<spdlog::pattern_formatter>(pattern);
   g_writer = new LogWriter(STDERR_FILENO, kWaitingBytesMax, [formatter](uint64_t lines) {
     const std::string text = Shown(absl::StrCat(
@@ -74,14 +83,14 @@ void FlushLog() {
   if (g_writer != nullptr) g_writer->Flush(kFlushPatience);
 }
 
-void LogInfo(absl::string_view text) {
-  Log(spdlog::level::info, text);
+void LogInfo(absl::string_view text, const LogFields& fields) {
+  Log(spdlog::level::info, text, fields);
 }
-void LogWarning(absl::string_view text) {
-  Log(spdlog::level::warn, text);
+void LogWarning(absl::string_view text, const LogFields& fields) {
+  Log(spdlog::level::warn, text, fields);
 }
 void LogError(absl::string_view text) {
-  Log(spdlog::level::err, text);
+  Log(spdlog::level::err, text, {});
 }
 
 }  // namespace lockd

@@ -24,12 +24,14 @@ LogWriter::~LogWriter() {
   thread_.join();
 }
 
-void LogWriter::Write(absl::string_view line) {
+void LogWriter::Write(absl::string_view line, bool is_rare) {
   const MutexLock lock(&mutex_);
   // After the first one that was dropped, all are, so that the gap is in one place. A line that
   // comes alone is taken whatever its length.
-  if (dropped_ > 0 || (!waiting_.empty() && waiting_.size() + line.size() > bytes_max_)) {
+  const size_t bytes = waiting_.empty() ? 0 : waiting_.size() + line.size();
+  if (is_rare ? bytes > 2 * bytes_max_ : dropped_ > 0 || bytes > bytes_max_) {
     ++dropped_;
+    ++lines_lost_;
     return;
   }
   waiting_.append(line.data(), line.size());
@@ -61,7 +63,9 @@ void LogWriter::Run() {
       is_writing_ = true;
     }
     if (!WriteAll(text)) {
-      untold += static_cast<uint64_t>(std::count(text.begin(), text.end(), '\n'));
+      const auto lines = static_cast<uint64_t>(std::count(text.begin(), text.end(), '\n'));
+      untold += lines;
+      lines_lost_ += lines;
     } else if (untold > 0 && WriteAll(tell_dropped_(untold))) {
       untold = 0;
     }

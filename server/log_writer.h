@@ -9,6 +9,7 @@
 #ifndef LOCKD_SERVER_LOG_WRITER_H_
 #define LOCKD_SERVER_LOG_WRITER_H_
 
+#include <atomic>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -34,9 +35,12 @@ class LogWriter {
   LogWriter(const LogWriter&) = delete;
   LogWriter& operator=(const LogWriter&) = delete;
 
-  void Write(absl::string_view line);
+  // Rare lines have as much room again, so that no flood of others displaces them.
+  void Write(absl::string_view line, bool is_rare = false);
   // Until everything is written, but no longer than this. False: it is not.
   bool Flush(std::chrono::milliseconds patience);
+  // Since the beginning.
+  [[nodiscard]] uint64_t lines_lost() const { return lines_lost_; }
 
  private:
   void Run();
@@ -47,6 +51,7 @@ class LogWriter {
   const size_t bytes_max_;
   const TellDropped tell_dropped_;
 
+  std::atomic<uint64_t> lines_lost_ = 0;
   Mutex mutex_;
   CondVar changed_;
   std::string waiting_ ABSL_GUARDED_BY(mutex_);

@@ -101,7 +101,8 @@ int main(int argc, char** argv) {
   if (command_line.certificates) {
     return lockd::Finish("lockd", MakeCertificates(*command_line.certificates));
   }
-  lockd::StartLog(command_line.config.log_json, command_line.config.log_level);
+  lockd::StartLog(command_line.config.log_json, command_line.config.log_level,
+                  command_line.config.node_id);
   lockd::SetCheckFailureHandler(LeaveOnBrokenInvariant);
   std::signal(SIGPIPE, SIG_IGN);
   // Above the limit of the size of files, a write fails and says so instead of ending the process.
@@ -123,7 +124,7 @@ int main(int argc, char** argv) {
   lockd::Server server(&io, command_line.config, Leave);
   OnHangUps(hang_ups, [&] {
     lockd::Reload(command_line.settings, lockd::ParseCommandLine(argc, argv));
-    server.ReadCertificatesAgain();
+    server.OpenFilesAgain();
   });
   if (const std::optional<lockd::Exit> exit = server.Start()) Leave(*exit);
 

@@ -103,24 +103,13 @@ std::optional<Exit> Server::Start() {
 
   const absl::StatusOr<DescriptorBudget> descriptors = BudgetDescriptors(config_);
   if (!descriptors.ok()) return Exit{kExitUsage, std::string(descriptors.status().message())};
-  runner_ =
-      std::make_unique<net::NodeRunner>(io_, MakeRunnerOptions(config_, *descriptors),
-                                        net::NodeRunner::Callbacks{
-                                            .on_note =
-                                                [](const node::NodeNote& note) {
-                                                  if (note.warning) {
-                                                    LogWarning(note.text);
-                                                  } else {
-                                                    LogInfo(note.text);
-                                                  }
-                                                },
-                                            .on_fatal =
-                                                [this](const node::Fatal& fatal) {
-                                                  if (fatal.last_right) SetAside(*fatal.last_right);
-                                                  on_fatal_({fatal.exit_status, fatal.message});
-                                                },
-                                            .on_ready = [this] { service_manager_.OnReady(); },
-                                        });
+  if (!config_.audit.empty()) {
+    auto audit = AuditLog::Open(config_.audit, config_.node_id);
+    if (!audit.ok()) return Exit{kExitUsage, std::string(audit.status().message())};
+    audit_ = *std::move(audit);
+  }
+  runner_ = std::make_unique<net::NodeRunner>(io_, MakeRunnerOptions(config_, *descriptors),
+                                              RunnerCallbacks());
   absl::Status listening = runner_->Listen();
   if (listening.ok()) listening = ListenForHttp(descriptors->http_connections);
   if (!listening.ok()) {
@@ -169,6 +158,33 @@ std::optional<Exit> Server::Start() {
   return std::nullopt;
 }
 
+net::NodeRunner::Callbacks Server::RunnerCallbacks() {
+  net::NodeRunner::Callbacks callbacks;
+  callbacks.on_note = [this](const node::NodeNote& note) {
+    LogFields fields = note.fields;
+    fields.emplace_back("term", absl::StrCat(runner_->term()));
+    (note.warning ? LogWarning : LogInfo)(note.text, fields);
+  };
+  callbacks.on_fatal = [this](const node::Fatal& fatal) {
+    if (fatal.last_right) SetAside(*fatal.last_right);
+    if (audit_) audit_->Flush();
+    on_fatal_({fatal.exit_status, fatal.message});
+  };
+  callbacks.on_ready = [this] { service_manager_.OnReady(); };
+  if (audit_ == nullptr) return callbacks;
+  callbacks.on_audit = [this](const node::Fields& line) { audit_->Write(line); };
+  callbacks.on_measure = [this](MetricValues& metrics) {
+    metrics.Set("audit_lines_dropped", audit_->lines_dropped());
+  };
+  return callbacks;
+}
+
+void Server::OpenFilesAgain() {
+  runner_->ReadCertificatesAgain();
+  const absl::Status reopened = audit_ ? audit_->Reopen() : absl::OkStatus();
+  if (!reopened.ok()) LogWarning(reopened.message());
+}
+
 void Server::WarnOfOpenPorts() const {
   if (!config_.certificate.empty()) {
     if (config_.tls == "optional") {
@@ -188,16 +204,18 @@ absl::Status Server::ListenForHttp(size_t connections_max) {
   http::HttpPortOptions options;
   options.refused_max = connections_max / 5;
   options.connections_max = connections_max - options.refused_max;
-  http_port_ = std::make_unique<http::HttpPort>(
-      io_,
-      [this](Opcode opcode, const std::string& request, const auto& done) {
-        runner_->inner_client().Ask(
-            opcode, request, [this, opcode, done](absl::StatusOr<std::string> reply) {
-              const bool has_insight = opcode == Opcode::kStatus;
-              done({std::move(reply), has_insight ? runner_->node().insight() : node::Insight()});
-            });
-      },
-      options);
+  if (const net::TlsIdentity* const identity = runner_->identity()) {
+    options.tls_context = [identity] { return identity->context(); };
+  }
+  const auto ask = [this](const node::Credentials& asker, Opcode opcode, const std::string& request,
+                          const auto& done) {
+    runner_->inner_client().Ask(
+        asker, opcode, request, [this, asker, opcode, done](absl::StatusOr<std::string> reply) {
+          const bool has_insight = opcode == Opcode::kStatus;
+          done({std::move(reply), has_insight ? runner_->node().insight(asker) : node::Insight()});
+        });
+  };
+  http_port_ = std::make_unique<http::HttpPort>(io_, ask, options);
   return http_port_->Listen(*config_.http_listen);
 }
 
@@ -243,6 +261,14 @@ node::NodeOptions Server::MakeNodeOptions(const storage::OpenedStorage& opened,
   options.bootstrap_settings = config_.settings;
   options.version = kVersion;
   options.seed = DrawId();
+  if (!config_.certificate.empty() && config_.tls == "required") {
+    options.peer_features |= kPeerFeatureOnlyTls;
+  }
+  options.policy_override = config_.policy_override;
+  if (audit_) {
+    options.audit =
+        config_.audit_grants == "on" ? node::AuditLevel::kGrants : node::AuditLevel::kChanges;
+  }
   options.heartbeat_ms = config_.heartbeat_ms;
   options.election_ms_min = config_.election_ms_min;
   options.election_ms_max = config_.election_ms_max;

@@ -17,6 +17,7 @@
 #include "consensus/storage/data_directory.h"
 #include "consensus/storage/posix_file_system.h"
 #include "consensus/storage/start.h"
+#include "server/audit_log.h"
 #include "server/config.h"
 #include "server/http/http_port.h"
 #include "server/net/node_runner.h"
@@ -40,12 +41,13 @@ class Server {
 
   // Opens, recovers, listens and begins to serve. Nothing, or why it cannot be.
   [[nodiscard]] std::optional<Exit> Start();
-  // If the files have changed, new connections use what they say.
-  void ReadCertificatesAgain() { runner_->ReadCertificatesAgain(); }
+  // Certificates, which new connections use if they have changed, and the audit log.
+  void OpenFilesAgain();
   // Orderly; `done` runs on the loop when the process may end.
   void Stop(std::function<void()> done);
 
  private:
+  net::NodeRunner::Callbacks RunnerCallbacks();
   // Moves the old data directory aside, for --rejoin.
   std::optional<Exit> MakeRoom();
   // The snapshots of later entries.
@@ -64,6 +66,7 @@ class Server {
   ServiceManager service_manager_;
   storage::PosixFileSystem file_system_;
   std::optional<storage::DataDirectory> directory_;
+  std::unique_ptr<AuditLog> audit_;            // null: there is none
   std::unique_ptr<http::HttpPort> http_port_;  // null: there is none
   std::unique_ptr<net::NodeRunner> runner_;
 };

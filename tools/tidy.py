@@ -44,6 +44,7 @@ LIBRARIES = {
     "nlohmann/": "json",
     "isa-l": "isal",
     "openssl/": "openssl",
+    "toml++/": "toml",
     "gtest/": "gtest",
     "gmock/": "gtest",
     "benchmark/": "benchmark",
@@ -74,7 +75,7 @@ FOLDERS = {
     # How clients and nodes dial: all other folders that may include protocol/ do not link it.
     "protocol/net/": Folder(("protocol/base/",), ("absl", "asio", "posix")),
     # The one place where clients and nodes meet OpenSSL.
-    "protocol/tls/": Folder(("protocol/base/",), ("absl", "openssl", "posix")),
+    "protocol/tls/": Folder(("protocol/base/", "protocol/limits.h"), ("absl", "openssl", "posix")),
     "consensus/raft/": Folder(("protocol/base/",), ("absl",), pure=True),
     "consensus/storage/": Folder(
         ("protocol/base/", "consensus/raft/types.h"), ("absl", "posix")
@@ -101,6 +102,7 @@ FOLDERS = {
         (
             "protocol/",
             "server/net/listener.h",
+            "server/node/access/credentials.h",
             "server/node/insight.h",
             "client/net/record_wire.h",
             "client/records.h",
@@ -112,6 +114,7 @@ FOLDERS = {
         ("protocol/", "consensus/", "server/"),
         ("absl", "asio", "protobuf", "spdlog", "cli11", "json", "posix"),
     ),
+    "server/policy_file.cc": Folder(("protocol/base/",), ("absl", "toml")),
     "server/certificate_maker.cc": Folder(("protocol/",), ("absl", "openssl", "posix")),
     "client/": Folder(("protocol/", "client/"), ("absl", "asio", "protobuf", "posix")),
     "client/view/": Folder(

@@ -29,7 +29,7 @@ NodeReaderOptions ReaderOptionsOf(ClientShared& shared, const ReadOptions& optio
   NodeReaderOptions reader;
   reader.endpoints =
       endpoint.empty() ? shared.options.endpoints : std::vector<std::string>{endpoint};
-  reader.client_name = shared.options.client_name;
+  reader.greeting = shared.greeting();
   reader.timeout = options.timeout;
   reader.attempt_timeout = shared.options.connect_timeout;
   reader.backoff_min = shared.options.backoff_min;

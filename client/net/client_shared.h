@@ -36,6 +36,10 @@ struct ClientShared {
   // up.
   void CloseAll(absl::AnyInvocable<void()> done);
 
+  [[nodiscard]] client::Greeting greeting() const {
+    return {options.client_name, loop.tls ? loop.tls->token() : "", options.trace_id};
+  }
+
   // -- constant --
   boost::asio::io_context& context;
   const client::Loop loop;

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "protocol/base/text.h"
+#include "protocol/tls/token.h"
 
 namespace lockd::client {
 
@@ -11,7 +12,15 @@ absl::StatusOr<std::shared_ptr<const ClientTls>> ClientTls::Make(const ClientOpt
   const tls::TlsFiles files{.certificate = options.tls.certificate,
                             .key = options.tls.key,
                             .authority = options.tls.authority};
-  if (files.is_empty()) return nullptr;
+  const std::string& token_file = options.tls.token_file;
+  if (files.is_empty() && token_file.empty()) return nullptr;
+  if (files.is_empty()) {
+    return absl::InvalidArgumentError(
+        "a token is sent only over TLS: give --authority, or set LOCKD_AUTHORITY");
+  }
+  absl::StatusOr<std::string> token =
+      token_file.empty() ? std::string() : tls::ReadTokenFile(token_file);
+  if (!token.ok()) return token.status();
   absl::StatusOr<std::shared_ptr<tls::TlsContext>> context = tls::TlsContext::Load(files);
   if (!context.ok()) return context.status();
   std::vector<std::string> hosts;
@@ -19,7 +28,8 @@ absl::StatusOr<std::shared_ptr<const ClientTls>> ClientTls::Make(const ClientOpt
     const absl::StatusOr<HostPort> parsed = ParseHostPort(endpoint);
     if (parsed.ok()) hosts.push_back(parsed->host);
   }
-  return std::shared_ptr<const ClientTls>(new ClientTls(*std::move(context), std::move(hosts)));
+  return std::shared_ptr<const ClientTls>(
+      new ClientTls(*std::move(context), std::move(hosts), *std::move(token)));
 }
 
 std::vector<std::string> ClientTls::NamesFor(const std::string& host) const {

@@ -31,13 +31,19 @@ class ClientTls {
   [[nodiscard]] std::unique_ptr<tls::TlsCodec> Connect(const std::string& host) const;
   // Whom its certificate may be for.
   [[nodiscard]] std::vector<std::string> NamesFor(const std::string& host) const;
+  // Empty: it has none.
+  [[nodiscard]] const std::string& token() const { return token_; }
 
  private:
-  ClientTls(std::shared_ptr<tls::TlsContext> context, std::vector<std::string> typed_hosts)
-      : context_(std::move(context)), typed_hosts_(std::move(typed_hosts)) {}
+  ClientTls(std::shared_ptr<tls::TlsContext> context, std::vector<std::string> typed_hosts,
+            std::string token)
+      : context_(std::move(context)),
+        typed_hosts_(std::move(typed_hosts)),
+        token_(std::move(token)) {}
 
   const std::shared_ptr<tls::TlsContext> context_;
   const std::vector<std::string> typed_hosts_;
+  const std::string token_;
 };
 
 // Why a connection by TLS has failed, with what to do about it.

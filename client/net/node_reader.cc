@@ -123,6 +123,9 @@ NodeReader::Attempt NodeReader::OnError(absl::string_view payload) {
     case pb::ERROR_CODE_INVALID_ARGUMENT:
       refusal_ = absl::InvalidArgumentError(error.message());
       return Attempt::kFinal;
+    case pb::ERROR_CODE_PERMISSION_DENIED:
+      refusal_ = absl::PermissionDeniedError(error.message());
+      return Attempt::kFinal;
     case pb::ERROR_CODE_RESOURCE_EXHAUSTED:
       refusal_ = absl::ResourceExhaustedError(error.message());
       return Attempt::kFailed;
@@ -223,7 +226,7 @@ void NodeReader::Close() {
 void NodeReader::OnConnected(Connection& connection) {
   is_connected_ = true;
   std::string bytes;
-  RequestEncoder().Hello(bytes, options_.client_name, 0);
+  RequestEncoder().Hello(bytes, options_.greeting, 0);
   connection.Send(std::move(bytes));
 }
 

@@ -25,6 +25,7 @@
 #include "client/net/loop.h"
 #include "client/session/leader_finder.h"
 #include "client/session/troubles.h"
+#include "client/session/types.h"
 #include "protocol/base/ids.h"
 #include "protocol/frame_decoder.h"
 #include "protocol/opcode.h"
@@ -40,7 +41,7 @@ namespace lockd::client {
 
 struct NodeReaderOptions {
   std::vector<std::string> endpoints;
-  std::string client_name;
+  Greeting greeting;
   std::chrono::milliseconds timeout{5'000};
   std::chrono::milliseconds attempt_timeout{2'000};
   std::chrono::milliseconds backoff_min{20};

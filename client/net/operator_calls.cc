@@ -1,4 +1,4 @@
-// The calls about the cluster itself: its leader, feature level, settings and members.
+// The calls about the cluster itself: its leader, feature level, settings, policy and members.
 #include <boost/asio/awaitable.hpp>
 #include <memory>
 #include <utility>
@@ -10,6 +10,7 @@
 #include "client/net/call.h"
 #include "client/net/record_wire.h"
 #include "protocol/lock.pb.h"
+#include "protocol/policy_wire.h"
 
 namespace lockd {
 
@@ -84,6 +85,28 @@ asio::awaitable<void> ChangeTheSettings(std::shared_ptr<ClientShared> shared,
   done(client::ToRecords(reply.settings()));
 }
 
+asio::awaitable<void> ReadThePolicy(std::shared_ptr<ClientShared> shared, ReadOptions options,
+                                    Completion<absl::StatusOr<Policy>> done) {
+  const std::shared_ptr<NodeReader> reader = MakeReader(*shared, options);
+  const pb::GetPolicyRequest request;
+  pb::GetPolicyReply reply;
+  const absl::Status status = co_await reader->Read(Opcode::kGetPolicy, request, &reply);
+  done(status.ok() ? absl::StatusOr<Policy>(PolicyOf(reply.policy())) : status);
+}
+
+asio::awaitable<void> ReplaceThePolicy(std::shared_ptr<ClientShared> shared, Policy policy,
+                                       ReadOptions options, Completion<absl::Status> done) {
+  absl::Status status = Validate(policy);  // one that is too long would not fit into a frame
+  if (status.ok()) {
+    const std::shared_ptr<NodeReader> reader = MakeReader(*shared, options);
+    pb::SetPolicyRequest request;
+    FillPolicy(policy, request.mutable_policy());
+    pb::SetPolicyReply reply;
+    status = co_await reader->Read(Opcode::kSetPolicy, request, &reply);
+  }
+  done(status);
+}
+
 // A node of before kUpdate refuses it as no action at all; the others came with the request.
 bool IsUnknownAction(const MemberChange& change, const absl::Status& status) {
   return change.action == MemberAction::kUpdate && absl::IsInvalidArgument(status) &&
@@ -125,6 +148,16 @@ void Client::StartChangeSettings(std::shared_ptr<Shared> shared, std::vector<Set
                                  ReadOptions options,
                                  Completion<absl::StatusOr<std::vector<Setting>>> done) {
   Spawn(std::move(shared), std::move(done), ChangeTheSettings, std::move(changes), options);
+}
+
+void Client::StartGetPolicy(std::shared_ptr<Shared> shared, ReadOptions options,
+                            Completion<absl::StatusOr<Policy>> done) {
+  Spawn(std::move(shared), std::move(done), ReadThePolicy, options);
+}
+
+void Client::StartSetPolicy(std::shared_ptr<Shared> shared, Policy policy, ReadOptions options,
+                            Completion<absl::Status> done) {
+  Spawn(std::move(shared), std::move(done), ReplaceThePolicy, std::move(policy), options);
 }
 
 void Client::StartChangeMembers(std::shared_ptr<Shared> shared, MemberChange change,

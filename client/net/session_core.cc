@@ -341,6 +341,9 @@ void SessionCore::CompleteOpen(client::OpenDone& opened) {
       *loop_.cluster_id = ClusterId();  // it may have been made anew
       done(absl::UnavailableError(opened.message));
       return;
+    case client::OpenStatus::kDenied:
+      done(absl::PermissionDeniedError(opened.message));
+      return;
     case client::OpenStatus::kTicketWasUsed:
     case client::OpenStatus::kHasEnded:
     case client::OpenStatus::kRefused:
@@ -359,6 +362,9 @@ void SessionCore::CompleteResume(const client::OpenDone& opened) {
       return;
     case client::OpenStatus::kUnavailable:
       done(absl::UnavailableError(opened.message));
+      return;
+    case client::OpenStatus::kDenied:
+      done(absl::PermissionDeniedError(opened.message));
       return;
     case client::OpenStatus::kTicketWasUsed:
       done(absl::FailedPreconditionError(

@@ -48,7 +48,7 @@ class Survey::Visit final : public Connection::Listener {
  private:
   void OnConnected(Connection& connection) override {
     std::string hello;
-    RequestEncoder().Hello(hello, client_name_, 0);
+    RequestEncoder().Hello(hello, {.client_name = client_name_}, 0);
     connection.Send(std::move(hello));
   }
   // The survey may end with either, and this visit with it.

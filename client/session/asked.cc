@@ -93,6 +93,7 @@ Asked AskedOf(LockRequest request) {
   holds.erase(std::unique(holds.begin(), holds.end()), holds.end());
   asked.may_deadlock = request.on_deadlock != nullptr && !holds.empty();
   asked.waited_for_by = std::move(holds);
+  asked.trace_id = request.trace_id.substr(0, kTraceIdBytesMax);
   Claim& first = claims.front();
   asked.name = std::move(first.name);
   asked.options.mode = first.mode;

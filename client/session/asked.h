@@ -27,6 +27,7 @@ struct Asked {
   std::string value{};
   std::vector<HoldId> waited_for_by{};  // ascending
   bool may_deadlock = false;            // it is told of that, and waits
+  std::string trace_id{};
 
   // Whether every released server understands it.
   [[nodiscard]] bool is_plain() const;

@@ -140,7 +140,7 @@ void Link::OnConnected(LocalTime now, LinkId link) {
   if (link != id_ || state_ != State::kDialing) return;
   state_ = State::kGreeting;
   heard_at_ = now;
-  context_.encoder->Hello(context_.actions.send, context_.config.client_name, cluster_id_);
+  context_.encoder->Hello(context_.actions.send, context_.config.greeting, cluster_id_);
 }
 
 void Link::OnDisconnected(LocalTime now, LinkId link, absl::string_view why) {

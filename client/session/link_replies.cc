@@ -192,11 +192,13 @@ bool Link::OnError(LocalTime now, const Control& control, const pb::Error& error
     case pb::ERROR_CODE_STALE_EPOCH:
       return OnStaleEpoch();
     case pb::ERROR_CODE_INVALID_ARGUMENT:
+    case pb::ERROR_CODE_PERMISSION_DENIED:
     case pb::ERROR_CODE_WRONG_SECRET:
       if (!nonce_before_.empty() && error.code() == pb::ERROR_CODE_WRONG_SECRET) {
         context_.FailOpen(OpenStatus::kTicketWasUsed, error.message());
       } else if (context_.life == Life::kOpening) {
-        context_.FailOpen(OpenStatus::kRefused, error.message());
+        const bool is_denied = error.code() == pb::ERROR_CODE_PERMISSION_DENIED;
+        context_.FailOpen(is_denied ? OpenStatus::kDenied : OpenStatus::kRefused, error.message());
       } else {
         context_.Lose(error.message());
       }

@@ -17,7 +17,12 @@ namespace {
 std::string CircleOf(const google::protobuf::RepeatedPtrField<pb::CycleStep>& cycle) {
   std::string text;
   for (const pb::CycleStep& step : cycle) {
-    absl::StrAppend(&text, text.empty() ? "it waits for itself: " : ", ",
+    text += text.empty() ? "it waits for itself: " : ", ";
+    if (step.lock_id().empty()) {
+      text += "over locks that you may not read";
+      continue;
+    }
+    absl::StrAppend(&text,
                     step.owner_id().empty() ? absl::StrCat("session ", step.session_id())
                                             : EscapeName(step.owner_id()),
                     &step == &*cycle.begin() ? " waits for " : " for ", EscapeName(step.lock_id()));
@@ -96,15 +101,19 @@ bool Operations::OnError(LocalTime now, Request& request, const pb::Error& error
       context_.OnEnded("the server says that the session is over");
       return true;
     case pb::ERROR_CODE_INVALID_ARGUMENT:
+    case pb::ERROR_CODE_PERMISSION_DENIED:
       if (request.kind == RequestKind::kAcquire) {
         Operation* operation = Find(OperationId(request.subject));
         window_.Answered(request);
-        if (operation != nullptr && operation->phase == Phase::kUnanswered) {
-          const bool is_too_new = (operation->is_conversion || !operation->asked.is_plain()) &&
-                                  context_.feature_level < kModesFeatureLevel;
-          EndWithoutHold(*operation, AcquireStatus::kInvalid,
-                         absl::StrCat(error.message(), is_too_new ? kTooNew : ""), 0);
+        if (operation == nullptr || operation->phase != Phase::kUnanswered) return true;
+        if (error.code() == pb::ERROR_CODE_PERMISSION_DENIED) {
+          EndWithoutHold(*operation, AcquireStatus::kDenied, error.message(), 0);
+          return true;
         }
+        const bool is_too_new = (operation->is_conversion || !operation->asked.is_plain()) &&
+                                context_.feature_level < kModesFeatureLevel;
+        EndWithoutHold(*operation, AcquireStatus::kInvalid,
+                       absl::StrCat(error.message(), is_too_new ? kTooNew : ""), 0);
         return true;
       }
       [[fallthrough]];
@@ -258,7 +267,7 @@ bool Operations::OnOutcome(LocalTime now, const pb::AcquireOutcome& outcome) {
     case pb::ACQUIRE_RESULT_CANCELLED:
     case pb::ACQUIRE_RESULT_LIMIT:
       Settle(*operation);
-      OnRefused(*operation, outcome.result(), "", 0);
+      OnRefused(*operation, outcome.result(), outcome.limit_name(), 0);
       return true;
     case pb::ACQUIRE_RESULT_DEADLOCK:
       Settle(*operation);

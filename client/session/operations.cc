@@ -34,6 +34,8 @@ ConvertStatus ConvertStatusOf(AcquireStatus status) {
       return ConvertStatus::kSessionLost;
     case AcquireStatus::kLimit:
       return ConvertStatus::kLimit;
+    case AcquireStatus::kDenied:
+      return ConvertStatus::kDenied;
     case AcquireStatus::kInvalid:
       return ConvertStatus::kInvalid;
     case AcquireStatus::kDeadlock:

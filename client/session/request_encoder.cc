@@ -59,14 +59,16 @@ pb::LockMode WireOf(LockMode mode) {
 
 }  // namespace
 
-void RequestEncoder::Hello(std::string& to, absl::string_view client_name, uint64_t cluster_id) {
+void RequestEncoder::Hello(std::string& to, const Greeting& greeting, uint64_t cluster_id) {
   pb::ClientHello hello;
   hello.set_magic(kClientMagic);
   hello.set_version_min(kProtocolVersionMin);
   hello.set_version_max(kProtocolVersionMax);
-  hello.set_features(kClientFeatureMarks);
+  hello.set_features(kClientFeatureMarks | kClientFeatureDenials);
   hello.set_cluster_id(cluster_id);
-  hello.set_client_name(client_name.data(), client_name.size());
+  hello.set_client_name(greeting.client_name);
+  hello.set_token(greeting.token);
+  hello.set_trace_id(greeting.trace_id);
   AppendFrame(to, Header(Opcode::kHello, 0), hello);
 }
 
@@ -127,6 +129,8 @@ void FillAsked(const Asked& asked, pb::AcquireRequest* wire) {
   wire->set_at_least_ms(options.at_least.count());
   wire->set_lock_delay_ms(options.lock_delay.count());
   wire->set_value(asked.value);
+  wire->clear_trace_id();
+  if (!asked.trace_id.empty()) wire->set_trace_id(asked.trace_id);
   wire->set_wants_notice(options.wants_notice);
   wire->clear_waited_for_by();
   for (const HoldId& hold : asked.waited_for_by) {

@@ -33,11 +33,18 @@ struct Grant {
   Sequence acquire{};  // by which the server knows the hold
 };
 
+// What a client says of itself in each hello.
+struct Greeting {
+  std::string client_name{};  // for the servers' logs, at most 64 bytes
+  std::string token{};        // secret
+  std::string trace_id{};
+};
+
 struct SessionConfig {
   std::vector<std::string> endpoints;  // host:port of nodes; not empty
   ClusterId cluster_id{};              // others are not talked to; zero: that of the first node
-  std::string client_name;             // for the servers' logs, at most 64 bytes
-  std::string owner_id;                // shown to people, at most 256 bytes
+  Greeting greeting;
+  std::string owner_id;  // shown to people, at most 256 bytes
   int64_t ttl_ms = 10'000;
   int64_t grace_ms = 0;  // disconnect grace; 0: off, else at least 3,000
   // How long a call that needs no waiting (open, try, release, close) may go without an answer.
@@ -114,6 +121,7 @@ enum class OpenStatus : uint8_t {
   kOpened,
   kUnavailable,
   kRefused,
+  kDenied,  // by the cluster's policy
   // Of a session that is taken over with a ticket:
   kTicketWasUsed,
   kHasEnded,

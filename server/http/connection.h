@@ -8,7 +8,9 @@
 #include <boost/asio/ip/tcp.hpp>
 #include <chrono>
 #include <cstdint>
+#include <memory>
 
+#include "protocol/tls/tls_context.h"
 #include "server/http/site.h"
 
 namespace lockd::http {
@@ -20,8 +22,9 @@ struct ConnectionBounds {
 };
 
 // Ends when the other side has gone, is too slow, or is no HTTP client. Null `site`: there are too
-// many connections, and this one is told so.
+// many connections, and this one is told so. Null `context`: no TLS.
 [[nodiscard]] boost::asio::awaitable<void> ServeConnection(boost::asio::ip::tcp::socket socket,
+                                                           std::shared_ptr<tls::TlsContext> context,
                                                            Site* site, ConnectionBounds bounds);
 
 }  // namespace lockd::http

@@ -12,6 +12,8 @@
 #include <boost/asio/ip/tcp.hpp>
 #include <chrono>
 #include <cstddef>
+#include <functional>
+#include <memory>
 #include <string>
 #include <thread>
 
@@ -29,6 +31,8 @@ struct HttpPortOptions {
   size_t refused_max = 16;  // more that are told so; those above are closed without a word
   ConnectionBounds connection{};
   std::chrono::milliseconds answer_patience{2'000};  // with the node
+  // The node's certificate as it is now; called on the HTTP thread. None: no TLS.
+  std::function<std::shared_ptr<tls::TlsContext>()> tls_context{};
 };
 
 class HttpPort {

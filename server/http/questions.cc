@@ -19,12 +19,13 @@ struct Questions::Waiting {
   std::optional<Answer> answer{};
 };
 
-asio::awaitable<Answer> Questions::Put(Opcode opcode, std::string request) {
+asio::awaitable<Answer> Questions::Put(node::Credentials asker, Opcode opcode,
+                                       std::string request) {
   Waiting waiting{.timer = asio::steady_timer(*here_, patience_)};
   const uint64_t id = ++last_id_;
   waiting_.emplace(id, &waiting);
-  asio::post(*loop_, [this, id, opcode, asked = std::move(request)] {
-    ask_(opcode, asked, [this, id](Answer answer) {
+  asio::post(*loop_, [this, id, opcode, who = std::move(asker), asked = std::move(request)] {
+    ask_(who, opcode, asked, [this, id](Answer answer) {
       asio::post(*here_,
                  [this, id, told = std::move(answer)]() mutable { Deliver(id, std::move(told)); });
     });

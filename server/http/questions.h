@@ -21,6 +21,7 @@
 #include "absl/container/btree_map.h"
 #include "absl/status/statusor.h"
 #include "protocol/opcode.h"
+#include "server/node/access/credentials.h"
 #include "server/node/insight.h"
 
 namespace lockd::http {
@@ -36,15 +37,16 @@ class Questions {
  public:
   // Puts the question to the node, as a request of the client port; calls `done` on the loop, at
   // most once.
-  using Ask = std::function<void(Opcode opcode, const std::string& request,
-                                 std::function<void(Answer)> done)>;
+  using Ask = std::function<void(const node::Credentials& asker, Opcode opcode,
+                                 const std::string& request, std::function<void(Answer)> done)>;
 
   // All outlive this, and this outlives all that runs on `loop`.
   Questions(boost::asio::io_context* here, boost::asio::io_context* loop, Ask ask,
             std::chrono::milliseconds patience)
       : here_(here), loop_(loop), ask_(std::move(ask)), patience_(patience) {}
 
-  [[nodiscard]] boost::asio::awaitable<Answer> Put(Opcode opcode, std::string request);
+  [[nodiscard]] boost::asio::awaitable<Answer> Put(node::Credentials asker, Opcode opcode,
+                                                   std::string request);
 
  private:
   struct Waiting;

@@ -5,6 +5,8 @@
 
 #include "absl/status/statusor.h"
 #include "absl/strings/ascii.h"
+#include "absl/strings/escaping.h"
+#include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
@@ -95,6 +97,18 @@ std::variant<Route, Response> FindRoute(absl::string_view method, absl::string_v
     return Route{.page = Page::kFile, .text = std::string(path)};
   }
   return Refusal(404, absl::StrCat("no such page: ", kPages));
+}
+
+std::string TokenIn(absl::string_view authorization) {
+  const std::pair<absl::string_view, absl::string_view> parts =
+      absl::StrSplit(authorization, absl::MaxSplits(' ', 1));
+  const absl::string_view value = absl::StripAsciiWhitespace(parts.second);
+  if (absl::EqualsIgnoreCase(parts.first, "Bearer")) return std::string(value);
+  std::string login;
+  if (!absl::EqualsIgnoreCase(parts.first, "Basic") || !absl::Base64Unescape(value, &login))
+    return "";
+  const size_t colon = login.find(':');
+  return colon == std::string::npos ? "" : login.substr(colon + 1);
 }
 
 std::string PercentEncode(absl::string_view text) {

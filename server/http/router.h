@@ -34,6 +34,9 @@ struct Route {
 [[nodiscard]] std::variant<Route, Response> FindRoute(absl::string_view method,
                                                       absl::string_view target);
 
+// The token in the value of a header Authorization: Bearer, or the password of Basic. Empty: none.
+[[nodiscard]] std::string TokenIn(absl::string_view authorization);
+
 // For a URL: all but letters, digits and a few harmless characters as %NN.
 [[nodiscard]] std::string PercentEncode(absl::string_view text);
 

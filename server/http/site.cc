@@ -14,6 +14,8 @@
 #include "client/view/node_json.h"
 #include "protocol/base/text.h"
 #include "protocol/lock.pb.h"
+#include "protocol/metrics.h"
+#include "protocol/tls/token.h"
 #include "server/http/metrics_text.h"
 #include "server/http/page_files.h"
 
@@ -26,6 +28,7 @@ constexpr uint32_t kLocksPerQuestion = 100;
 // A rare prefix may need many questions for few locks.
 constexpr int kQuestionsMax = 100;
 constexpr size_t kContendedShown = 20;
+constexpr size_t kAskersKeptMax = 64;
 constexpr uint32_t kQueueShown = 100;  // nodes show no more
 
 Response JsonResponse(const Json& json, int status = 200) {
@@ -33,6 +36,7 @@ Response JsonResponse(const Json& json, int status = 200) {
 }
 
 Response Failure(const absl::Status& status) {
+  if (absl::IsPermissionDenied(status)) return Refusal(403, EscapeName(status.message()));
   return Refusal(absl::IsInvalidArgument(status) ? 400 : 503, status.message());
 }
 
@@ -61,6 +65,14 @@ Json FollowersToJson(const node::Insight& insight) {
   return followers;
 }
 
+uint64_t PolicyVersionIn(const pb::StatusReply& status) {
+  uint64_t version = 0;
+  ReadMetrics(status, [&version](absl::string_view name, uint64_t value) {
+    if (name == "policy_version") version = value;
+  });
+  return version;
+}
+
 // The newest first.
 Json LostToJson(const node::Insight& insight) {
   Json lost = Json::array();
@@ -72,31 +84,49 @@ Json LostToJson(const node::Insight& insight) {
 
 }  // namespace
 
-asio::awaitable<Response> Site::Respond(std::string method, std::string target) {
-  std::variant<Route, Response> found = FindRoute(method, target);
+asio::awaitable<Response> Site::Respond(Visit visit) {
+  std::variant<Route, Response> found = FindRoute(visit.method, visit.target);
   if (auto* const response = std::get_if<Response>(&found)) co_return std::move(*response);
+  node::Credentials& asker = visit.asker;
+  const std::string token = TokenIn(visit.authorization);
+  if (asker.is_encrypted && !token.empty()) asker.token_sha256 = tls::Sha256(token);
   const Route& route = std::get<Route>(found);
+  Response response = co_await Show(&asker, route);
+  if (response.status != 403) co_return response;
+  // A 401 makes a browser ask for the token, again after a wrong one. It must never ask without
+  // TLS.
+  const bool is_signed_in =
+      token.empty() ? !asker.certificate_name.empty() : route.page != Page::kOverview;
+  if (!asker.is_encrypted) {
+    response.body += "To sign in, use https:// on this port.\n";
+  } else if (!is_signed_in) {
+    response.status = 401;
+  }
+  co_return response;
+}
+
+asio::awaitable<Response> Site::Show(Asker asker, Route route) {
   switch (route.page) {
     case Page::kHealth:
-      co_return co_await Health();
+      co_return co_await Health(asker);
     case Page::kLive:
-      co_return co_await Live();
+      co_return co_await Live(asker);
     case Page::kMetrics:
-      co_return co_await Metrics();
+      co_return co_await Metrics(asker);
     case Page::kLocks:
-      co_return co_await Locks(route.text, route.cursor);
+      co_return co_await Locks(asker, route.text, route.cursor);
     case Page::kExplain:
-      co_return co_await Explain(route.text);
+      co_return co_await Explain(asker, route.text);
     case Page::kOverview:
-      co_return co_await Overview();
+      co_return co_await Overview(asker);
     case Page::kFile:
       co_return PageFile(route.text);
   }
   co_return Refusal(404, "no such page");
 }
 
-asio::awaitable<Response> Site::Health() {
-  const Answer answer = co_await questions_.Put(Opcode::kStatus, "");
+asio::awaitable<Response> Site::Health(Asker asker) {
+  const Answer answer = co_await questions_.Put(*asker, Opcode::kStatus, "");
   const absl::StatusOr<pb::StatusReply> status = Parsed<pb::StatusReply>(answer);
   if (!status.ok()) {
     co_return HealthResponse(false, NodeId{0}, std::string(status.status().message()));
@@ -108,22 +138,22 @@ asio::awaitable<Response> Site::Health() {
 }
 
 // A node that refuses to answer is alive: it loads its state, or stops.
-asio::awaitable<Response> Site::Live() {
-  const Answer answer = co_await questions_.Put(Opcode::kStatus, "");
+asio::awaitable<Response> Site::Live(Asker asker) {
+  const Answer answer = co_await questions_.Put(*asker, Opcode::kStatus, "");
   if (absl::IsDeadlineExceeded(answer.reply.status())) co_return Failure(answer.reply.status());
   co_return Response{.body = "alive\n"};
 }
 
-asio::awaitable<Response> Site::Metrics() {
-  const Answer answer = co_await questions_.Put(Opcode::kStatus, "");
+asio::awaitable<Response> Site::Metrics(Asker asker) {
+  const Answer answer = co_await questions_.Put(*asker, Opcode::kStatus, "");
   const absl::StatusOr<pb::StatusReply> status = Parsed<pb::StatusReply>(answer);
   if (!status.ok()) co_return Failure(status.status());
   co_return Response{.content_type = "text/plain; version=0.0.4; charset=utf-8",
                      .body = MetricsText(*status, answer.insight)};
 }
 
-asio::awaitable<absl::StatusOr<Site::LockPage>> Site::ReadLocks(std::string prefix, uint64_t cursor,
-                                                                size_t count_max) {
+asio::awaitable<absl::StatusOr<Site::LockPage>> Site::ReadLocks(Asker asker, std::string prefix,
+                                                                uint64_t cursor, size_t count_max) {
   LockPage page{.locks = {}, .next_cursor = cursor};
   int questions = 0;
   do {
@@ -132,7 +162,8 @@ asio::awaitable<absl::StatusOr<Site::LockPage>> Site::ReadLocks(std::string pref
     request.set_cursor(page.next_cursor);
     request.set_count_max(kLocksPerQuestion);
     request.set_stale(true);
-    const Answer answer = co_await questions_.Put(Opcode::kListLocks, request.SerializeAsString());
+    const Answer answer =
+        co_await questions_.Put(*asker, Opcode::kListLocks, request.SerializeAsString());
     const absl::StatusOr<pb::ListLocksReply> reply = Parsed<pb::ListLocksReply>(answer);
     if (!reply.ok()) co_return reply.status();
     const Age age = client::AgeOf(/*is_stale=*/true, reply->age_ms());
@@ -144,8 +175,8 @@ asio::awaitable<absl::StatusOr<Site::LockPage>> Site::ReadLocks(std::string pref
   co_return page;
 }
 
-asio::awaitable<Response> Site::Locks(std::string prefix, uint64_t cursor) {
-  absl::StatusOr<LockPage> page = co_await ReadLocks(prefix, cursor, options_.locks_max);
+asio::awaitable<Response> Site::Locks(Asker asker, std::string prefix, uint64_t cursor) {
+  absl::StatusOr<LockPage> page = co_await ReadLocks(asker, prefix, cursor, options_.locks_max);
   if (!page.ok()) co_return Failure(page.status());
   std::sort(page->locks.begin(), page->locks.end(),
             [](const LockRecord& a, const LockRecord& b) { return a.lock_id < b.lock_id; });
@@ -159,38 +190,49 @@ asio::awaitable<Response> Site::Locks(std::string prefix, uint64_t cursor) {
   co_return response;
 }
 
-asio::awaitable<Response> Site::Explain(std::string name) {
+asio::awaitable<Response> Site::Explain(Asker asker, std::string name) {
   pb::GetLockRequest request;
   request.set_name(name);
   request.set_queue_max(kQueueShown);
   request.set_stale(true);
-  const Answer answer = co_await questions_.Put(Opcode::kGetLock, request.SerializeAsString());
+  const Answer answer =
+      co_await questions_.Put(*asker, Opcode::kGetLock, request.SerializeAsString());
   const absl::StatusOr<pb::GetLockReply> reply = Parsed<pb::GetLockReply>(answer);
   if (!reply.ok()) co_return Failure(reply.status());
   co_return JsonResponse(ToJson(ExplainedLock{client::ToRecord(*reply, /*is_stale=*/true)}));
 }
 
-asio::awaitable<void> Site::LookForContended() {
+asio::awaitable<absl::StatusOr<std::vector<LockRecord>>> Site::LookForContended(
+    Asker asker, uint64_t policy_version) {
   const Clock::time_point now = Clock::now();
-  const bool is_fresh =
-      contended_at_ != Clock::time_point{} && now - contended_at_ < options_.contended_age;
-  if (is_fresh) co_return;
-  contended_at_ = now;
-  absl::StatusOr<LockPage> page = co_await ReadLocks("", 0, options_.contended_from);
-  if (!page.ok()) co_return;
+  std::erase_if(contended_,
+                [&](const auto& kept) { return now - kept.second.at >= options_.contended_age; });
+  const std::string key =
+      absl::StrCat(policy_version, asker->token_sha256.empty() ? " named " : " token ",
+                   asker->token_sha256, asker->certificate_name);
+  if (const auto kept = contended_.find(key); kept != contended_.end())
+    co_return kept->second.locks;
+  absl::StatusOr<LockPage> page = co_await ReadLocks(asker, "", 0, options_.contended_from);
+  if (!page.ok()) co_return page.status();
   KeepMostContended(kContendedShown, &page->locks);
-  contended_ = std::move(page->locks);
+  if (contended_.size() < kAskersKeptMax) contended_[key] = {page->locks, now};
+  co_return std::move(page->locks);
 }
 
-asio::awaitable<Response> Site::Overview() {
-  co_await LookForContended();
-  const Answer answer = co_await questions_.Put(Opcode::kStatus, "");
+asio::awaitable<Response> Site::Overview(Asker asker) {
+  const Answer answer = co_await questions_.Put(*asker, Opcode::kStatus, "");
   const absl::StatusOr<pb::StatusReply> status = Parsed<pb::StatusReply>(answer);
   if (!status.ok()) co_return Failure(status.status());
   const absl::StatusOr<NodeStatus> node = client::ToRecord(*status);
   if (!node.ok()) co_return Failure(node.status());
+  const uint64_t policy_version = PolicyVersionIn(*status);
+  const absl::StatusOr<std::vector<LockRecord>> locks =
+      co_await LookForContended(asker, policy_version);
+  if (absl::IsPermissionDenied(locks.status())) co_return Failure(locks.status());
   Json contended = Json::array();
-  for (const LockRecord& lock : contended_) contended.push_back(ToJson(lock));
+  if (locks.ok()) {
+    for (const LockRecord& lock : *locks) contended.push_back(ToJson(lock));
+  }
   co_return JsonResponse({{"node", ToJson(*node)},
                           {"followers", FollowersToJson(answer.insight)},
                           {"contended", std::move(contended)},

@@ -1,6 +1,7 @@
 // Site: what each page of the HTTP port says, made of the node's answers.
 //
 // All reads are of this node's own state, whatever its role, in steps that the loop hardly notices.
+// They are made with the visitor's credentials, so the node's gate decides what is shown.
 //
 // Threading: HTTP thread only.
 #ifndef LOCKD_SERVER_HTTP_SITE_H_
@@ -10,7 +11,9 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/status/statusor.h"
@@ -28,6 +31,13 @@ struct SiteOptions {
   std::chrono::milliseconds contended_age{5'000};
 };
 
+struct Visit {
+  std::string method;
+  std::string target;
+  std::string authorization{};  // the value of that header
+  node::Credentials asker{};    // what the connection says
+};
+
 class Site {
  public:
   // `questions` outlives this.
@@ -35,7 +45,7 @@ class Site {
       : questions_(*questions), options_(options) {}
 
   // Whatever is asked, and whatever is wrong with it.
-  [[nodiscard]] boost::asio::awaitable<Response> Respond(std::string method, std::string target);
+  [[nodiscard]] boost::asio::awaitable<Response> Respond(Visit visit);
 
  private:
   using Clock = std::chrono::steady_clock;
@@ -44,22 +54,30 @@ class Site {
     uint64_t next_cursor = 0;  // zero: there are no more
   };
 
-  boost::asio::awaitable<Response> Health();
-  boost::asio::awaitable<Response> Live();
-  boost::asio::awaitable<Response> Metrics();
-  boost::asio::awaitable<Response> Locks(std::string prefix, uint64_t cursor);
-  boost::asio::awaitable<Response> Explain(std::string name);
-  boost::asio::awaitable<Response> Overview();
+  // Outlives the call that it is given to.
+  using Asker = const node::Credentials*;
+  struct Contended {
+    std::vector<LockRecord> locks;  // most waiters first
+    Clock::time_point at;           // when somebody began to look
+  };
 
-  boost::asio::awaitable<absl::StatusOr<LockPage>> ReadLocks(std::string prefix, uint64_t cursor,
-                                                             size_t count_max);
-  // Brings contended_ up to date, unless it is fresh or somebody else does it.
-  boost::asio::awaitable<void> LookForContended();
+  boost::asio::awaitable<Response> Show(Asker asker, Route route);
+  boost::asio::awaitable<Response> Health(Asker asker);
+  boost::asio::awaitable<Response> Live(Asker asker);
+  boost::asio::awaitable<Response> Metrics(Asker asker);
+  boost::asio::awaitable<Response> Locks(Asker asker, std::string prefix, uint64_t cursor);
+  boost::asio::awaitable<Response> Explain(Asker asker, std::string name);
+  boost::asio::awaitable<Response> Overview(Asker asker);
+
+  boost::asio::awaitable<absl::StatusOr<LockPage>> ReadLocks(Asker asker, std::string prefix,
+                                                             uint64_t cursor, size_t count_max);
+  // What was found for the same asker under the same policy a moment ago, or else a new look.
+  boost::asio::awaitable<absl::StatusOr<std::vector<LockRecord>>> LookForContended(
+      Asker asker, uint64_t policy_version);
 
   Questions& questions_;
   const SiteOptions options_;
-  std::vector<LockRecord> contended_;  // most waiters first
-  Clock::time_point contended_at_;     // when somebody last began to look
+  std::map<std::string, Contended> contended_;  // by policy and asker
 };
 
 }  // namespace lockd::http

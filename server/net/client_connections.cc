@@ -4,6 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "protocol/lock.pb.h"
+#include "server/net/listener.h"
 
 namespace lockd::net {
 
@@ -46,19 +47,33 @@ void ClientConnections::Admit(SecuredSocket socket) {
     reason.set_code(pb::ERROR_CODE_PROTOCOL);
     reason.set_message(
         "this node serves only clients with a certificate: give --certificate and --key, or set "
-        "LOCKD_CERTIFICATE and LOCKD_KEY");
+        "LOCKD_CERTIFICATE and LOCKD_KEY (for a token alone, lockd needs --client-certificates "
+        "optional)");
   }
   if (!reason.message().empty()) {
     Refuse(std::move(socket), reason);
     return;
   }
   const uint64_t id = next_id_++;
+  node_->OnClientConnected(ConnectionId(id), CredentialsOf(socket));
   auto connection = std::make_shared<FrameConnection>(
       std::move(socket.socket), id, limits_.connection, read_buffer_, this, open_sockets_);
   connections_.emplace(id, connection);
-  node_->OnClientConnected(ConnectionId(id));
   connection->Start(std::move(socket.codec), std::move(socket.early));
   on_input_();
+}
+
+node::Credentials ClientConnections::CredentialsOf(const SecuredSocket& socket) const {
+  node::Credentials credentials{.address = RemoteAddressOf(socket.socket)};
+  if (socket.codec == nullptr) return credentials;
+  const tls::TlsPeer& peer = socket.codec->peer();
+  const std::string cluster = peer.cluster_name();
+  credentials.is_encrypted = true;
+  credentials.certificate_name = peer.common_name;
+  credentials.is_node =
+      peer.is_node() && (cluster.empty() || cluster == handshakes_->settings().cluster_name);
+  credentials.node_id = NodeId{peer.node_id()};
+  return credentials;
 }
 
 void ClientConnections::Refuse(SecuredSocket socket, const pb::Reason& reason) {

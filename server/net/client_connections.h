@@ -61,6 +61,7 @@ class ClientConnections final : public FrameConnectionHandler {
   size_t FrameBytesMax(FrameConnection& connection) override;
 
   void Admit(SecuredSocket socket);
+  [[nodiscard]] node::Credentials CredentialsOf(const SecuredSocket& socket) const;
   void Refuse(SecuredSocket socket, const pb::Reason& reason);
 
   const ClientLimits limits_;

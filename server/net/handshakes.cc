@@ -14,6 +14,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "server/net/listener.h"
 
 namespace lockd::net {
 
@@ -68,6 +69,7 @@ class Handshakes::Attempt : public std::enable_shared_from_this<Attempt> {
     const std::shared_ptr<Attempt> self = shared_from_this();
     --*owner->open_sockets_;
     timer_.cancel();
+    if (!address_.empty()) owner->Count(result);  // else it never began to speak TLS
     if (absl::IsUnauthenticated(result.status())) owner->NoteFailure(address_, result.status());
     error_code ignored;
     if (!result.ok()) socket_.close(ignored);
@@ -161,11 +163,7 @@ class Handshakes::Attempt : public std::enable_shared_from_this<Attempt> {
   void Compute() {
     EndWaiting();
     if (!is_client_ && codec_ == nullptr) WatchForEnd();
-    if (address_.empty()) {
-      error_code ignored;
-      const tcp::endpoint remote = socket_.remote_endpoint(ignored);
-      address_ = absl::StrCat(remote.address().to_string(), ":", remote.port());
-    }
+    if (address_.empty()) address_ = RemoteAddressOf(socket_);
     asio::post(owner_->work_, [self = shared_from_this(), codec = std::move(codec_),
                                bytes = std::exchange(received_, {})]() mutable {
       Step step{std::move(codec)};
@@ -319,6 +317,11 @@ void Handshakes::CloseAll() {
   }
 }
 
+void Handshakes::Count(const absl::StatusOr<SecuredSocket>& result) {
+  ++(result.ok() ? counts_.completed : counts_.failed);
+  if (result.ok() && result->codec->is_resumed()) ++counts_.resumed;
+}
+
 void Handshakes::NoteFailure(const std::string& address, const absl::Status& status) {
   const auto now = std::chrono::steady_clock::now();
   if (now < silent_until_) {
@@ -327,8 +330,10 @@ void Handshakes::NoteFailure(const std::string& address, const absl::Status& sta
   }
   silent_until_ = now + kNotePause;
   const uint64_t untold = std::exchange(untold_failures_, 0);
-  on_note_({true, absl::StrCat("no TLS with ", address, ": it ", std::string(status.message()),
-                               untold == 0 ? "" : absl::StrCat(" (and ", untold, " more)"))});
+  on_note_({true,
+            absl::StrCat("no TLS with ", address, ": it ", std::string(status.message()),
+                         untold == 0 ? "" : absl::StrCat(" (and ", untold, " more)")),
+            {{"peer", address}, {"reason", std::string(status.message())}}});
 }
 
 }  // namespace lockd::net

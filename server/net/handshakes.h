@@ -66,6 +66,12 @@ class Handshakes {
   void CloseAll();
 
   [[nodiscard]] const TlsSettings& settings() const { return identity_->settings(); }
+  struct Counts {
+    uint64_t completed = 0;
+    uint64_t resumed = 0;  // of these, by a ticket
+    uint64_t failed = 0;
+  };
+  [[nodiscard]] const Counts& counts() const { return counts_; }
 
  private:
   class Attempt;
@@ -75,6 +81,7 @@ class Handshakes {
   // False: none can go.
   bool MakeRoom();
   void Refuse(boost::asio::ip::tcp::socket socket, OnDone on_done);
+  void Count(const absl::StatusOr<SecuredSocket>& result);
   // At most one in kNotePause.
   void NoteFailure(const std::string& address, const absl::Status& status);
 
@@ -90,6 +97,7 @@ class Handshakes {
   std::map<uint64_t, std::shared_ptr<Attempt>> attempts_;  // by age
   std::chrono::steady_clock::time_point silent_until_;
   uint64_t untold_failures_ = 0;
+  Counts counts_;
 
   boost::asio::io_context work_;
   boost::asio::executor_work_guard<boost::asio::io_context::executor_type> has_work_;

@@ -9,70 +9,60 @@
 namespace lockd::net {
 namespace {
 
+// Of an Error or a Reason.
+template <typename Refusal>
 absl::Status StatusOf(absl::string_view payload) {
-  pb::Error error;
-  LOCKD_CHECK(error.ParseFromArray(payload.data(), static_cast<int>(payload.size())),
+  Refusal refusal;
+  LOCKD_CHECK(refusal.ParseFromArray(payload.data(), static_cast<int>(payload.size())),
               "the node's own error is malformed");
-  return error.code() == pb::ERROR_CODE_INVALID_ARGUMENT
-             ? absl::InvalidArgumentError(error.message())
-             : absl::UnavailableError(error.message());
+  switch (refusal.code()) {
+    case pb::ERROR_CODE_INVALID_ARGUMENT:
+      return absl::InvalidArgumentError(refusal.message());
+    case pb::ERROR_CODE_PERMISSION_DENIED:
+      return absl::PermissionDeniedError(refusal.message());
+    default:
+      return absl::UnavailableError(refusal.message());
+  }
+}
+
+absl::StatusOr<std::string> ReplyIn(const FrameView& frame) {
+  if (frame.header.opcode == Opcode::kReason) return StatusOf<pb::Reason>(frame.payload);
+  if ((frame.header.flags & kFlagError) != 0) return StatusOf<pb::Error>(frame.payload);
+  return std::string(frame.payload);
 }
 
 }  // namespace
 
-void InnerClient::Ask(Opcode opcode, absl::string_view request, OnReply on_reply) {
-  if (!is_connected_) Connect();
-  last_request_id_ = NextRequestId(last_request_id_);
-  waiting_.emplace(last_request_id_, std::move(on_reply));
-  node_->OnClientFrame(kConnection, {.header = {.opcode = opcode, .request_id = last_request_id_},
-                                     .payload = request});
-  on_input_();
-}
-
-void InnerClient::Connect() {
-  is_connected_ = true;
-  node_->OnClientConnected(kConnection);
+void InnerClient::Ask(node::Credentials asker, Opcode opcode, absl::string_view request,
+                      OnReply on_reply) {
+  const node::ConnectionId connection = ++next_;
+  waiting_.emplace(connection, std::move(on_reply));
+  node_->OnClientConnected(connection, std::move(asker));
   pb::ClientHello hello;
   hello.set_magic(kClientMagic);
   hello.set_version_min(kProtocolVersionMin);
   hello.set_version_max(kProtocolVersionMax);
+  hello.set_features(kClientFeatureDenials);
   node_->OnClientFrame(
-      kConnection, {.header = {.opcode = Opcode::kHello}, .payload = hello.SerializeAsString()});
+      connection, {.header = {.opcode = Opcode::kHello}, .payload = hello.SerializeAsString()});
+  node_->OnClientFrame(connection,
+                       {.header = {.opcode = opcode, .request_id = 1}, .payload = request});
+  on_input_();
 }
 
 void InnerClient::Carry(const node::ClientOutput& output) {
   FrameDecoder decoder(kClientFrameBytesMax);
   decoder.Feed(output.bytes);
   FrameView frame;
-  while (decoder.Next(&frame) == FrameDecoder::Result::kFrame) OnFrame(frame);
+  while (decoder.Next(&frame) == FrameDecoder::Result::kFrame) {
+    const auto waiting = waiting_.find(output.connection);
+    if (waiting == waiting_.end() || frame.header.opcode == Opcode::kHello) continue;
+    const OnReply on_reply = std::move(waiting->second);
+    waiting_.erase(waiting);
+    node_->OnClientClosed(output.connection);
+    on_reply(ReplyIn(frame));
+  }
   LOCKD_CHECK(decoder.status().ok(), decoder.status().message());
-  if (output.close) FailAll();
-}
-
-void InnerClient::OnFrame(const FrameView& frame) {
-  if (frame.header.opcode == Opcode::kReason) {
-    pb::Reason reason;
-    if (reason.ParseFromArray(frame.payload.data(), static_cast<int>(frame.payload.size()))) {
-      reason_ = reason.message();
-    }
-    return;
-  }
-  const auto waiting = waiting_.find(frame.header.request_id);
-  if (waiting == waiting_.end()) return;  // the answer to the hello
-  const OnReply on_reply = std::move(waiting->second);
-  waiting_.erase(waiting);
-  if ((frame.header.flags & kFlagError) != 0) {
-    on_reply(StatusOf(frame.payload));
-  } else {
-    on_reply(std::string(frame.payload));
-  }
-}
-
-void InnerClient::FailAll() {
-  is_connected_ = false;
-  for (const auto& [id, on_reply] : std::exchange(waiting_, {})) {
-    on_reply(absl::UnavailableError(reason_));
-  }
 }
 
 }  // namespace lockd::net

@@ -1,7 +1,8 @@
 // InnerClient: a client of the node within its own process. It asks what clients ask, by the same
 // requests, so that the node has one way to answer, and one to refuse.
 //
-// There is no socket: requests go into the node, replies come out of its actions.
+// There is no socket: requests go into the node, replies come out of its actions. Each question has
+// a connection of its own, with the credentials of whoever wants to know.
 //
 // Threading: loop only.
 #ifndef LOCKD_SERVER_NET_INNER_CLIENT_H_
@@ -22,11 +23,10 @@ namespace lockd::net {
 
 class InnerClient {
  public:
-  // Sockets count up from 1.
-  static constexpr node::ConnectionId kConnection{UINT64_MAX};
+  [[nodiscard]] static bool Owns(node::ConnectionId connection) { return connection >= kFirst; }
 
   // The payload of the reply. Unavailable: why the node does not answer that now; InvalidArgument:
-  // what is wrong with the request.
+  // what is wrong with the request; PermissionDenied: by the policy.
   using OnReply = std::function<void(absl::StatusOr<std::string>)>;
 
   // `node` outlives this. `on_input` tells the runner that the node has something to say.
@@ -35,21 +35,18 @@ class InnerClient {
 
   // `request`: the payload of a frame with this opcode. `on_reply` is called once, from a later
   // turn; not at all when the process ends before.
-  void Ask(Opcode opcode, absl::string_view request, OnReply on_reply);
-  // What the node has for kConnection.
+  void Ask(node::Credentials asker, Opcode opcode, absl::string_view request, OnReply on_reply);
+  // What the node has for a connection that this owns.
   void Carry(const node::ClientOutput& output);
 
  private:
-  void Connect();
-  void OnFrame(const FrameView& frame);
-  void FailAll();
+  // Sockets count up from 1.
+  static constexpr node::ConnectionId kFirst{uint64_t{1} << 63};
 
   node::Node* const node_;
   const std::function<void()> on_input_;
-  bool is_connected_ = false;
-  uint32_t last_request_id_ = 0;
-  absl::btree_map<uint32_t, OnReply> waiting_;
-  std::string reason_;  // why the node closes the connection
+  node::ConnectionId next_ = kFirst;
+  absl::btree_map<node::ConnectionId, OnReply> waiting_;
 };
 
 }  // namespace lockd::net

@@ -91,4 +91,10 @@ void Listener::Accept() {
   });
 }
 
+std::string RemoteAddressOf(const boost::asio::ip::tcp::socket& socket) {
+  boost::system::error_code ignored;
+  const boost::asio::ip::tcp::endpoint remote = socket.remote_endpoint(ignored);
+  return HostPort{remote.address().to_string(), remote.port()}.ToString();
+}
+
 }  // namespace lockd::net

@@ -18,6 +18,9 @@
 
 namespace lockd::net {
 
+// HOST:PORT of the other end, for people.
+[[nodiscard]] std::string RemoteAddressOf(const boost::asio::ip::tcp::socket& socket);
+
 class Listener {
  public:
   using OnAccepted = std::function<void(boost::asio::ip::tcp::socket)>;

@@ -225,6 +225,7 @@ void NodeRunner::RunTurn() {
 
 void NodeRunner::CarryOut(node::NodeActions actions) {
   for (const node::NodeNote& note : actions.notes) callbacks_.on_note(note);
+  for (const node::Fields& line : actions.audit) callbacks_.on_audit(line);
   if (actions.fatal) {
     SendOwed(owed_.size());  // what was said before, such as that this node has been removed
     // One that is just being finished would escape being set aside.
@@ -250,7 +251,7 @@ void NodeRunner::CarryOut(node::NodeActions actions) {
 
 void NodeRunner::SendOwed(size_t sends_max) {
   for (; sends_max > 0 && !owed_.empty(); --sends_max) {
-    if (owed_.front().connection == InnerClient::kConnection) {
+    if (InnerClient::Owns(owed_.front().connection)) {
       inner_client_->Carry(owed_.front());
     } else {
       clients_->Carry(std::move(owed_.front()));
@@ -294,6 +295,13 @@ void NodeRunner::RefreshMetrics() {
   metrics.Set("rss_bytes", ResidentBytes());
   metrics.Set("process_cpu_us", ProcessCpuUs());
   metrics.Set("client_connections", clients_->size());
+  if (callbacks_.on_measure) callbacks_.on_measure(metrics);
+  if (identity_ == nullptr) return;
+  const Handshakes::Counts& clients = client_handshakes_->counts();
+  const Handshakes::Counts& peers = peer_handshakes_->counts();
+  metrics.Set("tls_handshakes", clients.completed + peers.completed);
+  metrics.Set("tls_resumptions", clients.resumed);
+  metrics.Set("tls_failures", clients.failed + peers.failed);
 }
 
 void NodeRunner::OnDiskMeasured(const absl::StatusOr<uint64_t>& free_bytes) {

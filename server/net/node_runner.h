@@ -65,6 +65,10 @@ class NodeRunner {
     std::function<void(const node::Fatal&)> on_fatal;
     // Once: the node leads and serves, or follows a leader.
     std::function<void()> on_ready{};
+    // Needed if the node audits.
+    std::function<void(const node::Fields&)> on_audit{};
+    // Now and then: for what the rest of the process counts.
+    std::function<void(MetricValues&)> on_measure{};
   };
 
   // `io` and `file_system` outlive the runner.
@@ -78,6 +82,10 @@ class NodeRunner {
   [[nodiscard]] absl::Status Listen();
   [[nodiscard]] const Listener& client_listener() const { return client_listener_; }
   [[nodiscard]] const Listener& peer_listener() const { return peer_listener_; }
+  // Null: plain TCP.
+  [[nodiscard]] const TlsIdentity* identity() const { return identity_.get(); }
+  // Zero before Start.
+  [[nodiscard]] raft::Term term() const { return node_ ? node_->raft().term() : raft::Term{}; }
 
   // Takes the node over and begins to serve.
   void Start(std::unique_ptr<node::Node> node, storage::FileSystem* file_system,

@@ -34,7 +34,7 @@ TlsIdentity::Reading TlsIdentity::Read(const TlsSettings& settings, const tls::T
 absl::Status TlsIdentity::Load() {
   Reading reading = Read(settings_, {});
   texts_ = std::move(reading.texts);
-  context_ = std::move(reading.context);
+  Use(std::move(reading.context));
   return reading.status;
 }
 
@@ -80,7 +80,7 @@ void TlsIdentity::OnRead(Reading reading, bool is_asked) {
   }
   trouble_.clear();
   if (reading.context == nullptr) return;
-  context_ = std::move(reading.context);
+  Use(std::move(reading.context));
   texts_ = std::move(reading.texts);
   on_note_({false, absl::StrCat("new connections use the changed certificate ",
                                 settings_.files.certificate)});

@@ -19,8 +19,11 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <utility>
 
+#include "absl/base/thread_annotations.h"
 #include "absl/status/status.h"
+#include "protocol/base/mutex.h"
 #include "protocol/tls/tls_context.h"
 #include "server/node/types.h"
 
@@ -52,7 +55,11 @@ class TlsIdentity {
   void Stop();
 
   [[nodiscard]] const TlsSettings& settings() const { return settings_; }
-  [[nodiscard]] const std::shared_ptr<tls::TlsContext>& context() const { return context_; }
+  // Any thread.
+  [[nodiscard]] std::shared_ptr<tls::TlsContext> context() const {
+    const MutexLock lock(&mutex_);
+    return context_;
+  }
 
  private:
   struct Reading {
@@ -65,6 +72,10 @@ class TlsIdentity {
   void Look(bool is_asked);
   void OnRead(Reading reading, bool is_asked);
   void LookLater();
+  void Use(std::shared_ptr<tls::TlsContext> context) {
+    const MutexLock lock(&mutex_);
+    context_ = std::move(context);
+  }
 
   boost::asio::io_context* const io_;
   const TlsSettings settings_;
@@ -73,7 +84,8 @@ class TlsIdentity {
   boost::asio::thread_pool reader_{1};
   std::shared_ptr<bool> is_alive_ = std::make_shared<bool>(true);
 
-  std::shared_ptr<tls::TlsContext> context_;
+  mutable Mutex mutex_;
+  std::shared_ptr<tls::TlsContext> context_ ABSL_GUARDED_BY(mutex_);
   tls::TlsTexts texts_;   // of context_
   std::string trouble_;   // with the last reading
   bool is_told_ = false;  // ... and everybody knows

@@ -13,6 +13,11 @@ lockd_library(lockd_node
     node_snapshots.cc
     outbox.cc
     timing.cc
+    access/caller.cc
+    access/gate.cc
+    access/journal.cc
+    access/message_fields.cc
+    access/policy_changes.cc
     members/configurations.cc
     members/feature_levels.cc
     members/founding_search.cc
@@ -49,4 +54,4 @@ lockd_library(lockd_node
     watches/watch_page.cc
     watches/watch_requests.cc
     watches/watches.cc
-  DEPS lockd_raft lockd_state lockd_protocol absl::btree absl::flat_hash_map absl::str_format)
+  DEPS lockd_raft lockd_state lockd_protocol lockd_tls absl::btree absl::flat_hash_map absl::str_format)

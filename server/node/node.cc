@@ -12,8 +12,8 @@ Node::Node(NodeOptions options, raft::RecoveredLog recovered, LocalTime now,
                                    std::move(snapshots))) {}
 Node::~Node() = default;
 
-void Node::OnClientConnected(ConnectionId connection) {
-  impl_->connections.OnConnected(connection);
+void Node::OnClientConnected(ConnectionId connection, Credentials credentials) {
+  impl_->connections.OnConnected(connection, std::move(credentials));
 }
 void Node::OnClientFrame(ConnectionId connection, const FrameView& frame) {
   impl_->OnClientFrame(connection, frame);
@@ -99,8 +99,8 @@ MetricValues& Node::metrics() {
   return impl_->context.metrics;
 }
 
-Insight Node::insight() const {
-  return impl_->insight();
+Insight Node::insight(const Credentials& asker) const {
+  return impl_->insight(asker);
 }
 
 const raft::Raft& Node::raft() const {

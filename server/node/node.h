@@ -35,6 +35,7 @@
 #include "protocol/base/time.h"
 #include "protocol/frame.h"
 #include "protocol/metrics.h"
+#include "server/node/access/credentials.h"
 #include "server/node/insight.h"
 #include "server/node/types.h"
 #include "server/state/lock_database.h"
@@ -51,7 +52,7 @@ class Node {
   Node& operator=(const Node&) = delete;
 
   // -- client port --
-  void OnClientConnected(ConnectionId connection);
+  void OnClientConnected(ConnectionId connection, Credentials credentials = {});
   void OnClientFrame(ConnectionId connection, const FrameView& frame);
   // The byte stream was not frames (FrameDecoder's error): answered with a reason frame and close.
   void OnClientGarbage(ConnectionId connection, const absl::Status& error);
@@ -108,7 +109,8 @@ class Node {
 
   // What the driver measures goes in here and is shown with the node's own.
   [[nodiscard]] MetricValues& metrics();
-  [[nodiscard]] Insight insight() const;
+  // With the locks that the asker may read.
+  [[nodiscard]] Insight insight(const Credentials& asker) const;
 
   // -- for checks (simulator, tests) and the driver's health line --
   // The others that it keeps a link to, ascending.

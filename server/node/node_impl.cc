@@ -142,6 +142,10 @@ void Node::Impl::OnPeerFrame(PeerLinkId link, const FrameView& frame) {
     OnDigestMessage(*digest);
     return;
   }
+  if (const auto* offered = std::get_if<OverrideMessage>(&*received)) {
+    policy_changes_.OnOverride(*offered);
+    return;
+  }
   auto& message = std::get<raft::Message>(*received);
   leader_watch_.OnHeard(message.from, now_);
   const Freshness::Sign sign = Freshness::SignOf(message);
@@ -241,10 +245,12 @@ void Node::Impl::OnTime(LocalTime now, WallTime wall_now) {
   NoteWaiting();
 }
 
-Insight Node::Impl::insight() const {
+Insight Node::Impl::insight(const Credentials& asker) const {
   Insight insight{.latencies = context.latencies, .followers = {}, .last_lost = {}};
-  const std::deque<pb::LockEvent>& lost = watches_.tally().last_lost();
-  insight.last_lost.assign(lost.begin(), lost.end());
+  const Caller caller(context.database->policy(), asker);
+  for (const pb::LockEvent& event : watches_.tally().last_lost()) {
+    if (caller.rights().Allow(Verb::kRead, event.lock_id())) insight.last_lost.push_back(event);
+  }
   if (!raft().is_leader()) return insight;
   for (const state::Member& peer : context.formation.peers()) {
     const raft::Index matched = raft().MatchIndexOf(peer.node_id);
@@ -271,6 +277,7 @@ void Node::Impl::Pump() {
     FollowConfigurations();
     CheckLeadership();  // what was applied may have made it serve
     commands_.ReportDisconnects();
+    policy_changes_.OnTime(now_);
     sender_.OnTime(now_);
     Propose();
     const auto take_write = writes_.empty() ? raft::TakeWrite::kYes : raft::TakeWrite::kNo;
@@ -357,6 +364,7 @@ void Node::Impl::Apply(const raft::Entry& entry) {
   // Also what the last leader has proposed, and this one commits.
   if (leads() && entry.index > told_through_) {
     NoteOperators(payload, result, *context.database, &context.outbox);
+    connections.journal().OnApplied(entry.index, result.changes);
   }
   watches_.OnApplied(entry.index, std::move(result.changes));
 }

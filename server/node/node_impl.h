@@ -22,6 +22,8 @@
 #include "protocol/base/ids.h"
 #include "protocol/base/time.h"
 #include "protocol/frame.h"
+#include "server/node/access/gate.h"
+#include "server/node/access/policy_changes.h"
 #include "server/node/cluster_clock.h"
 #include "server/node/context.h"
 #include "server/node/group_commit.h"
@@ -75,7 +77,7 @@ class Node::Impl {
   void OnTime(LocalTime now, WallTime wall_now);
   void OnStop();
   [[nodiscard]] NodeActions TakeActions();
-  [[nodiscard]] Insight insight() const;
+  [[nodiscard]] Insight insight(const Credentials& asker) const;
 
   NodeContext context;
   ClientLinks connections{context};
@@ -161,23 +163,25 @@ class Node::Impl {
   GroupCommit group_commit_{context.options};
   PendingRequests pending_;
   Freshness freshness_;
-  Reads reads_{context, connections};
+  Gate gate_{context, connections};
+  Reads reads_{context, connections, gate_};
   HandOver hand_over_{context, connections, peer_links};
   MemberChanges member_changes_{context, connections, hand_over_};
   FeatureLevels feature_levels_{context, connections};
   SettingChanges setting_changes_{context, connections};
   SnapshotTaker taker_{context};
-  SnapshotBackup backup_{context, connections, taker_};
+  SnapshotBackup backup_{context, connections, gate_, taker_};
   Answers answers_{context, connections};
   CommandRequests commands_{context, connections, answers_, group_commit_, keep_alives_};
+  PolicyChanges policy_changes_{context, connections, peer_links, commands_, group_commit_};
   StatusRequests status_{context, connections, feature_levels_};
   Watches watches_;
-  WatchRequests watch_requests_{context, connections, watches_};
+  WatchRequests watch_requests_{context, connections, gate_, watches_};
   RequestRouter<CommandRequests, Reads, HandOver, MemberChanges, FeatureLevels, SettingChanges,
-                SnapshotBackup, StatusRequests, WatchRequests>
-      router_{context,          connections, keep_alives_,    commands_,
-              reads_,           hand_over_,  member_changes_, feature_levels_,
-              setting_changes_, backup_,     status_,         watch_requests_};
+                SnapshotBackup, StatusRequests, WatchRequests, PolicyChanges>
+      router_{context, connections, gate_,           keep_alives_,    commands_,
+              reads_,  hand_over_,  member_changes_, feature_levels_, setting_changes_,
+              backup_, status_,     watch_requests_, policy_changes_};
 
   // The state is loaded from its snapshot, if there is one, and has the membership; else that is
   // looked for in the log.

@@ -50,8 +50,13 @@ class Outbox {
     actions_.snapshot_jobs.push_back(std::move(job));
   }
   void Discard(node::Discard state) { actions_.discards.push_back(std::move(state)); }
-  void Note(std::string text) { actions_.notes.push_back({false, std::move(text)}); }
-  void Warn(std::string text) { actions_.notes.push_back({true, std::move(text)}); }
+  void Note(std::string text, Fields fields = {}) {
+    actions_.notes.push_back({false, std::move(text), std::move(fields)});
+  }
+  void Warn(std::string text, Fields fields = {}) {
+    actions_.notes.push_back({true, std::move(text), std::move(fields)});
+  }
+  void Audit(Fields line) { actions_.audit.push_back(std::move(line)); }
   // The first reason to end counts.
   void Die(int exit_status, std::string message) {
     Die({.exit_status = exit_status, .message = std::move(message)});

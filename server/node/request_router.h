@@ -1,5 +1,5 @@
-// RequestRouter: a client's frame after the hello becomes a message, and goes to the part of the
-// node that answers it.
+// RequestRouter: a client's frame after the hello becomes a message, passes the gate, and goes to
+// the part of the node that answers it.
 //
 // That is the one part which has a function `On(const RequestRef&, const Request&)` for this kind
 // of request; it may want the weight of the request as a third argument. A kind of request that
@@ -20,6 +20,7 @@
 #include "protocol/frame.h"
 #include "protocol/frame_kinds.h"
 #include "protocol/lock.pb.h"
+#include "server/node/access/gate.h"
 #include "server/node/context.h"
 #include "server/node/requests/client_links.h"
 #include "server/node/requests/keep_alive_collector.h"
@@ -42,9 +43,13 @@ template <typename... Parts>
 class RequestRouter {
  public:
   // All must outlive this.
-  RequestRouter(const NodeContext& context, ClientLinks& links,
+  RequestRouter(const NodeContext& context, ClientLinks& links, Gate& gate,
                 const KeepAliveCollector& keep_alives, Parts&... parts)
-      : context_(context), links_(links), keep_alives_(keep_alives), parts_(parts...) {}
+      : context_(context),
+        links_(links),
+        gate_(gate),
+        keep_alives_(keep_alives),
+        parts_(parts...) {}
 
   // Its opcode is a request other than the hello.
   void OnRequest(ConnectionId connection, const FrameView& frame) {
@@ -87,6 +92,7 @@ class RequestRouter {
                         "the request has fields that this node does not know");
       return;
     }
+    if (!gate_.Admits(frame, &request, &wire)) return;
     static_assert((Takes<Parts, Request> + ...) == 1);
     std::apply([&](Parts&... parts) { (Offer(parts, request, wire, frame.payload.size()), ...); },
                parts_);
@@ -104,16 +110,17 @@ class RequestRouter {
     if constexpr (requires { wire.mutation(); }) {
       if (has_own(wire.mutation())) return true;
     }
-    if constexpr (requires { wire.also(); }) {
-      if (std::any_of(wire.also().begin(), wire.also().end(), has_own)) return true;
-    }
-    if constexpr (requires { wire.waited_for_by(); }) {
-      if (std::any_of(wire.waited_for_by().begin(), wire.waited_for_by().end(), has_own)) {
-        return true;
-      }
-    }
-    if constexpr (requires { wire.settings(); }) {
-      if (std::any_of(wire.settings().begin(), wire.settings().end(), has_own)) return true;
+    [[maybe_unused]] const auto any_has = [&](const auto& list) {
+      return std::any_of(list.begin(), list.end(), has_own);
+    };
+    if constexpr (std::is_same_v<Request, pb::AcquireRequest>) {
+      return any_has(wire.also()) || any_has(wire.waited_for_by());
+    } else if constexpr (std::is_same_v<Request, pb::ChangeSettingsRequest>) {
+      return any_has(wire.settings());
+    } else if constexpr (std::is_same_v<Request, pb::SetPolicyRequest>) {
+      const pb::Policy& policy = wire.policy();
+      return has_own(policy) || any_has(policy.rules()) || any_has(policy.quotas()) ||
+             any_has(policy.tokens());
     }
     return false;
   }
@@ -129,6 +136,7 @@ class RequestRouter {
 
   const NodeContext& context_;
   ClientLinks& links_;
+  Gate& gate_;
   const KeepAliveCollector& keep_alives_;
   const std::tuple<Parts&...> parts_;
 };

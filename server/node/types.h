@@ -9,9 +9,11 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <variant>
 #include <vector>
 
+#include "absl/strings/string_view.h"
 #include "consensus/raft/types.h"
 #include "consensus/storage/log_job.h"
 #include "consensus/storage/snapshot_job.h"
@@ -51,6 +53,12 @@ inline constexpr size_t kAppendBytesMax = 128 * 1024;
 // which follows at once. An append or a piece of a snapshot for each of them may be above it.
 inline constexpr size_t kSendBytesPerTurn = 256 * 1024;
 
+enum class AuditLevel : uint8_t {
+  kOff,
+  kChanges,  // by operators; denials; ends of holds that were no release
+  kGrants,   // ... and each grant
+};
+
 struct NodeOptions {
   NodeId node_id;
   std::string cluster_name;
@@ -86,6 +94,10 @@ struct NodeOptions {
   // So long all members must have been able to follow before the leader raises the level by itself.
   int64_t feature_level_wait_ms = 24 * 3'600'000;
   uint64_t seed = 0;
+
+  // Becomes the cluster's policy, unless it has been that before.
+  std::optional<state::SetPolicy> policy_override;
+  AuditLevel audit = AuditLevel::kOff;
 
   // What the state of a node without a snapshot has drawn from its counter of ids and tokens: alike
   // on all members. Runs that are to cross 2^31 begin below it.
@@ -188,10 +200,14 @@ struct Fatal {
   std::optional<raft::Index> last_right = {};
 };
 
+// Keys and values of a line, for programs that read logs. Keys live for ever; values are any bytes.
+using Fields = std::vector<std::pair<absl::string_view, std::string>>;
+
 // What a log line or a trace may be made of; never changes behaviour.
 struct NodeNote {
   bool warning = false;
   std::string text;
+  Fields fields{};  // what the text says, too
 };
 
 struct NodeActions {
@@ -203,6 +219,7 @@ struct NodeActions {
   std::vector<storage::SnapshotJob> snapshot_jobs;  // likewise, among themselves
   std::vector<Discard> discards;                    // to be destroyed off the loop
   std::vector<NodeNote> notes;
+  std::vector<Fields> audit;  // lines of the audit log
   std::optional<Fatal> fatal;
   // After OnStop: all that the node still had to do is in these actions or was in earlier ones.
   bool has_stopped = false;

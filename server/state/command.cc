@@ -37,6 +37,7 @@ enum class CommandKind : uint8_t {
   kSetFeatureLevel = 67,
   kChangeMembers = 68,
   kRefound = 69,
+  kSetPolicy = 70,
 };
 
 // One list of fields for each struct, in the order of types.h. `T` is const when writing.
@@ -90,6 +91,7 @@ struct CommandFields {
       io.Number(c.ttl_ms);
       io.Number(c.grace_ms);
       io.Bytes(c.owner_id);
+      PrincipalTail(io, c.principal);
     } else if constexpr (std::is_same_v<C, AttachSession>) {
       io.Number(c.session);
       io.Bytes(c.nonce);
@@ -146,6 +148,9 @@ struct CommandFields {
       SettingsFields(io, c.settings);
     } else if constexpr (std::is_same_v<C, SetFeatureLevel>) {
       io.Level(c.feature_level);
+    } else if constexpr (std::is_same_v<C, SetPolicy>) {
+      PolicyFields(io, c.policy);
+      io.Number(c.file_hash);
     } else if constexpr (std::is_same_v<C, ChangeMembers>) {
       NumberList(io, c.voters);
       NumberList(io, c.outgoing);
@@ -213,6 +218,9 @@ CommandKind KindOf(const SetFeatureLevel&) {
 CommandKind KindOf(const ChangeMembers&) {
   return CommandKind::kChangeMembers;
 }
+CommandKind KindOf(const SetPolicy&) {
+  return CommandKind::kSetPolicy;
+}
 CommandKind KindOf(const Refound&) {
   return CommandKind::kRefound;
 }
@@ -263,6 +271,8 @@ bool DecodePayload(CommandKind kind, absl::string_view payload, Command* command
       return DecodeAs<SetFeatureLevel>(payload, command);
     case CommandKind::kChangeMembers:
       return DecodeAs<ChangeMembers>(payload, command);
+    case CommandKind::kSetPolicy:
+      return DecodeAs<SetPolicy>(payload, command);
     case CommandKind::kRefound:
       return DecodeAs<Refound>(payload, command);
   }

@@ -46,6 +46,7 @@ enum class DigestTag : uint64_t {
   // Since feature level 2: how holds have ended, and what an operator has ended.
   kHoldEnd,
   kRevokedAcquire,
+  kPolicy,  // once one was set
 };
 
 class Hasher {

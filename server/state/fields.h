@@ -166,6 +166,39 @@ void MemberFields(IO& io, T& m) {
 }
 
 template <typename IO, typename T>
+void PolicyFields(IO& io, T& policy) {
+  const auto texts = [&io](auto& list) { io.List(list, [&io](auto& text) { io.Bytes(text); }); };
+  io.List(policy.rules, [&](auto& rule) {
+    texts(rule.who);
+    io.List(rule.may, [&io](auto& verb) { io.Enum(verb); });
+    texts(rule.names);
+  });
+  io.List(policy.quotas, [&](auto& quota) {
+    texts(quota.who);
+    io.Number(quota.limits.sessions);
+    io.Number(quota.limits.locks);
+    io.Number(quota.limits.waiters);
+  });
+  io.List(policy.tokens, [&io](auto& token) {
+    io.Bytes(token.principal);
+    io.Bytes(token.sha256);
+  });
+}
+
+template <typename IO, typename T>
+void PolicyRecordFields(IO& io, T& record) {
+  PolicyFields(io, record.policy);
+  io.Number(record.version);
+  NumberList(io, record.used_overrides);
+}
+
+// Ends what it is in. What is anonymous has the bytes and the digest of feature level 1.
+template <typename IO, typename T>
+void PrincipalTail(IO& io, T& principal) {
+  io.Tail(principal, [&io](auto& name) { io.Bytes(name); });
+}
+
+template <typename IO, typename T>
 void ClaimFields(IO& io, T& claim) {
   auto& [name, mode, permits, of] = claim;
   io.Bytes(name);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <map>
 #include <optional>
 
 #include "absl/strings/str_cat.h"
@@ -345,6 +346,24 @@ std::string OutcomesFinal(const LockDatabase& db) {
   });
 }
 
+std::string CheckAccounts(const SessionTable& sessions) {
+  std::map<absl::string_view, Usage> counted;
+  for (uint32_t slot = 0; slot < sessions.slab().end_id(); ++slot) {
+    if (!sessions.slab().IsLive(slot)) continue;
+    const Session& session = sessions[slot];
+    Usage& usage = counted[*session.principal];
+    ++usage.records;
+    usage.sessions += session.ended ? 0 : 1;
+    usage.holds += session.holds;
+    usage.waiting_names += session.waiting_names;
+  }
+  if (counted.size() != sessions.accounts().size()) return "principals and accounts differ";
+  for (const auto& [principal, account] : sessions.accounts()) {
+    if (account.usage != counted[principal]) return absl::StrCat("the account \"", principal, "\"");
+  }
+  return "";
+}
+
 std::string CountersExact(const LockDatabase& db) {
   uint64_t ended = 0;
   uint64_t dependences = 0;
@@ -381,7 +400,7 @@ std::string CountersExact(const LockDatabase& db) {
   if (db.dependences().size() != dependences) {
     return absl::StrCat(db.dependences().size(), " dependences known, ", dependences);
   }
-  return "";
+  return CheckAccounts(db.sessions());
 }
 
 // What is wrong with a deadline that should be armed.

@@ -46,6 +46,12 @@ const char* LimitName(LimitKind limit) {
       return "waiters_per_session_max";
     case LimitKind::kValueBytesMax:
       return "value_bytes";
+    case LimitKind::kSessionsQuota:
+      return "quota.sessions";
+    case LimitKind::kLocksQuota:
+      return "quota.locks";
+    case LimitKind::kWaitersQuota:
+      return "quota.waiters";
   }
   LOCKD_UNREACHABLE("limit ", static_cast<int>(limit));
 }
@@ -234,7 +240,7 @@ LockView LockDatabase::GetLock(absl::string_view name) const {
 }
 
 uint64_t LockDatabase::ListLocks(absl::string_view prefix, uint64_t cursor, size_t count_max,
-                                 std::vector<LockView>* locks) const {
+                                 std::vector<LockView>* locks, const Rights* rights) const {
   // The cursor is a slab id: a lock keeps its record, hence its place, while it is held.
   const Slab<LockRecord>& slab = locks_.slab();
   const uint64_t end = std::min<uint64_t>(slab.end_id(), cursor + kListedRecordsMax);
@@ -242,6 +248,7 @@ uint64_t LockDatabase::ListLocks(absl::string_view prefix, uint64_t cursor, size
   for (; cursor < end && count < count_max; ++cursor) {
     const auto lock = static_cast<uint32_t>(cursor);
     if (!slab.IsLive(lock) || !absl::StartsWith(slab[lock].name.view(), prefix)) continue;
+    if (rights != nullptr && !rights->Allow(Verb::kRead, slab[lock].name.view())) continue;
     locks->push_back(ViewOf(lock));
     ++count;
   }
@@ -350,8 +357,8 @@ void LockDatabase::BeginSnapshot() {
   LOCKD_CHECK(snapshot_ == nullptr && !is_applying(), "a snapshot begins at a wrong moment");
   const ClusterRecord cluster{time_,          wall_time_, counter_,     cluster_id_,
                               feature_level_, settings_,  last_node_id_};
-  snapshot_ = std::make_unique<SnapshotWriter>(cluster, members_, digest(), &sessions_, &hold_ends_,
-                                               &locks_);
+  snapshot_ = std::make_unique<SnapshotWriter>(cluster, members_, *policy_, digest(), &sessions_,
+                                               &hold_ends_, &locks_);
   sessions_.set_snapshot(snapshot_.get());
   hold_ends_.set_snapshot(snapshot_.get());
   locks_.set_snapshot(snapshot_.get());
@@ -414,6 +421,7 @@ Digest LockDatabase::digest() const {
                 .Finish());
   }
   AddChangesTo(&sum);
+  sum.Add(policy_digest_);
   return sum.value();
 }
 

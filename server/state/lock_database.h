@@ -31,6 +31,7 @@
 #include "absl/status/status.h"
 #include "absl/strings/string_view.h"
 #include "protocol/base/ids.h"
+#include "protocol/base/policy.h"
 #include "protocol/base/time.h"
 #include "server/state/deadline_queue.h"
 #include "server/state/deadlocks.h"
@@ -68,9 +69,10 @@ class LockDatabase {
   // `count_max`, from `cursor` (0: the start).
   // Returns the next cursor, 0 at the end. Order is unspecified; a lock held during the whole
   // listing is seen exactly once. One call looks at a bounded number of records, so a page may be
-  // empty and not the last.
+  // empty and not the last. With `rights`, what they do not allow to read is passed over like any
+  // name with another prefix: not even the cursor tells of it.
   uint64_t ListLocks(absl::string_view prefix, uint64_t cursor, size_t count_max,
-                     std::vector<LockView>* locks) const;
+                     std::vector<LockView>* locks, const Rights* rights = nullptr) const;
   // The first of those that wait for this lock, in order.
   [[nodiscard]] std::vector<WaiterView> GetQueue(absl::string_view name, size_t count_max) const;
   uint64_t ListSessions(uint64_t cursor, size_t count_max,
@@ -78,6 +80,10 @@ class LockDatabase {
   [[nodiscard]] bool SessionIsLive(SessionId session) const;
   // Over, and kept for a while: what became of its requests can still be found out.
   [[nodiscard]] bool SessionHasEnded(SessionId session) const;
+  // Who has opened it; empty: anonymous, or no session.
+  [[nodiscard]] absl::string_view PrincipalOf(SessionId session) const;
+  // Whether this mutation has taken effect: a repeat only gets the reply.
+  [[nodiscard]] bool HasReply(SessionId session, Sequence sequence) const;
   // The session's disconnect grace; 0: none, or no live session.
   [[nodiscard]] int64_t SessionGraceMs(SessionId session) const;
   // Names that it holds or has reserved, and its waits; 0: none, or no session.
@@ -113,6 +119,10 @@ class LockDatabase {
   [[nodiscard]] uint32_t feature_level() const { return feature_level_; }
   [[nodiscard]] const Settings& settings() const { return settings_; }
   [[nodiscard]] const std::vector<Member>& members() const { return members_; }  // by node id
+  // Never null, and never changed: a new policy is another object.
+  [[nodiscard]] const std::shared_ptr<const PolicyRecord>& policy() const { return policy_; }
+  [[nodiscard]] bool has_policy() const { return !policy_->policy.is_none(); }
+  [[nodiscard]] bool IsOverrideUsed(uint64_t file_hash) const;
   // The highest id that any member ever had, zero before Bootstrap. Ids are not used again.
   [[nodiscard]] NodeId last_node_id() const { return last_node_id_; }
   // Whether apply would take this change now; if not, why. InvalidArgument: it makes no sense in
@@ -323,6 +333,14 @@ class LockDatabase {
   CommandResult Apply(const SetFeatureLevel& command);
   CommandResult Apply(const ChangeMembers& command);
 
+  // -- lock_database_policy.cc --
+  CommandResult Apply(const SetPolicy& command);
+  void AdoptPolicy(PolicyRecord record);
+  [[nodiscard]] bool HasAllItsSessions(const std::string& principal) const;
+  [[nodiscard]] const QuotaLimits& LimitsOf(const Session& session) const {
+    return session.account->LimitsUnder(*policy_, *session.principal);
+  }
+
   // -- refounding.cc --
   CommandResult Apply(const Refound& command);
   void EndForRefounding(uint32_t slot, ClusterTime delayed_until);
@@ -342,6 +360,8 @@ class LockDatabase {
   Settings settings_;
   std::vector<Member> members_;
   NodeId last_node_id_;
+  std::shared_ptr<const PolicyRecord> policy_ = std::make_shared<PolicyRecord>();
+  Digest policy_digest_;  // zero until one is set
 
   DigestSum digest_sum_;  // of sessions and locks; digest() adds the rest
   SessionTable sessions_{&digest_sum_};

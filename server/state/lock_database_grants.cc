@@ -30,9 +30,11 @@ AcquireResult LockDatabase::Granted(const Grant& grant) {
 
 LimitKind LockDatabase::HoldLimit(uint32_t slot, uint64_t names) const {
   if (locks_.hold_count() + names > settings_.locks_max) return LimitKind::kLocksMax;
-  if (sessions_[slot].holds + names > settings_.locks_per_session_max) {
+  const Session& session = sessions_[slot];
+  if (session.holds + names > settings_.locks_per_session_max) {
     return LimitKind::kLocksPerSessionMax;
   }
+  if (session.account->usage.holds + names > LimitsOf(session).locks) return LimitKind::kLocksQuota;
   return LimitKind::kNone;
 }
 
@@ -43,6 +45,9 @@ LimitKind LockDatabase::WaitLimit(uint32_t slot, uint64_t names) const {
   }
   if (session.waiting_names + session.outcomes.size() + names > settings_.waiters_per_session_max) {
     return LimitKind::kWaitersPerSessionMax;
+  }
+  if (session.account->usage.waiting_names + names > LimitsOf(session).waiters) {
+    return LimitKind::kWaitersQuota;
   }
   return LimitKind::kNone;
 }

@@ -42,6 +42,9 @@ CommandResult LockDatabase::Apply(const OpenSession& command) {
   uint32_t slot = sessions_.FindByNonce(command.nonce);
   if (slot != kNoRecord && sessions_[slot].IsLiveAt(time_)) {
     if (!sessions_[slot].IsRenewableAt(time_)) return Refused(Refusal::kSessionEnded);
+    const bool is_anothers =
+        sessions_[slot].principal && sessions_[slot].principal != command.principal;
+    if (is_anothers && has_policy()) return Refused(Refusal::kWrongSecret);
     const ClusterTime renewed = LeaseFromNow(sessions_[slot].ttl_ms);
     sessions_.Attach(slot, renewed);
     deadlines_.Move(sessions_[slot].deadline_handle, renewed);
@@ -54,6 +57,9 @@ CommandResult LockDatabase::Apply(const OpenSession& command) {
     if (live >= settings_.sessions_max ||
         live + sessions_.kept_count() >= 2 * settings_.sessions_max) {
       return Refused(Refusal::kLimit, LimitKind::kSessionsMax);
+    }
+    if (HasAllItsSessions(*command.principal)) {
+      return Refused(Refusal::kLimit, LimitKind::kSessionsQuota);
     }
     const SessionId id(NextNumber());
     slot = sessions_.Open(id, command, deadline);

@@ -3,6 +3,7 @@
 #include <variant>
 
 #include "protocol/base/check.h"
+#include "server/state/fields.h"
 #include "server/state/snapshot_writer.h"
 
 namespace lockd::state {
@@ -18,13 +19,14 @@ Nonce ToNonce(absl::string_view bytes) {
 // ---- Canonical bytes
 
 Digest SessionDigest(const Session& s) {
-  return Hasher(DigestTag::kSession)
-      .Word(s.id)
+  Hasher hasher(DigestTag::kSession);
+  hasher.Word(s.id)
       .Word(s.ttl_ms)
       .Word(s.grace_ms)
       .Bytes(absl::string_view(s.nonce.data(), s.nonce.size()))
-      .Bytes(s.owner_id)
-      .Finish();
+      .Bytes(s.owner_id);
+  PrincipalTail(hasher, s.principal);
+  return hasher.Finish();
 }
 
 Digest LeaseDigest(const Session& s) {
@@ -105,6 +107,7 @@ uint32_t SessionTable::Open(SessionId id, const OpenSession& command, ClusterTim
   s.id = id;
   s.nonce = ToNonce(command.nonce);
   s.owner_id = command.owner_id;
+  s.principal = command.principal;
   s.ttl_ms = command.ttl_ms;
   s.grace_ms = command.grace_ms;
   s.epoch = ConnectionEpoch(1);
@@ -117,6 +120,9 @@ uint32_t SessionTable::Insert(Session session) {
   Session& s = sessions_[slot];
   s = std::move(session);
   by_id_.Insert(s.id, slot);
+  s.account = &accounts_[*s.principal];
+  ++s.account->usage.records;
+  if (!s.ended) ++s.account->usage.sessions;
   if (s.ended) {
     ++kept_count_;
   } else if (const uint32_t* other = by_nonce_.Find(s.nonce);
@@ -185,6 +191,7 @@ void SessionTable::End(uint32_t slot, SessionEndReason reason, ClusterTime deadl
     s.kept_until = kept_until;
   });
   ++kept_count_;
+  --sessions_[slot].account->usage.sessions;
   EraseNonce(slot);
 }
 
@@ -219,6 +226,7 @@ void SessionTable::Forget(uint32_t slot) {
   digest_->Subtract(LeaseDigest(s));
   digest_->Subtract(AcknowledgedThroughDigest(s));
   by_id_.Erase(s.id);
+  if (--s.account->usage.records == 0) accounts_.erase(*s.principal);
   --kept_count_;
   sessions_.Free(slot);
 }

@@ -23,6 +23,7 @@
 #include "absl/strings/string_view.h"
 #include "protocol/base/ids.h"
 #include "protocol/base/time.h"
+#include "server/state/accounts.h"
 #include "server/state/digest.h"
 #include "server/state/index_map.h"
 #include "server/state/reply_window.h"
@@ -64,6 +65,7 @@ struct Session {
   SessionId id;
   Nonce nonce{};
   std::string owner_id;
+  Rare<std::string> principal;  // as in OpenSession
   int64_t ttl_ms = 0;
   int64_t grace_ms = 0;
   ConnectionEpoch epoch;
@@ -88,6 +90,7 @@ struct Session {
 
   uint32_t deadline_handle = kNoRecord;  // DeadlineQueue's; always armed
   std::unique_ptr<HoldMarks> marks;      // nullptr: none, as nearly always
+  Account* account = nullptr;            // of its principal, while it is in the table
 
   [[nodiscard]] ClusterTime effective_deadline() const {
     return std::min(deadline, grace_deadline);
@@ -168,9 +171,11 @@ class SessionTable {
   // Names that are held or reserved, and names that are waited for; less of them: negative.
   void CountHolds(uint32_t slot, int64_t more) {
     sessions_[slot].holds += static_cast<uint64_t>(more);
+    sessions_[slot].account->usage.holds += static_cast<uint64_t>(more);
   }
   void CountWaiting(uint32_t slot, int64_t more) {
     sessions_[slot].waiting_names += static_cast<uint64_t>(more);
+    sessions_[slot].account->usage.waiting_names += static_cast<uint64_t>(more);
   }
 
   void set_deadline_handle(uint32_t slot, uint32_t handle) {
@@ -180,6 +185,7 @@ class SessionTable {
   [[nodiscard]] uint64_t live_count() const { return sessions_.live_count() - kept_count_; }
   [[nodiscard]] uint64_t kept_count() const { return kept_count_; }  // ended, not forgotten
   [[nodiscard]] uint64_t outcome_count() const { return outcome_count_; }
+  [[nodiscard]] const Accounts& accounts() const { return accounts_; }
 
   // From here on the writer is told what changes, before it does; until it is nullptr again.
   void set_snapshot(SnapshotWriter* snapshot) {
@@ -216,6 +222,7 @@ class SessionTable {
   Slab<Session> sessions_;
   IndexMap<SessionId, uint32_t> by_id_;
   IndexMap<Nonce, uint32_t> by_nonce_;
+  Accounts accounts_;
   uint64_t kept_count_ = 0;
   uint64_t outcome_count_ = 0;
   SnapshotWriter* snapshot_ = nullptr;

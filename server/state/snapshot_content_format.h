@@ -5,7 +5,7 @@
 //
 // Order, which a loader insists on:
 //
-//   cluster | member ... | per session: session, reply ..., outcome ... | hold end ... |
+//   cluster | policy | member ... | per session: session, reply ..., outcome ... | hold end ... |
 //   per lock: lock ..., waiter ... | end
 //
 // A reply or an outcome belongs to the session record before it, a waiter to the lock record before
@@ -23,7 +23,8 @@
 //   version 2   members have roles; the highest node id that was given
 //   version 3   feature level 2 or higher: waiters know since when they wait, grants how the last
 //               hold ended, and sessions which acquires an operator has ended; there are ends of
-//               holds, and a HoldSpec may have a tail (fields.h)
+//               holds, and a policy once one was set; sessions and HoldSpecs may have a tail
+//               (fields.h)
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_STATE_SNAPSHOT_CONTENT_FORMAT_H_
@@ -54,6 +55,7 @@ inline constexpr size_t kRecordHeadBytes = 1 + 2;
 // No record has more: the longest is a waiter that asks for many names, with a value.
 inline constexpr size_t kRecordPayloadBytesMax = kNamesBytesMax + kValueBytesMax + 4'096;
 static_assert(kRecordPayloadBytesMax <= 0xffff);
+static_assert(kPolicyBytesMax + 8 + 2 + 8 * kUsedOverridesMax <= kRecordPayloadBytesMax);
 
 // Numbers in snapshots; never re-used.
 enum class RecordKind : uint8_t {
@@ -66,6 +68,7 @@ enum class RecordKind : uint8_t {
   kWaiter = 7,
   kEnd = 8,
   kHoldEnd = 9,  // comes before the locks
+  kPolicy = 10,  // comes before the members
 };
 
 struct ClusterRecord {
@@ -122,7 +125,9 @@ void SessionFields(IO& io, T& s, List& revoked, uint16_t version) {
   io.Enum(s.end_reason);
   io.Number(s.kept_until);
   io.Flag(s.settled);
-  if (version >= 3) NumberList(io, revoked);
+  if (version < 3) return;
+  NumberList(io, revoked);
+  PrincipalTail(io, s.principal);
 }
 
 template <typename IO, typename T>

@@ -119,6 +119,9 @@ bool SnapshotLoader::MayFollow(RecordKind kind) const {
   switch (kind) {
     case RecordKind::kCluster:
       return !has_begun;
+    case RecordKind::kPolicy:
+      return version_ >= 3 && last_kind_ == RecordKind::kCluster &&
+             database_->policy_->version == 0;
     case RecordKind::kMember:
       return last_kind_ == RecordKind::kCluster || last_kind_ == RecordKind::kMember;
     case RecordKind::kSession:
@@ -145,6 +148,9 @@ absl::Status SnapshotLoader::OnRecord(absl::string_view payload) {
     case RecordKind::kCluster:
       status = OnCluster(io);
       break;
+    case RecordKind::kPolicy:
+      status = OnPolicy(io);
+      break;
     case RecordKind::kMember:
       status = OnMember(io);
       break;
@@ -170,7 +176,7 @@ absl::Status SnapshotLoader::OnRecord(absl::string_view payload) {
       status = OnEnd(io);
       break;
   }
-  last_kind_ = kind_;
+  if (kind_ != RecordKind::kPolicy) last_kind_ = kind_;  // it counts as a part of the cluster's
   ExpectPart(Part::kRecordHead, kRecordHeadBytes);
   return status;
 }
@@ -207,6 +213,19 @@ absl::Status SnapshotLoader::OnCluster(FieldReader& io) {
   database_->feature_level_ = cluster.feature_level;
   database_->settings_ = cluster.settings;
   database_->last_node_id_ = cluster.last_node_id;
+  return absl::OkStatus();
+}
+
+absl::Status SnapshotLoader::OnPolicy(FieldReader& io) {
+  PolicyRecord record;
+  PolicyRecordFields(io, record);
+  if (!io.AtEnd()) return Damaged("it cannot be decoded");
+  const absl::Status valid = Validate(record.policy);
+  if (!valid.ok()) return Damaged(valid.message());
+  if (!IsNumber(record.version, kNumberMax) || record.used_overrides.size() > kUsedOverridesMax) {
+    return Damaged("a number is out of range");
+  }
+  database_->AdoptPolicy(std::move(record));
   return absl::OkStatus();
 }
 
@@ -263,6 +282,7 @@ absl::Status SnapshotLoader::OnSession(FieldReader& io) {
   const int64_t lease_ms = ServerDurationMs(is_refounded ? kDurationMsMax : session.ttl_ms);
   const bool is_in_range =
       session.owner_id.size() <= kOwnerIdBytesMax && session.epoch.value() >= 1 &&
+      session.principal->size() <= kPrincipalBytesMax &&
       session.acknowledged_through.value() <= kNumberMax &&
       IsTime(session.deadline, now + lease_ms) &&
       (session.grace_deadline == kNeverCluster ||

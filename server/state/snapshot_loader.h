@@ -60,6 +60,7 @@ class SnapshotLoader {
 
   // Each reads one payload and takes it over, or says what is wrong with it.
   [[nodiscard]] absl::Status OnCluster(FieldReader& io);
+  [[nodiscard]] absl::Status OnPolicy(FieldReader& io);
   [[nodiscard]] absl::Status OnMember(FieldReader& io);
   [[nodiscard]] absl::Status OnSession(FieldReader& io);
   [[nodiscard]] absl::Status OnReply(FieldReader& io);

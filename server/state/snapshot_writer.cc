@@ -59,8 +59,9 @@ auto FieldsOf(const WaiterRecord& waiter, uint16_t version) {
 }  // namespace
 
 SnapshotWriter::SnapshotWriter(const ClusterRecord& cluster, const std::vector<Member>& members,
-                               const Digest& digest, const SessionTable* sessions,
-                               const HoldEnds* hold_ends, const LockTable* locks)
+                               const PolicyRecord& policy, const Digest& digest,
+                               const SessionTable* sessions, const HoldEnds* hold_ends,
+                               const LockTable* locks)
     : sessions_(sessions),
       hold_ends_(hold_ends),
       locks_(locks),
@@ -77,6 +78,10 @@ SnapshotWriter::SnapshotWriter(const ClusterRecord& cluster, const std::vector<M
   AppendRecord(
       RecordKind::kCluster, [&](FieldWriter& io) { ClusterFields(io, cluster, version_); },
       &ready_);
+  if (policy.version != 0) {
+    AppendRecord(
+        RecordKind::kPolicy, [&](FieldWriter& io) { PolicyRecordFields(io, policy); }, &ready_);
+  }
   for (const Member& member : members) {
     AppendRecord(
         RecordKind::kMember, [&](FieldWriter& io) { MemberRecordFields(io, member, version_); },
@@ -199,6 +204,7 @@ void SnapshotWriter::Step() {
     case RecordKind::kEnd:
       return StepEnd();
     case RecordKind::kCluster:
+    case RecordKind::kPolicy:
     case RecordKind::kMember:
       break;  // written in the beginning
   }

@@ -43,8 +43,8 @@ class SnapshotWriter {
  public:
   // The tables outlive the writer.
   SnapshotWriter(const ClusterRecord& cluster, const std::vector<Member>& members,
-                 const Digest& digest, const SessionTable* sessions, const HoldEnds* hold_ends,
-                 const LockTable* locks);
+                 const PolicyRecord& policy, const Digest& digest, const SessionTable* sessions,
+                 const HoldEnds* hold_ends, const LockTable* locks);
 
   // LockDatabase::NextSnapshotPiece says what it does.
   [[nodiscard]] bool NextPiece(size_t bytes_max, std::string* piece);

@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "protocol/base/ids.h"
+#include "protocol/base/policy.h"
 #include "protocol/base/time.h"
 #include "protocol/limits.h"
 #include "server/state/lock_modes.h"
@@ -156,6 +157,7 @@ struct OpenSession {
   int64_t ttl_ms = 0;
   int64_t grace_ms = 0;  // 0: no disconnect grace
   std::string owner_id;
+  Rare<std::string> principal{};  // who opens it; empty: anonymous, or below feature level 2
 };
 struct AttachSession {
   SessionId session;
@@ -263,6 +265,17 @@ struct SetSettings {
 struct SetFeatureLevel {
   uint32_t feature_level = 0;
 };
+struct SetPolicy {
+  Policy policy;
+  // Not zero: it comes from a node's --policy-override file with this hash, which counts once.
+  uint64_t file_hash = 0;
+};
+inline constexpr size_t kUsedOverridesMax = 512;
+struct PolicyRecord {
+  Policy policy;
+  uint64_t version = 0;                  // how many were set; zero: never one
+  std::vector<uint64_t> used_overrides;  // the newest of SetPolicy::file_hash, oldest first
+};
 // Says anew who belongs to the cluster, and in which role. The lists name every member there is
 // afterwards; who is in none of them is a member no longer, and the record of it goes, incarnation
 // and addresses too. Ids ascend in each list.
@@ -288,7 +301,7 @@ struct ChangeMembers {
 using Command =
     std::variant<OpenSession, AttachSession, KeepAlives, CloseSession, Disconnect, Acquire, Release,
                  Cancel, Reconcile, Bootstrap, RegisterMember, SetSettings, SetFeatureLevel,
-                 ChangeMembers, Refound, SetValue, TakeOverSession, Unlock, EndSession>;
+                 ChangeMembers, Refound, SetValue, TakeOverSession, Unlock, EndSession, SetPolicy>;
 
 // ---- Results
 
@@ -325,6 +338,10 @@ enum class LimitKind : uint8_t {
   kLocksPerSessionMax,
   kWaitersPerSessionMax,
   kValueBytesMax,  // no setting: kValuesBytesMax
+  // Of the policy, for one principal.
+  kSessionsQuota,
+  kLocksQuota,
+  kWaitersQuota,
 };
 // The name of the setting as operators know it ("locks_max"); empty for kNone.
 [[nodiscard]] const char* LimitName(LimitKind limit);

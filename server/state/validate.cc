@@ -37,6 +37,7 @@ class Checker {
   void True(bool condition, const char* complaint) {
     if (!condition) Complain(complaint);
   }
+  void Valid(const absl::Status& status) { status_.Update(status); }
   [[nodiscard]] bool ok() const { return status_.ok(); }
   [[nodiscard]] absl::Status Take() { return std::move(status_); }
 
@@ -100,6 +101,7 @@ void CheckName(Checker& check, const std::string& name) {
 void Check(Checker& check, const OpenSession& c, const Settings& s) {
   check.Size("nonce", c.nonce.size(), kNonceBytes, kNonceBytes);
   check.Size("owner_id", c.owner_id.size(), 0, kOwnerIdBytesMax);
+  check.Size("principal", c.principal->size(), 0, kPrincipalBytesMax);
   check.Range("ttl_ms", c.ttl_ms, s.session_ttl_ms_min, s.session_ttl_ms_max);
   if (c.grace_ms != 0) check.Range("grace_ms", c.grace_ms, s.grace_ms_min, kDurationMsMax);
 }
@@ -233,6 +235,9 @@ void Check(Checker& check, const RegisterMember& c, const Settings&) {
 void Check(Checker& check, const SetSettings& c, const Settings&) {
   CheckSettings(check, c.settings);
 }
+void Check(Checker& check, const SetPolicy& c, const Settings&) {
+  check.Valid(Validate(c.policy));
+}
 // A level above what this build knows is no refusal: the leader's members all support it, so this
 // build must not be running. The leader asks them first, apply ends the process.
 void Check(Checker& check, const SetFeatureLevel& c, const Settings&) {
@@ -267,6 +272,12 @@ void Check(Checker& check, const ChangeMembers& c, const Settings&) {
 template <typename C>
 constexpr uint32_t NeededLevel(const C& /*command*/) {
   return 1;
+}
+uint32_t NeededLevel(const OpenSession& c) {
+  return c.principal ? 2 : 1;
+}
+uint32_t NeededLevel(const SetPolicy& /*command*/) {
+  return 2;
 }
 uint32_t NeededLevel(const Acquire& c) {
   if (c.spec.more) return 2;

@@ -2,13 +2,19 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <sys/resource.h>
+#include <algorithm>
+#include <atomic>
 #include <csignal>
+#include <cstdlib>
 #include <filesystem>
 #include <fstream>
+#include <iostream>
 #include <string>
 #include <vector>
 
 #include "absl/strings/match.h"
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "client/blocking_client.h"
@@ -162,6 +168,59 @@ TEST(SecureCluster, ChangedCertificatesAreTakenOverAndWrongOnesAreNot) {
   EXPECT_TRUE(log_says("new connections use the changed certificate"));
   EXPECT_EQ(FailureOf(cluster.client_options()), "no failure");
   EXPECT_TRUE(held.lock.held());
+}
+
+// Each session has a connection of its own. LOCKD_CROWD=500 measures more than CI does.
+TEST(SecureCrowd, ComesBackAfterAFailoverAndNobodyLosesALock) {
+  size_t count = 100;
+  if (const char* const asked = std::getenv("LOCKD_CROWD")) {
+    ASSERT_TRUE(absl::SimpleAtoi(asked, &count));
+  }
+  rlimit descriptors{};
+  getrlimit(RLIMIT_NOFILE, &descriptors);
+  descriptors.rlim_cur = descriptors.rlim_max;
+  setrlimit(RLIMIT_NOFILE, &descriptors);
+  const Files files;
+  Cluster cluster(3, files.NodeFlags());
+  cluster.set_more_flags({"--client-connections-max", absl::StrCat(count * 3 / 2)});
+  cluster.set_client_tls(files.Client());
+  cluster.StartAllAlike();
+  std::atomic<size_t> answered = 0;
+  std::atomic<size_t> served = 0;
+  BlockingClient client(cluster.client_options());
+  std::vector<std::pair<BlockingSession, DistributedLock>> crowd;
+  for (size_t i = 0; i < count; ++i) {
+    auto session = client.OpenSession({.ttl = 30s, .operation_timeout = kPatience});
+    ASSERT_TRUE(session.ok()) << session.status();
+    crowd.emplace_back(*std::move(session), DistributedLock());
+  }
+  for (size_t i = 0; i < count; ++i) crowd[i].second = crowd[i].first.Acquire(absl::StrCat(i)).lock;
+
+  const size_t leader = cluster.WaitForLeader();
+  const auto since = Clock::now();
+  cluster.Kill(leader);
+  for (const auto& [session, lock] : crowd) {
+    session.async().Acquire("0", {.wait = kTry}, [&](const AcquireResult& result) {
+      if (result.status == AcquireStatus::kBusy) ++served;
+      ++answered;
+    });
+  }
+  EXPECT_TRUE(Eventually([&] { return answered == count; }));
+  std::cout << "[ measured ] " << served << " clients were served again after "
+            << std::chrono::duration_cast<milliseconds>(Clock::now() - since).count() << " ms\n";
+  EXPECT_EQ(served, count);
+  EXPECT_TRUE(
+      std::all_of(crowd.begin(), crowd.end(), [](const auto& one) { return one.second.held(); }));
+  for (const size_t node : {(leader + 1) % 3, (leader + 2) % 3}) {
+    const auto status = client.GetStatus(cluster.endpoint(node), {.timeout = kPatience});
+    ASSERT_TRUE(status.ok()) << status.status();
+    std::cout << "[ measured ] " << status->role << " of term " << status->term;
+    for (const auto& metric : status->metrics) {
+      if (absl::StartsWith(metric.name, "tls_"))
+        std::cout << ", " << metric.name << " " << metric.value;
+    }
+    std::cout << '\n';
+  }
 }
 
 // Plain to TLS and back, one node after the other:

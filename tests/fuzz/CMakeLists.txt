@@ -18,3 +18,5 @@ lockd_fuzzer(fuzz_command_line SOURCES fuzz_command_line.cc DEPS lockd_config lo
 lockd_fuzzer(fuzz_snapshot_loader SOURCES fuzz_snapshot_loader.cc DEPS lockd_state)
 lockd_fuzzer(fuzz_session_fsm SOURCES fuzz_session_fsm.cc DEPS lockd_session_fsm)
 lockd_fuzzer(fuzz_tls_codec SOURCES fuzz_tls_codec.cc DEPS lockd_tls lockd_certificates)
+lockd_fuzzer(fuzz_policy SOURCES fuzz_policy.cc DEPS lockd_policy_file lockd_protocol)
+lockd_fuzzer(fuzz_http_request SOURCES fuzz_http_request.cc DEPS lockd_http)

@@ -4,6 +4,7 @@ lockd_test(protocol_test LABEL unit
     base/local_clock_test.cc
     base/reach_test.cc
     base/nearest_name_test.cc
+    base/policy_test.cc
     base/text_test.cc
     frame_test.cc
     frame_decoder_test.cc

@@ -88,7 +88,8 @@ void Fill(Message* message, int depth = 0) {
           break;
         }
         case FieldDescriptor::CPPTYPE_STRING:
-          reflection->SetString(message, field, absl::StrCat(field->name(), std::string(1, '\0')));
+          adds ? reflection->AddString(message, field, field->name() + '\0')
+               : reflection->SetString(message, field, field->name() + '\0');
           break;
         case FieldDescriptor::CPPTYPE_MESSAGE:
           Fill(adds ? reflection->AddMessage(message, field)

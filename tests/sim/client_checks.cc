@@ -18,6 +18,7 @@ history::AcquireOutcome OutcomeOf(client::AcquireStatus status) {
       return history::AcquireOutcome::kGranted;
     case client::AcquireStatus::kBusy:
     case client::AcquireStatus::kLimit:
+    case client::AcquireStatus::kDenied:
     case client::AcquireStatus::kInvalid:
     case client::AcquireStatus::kDeadlock:
       return history::AcquireOutcome::kNotGranted;

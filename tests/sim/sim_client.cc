@@ -35,6 +35,7 @@ const char* StatusName(client::AcquireStatus status) {
       return "session lost";
     case client::AcquireStatus::kLimit:
       return "limit";
+    case client::AcquireStatus::kDenied:
     case client::AcquireStatus::kInvalid:
       return "invalid";
     case client::AcquireStatus::kDeadlock:
@@ -75,7 +76,7 @@ void SimClient::Start() {
 client::SessionConfig SimClient::MakeConfig(int64_t ttl_ms, int64_t grace_ms) const {
   client::SessionConfig config;
   config.endpoints = options_.endpoints;
-  config.client_name = "sim";
+  config.greeting.client_name = "sim";
   config.owner_id = absl::StrCat("client-", options_.host);
   config.ttl_ms = ttl_ms;
   config.grace_ms = grace_ms;

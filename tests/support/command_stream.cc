@@ -214,6 +214,7 @@ Command CommandStream::OpenCommand() {
   open.ttl_ms = Duration({1, 5, 20, 60, 200, 200, 2'000, 100'000, 100'000, OneIn(4) ? 0 : 200});
   open.grace_ms = Duration({0, 0, 0, 1, 5, 20, 60, 100, 200});
   open.owner_id = absl::StrCat("owner-", nonces_);
+  if (feature_level_ > 1 && !OneIn(3)) open.principal = absl::StrCat("team-", choose_(2));
   return open;
 }
 
@@ -259,7 +260,17 @@ Settings CommandStream::SomeSettings() {
   return settings;
 }
 
+Command CommandStream::PolicyCommand() {
+  SetPolicy command{.policy = {}, .file_hash = choose_(3)};
+  if (OneIn(3)) return command;
+  command.policy.rules = {{{"*"}, {Verb::kLock}, {""}}};
+  command.policy.quotas = {
+      {{OneIn(2) ? "team-*" : "anonymous"}, {choose_(4), choose_(6), choose_(4)}}};
+  return command;
+}
+
 Command CommandStream::ClusterCommand() {
+  if (feature_level_ > 1 && OneIn(6)) return PolicyCommand();
   switch (choose_(12)) {
     case 0:
       return FoundingCommand();

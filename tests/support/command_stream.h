@@ -76,6 +76,7 @@ class CommandStream {
   [[nodiscard]] Command SomeCommand();
   [[nodiscard]] Command SessionCommand();
   [[nodiscard]] Command OpenCommand();
+  [[nodiscard]] Command PolicyCommand();
   [[nodiscard]] Command ClusterCommand();
   [[nodiscard]] Command FoundingCommand();
   [[nodiscard]] Command MembersCommand();

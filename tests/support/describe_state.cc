@@ -287,6 +287,10 @@ std::string Text(const RegisterMember& c) {
 std::string Text(const SetSettings& c) {
   return StrCat("settings ", Describe(c.settings));
 }
+std::string Text(const SetPolicy& c) {
+  return StrCat("policy rules=", c.policy.rules.size(), " quotas=", c.policy.quotas.size(),
+                " file=", c.file_hash);
+}
 std::string Text(const SetFeatureLevel& c) {
   return StrCat("feature-level ", c.feature_level);
 }

@@ -240,6 +240,10 @@ CommandResult NaiveLockDatabase::Do(const OpenSession& command) {
   for (auto& [id, session] : sessions_) {
     if (!IsLive(session) || session.nonce != command.nonce) continue;
     if (session.is_revoked) return Refused(Refusal::kSessionEnded);
+    if (!policy_.is_none() && !session.principal.empty() &&
+        session.principal != *command.principal) {
+      return Refused(Refusal::kWrongSecret);
+    }
     SessionResult found = Attach(session);
     found.outcomes.clear();
     return Gives(found);
@@ -249,10 +253,14 @@ CommandResult NaiveLockDatabase::Do(const OpenSession& command) {
     limit.limit = LimitName(LimitKind::kSessionsMax);
     return limit;
   }
+  if (UsedBy(*command.principal).sessions >= AllowedTo(*command.principal).sessions) {
+    return Refused(Refusal::kLimit, LimitKind::kSessionsQuota);
+  }
   Session session;
   session.id = SessionId(++counter_);
   session.nonce = command.nonce;
   session.owner_id = command.owner_id;
+  session.principal = *command.principal;
   session.ttl_ms = command.ttl_ms;
   session.grace_ms = command.grace_ms;
   session.epoch = ConnectionEpoch(1);
@@ -453,6 +461,14 @@ CommandResult NaiveLockDatabase::Do(const RegisterMember& command) {
     return Gives(Done{});
   }
   return Refused(Refusal::kInvalid);
+}
+
+CommandResult NaiveLockDatabase::Do(const SetPolicy& command) {
+  if (command.file_hash != 0 && !used_overrides_.insert(command.file_hash).second) {
+    return Refused(Refusal::kInvalid);
+  }
+  policy_ = command.policy;
+  return Gives(Done{});
 }
 
 CommandResult NaiveLockDatabase::Do(const SetSettings& command) {

@@ -63,6 +63,7 @@ class NaiveLockDatabase {
   struct Session {
     SessionId id;
     std::string nonce;
+    std::string principal;
     std::string owner_id;
     int64_t ttl_ms = 0;
     int64_t grace_ms = 0;
@@ -177,6 +178,10 @@ class NaiveLockDatabase {
   CommandResult Do(const Bootstrap& command);
   CommandResult Do(const RegisterMember& command);
   CommandResult Do(const SetSettings& command);
+  CommandResult Do(const SetPolicy& command);
+  // What the principal's sessions have together, and what they may have.
+  [[nodiscard]] QuotaLimits UsedBy(const std::string& principal) const;
+  [[nodiscard]] QuotaLimits AllowedTo(const std::string& principal) const;
   CommandResult Do(const SetFeatureLevel& command);
   CommandResult Do(const ChangeMembers& command);
   CommandResult Do(const Refound& command);
@@ -261,6 +266,8 @@ class NaiveLockDatabase {
   ClusterId cluster_id_;
   uint32_t feature_level_ = 1;
   Settings settings_;
+  Policy policy_;
+  std::set<uint64_t> used_overrides_;  // streams have few
   std::vector<Member> members_;
   NodeId last_node_id_;
 

@@ -61,10 +61,30 @@ uint64_t NaiveLockDatabase::NamesMissingOf(SessionId session) const {
   return names;
 }
 
+QuotaLimits NaiveLockDatabase::UsedBy(const std::string& principal) const {
+  QuotaLimits used{0, 0, 0};
+  for (const auto& [id, session] : sessions_) {
+    if (policy_.quotas.empty()) break;  // no limit to compare with
+    if (session.principal != principal) continue;
+    if (!session.end_deadline.has_value()) ++used.sessions;
+    used.locks += NamesOf(id);
+    used.waiters += NamesMissingOf(id);
+  }
+  return used;
+}
+
+QuotaLimits NaiveLockDatabase::AllowedTo(const std::string& principal) const {
+  return QuotaOf(policy_, principal.empty() ? kAnonymous : principal);
+}
+
 LimitKind NaiveLockDatabase::HoldLimit(SessionId session, uint64_t names) const {
   if (lock_count() + names > settings_.locks_max) return LimitKind::kLocksMax;
-  return NamesOf(session) + names > settings_.locks_per_session_max ? LimitKind::kLocksPerSessionMax
-                                                                    : LimitKind::kNone;
+  if (NamesOf(session) + names > settings_.locks_per_session_max) {
+    return LimitKind::kLocksPerSessionMax;
+  }
+  const std::string& who = sessions_.at(session).principal;
+  return UsedBy(who).locks + names > AllowedTo(who).locks ? LimitKind::kLocksQuota
+                                                          : LimitKind::kNone;
 }
 
 LimitKind NaiveLockDatabase::QueueLimit(SessionId session, uint64_t names) const {
@@ -72,8 +92,10 @@ LimitKind NaiveLockDatabase::QueueLimit(SessionId session, uint64_t names) const
   for (const auto& [id, s] : sessions_) all += s.outcomes.size();
   if (all > settings_.waiters_max) return LimitKind::kWaitersMax;
   const uint64_t own = NamesMissingOf(session) + names + sessions_.at(session).outcomes.size();
-  return own > settings_.waiters_per_session_max ? LimitKind::kWaitersPerSessionMax
-                                                 : LimitKind::kNone;
+  if (own > settings_.waiters_per_session_max) return LimitKind::kWaitersPerSessionMax;
+  const std::string& who = sessions_.at(session).principal;
+  return UsedBy(who).waiters + names > AllowedTo(who).waiters ? LimitKind::kWaitersQuota
+                                                              : LimitKind::kNone;
 }
 
 bool NaiveLockDatabase::ValuesAreTooLong(uint64_t more, uint64_t less) const {

@@ -146,12 +146,20 @@ HealthCheck CheckHealth(const ClientOptions& client_options, const ReadOptions& 
   const auto stop_when_known = [&] {
     if (reports.has_value() && (has_read || !HasLeader(*reports))) context.stop();
   };
-  client.GetLock("health", {.stale = false, .timeout = options.timeout},
-                 [&](const absl::StatusOr<LockRecord>& lock) {
-                   read = lock.status();
-                   has_read = true;
-                   stop_when_known();
-                 });
+  const auto on_read = [&](const auto& answer) {
+    read = answer.status();
+    has_read = true;
+    stop_when_known();
+  };
+  // A policy may allow only the first question, and nodes of 0.1.0 know only the second.
+  const ReadOptions of_leader{.stale = false, .timeout = options.timeout};
+  client.GetSettings(of_leader, [&](const absl::StatusOr<std::vector<Setting>>& settings) {
+    if (absl::IsUnimplemented(settings.status())) {
+      client.GetLock("health", of_leader, on_read);
+    } else {
+      on_read(settings);
+    }
+  });
   CollectStatus(client, options, [&](std::vector<NodeReport> collected) {
     reports = std::move(collected);
     stop_when_known();

@@ -2,6 +2,7 @@
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
+#include <cstdlib>
 #include <iostream>
 #include <string>
 #include <utility>
@@ -168,6 +169,14 @@ void AddClientFlags(CLI::App& app, ClientOptions* options) {
   add_file("--certificate", &options->tls.certificate,
            "who you are, for TLS; without it LOCKD_CERTIFICATE");
   add_file("--key", &options->tls.key, "of --certificate; without it LOCKD_KEY");
+  add_file("--token-file", &options->tls.token_file,
+           "who you are, by a secret that the cluster's policy knows; without it LOCKD_TOKEN_FILE");
+  AddText(app, "--trace-id", "TEXT",
+          "nodes log each request with this id, and its answer; without it LOCKD_TRACE_ID",
+          [options](const std::string& text) {
+            options->trace_id = text;
+            return "";
+          });
   // Many type it so. A command can have a flag of that name itself.
   if (app.get_option_no_throw("--endpoint") == nullptr) {
     AddText(app, "--endpoint", "HOST:PORT", "", take)->join()->group("");
@@ -179,6 +188,8 @@ std::optional<Ending> CompleteClientOptions(const CLI::App& app, ClientOptions* 
   const char* const source = options->endpoints.empty() ? "LOCKD_ENDPOINTS" : "--endpoints";
   if (options->endpoints.empty()) options->endpoints = EndpointsFrom("");
   options->tls = TlsFrom(options->tls);
+  const char* const trace_id = std::getenv("LOCKD_TRACE_ID");
+  if (options->trace_id.empty() && trace_id != nullptr) options->trace_id = trace_id;
   for (const std::string& endpoint : options->endpoints) {
     const absl::StatusOr<HostPort> parsed = ParseHostPort(endpoint);
     if (!parsed.ok()) {

@@ -42,6 +42,7 @@ if(LOCKD_BUILD_PROGRAMS)
   find_package(spdlog REQUIRED)
   find_package(CLI11 REQUIRED)
   find_package(nlohmann_json REQUIRED)
+  find_package(tomlplusplus REQUIRED)
 endif()
 
 # Warnings of our own code; generated code does not link this.
@@ -177,6 +178,9 @@ function(lockd_test name)
   if(LOCKD_SANITIZE)
     # A test's own code runs for moments; optimising it is a third of what a sanitizer build takes.
     target_compile_options(${name} PRIVATE -O0)
+  elseif(arg_LABEL STREQUAL e2e OR NOT arg_SLOW)
+    # Likewise, but for long searches, which compute in their own code too.
+    target_compile_options(${name} PRIVATE -Og)
   endif()
   if(NOT arg_SLOW)
     lockd_discover_tests(${name} "" "${arg_LABEL}" ${arg_TIMEOUT})
@@ -192,6 +196,15 @@ function(lockd_discover_tests name filter label timeout)
   gtest_discover_tests(${name} TEST_PREFIX "${name}/" TEST_FILTER "${filter}"
     DISCOVERY_MODE PRE_TEST DISCOVERY_TIMEOUT 60 WORKING_DIRECTORY ${PROJECT_SOURCE_DIR}
     PROPERTIES LABELS ${label} TIMEOUT ${timeout})
+endfunction()
+
+# lockd_python_test(NAME LABEL ARGUMENT...): NAME_test.py of this folder, with the Python client from the sources.
+function(lockd_python_test name label)
+  cmake_path(GET CMAKE_CURRENT_SOURCE_DIR FILENAME folder)
+  set(path ${PROJECT_SOURCE_DIR}/python:${PROJECT_SOURCE_DIR}/tests/python)
+  add_test(NAME ${folder}/${name} COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py ${ARGN})
+  set_tests_properties(${folder}/${name} PROPERTIES LABELS ${label} TIMEOUT 300 ENVIRONMENT
+    "PYTHONPATH=${path};PYTHONDONTWRITEBYTECODE=1;LOCKD_BIN=$<TARGET_FILE_DIR:lockd>")
 endfunction()
 
 # lockd_fuzzer(NAME SOURCES ... DEPS ...): a libFuzzer program, built by the preset `asan` only (target

@@ -181,6 +181,7 @@ void Bench::OnSignal() {
 
 bool Bench::Failed(const absl::Status& status) {
   if (status.ok()) return false;
+  if (absl::IsPermissionDenied(status)) exit_status_ = kExitRefused;
   std::cerr << "lockbench: " << EscapeName(status.message()) << " (endpoints "
             << absl::StrJoin(arguments_.client.endpoints, ",") << ")\n";
   context_.stop();
@@ -326,7 +327,7 @@ void Bench::Report() {
   }
   if (measurement_.release.count > 0) {
     exit_status_ = kExitOk;
-  } else {
+  } else if (!Failed(load_.denial())) {
     std::cerr << "lockbench: not one cycle was completed (lockctl status shows the nodes)\n";
   }
 }

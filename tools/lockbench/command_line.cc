@@ -35,7 +35,8 @@ constexpr char kAbout[] =
     "On the same machine as the cluster it takes CPU time from what it measures.";
 constexpr char kStatuses[] =
     "Progress goes to stderr. Ctrl-C ends the measurement and prints what there is.\n"
-    "Exit status: 0 ok, 2 usage, 3 cluster unavailable, or not one cycle was completed.";
+    "Exit status: 0 ok, 2 usage, 3 cluster unavailable, or not one cycle was completed, 4 denied "
+    "by the policy.";
 
 }  // namespace
 

@@ -118,6 +118,7 @@ void Load::BeginCycle(uint32_t slot, Clock::time_point now) {
 void Load::Acquired(uint32_t slot, AcquireResult result) {
   if (!is_running_) return;
   if (!result.granted()) {
+    if (result.status == AcquireStatus::kDenied) denial_ = result.ToStatus();
     Rest(slot);
     return;
   }

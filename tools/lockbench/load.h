@@ -51,6 +51,8 @@ class Load {
 
   [[nodiscard]] uint64_t cycles() const { return cycles_; }  // since Start, measured or not
   [[nodiscard]] uint64_t errors() const { return errors_; }
+  // Not OK: the policy has denied a lock.
+  [[nodiscard]] const absl::Status& denial() const { return denial_; }
   [[nodiscard]] const Latencies& usual() const { return usual_; }
   [[nodiscard]] const Latencies& in_snapshot() const { return snapshot_; }
 
@@ -110,6 +112,7 @@ class Load {
 
   uint64_t cycles_ = 0;
   uint64_t errors_ = 0;
+  absl::Status denial_;
   Latencies usual_;
   Latencies snapshot_;
 };

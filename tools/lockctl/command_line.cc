@@ -16,6 +16,7 @@
 #include "tools/lockctl/leader_command.h"
 #include "tools/lockctl/lock_command.h"
 #include "tools/lockctl/member_command.h"
+#include "tools/lockctl/policy_command.h"
 #include "tools/lockctl/read_command.h"
 #include "tools/lockctl/settings_command.h"
 #include "tools/lockctl/snapshot_command.h"
@@ -46,6 +47,7 @@ constexpr char kAbout[] =
     "  lockctl raise-feature-level   finish an upgrade\n"
     "  lockctl member add|remove|promote|update|list   who belongs to the cluster\n"
     "  lockctl settings get|set      the limits of the cluster\n"
+    "  lockctl policy get|set|check  who may do what\n"
     "  lockctl snapshot save FILE    a backup of the whole state\n\n"
     "More about each: lockctl help lock";
 constexpr char kVersion[] = "lockctl " LOCKD_VERSION;
@@ -77,6 +79,7 @@ std::vector<std::unique_ptr<Command>> MakeCommands() {
   commands.push_back(std::make_unique<RaiseCommand>());
   commands.push_back(std::make_unique<MemberCommand>());
   commands.push_back(std::make_unique<SettingsCommand>());
+  commands.push_back(std::make_unique<PolicyCommand>());
   commands.push_back(std::make_unique<SnapshotCommand>());
   return commands;
 }

@@ -66,8 +66,11 @@ class Top {
   void ReadLocks() {
     ReadOptions read = arguments_.read;
     read.stale = true;  // a glance must not cost the leader anything
-    ReadLockPages(client_, "", &view_.now.contended, read,
-                  [this](const absl::Status& /*status*/) { Show(); });
+    ReadLockPages(client_, "", &view_.now.contended, read, [this](const absl::Status& status) {
+      if (!absl::IsPermissionDenied(status)) return Show();
+      exit_status_ = Report(arguments_, status);
+      context_.stop();
+    });
   }
 
   void Show() {

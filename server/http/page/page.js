@@ -131,8 +131,9 @@ function say(text, isGood) {
 }
 
 async function ask(path) {
-  const response = await fetch(path, {signal: AbortSignal.timeout(5000)});
-  if (!response.ok) throw new Error((await response.text()).trim());
+  // The first answer may wait for somebody who types a token.
+  const response = await fetch(location.origin + path, before ? {signal: AbortSignal.timeout(5000)} : {});
+  if (!response.ok) throw new Error((await response.text()).trim(), {cause: response.status});
   return response.json();
 }
 
@@ -164,6 +165,7 @@ async function refresh() {
     showOverview(await ask("/overview"));
     await showLock();
   } catch (error) {
+    if (error.cause === 401 || error.cause === 403) return say(error.message, false); // until a reload
     say("No answer: " + error.message, false);
   }
   setTimeout(refresh, everyMs);

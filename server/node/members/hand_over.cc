@@ -90,7 +90,8 @@ void HandOver::Started() {
   if (is_under_way()) return;
   context_.is_handing_over = true;
   to_ = context_.raft->transfer_target();
-  context_.outbox.Note(absl::StrCat("handing leadership over to node ", to_));
+  context_.outbox.Note(absl::StrCat("handing leadership over to node ", to_),
+                       {{"peer", absl::StrCat(to_)}});
 }
 
 std::string HandOver::WhyGivenUp() const {
@@ -114,7 +115,8 @@ void HandOver::OnTime(LocalTime now) {
   deadline_.reset();
   if (leader == context_.options.node_id) {
     context_.outbox.Warn(absl::StrCat("the hand-over to node ", to_, " was given up: ",
-                                      WhyGivenUp(), "; this node goes on leading"));
+                                      WhyGivenUp(), "; this node goes on leading"),
+                         {{"peer", absl::StrCat(to_)}, {"reason", WhyGivenUp()}});
     next_for_disk_ = now + kDiskPauseMs * kNanosPerMilli;
   }
   AnswerAll(leader);

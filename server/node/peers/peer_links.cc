@@ -117,6 +117,10 @@ std::optional<PeerMessage> PeerLinks::ReadMessage(PeerLinkId id, const Link& lin
       read.emplace(std::in_place_type<DigestMessage>, **message);
     }
     status = message.status();
+  } else if (frame.header.opcode == Opcode::kPolicyOverride) {
+    OverrideMessage message{.from = link.peer, .to = options_.node_id, .wire = {}};
+    if (Parse(frame, &message.wire)) return message;
+    status = absl::InvalidArgumentError("a malformed policy-override frame");
   } else {
     absl::StatusOr<raft::Message> message = ParseRaftMessage(link.peer, options_.node_id, frame);
     status = message.status();
@@ -241,7 +245,7 @@ void PeerLinks::OnReason(PeerLinkId id, const Link& link, const FrameView& frame
   // Behind a good hello it may come at every attempt, and the hello forgets what was said.
   LocalTime* const next_at = link.is_greeted ? &next_reason_at_[link.peer] : nullptr;
   if (Parse(frame, &reason) && (next_at == nullptr || now_ >= *next_at)) {
-    Warn(link, absl::StrCat("node ", link.peer, " refuses the connection: ", reason.message()));
+    Warn(link, absl::StrCat("node ", link.peer, " refuses the connection"), reason.message());
     if (next_at != nullptr) *next_at = now_ + kAlarmMs * kNanosPerMilli;
   }
   outbox_.ClosePeer(id);
@@ -269,6 +273,14 @@ bool PeerLinks::HasDiskSpace(NodeId peer) const {
     is_said = true;
   }
   return is_said;
+}
+
+NodeId PeerLinks::FirstWithout(uint64_t feature) const {
+  if ((options_.peer_features & feature) == 0) return options_.node_id;
+  for (const auto& [id, link] : links_) {
+    if (link.is_greeted && (link.features & feature) == 0) return link.peer;
+  }
+  return NodeId{0};
 }
 
 size_t PeerLinks::FrameBytesMax(PeerLinkId id) const {
@@ -381,15 +393,17 @@ void PeerLinks::OnObjection(const raft::Objection& objection) {
   }
   alarms.next_at = now_ + kAlarmMs * kNanosPerMilli;
   const uint64_t others = std::exchange(alarms.passed_over, 0);
-  outbox_.Warn(absl::StrCat(
-      "ALARM: node ", objection.to, " is not believed: ", objection.why,
-      others == 0 ? std::string() : absl::StrCat(" (and ", others, " times since the last alarm)"),
-      objection.is_impossible ? "; its connection is closed" : "",
-      ". What to do: server/docs/operating.md, \"A node that is not believed\""));
+  outbox_.Warn(
+      absl::StrCat("ALARM: node ", objection.to, " is not believed: ", objection.why,
+                   others == 0 ? std::string()
+                               : absl::StrCat(" (and ", others, " times since the last alarm)"),
+                   objection.is_impossible ? "; its connection is closed" : "",
+                   ". What to do: server/docs/operating.md, \"A node that is not believed\""),
+      {{"peer", absl::StrCat(objection.to)}, {"reason", objection.why}});
 }
 
 void PeerLinks::Refuse(PeerLinkId id, pb::ErrorCode code, const std::string& message) {
-  Warn(links_[id], absl::StrCat("peer connection refused: ", message));
+  Warn(links_[id], "peer connection refused", message);
   Dismiss(id, code, message);
 }
 
@@ -434,7 +448,8 @@ void PeerLinks::Forget(PeerLinkId id) {
   if (!is_replaced) dial_policy_.OnBroken(link.dialed, link.is_greeted);
 }
 
-void PeerLinks::Warn(const Link& link, const std::string& text) {
+void PeerLinks::Warn(const Link& link, absl::string_view what, const std::string& reason) {
+  const std::string text = absl::StrCat(what, ": ", reason);
   // On a link that was accepted and not greeted, the peer is who it says it is and nobody knows it.
   const bool is_stranger = !link.is_dialed && !link.is_greeted;
   std::string& last = is_stranger ? strangers_.last : warned_[link.peer];
@@ -445,12 +460,13 @@ void PeerLinks::Warn(const Link& link, const std::string& text) {
   }
   last = text;
   if (!is_stranger) {
-    outbox_.Warn(text);
+    outbox_.Warn(text, {{"peer", absl::StrCat(link.peer)}, {"reason", reason}});
     return;
   }
   strangers_.next_at = now_ + kStrangerWarningMs * kNanosPerMilli;
   const uint64_t others = std::exchange(strangers_.passed_over, 0);
-  outbox_.Warn(others == 0 ? text : absl::StrCat(text, " (and ", others, " others)"));
+  outbox_.Warn(others == 0 ? text : absl::StrCat(text, " (and ", others, " others)"),
+               {{"reason", reason}});
 }
 
 absl::btree_map<PeerLinkId, PeerLinks::Link>::const_iterator PeerLinks::LinkTo(NodeId peer) const {
@@ -463,6 +479,12 @@ absl::btree_map<PeerLinkId, PeerLinks::Link>::const_iterator PeerLinks::LinkTo(N
 void PeerLinks::Send(const raft::Message& message) {
   const auto link = LinkTo(message.to);
   if (link != links_.end()) SendRaftMessage(message, link->first, outbox_);
+}
+
+void PeerLinks::Send(const OverrideMessage& message) {
+  const auto link = LinkTo(message.to);
+  if (link == links_.end()) return;
+  outbox_.SendToPeer(link->first, HeaderOf(Opcode::kPolicyOverride), message.wire);
 }
 
 void PeerLinks::Send(const DigestMessage& message) {

@@ -37,8 +37,14 @@
 
 namespace lockd::node {
 
+struct OverrideMessage {
+  NodeId from;
+  NodeId to;
+  pb::PolicyOverride wire;
+};
+
 // What nodes say to each other when they know each other.
-using PeerMessage = std::variant<raft::Message, DigestMessage>;
+using PeerMessage = std::variant<raft::Message, DigestMessage, OverrideMessage>;
 
 class PeerLinks {
  public:
@@ -84,6 +90,9 @@ class PeerLinks {
   void SetHasDiskSpace(bool has_it) { has_disk_space_ = has_it; }
   // There is a link with this node, and by its last hello its disk has space.
   [[nodiscard]] bool HasDiskSpace(NodeId peer) const;
+  // Of this node and those that it has a link with; zero: all have this bit of PeerHello.features.
+  [[nodiscard]] NodeId FirstWithout(uint64_t feature) const;
+  [[nodiscard]] bool IsLinked(NodeId peer) const { return LinkTo(peer) != links_.end(); }
   // Closes links that did not say hello, or did not finish a frame, in time, says hello again where
   // it would be another one, and dials.
   void OnTime(LocalTime now);
@@ -94,6 +103,7 @@ class PeerLinks {
   // digest watch. Its messages are dropped too when one side does not know them.
   void Send(const raft::Message& message);
   void Send(const DigestMessage& message);
+  void Send(const OverrideMessage& message);
 
  private:
   // What may change in a hello during a run. A term alone is not news, only that there is one.
@@ -145,7 +155,7 @@ class PeerLinks {
   void Forget(PeerLinkId id);
   // Once, not at every attempt to connect. About strangers, whose number nobody bounds: one in
   // kStrangerWarningMs, with the number of others since.
-  void Warn(const Link& link, const std::string& text);
+  void Warn(const Link& link, absl::string_view what, const std::string& reason);
 
   static constexpr int64_t kStrangerWarningMs = 10'000;
   // Between two alarms about one node, which comes back and goes on.

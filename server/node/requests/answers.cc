@@ -204,6 +204,10 @@ void Answers::Answer(const RequestRef& request, const state::CommandResult& resu
     reply.set_result(WireOf(end->kind));
     reply.set_free_in_ms(MsUntil(end->free_at));
     links_.Reply(request, reply);
+  } else if (request.opcode == Opcode::kSetPolicy) {
+    pb::SetPolicyReply reply;
+    FillStamp(context_, reply.mutable_stamp());
+    links_.Reply(request, reply);
   } else if (request.opcode == Opcode::kChangeSettings) {
     pb::ChangeSettingsReply reply;
     FillStamp(context_, reply.mutable_stamp());
@@ -229,11 +233,27 @@ void Answers::AnswerAcquire(const RequestRef& request, const state::AcquireResul
   pb::AcquireReply reply;
   FillStamp(context_, reply.mutable_stamp());
   FillAcquireReply(result, &reply);
-  FillCycle(cycle, reply.mutable_cycle());
+  if (request.hides_queue) reply.clear_queue_position();
+  ShowCycle(request.connection, cycle, reply.mutable_cycle());
   if (result.kind == state::AcquireOutcomeKind::kLimit) {
     reply.set_retry_after_ms(context_.options.retry_after_ms);
   }
   links_.Reply(request, reply);
+}
+
+void Answers::ShowCycle(ConnectionId client, const std::vector<state::CycleStep>& cycle,
+                        google::protobuf::RepeatedPtrField<pb::CycleStep>* wire) const {
+  if (cycle.empty()) return;
+  const Rights& rights = links_.CallerOf(client).rights();
+  std::vector<state::CycleStep> shown;
+  for (const state::CycleStep& step : cycle) {
+    if (rights.Allow(Verb::kRead, step.name)) {
+      shown.push_back(step);
+    } else if (shown.empty() || !shown.back().name.empty()) {
+      shown.emplace_back();  // one for any number of them
+    }
+  }
+  FillCycle(shown, wire);
 }
 
 void Answers::OnEvent(const state::Event& event) {
@@ -288,7 +308,7 @@ void Answers::PushOutcome(ConnectionId connection, SessionId session, Sequence a
   pb::AcquireOutcome push;
   FillStamp(context_, push.mutable_stamp());
   FillOutcome(session, acquire, result, &push);
-  FillCycle(cycle, push.mutable_cycle());
+  ShowCycle(connection, cycle, push.mutable_cycle());
   links_.Push(connection, Opcode::kAcquireOutcome, push);
 }
 

@@ -50,6 +50,9 @@ class Answers {
   void AnswerKeepAlives(const KeepAliveRefs& waiters, const state::CommandResult& result);
   void AnswerAcquire(const RequestRef& request, const state::AcquireResult& result,
                      const std::vector<state::CycleStep>& cycle);
+  // As far as the client may read its locks.
+  void ShowCycle(ConnectionId client, const std::vector<state::CycleStep>& cycle,
+                 google::protobuf::RepeatedPtrField<pb::CycleStep>* wire) const;
   // Into an answer to an attach or a keep-alive.
   template <typename Reply>
   void AddMarks(ConnectionId client, SessionId session, Reply* reply) const;

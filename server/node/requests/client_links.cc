@@ -6,12 +6,13 @@
 #include "absl/strings/str_cat.h"
 #include "protocol/base/reach.h"
 #include "protocol/opcode.h"
+#include "protocol/tls/token.h"
 
 namespace lockd::node {
 namespace {
 
 constexpr size_t kSupersededMax = 1'024;  // sessions of one connection
-constexpr uint64_t kFeatures = kClientFeatureSimple | kClientFeatureMarks;
+constexpr uint64_t kFeatures = kClientFeatureSimple | kClientFeatureMarks | kClientFeatureDenials;
 
 bool BindsSession(Opcode opcode) {
   return opcode == Opcode::kOpenSession || opcode == Opcode::kAttachSession;
@@ -29,8 +30,8 @@ const ClientLinks::Connection* ClientLinks::Find(ConnectionId id) const {
   return found_;
 }
 
-void ClientLinks::OnConnected(ConnectionId id) {
-  connections_.try_emplace(id);
+void ClientLinks::OnConnected(ConnectionId id, Credentials credentials) {
+  connections_[id].identity->credentials = std::move(credentials);
   found_ = nullptr;
   hello_deadlines_.push_back({id, std::nullopt});
   if (context_.is_stopping) Refuse(id, pb::ERROR_CODE_UNAVAILABLE, "this node is stopping");
@@ -91,10 +92,12 @@ void ClientLinks::OnHello(ConnectionId id, Connection& connection, const FrameVi
                         hello.cluster_id()));
     return;
   }
+  if (!Identify(id, hello, connection.identity.get())) return;
   connection.is_greeted = true;
   connection.is_simple = (hello.features() & kClientFeatureSimple) != 0;
   connection.is_relay = hello.relayed_by() != 0;
   connection.knows_marks = (hello.features() & kClientFeatureMarks) != 0;
+  connection.knows_denials = (hello.features() & kClientFeatureDenials) != 0;
   if (connection.is_simple) connection.name = hello.client_name().substr(0, kClientNameBytesMax);
   pb::ServerHello answer;
   answer.set_magic(kClientMagic);
@@ -111,6 +114,52 @@ void ClientLinks::OnHello(ConnectionId id, Connection& connection, const FrameVi
                                 .group = {},
                                 .request_id = frame.header.request_id},
                                answer);
+}
+
+bool ClientLinks::Identify(ConnectionId id, const pb::ClientHello& hello, Identity* identity) {
+  Credentials& credentials = identity->credentials;
+  identity->trace_id = hello.trace_id().substr(0, kTraceIdBytesMax);
+  if (!hello.token().empty()) {
+    if (!credentials.is_encrypted) {
+      Refuse(id, pb::ERROR_CODE_PROTOCOL,
+             "a token counts only over TLS; replace this one, which anybody may have read");
+      return false;
+    }
+    credentials.token_sha256 = tls::Sha256(hello.token());
+  }
+  const NodeId relay{hello.relayed_by()};
+  if (relay.is_zero() || !credentials.is_node) return true;
+  const std::vector<state::Member>& members = context_.formation.members();
+  const bool is_member = std::any_of(members.begin(), members.end(), [relay](const auto& member) {
+    return member.node_id == relay;
+  });
+  if (!is_member || (!credentials.node_id.is_zero() && credentials.node_id != relay)) {
+    Refuse(id, pb::ERROR_CODE_UNAVAILABLE,
+           absl::StrCat("this is not member ", relay, ", and cannot speak for clients"));
+    return false;
+  }
+  credentials = {.address = hello.relayed_address(),
+                 .certificate_name = hello.relayed_certificate_name(),
+                 .token_sha256 = hello.relayed_token_sha256()};
+  return true;
+}
+
+const ClientLinks::Identity& ClientLinks::IdentityOf(ConnectionId id) const {
+  const Connection* const connection = Find(id);
+  return connection == nullptr ? nobody_ : *connection->identity;
+}
+
+const Caller& ClientLinks::CallerOf(ConnectionId id) const {
+  const Identity& identity = IdentityOf(id);
+  if (&identity != &nobody_ && !identity.caller.IsUnder(context_.database->policy())) {
+    identity.caller = Caller(context_.database->policy(), identity.credentials);
+  }
+  return identity.caller;
+}
+
+bool ClientLinks::KnowsDenials(ConnectionId id) const {
+  const Connection* const connection = Find(id);
+  return connection != nullptr && connection->knows_denials;
 }
 
 size_t ClientLinks::FrameBytesMax(ConnectionId id) const {
@@ -210,7 +259,8 @@ bool ClientLinks::End(const RequestRef& request) {
   return true;
 }
 
-void ClientLinks::Reply(const RequestRef& request, const google::protobuf::MessageLite& reply) {
+void ClientLinks::Reply(const RequestRef& request, const google::protobuf::Message& reply) {
+  if (request.journal_line != 0) journal_.OnAnswer(request, reply);
   if (!End(request)) return;
   context_.outbox.SendToClient(request.connection,
                                {.opcode = request.opcode,
@@ -222,6 +272,7 @@ void ClientLinks::Reply(const RequestRef& request, const google::protobuf::Messa
 
 void ClientLinks::ReplyError(const RequestRef& request, pb::ErrorCode code,
                              absl::string_view message, uint32_t retry_after_ms) {
+  if (request.journal_line != 0) journal_.OnError(request, code, message);
   if (!End(request)) return;
   pb::Error error;
   error.set_code(code);
@@ -269,6 +320,12 @@ void ClientLinks::ReplyNotServing(const RequestRef& request) {
 void ClientLinks::ReplyOutcomeUnknown(const RequestRef& request) {
   ReplyError(request, pb::ERROR_CODE_NOT_LEADER,
              "this node no longer leads; the request may have taken effect or not");
+}
+
+bool ClientLinks::EndIfGone(const RequestRef& request) {
+  if (IsOpen(request.connection)) return false;
+  ReplyError(request, pb::ERROR_CODE_UNAVAILABLE, "the client has gone");  // for the journal
+  return true;
 }
 
 void ClientLinks::Forward(const RequestRef& request, const FrameView& reply) {

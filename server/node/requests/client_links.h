@@ -13,6 +13,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -27,6 +28,9 @@
 #include "protocol/base/time.h"
 #include "protocol/frame.h"
 #include "protocol/lock.pb.h"
+#include "server/node/access/caller.h"
+#include "server/node/access/credentials.h"
+#include "server/node/access/journal.h"
 #include "server/node/context.h"
 #include "server/node/frame_deadlines.h"
 #include "server/node/requests/pending_requests.h"
@@ -47,7 +51,7 @@ class ClientLinks {
       : context_(context), frame_deadlines_(context.options.client_frame_timeout_ms) {}
 
   // -- connections --
-  void OnConnected(ConnectionId id);
+  void OnConnected(ConnectionId id, Credentials credentials);
   void OnClosed(ConnectionId id) { Forget(id); }
   // True: a request after the hello, for the caller to handle. Else it was handled here.
   [[nodiscard]] bool OnFrame(ConnectionId id, const FrameView& frame);
@@ -74,17 +78,32 @@ class ClientLinks {
   void OnTime(LocalTime now);
   [[nodiscard]] LocalTime NextDeadline() const;
 
+  // -- who is there; of a relay: its client; of a connection that is gone: nobody --
+  [[nodiscard]] const Credentials& CredentialsOf(ConnectionId id) const {
+    return IdentityOf(id).credentials;
+  }
+  // Under the policy that is applied now.
+  [[nodiscard]] const Caller& CallerOf(ConnectionId id) const;
+  [[nodiscard]] const std::string& TraceIdOf(ConnectionId id) const {
+    return IdentityOf(id).trace_id;
+  }
+  [[nodiscard]] bool KnowsDenials(ConnectionId id) const;
+  // It sees the answers that pass here.
+  [[nodiscard]] Journal& journal() { return journal_; }
+
   // -- requests --
   // False: too many are in flight. Else `request` is to be answered once, by Reply or ReplyError.
   [[nodiscard]] bool Begin(const RequestRef& request);
   // Nothing happens when the connection is gone.
-  void Reply(const RequestRef& request, const google::protobuf::MessageLite& reply);
+  void Reply(const RequestRef& request, const google::protobuf::Message& reply);
   void ReplyError(const RequestRef& request, pb::ErrorCode code, absl::string_view message,
                   uint32_t retry_after_ms = 0);
   // NOT_LEADER with a hint, or UNAVAILABLE when there is nobody to point at.
   void ReplyNotServing(const RequestRef& request);
   // NOT_LEADER, with a hint if there is one: the command may have taken effect or may yet.
   void ReplyOutcomeUnknown(const RequestRef& request);
+  // True: its connection is gone, and it counts as answered.
+  [[nodiscard]] bool EndIfGone(const RequestRef& request);
   // Another node's answer.
   void Forward(const RequestRef& request, const FrameView& reply);
   // Simple clients are told nothing but why they are closed.
@@ -105,11 +124,18 @@ class ClientLinks {
   [[nodiscard]] std::vector<SessionBinding> TakeOrphans();
 
  private:
+  struct Identity {
+    Credentials credentials;
+    std::string trace_id;
+    mutable Caller caller;  // under the policy of its last use
+  };
   struct Connection {
+    std::unique_ptr<Identity> identity = std::make_unique<Identity>();
     bool is_greeted = false;
     bool is_simple = false;
     bool is_relay = false;  // of another node's simple client
     bool knows_marks = false;
+    bool knows_denials = false;
     uint32_t in_flight = 0;
     uint32_t binding = 0;                 // of these, how many open or attach a session
     absl::btree_set<SessionId> sessions;  // bound
@@ -133,11 +159,16 @@ class ClientLinks {
     return const_cast<Connection*>(std::as_const(*this).Find(id));
   }
   void OnHello(ConnectionId id, Connection& connection, const FrameView& frame);
+  // Takes from the hello who the client is. False: it was refused.
+  [[nodiscard]] bool Identify(ConnectionId id, const pb::ClientHello& hello, Identity* identity);
+  [[nodiscard]] const Identity& IdentityOf(ConnectionId id) const;
   void Forget(ConnectionId id);
   // Counts the request as answered. False: its connection is gone.
   [[nodiscard]] bool End(const RequestRef& request);
 
   NodeContext& context_;
+  Journal journal_{context_};
+  const Identity nobody_{};
   absl::btree_map<ConnectionId, Connection> connections_;
   // What Find found last; null after a change of connections_.
   mutable ConnectionId found_id_;

@@ -24,7 +24,12 @@ constexpr size_t kClaimOverheadBytes = 16;
 void CommandRequests::On(const RequestRef& request, const pb::OpenSessionRequest& wire,
                          size_t bytes) {
   if (!MayBindOneMore(request)) return;
-  Submit(request, CommandOf(wire), bytes, Admission::kNewWork);
+  state::OpenSession command = CommandOf(wire);
+  if (context_.database->feature_level() >= 2) {
+    command.principal = links_.CallerOf(request.connection).principal();
+    bytes += command.principal->size();
+  }
+  Submit(request, std::move(command), bytes, Admission::kNewWork);
 }
 
 void CommandRequests::On(const RequestRef& request, const pb::AttachSessionRequest& wire,

@@ -48,6 +48,10 @@ class CommandRequests {
   void On(const RequestRef& request, const pb::UnlockRequest& wire, size_t bytes);
   void On(const RequestRef& request, const pb::EndSessionRequest& wire, size_t bytes);
 
+  // Into the next entry, or refused. `clean_up_bytes`: see GroupCommit.
+  void Submit(const RequestRef& request, state::Command command, size_t bytes, Admission admission,
+              size_t clean_up_bytes = 0);
+
   // Connections have ended: sessions with a disconnect grace have it logged.
   void ReportDisconnects();
 
@@ -61,9 +65,6 @@ class CommandRequests {
   template <typename Request>
   void SubmitMutation(const RequestRef& request, const Request& wire, size_t bytes,
                       Admission admission, size_t clean_up_bytes = 0);
-  // `clean_up_bytes`: see GroupCommit.
-  void Submit(const RequestRef& request, state::Command command, size_t bytes, Admission admission,
-              size_t clean_up_bytes = 0);
 
   NodeContext& context_;
   ClientLinks& links_;

@@ -329,6 +329,8 @@ void FillOutcome(SessionId session, Sequence acquire, const state::AcquireResult
   outcome->set_session_id(session.value());
   outcome->set_acquire_id(acquire.value());
   outcome->set_result(WireOf(result.kind));
+  if (result.limit != state::LimitKind::kNone)
+    outcome->set_limit_name(state::LimitName(result.limit));
   if (result.kind == state::AcquireOutcomeKind::kGranted) {
     FillGrant(result.grant, outcome->mutable_grant());
   }

@@ -33,7 +33,9 @@ struct RequestRef {
   // Of an acquire, which it is; of a cancel, whose outcome the reply shows; of a keep-alive, whose.
   SessionId session;
   Sequence target;
-  LocalTime since{};  // of commands: the end of the turn in which it came; zero until then
+  LocalTime since{};          // of commands: the end of the turn in which it came; zero until then
+  uint32_t journal_line = 0;  // not zero: its answer leaves a line (access/journal.h)
+  bool hides_queue = false;   // of an acquire: its client may not read the lock
   friend bool operator==(const RequestRef&, const RequestRef&) = default;
 };
 

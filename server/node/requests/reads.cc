@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "protocol/frame.h"
+#include "protocol/policy_wire.h"
 #include "server/node/requests/lock_wire.h"
 #include "server/node/requests/setting_changes.h"
 
@@ -136,12 +137,16 @@ void Reads::FailAll() {
 }
 
 void Reads::Answer(const Read& read, int64_t age_ms) {
+  const Need need = std::visit([](const auto& wire) { return NeedOf(wire); }, read.query);
+  if (!gate_.Allows(read.request, need)) return;
   if (const auto* get = std::get_if<pb::GetLockRequest>(&read.query)) {
     AnswerGetLock(read.request, *get, age_ms);
   } else if (const auto* list = std::get_if<pb::ListLocksRequest>(&read.query)) {
     AnswerListLocks(read.request, *list, age_ms);
   } else if (const auto* sessions = std::get_if<pb::ListSessionsRequest>(&read.query)) {
     AnswerListSessions(read.request, *sessions, age_ms);
+  } else if (std::holds_alternative<pb::GetPolicyRequest>(read.query)) {
+    AnswerGetPolicy(read.request);
   } else {
     AnswerGetSettings(read.request);
   }
@@ -151,6 +156,13 @@ void Reads::AnswerGetSettings(const RequestRef& request) {
   pb::GetSettingsReply reply;
   FillStamp(context_, reply.mutable_stamp());
   FillSettings(context_.database->settings(), reply.mutable_settings());
+  connections_.Reply(request, reply);
+}
+
+void Reads::AnswerGetPolicy(const RequestRef& request) {
+  pb::GetPolicyReply reply;
+  FillStamp(context_, reply.mutable_stamp());
+  FillPolicy(context_.database->policy()->policy, reply.mutable_policy());
   connections_.Reply(request, reply);
 }
 
@@ -183,8 +195,9 @@ void Reads::AnswerListLocks(const RequestRef& request, const pb::ListLocksReques
   int pieces = 0;
   do {
     std::vector<state::LockView> piece;
-    cursor = context_.database->ListLocks(query.prefix(), cursor,
-                                          std::min(kPiece, count_max - count), &piece);
+    cursor =
+        context_.database->ListLocks(query.prefix(), cursor, std::min(kPiece, count_max - count),
+                                     &piece, &connections_.CallerOf(request.connection).rights());
     for (const state::LockView& view : piece) FillListedLock(view, reply.add_locks());
     count += piece.size();
   } while (cursor != 0 && count < count_max && ++pieces < kPiecesMax &&
@@ -196,6 +209,12 @@ void Reads::AnswerListLocks(const RequestRef& request, const pb::ListLocksReques
 void Reads::AnswerListSessions(const RequestRef& request, const pb::ListSessionsRequest& query,
                                int64_t age_ms) {
   pb::ListSessionsReply reply;
+  const Caller& caller = connections_.CallerOf(request.connection);
+  const bool sees_all = caller.rights().Allow(Verb::kRead);
+  const auto is_anothers = [&](const state::SessionView& view) {
+    return caller.principal().empty() ||
+           context_.database->PrincipalOf(view.session) != caller.principal();
+  };
   FillStamp(context_, reply.mutable_stamp());
   reply.set_age_ms(age_ms);
   const size_t count_max = PageCount(query.count_max());
@@ -205,6 +224,7 @@ void Reads::AnswerListSessions(const RequestRef& request, const pb::ListSessions
   do {
     std::vector<state::SessionView> piece;
     cursor = context_.database->ListSessions(cursor, std::min(kPiece, count_max - count), &piece);
+    if (!sees_all) std::erase_if(piece, is_anothers);
     for (const state::SessionView& view : piece) FillSession(view, reply.add_sessions());
     count += piece.size();
   } while (cursor != 0 && count < count_max && ++pieces < kPiecesMax &&

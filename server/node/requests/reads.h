@@ -18,6 +18,7 @@
 
 #include "consensus/raft/types.h"
 #include "protocol/lock.pb.h"
+#include "server/node/access/gate.h"
 #include "server/node/context.h"
 #include "server/node/requests/client_links.h"
 #include "server/node/requests/pending_requests.h"
@@ -27,11 +28,11 @@ namespace lockd::node {
 class Reads {
  public:
   using Query = std::variant<pb::GetLockRequest, pb::ListLocksRequest, pb::ListSessionsRequest,
-                             pb::GetSettingsRequest>;
+                             pb::GetSettingsRequest, pb::GetPolicyRequest>;
 
-  // Both must outlive this.
-  Reads(NodeContext& context, ClientLinks& connections)
-      : context_(context), connections_(connections) {}
+  // All must outlive this.
+  Reads(NodeContext& context, ClientLinks& connections, Gate& gate)
+      : context_(context), connections_(connections), gate_(gate) {}
 
   void On(const RequestRef& request, Query query);
   // The core has decided about a read; it is answered now, or once enough is applied.
@@ -59,9 +60,11 @@ class Reads {
   void AnswerListSessions(const RequestRef& request, const pb::ListSessionsRequest& query,
                           int64_t age_ms);
   void AnswerGetSettings(const RequestRef& request);
+  void AnswerGetPolicy(const RequestRef& request);
 
   NodeContext& context_;
   ClientLinks& connections_;
+  Gate& gate_;
   uint64_t last_context_ = 0;
   std::map<uint64_t, Read> waiting_;  // by the core's context number
   std::vector<uint64_t> confirmed_;   // waiting for apply

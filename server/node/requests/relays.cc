@@ -23,7 +23,8 @@ bool IsStale(absl::string_view payload) {
          request.stale();
 }
 
-// Any node answers the others by itself.
+}  // namespace
+
 bool IsForLeader(const FrameView& frame) {
   switch (frame.header.opcode) {
     case Opcode::kStatus:
@@ -41,8 +42,6 @@ bool IsForLeader(const FrameView& frame) {
       return true;
   }
 }
-
-}  // namespace
 
 bool Relays::Take(ConnectionId client, const FrameView& frame) {
   if (!links_.MayBeRelayed(client) || context_.is_serving || context_.is_stopping) return false;
@@ -94,10 +93,18 @@ Relays::Place Relays::PlaceOf(ConnectionId client, const pb::LeaderHint& leader)
   hello.set_magic(kClientMagic);
   hello.set_version_min(kProtocolVersionMin);
   hello.set_version_max(kProtocolVersionMax);
-  hello.set_features(kClientFeatureSimple | (links_.KnowsMarks(client) ? kClientFeatureMarks : 0));
+  hello.set_features(kClientFeatureSimple | (links_.KnowsMarks(client) ? kClientFeatureMarks : 0) |
+                     (links_.KnowsDenials(client) ? kClientFeatureDenials : 0));
   hello.set_cluster_id(context_.formation.cluster_id().value());
   hello.set_client_name(links_.NameOf(client));
   hello.set_relayed_by(context_.options.node_id.value());
+  const Credentials& credentials = links_.CredentialsOf(client);
+  // A name that is too long for a principal stays so.
+  hello.set_relayed_certificate_name(
+      credentials.certificate_name.substr(0, kPrincipalBytesMax + 1));
+  hello.set_relayed_token_sha256(credentials.token_sha256);
+  hello.set_relayed_address(credentials.address);
+  hello.set_trace_id(links_.TraceIdOf(client));
   context_.outbox.DialRelay(id, leader.client_address());
   context_.outbox.SendToRelay(id, {.opcode = Opcode::kHello}, hello.SerializeAsString());
   return relays_.emplace(id, Relay{.client = client, .held = {}, .requests = {}}).first;

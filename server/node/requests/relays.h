@@ -29,6 +29,9 @@
 
 namespace lockd::node {
 
+// Whether only the leader answers this request. Any node answers the others by itself.
+[[nodiscard]] bool IsForLeader(const FrameView& frame);
+
 class Relays {
  public:
   // Both must outlive this.

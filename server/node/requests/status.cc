@@ -66,6 +66,7 @@ void StatusRequests::On(const RequestRef& request, const pb::StatusRequest& /*wi
   metrics.Set("waiters", database.waiter_count());
   metrics.Set("disk_free_bytes", context_.disk_space.free_bytes().value_or(0));
   metrics.Set("feature_level", database.feature_level());
+  metrics.Set("policy_version", database.policy()->version);
   metrics.Set("snapshot_index", context_.snapshots.newest_index().value());
   metrics.Set("snapshots_taken", context_.snapshots.taken);
   metrics.Set("snapshots_received", context_.snapshots.received);
@@ -76,7 +77,10 @@ void StatusRequests::On(const RequestRef& request, const pb::StatusRequest& /*wi
   status.set_node_id(context_.options.node_id.value());
   status.set_role(RoleName(context_));
   status.set_leader_id(raft.leader_id().value());
-  status.set_digest(state::ToText(database.digest()));
+  // The difference of two digests would confirm a guess of what was locked between them.
+  if (links_.CallerOf(request.connection).rights().Allow(Verb::kRead)) {
+    status.set_digest(state::ToText(database.digest()));
+  }
   status.set_version(context_.options.version);
   status.set_client_address(context_.options.client_address);
   status.set_cluster_id(context_.formation.cluster_id().value());
@@ -84,6 +88,11 @@ void StatusRequests::On(const RequestRef& request, const pb::StatusRequest& /*wi
   status.set_disk_is_low(context_.disk_space.is_low());
   FillMembers(context_, status.mutable_members());
   for (const std::string& notice : feature_levels_.Notices()) status.add_notices(notice);
+  if (database.has_policy() && (context_.options.peer_features & kPeerFeatureOnlyTls) == 0) {
+    status.add_notices(
+        "this node accepts plain connections, so anybody can pass for a node and get around the "
+        "policy");
+  }
   links_.Reply(request, status);
 }
 

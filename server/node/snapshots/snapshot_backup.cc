@@ -51,7 +51,7 @@ void SnapshotBackup::RunTakes(LocalTime now) {
 }
 
 bool SnapshotBackup::IsOver(const Take& take, LocalTime now) {
-  if (!connections_.IsOpen(take.request.connection)) return true;
+  if (connections_.EndIfGone(take.request)) return true;
   if (IsAhead(take)) {
     if (now < take.give_up_at) return false;
     connections_.ReplyError(
@@ -85,6 +85,7 @@ std::optional<TakenSnapshot> SnapshotBackup::Find(raft::Index index) const {
 }
 
 void SnapshotBackup::Answer(const Take& take, const TakenSnapshot& snapshot) {
+  if (!gate_.Allows(take.request, {Need::Of::kCluster, Verb::kSnapshot})) return;
   pb::TakeSnapshotReply reply;
   FillStamp(context_, reply.mutable_stamp());
   pb::SnapshotDescription& description = *reply.mutable_snapshot();
@@ -141,7 +142,7 @@ void SnapshotBackup::On(const RequestRef& request, const pb::ReadSnapshotRequest
 void SnapshotBackup::RunReads(LocalTime now) {
   // What has begun comes back anyway.
   std::erase_if(reads_, [&](const Read& read) {
-    return read.job == 0 && !connections_.IsOpen(read.request.connection);
+    return read.job == 0 && connections_.EndIfGone(read.request);
   });
   const size_t bytes_max = std::min(kPieceBytes, context_.options.snapshot_piece_bytes_max);
   size_t under_way = ReadsUnderWay();

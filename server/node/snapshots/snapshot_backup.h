@@ -27,6 +27,7 @@
 #include "protocol/base/time.h"
 #include "protocol/frame.h"
 #include "protocol/lock.pb.h"
+#include "server/node/access/gate.h"
 #include "server/node/context.h"
 #include "server/node/requests/client_links.h"
 #include "server/node/requests/pending_requests.h"
@@ -49,9 +50,10 @@ class SnapshotBackup {
   static constexpr size_t kJobsMax = 4;
 
   // All must outlive this.
-  SnapshotBackup(NodeContext& context, ClientLinks& connections, SnapshotTaker& taker)
+  SnapshotBackup(NodeContext& context, ClientLinks& connections, Gate& gate, SnapshotTaker& taker)
       : context_(context),
         connections_(connections),
+        gate_(gate),
         taker_(taker),
         pace_(context.options.snapshot_bytes_per_s) {}
 
@@ -96,6 +98,7 @@ class SnapshotBackup {
 
   NodeContext& context_;
   ClientLinks& connections_;
+  Gate& gate_;
   SnapshotTaker& taker_;
   SnapshotPace pace_;
   std::deque<Take> takes_;

@@ -41,6 +41,8 @@ void WatchRequests::On(const RequestRef& request, const pb::WatchRequest& wire) 
 
 void WatchRequests::OnTime(LocalTime now) {
   for (Watches::Answer& answer : watches_.OnTime(now)) {
+    const Need::Of of = answer.filter.is_prefix ? Need::Of::kAllNames : Need::Of::kName;
+    if (!gate_.Allows(answer.request, {of, Verb::kWatch, answer.filter.text})) continue;
     FillStamp(context_, answer.reply.mutable_stamp());
     links_.Reply(answer.request, answer.reply);
   }

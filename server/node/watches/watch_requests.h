@@ -6,6 +6,7 @@
 
 #include "protocol/base/time.h"
 #include "protocol/lock.pb.h"
+#include "server/node/access/gate.h"
 #include "server/node/context.h"
 #include "server/node/requests/client_links.h"
 #include "server/node/requests/pending_requests.h"
@@ -16,8 +17,8 @@ namespace lockd::node {
 class WatchRequests {
  public:
   // All must outlive this.
-  WatchRequests(NodeContext& context, ClientLinks& links, Watches& watches)
-      : context_(context), links_(links), watches_(watches) {}
+  WatchRequests(NodeContext& context, ClientLinks& links, Gate& gate, Watches& watches)
+      : context_(context), links_(links), gate_(gate), watches_(watches) {}
 
   void On(const RequestRef& request, const pb::WatchRequest& wire);
   // After all that is applied in a turn.
@@ -26,6 +27,7 @@ class WatchRequests {
  private:
   NodeContext& context_;
   ClientLinks& links_;
+  Gate& gate_;
   Watches& watches_;
 };
 

@@ -90,7 +90,7 @@ std::vector<Watches::Answer> Watches::OnTime(LocalTime now) {
   size_t work_left = limits_.turn_bytes_max;
   const auto answer = [&](Iterator watch, pb::WatchReply reply) {
     Spend(kAnswerBytes + reply.ByteSizeLong(), &work_left);
-    answers.push_back({watch->second.request, std::move(reply)});
+    answers.push_back({watch->second.request, watch->second.filter, std::move(reply)});
     Remove(watch);
   };
   while (work_left > 0 && !deadlines_.empty() && deadlines_.begin()->first <= now) {

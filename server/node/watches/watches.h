@@ -70,6 +70,7 @@ class Watches {
   // -- time, after all else in a turn --
   struct Answer {
     RequestRef request;
+    LockFilter filter;
     pb::WatchReply reply;  // without a stamp
   };
   [[nodiscard]] std::vector<Answer> OnTime(LocalTime now);

@@ -7,7 +7,7 @@ namespace lockd::client {
 SessionConfig SessionHarness::Config() {
   SessionConfig config;
   config.endpoints = {"node-a:1"};
-  config.client_name = "test";
+  config.greeting.client_name = "test";
   config.owner_id = "owner";
   config.ttl_ms = 10'000;
   return config;

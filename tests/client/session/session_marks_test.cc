@@ -19,7 +19,8 @@ LockRequest WithNotice() {
 TEST(SessionMarks, TheHelloSaysThatTheyAreUnderstood) {
   SessionHarness harness;
   harness.Connect();
-  EXPECT_EQ(harness.Take<pb::ClientHello>().message.features(), kClientFeatureMarks);
+  EXPECT_EQ(harness.Take<pb::ClientHello>().message.features(),
+            kClientFeatureMarks | kClientFeatureDenials);
 }
 
 TEST(SessionMarks, ARevokedHoldIsLostAtOnceAndConfirmedByItsAcquire) {

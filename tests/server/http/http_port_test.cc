@@ -26,7 +26,7 @@ class HttpPortTest : public ::testing::Test {
  protected:
   void Start(const HttpPortOptions& options = {}) {
     port_.emplace(
-        &loop_, [](Opcode, const std::string&, const auto&) {}, options);
+        &loop_, [](const node::Credentials&, Opcode, const std::string&, const auto&) {}, options);
     ASSERT_TRUE(port_->Listen({"127.0.0.1", 0}).ok());
     port_->Start();
   }

@@ -31,7 +31,8 @@ class SiteTest : public ::testing::Test {
   Response Get(const std::string& target, SiteOptions options = {}) {
     Questions questions(
         &io_, &io_,
-        [this](Opcode opcode, const std::string& request, const std::function<void(Answer)>& done) {
+        [this](const node::Credentials&, Opcode opcode, const std::string& request,
+               const std::function<void(Answer)>& done) {
           if (is_silent_) return;
           ++asked_;
           done(AnswerTo(opcode, request));
@@ -39,7 +40,7 @@ class SiteTest : public ::testing::Test {
         std::chrono::milliseconds(is_silent_ ? 1 : 60'000));
     Site site(&questions, options);
     std::optional<Response> response;
-    boost::asio::co_spawn(io_, site.Respond("GET", target),
+    boost::asio::co_spawn(io_, site.Respond({"GET", target}),
                           [&response](const std::exception_ptr& error, Response got) {
                             EXPECT_EQ(error, nullptr);
                             response = std::move(got);

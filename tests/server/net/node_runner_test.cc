@@ -175,7 +175,7 @@ TEST_F(Runner, ItsProcessAsksTheNodeAsClientsDo) {
   const auto ask = [&](Opcode opcode, const google::protobuf::MessageLite& request) {
     reply.reset();
     node.runner.inner_client().Ask(
-        opcode, request.SerializeAsString(),
+        node::Credentials(), opcode, request.SerializeAsString(),
         [&](absl::StatusOr<std::string> got) { reply = std::move(got); });
     EXPECT_FALSE(reply.has_value());  // never from within
     EXPECT_TRUE(RunUntil([&] { return reply.has_value(); }));

@@ -40,4 +40,5 @@ lockd_test(node_test LABEL unit
     requests/stale_read_test.cc
     watches/node_watch_test.cc
     watches/watches_test.cc
+    access/gate_test.cc
   DEPS lockd_node_env lockd_snapshot_file)

@@ -478,11 +478,11 @@ void NodeEnv::ExpectSameState() {
   EXPECT_GT(counted, 0);
 }
 
-ConnectionId NodeEnv::Connect(int id) {
+ConnectionId NodeEnv::Connect(int id, Credentials credentials) {
   Machine& machine = machines_.at(id);
   const ConnectionId connection{++last_connection_};
   machine.clients[connection];
-  machine.node->OnClientConnected(connection);
+  machine.node->OnClientConnected(connection, std::move(credentials));
   machine.has_news = true;
   return connection;
 }

@@ -139,7 +139,7 @@ class NodeEnv {
   void ExpectSameState();
 
   // -- client side, for TestClient --
-  ConnectionId Connect(int id);
+  ConnectionId Connect(int id, Credentials credentials = {});
   void SendBytes(int id, ConnectionId connection, const std::string& bytes);
   void Disconnect(int id, ConnectionId connection);
   [[nodiscard]] std::vector<Received> TakeReceived(int id, ConnectionId connection);
@@ -262,6 +262,8 @@ class TestClient {
     uint64_t bits = 0;
   };
   TestClient(NodeEnv& env, int node, Features features);
+  // Magic and versions are filled in.
+  TestClient(NodeEnv& env, int node, Credentials credentials, pb::ClientHello hello);
 
   // Sends, and returns the request id.
   uint32_t Send(Opcode opcode, const google::protobuf::MessageLite& message);
@@ -309,6 +311,7 @@ class TestClient {
 
  private:
   void SayHello(uint64_t features);
+  void SendHello(pb::ClientHello hello);
 
   NodeEnv& env_;
   int node_;

@@ -23,7 +23,7 @@ void NodeEnv::DialRelay(int id, RelayId relay, const std::string& client_address
   for (const auto& [to, other] : machines_) {
     if (other.options.client_address != client_address || !IsUp(to)) continue;
     if (cut_.contains({std::min(id, to), std::max(id, to)})) continue;
-    const ConnectionId connection = Connect(to);
+    const ConnectionId connection = Connect(to, {.is_encrypted = true, .is_node = true});
     machine.relays[relay] = {.to = to, .connection = connection};
     ClientSide& client = machines_.at(to).clients.at(connection);
     client.relay_from = id;

@@ -20,15 +20,24 @@ TestClient::TestClient(NodeEnv& env, int node, Features features) : TestClient(e
   SayHello(features.bits);
 }
 
-void TestClient::SayHello(uint64_t features) {
-  pb::ClientHello hello;
+TestClient::TestClient(NodeEnv& env, int node, Credentials credentials, pb::ClientHello hello)
+    : env_(env), node_(node), connection_(env.Connect(node, std::move(credentials))) {
+  SendHello(std::move(hello));
+}
+
+void TestClient::SendHello(pb::ClientHello hello) {
   hello.set_magic(kClientMagic);
   hello.set_version_min(kProtocolVersionMin);
   hello.set_version_max(kProtocolVersionMax);
-  hello.set_features(features);
   SendFrame({.opcode = Opcode::kHello, .flags = 0, .group = {}, .request_id = 0},
             hello.SerializeAsString());
   env_.Settle();
+}
+
+void TestClient::SayHello(uint64_t features) {
+  pb::ClientHello hello;
+  hello.set_features(features);
+  SendHello(hello);
   const std::vector<Received> answer = Receive();
   EXPECT_EQ(answer.size(), 1u);
   if (answer.empty()) return;

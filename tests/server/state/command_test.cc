@@ -97,7 +97,7 @@ std::string Encode(const std::vector<Command>& commands, WallTime wall = WallTim
 
 TEST(Batch, OfEveryKindComesBackFieldByField) {
   const std::vector<Command> commands = OneOfEach();
-  constexpr size_t kOfLevelTwo = 4;  // SetValue, TakeOverSession, Unlock, EndSession
+  constexpr size_t kOfLevelTwo = 5;  // SetValue, TakeOverSession, Unlock, EndSession, SetPolicy
   ASSERT_EQ(commands.size() + kOfLevelTwo, std::variant_size_v<Command>);
   const std::string bytes = Encode(commands);
   const auto batch = DecodeBatch(bytes);

@@ -185,7 +185,7 @@ void LockRun::OnOpened(absl::StatusOr<Session> opened) {
   if (!opened.ok()) {
     Complain(absl::StrCat("cannot lock ", ShownNames(), ": ",
                           EscapeName(std::string(opened.status().message()))));
-    Leave(kExitFailure);
+    Leave(absl::IsPermissionDenied(opened.status()) ? kExitRefused : kExitFailure);
     return;
   }
   session_ = *std::move(opened);
@@ -255,9 +255,12 @@ void LockRun::OnAcquired(AcquireResult result) {
     case AcquireStatus::kSessionLost:
     case AcquireStatus::kLimit:
     case AcquireStatus::kInvalid:
+    case AcquireStatus::kDenied:
       Complain(absl::StrCat("cannot lock ", ShownNames(), ": ",
                             EscapeName(std::string(result.ToStatus().message()))));
-      Finish(result.status == AcquireStatus::kInvalid ? kExitRefused : kExitFailure);
+      Finish(result.status == AcquireStatus::kInvalid || result.status == AcquireStatus::kDenied
+                 ? kExitRefused
+                 : kExitFailure);
       return;
   }
 }

@@ -1,0 +1,100 @@
+#include "protocol/base/text_file.h"
+
+#include <cerrno>
+#include <cstdint>
+#include <cstdio>
+#include <cstring>
+
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
+#include "absl/strings/strip.h"
+
+namespace lockd {
+namespace {
+
+// A file that is longer is something else, /dev/zero for example.
+constexpr size_t kSmallFileBytesMax = 1024 * 1024;
+
+void AppendUtf8(uint32_t code, std::string& text) {
+  const auto rest = [&text, code](int shift) {
+    text.push_back(static_cast<char>(0x80U | ((code >> shift) & 0x3FU)));
+  };
+  if (code < 0x80) {
+    text.push_back(static_cast<char>(code));
+  } else if (code < 0x800) {
+    text.push_back(static_cast<char>(0xC0U | (code >> 6)));
+    rest(0);
+  } else if (code < 0x10000) {
+    text.push_back(static_cast<char>(0xE0U | (code >> 12)));
+    rest(6);
+    rest(0);
+  } else {
+    text.push_back(static_cast<char>(0xF0U | (code >> 18)));
+    rest(12);
+    rest(6);
+    rest(0);
+  }
+}
+
+std::string FromUtf16(absl::string_view bytes, bool is_big_endian) {
+  const auto unit_at = [bytes, is_big_endian](size_t i) {
+    const auto first = static_cast<uint8_t>(bytes[i]);
+    const auto second = static_cast<uint8_t>(bytes[i + 1]);
+    return is_big_endian ? uint32_t{first} << 8 | second : uint32_t{second} << 8 | first;
+  };
+  std::string text;
+  text.reserve(bytes.size());
+  for (size_t i = 0; i + 1 < bytes.size(); i += 2) {
+    uint32_t code = unit_at(i);
+    if ((code & 0xFC00U) == 0xD800 && i + 3 < bytes.size()) {
+      const uint32_t low = unit_at(i + 2);
+      if ((low & 0xFC00U) == 0xDC00) {
+        code = 0x10000 + ((code & 0x3FFU) << 10) + (low & 0x3FFU);
+        i += 2;
+      }
+    }
+    AppendUtf8(code, text);
+  }
+  return text;
+}
+
+}  // namespace
+
+std::string PlainText(absl::string_view bytes) {
+  std::string text;
+  // The text begins with ASCII, so UTF-16 shows even without its mark.
+  const bool has_zero = bytes.size() >= 2 && (bytes[0] == '\0') != (bytes[1] == '\0');
+  if (absl::StartsWith(bytes, "\xFF\xFE") || (has_zero && bytes[1] == '\0')) {
+    text = FromUtf16(bytes, /*is_big_endian=*/false);
+  } else if (absl::StartsWith(bytes, "\xFE\xFF") || has_zero) {
+    text = FromUtf16(bytes, /*is_big_endian=*/true);
+  } else {
+    text = std::string(bytes);
+  }
+  return absl::StrReplaceAll(absl::StripPrefix(text, kByteOrderMark),
+                             {{"\r\n", "\n"}, {"\r", "\n"}});
+}
+
+absl::StatusOr<std::string> ReadSmallFile(absl::string_view kind, const std::string& path) {
+  std::FILE* const file = std::fopen(path.c_str(), "re");
+  std::string text;
+  if (file != nullptr) {
+    text.resize(kSmallFileBytesMax + 1);
+    text.resize(std::fread(text.data(), 1, text.size(), file));
+  }
+  const bool has_failed = file == nullptr || std::ferror(file) != 0;
+  const int error = errno;
+  if (file != nullptr) (void)std::fclose(file);
+  if (has_failed) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("the ", kind, " ", path, " cannot be read: ", std::strerror(error)));
+  }
+  if (text.size() > kSmallFileBytesMax) {
+    return absl::InvalidArgumentError(
+        absl::StrCat(path, ": is no ", kind, ": it is longer than 1 MiB"));
+  }
+  return text;
+}
+
+}  // namespace lockd

@@ -1,0 +1,49 @@
+#include "protocol/policy_wire.h"
+
+#include <cstdint>
+#include <string>
+
+namespace lockd {
+
+void FillPolicy(const Policy& policy, pb::Policy* wire) {
+  for (const Policy::Rule& rule : policy.rules) {
+    pb::PolicyRule& added = *wire->add_rules();
+    added.mutable_who()->Add(rule.who.begin(), rule.who.end());
+    for (const Verb verb : rule.may) added.add_may(std::string(NameOf(verb)));
+    added.mutable_names()->Add(rule.names.begin(), rule.names.end());
+  }
+  for (const Policy::Quota& quota : policy.quotas) {
+    pb::PolicyQuota& added = *wire->add_quotas();
+    added.mutable_who()->Add(quota.who.begin(), quota.who.end());
+    added.set_sessions(quota.limits.sessions);
+    added.set_locks(quota.limits.locks);
+    added.set_waiters(quota.limits.waiters);
+  }
+  for (const Policy::Token& token : policy.tokens) {
+    pb::PolicyToken& added = *wire->add_tokens();
+    added.set_principal(token.principal);
+    added.set_sha256(token.sha256);
+  }
+}
+
+Policy PolicyOf(const pb::Policy& wire) {
+  Policy policy;
+  for (const pb::PolicyRule& rule : wire.rules()) {
+    Policy::Rule& added = policy.rules.emplace_back();
+    added.who.assign(rule.who().begin(), rule.who().end());
+    for (const std::string& verb : rule.may()) {
+      added.may.push_back(FindVerb(verb).value_or(Verb{UINT8_MAX}));
+    }
+    added.names.assign(rule.names().begin(), rule.names().end());
+  }
+  for (const pb::PolicyQuota& quota : wire.quotas()) {
+    policy.quotas.push_back({{quota.who().begin(), quota.who().end()},
+                             {quota.sessions(), quota.locks(), quota.waiters()}});
+  }
+  for (const pb::PolicyToken& token : wire.tokens()) {
+    policy.tokens.push_back({token.principal(), token.sha256()});
+  }
+  return policy;
+}
+
+}  // namespace lockd

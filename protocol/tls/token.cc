@@ -1,0 +1,45 @@
+#include "protocol/tls/token.h"
+
+#include <openssl/rand.h>
+#include <openssl/sha.h>
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/escaping.h"
+#include "absl/strings/str_cat.h"
+#include "protocol/base/check.h"
+#include "protocol/base/text_file.h"
+#include "protocol/limits.h"
+
+namespace lockd::tls {
+
+std::string Sha256(absl::string_view bytes) {
+  std::string hash(SHA256_DIGEST_LENGTH, '\0');
+  const unsigned char* const done =
+      SHA256(reinterpret_cast<const unsigned char*>(bytes.data()), bytes.size(),
+             reinterpret_cast<unsigned char*>(hash.data()));
+  LOCKD_CHECK(done != nullptr, "OpenSSL has no SHA-256");
+  return hash;
+}
+
+std::string DrawToken() {
+  constexpr int kRandomBytes = 32;
+  std::string bytes(kRandomBytes, '\0');
+  const int drawn = RAND_bytes(reinterpret_cast<unsigned char*>(bytes.data()), kRandomBytes);
+  LOCKD_CHECK(drawn == 1, "OpenSSL has no random bytes");
+  return absl::BytesToHexString(bytes);
+}
+
+absl::StatusOr<std::string> ReadTokenFile(const std::string& path) {
+  const absl::StatusOr<std::string> bytes = ReadSmallFile("token file", path);
+  if (!bytes.ok()) return bytes.status();
+  std::string token = PlainText(*bytes);
+  absl::StripAsciiWhitespace(&token);
+  if (token.size() < kTokenBytesMin || token.size() > kTokenBytesMax) {
+    return absl::InvalidArgumentError(absl::StrCat(
+        "the token in ", path, " has ", token.size(), " bytes; allowed: ", kTokenBytesMin, "..",
+        kTokenBytesMax, " (lockctl policy token makes one)"));
+  }
+  return token;
+}
+
+}  // namespace lockd::tls

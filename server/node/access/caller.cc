@@ -1,0 +1,32 @@
+#include "server/node/access/caller.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+namespace lockd::node {
+
+// Without a policy a token names nobody, and does not give way to the certificate either: its
+// sessions stay anonymous, so that their client can still attach once the token has a principal.
+Caller::Caller(std::shared_ptr<const state::PolicyRecord> policy, const Credentials& credentials)
+    : policy_(std::move(policy)) {
+  if (!credentials.token_sha256.empty()) {
+    const std::vector<Policy::Token>& tokens = policy_->policy.tokens;
+    const auto known = std::find_if(tokens.begin(), tokens.end(), [&](const Policy::Token& token) {
+      return token.sha256 == credentials.token_sha256;
+    });
+    if (known != tokens.end()) principal_ = known->principal;
+    has_unknown_token_ = known == tokens.end() && !policy_->policy.is_none();
+  } else if (credentials.certificate_name.size() <= kPrincipalBytesMax) {
+    principal_ = credentials.certificate_name;
+  }
+  if (principal_ == kAnonymous) principal_.clear();
+  if (!has_unknown_token_) rights_ = Rights(policy_->policy, name());
+}
+
+absl::string_view Caller::name() const {
+  if (has_unknown_token_) return "a client with an unknown token";
+  return principal_.empty() ? kAnonymous : principal_;
+}
+
+}  // namespace lockd::node

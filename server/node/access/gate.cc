@@ -1,0 +1,147 @@
+#include "server/node/access/gate.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "protocol/limits.h"
+#include "server/node/requests/relays.h"
+
+namespace lockd::node {
+namespace {
+
+// A request may have a name of any length: it is validated only behind the gate.
+std::string ShownName(const Need& need) {
+  return std::string(need.name.substr(0, kLockNameBytesMax));
+}
+
+// What follows "may not".
+std::string DeedOf(const Need& need, Opcode opcode) {
+  const absl::string_view verb = NameOf(need.verb);
+  const std::string name = absl::StrCat("\"", ShownName(need), "\"");
+  const std::string beginning = need.name.empty() ? "" : absl::StrCat(" beginning with ", name);
+  switch (need.of) {
+    case Need::Of::kName:
+      return absl::StrCat(verb, " ", name);
+    case Need::Of::kSomeNames:
+      return absl::StrCat(verb, " any name", beginning);
+    case Need::Of::kAllNames:
+      return absl::StrCat(verb, " all names", beginning);
+    case Need::Of::kSession:
+      return absl::StrCat("use session ", need.session, " of another principal");
+    case Need::Of::kCluster:
+      return absl::StrCat(OpcodeName(opcode), ", which needs the verb ", verb);
+    case Need::Of::kAnyRule:
+    case Need::Of::kNothing:
+      break;
+  }
+  return absl::StrCat(verb, " anything");
+}
+
+}  // namespace
+
+std::optional<Need> Gate::Unmet(const RequestRef& request, const Need& need) const {
+  const Caller& caller = links_.CallerOf(request.connection);
+  bool is_met = true;
+  switch (need.of) {
+    case Need::Of::kNothing:
+      break;
+    case Need::Of::kAnyRule:
+      is_met = !caller.rights().are_none();
+      break;
+    case Need::Of::kCluster:
+    case Need::Of::kName:
+    case Need::Of::kAllNames:
+      is_met = caller.rights().Allow(need.verb, need.name);
+      break;
+    case Need::Of::kSomeNames:
+      is_met = caller.rights().AllowSome(need.verb, need.name);
+      break;
+    case Need::Of::kSession: {
+      if (links_.EpochOn(request.connection, need.session)) break;  // it has passed before
+      const absl::string_view owner = context_.database->PrincipalOf(need.session);
+      is_met = owner.empty() || owner == caller.principal();
+      break;
+    }
+  }
+  if (is_met) return std::nullopt;
+  return need;
+}
+
+std::optional<Need> Gate::Examine(RequestRef* request, pb::AcquireRequest* wire) const {
+  const Caller& caller = links_.CallerOf(request->connection);
+  const state::LockDatabase& database = *context_.database;
+  // Whoever could say that a stranger waits for it could make deadlocks up, and learn from them.
+  auto& named = *wire->mutable_waited_for_by();
+  const auto is_anothers = [&](const pb::AcquireName& hold) {
+    const SessionId session{hold.session_id()};
+    return database.PrincipalOf(session) != caller.principal() &&
+           !links_.EpochOn(request->connection, session);
+  };
+  named.erase(std::remove_if(named.begin(), named.end(), is_anothers), named.end());
+  if (named.empty()) wire->set_is_inherited(false);
+
+  std::optional<Need> unmet;
+  const auto look_at = [&](absl::string_view name) {
+    if (!unmet) unmet = Unmet(*request, {Need::Of::kName, Verb::kLock, name});
+    if (!caller.rights().Allow(Verb::kRead, name)) request->hides_queue = true;
+  };
+  look_at(wire->name());
+  for (const pb::Claim& claim : wire->also()) look_at(claim.name());
+  if (!unmet) return std::nullopt;
+  // A repeat of what an earlier policy allowed must learn its outcome: it may hold the lock (P6).
+  // The first try is applied by now if it ever will be, for the attach between the two is.
+  const pb::Mutation& mutation = wire->mutation();
+  if (database.HasReply(SessionId{mutation.session_id()}, Sequence{mutation.sequence()})) {
+    return std::nullopt;
+  }
+  return unmet;
+}
+
+bool Gate::Record(const FrameView& frame, RequestRef* request,
+                  const google::protobuf::Message& wire, absl::string_view trace_id,
+                  const std::optional<Need>& unmet) {
+  if (!context_.is_serving && IsForLeader(frame)) {
+    // The leader decides: its policy may be a newer one.
+    if (unmet) links_.ReplyNotServing(*request);
+    return !unmet;
+  }
+  links_.journal().OnAsked(request, wire, WhoAsks(*request, trace_id),
+                           {.is_allowed = !unmet, .is_traced = !trace_id.empty()});
+  if (unmet) Deny(*request, *unmet, trace_id);
+  return !unmet;
+}
+
+bool Gate::Allows(const RequestRef& request, const Need& need) {
+  // The answer to a client that has gone goes nowhere.
+  if (!links_.IsOpen(request.connection) || !Unmet(request, need)) return true;
+  Deny(request, need, links_.TraceIdOf(request.connection));
+  return false;
+}
+
+void Gate::Deny(const RequestRef& request, const Need& need, absl::string_view trace_id) {
+  const std::string why = absl::StrCat(links_.CallerOf(request.connection).name(), " may not ",
+                                       DeedOf(need, request.opcode));
+  context_.metrics.Add("requests_denied");
+  Fields fields = WhoAsks(request, trace_id);
+  fields.emplace_back("request", OpcodeName(request.opcode));
+  fields.emplace_back("verb", NameOf(need.verb));
+  if (!need.name.empty()) fields.emplace_back("name", ShownName(need));
+  fields.emplace_back("reason", why);
+  links_.journal().Audit("denied", std::move(fields));
+  links_.ReplyError(request,
+                    links_.KnowsDenials(request.connection) ? pb::ERROR_CODE_PERMISSION_DENIED
+                                                            : pb::ERROR_CODE_INVALID_ARGUMENT,
+                    absl::StrCat("permission denied: ", why));
+}
+
+Fields Gate::WhoAsks(const RequestRef& request, absl::string_view trace_id) const {
+  Fields fields;
+  fields.emplace_back("principal", links_.CallerOf(request.connection).name());
+  fields.emplace_back("address", links_.CredentialsOf(request.connection).address);
+  if (!trace_id.empty()) fields.emplace_back("trace_id", trace_id.substr(0, kTraceIdBytesMax));
+  return fields;
+}
+
+}  // namespace lockd::node

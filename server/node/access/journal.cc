@@ -1,0 +1,100 @@
+#include "server/node/access/journal.h"
+
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "server/node/access/message_fields.h"
+#include "server/node/requests/lock_wire.h"
+#include "server/state/lock_changes.h"
+
+namespace lockd::node {
+namespace {
+
+// Clients send these again and again by themselves.
+bool IsRoutine(Opcode opcode, const google::protobuf::Message& wire) {
+  if (opcode == Opcode::kReadSnapshot) {
+    return static_cast<const pb::ReadSnapshotRequest&>(wire).offset() != 0;
+  }
+  return opcode == Opcode::kKeepAlive || opcode == Opcode::kPing || opcode == Opcode::kStatus ||
+         opcode == Opcode::kWatch;
+}
+
+}  // namespace
+
+void Journal::OnAsked(RequestRef* request, const google::protobuf::Message& wire, Fields who,
+                      Asked asked) {
+  if (IsRoutine(request->opcode, wire)) return;
+  Line line{.fields = std::move(who),
+            .is_audited = asked.is_allowed && IsAudited(request->opcode) &&
+                          context_.options.audit != AuditLevel::kOff,
+            .is_traced = asked.is_traced && MayTraceOneMore()};
+  if (!line.is_audited && !line.is_traced) return;
+  if (asked.is_allowed) AddMessageFields(wire, &line.fields);  // else the error says it
+  request->journal_line = last_line_ = NextRequestId(last_line_);
+  unanswered_[last_line_] = std::move(line);
+}
+
+bool Journal::MayTraceOneMore() {
+  if (context_.now >= traces_until_) {
+    traces_until_ = context_.now + 1'000 * kNanosPerMilli;
+    traces_ = 0;
+  }
+  if (++traces_ == kTracesPerSecondMax + 1) {
+    context_.outbox.Note(
+        absl::StrCat("more than ", kTracesPerSecondMax,
+                     " requests of this second have a trace id: the rest is not shown"));
+  }
+  return traces_ <= kTracesPerSecondMax;
+}
+
+void Journal::OnAnswer(const RequestRef& request, const google::protobuf::Message& reply) {
+  Fields result = {{"result", "done"}};
+  AddMessageFields(reply, &result);
+  Finish(request, result);
+}
+
+void Journal::OnError(const RequestRef& request, pb::ErrorCode code, absl::string_view message) {
+  const bool is_open = code == pb::ERROR_CODE_NOT_LEADER || code == pb::ERROR_CODE_UNAVAILABLE;
+  Finish(request, {{"result", is_open ? "unknown" : "refused"}, {"error", std::string(message)}});
+}
+
+void Journal::Finish(const RequestRef& request, const Fields& result) {
+  auto found = unanswered_.extract(request.journal_line);
+  if (found.empty()) return;
+  Line& line = found.mapped();
+  for (const auto& [key, value] : result) SetField(key, value, &line.fields);
+  const absl::string_view kind = OpcodeName(request.opcode);
+  if (line.is_traced) {
+    std::string text(kind);
+    for (const auto& [key, value] : line.fields) absl::StrAppend(&text, " ", key, "=", value);
+    context_.outbox.Note(std::move(text), line.fields);
+  }
+  if (line.is_audited) Audit(kind, std::move(line.fields));
+}
+
+void Journal::OnApplied(raft::Index index, absl::string_view changes) {
+  if (context_.options.audit == AuditLevel::kOff) return;
+  const bool wants_grants = context_.options.audit == AuditLevel::kGrants;
+  state::LockChange change;
+  while (state::NextLockChange(&changes, &change)) {
+    const bool is_end = change.kind == state::LockChangeKind::kEnded;
+    const bool is_grant = change.kind == state::LockChangeKind::kGranted ||
+                          change.kind == state::LockChangeKind::kConverted;
+    if (!is_end && !(is_grant && wants_grants)) continue;
+    Fields fields;
+    const absl::string_view principal = context_.database->PrincipalOf(change.session);
+    if (!principal.empty()) fields.emplace_back("principal", principal);
+    pb::LockEvent event;
+    FillEvent(index, change, &event);
+    AddMessageFields(event, &fields);
+    Audit(is_end ? "ended" : "granted", std::move(fields));
+  }
+}
+
+void Journal::Audit(absl::string_view event, Fields fields) {
+  if (context_.options.audit == AuditLevel::kOff) return;
+  fields.emplace(fields.begin(), "event", event);
+  context_.outbox.Audit(std::move(fields));
+}
+
+}  // namespace lockd::node

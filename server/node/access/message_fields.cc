@@ -1,0 +1,90 @@
+#include "server/node/access/message_fields.h"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/strip.h"
+#include "protocol/limits.h"
+
+namespace lockd::node {
+namespace {
+
+using google::protobuf::FieldDescriptor;
+using google::protobuf::Message;
+
+// `token` is the fencing token.
+constexpr absl::string_view kShownFields[] = {
+    "action",  "by",     "feature_level", "grant",      "index",      "is_now",   "leader_id",
+    "lock_id", "mode",   "mutation",      "name",       "node_id",    "owner_id", "peer_address",
+    "prefix",  "reason", "result",        "session_id", "to_node_id", "token"};
+
+// UNLOCK_RESULT_NOT_HELD is "not_held": the first value of each enum shows the common beginning.
+std::string TextOfEnum(const google::protobuf::EnumDescriptor& type, int number) {
+  const google::protobuf::EnumValueDescriptor* const value = type.FindValueByNumber(number);
+  if (value == nullptr) return absl::StrCat(number);
+  return absl::AsciiStrToLower(
+      absl::StripPrefix(value->name(), absl::StripSuffix(type.value(0)->name(), "UNSPECIFIED")));
+}
+
+std::string TextOfField(const Message& message, const FieldDescriptor* field) {
+  const google::protobuf::Reflection& reflection = *message.GetReflection();
+  switch (field->cpp_type()) {
+    case FieldDescriptor::CPPTYPE_UINT64:
+      return absl::StrCat(reflection.GetUInt64(message, field));
+    case FieldDescriptor::CPPTYPE_UINT32:
+      return absl::StrCat(reflection.GetUInt32(message, field));
+    case FieldDescriptor::CPPTYPE_BOOL:
+      return "true";  // it is set
+    case FieldDescriptor::CPPTYPE_ENUM:
+      return TextOfEnum(*field->enum_type(), reflection.GetEnumValue(message, field));
+    case FieldDescriptor::CPPTYPE_STRING:
+      return reflection.GetString(message, field).substr(0, kLockNameBytesMax);
+    default:
+      return "?";
+  }
+}
+
+// What is set as a whole is shown as a whole, in the text format of Protocol Buffers.
+void AddWholes(const Message& message, Fields* fields) {
+  if (const auto* change = dynamic_cast<const pb::ChangeSettingsRequest*>(&message)) {
+    SetField("settings", change->ShortDebugString(), fields);
+  } else if (const auto* set = dynamic_cast<const pb::SetPolicyRequest*>(&message)) {
+    pb::Policy shown = set->policy();
+    for (pb::PolicyToken& token : *shown.mutable_tokens()) token.clear_sha256();
+    SetField("policy", shown.ShortDebugString(), fields);
+  }
+}
+
+}  // namespace
+
+void SetField(absl::string_view key, std::string value, Fields* fields) {
+  const auto known = std::find_if(fields->begin(), fields->end(),
+                                  [key](const auto& field) { return field.first == key; });
+  if (known == fields->end()) {
+    fields->emplace_back(key, std::move(value));
+  } else {
+    known->second = std::move(value);
+  }
+}
+
+void AddMessageFields(const Message& message, Fields* fields) {
+  std::vector<const FieldDescriptor*> set;
+  message.GetReflection()->ListFields(message, &set);
+  for (const FieldDescriptor* const field : set) {
+    const auto* const key =
+        std::find(std::begin(kShownFields), std::end(kShownFields), field->name());
+    if (key == std::end(kShownFields) || field->is_repeated()) continue;
+    if (field->cpp_type() == FieldDescriptor::CPPTYPE_MESSAGE) {
+      AddMessageFields(message.GetReflection()->GetMessage(message, field), fields);
+    } else {
+      SetField(*key == "lock_id" ? "name" : *key, TextOfField(message, field), fields);
+    }
+  }
+  AddWholes(message, fields);
+}
+
+}  // namespace lockd::node

@@ -1,0 +1,122 @@
+#include "server/node/access/policy_changes.h"
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "protocol/policy_wire.h"
+#include "server/node/access/caller.h"
+#include "server/node/access/message_fields.h"
+#include "server/state/command.h"
+
+namespace lockd::node {
+namespace {
+
+constexpr int64_t kOfferPauseMs = 500;
+
+}  // namespace
+
+void PolicyChanges::On(const RequestRef& request, const pb::SetPolicyRequest& wire) {
+  state::SetPolicy command{PolicyOf(wire.policy())};
+  // What else is wrong, Submit says.
+  if (context_.is_serving && Validate(command.policy).ok()) {
+    if (const std::string why = Objection(request.connection, command.policy); !why.empty()) {
+      links_.ReplyError(request, pb::ERROR_CODE_INVALID_ARGUMENT, why);
+      return;
+    }
+  }
+  const size_t bytes = SizeOf(command.policy);
+  commands_.Submit(request, std::move(command), bytes, Admission::kWindDown);
+}
+
+std::string PolicyChanges::Objection(ConnectionId author, const Policy& policy) const {
+  if (policy.is_none()) return "";
+  if (const NodeId open = peer_links_.FirstWithout(kPeerFeatureOnlyTls); !open.is_zero()) {
+    return absl::StrCat("a policy needs TLS on all nodes, and node ", open,
+                        " accepts plain connections: start it with --certificate, --key and "
+                        "--authority, and without --tls optional");
+  }
+  // Later ones do not wait for a node: a right must be taken away at once.
+  for (const state::Member& peer : context_.formation.peers()) {
+    if (context_.database->has_policy() || peer_links_.IsLinked(peer.node_id)) continue;
+    return absl::StrCat(
+        "the first policy needs all nodes up, to see that they require TLS, and node ",
+        peer.node_id, " is not reached");
+  }
+  const Caller then(std::make_shared<state::PolicyRecord>(state::PolicyRecord{policy, 0, {}}),
+                    links_.CredentialsOf(author));
+  if (then.rights().Allow(Verb::kPolicy)) return "";
+  return absl::StrCat(
+      "this policy would lock you out: under it, ", then.name(),
+      " could not set the next one. Add a rule with may = [\"policy\"] for yourself");
+}
+
+void PolicyChanges::OfferOverride(LocalTime now) {
+  const raft::Raft& raft = *context_.raft;
+  const state::LockDatabase& database = *context_.database;
+  // What an older state says of the override may no longer be so.
+  if (raft.leader_id().is_zero() || context_.applied.term != raft.term() ||
+      database.cluster_id().is_zero())
+    return;
+  const state::SetPolicy& own = *context_.options.policy_override;
+  const bool is_first = offer_at_ == LocalTime{};
+  if (database.IsOverrideUsed(own.file_hash)) {
+    has_override_ = false;
+    const bool is_news = !is_first && database.policy()->policy == own.policy;
+    context_.outbox.Warn(is_news ? "--policy-override is the cluster's policy now; leave the flag "
+                                   "out from the next start on"
+                                 : "--policy-override is ignored: this file was used before. To "
+                                   "use it again, change a comment in it");
+    return;
+  }
+  if (now < offer_at_) return;
+  offer_at_ = now + kOfferPauseMs * kNanosPerMilli;
+  // Below the feature level, the leader may not even know the frame.
+  const absl::Status valid =
+      state::ValidateCommand(own, database.settings(), database.feature_level());
+  if (!valid.ok()) {
+    if (is_first) context_.outbox.Warn(absl::StrCat("--policy-override waits: ", valid.message()));
+    return;
+  }
+  OverrideMessage message{.from = context_.options.node_id, .to = raft.leader_id(), .wire = {}};
+  FillPolicy(own.policy, message.wire.mutable_policy());
+  message.wire.set_file_hash(own.file_hash);
+  if (message.to == message.from) {
+    OnOverride(message);
+  } else {
+    peer_links_.Send(message);
+  }
+}
+
+void PolicyChanges::OnOverride(const OverrideMessage& message) {
+  const state::LockDatabase& database = *context_.database;
+  state::SetPolicy command{PolicyOf(message.wire.policy()), message.wire.file_hash()};
+  const bool is_under_way = std::any_of(proposed_.begin(), proposed_.end(), [&](const auto& other) {
+    return other.first == message.from || other.second.file_hash() == command.file_hash;
+  });
+  if (!context_.is_serving || is_under_way || command.file_hash == 0 ||
+      database.IsOverrideUsed(command.file_hash) ||
+      !state::ValidateCommand(command, database.settings(), database.feature_level()).ok()) {
+    return;
+  }
+  proposed_[message.from] = message.wire;
+  const size_t bytes = SizeOf(command.policy);
+  group_commit_.Add(std::move(command), bytes, Nobody{});
+}
+
+void PolicyChanges::AuditOverrides() {
+  std::erase_if(proposed_, [this](const auto& proposed) {
+    const bool is_done = context_.database->IsOverrideUsed(proposed.second.file_hash());
+    if (!is_done && context_.is_serving) return false;
+    Fields fields = {{"principal", absl::StrCat("node ", proposed.first)}};
+    pb::SetPolicyRequest as_request;
+    *as_request.mutable_policy() = proposed.second.policy();
+    AddMessageFields(as_request, &fields);
+    fields.emplace_back("result", is_done ? "done" : "unknown");
+    links_.journal().Audit("policy-override", std::move(fields));
+    return true;
+  });
+}
+
+}  // namespace lockd::node

@@ -1,0 +1,38 @@
+// Any bytes as a policy: as a file, and as a message.
+//
+// What must hold: nothing crashes, and a policy that is accepted stays the same on all its ways.
+#include <cstddef>
+#include <cstdint>
+
+#include "absl/strings/string_view.h"
+#include "protocol/base/check.h"
+#include "protocol/policy_wire.h"
+#include "server/policy_file.h"
+
+namespace lockd {
+namespace {
+
+void CheckWire(const Policy& policy) {
+  pb::Policy wire;
+  FillPolicy(policy, &wire);
+  LOCKD_CHECK(PolicyOf(wire) == policy && wire.ByteSizeLong() <= SizeOf(policy));
+}
+
+void RunOne(absl::string_view bytes) {
+  pb::Policy wire;
+  if (wire.ParseFromArray(bytes.data(), static_cast<int>(bytes.size())) &&
+      Validate(PolicyOf(wire)).ok())
+    CheckWire(PolicyOf(wire));
+  const absl::StatusOr<Policy> policy = ParsePolicy("file", bytes);
+  if (!policy.ok()) return;
+  CheckWire(*policy);
+  LOCKD_CHECK(ParsePolicy("again", FormatPolicy(*policy)).value_or(Policy{}) == *policy);
+}
+
+}  // namespace
+}  // namespace lockd
+
+extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
+  lockd::RunOne(absl::string_view(reinterpret_cast<const char*>(data), size));
+  return 0;
+}
