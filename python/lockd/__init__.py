@@ -5,6 +5,7 @@
             write(data, token=lock.token)
 """
 from .client import Client, Lock
-from .errors import LockdError, LockLost, Refused, TimedOut, Unavailable
+from .errors import Denied, LockdError, LockLost, Refused, TimedOut, Unavailable
+from .identity import tls_context
 
-__all__ = ["Client", "Lock", "LockdError", "LockLost", "Refused", "TimedOut", "Unavailable"]
+__all__ = ["Client", "Denied", "Lock", "LockdError", "LockLost", "Refused", "TimedOut", "Unavailable", "tls_context"]

@@ -1,7 +1,6 @@
 """The background thread of a client. It has one connection, to any node, for the sessions of all locks."""
 import selectors
 import socket
-import ssl
 import threading
 import time
 from typing import Any, NamedTuple
@@ -11,6 +10,7 @@ from .addresses import Addresses
 from .connection import ACQUIRE, Connection
 from .endpoints import Endpoint
 from .errors import Unavailable
+from .identity import Identity
 from .lease import boot_clock
 from .session import Session
 
@@ -26,9 +26,9 @@ class _Question(NamedTuple):
 
 
 class Background(threading.Thread):
-    def __init__(self, endpoints: list[Endpoint], ttl: float, tls: ssl.SSLContext | None) -> None:
+    def __init__(self, endpoints: list[Endpoint], ttl: float, identity: Identity) -> None:
         super().__init__(name="lockd", daemon=True)
-        self._endpoints, self._tls = endpoints, tls
+        self._endpoints, self._identity = endpoints, identity
         self._addresses = {endpoint: Addresses(endpoint) for endpoint in endpoints}
         self._patience = min(max(ttl / 6, _NODE_PATIENCE_MIN), _NODE_PATIENCE_MAX)  # for an answer that needs no waiting
         self._connection: Connection | None = None
@@ -120,7 +120,7 @@ class Background(threading.Thread):
         if not self._connection:
             endpoint = self._endpoints[0]
             connected = self._addresses[endpoint].connect(self._patience)
-            self._connection = Connection(connected, endpoint.host, self._patience, self._tls, self._cluster_id)
+            self._connection = Connection(connected, endpoint.host, self._patience, self._identity, self._cluster_id)
             self._cluster_id = self._connection.cluster_id
         for session in sessions:
             now = boot_clock()  # before the sending: the lease counts from here

@@ -9,6 +9,7 @@ from . import lock_pb2 as pb
 from .background import Background
 from .endpoints import parse_endpoints
 from .errors import LockLost, Unavailable
+from .identity import File, find_identity
 from .session import PATIENCE, Session
 
 _CLOSING_SECONDS = 5.0
@@ -85,18 +86,19 @@ class Client:
     """Locks of one cluster. Any thread may use it. It has one background thread and one connection."""
 
     def __init__(self, endpoints: str | Iterable[str] | None = None, *, ttl: float = 10.0, owner: str = "",
-                 tls: ssl.SSLContext | None = None) -> None:
+                 tls: ssl.SSLContext | None = None, token_file: File | None = None) -> None:
         """`endpoints`: some nodes, or all; None: LOCKD_ENDPOINTS, else 127.0.0.1:7420.
         `ttl`: when this process dies, its locks are free after so many seconds, 1 to 3600.
         `owner`: shown by `lockctl get`; else host name and process.
-        `tls`: to reach the nodes through TLS.
+        `tls`: see `tls_context`; None: LOCKD_AUTHORITY, LOCKD_CERTIFICATE and LOCKD_KEY, else plain TCP.
+        `token_file`: has a secret that the policy knows; None: LOCKD_TOKEN_FILE.
         """
         if not 1 <= ttl <= 3600:
             raise ValueError(f"the time to live must be 1 to 3600 seconds, not {ttl}")
         self._ttl = ttl
         self._owner = (owner or f"{socket.gethostname()}:{os.getpid()}").encode()[:_OWNER_BYTES_MAX]
         self._process = os.getpid()
-        self._background = Background(parse_endpoints(endpoints), ttl, tls)
+        self._background = Background(parse_endpoints(endpoints), ttl, find_identity(tls, token_file))
         self._background.start()
 
     def lock(self, name: str | bytes, *, wait: float | None = None, shared: bool = False,

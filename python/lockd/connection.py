@@ -9,6 +9,7 @@ from typing import Any, NamedTuple
 from google.protobuf.message import DecodeError  # type: ignore[import]
 
 from . import lock_pb2 as pb
+from .identity import Identity
 
 HELLO, REASON, OPEN, ATTACH, KEEP_ALIVE, CLOSE, ACQUIRE = 1, 2, 16, 17, 18, 19, 32
 _REPLIES = {
@@ -20,7 +21,7 @@ _REPLIES = {
     ACQUIRE: pb.AcquireReply,
 }
 _MAGIC = int.from_bytes(b"LOCKDCL1", "little")
-_SIMPLE_CLIENT = 1
+_SIMPLE_CLIENT, _KNOWS_DENIALS = 1, 4
 _IS_ERROR = 2
 _HEADER = struct.Struct("<IIBBHI")  # length, checksum, opcode, flags, 0, request id
 _FRAME_BYTES_MAX = 64 * 1024
@@ -55,7 +56,7 @@ class Answer(NamedTuple):
 class Connection:
     """Every function raises OSError when the connection is of no use any more."""
 
-    def __init__(self, connected: socket.socket, host: str, patience: float, tls: ssl.SSLContext | None,
+    def __init__(self, connected: socket.socket, host: str, patience: float, identity: Identity,
                  cluster_id: int) -> None:
         self._patience = patience
         self._received = b""
@@ -63,9 +64,9 @@ class Connection:
         self._socket = connected
         try:
             self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            if tls:
-                self._socket = tls.wrap_socket(self._socket, server_hostname=host)
-            self.cluster_id = self._greet(cluster_id)
+            if identity.tls:
+                self._socket = identity.tls.wrap_socket(self._socket, server_hostname=host)
+            self.cluster_id = self._greet(cluster_id, identity.token)
         except BaseException:
             self.close()
             raise
@@ -98,16 +99,16 @@ class Connection:
         if not is_open:
             raise ConnectionError("the node closed the connection")
 
-    def _greet(self, cluster_id: int) -> int:
-        self.send(HELLO, pb.ClientHello(magic=_MAGIC, version_min=1, version_max=1, features=_SIMPLE_CLIENT,
-                                        cluster_id=cluster_id, client_name=b"python3-lockd"))
+    def _greet(self, cluster_id: int, token: bytes) -> int:
+        self.send(HELLO, pb.ClientHello(magic=_MAGIC, version_min=1, version_max=1, features=_SIMPLE_CLIENT | _KNOWS_DENIALS,
+                                        cluster_id=cluster_id, client_name=b"python3-lockd", token=token))
         with selectors.PollSelector() as selector:
             selector.register(self, selectors.EVENT_READ)
             while not (answers := list(self.receive())):
                 if not selector.select(self._patience):
                     raise TimeoutError("the node does not answer")
         hello = answers[0].message
-        if getattr(hello, "features", 0) != _SIMPLE_CLIENT:
+        if not getattr(hello, "features", 0) & _SIMPLE_CLIENT:
             raise ConnectionError("this node is too old for clients in Python")
         if hello.cluster_id == 0:
             raise ConnectionError("the cluster has not formed yet")

@@ -17,5 +17,9 @@ class Refused(LockdError):
     """The cluster refuses the request, and would refuse it again."""
 
 
+class Denied(Refused):
+    """The policy of the cluster does not allow it."""
+
+
 class LockLost(LockdError):
     """The lock ended before it was released: somebody else may have it now."""

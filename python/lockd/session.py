@@ -11,11 +11,12 @@ from typing import Any
 
 from . import lock_pb2 as pb
 from .connection import ACQUIRE, ATTACH, CLOSE, KEEP_ALIVE, OPEN
-from .errors import LockdError, LockLost, Refused, TimedOut, Unavailable
+from .errors import Denied, LockdError, LockLost, Refused, TimedOut, Unavailable
 from .lease import Lease, boot_clock
 
 PATIENCE = 10.0  # seconds for a cluster that does not answer
-_REFUSALS = (pb.ERROR_CODE_INVALID_ARGUMENT, pb.ERROR_CODE_BAD_SEQUENCE, pb.ERROR_CODE_WRONG_SECRET)
+_REFUSALS = {pb.ERROR_CODE_INVALID_ARGUMENT: Refused, pb.ERROR_CODE_BAD_SEQUENCE: Refused,
+             pb.ERROR_CODE_WRONG_SECRET: Refused, pb.ERROR_CODE_PERMISSION_DENIED: Denied}
 _BUSY = (pb.ACQUIRE_RESULT_BUSY, pb.ACQUIRE_RESULT_TIMED_OUT)
 
 
@@ -113,7 +114,7 @@ class Session:
         if error.code == pb.ERROR_CODE_SESSION_ENDED:
             self.end("" if self._may_be_closed else said)
         elif error.code in _REFUSALS:
-            self._give_up(Refused(f"lock '{self.name}' is refused. {said}"))
+            self._give_up(_REFUSALS[error.code](f"lock '{self.name}' is refused. {said}"))
             if opcode != ACQUIRE:
                 self.end(said)
         elif error.code == pb.ERROR_CODE_RESOURCE_EXHAUSTED:

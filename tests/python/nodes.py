@@ -1,0 +1,159 @@
+"""Real nodes on loopback, for tests in Python. LOCKD_BIN is the folder with lockd and lockctl."""
+import http.client
+import json
+import os
+import random
+import socket
+import ssl
+import subprocess
+import tempfile
+import time
+import unittest
+from collections.abc import Callable
+from pathlib import Path
+
+import lockd
+
+BIN = Path(os.environ["LOCKD_BIN"])
+PATIENCE = 60.0
+
+
+def eventually(is_so: Callable[[], object]) -> bool:
+    end = time.monotonic() + PATIENCE
+    while not is_so():
+        if time.monotonic() > end:
+            return False
+        time.sleep(0.02)
+    return True
+
+
+def free_address(test: unittest.TestCase) -> str:
+    """Below the ports of outgoing connections and of the tests in C++. A socket for UDP reserves its number."""
+    while True:
+        address = ("127.0.0.1", random.randrange(8000, 10000))
+        reservation = test.enterContext(socket.socket(type=socket.SOCK_DGRAM))
+        try:
+            reservation.bind(address)
+            socket.create_server(address).close()
+        except OSError:
+            continue
+        return "%s:%d" % address
+
+
+class Cluster:
+    """Nodes and lockctl run in `folder`."""
+
+    def __init__(self, test: unittest.TestCase, size: int, *flags: str) -> None:
+        self._test = test
+        self._flags = flags
+        self.folder = Path(test.enterContext(tempfile.TemporaryDirectory()))
+        self.endpoints, self.peers, self.sites = ([free_address(test) for _ in range(size)] for _ in range(3))
+        self.nodes: dict[int, subprocess.Popen[bytes]] = {}
+        self.prepare()
+        for node in range(size):
+            self.start(node)
+        self.leader()
+
+    def prepare(self) -> None:
+        """Before the nodes start."""
+
+    def identity(self, who: str) -> dict[str, str]:
+        return {}
+
+    def start(self, node: int, *flags: str) -> None:
+        with open(self.folder / f"log{node}", "ab") as log:
+            self.nodes[node] = subprocess.Popen([
+                BIN / "lockd", f"--node-id={node + 1}", f"--data-dir={node}", f"--client-listen={self.endpoints[node]}",
+                f"--peer-listen={self.peers[node]}", f"--http-listen={self.sites[node]}", f"--audit=audit{node}",
+                "--peers=" + ",".join(f"{k + 1}={peer}" for k, peer in enumerate(self.peers)), *self._flags, *flags],
+                stdout=log, stderr=log, cwd=self.folder)
+        self._test.addCleanup(self.nodes[node].wait)
+        self._test.addCleanup(self.nodes[node].kill)
+
+    def stop(self, node: int) -> None:
+        self.nodes[node].terminate()
+        self._test.assertEqual(self.nodes[node].wait(PATIENCE), 0, self.log(node))
+
+    def log(self, node: int) -> str:
+        return (self.folder / f"log{node}").read_text()
+
+    def audit(self, event: str) -> list[dict[str, str]]:
+        """The whole lines of all nodes."""
+        lines = [line for node in self.nodes for line in (self.folder / f"audit{node}").read_text().split("\n")[:-1]]
+        return [line for line in map(json.loads, lines) if line["event"] == event]
+
+    def lockctl(self, *words: str, who: str = "admin") -> subprocess.CompletedProcess[str]:
+        environment = {**os.environ, "LOCKD_ENDPOINTS": ",".join(self.endpoints), **self.identity(who)}
+        return subprocess.run([BIN / "lockctl", "--timeout=30s", *words], env=environment, cwd=self.folder,
+                              capture_output=True, text=True, check=False, timeout=2 * PATIENCE)
+
+    def ask(self, *words: str, who: str = "admin") -> str:
+        done = self.lockctl(*words, who=who)
+        self._test.assertEqual(done.returncode, 0, done.stderr)
+        return done.stdout
+
+    def leader(self) -> int:
+        """Waits until all that run follow one, and have what it has committed."""
+        seen: list[dict[str, str]] = []
+
+        def is_settled() -> bool:
+            seen[:] = [node for node in json.loads(self.lockctl("status", "--json").stdout or "[]") if "error" not in node]
+            running = sum(node.poll() is None for node in self.nodes.values())
+            return (sorted(node["role"] for node in seen) == ["follower"] * (running - 1) + ["leader"]
+                    and len({(node["leader_id"], node["applied_index"]) for node in seen}) == 1)
+
+        self._test.assertTrue(eventually(is_settled), self.log(0))
+        return int(seen[0]["leader_id"]) - 1
+
+    def waiters(self, name: str) -> int:
+        return int(json.loads(self.ask("get", name, "--json"))["waiters"])
+
+    def get(self, node: int, path: str, tls: ssl.SSLContext | None = None, authorization: str = "") -> tuple[int, str]:
+        site = (http.client.HTTPSConnection(self.sites[node], context=tls, timeout=PATIENCE) if tls
+                else http.client.HTTPConnection(self.sites[node], timeout=PATIENCE))
+        try:
+            site.request("GET", path, headers={"Authorization": authorization} if authorization else {})
+            response = site.getresponse()
+            return response.status, response.read().decode()
+        finally:
+            site.close()
+
+    def metric(self, node: int, name: str) -> float:
+        lines = self.get(node, "/metrics")[1].splitlines()
+        return next((float(line.split()[1]) for line in lines if line.startswith(f"lockd_{name} ")), -1)
+
+
+class SecureCluster(Cluster):
+    """With TLS. Whoever has no certificate in `folder` shows its token from there, or nothing."""
+
+    def __init__(self, test: unittest.TestCase, size: int, *flags: str) -> None:
+        super().__init__(test, size, "--certificate=node.crt", "--key=node.key", "--authority=authority.crt",
+                         "--client-certificates=optional", *flags)
+
+    def prepare(self) -> None:
+        subprocess.run([BIN / "lockd", "certificates", self.folder, "--clients=admin,billing-1,billing-2,shop"],
+                       check=True, capture_output=True)
+
+    def identity(self, who: str) -> dict[str, str]:
+        files = {"AUTHORITY": "authority.crt", "CERTIFICATE": f"{who}.crt", "KEY": f"{who}.key", "TOKEN_FILE": f"{who}.token"}
+        return {f"LOCKD_{name}": str(self.folder / file) for name, file in files.items() if (self.folder / file).exists()}
+
+    def tls(self, who: str) -> ssl.SSLContext:
+        files = self.identity(who)
+        return lockd.tls_context(files["LOCKD_AUTHORITY"], files.get("LOCKD_CERTIFICATE"), files.get("LOCKD_KEY"))
+
+    def client(self, who: str, node: int = 0) -> lockd.Client:
+        """Talks to this node first."""
+        return self._test.enterContext(lockd.Client(self.endpoints[node:] + self.endpoints[:node], ttl=PATIENCE,
+                                                    tls=self.tls(who), token_file=self.identity(who).get("LOCKD_TOKEN_FILE")))
+
+    def set_policy(self, more: str = "") -> None:
+        """The one that the manual shows, and a token for billing-cron."""
+        manual = (Path(__file__).parents[2] / "server/docs/policy.md").read_text()
+        token = self.ask("policy", "token", "billing-cron", "billing-cron.token")
+        (self.folder / "policy.toml").write_text(more + manual.split("```toml\n")[1].split("```")[0] + token)
+        self.ask("policy", "set", "policy.toml")
+        self.leader()
+
+    def token(self) -> str:
+        return (self.folder / "billing-cron.token").read_text().strip()
