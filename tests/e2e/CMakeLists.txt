@@ -53,8 +53,11 @@ add_dependencies(service_test lockd lockctl)
 lockd_test(secure_cluster_test LABEL e2e TIMEOUT 300
   SOURCES secure_cluster_test.cc
   DEPS lockd_e2e
-  SLOW "SecureMove.*")
+  SLOW "SecureMove.*:SecureCrowd.*")
 add_dependencies(secure_cluster_test lockd lockctl)
+lockd_python_test(policy e2e)
+lockd_python_test(audit e2e)
+lockd_python_test(strangers e2e)
 
 lockd_test(watch_test LABEL e2e
   SOURCES watch_test.cc

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # usage: tests/e2e/page_in_browser.sh BIN-FOLDER [FOLDER]
 # Opens the page for people of a real node in headless Chromium: it shows what the node says, and the name of a lock
-# stays text. With FOLDER it leaves screenshots there: light, dark, and as on a telephone.
+# stays text. With a policy the browser has to sign in. With FOLDER it leaves screenshots there: light, dark, and as on a telephone.
 set -euo pipefail
 bin=$(realpath "$1")
 shots=${2:-}
@@ -17,15 +17,17 @@ clean_up() {
 }
 trap clean_up EXIT
 
+"$bin/lockd" certificates "$folder" --clients admin >/dev/null
+export LOCKD_AUTHORITY=$folder/authority.crt LOCKD_CERTIFICATE=$folder/admin.crt LOCKD_KEY=$folder/admin.key
 "$bin/lockd" --data-dir "$folder/data" --client-listen 127.0.0.1:0 --peer-listen 127.0.0.1:0 \
-  --http-listen 127.0.0.1:0 2>"$folder/log" &
+  --certificate "$folder/node.crt" --key "$folder/node.key" --http-listen 127.0.0.1:0 2>"$folder/log" &
 jobs+=($!)
 # address WHAT: where the node has said that it listens.
 address() { sed -nE "s/.* $1 (127\.0\.0\.1:[0-9]+).*/\1/p" "$folder/log"; }
 timeout 60 sh -c "until grep -q 'serving as leader' '$folder/log'; do sleep 0.1; done"
 LOCKD_ENDPOINTS=$(address "clients at")
 export LOCKD_ENDPOINTS
-page=http://$(address "HTTP at")/
+page=https://$(address "HTTP at")/
 
 name='<script>document.title="hacked"</script><img src=x onerror=alert(1)>'
 "$bin/lockctl" lock "$name" --ttl 60s -- sleep 3600 2>/dev/null &
@@ -40,10 +42,11 @@ timeout 60 sh -c "until '$bin/lockctl' list --json | grep -q '\"waiters\":3'; do
 jobs+=($!)
 timeout 60 sh -c "until '$bin/lockctl' unlock lost/by-an-operator --now --reason test; do sleep 0.1; done" >/dev/null 2>&1
 
+node_key=$(openssl pkey -in "$folder/node.key" -pubout -outform der | openssl dgst -sha256 -binary | base64)
 # It knows no host but this one, whatever a page or the browser itself may want.
 browse() {
   timeout 120 chromium --headless=new --no-sandbox --disable-gpu --disable-background-networking \
-    --disable-component-update --no-first-run --user-data-dir="$folder/profile" \
+    --disable-component-update --no-first-run --user-data-dir="$folder/profile" --ignore-certificate-errors-spki-list="$node_key" \
     --host-resolver-rules="MAP * ~NOTFOUND, EXCLUDE 127.0.0.1" --virtual-time-budget=6000 "$@" 2>>"$folder/browser"
 }
 # The part after # is what the field for a name begins with.
@@ -75,4 +78,14 @@ if [[ -n $shots ]]; then
   browse --window-size=1100,1250 --blink-settings=preferredColorScheme=0 --screenshot="$shots/dark.png" "$found" >/dev/null
   browse --window-size=500,1700 --screenshot="$shots/telephone.png" "$found" >/dev/null
 fi
+
+{
+  printf '[[rule]]\nwho = "admin"\nmay = "policy"\n[[rule]]\nwho = "guest"\nmay = "read"\nnames = "lost/"\n'
+  "$bin/lockctl" policy token guest "$folder/token"
+} | "$bin/lockctl" policy set - >/dev/null
+browse --dump-dom "${page/https/http}" >"$folder/page"
+expect "anonymous may not read any name"
+browse --dump-dom "https://me:$(cat "$folder/token")@${page#https://}overview" >"$folder/page"
+expect "lost/by-an-operator"
+expect '"contended":[]'
 exit "$failed"

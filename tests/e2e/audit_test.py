@@ -1,0 +1,84 @@
+"""Real processes with TLS: what the audit log and the node's log say, and what they never say."""
+import hashlib
+import json
+import os
+import signal
+import unittest
+
+from nodes import SecureCluster, eventually
+
+
+class AuditTest(unittest.TestCase):
+    def audited(self, cluster: SecureCluster, event: str, **fields: str) -> None:
+        def lines() -> list[dict[str, str]]:
+            return [line for line in cluster.audit(event) if fields.items() <= line.items()]
+
+        self.assertTrue(eventually(lines), cluster.audit(event))
+        self.assertEqual(len(lines()), 1)
+
+    def test_changes_denials_and_ends_have_a_line_each(self) -> None:
+        cluster = SecureCluster(self, 1, "--log-format=json")
+        cluster.set_policy()
+        lock = cluster.client("billing-cron").lock('billing/"a"\n')
+        name = 'billing/"a"\\x0a'
+        cluster.ask("unlock", name, "--now", "--reason", "it hangs")
+        cluster.ask("settings", "set", "locks_max=99")
+        cluster.ask("snapshot", "save", "backup")
+        cluster.lockctl("member", "remove", "7")
+        cluster.lockctl("get", "secret", "--trace-id=job-17", who="billing-cron")
+        self.audited(cluster, "denied", principal="billing-cron", verb="read", name="secret", trace_id="job-17")
+        self.audited(cluster, "set-policy", principal="admin", result="done", node="1")
+        self.audited(cluster, "unlock", principal="admin", name=name, reason="it hangs", result="freed")
+        self.audited(cluster, "ended", principal="billing-cron", name=name, token=str(lock.token), reason="revoked")
+        self.audited(cluster, "change-settings", settings='settings { name: "locks_max" value: 99 }')
+        self.audited(cluster, "change-members", action="remove", node_id="7", result="no_such_member")
+        self.audited(cluster, "read-snapshot", principal="admin")
+        self.assertEqual(cluster.audit("granted"), [])
+
+        cluster.ask("lock", "billing/b", "--trace-id=job-18", "--value=private", "--", "true", who="billing-cron")
+        self.assertTrue(eventually(lambda: "close-session" in cluster.log(0)))
+        traced = {"trace_id": "job-18", "name": "billing/b", "result": "granted", "node": "1"}
+        self.assertTrue(any(traced.items() <= json.loads(line).items() for line in cluster.log(0).splitlines()))
+        self.assertIn('"term":"', cluster.log(0))
+        written = cluster.log(0) + (cluster.folder / "audit0").read_text()
+        key = (cluster.folder / "node.key").read_text().splitlines()[1]
+        for secret in (cluster.token(), hashlib.sha256(cluster.token().encode()).hexdigest(), key, "sha256", "nonce", "private"):
+            self.assertNotIn(secret, written)
+
+    def test_grants_are_written_once_across_rotation_and_restart(self) -> None:
+        cluster = SecureCluster(self, 1, "--audit-grants=on")
+        cluster.ask("lock", "before", "--", "true", who="shop")
+        self.audited(cluster, "granted", principal="shop", name="before", mode="exclusive")
+        file = cluster.folder / "audit0"
+        file.rename(cluster.folder / "rotated")
+        cluster.nodes[0].send_signal(signal.SIGHUP)
+        self.assertTrue(eventually(file.exists))
+        self.assertEqual(file.stat().st_mode & 0o777, 0o600)
+        cluster.ask("lock", "between", "--", "true")
+        cluster.stop(0)
+        cluster.start(0)
+        cluster.ask("lock", "after", "--", "true")
+        cluster.stop(0)
+        self.assertEqual([line["name"] for line in cluster.audit("granted")], ["between", "after"])
+
+    def test_a_reader_that_stands_still_holds_up_nothing(self) -> None:
+        cluster = SecureCluster(self, 1, "--audit-grants=on")
+        cluster.stop(0)
+        pipe = cluster.folder / "audit0"
+        pipe.unlink()
+        os.mkfifo(pipe)
+        reader = self.enterContext(open(os.open(pipe, os.O_RDONLY | os.O_NONBLOCK)))
+        cluster.start(0)
+        names = [str(i) + "\x01" * 1000 for i in range(32)]  # 160 KB of lines
+        for _ in range(60):
+            cluster.ask("lock", *names, "--", "true")
+        self.assertTrue(eventually(lambda: cluster.metric(0, "audit_lines_dropped_total") > 0))
+        cluster.ask("settings", "set", "locks_max=99")
+        os.set_blocking(reader.fileno(), True)
+        events = iter(lambda: json.loads(reader.readline())["event"], "dropped")
+        self.assertEqual(set(events), {"granted", "change-settings"})
+        cluster.ask("lock", *names, "--", "true")  # the pipe is full again
+        cluster.stop(0)
+
+
+unittest.main()
