@@ -48,3 +48,8 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has found that the nodes do not have the same state"
+      - alert: LockdAuditLinesDropped
+        expr: increase(lockd_audit_lines_dropped_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot write all lines of its audit log"
