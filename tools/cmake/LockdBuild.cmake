@@ -178,6 +178,9 @@ function(lockd_test name)
   if(LOCKD_SANITIZE)
     # A test's own code runs for moments; optimising it is a third of what a sanitizer build takes.
     target_compile_options(${name} PRIVATE -O0)
+    if(LOCKD_FUZZ)  # and no fuzzer runs it
+      set_source_files_properties(${sources} PROPERTIES COMPILE_OPTIONS -fno-sanitize=fuzzer-no-link)
+    endif()
   elseif(arg_LABEL STREQUAL e2e OR NOT arg_SLOW)
     # Likewise, but for long searches, which compute in their own code too.
     target_compile_options(${name} PRIVATE -Og)
