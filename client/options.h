@@ -82,7 +82,7 @@ struct AcquireOptions {
   // 1 h.
   std::chrono::milliseconds lock_delay{0};
   // DistributedLock::wanted() tells when somebody else waits for the lock, or has tried to get it.
-  // Only for exclusive locks.
+  // Only those count whom this hold is in the way of: a reader is not told of other readers.
   bool wants_notice = false;
 };
 

@@ -12,7 +12,14 @@ namespace lockd::state {
 
 std::string WantedKnown(const LockDatabase& db) {
   uint64_t wanted = 0;
-  std::string wrong = ForEachHold(db, [&](uint32_t, const HoldRecord& hold) {
+  uint64_t unmarked = 0;
+  std::string wrong = ForEachHold(db, [&](uint32_t id, const HoldRecord& hold) {
+    for (; hold.awaits_mark() && id != kNoRecord; id = db.locks().hold(id).next_part) {
+      ++unmarked;
+      if (db.locks().IsWaitedFor(id) && !db.HasBacklog()) {
+        return absl::StrCat(NameOf(db, hold), " is waited for and not marked");
+      }
+    }
     if (!hold.spec.more || !hold.spec.more->is_wanted) return std::string();
     ++wanted;
     const HoldMarks* const marks = db.sessions()[hold.session_slot].marks.get();
@@ -25,6 +32,9 @@ std::string WantedKnown(const LockDatabase& db) {
     return std::string();
   });
   if (wrong.empty() && known != wanted) wrong = absl::StrCat(known, " known, ", wanted, " wanted");
+  if (wrong.empty() && unmarked != db.unmarked_count()) {
+    wrong = absl::StrCat(unmarked, " await a mark, ", db.unmarked_count(), " are known to");
+  }
   return wrong;
 }
 

@@ -78,6 +78,7 @@ ApplyResult LockDatabase::Apply(ClusterTime time, absl::string_view payload) {
   if (records_changes_) changes_ = &result.changes;
   cleaned_up_ = 0;
   handing_on_left_ = settings_.cleanup_holds_max;
+  marks_left_ = settings_.cleanup_holds_max;
   cycle_looks_left_ = kCycleLooksPerEntryMax;
   if (!left_over_.empty()) HandOn();
   CleanUp();
@@ -90,6 +91,7 @@ ApplyResult LockDatabase::Apply(ClusterTime time, absl::string_view payload) {
     }
     result.results.push_back(std::visit([this](const auto& c) { return Apply(c); }, command));
   }
+  if (!to_mark_.empty()) MarkForWaiters();
   events_ = nullptr;
   queue_waits_ms_ = nullptr;
   changes_ = nullptr;
@@ -348,7 +350,7 @@ ClusterTime LockDatabase::NextDeadline() const {
 }
 
 bool LockDatabase::HasBacklog() const {
-  return NextDeadline() <= time_ || !left_over_.empty();
+  return NextDeadline() <= time_ || !left_over_.empty() || !to_mark_.empty();
 }
 
 // ---- Snapshots

@@ -14,6 +14,7 @@
 //   3. The commands, in order. One command, or one session's end, first frees all that it frees;
 //      then those who wait are served in position order, each re-checked. That has a budget too:
 //      what it leaves comes first in the next entry.
+//   4. Holds that want notice and are waited for are marked, within a budget.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_STATE_LOCK_DATABASE_H_
@@ -24,9 +25,11 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <tuple>
 #include <utility>
 #include <vector>
 
+#include "absl/container/btree_map.h"
 #include "absl/container/btree_set.h"
 #include "absl/status/status.h"
 #include "absl/strings/string_view.h"
@@ -163,6 +166,7 @@ class LockDatabase {
   [[nodiscard]] const absl::btree_set<std::pair<uint64_t, uint32_t>>& left_over() const {
     return left_over_;
   }
+  [[nodiscard]] size_t unmarked_count() const { return unmarked_.size(); }
   // nullptr: no snapshot is under way.
   [[nodiscard]] const SnapshotWriter* snapshot() const { return snapshot_.get(); }
 
@@ -294,20 +298,37 @@ class LockDatabase {
   void Revoke(uint32_t hold);
   // The owner no longer believes in what it does not list.
   void ConfirmRevoked(uint32_t slot, const Reconcile& command);
-  // Somebody waits for this lock, or was refused it.
-  void MarkWanted(uint32_t lock);
-  // Of a hold that is about to be added at `lock`: whether somebody waits for it already.
-  void NoteWaiters(uint32_t lock, HoldRecord* hold) const;
   // Remembers how a hold ended, or forgets how those before it did.
   void NoteEnd(uint32_t hold, HoldEnd end);
   // How the last exclusive hold of any name of this one ended.
   [[nodiscard]] HoldEnd PreviousOf(uint32_t hold) const;
 
+  // -- lock_database_wanted.cc --
+  // These keep `unmarked_`: for one name of a hold that awaits its mark, and for all of any hold.
+  void AwaitMark(uint32_t part);
+  void BeginAwaitingMark(uint32_t hold);
+  void EndAwaitingMark(uint32_t hold);
+  // By mode, then the oldest. kNoRecord: there is none.
+  template <typename IsInTheWay>
+  [[nodiscard]] uint32_t FirstUnmarked(uint32_t lock, IsInTheWay is_in_the_way) const;
+  [[nodiscard]] uint32_t FirstWaitedFor(uint32_t lock) const;
+  // The lock has a new hold, or its queue has changed.
+  void NoteContention(uint32_t lock) {
+    if (unmarked_.empty() || FirstWaitedFor(lock) == kNoRecord) return;
+    to_mark_.insert(std::string(locks_[lock].name.view()));
+  }
+  void Mark(uint32_t hold);
+  void MarkAndTell(uint32_t part);
+  // Of a hold that awaits its mark. The grant tells it.
+  void MarkAtGrant(uint32_t hold);
+  // A try was refused this claim.
+  void MarkForTry(const Claim& claim, uint32_t converted = kNoRecord);
+  // At the end of an entry.
+  void MarkForWaiters();
+
   // -- lock_database_conversions.cc --
   AcquireResult Convert(uint32_t slot, const Acquire& command);
   Grant ConvertHold(uint32_t hold, Sequence acquire, LockMode mode);
-  // Of a converted hold that wants notice and went by `converts`.
-  void MoveWanted(uint32_t hold, Sequence converts);
   // As TakeOrDrop, of the waiting conversion of a name.
   std::optional<uint64_t> FinishConversion(uint32_t waiter);
   // The hold ends, or changes otherwise: a request that waits for another mode of it goes.
@@ -377,6 +398,7 @@ class LockDatabase {
   uint64_t cleaned_up_ = 0;       // by the entry that is being applied
   std::vector<uint32_t> freed_;   // locks that something has gone from, and not handed on yet
   uint64_t handing_on_left_ = 0;  // how many names more the entry may hand on
+  uint64_t marks_left_ = 0;
   uint64_t cycle_looks_left_ = 0;
   std::vector<CycleStep> cycle_;  // of the acquire that is being executed
 
@@ -384,6 +406,11 @@ class LockDatabase {
   // the beginning. It follows from the tables: what a snapshot does not have.
   using Candidate = std::pair<uint64_t, uint32_t>;  // position, lock
   absl::btree_set<Candidate> left_over_;
+  // These follow from the tables, too. Each name of each hold that awaits its mark; and the names
+  // at which such a hold is waited for, or was: never the first one.
+  using UnmarkedKey = std::tuple<uint32_t, LockMode, FencingToken>;  // lock, mode, first token
+  absl::btree_map<UnmarkedKey, uint32_t> unmarked_;
+  absl::btree_set<std::string> to_mark_;
 
   bool cleaned_all_ = true;  // decides nothing
   bool records_changes_ = false;

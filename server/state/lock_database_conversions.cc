@@ -28,7 +28,10 @@ AcquireResult LockDatabase::Convert(uint32_t slot, const Acquire& command) {
     HandOn();
     return granted;
   }
-  if (command.wait_ms == 0) return Outcome(AcquireOutcomeKind::kBusy);
+  if (command.wait_ms == 0) {
+    MarkForTry({command.name, mode}, id);
+    return Outcome(AcquireOutcomeKind::kBusy);
+  }
   if (another_waits) return Outcome(AcquireOutcomeKind::kDeadlock);
   const LimitKind limit = WaitLimit(slot, 1);
   if (limit != LimitKind::kNone) return Outcome(AcquireOutcomeKind::kLimit, limit);
@@ -48,24 +51,17 @@ Grant LockDatabase::ConvertHold(uint32_t id, Sequence acquire, LockMode mode) {
   const FencingToken token = IsDown(hold.spec.mode, mode) ? hold.token : FencingToken(NextNumber());
   sessions_.RemoveAcquire(slot, converts);
   sessions_.AddAcquire(slot, acquire, AcquireRef::Holding(id));
+  EndAwaitingMark(id);
   locks_.ConvertHold(id, acquire, mode, token);
-  if (hold.spec.more->wants_notice) MoveWanted(id, converts);
+  BeginAwaitingMark(id);
+  if (hold.spec.more->is_wanted) {
+    sessions_.RemoveWanted(slot, converts);
+    sessions_.AddWanted(slot, acquire);
+  }
+  if (hold.awaits_mark()) MarkAtGrant(id);
   if (changes_ != nullptr) [[unlikely]]
     RecordConversion(id, converts);
   return GrantOf(id);
-}
-
-// The mark goes by the new acquire; or the grant says that somebody waits, as that of a new hold.
-void LockDatabase::MoveWanted(uint32_t id, Sequence converts) {
-  const HoldRecord& hold = locks_.hold(id);
-  if (hold.spec.more->is_wanted) {
-    sessions_.RemoveWanted(hold.session_slot, converts);
-  } else if (hold.spec.mode == LockMode::kExclusive && locks_[hold.lock].waiter_count > 0) {
-    HoldExtras wanted = *hold.spec.more;
-    wanted.is_wanted = true;
-    locks_.ChangeHold(id, std::move(wanted));
-  }
-  if (hold.spec.more->is_wanted) sessions_.AddWanted(hold.session_slot, hold.acquire);
 }
 
 std::optional<uint64_t> LockDatabase::FinishConversion(uint32_t id) {

@@ -128,7 +128,6 @@ Grant LockDatabase::GrantNames(uint32_t lock, uint32_t slot, Sequence acquire, c
   hold.session_slot = slot;
   if (reserved == kNoRecord && (!spec.more || spec.more->also.empty())) {
     hold.spec = spec;
-    if (hold.spec.more) NoteWaiters(lock, &hold);
     return Begin(AddHold(lock, hold));
   }
   LOCKD_REACH(kSeveralNamesGranted);
@@ -157,11 +156,11 @@ Grant LockDatabase::GrantNames(uint32_t lock, uint32_t slot, Sequence acquire, c
     GoOnTo(more.also.size() - 1, &last);
   }
   hold.spec = std::move(last);
-  if (hold.spec.more) NoteWaiters(lock, &hold);
   return Begin(AddHold(lock, hold));
 }
 
 Grant LockDatabase::Begin(uint32_t hold) {
+  if (locks_.hold(hold).awaits_mark()) MarkAtGrant(hold);
   if (changes_ != nullptr) [[unlikely]]
     RecordHold(LockChangeKind::kGranted, hold);
   return GrantOf(hold);
@@ -198,14 +197,15 @@ uint64_t LockDatabase::WaitAt(uint32_t lock, WaiterRecord waiter, size_t taken) 
   const uint32_t id = AddWaiter(lock, waiter);
   if (changes_ != nullptr) [[unlikely]]
     RecordWaiter(LockChangeKind::kQueued, id);
-  MarkWanted(lock);
   return before;
 }
 
 uint32_t LockDatabase::AddHold(uint32_t lock, const HoldRecord& hold) {
   const uint32_t id = locks_.AddHold(lock, hold);
   if (hold.session_slot != kNoRecord) sessions_.CountHolds(hold.session_slot, 1);
+  NoteContention(lock);
   if (hold.is_part()) return id;
+  if (hold.spec.more) BeginAwaitingMark(id);
   if (hold.session_slot != kNoRecord) {
     sessions_.AddAcquire(hold.session_slot, hold.acquire, AcquireRef::Holding(id));
     if (hold.spec.more && hold.spec.more->is_wanted) {
@@ -229,6 +229,7 @@ uint32_t LockDatabase::AddWaiter(uint32_t lock, const WaiterRecord& waiter) {
                 sessions_.FindHold(waiter.session_slot, waiter.spec.more->converts), waiter)
           : locks_.Enqueue(lock, waiter);
   if (waiter.spec.more) dependences_.Add(waiter, id);
+  NoteContention(lock);
   sessions_.AddAcquire(waiter.session_slot, waiter.acquire, AcquireRef::Waiting(id));
   sessions_.CountWaiting(waiter.session_slot, static_cast<int64_t>(waiter.names()));
   if (waiter.deadline != kNeverCluster) {
@@ -251,6 +252,7 @@ uint64_t LockDatabase::EndHold(uint32_t hold, HoldEnd end, bool is_unused) {
   sessions_.RemoveAcquire(record.session_slot, record.acquire);
   if (record.spec.more) {
     const HoldExtras& more = *record.spec.more;
+    EndAwaitingMark(hold);
     if (more.is_wanted) sessions_.RemoveWanted(record.session_slot, record.acquire);
     ClusterTime until;
     if (!is_unused && more.at_least_ms > 0) until = record.granted_at + more.at_least_ms;
@@ -454,7 +456,9 @@ void LockDatabase::LeaveQueue(uint32_t waiter) {
   deadlines_.Disarm(record.deadline_handle);
   sessions_.RemoveAcquire(record.session_slot, record.acquire);
   sessions_.CountWaiting(record.session_slot, -static_cast<int64_t>(record.names()));
+  const uint32_t lock = record.lock;
   locks_.RemoveWaiter(waiter);
+  NoteContention(lock);  // the next one may ask for more permits
 }
 
 uint64_t LockDatabase::RemoveWaiter(uint32_t waiter) {

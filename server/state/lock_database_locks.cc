@@ -183,7 +183,10 @@ AcquireResult LockDatabase::Execute(uint32_t slot, const Acquire& command) {
     return Granted(GrantNames(lock, slot, acquire, command.spec));
   }
   if (command.wait_ms == 0) {
-    MarkWanted(open == 0 ? lock : locks_.Find(more.also[open - 1].name));
+    if (!unmarked_.empty()) {
+      MarkForTry(open == 0 ? Claim{command.name, command.spec.mode, more.permits, more.of}
+                           : more.also[open - 1]);
+    }
     return Outcome(AcquireOutcomeKind::kBusy);
   }
   LimitKind limit = WaitLimit(slot, names - open);

@@ -1,5 +1,5 @@
-// What owners have to know: that somebody waits for their hold, that an operator has ended it, and
-// how the one before them lost the lock.
+// What owners have to know: that an operator has ended their hold, and how the one before them lost
+// the lock.
 
 #include <algorithm>
 #include <utility>
@@ -10,41 +10,6 @@
 #include "server/state/lock_database.h"
 
 namespace lockd::state {
-
-// ---- Wanted
-
-void LockDatabase::MarkWanted(uint32_t lock) {
-  const uint32_t first = locks_[lock].first_hold;
-  if (first == kNoRecord) return;
-  const HoldRecord& part = locks_.hold(first);
-  // Nobody else holds what is held in exclusive mode.
-  const bool may_be =
-      part.spec.more && part.spec.mode == LockMode::kExclusive && part.state() == HoldState::kHeld;
-  if (!may_be) return;
-  const uint32_t id = WholeOf(first);
-  const HoldRecord& hold = locks_.hold(id);
-  const HoldExtras& more = *hold.spec.more;
-  if (!more.wants_notice || more.is_wanted || hold.is_revoked() || HoldIsDead(hold) ||
-      !sessions_[hold.session_slot].IsLiveAt(time_)) {
-    return;
-  }
-  HoldExtras wanted = more;
-  wanted.is_wanted = true;
-  locks_.ChangeHold(id, std::move(wanted));
-  sessions_.AddWanted(hold.session_slot, hold.acquire);
-  events_->push_back(HoldMarked{hold.session, hold.acquire, /*is_revoked=*/false});
-}
-
-void LockDatabase::NoteWaiters(uint32_t lock, HoldRecord* hold) const {
-  if (!hold->spec.more->wants_notice) return;
-  bool is_wanted = locks_[lock].waiter_count > 0;
-  for (uint32_t part = hold->next_part; part != kNoRecord; part = locks_.hold(part).next_part) {
-    is_wanted = is_wanted || locks_[locks_.hold(part).lock].waiter_count > 0;
-  }
-  HoldExtras more = *hold->spec.more;
-  more.is_wanted = is_wanted;
-  hold->spec.more.Set(std::move(more));
-}
 
 // ---- Revoked
 

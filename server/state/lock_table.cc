@@ -1,5 +1,6 @@
 #include "server/state/lock_table.h"
 
+#include <algorithm>
 #include <cstring>
 #include <numeric>
 #include <utility>
@@ -125,6 +126,25 @@ bool LockTable::Fits(const LockRecord& record, LockMode mode, uint64_t permits, 
   if (record.modes == kNoRecord) return record.first_hold == kNoRecord;
   const ModeCounts& modes = modes_[record.modes];
   return (modes.held_modes() & ConflictingHolds(mode)) == 0 && modes.permits + permits <= of;
+}
+
+bool LockTable::IsInTheWay(uint32_t hold, LockMode mode, uint64_t permits, uint64_t of) const {
+  const HoldRecord& record = holds_[hold];
+  return !AreCompatible(record.spec.mode, mode) ||
+         (mode == LockMode::kPermits && !Fits(locks_[record.lock], mode, permits, of));
+}
+
+bool LockTable::IsWaitedFor(uint32_t hold) const {
+  const LockRecord& record = locks_[holds_[hold].lock];
+  if (record.modes == kNoRecord) return record.waiter_count > 0;
+  const auto waits_for_it = [&](uint32_t waiter) {
+    if (waiter == kNoRecord) return false;
+    const HoldSpec& spec = waiters_[waiter].spec;
+    return IsInTheWay(hold, spec.mode, spec.more->permits, spec.more->of);
+  };
+  const ModeCounts& modes = modes_[record.modes];
+  return (modes.converting != hold && waits_for_it(modes.conversion)) ||
+         std::any_of(modes.first_waiter.begin(), modes.first_waiter.end(), waits_for_it);
 }
 
 bool LockTable::CanConvert(uint32_t hold, LockMode mode) const {

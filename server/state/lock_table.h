@@ -73,6 +73,11 @@ struct HoldRecord {
   [[nodiscard]] HoldState state() const { return spec.more ? spec.more->state : HoldState::kHeld; }
   [[nodiscard]] bool is_part() const { return spec.more && spec.more->is_part; }
   [[nodiscard]] bool is_revoked() const { return spec.more && !spec.more->revoked_until.is_zero(); }
+  // Its owner wants to know when it is in somebody's way, which it has not been yet.
+  [[nodiscard]] bool awaits_mark() const {
+    return spec.more && spec.more->wants_notice && !spec.more->is_wanted &&
+           spec.more->state == HoldState::kHeld && !spec.more->is_part;
+  }
   // The one that it was granted with: whatever it is converted to, it keeps its place in the order
   // of holds and of deadlines.
   [[nodiscard]] FencingToken first_token() const {
@@ -165,6 +170,10 @@ class LockTable {
   // Of those that wait and could take the name now, the conversion, or else the one with the
   // smallest position; kNoRecord: there is none.
   [[nodiscard]] uint32_t NextToTake(uint32_t lock) const;
+  // Whether a claim of its name conflicts with its mode, or lacks permits of which it has some.
+  [[nodiscard]] bool IsInTheWay(uint32_t hold, LockMode mode, uint64_t permits, uint64_t of) const;
+  // The same of any request that waits there; of those for permits, only the first one counts.
+  [[nodiscard]] bool IsWaitedFor(uint32_t hold) const;
   // Whether the lock's other holds let this one have another mode. Who waits does not matter.
   [[nodiscard]] bool CanConvert(uint32_t hold, LockMode mode) const;
   // The waiting request that converts a hold of this lock; kNoRecord: there is none.

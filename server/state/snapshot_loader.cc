@@ -425,6 +425,7 @@ uint32_t SnapshotLoader::AddPart(HoldRecord hold) {
       hold.next_part = locks.hold(whole).next_part;
       const uint32_t id = database_->AddHold(lock_, hold);
       locks.set_next_part(whole, id);
+      if (locks.hold(whole).awaits_mark()) database_->AwaitMark(id);
       if (hold.state() == HoldState::kClosed) database_->ShareDeadline(whole);
       return id;
     }

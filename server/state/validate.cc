@@ -161,12 +161,6 @@ void Check(Checker& check, const Acquire& c, const Settings&) {
   check.True(more.state == HoldState::kHeld && !more.is_part && more.closed_until.is_zero() &&
                  !more.is_wanted && more.first_token.is_zero() && more.revoked_until.is_zero(),
              "a request says what a hold is");
-  if (more.wants_notice) {
-    check.True(c.spec.mode == LockMode::kExclusive &&
-                   std::all_of(more.also.begin(), more.also.end(),
-                               [](const Claim& also) { return also.mode == LockMode::kExclusive; }),
-               "wants_notice is for exclusive locks");
-  }
   check.Size("waited_for_by", more.waited_for_by.size(), 0, kWaitedForByMax);
   check.True(
       std::is_sorted(more.waited_for_by.begin(), more.waited_for_by.end(), std::less_equal<>()),

@@ -51,6 +51,18 @@ TEST_F(Modes, ReadersShareALockableAndAWriterIsAlone) {
   EXPECT_FALSE(reader.held());
 }
 
+TEST_F(Modes, AReaderIsToldOfAWriterAndNotOfAnotherReader) {
+  const AcquireResult reader =
+      session_.Acquire("a", {.mode = LockMode::kShared, .wants_notice = true});
+  const auto is_wanted_after = [&](LockMode mode) {
+    (void)session_.Acquire("a", {.wait = kTry, .mode = mode});
+    (void)session_.Acquire("b");  // answered after the notice, if there is one
+    return reader.lock.is_wanted();
+  };
+  EXPECT_FALSE(is_wanted_after(LockMode::kShared));
+  EXPECT_TRUE(is_wanted_after(LockMode::kExclusive));
+}
+
 TEST_F(Modes, AMultiLockHasAllOfItsNamesOrNone) {
   MultiLock both(session_, {{"b"}, {"a"}});
   Lockable one(session_, "b");

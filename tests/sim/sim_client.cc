@@ -387,6 +387,7 @@ void SimClient::BeginClaim(size_t number) {
   if (random_.Chance(1, 8)) request.options.lock_delay = std::chrono::milliseconds(500);
   if (random_.Chance(1, 8)) request.options.at_least = std::chrono::milliseconds(200);
   if (random_.Chance(1, 8)) request.value = "value";
+  request.options.wants_notice = options_.swarm.caches_and_elects && counts_.acquires % 2 == 0;
   ++counts_.acquires;
   Task& task = tasks_[number];
   task.is_busy = true;

@@ -100,8 +100,8 @@ void CommandStream::AddConverters(std::vector<Command>* commands) {
       more.converts = converted->second;
       if (OneIn(2)) converted->second = acquire.mutation.sequence;
     } else {
-      more.wants_notice = OneIn(6);
-      if (!more.wants_notice) acquire.spec.mode = OneIn(5) ? SomeMode() : LockMode::kShared;
+      more.wants_notice = OneIn(3);
+      if (!OneIn(6)) acquire.spec.mode = OneIn(5) ? SomeMode() : LockMode::kShared;
       known.emplace_back(&client, acquire.mutation.sequence);
     }
     acquire.spec.more = std::move(more);
@@ -439,7 +439,7 @@ void CommandStream::AskForMore(const Client& client, Acquire& acquire) {
   if (OneIn(4)) more.value = absl::StrCat("value-", choose_(9));
   if (OneIn(3)) {
     more.wants_notice = true;
-    if (!OneIn(20)) MakeExclusive(&acquire, &more);
+    if (OneIn(2)) MakeExclusive(&acquire, &more);
   }
   SayWhoWaits(client, &more);
   acquire.spec.more = std::move(more);

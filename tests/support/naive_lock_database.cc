@@ -84,6 +84,7 @@ ApplyResult NaiveLockDatabase::Apply(ClusterTime time, const Batch* batch) {
   events_.clear();
   ApplyResult result;
   hand_on_budget_ = settings_.cleanup_holds_max;
+  mark_budget_ = settings_.cleanup_holds_max;
   HandOn();  // what the last entry left
   CleanUp();
   ForgetOldEnds();
@@ -95,6 +96,7 @@ ApplyResult NaiveLockDatabase::Apply(ClusterTime time, const Batch* batch) {
       HandOn();
     }
   }
+  MarkForWaiters();
   result.events = std::move(events_);
   return result;
 }

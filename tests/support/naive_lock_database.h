@@ -10,6 +10,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <set>
@@ -125,6 +126,9 @@ class NaiveLockDatabase {
     bool is_revoked = false;
     ClusterTime closed_until;
 
+    [[nodiscard]] bool awaits_mark() const {
+      return state == State::kHolds && wants_notice && !is_wanted;
+    }
     [[nodiscard]] bool waits() const { return state == State::kWaits; }
     [[nodiscard]] const Claim& next() const { return claims.at(taken.size()); }
     [[nodiscard]] uint64_t names_missing() const { return claims.size() - taken.size(); }
@@ -230,10 +234,13 @@ class NaiveLockDatabase {
   [[nodiscard]] std::vector<const Request*> WaitedForBy(const Request& request) const;
   [[nodiscard]] bool WaitsForItself(const Request& request) const;
 
-  // A request could not take this name at once.
-  void Want(const std::string& name);
-  // Whether somebody waits for what it has in exclusive mode.
-  [[nodiscard]] bool IsWaitedFor(const Request& hold) const;
+  [[nodiscard]] bool IsInTheWay(const Request& hold, const Claim& claim) const;
+  [[nodiscard]] bool IsWaitedForAt(const Request& hold, const std::string& name) const;
+  [[nodiscard]] bool IsDueForMark(const Request& hold) const;
+  // False: there is none.
+  bool MarkFirst(const std::function<bool(const Request&, const std::string&)>& is_wanted_at);
+  void MarkForTry(const Claim& claim, const Request* converted);
+  void MarkForWaiters();
   void RememberEnd(const Request& hold, HoldEnd end, bool is_unused);
   void ForgetOldEnds();
   [[nodiscard]] HoldEnd PreviousEnd(const std::vector<Claim>& claims) const;
@@ -278,6 +285,7 @@ class NaiveLockDatabase {
   ClusterTime past_ends_unknown_until_;  // one that is forgotten ended less than an hour before
   std::set<std::string> fresh_;          // within one command or one step of clean-up
   uint64_t hand_on_budget_ = 0;          // of the entry
+  uint64_t mark_budget_ = 0;
   std::vector<Event> events_;
 };
 

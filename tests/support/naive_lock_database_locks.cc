@@ -131,7 +131,7 @@ AcquireResult NaiveLockDatabase::Execute(Session& session, const Acquire& comman
   LimitKind limit = LimitKind::kNone;
   if (must_wait) {
     if (command.wait_ms == 0) {
-      Want(request.claims[names].name);
+      MarkForTry(request.claims[names], nullptr);
       return Outcome(AcquireOutcomeKind::kBusy);
     }
     limit = QueueLimit(session.id, request.claims.size() - names);
@@ -268,7 +268,6 @@ void NaiveLockDatabase::Take(Request& request, uint64_t names) {
     for (; names > 0; --names) request.taken.push_back({++counter_, wall_time_});
     request.position = ++counter_;
     if (feature_level_ >= kLevelOfWaitingTimes) request.came = time_;
-    Want(request.next().name);
     return;
   }
   request.state = Request::State::kHolds;
@@ -281,7 +280,7 @@ void NaiveLockDatabase::Take(Request& request, uint64_t names) {
     request.grant.hold_deadline = time_ + request.max_hold_ms;
     request.hold_deadline = After(request.max_hold_ms);
   }
-  request.is_wanted = IsWaitedFor(request);
+  request.is_wanted = IsDueForMark(request);
   request.grant = GrantOf(request);
 }
 

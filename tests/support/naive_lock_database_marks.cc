@@ -1,6 +1,7 @@
 // What NaiveLockDatabase does with holds that somebody has already: they are converted, wanted, and
 // revoked, and their ends are remembered.
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include "tests/support/naive_lock_database.h"
@@ -44,7 +45,10 @@ AcquireResult NaiveLockDatabase::Convert(Session& session, const Acquire& comman
     EndConversionOf(*hold);
     return Granted(ConvertHold(*hold, command.mutation.sequence, mode).grant);
   }
-  if (command.wait_ms == 0) return Outcome(AcquireOutcomeKind::kBusy);
+  if (command.wait_ms == 0) {
+    MarkForTry(claim, hold);
+    return Outcome(AcquireOutcomeKind::kBusy);
+  }
   if (another_waits) return Outcome(AcquireOutcomeKind::kDeadlock);
   if (const LimitKind limit = QueueLimit(session.id, 1); limit != LimitKind::kNone) {
     return Outcome(AcquireOutcomeKind::kLimit, limit);
@@ -75,7 +79,7 @@ NaiveLockDatabase::Request& NaiveLockDatabase::ConvertHold(const Request& hold, 
   converted.acquire = acquire;
   converted.claims[0].mode = mode;
   converted.grant.mode = mode;
-  converted.is_wanted = converted.is_wanted || IsWaitedFor(converted);
+  converted.is_wanted = converted.is_wanted || IsDueForMark(converted);
   converted.grant = GrantOf(converted);
   return converted;
 }
@@ -103,26 +107,63 @@ void NaiveLockDatabase::EndConversionOf(const Request& hold) {
 
 // ---- Wanted
 
-void NaiveLockDatabase::Want(const std::string& name) {
-  for (auto& [id, request] : requests_) {
-    const Claim* const claim = request.ClaimTaken(name);
-    const bool is_its_owners = request.state == Request::State::kHolds && !request.is_revoked &&
-                               !IsDead(request.hold_deadline) &&
-                               IsLive(sessions_.at(request.session));
-    if (claim == nullptr || claim->mode != LockMode::kExclusive || !is_its_owners ||
-        !request.wants_notice || request.is_wanted) {
-      continue;
+bool NaiveLockDatabase::IsInTheWay(const Request& hold, const Claim& claim) const {
+  const Claim* const taken = hold.ClaimTaken(claim.name);
+  return taken != nullptr && (!AreCompatible(taken->mode, claim.mode) ||
+                              (claim.mode == LockMode::kPermits && !FitsHolds(claim, nullptr)));
+}
+
+bool NaiveLockDatabase::IsWaitedForAt(const Request& hold, const std::string& name) const {
+  const Request* first_for_permits = nullptr;
+  for (const auto& [id, other] : requests_) {
+    if (!other.waits() || other.next().name != name) continue;
+    if (other.session == hold.session && other.converts == hold.acquire) continue;
+    if (other.next().mode != LockMode::kPermits) {
+      if (IsInTheWay(hold, other.next())) return true;
+    } else if (first_for_permits == nullptr || other.position < first_for_permits->position) {
+      first_for_permits = &other;
     }
-    request.is_wanted = true;
-    events_.push_back(HoldMarked{request.session, request.acquire, false});
+  }
+  return first_for_permits != nullptr && IsInTheWay(hold, first_for_permits->next());
+}
+
+bool NaiveLockDatabase::IsDueForMark(const Request& hold) const {
+  return hold.awaits_mark() &&
+         std::any_of(hold.claims.begin(), hold.claims.end(),
+                     [&](const Claim& claim) { return IsWaitedForAt(hold, claim.name); });
+}
+
+bool NaiveLockDatabase::MarkFirst(
+    const std::function<bool(const Request&, const std::string&)>& is_wanted_at) {
+  std::map<std::tuple<std::string, LockMode, FencingToken>, Request*> wanted;
+  for (auto& [id, request] : requests_) {
+    if (!request.awaits_mark()) continue;
+    for (const Claim& claim : request.claims) {
+      if (is_wanted_at(request, claim.name))
+        wanted[{claim.name, claim.mode, request.first_token}] = &request;
+    }
+  }
+  if (wanted.empty()) return false;
+  Request& hold = *wanted.begin()->second;
+  hold.is_wanted = true;
+  if (mark_budget_ > 0) --mark_budget_;
+  if (!hold.is_revoked && !IsDead(hold.hold_deadline) && IsLive(sessions_.at(hold.session))) {
+    events_.emplace_back(HoldMarked{hold.session, hold.acquire, false});
+  }
+  return true;
+}
+
+void NaiveLockDatabase::MarkForTry(const Claim& claim, const Request* converted) {
+  const auto is_wanted_at = [&](const Request& hold, const std::string& name) {
+    return &hold != converted && name == claim.name && IsInTheWay(hold, claim);
+  };
+  while (MarkFirst(is_wanted_at) && mark_budget_ > 0) {
   }
 }
 
-bool NaiveLockDatabase::IsWaitedFor(const Request& hold) const {
-  return hold.wants_notice &&
-         std::any_of(hold.claims.begin(), hold.claims.end(), [this](const Claim& claim) {
-           return claim.mode == LockMode::kExclusive && !GetQueue(claim.name, 1).empty();
-         });
+void NaiveLockDatabase::MarkForWaiters() {
+  while (mark_budget_ > 0 && MarkFirst(std::bind_front(&NaiveLockDatabase::IsWaitedForAt, this))) {
+  }
 }
 
 // ---- Ends

@@ -177,7 +177,7 @@ uint64_t NaiveLockDatabase::waiter_count() const {
 bool NaiveLockDatabase::HasBacklog() const {
   return NextDeadline() <= time_ ||
          std::any_of(requests_.begin(), requests_.end(),
-                     [this](const auto& r) { return CanGoOn(r.second); });
+                     [this](const auto& r) { return CanGoOn(r.second) || IsDueForMark(r.second); });
 }
 
 ClusterTime NaiveLockDatabase::NextDeadline() const {

@@ -111,7 +111,7 @@ class RandomConverters {
     acquire.spec.max_hold_ms = SomeTime({0, 0, 0, 5, 20});
     acquire.spec.mode = random_.Chance(1, 2) ? LockMode::kIntentShared : SomeMode();
     HoldExtras more;
-    more.wants_notice = acquire.spec.mode == LockMode::kExclusive && random_.Chance(1, 2);
+    more.wants_notice = random_.Chance(1, 2);
     more.at_least_ms = SomeTime({0, 0, 0, 3});
     more.lock_delay_ms = SomeTime({0, 0, 0, 3});
     acquire.spec.more.Set(std::move(more));

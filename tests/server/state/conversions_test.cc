@@ -257,7 +257,7 @@ TEST_F(Conversions, CarryTheMarkThatSomebodyWaits) {
   d_.Do(cached);
   EXPECT_FALSE(Convert(ann_, ann_.last, kShared).grant.is_wanted);
   d_.Ask(ben_, {{"a"}}, kWaitForever);
-  EXPECT_THAT(d_.EventsOf<HoldMarked>(), IsEmpty()) << "a reader is not told";
+  EXPECT_EQ(d_.EventsOf<HoldMarked>().size(), 1U);
   EXPECT_TRUE(Convert(ann_, ann_.last, kExclusive).grant.is_wanted);
   EXPECT_THAT(d_.EventsOf<HoldMarked>(), IsEmpty()) << "the grant has said it";
   EXPECT_THAT(d_.db().WantedAcquires(ann_.id, 10), ElementsAre(ann_.last));

@@ -31,6 +31,8 @@ class Marks : public ::testing::Test {
                     HoldExtras more = {}) {
     state::Acquire acquire = Driver::AcquireCommand(client.NextHead(), claims.at(0).name, wait_ms);
     acquire.spec.mode = claims[0].mode;
+    more.permits = claims[0].permits;
+    more.of = claims[0].of;
     more.also.assign(claims.begin() + 1, claims.end());
     acquire.spec.more = std::move(more);
     return Driver::AcquireOf(d_.Do(acquire));
@@ -153,7 +155,41 @@ TEST_F(Marks, OnlyAHoldThatAsksForItIsWanted) {
   EXPECT_THAT(Wanted(ann_), IsEmpty());
 }
 
-TEST_F(Marks, ADeadOrRevokedHoldIsNotWantedAnyMore) {
+TEST_F(Marks, OnlyHoldsInTheWayAreWanted) {
+  const Sequence reads = Watch(ann_, {{"a", kShared}});
+  const Sequence intends = Watch(ann_, {{"a", LockMode::kIntentShared}});
+  EXPECT_EQ(Ask(ben_, {{"a", kShared}}).kind, kGranted);
+  EXPECT_THAT(Wanted(ann_), IsEmpty());
+  EXPECT_EQ(Ask(ben_, {{"a", LockMode::kIntentExclusive}}).kind, kBusy);
+  EXPECT_THAT(Wanted(ann_), ElementsAre(reads));
+  d_.Queue(ben_, "a");
+  EXPECT_THAT(d_.events(), ElementsAre(Event(IsWanted(ann_, intends))));
+}
+
+TEST_F(Marks, PermitsAreWantedWhenAClaimDoesNotFit) {
+  const Claim one{"pool", LockMode::kPermits, 1, 2};
+  const Sequence hold = Watch(ann_, {one});
+  EXPECT_EQ(Ask(ben_, {one}).kind, kGranted);
+  EXPECT_THAT(Wanted(ann_), IsEmpty());
+  EXPECT_EQ(Ask(cat_, {one}, kWaitForever).kind, kQueued);
+  EXPECT_THAT(Wanted(ann_), ElementsAre(hold));
+}
+
+TEST_F(Marks, ManyReadersAreMarkedOverSeveralEntries) {
+  d_.ChangeSettings({.cleanup_holds_max = 2});
+  for (int i = 0; i < 5; ++i) Watch(ann_, {{"a", kShared}});
+  d_.Acquire(ben_, "a");
+  EXPECT_EQ(Wanted(ann_).size(), 2U);
+  EXPECT_FALSE(d_.db().HasBacklog()) << "a try leaves nothing behind";
+  d_.Queue(ben_, "a");
+  EXPECT_EQ(Wanted(ann_).size(), 4U);
+  EXPECT_TRUE(d_.db().HasBacklog());
+  d_.Lock(cat_, "anything");
+  EXPECT_EQ(Wanted(ann_).size(), 5U);
+  EXPECT_FALSE(d_.db().HasBacklog());
+}
+
+TEST_F(Marks, TheOwnerOfADeadOrRevokedHoldIsNotToldThatItIsWanted) {
   Watch(ann_, {{"a"}});
   Unlock("a");
   d_.Acquire(ben_, "a");
