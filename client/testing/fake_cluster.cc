@@ -43,9 +43,13 @@ class FakeCluster::Stranger {
     std::optional<AcquireResult> result;
     session_.Acquire(name, {}, [&](AcquireResult acquired) { result = std::move(acquired); });
     world_.Settle();
-    while (!result.has_value() && EndHoldersOf(name)) world_.Settle();
-    // A name may be closed for a time (AcquireOptions::at_least, lock_delay).
-    Await([&] { return result.has_value(); });
+    // A holder may be on its way to a new leader, or the name closed for a time (at_least,
+    // lock_delay); and then somebody else may be next.
+    for (int64_t pause_ms = 10; !result.has_value(); pause_ms *= 2) {
+      LOCKD_CHECK(pause_ms < kPatienceMs, "TakeLock: ", name, " has not become free within hours");
+      while (!result.has_value() && EndHoldersOf(name)) world_.Settle();
+      world_.AdvanceUntil([&] { return result.has_value(); }, AddMs(World::Now(), pause_ms));
+    }
     LOCKD_CHECK(result->granted(), result->ToStatus().ToString());
     locks_[name] = std::move(result->lock);
   }

@@ -49,6 +49,18 @@ TEST_F(FakeClusterTest, KeepsALockForAsLongAsItsClientLives) {
   EXPECT_TRUE(result.lock.held());
 }
 
+TEST_F(FakeClusterTest, TakesALockAlsoFromWhoeverGetsItAfterItWasClosed) {
+  const BlockingSession session = Open();
+  session.Release(session.Acquire("invoice", {.at_least = 1s}).lock);
+  AcquireResult next;
+  session.async().Acquire("invoice", {},
+                          [&next](AcquireResult result) { next = std::move(result); });
+  cluster_.Advance(1ms);
+  cluster_.TakeLock("invoice");
+  EXPECT_TRUE(next.granted());
+  EXPECT_FALSE(next.lock.held());
+}
+
 TEST_F(FakeClusterTest, AWaitInVainCostsNoTime) {
   const BlockingSession holder = Open();
   const BlockingSession other = Open();
