@@ -19,7 +19,7 @@ add_custom_command(OUTPUT ${mutated} VERBATIM
 
 set(mutated_batches ${CMAKE_CURRENT_BINARY_DIR}/mutated/table.cc)
 set(elsewhere ${originals})
-foreach(library lockd_raft lockd_storage lockd_state lockd_node lockd_session_fsm)
+foreach(library lockd_raft lockd_storage lockd_state lockd_node lockd_session_fsm lockd_client lockd_testing lockd_view)
   # The same batches as in the library, with the copies in the place of the originals.
   get_target_property(sources ${library} LOCKD_SOURCES)
   list(REMOVE_ITEM elsewhere ${sources})
@@ -38,7 +38,7 @@ if(elsewhere)
   message(FATAL_ERROR "No library of the list above has ${elsewhere}: their mutations would not be built")
 endif()
 
-lockd_program(sim_mutants SOURCES main.cc hunt.cc ${mutated_batches} DEPS lockd_sim CLI11::CLI11)
+lockd_program(sim_mutants SOURCES main.cc hunt.cc ${mutated_batches} DEPS lockd_sim lockd_sim_programs CLI11::CLI11)
 
 # The control, and two that are found at once; CI runs `sim_mutants --all`.
 function(mutant_test name)

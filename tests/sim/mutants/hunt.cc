@@ -13,6 +13,8 @@
 #include "absl/strings/strip.h"
 #include "protocol/base/check.h"
 #include "tests/sim/mutants/active.h"
+#include "tests/sim/mutants/table.h"
+#include "tests/sim/programs/programs.h"
 #include "tests/sim/simulation.h"
 
 namespace lockd::mutants {
@@ -58,6 +60,13 @@ void Hunt::RunChild(int output) const {
   const rlimit cpu{cpu_s, cpu_s + 1};
   setrlimit(RLIMIT_CPU, &cpu);
   active = mutant_;
+  const auto is_of_programs = [this](const Mutant& mutant) {
+    return mutant.id == mutant_ && mutant.name.starts_with("pxx-");
+  };
+  if (std::any_of(AllMutants().begin(), AllMutants().end(), is_of_programs)) {
+    sim::RunPrograms(seed_);
+    _exit(0);
+  }
   const sim::SimReport report = sim::RunSimulation({.seed = seed_, .trace = nullptr});
   _exit(report.events > 0 ? 0 : 1);
 }

@@ -1,0 +1,37 @@
+#include "tests/sim/programs/programs.h"
+
+#include <gtest/gtest.h>
+
+#include <cstdlib>
+#include <iostream>
+
+#include "absl/strings/numbers.h"
+
+namespace lockd::sim {
+namespace {
+
+TEST(Programs, ASeedIsReplayed) {
+  EXPECT_EQ(RunPrograms(1), RunPrograms(1));
+}
+
+// These seeds are the control of the mutations, too. LOCKD_PROGRAM_SEEDS=N tries more.
+TEST(Programs, SlowSeedsBreakNothingAndReachEverything) {
+  uint64_t seeds = 100;
+  if (const char* const asked = std::getenv("LOCKD_PROGRAM_SEEDS")) {
+    ASSERT_TRUE(absl::SimpleAtoi(asked, &seeds));
+  }
+  ProgramCounts all;
+  for (uint64_t seed = 1; seed <= seeds; ++seed) {
+    std::cerr << "seed " << seed << '\n';
+    for (const auto& [kind, count] : RunPrograms(seed)) all[kind] += count;
+  }
+  for (const char* const kind :
+       {"cached section", "section of several names", "shared section", "exclusive section",
+        "lost section", "lock taken away", "wait explained", "campaign repeated", "leader seen",
+        "job done", "job already done", "job cut off"}) {
+    EXPECT_GE(all[kind], 10U) << kind;
+  }
+}
+
+}  // namespace
+}  // namespace lockd::sim
