@@ -168,6 +168,9 @@ TEST_F(LockKinds, ExplainShowsWhoWaitsAndForWhom) {
   EXPECT_EQ(lock["queue"][0]["blocked_by"]["token"], lock["holders"][0]["token"]);
   EXPECT_EQ(lock["queue"][1]["blocked_by"]["position"], 1);
   EXPECT_THAT(Run({"explain", "explained"}).output, HasSubstr("BLOCKED BY"));
+  const Json most_contended = Json::parse(Run({"explain", "--json"}).output).at(0);
+  EXPECT_EQ(most_contended["lock_id"], "explained");
+  EXPECT_EQ(most_contended["waiters"], 2);
 }
 
 TEST_F(LockKinds, AnElectionIsSeenByThoseWhoObserveIt) {

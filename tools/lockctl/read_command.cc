@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <iostream>
+#include <limits>
 #include <utility>
 #include <vector>
 
@@ -21,6 +22,7 @@
 #include "tools/lockctl/lock_list.h"
 #include "tools/lockctl/lock_view.h"
 #include "tools/lockctl/render.h"
+#include "tools/lockctl/top_view.h"
 
 namespace lockd::lockctl {
 namespace {
@@ -39,6 +41,16 @@ int EndList(const Arguments& arguments, const absl::Status& status, PrintedList<
   if (!std::cout.good()) return kExitOk;  // the end of the program says so
   if (!status.ok()) return Report(arguments, status);
   list.End();
+  return kExitOk;
+}
+
+int ShowMostContended(const Arguments& arguments) {
+  ContendedLocks contended(std::numeric_limits<size_t>::max());
+  const auto status = Await<absl::Status>(arguments, [&](Client& client, auto done) {
+    ReadLockPages(client, "", &contended, arguments.read, std::move(done));
+  });
+  if (!status.ok()) return Report(arguments, status);
+  Print(arguments, contended);
   return kExitOk;
 }
 
@@ -78,14 +90,15 @@ CLI::App& ExplainCommand::AddTo(CLI::App& lockctl, Arguments* arguments) {
       "each "
       "with what it waits for. That is a holder that it cannot share the lock with, or an earlier "
       "request that it may not pass. A holder that wants the lock in another mode stands first.");
-  cli::AddText(app, "NAME", "TEXT", "the lock", [this](const std::string& text) {
-    return TakeName(text, 1, &name);
-  })->required();
+  cli::AddText(app, "NAME", "TEXT",
+               "the lock; without it, the 20 locks for which most wait are listed",
+               [this](const std::string& text) { return TakeName(text, 1, &name); });
   AddReadFlags(app, arguments);
   return app;
 }
 
 int ExplainCommand::Run(const Arguments& arguments) const {
+  if (name.empty()) return ShowMostContended(arguments);
   ReadOptions read = arguments.read;
   read.queue_max = kQueueShown;
   auto lock = Await<absl::StatusOr<LockRecord>>(

@@ -61,20 +61,6 @@ std::string ShownNodes(const TopView& view, const cli::Screen& screen) {
   return table.Take();
 }
 
-std::string ShownLocks(const TopView& view, const cli::Screen& screen) {
-  const ContendedLocks& contended = view.now.contended;
-  if (contended.locks().empty()) return "nobody waits for a lock\n";
-  Table table({"WAITERS", "LOCK", "HELD BY"}, screen, {2, 1});
-  for (const LockRecord& lock : contended.locks()) {
-    table.Add({absl::StrCat(lock.waiters), cli::Shown(lock.lock_id, screen),
-               ShownOwner(lock.owner_id, lock.session_id, screen)});
-  }
-  return absl::StrCat(contended.is_partial()
-                          ? absl::StrCat("of the first ", ContendedLocks::kReadMax, " locks:\n")
-                          : "",
-                      table.Take());
-}
-
 std::string ShownSum(const TopView& view) {
   const NodeStatus* const best = cli::BestInformed(view.now.reports);
   if (best == nullptr) return "no node of the cluster answers\n";
@@ -107,6 +93,31 @@ absl::Status ContendedLocks::StartOver() {
   return absl::OkStatus();
 }
 
+Json ToJson(const ContendedLocks& contended) {
+  Json locks = Json::array();
+  for (const LockRecord& lock : contended.locks()) {
+    locks.push_back({{"lock_id", EscapeName(lock.lock_id)},
+                     {"waiters", lock.waiters},
+                     {"token", TextOrNull(!lock.token.is_zero(), absl::StrCat(lock.token))},
+                     {"session_id", absl::StrCat(lock.session_id)},
+                     {"owner_id", EscapeName(lock.owner_id)}});
+  }
+  return locks;
+}
+
+std::string ToText(const ContendedLocks& contended, const cli::Screen& screen) {
+  if (contended.locks().empty()) return "nobody waits for a lock\n";
+  Table table({"WAITERS", "LOCK", "HELD BY"}, screen, {2, 1});
+  for (const LockRecord& lock : contended.locks()) {
+    table.Add({absl::StrCat(lock.waiters), cli::Shown(lock.lock_id, screen),
+               ShownOwner(lock.owner_id, lock.session_id, screen)});
+  }
+  return absl::StrCat(contended.is_partial()
+                          ? absl::StrCat("of the first ", ContendedLocks::kReadMax, " locks:\n")
+                          : "",
+                      table.Take());
+}
+
 Json ToJson(const TopView& view) {
   Json nodes = Json::array();
   for (const cli::NodeReport& report : view.now.reports) {
@@ -122,21 +133,13 @@ Json ToJson(const TopView& view) {
          {"cpu_percent",
           NumberOrNull(has_rates, static_cast<int64_t>(rates.value_or(Rates()).cpu_percent))}});
   }
-  Json locks = Json::array();
-  for (const LockRecord& lock : view.now.contended.locks()) {
-    locks.push_back({{"lock_id", EscapeName(lock.lock_id)},
-                     {"waiters", lock.waiters},
-                     {"token", TextOrNull(!lock.token.is_zero(), absl::StrCat(lock.token))},
-                     {"session_id", absl::StrCat(lock.session_id)},
-                     {"owner_id", EscapeName(lock.owner_id)}});
-  }
-  return {{"nodes", std::move(nodes)}, {"locks", std::move(locks)}};
+  return {{"nodes", std::move(nodes)}, {"locks", ToJson(view.now.contended)}};
 }
 
 std::string ToText(const TopView& view, const cli::Screen& screen, size_t lines_max) {
-  return FirstLines(
-      absl::StrCat(ShownSum(view), "\n", ShownNodes(view, screen), "\n", ShownLocks(view, screen)),
-      lines_max);
+  return FirstLines(absl::StrCat(ShownSum(view), "\n", ShownNodes(view, screen), "\n",
+                                 ToText(view.now.contended, screen)),
+                    lines_max);
 }
 
 }  // namespace lockd::lockctl

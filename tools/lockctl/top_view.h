@@ -24,19 +24,26 @@ namespace lockd::lockctl {
 class ContendedLocks final : public PageTaker<LockRecord> {
  public:
   static constexpr size_t kKept = 20;
-  // A list of millions would keep the nodes busy: the rest is not looked at.
+  // A list of millions, again and again, would keep the nodes busy: the rest is not looked at.
   static constexpr size_t kReadMax = 50'000;
+
+  ContendedLocks() = default;
+  explicit ContendedLocks(size_t read_max) : read_max_(read_max) {}
 
   absl::Status Add(std::vector<LockRecord> page) override;
   absl::Status StartOver() override;
 
   [[nodiscard]] const std::vector<LockRecord>& locks() const { return locks_; }
-  [[nodiscard]] bool is_partial() const { return read_ >= kReadMax; }
+  [[nodiscard]] bool is_partial() const { return read_ >= read_max_; }
 
  private:
   std::vector<LockRecord> locks_;  // most waiters first; none without any
   size_t read_ = 0;
+  size_t read_max_ = kReadMax;
 };
+
+[[nodiscard]] nlohmann::ordered_json ToJson(const ContendedLocks& contended);
+[[nodiscard]] std::string ToText(const ContendedLocks& contended, const cli::Screen& screen = {});
 
 struct TopSample {
   std::chrono::steady_clock::time_point at;
