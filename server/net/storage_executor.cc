@@ -57,9 +57,11 @@ void StorageExecutor::Stop() {
 }
 
 void StorageExecutor::Push(WalJob job) {
-  MutexLock lock(&mutex_);
-  wal_queue_.push_back(std::move(job));
-  wal_wake_.NotifyOne();
+  {
+    const MutexLock lock(&mutex_);
+    wal_queue_.push_back(std::move(job));
+  }
+  wal_wake_.NotifyOne();  // after the unlock, or the thread wakes up only to wait for it
 }
 
 void StorageExecutor::WalThread() {
