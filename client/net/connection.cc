@@ -50,7 +50,11 @@ void Connection::Dial(const std::string& address) {
     return;
   }
   host_ = target->host;
-  MakeDialer()->Start(*target, {}, OnDone());
+  auto start = [weak = weak_from_this(), to = *target] {
+    if (const auto self = weak.lock()) self->MakeDialer()->Start(to, {}, self->OnDone());
+  };
+  if (loop_.tls == nullptr) return start();
+  start_ = loop_.tls_dials->Add(std::move(start));
 }
 
 void Connection::Dial(std::vector<Tcp::endpoint> addresses) {
@@ -187,6 +191,7 @@ void Connection::Write() {
 void Connection::Close() {
   listener_ = nullptr;
   wire_ = nullptr;
+  start_ = nullptr;
   if (dialer_ != nullptr) dialer_->Cancel();
   error_code ignored;
   if (socket_.has_value()) socket_->close(ignored);

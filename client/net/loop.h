@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "client/net/client_tls.h"
+#include "client/net/pacer.h"
 #include "client/net/world.h"
 #include "protocol/base/ids.h"
 #include "protocol/net/names.h"
@@ -29,6 +30,7 @@ struct Loop {
   Strand strand;
   std::shared_ptr<net::Names> names;
   std::shared_ptr<const ClientTls> tls;  // null: plain TCP
+  std::shared_ptr<Pacer> tls_dials = std::make_shared<Pacer>(strand);
   // That the endpoints belong to; zero: not known, or in doubt since none of them was reached.
   std::shared_ptr<ClusterId> cluster_id = std::make_shared<ClusterId>();
   // The last one that was known. Only most of the endpoints together make this another one.

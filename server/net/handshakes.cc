@@ -11,6 +11,7 @@
 #include <boost/asio/post.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <boost/asio/write.hpp>
+#include <iterator>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -74,12 +75,30 @@ class Handshakes::Attempt : public std::enable_shared_from_this<Attempt> {
     error_code ignored;
     if (!result.ok()) socket_.close(ignored);
     owner->attempts_.erase(id_);
+    owner->queue_.erase({is_begun(), id_});
     const OnDone on_done = std::move(on_done_);
     on_done(std::move(result));
   }
   void Abandon() {
     on_done_ = [](const absl::StatusOr<SecuredSocket>&) {};
     End(absl::CancelledError());
+  }
+
+  // `on_back` runs on the loop, also if this has ended meanwhile.
+  void GoToWorker(std::function<void()> on_back) {
+    asio::post(owner_->work_,
+               [self = shared_from_this(), codec = std::move(codec_),
+                bytes = std::exchange(received_, {}), on_back = std::move(on_back)]() mutable {
+                 Step step{std::move(codec)};
+                 if (!self->is_over_) self->Advance(bytes, &step);
+                 // `self` goes along: the last one to let go of it is the loop.
+                 const asio::any_io_executor loop = self->loop_;
+                 asio::post(loop, [attempt = std::move(self), done = std::move(step),
+                                   back = std::move(on_back)]() mutable {
+                   back();
+                   attempt->OnComputed(std::move(done));
+                 });
+               });
   }
 
  private:
@@ -90,6 +109,8 @@ class Handshakes::Attempt : public std::enable_shared_from_this<Attempt> {
     std::string plaintext{};
     std::string output{};
   };
+
+  [[nodiscard]] bool is_begun() const { return is_client_ || codec_ != nullptr; }
 
   void BeginWaiting() {
     is_waiting_ = true;
@@ -131,7 +152,7 @@ class Handshakes::Attempt : public std::enable_shared_from_this<Attempt> {
       return;
     }
     received_.append(buffer.data(), count);
-    if (!is_client_ && codec_ == nullptr) {
+    if (!is_begun()) {
       const tls::FirstBytes first = tls::Recognize(received_);
       if (first == tls::FirstBytes::kTooFew) {
         WaitReadable();
@@ -162,18 +183,10 @@ class Handshakes::Attempt : public std::enable_shared_from_this<Attempt> {
 
   void Compute() {
     EndWaiting();
-    if (!is_client_ && codec_ == nullptr) WatchForEnd();
+    if (!is_begun()) WatchForEnd();
     if (address_.empty()) address_ = RemoteAddressOf(socket_);
-    asio::post(owner_->work_, [self = shared_from_this(), codec = std::move(codec_),
-                               bytes = std::exchange(received_, {})]() mutable {
-      Step step{std::move(codec)};
-      if (!self->is_over_) self->Advance(bytes, &step);
-      // `self` goes along: the last one to let go of it is the loop.
-      const asio::any_io_executor loop = self->loop_;
-      asio::post(loop, [attempt = std::move(self), done = std::move(step)]() mutable {
-        attempt->OnComputed(std::move(done));
-      });
-    });
+    owner_->queue_.emplace(is_begun(), id_);
+    owner_->Dispatch();
   }
 
   // On a worker.
@@ -288,6 +301,20 @@ void Handshakes::Begin(tcp::socket socket, tls::TlsRules rules, bool is_client, 
                                                  is_client, std::move(on_done));
   attempts_.emplace(id, attempt);
   attempt->Start();
+}
+
+void Handshakes::Dispatch() {
+  // Enough for a worker not to run dry during a turn of the loop.
+  constexpr size_t kStepsPerThread = 16;
+  while (!queue_.empty() && with_workers_ < kStepsPerThread * limits_.threads) {
+    const uint64_t id = queue_.extract(std::prev(queue_.end())).value().second;
+    ++with_workers_;
+    attempts_.at(id)->GoToWorker([this, is_open = std::weak_ptr<bool>(is_open_)] {
+      if (is_open.expired()) return;
+      --with_workers_;
+      Dispatch();
+    });
+  }
 }
 
 bool Handshakes::MakeRoom() {

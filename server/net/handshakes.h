@@ -8,6 +8,9 @@
 // Bounded are the handshakes under way, the time that each waits for the other side, and its bytes
 // (TlsCodec). Time in the queue for a worker does not count: it is this node's fault.
 //
+// Workers finish what is begun, then take the newest. In a crowd the oldest is about to give up:
+// served in order, each would be answered just too late, and none would ever get in.
+//
 // When there are too many, the oldest that waits for a stranger has to go: whoever opens
 // connections and stays silent keeps nobody out. Those that this node has dialled stay. When nobody
 // can go, the newcomer is refused.
@@ -25,8 +28,10 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <thread>
+#include <utility>
 #include <vector>
 
 #include "absl/status/statusor.h"
@@ -78,6 +83,8 @@ class Handshakes {
 
   void Begin(boost::asio::ip::tcp::socket socket, tls::TlsRules rules, bool is_client,
              OnDone on_done);
+  // Gives the workers what is next, as far as they have room.
+  void Dispatch();
   // False: none can go.
   bool MakeRoom();
   void Refuse(boost::asio::ip::tcp::socket socket, OnDone on_done);
@@ -95,6 +102,10 @@ class Handshakes {
   std::shared_ptr<bool> is_open_ = std::make_shared<bool>(true);  // null after CloseAll
   uint64_t last_id_ = 0;
   std::map<uint64_t, std::shared_ptr<Attempt>> attempts_;  // by age
+  // Those that wait for a worker: whether it is past a stranger's first message, and its id. The
+  // last one is next.
+  std::set<std::pair<bool, uint64_t>> queue_;
+  size_t with_workers_ = 0;
   std::chrono::steady_clock::time_point silent_until_;
   uint64_t untold_failures_ = 0;
   Counts counts_;

@@ -88,6 +88,22 @@ class ConnectionTest : public testing::Test, public Connection::Listener {
   std::string received_;
 };
 
+TEST(Pacer, BeginsTheNewestThatIsStillWantedAndLetsOthersInBetween) {
+  boost::asio::io_context context;
+  const client::Loop loop(context);
+  std::string order;
+  std::vector<client::Pacer::Start> starts;
+  for (const char name : {'a', 'b', 'c'}) {
+    starts.push_back(loop.tls_dials->Add([&, name] {
+      order += name;
+      boost::asio::post(loop.strand, [&order] { order += '.'; });
+    }));
+  }
+  starts[1] = nullptr;
+  context.run();
+  EXPECT_EQ(order, "c.a.");
+}
+
 TEST_F(ConnectionTest, TakesTheFirstAddressWhenItAnswers) {
   Answerer first(context_, "first");
   Answerer second(context_, "second");

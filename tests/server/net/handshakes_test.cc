@@ -3,10 +3,13 @@
 // nobody computes stays in the queue.
 #include "server/net/handshakes.h"
 
+#include <unistd.h>
+
 #include <filesystem>
 #include <memory>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "gtest/gtest.h"
 #include "server/certificates.h"
@@ -23,6 +26,14 @@ class HandshakesTest : public LoopTest {
     const auto ignore = [](const node::NodeNote&) {};
     identity_ = std::make_unique<TlsIdentity>(&io_, TlsSettings{.files = std::move(files)}, ignore);
     handshakes_ = std::make_unique<Handshakes>(identity_.get(), limits, open_sockets_, ignore);
+  }
+  void OpenWithCertificates(const HandshakeLimits& limits) {
+    const std::string folder =
+        ::testing::TempDir() + "lockd_handshakes_" + std::to_string(getpid());
+    ASSERT_TRUE(WriteCertificates({.directory = folder}).ok());
+    Open(limits, {folder + "/node.crt", folder + "/node.key", folder + "/authority.crt"});
+    ASSERT_TRUE(identity_->Load().ok());
+    std::filesystem::remove_all(folder);
   }
   void Accept() {
     handshakes_->Accept(tcp::socket(io_), {}, [](const SecuredSocket&) {});
@@ -53,17 +64,22 @@ TEST_F(HandshakesTest, TheNewcomerIsRefusedWhenNobodyCanGo) {
 }
 
 TEST_F(HandshakesTest, StrangersDoNotEndWhatThisNodeHasDialled) {
-  const std::string folder = ::testing::TempDir() + "lockd_handshakes_test";
-  ASSERT_TRUE(WriteCertificates({.directory = folder}).ok());
-  Open({.under_way_max = 1},
-       {folder + "/node.crt", folder + "/node.key", folder + "/authority.crt"});
-  ASSERT_TRUE(identity_->Load().ok());
-  std::filesystem::remove_all(folder);
+  OpenWithCertificates({.under_way_max = 1});
   Dial(&first_);
   io_.run_one();  // the first message is made, and the other side's turn begins
   Accept();
   EXPECT_TRUE(first_.ok()) << first_;
   EXPECT_EQ(*open_sockets_, 1u);
+}
+
+TEST_F(HandshakesTest, InACrowdTheNewestGoesFirstAndAllGetTheirTurn) {
+  OpenWithCertificates({});
+  std::vector<absl::Status> results(60);
+  for (absl::Status& result : results) Dial(&result);
+  while (results.back().ok()) io_.run_one();
+  EXPECT_TRUE(results[30].ok());
+  while (*open_sockets_ > 0) io_.run_one();
+  EXPECT_FALSE(results[30].ok());
 }
 
 TEST_F(HandshakesTest, TimeInTheQueueDoesNotCount) {
