@@ -24,6 +24,11 @@ constexpr size_t kRecordBytesMax = 16 * 1024;
 constexpr uint64_t kServiceMessagesMax = 32;
 constexpr uint64_t kBytesPerServiceMessage = 16 * 1024 * 1024;
 
+// Clearing walks through the whole queue, and there is hardly ever anything to clear.
+void ClearErrors() {
+  if (ERR_peek_error() != 0) ERR_clear_error();
+}
+
 }  // namespace
 
 std::unique_ptr<TlsCodec> TlsCodec::Accept(std::shared_ptr<TlsContext> context, TlsRules rules) {
@@ -50,6 +55,8 @@ TlsCodec::TlsCodec(std::shared_ptr<TlsContext> context, TlsRules rules, bool is_
   SSL_set_app_data(connection_, this);
   SSL_set_msg_callback(connection_, OnMessage);
   SSL_set_msg_callback_arg(connection_, this);
+  // Links between nodes are few and never idle.
+  if (rules_.wants_node) SSL_clear_mode(connection_, SSL_MODE_RELEASE_BUFFERS);
   int verification = SSL_VERIFY_PEER;
   if (rules_.wants_node) verification |= SSL_VERIFY_FAIL_IF_NO_PEER_CERT;
   SSL_set_verify(connection_, verification, OnCertificate);
@@ -203,7 +210,7 @@ absl::Status TlsCodec::OnEstablished() {
 absl::Status TlsCodec::Read(std::string* plaintext) {
   std::array<char, kRecordBytesMax> record;
   for (;;) {
-    ERR_clear_error();
+    ClearErrors();
     size_t count = 0;
     const int result = SSL_read_ex(connection_, record.data(), record.size(), &count);
     if (service_messages_ > kServiceMessagesMax + received_bytes_ / kBytesPerServiceMessage) {
@@ -211,6 +218,7 @@ absl::Status TlsCodec::Read(std::string* plaintext) {
     }
     if (result == 1) {
       plaintext->append(record.data(), count);
+      if (input_.empty() && SSL_has_pending(connection_) == 0) return absl::OkStatus();
       continue;
     }
     const int error = SSL_get_error(connection_, result);
@@ -225,7 +233,7 @@ void TlsCodec::Write(absl::string_view plaintext) {
     return;
   }
   if (!status_.ok() || plaintext.empty()) return;
-  ERR_clear_error();
+  ClearErrors();
   size_t written = 0;
   const int result = SSL_write_ex(connection_, plaintext.data(), plaintext.size(), &written);
   if (result != 1) (void)Fail(ExplainFailure(SSL_get_error(connection_, result)));
