@@ -29,6 +29,7 @@ if(EXISTS ${promtool})
   target_compile_definitions(prometheus_test PRIVATE LOCKD_PROMTOOL="${promtool}"
     LOCKD_PACKAGE_DIR="${PROJECT_SOURCE_DIR}/tools/package")
   add_dependencies(prometheus_test lockd lockctl)
+  lockd_python_test(secure_metrics e2e ${promtool})
 else()
   message(STATUS "no promtool: no tests with it (tools/install_packages ci)")
 endif()
@@ -68,7 +69,7 @@ lockd_test(turn_time_test LABEL e2e TIMEOUT 300
   SOURCES turn_time_test.cc
   DEPS lockd_e2e lockd_protocol
   SLOW "*")
-add_dependencies(turn_time_test lockd)
+add_dependencies(turn_time_test lockd lockctl)
 
 lockd_test(membership_test LABEL e2e TIMEOUT 300
   SOURCES membership_test.cc

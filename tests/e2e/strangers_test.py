@@ -1,4 +1,5 @@
 """Bad input with TLS and a policy in the way. Whatever comes, a good client keeps its lock, and the next is served."""
+import contextlib
 import select
 import socket
 import ssl
@@ -71,6 +72,20 @@ class StrangersTest(unittest.TestCase):
             self.assertRaises(OSError, self.greet, tls, address=address)
         self.assertTrue(eventually(lambda: self.cluster.metric(0, "tls_failures_total") >= 4))
         self.assertTrue(eventually(lambda: "expired" in self.cluster.log(0)))
+
+    def test_endless_key_updates_end_the_connection(self) -> None:
+        client = self.enterContext(subprocess.Popen(
+            ["openssl", "s_client", "-connect", self.cluster.endpoints[0], "-CAfile", "authority.crt"], bufsize=0,
+            cwd=self.cluster.folder, stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE))
+        self.addCleanup(client.kill)
+        assert client.stdin and client.stderr
+        updates = 0
+        with contextlib.suppress(BrokenPipeError):
+            while client.stdin.write(b"K\n") and b"KEYUPDATE\n" in client.stderr:
+                updates += 1
+                self.cluster.get(0, "/health")  # a turn of the node
+                self.assertLess(updates, 200)
+        self.assertGreater(updates, 0)
 
     def test_an_oversized_policy_is_refused_by_the_node(self) -> None:
         request = pb.SetPolicyRequest()

@@ -27,6 +27,7 @@
 #include "protocol/frame.h"
 #include "tests/e2e/cluster.h"
 #include "tests/e2e/raw_connection.h"
+#include "tests/support/program_path.h"
 
 namespace lockd::e2e {
 namespace {
@@ -161,6 +162,18 @@ TEST_F(TurnTime, IsShortWhileAMillionLocksAreLoadedAndGoIntoASnapshot) {
     shortest = std::min(shortest, Report(0, "restart and snapshot"));
   }
   EXPECT_LE(shortest, kTurnCpuUsMax);
+}
+
+// All records at once would take five times the memory that it is given.
+TEST_F(TurnTime, AMillionLocksAreListedPageByPageInBoundedMemory) {
+  const uint64_t locks = Locks(1'000'000);
+  Start(1);
+  ASSERT_NO_FATAL_FAILURE(Fill(locks));
+  const testing::ProcessResult listed = testing::RunProcess(
+      "/bin/sh",
+      {"-c", R"(ulimit -d 65536; "$0" list --timeout 30s --endpoints "$1" | tail -n +2 | wc -l)",
+       testing::ProgramPath("lockctl"), cluster_->endpoints()});
+  EXPECT_EQ(listed.output, absl::StrCat(locks, "\n")) << listed.error;
 }
 
 // The log that the follower has missed goes through the leader's loop, and its own.
