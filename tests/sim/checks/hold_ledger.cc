@@ -19,6 +19,18 @@ std::string HoldText(const HoldLedger::Id& id) {
 
 void HoldLedger::Applied(const state::Batch* batch, const state::ApplyResult& result,
                          int64_t real_ns) {
+  absl::string_view changes = result.changes;
+  state::LockChange change;
+  while (state::NextLockChange(&changes, &change)) {
+    if (change.kind == state::LockChangeKind::kConverted) {
+      const Id first = FirstIdOf({change.session, change.converts});
+      first_ids_[{change.session, change.acquire}] = first;
+    }
+    const bool sets_value =
+        change.kind == state::LockChangeKind::kValue ||
+        (change.kind == state::LockChangeKind::kGranted && !change.value.empty());
+    if (sets_value) holds_[{change.session, change.acquire}].value = std::string(change.value);
+  }
   for (size_t i = 0; batch != nullptr && i < result.results.size(); ++i) {
     const auto* const acquire = std::get_if<state::Acquire>(&batch->commands[i]);
     const auto* const outcome = std::get_if<state::AcquireResult>(&result.results[i].value);
@@ -31,14 +43,6 @@ void HoldLedger::Applied(const state::Batch* batch, const state::ApplyResult& re
     const auto* const mark = std::get_if<state::HoldMarked>(&event);
     if (mark != nullptr && !mark->is_revoked) NoteWanted({mark->session, mark->acquire}, real_ns);
   }
-  absl::string_view changes = result.changes;
-  state::LockChange change;
-  while (state::NextLockChange(&changes, &change)) {
-    const bool sets_value =
-        change.kind == state::LockChangeKind::kValue ||
-        (change.kind == state::LockChangeKind::kGranted && !change.value.empty());
-    if (sets_value) holds_[{change.session, change.acquire}].value = std::string(change.value);
-  }
 }
 
 void HoldLedger::NoteOutcome(const Id& id, const state::AcquireResult& outcome, int64_t real_ns) {
@@ -49,8 +53,13 @@ void HoldLedger::NoteOutcome(const Id& id, const state::AcquireResult& outcome, 
 }
 
 void HoldLedger::NoteWanted(const Id& id, int64_t real_ns) {
-  std::optional<int64_t>& since = holds_[id].wanted_ns;
+  std::optional<int64_t>& since = holds_[FirstIdOf(id)].wanted_ns;
   if (!since.has_value()) since = real_ns;
+}
+
+HoldLedger::Id HoldLedger::FirstIdOf(const Id& id) const {
+  const auto found = first_ids_.find(id);
+  return found == first_ids_.end() ? id : found->second;
 }
 
 HoldLedger::Logged HoldLedger::Find(const Id& id) const {
@@ -74,7 +83,7 @@ std::string HoldLedger::ToldValue(const Id& id, const std::string& value) const 
 }
 
 std::string HoldLedger::ToldWanted(const Id& id, bool is_wanted, int64_t sent_real_ns) const {
-  const std::optional<int64_t> since = Find(id).wanted_ns;
+  const std::optional<int64_t> since = Find(FirstIdOf(id)).wanted_ns;
   if (is_wanted && !since.has_value()) {
     return absl::StrCat("WantedIsTrue: nobody wants ", HoldText(id));
   }

@@ -47,9 +47,11 @@ class HoldLedger {
 
   void NoteOutcome(const Id& id, const state::AcquireResult& outcome, int64_t real_ns);
   void NoteWanted(const Id& id, int64_t real_ns);
+  [[nodiscard]] Id FirstIdOf(const Id& id) const;
   [[nodiscard]] Logged Find(const Id& id) const;
 
   std::map<Id, Logged> holds_;  // without those of which there is nothing to say
+  std::map<Id, Id> first_ids_;  // a conversion gives a hold another id, and its mark stays
 };
 
 }  // namespace lockd::sim

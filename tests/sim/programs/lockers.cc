@@ -22,13 +22,18 @@ void Lockers::Step() {
   const Claim claim = DrawClaim();
   const uint64_t choice = stage_.random.Below(20);
   if (choice == 0) return TakeAway(claim.name);
-  if (choice < 4) return Explain(claim.name);
+  if (choice < 2) return Explain(claim.name);
   if (locker.section) return Unlock(locker);
   if (!Revive(locker)) return;
-  if (choice < 8) {  // somebody to wait behind, who gives the lock back at once
-    locker.session->async().Acquire(claim.name, {.wait = Stage::kTtl, .mode = claim.mode},
-                                    [](const AcquireResult&) {});
-    return;
+  if (choice < 6) {
+    // Some to wait behind, who give the lock back at once.
+    for (uint64_t left = stage_.random.Between(1, 3); left > 0; --left) {
+      locker.session->async().Acquire(claim.name,
+                                      {.wait = milliseconds(500), .mode = DrawClaim().mode},
+                                      [](const AcquireResult&) {});
+      stage_.cluster.Advance({});
+    }
+    return Explain(claim.name);
   }
   Lock(locker, stage_.random.Chance(1, 2) ? kTry : stage_.UpTo(milliseconds(500)));
 }
