@@ -85,7 +85,7 @@ TlsCodec::~TlsCodec() {
 // ---- Memory instead of a socket
 
 const BIO_METHOD* TlsCodec::Memory() {
-  static const BIO_METHOD* const kMethod = [] {
+  static const BIO_METHOD* const method = [] {
     BIO_METHOD* const made = BIO_meth_new(BIO_get_new_index() | BIO_TYPE_SOURCE_SINK, "lockd");
     BIO_meth_set_read(made, ReadInput);
     BIO_meth_set_write(made, WriteOutput);
@@ -94,7 +94,7 @@ const BIO_METHOD* TlsCodec::Memory() {
     });
     return made;
   }();
-  return kMethod;
+  return method;
 }
 
 int TlsCodec::ReadInput(BIO* bio, char* to, int size) {

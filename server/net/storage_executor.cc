@@ -29,7 +29,7 @@ void StorageExecutor::Submit(storage::LogWrite write) {
 }
 
 void StorageExecutor::Submit(storage::LogRead read) {
-  Push(std::move(read));
+  Push(read);
 }
 
 void StorageExecutor::Submit(storage::SnapshotJob job) {

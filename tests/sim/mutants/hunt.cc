@@ -90,15 +90,15 @@ void Hunt::JudgeChild() {
   }
   pid_ = -1;
   cpu_s_ += Seconds(usage.ru_utime) + Seconds(usage.ru_stime);
-  if (WIFSIGNALED(status) && (WTERMSIG(status) == SIGXCPU || WTERMSIG(status) == SIGKILL)) {
-    state_ = State::kOutOfTime;
-  } else if (!WIFEXITED(status) || WEXITSTATUS(status) != 0) {
+  const bool is_cut_off =
+      WIFSIGNALED(status) && (WTERMSIG(status) == SIGXCPU || WTERMSIG(status) == SIGKILL);
+  if (!is_cut_off && (!WIFEXITED(status) || WEXITSTATUS(status) != 0)) {
     state_ = State::kFound;
     said_ = std::string(absl::StripSuffix(said_, "\n"));
     if (said_.empty()) said_ = absl::StrCat("died by signal ", WTERMSIG(status));
-  } else if (seed_ == last_seed_) {
+  } else if (!is_cut_off && seed_ == last_seed_) {
     state_ = State::kSurvived;
-  } else if (cpu_s_ >= cpu_s_max_) {
+  } else if (is_cut_off || cpu_s_ >= cpu_s_max_) {
     state_ = State::kOutOfTime;
   } else {
     ++seed_;
