@@ -88,6 +88,7 @@ class CronJob {
       if (!until_done_) not_before_ = period_end;
       has_succeeded_ = false;
       stage_.meanwhile();
+      if (stage_.random.Chance(1, 8)) LoseContact();
       const bool succeeds = stage_.random.Chance(2, 3);
       has_succeeded_ |= succeeds;
       return succeeds;
@@ -108,6 +109,13 @@ class CronJob {
   }
 
  private:
+  // For longer than the session lives. Other faults are seldom so long within one job.
+  void LoseContact() {
+    stage_.cluster.SetUnreachable(true);
+    stage_.cluster.Advance(Stage::kTtl);
+    stage_.Heal();
+  }
+
   Stage& stage_;
   const bool until_done_;
   BootClock::time_point not_before_;
