@@ -4,7 +4,7 @@ target_compile_definitions(raft_script_test PRIVATE LOCKD_RAFT_SCRIPT="$<TARGET_
 add_dependencies(raft_script_test raft_script)
 
 lockd_test(lockctl_test LABEL unit
-  SOURCES cli/cluster_health_test.cc cli/help_test.cc cli/terminal_test.cc lockctl/backup_rotation_test.cc lockctl/command_line_test.cc lockctl/event_view_test.cc lockctl/leader_watch_test.cc lockctl/lock_list_test.cc
+  SOURCES cli/cluster_health_test.cc cli/help_test.cc cli/terminal_test.cc lockctl/backup_rotation_test.cc lockctl/command_line_test.cc lockctl/event_view_test.cc lockctl/leader_changes_test.cc lockctl/lock_list_test.cc
     lockctl/lock_view_test.cc lockctl/member_test.cc lockctl/render_test.cc
     lockctl/snapshot_answer_test.cc lockctl/stop_times_test.cc lockctl/top_view_test.cc lockctl/unlock_view_test.cc
   DEPS lockd_lockctl lockd_mem_file_system)

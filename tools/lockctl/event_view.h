@@ -14,7 +14,7 @@ namespace lockd::lockctl {
 
 // One line: "1234 orders/1: granted to web-1:4711, token 77".
 [[nodiscard]] std::string ToText(const LockEvent& event, const cli::Screen& screen = {});
-// One line, of an event that LeaderWatch has chosen: "web-1:4711 leads with token 77".
+// One line, of an event that LeaderChanges has chosen: "web-1:4711 leads with token 77".
 [[nodiscard]] std::string ToLeaderText(const LockEvent& event, const cli::Screen& screen = {});
 
 }  // namespace lockd::lockctl

@@ -11,7 +11,7 @@
 #include "tools/cli/terminal.h"
 #include "tools/lockctl/event_stream.h"
 #include "tools/lockctl/event_view.h"
-#include "tools/lockctl/leader_watch.h"
+#include "tools/lockctl/leader_changes.h"
 
 namespace lockd::lockctl {
 namespace {
@@ -79,7 +79,7 @@ CLI::App& ObserveCommand::AddTo(CLI::App& lockctl, Arguments* arguments) {
 
 int ObserveCommand::Run(const Arguments& arguments) const {
   const cli::Screen screen = cli::ScreenOf(STDOUT_FILENO);
-  LeaderWatch leader;
+  LeaderChanges leader;
   return FollowEvents(arguments, {.name = name}, [&](const LockEvent& event) -> std::string {
     if (!leader.IsNews(event)) return "";
     return arguments.json ? absl::StrCat(ToJson(event).dump(), "\n") : ToLeaderText(event, screen);

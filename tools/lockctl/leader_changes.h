@@ -1,15 +1,15 @@
-// LeaderWatch: which of the things that happen to a lock concern the election that it is. Whoever
+// LeaderChanges: which of the things that happen to a lock concern the election that it is. Whoever
 // holds it leads.
 //
 // Threading: pure value.
-#ifndef LOCKD_TOOLS_LOCKCTL_LEADER_WATCH_H_
-#define LOCKD_TOOLS_LOCKCTL_LEADER_WATCH_H_
+#ifndef LOCKD_TOOLS_LOCKCTL_LEADER_CHANGES_H_
+#define LOCKD_TOOLS_LOCKCTL_LEADER_CHANGES_H_
 
 #include "client/records.h"
 
 namespace lockd::lockctl {
 
-class LeaderWatch {
+class LeaderChanges {
  public:
   // Whether there is another leader, or none, or the leader has another value.
   [[nodiscard]] bool IsNews(const LockEvent& event);
@@ -21,4 +21,4 @@ class LeaderWatch {
 
 }  // namespace lockd::lockctl
 
-#endif  // LOCKD_TOOLS_LOCKCTL_LEADER_WATCH_H_
+#endif  // LOCKD_TOOLS_LOCKCTL_LEADER_CHANGES_H_

@@ -1,10 +1,10 @@
-#include "tools/lockctl/leader_watch.h"
+#include "tools/lockctl/leader_changes.h"
 
 #include "protocol/base/check.h"
 
 namespace lockd::lockctl {
 
-bool LeaderWatch::IsNews(const LockEvent& event) {
+bool LeaderChanges::IsNews(const LockEvent& event) {
   switch (event.kind) {
     case LockEventKind::kState:
       token_ = event.token;

@@ -1,0 +1,43 @@
+// Which events concern an election.
+#include "tools/lockctl/leader_changes.h"
+
+#include <gtest/gtest.h>
+
+#include <cstdint>
+
+namespace lockd::lockctl {
+namespace {
+
+LockEvent EventOf(LockEventKind kind, uint64_t token, uint64_t session = 5) {
+  return {.kind = kind, .token = FencingToken(token), .session_id = SessionId(session)};
+}
+
+TEST(LeaderChanges, TellsWhoLeadsAndWhenNobodyDoes) {
+  LeaderChanges changes;
+  EXPECT_TRUE(changes.IsNews(EventOf(LockEventKind::kState, 0)));
+  EXPECT_FALSE(changes.IsNews(EventOf(LockEventKind::kQueued, 0)));
+  EXPECT_TRUE(changes.IsNews(EventOf(LockEventKind::kGranted, 7)));
+  EXPECT_TRUE(changes.IsNews(EventOf(LockEventKind::kValue, 7)));
+  EXPECT_TRUE(changes.IsNews(EventOf(LockEventKind::kReleased, 7)));
+  EXPECT_TRUE(changes.IsNews(EventOf(LockEventKind::kGranted, 9)));
+  EXPECT_TRUE(changes.IsNews(EventOf(LockEventKind::kEnded, 9)));
+}
+
+TEST(LeaderChanges, WhoSharesTheLockWithTheLeaderDoesNotLead) {
+  LeaderChanges changes;
+  EXPECT_TRUE(changes.IsNews(EventOf(LockEventKind::kState, 7)));
+  EXPECT_FALSE(changes.IsNews(EventOf(LockEventKind::kGranted, 8, 6)));
+  EXPECT_FALSE(changes.IsNews(EventOf(LockEventKind::kValue, 8, 6)));
+  EXPECT_FALSE(changes.IsNews(EventOf(LockEventKind::kReleased, 8, 6)));
+  EXPECT_TRUE(changes.IsNews(EventOf(LockEventKind::kReleased, 7)));
+}
+
+TEST(LeaderChanges, ALeaderWithANewTokenIsTheSame) {
+  LeaderChanges changes;
+  EXPECT_TRUE(changes.IsNews(EventOf(LockEventKind::kState, 7)));
+  EXPECT_FALSE(changes.IsNews(EventOf(LockEventKind::kConverted, 8)));
+  EXPECT_TRUE(changes.IsNews(EventOf(LockEventKind::kReleased, 8)));
+}
+
+}  // namespace
+}  // namespace lockd::lockctl
