@@ -1,11 +1,15 @@
 # All but main, so that tests reach it.
 lockd_library(lockd_lockctl
-  SOURCES backup_rotation.cc call.cc command.cc command_line.cc election_command.cc event_stream.cc event_view.cc health_command.cc held_command.cc leader_command.cc
-    leader_changes.cc lock_command.cc lock_list.cc lock_view.cc member_command.cc policy_command.cc
-    read_command.cc render.cc settings_command.cc shell_line.cc snapshot_answer.cc snapshot_command.cc start_line.cc stop_signals.cc table.cc
-    top_command.cc top_view.cc unlock_command.cc unlock_view.cc watch_command.cc
-    lock/boot_alarm.cc lock/child.cc lock/descriptors.cc lock/guard.cc lock/holds_around.cc lock/job.cc lock/lock_run.cc lock/signals.cc
-    lock/wait_report.cc
+  SOURCES call.cc command.cc command_line.cc stop_signals.cc
+    commands/election_command.cc commands/health_command.cc commands/held_command.cc commands/leader_command.cc
+    commands/lock_command.cc commands/member_command.cc commands/policy_command.cc commands/read_command.cc
+    commands/settings_command.cc commands/shell_line.cc commands/top_command.cc commands/unlock_command.cc
+    lock/boot_alarm.cc lock/child.cc lock/descriptors.cc lock/guard.cc lock/holds_around.cc lock/job.cc lock/lock_run.cc
+    lock/signals.cc lock/wait_report.cc
+    snapshot/backup_rotation.cc snapshot/snapshot_answer.cc snapshot/snapshot_command.cc
+    view/lock_list.cc view/lock_view.cc view/render.cc view/start_line.cc view/table.cc view/top_view.cc
+    view/unlock_view.cc
+    watch/event_stream.cc watch/event_view.cc watch/leader_changes.cc watch/watch_command.cc
   DEPS lockd_cli lockd_policy_file lockd_snapshot_file absl::time nlohmann_json::nlohmann_json)
 target_compile_definitions(lockd_lockctl PRIVATE LOCKD_VERSION="${PROJECT_VERSION}")
 

@@ -19,8 +19,8 @@
 #include "protocol/base/exit_status.h"
 #include "tools/cli/terminal.h"
 #include "tools/lockctl/command.h"
-#include "tools/lockctl/lock_view.h"
-#include "tools/lockctl/render.h"
+#include "tools/lockctl/view/lock_view.h"
+#include "tools/lockctl/view/render.h"
 
 namespace lockd::lockctl {
 

@@ -1,5 +1,5 @@
 // Which backups go when a new one has come, and that nothing else ever does.
-#include "tools/lockctl/backup_rotation.h"
+#include "tools/lockctl/snapshot/backup_rotation.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -14,16 +14,16 @@
 #include <variant>
 #include <vector>
 
-#include "tools/lockctl/election_command.h"
-#include "tools/lockctl/leader_command.h"
-#include "tools/lockctl/lock_command.h"
-#include "tools/lockctl/lock_view.h"
-#include "tools/lockctl/member_command.h"
-#include "tools/lockctl/read_command.h"
-#include "tools/lockctl/settings_command.h"
-#include "tools/lockctl/snapshot_command.h"
-#include "tools/lockctl/unlock_command.h"
-#include "tools/lockctl/watch_command.h"
+#include "tools/lockctl/commands/election_command.h"
+#include "tools/lockctl/commands/leader_command.h"
+#include "tools/lockctl/commands/lock_command.h"
+#include "tools/lockctl/commands/member_command.h"
+#include "tools/lockctl/commands/read_command.h"
+#include "tools/lockctl/commands/settings_command.h"
+#include "tools/lockctl/commands/unlock_command.h"
+#include "tools/lockctl/snapshot/snapshot_command.h"
+#include "tools/lockctl/view/lock_view.h"
+#include "tools/lockctl/watch/watch_command.h"
 
 namespace lockd::lockctl {
 namespace {

@@ -1,5 +1,5 @@
 // What `lockctl watch` and `observe` print.
-#include "tools/lockctl/event_view.h"
+#include "tools/lockctl/watch/event_view.h"
 
 #include <gtest/gtest.h>
 

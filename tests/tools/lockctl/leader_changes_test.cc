@@ -1,5 +1,5 @@
 // Which events concern an election.
-#include "tools/lockctl/leader_changes.h"
+#include "tools/lockctl/watch/leader_changes.h"
 
 #include <gtest/gtest.h>
 

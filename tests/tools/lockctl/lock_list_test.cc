@@ -1,5 +1,5 @@
 // Lists of locks, short ones and those that are printed while they come; and tables, which fit.
-#include "tools/lockctl/lock_list.h"
+#include "tools/lockctl/view/lock_list.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "tools/lockctl/table.h"
+#include "tools/lockctl/view/table.h"
 
 namespace lockd::lockctl {
 namespace {

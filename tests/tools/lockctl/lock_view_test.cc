@@ -1,5 +1,5 @@
 // Locks with several holders, and why others wait for them.
-#include "tools/lockctl/lock_view.h"
+#include "tools/lockctl/view/lock_view.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "client/view/in_the_way.h"
-#include "tools/lockctl/lock_list.h"
+#include "tools/lockctl/view/lock_list.h"
 
 namespace lockd::lockctl {
 namespace {

@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
-#include "tools/lockctl/render.h"
-#include "tools/lockctl/start_line.h"
+#include "tools/lockctl/view/render.h"
+#include "tools/lockctl/view/start_line.h"
 
 namespace lockd::lockctl {
 namespace {

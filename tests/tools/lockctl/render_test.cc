@@ -1,5 +1,5 @@
 // What lockctl prints. The keys are a promise to scripts: none may go.
-#include "tools/lockctl/render.h"
+#include "tools/lockctl/view/render.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -9,8 +9,8 @@
 #include <string>
 #include <vector>
 
-#include "tools/lockctl/lock_list.h"
-#include "tools/lockctl/lock_view.h"
+#include "tools/lockctl/view/lock_list.h"
+#include "tools/lockctl/view/lock_view.h"
 
 namespace lockd::lockctl {
 namespace {

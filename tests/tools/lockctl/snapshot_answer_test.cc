@@ -1,5 +1,5 @@
 // What `lockctl snapshot` shows, and whether it believes the node.
-#include "tools/lockctl/snapshot_answer.h"
+#include "tools/lockctl/snapshot/snapshot_answer.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

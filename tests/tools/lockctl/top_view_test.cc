@@ -1,5 +1,5 @@
 // What `lockctl top` shows.
-#include "tools/lockctl/top_view.h"
+#include "tools/lockctl/view/top_view.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

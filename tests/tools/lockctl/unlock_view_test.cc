@@ -1,5 +1,5 @@
 // Which hold an operator means, and what is said when it is ended.
-#include "tools/lockctl/unlock_view.h"
+#include "tools/lockctl/view/unlock_view.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

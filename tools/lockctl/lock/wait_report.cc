@@ -10,7 +10,7 @@
 #include "absl/time/time.h"
 #include "client/view/in_the_way.h"
 #include "protocol/base/text.h"
-#include "tools/lockctl/lock_view.h"
+#include "tools/lockctl/view/lock_view.h"
 
 namespace lockd::lockctl {
 namespace {

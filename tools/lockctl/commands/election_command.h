@@ -1,0 +1,22 @@
+// lockctl elect: a leader election is an exclusive lock with a value that all can read.
+//
+// Threading: as command.h says.
+#ifndef LOCKD_TOOLS_LOCKCTL_COMMANDS_ELECTION_COMMAND_H_
+#define LOCKD_TOOLS_LOCKCTL_COMMANDS_ELECTION_COMMAND_H_
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "tools/lockctl/commands/held_command.h"
+
+namespace lockd::lockctl {
+
+struct ElectCommand : HeldCommand {
+  CLI::App& AddTo(CLI::App& lockctl, Arguments* arguments) override;
+  std::string Complete(const std::optional<std::vector<std::string>>& program) override;
+};
+
+}  // namespace lockd::lockctl
+
+#endif  // LOCKD_TOOLS_LOCKCTL_COMMANDS_ELECTION_COMMAND_H_

@@ -1,0 +1,58 @@
+#include "tools/lockctl/commands/health_command.h"
+
+#include <CLI/CLI.hpp>
+
+#include "client/client.h"
+#include "protocol/base/exit_status.h"
+#include "protocol/base/text.h"
+#include "tools/cli/options.h"
+#include "tools/lockctl/call.h"
+#include "tools/lockctl/view/render.h"
+
+namespace lockd::lockctl {
+namespace {
+
+constexpr char kHealthAbout[] =
+    "Says in one line whether the cluster has a leader with a majority, and which nodes are "
+    "missing.\n\n"
+    "  lockctl health                              the cluster\n"
+    "  lockctl health --endpoint 10.0.0.2:7420     this one node: does it lead, or follow a "
+    "leader?";
+constexpr char kHealthStatuses[] = "Exit status: 0 healthy, 2 usage, 3 not healthy.";
+
+}  // namespace
+
+int HealthExitStatus(const cli::Health& health) {
+  return health.is_serving ? kExitOk : kExitUnavailable;
+}
+
+CLI::App& HealthCommand::AddTo(CLI::App& lockctl, Arguments* arguments) {
+  CLI::App& app = *lockctl.add_subcommand("health", kHealthAbout);
+  app.footer(kHealthStatuses);
+  cli::AddText(app, "--endpoint", "HOST:PORT", "ask about this one node",
+               [this](const std::string& text) -> std::string {
+                 const absl::StatusOr<HostPort> parsed = ParseHostPort(text);
+                 if (!parsed.ok()) return std::string(parsed.status().message());
+                 if (!parsed->is_dialable()) return EscapeName(text) + " cannot be dialled";
+                 endpoint = text;
+                 return "";
+               });
+  AddCommonFlags(app, arguments);
+  return app;
+}
+
+int HealthCommand::Run(const Arguments& arguments) const {
+  cli::Health health;
+  if (endpoint.empty()) {
+    health = cli::CheckHealth(arguments.client, arguments.read).health;
+  } else {
+    auto status = Await<absl::StatusOr<NodeStatus>>(arguments, [&](Client& client, auto done) {
+      client.GetStatus(endpoint, arguments.read, std::move(done));
+    });
+    health = cli::HealthOf(cli::NodeReport{endpoint, NodeId(0), std::move(status)});
+  }
+  Print(arguments, health);
+  return HealthExitStatus(health);
+}
+
+}  // namespace lockd::lockctl

@@ -1,0 +1,307 @@
+#include "tools/lockctl/snapshot/snapshot_command.h"
+
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <CLI/CLI.hpp>
+#include <algorithm>
+#include <chrono>
+#include <csignal>
+#include <filesystem>
+#include <functional>
+#include <iostream>
+#include <memory>
+#include <random>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "absl/time/clock.h"
+#include "client/client.h"
+#include "consensus/storage/posix_file_system.h"
+#include "protocol/base/exit_status.h"
+#include "protocol/base/text.h"
+#include "server/backup_file.h"
+#include "tools/cli/options.h"
+#include "tools/lockctl/call.h"
+#include "tools/lockctl/snapshot/backup_rotation.h"
+#include "tools/lockctl/snapshot/snapshot_answer.h"
+#include "tools/lockctl/view/render.h"
+
+namespace lockd::lockctl {
+namespace {
+
+using std::chrono::steady_clock;
+
+constexpr char kSnapshotAbout[] =
+    "Takes snapshots of the cluster's state: all locks, sessions and members after one entry of "
+    "the log.\n\n"
+    "  lockctl snapshot save FILE   saves a snapshot of the present state in FILE, and verifies "
+    "it\n"
+    "  lockctl snapshot take        makes a node take a snapshot, and keep it\n\n"
+    "The endpoints are asked in turn until one has done it. Any node will do, and everything that "
+    "was done before the\n"
+    "command is in the snapshot. To leave the leader alone, give --endpoints one follower. FILE "
+    "holds the secrets of\n"
+    "all sessions, so only its owner may read it. wal_dump FILE --verify checks it, lockd restore "
+    "FILE makes a new\n"
+    "cluster from it.";
+constexpr char kSnapshotStatuses[] =
+    "Exit status: 0 done and verified; 2 usage, or FILE exists; 3 no node can be reached, none "
+    "leads, or all are\n"
+    "behind; 4 a node refused, or FILE could not be written. After a failure no new file is left, "
+    "and an old FILE\n"
+    "is unchanged.";
+
+// A snapshot that was dropped while it was read is taken anew so often.
+constexpr int kRoundsMax = 3;
+
+// What came of one node.
+struct Attempt {
+  absl::Status status;
+  bool failed_here = false;  // not the node's fault: FILE cannot be written
+  SnapshotAnswer answer;
+};
+Attempt FailedHere(absl::Status status) {
+  return {.status = std::move(status), .failed_here = true, .answer = {}};
+}
+
+// INT, TERM and HUP wait while it lives, so that no half-written file is left behind; one that came
+// ends lockctl when it goes.
+class HeldSignals {
+ public:
+  HeldSignals() {
+    sigset_t held;
+    sigemptyset(&held);
+    for (const int signal : kHeld) sigaddset(&held, signal);
+    pthread_sigmask(SIG_BLOCK, &held, &before_);
+  }
+  ~HeldSignals() { pthread_sigmask(SIG_SETMASK, &before_, nullptr); }
+  HeldSignals(const HeldSignals&) = delete;
+  HeldSignals& operator=(const HeldSignals&) = delete;
+
+  [[nodiscard]] bool has_one() const {
+    sigset_t pending;
+    sigpending(&pending);
+    return std::any_of(std::begin(kHeld), std::end(kHeld),
+                       [&](int signal) { return sigismember(&pending, signal) == 1; });
+  }
+
+ private:
+  static constexpr int kHeld[] = {SIGINT, SIGTERM, SIGHUP};
+  sigset_t before_;
+};
+
+// Says on stderr now and then how far it is, if it takes long.
+class Progress {
+ public:
+  explicit Progress(uint64_t bytes) : bytes_(bytes), next_(steady_clock::now() + pause_) {}
+
+  void OnBytes(size_t more) {
+    done_ += more;
+    if (steady_clock::now() < next_) return;
+    next_ = steady_clock::now() + pause_;
+    std::cerr << "lockctl: " << done_ << " of " << bytes_ << " bytes\n";
+  }
+
+ private:
+  const steady_clock::duration pause_ = std::chrono::seconds(isatty(STDERR_FILENO) == 1 ? 1 : 5);
+  const uint64_t bytes_;
+  uint64_t done_ = 0;
+  steady_clock::time_point next_;
+};
+
+Attempt TakeFrom(const Arguments& arguments, const std::string& endpoint) {
+  // A node that hangs is found out by a question that is answered at once.
+  const auto node = Await<absl::StatusOr<NodeStatus>>(arguments, [&](Client& client, auto done) {
+    client.GetStatus(endpoint, arguments.read, std::move(done));
+  });
+  if (!node.ok()) return {.status = node.status(), .answer = {}};
+  SnapshotOptions options;
+  options.stale = arguments.read.stale;
+  options.timeout = arguments.read.timeout;
+  options.take_timeout = std::max(options.take_timeout, options.timeout);
+  auto taken = Await<absl::StatusOr<SnapshotRecord>>(arguments, [&](Client& client, auto done) {
+    client.TakeSnapshot(endpoint, options, std::move(done));
+  });
+  if (!taken.ok()) return {.status = taken.status(), .answer = {}};
+  return {.status = absl::OkStatus(),
+          .answer = {.snapshot = *std::move(taken), .address = endpoint, .file = {}}};
+}
+
+// The incarnation of the node's directory is its secret, and no other file has the number.
+storage::SnapshotHead HeadOf(const SnapshotRecord& snapshot) {
+  std::random_device device;
+  const uint64_t number = uint64_t{device()} << 32 | device();
+  return {.file_number = number,
+          .identity = {.node_id = snapshot.node_id,
+                       .cluster_name = snapshot.cluster_name,
+                       .incarnation = Incarnation(0),
+                       .cluster_id = snapshot.cluster_id},
+          .base = {.index = raft::Index(snapshot.index),
+                   .term = raft::Term(snapshot.term),
+                   .time = ClusterTime(snapshot.cluster_time_ms)}};
+}
+
+Attempt SaveFrom(const Arguments& arguments, const SnapshotCommand& save,
+                 const std::string& endpoint) {
+  Attempt attempt = TakeFrom(arguments, endpoint);
+  if (!attempt.status.ok()) return attempt;
+  const SnapshotRecord& snapshot = attempt.answer.snapshot;
+  if (snapshot.cluster_name.size() > storage::kStoredNameBytesMax) {
+    attempt.status = absl::InternalError("the node says a cluster name that is too long");
+    return attempt;
+  }
+
+  const HeldSignals held;
+  storage::PosixFileSystem file_system;
+  const auto file = BackupFile::Create(&file_system, save.file, save.existing, HeadOf(snapshot));
+  if (!file.ok()) return FailedHere(file.status());
+  Progress progress(snapshot.bytes);
+  absl::Status written;
+  Client::SnapshotSink sink = [&](absl::string_view content) {
+    if (held.has_one()) return absl::CancelledError("ended by a signal");
+    progress.OnBytes(content.size());
+    return written = (*file)->Add(content);
+  };
+  attempt.status = Await<absl::Status>(arguments, [&](Client& client, auto done) {
+    client.ReadSnapshot(endpoint, snapshot, std::move(sink), arguments.read, std::move(done));
+  });
+  if (!written.ok()) return FailedHere(written);
+  if (!attempt.status.ok()) return attempt;
+
+  const absl::StatusOr<LoadedSnapshot> loaded = (*file)->Verify();
+  if (!loaded.ok()) return FailedHere(loaded.status());
+  attempt.status = CheckLoaded(*loaded->database, snapshot);
+  if (!attempt.status.ok()) return attempt;
+  attempt.answer.file = save.file;
+  attempt.answer.file_bytes = storage::SnapshotFileBytes(snapshot.bytes);
+  if (absl::Status status = (*file)->Keep(); !status.ok()) return FailedHere(std::move(status));
+  return attempt;
+}
+
+// One endpoint after the other.
+int RunAtAny(const Arguments& arguments, const char* failure,
+             const std::function<Attempt(const std::string&)>& run) {
+  std::vector<std::string> problems;
+  int exit_status = kExitUnavailable;
+  for (const std::string& endpoint : arguments.client.endpoints) {
+    const Attempt attempt = run(endpoint);
+    if (attempt.status.ok()) {
+      Print(arguments, attempt.answer);
+      return kExitOk;
+    }
+    const std::string problem = EscapeName(attempt.status.message());
+    if (attempt.failed_here) {
+      std::cerr << "lockctl: " << failure << ": " << problem << '\n';
+      return absl::IsAlreadyExists(attempt.status) ? kExitUsage : kExitRefused;
+    }
+    // An unreachable node's message begins with its address.
+    const bool is_named = problem.starts_with(endpoint);
+    problems.push_back(is_named ? problem : absl::StrCat(endpoint, ": ", problem));
+    if (ReadExitStatus(attempt.status) == kExitRefused) exit_status = kExitRefused;
+  }
+  std::cerr << "lockctl: " << failure << ": " << absl::StrJoin(problems, "; ")
+            << "; lockctl status shows the nodes"
+            << (exit_status == kExitUnavailable && !arguments.read.stale
+                    ? ", --stale does without a leader"
+                    : "")
+            << '\n';
+  return exit_status;
+}
+
+// What is wrong with FILE, before anything is asked of the cluster.
+absl::Status CheckTarget(const SnapshotCommand& save) {
+  storage::PosixFileSystem file_system;
+  absl::Status status = BackupFile::CheckPath(&file_system, save.file, save.existing);
+  if (!status.ok()) return status;
+  std::error_code ignored;
+  const auto kind = std::filesystem::status(save.file, ignored).type();
+  if (kind == std::filesystem::file_type::regular ||
+      kind == std::filesystem::file_type::not_found) {
+    return absl::OkStatus();
+  }
+  return absl::FailedPreconditionError(absl::StrCat(save.file, " is no regular file"));
+}
+
+int TakeSnapshot(const Arguments& arguments) {
+  return RunAtAny(arguments, "no snapshot was taken",
+                  [&](const std::string& endpoint) { return TakeFrom(arguments, endpoint); });
+}
+
+int SaveSnapshot(const Arguments& arguments, const SnapshotCommand& save) {
+  if (const absl::Status status = CheckTarget(save); !status.ok()) {
+    std::cerr << "lockctl: FILE: " << EscapeName(status.message()) << '\n';
+    return kExitUsage;
+  }
+  ::umask(S_IRWXG | S_IRWXO);  // the secrets of all sessions are in it
+  // A file that grows beyond `ulimit -f` is a failed write and not the end.
+  std::signal(SIGXFSZ, SIG_IGN);
+  return RunAtAny(arguments, "no snapshot was saved", [&](const std::string& endpoint) {
+    Attempt attempt;
+    for (int round = 0; round < kRoundsMax; ++round) {
+      attempt = SaveFrom(arguments, save, endpoint);
+      if (attempt.failed_here || !absl::IsNotFound(attempt.status)) break;
+    }
+    return attempt;
+  });
+}
+
+int SaveInRotation(const Arguments& arguments, SnapshotCommand save) {
+  const std::string directory = save.file;
+  const std::string name = BackupName(absl::Now());
+  save.file = storage::JoinPath(directory, name);
+  if (const int exit_status = SaveSnapshot(arguments, save); exit_status != kExitOk) {
+    return exit_status;
+  }
+  storage::PosixFileSystem file_system;
+  const absl::Status removed = RemoveOldBackups(&file_system, directory, name, save.keep);
+  if (removed.ok()) return kExitOk;
+  std::cerr << "lockctl: the backup is saved, but older ones could not be removed: "
+            << EscapeName(removed.message()) << '\n';
+  return kExitRefused;
+}
+
+}  // namespace
+
+CLI::App& SnapshotCommand::AddTo(CLI::App& lockctl, Arguments* arguments) {
+  CLI::App& app = *lockctl.add_subcommand("snapshot", kSnapshotAbout);
+  app.footer(kSnapshotStatuses);
+  RequireSubcommand(app, "save or take");
+  CLI::App& take = *app.add_subcommand(
+      "take",
+      "Makes a node take a snapshot now, and shows which one once it is safe on the node's disk.");
+  CLI::App& save = *app.add_subcommand(
+      "save",
+      "Makes a node take a snapshot now, copies it into FILE, reads it back and verifies it.");
+  cli::AddText(save, "FILE", "FILE", "where to write it; a file of that name is not overwritten",
+               [this](const std::string& text) -> std::string {
+                 if (text.empty()) return "is empty; give the name of a file";
+                 file = text;
+                 return "";
+               })
+      ->required();
+  save.add_flag_callback(
+      "--force", [this] { existing = BackupFile::Existing::kReplaced; },
+      "replace FILE, once the new one is verified");
+  cli::AddCount(
+      save, "--keep", &keep, 1, 100'000,
+      "FILE is a directory: save under a name with the time in it, then remove the oldest "
+      "of this\ncluster's backups that were made so, until N are left");
+  for (CLI::App* sub : {&app, &take, &save}) {
+    AddCommonFlags(*sub, arguments);
+    sub->add_flag("--stale", arguments->read.stale,
+                  "save what the node has, without asking a leader. For a cluster that has none. "
+                  "The newest changes may be\n"
+                  "missing");
+  }
+  return app;
+}
+
+int SnapshotCommand::Run(const Arguments& arguments) const {
+  if (keep > 0) return SaveInRotation(arguments, *this);
+  return file.empty() ? TakeSnapshot(arguments) : SaveSnapshot(arguments, *this);
+}
+
+}  // namespace lockd::lockctl

@@ -1,0 +1,125 @@
+#include "tools/lockctl/view/lock_list.h"
+
+#include <algorithm>
+#include <iterator>
+#include <nlohmann/json.hpp>
+#include <ostream>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "protocol/base/text.h"
+#include "tools/lockctl/view/lock_view.h"
+#include "tools/lockctl/view/render.h"
+
+namespace lockd::lockctl {
+namespace {
+
+// Lists have only the oldest hold of a lock, and how many there are.
+std::string OwnersOf(const LockRecord& lock, const cli::Screen& screen) {
+  const std::string first = cli::Shown(lock.owner_id, screen);
+  return lock.holds > 1 ? absl::StrCat(first, " and ", lock.holds - 1, " more") : first;
+}
+
+template <typename Record>
+struct ListOf;
+
+template <>
+struct ListOf<LockRecord> {
+  static constexpr char kEmpty[] = "no lock is held\n";
+  static const std::string& Key(const LockRecord& lock) { return lock.lock_id; }
+  static Table Head(const cli::Screen& screen) {
+    return Table({"LOCK", "TOKEN", "OWNER", "SESSION", "SINCE", "WAITERS"}, screen, {2, 0});
+  }
+  static std::vector<std::string> Row(const LockRecord& lock, const cli::Screen& screen) {
+    return {cli::Shown(lock.lock_id, screen), absl::StrCat(lock.token),
+            OwnersOf(lock, screen),           absl::StrCat(lock.session_id),
+            ShownTime(lock.timestamp),        absl::StrCat(lock.waiters)};
+  }
+};
+
+template <>
+struct ListOf<SessionRecord> {
+  static constexpr char kEmpty[] = "no session is open\n";
+  static SessionId Key(const SessionRecord& session) { return session.session_id; }
+  static Table Head(const cli::Screen& screen) {
+    return Table({"SESSION", "OWNER", "TTL", "GRACE", "REMAINING", "HOLDS", "WAITERS"}, screen,
+                 {1});
+  }
+  static std::vector<std::string> Row(const SessionRecord& session, const cli::Screen& screen) {
+    return {absl::StrCat(session.session_id),
+            cli::Shown(session.owner_id, screen),
+            FormatDurationMs(session.ttl_ms),
+            session.grace_ms == 0 ? "off" : FormatDurationMs(session.grace_ms),
+            FormatDurationMs(session.remaining_ms),
+            absl::StrCat(session.holds),
+            absl::StrCat(session.waiters)};
+  }
+};
+
+}  // namespace
+
+template <typename Record>
+PrintedList<Record>::PrintedList(std::ostream& out, bool json, const cli::Screen& screen,
+                                 size_t sorted_max)
+    : out_(out),
+      json_(json),
+      screen_(screen),
+      sorted_max_(sorted_max),
+      table_(ListOf<Record>::Head(screen)) {}
+
+template <typename Record>
+absl::Status PrintedList<Record>::Add(std::vector<Record> page) {
+  std::move(page.begin(), page.end(), std::back_inserter(records_));
+  if (has_printed_ || records_.size() > sorted_max_) Write();
+  return out_.good() ? absl::OkStatus() : absl::CancelledError("the output cannot be written");
+}
+
+template <typename Record>
+absl::Status PrintedList<Record>::StartOver() {
+  if (has_printed_) {
+    return absl::UnavailableError(
+        "another node leads now, and the list cannot go on where it was; ask again");
+  }
+  records_.clear();
+  return absl::OkStatus();
+}
+
+template <typename Record>
+void PrintedList<Record>::Write() {
+  for (const Record& record : records_) {
+    if (json_) {
+      out_ << (has_printed_ ? ',' : '[') << ToJson(record).dump();
+    } else {
+      table_.Add(ListOf<Record>::Row(record, screen_));
+    }
+    has_printed_ = true;
+  }
+  if (!records_.empty() && !json_) out_ << table_.Take();
+  if (!records_.empty() && records_.back().age.is_stale) {
+    source_ =
+        absl::StrCat("stale: ", ShownSource(records_.back().applied_index, records_.back().age));
+  }
+  records_.clear();
+}
+
+template <typename Record>
+void PrintedList<Record>::End() {
+  if (!has_printed_) {
+    std::sort(records_.begin(), records_.end(), [](const Record& a, const Record& b) {
+      return ListOf<Record>::Key(a) < ListOf<Record>::Key(b);
+    });
+  }
+  Write();
+  if (json_) {
+    out_ << (has_printed_ ? "]\n" : "[]\n");
+  } else if (!has_printed_) {
+    out_ << ListOf<Record>::kEmpty;
+  } else if (!source_.empty()) {
+    out_ << source_ << '\n';
+  }
+}
+
+template class PrintedList<LockRecord>;
+template class PrintedList<SessionRecord>;
+
+}  // namespace lockd::lockctl

@@ -1,0 +1,161 @@
+#include "tools/lockctl/view/lock_view.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <nlohmann/json.hpp>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "client/view/in_the_way.h"
+#include "client/view/json.h"
+#include "protocol/base/check.h"
+#include "protocol/base/text.h"
+#include "tools/lockctl/view/render.h"
+#include "tools/lockctl/view/table.h"
+
+namespace lockd::lockctl {
+namespace {
+
+std::string ShownBlocker(const Blocker& blocker, const cli::Screen& screen) {
+  if (blocker.waiter != nullptr) return absl::StrCat("position ", blocker.position);
+  if (blocker.holder == nullptr) return "";
+  const HoldRecord& holder = *blocker.holder;
+  const std::string owner = ShownOwner(holder.owner_id, holder.session_id, screen);
+  return holder.is_reserved ? absl::StrCat("reserved by ", owner)
+                            : absl::StrCat(owner, ", token ", holder.token);
+}
+
+// What is special about a hold, in a line of its own; mostly nothing.
+std::string Remark(const HoldRecord& hold, const cli::Screen& screen) {
+  if (hold.is_closed) {
+    return absl::StrCat("The hold with token ", hold.token, " has ended, and counts until ",
+                        ShownTime(hold.expiration_time), " (--at-least, --lock-delay).\n");
+  }
+  if (hold.is_revoked) {
+    return absl::StrCat("An operator has ended the hold with token ", hold.token,
+                        ". Others get the lock when its owner has confirmed that, and after ",
+                        ShownTime(hold.expiration_time), " in any case.\n");
+  }
+  if (!hold.is_reserved) return "";
+  return absl::StrCat("It is reserved for ", ShownOwner(hold.owner_id, hold.session_id, screen),
+                      ", which waits for another lock that it needs, too.\n");
+}
+
+// How the last exclusive hold has ended, when that was no release.
+std::string ShownEnd(HoldEnd end) {
+  switch (end) {
+    case HoldEnd::kReleased:
+      return "released";
+    case HoldEnd::kExpired:
+      return "expired: its session was not renewed in time";
+    case HoldEnd::kDisconnected:
+      return "disconnected: its client has lost its connection, or died";
+    case HoldEnd::kRevoked:
+      return "revoked: an operator has ended it";
+    case HoldEnd::kMaxHold:
+      return "max_hold: its maximum was over";
+    case HoldEnd::kUnknown:
+      return "unknown: it may have ended without a release";
+  }
+  LOCKD_UNREACHABLE("end ", static_cast<int>(end));
+}
+
+std::string ShownHold(const HoldRecord& hold, const cli::Screen& screen) {
+  std::string text =
+      absl::StrCat("owner     ", cli::Shown(hold.owner_id, screen),                           //
+                   "\ntoken     ", hold.token.is_zero() ? "none" : absl::StrCat(hold.token),  //
+                   "\nmode      ", ShownMode(hold.mode, hold.permits),                        //
+                   "\nsession   ", hold.session_id,                                           //
+                   "\nsince     ", ShownTime(hold.timestamp),                                 //
+                   "\nexpires   ", ShownTime(hold.expiration_time),
+                   hold.is_closed || hold.is_revoked ? "" : " unless it is renewed", "\n");
+  if (!hold.value.empty()) {
+    absl::StrAppend(&text, "value     ", cli::Shown(hold.value, screen), "\n");
+  }
+  return text;
+}
+
+std::string ShownHolders(const LockRecord& lock, const cli::Screen& screen) {
+  const bool has_values = std::any_of(lock.holders.begin(), lock.holders.end(),
+                                      [](const HoldRecord& hold) { return !hold.value.empty(); });
+  std::vector<std::string> head = {"TOKEN", "MODE", "OWNER", "SESSION", "SINCE"};
+  if (has_values) head.emplace_back("VALUE");
+  Table table(std::move(head), screen,
+              has_values ? std::vector<size_t>{5, 2} : std::vector<size_t>{2});
+  for (const HoldRecord& hold : lock.holders) {
+    std::vector<std::string> row = {hold.token.is_zero() ? "none" : absl::StrCat(hold.token),
+                                    ShownMode(hold.mode, hold.permits),
+                                    cli::Shown(hold.owner_id, screen),
+                                    absl::StrCat(hold.session_id), ShownTime(hold.timestamp)};
+    if (!hold.value.empty()) row.push_back(cli::Shown(hold.value, screen));
+    table.Add(std::move(row));
+  }
+  std::string text = absl::StrCat("\n", table.Take());
+  if (lock.holds > lock.holders.size()) {
+    absl::StrAppend(&text, "and ", lock.holds - lock.holders.size(), " more\n");
+  }
+  return text;
+}
+
+// In whole seconds, from one second on.
+std::string ShownWait(int64_t ms) {
+  constexpr int64_t kSecondMs = 1'000;
+  return FormatDurationMs(ms < kSecondMs ? ms : ms - ms % kSecondMs);
+}
+
+std::string ShownQueue(const LockRecord& lock, const cli::Screen& screen) {
+  if (lock.queue.empty()) return "";
+  Table table({"POSITION", "MODE", "WAITING", "OWNER", "BLOCKED BY"}, screen, {3, 4});
+  for (size_t i = 0; i < lock.queue.size(); ++i) {
+    const WaiterRecord& waiter = lock.queue[i];
+    table.Add({absl::StrCat(i + 1),
+               absl::StrCat(waiter.is_convert ? "from its hold to " : "",
+                            ShownMode(waiter.mode, waiter.permits, waiter.of)),
+               ShownWait(waiter.waiting_ms), ShownOwner(waiter.owner_id, waiter.session_id, screen),
+               ShownBlocker(BlockerOf(lock, i), screen)});
+  }
+  std::string text = absl::StrCat("\n", table.Take());
+  if (lock.waiters > lock.queue.size()) {
+    absl::StrAppend(&text, "and ", lock.waiters - lock.queue.size(), " more\n");
+  }
+  return text;
+}
+
+}  // namespace
+
+std::string ShownMode(LockMode mode, uint64_t permits, uint64_t of) {
+  if (mode != LockMode::kPermits) return std::string(ToString(mode));
+  const bool is_one = (of == 0 ? permits : of) == 1;
+  return absl::StrCat(permits, of == 0 ? "" : absl::StrCat(" of ", of),
+                      is_one ? " permit" : " permits");
+}
+
+std::string ShownOwner(const std::string& owner_id, SessionId session_id,
+                       const cli::Screen& screen) {
+  return owner_id.empty() ? absl::StrCat("session ", session_id) : cli::Shown(owner_id, screen);
+}
+
+std::string ToText(const LockRecord& lock, const cli::Screen& screen) {
+  std::string text = absl::StrCat("lock      ", cli::Shown(lock.lock_id, screen), "\nstatus    ",
+                                  StatusOf(lock), "\n");
+  const bool has_several = lock.holders.size() > 1;
+  if (has_several) absl::StrAppend(&text, "holders   ", lock.holds, "\n");
+  if (lock.held && !has_several) absl::StrAppend(&text, ShownHold(FirstHold(lock), screen));
+  absl::StrAppend(&text, "waiters   ", lock.waiters, "\n");
+  if (lock.previous != HoldEnd::kReleased) {
+    absl::StrAppend(&text, "previous  ", ShownEnd(lock.previous), "\n");
+  }
+  if (lock.age.is_stale) {
+    absl::StrAppend(&text, "stale     ", ShownSource(lock.applied_index, lock.age), "\n");
+  }
+  if (has_several) absl::StrAppend(&text, ShownHolders(lock, screen));
+  for (const HoldRecord& hold : lock.holders) absl::StrAppend(&text, Remark(hold, screen));
+  return text;
+}
+
+std::string ToText(const ExplainedLock& explained, const cli::Screen& screen) {
+  return absl::StrCat(ToText(explained.lock, screen), ShownQueue(explained.lock, screen));
+}
+
+}  // namespace lockd::lockctl

@@ -1,0 +1,67 @@
+// What `lockctl top` shows: the nodes with what they do per second, and the locks for which most
+// wait.
+//
+// Threading: pure value.
+#ifndef LOCKD_TOOLS_LOCKCTL_VIEW_TOP_VIEW_H_
+#define LOCKD_TOOLS_LOCKCTL_VIEW_TOP_VIEW_H_
+
+#include <chrono>
+#include <cstddef>
+#include <string>
+#include <vector>
+
+#include <nlohmann/json_fwd.hpp>
+
+#include "absl/status/status.h"
+#include "client/net/lock_pages.h"
+#include "client/records.h"
+#include "tools/cli/cluster_status.h"
+#include "tools/cli/terminal.h"
+
+namespace lockd::lockctl {
+
+// Keeps the locks with the most waiters out of a list of any length.
+class ContendedLocks final : public PageTaker<LockRecord> {
+ public:
+  static constexpr size_t kKept = 20;
+  // A list of millions, again and again, would keep the nodes busy: the rest is not looked at.
+  static constexpr size_t kReadMax = 50'000;
+
+  ContendedLocks() = default;
+  explicit ContendedLocks(size_t read_max) : read_max_(read_max) {}
+
+  absl::Status Add(std::vector<LockRecord> page) override;
+  absl::Status StartOver() override;
+
+  [[nodiscard]] const std::vector<LockRecord>& locks() const { return locks_; }
+  [[nodiscard]] bool is_partial() const { return read_ >= read_max_; }
+
+ private:
+  std::vector<LockRecord> locks_;  // most waiters first; none without any
+  size_t read_ = 0;
+  size_t read_max_ = kReadMax;
+};
+
+[[nodiscard]] nlohmann::ordered_json ToJson(const ContendedLocks& contended);
+[[nodiscard]] std::string ToText(const ContendedLocks& contended, const cli::Screen& screen = {});
+
+struct TopSample {
+  std::chrono::steady_clock::time_point at;
+  std::vector<cli::NodeReport> reports;
+  ContendedLocks contended;
+};
+
+// Two samples make rates.
+struct TopView {
+  TopSample before;
+  TopSample now;
+};
+
+[[nodiscard]] nlohmann::ordered_json ToJson(const TopView& view);
+// At most so many lines; 0: all.
+[[nodiscard]] std::string ToText(const TopView& view, const cli::Screen& screen = {},
+                                 size_t lines_max = 0);
+
+}  // namespace lockd::lockctl
+
+#endif  // LOCKD_TOOLS_LOCKCTL_VIEW_TOP_VIEW_H_

@@ -1,0 +1,158 @@
+#include "tools/lockctl/watch/event_stream.h"
+
+#include <poll.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <boost/asio/io_context.hpp>
+#include <boost/asio/steady_timer.hpp>
+#include <cerrno>
+#include <chrono>
+#include <climits>
+#include <csignal>
+#include <cstring>
+#include <iostream>
+#include <string>
+#include <utility>
+
+#include "client/client.h"
+#include "protocol/base/exit_status.h"
+#include "protocol/base/output.h"
+#include "protocol/base/text.h"
+#include "tools/lockctl/call.h"
+#include "tools/lockctl/stop_signals.h"
+
+namespace lockd::lockctl {
+namespace {
+
+// How soon it is seen that the cluster answers again, although nothing happens ...
+constexpr std::chrono::milliseconds kQuiet{10'000};
+// ... that nobody reads any more ...
+constexpr std::chrono::milliseconds kLook{1'000};
+// ... and that a slow reader has made room.
+constexpr std::chrono::milliseconds kFull{20};
+
+bool IsWritable() {
+  pollfd output{.fd = STDOUT_FILENO, .events = POLLOUT, .revents = 0};
+  return poll(&output, 1, 0) == 1;  // also after an error, which the write then names
+}
+
+// A pipe whose reader has ended. Nothing else tells it to a program that has nothing to write.
+bool IsReaderGone() {
+  pollfd output{.fd = STDOUT_FILENO, .events = 0, .revents = 0};
+  return poll(&output, 1, 0) == 1 && (output.revents & POLLERR) != 0;
+}
+
+class EventStream {
+ public:
+  EventStream(const Arguments& arguments, WatchOptions watch,
+              const std::function<std::string(const LockEvent&)>& show)
+      : arguments_(arguments),
+        show_(show),
+        client_(context_, arguments.client),
+        watch_(client_.Watch(std::move(watch))) {}
+
+  int Run() {
+    std::signal(SIGPIPE, SIG_IGN);
+    LookAtReader();
+    Ask();
+    context_.run();
+    return exit_status_;
+  }
+
+ private:
+  void Ask() {
+    watch_.Next(kQuiet, [this](const absl::StatusOr<LockEvent>& event) {
+      if (event.ok()) {
+        OnEvent(*event);
+      } else {
+        OnFailure(event.status());
+      }
+    });
+  }
+
+  void OnEvent(const LockEvent& event) {
+    has_answer_ = true;
+    is_down_ = false;
+    unwritten_ = show_(event);
+    WriteOut();
+  }
+
+  // Past the buffer of std::cout, which keeps no line back and cannot tell why a write has failed.
+  // Never blocks, because signals are seen by the loop: a pipe with room takes PIPE_BUF bytes.
+  void WriteOut() {
+    while (!unwritten_.empty()) {
+      if (!IsWritable()) {
+        room_timer_.expires_after(kFull);
+        room_timer_.async_wait([this](const boost::system::error_code& /*error*/) { WriteOut(); });
+        return;
+      }
+      const size_t bytes = std::min<size_t>(unwritten_.size(), PIPE_BUF);
+      const ssize_t written = write(STDOUT_FILENO, unwritten_.data(), bytes);
+      if (written < 0 && errno != EINTR) {
+        OnUnwritable(errno);
+        return;
+      }
+      if (written > 0) unwritten_.erase(0, static_cast<size_t>(written));
+    }
+    Ask();
+  }
+
+  void OnUnwritable(int error) {
+    if (error != EPIPE) {
+      std::cerr << "lockctl: the output could not be written: " << std::strerror(error) << '\n';
+      exit_status_ = kExitNotWritten;
+    }
+    context_.stop();
+  }
+
+  void OnFailure(const absl::Status& status) {
+    const bool is_quiet = absl::IsDeadlineExceeded(status);
+    const bool is_down = absl::IsUnavailable(status);
+    if (!is_quiet && (!is_down || !has_answer_)) {
+      exit_status_ = Report(arguments_, status);
+      context_.stop();
+      return;
+    }
+    if (is_down && !is_down_) {
+      std::cerr << "lockctl: " << EscapeName(status.message()) << "; asking again\n";
+    }
+    has_answer_ = true;
+    is_down_ = is_down;
+    Ask();
+  }
+
+  void LookAtReader() {
+    timer_.expires_after(kLook);
+    timer_.async_wait([this](const boost::system::error_code& /*error*/) {
+      if (IsReaderGone()) {
+        context_.stop();
+      } else {
+        LookAtReader();
+      }
+    });
+  }
+
+  const Arguments& arguments_;
+  const std::function<std::string(const LockEvent&)>& show_;
+  boost::asio::io_context context_{1};
+  Client client_;
+  Watch watch_;
+  StopSignals stop_signals_{context_};
+  boost::asio::steady_timer timer_{context_};
+  boost::asio::steady_timer room_timer_{context_};
+  std::string unwritten_;  // of the line of the last event
+  bool has_answer_ = false;
+  bool is_down_ = false;
+  int exit_status_ = kExitOk;
+};
+
+}  // namespace
+
+int FollowEvents(const Arguments& arguments, WatchOptions watch,
+                 const std::function<std::string(const LockEvent&)>& show) {
+  watch.timeout = arguments.read.timeout;
+  return EventStream(arguments, std::move(watch), show).Run();
+}
+
+}  // namespace lockd::lockctl

@@ -1,0 +1,22 @@
+// How lockctl shows what happens to locks: `watch` all of it, `observe` what concerns a leader.
+//
+// Threading: pure value.
+#ifndef LOCKD_TOOLS_LOCKCTL_WATCH_EVENT_VIEW_H_
+#define LOCKD_TOOLS_LOCKCTL_WATCH_EVENT_VIEW_H_
+
+#include <string>
+
+#include "client/records.h"
+#include "client/view/event_json.h"
+#include "tools/cli/terminal.h"
+
+namespace lockd::lockctl {
+
+// One line: "1234 orders/1: granted to web-1:4711, token 77".
+[[nodiscard]] std::string ToText(const LockEvent& event, const cli::Screen& screen = {});
+// One line, of an event that LeaderChanges has chosen: "web-1:4711 leads with token 77".
+[[nodiscard]] std::string ToLeaderText(const LockEvent& event, const cli::Screen& screen = {});
+
+}  // namespace lockd::lockctl
+
+#endif  // LOCKD_TOOLS_LOCKCTL_WATCH_EVENT_VIEW_H_
