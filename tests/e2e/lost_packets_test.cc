@@ -1,6 +1,7 @@
 // Machines lose each other for a while, as when a cable is pulled: packets vanish, and no
 // connection is closed. TCP repeats them after pauses that double (0.2 s, 0.4 s, ... 12.8 s). A
 // connection that was cut for 16 s is silent until 25 s, so nodes have to replace it.
+// At the end: networks that lose one direction, lose some packets, or are slow.
 //
 //   LOCKD_CUTS_MS=1000,8000,16000,40000 build/release/bin/lost_packets_test     measures these
 #include <gtest/gtest.h>
@@ -19,6 +20,7 @@
 #include "absl/strings/str_split.h"
 #include "protocol/base/check.h"
 #include "tests/e2e/cluster.h"
+#include "tests/e2e/load.h"
 #include "tests/e2e/machines.h"
 
 namespace lockd::e2e {
@@ -37,9 +39,11 @@ std::vector<int64_t> CutsMs() {
   return cuts_ms;
 }
 
-// The parameter is how long the cut lasts.
-class LostPackets : public ::testing::TestWithParam<int64_t> {
+// A node on each, and a client that holds a lock.
+class ThreeMachines : public ::testing::Test {
  protected:
+  explicit ThreeMachines(milliseconds delay = {}) : machines_(3, delay) {}
+
   void SetUp() override {
     for (size_t node = 0; node < cluster_.size(); ++node) {
       cluster_.set_host(node, Machines::Address(node));
@@ -56,6 +60,27 @@ class LostPackets : public ::testing::TestWithParam<int64_t> {
     leader_ = cluster_.WaitForLeader();
   }
 
+  void Start(size_t node) {
+    machines_.On(node, [&] { cluster_.Start(node); });
+  }
+  void ExpectNothingIsLost() {
+    EXPECT_TRUE(held_.lock.held());
+    const auto record = client_->GetLock("kept");
+    ASSERT_TRUE(record.ok()) << record.status();
+    EXPECT_EQ(record->token, held_.lock.token());
+  }
+
+  Machines machines_;
+  Cluster cluster_{3};
+  std::optional<BlockingClient> client_;
+  BlockingSession session_;
+  AcquireResult held_;
+  size_t leader_ = 0;
+};
+
+// The parameter is how long the cut lasts.
+class LostPackets : public ThreeMachines, public ::testing::WithParamInterface<int64_t> {
+ protected:
   // The next so many nodes after the leader lose everybody. Returns when they can be reached again.
   void CutOff(size_t nodes) {
     const auto end = Clock::now() + milliseconds(GetParam());
@@ -67,28 +92,13 @@ class LostPackets : public ::testing::TestWithParam<int64_t> {
     machines_.HealAll();
     healed_at_ = Clock::now();
   }
-  void Start(size_t node) {
-    machines_.On(node, [&] { cluster_.Start(node); });
-  }
   void ExpectSoon(const char* what) const {
     const auto after = std::chrono::duration_cast<milliseconds>(Clock::now() - healed_at_);
     std::cout << "[ measured ] " << what << " " << after.count() << " ms after a cut of "
               << GetParam() << " ms\n";
     EXPECT_LT(after, kSoon) << what;
   }
-  void ExpectNothingIsLost() {
-    EXPECT_TRUE(held_.lock.held());
-    const auto record = client_->GetLock("kept");
-    ASSERT_TRUE(record.ok()) << record.status();
-    EXPECT_EQ(record->token, held_.lock.token());
-  }
 
-  Machines machines_{3};
-  Cluster cluster_{3};
-  std::optional<BlockingClient> client_;
-  BlockingSession session_;
-  AcquireResult held_;
-  size_t leader_ = 0;
   Clock::time_point healed_at_;
 };
 
@@ -122,6 +132,61 @@ TEST_P(LostPackets, NodesThatHadAllLostEachOtherSoonElectALeader) {
 
 INSTANTIATE_TEST_SUITE_P(Cut, LostPackets, ::testing::ValuesIn(CutsMs()),
                          [](const auto& test) { return absl::StrCat("For", test.param, "Ms"); });
+
+class OneWayCut : public ThreeMachines {
+ protected:
+  // The client still reaches the old leader, and must not stay with it.
+  void ExpectLeaderToBeReplaced(Machines::Direction direction) {
+    machines_.CutOneWay(leader_, direction);
+    EXPECT_TRUE(Eventually([&] { return cluster_.WaitForLeader() != leader_; }));
+    EXPECT_TRUE(session_.Acquire("during the cut", {.wait = kPatience}).granted());
+    machines_.HealAll();
+    cluster_.WaitUntilAlike();
+    ExpectNothingIsLost();
+  }
+};
+
+TEST_F(OneWayCut, ALeaderThatNobodyHearsIsReplaced) {
+  ExpectLeaderToBeReplaced(Machines::Direction::kFrom);
+}
+
+// Its heartbeats arrive, until TCP misses their acknowledgements.
+TEST_F(OneWayCut, ALeaderThatHearsNobodyIsReplaced) {
+  ExpectLeaderToBeReplaced(Machines::Direction::kTo);
+}
+
+using LossyNetwork = ThreeMachines;
+
+TEST_F(LossyNetwork, CostsTimeAndNoLock) {
+  Load load(cluster_, /*clients=*/4, /*locks=*/2);
+  ASSERT_TRUE(load.Goes(10));
+  machines_.Lose(/*percent=*/5);
+  EXPECT_TRUE(Eventually([&] { return machines_.CountDroppedPackets() >= 30; }));
+  EXPECT_TRUE(load.Goes(20));
+  machines_.HealAll();
+  load.Stop();
+  EXPECT_EQ(load.failures(), 0u);
+  cluster_.WaitUntilAlike();
+  ExpectNothingIsLost();
+}
+
+// A round trip between nodes takes 80 ms, as across a continent.
+class SlowNetwork : public ThreeMachines {
+ protected:
+  static constexpr milliseconds kDelay{20};
+  SlowNetwork() : ThreeMachines(kDelay) {}
+};
+
+TEST_F(SlowNetwork, ServesAndElectsWithDefaultFlags) {
+  const auto since = Clock::now();
+  EXPECT_TRUE(session_.Acquire("far away").granted());
+  // One cable to the leader, two more to a follower, and back. Delays are rounded.
+  EXPECT_GE(Clock::now() - since, 6 * (kDelay - milliseconds(1)));
+  cluster_.Kill(leader_);
+  cluster_.WaitForLeader();
+  EXPECT_TRUE(session_.Acquire("afterwards", {.wait = kPatience}).granted());
+  ExpectNothingIsLost();
+}
 
 }  // namespace
 }  // namespace lockd::e2e
