@@ -161,6 +161,24 @@ class Silence : public ::testing::Test {
     return served.count();
   }
 
+  // Kills so many lockctl at once, each with a lock and a waiter. Until all waiters hold.
+  milliseconds KillHolders(size_t count) {
+    std::vector<Process> holders;
+    std::vector<Process> waiters;
+    holders.reserve(count);
+    waiters.reserve(count);
+    for (size_t i = 0; i < count; ++i) holders.push_back(Lock(absl::StrCat("job", i)));
+    for (Process& each : holders) ExpectToHold(each);
+    for (size_t i = 0; i < count; ++i) waiters.push_back(Lock(absl::StrCat("job", i)));
+    AwaitWaiters(count);
+    const auto since = Clock::now();
+    for (const Process& each : holders) each.Signal(SIGKILL);
+    for (Process& each : waiters) ExpectToHold(each);
+    const auto free = std::chrono::duration_cast<milliseconds>(Clock::now() - since);
+    for (Process& each : waiters) ExpectToEndWell(each);
+    return free;
+  }
+
   Machines machines_{kNodes + 1};
   Cluster cluster_{kNodes};
   std::optional<BlockingClient> observer_;
@@ -184,18 +202,14 @@ TEST_F(Silence, OfALeaderThatIsKilledCostsNobodyAnything) {
 }
 
 TEST_F(Silence, OfLockctlFreesItsLockWithinSeconds) {
-  Process holder = Lock("job");
-  ExpectToHold(holder);
-  Process waiter = Lock("job");
-  AwaitWaiters(1);
-  const auto since = Clock::now();
-  holder.Signal(SIGKILL);
-  ExpectToHold(waiter);
-  const auto free = std::chrono::duration_cast<milliseconds>(Clock::now() - since);
-  std::cout << "[ measured ] the lock of a killed lockctl was free after " << free.count()
-            << " ms\n";
-  EXPECT_LT(free, milliseconds(8'000));  // 6 s, when the machine has nothing else to do
-  ExpectToEndWell(waiter);
+  constexpr int kSideBySideMax = 20;
+  milliseconds longest{0};
+  for (int left = Runs(); left > 0 && !HasFailure(); left -= kSideBySideMax) {
+    longest = std::max(longest, KillHolders(static_cast<size_t>(std::min(left, kSideBySideMax))));
+  }
+  std::cout << "[ measured ] the lock of a killed lockctl was free after " << longest.count()
+            << " ms at the latest, in " << Runs() << " runs\n";
+  EXPECT_LT(longest, milliseconds(8'000));  // 6 s, when the machine has nothing else to do
 }
 
 // As when the lid of a laptop is closed.
