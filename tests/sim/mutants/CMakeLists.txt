@@ -49,3 +49,9 @@ mutant_test(make_sources ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/ma
 mutant_test(control_passes sim_mutants --mutation none --seeds 1..3)
 mutant_test(finds_two_executions sim_mutants --mutation r32-retry-executes-twice)
 mutant_test(finds_token_of_enqueue sim_mutants --mutation l08-token-at-enqueue)
+
+# The bound on replication after a cut can fail. In most seeds another check finds this mutation, or none does.
+mutant_test(finds_late_replication sh -c
+  "seq 200 | xargs -n 1 \"$0\" --mutation nxx-leader-does-not-dial-again --seeds | grep -m 1 'replication to all healed'"
+  $<TARGET_FILE:sim_mutants>)
+set_tests_properties(sim_mutants/finds_late_replication PROPERTIES LABELS sim-slow)
