@@ -382,7 +382,8 @@ const char* const kDescription =
     "file (node-id = 1). The first of these that is there counts; lockd --check-config shows "
     "which.\n"
     "Exit status: 0 orderly stop, 2 bad flag or configuration, 10 directory in use, 11 directory "
-    "of another node or cluster, 12 directory not usable, 13 port in use, 14 damaged log, 15 "
+    "of another node or cluster, 12 directory not usable, 13 port in use or no name server, 14 "
+    "damaged log, 15 "
     "write or sync failed, 16 broken invariant, 17 removed from the cluster or wiped";
 
 void DeclareAll(CLI::App& app, Knobs& knobs, ParsedCommandLine& parsed, Typed& typed) {

@@ -28,7 +28,11 @@
 namespace {
 
 [[noreturn]] void Leave(const lockd::Exit& exit) {
-  lockd::LogError(absl::StrCat("lockd: ", exit.message));
+  if (exit.status == lockd::kExitOk) {
+    lockd::LogInfo(exit.message);
+  } else {
+    lockd::LogError(absl::StrCat("lockd: ", exit.message));
+  }
   lockd::FlushLog();
   // Other threads may be in the middle of anything: no destructors.
   _exit(exit.status);

@@ -112,6 +112,7 @@ std::optional<Exit> Server::Start() {
                                               RunnerCallbacks());
   absl::Status listening = runner_->Listen();
   if (listening.ok()) listening = ListenForHttp(descriptors->http_connections);
+  if (absl::IsCancelled(listening)) return Exit{kExitOk, std::string(listening.message())};
   if (!listening.ok()) {
     return Exit{absl::IsUnavailable(listening) ? kExitPortInUse : kExitUsage,
                 std::string(listening.message())};

@@ -1,9 +1,13 @@
 #include "server/net/listener.h"
 
+#include <boost/asio/signal_set.hpp>
+#include <chrono>
+#include <csignal>
 #include <utility>
 
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
+#include "protocol/net/names.h"
 
 namespace lockd::net {
 
@@ -11,23 +15,60 @@ namespace asio = boost::asio;
 using boost::system::error_code;
 using tcp = asio::ip::tcp;
 
-absl::StatusOr<tcp::endpoint> Resolve(asio::io_context* io, const HostPort& address) {
-  tcp::resolver resolver(*io);
-  error_code error;
-  const auto results = resolver.resolve(address.host, std::to_string(address.port), error);
-  if (error || results.empty()) {
-    return absl::InvalidArgumentError(
-        absl::StrCat("cannot resolve ", address.ToString(), ": ", error.message()));
+namespace {
+
+// Each start begins the look-up again. So this is long enough for the system to give up two name
+// servers and ask the third.
+constexpr std::chrono::seconds kListenNamePatience{30};
+
+absl::Status NameFailure(const HostPort& address, const error_code& error) {
+  const std::string what = absl::StrCat("cannot resolve ", address.ToString(), ": ");
+  if (error == asio::error::host_not_found) {
+    return absl::InvalidArgumentError(what + "there is no such host");
   }
-  return results.begin()->endpoint();
+  if (error != asio::error::host_not_found_try_again) {
+    return absl::UnavailableError(what + error.message());
+  }
+  return absl::UnavailableError(
+      what + "no name server answers (start again when one does, or listen on a numeric address)");
+}
+
+}  // namespace
+
+absl::StatusOr<tcp::endpoint> Resolve(const HostPort& address,
+                                      const std::shared_ptr<Names>& names) {
+  error_code not_numeric;
+  const asio::ip::address numeric = asio::ip::make_address(address.host, not_numeric);
+  if (!not_numeric) return tcp::endpoint(numeric, address.port);
+
+  // The node's loop must not run yet.
+  asio::io_context io(1);
+  asio::signal_set stops(io, SIGINT, SIGTERM);
+  absl::StatusOr<tcp::endpoint> result;
+  const std::shared_ptr<Names::Query> query = names->Find(
+      io.get_executor(), address.host, [&](const error_code& error, const Names::Addresses& found) {
+        stops.cancel();
+        if (error) {
+          result = NameFailure(address, error);
+        } else {
+          result = tcp::endpoint(found.front(), address.port);
+        }
+      });
+  stops.async_wait([&](const error_code& error, int signal) {
+    if (error) return;
+    query->Cancel();
+    result = absl::CancelledError(
+        absl::StrCat("stopped on signal ", signal, " while looking up ", address.host));
+  });
+  io.run();
+  return result;
 }
 
 Listener::Listener(asio::io_context* io) : acceptor_(*io), rest_timer_(*io) {}
 
 absl::Status Listener::Open(const HostPort& address) {
-  // The packaged Asio has no blocking resolve without an io_context; the acceptor's own serves.
-  auto& io = static_cast<asio::io_context&>(acceptor_.get_executor().context());
-  const absl::StatusOr<tcp::endpoint> endpoint = Resolve(&io, address);
+  const absl::StatusOr<tcp::endpoint> endpoint =
+      Resolve(address, std::make_shared<Names>(Names::LookUpInSystem, kListenNamePatience));
   if (!endpoint.ok()) return endpoint.status();
   host_ = address.host;
   error_code error;

@@ -11,12 +11,16 @@
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <functional>
+#include <memory>
 #include <string>
 
 #include "absl/status/status.h"
+#include "absl/status/statusor.h"
 #include "protocol/base/text.h"
 
 namespace lockd::net {
+
+class Names;
 
 // HOST:PORT of the other end, for people.
 [[nodiscard]] std::string RemoteAddressOf(const boost::asio::ip::tcp::socket& socket);
@@ -28,7 +32,7 @@ class Listener {
   explicit Listener(boost::asio::io_context* io);
 
   // Binds and listens. Unavailable: the port is in use; InvalidArgument: not an address of this
-  // machine.
+  // machine. A name may make it wait, and fail, as Resolve does.
   [[nodiscard]] absl::Status Open(const HostPort& address);
   // Calls `on_accepted` for each connection, from the loop, until Close.
   void Start(OnAccepted on_accepted);
@@ -52,9 +56,11 @@ class Listener {
   std::string host_;  // as asked for
 };
 
-// The first address that the host resolves to, at once (blocking: for start-up only).
-[[nodiscard]] absl::StatusOr<boost::asio::ip::tcp::endpoint> Resolve(boost::asio::io_context* io,
-                                                                     const HostPort& address);
+// The first address of the host. For start-up only: a name makes it wait, for the patience of
+// `names` at most. Unavailable: no name server has answered; InvalidArgument: there is no such
+// name; Cancelled: SIGINT or SIGTERM came. The process's own signal_set hears of these, too.
+[[nodiscard]] absl::StatusOr<boost::asio::ip::tcp::endpoint> Resolve(
+    const HostPort& address, const std::shared_ptr<Names>& names);
 
 }  // namespace lockd::net
 

@@ -138,4 +138,6 @@ if(user_id EQUAL 0 AND NOT LOCKD_SANITIZE)
     DEPS lockd_e2e
     SLOW "*")
   add_dependencies(silence_runs_test lockd lockctl)
+
+  lockd_python_test(own_machine e2e)
 endif()

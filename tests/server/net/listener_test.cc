@@ -1,9 +1,14 @@
 #include "server/net/listener.h"
 
 #include <boost/asio/io_context.hpp>
+#include <chrono>
+#include <future>
+#include <memory>
+#include <string>
 
 #include "absl/strings/str_cat.h"
 #include "gtest/gtest.h"
+#include "protocol/net/names.h"
 
 namespace lockd::net {
 namespace {
@@ -28,6 +33,26 @@ TEST(ListenerTest, ShowsTheAddressBehindAName) {
   EXPECT_TRUE(named.ToString() == absl::StrCat("localhost:", named.port(), " (127.0.0.1)") ||
               named.ToString() == absl::StrCat("localhost:", named.port(), " (::1)"))
       << named.ToString();
+}
+
+TEST(ResolveTest, NumbersAreNotLookedUp) {
+  const auto names = std::make_shared<Names>([](const std::string&, Names::Addresses*) {
+    return boost::system::error_code(boost::asio::error::host_not_found);
+  });
+  EXPECT_TRUE(Resolve({"127.0.0.1", 1}, names).ok());
+  EXPECT_TRUE(Resolve({"::1", 1}, names).ok());
+}
+
+TEST(ResolveTest, ALookUpThatHangsIsGivenUp) {
+  std::promise<void> end;
+  const auto names = std::make_shared<Names>(
+      [ended = end.get_future().share()](const std::string&, Names::Addresses*) {
+        ended.wait();
+        return boost::system::error_code();
+      },
+      std::chrono::milliseconds(1));
+  EXPECT_TRUE(absl::IsUnavailable(Resolve({"node.test", 1}, names).status()));
+  end.set_value();
 }
 
 }  // namespace

@@ -1,0 +1,142 @@
+"""How a node starts among interfaces, name servers and volumes. The test makes them in namespaces of its own, as root."""
+import ctypes
+import os
+import socket
+import struct
+import subprocess
+import tempfile
+import threading
+import unittest
+from pathlib import Path
+
+from nodes import BIN, PATIENCE, eventually
+
+CLONE_NEWNS, CLONE_NEWNET = 0x00020000, 0x40000000
+UNIT = Path(__file__).parents[2] / "tools/package/lockd.service"
+NAMED = "--client-listen=node.test:7420"
+
+
+def run(*words: str | Path) -> None:
+    subprocess.run(words, check=True, env={"PATH": "/usr/sbin:/usr/bin:/sbin:/bin"})
+
+
+def answer_to(query: bytes, is_known: bool) -> bytes:
+    """Of a name server: the name is 127.0.0.2, or there is no such name."""
+    question = query[12:query.index(b"\0", 12) + 5]
+    has_record = is_known and question.endswith(b"\0\1\0\1")  # type A
+    record = struct.pack(">HHHIH4B", 0xC00C, 1, 1, 0, 4, 127, 0, 0, 2) if has_record else b""
+    return query[:2] + struct.pack(">5H", 0x8180 if is_known else 0x8183, 1, has_record, 0, 0) + question + record
+
+
+class OwnMachine(unittest.TestCase):
+    """Each test has a new network, with nothing but loopback, and mounts that nobody else sees."""
+
+    def setUp(self) -> None:
+        self.assertEqual(ctypes.CDLL(None).unshare(CLONE_NEWNS | CLONE_NEWNET), 0, "no namespaces")
+        run("mount", "--make-rprivate", "/")
+        run("ip", "link", "set", "lo", "up")
+        self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+
+    def mount(self, *words: str | Path) -> None:
+        run("mount", "--no-mtab", *words)
+        self.addCleanup(run, "umount", "--no-mtab", words[-1])
+
+    def start(self, *flags: str) -> subprocess.Popen[bytes]:
+        with open(self.folder / "log", "wb") as log:
+            node = subprocess.Popen([BIN / "lockd", "--data-dir=data", *flags], stderr=log, cwd=self.folder)
+        self.addCleanup(node.wait)
+        self.addCleanup(node.kill)
+        return node
+
+    def log(self) -> str:
+        return (self.folder / "log").read_text()
+
+    def start_and_stop(self, *flags: str) -> str:
+        """Returns the log."""
+        node = self.start(*flags)
+        eventually(lambda: "clients at" in self.log() or node.poll() is not None)
+        node.terminate()
+        self.assertEqual(node.wait(PATIENCE), 0, self.log())
+        return self.log()
+
+
+class ListenNameTest(OwnMachine):
+    def setUp(self) -> None:
+        super().setUp()
+        for file, text in (("resolv.conf", "nameserver 127.0.0.1\noptions timeout:30 attempts:5\n"),
+                           ("nsswitch.conf", "hosts: dns\n")):
+            (self.folder / file).write_text(text)
+            self.mount("--bind", self.folder / file, f"/etc/{file}")
+
+    def silent_name_server(self) -> socket.socket:
+        server = socket.socket(type=socket.SOCK_DGRAM)
+        server.bind(("127.0.0.1", 53))
+        return server
+
+    def start_name_server(self, is_known: bool) -> None:
+        server = self.silent_name_server()
+
+        def serve() -> None:
+            while True:
+                query, asker = server.recvfrom(512)
+                server.sendto(answer_to(query, is_known), asker)
+
+        threading.Thread(target=serve, daemon=True).start()
+
+    def test_the_service_comes_up_when_the_name_server_does(self) -> None:
+        status = self.start(NAMED).wait(PATIENCE)
+        self.assertEqual(status, 13, self.log())
+        self.assertIn("node.test:7420: no name server answers", self.log())
+        self.assertNotIn(str(status), UNIT.read_text().split("RestartPreventExitStatus=")[1].splitlines()[0].split())
+        self.start_name_server(is_known=True)
+        self.assertIn("clients at node.test:7420 (127.0.0.2)", self.start_and_stop(NAMED))
+
+    def test_a_name_that_does_not_exist_is_a_bad_flag(self) -> None:
+        self.start_name_server(is_known=False)
+        self.assertEqual(self.start(NAMED).wait(PATIENCE), 2, self.log())
+
+    def test_a_stop_does_not_wait_for_the_name_server(self) -> None:
+        with self.silent_name_server() as server:
+            node = self.start(NAMED)
+            server.settimeout(PATIENCE)
+            server.recv(512)
+            node.terminate()
+            self.assertEqual(node.wait(PATIENCE), 0, self.log())
+        self.assertIn("while looking up node.test", self.log())
+
+
+class OpenPortsTest(OwnMachine):
+    def test_beyond_loopback_and_without_tls_there_is_one_warning(self) -> None:
+        def warnings(*flags: str) -> list[str]:
+            return [line for line in self.start_and_stop(*flags).splitlines() if "without TLS" in line]
+
+        run("ip", "address", "add", "10.0.0.1/32", "dev", "lo")
+        clients, peers = "--client-listen=10.0.0.1:7420", "--peer-listen=10.0.0.1:7421"
+        self.assertEqual(warnings(), [])
+        for flags in ([clients], [peers], [clients, peers], ["--client-listen=0.0.0.0:7420", "--client-advertise=10.0.0.1:7420"]):
+            said = warnings(*flags)
+            self.assertEqual(len(said), 1, flags)
+            self.assertRegex(said[0], "warn.*--certificate")
+        subprocess.run([BIN / "lockd", "certificates", self.folder], check=True, capture_output=True)
+        self.assertEqual(warnings(clients, peers, "--certificate=node.crt", "--key=node.key", "--authority=authority.crt"), [])
+
+
+class MountPointTest(OwnMachine):
+    def test_rejoin_cannot_move_it_and_gives_advice_that_works(self) -> None:
+        data = self.folder / "data"
+        data.mkdir()
+        self.mount("-t", "tmpfs", "-o", "mode=0700", "volume", data)
+        self.start_and_stop("--segment-bytes=1MiB")
+        files = sorted(data.iterdir())
+        new_member = ("--segment-bytes=1MiB", "--node-id=2", "--join=127.0.0.1:7431")
+        self.assertEqual(self.start(*new_member, "--rejoin").wait(PATIENCE), 12, self.log())
+        self.assertIn("also within it if it is a mount point, and start without --rejoin", self.log())
+        self.assertEqual(sorted(data.iterdir()), files)
+
+        (data / "old").mkdir()
+        for file in files:
+            os.rename(file, data / "old" / file.name)
+        self.assertIn("node 2 of cluster", self.start_and_stop(*new_member))
+
+
+unittest.main()
