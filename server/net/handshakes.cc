@@ -261,7 +261,8 @@ Handshakes::Handshakes(const TlsIdentity* identity, const HandshakeLimits& limit
       has_work_(work_.get_executor()) {
   for (size_t i = 0; i < limits_.threads; ++i) {
     threads_.emplace_back([this] {
-      setpriority(PRIO_PROCESS, static_cast<id_t>(gettid()), limits_.niceness);
+      const auto self = static_cast<id_t>(gettid());
+      setpriority(PRIO_PROCESS, self, getpriority(PRIO_PROCESS, self) + limits_.niceness);
       work_.run();
     });
   }

@@ -46,7 +46,9 @@ struct HandshakeLimits {
   std::chrono::milliseconds patience{5'000};       // with whoever connects
   std::chrono::milliseconds dial_patience{5'000};  // with whom this node has dialled
   size_t threads = 1;
-  int niceness = 0;  // of the threads: a crowd of newcomers does not slow down those who are served
+  // Of the threads, added to that of the process: a crowd of newcomers does not slow down those
+  // who are served.
+  int niceness = 0;
 };
 
 class Handshakes {

@@ -50,6 +50,11 @@ lockd_test(service_test LABEL e2e
   DEPS lockd_e2e)
 target_compile_definitions(service_test PRIVATE LOCKD_PACKAGE_DIR="${PROJECT_SOURCE_DIR}/tools/package")
 add_dependencies(service_test lockd lockctl)
+# Of the packages for .ci/run. Sanitizers make system calls that the service may not.
+find_program(SYSTEMD_ANALYZE_PROGRAM systemd-analyze)
+if(SYSTEMD_ANALYZE_PROGRAM AND NOT LOCKD_SANITIZE)
+  lockd_python_test(system_calls e2e ${SYSTEMD_ANALYZE_PROGRAM})
+endif()
 
 lockd_test(secure_cluster_test LABEL e2e TIMEOUT 300
   SOURCES secure_cluster_test.cc
