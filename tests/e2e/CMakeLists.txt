@@ -64,6 +64,7 @@ add_dependencies(secure_cluster_test lockd lockctl)
 lockd_python_test(policy e2e)
 lockd_python_test(audit e2e)
 lockd_python_test(strangers e2e)
+lockd_python_test(renewal e2e-slow)
 lockd_python_test(repair e2e)
 
 lockd_test(watch_test LABEL e2e
