@@ -61,6 +61,17 @@ class AuditTest(unittest.TestCase):
         cluster.stop(0)
         self.assertEqual([line["name"] for line in cluster.audit("granted")], ["between", "after"])
 
+    def test_a_dash_is_standard_output_which_has_nothing_else(self) -> None:
+        cluster = SecureCluster(self, 1, "--audit=-")
+        cluster.ask("settings", "set", "locks_max=99")
+        cluster.nodes[0].send_signal(signal.SIGHUP)  # opens the audit log again
+        self.assertTrue(eventually(lambda: "SIGHUP" in cluster.log(0)))
+        cluster.ask("settings", "set", "locks_max=98")
+        cluster.stop(0)
+        lines = map(json.loads, (cluster.folder / "output0").read_text().splitlines())
+        self.assertEqual([(line["event"], line["principal"]) for line in lines], [("change-settings", "admin")] * 2)
+        self.assertFalse((cluster.folder / "-").exists())
+
     def test_a_reader_that_stands_still_holds_up_nothing(self) -> None:
         cluster = SecureCluster(self, 1, "--audit-grants=on")
         cluster.stop(0)

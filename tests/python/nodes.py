@@ -61,12 +61,13 @@ class Cluster:
         return {}
 
     def start(self, node: int, *flags: str) -> None:
-        with open(self.folder / f"log{node}", "ab") as log:
-            self.nodes[node] = subprocess.Popen([
-                BIN / "lockd", f"--node-id={node + 1}", f"--data-dir={node}", f"--client-listen={self.endpoints[node]}",
-                f"--peer-listen={self.peers[node]}", f"--http-listen={self.sites[node]}", f"--audit=audit{node}",
-                "--peers=" + ",".join(f"{k + 1}={peer}" for k, peer in enumerate(self.peers)), *self._flags, *flags],
-                stdout=log, stderr=log, cwd=self.folder)
+        """Each of `flags` replaces an earlier one of its name."""
+        words = [f"--node-id={node + 1}", f"--data-dir={node}", f"--client-listen={self.endpoints[node]}",
+                 f"--peer-listen={self.peers[node]}", f"--http-listen={self.sites[node]}", f"--audit=audit{node}",
+                 "--peers=" + ",".join(f"{k + 1}={peer}" for k, peer in enumerate(self.peers)), *self._flags, *flags]
+        by_name = {word.split("=")[0]: word for word in words}
+        with open(self.folder / f"log{node}", "ab") as log, open(self.folder / f"output{node}", "ab") as output:
+            self.nodes[node] = subprocess.Popen([BIN / "lockd", *by_name.values()], stdout=output, stderr=log, cwd=self.folder)
         self._test.addCleanup(self.nodes[node].wait)
         self._test.addCleanup(self.nodes[node].kill)
 
