@@ -1,13 +1,16 @@
 """Bad input with TLS and a policy in the way. Whatever comes, a good client keeps its lock, and the next is served."""
 import contextlib
+import json
 import select
 import socket
 import ssl
 import subprocess
 import time
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
+import lockd
 from lockd import lock_pb2 as pb
 from lockd.connection import OPEN, Connection
 from lockd.identity import Identity
@@ -21,9 +24,31 @@ def dial(address: str) -> socket.socket:
     return socket.create_connection((host, int(port)), PATIENCE)
 
 
-class StrangersTest(unittest.TestCase):
+def call(connection: Connection, opcode: int, request: Any) -> Any:
+    connection.send(opcode, request)
+    while not (answers := list(connection.receive())):
+        if not select.select([connection], [], [], PATIENCE)[0]:
+            raise TimeoutError("the node does not answer")
+    return answers[0].message
+
+
+def openssl(cluster: SecureCluster, words: str) -> None:
+    subprocess.run(["openssl", *words.split()], cwd=cluster.folder, check=True, capture_output=True)
+
+
+def certify_node(cluster: SecureCluster, file: str, names: str) -> tuple[str, str]:
+    """Makes a key and a certificate from the cluster's authority. Returns the flags for a node that uses them."""
+    openssl(cluster, f"req -x509 -CA authority.crt -CAkey authority.key -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc "
+                     f"-subj /CN={file} -keyout {file}.key -out {file}.crt -addext basicConstraints=CA:FALSE "
+                     f"-addext extendedKeyUsage=serverAuth,clientAuth -addext subjectAltName=IP:127.0.0.1,{names}")
+    return f"--certificate={file}.crt", f"--key={file}.key"
+
+
+class WithGoodClient(unittest.TestCase):
+    FLAGS: tuple[str, ...] = ()
+
     def setUp(self) -> None:
-        self.cluster = SecureCluster(self, 1)
+        self.cluster = SecureCluster(self, 1, *self.FLAGS)
         self.cluster.set_policy()
         self.held = self.cluster.client("billing-1").lock("billing/kept", wait=PATIENCE)
 
@@ -33,22 +58,11 @@ class StrangersTest(unittest.TestCase):
         self.assertLess(len(self.cluster.log(0).splitlines()), 30)
         self.cluster.stop(0)
 
-    def greet(self, tls: ssl.SSLContext, token: bytes = b"", address: str = "") -> Connection:
-        return Connection(dial(address or self.cluster.endpoints[0]), "127.0.0.1", PATIENCE, Identity(tls, token), 0)
+    def greet(self, tls: ssl.SSLContext, address: str = "") -> Connection:
+        return Connection(dial(address or self.cluster.endpoints[0]), "127.0.0.1", PATIENCE, Identity(tls, b""), 0)
 
-    def call(self, tls: ssl.SSLContext, token: bytes, opcode: int, request: Any) -> Any:
-        connection = self.greet(tls, token)
-        try:
-            connection.send(opcode, request)
-            while not (answers := list(connection.receive())):
-                self.assertTrue(select.select([connection], [], [], PATIENCE)[0])
-            return answers[0].message
-        finally:
-            connection.close()
 
-    def openssl(self, words: str) -> None:
-        subprocess.run(["openssl", *words.split()], cwd=self.cluster.folder, check=True, capture_output=True)
-
+class StrangersTest(WithGoodClient):
     def test_half_finished_handshakes_are_ended(self) -> None:
         strangers = [self.enterContext(dial(self.cluster.endpoints[0])) for _ in range(200)]
         for stranger in strangers:
@@ -60,8 +74,8 @@ class StrangersTest(unittest.TestCase):
     def test_old_expired_foreign_and_misplaced_ones_are_refused(self) -> None:
         old = self.cluster.tls("admin")
         old.minimum_version = old.maximum_version = ssl.TLSVersion.TLSv1_2
-        self.openssl("req -new -key admin.key -subj /CN=admin -out request")
-        self.openssl("x509 -req -in request -CA authority.crt -CAkey authority.key -days -1 -out expired.crt")
+        openssl(self.cluster, "req -new -key admin.key -subj /CN=admin -out request")
+        openssl(self.cluster, "x509 -req -in request -CA authority.crt -CAkey authority.key -days -1 -out expired.crt")
         expired = self.cluster.tls("anonymous")
         expired.load_cert_chain(self.cluster.folder / "expired.crt", self.cluster.folder / "admin.key")
         other = self.cluster.folder / "other"
@@ -72,6 +86,26 @@ class StrangersTest(unittest.TestCase):
             self.assertRaises(OSError, self.greet, tls, address=address)
         self.assertTrue(eventually(lambda: self.cluster.metric(0, "tls_failures_total") >= 4))
         self.assertTrue(eventually(lambda: "expired" in self.cluster.log(0)))
+
+    def test_the_certificate_of_a_node_counts_only_in_its_cluster(self) -> None:
+        def greet_as_node_of(name: str) -> None:
+            certify_node(self.cluster, name, f"URI:lockd:node,URI:lockd:cluster:{name}")
+            self.greet(self.cluster.tls(name), address=self.cluster.peers[0])
+
+        # This one gets as far as its hello, which is that of a client.
+        self.assertRaisesRegex(ConnectionError, "this is lockd's peer port", greet_as_node_of, "lockd")
+        self.assertRaises(OSError, greet_as_node_of, "other")
+        self.assertTrue(eventually(lambda: "for nodes of cluster other, and this is lockd" in self.cluster.log(0)))
+
+    def test_an_oversized_policy_is_refused_by_the_node(self) -> None:
+        request = pb.SetPolicyRequest()
+        request.policy.rules.add(who=[b"admin"], may=[b"policy"], names=[b"x" * 1000] * 60)
+        with contextlib.closing(self.greet(self.cluster.tls("admin"))) as connection:
+            self.assertIn(b"allowed: 32768", call(connection, SET_POLICY, request).message)
+
+
+class KeyUpdatesTest(WithGoodClient):
+    FLAGS = ("--hello-timeout=10m",)  # the stranger says no hello, and that must not be what ends its connection
 
     def test_endless_key_updates_end_the_connection(self) -> None:
         client = self.enterContext(subprocess.Popen(
@@ -85,25 +119,65 @@ class StrangersTest(unittest.TestCase):
                 updates += 1
                 self.cluster.get(0, "/health")  # a turn of the node
                 self.assertLess(updates, 200)
-        self.assertGreater(updates, 0)
+        self.assertGreater(updates, 32)  # so many are allowed
 
-    def test_an_oversized_policy_is_refused_by_the_node(self) -> None:
-        request = pb.SetPolicyRequest()
-        request.policy.rules.add(who=[b"admin"], may=[b"policy"], names=[b"x" * 1000] * 60)
-        self.assertIn(b"allowed: 32768", self.call(self.cluster.tls("admin"), b"", SET_POLICY, request).message)
 
-    def test_a_thousand_failed_logins_cost_the_replicated_log_nothing(self) -> None:
-        tls = self.cluster.tls("anonymous")
+class ImpostorTest(unittest.TestCase):
+    def test_the_certificate_of_a_node_counts_only_for_its_id(self) -> None:
+        cluster = SecureCluster(self, 3)
+        cluster.stop(1)
+        cluster.start(1, *certify_node(cluster, "third", "URI:lockd:node:3"))
+        for refusal in ("has the certificate of node 3, and should be node 2",  # it is dialled
+                        "this is the certificate of node 3, not of yours"):  # it dials
+            self.assertTrue(eventually(lambda: refusal in cluster.log(0) + cluster.log(2)), refusal)
+        cluster.ask("lock", "a", "--", "true")
+        self.assertEqual(cluster.get(1, "/health")[0], 503)
+
+        cluster.stop(1)
+        cluster.start(1, *certify_node(cluster, "second", "URI:lockd:node:2,URI:lockd:cluster:lockd"))
+        cluster.leader()  # which all three follow
+
+
+class FailedLoginsTest(unittest.TestCase):
+    """As fast as the machine can: side by side, with resumed handshakes and a cheap key exchange."""
+    GUESSERS, LOGINS_EACH = 8, 125
+
+    def guess(self, address: str, tls: ssl.SSLContext) -> None:
         request = pb.OpenSessionRequest(nonce=b"n" * 16, ttl_ms=10_000)
-        entries, began = self.cluster.metric(0, "last_index"), time.monotonic()
-        for attempt in range(1000):
-            self.assertEqual(self.call(tls, b"guessed-secret-%d" % attempt, OPEN, request).code, pb.ERROR_CODE_PERMISSION_DENIED)
+        ticket = None
+        for attempt in range(self.LOGINS_EACH):
+            with tls.wrap_socket(dial(address), server_hostname="127.0.0.1", session=ticket) as secured:
+                connection = Connection(secured, "", PATIENCE, Identity(None, b"guessed-secret-%d" % attempt), 0)
+                self.assertEqual(call(connection, OPEN, request).code, pb.ERROR_CODE_PERMISSION_DENIED)
+                self.assertEqual(secured.session_reused, ticket is not None)
+                ticket = ticket or secured.session
+
+    def test_a_thousand_cost_no_lock_no_term_and_no_entry(self) -> None:
+        # No stall of the machine makes an election; a leader that is busy with the guessers does.
+        cluster = SecureCluster(self, 3, "--election-timeout-min=2s", "--election-timeout-max=3s")
+        cluster.set_policy()
+        leader = cluster.leader()
+        good = self.enterContext(lockd.Client(cluster.endpoints, ttl=5, tls=cluster.tls("billing-1")))
+        held = good.lock("billing/kept", wait=PATIENCE)
+        term, entries = cluster.metric(leader, "term"), cluster.metric(leader, "last_index")
+
+        tls = cluster.tls("anonymous")
+        tls.set_ecdh_curve("prime256v1")
+        logins, began = self.GUESSERS * self.LOGINS_EACH, time.monotonic()
+        with ThreadPoolExecutor(self.GUESSERS) as pool:
+            list(pool.map(self.guess, [cluster.endpoints[leader]] * self.GUESSERS, [tls] * self.GUESSERS))
         seconds = time.monotonic() - began
-        print(f"[ measured ] {1000 / seconds:.0f} failed logins a second")
-        self.assertLess(self.cluster.metric(0, "last_index") - entries, 20 + 4 * seconds)  # time goes on by entries
-        self.assertEqual(self.cluster.metric(0, "requests_denied_total"), 1000)
-        self.assertTrue(eventually(lambda: len(self.cluster.audit("denied")) == 1000))
-        self.assertNotIn("guessed-secret", str(self.cluster.audit("denied")) + self.cluster.log(0))
+        print(f"[ measured ] {logins / seconds:.0f} failed logins a second")
+
+        self.assertTrue(held.held)
+        self.assertEqual(json.loads(cluster.ask("get", "billing/kept", "--json"))["token"], str(held.token))
+        self.assertEqual([cluster.metric(node, "term") for node in range(3)], [term] * 3)
+        self.assertLess(cluster.metric(leader, "last_index") - entries, 20 + 4 * seconds)  # time goes on by entries
+        self.assertEqual(cluster.metric(leader, "requests_denied_total"), logins)
+        self.assertTrue(eventually(lambda: len(cluster.audit("denied")) == logins))
+        self.assertNotIn("guessed-secret", str(cluster.audit("denied")) + cluster.log(leader))
+        self.assertLess(len(cluster.log(leader).splitlines()), 50)
+        held.release()
 
 
 unittest.main()
