@@ -12,6 +12,7 @@
 // The intent modes are for locks that form a tree, such as a table and its rows. To lock a row,
 // hold the table with an intent: kIntentShared to read the row, kIntentExclusive to write it. Then
 // somebody who wants the whole table asks for the table alone, and waits for all who use its rows.
+// WithParents (lock_tree.h) derives the intents from the names.
 //
 // Every mode but kExclusive needs a cluster at feature level 2. An older one refuses the request,
 // and the acquire ends with kInvalid.

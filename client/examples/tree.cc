@@ -7,20 +7,21 @@
 #include <iostream>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "client/examples/arguments.h"
 
 #include <lockd/blocking_client.h>
+#include <lockd/lock_tree.h>
 
 namespace {
 
 using lockd::LockMode;
 
-// The row and its table in one request: both or none.
-lockd::LockRequest RowToWrite(const std::string& table, int row, std::chrono::milliseconds wait) {
-  return {.claims = {{table, LockMode::kIntentExclusive},
-                     {table + "/" + std::to_string(row), LockMode::kExclusive}},
-          .options = {.wait = wait}};
+// These names and their parents in one request: all or none.
+lockd::AcquireResult Lock(const lockd::BlockingSession& session,
+                          const std::vector<lockd::Claim>& claims, std::chrono::milliseconds wait) {
+  return session.Acquire({.claims = lockd::WithParents(claims), .options = {.wait = wait}});
 }
 
 int Fail(const std::string& what) {
@@ -38,25 +39,31 @@ int main(int argc, char** argv) {
       client.OpenSession({.owner_id = "tree-example"});
   if (!session.ok()) return Fail(std::string(session.status().message()));
 
-  lockd::AcquireResult first = session->Acquire(RowToWrite(table, 1, arguments.wait));
-  lockd::AcquireResult second = session->Acquire(RowToWrite(table, 2, arguments.wait));
-  if (!first.granted() || !second.granted()) return Fail(second.ToStatus().ToString());
+  const lockd::Claim write_row_1{table + "/1"};
+  const lockd::Claim write_row_2{table + "/2"};
+  const lockd::Claim read_row_2{table + "/2", LockMode::kShared};
+  const lockd::Claim read_table{table, LockMode::kShared};
+  const auto is_busy = [&session](const lockd::Claim& claim) {
+    return Lock(*session, {claim}, lockd::kTry).status == lockd::AcquireStatus::kBusy;
+  };
+
+  lockd::AcquireResult first = Lock(*session, {write_row_1}, arguments.wait);
+  if (!first.granted()) return Fail(first.ToStatus().ToString());
+  lockd::AcquireResult second = Lock(*session, {write_row_2}, arguments.wait);
+  if (!second.granted()) return Fail(second.ToStatus().ToString());
   std::cout << "rows 1 and 2 are written at the same time\n";
-  if (session->Acquire(RowToWrite(table, 2, lockd::kTry)).granted()) {
-    return Fail("two write row 2");
-  }
-  if (session->Acquire(table, {.wait = lockd::kTry, .mode = LockMode::kShared}).granted()) {
-    return Fail("the table is read while its rows are written");
-  }
+  if (!is_busy(write_row_2)) return Fail("two write row 2");
+  if (!is_busy(read_table)) return Fail("the table is read while its rows are written");
   session->Release(std::move(first.lock));
   session->Release(std::move(second.lock));
 
-  const lockd::AcquireResult whole =
-      session->Acquire(table, {.wait = arguments.wait, .mode = LockMode::kShared});
+  // The table is needed as kShared and as kIntentExclusive, which is kSharedIntentExclusive.
+  const lockd::AcquireResult whole = Lock(*session, {read_table, write_row_1}, arguments.wait);
   if (!whole.granted()) return Fail(whole.ToStatus().ToString());
-  std::cout << "the whole table is read\n";
-  if (session->Acquire(RowToWrite(table, 1, lockd::kTry)).granted()) {
-    return Fail("a row is written while the table is read");
-  }
+  if (!is_busy(write_row_2)) return Fail("another row is written while the table is read");
+  if (!is_busy(read_table)) return Fail("another one reads the table while row 1 is written");
+  const lockd::AcquireResult reader = Lock(*session, {read_row_2}, arguments.wait);
+  if (!reader.granted()) return Fail(reader.ToStatus().ToString());
+  std::cout << "the whole table is read by the writer of row 1, and row 2 by another one\n";
   return 0;
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "client/lock_tree.h"
 #include "client/lockable.h"
 #include "client/multi_lock.h"
 #include "client/view/in_the_way.h"
@@ -15,6 +16,13 @@ using std::chrono::milliseconds;
 Claim Lockers::DrawClaim() {
   return {stage_.random.Chance(1, 2) ? "a" : "b",
           stage_.random.Chance(1, 2) ? LockMode::kShared : LockMode::kExclusive};
+}
+
+std::vector<Claim> Lockers::DrawTree() {
+  const Claim parent = DrawClaim();
+  const Claim child{parent.name + (stage_.random.Chance(1, 2) ? "/1" : "/2"), DrawClaim().mode};
+  if (stage_.random.Chance(1, 2)) return {child};
+  return {parent, child};
 }
 
 void Lockers::Step() {
@@ -57,7 +65,11 @@ void Lockers::Lock(Locker& locker, milliseconds wait) {
     ++stage_.counts[kind];
     locker.section = {std::move(claims), &lock->distributed_lock(), [lock] { lock->unlock(); }};
   };
-  if (stage_.random.Chance(1, 2)) {
+  if (stage_.random.Chance(1, 4)) {
+    const std::vector<Claim> claims = DrawTree();
+    const auto lock = std::make_shared<MultiLock>(*locker.session, WithParents(claims));
+    if (lock->try_lock_for(wait)) begin("section in a tree", lock, claims);
+  } else if (stage_.random.Chance(1, 2)) {
     CachedLock& lock =
         locker.cached.try_emplace(claim.name, *locker.session, claim.name).first->second;
     if (lock.try_lock_for(wait)) begin("cached section", &lock, {{claim.name}});
@@ -122,6 +134,17 @@ void Lockers::Explain(const std::string& name) {
   }
 }
 
+void Lockers::CheckChildren(const Locker& holder, const Claim& parent) const {
+  for (const Locker& other : lockers_) {
+    if (&other == &holder || !other.section || !other.section->lock->held()) continue;
+    for (const Claim& claim : other.section->claims) {
+      LOCKD_CHECK(
+          !claim.name.starts_with(parent.name + "/") || AreCompatible(claim.mode, parent.mode),
+          "TreesExclude: ", claim.name, " is held beside ", parent.name);
+    }
+  }
+}
+
 void Lockers::Check() {
   for (const Locker& locker : lockers_) {
     if (!locker.section || !locker.section->lock->held()) continue;
@@ -129,6 +152,7 @@ void Lockers::Check() {
     for (const Claim& claim : locker.section->claims) {
       LOCKD_CHECK(claim.mode == LockMode::kShared || HeldAt(claim.name).size() <= 1,
                   "SectionsExclude: a writer of ", claim.name, " is not alone");
+      CheckChildren(locker, claim);
       const bool is_admitted =
           gates_[claim.name].Admit(lock.token(), claim.mode, lock.fence_floor());
       LOCKD_CHECK(is_admitted, "GatesAdmitHolders: token ", lock.token(), " of ", claim.name);

@@ -1,6 +1,7 @@
 // Lockers: programs that lock and unlock a few names with CachedLock, SharedLockable and MultiLock.
 //
 //   SectionsExclude     sections that are held have no claims that conflict
+//   TreesExclude        nor claims on a name and on its child, unless both read
 //   SectionsBeginHeld   right after a lock the section is held
 //   GatesAdmitHolders   a FenceGate refuses no section that is held
 //   ExplainIsTrue       a read shows each holder, the queue in order, and what each one waits for
@@ -47,12 +48,15 @@ class Lockers {
   };
 
   Claim DrawClaim();
+  // A child of one of the names, with that name or without.
+  std::vector<Claim> DrawTree();
   // Opens another session if its own is lost. False: it has none.
   bool Revive(Locker& locker);
   void Lock(Locker& locker, std::chrono::milliseconds wait);
   void Unlock(Locker& locker);
   void Explain(const std::string& name);
   void TakeAway(const std::string& name);
+  void CheckChildren(const Locker& holder, const Claim& parent) const;
   [[nodiscard]] std::vector<FencingToken> HeldAt(const std::string& name) const;
 
   Stage& stage_;

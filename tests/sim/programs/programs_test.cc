@@ -27,8 +27,8 @@ TEST(Programs, SlowSeedsBreakNothingAndReachEverything) {
   }
   for (const char* const kind :
        {"cached section", "section of several names", "shared section", "exclusive section",
-        "lost section", "lock taken away", "wait explained", "campaign repeated", "leader seen",
-        "job done", "job already done", "job cut off"}) {
+        "section in a tree", "lost section", "lock taken away", "wait explained",
+        "campaign repeated", "leader seen", "job done", "job already done", "job cut off"}) {
     EXPECT_GE(all[kind], 10U) << kind;
   }
 }
