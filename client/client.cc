@@ -101,6 +101,15 @@ std::shared_ptr<internal::SessionCore> NewCore(ClientShared& shared, client::Ses
   return core;
 }
 
+// For a call that is no coroutine: its cancellation lives until it completes.
+template <typename Result>
+Completion<Result> Keeping(std::shared_ptr<internal::CallCancellation> cancellation,
+                           Completion<Result> done) {
+  return [cancellation = std::move(cancellation), done = std::move(done)](Result result) mutable {
+    done(std::move(result));
+  };
+}
+
 }  // namespace
 
 // ---- What calls share
@@ -163,10 +172,12 @@ const std::vector<std::string>& Client::endpoints() const {
 }
 
 void Client::StartOpen(std::shared_ptr<Shared> shared, SessionOptions options,
-                       Completion<absl::StatusOr<Session>> done) {
+                       asio::cancellation_slot slot, Completion<absl::StatusOr<Session>> done) {
   using Done = Completion<absl::StatusOr<Session>>;
+  const auto cancellation = internal::CancellationBy(slot, shared->loop);
   OnLoop(std::move(shared), std::move(done),
-         [options = std::move(options)](const std::shared_ptr<Shared>& on_loop, Done open_done) {
+         [options = std::move(options), cancellation](const std::shared_ptr<Shared>& on_loop,
+                                                      Done open_done) {
            const absl::Status checked = CheckSessionOptions(options);
            if (!checked.ok()) {
              open_done(checked);
@@ -174,15 +185,20 @@ void Client::StartOpen(std::shared_ptr<Shared> shared, SessionOptions options,
            }
            client::SessionConfig config = MakeConfig(*on_loop, options);
            config.cluster_id = *on_loop->loop.cluster_id;
-           NewCore(*on_loop, std::move(config))->Open(std::move(open_done));
+           const auto core = NewCore(*on_loop, std::move(config));
+           core->Open(Keeping(cancellation, std::move(open_done)));
+           cancellation->Attach(core);
          });
 }
 
 void Client::StartResume(std::shared_ptr<Shared> shared, std::string ticket,
+                         asio::cancellation_slot slot,
                          Completion<absl::StatusOr<ResumedSession>> done) {
   using Done = Completion<absl::StatusOr<ResumedSession>>;
+  const auto cancellation = internal::CancellationBy(slot, shared->loop);
   OnLoop(std::move(shared), std::move(done),
-         [text = std::move(ticket)](const std::shared_ptr<Shared>& on_loop, Done resume_done) {
+         [text = std::move(ticket), cancellation](const std::shared_ptr<Shared>& on_loop,
+                                                  Done resume_done) {
            pb::SessionTicket read;
            if (!client::ReadTicketText(text, &read)) {
              resume_done(absl::InvalidArgumentError("this is no ticket, or a part of one"));
@@ -193,7 +209,9 @@ void Client::StartResume(std::shared_ptr<Shared> shared, std::string ticket,
                                         .grace = std::chrono::milliseconds(read.grace_ms())};
            client::SessionConfig config = MakeConfig(*on_loop, options);
            config.cluster_id = ClusterId(read.cluster_id());
-           NewCore(*on_loop, std::move(config))->Resume(read, std::move(resume_done));
+           const auto core = NewCore(*on_loop, std::move(config));
+           core->Resume(read, Keeping(cancellation, std::move(resume_done)));
+           cancellation->Attach(core);
          });
 }
 

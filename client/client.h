@@ -16,6 +16,11 @@
 // learns the addresses of all members, and outlives the replacement of the endpoints. New sessions
 // and reads begin at the endpoints, so one of these has to be a member then (README.md).
 //
+// Every call supports cancellation of any type, and then ends with Cancelled, unless it was done
+// before. A cancelled call that changes something may have taken effect, as one that ends with
+// Unavailable. OpenSession and ResumeSession promise more, see there. The first call of a client
+// with several endpoints may take up to 0.5 s to notice its cancellation.
+//
 // The io_context must outlive the client and everything that comes from it. Any number of threads
 // may run it.
 //
@@ -62,6 +67,10 @@ class Client {
   // void(absl::StatusOr<Session>). Unavailable: no leader answered within the operation timeout.
   // InvalidArgument: an option is out of its range. FailedPrecondition, as of every call that asks
   // the cluster: the endpoints belong to several clusters.
+  //
+  // Cancelled: if the request may have reached a node, the client waits for the answer in the
+  // background, and closes the session. Without an answer within the operation timeout, a session
+  // that the cluster has opened ends by its TTL. It holds nothing.
   template <typename CompletionToken>
   auto OpenSession(SessionOptions options, CompletionToken&& token) {
     return Initiate<absl::StatusOr<Session>>(&Client::StartOpen, token, std::move(options));
@@ -71,6 +80,9 @@ class Client {
   // locks, by the ticket that Session::WriteTicket has written there. FailedPrecondition: the
   // ticket was used before. NotFound: the session has ended. InvalidArgument: this is no ticket, or
   // the cluster is below feature level 2. Unavailable: no leader answered while the session lived.
+  //
+  // Cancelled: the ticket is unused. A cancellation is ignored once the call has connected to a
+  // node: the ticket may be used up by then, and giving up would lose the locks.
   template <typename CompletionToken>
   auto ResumeSession(std::string ticket, CompletionToken&& token) {
     return Initiate<absl::StatusOr<ResumedSession>>(&Client::StartResume, token, std::move(ticket));
@@ -112,19 +124,19 @@ class Client {
   // void(absl::StatusOr<UnlockRecord>): ends a hold that is somebody else's, or opens a lock that
   // is closed for a time. The owner learns it and confirms it, and then the next one gets the lock.
   // This takes no longer than the time to live of the owner's session. The cluster must be at
-  // feature level 2. The call can be cancelled; the hold may have been ended then.
+  // feature level 2.
   template <typename CompletionToken>
   auto Unlock(std::string name, UnlockOptions options, CompletionToken&& token) {
-    return InitiateCancellable<absl::StatusOr<UnlockRecord>>(&Client::StartUnlock, token,
-                                                             std::move(name), std::move(options));
+    return Initiate<absl::StatusOr<UnlockRecord>>(&Client::StartUnlock, token, std::move(name),
+                                                  std::move(options));
   }
 
   // void(absl::StatusOr<EndSessionRecord>): ends a session that is somebody else's, with all that
   // it holds: it is not renewed any more. As Unlock in all else.
   template <typename CompletionToken>
   auto EndSession(SessionId session, EndSessionOptions options, CompletionToken&& token) {
-    return InitiateCancellable<absl::StatusOr<EndSessionRecord>>(&Client::StartEndSession, token,
-                                                                 session, std::move(options));
+    return Initiate<absl::StatusOr<EndSessionRecord>>(&Client::StartEndSession, token, session,
+                                                      std::move(options));
   }
 
   // void(absl::StatusOr<TransferRecord>): moves the leadership to this node; zero: to the node that
@@ -213,20 +225,9 @@ class Client {
   [[nodiscard]] const std::vector<std::string>& endpoints() const;
 
   // Internal: how every call begins, also those with a header of their own. Calls
-  // start(std::shared_ptr<internal::ClientShared>, args..., internal::Completion<Result>).
+  // start(std::shared_ptr<internal::ClientShared>, args..., slot, internal::Completion<Result>).
   template <typename Result, typename Start, typename CompletionToken, typename... Args>
   auto Initiate(Start start, CompletionToken&& token, Args... args) {
-    return boost::asio::async_initiate<CompletionToken, void(Result)>(
-        [](auto handler, Start start_function, std::shared_ptr<Shared> shared,
-           boost::asio::io_context* context, Args... arguments) {
-          start_function(std::move(shared), std::move(arguments)...,
-                         internal::MakeCompletion<Result>(std::move(handler), *context));
-        },
-        token, start, shared_, context_, std::move(args)...);
-  }
-  // The same for a call that can be cancelled: start(shared, args..., slot, completion).
-  template <typename Result, typename Start, typename CompletionToken, typename... Args>
-  auto InitiateCancellable(Start start, CompletionToken&& token, Args... args) {
     return boost::asio::async_initiate<CompletionToken, void(Result)>(
         [](auto handler, Start start_function, std::shared_ptr<Shared> shared,
            boost::asio::io_context* context, Args... arguments) {
@@ -240,50 +241,50 @@ class Client {
 
  private:
   using Shared = internal::ClientShared;
+  using Slot = boost::asio::cancellation_slot;
 
-  static void StartOpen(std::shared_ptr<Shared> shared, SessionOptions options,
+  static void StartOpen(std::shared_ptr<Shared> shared, SessionOptions options, Slot slot,
                         internal::Completion<absl::StatusOr<Session>> done);
-  static void StartResume(std::shared_ptr<Shared> shared, std::string ticket,
+  static void StartResume(std::shared_ptr<Shared> shared, std::string ticket, Slot slot,
                           internal::Completion<absl::StatusOr<ResumedSession>> done);
   static void StartGetLock(std::shared_ptr<Shared> shared, std::string name, ReadOptions options,
-                           internal::Completion<absl::StatusOr<LockRecord>> done);
+                           Slot slot, internal::Completion<absl::StatusOr<LockRecord>> done);
   static void StartListLocks(std::shared_ptr<Shared> shared, std::string prefix,
-                             ReadOptions options,
+                             ReadOptions options, Slot slot,
                              internal::Completion<absl::StatusOr<std::vector<LockRecord>>> done);
   static void StartListSessions(
-      std::shared_ptr<Shared> shared, ReadOptions options,
+      std::shared_ptr<Shared> shared, ReadOptions options, Slot slot,
       internal::Completion<absl::StatusOr<std::vector<SessionRecord>>> done);
   static void StartGetStatus(std::shared_ptr<Shared> shared, std::string endpoint,
-                             ReadOptions options,
+                             ReadOptions options, Slot slot,
                              internal::Completion<absl::StatusOr<NodeStatus>> done);
   static void StartUnlock(std::shared_ptr<Shared> shared, std::string name, UnlockOptions options,
-                          boost::asio::cancellation_slot slot,
-                          internal::Completion<absl::StatusOr<UnlockRecord>> done);
+                          Slot slot, internal::Completion<absl::StatusOr<UnlockRecord>> done);
   static void StartEndSession(std::shared_ptr<Shared> shared, SessionId session,
-                              EndSessionOptions options, boost::asio::cancellation_slot slot,
+                              EndSessionOptions options, Slot slot,
                               internal::Completion<absl::StatusOr<EndSessionRecord>> done);
   static void StartTransfer(std::shared_ptr<Shared> shared, NodeId to, ReadOptions options,
-                            internal::Completion<absl::StatusOr<TransferRecord>> done);
-  static void StartRaiseFeatureLevel(std::shared_ptr<Shared> shared, ReadOptions options,
+                            Slot slot, internal::Completion<absl::StatusOr<TransferRecord>> done);
+  static void StartRaiseFeatureLevel(std::shared_ptr<Shared> shared, ReadOptions options, Slot slot,
                                      internal::Completion<absl::StatusOr<FeatureLevelRecord>> done);
-  static void StartGetSettings(std::shared_ptr<Shared> shared, ReadOptions options,
+  static void StartGetSettings(std::shared_ptr<Shared> shared, ReadOptions options, Slot slot,
                                internal::Completion<absl::StatusOr<std::vector<Setting>>> done);
   static void StartChangeSettings(std::shared_ptr<Shared> shared, std::vector<Setting> changes,
-                                  ReadOptions options,
+                                  ReadOptions options, Slot slot,
                                   internal::Completion<absl::StatusOr<std::vector<Setting>>> done);
-  static void StartGetPolicy(std::shared_ptr<Shared> shared, ReadOptions options,
+  static void StartGetPolicy(std::shared_ptr<Shared> shared, ReadOptions options, Slot slot,
                              internal::Completion<absl::StatusOr<Policy>> done);
   static void StartSetPolicy(std::shared_ptr<Shared> shared, Policy policy, ReadOptions options,
-                             internal::Completion<absl::Status> done);
+                             Slot slot, internal::Completion<absl::Status> done);
   static void StartChangeMembers(std::shared_ptr<Shared> shared, MemberChange change,
-                                 ReadOptions options,
+                                 ReadOptions options, Slot slot,
                                  internal::Completion<absl::StatusOr<ChangeMembersRecord>> done);
   static void StartTakeSnapshot(std::shared_ptr<Shared> shared, std::string endpoint,
-                                SnapshotOptions options,
+                                SnapshotOptions options, Slot slot,
                                 internal::Completion<absl::StatusOr<SnapshotRecord>> done);
   static void StartReadSnapshot(std::shared_ptr<Shared> shared, std::string endpoint,
                                 SnapshotRecord snapshot, SnapshotSink sink, ReadOptions options,
-                                internal::Completion<absl::Status> done);
+                                Slot slot, internal::Completion<absl::Status> done);
 
   boost::asio::io_context* context_;
   std::shared_ptr<Shared> shared_;

@@ -67,7 +67,8 @@ boost::asio::io_context& ContextOf(const HoldState& hold);
 // Hands the release to the session. `done` is null for "nobody waits".
 void ReleaseHold(const std::shared_ptr<HoldState>& hold, bool is_unused,
                  Completion<ReleaseStatus> done);
-void SetHoldValue(const HoldState& hold, std::string value, Completion<SetValueStatus> done);
+void SetHoldValue(const HoldState& hold, std::string value, boost::asio::cancellation_slot slot,
+                  Completion<SetValueStatus> done);
 void ConvertHold(const HoldState& hold, LockMode mode, ConvertOptions options,
                  boost::asio::cancellation_slot slot, Completion<ConvertResult> done);
 }  // namespace internal
@@ -160,7 +161,8 @@ class DistributedLock {
   }
 
   // Asynchronous: void(SetValueStatus). Replaces what readers of the lock see as its value
-  // (LockRequest::value). Several changes take effect in the order of the calls.
+  // (LockRequest::value). Several changes take effect in the order of the calls. A cancellation
+  // does not take the change back.
   template <typename CompletionToken>
   auto SetValue(std::string value, CompletionToken&& token) const {
     return boost::asio::async_initiate<CompletionToken, void(SetValueStatus)>(
@@ -170,14 +172,17 @@ class DistributedLock {
             return;
           }
           boost::asio::io_context& context = internal::ContextOf(*hold);
+          const boost::asio::cancellation_slot slot =
+              boost::asio::get_associated_cancellation_slot(handler);
           internal::SetHoldValue(
-              *hold, std::move(new_value),
+              *hold, std::move(new_value), slot,
               internal::MakeCompletion<SetValueStatus>(std::move(handler), context));
         },
         token, hold_, std::move(value));
   }
 
   // Asynchronous: void(ReleaseStatus). From the call on, held() is false and the object is empty.
+  // It cannot be cancelled.
   template <typename CompletionToken>
   auto Release(CompletionToken&& token) {
     return StartRelease(false, std::forward<CompletionToken>(token));

@@ -54,6 +54,8 @@ absl::string_view ToString(SetValueStatus status) {
       return "unavailable";
     case SetValueStatus::kSessionLost:
       return "session lost";
+    case SetValueStatus::kCancelled:
+      return "cancelled";
   }
   return "?";
 }

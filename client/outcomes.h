@@ -42,6 +42,7 @@ enum class SetValueStatus : uint8_t {
   // value stays as it was.
   kUnavailable,
   kSessionLost,  // the session is lost or closed, and the hold with it
+  kCancelled,    // the caller waits no longer; the session keeps trying
 };
 
 // The result of a conversion: DistributedLock::Convert. Whatever is not kConverted leaves the lock

@@ -22,8 +22,13 @@
 // With g++ 12, name the SessionOptions, and a LockRequest, before the co_await, as above. It
 // destroys an aggregate with strings twice if the aggregate is made inside the expression.
 //
-// Every asynchronous function takes any completion token of Asio, and supports cancellation of any
-// type. A cancelled acquire completes with kCancelled and leaves nothing held.
+// Every asynchronous function takes any completion token of Asio. A cancellation, of any type:
+//
+//   Acquire                  completes with kCancelled, and leaves nothing held
+//   Convert                  leaves the lock as it was, unless it is too late (distributed_lock.h)
+//   Close, SetValue          ends only the wait. The session goes on with the request
+//   Release, ReleaseUnused   is ignored. They complete within the operation timeout
+//   WriteTicket              is ignored. It waits for nothing
 //
 // Threading: any; completions run on the handler's executor, by default the Client's io_context.
 #ifndef LOCKD_CLIENT_SESSION_H_
@@ -61,7 +66,8 @@ void AcquireLock(const SessionOwner& session, std::string name, AcquireOptions o
                  boost::asio::cancellation_slot slot, Completion<AcquireResult> done);
 void AcquireLocks(const SessionOwner& session, LockRequest request,
                   boost::asio::cancellation_slot slot, Completion<AcquireResult> done);
-void CloseSession(SessionOwner& session, Completion<absl::Status> done);
+void CloseSession(SessionOwner& session, boost::asio::cancellation_slot slot,
+                  Completion<absl::Status> done);
 void WriteTicket(SessionOwner& session, Completion<absl::StatusOr<std::string>> done);
 }  // namespace internal
 
@@ -110,13 +116,16 @@ class Session {
 
   // void(absl::Status): ends the session and releases its locks. DeadlineExceeded: no answer came
   // in time. The locks are lost for this process, and free for others after the TTL at the latest.
+  // Cancelled: the same, and the close goes on in the background.
   template <typename CompletionToken>
   auto Close(CompletionToken&& token) const {
     return boost::asio::async_initiate<CompletionToken, void(absl::Status)>(
         [](auto handler, const std::shared_ptr<internal::SessionOwner>& owner) {
           boost::asio::io_context& context = internal::ContextOf(*owner);
+          const boost::asio::cancellation_slot slot =
+              boost::asio::get_associated_cancellation_slot(handler);
           internal::CloseSession(
-              *owner, internal::MakeCompletion<absl::Status>(std::move(handler), context));
+              *owner, slot, internal::MakeCompletion<absl::Status>(std::move(handler), context));
         },
         token, owner_);
   }

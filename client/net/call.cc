@@ -50,6 +50,8 @@ void CallCancellation::Request() {
   is_requested_ = true;
   const std::shared_ptr<NodeReader> reader = reader_.lock();
   if (reader != nullptr) reader->Cancel();
+  const std::shared_ptr<SessionCore> opening = opening_.lock();
+  if (opening != nullptr) opening->CancelOpen();
 }
 
 void CallCancellation::Attach(const std::shared_ptr<NodeReader>& reader) {
@@ -57,15 +59,26 @@ void CallCancellation::Attach(const std::shared_ptr<NodeReader>& reader) {
   if (is_requested_) reader->Cancel();
 }
 
+void CallCancellation::Attach(const std::shared_ptr<SessionCore>& opening) {
+  opening_ = opening;
+  if (is_requested_) opening->CancelOpen();
+}
+
 std::shared_ptr<CallCancellation> CancellationBy(asio::cancellation_slot slot,
                                                  const client::Loop& loop) {
-  auto cancellation = std::make_shared<CallCancellation>();
+  struct OnStrand {
+    client::Strand strand;
+    CallCancellation cancellation;
+  };
+  const auto call = std::make_shared<OnStrand>(OnStrand{loop.strand, {}});
   if (slot.is_connected()) {
-    slot.assign([cancellation, strand = loop.strand](asio::cancellation_type) {
-      asio::post(strand, [cancellation] { cancellation->Request(); });
+    // The slot may outlive the io_context, which a strand must not.
+    slot.assign([weak = std::weak_ptr(call)](asio::cancellation_type) {
+      const std::shared_ptr<OnStrand> still = weak.lock();
+      if (still != nullptr) asio::post(still->strand, [still] { still->cancellation.Request(); });
     });
   }
-  return cancellation;
+  return {call, &call->cancellation};
 }
 
 // The shortest read that there is.

@@ -2,14 +2,18 @@
 // NodeReader and ends by calling `done` once:
 //
 //   asio::awaitable<void> ReadThing(std::shared_ptr<ClientShared> shared, std::string name,
-//                                   ReadOptions options, Completion<absl::StatusOr<Thing>> done) {
+//                                   ReadOptions options,
+//                                   std::shared_ptr<CallCancellation> cancellation,
+//                                   Completion<absl::StatusOr<Thing>> done) {
 //     const std::shared_ptr<NodeReader> reader = MakeReader(*shared, options);
+//     cancellation->Attach(reader);
 //     ...
 //     const absl::Status status = co_await reader->Read(Opcode::kThing, request, &reply);
 //
 //   void StartReadThing(std::shared_ptr<ClientShared> shared, std::string name,
-//                       ReadOptions options, Completion<absl::StatusOr<Thing>> done) {
-//     Spawn(std::move(shared), std::move(done), ReadThing, std::move(name), options);
+//                       ReadOptions options, asio::cancellation_slot slot,
+//                       Completion<absl::StatusOr<Thing>> done) {
+//     Spawn(std::move(shared), slot, std::move(done), ReadThing, std::move(name), options);
 //   }
 //
 // Client::Initiate makes an asynchronous function of StartReadThing. So a call can have a header
@@ -49,6 +53,25 @@ enum class Asks : uint8_t { kCluster, kNode };
 // Before the first call of a client: do its endpoints belong to one cluster? Then, or at once.
 void WhenSurveyed(ClientShared& shared, client::Survey::Done then);
 
+// Lets whoever has started a call give it up, which then ends with Cancelled.
+class CallCancellation {
+ public:
+  void Request();
+  // What the call is waiting for now. Either is given up at once if that was asked for before.
+  void Attach(const std::shared_ptr<client::NodeReader>& reader);
+  void Attach(const std::shared_ptr<SessionCore>& opening);
+  // It has ended, and is too late to be given up.
+  void Detach() { reader_.reset(); }
+
+ private:
+  bool is_requested_ = false;
+  std::weak_ptr<client::NodeReader> reader_;
+  std::weak_ptr<SessionCore> opening_;
+};
+// The slot may be used from any thread. The call keeps the result until it ends.
+[[nodiscard]] std::shared_ptr<CallCancellation> CancellationBy(boost::asio::cancellation_slot slot,
+                                                               const client::Loop& loop);
+
 // Starts a call on the loop, or fails it there when the client's options are wrong.
 template <Asks asks = Asks::kCluster, typename Result, typename Start>
 void OnLoop(std::shared_ptr<ClientShared> shared, Completion<Result> done, Start start) {
@@ -73,18 +96,19 @@ void OnLoop(std::shared_ptr<ClientShared> shared, Completion<Result> done, Start
   });
 }
 
-// The same for a call that is a coroutine: call(shared, arguments..., done).
+// The same for a call that is a coroutine: call(shared, arguments..., cancellation, done).
 template <Asks asks = Asks::kCluster, typename Result, typename Call, typename... Arguments>
-void Spawn(std::shared_ptr<ClientShared> shared, Completion<Result> done, Call call,
-           Arguments... arguments) {
+void Spawn(std::shared_ptr<ClientShared> shared, boost::asio::cancellation_slot slot,
+           Completion<Result> done, Call call, Arguments... arguments) {
+  std::shared_ptr<CallCancellation> cancellation = CancellationBy(slot, shared->loop);
   OnLoop<asks>(std::move(shared), std::move(done),
-               [call, ... arguments = std::move(arguments)](std::shared_ptr<ClientShared> on_loop,
-                                                            Completion<Result> on_done) mutable {
+               [call, cancellation = std::move(cancellation), ... arguments = std::move(arguments)](
+                   std::shared_ptr<ClientShared> on_loop, Completion<Result> on_done) mutable {
                  const client::Loop loop = on_loop->loop;
-                 boost::asio::co_spawn(
-                     loop.strand,
-                     call(std::move(on_loop), std::move(arguments)..., std::move(on_done)),
-                     boost::asio::detached);
+                 boost::asio::co_spawn(loop.strand,
+                                       call(std::move(on_loop), std::move(arguments)...,
+                                            std::move(cancellation), std::move(on_done)),
+                                       boost::asio::detached);
                });
 }
 
@@ -95,23 +119,6 @@ void Spawn(std::shared_ptr<ClientShared> shared, Completion<Result> done, Call c
 [[nodiscard]] std::shared_ptr<client::NodeReader> MakeReader(ClientShared& shared,
                                                              const ReadOptions& options,
                                                              const std::string& endpoint = {});
-
-// Lets whoever has started a call give it up, which then ends with Cancelled.
-class CallCancellation {
- public:
-  void Request();
-  // What the call is waiting for now.
-  void Attach(const std::shared_ptr<client::NodeReader>& reader);
-  // It has ended, and is too late to be given up.
-  void Detach() { reader_.reset(); }
-
- private:
-  bool is_requested_ = false;
-  std::weak_ptr<client::NodeReader> reader_;
-};
-// The slot may be used from any thread.
-[[nodiscard]] std::shared_ptr<CallCancellation> CancellationBy(boost::asio::cancellation_slot slot,
-                                                               const client::Loop& loop);
 
 // An entry such that all that is committed now is in the state after it. The reader asks the
 // leader.

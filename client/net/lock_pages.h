@@ -6,6 +6,7 @@
 #define LOCKD_CLIENT_NET_LOCK_PAGES_H_
 
 #include <algorithm>
+#include <boost/asio/cancellation_signal.hpp>
 #include <iterator>
 #include <memory>
 #include <string>
@@ -51,9 +52,10 @@ class PageCollector final : public PageTaker<Record> {
 
 void StartReadLockPages(std::shared_ptr<ClientShared> shared, std::string prefix,
                         PageTaker<LockRecord>* taker, ReadOptions options,
-                        Completion<absl::Status> done);
+                        boost::asio::cancellation_slot slot, Completion<absl::Status> done);
 void StartReadSessionPages(std::shared_ptr<ClientShared> shared, PageTaker<SessionRecord>* taker,
-                           ReadOptions options, Completion<absl::Status> done);
+                           ReadOptions options, boost::asio::cancellation_slot slot,
+                           Completion<absl::Status> done);
 }  // namespace internal
 
 // void(absl::Status): OK when the taker, which must live until then, has all. The timeout is for

@@ -18,6 +18,7 @@ namespace asio = boost::asio;
 using client::NodeReader;
 using client::ToRecord;
 using internal::Accept;
+using internal::CallCancellation;
 using internal::ClientShared;
 using internal::Completion;
 using internal::MakeReader;
@@ -27,8 +28,10 @@ namespace {
 
 asio::awaitable<void> MoveLeadership(std::shared_ptr<ClientShared> shared, NodeId to,
                                      ReadOptions options,
+                                     std::shared_ptr<CallCancellation> cancellation,
                                      Completion<absl::StatusOr<TransferRecord>> done) {
   const std::shared_ptr<NodeReader> reader = MakeReader(*shared, options);
+  cancellation->Attach(reader);
   pb::TransferLeadershipRequest request;
   request.set_to_node_id(to.value());
   pb::TransferLeadershipReply reply;
@@ -42,8 +45,10 @@ asio::awaitable<void> MoveLeadership(std::shared_ptr<ClientShared> shared, NodeI
 
 asio::awaitable<void> RaiseTheFeatureLevel(std::shared_ptr<ClientShared> shared,
                                            ReadOptions options,
+                                           std::shared_ptr<CallCancellation> cancellation,
                                            Completion<absl::StatusOr<FeatureLevelRecord>> done) {
   const std::shared_ptr<NodeReader> reader = MakeReader(*shared, options);
+  cancellation->Attach(reader);
   const pb::RaiseFeatureLevelRequest request;
   pb::RaiseFeatureLevelReply reply;
   const absl::Status status = co_await reader->Read(Opcode::kRaiseFeatureLevel, request, &reply);
@@ -55,8 +60,10 @@ asio::awaitable<void> RaiseTheFeatureLevel(std::shared_ptr<ClientShared> shared,
 }
 
 asio::awaitable<void> ReadTheSettings(std::shared_ptr<ClientShared> shared, ReadOptions options,
+                                      std::shared_ptr<CallCancellation> cancellation,
                                       Completion<absl::StatusOr<std::vector<Setting>>> done) {
   const std::shared_ptr<NodeReader> reader = MakeReader(*shared, options);
+  cancellation->Attach(reader);
   const pb::GetSettingsRequest request;
   pb::GetSettingsReply reply;
   for (;;) {
@@ -73,8 +80,10 @@ asio::awaitable<void> ReadTheSettings(std::shared_ptr<ClientShared> shared, Read
 
 asio::awaitable<void> ChangeTheSettings(std::shared_ptr<ClientShared> shared,
                                         std::vector<Setting> changes, ReadOptions options,
+                                        std::shared_ptr<CallCancellation> cancellation,
                                         Completion<absl::StatusOr<std::vector<Setting>>> done) {
   const std::shared_ptr<NodeReader> reader = MakeReader(*shared, options);
+  cancellation->Attach(reader);
   const pb::ChangeSettingsRequest request = client::ToWire(changes);
   pb::ChangeSettingsReply reply;
   const absl::Status status = co_await reader->Read(Opcode::kChangeSettings, request, &reply);
@@ -86,8 +95,10 @@ asio::awaitable<void> ChangeTheSettings(std::shared_ptr<ClientShared> shared,
 }
 
 asio::awaitable<void> ReadThePolicy(std::shared_ptr<ClientShared> shared, ReadOptions options,
+                                    std::shared_ptr<CallCancellation> cancellation,
                                     Completion<absl::StatusOr<Policy>> done) {
   const std::shared_ptr<NodeReader> reader = MakeReader(*shared, options);
+  cancellation->Attach(reader);
   const pb::GetPolicyRequest request;
   pb::GetPolicyReply reply;
   const absl::Status status = co_await reader->Read(Opcode::kGetPolicy, request, &reply);
@@ -95,10 +106,13 @@ asio::awaitable<void> ReadThePolicy(std::shared_ptr<ClientShared> shared, ReadOp
 }
 
 asio::awaitable<void> ReplaceThePolicy(std::shared_ptr<ClientShared> shared, Policy policy,
-                                       ReadOptions options, Completion<absl::Status> done) {
+                                       ReadOptions options,
+                                       std::shared_ptr<CallCancellation> cancellation,
+                                       Completion<absl::Status> done) {
   absl::Status status = Validate(policy);  // one that is too long would not fit into a frame
   if (status.ok()) {
     const std::shared_ptr<NodeReader> reader = MakeReader(*shared, options);
+    cancellation->Attach(reader);
     pb::SetPolicyRequest request;
     FillPolicy(policy, request.mutable_policy());
     pb::SetPolicyReply reply;
@@ -115,8 +129,10 @@ bool IsUnknownAction(const MemberChange& change, const absl::Status& status) {
 
 asio::awaitable<void> ChangeTheMembers(std::shared_ptr<ClientShared> shared, MemberChange change,
                                        ReadOptions options,
+                                       std::shared_ptr<CallCancellation> cancellation,
                                        Completion<absl::StatusOr<ChangeMembersRecord>> done) {
   const std::shared_ptr<NodeReader> reader = MakeReader(*shared, options);
+  cancellation->Attach(reader);
   const pb::ChangeMembersRequest request = client::ToWire(change);
   pb::ChangeMembersReply reply;
   const absl::Status status = co_await reader->Read(Opcode::kChangeMembers, request, &reply);
@@ -130,40 +146,43 @@ asio::awaitable<void> ChangeTheMembers(std::shared_ptr<ClientShared> shared, Mem
 }  // namespace
 
 void Client::StartTransfer(std::shared_ptr<Shared> shared, NodeId to, ReadOptions options,
+                           asio::cancellation_slot slot,
                            Completion<absl::StatusOr<TransferRecord>> done) {
-  Spawn(std::move(shared), std::move(done), MoveLeadership, to, options);
+  Spawn(std::move(shared), slot, std::move(done), MoveLeadership, to, options);
 }
 
 void Client::StartRaiseFeatureLevel(std::shared_ptr<Shared> shared, ReadOptions options,
+                                    asio::cancellation_slot slot,
                                     Completion<absl::StatusOr<FeatureLevelRecord>> done) {
-  Spawn(std::move(shared), std::move(done), RaiseTheFeatureLevel, options);
+  Spawn(std::move(shared), slot, std::move(done), RaiseTheFeatureLevel, options);
 }
 
 void Client::StartGetSettings(std::shared_ptr<Shared> shared, ReadOptions options,
+                              asio::cancellation_slot slot,
                               Completion<absl::StatusOr<std::vector<Setting>>> done) {
-  Spawn(std::move(shared), std::move(done), ReadTheSettings, options);
+  Spawn(std::move(shared), slot, std::move(done), ReadTheSettings, options);
 }
 
 void Client::StartChangeSettings(std::shared_ptr<Shared> shared, std::vector<Setting> changes,
-                                 ReadOptions options,
+                                 ReadOptions options, asio::cancellation_slot slot,
                                  Completion<absl::StatusOr<std::vector<Setting>>> done) {
-  Spawn(std::move(shared), std::move(done), ChangeTheSettings, std::move(changes), options);
+  Spawn(std::move(shared), slot, std::move(done), ChangeTheSettings, std::move(changes), options);
 }
 
 void Client::StartGetPolicy(std::shared_ptr<Shared> shared, ReadOptions options,
-                            Completion<absl::StatusOr<Policy>> done) {
-  Spawn(std::move(shared), std::move(done), ReadThePolicy, options);
+                            asio::cancellation_slot slot, Completion<absl::StatusOr<Policy>> done) {
+  Spawn(std::move(shared), slot, std::move(done), ReadThePolicy, options);
 }
 
 void Client::StartSetPolicy(std::shared_ptr<Shared> shared, Policy policy, ReadOptions options,
-                            Completion<absl::Status> done) {
-  Spawn(std::move(shared), std::move(done), ReplaceThePolicy, std::move(policy), options);
+                            asio::cancellation_slot slot, Completion<absl::Status> done) {
+  Spawn(std::move(shared), slot, std::move(done), ReplaceThePolicy, std::move(policy), options);
 }
 
 void Client::StartChangeMembers(std::shared_ptr<Shared> shared, MemberChange change,
-                                ReadOptions options,
+                                ReadOptions options, asio::cancellation_slot slot,
                                 Completion<absl::StatusOr<ChangeMembersRecord>> done) {
-  Spawn(std::move(shared), std::move(done), ChangeTheMembers, std::move(change), options);
+  Spawn(std::move(shared), slot, std::move(done), ChangeTheMembers, std::move(change), options);
 }
 
 }  // namespace lockd

@@ -23,6 +23,7 @@ using client::NodeReader;
 using client::ToRecord;
 using internal::Accept;
 using internal::Asks;
+using internal::CallCancellation;
 using internal::ClientShared;
 using internal::Completion;
 using internal::MakeReader;
@@ -31,8 +32,10 @@ using internal::Spawn;
 namespace {
 
 asio::awaitable<void> ReadLock(std::shared_ptr<ClientShared> shared, std::string name,
-                               ReadOptions options, Completion<absl::StatusOr<LockRecord>> done) {
+                               ReadOptions options, std::shared_ptr<CallCancellation> cancellation,
+                               Completion<absl::StatusOr<LockRecord>> done) {
   const std::shared_ptr<NodeReader> reader = MakeReader(*shared, options);
+  cancellation->Attach(reader);
   pb::GetLockRequest request;
   request.set_name(std::move(name));
   request.set_stale(options.stale);
@@ -76,8 +79,10 @@ constexpr int kFreshStartsMax = 10;
 template <typename List>
 asio::awaitable<absl::Status> ReadPages(std::shared_ptr<ClientShared> shared,
                                         typename List::Request request, ReadOptions options,
-                                        PageTaker<typename List::Record>* taker) {
+                                        PageTaker<typename List::Record>* taker,
+                                        std::shared_ptr<CallCancellation> cancellation) {
   const std::shared_ptr<NodeReader> reader = MakeReader(*shared, options);
+  cancellation->Attach(reader);
   request.set_stale(options.stale);
   request.set_count_max(kPageRecordsMax);
   typename List::Reply reply;
@@ -113,10 +118,12 @@ asio::awaitable<absl::Status> ReadPages(std::shared_ptr<ClientShared> shared,
 template <typename List>
 asio::awaitable<void> ReadList(
     std::shared_ptr<ClientShared> shared, typename List::Request request, ReadOptions options,
+    std::shared_ptr<CallCancellation> cancellation,
     Completion<absl::StatusOr<std::vector<typename List::Record>>> done) {
   using Record = typename List::Record;
   internal::PageCollector<Record> all;
-  const absl::Status status = co_await ReadPages<List>(shared, request, options, &all);
+  const absl::Status status =
+      co_await ReadPages<List>(shared, request, options, &all, cancellation);
   if (!status.ok()) {
     done(status);
     co_return;
@@ -128,29 +135,36 @@ asio::awaitable<void> ReadList(
 
 asio::awaitable<void> ReadLocksInto(std::shared_ptr<ClientShared> shared, std::string prefix,
                                     PageTaker<LockRecord>* taker, ReadOptions options,
+                                    std::shared_ptr<CallCancellation> cancellation,
                                     Completion<absl::Status> done) {
   pb::ListLocksRequest request;
   request.set_prefix(std::move(prefix));
-  const absl::Status status = co_await ReadPages<LockList>(shared, request, options, taker);
+  const absl::Status status =
+      co_await ReadPages<LockList>(shared, request, options, taker, cancellation);
   done(status);
 }
 
 asio::awaitable<void> ReadSessionsInto(std::shared_ptr<ClientShared> shared,
                                        PageTaker<SessionRecord>* taker, ReadOptions options,
+                                       std::shared_ptr<CallCancellation> cancellation,
                                        Completion<absl::Status> done) {
   const pb::ListSessionsRequest request;
-  const absl::Status status = co_await ReadPages<SessionList>(shared, request, options, taker);
+  const absl::Status status =
+      co_await ReadPages<SessionList>(shared, request, options, taker, cancellation);
   done(status);
 }
 
 asio::awaitable<void> ReadStatus(std::shared_ptr<ClientShared> shared, std::string endpoint,
-                                 ReadOptions options, Completion<absl::StatusOr<NodeStatus>> done) {
+                                 ReadOptions options,
+                                 std::shared_ptr<CallCancellation> cancellation,
+                                 Completion<absl::StatusOr<NodeStatus>> done) {
   const absl::StatusOr<HostPort> parsed = ParseHostPort(endpoint);
   if (!parsed.ok()) {
     done(parsed.status());
     co_return;
   }
   const std::shared_ptr<NodeReader> reader = MakeReader(*shared, options, endpoint);
+  cancellation->Attach(reader);
   const pb::StatusRequest request;
   pb::StatusReply reply;
   const absl::Status status = co_await reader->Read(Opcode::kStatus, request, &reply);
@@ -165,37 +179,42 @@ asio::awaitable<void> ReadStatus(std::shared_ptr<ClientShared> shared, std::stri
 
 void internal::StartReadLockPages(std::shared_ptr<ClientShared> shared, std::string prefix,
                                   PageTaker<LockRecord>* taker, ReadOptions options,
-                                  Completion<absl::Status> done) {
-  Spawn(std::move(shared), std::move(done), ReadLocksInto, std::move(prefix), taker, options);
+                                  asio::cancellation_slot slot, Completion<absl::Status> done) {
+  Spawn(std::move(shared), slot, std::move(done), ReadLocksInto, std::move(prefix), taker, options);
 }
 
 void internal::StartReadSessionPages(std::shared_ptr<ClientShared> shared,
                                      PageTaker<SessionRecord>* taker, ReadOptions options,
-                                     Completion<absl::Status> done) {
-  Spawn(std::move(shared), std::move(done), ReadSessionsInto, taker, options);
+                                     asio::cancellation_slot slot, Completion<absl::Status> done) {
+  Spawn(std::move(shared), slot, std::move(done), ReadSessionsInto, taker, options);
 }
 
 void Client::StartGetLock(std::shared_ptr<Shared> shared, std::string name, ReadOptions options,
+                          asio::cancellation_slot slot,
                           Completion<absl::StatusOr<LockRecord>> done) {
-  Spawn(std::move(shared), std::move(done), ReadLock, std::move(name), options);
+  Spawn(std::move(shared), slot, std::move(done), ReadLock, std::move(name), options);
 }
 
 void Client::StartListLocks(std::shared_ptr<Shared> shared, std::string prefix, ReadOptions options,
+                            asio::cancellation_slot slot,
                             Completion<absl::StatusOr<std::vector<LockRecord>>> done) {
   pb::ListLocksRequest request;
   request.set_prefix(std::move(prefix));
-  Spawn(std::move(shared), std::move(done), ReadList<LockList>, std::move(request), options);
+  Spawn(std::move(shared), slot, std::move(done), ReadList<LockList>, std::move(request), options);
 }
 
 void Client::StartListSessions(std::shared_ptr<Shared> shared, ReadOptions options,
+                               asio::cancellation_slot slot,
                                Completion<absl::StatusOr<std::vector<SessionRecord>>> done) {
-  Spawn(std::move(shared), std::move(done), ReadList<SessionList>, pb::ListSessionsRequest(),
+  Spawn(std::move(shared), slot, std::move(done), ReadList<SessionList>, pb::ListSessionsRequest(),
         options);
 }
 
 void Client::StartGetStatus(std::shared_ptr<Shared> shared, std::string endpoint,
-                            ReadOptions options, Completion<absl::StatusOr<NodeStatus>> done) {
-  Spawn<Asks::kNode>(std::move(shared), std::move(done), ReadStatus, std::move(endpoint), options);
+                            ReadOptions options, asio::cancellation_slot slot,
+                            Completion<absl::StatusOr<NodeStatus>> done) {
+  Spawn<Asks::kNode>(std::move(shared), slot, std::move(done), ReadStatus, std::move(endpoint),
+                     options);
 }
 
 }  // namespace lockd

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "client/net/until_cancelled.h"
 #include "client/session/ticket.h"
 #include "protocol/ticket.pb.h"
 
@@ -47,6 +48,20 @@ void SessionCore::Resume(const pb::SessionTicket& ticket,
   resume_done_ = std::move(done);
   fsm_.TakeOver(BootClock::Read(), ticket);
   ScheduleFlush();
+}
+
+// An open that may have been sent goes on: only its answer names the session that is to be closed.
+// That session has no owner, so CloseIfUnowned closes it.
+void SessionCore::CancelOpen() {
+  if (!open_done_ && (!resume_done_ || was_connected_)) return;
+  if (!was_connected_) fsm_.Close(BootClock::Read());
+  ScheduleFlush();
+  const absl::Status cancelled = absl::CancelledError("the call was cancelled");
+  if (open_done_) {
+    std::exchange(open_done_, nullptr)(cancelled);
+  } else {
+    std::exchange(resume_done_, nullptr)(cancelled);
+  }
 }
 
 void SessionCore::WriteTicket(Completion<absl::StatusOr<std::string>> done) {
@@ -130,6 +145,7 @@ void SessionCore::Close(Completion<absl::Status> done) {
 // ---- The connection
 
 void SessionCore::OnConnected(client::Connection&) {
+  was_connected_ = true;
   fsm_.OnConnected(BootClock::Read(), link_);
   Flush();
 }
@@ -523,12 +539,14 @@ void ReleaseHold(const std::shared_ptr<HoldState>& hold, bool is_unused,
                  });
 }
 
-void SetHoldValue(const HoldState& hold, std::string value, Completion<SetValueStatus> done) {
+void SetHoldValue(const HoldState& hold, std::string value, asio::cancellation_slot slot,
+                  Completion<SetValueStatus> done) {
   const std::shared_ptr<SessionCore>& core = hold.session->core();
   if (core->validity()->process.IsInherited()) {
     done(SetValueStatus::kSessionLost);
     return;
   }
+  done = UntilCancelled(slot, core->loop(), SetValueStatus::kCancelled, std::move(done));
   asio::dispatch(core->loop().strand, [core, operation = hold.operation, value = std::move(value),
                                        done = std::move(done)]() mutable {
     core->SetValue(operation, std::move(value), std::move(done));
@@ -560,11 +578,15 @@ void WriteTicket(SessionOwner& session, Completion<absl::StatusOr<std::string>> 
                  });
 }
 
-void CloseSession(SessionOwner& session, Completion<absl::Status> done) {
+void CloseSession(SessionOwner& session, asio::cancellation_slot slot,
+                  Completion<absl::Status> done) {
   if (session.core()->validity()->process.IsInherited()) {
     done(absl::OkStatus());
     return;
   }
+  done = UntilCancelled(slot, session.core()->loop(),
+                        absl::CancelledError("the call was cancelled; the close goes on"),
+                        std::move(done));
   asio::dispatch(
       session.core()->loop().strand,
       [core = session.core(), done = std::move(done)]() mutable { core->Close(std::move(done)); });

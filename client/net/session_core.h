@@ -48,6 +48,8 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
   void Open(OpenCompletion done);
   // Instead of that.
   void Resume(const pb::SessionTicket& ticket, Completion<absl::StatusOr<ResumedSession>> done);
+  // Gives up either, where that is still possible (client.h).
+  void CancelOpen();
   void WriteTicket(Completion<absl::StatusOr<std::string>> done);
   // The identity of an acquire for its cancellation, before and after it has got its number.
   struct Cancellation {
@@ -108,6 +110,7 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
 
   std::shared_ptr<client::Connection> connection_;  // of link_
   client::LinkId link_;
+  bool was_connected_ = false;  // ever; until then the cluster knows nothing of this session
   std::string to_send_;
   client::BootTimer timer_;
   LocalTime armed_for_ = kNeverLocal;

@@ -19,6 +19,7 @@ using client::NodeReader;
 using client::NodeReaderOptions;
 using client::ToRecord;
 using internal::Asks;
+using internal::CallCancellation;
 using internal::ClientShared;
 using internal::Completion;
 using internal::Spawn;
@@ -36,11 +37,13 @@ std::shared_ptr<NodeReader> MakeLeaderReader(ClientShared& shared, const ReadOpt
 
 asio::awaitable<void> TakeOneSnapshot(std::shared_ptr<ClientShared> shared, std::string endpoint,
                                       SnapshotOptions options,
+                                      std::shared_ptr<CallCancellation> cancellation,
                                       Completion<absl::StatusOr<SnapshotRecord>> done) {
   pb::TakeSnapshotRequest request;
   if (!options.stale) {
     const std::shared_ptr<NodeReader> to_leader =
         MakeLeaderReader(*shared, {.timeout = options.timeout}, endpoint);
+    cancellation->Attach(to_leader);
     const absl::StatusOr<uint64_t> committed =
         co_await internal::ReadCommittedIndex(shared, to_leader);
     if (!committed.ok()) {
@@ -53,6 +56,7 @@ asio::awaitable<void> TakeOneSnapshot(std::shared_ptr<ClientShared> shared, std:
       internal::ReaderOptionsOf(*shared, {.timeout = options.take_timeout}, endpoint);
   to_node.attempt_timeout = options.take_timeout;  // one answer may take all of it
   const auto reader = std::make_shared<NodeReader>(shared->loop, std::move(to_node));
+  cancellation->Attach(reader);
   pb::TakeSnapshotReply reply;
   const absl::Status status = co_await reader->Read(Opcode::kTakeSnapshot, request, &reply);
   if (status.ok()) {
@@ -74,10 +78,13 @@ absl::Status CheckPiece(const pb::ReadSnapshotReply& reply, uint64_t rest) {
 
 asio::awaitable<void> ReadTheSnapshot(std::shared_ptr<ClientShared> shared, std::string endpoint,
                                       SnapshotRecord snapshot, Client::SnapshotSink sink,
-                                      ReadOptions options, Completion<absl::Status> done) {
+                                      ReadOptions options,
+                                      std::shared_ptr<CallCancellation> cancellation,
+                                      Completion<absl::Status> done) {
   NodeReaderOptions to_node = internal::ReaderOptionsOf(*shared, options, endpoint);
   to_node.once = false;  // it may be begun at any place, again and again
   const auto reader = std::make_shared<NodeReader>(shared->loop, std::move(to_node));
+  cancellation->Attach(reader);
   uint64_t offset = 0;
   uint32_t checksum = 0;
   while (offset < snapshot.bytes) {
@@ -102,16 +109,16 @@ asio::awaitable<void> ReadTheSnapshot(std::shared_ptr<ClientShared> shared, std:
 }  // namespace
 
 void Client::StartTakeSnapshot(std::shared_ptr<Shared> shared, std::string endpoint,
-                               SnapshotOptions options,
+                               SnapshotOptions options, asio::cancellation_slot slot,
                                Completion<absl::StatusOr<SnapshotRecord>> done) {
-  Spawn<Asks::kNode>(std::move(shared), std::move(done), TakeOneSnapshot, std::move(endpoint),
+  Spawn<Asks::kNode>(std::move(shared), slot, std::move(done), TakeOneSnapshot, std::move(endpoint),
                      options);
 }
 
 void Client::StartReadSnapshot(std::shared_ptr<Shared> shared, std::string endpoint,
                                SnapshotRecord snapshot, SnapshotSink sink, ReadOptions options,
-                               Completion<absl::Status> done) {
-  Spawn<Asks::kNode>(std::move(shared), std::move(done), ReadTheSnapshot, std::move(endpoint),
+                               asio::cancellation_slot slot, Completion<absl::Status> done) {
+  Spawn<Asks::kNode>(std::move(shared), slot, std::move(done), ReadTheSnapshot, std::move(endpoint),
                      std::move(snapshot), std::move(sink), options);
 }
 

@@ -90,17 +90,13 @@ asio::awaitable<void> EndTheSession(std::shared_ptr<ClientShared> shared, Sessio
 void Client::StartUnlock(std::shared_ptr<Shared> shared, std::string name, UnlockOptions options,
                          asio::cancellation_slot slot,
                          Completion<absl::StatusOr<UnlockRecord>> done) {
-  std::shared_ptr<CallCancellation> cancellation = internal::CancellationBy(slot, shared->loop);
-  Spawn(std::move(shared), std::move(done), EndTheHold, std::move(name), std::move(options),
-        std::move(cancellation));
+  Spawn(std::move(shared), slot, std::move(done), EndTheHold, std::move(name), std::move(options));
 }
 
 void Client::StartEndSession(std::shared_ptr<Shared> shared, SessionId session,
                              EndSessionOptions options, asio::cancellation_slot slot,
                              Completion<absl::StatusOr<EndSessionRecord>> done) {
-  std::shared_ptr<CallCancellation> cancellation = internal::CancellationBy(slot, shared->loop);
-  Spawn(std::move(shared), std::move(done), EndTheSession, session, std::move(options),
-        std::move(cancellation));
+  Spawn(std::move(shared), slot, std::move(done), EndTheSession, session, std::move(options));
 }
 
 }  // namespace lockd

@@ -180,8 +180,7 @@ void NextEvent(const WatchOwner& watch, milliseconds wait, asio::cancellation_sl
     done(absl::UnavailableError("the watch belongs to the process that this one was forked from"));
     return;
   }
-  Spawn(watch.shared(), std::move(done), GiveNext, watch.core(), wait,
-        CancellationBy(slot, watch.shared()->loop));
+  Spawn(watch.shared(), slot, std::move(done), GiveNext, watch.core(), wait);
 }
 
 }  // namespace lockd::internal
