@@ -98,6 +98,9 @@ struct ReadOptions {
   // GetLock: how many of those that wait for the lock to show, at most 100. Nodes of version 0.1.0
   // refuse any but 0.
   uint32_t queue_max = 0;
+  // GetLock: how many of the holds that have ended last to show, at most 10. Nodes of version 0.1.0
+  // refuse any but 0.
+  uint32_t ends_max = 0;
 };
 
 struct SnapshotOptions {

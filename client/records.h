@@ -55,6 +55,17 @@ struct WaiterRecord {
   bool is_convert = false;  // its session has the lock, and wants it in this mode
 };
 
+// A hold that has ended.
+struct EndRecord {
+  uint64_t index = 0;  // of the log entry that ended it
+  SessionId session_id;
+  std::string owner_id;
+  FencingToken token;
+  LockMode mode = LockMode::kExclusive;
+  uint64_t permits = 0;  // kPermits
+  HoldEnd reason = HoldEnd::kReleased;
+};
+
 struct LockRecord {
   std::string lock_id;  // any bytes, not only text
   bool held = false;
@@ -74,6 +85,11 @@ struct LockRecord {
   // GetLock with ReadOptions::queue_max: the first ones that wait, in order.
   std::vector<WaiterRecord> queue{};
   HoldEnd previous = HoldEnd::kReleased;  // of the last exclusive hold that has ended
+  // GetLock with ReadOptions::ends_max: the holds that have ended last, the newest first. No end
+  // after log entry `last_ends_after_index` is missing. Earlier ones may be: a node looks only at
+  // the last 25,000 events of all locks, and at the last 20 ends that were no release.
+  std::vector<EndRecord> last_ends{};
+  uint64_t last_ends_after_index = 0;
 };
 
 enum class LockEventKind : uint8_t {

@@ -40,6 +40,7 @@ asio::awaitable<void> ReadLock(std::shared_ptr<ClientShared> shared, std::string
   request.set_name(std::move(name));
   request.set_stale(options.stale);
   request.set_queue_max(options.queue_max);
+  request.set_ends_max(options.ends_max);
   pb::GetLockReply reply;
   for (;;) {
     const absl::Status status = co_await reader->Read(Opcode::kGetLock, request, &reply);

@@ -196,6 +196,17 @@ LockRecord ToRecord(const pb::GetLockReply& reply, bool is_stale) {
                             .waiting_ms = waiter.waiting_ms(),
                             .is_convert = waiter.is_convert()});
   }
+  record.last_ends.reserve(static_cast<size_t>(reply.last_ends_size()));
+  for (const pb::LockEvent& end : reply.last_ends()) {
+    record.last_ends.push_back({.index = end.index(),
+                                .session_id = SessionId(end.session_id()),
+                                .owner_id = end.owner_id(),
+                                .token = FencingToken(end.token()),
+                                .mode = FromWire(end.mode()),
+                                .permits = end.permits(),
+                                .reason = FromWire(end.reason())});
+  }
+  record.last_ends_after_index = reply.last_ends_after_index();
   return record;
 }
 

@@ -25,7 +25,7 @@ namespace lockd::client {
 
 [[nodiscard]] LockRecord ToRecord(const pb::LockRecord& lock, const pb::Stamp& stamp,
                                   const Age& age);
-// With those that wait.
+// With those that wait, and the last ends.
 [[nodiscard]] LockRecord ToRecord(const pb::GetLockReply& reply, bool is_stale);
 [[nodiscard]] SessionRecord ToRecord(const pb::SessionRecord& session, const pb::Stamp& stamp,
                                      const Age& age);

@@ -48,6 +48,17 @@ Json BlockerToJson(const Blocker& blocker) {
           {"owner_id", EscapeName(blocker.waiter->owner_id)}};
 }
 
+Json EndToJson(const EndRecord& end) {
+  return {
+      {"index", end.index},
+      {"reason", std::string(ToString(end.reason))},
+      {"token", absl::StrCat(end.token)},
+      {"mode", std::string(ToString(end.mode))},
+      {"permits", NumberOrNull(end.mode == LockMode::kPermits, static_cast<int64_t>(end.permits))},
+      {"session_id", absl::StrCat(end.session_id)},
+      {"owner_id", EscapeName(end.owner_id)}};
+}
+
 }  // namespace
 
 // A lock that was read from a server that knows no others has only the old fields.
@@ -108,6 +119,10 @@ Json ToJson(const ExplainedLock& explained) {
                      {"is_convert", waiter.is_convert}});
   }
   json["queue"] = std::move(queue);
+  Json ends = Json::array();
+  for (const EndRecord& end : lock.last_ends) ends.push_back(EndToJson(end));
+  json["last_ends"] = std::move(ends);
+  json["last_ends_after_index"] = lock.last_ends_after_index;
   return json;
 }
 

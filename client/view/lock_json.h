@@ -15,14 +15,14 @@
 
 namespace lockd {
 
-// A lock that was read with its queue.
+// A lock that was read with its queue and its last ends.
 struct ExplainedLock {
   LockRecord lock;
 };
 
 // The first keys describe the oldest hold, as if there were no other; `holders` has all.
 [[nodiscard]] nlohmann::ordered_json ToJson(const LockRecord& lock);
-// ... and `queue`.
+// ... and `queue`, `last_ends`, `last_ends_after_index`.
 [[nodiscard]] nlohmann::ordered_json ToJson(const ExplainedLock& explained);
 
 // "free", "held", or "delayed": nobody has it, and nobody gets it for a time.

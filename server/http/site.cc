@@ -30,6 +30,7 @@ constexpr int kQuestionsMax = 100;
 constexpr size_t kContendedShown = 20;
 constexpr size_t kAskersKeptMax = 64;
 constexpr uint32_t kQueueShown = 100;  // nodes show no more
+constexpr uint32_t kEndsShown = 5;     // as lockctl explain
 
 Response JsonResponse(const Json& json, int status = 200) {
   return {.status = status, .content_type = kJsonText, .body = json.dump() + "\n"};
@@ -194,6 +195,7 @@ asio::awaitable<Response> Site::Explain(Asker asker, std::string name) {
   pb::GetLockRequest request;
   request.set_name(name);
   request.set_queue_max(kQueueShown);
+  request.set_ends_max(kEndsShown);
   request.set_stale(true);
   const Answer answer =
       co_await questions_.Put(*asker, Opcode::kGetLock, request.SerializeAsString());

@@ -49,6 +49,7 @@ lockd_library(lockd_node
     snapshots/snapshot_sender.cc
     snapshots/snapshot_taker.cc
     watches/change_history.cc
+    watches/last_ends.cc
     watches/lock_tally.cc
     watches/watch_index.cc
     watches/watch_page.cc

@@ -164,7 +164,8 @@ class Node::Impl {
   PendingRequests pending_;
   Freshness freshness_;
   Gate gate_{context, connections};
-  Reads reads_{context, connections, gate_};
+  Watches watches_;
+  Reads reads_{context, connections, gate_, watches_};
   HandOver hand_over_{context, connections, peer_links};
   MemberChanges member_changes_{context, connections, hand_over_};
   FeatureLevels feature_levels_{context, connections};
@@ -175,7 +176,6 @@ class Node::Impl {
   CommandRequests commands_{context, connections, answers_, group_commit_, keep_alives_};
   PolicyChanges policy_changes_{context, connections, peer_links, commands_, group_commit_};
   StatusRequests status_{context, connections, feature_levels_};
-  Watches watches_;
   WatchRequests watch_requests_{context, connections, gate_, watches_};
   RequestRouter<CommandRequests, Reads, HandOver, MemberChanges, FeatureLevels, SettingChanges,
                 SnapshotBackup, StatusRequests, WatchRequests, PolicyChanges>

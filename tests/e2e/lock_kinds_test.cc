@@ -173,6 +173,25 @@ TEST_F(LockKinds, ExplainShowsWhoWaitsAndForWhom) {
   EXPECT_EQ(most_contended["waiters"], 2);
 }
 
+TEST_F(LockKinds, ExplainShowsHowTheLastHoldsEnded) {
+  Process taken = Hold({"ended", "--owner", "first"});
+  const Json first = Read("get", "ended");
+  EXPECT_EQ(Run({"unlock", "ended", "--now"}).exit_status, 0);
+  EXPECT_EQ(taken.Await(), 122) << taken.error();
+  EXPECT_EQ(Run({"lock", "ended", "--shared", "--owner", "second", "--", "true"}).exit_status, 0);
+  const Json ends = Read("explain", "ended")["last_ends"];
+  ASSERT_EQ(ends.size(), 2u) << ends.dump();
+  EXPECT_EQ(ends[0]["owner_id"], "second");
+  EXPECT_EQ(ends[0]["mode"], "shared");
+  EXPECT_EQ(ends[0]["reason"], "released");
+  EXPECT_GT(ends[0]["index"], ends[1]["index"]);
+  EXPECT_EQ(ends[1]["owner_id"], "first");
+  EXPECT_EQ(ends[1]["token"], first["token"]);
+  EXPECT_EQ(ends[1]["session_id"], first["session_id"]);
+  EXPECT_EQ(ends[1]["reason"], "revoked");
+  EXPECT_THAT(Run({"explain", "ended"}).output, HasSubstr("LAST ENDS"));
+}
+
 TEST_F(LockKinds, AnElectionIsSeenByThoseWhoObserveIt) {
   Process observer = Start({"observe", "primary", "--json"});
   EXPECT_TRUE(Json::parse(observer.AwaitOutput("state"))["token"].is_null());

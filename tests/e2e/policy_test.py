@@ -137,6 +137,9 @@ class PolicyTest(unittest.TestCase):
         self.assertIn("billing/lost", cluster.get(0, "/overview", stranger, bearer)[1])
         self.assertEqual(cluster.get(0, "/overview", stranger, "Bearer wrong")[0], 401)
         self.assertEqual(cluster.get(0, "/explain/secret/wanted", stranger, bearer)[0], 403)
+        ends = json.loads(cluster.ask("explain", "billing/lost", "--json", who="billing-1"))["last_ends"]
+        self.assertEqual([end["reason"] for end in ends], ["revoked"])
+        self.refused(cluster.lockctl("explain", "secret/lost", who="billing-1"), "may not read")
         for path in ("/health", "/health/live", "/metrics"):
             for tls in (None, stranger):
                 status, page = cluster.get(0, path, tls)

@@ -28,10 +28,13 @@ constexpr size_t kPageCountMax = 1'000;
 constexpr int kPiecesMax = 64;
 static_assert(kPiece * kRecordBytesMax + 1024 < kClientFrameBytesMax);
 
-// One lock: all who wait and are asked for fit beside the oldest hold, whatever its value.
+// One lock: all waiters and ends that are asked for fit beside the oldest hold, whatever its value.
 constexpr size_t kQueueMax = 100;
 constexpr size_t kWaiterBytesMax = kOwnerIdBytesMax + 128;
-static_assert(kQueueMax * kWaiterBytesMax + kLockBytesMax + kHoldBytesMax + kValueBytesMax + 1024 <
+constexpr size_t kEndsMax = 10;
+constexpr size_t kEndBytesMax = kOwnerIdBytesMax + 128;
+static_assert(kQueueMax * kWaiterBytesMax + kEndsMax * kEndBytesMax + kLockBytesMax +
+                  kHoldBytesMax + kValueBytesMax + 1024 <
               kClientFrameBytesMax);
 
 size_t PageCount(uint32_t asked) {
@@ -176,6 +179,9 @@ void Reads::AnswerGetLock(const RequestRef& request, const pb::GetLockRequest& q
     for (const state::WaiterView& view : context_.database->GetQueue(query.name(), count_max)) {
       FillWaiter(view, reply.add_queue());
     }
+  }
+  if (query.ends_max() > 0) {
+    watches_.FillLastEnds(query.name(), std::min<size_t>(query.ends_max(), kEndsMax), &reply);
   }
   // The holds get what the rest leaves of the frame.
   const size_t others = kFrameHeaderBytes + reply.ByteSizeLong() + kLockBytesMax;

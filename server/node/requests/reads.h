@@ -22,6 +22,7 @@
 #include "server/node/context.h"
 #include "server/node/requests/client_links.h"
 #include "server/node/requests/pending_requests.h"
+#include "server/node/watches/watches.h"
 
 namespace lockd::node {
 
@@ -31,8 +32,8 @@ class Reads {
                              pb::GetSettingsRequest, pb::GetPolicyRequest>;
 
   // All must outlive this.
-  Reads(NodeContext& context, ClientLinks& connections, Gate& gate)
-      : context_(context), connections_(connections), gate_(gate) {}
+  Reads(NodeContext& context, ClientLinks& connections, Gate& gate, Watches& watches)
+      : context_(context), connections_(connections), gate_(gate), watches_(watches) {}
 
   void On(const RequestRef& request, Query query);
   // The core has decided about a read; it is answered now, or once enough is applied.
@@ -65,6 +66,7 @@ class Reads {
   NodeContext& context_;
   ClientLinks& connections_;
   Gate& gate_;
+  Watches& watches_;
   uint64_t last_context_ = 0;
   std::map<uint64_t, Read> waiting_;  // by the core's context number
   std::vector<uint64_t> confirmed_;   // waiting for apply

@@ -38,6 +38,7 @@ class ChangeHistory {
   [[nodiscard]] raft::Index through_index() const { return through_; }
   // The first one after `index` that has changes, up to end().
   [[nodiscard]] Iterator After(raft::Index index) const;
+  [[nodiscard]] Iterator begin() const { return entries_.begin(); }
   [[nodiscard]] Iterator end() const { return entries_.end(); }
   [[nodiscard]] size_t count() const { return count_; }
 

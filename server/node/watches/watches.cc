@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "server/node/watches/last_ends.h"
 #include "server/state/lock_changes.h"
 
 namespace lockd::node {
@@ -84,8 +85,14 @@ void Watches::OnClientClosed(ConnectionId client) {
   for (const WatchId id : watches) Remove(watches_.find(id));
 }
 
+void Watches::FillLastEnds(absl::string_view name, size_t count_max, pb::GetLockReply* reply) {
+  const size_t changes_max = std::min(limits_.ends_changes_max, ends_changes_left_);
+  Spend(FindLastEnds(history_, tally_, name, count_max, changes_max, reply), &ends_changes_left_);
+}
+
 std::vector<Watches::Answer> Watches::OnTime(LocalTime now) {
   now_ = now;
+  ends_changes_left_ = limits_.turn_ends_changes_max;
   std::vector<Answer> answers;
   size_t work_left = limits_.turn_bytes_max;
   const auto answer = [&](Iterator watch, pb::WatchReply reply) {

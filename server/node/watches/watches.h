@@ -50,6 +50,9 @@ struct WatchLimits {
   size_t prefix_lengths_of_connection_max = 16;
   // Of a turn: bytes of changes that are read, and of answers.
   size_t turn_bytes_max = 512 * 1024;
+  // Changes that are read to find the last ends of a lock: for one request, and in one turn.
+  size_t ends_changes_max = 25'000;
+  size_t turn_ends_changes_max = 50'000;
 };
 
 class Watches {
@@ -66,6 +69,9 @@ class Watches {
   // Its fields are in their ranges. Empty, or of what there is too much already.
   [[nodiscard]] absl::string_view Add(const RequestRef& request, const pb::WatchRequest& wire);
   void OnClientClosed(ConnectionId client);
+  // For a read of this lock (last_ends.h). It never waits: when the turn's budget is spent, it
+  // looks back less far, and the reply says so.
+  void FillLastEnds(absl::string_view name, size_t count_max, pb::GetLockReply* reply);
 
   // -- time, after all else in a turn --
   struct Answer {
@@ -110,6 +116,7 @@ class Watches {
   const WatchLimits limits_;
   ChangeHistory history_;
   LockTally tally_;
+  size_t ends_changes_left_ = limits_.turn_ends_changes_max;  // in this turn
   LocalTime now_;
   WatchId last_id_ = 0;
   std::map<WatchId, Watch> watches_;

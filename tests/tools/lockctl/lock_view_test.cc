@@ -185,6 +185,26 @@ TEST(LockView, AnExplanationHasThoseThatWaitInOrder) {
                     HasSubstr("and 1 more\n")));
 }
 
+TEST(LockView, AnExplanationHasTheLastEnds) {
+  ExplainedLock explained{LockWith({})};
+  EXPECT_EQ(ToJson(explained)["last_ends"].dump(), "[]");
+  EXPECT_THAT(ToText(explained), Not(HasSubstr("LAST ENDS")));
+  explained.lock.last_ends = {
+      {31, SessionId(4), "", FencingToken(8), LockMode::kPermits, 2, HoldEnd::kReleased},
+      {20, SessionId(3), "web\n", FencingToken(7), LockMode::kExclusive, 0, HoldEnd::kExpired}};
+  explained.lock.last_ends_after_index = 19;
+  EXPECT_EQ(ToJson(explained)["last_ends"][1].dump(),
+            R"({"index":20,"reason":"expired","token":"7","mode":"exclusive","permits":null,)"
+            R"("session_id":"3","owner_id":"web\\x0a"})");
+  EXPECT_EQ(ToJson(explained)["last_ends_after_index"], 19);
+  EXPECT_THAT(ToText(explained),
+              ::testing::EndsWith("\nLAST ENDS  TOKEN  MODE       OWNER      LOG ENTRY\n"
+                                  "released   8      2 permits  session 4  31\n"
+                                  "expired    7      exclusive  web\\x0a    20\n"));
+  explained.lock.last_ends_after_index = 25;
+  EXPECT_THAT(ToText(explained), HasSubstr("Ends up to log entry 25 may be missing.\n"));
+}
+
 TEST(LockView, AListShowsHowManyOthersHoldALock) {
   LockRecord lock = LockWith({HoldOf(7, LockMode::kShared)});
   lock.holds = 3;

@@ -28,6 +28,7 @@ namespace lockd::lockctl {
 namespace {
 
 constexpr uint32_t kQueueShown = 100;  // servers show no more
+constexpr uint32_t kEndsShown = 5;
 
 void AddReadFlags(CLI::App& app, Arguments* arguments) {
   AddCommonFlags(app, arguments);
@@ -89,7 +90,8 @@ CLI::App& ExplainCommand::AddTo(CLI::App& lockctl, Arguments* arguments) {
       "Shows why requests wait for a lock: who holds it, and the first 100 that wait, in order, "
       "each "
       "with what it waits for. That is a holder that it cannot share the lock with, or an earlier "
-      "request that it may not pass. A holder that wants the lock in another mode stands first.");
+      "request that it may not pass. A holder that wants the lock in another mode stands first. "
+      "Below are the last 5 holds that have ended, and why, as far as the node remembers them.");
   cli::AddText(app, "NAME", "TEXT",
                "the lock; without it, the 20 locks for which most wait are listed",
                [this](const std::string& text) { return TakeName(text, 1, &name); });
@@ -101,6 +103,7 @@ int ExplainCommand::Run(const Arguments& arguments) const {
   if (name.empty()) return ShowMostContended(arguments);
   ReadOptions read = arguments.read;
   read.queue_max = kQueueShown;
+  read.ends_max = kEndsShown;
   auto lock = Await<absl::StatusOr<LockRecord>>(
       arguments, [&](Client& client, auto done) { client.GetLock(name, read, std::move(done)); });
   if (!lock.ok()) return Report(arguments, lock.status());

@@ -122,6 +122,23 @@ std::string ShownQueue(const LockRecord& lock, const cli::Screen& screen) {
   return text;
 }
 
+std::string ShownLastEnds(const LockRecord& lock, const cli::Screen& screen) {
+  if (lock.last_ends.empty()) return "";
+  Table table({"LAST ENDS", "TOKEN", "MODE", "OWNER", "LOG ENTRY"}, screen, {3});
+  for (const EndRecord& end : lock.last_ends) {
+    table.Add({std::string(ToString(end.reason)), absl::StrCat(end.token),
+               ShownMode(end.mode, end.permits), ShownOwner(end.owner_id, end.session_id, screen),
+               absl::StrCat(end.index)});
+  }
+  std::string text = absl::StrCat("\n", table.Take());
+  // Only where a gap could lie before or between the rows.
+  if (lock.last_ends.back().index <= lock.last_ends_after_index) {
+    absl::StrAppend(&text, "Ends up to log entry ", lock.last_ends_after_index,
+                    " may be missing.\n");
+  }
+  return text;
+}
+
 }  // namespace
 
 std::string ShownMode(LockMode mode, uint64_t permits, uint64_t of) {
@@ -155,7 +172,8 @@ std::string ToText(const LockRecord& lock, const cli::Screen& screen) {
 }
 
 std::string ToText(const ExplainedLock& explained, const cli::Screen& screen) {
-  return absl::StrCat(ToText(explained.lock, screen), ShownQueue(explained.lock, screen));
+  return absl::StrCat(ToText(explained.lock, screen), ShownQueue(explained.lock, screen),
+                      ShownLastEnds(explained.lock, screen));
 }
 
 }  // namespace lockd::lockctl

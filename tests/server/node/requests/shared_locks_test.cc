@@ -106,6 +106,26 @@ TEST_F(SharedLocks, TwoClientsHoldASharedLock) {
   EXPECT_EQ(push->As<pb::AcquireOutcome>().result(), pb::ACQUIRE_RESULT_GRANTED);
 }
 
+TEST_F(SharedLocks, AReadShowsTheLastEndsIfAskedAndAtMostTen) {
+  Start();
+  TestClient client(*env_, leader_);
+  Session session = client.Open();
+  uint64_t token = 0;
+  for (int i = 0; i < 11; ++i) {
+    token = client.Acquire(session, "a").grant().token();
+    client.Release(session, "a", token);
+  }
+  EXPECT_EQ(GetWithQueue(client, "a", 1).last_ends_size(), 0);
+  pb::GetLockRequest request;
+  request.set_name("a");
+  request.set_ends_max(1'000);
+  const auto reply = client.Call<pb::GetLockReply>(Opcode::kGetLock, request);
+  ASSERT_EQ(reply.last_ends_size(), 10);
+  EXPECT_EQ(reply.last_ends(0).kind(), pb::LOCK_EVENT_KIND_RELEASED);
+  EXPECT_EQ(reply.last_ends(0).token(), token);
+  EXPECT_EQ(reply.last_ends(0).session_id(), session.id);
+}
+
 TEST_F(SharedLocks, ASemaphoreGivesAsManyPermitsAsItHas) {
   Start();
   TestClient client(*env_, 1);

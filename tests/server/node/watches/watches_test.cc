@@ -374,5 +374,77 @@ TEST_F(WatchesTest, WhoseTimeIsOverLearnsHowFarTheNodeHasLooked) {
   EXPECT_LT(reply->through_index(), 1'000u);
 }
 
+// ---- The last ends of a lock
+
+class LastEnds : public WatchesTest {
+ protected:
+  // The next entry ends a hold of each. Tokens count from 1.
+  void End(const std::vector<std::string>& names, state::HoldEnd end = state::HoldEnd::kReleased) {
+    std::string changes;
+    for (const std::string& name : names) {
+      state::LockChange change;
+      change.kind = end == state::HoldEnd::kReleased ? state::LockChangeKind::kReleased
+                                                     : state::LockChangeKind::kEnded;
+      change.name = name;
+      change.token = FencingToken{++token_};
+      change.end = end;
+      state::AppendLockChange(&changes, change);
+    }
+    watches_->OnApplied(raft::Index{++index_}, std::move(changes));
+  }
+  // Of "a": each as token@entry, and after which entry none is missing.
+  std::string Find(size_t count_max = 10) {
+    pb::GetLockReply reply;
+    watches_->FillLastEnds("a", count_max, &reply);
+    std::string text;
+    for (const pb::LockEvent& end : reply.last_ends()) {
+      EXPECT_THAT(end.lock_id(), IsEmpty());
+      absl::StrAppend(&text, end.token(), "@", end.index(), " ");
+    }
+    return absl::StrCat(text, "after ", reply.last_ends_after_index());
+  }
+};
+
+TEST_F(LastEnds, AreThoseOfTheNameWithTheNewestFirst) {
+  EXPECT_EQ(Find(), "after 0");
+  End({"a"}, state::HoldEnd::kExpired);
+  End({"a", "ab", "a"});
+  Apply({"a"});
+  End({"b"}, state::HoldEnd::kExpired);
+  EXPECT_EQ(Find(), "4@2 2@2 1@1 after 0");
+  EXPECT_EQ(Find(2), "4@2 2@2 after 1");
+  EXPECT_EQ(Find(1), "4@2 after 2");
+}
+
+TEST_F(LastEnds, BeyondTheBudgetOfARequestAreOnlyThoseThatWereNoRelease) {
+  Limit({.ends_changes_max = 3});
+  End({"a"}, state::HoldEnd::kExpired);
+  End({"b"}, state::HoldEnd::kExpired);
+  End({"a"});
+  End({"a", "b"});
+  Apply({"b", "b"});
+  EXPECT_EQ(Find(), "4@4 1@1 after 3");
+}
+
+TEST_F(LastEnds, OfManyRequestsShareTheBudgetOfATurn) {
+  Limit({.ends_changes_max = 2, .turn_ends_changes_max = 3});
+  End({"a"});
+  End({"a"});
+  EXPECT_EQ(Find(), "2@2 1@1 after 0");
+  EXPECT_EQ(Find(), "2@2 after 1");
+  EXPECT_EQ(Find(), "after 2");
+  (void)Turn();
+  EXPECT_EQ(Find(), "2@2 1@1 after 0");
+}
+
+TEST_F(LastEnds, SayWhereTheHistoryBegins) {
+  End({"a"}, state::HoldEnd::kRevoked);
+  End({"a"});
+  index_ = 50;
+  watches_->OnStateReplaced(raft::Index{index_});
+  End({"a"});
+  EXPECT_EQ(Find(), "3@51 1@1 after 50");
+}
+
 }  // namespace
 }  // namespace lockd::node

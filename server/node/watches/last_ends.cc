@@ -1,0 +1,57 @@
+#include "server/node/watches/last_ends.h"
+
+#include <vector>
+
+#include "server/node/requests/lock_wire.h"
+#include "server/state/lock_changes.h"
+
+namespace lockd::node {
+namespace {
+
+// The oldest first.
+std::vector<state::LockChange> EndsIn(const ChangeHistory::Entry& entry, absl::string_view name) {
+  std::vector<state::LockChange> ends;
+  absl::string_view changes = entry.changes;
+  for (state::LockChange change; state::NextLockChange(&changes, &change);) {
+    const bool is_end = change.kind == state::LockChangeKind::kReleased ||
+                        change.kind == state::LockChangeKind::kEnded;
+    if (is_end && change.name == name) ends.push_back(change);
+  }
+  return ends;
+}
+
+}  // namespace
+
+size_t FindLastEnds(const ChangeHistory& history, const LockTally& tally, absl::string_view name,
+                    size_t count_max, size_t changes_max, pb::GetLockReply* reply) {
+  const auto has_room = [&] { return static_cast<size_t>(reply->last_ends_size()) < count_max; };
+  raft::Index unread = history.begin_index();  // the newest entry that may have further ends
+  size_t read = 0;
+  for (auto entry = history.end(); entry != history.begin();) {
+    --entry;
+    if (read >= changes_max || !has_room()) {
+      unread = entry->index;
+      break;
+    }
+    read += entry->count;
+    std::vector<state::LockChange> ends = EndsIn(*entry, name);
+    for (; !ends.empty() && has_room(); ends.pop_back()) {
+      FillEvent(entry->index, ends.back(), reply->add_last_ends());
+    }
+    if (!ends.empty()) {
+      unread = entry->index;
+      break;
+    }
+  }
+  reply->set_last_ends_after_index(unread.value());
+  // Ends that were no release matter most, and are kept for longer.
+  const auto& lost = tally.last_lost();
+  for (auto end = lost.rbegin(); end != lost.rend() && has_room(); ++end) {
+    if (end->index() <= unread.value() && end->lock_id() == name) *reply->add_last_ends() = *end;
+  }
+  // A long name would take much of the frame.
+  for (pb::LockEvent& end : *reply->mutable_last_ends()) end.clear_lock_id();
+  return read;
+}
+
+}  // namespace lockd::node
