@@ -136,6 +136,28 @@ TEST_F(LockKinds, TwoThatWaitForEachOtherAreWarned) {
   EXPECT_EQ(first.Await(), 0) << first.error();
 }
 
+// The request for three names has reserved a and waits for b. The command under c asks for a. When
+// b is free, the request comes to c, whose holder waits for it.
+TEST_F(LockKinds, SeveralNamesThatWouldCloseACycleAreRefused) {
+  Process in_between = Hold({"ring/b"});
+  Process nested = Process::Start(
+      "lockctl",
+      {"lock", "ring/c", "--", "/bin/sh", "-c",
+       "echo holds; read line; exec " + testing::ProgramPath("lockctl") + " lock ring/a -- true"},
+      {.environment = Environment(), .has_input = true});
+  EXPECT_EQ(nested.AwaitOutput("holds"), "holds");
+  Process several = Start({"lock", "ring/a", "ring/b", "ring/c", "--", "true"});
+  AwaitWaiters("ring/b", 1);
+  nested.WriteLine("go");
+  AwaitWaiters("ring/a", 1);
+  End(in_between);
+  EXPECT_THAT(several.AwaitError("cannot lock"),
+              AllOf(HasSubstr("it waits for itself: "), HasSubstr(" waits for ring/c, "),
+                    HasSubstr(" for ring/a")));
+  EXPECT_EQ(several.Await(), 125) << several.error();
+  EXPECT_EQ(nested.Await(), 0) << nested.error();
+}
+
 // E-19
 TEST_F(LockKinds, AWaitForOneOfTheLocksAroundItIsSaidAtOnce) {
   Process holder = Start({"lock", "around/a", "around/b", "--", testing::ProgramPath("lockctl"),

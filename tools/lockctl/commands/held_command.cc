@@ -25,9 +25,9 @@ const char kHeldStatuses[] =
     "Exit status: that of the command; 128+N when signal N killed it, or ended lockctl while it "
     "waited;\n"
     "122 lock lost, or in danger and the command stopped; 123 lockctl or the cluster failed;\n"
-    "124 not acquired (--try, --wait); 125 it would wait for itself; 126 the command cannot be "
-    "run; 127 it was not found; 2 "
-    "usage; 4 refused: the policy does not allow it, or the cluster is too old for such a request.";
+    "124 not acquired (--try, --wait); 125 a request for several names would wait for itself; 126 "
+    "the command cannot be run; 127 it was not found; 2 usage; 4 refused: the policy does not "
+    "allow it, or the cluster is too old for such a request.";
 
 void HeldCommand::AddHeldFlags(CLI::App& app, Arguments* arguments, const std::string& name_help) {
   app.footer(kHeldStatuses);
