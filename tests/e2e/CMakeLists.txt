@@ -36,7 +36,8 @@ endif()
 
 lockd_test(lock_kinds_test LABEL e2e
   SOURCES lock_kinds_test.cc
-  DEPS lockd_e2e nlohmann_json::nlohmann_json)
+  DEPS lockd_e2e nlohmann_json::nlohmann_json
+  SLOW "*.Slow*")
 add_dependencies(lock_kinds_test lockd lockctl)
 
 lockd_test(lockctl_watch_test LABEL e2e

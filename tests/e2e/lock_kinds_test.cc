@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <chrono>
 #include <csignal>
 #include <cstddef>
 #include <memory>
@@ -174,6 +175,41 @@ TEST_F(LockKinds, AtLeastKeepsOthersOutAfterTheEnd) {
   const ProcessResult again = Run(hourly);
   EXPECT_EQ(again.exit_status, 124);
   EXPECT_THAT(again.error, HasSubstr("hourly is delayed until "));
+}
+
+TEST_F(LockKinds, ALockDelayDoesNotCountAfterARelease) {
+  const Words words = {"lock", "tidy", "--lock-delay", "1h", "--try", "--", "true"};
+  EXPECT_EQ(Run(words).exit_status, 0);
+  EXPECT_EQ(Run(words).exit_status, 0);
+}
+
+TEST_F(LockKinds, SlowALockDelayKeepsOthersOutAfterTheHolderHasDied) {
+  const auto hold = [](const std::string& name, const std::string& delay) {
+    Process holder = Start({"lock", name, "--lock-delay", delay, "--ttl", "120s", "--grace", "3s",
+                            "--", "/bin/sh", "-c", "echo holds; exec sleep 3600"});
+    EXPECT_EQ(holder.AwaitOutput("holds"), "holds") << holder.error();
+    return holder;
+  };
+  const auto next = [](const std::string& name, const std::string& wait) {
+    return Run({"lock", name, wait, "--", "/bin/sh", "-c", "echo $LOCKD_PREVIOUS"});
+  };
+  Process for_long = hold("died/long", "1h");
+  Process briefly = hold("died/briefly", "2s");
+  const auto killed = std::chrono::steady_clock::now();
+  for_long.Signal(SIGKILL);
+  briefly.Signal(SIGKILL);
+
+  // One opens by itself, after the grace and the delay.
+  EXPECT_EQ(next("died/briefly", "--wait=60s").output, "disconnected\n");
+  EXPECT_GE(std::chrono::steady_clock::now() - killed, std::chrono::milliseconds(4'500));
+
+  // The other one when an operator says so.
+  EXPECT_TRUE(Eventually([] { return Read("get", "died/long")["status"] == "delayed"; }));
+  const ProcessResult refused = next("died/long", "--try");
+  EXPECT_EQ(refused.exit_status, 124);
+  EXPECT_THAT(refused.error, HasSubstr("died/long is delayed until "));
+  EXPECT_EQ(Run({"unlock", "died/long"}).exit_status, 0);
+  EXPECT_EQ(next("died/long", "--try").output, "disconnected\n");
 }
 
 TEST_F(LockKinds, ExplainShowsWhoWaitsAndForWhom) {
