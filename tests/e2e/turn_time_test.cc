@@ -14,10 +14,12 @@
 //   LOCKD_E2E_LOCKS=4000000 build/release/bin/turn_time_test      for other numbers of locks
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <sys/resource.h>
 
 #include <algorithm>
 #include <cstdint>
 #include <cstdlib>
+#include <deque>
 #include <iostream>
 #include <memory>
 #include <string>
@@ -25,6 +27,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "protocol/frame.h"
+#include "protocol/limits.h"
 #include "tests/e2e/cluster.h"
 #include "tests/e2e/raw_connection.h"
 #include "tests/support/program_path.h"
@@ -41,17 +44,21 @@ uint64_t Locks(uint64_t otherwise) {
   return text == nullptr ? otherwise : std::strtoull(text, nullptr, 10);
 }
 
+pb::OpenSessionRequest OpenRequest(uint64_t number) {
+  pb::OpenSessionRequest request;
+  std::string nonce = absl::StrCat("crowd-", number);
+  nonce.resize(16, '.');
+  request.set_nonce(nonce);
+  request.set_ttl_ms(3'600'000);
+  return request;
+}
+
 // A session that asks for many locks at once. It lives on when its connection is gone.
 class Crowd {
  public:
   Crowd(uint16_t port, uint64_t number) : connection_(port) {
     EXPECT_TRUE(connection_.SendHello());
-    pb::OpenSessionRequest request;
-    std::string nonce = absl::StrCat("crowd-", number);
-    nonce.resize(16, '.');
-    request.set_nonce(nonce);
-    request.set_ttl_ms(3'600'000);
-    EXPECT_TRUE(connection_.SendFrame(Opcode::kOpenSession, 1, request));
+    EXPECT_TRUE(connection_.SendFrame(Opcode::kOpenSession, 1, OpenRequest(number)));
     const auto reply = connection_.ReadMessage<pb::OpenSessionReply>(Opcode::kOpenSession);
     EXPECT_TRUE(reply.has_value());
     session_ = reply ? reply->session_id() : 0;
@@ -77,6 +84,30 @@ class Crowd {
       ASSERT_EQ(frame->header.flags & kFlagError, 0) << "refused";
       ++answered;
     }
+  }
+
+  // Asks for one lock, to wait for it as long as it takes. Returns the first answer.
+  pb::AcquireReply Queue(const std::string& name, pb::LockMode mode) {
+    pb::AcquireRequest request;
+    request.mutable_mutation()->set_session_id(session_);
+    request.mutable_mutation()->set_sequence(++sequence_);
+    request.set_name(name);
+    request.set_mode(mode);
+    request.set_wait_ms(-1);
+    EXPECT_TRUE(connection_.SendFrame(Opcode::kAcquire, 2, request));
+    return connection_.ReadMessage<pb::AcquireReply>(Opcode::kAcquire).value_or(pb::AcquireReply());
+  }
+  bool AwaitGrant() {
+    const auto outcome = connection_.ReadMessage<pb::AcquireOutcome>(Opcode::kAcquireOutcome);
+    return outcome.has_value() && outcome->result() == pb::ACQUIRE_RESULT_GRANTED;
+  }
+  void Release(const std::string& name, uint64_t token) {
+    pb::ReleaseRequest request;
+    request.mutable_mutation()->set_session_id(session_);
+    request.mutable_mutation()->set_sequence(++sequence_);
+    request.set_name(name);
+    request.set_token(token);
+    EXPECT_TRUE(connection_.SendFrame(Opcode::kRelease, 3, request));
   }
 
  private:
@@ -113,6 +144,26 @@ class TurnTime : public ::testing::Test {
           names.push_back(absl::StrCat("orders/eu-west/", i));
         }
         crowd.Acquire(names);
+      }
+    }
+  }
+
+  // Each has an owner id of the greatest length.
+  void OpenSessions(uint64_t sessions) {
+    const uint16_t port = cluster_->client_port(cluster_->WaitForLeader());
+    for (uint64_t first = 0; first < sessions; first += kAtOnce) {
+      RawConnection connection(port);
+      ASSERT_TRUE(connection.SendHello());
+      const uint64_t count = std::min(kAtOnce, sessions - first);
+      std::string burst;
+      for (uint64_t i = 0; i < count; ++i) {
+        pb::OpenSessionRequest request = OpenRequest(++crowds_);
+        request.set_owner_id(std::string(kOwnerIdBytesMax, 'o'));
+        AppendFrame(burst, {.opcode = Opcode::kOpenSession, .request_id = 1}, request);
+      }
+      ASSERT_TRUE(connection.Send(burst));
+      for (uint64_t i = 0; i < count; ++i) {
+        ASSERT_TRUE(connection.ReadMessage<pb::OpenSessionReply>(Opcode::kOpenSession));
       }
     }
   }
@@ -174,6 +225,46 @@ TEST_F(TurnTime, AMillionLocksAreListedPageByPageInBoundedMemory) {
       {"-c", R"(ulimit -d 65536; "$0" list --timeout 30s --endpoints "$1" | tail -n +2 | wc -l)",
        testing::ProgramPath("lockctl"), cluster_->endpoints()});
   EXPECT_EQ(listed.output, absl::StrCat(locks, "\n")) << listed.error;
+}
+
+// All records at once would take more than 37 MB, and it is given 32 MiB.
+TEST_F(TurnTime, ManySessionsAreListedPageByPageInBoundedMemory) {
+  constexpr uint64_t kSessions = 100'000;
+  Start(1);
+  ASSERT_NO_FATAL_FAILURE(OpenSessions(kSessions));
+  const testing::ProcessResult listed = testing::RunProcess(
+      "/bin/sh",
+      {"-c",
+       R"(ulimit -d 32768; "$0" sessions --timeout 30s --endpoints "$1" | tail -n +2 | wc -l)",
+       testing::ProgramPath("lockctl"), cluster_->endpoints()});
+  EXPECT_EQ(listed.output, absl::StrCat(kSessions, "\n")) << listed.error;
+}
+
+// Each reader has a session and a connection of its own, so each grant is a write to a socket.
+TEST_F(TurnTime, IsShortWhenOneReleaseGrantsAThousandReaders) {
+  constexpr int kReaders = 1'000;
+  rlimit descriptors{};
+  ASSERT_EQ(getrlimit(RLIMIT_NOFILE, &descriptors), 0);
+  descriptors.rlim_cur = descriptors.rlim_max;
+  ASSERT_EQ(setrlimit(RLIMIT_NOFILE, &descriptors), 0);
+  uint64_t shortest = UINT64_MAX;
+  for (int i = 0; i < kTries && shortest > kTurnCpuUsMax; ++i) {
+    Start(1);
+    const uint16_t port = cluster_->client_port(cluster_->WaitForLeader());
+    Crowd writer(port, ++crowds_);
+    const pb::AcquireReply held = writer.Queue("table", pb::LOCK_MODE_EXCLUSIVE);
+    ASSERT_EQ(held.result(), pb::ACQUIRE_RESULT_GRANTED);
+    std::deque<Crowd> readers;
+    for (int reader = 0; reader < kReaders; ++reader) {
+      ASSERT_EQ(readers.emplace_back(port, ++crowds_).Queue("table", pb::LOCK_MODE_SHARED).result(),
+                pb::ACQUIRE_RESULT_QUEUED);
+    }
+    (void)Report(0, "before the release");
+    writer.Release("table", held.grant().token());
+    for (Crowd& reader : readers) ASSERT_TRUE(reader.AwaitGrant());
+    shortest = std::min(shortest, Report(0, "one release grants 1,000 readers"));
+  }
+  EXPECT_LE(shortest, kTurnCpuUsMax);
 }
 
 // The log that the follower has missed goes through the leader's loop, and its own.
