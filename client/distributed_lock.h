@@ -174,9 +174,9 @@ class DistributedLock {
           boost::asio::io_context& context = internal::ContextOf(*hold);
           const boost::asio::cancellation_slot slot =
               boost::asio::get_associated_cancellation_slot(handler);
-          internal::SetHoldValue(
-              *hold, std::move(new_value), slot,
-              internal::MakeCompletion<SetValueStatus>(std::move(handler), context));
+          internal::Completion<SetValueStatus> done =
+              internal::MakeCompletion<SetValueStatus>(std::move(handler), context);
+          internal::SetHoldValue(*hold, std::move(new_value), slot, std::move(done));
         },
         token, hold_, std::move(value));
   }

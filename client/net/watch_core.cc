@@ -17,10 +17,10 @@ using std::chrono::milliseconds;
 
 // ---- The core
 
-WatchCore::WatchCore(std::shared_ptr<ClientShared> shared, const WatchOptions& options)
+WatchCore::WatchCore(std::shared_ptr<ClientShared> shared, WatchOptions options)
     : shared_(std::move(shared)),
-      options_(options),
-      progress_(options, shared_->options.endpoints.size()),
+      options_(std::move(options)),
+      progress_(options_, shared_->options.endpoints.size()),
       confirmed_at_(Clock::now()) {}
 
 asio::awaitable<absl::StatusOr<LockEvent>> WatchCore::Next(
@@ -143,10 +143,10 @@ void WatchCore::Stop() {
 
 // ---- Handles
 
-WatchOwner::WatchOwner(std::shared_ptr<ClientShared> shared, const WatchOptions& options)
+WatchOwner::WatchOwner(std::shared_ptr<ClientShared> shared, WatchOptions options)
     : anchor_(shared->anchor.lock()),
       shared_(std::move(shared)),
-      core_(std::make_shared<WatchCore>(shared_, options)) {}
+      core_(std::make_shared<WatchCore>(shared_, std::move(options))) {}
 
 WatchOwner::~WatchOwner() {
   if (IsInherited()) {

@@ -28,7 +28,7 @@ class WatchCore {
   // vanished without closing its connections is left this long after, at the latest.
   static constexpr std::chrono::milliseconds kNewsWait{10'000};
 
-  WatchCore(std::shared_ptr<ClientShared> shared, const WatchOptions& options);
+  WatchCore(std::shared_ptr<ClientShared> shared, WatchOptions options);
 
   // One at a time.
   boost::asio::awaitable<absl::StatusOr<LockEvent>> Next(
@@ -66,7 +66,7 @@ class WatchCore {
 // What handles hold. Threading: any.
 class WatchOwner {
  public:
-  WatchOwner(std::shared_ptr<ClientShared> shared, const WatchOptions& options);
+  WatchOwner(std::shared_ptr<ClientShared> shared, WatchOptions options);
   ~WatchOwner();
   WatchOwner(const WatchOwner&) = delete;
   WatchOwner& operator=(const WatchOwner&) = delete;

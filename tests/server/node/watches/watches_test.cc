@@ -201,6 +201,7 @@ TEST_F(WatchesTest, AnEntryThatDoesNotFitAnyMoreIsInTheNextReply) {
 TEST_F(WatchesTest, AnEntryThatIsTooLongForAReplyComesInParts) {
   const std::string value(4'000, 'v');
   std::vector<std::string> names;
+  names.reserve(40);
   for (int i = 0; i < 40; ++i) names.emplace_back(i % 2 == 0 ? "a" : "b");
   Apply({"a"});
   Apply(names, value);
