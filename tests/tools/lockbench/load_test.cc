@@ -1,0 +1,85 @@
+// What lockbench asks for, and when: keys, modes and the schedule of the open loop.
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <chrono>
+#include <cmath>
+#include <set>
+#include <vector>
+
+#include "tools/lockbench/load/schedule.h"
+#include "tools/lockbench/load/zipf.h"
+
+namespace lockd::lockbench {
+namespace {
+
+using namespace std::chrono_literals;  // NOLINT(google-build-using-namespace)
+
+TEST(Schedule, CyclesAreDueAtEvenSteps) {
+  Schedule schedule(100, 1s);
+  EXPECT_EQ(schedule.Take(0ms), 0ms);
+  EXPECT_EQ(schedule.Take(10ms - 1ns), std::nullopt);
+  EXPECT_EQ(schedule.next(), 10ms);
+  EXPECT_EQ(schedule.Take(10ms), 10ms);
+}
+
+TEST(Schedule, AStallDoesNotMoveTheTimesAtWhichCyclesWereDue) {
+  Schedule schedule(100, 1s);
+  for (const auto due : {0ms, 10ms, 20ms, 30ms}) EXPECT_EQ(schedule.Take(35ms), due);
+  EXPECT_EQ(schedule.Take(35ms), std::nullopt);
+  EXPECT_EQ(schedule.CountsAt(35ms).dropped, 0u);
+}
+
+TEST(Schedule, DropsWhatHasWaitedLongerThanTheBacklog) {
+  Schedule schedule(100, 50ms);
+  EXPECT_EQ(schedule.CountsAt(50ms).dropped, 0u);
+  EXPECT_EQ(schedule.CountsAt(100ms).dropped, 5u) << "though nobody has come to take one";
+  EXPECT_EQ(schedule.Take(100ms), 50ms);
+  EXPECT_EQ(schedule.CountsAt(100ms).dropped, 5u);
+  EXPECT_EQ(schedule.CountsAt(100ms).due, 11u);
+}
+
+TEST(Schedule, DoesNotDriftWhenStepsAreNoWholeNanoseconds) {
+  Schedule schedule(7, 1s);
+  for (uint64_t taken = 0; taken < 7'000; ++taken) {
+    const Schedule::Time next = schedule.next();
+    ASSERT_EQ(schedule.CountsAt(next - 1ns).due, taken);
+    ASSERT_EQ(schedule.Take(next), next);
+  }
+  EXPECT_EQ(schedule.next(), 1'000s);
+}
+
+TEST(Schedule, LastsForADayAtTheHighestRate) {
+  Schedule schedule(10'000'000, 1s);
+  EXPECT_EQ(schedule.Take(24h), 24h - 1s);
+  EXPECT_EQ(schedule.CountsAt(24h).due, 864'000'000'001u);
+}
+
+TEST(Zipf, EachKeyComesAsOftenAsItsWeightSays) {
+  constexpr uint64_t kKeys = 20;
+  constexpr int kDraws = 200'000;
+  for (const double exponent : {0.01, 0.5, 0.99, 1.0, 1.000001, 2.0, 4.0}) {
+    const Zipf zipf(kKeys, exponent);
+    Random random(1);
+    std::vector<double> counts(kKeys);
+    for (int i = 0; i < kDraws; ++i) ++counts.at(zipf.Draw(random));
+    const auto weight = [&](uint64_t key) { return std::pow(key + 1, -exponent); };
+    double total = 0;
+    for (uint64_t key = 0; key < kKeys; ++key) total += weight(key);
+    for (uint64_t key = 0; key < kKeys; ++key) {
+      const double expected = kDraws * weight(key) / total;
+      EXPECT_NEAR(counts[key], expected, 4 * std::sqrt(expected) + 1) << exponent << " " << key;
+    }
+  }
+}
+
+TEST(Zipf, ReachesTheTailOfMillionsOfKeys) {
+  const Zipf zipf(10'000'000, 1);
+  Random random(1);
+  int in_upper_half = 0;
+  for (int i = 0; i < 100'000; ++i) in_upper_half += zipf.Draw(random) >= 5'000'000 ? 1 : 0;
+  EXPECT_NEAR(in_upper_half, 4'152, 250);  // ln 2 of ln 10,000,000 + 0.577
+}
+
+}  // namespace
+}  // namespace lockd::lockbench

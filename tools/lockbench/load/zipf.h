@@ -1,0 +1,36 @@
+// Zipf: draws key k of 0..keys-1 with a probability in proportion to 1 / (k + 1)^exponent.
+//
+// By rejection-inversion (Hoermann and Derflinger, 1996): exact, without a table, and about one
+// try for each draw whatever the number of keys.
+//
+// Threading: pure value.
+#ifndef LOCKD_TOOLS_LOCKBENCH_LOAD_ZIPF_H_
+#define LOCKD_TOOLS_LOCKBENCH_LOAD_ZIPF_H_
+
+#include <cstdint>
+
+#include "protocol/base/random.h"
+
+namespace lockd::lockbench {
+
+class Zipf {
+ public:
+  Zipf(uint64_t keys, double exponent);  // at least 1; above 0
+
+  [[nodiscard]] uint64_t Draw(Random& random) const;
+
+ private:
+  [[nodiscard]] double Weight(double rank) const;
+  // The area under Weight from 1 to `rank`, and its inverse.
+  [[nodiscard]] double Area(double rank) const;
+  [[nodiscard]] double RankAt(double area) const;
+
+  double keys_;
+  double exponent_;
+  double area_from_;
+  double area_to_;
+};
+
+}  // namespace lockd::lockbench
+
+#endif  // LOCKD_TOOLS_LOCKBENCH_LOAD_ZIPF_H_
