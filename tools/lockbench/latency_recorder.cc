@@ -2,11 +2,14 @@
 
 #include <algorithm>
 #include <array>
+#include <utility>
 
 namespace lockd::lockbench {
 
+// Only as far as there are samples: a timeline clears its recorder while the load runs.
 void LatencyRecorder::Clear() {
-  std::fill(counts_.begin(), counts_.end(), 0);
+  uint64_t left = count_ - long_us_.size();
+  for (size_t us = 0; left > 0; ++us) left -= std::exchange(counts_[us], 0);
   long_us_.clear();
   count_ = 0;
 }

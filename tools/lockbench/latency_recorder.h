@@ -40,6 +40,11 @@ class LatencyRecorder {
       long_us_.push_back(us);
     }
   }
+  // So many latencies below one microsecond.
+  void RecordZeros(uint64_t count) {
+    counts_[0] += count;
+    count_ += count;
+  }
   void Clear();
 
   [[nodiscard]] uint64_t count() const { return count_; }

@@ -1,0 +1,49 @@
+// NodeChanges: turns the answers of nodes, and their silence, into events for a timeline.
+//
+// Threading: pure value.
+#ifndef LOCKD_TOOLS_LOCKBENCH_MEASURE_NODE_CHANGES_H_
+#define LOCKD_TOOLS_LOCKBENCH_MEASURE_NODE_CHANGES_H_
+
+#include <cstdint>
+#include <map>
+#include <vector>
+
+#include "client/records.h"
+#include "protocol/base/ids.h"
+
+namespace lockd::lockbench {
+
+struct NodeEvent {
+  enum class Kind : uint8_t {
+    kFirstLeader,  // the first one that is heard of
+    kNewLeader,    // of a later term; it may be the same node
+    kSilent,
+    kBack,       // it answers again
+    kRestarted,  // it answers, and is another process than before
+  };
+
+  Kind kind = Kind::kSilent;
+  NodeId node_id;
+  uint64_t term = 0;  // of a leader
+
+  friend bool operator==(const NodeEvent&, const NodeEvent&) = default;
+};
+
+class NodeChanges {
+ public:
+  [[nodiscard]] std::vector<NodeEvent> Answered(const NodeStatus& status);
+  [[nodiscard]] std::vector<NodeEvent> DidNotAnswer(NodeId node_id);  // zero: unknown
+
+ private:
+  struct Node {
+    bool is_silent = false;
+    uint64_t process_cpu_us = 0;
+  };
+
+  std::map<NodeId, Node> nodes_;
+  uint64_t leader_term_ = 0;
+};
+
+}  // namespace lockd::lockbench
+
+#endif  // LOCKD_TOOLS_LOCKBENCH_MEASURE_NODE_CHANGES_H_
