@@ -13,7 +13,8 @@ lockd_test(sim_tool_test LABEL unit
   SOURCES sim/seed_ledger_test.cc sim/shrink_test.cc sim/totals_test.cc
   DEPS lockd_sim_tool)
 
-lockd_test(lockbench_test LABEL unit SOURCES lockbench/load_test.cc lockbench/lockbench_test.cc lockbench/measure_test.cc
+lockd_test(lockbench_test LABEL unit
+  SOURCES lockbench/load_test.cc lockbench/lockbench_test.cc lockbench/measure_test.cc
   DEPS lockd_lockbench)
 
 lockd_test(output_test LABEL unit SOURCES output_test.cc DEPS lockd_test_process)

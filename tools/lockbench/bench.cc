@@ -2,15 +2,16 @@
 
 #include <sys/random.h>
 #include <sys/resource.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <boost/asio/io_context.hpp>
+#include <boost/asio/post.hpp>
 #include <boost/asio/signal_set.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <chrono>
 #include <csignal>
 #include <iostream>
+#include <memory>
 #include <nlohmann/json.hpp>
 #include <optional>
 #include <string>
@@ -21,10 +22,17 @@
 #include "absl/strings/str_join.h"
 #include "client/client.h"
 #include "protocol/base/check.h"
+#include "protocol/base/exit_status.h"
 #include "protocol/base/text.h"
 #include "tools/cli/cluster_status.h"
-#include "tools/lockbench/held_locks.h"
-#include "tools/lockbench/load.h"
+#include "tools/lockbench/descriptors.h"
+#include "tools/lockbench/load/cached_load.h"
+#include "tools/lockbench/load/cycle_load.h"
+#include "tools/lockbench/load/held_locks.h"
+#include "tools/lockbench/measure/loop_lag.h"
+#include "tools/lockbench/measure/meter.h"
+#include "tools/lockbench/measure/node_poll.h"
+#include "tools/lockbench/progress.h"
 #include "tools/lockbench/report.h"
 #include "tools/lockbench/server_cost.h"
 
@@ -91,7 +99,6 @@ class Bench {
   void EndMeasurement();
   void Close();
   void Report();
-  void ShowProgress(Clock::time_point now);
   // Steps of `timer_`; replaces the one before.
   void At(Clock::time_point time, void (Bench::*step)());
 
@@ -101,19 +108,20 @@ class Bench {
   asio::signal_set signals_;
   asio::steady_timer timer_;
   HeldLocks held_;
-  Load load_;
+  Meter meter_;
+  Progress progress_;
+  LoopLag loop_lag_;
+  std::optional<NodePoll> node_poll_;
+  std::unique_ptr<Load> load_;
 
   Phase phase_ = Phase::kOpening;
   Clock::time_point measured_from_;
-  Clock::time_point last_tick_;
-  uint64_t cycles_at_last_tick_ = 0;
   double cpu_s_from_ = 0;
   ClusterLook before_;
   Measurement measurement_;
   Clock::time_point snapshots_from_;
   size_t snapshots_due_ = 0;
   bool has_taken_snapshots_ = false;
-  const bool shows_on_terminal_ = isatty(STDERR_FILENO) == 1;
   int exit_status_ = kExitUnavailable;
 };
 
@@ -128,11 +136,20 @@ Bench::Bench(const Arguments& arguments)
       signals_(context_, SIGINT, SIGTERM),
       timer_(context_),
       held_(client_, arguments.held, MakePrefix(DrawSeed())),
-      load_(context_, client_, arguments, MakePrefix(DrawSeed()), DrawSeed()) {}
+      meter_(arguments),
+      progress_(arguments, meter_),
+      loop_lag_(context_) {
+  const std::string prefix = MakePrefix(DrawSeed());
+  if (arguments.workload == Workload::kCached) {
+    load_ = std::make_unique<CachedLoad>(context_, arguments, meter_, prefix, DrawSeed());
+  } else {
+    load_ = std::make_unique<CycleLoad>(context_, client_, arguments, meter_, prefix, DrawSeed());
+  }
+}
 
 int Bench::Run() {
   WaitForSignal();
-  load_.Open([this](const absl::Status& status) { OnOpened(status); });
+  load_->Open([this](const absl::Status& status) { OnOpened(status); });
   context_.run();
   return exit_status_;
 }
@@ -197,16 +214,14 @@ void Bench::OnOpened(const absl::Status& status) {
 
 void Bench::ShowHeld() {
   if (phase_ != Phase::kHolding) return;
-  std::cerr << absl::StrFormat("%s%d of %d locks are held", shows_on_terminal_ ? "\r" : "",
-                               held_.acquired(), arguments_.held)
-            << (shows_on_terminal_ ? "   " : "\n") << std::flush;
+  progress_.ShowHeld(held_.acquired());
   At(Clock::now() + seconds(1), &Bench::ShowHeld);
 }
 
 void Bench::OnHeld(const absl::Status& status) {
   if (Failed(status)) return;
   phase_ = Phase::kWarmingUp;
-  load_.Start();
+  load_->Start();
   At(Clock::now() + arguments_.warmup, &Bench::BeginMeasurement);
 }
 
@@ -215,20 +230,26 @@ void Bench::BeginMeasurement() {
   phase_ = Phase::kMeasuring;
   cli::CollectStatus(client_, {.stale = true, .timeout = kLookTimeout},
                      [this](std::vector<cli::NodeReport> nodes) {
-                       before_ = {std::move(nodes), load_.cycles()};
+                       before_ = {std::move(nodes), meter_.cycles()};
                      });
   cpu_s_from_ = ProcessCpuSeconds();
   measured_from_ = Clock::now();
-  last_tick_ = measured_from_;
-  cycles_at_last_tick_ = load_.cycles();
-  load_.Measure();
+  meter_.Begin(measured_from_);
+  progress_.Begin(measured_from_);
+  load_->RestartSchedule(measured_from_);
+  loop_lag_.Start();
+  if (arguments_.timeline) {
+    node_poll_.emplace(arguments_.client, [this](const NodeEvent& event) {
+      asio::post(context_, [this, event] { meter_.Note(Clock::now(), event); });
+    });
+  }
   At(measured_from_ + seconds(1), &Bench::Tick);
 }
 
 void Bench::Tick() {
   if (phase_ != Phase::kMeasuring) return;  // a signal was faster
   const Clock::time_point now = Clock::now();
-  ShowProgress(now);
+  progress_.Show(now);
   const Clock::time_point end = measured_from_ + seconds(arguments_.seconds);
   if (arguments_.snapshot && !has_taken_snapshots_ && !before_.nodes.empty() &&
       now - measured_from_ >= seconds(arguments_.seconds) / 2) {
@@ -238,18 +259,15 @@ void Bench::Tick() {
     EndMeasurement();
     return;
   }
-  Clock::time_point next = last_tick_ + seconds(1);
-  while (next <= now) next += seconds(1);
-  last_tick_ = now;
-  cycles_at_last_tick_ = load_.cycles();
-  At(snapshots_due_ == 0 ? std::min(next, end) : next, &Bench::Tick);
+  if (now >= end) meter_.Prolong(seconds(1));  // for the snapshots
+  At(measured_from_ + std::chrono::floor<seconds>(now - measured_from_) + seconds(1), &Bench::Tick);
 }
 
 void Bench::TakeSnapshots() {
   has_taken_snapshots_ = true;
   measurement_.snapshot.emplace();
   snapshots_from_ = Clock::now();
-  load_.set_is_in_snapshot(true);
+  meter_.set_is_in_snapshot(true);
   snapshots_due_ = before_.nodes.size();
   for (const cli::NodeReport& node : before_.nodes) {
     client_.TakeSnapshot(
@@ -263,35 +281,28 @@ void Bench::OnSnapshot(const absl::StatusOr<SnapshotRecord>& snapshot) {
   if (!snapshot.ok()) {
     std::cerr << "lockbench: no snapshot: " << EscapeName(snapshot.status().message()) << '\n';
     snapshots_due_ = 0;
-    load_.set_is_in_snapshot(false);
+    meter_.set_is_in_snapshot(false);
     measurement_.snapshot.reset();
     return;
   }
   measurement_.snapshot->bytes = std::max(measurement_.snapshot->bytes, snapshot->bytes);
   if (--snapshots_due_ > 0) return;
-  load_.set_is_in_snapshot(false);
+  meter_.set_is_in_snapshot(false);
   measurement_.snapshot->elapsed_s =
       std::chrono::duration<double>(Clock::now() - snapshots_from_).count();
-}
-
-void Bench::ShowProgress(Clock::time_point now) {
-  const std::chrono::duration<double> since_tick = now - last_tick_;
-  const std::chrono::duration<double> since_begin = now - measured_from_;
-  const auto cycles = static_cast<double>(load_.cycles() - cycles_at_last_tick_);
-  std::cerr << absl::StrFormat("%s%4.0f s of %d: %.0f cycles/s, %d errors",
-                               shows_on_terminal_ ? "\r" : "", since_begin.count(),
-                               arguments_.seconds, cycles / since_tick.count(), load_.errors())
-            << (shows_on_terminal_ ? "   " : "\n") << std::flush;
 }
 
 void Bench::EndMeasurement() {
   phase_ = Phase::kEnding;
   timer_.cancel();
-  load_.StopMeasuring();
-  measurement_.elapsed_s = std::chrono::duration<double>(Clock::now() - measured_from_).count();
+  const Clock::time_point now = Clock::now();
+  meter_.End(now);
+  node_poll_.reset();
+  measurement_.client_lag = loop_lag_.Stop();
+  measurement_.elapsed_s = std::chrono::duration<double>(now - measured_from_).count();
   measurement_.client_cpu_s = ProcessCpuSeconds() - cpu_s_from_;
-  measurement_.errors = load_.errors();
-  if (shows_on_terminal_) std::cerr << '\n';
+  measurement_.schedule = load_->ScheduleCountsAt(now);
+  progress_.End(now);
   if (arguments_.snapshot && (!has_taken_snapshots_ || snapshots_due_ > 0)) {
     std::cerr << "lockbench: no snapshot: the measurement ended before the nodes had one\n";
     measurement_.snapshot.reset();
@@ -299,7 +310,7 @@ void Bench::EndMeasurement() {
   cli::CollectStatus(
       client_, {.stale = true, .timeout = kLookTimeout},
       [this](std::vector<cli::NodeReport> nodes) {
-        measurement_.server = ComputeServerCost(before_, {std::move(nodes), load_.cycles()});
+        measurement_.server = ComputeServerCost(before_, {std::move(nodes), meter_.cycles()});
         Close();
       });
 }
@@ -307,27 +318,29 @@ void Bench::EndMeasurement() {
 void Bench::Close() {
   phase_ = Phase::kClosing;
   At(Clock::now() + kCloseTimeout, &Bench::Report);
-  load_.Stop([this] { held_.Close([this] { Report(); }); });
+  load_->Stop([this] { held_.Close([this] { Report(); }); });
 }
 
 void Bench::Report() {
   if (phase_ == Phase::kDone) return;
   phase_ = Phase::kDone;
   context_.stop();
-  measurement_.acquire = load_.usual().acquire.Summarize();
-  measurement_.release = load_.usual().release.Summarize();
-  if (measurement_.snapshot.has_value()) {
-    measurement_.snapshot->acquire = load_.in_snapshot().acquire.Summarize();
-    measurement_.snapshot->release = load_.in_snapshot().release.Summarize();
-  }
+  meter_.Summarize(&measurement_);
   if (arguments_.json) {
     std::cout << ToJson(arguments_, measurement_).dump() << '\n';
+    if (arguments_.rate > 0 && !WasRateKept(arguments_, measurement_)) {
+      std::cerr << "lockbench: " << RateVerdict(arguments_, measurement_);
+    }
   } else {
     std::cout << ToText(arguments_, measurement_);
   }
-  if (measurement_.release.count > 0) {
+  if (measurement_.two_owners > 0) {
+    exit_status_ = kExitTestFailed;
+    std::cerr << "lockbench: a lock had two owners at once, " << measurement_.two_owners
+              << " times; unless an operator ended its holds with --now, this is a bug in lockd\n";
+  } else if (measurement_.release.count > 0) {
     exit_status_ = kExitOk;
-  } else if (!Failed(load_.denial())) {
+  } else if (!Failed(meter_.denial())) {
     std::cerr << "lockbench: not one cycle was completed (lockctl status shows the nodes)\n";
   }
 }
@@ -335,6 +348,14 @@ void Bench::Report() {
 }  // namespace
 
 int RunBench(const Arguments& arguments) {
+  rlimit descriptors{};
+  if (getrlimit(RLIMIT_NOFILE, &descriptors) == 0) {
+    const std::string missing = CheckDescriptors(arguments, descriptors.rlim_cur);
+    if (!missing.empty()) {
+      std::cerr << "lockbench: " << missing << '\n';
+      return kExitUsage;
+    }
+  }
   Bench bench(arguments);
   return bench.Run();
 }

@@ -4,7 +4,7 @@
 #ifndef LOCKD_TOOLS_LOCKBENCH_BENCH_H_
 #define LOCKD_TOOLS_LOCKBENCH_BENCH_H_
 
-#include "tools/lockbench/command_line.h"
+#include "tools/lockbench/arguments.h"
 
 namespace lockd::lockbench {
 

@@ -7,6 +7,7 @@
 #include <set>
 #include <vector>
 
+#include "tools/lockbench/load/key_chooser.h"
 #include "tools/lockbench/load/schedule.h"
 #include "tools/lockbench/load/zipf.h"
 
@@ -79,6 +80,43 @@ TEST(Zipf, ReachesTheTailOfMillionsOfKeys) {
   int in_upper_half = 0;
   for (int i = 0; i < 100'000; ++i) in_upper_half += zipf.Draw(random) >= 5'000'000 ? 1 : 0;
   EXPECT_NEAR(in_upper_half, 4'152, 250);  // ln 2 of ln 10,000,000 + 0.577
+}
+
+TEST(KeyChooser, UncontendedClientsUseAllKeysAndShareNone) {
+  Arguments arguments;
+  arguments.in_flight = 3;
+  arguments.keys = 10;
+  KeyChooser chooser(arguments, 1);
+  std::vector<std::set<uint64_t>> seen(3);
+  for (uint32_t i = 0; i < 300; ++i) {
+    std::vector<uint64_t> keys(3);
+    chooser.DrawKeys(i % 3, keys);
+    ASSERT_EQ(std::set(keys.begin(), keys.end()).size(), 3u);
+    seen[i % 3].insert(keys.begin(), keys.end());
+  }
+  EXPECT_EQ(seen, (std::vector<std::set<uint64_t>>{{0, 3, 6, 9}, {1, 4, 7}, {2, 5, 8}}));
+}
+
+TEST(KeyChooser, KeysOfARequestDifferHoweverSteepTheCurve) {
+  Arguments arguments;
+  arguments.workload = Workload::kContended;
+  arguments.keys = 128;
+  arguments.zipf = 4;
+  std::vector<uint64_t> keys(128);
+  KeyChooser(arguments, 1).DrawKeys(0, keys);
+  EXPECT_EQ(std::set(keys.begin(), keys.end()).size(), 128u);
+  EXPECT_THAT(keys, ::testing::Each(::testing::Lt(128u)));
+}
+
+TEST(KeyChooser, ReadersHaveTheirShare) {
+  for (const uint64_t percent : {0u, 90u, 100u}) {
+    Arguments arguments;
+    arguments.readers_percent = percent;
+    KeyChooser chooser(arguments, 1);
+    double reads = 0;
+    for (int i = 0; i < 10'000; ++i) reads += chooser.DrawMode() == LockMode::kShared ? 1 : 0;
+    EXPECT_NEAR(reads, static_cast<double>(percent * 100), percent == 90 ? 100 : 0);
+  }
 }
 
 }  // namespace

@@ -10,7 +10,10 @@
 #include <variant>
 #include <vector>
 
+#include "absl/strings/match.h"
+#include "absl/strings/str_split.h"
 #include "tools/lockbench/command_line.h"
+#include "tools/lockbench/descriptors.h"
 #include "tools/lockbench/latency_recorder.h"
 #include "tools/lockbench/report.h"
 #include "tools/lockbench/server_cost.h"
@@ -20,6 +23,7 @@ namespace {
 
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
+using ::testing::Not;
 using Json = nlohmann::ordered_json;
 
 // ---- Options
@@ -27,6 +31,7 @@ using Json = nlohmann::ordered_json;
 ParsedCommandLine ParseWords(std::vector<std::string> words) {
   words.insert(words.begin(), "lockbench");
   std::vector<const char*> argv;
+  argv.reserve(words.size());
   for (const std::string& word : words) argv.push_back(word.c_str());
   return ParseCommandLine(static_cast<int>(argv.size()), argv.data());
 }
@@ -65,6 +70,34 @@ TEST(LockbenchCommandLine, TakesAllOptions) {
   EXPECT_EQ(all.client.client_name, "lockbench");
 }
 
+TEST(LockbenchCommandLine, DefaultsFollowTheKindOfLoad) {
+  EXPECT_EQ(Parsed({"--rate", "10"}).in_flight, 1'024u);
+  EXPECT_EQ(Parsed({"--rate", "10", "--connections", "5000"}).in_flight, 5'000u);
+  EXPECT_EQ(Parsed({"--connections", "5000"}).in_flight, 64u);
+  EXPECT_EQ(Parsed({"--zipf", "0.99"}).workload, Workload::kContended);
+  EXPECT_EQ(Parsed({"--zipf", "0.99"}).keys, 1'000u);
+  EXPECT_EQ(Parsed({"--readers", "90"}).workload, Workload::kContended);
+  EXPECT_EQ(Parsed({"--locks-per-request", "128"}).keys, 64 * 128u);
+  EXPECT_TRUE(Parsed({"--interval", "100ms"}).timeline);
+  EXPECT_EQ(Parsed({"--workload", "cached"}).in_flight, 1u);
+  EXPECT_EQ(Parsed({"--workload", "cached", "--connections", "3"}).in_flight, 3u);
+  EXPECT_EQ(Parsed({"--workload", "cached", "--in-flight", "3"}).connections, 1u);
+}
+
+TEST(LockbenchCommandLine, TakesEveryExampleOfItsHelp) {
+  const std::string help = std::get<cli::Ending>(ParseWords({"--help"})).text;
+  int examples = 0;
+  for (const absl::string_view line : absl::StrSplit(help, '\n')) {
+    if (!absl::StartsWith(line, "  lockbench --")) continue;
+    const std::vector<std::string> columns = absl::StrSplit(line, "  ");
+    const std::vector<std::string> words = absl::StrSplit(columns[1], ' ');
+    Parsed({words.begin() + 1, words.end()});
+    ++examples;
+  }
+  EXPECT_GE(examples, 10);
+  EXPECT_THAT(help, HasSubstr("lockbench compare --help"));
+}
+
 TEST(LockbenchCommandLine, MistakesAreExplainedInOneLine) {
   struct Row {
     std::vector<std::string> words;
@@ -80,6 +113,24 @@ TEST(LockbenchCommandLine, MistakesAreExplainedInOneLine) {
       {{"--held", "20000000"}, {"--held", "0..10000000"}},
       {{"--endpoints", "a"}, {"--endpoints", "\"a\""}},
       {{"extra"}, {"extra", "lockbench --help"}},
+      {{"--rate", "0"}, {"--rate", "1..10000000"}},
+      {{"--zipf", "nan"}, {"--zipf", "\"nan\"", "0.01..4"}},
+      {{"--zipf", "5"}, {"--zipf", "0.01..4"}},
+      {{"--readers", "101"}, {"--readers", "0..100"}},
+      {{"--locks-per-request", "129"}, {"--locks-per-request", "1..128"}},
+      // Flags that contradict each other.
+      {{"--backlog", "1s"}, {"--backlog needs --rate"}},
+      {{"--zipf", "1", "--workload", "uncontended"}, {"--zipf", "uncontended"}},
+      {{"--readers", "5", "--workload", "uncontended"}, {"--readers", "uncontended"}},
+      {{"--zipf", "1", "--keys", "1"}, {"--zipf", "--keys"}},
+      {{"--locks-per-request", "4", "--keys", "255"}, {"--keys", "256.."}},
+      {{"--locks-per-request", "4", "--keys", "3", "--workload", "contended"}, {"--keys", "4.."}},
+      {{"--workload", "cached", "--rate", "5"}, {"--rate", "cached"}},
+      {{"--workload", "cached", "--timeline"}, {"--timeline", "cached"}},
+      {{"--workload", "cached", "--in-flight", "257"}, {"--in-flight", "1..256"}},
+      {{"--workload", "cached", "--keys", "1001"}, {"--keys", "1..1000"}},
+      {{"--hold", "2s", "--seconds", "2"}, {"--hold", "--seconds"}},
+      {{"--interval", "10ms", "--seconds", "3600"}, {"--interval", "36ms or more"}},
   };
   for (const Row& row : rows) {
     SCOPED_TRACE(::testing::PrintToString(row.words));
@@ -90,6 +141,13 @@ TEST(LockbenchCommandLine, MistakesAreExplainedInOneLine) {
     EXPECT_EQ(std::count(ending->text.begin(), ending->text.end(), '\n'), 1) << ending->text;
     for (const std::string& said : row.said) EXPECT_THAT(ending->text, HasSubstr(said));
   }
+}
+
+TEST(LockbenchDescriptors, TheNumberOfConnectionsThatIsAdvisedFits) {
+  EXPECT_THAT(CheckDescriptors(Parsed({"--connections", "5000", "--endpoints", "a:1"}), 1'024),
+              HasSubstr("may open 1024; raise the hard limit (ulimit -Hn), or use at most 993"));
+  EXPECT_EQ(CheckDescriptors(Parsed({"--connections", "993", "--endpoints", "a:1"}), 1'024), "");
+  EXPECT_NE(CheckDescriptors(Parsed({"--connections", "994", "--endpoints", "a:1"}), 1'024), "");
 }
 
 // ---- Percentiles
@@ -241,6 +299,79 @@ TEST(LockbenchReport, CountsWhatEndedInASnapshotAndShowsItByItself) {
   EXPECT_EQ(json["snapshot"]["release_us"]["p99"], 34);
   EXPECT_EQ(json["snapshot"]["content_bytes"], 3 << 20);
   EXPECT_THAT(ToText(Parsed({}), measurement), HasSubstr("a snapshot of 3 MiB, in 1.5 s"));
+}
+
+TEST(LockbenchReport, LeavesOutWhatTheWorkloadDoesNotHave) {
+  const Json json = ToJson(Parsed({}), Measurement{});
+  for (const char* key : {"zipf", "first_error", "two_owners", "hand_over_us", "read_acquire_us",
+                          "write_acquire_us", "cached_grants", "open_loop", "timeline"}) {
+    EXPECT_TRUE(json.at(key).is_null()) << key;
+  }
+  EXPECT_THAT(ToText(Parsed({}), Measurement{}), Not(HasSubstr("hand-over")));
+}
+
+TEST(LockbenchReport, SaysWhenLockbenchItselfWasLate) {
+  Measurement measurement;
+  measurement.client_lag = std::chrono::milliseconds(99);
+  EXPECT_THAT(ToText(Parsed({}), measurement), Not(HasSubstr("late")));
+  measurement.client_lag = std::chrono::milliseconds(640);
+  EXPECT_THAT(ToText(Parsed({}), measurement), HasSubstr("itself was up to 640 ms late"));
+  EXPECT_EQ(ToJson(Parsed({}), measurement)["client_longest_lag_us"], 640'000);
+}
+
+TEST(LockbenchReport, SaysWhetherTheRateWasKept) {
+  struct Row {
+    uint64_t completed;
+    uint64_t dropped;
+    uint64_t errors;
+    bool is_kept;
+    uint64_t unfinished;
+  };
+  const std::vector<Row> rows = {
+      {10'000, 0, 0, true, 0},      //
+      {9'950, 0, 0, true, 50},      // under way at the end
+      {9'800, 0, 0, false, 200},    // falling behind, though nothing is dropped yet
+      {9'999, 1, 0, false, 0},      //
+      {5'000, 0, 5'000, false, 0},  // failures are no work done
+  };
+  const Arguments arguments = Parsed({"--rate", "1000"});
+  for (const Row& row : rows) {
+    SCOPED_TRACE(row.completed);
+    Measurement measurement;
+    measurement.elapsed_s = 10;
+    measurement.schedule = {.due = 10'000, .dropped = row.dropped};
+    measurement.release.count = row.completed;
+    measurement.errors = row.errors;
+    const Json json = ToJson(arguments, measurement)["open_loop"];
+    EXPECT_EQ(json["kept"], row.is_kept);
+    EXPECT_EQ(json["unfinished"], row.unfinished);
+    EXPECT_THAT(ToText(arguments, measurement),
+                HasSubstr(row.is_kept ? "1000/s was kept" : "1000/s was NOT kept"));
+  }
+}
+
+TEST(LockbenchReport, ShowsGapsAndChangesOfTheLeader) {
+  using std::chrono::milliseconds;
+  Interval interval;
+  interval.from = milliseconds(1'500);
+  interval.length = milliseconds(500);
+  interval.cycles = 21;
+  interval.events = {{milliseconds(1'600), {NodeEvent::Kind::kSilent, NodeId(1)}},
+                     {milliseconds(1'700), {NodeEvent::Kind::kNewLeader, NodeId(2), 7}}};
+  Measurement measurement;
+  measurement.timeline = {{interval}, {{milliseconds(1'550), milliseconds(120), true}}};
+
+  EXPECT_EQ(ToText(interval),
+            "    1.50        42       0               -         -         -  "
+            "node 1 does not answer; node 2 is the new leader in term 7\n");
+  EXPECT_THAT(ToText(Parsed({"--timeline"}), measurement),
+              HasSubstr("120.0 ms from 1.550 s\nchanges of the leader:\n  seen at 1.7 s: node 2"));
+  const Json json = ToJson(Parsed({"--timeline"}), measurement)["timeline"];
+  EXPECT_EQ(json["leader_changes"], 1);
+  EXPECT_EQ(json["gaps"].dump(), R"([{"from_s":1.55,"length_s":0.12,"ended":true}])");
+  EXPECT_EQ(json["events"][1].dump(),
+            R"({"at_s":1.7,"event":"new_leader","node_id":"2","term":"7"})");
+  EXPECT_EQ(json["intervals"][0]["cycles"], 21);
 }
 
 }  // namespace

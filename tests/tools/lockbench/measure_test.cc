@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "tools/lockbench/measure/key_ledger.h"
+#include "tools/lockbench/measure/meter.h"
 #include "tools/lockbench/measure/node_changes.h"
 #include "tools/lockbench/measure/timeline.h"
 
@@ -17,8 +18,8 @@ using ::testing::ElementsAre;
 using ::testing::FieldsAre;
 using ::testing::IsEmpty;
 
-KeyLedger::Time At(std::chrono::nanoseconds time) {
-  return KeyLedger::Time(time);
+Meter::Time At(std::chrono::nanoseconds time) {
+  return Meter::Time(time);
 }
 
 // ---- Timeline
@@ -156,6 +157,43 @@ TEST(KeyLedger, PassesOverKeysThatItDoesNotFollow) {
   EXPECT_TRUE(ledger.Grant(kSecond, kWriter, FencingToken(5)));
   ledger.Release(kSecond, kWriter, At(1s));
   EXPECT_EQ(ledger.LastReleaseInTheWay(kSecond, kWriter), At(0s));
+}
+
+// ---- Meter
+
+TEST(Meter, OfTheWarmUpOnlyTwoOwnersCount) {
+  Meter meter{Arguments{}};
+  meter.Granted(At(1s), 9ms, kWriter);
+  meter.Failed(At(1s), absl::UnavailableError("early"));
+  meter.SawTwoOwners(At(1s));
+  meter.Released(At(1s), 8ms);
+  meter.Begin(At(2s));
+  meter.Granted(At(3s), 1ms, kWriter);
+  meter.Released(At(3s), 2ms);
+  meter.End(At(4s));
+  meter.Released(At(5s), 7ms);
+  Measurement measurement;
+  meter.Summarize(&measurement);
+  EXPECT_EQ(measurement.Cycles(), 1u);
+  EXPECT_EQ(measurement.acquire.max_us, 1'000);
+  EXPECT_EQ(measurement.release.max_us, 2'000);
+  EXPECT_EQ(measurement.two_owners, 1u);
+  EXPECT_EQ(measurement.errors, 1u);
+  EXPECT_EQ(meter.cycles(), 3u);
+}
+
+TEST(Meter, QuickSectionsCountInThePercentiles) {
+  Sections sections;
+  for (int i = 0; i < 99; ++i) sections.Add(30ns, 30ns);
+  sections.Add(5ms, 30ns);
+  Meter meter{Arguments{}};
+  meter.Begin(At(0s));
+  meter.Add(At(1s), sections);
+  Measurement measurement;
+  meter.Summarize(&measurement);
+  EXPECT_EQ(measurement.Cycles(), 100u);
+  EXPECT_EQ(measurement.acquire.p99_us, 0);
+  EXPECT_EQ(measurement.acquire.max_us, 5'000);
 }
 
 }  // namespace

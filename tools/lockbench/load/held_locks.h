@@ -4,8 +4,8 @@
 // They belong to sessions of their own, with names that no logical client of the load draws.
 //
 // Threading: loop only. Outlives the run of the io_context.
-#ifndef LOCKD_TOOLS_LOCKBENCH_HELD_LOCKS_H_
-#define LOCKD_TOOLS_LOCKBENCH_HELD_LOCKS_H_
+#ifndef LOCKD_TOOLS_LOCKBENCH_LOAD_HELD_LOCKS_H_
+#define LOCKD_TOOLS_LOCKBENCH_LOAD_HELD_LOCKS_H_
 
 #include <cstddef>
 #include <cstdint>
@@ -28,6 +28,9 @@ class HeldLocks {
   // Closes the sessions, which frees the locks.
   void Close(absl::AnyInvocable<void()> done);
 
+  [[nodiscard]] static uint64_t SessionsFor(uint64_t count) {
+    return (count + kLocksPerSession - 1) / kLocksPerSession;
+  }
   [[nodiscard]] uint64_t acquired() const { return locks_.size(); }
 
  private:
@@ -52,4 +55,4 @@ class HeldLocks {
 
 }  // namespace lockd::lockbench
 
-#endif  // LOCKD_TOOLS_LOCKBENCH_HELD_LOCKS_H_
+#endif  // LOCKD_TOOLS_LOCKBENCH_LOAD_HELD_LOCKS_H_

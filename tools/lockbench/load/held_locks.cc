@@ -1,4 +1,4 @@
-#include "tools/lockbench/held_locks.h"
+#include "tools/lockbench/load/held_locks.h"
 
 #include <algorithm>
 #include <chrono>

@@ -1,0 +1,125 @@
+#include "tools/lockbench/arguments.h"
+
+#include <algorithm>
+
+#include "absl/strings/str_cat.h"
+#include "protocol/base/text.h"
+
+namespace lockd::lockbench {
+namespace {
+
+constexpr uint64_t kDefaultConnections = 8;
+constexpr uint64_t kDefaultKeysPerClient = 16;
+constexpr uint64_t kDefaultKeysToSpreadOver = 1'000;
+constexpr uint64_t kDefaultInFlightOfOpenLoop = 1'024;
+constexpr uint64_t kThreadsMax = 256;
+// A session can ask to be told of waiters for only so many holds (kMarkedHoldsMax).
+constexpr uint64_t kCachedKeysMax = 1'000;
+constexpr uint64_t kIntervalsMax = 100'000;
+
+uint64_t DefaultKeys(const Arguments& arguments) {
+  if (arguments.workload == Workload::kUncontended) {
+    return std::max(kDefaultKeysPerClient, arguments.locks_per_request) * arguments.in_flight;
+  }
+  return arguments.zipf > 0 || arguments.locks_per_request > 1 ? kDefaultKeysToSpreadOver : 1;
+}
+
+void FillInDefaults(Arguments& arguments, IsGiven is_given) {
+  if (!is_given("--workload") && (is_given("--zipf") || is_given("--readers"))) {
+    arguments.workload = Workload::kContended;
+  }
+  if (is_given("--interval")) arguments.timeline = true;
+  if (!is_given("--in-flight") && arguments.workload == Workload::kCached) {
+    arguments.in_flight = is_given("--connections") ? arguments.connections : 1;
+  } else if (!is_given("--in-flight") && arguments.rate > 0) {
+    arguments.in_flight = std::max(kDefaultInFlightOfOpenLoop, arguments.connections);
+  }
+  if (!is_given("--connections")) {
+    arguments.connections = arguments.workload == Workload::kCached
+                                ? 1
+                                : std::min(kDefaultConnections, arguments.in_flight);
+  }
+  if (!is_given("--keys")) arguments.keys = DefaultKeys(arguments);
+}
+
+std::string CheckUncontended(const Arguments& arguments, IsGiven is_given) {
+  for (const char* flag : {"--zipf", "--readers"}) {
+    if (!is_given(flag)) continue;
+    return absl::StrCat(flag, " needs keys that the clients share; leave out --workload ",
+                        "uncontended");
+  }
+  const uint64_t needed = arguments.in_flight * arguments.locks_per_request;
+  if (arguments.keys >= needed) return "";
+  return absl::StrCat("--keys: ", arguments.keys, " are too few for keys of their own for ",
+                      arguments.in_flight, " clients; allowed: ", needed, "..", kKeysMax,
+                      ", or --workload contended");
+}
+
+std::string CheckCached(const Arguments& arguments, IsGiven is_given) {
+  for (const char* flag :
+       {"--rate", "--readers", "--locks-per-request", "--timeline", "--interval"}) {
+    if (!is_given(flag)) continue;
+    return absl::StrCat(flag, " does not go with --workload cached; leave out one of them");
+  }
+  const auto too_many = [](const char* flag, uint64_t count, uint64_t max) {
+    return absl::StrCat(flag, ": ", count, " are too many for --workload cached; allowed: 1..",
+                        max);
+  };
+  if (arguments.connections > kThreadsMax) {
+    return too_many("--connections", arguments.connections, kThreadsMax);
+  }
+  if (arguments.in_flight > kThreadsMax) {
+    return too_many("--in-flight", arguments.in_flight, kThreadsMax);
+  }
+  return arguments.keys > kCachedKeysMax ? too_many("--keys", arguments.keys, kCachedKeysMax) : "";
+}
+
+std::string CheckAnyWorkload(const Arguments& arguments, IsGiven is_given) {
+  if (is_given("--backlog") && arguments.rate == 0) {
+    return "--backlog needs --rate: a closed loop has no backlog";
+  }
+  if (arguments.zipf > 0 && arguments.keys == 1) {
+    return "--zipf needs more than one key; raise --keys, or leave it out";
+  }
+  if (arguments.keys < arguments.locks_per_request) {
+    return absl::StrCat("--keys: ", arguments.keys, " are too few for --locks-per-request ",
+                        arguments.locks_per_request, "; allowed: ", arguments.locks_per_request,
+                        "..", kKeysMax);
+  }
+  if (arguments.hold >= std::chrono::seconds(arguments.seconds)) {
+    return absl::StrCat("--hold: no cycle of ", FormatDurationMs(arguments.hold.count()),
+                        " ends within --seconds ", arguments.seconds, "; raise --seconds");
+  }
+  const auto interval_ms_min =
+      static_cast<int64_t>((arguments.seconds * 1'000 + kIntervalsMax - 1) / kIntervalsMax);
+  if (arguments.timeline && arguments.interval.count() < interval_ms_min) {
+    return absl::StrCat("--interval: a timeline has at most ", kIntervalsMax,
+                        " intervals; allowed with --seconds ", arguments.seconds, ": ",
+                        FormatDurationMs(interval_ms_min), " or more");
+  }
+  return "";
+}
+
+}  // namespace
+
+absl::string_view ToString(Workload workload) {
+  switch (workload) {
+    case Workload::kUncontended:
+      return "uncontended";
+    case Workload::kContended:
+      return "contended";
+    case Workload::kCached:
+      return "cached";
+  }
+  return "";
+}
+
+std::string Complete(Arguments& arguments, IsGiven is_given) {
+  FillInDefaults(arguments, is_given);
+  std::string wrong;
+  if (arguments.workload == Workload::kUncontended) wrong = CheckUncontended(arguments, is_given);
+  if (arguments.workload == Workload::kCached) wrong = CheckCached(arguments, is_given);
+  return wrong.empty() ? CheckAnyWorkload(arguments, is_given) : wrong;
+}
+
+}  // namespace lockd::lockbench

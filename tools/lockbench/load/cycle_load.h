@@ -1,0 +1,97 @@
+// CycleLoad: each logical client acquires, holds, and releases, through the asynchronous client.
+//
+// In the closed loop it then begins again. In the open loop it waits for its next turn.
+//
+// Threading: loop only. Outlives the run of the io_context.
+#ifndef LOCKD_TOOLS_LOCKBENCH_LOAD_CYCLE_LOAD_H_
+#define LOCKD_TOOLS_LOCKBENCH_LOAD_CYCLE_LOAD_H_
+
+#include <boost/asio/io_context.hpp>
+#include <boost/asio/steady_timer.hpp>
+#include <cstdint>
+#include <deque>
+#include <optional>
+#include <span>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "client/client.h"
+#include "tools/lockbench/arguments.h"
+#include "tools/lockbench/load/key_chooser.h"
+#include "tools/lockbench/load/load.h"
+#include "tools/lockbench/load/open_loop.h"
+#include "tools/lockbench/load/sessions.h"
+#include "tools/lockbench/measure/key_ledger.h"
+#include "tools/lockbench/measure/meter.h"
+
+namespace lockd::lockbench {
+
+class CycleLoad final : public Load {
+ public:
+  // `prefix` begins the names of all locks: short, and of this run only.
+  CycleLoad(boost::asio::io_context& context, Client& client, const Arguments& arguments,
+            Meter& meter, std::string prefix, uint64_t seed);
+
+  void Open(absl::AnyInvocable<void(absl::Status)> done) override;
+  void Start() override;
+  void Stop(absl::AnyInvocable<void()> done) override;
+  void RestartSchedule(Clock::time_point now) override;
+  [[nodiscard]] ScheduleCounts ScheduleCountsAt(Clock::time_point now) const override;
+
+ private:
+  // The one that a logical client has under way.
+  struct Cycle {
+    LockMode mode = LockMode::kExclusive;
+    Clock::time_point due;   // in the closed loop: when it began
+    Clock::time_point sent;  // the acquire, and later the release
+  };
+  struct Hold {
+    uint32_t client;
+    Clock::time_point until;
+    DistributedLock lock;
+  };
+  // As small as can be, so that each call's handler costs no more than the client's own part.
+  struct OnAcquired {
+    CycleLoad* load;
+    uint32_t client;
+    void operator()(AcquireResult result) const { load->Acquired(client, std::move(result)); }
+  };
+  struct OnReleased {
+    CycleLoad* load;
+    uint32_t client;
+    void operator()(ReleaseStatus status) const { load->Released(client, status); }
+  };
+
+  void GoOn(uint32_t client, Clock::time_point now);
+  void Acquire(uint32_t client, Clock::time_point due, Clock::time_point now);
+  void AcquireSeveral(uint32_t client);
+  void Acquired(uint32_t client, AcquireResult result);
+  void EnterInLedger(uint32_t client, const DistributedLock& lock, Clock::time_point now);
+  void AwaitEndOfHold();
+  void Release(uint32_t client, DistributedLock& lock, Clock::time_point now);
+  void Released(uint32_t client, ReleaseStatus status);
+  void Fail(uint32_t client, const absl::Status& why);
+  std::span<uint64_t> KeysOf(uint32_t client) {
+    return {&keys_[client * locks_per_request_], locks_per_request_};
+  }
+
+  const uint64_t locks_per_request_;
+  const Clock::duration hold_;
+  const std::string prefix_;
+  Meter& meter_;
+  KeyChooser chooser_;
+  Sessions sessions_;
+  std::optional<OpenLoop> open_loop_;
+  std::optional<KeyLedger> ledger_;  // when clients share keys
+
+  std::vector<Cycle> cycles_;   // by client
+  std::vector<uint64_t> keys_;  // of those cycles
+  std::deque<Hold> holds_;      // all are equally long, so the first one ends first
+  boost::asio::steady_timer hold_timer_;
+  bool is_running_ = false;
+};
+
+}  // namespace lockd::lockbench
+
+#endif  // LOCKD_TOOLS_LOCKBENCH_LOAD_CYCLE_LOAD_H_

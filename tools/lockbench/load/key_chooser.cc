@@ -1,0 +1,52 @@
+#include "tools/lockbench/load/key_chooser.h"
+
+#include <algorithm>
+#include <charconv>
+
+namespace lockd::lockbench {
+
+KeyChooser::KeyChooser(const Arguments& arguments, uint64_t seed)
+    : are_keys_shared_(arguments.workload != Workload::kUncontended),
+      keys_(arguments.keys),
+      clients_(arguments.in_flight),
+      readers_percent_(arguments.readers_percent),
+      random_(seed) {
+  if (arguments.zipf > 0) zipf_.emplace(keys_, arguments.zipf);
+}
+
+uint64_t KeyChooser::DrawKey(uint32_t client) {
+  if (!are_keys_shared_) {
+    const uint64_t own = (keys_ - client + clients_ - 1) / clients_;
+    return client + random_.Below(own) * clients_;
+  }
+  if (keys_ == 1) return 0;
+  return zipf_.has_value() ? zipf_->Draw(random_) : random_.Below(keys_);
+}
+
+// Drawing again instead could take very long: with a steep Zipf curve few keys ever come up.
+void KeyChooser::DrawKeys(uint32_t client, std::span<uint64_t> keys) {
+  const uint64_t first = are_keys_shared_ ? 0 : client;
+  const uint64_t step = are_keys_shared_ ? 1 : clients_;
+  for (auto next = keys.begin(); next != keys.end(); ++next) {
+    uint64_t key = DrawKey(client);
+    while (std::find(keys.begin(), next, key) != next) {
+      key = key + step < keys_ ? key + step : first;
+    }
+    *next = key;
+  }
+}
+
+LockMode KeyChooser::DrawMode() {
+  const bool reads = readers_percent_ > 0 && random_.Chance(readers_percent_, 100);
+  return reads ? LockMode::kShared : LockMode::kExclusive;
+}
+
+std::string LockName(const std::string& prefix, uint64_t key) {
+  char digits[20];
+  const auto [end, error] = std::to_chars(digits, digits + sizeof(digits), key);
+  std::string name = prefix;
+  name.append(digits, end);
+  return name;
+}
+
+}  // namespace lockd::lockbench

@@ -1,0 +1,44 @@
+// KeyChooser: what the next cycle asks for. Keys are numbers; a lock's name is a prefix and a key.
+//
+// In the uncontended workload, client c of n has the keys c, c + n, c + 2n, ... In the others every
+// client draws from all keys.
+//
+// Threading: pure value.
+#ifndef LOCKD_TOOLS_LOCKBENCH_LOAD_KEY_CHOOSER_H_
+#define LOCKD_TOOLS_LOCKBENCH_LOAD_KEY_CHOOSER_H_
+
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string>
+
+#include "client/lock_mode.h"
+#include "protocol/base/random.h"
+#include "tools/lockbench/arguments.h"
+#include "tools/lockbench/load/zipf.h"
+
+namespace lockd::lockbench {
+
+class KeyChooser {
+ public:
+  KeyChooser(const Arguments& arguments, uint64_t seed);
+
+  [[nodiscard]] uint64_t DrawKey(uint32_t client);
+  // All different. A key that is drawn twice gives way to the client's next one.
+  void DrawKeys(uint32_t client, std::span<uint64_t> keys);
+  [[nodiscard]] LockMode DrawMode();
+
+ private:
+  const bool are_keys_shared_;
+  const uint64_t keys_;
+  const uint64_t clients_;
+  const uint64_t readers_percent_;
+  std::optional<Zipf> zipf_;
+  Random random_;
+};
+
+[[nodiscard]] std::string LockName(const std::string& prefix, uint64_t key);
+
+}  // namespace lockd::lockbench
+
+#endif  // LOCKD_TOOLS_LOCKBENCH_LOAD_KEY_CHOOSER_H_

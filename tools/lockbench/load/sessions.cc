@@ -1,0 +1,105 @@
+#include "tools/lockbench/load/sessions.h"
+
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+
+namespace lockd::lockbench {
+namespace {
+
+// Sessions that are opened at the same time: more would only wait in the server.
+constexpr size_t kOpeningMax = 64;
+// Long, so that keep-alives take nothing from what is measured.
+constexpr std::chrono::seconds kTtl{30};
+
+}  // namespace
+
+SessionOptions LoadSessionOptions() {
+  SessionOptions options;
+  options.owner_id = "lockbench";
+  options.ttl = kTtl;
+  return options;
+}
+
+Sessions::Sessions(boost::asio::io_context& context, Client& client, size_t count,
+                   absl::AnyInvocable<void(uint32_t)> rested)
+    : client_(client), rested_(std::move(rested)), connections_(count), rest_timer_(context) {}
+
+void Sessions::Open(absl::AnyInvocable<void(absl::Status)> done) {
+  opened_ = std::move(done);
+  OpenNext();
+}
+
+void Sessions::OpenNext() {
+  while (next_to_open_ - open_ < kOpeningMax && next_to_open_ < connections_.size()) {
+    Connection& connection = connections_[next_to_open_++];
+    client_.OpenSession(LoadSessionOptions(), [this, &connection](absl::StatusOr<Session> session) {
+      if (!opened_) return;  // failed before
+      if (!session.ok()) {
+        std::exchange(opened_, nullptr)(Explained(session.status()));
+        return;
+      }
+      connection.session = *std::move(session);
+      ++open_;
+      OpenNext();
+      if (open_ == connections_.size()) std::exchange(opened_, nullptr)(absl::OkStatus());
+    });
+  }
+}
+
+absl::Status Sessions::Explained(const absl::Status& failure) const {
+  if (open_ == 0) return failure;
+  return {failure.code(),
+          absl::StrCat("only ", open_, " of ", connections_.size(),
+                       " sessions could be opened: ", failure.message(),
+                       "; check ulimit -n and --client-connections-max of the nodes, and the "
+                       "setting sessions_max")};
+}
+
+void Sessions::Close(absl::AnyInvocable<void()> done) {
+  is_closed_ = true;
+  rest_timer_.cancel();
+  closed_ = std::move(done);
+  closing_ = connections_.size();
+  for (const Connection& connection : connections_) {
+    connection.session.Close([this](const absl::Status&) {
+      if (--closing_ == 0) std::exchange(closed_, nullptr)();
+    });
+  }
+}
+
+void Sessions::Rest(uint32_t client) {
+  connections_[IndexOf(client)].resting.push_back(client);
+  WakeUpLater();
+}
+
+void Sessions::WakeUpLater() {
+  if (is_rest_timer_set_) return;
+  is_rest_timer_set_ = true;
+  rest_timer_.expires_after(kRestAfterFailure);
+  rest_timer_.async_wait([this](const boost::system::error_code& error) {
+    is_rest_timer_set_ = false;
+    if (error || is_closed_) return;
+    for (Connection& connection : connections_) {
+      if (!connection.resting.empty()) WakeUp(connection);
+    }
+  });
+}
+
+void Sessions::WakeUp(Connection& connection) {
+  if (connection.is_opening) return;
+  const SessionState state = connection.session.state();
+  if (state == SessionState::kHealthy || state == SessionState::kJeopardy) {
+    for (const uint32_t client : std::exchange(connection.resting, {})) rested_(client);
+    return;
+  }
+  connection.is_opening = true;
+  client_.OpenSession(LoadSessionOptions(), [this, &connection](absl::StatusOr<Session> session) {
+    connection.is_opening = false;
+    if (is_closed_) return;
+    if (session.ok()) connection.session = *std::move(session);
+    WakeUpLater();
+  });
+}
+
+}  // namespace lockd::lockbench

@@ -1,0 +1,75 @@
+// Sessions: those of the logical clients, each on a connection of its own.
+//
+// A client whose call failed rests until the next look at all resting ones, so that an outage is
+// not answered by spinning. If its session was lost, another one is opened first.
+//
+// Threading: loop only. Outlives the run of the io_context.
+#ifndef LOCKD_TOOLS_LOCKBENCH_LOAD_SESSIONS_H_
+#define LOCKD_TOOLS_LOCKBENCH_LOAD_SESSIONS_H_
+
+#include <boost/asio/io_context.hpp>
+#include <boost/asio/steady_timer.hpp>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <vector>
+
+#include "absl/functional/any_invocable.h"
+#include "absl/status/status.h"
+#include "client/client.h"
+#include "client/session.h"
+
+namespace lockd::lockbench {
+
+inline constexpr std::chrono::milliseconds kRestAfterFailure{20};
+
+[[nodiscard]] SessionOptions LoadSessionOptions();
+
+class Sessions {
+ public:
+  // `rested` is called for a client whose rest is over.
+  Sessions(boost::asio::io_context& context, Client& client, size_t count,
+           absl::AnyInvocable<void(uint32_t client)> rested);
+
+  // Opens all of them. `done` gets the first error.
+  void Open(absl::AnyInvocable<void(absl::Status)> done);
+  void Rest(uint32_t client);
+  // This ends the calls that are under way.
+  void Close(absl::AnyInvocable<void()> done);
+
+  [[nodiscard]] const Session& of(uint32_t client) const {
+    return connections_[IndexOf(client)].session;
+  }
+
+ private:
+  struct Connection {
+    Session session;
+    bool is_opening = false;
+    std::vector<uint32_t> resting;  // clients
+  };
+
+  [[nodiscard]] uint32_t IndexOf(uint32_t client) const {
+    return client % static_cast<uint32_t>(connections_.size());
+  }
+  void OpenNext();
+  [[nodiscard]] absl::Status Explained(const absl::Status& failure) const;
+  void WakeUpLater();
+  void WakeUp(Connection& connection);
+
+  Client& client_;
+  absl::AnyInvocable<void(uint32_t)> rested_;
+  std::vector<Connection> connections_;
+  boost::asio::steady_timer rest_timer_;
+  bool is_rest_timer_set_ = false;
+
+  absl::AnyInvocable<void(absl::Status)> opened_;
+  size_t next_to_open_ = 0;
+  size_t open_ = 0;
+  absl::AnyInvocable<void()> closed_;
+  size_t closing_ = 0;
+  bool is_closed_ = false;
+};
+
+}  // namespace lockd::lockbench
+
+#endif  // LOCKD_TOOLS_LOCKBENCH_LOAD_SESSIONS_H_

@@ -1,0 +1,116 @@
+// Meter: counts what a load does. Whatever ends between Begin and End is measured, whenever it
+// began: behind a long queue, every cycle may have begun before. Two owners at once count at any
+// time.
+//
+// Threading: pure value.
+#ifndef LOCKD_TOOLS_LOCKBENCH_MEASURE_METER_H_
+#define LOCKD_TOOLS_LOCKBENCH_MEASURE_METER_H_
+
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "client/lock_mode.h"
+#include "tools/lockbench/arguments.h"
+#include "tools/lockbench/latency_recorder.h"
+#include "tools/lockbench/measure/measurement.h"
+#include "tools/lockbench/measure/timeline.h"
+
+namespace lockd::lockbench {
+
+// What a thread has done with cached locks.
+struct Sections {
+  struct Slow {
+    std::chrono::nanoseconds lock;
+    std::chrono::nanoseconds unlock;
+  };
+
+  void Add(std::chrono::nanoseconds lock, std::chrono::nanoseconds unlock) {
+    if (lock < std::chrono::microseconds(1) && unlock < std::chrono::microseconds(1)) {
+      ++quick;
+    } else {
+      slow.push_back({lock, unlock});
+    }
+  }
+
+  uint64_t quick = 0;  // both steps took 0 us
+  std::vector<Slow> slow;
+  uint64_t grants = 0;  // sections that needed the cluster
+  uint64_t two_owners = 0;
+  std::vector<absl::Status> failures;
+};
+
+class Meter {
+ public:
+  using Time = std::chrono::steady_clock::time_point;
+  using Duration = std::chrono::nanoseconds;
+
+  explicit Meter(const Arguments& arguments);
+
+  void Begin(Time now);         // once
+  void Prolong(Duration time);  // beyond what the arguments say
+  void End(Time now);
+  // While a snapshot is taken, acquires and releases are kept apart.
+  void set_is_in_snapshot(bool is_in_snapshot) { part_ = is_in_snapshot ? &snapshot_ : &usual_; }
+
+  // Open loop: a cycle begins so long after it was due.
+  void Began(Duration late);
+  void Granted(Time now, Duration latency, LockMode mode) {
+    if (!is_measuring_) return;
+    part_->acquire.Record(latency.count());
+    if (has_details_) AddDetailsOfGrant(now, latency, mode);
+  }
+  void HandedOver(Duration latency);
+  void Released(Time now, Duration latency) {
+    ++cycles_;
+    if (!is_measuring_) return;
+    part_->release.Record(latency.count());
+    if (timeline_.has_value()) timeline_->Completed(now - began_);
+  }
+  void Failed(Time now, const absl::Status& why);
+  void SawTwoOwners(Time now);
+  void Add(Time now, const Sections& sections);
+  void Note(Time now, const NodeEvent& event);
+
+  [[nodiscard]] uint64_t cycles() const { return cycles_; }  // all, measured or not
+  [[nodiscard]] uint64_t errors() const { return errors_; }
+  // Not OK: the policy has denied a lock.
+  [[nodiscard]] const absl::Status& denial() const { return denial_; }
+  // Those that are over by now. Only with a timeline.
+  [[nodiscard]] const std::vector<Interval>& IntervalsAt(Time now);
+  // Fills in counts and latencies; those of a snapshot if the measurement has one.
+  void Summarize(Measurement* measurement) const;
+
+ private:
+  struct Latencies {
+    LatencyRecorder acquire;
+    LatencyRecorder release;
+  };
+
+  void AddDetailsOfGrant(Time now, Duration latency, LockMode mode);
+
+  bool is_measuring_ = false;
+  const bool has_details_;
+  Time began_;
+  uint64_t cycles_ = 0;
+  uint64_t errors_ = 0;
+  uint64_t two_owners_ = 0;
+  uint64_t cached_grants_ = 0;
+  absl::Status first_error_;
+  absl::Status denial_;
+  Latencies usual_;
+  Latencies snapshot_;
+  Latencies* part_ = &usual_;
+  // A recorder takes megabytes, so these exist only when the workload needs them.
+  std::optional<LatencyRecorder> start_delay_;
+  std::optional<LatencyRecorder> hand_over_;
+  std::optional<LatencyRecorder> read_acquire_;
+  std::optional<LatencyRecorder> write_acquire_;
+  std::optional<Timeline> timeline_;
+};
+
+}  // namespace lockd::lockbench
+
+#endif  // LOCKD_TOOLS_LOCKBENCH_MEASURE_METER_H_

@@ -1,0 +1,183 @@
+#include <chrono>
+#include <optional>
+#include <string>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_format.h"
+#include "protocol/base/text.h"
+#include "tools/lockbench/report.h"
+
+namespace lockd::lockbench {
+namespace {
+
+constexpr uint64_t kMiB = 1024 * 1024;
+constexpr std::chrono::milliseconds kLagWorthTelling{100};
+
+double InSeconds(std::chrono::nanoseconds time) {
+  return std::chrono::duration<double>(time).count();
+}
+
+std::string Line(absl::string_view what, const LatencySummary& summary) {
+  if (summary.count == 0) return absl::StrFormat("%-10s none\n", what);
+  return absl::StrFormat("%-10s p50 %d us, p90 %d us, p99 %d us, p99.9 %d us, max %d us\n", what,
+                         summary.p50_us, summary.p90_us, summary.p99_us, summary.p999_us,
+                         summary.max_us);
+}
+
+std::string Title(const Arguments& arguments, const Measurement& measurement) {
+  std::string text = absl::StrFormat(
+      "%s, %s%d in flight on %d connections", ToString(arguments.workload),
+      arguments.rate > 0 ? "up to " : "", arguments.in_flight, arguments.connections);
+  if (arguments.connections > arguments.in_flight) {
+    absl::StrAppend(&text, " (", arguments.connections - arguments.in_flight, " idle)");
+  }
+  absl::StrAppend(&text, ", ", arguments.keys, " keys");
+  if (arguments.zipf > 0) absl::StrAppend(&text, " (Zipf ", arguments.zipf, ")");
+  if (arguments.locks_per_request > 1) {
+    absl::StrAppend(&text, ", ", arguments.locks_per_request, " in each request");
+  }
+  if (arguments.readers_percent > 0) {
+    absl::StrAppend(&text, ", ", arguments.readers_percent, " % readers");
+  }
+  if (arguments.hold.count() > 0) {
+    absl::StrAppend(&text, ", holds of ", FormatDurationMs(arguments.hold.count()));
+  }
+  absl::StrAppendFormat(&text, ", %d held, %.1f s\n", arguments.held, measurement.elapsed_s);
+  return text;
+}
+
+std::string Counts(const Arguments& arguments, const Measurement& measurement) {
+  std::string text = absl::StrFormat("cycles     %.0f/s, %d errors", measurement.CyclesPerSecond(),
+                                     measurement.errors);
+  if (!measurement.first_error.empty()) {
+    absl::StrAppend(&text, "; the first: ", EscapeName(measurement.first_error));
+  }
+  text += '\n';
+  if (arguments.rate > 0) absl::StrAppend(&text, RateVerdict(arguments, measurement));
+  if (arguments.workload == Workload::kCached) {
+    absl::StrAppendFormat(&text, "cached     %d of %d cycles needed a grant from the cluster\n",
+                          measurement.cached_grants, measurement.Cycles());
+  }
+  return text;
+}
+
+std::string LatencyLines(const Arguments& arguments, const Measurement& measurement) {
+  std::string text = Line("acquire", measurement.acquire);
+  if (arguments.rate > 0) text += Line("  backlog", measurement.start_delay);
+  if (arguments.readers_percent > 0) {
+    absl::StrAppend(&text, Line("  readers", measurement.read_acquire),
+                    Line("  writers", measurement.write_acquire));
+  }
+  if (arguments.workload == Workload::kContended) text += Line("hand-over", measurement.hand_over);
+  text += Line("release", measurement.release);
+  if (measurement.snapshot.has_value()) {
+    const SnapshotMeasurement& snapshot = *measurement.snapshot;
+    absl::StrAppendFormat(&text, "while all nodes took a snapshot of %d MiB, in %.1f s:\n",
+                          snapshot.bytes / kMiB, snapshot.elapsed_s);
+    absl::StrAppend(&text, Line("acquire", snapshot.acquire), Line("release", snapshot.release));
+  }
+  return text;
+}
+
+std::string Costs(const Measurement& measurement) {
+  const auto shown_cpu = [](const std::optional<double>& cpu_s) {
+    return cpu_s.has_value() ? absl::StrFormat("%.4f s", *cpu_s) : std::string("unknown");
+  };
+  const ServerCost& server = measurement.server;
+  std::string text = absl::StrCat(
+      "CPU for 1,000 cycles: all nodes ", shown_cpu(server.cpu_s_per_1000), ", lockbench ",
+      shown_cpu(measurement.ClientCpuPer1000()), "\nmemory of all nodes: ",
+      server.rss_bytes.has_value() ? absl::StrCat(*server.rss_bytes / kMiB, " MiB") : "unknown",
+      "\n");
+  if (server.longest_turn_cpu_us.has_value()) {
+    absl::StrAppend(&text, "longest turn of a node since it began: ", *server.longest_turn_cpu_us,
+                    " us of CPU, ", *server.longest_turn_wall_us, " us\n");
+  }
+  if (measurement.client_lag >= kLagWorthTelling) {
+    absl::StrAppendFormat(
+        &text,
+        "lockbench itself was up to %.0f ms late, and the latencies include that: "
+        "give it more CPU, or less to do\n",
+        InSeconds(measurement.client_lag) * 1'000);
+  }
+  return text;
+}
+
+std::string Describe(const NodeEvent& event) {
+  const std::string node = absl::StrCat("node ", event.node_id.value());
+  switch (event.kind) {
+    case NodeEvent::Kind::kFirstLeader:
+      return absl::StrCat(node, " leads in term ", event.term);
+    case NodeEvent::Kind::kNewLeader:
+      return absl::StrCat(node, " is the new leader in term ", event.term);
+    case NodeEvent::Kind::kSilent:
+      return node + " does not answer";
+    case NodeEvent::Kind::kBack:
+      return node + " answers again";
+    case NodeEvent::Kind::kRestarted:
+      return node + " answers again after a restart";
+  }
+  return "";
+}
+
+std::string GapsAndLeaders(const TimelineRecord& timeline) {
+  std::string text = "longest gaps without a grant:\n";
+  for (const Gap& gap : timeline.gaps) {
+    absl::StrAppendFormat(&text, "  %9.1f ms from %.3f s%s\n", InSeconds(gap.length) * 1'000,
+                          InSeconds(gap.from), gap.has_ended ? "" : " to the end");
+  }
+  std::string changes;
+  for (const Interval& interval : timeline.intervals) {
+    for (const auto& [at, event] : interval.events) {
+      if (event.kind != NodeEvent::Kind::kNewLeader) continue;
+      absl::StrAppendFormat(&changes, "\n  seen at %.1f s: %s", InSeconds(at), Describe(event));
+    }
+  }
+  return absl::StrCat(text, "changes of the leader:", changes.empty() ? " none" : changes, "\n");
+}
+
+}  // namespace
+
+std::string ToText(const Arguments& arguments, const Measurement& measurement) {
+  return absl::StrCat(Title(arguments, measurement), Counts(arguments, measurement),
+                      LatencyLines(arguments, measurement), Costs(measurement),
+                      arguments.timeline ? GapsAndLeaders(measurement.timeline) : "");
+}
+
+std::string IntervalHeading() {
+  return "  from s  cycles/s  errors  acquire p50 us    p99 us    max us\n";
+}
+
+std::string ToText(const Interval& interval) {
+  const auto shown = [&](int64_t us) {
+    return interval.acquire.count > 0 ? absl::StrCat(us) : std::string("-");
+  };
+  std::string text =
+      absl::StrFormat("%8.2f %9.0f %7d %15s %9s %9s", InSeconds(interval.from),
+                      static_cast<double>(interval.cycles) / InSeconds(interval.length),
+                      interval.errors, shown(interval.acquire.p50_us),
+                      shown(interval.acquire.p99_us), shown(interval.acquire.max_us));
+  for (const TimedEvent& timed : interval.events) {
+    absl::StrAppend(&text, &timed == interval.events.data() ? "  " : "; ", Describe(timed.event));
+  }
+  return text + '\n';
+}
+
+std::string RateVerdict(const Arguments& arguments, const Measurement& measurement) {
+  if (WasRateKept(arguments, measurement)) {
+    return absl::StrCat("the rate of ", arguments.rate, "/s was kept\n");
+  }
+  const char* advice = "lower --rate";
+  if (measurement.client_cpu_s > 0.9 * measurement.elapsed_s) {
+    advice = "lockbench itself used a whole core: lower --rate, or run several";
+  } else if (measurement.schedule.due > measurement.start_delay.count + 1) {
+    advice = "lower --rate, or raise --in-flight";
+  }
+  return absl::StrFormat(
+      "the rate of %d/s was NOT kept: of %d cycles that were due, %d were completed, %d dropped "
+      "and %d unfinished; latencies leave out the last two kinds; %s\n",
+      arguments.rate, measurement.schedule.due, measurement.Cycles(), measurement.schedule.dropped,
+      measurement.Unfinished(), advice);
+}
+
+}  // namespace lockd::lockbench
