@@ -17,6 +17,11 @@ lockd_test(lockbench_test LABEL unit
   SOURCES lockbench/load_test.cc lockbench/lockbench_test.cc lockbench/measure_test.cc
   DEPS lockd_lockbench)
 
+lockd_test(lockbench_e2e_test LABEL e2e SOURCES lockbench/workloads_test.cc
+  SLOW Workloads.*:Outage.*
+  DEPS lockd_e2e absl::str_format nlohmann_json::nlohmann_json)
+add_dependencies(lockbench_e2e_test lockd lockbench)
+
 lockd_test(output_test LABEL unit SOURCES output_test.cc DEPS lockd_test_process)
 add_dependencies(output_test lockd lockctl lockbench wal_dump raft_script sim)
 
