@@ -1,6 +1,7 @@
 add_subdirectory(cli)
 add_subdirectory(lockctl)
 add_subdirectory(lockbench)
+add_subdirectory(compare EXCLUDE_FROM_ALL)
 add_subdirectory(wal_dump)
 if(LOCKD_BUILD_TESTS)
   add_subdirectory(raft_script)
