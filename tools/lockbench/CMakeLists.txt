@@ -9,4 +9,4 @@ lockd_library(lockd_lockbench
   DEPS lockd_cli absl::str_format nlohmann_json::nlohmann_json)
 target_compile_definitions(lockd_lockbench PRIVATE LOCKD_VERSION="${PROJECT_VERSION}")
 
-lockd_program(lockbench SOURCES main.cc DEPS lockd_lockbench)
+lockd_program(lockbench SOURCES compare.cc main.cc DEPS lockd_lockbench)

@@ -1,11 +1,13 @@
 // lockbench: measures a cluster through the client library.
 #include <sys/resource.h>
 
+#include <string_view>
 #include <variant>
 
 #include "protocol/base/output.h"
 #include "tools/lockbench/bench.h"
 #include "tools/lockbench/command_line.h"
+#include "tools/lockbench/compare.h"
 
 namespace {
 
@@ -18,6 +20,9 @@ void RaiseDescriptorLimit() {
 }
 
 int Main(int argc, char** argv) {
+  if (argc > 1 && std::string_view(argv[1]) == "compare") {
+    return lockd::lockbench::ExecCompare(argv + 1);
+  }
   const lockd::lockbench::ParsedCommandLine parsed = lockd::lockbench::ParseCommandLine(argc, argv);
   if (const auto* ending = std::get_if<lockd::cli::Ending>(&parsed)) {
     return lockd::cli::Leave(*ending);
