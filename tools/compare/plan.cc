@@ -70,8 +70,8 @@ std::vector<Target> TargetsOf(Workload workload, const Settings& settings) {
 }
 
 int64_t EstimatedMs(const Step& step, const Settings& settings) {
-  int64_t start_ms = 1'000;
-  if (step.target.kind == Kind::kRedis) start_ms = 100;
+  int64_t start_ms = 1'500;
+  if (step.target.kind == Kind::kRedis) start_ms = 400;
   if (step.target.kind == Kind::kEtcd) start_ms = 2'000;
   if (step.target.kind == Kind::kZooKeeper) start_ms = 5'000 + kJavaWarmUpMs;
   const int64_t measured_ms = kWarmUpMs + static_cast<int64_t>(settings.seconds) * 1'000;

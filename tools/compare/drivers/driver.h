@@ -30,7 +30,7 @@ struct DriverOptions {
   std::vector<uint16_t> ports{};  // of all nodes, the leader first
   uint32_t connections = 1;
   uint32_t clients = 1;
-  // Of sessions and locks. Bare drivers renew nothing by themselves.
+  // Of the sessions that OpenSession makes. It may also limit how long a lock is held.
   int64_t ttl_ms = 3'600'000;
 };
 

@@ -32,7 +32,7 @@ class LockdRawDriver final : public BareDriver {
     status = AwaitCalls(links_.size());
     if (!status.ok()) return status;
 
-    for (uint32_t i = 0; i < links_.size(); ++i) OpenSession(i);
+    for (uint32_t i = 0; i < links_.size(); ++i) OpenSession(i, kLinkTtlMs);
     status = AwaitCalls(links_.size());
     for (uint32_t i = 0; i < links_.size(); ++i) links_[i].session = callers_[i].session;
     return status;
@@ -48,16 +48,7 @@ class LockdRawDriver final : public BareDriver {
     Send(Opcode::kRelease, client);
   }
 
-  void OpenSession(uint32_t client) override {
-    std::string nonce(kNonceBytes, '\0');
-    for (char& byte : nonce) byte = static_cast<char>(random_());
-    PutBytes(payload_, pb::OpenSessionRequest::kNonceFieldNumber, nonce);
-    PutNumber(payload_, pb::OpenSessionRequest::kTtlMsFieldNumber,
-              static_cast<uint64_t>(options().ttl_ms));
-    PutBytes(payload_, pb::OpenSessionRequest::kOwnerIdFieldNumber, "compare");
-    Send(Opcode::kOpenSession, client);
-  }
-
+  void OpenSession(uint32_t client) override { OpenSession(client, options().ttl_ms); }
   void KeepAlive(uint32_t client) override {
     PutNumber(payload_, pb::KeepAliveRequest::kSessionIdFieldNumber, callers_[client].session);
     PutNumber(payload_, pb::KeepAliveRequest::kTransmissionFieldNumber, ++transmission_);
@@ -65,6 +56,8 @@ class LockdRawDriver final : public BareDriver {
   }
 
  private:
+  static constexpr int64_t kLinkTtlMs = 3'600'000;  // nobody renews these sessions
+
   // A connection, and the session that takes its locks.
   struct Link {
     uint64_t session = 0;
@@ -85,6 +78,15 @@ class LockdRawDriver final : public BareDriver {
     uint64_t token = 0;
     uint64_t session = 0;  // of OpenSession
   };
+
+  void OpenSession(uint32_t client, int64_t ttl_ms) {
+    std::string nonce(kNonceBytes, '\0');
+    for (char& byte : nonce) byte = static_cast<char>(random_());
+    PutBytes(payload_, pb::OpenSessionRequest::kNonceFieldNumber, nonce);
+    PutNumber(payload_, pb::OpenSessionRequest::kTtlMsFieldNumber, static_cast<uint64_t>(ttl_ms));
+    PutBytes(payload_, pb::OpenSessionRequest::kOwnerIdFieldNumber, "compare");
+    Send(Opcode::kOpenSession, client);
+  }
 
   void Acquire(uint32_t client, const std::string& key, int64_t wait_ms) {
     PutMutation(client);

@@ -4,7 +4,6 @@
 #include <poll.h>
 #include <unistd.h>
 
-#include <algorithm>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -34,7 +33,24 @@ absl::Status Servers::Start() {
     if (status.ok()) status = Retry(5, [&] { return Dial(ports_[node].client).status(); });
     if (!status.ok()) return status;
   }
-  return Retry(50, [this] { return FindLeader(); });
+  const absl::Status status = Retry(50, [this] { return FindLeader(); });
+  return status.ok() ? AwaitQuietDisk() : status;
+}
+
+// A new node of lockd fills its next log segment in the background, which would slow its syncs.
+absl::Status Servers::AwaitQuietDisk() {
+  uintmax_t bytes_before = 0;
+  return Retry(250, [&] {
+    uintmax_t bytes = 1;
+    std::error_code error;
+    std::filesystem::recursive_directory_iterator file(out_ / "data", error);
+    for (; file != end(file); file.increment(error)) {
+      if (file->is_regular_file(error)) bytes += file->file_size(error);
+    }
+    return std::exchange(bytes_before, bytes) == bytes
+               ? absl::OkStatus()
+               : absl::UnavailableError("the data of idle servers keeps growing");
+  });
 }
 
 absl::Status Servers::StartNode(size_t node) {

@@ -30,7 +30,7 @@ class Servers {
   Servers(Target target, size_t nodes, std::filesystem::path out);
   ~Servers();
 
-  // Returns when all nodes know their leader.
+  // Returns when all nodes know their leader and have made their files.
   absl::Status Start();
   // Starts the leader again after it was killed, and returns at once.
   absl::Status RestartLeader() { return StartNode(leader_); }
@@ -45,6 +45,7 @@ class Servers {
  private:
   absl::Status StartNode(size_t node);
   absl::Status FindLeader();
+  absl::Status AwaitQuietDisk();
   // Until `attempt` succeeds, a node ends, or a minute is over.
   absl::Status Retry(int pause_ms, absl::FunctionRef<absl::Status()> attempt);
   void RemoveData() const;

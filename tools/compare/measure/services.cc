@@ -69,9 +69,11 @@ Words EtcdCommand(const Cluster& cluster, size_t node) {
 }
 
 Words ZooKeeperCommand(const Cluster& cluster, size_t node, const std::filesystem::path& folder) {
-  std::ofstream(folder / "myid") << node + 1 << "\n";
+  std::error_code ignored;  // the server will tell
+  std::filesystem::create_directory(folder / "zookeeper", ignored);
+  std::ofstream(folder / "zookeeper" / "myid") << node + 1 << "\n";
   std::ofstream config(folder / "zoo.cfg");
-  config << "tickTime=2000\ninitLimit=10\nsyncLimit=5\ndataDir=.\nmaxClientCnxns=0\n"
+  config << "tickTime=2000\ninitLimit=10\nsyncLimit=5\ndataDir=./zookeeper\nmaxClientCnxns=0\n"
          << "admin.enableServer=false\nclientPortAddress=127.0.0.1\n"
          << "clientPort=" << cluster[node].client << "\n";
   for (size_t i = 0; i < cluster.size(); ++i) {
@@ -81,7 +83,8 @@ Words ZooKeeperCommand(const Cluster& cluster, size_t node, const std::filesyste
   return {FindProgram("java"),
           "-Xmx1000m",
           "-XX:-UsePerfData",  // a killed JVM would leave that file in /tmp
-          absl::StrCat("-Djava.class.path=", kZooKeeperJar),
+          absl::StrCat("-Djava.class.path=", kZooKeeperJar, ":/usr/share/java/slf4j-simple.jar"),
+          "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
           "org.apache.zookeeper.server.quorum.QuorumPeerMain",
           "./zoo.cfg"};
 }
