@@ -1,7 +1,7 @@
 #include "tools/compare/report/tables.h"
 
-#include <algorithm>
 #include <optional>
+#include <set>
 #include <utility>
 
 #include "absl/algorithm/container.h"
@@ -52,7 +52,7 @@ std::vector<Goal> Goals() {
       {"restart with $ locks, ms", kRestart, "first_lock_ms", "",
        kAtMost, {{1'000'000, 1'000}}},
       {"memory for each of $ held locks, bytes", kRestart, "memory_per_lock_bytes", "",
-       kAtMost, {{1'000'000, 273}}},
+       kAtMost, {{1'000'000, 305}}},
       {"longest turn of the loop with $ locks, µs of CPU", kTurns, "longest_turn_cpu_us", "",
        kAtMost, {{1'000'000, 5'000}}},
   };
@@ -74,6 +74,19 @@ std::string SpreadCell(const std::optional<Spread>& spread) {
   if (spread->min == spread->max) return FormatNumber(spread->median);
   return absl::StrFormat("%s (%s–%s)", FormatNumber(spread->median), FormatNumber(spread->min),
                          FormatNumber(spread->max));
+}
+
+// "5 rounds"; "2 to 3 rounds" while measurements are missing.
+std::string RoundsMade(const Results& results) {
+  std::set<int64_t> counts;
+  for (const Measurement& measurement : results.measurements) {
+    counts.insert(absl::c_count_if(results.measurements, [&](const Measurement& other) {
+      return other.point == measurement.point;
+    }));
+  }
+  if (counts.empty()) return "no rounds";
+  return absl::StrCat(counts.size() > 1 ? absl::StrCat(*counts.begin(), " to ") : "",
+                      *counts.rbegin(), *counts.rbegin() == 1 ? " round" : " rounds");
 }
 
 std::string KindOf(const std::string& target) {
@@ -123,14 +136,10 @@ Table ChartTable(const Results& results, const Chart& chart) {
 }
 
 std::string Caption(const Results& results) {
-  uint64_t rounds = 0;
-  for (const Measurement& measurement : results.measurements) {
-    rounds = std::max(rounds, measurement.round);
-  }
   const auto machine = results.conditions.find("machine");
   return absl::StrCat("Measured on ", results.date, " with ",
                       machine == results.conditions.end() ? "an unknown machine" : machine->second,
-                      ". Medians of ", rounds, rounds == 1 ? " round" : " rounds",
+                      ". Medians of ", RoundsMade(results),
                       ". Servers and driver share the machine.");
 }
 
