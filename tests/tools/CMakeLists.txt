@@ -25,6 +25,8 @@ add_dependencies(lockbench_e2e_test lockd lockbench)
 lockd_test(output_test LABEL unit SOURCES output_test.cc DEPS lockd_test_process)
 add_dependencies(output_test lockd lockctl lockbench wal_dump raft_script sim)
 
+lockd_test(compare_test LABEL unit SOURCES compare/compare_test.cc DEPS lockd_compare_results)
+
 # Against a real node.
 lockd_test(tools_e2e_test LABEL e2e SOURCES tools_e2e_test.cc
   SLOW Tools.LockbenchExitStatuses:Tools.LockbenchPrints*:Tools.ACommandIsStopped*
