@@ -106,11 +106,11 @@ absl::Status Renewals::RunPeriods(int64_t count) {
 
 // If the server falls behind, the schedule waits for it. The rate and the latencies show that.
 void Renewals::SendWhatIsDue() {
-  constexpr int64_t kInFlightMax = 8'192;
+  constexpr int64_t kUnansweredMax = 8'192;
   const int64_t sessions = std::ssize(began_ns_);
   const int64_t now_ns = NowNs();
   const int64_t due = (now_ns - start_ns_) / kNanosPerMilli * sessions / period_ms_;
-  for (; sent_ < std::min(due, answered_ + kInFlightMax); ++sent_) {
+  for (; sent_ < std::min(due, answered_ + kUnansweredMax); ++sent_) {
     const auto client = static_cast<uint32_t>(sent_ % sessions);
     if (began_ns_[client] != 0) return;
     began_ns_[client] = now_ns;
