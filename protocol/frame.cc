@@ -12,42 +12,39 @@ namespace {
 constexpr size_t kLengthOffset = 0;
 constexpr size_t kCrcOffset = 4;
 constexpr size_t kOpcodeOffset = 8;
+constexpr size_t kFlagsOffset = 9;
+constexpr size_t kGroupOffset = 10;
+constexpr size_t kRequestIdOffset = 12;
 
-// Appends the header with length and checksum still blank; returns where the frame starts.
-size_t BeginFrame(std::string& to, const FrameHeader& header) {
-  const size_t start = to.size();
-  AppendLittle<uint32_t>(to, 0);
-  AppendLittle<uint32_t>(to, 0);
-  AppendLittle(to, static_cast<uint8_t>(header.opcode));
-  AppendLittle(to, header.flags);
-  AppendLittle(to, header.group.value());
-  AppendLittle(to, header.request_id);
-  return start;
-}
-
-void EndFrame(std::string& to, size_t start) {
-  const size_t length = to.size() - start;
+// Appends a frame whose payload `write` puts in place.
+template <typename Write>
+void Append(std::string& to, const FrameHeader& header, size_t payload_bytes, Write write) {
+  const size_t length = kFrameHeaderBytes + payload_bytes;
   LOCKD_CHECK(length <= kPeerFrameBytesMax, "frame of ", length, " bytes");
-  char* frame = to.data() + start;
+  to.resize(to.size() + length);
+  char* const frame = to.data() + to.size() - length;
   StoreLittle(frame + kLengthOffset, static_cast<uint32_t>(length));
-  uint32_t crc = Crc32c(absl::string_view(frame + kLengthOffset, kCrcOffset));
-  crc = ExtendCrc32c(crc, absl::string_view(frame + kOpcodeOffset, length - kOpcodeOffset));
-  StoreLittle(frame + kCrcOffset, crc);
+  StoreLittle(frame + kOpcodeOffset, static_cast<uint8_t>(header.opcode));
+  StoreLittle(frame + kFlagsOffset, header.flags);
+  StoreLittle(frame + kGroupOffset, header.group.value());
+  StoreLittle(frame + kRequestIdOffset, header.request_id);
+  write(frame + kFrameHeaderBytes);
+  // For a moment the length stands in the place of the checksum, too: then one pass covers all.
+  StoreLittle(frame + kCrcOffset, static_cast<uint32_t>(length));
+  StoreLittle(frame + kCrcOffset, Crc32c({frame + kCrcOffset, length - kCrcOffset}));
 }
 
 }  // namespace
 
 void AppendFrame(std::string& to, const FrameHeader& header,
                  const google::protobuf::MessageLite& message) {
-  const size_t start = BeginFrame(to, header);
-  LOCKD_CHECK(message.AppendToString(&to), "a message of ours does not encode");
-  EndFrame(to, start);
+  Append(to, header, message.ByteSizeLong(), [&message](char* payload) {
+    message.SerializeWithCachedSizesToArray(reinterpret_cast<uint8_t*>(payload));
+  });
 }
 
 void AppendFrame(std::string& to, const FrameHeader& header, absl::string_view payload) {
-  const size_t start = BeginFrame(to, header);
-  to.append(payload.data(), payload.size());
-  EndFrame(to, start);
+  Append(to, header, payload.size(), [payload](char* at) { payload.copy(at, payload.size()); });
 }
 
 }  // namespace lockd

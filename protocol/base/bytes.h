@@ -51,7 +51,7 @@ class ByteReader {
   [[nodiscard]] uint16_t U16() { return Take<uint16_t>(); }
   [[nodiscard]] uint32_t U32() { return Take<uint32_t>(); }
   [[nodiscard]] uint64_t U64() { return Take<uint64_t>(); }
-  [[nodiscard]] absl::string_view Bytes(size_t count) {
+  [[nodiscard, gnu::always_inline]] absl::string_view Bytes(size_t count) {
     if (count > rest_.size()) {
       ok_ = false;
       rest_ = {};
@@ -69,7 +69,7 @@ class ByteReader {
 
  private:
   template <std::unsigned_integral T>
-  T Take() {
+  [[gnu::always_inline]] T Take() {
     const absl::string_view bytes = Bytes(sizeof(T));
     return ok_ ? LoadLittle<T>(bytes.data()) : T{0};
   }

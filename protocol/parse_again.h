@@ -1,0 +1,54 @@
+// ParseAgain: parses a payload into a message that has been used before, and allocates nothing if
+// the message has been as large.
+//
+// A plain parse frees the messages within it first. Here the frequent ones stay: afterwards they
+// are present whether the payload had them or not, with all fields zero if it had not.
+//
+// Threading: pure value.
+#ifndef LOCKD_PROTOCOL_PARSE_AGAIN_H_
+#define LOCKD_PROTOCOL_PARSE_AGAIN_H_
+
+#include "absl/strings/string_view.h"
+#include "protocol/lock.pb.h"
+
+namespace lockd {
+
+// Acquires and releases.
+template <typename Request>
+requires requires(Request request) {
+  request.mutation();
+}
+void ClearAndKeep(Request* request) {
+  request->mutable_mutation()->Clear();
+  pb::Mutation* const mutation = request->unsafe_arena_release_mutation();
+  request->Clear();
+  request->unsafe_arena_set_allocated_mutation(mutation);
+}
+
+inline void ClearAndKeep(pb::ReleaseReply* reply) {
+  reply->mutable_stamp()->Clear();
+  pb::Stamp* const stamp = reply->unsafe_arena_release_stamp();
+  reply->Clear();
+  reply->unsafe_arena_set_allocated_stamp(stamp);
+}
+
+inline void ClearAndKeep(pb::AcquireReply* reply) {
+  reply->mutable_stamp()->Clear();
+  reply->mutable_grant()->Clear();
+  pb::Stamp* const stamp = reply->unsafe_arena_release_stamp();
+  pb::Grant* const grant = reply->unsafe_arena_release_grant();
+  reply->Clear();
+  reply->unsafe_arena_set_allocated_stamp(stamp);
+  reply->unsafe_arena_set_allocated_grant(grant);
+}
+
+template <typename Message>
+[[nodiscard]] bool ParseAgain(absl::string_view payload, Message* message) {
+  ClearAndKeep(message);
+  return message->template ParseFrom<Message::kMerge>(
+      google::protobuf::StringPiece(payload.data(), payload.size()));
+}
+
+}  // namespace lockd
+
+#endif  // LOCKD_PROTOCOL_PARSE_AGAIN_H_
