@@ -36,6 +36,11 @@ class File {
 
   // All of `bytes` at `offset`, or an error (then some of them may be there). Grows the file.
   virtual absl::Status Write(uint64_t offset, absl::string_view bytes) = 0;
+  // The same where nothing of value follows: up to 4 KiB after the bytes may become zeros. Cheaper
+  // for a file that is written from front to back, synced after each write, and seldom read.
+  virtual absl::Status WriteAtEnd(uint64_t offset, absl::string_view bytes) {
+    return Write(offset, bytes);
+  }
   // Up to `count` bytes from `offset` into `to`; fewer only at the end of the file.
   virtual absl::StatusOr<size_t> Read(uint64_t offset, size_t count, char* to) = 0;
   // fdatasync: what was written, and the size, are on the device when this returns OK.

@@ -26,9 +26,11 @@ absl::StatusOr<bool> RunPrepareSlice(FileSystem* file_system, FileJob* job) {
   if (!file.ok()) return file.status();
   const uint64_t bytes =
       std::min<uint64_t>(kFileJobSliceBytes, job->segment_bytes - job->done_bytes);
-  static constexpr char kZeros[kFileJobSliceBytes] = {};
+  alignas(4096) static constexpr char kZeros[kFileJobSliceBytes] = {};
   const absl::string_view zeros(kZeros, bytes);
-  if (absl::Status s = (*file)->Write(job->done_bytes, zeros); !s.ok()) return s;
+  absl::Status written = job->in_background ? (*file)->WriteAtEnd(job->done_bytes, zeros)
+                                            : (*file)->Write(job->done_bytes, zeros);
+  if (!written.ok()) return written;
   job->done_bytes += bytes;
   if (job->in_background || job->done_bytes == job->segment_bytes) {
     if (absl::Status s = (*file)->Sync(); !s.ok()) return s;

@@ -121,7 +121,7 @@ absl::Status WalWriter::Append(File* file, WalPosition* position) {
   const uint64_t padded = PadToSector(length);
   buffer_.resize(2 * padded, '\0');
   std::copy_n(buffer_.data(), length, buffer_.data() + padded);
-  absl::Status written = file->Write(position->offset, buffer_);
+  absl::Status written = file->WriteAtEnd(position->offset, buffer_);
   buffer_.resize(length);
   if (!written.ok()) return written;
   position->offset += 2 * padded;

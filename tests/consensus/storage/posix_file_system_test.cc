@@ -11,6 +11,7 @@
 #include <optional>
 
 #include "consensus/storage/directory_access.h"
+#include "protocol/base/random.h"
 #include "tests/consensus/storage/log_fixture.h"
 #include "tests/consensus/storage/snapshot_fixture.h"
 
@@ -42,6 +43,34 @@ TEST_F(PosixTest, FilesHoldWhatIsWrittenToThem) {
   EXPECT_EQ((*file)->Read(3, 20, bytes).value(), 7u);
   EXPECT_EQ(std::string(bytes, 7), std::string("\0\0hello", 7));
   EXPECT_EQ((*file)->Read(10, 5, bytes).value(), 0u);
+}
+
+// Ends of every kind: within a block, at its edge, near the end of a file that is no whole blocks.
+TEST_F(PosixTest, WritesAtTheEndKeepAllBeforeThemAndTheSizeOfTheFile) {
+  constexpr size_t kFileBytes = 301 * 512;
+  for (uint64_t seed = 1; seed <= 10; ++seed) {
+    Random random(seed);
+    const std::string path = At(std::to_string(seed));
+    auto file = file_system_.Open(path, FileSystem::OpenMode::kCreate);
+    ASSERT_TRUE((*file)->Write(0, std::string(kFileBytes, '?')).ok());
+    std::string written;
+    while (written.size() < kFileBytes) {
+      const size_t count =
+          random.Chance(1, 4) ? random.Between(1, 999) : 512 * random.Between(1, 20);
+      std::string bytes(std::min(count, kFileBytes - written.size()), '\0');
+      for (char& byte : bytes) byte = static_cast<char>(random.Next());
+      const absl::Status status = random.Chance(1, 8) ? (*file)->Write(written.size(), bytes)
+                                                      : (*file)->WriteAtEnd(written.size(), bytes);
+      ASSERT_TRUE(status.ok()) << status;
+      written += bytes;
+      if (random.Chance(1, 8)) file = file_system_.Open(path, FileSystem::OpenMode::kReadWrite);
+      if (written.size() < kFileBytes && random.Chance(3, 4)) continue;
+      std::string read(written.size(), '\0');
+      ASSERT_EQ((*file)->Read(0, read.size(), read.data()).value(), read.size());
+      ASSERT_TRUE(read == written) << "seed " << seed << ", at " << written.size();
+    }
+    EXPECT_EQ((*file)->Size().value(), kFileBytes);
+  }
 }
 
 TEST_F(PosixTest, NamesCanBeListedRenamedAndRemoved) {
