@@ -121,7 +121,7 @@ int main(int argc, char** argv) {
     return exit_status;
   }
 
-  boost::asio::io_context io(1);
+  boost::asio::io_context io(2);  // the loop's thread and its stand-in
   // From the beginning: one that comes while the log is read stops the node right after.
   boost::asio::signal_set signals(io, SIGINT, SIGTERM);
   boost::asio::signal_set hang_ups(io, SIGHUP);

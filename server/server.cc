@@ -73,6 +73,8 @@ net::RunnerOptions MakeRunnerOptions(const Config& config, const DescriptorBudge
   options.handshake_patience = std::chrono::milliseconds(config.hello_timeout_ms);
   options.peer_handshakes_max = descriptors.peer_links;
   options.data_directory = config.data_dir;
+  // With a slower disk the hand-over to the WAL thread is nothing, and the loop has better to do.
+  options.fast_write = std::chrono::milliseconds(1);
   // The node gives a hand-over the longest election timeout; this is for one that is stuck.
   options.stop_ms_max = 2 * config.election_ms_max;
   return options;
@@ -282,6 +284,7 @@ node::NodeOptions Server::MakeNodeOptions(const storage::OpenedStorage& opened,
   options.disk_reserve_bytes = config_.disk_reserve_bytes;
   options.feature_level_max = static_cast<uint32_t>(config_.feature_level_max);
   options.snapshot_log_bytes = config_.snapshot_log_bytes;
+  options.tail_bytes_max = config_.tail_bytes_max;
   options.snapshot_bytes_per_s = config_.snapshot_bytes_per_s;
   return options;
 }

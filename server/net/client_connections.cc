@@ -82,14 +82,14 @@ void ClientConnections::Refuse(SecuredSocket socket, const pb::Reason& reason) {
   auto connection = std::make_shared<FrameConnection>(
       std::move(socket.socket), 0, limits_.connection, read_buffer_, this, open_sockets_);
   connection->Start(std::move(socket.codec));
-  if (connection->Send(std::move(bytes))) connection->CloseWhenSent();
+  if (connection->Send(bytes)) connection->CloseWhenSent();
 }
 
-void ClientConnections::Carry(node::ClientOutput output) {
+void ClientConnections::Carry(const node::ClientOutput& output) {
   const auto found = connections_.find(output.connection.value());
   if (found == connections_.end()) return;  // went away in this very turn
   const std::shared_ptr<FrameConnection> connection = found->second;
-  const bool sent = output.bytes.empty() || connection->Send(std::move(output.bytes));
+  const bool sent = output.bytes.empty() || connection->Send(output.bytes);
   if (output.close) {
     connections_.erase(found);
     connection->CloseWhenSent();

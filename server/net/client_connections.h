@@ -46,7 +46,7 @@ class ClientConnections final : public FrameConnectionHandler {
   ~ClientConnections();
 
   void Accept(boost::asio::ip::tcp::socket socket);
-  void Carry(node::ClientOutput output);
+  void Carry(const node::ClientOutput& output);
   void CloseAll();
 
   [[nodiscard]] size_t size() const { return connections_.size(); }

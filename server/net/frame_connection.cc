@@ -140,43 +140,40 @@ void FrameConnection::DeliverFrames() {
 
 // ---- Writing
 
-bool FrameConnection::Send(std::string bytes) {
+bool FrameConnection::Send(absl::string_view bytes) {
   if (state_ != State::kOpen) return false;
-  if (codec_ != nullptr) {
-    codec_->Write(bytes);
-    bytes = codec_->TakeOutput();
-  }
-  if (Transmit(std::move(bytes))) return true;
+  if (codec_ != nullptr) codec_->Write(bytes);
+  if (codec_ != nullptr ? Transmit(codec_->TakeOutput()) : Transmit(bytes)) return true;
   Close();
   return false;
 }
 
-bool FrameConnection::Transmit(std::string bytes) {
-  if (unsent_.empty()) {
-    unsent_ = std::move(bytes);
-  } else {
-    unsent_.append(bytes);
-  }
+bool FrameConnection::Transmit(absl::string_view bytes) {
   // While the socket is full, only its readiness starts the next send.
-  const bool is_healthy = is_waiting_writable_ || Flush();
-  return is_healthy && unsent_.size() - unsent_offset_ <= limits_.output_bytes_max;
+  if (!is_waiting_writable_ && !WriteSome(&bytes)) return false;
+  unsent_.append(bytes.data(), bytes.size());
+  return unsent_.size() <= limits_.output_bytes_max;
 }
 
-bool FrameConnection::Flush() {
-  while (unsent_offset_ < unsent_.size()) {
+bool FrameConnection::WriteSome(absl::string_view* bytes) {
+  while (!bytes->empty()) {
     error_code error;
-    const size_t sent = socket_.write_some(
-        asio::buffer(unsent_.data() + unsent_offset_, unsent_.size() - unsent_offset_), error);
+    const size_t sent = socket_.write_some(asio::buffer(bytes->data(), bytes->size()), error);
     if (error == asio::error::would_block || error == asio::error::try_again) {
       WaitWritable();
       return true;
     }
     if (error) return false;
-    unsent_offset_ += sent;
+    bytes->remove_prefix(sent);
   }
-  unsent_.clear();
-  unsent_offset_ = 0;
-  if (unsent_.capacity() > kKeptOutputBytes) std::string().swap(unsent_);
+  return true;
+}
+
+bool FrameConnection::Flush() {
+  absl::string_view rest = unsent_;
+  if (!WriteSome(&rest)) return false;
+  unsent_.erase(0, unsent_.size() - rest.size());
+  if (unsent_.empty()) unsent_.shrink_to_fit();
   return true;
 }
 
@@ -185,9 +182,6 @@ void FrameConnection::WaitWritable() {
   socket_.async_wait(tcp::socket::wait_write, [self = shared_from_this()](error_code error) {
     self->is_waiting_writable_ = false;
     if (self->state_ == State::kClosed) return;
-    // Drop what has been sent, so that a buffer that is never quite empty does not grow.
-    self->unsent_.erase(0, self->unsent_offset_);
-    self->unsent_offset_ = 0;
     if (error || !self->Flush()) {
       self->Fail();
     } else if (self->state_ == State::kClosing && self->unsent_.empty()) {

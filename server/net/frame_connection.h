@@ -77,7 +77,7 @@ class FrameConnection : public std::enable_shared_from_this<FrameConnection> {
   void Start(std::unique_ptr<tls::TlsCodec> codec = nullptr, std::string early = {});
   // Sends now what the socket takes. Returns false, with the connection dropped (no callback), when
   // more than output_bytes_max would have to wait.
-  [[nodiscard]] bool Send(std::string bytes);
+  [[nodiscard]] bool Send(absl::string_view bytes);
   // Sends what waits, ends the sending direction, and closes when the other side has closed too or
   // after kLingerMs: a close with unread input would reset the connection, and the reason frame
   // would be lost with it. No callbacks from here on.
@@ -100,8 +100,6 @@ class FrameConnection : public std::enable_shared_from_this<FrameConnection> {
     kClosed,
   };
   static constexpr int kLingerMs = 1'000;
-  // An output buffer that grew beyond this in a burst is given back when it is empty.
-  static constexpr size_t kKeptOutputBytes = 64 * 1024;
 
   void LimitSilence();
   void WaitReadable();
@@ -109,10 +107,12 @@ class FrameConnection : public std::enable_shared_from_this<FrameConnection> {
   void Receive(absl::string_view bytes);
   void DeliverFrames();
   // False: the connection is broken, or too much would have to wait.
-  [[nodiscard]] bool Transmit(std::string bytes);
+  [[nodiscard]] bool Transmit(absl::string_view bytes);
   void WaitWritable();
-  // Sends from the front of unsent_ as far as the socket takes it; false when the connection broke.
-  bool Flush();
+  // Takes from the front of `*bytes` what the socket takes; false when the connection broke.
+  [[nodiscard]] bool WriteSome(absl::string_view* bytes);
+  // The same of unsent_.
+  [[nodiscard]] bool Flush();
   void BeginLinger();
   // The connection broke or ended by itself.
   void Fail();
@@ -130,8 +130,7 @@ class FrameConnection : public std::enable_shared_from_this<FrameConnection> {
   bool is_deaf_ = false;  // the stream stopped being frames: nothing more is decoded
   bool is_waiting_writable_ = false;
   FrameDecoder decoder_;
-  std::string unsent_;  // from unsent_offset_ on
-  size_t unsent_offset_ = 0;
+  std::string unsent_;
 };
 
 }  // namespace lockd::net

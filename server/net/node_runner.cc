@@ -98,11 +98,7 @@ void NodeRunner::Start(std::unique_ptr<node::Node> node, storage::FileSystem* fi
   executor_ = std::make_unique<StorageExecutor>(
       io_, file_system, std::move(store), std::move(snapshots),
       StorageExecutor::Callbacks{
-          .on_write_done =
-              [this](storage::LogWriteDone done) {
-                node_->OnWriteDone(done);
-                ScheduleTurn();
-              },
+          .on_write_done = [this](storage::LogWriteDone done) { OnWriteDone(done); },
           .on_read_done =
               [this](storage::LogReadDone done) {
                 node_->OnReadDone(std::move(done));
@@ -123,6 +119,9 @@ void NodeRunner::Start(std::unique_ptr<node::Node> node, storage::FileSystem* fi
       io_, file_system, options_.data_directory,
       [this](const absl::StatusOr<uint64_t>& free_bytes) { OnDiskMeasured(free_bytes); });
   const auto on_input = [this] { ScheduleTurn(); };
+  if (options_.fast_write.count() > 0) {
+    stand_in_ = std::make_unique<StandIn>(io_, options_.stand_in_after, on_input);
+  }
   clients_ = std::make_unique<ClientConnections>(options_.client_limits, node_.get(), &read_buffer_,
                                                  on_input);
   inner_client_ = std::make_unique<InnerClient>(node_.get(), on_input);
@@ -205,6 +204,7 @@ void NodeRunner::ScheduleTurn() {
   is_turn_scheduled_ = true;
   turn_began_ = Now();
   turn_began_cpu_ns_ = ThreadCpuNs();
+  turn_began_on_ = std::this_thread::get_id();
   if (turn_began_ - measured_at_ > kMetricsAgeMs * kNanosPerMilli) RefreshMetrics();
   // Behind everything that is ready now.
   asio::post(*io_, [this] { RunTurn(); });
@@ -215,15 +215,47 @@ void NodeRunner::RunTurn() {
   // Some machines' clocks differ a little from one processor to the next.
   turn_at_ = std::max(turn_at_, Now());
   node_->OnTime(turn_at_, WallNow());
-  CarryOut(node_->TakeActions());
+  std::optional<storage::LogWrite> own_write;
+  CarryOut(&own_write);
   if (!is_ready_ && HasLeader(*node_)) {
     is_ready_ = true;
     if (callbacks_.on_ready) callbacks_.on_ready();
   }
   MeasureTurn();
+  if (own_write) {
+    WriteHere(*own_write);
+  } else if (actions_.next_wakeup <= turn_at_) {
+    ScheduleTurn();
+  }
 }
 
-void NodeRunner::CarryOut(node::NodeActions actions) {
+void NodeRunner::WriteHere(const storage::LogWrite& write) {
+  std::optional<storage::LogWriteDone> done;
+  stand_in_->Cover([&] { done = executor_->WriteHere(write); });
+  if (done) OnWriteDone(*done);
+}
+
+void NodeRunner::OnWriteDone(const storage::LogWriteDone& done) {
+  last_write_ns_ = done.took_ns;
+  node_->OnWriteDone(done);
+  // A follower acknowledges before it does anything else, and mostly has nothing else to do.
+  const bool follows = node_->raft().role() == raft::Role::kFollower;
+  if (follows) CarryOut();
+  if (!follows || actions_.next_wakeup <= turn_at_) ScheduleTurn();
+}
+
+bool NodeRunner::IsForTheLoop(const node::DiskJob& job) const {
+  const auto* const write = std::get_if<storage::LogWrite>(&job);
+  if (write == nullptr || std::chrono::nanoseconds(last_write_ns_) >= options_.fast_write)
+    return false;
+  size_t bytes = 0;
+  for (const raft::Entry& entry : write->entries) bytes += entry.size_bytes();
+  return bytes <= (node_->raft().is_leader() ? kLeadersOwnBytesMax : node::kAppendBytesMax);
+}
+
+void NodeRunner::CarryOut(std::optional<storage::LogWrite>* own_write) {
+  node::NodeActions& actions = actions_;
+  node_->TakeActions(&actions);
   for (const node::NodeNote& note : actions.notes) callbacks_.on_note(note);
   for (const node::Fields& line : actions.audit) callbacks_.on_audit(line);
   if (actions.fatal) {
@@ -232,30 +264,48 @@ void NodeRunner::CarryOut(node::NodeActions actions) {
     if (actions.fatal->last_right) executor_->Stop();
     callbacks_.on_fatal(*actions.fatal);
   }
-  for (node::PeerOutput& output : actions.peers) peers_->Carry(std::move(output));
+  for (const node::PeerOutput& output : actions.peers) peers_->Carry(output);
   for (const node::PeerDial& dial : actions.dials) peers_->Dial(dial);
+  if (own_write != nullptr && actions.disk.size() == 1 && IsForTheLoop(actions.disk.front()) &&
+      executor_->BorrowLog()) {
+    *own_write = std::get<storage::LogWrite>(std::move(actions.disk.front()));
+    actions.disk.clear();
+  }
   for (node::DiskJob& job : actions.disk) {
     std::visit([this](auto& each) { executor_->Submit(std::move(each)); }, job);
   }
   for (storage::SnapshotJob& job : actions.snapshot_jobs) executor_->Submit(std::move(job));
   for (node::Discard& state : actions.discards) executor_->Destroy(std::move(state));
   for (node::RelayOutput& output : actions.relays) relays_->Carry(std::move(output));
-  std::move(actions.clients.begin(), actions.clients.end(), std::back_inserter(owed_));
-  // One for each client may wait. Clients that ask faster than they are answered make turns longer,
-  // and not the queue.
-  const size_t excess = owed_.size() - std::min(owed_.size(), clients_->size());
-  SendOwed(actions.has_stopped ? owed_.size() : std::max(options_.sends_at_once_max, excess));
+  SendToClients();
   if (actions.has_stopped && on_stopped_) Linger();
   ArmTimer(actions.next_wakeup);
 }
 
+void NodeRunner::SendToClients() {
+  std::vector<node::ClientOutput>& outputs = actions_.clients;
+  if (owed_.empty() && outputs.size() <= options_.sends_at_once_max) {
+    for (const node::ClientOutput& output : outputs) SendToClient(output);
+    return;
+  }
+  std::move(outputs.begin(), outputs.end(), std::back_inserter(owed_));
+  // One for each client may wait. Clients that ask faster than they are answered make turns longer,
+  // and not the queue.
+  const size_t excess = owed_.size() - std::min(owed_.size(), clients_->size());
+  SendOwed(actions_.has_stopped ? owed_.size() : std::max(options_.sends_at_once_max, excess));
+}
+
+void NodeRunner::SendToClient(const node::ClientOutput& output) {
+  if (InnerClient::Owns(output.connection)) {
+    inner_client_->Carry(output);
+  } else {
+    clients_->Carry(output);
+  }
+}
+
 void NodeRunner::SendOwed(size_t sends_max) {
   for (; sends_max > 0 && !owed_.empty(); --sends_max) {
-    if (InnerClient::Owns(owed_.front().connection)) {
-      inner_client_->Carry(owed_.front());
-    } else {
-      clients_->Carry(std::move(owed_.front()));
-    }
+    SendToClient(owed_.front());
     owed_.pop_front();
   }
   if (owed_.empty() || std::exchange(is_sending_on_, true)) return;
@@ -266,6 +316,7 @@ void NodeRunner::SendOwed(size_t sends_max) {
 }
 
 void NodeRunner::ArmTimer(LocalTime wakeup) {
+  if (wakeup <= turn_at_) return;  // a turn follows at once
   // A timer that is due earlier stays: its turn finds out that nothing is due. Moving it at each
   // turn would cost more.
   if (wakeup >= timer_at_) return;
@@ -283,7 +334,11 @@ void NodeRunner::MeasureTurn() {
   const auto longest = [](uint64_t& maximum, int64_t ns) {
     maximum = std::max(maximum, static_cast<uint64_t>(ns) / 1'000);
   };
-  longest(longest_turn_wall_us_, Now() - turn_began_);
+  const int64_t wall_ns = Now() - turn_began_;
+  longest(longest_turn_wall_us_, wall_ns);
+  // To read the CPU time is a system call, and each thread has its own.
+  if (static_cast<uint64_t>(wall_ns) / 1'000 <= longest_turn_cpu_us_) return;
+  if (turn_began_on_ != std::this_thread::get_id()) return;
   longest(longest_turn_cpu_us_, ThreadCpuNs() - turn_began_cpu_ns_);
 }
 

@@ -6,6 +6,9 @@
 // actions go out, peers first (a follower's sync runs beside the leader's own), then the disk, then
 // clients, with one send for each connection. So all that arrives together becomes one batch.
 //
+// A write to a fast disk is the last thing of its turn, and the loop's own thread makes it
+// (stand_in.h). Only a leader with many commands leaves it to the WAL thread: it has more to read.
+//
 // After a failover, or when many wait for one entry, a turn answers thousands of clients. It sends
 // to some of them; the rest follow in order, a few at a time, between other work.
 //
@@ -21,7 +24,9 @@
 #include <deque>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include "consensus/storage/file_system.h"
@@ -36,6 +41,7 @@
 #include "server/net/listener.h"
 #include "server/net/peer_transport.h"
 #include "server/net/relay_connections.h"
+#include "server/net/stand_in.h"
 #include "server/net/storage_executor.h"
 #include "server/net/tls_identity.h"
 #include "server/node/node.h"
@@ -50,9 +56,13 @@ struct RunnerOptions {
   TlsSettings tls;  // without files: plain TCP
   std::chrono::milliseconds handshake_patience{5'000};
   size_t peer_handshakes_max = 64;
-  std::string data_directory;      // whose free space is watched
-  size_t sends_at_once_max = 256;  // to clients; more wait for the next round of the loop
-  int64_t stop_ms_max = 1'000;     // how long the node may take to hand over when it is to stop
+  std::string data_directory;     // whose free space is watched
+  size_t sends_at_once_max = 64;  // to clients; more wait for the next round of the loop
+  int64_t stop_ms_max = 1'000;    // how long the node may take to hand over when it is to stop
+  // The loop makes a write itself if the last one took less than this. Zero: never. StandIn says
+  // what that asks of the io_context.
+  std::chrono::microseconds fast_write{0};
+  std::chrono::milliseconds stand_in_after{5};
 };
 
 class NodeRunner {
@@ -109,7 +119,13 @@ class NodeRunner {
   void StartTls();
   void ScheduleTurn();
   void RunTurn();
-  void CarryOut(node::NodeActions actions);
+  // All but `own_write`, if that is not null and the turn has one that the loop should make itself.
+  void CarryOut(std::optional<storage::LogWrite>* own_write = nullptr);
+  [[nodiscard]] bool IsForTheLoop(const node::DiskJob& job) const;
+  void WriteHere(const storage::LogWrite& write);
+  void OnWriteDone(const storage::LogWriteDone& done);
+  void SendToClients();
+  void SendToClient(const node::ClientOutput& output);
   // Sends to clients what waits for them, the oldest first: at most so many, the rest by and by.
   void SendOwed(size_t sends_max);
   void ArmTimer(LocalTime wakeup);
@@ -120,6 +136,7 @@ class NodeRunner {
   void OnDiskMeasured(const absl::StatusOr<uint64_t>& free_bytes);
 
   static constexpr size_t kReadBufferBytes = 256 * 1024;
+  static constexpr size_t kLeadersOwnBytesMax = 256;  // of a write: a command or two
   static constexpr int64_t kMetricsAgeMs = 200;
   static constexpr int kStopLingerMs = 100;
 
@@ -141,12 +158,14 @@ class NodeRunner {
   std::unique_ptr<Handshakes> peer_handshakes_;
   std::unique_ptr<node::Node> node_;
   std::unique_ptr<StorageExecutor> executor_;
+  std::unique_ptr<StandIn> stand_in_;  // null: the loop makes no write
   std::unique_ptr<DiskWatch> disk_watch_;
   std::unique_ptr<ClientConnections> clients_;
   std::unique_ptr<InnerClient> inner_client_;
   std::unique_ptr<RelayConnections> relays_;
   std::unique_ptr<PeerTransport> peers_;
 
+  node::NodeActions actions_;  // of the last turn
   // In the order in which the node said it, closes included, so that none overtakes another.
   std::deque<node::ClientOutput> owed_;
   bool is_sending_on_ = false;  // the next round is posted
@@ -154,11 +173,13 @@ class NodeRunner {
   std::function<void()> on_stopped_;  // set while the node is stopping
   bool is_lingering_ = false;
 
+  int64_t last_write_ns_ = 0;  // how long it took
   bool is_ready_ = false;
   bool is_turn_scheduled_ = false;
   LocalTime turn_began_;
   LocalTime turn_at_;  // what the node was told last; never goes back
   int64_t turn_began_cpu_ns_ = 0;
+  std::thread::id turn_began_on_;
   uint64_t longest_turn_cpu_us_ = 0;
   uint64_t longest_turn_wall_us_ = 0;
   LocalTime measured_at_;

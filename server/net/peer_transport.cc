@@ -106,11 +106,11 @@ void PeerTransport::Open(PeerLinkId link, SecuredSocket socket) {
   connection->Start(std::move(socket.codec), std::move(socket.early));
 }
 
-void PeerTransport::Carry(node::PeerOutput output) {
+void PeerTransport::Carry(const node::PeerOutput& output) {
   const auto found = links_.find(output.link);
   if (found == links_.end()) return;  // went away in this very turn
   const std::shared_ptr<FrameConnection> connection = found->second;
-  const bool sent = output.bytes.empty() || connection->Send(std::move(output.bytes));
+  const bool sent = output.bytes.empty() || connection->Send(output.bytes);
   if (output.close) {
     const size_t lingering = *open_sockets_ - links_.size();
     if (lingering < limits_.lingering_max) {

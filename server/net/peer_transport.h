@@ -46,7 +46,7 @@ class PeerTransport final : public FrameConnectionHandler {
 
   void Dial(const node::PeerDial& dial);
   void Accept(boost::asio::ip::tcp::socket socket);
-  void Carry(node::PeerOutput output);
+  void Carry(const node::PeerOutput& output);
   void CloseAll();
 
  private:

@@ -69,40 +69,64 @@ void StorageExecutor::WalThread() {
     std::optional<WalJob> job;
     {
       MutexLock lock(&mutex_);
-      while (wal_queue_.empty() && !stopping_) wal_wake_.Wait(&mutex_);
+      while ((wal_queue_.empty() || is_log_taken_) && !stopping_) wal_wake_.Wait(&mutex_);
       if (stopping_) return;
+      is_log_taken_ = true;
       job = std::move(wal_queue_.front());
       wal_queue_.pop_front();
     }
     if (!Carry(*job)) return;
-    while (std::optional<storage::FileJob> file_job = store_->TakeFileJob()) {
-      MutexLock lock(&mutex_);
-      file_queue_.push_back(*std::move(file_job));
-      file_wake_.NotifyOne();
-    }
   }
 }
 
+bool StorageExecutor::BorrowLog() {
+  const MutexLock lock(&mutex_);
+  return !stopping_ && wal_queue_.empty() && !std::exchange(is_log_taken_, true);
+}
+
+std::optional<storage::LogWriteDone> StorageExecutor::WriteHere(const storage::LogWrite& write) {
+  const std::optional<storage::LogWriteDone> done = Write(write);
+  return done && ReturnLog() ? done : std::nullopt;
+}
+
+bool StorageExecutor::ReturnLog() {
+  const MutexLock lock(&mutex_);
+  while (std::optional<storage::FileJob> file_job = store_->TakeFileJob()) {
+    file_queue_.push_back(*std::move(file_job));
+    file_wake_.NotifyOne();
+  }
+  is_log_taken_ = false;
+  if (!wal_queue_.empty()) wal_wake_.NotifyOne();
+  return !stopping_;
+}
+
+std::optional<storage::LogWriteDone> StorageExecutor::Write(const storage::LogWrite& write) {
+  const LocalTime begin = LocalClock::Now();
+  const absl::Status status = store_->Write(write);
+  if (status.ok()) return storage::LogWriteDone{write.id, LocalClock::Now() - begin};
+  callbacks_.on_failed(status);
+  return std::nullopt;
+}
+
+// The log is returned before the completion, so that the loop finds it free.
 bool StorageExecutor::Carry(WalJob& job) {
+  std::optional<Completion> completion;
   if (auto* write = std::get_if<storage::LogWrite>(&job)) {
-    const LocalTime begin = LocalClock::Now();
-    const absl::Status status = store_->Write(*write);
-    if (!status.ok()) {
-      callbacks_.on_failed(status);
-      return false;
-    }
-    Complete(storage::LogWriteDone{write->id, LocalClock::Now() - begin});
+    const std::optional<storage::LogWriteDone> done = Write(*write);
+    if (!done) return false;
+    completion = *done;
   } else if (auto* read = std::get_if<storage::LogRead>(&job)) {
     absl::StatusOr<std::vector<raft::Entry>> entries = store_->Read(*read);
     if (!entries.ok()) {
       callbacks_.on_failed(entries.status());
       return false;
     }
-    Complete(storage::LogReadDone{read->id, *std::move(entries)});
+    completion = storage::LogReadDone{read->id, *std::move(entries)};
   } else {
     const auto& done = std::get<FileJobDone>(job);
     store_->FileJobDone(done.job, done.status);
   }
+  if (ReturnLog() && completion) Complete(*std::move(completion));
   return true;
 }
 

@@ -10,12 +10,14 @@
 // snapshot: a log that has to wait for its next segment holds up commits. When nothing else is to
 // be done it destroys what the node has discarded.
 //
+// While the WAL thread has nothing to do, the loop may borrow the log and make a write itself.
+//
 // The threads exchange owned values through queues; nothing else is shared. Completions reach the
 // loop through asio::post, all that became due together in one. The first failed write or sync is
 // handed to `on_failed` on the WAL thread, and nothing completes after it: the process must end (a
 // retried fsync would lie, known bug S-01).
 //
-// Threading: Submit and Stop loop only; callbacks run on the loop, on_failed on the WAL thread.
+// Threading: Submit and Stop loop only; callbacks run on the loop, on_failed where it failed.
 #ifndef LOCKD_SERVER_NET_STORAGE_EXECUTOR_H_
 #define LOCKD_SERVER_NET_STORAGE_EXECUTOR_H_
 
@@ -63,6 +65,10 @@ class StorageExecutor {
   void Submit(storage::LogRead read);
   void Submit(storage::SnapshotJob job);
   void Destroy(node::Discard state);
+  // False: the WAL thread needs the log. True: WriteHere follows, and gives it back.
+  [[nodiscard]] bool BorrowLog();
+  // On the calling thread, and without a callback. Nothing: it failed, or Stop came meanwhile.
+  [[nodiscard]] std::optional<storage::LogWriteDone> WriteHere(const storage::LogWrite& write);
   // Finishes the job under way, drops the others (nobody was promised them), and joins both
   // threads. Nothing completes afterwards.
   void Stop();
@@ -79,6 +85,9 @@ class StorageExecutor {
   void WalThread();
   // False: the log failed.
   bool Carry(WalJob& job);
+  [[nodiscard]] std::optional<storage::LogWriteDone> Write(const storage::LogWrite& write);
+  // False: the executor is stopping.
+  bool ReturnLog();
   void FileThread();
   void RunFileJob(storage::FileJob job);
   void RunSnapshotSlice(const storage::SnapshotJob& job);
@@ -91,7 +100,7 @@ class StorageExecutor {
   storage::FileSystem* const file_system_;
   const Callbacks callbacks_;
 
-  // WAL thread only.
+  // Of whoever has set is_log_taken_; for ever, once the log has failed.
   std::unique_ptr<storage::LogStore> store_;
 
   // File thread only.
@@ -101,6 +110,7 @@ class StorageExecutor {
   CondVar wal_wake_;
   CondVar file_wake_;
   bool stopping_ ABSL_GUARDED_BY(mutex_) = false;
+  bool is_log_taken_ ABSL_GUARDED_BY(mutex_) = false;
   std::deque<WalJob> wal_queue_
       ABSL_GUARDED_BY(mutex_);  // bounded by the node: one write, few reads
   std::deque<storage::FileJob> file_queue_

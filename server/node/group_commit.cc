@@ -1,10 +1,17 @@
 #include "server/node/group_commit.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "server/state/command.h"
 
 namespace lockd::node {
+namespace {
+
+constexpr size_t kWaitersExpectedMax = 2'048;  // of one entry
+constexpr size_t kKeptBytesMax = 1024 * 1024;  // an overload does not pin its memory
+
+}  // namespace
 
 bool GroupCommit::Admits(Admission admission, size_t bytes, size_t uncommitted_bytes) const {
   if (admission == Admission::kAlways) return true;
@@ -13,8 +20,11 @@ bool GroupCommit::Admits(Admission admission, size_t bytes, size_t uncommitted_b
          uncommitted_bytes + pending_bytes_ + bytes <= factor * uncommitted_bytes_max_;
 }
 
-void GroupCommit::Add(state::Command command, size_t bytes, Waiter waiter, size_t clean_up_bytes) {
-  pending_.push_back({std::move(command), bytes, std::move(waiter), clean_up_bytes});
+void GroupCommit::Add(const state::Command& command, size_t bytes, Waiter waiter,
+                      size_t clean_up_bytes) {
+  const size_t before = envelopes_.size();
+  state::AppendEnvelope(&envelopes_, command);
+  pending_.push_back({bytes, clean_up_bytes, envelopes_.size() - before, std::move(waiter)});
   pending_bytes_ += bytes;
 }
 
@@ -29,34 +39,52 @@ void GroupCommit::OnTime(LocalTime now) {
 
 GroupCommit::Draft GroupCommit::Take(KeepAliveCollector& keep_alives, WallTime wall_time) {
   Draft draft;
-  state::BatchBuilder builder;
+  draft.waiters.reserve(1 + std::min(pending_.size() - first_, kWaitersExpectedMax));
+  state::BatchBuilder builder(std::min(envelopes_.size() - first_byte_, batch_bytes_max_));
   if (!keep_alives.empty()) {
     KeepAliveCollector::Taken taken = keep_alives.Take(batch_bytes_max_);
     builder.Add(std::move(taken.command));
     draft.waiters.emplace_back(std::move(taken.waiters));
   }
-  size_t clean_up_bytes = 0;
-  while (!pending_.empty()) {
-    Pending& front = pending_.front();
-    const size_t more = front.bytes + front.clean_up_bytes;
-    if (builder.count() > 0 && builder.bytes() + clean_up_bytes + more > batch_bytes_max_) break;
-    clean_up_bytes += front.clean_up_bytes;
-    builder.Add(front.command);
-    draft.waiters.push_back(std::move(front.waiter));
-    pending_bytes_ -= front.bytes;
-    pending_.pop_front();
+  size_t used_bytes = builder.bytes();
+  size_t envelope_bytes = 0;
+  uint32_t count = 0;
+  for (; !empty(); ++first_, ++count) {
+    Pending& next = pending_[first_];
+    const size_t more = next.bytes + next.clean_up_bytes;
+    if (!draft.waiters.empty() && used_bytes + more > batch_bytes_max_) break;
+    used_bytes += next.envelope_bytes + next.clean_up_bytes;
+    envelope_bytes += next.envelope_bytes;
+    draft.waiters.push_back(std::move(next.waiter));
+    pending_bytes_ -= next.bytes;
   }
+  builder.AddEnvelopes(absl::string_view(envelopes_).substr(first_byte_, envelope_bytes), count);
+  first_byte_ += envelope_bytes;
+  ForgetTaken();
   draft.payload = builder.Take(wall_time);
   return draft;
 }
 
 std::vector<Waiter> GroupCommit::TakeAllWaiters() {
   std::vector<Waiter> waiters;
-  waiters.reserve(pending_.size());
-  for (Pending& pending : pending_) waiters.push_back(std::move(pending.waiter));
-  pending_.clear();
+  for (; !empty(); ++first_) waiters.push_back(std::move(pending_[first_].waiter));
+  first_byte_ = envelopes_.size();
   pending_bytes_ = 0;
+  ForgetTaken();
   return waiters;
+}
+
+// Only when it is more than what is left, so that a backlog is not moved for each entry.
+void GroupCommit::ForgetTaken() {
+  if (2 * first_byte_ < envelopes_.size()) return;
+  pending_.erase(pending_.begin(), pending_.begin() + static_cast<ptrdiff_t>(first_));
+  envelopes_.erase(0, first_byte_);
+  first_ = 0;
+  first_byte_ = 0;
+  if (empty() && envelopes_.capacity() > kKeptBytesMax) {
+    pending_.shrink_to_fit();
+    envelopes_.shrink_to_fit();
+  }
 }
 
 }  // namespace lockd::node

@@ -10,7 +10,6 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <deque>
 #include <string>
 #include <vector>
 
@@ -40,12 +39,12 @@ class GroupCommit {
   [[nodiscard]] bool Admits(Admission admission, size_t bytes, size_t uncommitted_bytes) const;
   // `bytes`: about what it takes up in the log. `clean_up_bytes`: what the work beside it counts as
   // (kCleanUpBytes), so that an entry is not too much for a turn.
-  void Add(state::Command command, size_t bytes, Waiter waiter, size_t clean_up_bytes = 0);
+  void Add(const state::Command& command, size_t bytes, Waiter waiter, size_t clean_up_bytes = 0);
 
   // Those that came in this turn have waited since `now`.
   void OnTime(LocalTime now);
 
-  [[nodiscard]] bool empty() const { return pending_.empty(); }
+  [[nodiscard]] bool empty() const { return first_ == pending_.size(); }
   [[nodiscard]] size_t pending_bytes() const { return pending_bytes_; }
 
   struct Draft {
@@ -59,17 +58,23 @@ class GroupCommit {
 
  private:
   struct Pending {
-    state::Command command;
     size_t bytes;
-    Waiter waiter;
     size_t clean_up_bytes;
+    size_t envelope_bytes;
+    Waiter waiter;
   };
+
+  void ForgetTaken();
 
   const size_t batch_bytes_max_;
   const size_t pending_bytes_max_;
   const size_t uncommitted_bytes_max_;
-  std::deque<Pending> pending_;
-  size_t pending_bytes_ = 0;  // sum over pending_
+  // Both keep their memory. What stands before `first_` and `first_byte_` has been taken.
+  std::vector<Pending> pending_;
+  std::string envelopes_;  // of the commands, as the log has them
+  size_t first_ = 0;
+  size_t first_byte_ = 0;
+  size_t pending_bytes_ = 0;  // sum over those that are not taken
 };
 
 }  // namespace lockd::node

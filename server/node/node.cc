@@ -90,7 +90,12 @@ void Node::OnStop() {
   impl_->OnStop();
 }
 NodeActions Node::TakeActions() {
-  return impl_->TakeActions();
+  NodeActions actions;
+  TakeActions(&actions);
+  return actions;
+}
+void Node::TakeActions(NodeActions* actions) {
+  impl_->TakeActions(actions);
 }
 void Node::TakeSnapshot() {
   impl_->TakeSnapshot();

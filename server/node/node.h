@@ -11,7 +11,8 @@
 // with clocks read after the last receive of the turn: whatever the turn proposes is stamped with
 // a time that is not before its arrival. All actions are carried out, those of one kind in their
 // order; the next turn is at actions.next_wakeup at the latest. Clocks may stand still between
-// turns but never go back.
+// turns but never go back. After a follower's OnWriteDone the actions may be taken without a turn:
+// they have the acknowledgement, and say whether a turn is needed.
 //
 // Peer links: every node dials every other one, when its actions say so (dial_policy.h), and sends
 // its own messages on the link that it dialled; on a link that it accepted it only receives (and
@@ -103,6 +104,8 @@ class Node {
   void OnStop();
 
   [[nodiscard]] NodeActions TakeActions();
+  // The same into those of the turn before, whose memory is used again.
+  void TakeActions(NodeActions* actions);
 
   // Somebody wants a snapshot of the present state: it is taken as soon as can be.
   void TakeSnapshot();

@@ -126,11 +126,13 @@ void Node::Impl::Participate() {
 // ---- Inputs
 
 void Node::Impl::OnClientFrame(ConnectionId connection, const FrameView& frame) {
+  chores_.OnFrame(frame.header.opcode);
   if (!connections.OnFrame(connection, frame)) return;
   if (!relays.Take(connection, frame)) router_.OnRequest(connection, frame);
 }
 
 void Node::Impl::OnPeerFrame(PeerLinkId link, const FrameView& frame) {
+  chores_.OnFrame(frame.header.opcode);
   const bool took_part = context.formation.participates();
   std::optional<PeerMessage> received = peer_links.OnFrame(link, frame);
   if (frame.header.opcode == Opcode::kHello) feature_levels_.OnHello();
@@ -155,6 +157,7 @@ void Node::Impl::OnPeerFrame(PeerLinkId link, const FrameView& frame) {
 }
 
 void Node::Impl::OnPeerClosed(PeerLinkId link) {
+  chores_.OnOtherInput();
   peer_links.OnClosed(link);
   CheckLeaderIsThere();
 }
@@ -171,6 +174,8 @@ void Node::Impl::CheckLeaderIsThere() {
 void Node::Impl::OnWriteDone(const storage::LogWriteDone& done) {
   LOCKD_CHECK(!writes_.empty() && writes_.front().id == done.id, "write ", done.id,
               " is done, but is not the one under way");
+  chores_.OnUsualInput();
+  is_write_done_ = true;
   const Write write = std::move(writes_.front());
   writes_.pop_front();
   context.latencies.Record(Latency::kSync, done.took_ns);
@@ -209,32 +214,25 @@ void Node::Impl::OnTime(LocalTime now, WallTime wall_now) {
   now_ = now;
   context.now = now;
   wall_now_ = wall_now;
+  is_write_done_ = false;
+  chores_.BeginTurn(now);
   group_commit_.OnTime(now);
+  keep_alives_.OnTime(now);
   LeaveIfRemoved();
   LeaveIfTooOld();
   if (leads()) clock_.Advance(now);
-  connections.OnTime(now);
-  for (const ConnectionId closed : connections.TakeClosed()) {
-    relays.OnClientClosed(closed);
-    watches_.OnClientClosed(closed);
-  }
-  relays.OnTime(now);
-  keep_alives_.OnTime(now);
-  if (is_recovered() && context.formation.participates()) {
+  if (takes_part()) {
     const Timing::Ticks ticks = timing_.TicksBetween(ticked_, now);
     ticked_ = ticks.until;
     if (ticks.count > 0) raft().Tick(ticks.count);
-    receiver_.OnTime(now);
-    InstallReceived();
-    hand_over_.LookAtDisks(now);
-    feature_levels_.OnTime(now);
+  }
+  if (chores_.are_due()) DoChoresBeforePump();
+  if (takes_part()) {
     Pump();
     RunSnapshots();
-    WatchDigests();
-    leader_watch_.OnTime(now);
   }
   SayProgress();
-  peer_links.OnTime(now);
+  if (chores_.are_due()) DoChoresAfterPump();
   if (leads()) clock_.EndTurn(raft().last_index(), raft().commit_index());
   hand_over_.OnTime(now);
   if (owes_clients_ && !hand_over_.is_under_way()) TellClients();
@@ -242,7 +240,31 @@ void Node::Impl::OnTime(LocalTime now, WallTime wall_now) {
   freshness_.OnTime(now, raft(), std::max(raft().commit_index(), receiver_.known_committed()));
   reads_.AnswerStale(freshness_.AgeMs(now));
   watch_requests_.OnTime(now);
+}
+
+void Node::Impl::DoChoresBeforePump() {
+  connections.OnTime(now_);
+  for (const ConnectionId closed : connections.TakeClosed()) {
+    relays.OnClientClosed(closed);
+    watches_.OnClientClosed(closed);
+  }
+  relays.OnTime(now_);
+  if (!takes_part()) return;
+  looks_at_members_ = true;
+  receiver_.OnTime(now_);
+  InstallReceived();
+  hand_over_.LookAtDisks(now_);
+  feature_levels_.OnTime(now_);
+}
+
+void Node::Impl::DoChoresAfterPump() {
+  if (takes_part()) {
+    WatchDigests();
+    leader_watch_.OnTime(now_);
+  }
+  peer_links.OnTime(now_);
   NoteWaiting();
+  chores_.OnDone(NextChore());
 }
 
 Insight Node::Impl::insight(const Credentials& asker) const {
@@ -262,10 +284,9 @@ Insight Node::Impl::insight(const Credentials& asker) const {
   return insight;
 }
 
-NodeActions Node::Impl::TakeActions() {
-  NodeActions actions = context.outbox.Take(NextWakeup());
-  actions.has_stopped = context.is_stopping;
-  return actions;
+void Node::Impl::TakeActions(NodeActions* actions) {
+  context.outbox.Take(NextWakeup(), actions);
+  actions->has_stopped = context.is_stopping;
 }
 
 void Node::Impl::Pump() {
@@ -277,14 +298,17 @@ void Node::Impl::Pump() {
     FollowConfigurations();
     CheckLeadership();  // what was applied may have made it serve
     commands_.ReportDisconnects();
-    policy_changes_.OnTime(now_);
-    sender_.OnTime(now_);
+    if (chores_.are_due()) {
+      policy_changes_.OnTime(now_);
+      sender_.OnTime(now_);
+    }
     Propose();
     const auto take_write = writes_.empty() ? raft::TakeWrite::kYes : raft::TakeWrite::kNo;
     if (!raft().HasReady(take_write)) break;
     CarryOut(raft().TakeReady(take_write));
-    is_cut_short_ = context.outbox.peer_bytes() >= kSendBytesPerTurn;
+    is_cut_short_ = context.outbox.peer_bytes() >= kSendBytesPerTurn || SendsBeforeApplying();
   }
+  if (is_cut_short_) chores_.OnUsualInput();  // the next turn is the rest of this one
   SaveClusterId();
 }
 
@@ -324,6 +348,17 @@ void Node::Impl::SaveClusterId() {
               .messages_once_durable = {}});
 }
 
+// The next turn follows at once, and begins with applying.
+bool Node::Impl::SendsBeforeApplying() const {
+  if (!context.outbox.has_work_for_others()) return false;
+  size_t bytes = 0;
+  for (const raft::Entry& entry : to_apply_) {
+    bytes += entry.size_bytes();
+    if (bytes > kApplyBytesBeforeSending) return true;
+  }
+  return false;
+}
+
 void Node::Impl::ApplyCommitted() {
   if (to_apply_.empty()) return;
   while (!to_apply_.empty() && HasTimeToApply(to_apply_.front())) {
@@ -351,7 +386,9 @@ void Node::Impl::Apply(const raft::Entry& entry) {
               "the state refuses the change of members of entry ", entry.index);
   const raft::LogBase before = std::exchange(
       context.applied, {.index = entry.index, .term = entry.term, .time = entry.time});
-  digest_watch_.OnApplied(before, context.applied, context.database->digest());
+  if (DigestWatch::IsPoint(before, context.applied)) {
+    digest_watch_.OnApplied(before, context.applied, context.database->digest());
+  }
   raft().Applied(entry.index);
   taker_.OnApplied(entry.size_bytes());
   if (const std::optional<LocalTime> since = pending_.ProposedAt(entry.term, entry.index)) {
@@ -373,16 +410,23 @@ void Node::Impl::Apply(const raft::Entry& entry) {
 
 LocalTime Node::Impl::NextWakeup() const {
   if (!to_apply_.empty() || leaving_ || is_cut_short_) return now_;
+  if (is_write_done_ && (raft().HasReady() || saved_cluster_id_ != context.formation.cluster_id()))
+    return now_;
   LocalTime next =
-      std::min({connections.NextDeadline(), relays.NextDeadline(), peer_links.NextDeadline(),
-                hand_over_.NextDeadline(), watches_.NextWakeup()});
-  if (is_recovered() && context.formation.participates()) {
+      std::min({chores_.NextWakeup(), hand_over_.NextDeadline(), watches_.NextWakeup()});
+  if (takes_part()) {
     next = std::min({next, timing_.TickAfter(ticked_, raft().TicksUntilDue()), taker_.NextWakeup(),
-                     sender_.NextWakeup(), backup_.NextWakeup()});
+                     backup_.NextWakeup()});
   }
   if (context.is_serving) next = std::min(next, NextLeaderWakeup());
   if (!founding_waits_for_.empty()) next = std::min(next, now_ + kAskClockMs * kNanosPerMilli);
   return next;
+}
+
+LocalTime Node::Impl::NextChore() const {
+  const LocalTime next =
+      std::min({connections.NextDeadline(), relays.NextDeadline(), peer_links.NextDeadline()});
+  return takes_part() ? std::min(next, sender_.NextWakeup()) : next;
 }
 
 void Node::Impl::NoteWaiting() {

@@ -24,6 +24,7 @@
 #include "protocol/frame.h"
 #include "server/node/access/gate.h"
 #include "server/node/access/policy_changes.h"
+#include "server/node/chores.h"
 #include "server/node/cluster_clock.h"
 #include "server/node/context.h"
 #include "server/node/group_commit.h"
@@ -76,7 +77,7 @@ class Node::Impl {
   void TakeSnapshot() { taker_.Ask(); }
   void OnTime(LocalTime now, WallTime wall_now);
   void OnStop();
-  [[nodiscard]] NodeActions TakeActions();
+  void TakeActions(NodeActions* actions);
   [[nodiscard]] Insight insight(const Credentials& asker) const;
 
   NodeContext context;
@@ -93,6 +94,9 @@ class Node::Impl {
 
   [[nodiscard]] raft::Raft& raft() { return *context.raft; }
   [[nodiscard]] const raft::Raft& raft() const { return *context.raft; }
+  [[nodiscard]] bool takes_part() const {
+    return is_recovered() && context.formation.participates();
+  }
   [[nodiscard]] bool leads() const { return !led_term_.is_zero(); }
 
   // -- start --
@@ -120,6 +124,8 @@ class Node::Impl {
 
   // -- a turn --
   void Pump();
+  void DoChoresBeforePump();
+  void DoChoresAfterPump();
   void CheckStillLeads();
   void CheckLeadership();
   void BeginLeading();
@@ -130,6 +136,7 @@ class Node::Impl {
   void CarryOut(raft::Ready ready);
   void StartWrite(raft::WriteRequest write);
   void SaveClusterId();
+  [[nodiscard]] bool SendsBeforeApplying() const;
   void ApplyCommitted();
   [[nodiscard]] bool HasTimeToApply(const raft::Entry& next) const;
   void Apply(const raft::Entry& entry);
@@ -142,6 +149,7 @@ class Node::Impl {
   [[nodiscard]] LocalTime NextTimeEntry() const;
   void ProposeEntry(GroupCommit::Draft draft);
   [[nodiscard]] LocalTime NextWakeup() const;
+  [[nodiscard]] LocalTime NextChore() const;
   [[nodiscard]] LocalTime NextLeaderWakeup() const;
   void NoteWaiting();
   void SayProgress();
@@ -159,7 +167,7 @@ class Node::Impl {
 
   const Timing timing_{context.options};
   ClusterClock clock_{context.options.suppress_ms, context.options.turn_advance_ms_max};
-  KeepAliveCollector keep_alives_{context.options.keep_alive_window_ms};
+  KeepAliveCollector keep_alives_{context.options.keep_alive_pause_ms};
   GroupCommit group_commit_{context.options};
   PendingRequests pending_;
   Freshness freshness_;
@@ -207,7 +215,11 @@ class Node::Impl {
   bool stop_is_asked_ = false;
   LocalTime proposed_at_;  // when an entry was last proposed
 
-  std::deque<Write> writes_;  // under way, in order
+  Chores chores_;
+  bool looks_at_members_ = true;  // a chore that waits until an entry can be proposed
+
+  std::deque<Write> writes_;    // under way, in order
+  bool is_write_done_ = false;  // since the last turn
   uint64_t own_jobs_ = 0;
   ClusterId saved_cluster_id_;  // in the directory, or on its way there
   std::deque<raft::Entry> to_apply_;

@@ -81,7 +81,8 @@ void Node::Impl::Propose() {
     ProposeBootstrap();
     return;
   }
-  if (!context.is_serving || ProposeMembers()) return;
+  if (!context.is_serving || (looks_at_members_ && ProposeMembers())) return;
+  looks_at_members_ = chores_.are_due();
   if (!raft().transfer_target().is_zero()) return;  // from just now on
   if (ProposeSettings()) return;
   const bool has_work = !group_commit_.empty() || keep_alives_.due_at() <= now_ || IsTimeEntryDue();

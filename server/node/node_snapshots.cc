@@ -12,6 +12,7 @@
 
 namespace lockd::node {
 void Node::Impl::OnSnapshotJobDone(const storage::SnapshotJobDone& done) {
+  chores_.OnOtherInput();
   if (load_) {
     OnLoadJobDone(done);
     return;

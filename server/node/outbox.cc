@@ -1,17 +1,46 @@
 #include "server/node/outbox.h"
 
 namespace lockd::node {
+namespace {
+
+constexpr size_t kSpareBytesMax = 1024 * 1024;
+// A larger one would mostly serve a few bytes.
+constexpr size_t kOneSpareBytesMax = 128 * 1024;
+
+}  // namespace
 
 ClientOutput& Outbox::OfClient(ConnectionId connection) {
-  const auto [place, is_new] = clients_.try_emplace(connection, actions_.clients.size());
-  if (is_new) actions_.clients.push_back({.connection = connection, .bytes = {}, .close = false});
-  return actions_.clients[place->second];
+  std::vector<ClientOutput>& clients = actions_.clients;
+  if (!clients.empty() && clients.back().connection == connection) return clients.back();
+  const auto [place, is_new] = clients_.try_emplace(connection, clients.size());
+  if (is_new) clients.push_back({.connection = connection, .bytes = TakeSpare(), .close = false});
+  return clients[place->second];
 }
 
 PeerOutput& Outbox::OfPeer(PeerLinkId link) {
-  const auto [place, is_new] = peers_.try_emplace(link, actions_.peers.size());
-  if (is_new) actions_.peers.push_back({.link = link, .bytes = {}, .close = false});
-  return actions_.peers[place->second];
+  for (PeerOutput& output : actions_.peers) {
+    if (output.link == link) return output;
+  }
+  actions_.peers.push_back({.link = link, .bytes = TakeSpare(), .close = false});
+  return actions_.peers.back();
+}
+
+std::string Outbox::TakeSpare() {
+  if (spares_.empty()) return {};
+  std::string spare = std::move(spares_.back());
+  spares_.pop_back();
+  spare_bytes_ -= spare.capacity();
+  return spare;
+}
+
+void Outbox::KeepSpare(std::string* bytes) {
+  const size_t capacity = bytes->capacity();
+  const bool has_memory = capacity > std::string().capacity();
+  if (!has_memory || capacity > kOneSpareBytesMax || spare_bytes_ + capacity > kSpareBytesMax)
+    return;
+  bytes->clear();
+  spares_.push_back(std::move(*bytes));
+  spare_bytes_ += capacity;
 }
 
 void Outbox::SendToClient(ConnectionId connection, const FrameHeader& header,
@@ -53,15 +82,29 @@ void Outbox::Die(Fatal fatal) {
   if (!actions_.fatal) actions_.fatal = std::move(fatal);
 }
 
-NodeActions Outbox::Take(LocalTime next_wakeup) {
-  NodeActions taken = std::exchange(actions_, NodeActions{});
-  taken.next_wakeup = next_wakeup;
-  // A node that cannot go on says so again at every turn.
-  actions_.fatal = taken.fatal;
+void Outbox::Take(LocalTime next_wakeup, NodeActions* actions) {
+  for (ClientOutput& output : actions->clients) KeepSpare(&output.bytes);
+  for (PeerOutput& output : actions->peers) KeepSpare(&output.bytes);
+  const auto hand_over = [](auto& from, auto& to) {
+    to.clear();
+    to.swap(from);
+  };
+  auto& [clients, peers, dials, relays, disk, snapshot_jobs, discards, notes, audit, fatal,
+         has_stopped, wakeup] = *actions;
+  hand_over(actions_.clients, clients);
+  hand_over(actions_.peers, peers);
+  hand_over(actions_.dials, dials);
+  hand_over(actions_.relays, relays);
+  hand_over(actions_.disk, disk);
+  hand_over(actions_.snapshot_jobs, snapshot_jobs);
+  hand_over(actions_.discards, discards);
+  hand_over(actions_.notes, notes);
+  hand_over(actions_.audit, audit);
+  fatal = actions_.fatal;  // a node that cannot go on says so again at every turn
+  has_stopped = false;
+  wakeup = next_wakeup;
   clients_.clear();
-  peers_.clear();
   peer_bytes_ = 0;
-  return taken;
 }
 
 }  // namespace lockd::node

@@ -10,6 +10,7 @@
 #include <cstddef>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/container/flat_hash_map.h"
 #include "absl/strings/string_view.h"
@@ -64,17 +65,31 @@ class Outbox {
   void Die(Fatal fatal);
   [[nodiscard]] bool is_dying() const { return actions_.fatal.has_value(); }
 
-  [[nodiscard]] NodeActions Take(LocalTime next_wakeup);
+  // Whether the disk or another node would have something to do if the turn ended here.
+  [[nodiscard]] bool has_work_for_others() const {
+    return peer_bytes_ > 0 || !actions_.disk.empty();
+  }
+
+  [[nodiscard]] NodeActions Take(LocalTime next_wakeup) {
+    NodeActions actions;
+    Take(next_wakeup, &actions);
+    return actions;
+  }
+  // Replaces `*actions`, and uses their memory for the next turn.
+  void Take(LocalTime next_wakeup, NodeActions* actions);
 
  private:
   ClientOutput& OfClient(ConnectionId connection);
   PeerOutput& OfPeer(PeerLinkId link);
+  [[nodiscard]] std::string TakeSpare();
+  void KeepSpare(std::string* bytes);
 
   NodeActions actions_;
-  // Places in actions_.clients and actions_.peers.
+  // Places in actions_.clients.
   absl::flat_hash_map<ConnectionId, size_t> clients_;
-  absl::flat_hash_map<PeerLinkId, size_t> peers_;
-  size_t peer_bytes_ = 0;  // sum over actions_.peers
+  size_t peer_bytes_ = 0;            // sum over actions_.peers
+  std::vector<std::string> spares_;  // empty, with memory
+  size_t spare_bytes_ = 0;
 };
 
 }  // namespace lockd::node

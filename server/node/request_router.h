@@ -20,6 +20,7 @@
 #include "protocol/frame.h"
 #include "protocol/frame_kinds.h"
 #include "protocol/lock.pb.h"
+#include "protocol/parse_again.h"
 #include "server/node/access/gate.h"
 #include "server/node/context.h"
 #include "server/node/requests/client_links.h"
@@ -61,10 +62,34 @@ class RequestRouter {
   }
 
  private:
+  // The frequent requests are parsed into the memory of the one before.
+  using Kept = std::tuple<pb::AcquireRequest, pb::ReleaseRequest>;
+  template <typename Request>
+  static constexpr bool kIsKept =
+      std::is_same_v<Request, pb::AcquireRequest> || std::is_same_v<Request, pb::ReleaseRequest>;
+
+  template <typename Request>
+  [[nodiscard]] static bool Parse(absl::string_view payload, Request* wire) {
+    if constexpr (kIsKept<Request>) {
+      return ParseAgain(payload, wire);
+    } else {
+      return wire->ParseFromArray(payload.data(), static_cast<int>(payload.size()));
+    }
+  }
+
   template <typename Request>
   void Handle(ConnectionId connection, const FrameView& frame) {
-    Request wire;
-    if (!wire.ParseFromArray(frame.payload.data(), static_cast<int>(frame.payload.size()))) {
+    if constexpr (kIsKept<Request>) {
+      Handle(connection, frame, std::get<Request>(kept_));
+    } else {
+      Request wire;
+      Handle(connection, frame, wire);
+    }
+  }
+
+  template <typename Request>
+  void Handle(ConnectionId connection, const FrameView& frame, Request& wire) {
+    if (!Parse(frame.payload, &wire)) {
       links_.Refuse(connection, pb::ERROR_CODE_PROTOCOL,
                     absl::StrCat("a malformed ", OpcodeName(frame.header.opcode), " frame"));
       return;
@@ -104,7 +129,8 @@ class RequestRouter {
   template <typename Request>
   [[nodiscard]] static bool HasUnknownFields(const Request& wire) {
     const auto has_own = [](const auto& message) {
-      return !message.GetReflection()->GetUnknownFields(message).empty();
+      static const google::protobuf::Reflection* const reflection = message.GetReflection();
+      return !reflection->GetUnknownFields(message).empty();
     };
     if (has_own(wire)) return true;
     if constexpr (requires { wire.mutation(); }) {
@@ -139,6 +165,7 @@ class RequestRouter {
   Gate& gate_;
   const KeepAliveCollector& keep_alives_;
   const std::tuple<Parts&...> parts_;
+  Kept kept_;
 };
 
 }  // namespace lockd::node

@@ -45,6 +45,7 @@ raft::Options Timing::RaftOptions(const NodeOptions& options) const {
       2 * options.uncommitted_bytes_max + 4 * options.batch_bytes_max + kCommandBytesMax;
   raft.apply_bytes_max = kApplyBytesPerTurn;
   raft.append_bytes_max = kAppendBytesMax;
+  raft.tail_bytes_max = options.tail_bytes_max;
   raft.send_bytes_max = kAppendBytesMax;
   return raft;
 }

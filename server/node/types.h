@@ -47,6 +47,9 @@ inline constexpr size_t kApplyBytesPerTurn = 128 * 1024;
 // What counts so much as well: a session, hold or waiter that an entry ends because its time has
 // come. (An entry without any command may end a thousand of them.)
 inline constexpr size_t kCleanUpBytes = 64;
+// Before a turn applies more than this, what it has for the disk and for other nodes leaves: they
+// work meanwhile. Less takes no longer than a second turn would.
+inline constexpr size_t kApplyBytesBeforeSending = 1024;
 // Most entries of one append, by their size; one that is larger goes alone.
 inline constexpr size_t kAppendBytesMax = 128 * 1024;
 // A turn that has made so much for other nodes leaves what else it has for them to the next one,
@@ -110,8 +113,8 @@ struct NodeOptions {
   // A leader appends an entry at least this often while a deadline is armed. So much waited time a
   // failover may forget.
   int64_t time_entry_ms = 500;
-  // Keep-alives are collected this long into one command.
-  int64_t keep_alive_window_ms = 50;
+  // After an entry with keep-alives, a few further ones wait at most so long for company.
+  int64_t keep_alive_pause_ms = 10;
   // Cluster time stands still while the oldest uncommitted entry is older.
   int64_t suppress_ms = 500;
   // Most cluster time that one turn adds. While deadlines are armed a leader wakes twice as often
@@ -135,6 +138,9 @@ struct NodeOptions {
   // much; keep-alives never (their number is bounded by the sessions).
   size_t pending_command_bytes_max = 16 * 1024 * 1024;
   size_t uncommitted_bytes_max = 16 * 1024 * 1024;
+  // Applied entries that stay in memory for followers that lag. Memory that is used again soon is
+  // much cheaper than new memory.
+  size_t tail_bytes_max = 8 * 1024 * 1024;
   size_t pending_reads_max = 65'536;  // linearizable reads waiting for their heartbeat round
   uint32_t retry_after_ms = 100;
   // With less free space on its disk the node takes no new work (disk_space.h); 0: never.

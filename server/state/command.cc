@@ -1,5 +1,6 @@
 #include "server/state/command.h"
 
+#include <algorithm>
 #include <utility>
 #include <variant>
 
@@ -68,7 +69,7 @@ struct ReleaseExtras {
 template <typename IO, typename T>
 void ReleaseTail(IO& io, T& release) {
   Rare<ReleaseExtras> extras;
-  if (!release.acquire.is_zero() || release.is_unused) {
+  if (std::is_const_v<T> && (!release.acquire.is_zero() || release.is_unused)) {
     extras.Set({release.acquire, release.is_unused});
   }
   io.Tail(extras, [&io](auto& fields) {
@@ -226,80 +227,99 @@ CommandKind KindOf(const Refound&) {
 }
 
 template <typename T>
-bool DecodeAs(absl::string_view payload, Command* command) {
+const Command* DecodeAs(absl::string_view payload, CommandRoom* room) {
   FieldReader reader(payload);
-  CommandFields::Of(reader, command->emplace<T>());
-  return reader.AtEnd();
+  Command& command = room->For<T>();
+  CommandFields::Of(reader, std::get<T>(command));
+  return reader.AtEnd() ? &command : nullptr;
 }
 
-// False: not the bytes of any command of this version.
-bool DecodePayload(CommandKind kind, absl::string_view payload, Command* command) {
+absl::Status TooNew(absl::string_view what, uint16_t version, uint16_t known) {
+  return absl::FailedPreconditionError(absl::StrCat(
+      what, " version ", version, ", this build knows ", known,
+      ": run a version of lockd at least as new as the newest that this cluster has run"));
+}
+
+// Null: not the bytes of any command of this version.
+const Command* DecodePayload(CommandKind kind, absl::string_view payload, CommandRoom* room) {
   switch (kind) {
     case CommandKind::kOpenSession:
-      return DecodeAs<OpenSession>(payload, command);
+      return DecodeAs<OpenSession>(payload, room);
     case CommandKind::kAttachSession:
-      return DecodeAs<AttachSession>(payload, command);
+      return DecodeAs<AttachSession>(payload, room);
     case CommandKind::kTakeOverSession:
-      return DecodeAs<TakeOverSession>(payload, command);
+      return DecodeAs<TakeOverSession>(payload, room);
     case CommandKind::kKeepAlives:
-      return DecodeAs<KeepAlives>(payload, command);
+      return DecodeAs<KeepAlives>(payload, room);
     case CommandKind::kCloseSession:
-      return DecodeAs<CloseSession>(payload, command);
+      return DecodeAs<CloseSession>(payload, room);
     case CommandKind::kDisconnect:
-      return DecodeAs<Disconnect>(payload, command);
+      return DecodeAs<Disconnect>(payload, room);
     case CommandKind::kAcquire:
-      return DecodeAs<Acquire>(payload, command);
+      return DecodeAs<Acquire>(payload, room);
     case CommandKind::kRelease:
-      return DecodeAs<Release>(payload, command);
+      return DecodeAs<Release>(payload, room);
     case CommandKind::kSetValue:
-      return DecodeAs<SetValue>(payload, command);
+      return DecodeAs<SetValue>(payload, room);
     case CommandKind::kCancel:
-      return DecodeAs<Cancel>(payload, command);
+      return DecodeAs<Cancel>(payload, room);
     case CommandKind::kReconcile:
-      return DecodeAs<Reconcile>(payload, command);
+      return DecodeAs<Reconcile>(payload, room);
     case CommandKind::kUnlock:
-      return DecodeAs<Unlock>(payload, command);
+      return DecodeAs<Unlock>(payload, room);
     case CommandKind::kEndSession:
-      return DecodeAs<EndSession>(payload, command);
+      return DecodeAs<EndSession>(payload, room);
     case CommandKind::kBootstrap:
-      return DecodeAs<Bootstrap>(payload, command);
+      return DecodeAs<Bootstrap>(payload, room);
     case CommandKind::kRegisterMember:
-      return DecodeAs<RegisterMember>(payload, command);
+      return DecodeAs<RegisterMember>(payload, room);
     case CommandKind::kSetSettings:
-      return DecodeAs<SetSettings>(payload, command);
+      return DecodeAs<SetSettings>(payload, room);
     case CommandKind::kSetFeatureLevel:
-      return DecodeAs<SetFeatureLevel>(payload, command);
+      return DecodeAs<SetFeatureLevel>(payload, room);
     case CommandKind::kChangeMembers:
-      return DecodeAs<ChangeMembers>(payload, command);
+      return DecodeAs<ChangeMembers>(payload, room);
     case CommandKind::kSetPolicy:
-      return DecodeAs<SetPolicy>(payload, command);
+      return DecodeAs<SetPolicy>(payload, room);
     case CommandKind::kRefound:
-      return DecodeAs<Refound>(payload, command);
+      return DecodeAs<Refound>(payload, room);
   }
-  return false;
+  return nullptr;
 }
 
 }  // namespace
 
-BatchBuilder::BatchBuilder() : bytes_(kBatchHeaderBytes, '\0') {
+void AppendEnvelope(std::string* to, const Command& command) {
+  std::visit(
+      [to](const auto& c) {
+        FieldCounter counter;
+        CommandFields::Of(counter, c);
+        const size_t start = to->size();
+        to->resize(start + kEnvelopeHeaderBytes + counter.sink().bytes);
+        char* const header = to->data() + start;
+        StoreLittle(header, kCommandVersion);
+        StoreLittle(header + 2, static_cast<uint8_t>(KindOf(c)));
+        StoreLittle(header + 3, static_cast<uint32_t>(counter.sink().bytes));
+        FieldStorer storer({header + kEnvelopeHeaderBytes});
+        CommandFields::Of(storer, c);
+      },
+      command);
+}
+
+BatchBuilder::BatchBuilder(size_t bytes) {
+  bytes_.reserve(kBatchHeaderBytes + bytes);
+  bytes_.resize(kBatchHeaderBytes);
   StoreLittle(bytes_.data(), kBatchVersion);
 }
 
 uint32_t BatchBuilder::Add(const Command& command) {
-  const size_t start = bytes_.size();
-  bytes_.resize(start + kEnvelopeHeaderBytes);
-  FieldWriter writer(bytes_);
-  const CommandKind kind = std::visit(
-      [&writer](const auto& c) {
-        CommandFields::Of(writer, c);
-        return KindOf(c);
-      },
-      command);
-  char* header = bytes_.data() + start;
-  StoreLittle(header, kCommandVersion);
-  StoreLittle(header + 2, static_cast<uint8_t>(kind));
-  StoreLittle(header + 3, static_cast<uint32_t>(bytes_.size() - start - kEnvelopeHeaderBytes));
+  AppendEnvelope(&bytes_, command);
   return count_++;
+}
+
+void BatchBuilder::AddEnvelopes(absl::string_view envelopes, uint32_t count) {
+  bytes_.append(envelopes.data(), envelopes.size());
+  count_ += count;
 }
 
 std::string BatchBuilder::Take(WallTime wall_time) {
@@ -308,40 +328,56 @@ std::string BatchBuilder::Take(WallTime wall_time) {
   return std::exchange(*this, BatchBuilder()).bytes_;
 }
 
+size_t BatchReader::Begin(absl::string_view payload) {
+  rest_ = ByteReader(payload);
+  status_ = absl::OkStatus();
+  const uint16_t version = rest_.U16();
+  const bool is_known = !rest_.ok() || version == kBatchVersion;
+  wall_time_ = WallTime(static_cast<int64_t>(rest_.U64()));
+  count_ = rest_.U32();
+  read_ = 0;
+  if (!is_known) Fail(TooNew("a log entry has batch", version, kBatchVersion));
+  // A count alone must not make anybody allocate much.
+  return std::min<size_t>(count_, rest_.remaining() / kEnvelopeHeaderBytes);
+}
+
+const Command* BatchReader::Next() {
+  if (read_ == count_ && rest_.AtEnd()) return nullptr;
+  const uint16_t version = rest_.U16();
+  const uint8_t kind = rest_.U8();
+  const absl::string_view fields = rest_.Bytes(rest_.U32());
+  if (read_ == count_ || !rest_.ok()) {
+    return Fail(
+        absl::DataLossError(absl::StrCat("a log entry is not a batch of ", count_, " commands")));
+  }
+  if (version != kCommandVersion) {
+    return Fail(
+        TooNew(absl::StrCat("command ", read_, " of a log entry has"), version, kCommandVersion));
+  }
+  const Command* const command = DecodePayload(static_cast<CommandKind>(kind), fields, &room_);
+  if (command == nullptr) {
+    return Fail(
+        absl::DataLossError(absl::StrCat("command ", read_, " of a log entry (kind ", kind, ", ",
+                                         fields.size(), " bytes) cannot be decoded")));
+  }
+  ++read_;
+  return command;
+}
+
+// The walk is at its end afterwards.
+const Command* BatchReader::Fail(absl::Status status) {
+  status_ = std::move(status);
+  rest_ = ByteReader({});
+  read_ = count_;
+  return nullptr;
+}
+
 absl::StatusOr<Batch> DecodeBatch(absl::string_view payload) {
-  ByteReader reader(payload);
-  const uint16_t batch_version = reader.U16();
-  if (reader.ok() && batch_version != kBatchVersion) {
-    return absl::FailedPreconditionError(absl::StrCat(
-        "a log entry has batch version ", batch_version, ", this build knows ", kBatchVersion,
-        ": run a version of lockd at least as new as the newest that this cluster has run"));
-  }
-  Batch batch;
-  batch.wall_time = WallTime(static_cast<int64_t>(reader.U64()));
-  const uint32_t count = reader.U32();
-  // Bounded, so that a count alone allocates little.
-  batch.commands.reserve(count < 256 ? count : 256);
-  for (uint32_t i = 0; i < count && reader.ok(); ++i) {
-    const uint16_t version = reader.U16();
-    const auto kind = static_cast<CommandKind>(reader.U8());
-    const absl::string_view body = reader.Bytes(reader.U32());
-    if (!reader.ok()) break;
-    if (version != kCommandVersion) {
-      return absl::FailedPreconditionError(absl::StrCat(
-          "command ", i, " of a log entry has version ", version, ", this build knows ",
-          kCommandVersion,
-          ": run a version of lockd at least as new as the newest that this cluster has run"));
-    }
-    if (!DecodePayload(kind, body, &batch.commands.emplace_back())) {
-      return absl::DataLossError(absl::StrCat("command ", i, " of a log entry (kind ",
-                                              static_cast<int>(kind), ", ", body.size(),
-                                              " bytes) cannot be decoded"));
-    }
-  }
-  if (!reader.AtEnd()) {
-    return absl::DataLossError(absl::StrCat("a log entry of ", payload.size(),
-                                            " bytes is not a batch of ", count, " commands"));
-  }
+  BatchReader reader;
+  reader.Begin(payload);
+  Batch batch{.wall_time = reader.wall_time(), .commands = {}};
+  while (const Command* const command = reader.Next()) batch.commands.push_back(*command);
+  if (!reader.status().ok()) return reader.status();
   return batch;
 }
 

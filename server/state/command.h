@@ -7,8 +7,8 @@
 // Payload fields are in the order of the structs in types.h; a number is u64 (times and durations
 // as their two's complement), an enum u8, a string u16 length + bytes, a list u16 count + elements.
 //
-// An empty batch is a time entry. `BatchBuilder` appends one envelope at a time, so that a
-// leader builds a batch as requests come in.
+// An empty batch is a time entry. A leader makes the envelope of each command as its request comes
+// in, and every node reads one at a time, so that no list of commands is ever built.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_STATE_COMMAND_H_
@@ -17,22 +17,30 @@
 #include <cstddef>
 #include <cstdint>
 #include <string>
+#include <type_traits>
+#include <variant>
 #include <vector>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
+#include "protocol/base/bytes.h"
 #include "server/state/types.h"
 
 namespace lockd::state {
 
+void AppendEnvelope(std::string* to, const Command& command);
+
 // Builds the payload of one log entry.
 class BatchBuilder {
  public:
-  BatchBuilder();
+  // `bytes`: what its envelopes are expected to have.
+  explicit BatchBuilder(size_t bytes = 0);
 
   // Returns the ordinal of the command within the batch: its place in ApplyResult::results.
   uint32_t Add(const Command& command);
+  // So many, made by AppendEnvelope.
+  void AddEnvelopes(absl::string_view envelopes, uint32_t count);
 
   [[nodiscard]] uint32_t count() const { return count_; }
   [[nodiscard]] size_t bytes() const { return bytes_.size(); }
@@ -44,13 +52,58 @@ class BatchBuilder {
   uint32_t count_ = 0;
 };
 
+// Room for one command at a time. The frequent kinds keep their memory from one use to the next, so
+// whoever uses the room sets every field.
+class CommandRoom {
+ public:
+  // Holds a Kind.
+  template <typename Kind>
+  [[nodiscard]] Command& For() {
+    Command& room = std::is_same_v<Kind, Acquire>      ? acquire_
+                    : std::is_same_v<Kind, Release>    ? release_
+                    : std::is_same_v<Kind, KeepAlives> ? keep_alives_
+                                                       : other_;
+    if (!std::holds_alternative<Kind>(room)) room.emplace<Kind>();
+    return room;
+  }
+
+ private:
+  Command acquire_;
+  Command release_;
+  Command keep_alives_;
+  Command other_;
+};
+
+// Walks over the payload of a log entry where it lies. One reader serves any number of entries, and
+// then allocates nothing for plain acquires and releases.
+class BatchReader {
+ public:
+  // `payload` outlives the walk. Returns about how many commands there are.
+  size_t Begin(absl::string_view payload);
+  [[nodiscard]] WallTime wall_time() const { return wall_time_; }
+  // The command lives until the next call. Null: at the end, or `status` says why not.
+  [[nodiscard]] const Command* Next();
+  // FailedPrecondition: a version this build does not know (the caller ends the process with a
+  // message that says to upgrade). DataLoss: bytes that no version wrote.
+  [[nodiscard]] const absl::Status& status() const { return status_; }
+
+ private:
+  const Command* Fail(absl::Status status);
+
+  ByteReader rest_{{}};
+  WallTime wall_time_;
+  uint32_t count_ = 0;
+  uint32_t read_ = 0;
+  absl::Status status_;
+  CommandRoom room_;
+};
+
 struct Batch {
   WallTime wall_time;
   std::vector<Command> commands;
 };
 
-// FailedPrecondition: a version this build does not know (the caller ends the process with a
-// message that says to upgrade). DataLoss: bytes that no version wrote.
+// All at once. Fails as BatchReader does.
 [[nodiscard]] absl::StatusOr<Batch> DecodeBatch(absl::string_view payload);
 
 // What the leader checks before proposing: the cluster's feature level, sizes, ranges, the right

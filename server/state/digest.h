@@ -4,7 +4,8 @@
 // Each record contributes the hash of its canonical bytes (fixed-width words, lengths before bytes,
 // a tag for its kind, ids and never slots); the digest is the sum of all contributions modulo
 // 2^128. A sum has no order, and a record that changes is subtracted as it was and added as it is,
-// so that keeping the digest costs a hash or two for each change and reading it costs nothing.
+// so that keeping the digest costs a hash or two for each change. Records that come and go quickly
+// cost none (young_slots.h).
 //
 // The hash is SipHash-1-3 with 128 bits of output (Aumasson and Bernstein) under a fixed key: it
 // guards against bugs and broken memory, not against an attacker. The key holds kDigestVersion,

@@ -10,6 +10,7 @@
 #ifndef LOCKD_SERVER_STATE_FIELDS_H_
 #define LOCKD_SERVER_STATE_FIELDS_H_
 
+#include <algorithm>
 #include <array>
 #include <cstddef>
 #include <cstdint>
@@ -27,14 +28,30 @@
 
 namespace lockd::state {
 
-class FieldWriter {
- public:
-  // Appends to `to`, which outlives the writer.
-  explicit FieldWriter(std::string& to) : to_(to) {}
+// Where bytes go: to the end of a string, which outlives the sink; to memory that has room for
+// them; or nowhere, to find out how much room that takes.
+struct StringSink {
+  std::string& to;
+  void Put(const char* bytes, size_t count) const { to.append(bytes, count); }
+};
+struct MemorySink {
+  char* at;
+  void Put(const char* bytes, size_t count) { at = std::copy_n(bytes, count, at); }
+};
+struct CountingSink {
+  size_t bytes = 0;
+  void Put(const char* /*bytes*/, size_t count) { bytes += count; }
+};
 
-  void Number(const uint64_t& value) { AppendLittle(to_, value); }
-  void Number(const int64_t& value) { AppendLittle(to_, static_cast<uint64_t>(value)); }
-  void Level(const uint32_t& value) { AppendLittle(to_, value); }
+template <typename Sink>
+class BasicFieldWriter {
+ public:
+  explicit BasicFieldWriter(Sink sink = {}) : sink_(sink) {}
+  [[nodiscard]] const Sink& sink() const { return sink_; }
+
+  void Number(const uint64_t& value) { Put(value); }
+  void Number(const int64_t& value) { Put(static_cast<uint64_t>(value)); }
+  void Level(const uint32_t& value) { Put(value); }
   template <typename Tag, typename Rep>
   void Number(const StrongInt<Tag, Rep>& value) {
     Number(value.value());
@@ -42,16 +59,16 @@ class FieldWriter {
   template <typename E>
   void Enum(const E& value) {
     static_assert(std::is_enum_v<E> && sizeof(E) == 1);
-    AppendLittle(to_, static_cast<uint8_t>(value));
+    Put(static_cast<uint8_t>(value));
   }
-  void Flag(const bool& value) { AppendLittle(to_, static_cast<uint8_t>(value ? 1 : 0)); }
+  void Flag(const bool& value) { Put(static_cast<uint8_t>(value ? 1 : 0)); }
   void Bytes(absl::string_view bytes) {
     Count(bytes.size());
-    to_.append(bytes.data(), bytes.size());
+    sink_.Put(bytes.data(), bytes.size());
   }
   template <size_t kSize>
   void Array(const std::array<char, kSize>& bytes) {
-    to_.append(bytes.data(), bytes.size());
+    sink_.Put(bytes.data(), bytes.size());
   }
   template <typename T, typename Each>
   void List(const std::vector<T>& list, Each each) {
@@ -67,11 +84,24 @@ class FieldWriter {
  private:
   void Count(size_t count) {
     LOCKD_CHECK(count <= 0xffff, "a field of ", count, " elements");
-    AppendLittle(to_, static_cast<uint16_t>(count));
+    Put(static_cast<uint16_t>(count));
   }
 
-  std::string& to_;
+  template <typename T>
+  void Put(T value) {
+    std::array<char, sizeof(T)> bytes;
+    StoreLittle(bytes.data(), value);
+    sink_.Put(bytes.data(), bytes.size());
+  }
+
+  Sink sink_;
 };
+
+struct FieldWriter : BasicFieldWriter<StringSink> {
+  explicit FieldWriter(std::string& to) : BasicFieldWriter({to}) {}
+};
+using FieldStorer = BasicFieldWriter<MemorySink>;
+using FieldCounter = BasicFieldWriter<CountingSink>;
 
 class FieldReader {
  public:

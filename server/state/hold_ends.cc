@@ -39,7 +39,7 @@ void HoldEnds::Remember(absl::string_view name, HoldEnd end, ClusterTime at) {
   Forget(name);
   const uint32_t id = records_.Allocate(Record{std::string(name), end, at, ++last_number_});
   AppendToChain(records_, &first_, id);
-  names_.Insert(name, id);
+  names_.Insert(names_.Hash(name), id);
   digest_->Add(DigestOf(records_[id]));
   if (records_.live_count() <= kHoldEndsMax) return;
   set_lost_at(records_[first_].at);
@@ -69,7 +69,7 @@ void HoldEnds::Remove(uint32_t id) {
   if (snapshot_ != nullptr) [[unlikely]]
     snapshot_->BeforeHoldEndGoes(id);
   digest_->Subtract(DigestOf(records_[id]));
-  names_.Erase(records_[id].name);
+  names_.Erase(names_.Hash(records_[id].name), id);
   RemoveFromChain(records_, &first_, id);
   records_.Free(id);
 }

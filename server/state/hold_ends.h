@@ -77,7 +77,7 @@ class HoldEnds {
   }
   [[nodiscard]] uint64_t last_number() const { return last_number_; }
   [[nodiscard]] uint32_t FindRecord(absl::string_view name) const {
-    return first_ == kNoRecord ? first_ : names_.Find(name, kNoRecord);
+    return first_ == kNoRecord ? first_ : names_.Find(names_.Hash(name), kNoRecord);
   }
   [[nodiscard]] uint64_t name_count() const { return names_.size(); }
   void AddTo(DigestSum* digest) const;

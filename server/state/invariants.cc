@@ -239,7 +239,7 @@ std::string WaiterSessionAlive(const LockDatabase& db) {
 std::string AcquireHasOneState(const LockDatabase& db) {
   return ForEachWaiter(db, [&](uint32_t, const WaiterRecord& waiter) {
     const Session& session = db.sessions()[waiter.session_slot];
-    if (session.outcomes.count(waiter.acquire) == 0) return std::string();
+    if (!session.outcomes.contains(waiter.acquire)) return std::string();
     return absl::StrCat("acquire ", waiter.acquire, " of session ", session.id,
                         " waits and has an outcome");
   });

@@ -21,6 +21,9 @@ namespace {
 // Records that one listing call looks at.
 constexpr uint32_t kListedRecordsMax = 16'384;
 
+// So that records which stay are not hashed again at each look at the digest.
+constexpr int64_t kYoungMsMax = 250;
+
 // What a level above means, this build does not know: no replica may guess.
 void CheckKnown(uint32_t feature_level) {
   LOCKD_CHECK(feature_level <= kFeatureLevelMax, "the cluster runs at feature level ",
@@ -63,19 +66,16 @@ LockDatabase::~LockDatabase() = default;
 
 ApplyResult LockDatabase::Apply(ClusterTime time, absl::string_view payload) {
   LOCKD_CHECK(time >= time_, "cluster time goes back from ", time_, " to ", time);
+  if (time.value() / kYoungMsMax != time_.value() / kYoungMsMax) SumYoung();
   time_ = time;
-  Batch batch;
-  if (!payload.empty()) {
-    absl::StatusOr<Batch> decoded = DecodeBatch(payload);
-    LOCKD_CHECK(decoded.ok(), decoded.status().message());
-    batch = *std::move(decoded);
-    wall_time_ = batch.wall_time;
-  }
+  if (locks_.names().is_large() && !payload.empty()) PrefetchNames(payload);
+  const size_t count = payload.empty() ? 0 : batch_.Begin(payload);
+  if (!payload.empty()) wall_time_ = batch_.wall_time();
 
   ApplyResult result;
   events_ = &result.events;
   queue_waits_ms_ = &result.queue_waits_ms;
-  if (records_changes_) changes_ = &result.changes;
+  if (records_changes_) changes_ = &changes_room_;
   cleaned_up_ = 0;
   handing_on_left_ = settings_.cleanup_holds_max;
   marks_left_ = settings_.cleanup_holds_max;
@@ -83,21 +83,34 @@ ApplyResult LockDatabase::Apply(ClusterTime time, absl::string_view payload) {
   if (!left_over_.empty()) HandOn();
   CleanUp();
   if (!hold_ends_.empty()) hold_ends_.ForgetOld(time_);
-  result.results.reserve(batch.commands.size());
-  for (const Command& command : batch.commands) {
-    if (!ValidateCommand(command, settings_, feature_level_).ok()) {
+  result.results.reserve(count);
+  while (const Command* const command = batch_.Next()) {
+    if (!ValidateCommand(*command, settings_, feature_level_).ok()) {
       result.results.push_back(Refused(Refusal::kInvalid));
       continue;
     }
-    result.results.push_back(std::visit([this](const auto& c) { return Apply(c); }, command));
+    result.results.push_back(std::visit([this](const auto& c) { return Apply(c); }, *command));
   }
+  LOCKD_CHECK(batch_.status().ok(), batch_.status().message());
   if (!to_mark_.empty()) MarkForWaiters();
   events_ = nullptr;
   queue_waits_ms_ = nullptr;
   changes_ = nullptr;
+  result.changes = changes_room_;
+  changes_room_.clear();
   if (!left_over_.empty()) TidyLeftOver();
   result.cleaned_up = cleaned_up_;
   return result;
+}
+
+// Each new name of a large table would wait for memory, one after the other. This way they wait
+// side by side, which saves more than reading and hashing them twice costs.
+void LockDatabase::PrefetchNames(absl::string_view payload) {
+  batch_.Begin(payload);
+  while (const Command* const command = batch_.Next()) {
+    const auto* const acquire = std::get_if<Acquire>(command);
+    if (acquire != nullptr) locks_.names().Prefetch(locks_.Hash(acquire->name));
+  }
 }
 
 // ---- The cluster's own record
@@ -395,8 +408,20 @@ void LockDatabase::AddChangesTo(DigestSum* sum) const {
   }
 }
 
-Digest LockDatabase::digest() const {
+void LockDatabase::SumYoung() {
+  sessions_.SumYoung();
+  locks_.SumYoung();
+}
+
+DigestSum LockDatabase::digest_sum() const {
   DigestSum sum = digest_sum_;
+  sessions_.AddYoungTo(&sum);
+  locks_.AddYoungTo(&sum);
+  return sum;
+}
+
+Digest LockDatabase::digest() const {
+  DigestSum sum = digest_sum();
   const Settings& s = settings_;
   sum.Add(Hasher(DigestTag::kCluster)
               .Word(time_)

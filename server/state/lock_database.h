@@ -36,6 +36,7 @@
 #include "protocol/base/ids.h"
 #include "protocol/base/policy.h"
 #include "protocol/base/time.h"
+#include "server/state/command.h"
 #include "server/state/deadline_queue.h"
 #include "server/state/deadlocks.h"
 #include "server/state/digest.h"
@@ -157,7 +158,7 @@ class LockDatabase {
   [[nodiscard]] const LockTable& locks() const { return locks_; }
   [[nodiscard]] const HoldEnds& hold_ends() const { return hold_ends_; }
   [[nodiscard]] const DeadlineQueue& deadlines() const { return deadlines_; }
-  [[nodiscard]] const DigestSum& digest_sum() const { return digest_sum_; }
+  [[nodiscard]] DigestSum digest_sum() const;  // of the tables
   [[nodiscard]] const Dependences& dependences() const { return dependences_; }
   [[nodiscard]] uint64_t last_number() const { return counter_; }
   [[nodiscard]] bool is_applying() const { return events_ != nullptr || !freed_.empty(); }
@@ -366,6 +367,8 @@ class LockDatabase {
   CommandResult Apply(const Refound& command);
   void EndForRefounding(uint32_t slot, ClusterTime delayed_until);
 
+  void PrefetchNames(absl::string_view payload);
+  void SumYoung();
   void AddChangesTo(DigestSum* sum) const;
 
   [[nodiscard]] uint64_t NextNumber();
@@ -384,7 +387,7 @@ class LockDatabase {
   std::shared_ptr<const PolicyRecord> policy_ = std::make_shared<PolicyRecord>();
   Digest policy_digest_;  // zero until one is set
 
-  DigestSum digest_sum_;  // of sessions and locks; digest() adds the rest
+  DigestSum digest_sum_;  // of the tables, but for their young records; digest() adds the rest
   SessionTable sessions_{&digest_sum_};
   LockTable locks_;
   HoldEnds hold_ends_;
@@ -392,7 +395,9 @@ class LockDatabase {
   Dependences dependences_;
 
   // Within one Apply only.
+  BatchReader batch_;
   std::vector<Event>* events_ = nullptr;
+  std::string changes_room_;        // where they are written, so that the result allocates once
   std::string* changes_ = nullptr;  // also then: nobody asks for them
   std::vector<int64_t>* queue_waits_ms_ = nullptr;
   uint64_t cleaned_up_ = 0;       // by the entry that is being applied

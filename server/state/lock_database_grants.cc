@@ -65,8 +65,9 @@ size_t LockDatabase::CountOpen(const std::vector<Claim>& claims) const {
 }
 
 uint32_t LockDatabase::FindOrCreate(absl::string_view name) {
-  const uint32_t lock = locks_.Find(name);
-  return lock == kNoRecord ? locks_.Create(name) : lock;
+  const HashedName hashed = locks_.Hash(name);
+  const uint32_t lock = locks_.Find(hashed);
+  return lock == kNoRecord ? locks_.Create(hashed) : lock;
 }
 
 bool LockDatabase::HoldIsDead(const HoldRecord& hold) const {

@@ -131,7 +131,7 @@ CommandResult LockDatabase::Commit(const Admission& admission, const C& command)
 
 CommandResult LockDatabase::Apply(const Acquire& command) {
   CommandResult answer = Commit(Admit<AcquireResult>(command.mutation), command);
-  answer.cycle = std::exchange(cycle_, {});
+  if (!cycle_.empty()) answer.cycle = std::exchange(cycle_, {});
   return answer;
 }
 
@@ -171,7 +171,8 @@ AcquireResult LockDatabase::Execute(uint32_t slot, const Acquire& command) {
   if (!more.value.empty() && locks_.value_bytes() + more.value.size() > kValuesBytesMax) {
     return Outcome(AcquireOutcomeKind::kLimit, LimitKind::kValueBytesMax);
   }
-  uint32_t lock = locks_.Find(command.name);
+  const HashedName name = locks_.Hash(command.name);
+  uint32_t lock = locks_.Find(name);
   const bool is_open =
       lock == kNoRecord || locks_.IsOpenTo(lock, command.spec.mode, more.permits, more.of);
   const size_t open = is_open ? 1 + CountOpen(more.also) : 0;
@@ -179,7 +180,7 @@ AcquireResult LockDatabase::Execute(uint32_t slot, const Acquire& command) {
   if (open == names) {
     const LimitKind limit = HoldLimit(slot, names);
     if (limit != LimitKind::kNone) return Outcome(AcquireOutcomeKind::kLimit, limit);
-    if (lock == kNoRecord) lock = locks_.Create(command.name);
+    if (lock == kNoRecord) lock = locks_.Create(name);
     return Granted(GrantNames(lock, slot, acquire, command.spec));
   }
   if (command.wait_ms == 0) {
@@ -193,7 +194,7 @@ AcquireResult LockDatabase::Execute(uint32_t slot, const Acquire& command) {
   if (limit == LimitKind::kNone && open > 0) limit = HoldLimit(slot, open);
   if (limit != LimitKind::kNone) return Outcome(AcquireOutcomeKind::kLimit, limit);
 
-  if (lock == kNoRecord) lock = locks_.Create(command.name);
+  if (lock == kNoRecord) lock = locks_.Create(name);
   AcquireResult queued = Outcome(AcquireOutcomeKind::kQueued);
   queued.waiters_before = WaitAt(lock, WaiterOf(slot, command), open);
   return LeavesCycle(slot, acquire) ? Outcome(AcquireOutcomeKind::kDeadlock) : queued;

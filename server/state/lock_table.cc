@@ -78,9 +78,9 @@ uint32_t ModeCounts::held_modes() const {
 
 // ---- LockTable
 
-uint32_t LockTable::Create(absl::string_view name) {
+uint32_t LockTable::Create(const HashedName& name) {
   const uint32_t lock = locks_.Allocate();
-  locks_[lock].name.Set(name);
+  locks_[lock].name.Set(name.name);
   names_.Insert(name, lock);
   return lock;
 }
@@ -89,7 +89,9 @@ void LockTable::Erase(uint32_t lock) {
   const LockRecord& record = locks_[lock];
   LOCKD_CHECK(record.first_hold == kNoRecord && record.first_waiter == kNoRecord,
               "a lock in use is erased");
-  names_.Erase(record.name.view());
+  const absl::string_view name = record.name.view();
+  names_.Erase(found_.lock == lock ? HashedName{name, found_.hash} : Hash(name), lock);
+  found_.lock = kNoRecord;
   if (record.modes != kNoRecord) modes_.Free(record.modes);
   locks_.Free(lock);
 }
@@ -245,7 +247,9 @@ uint32_t LockTable::AddHold(uint32_t lock, const HoldRecord& hold) {
     value_bytes_ += hold.spec.more->value.size();
     part_count_ += hold.is_part() ? 1 : 0;
   }
+  if (young_holds_.is_full()) SumYoung();
   const uint32_t id = holds_.Allocate(hold);
+  if (!young_holds_.Has(id)) young_holds_.Add(id);
   holds_[id].lock = lock;
   if (record.modes != kNoRecord) {
     holds_by_token_.Insert({hold.token.value(), lock}, id);
@@ -253,7 +257,6 @@ uint32_t LockTable::AddHold(uint32_t lock, const HoldRecord& hold) {
     if (first == kNoRecord && hold.state() != HoldState::kReserved) first = id;
   }
   AppendToChain(holds_, &record.first_hold, id);
-  digest_->Add(HoldDigest(record, hold));
   return id;
 }
 
@@ -262,7 +265,7 @@ void LockTable::RemoveHold(uint32_t hold) {
     snapshot_->BeforeHoldEnds(hold);
   const HoldRecord& gone = holds_[hold];
   LockRecord& record = locks_[gone.lock];
-  digest_->Subtract(HoldDigest(record, gone));
+  MakeHoldYoung(hold);
   if (record.modes != kNoRecord) {
     ModeCounts& modes = modes_[record.modes];
     --modes.holds[static_cast<size_t>(gone.spec.mode)];
@@ -287,12 +290,10 @@ void LockTable::ChangeHold(uint32_t hold, HoldExtras extras) {
   if (snapshot_ != nullptr) [[unlikely]]
     snapshot_->BeforeHoldChanges(hold);
   HoldRecord& record = holds_[hold];
-  const LockRecord& lock = locks_[record.lock];
-  digest_->Subtract(HoldDigest(lock, record));
+  MakeHoldYoung(hold);
   value_bytes_ -= record.spec.more->value.size();
   record.spec.more.Set(std::move(extras));
   value_bytes_ += record.spec.more->value.size();
-  digest_->Add(HoldDigest(lock, record));
 }
 
 void LockTable::ConvertHold(uint32_t hold, Sequence acquire, LockMode mode, FencingToken token) {
@@ -300,7 +301,7 @@ void LockTable::ConvertHold(uint32_t hold, Sequence acquire, LockMode mode, Fenc
     snapshot_->BeforeHoldChanges(hold);
   HoldRecord& record = holds_[hold];
   const LockRecord& lock = locks_[record.lock];
-  digest_->Subtract(HoldDigest(lock, record));
+  MakeHoldYoung(hold);
   if (lock.modes != kNoRecord || mode != LockMode::kExclusive) {
     ModeCounts& modes = ModesOf(record.lock);
     --modes.holds[static_cast<size_t>(record.spec.mode)];
@@ -316,7 +317,6 @@ void LockTable::ConvertHold(uint32_t hold, Sequence acquire, LockMode mode, Fenc
   record.acquire = acquire;
   record.spec.mode = mode;
   record.token = token;
-  digest_->Add(HoldDigest(lock, record));
 }
 
 uint32_t LockTable::Enqueue(uint32_t lock, const WaiterRecord& waiter) {
@@ -346,12 +346,13 @@ uint32_t LockTable::AddConversion(uint32_t hold, const WaiterRecord& waiter) {
 // All but its place in the queue.
 uint32_t LockTable::AddWaiter(uint32_t lock, const WaiterRecord& waiter) {
   LockRecord& record = locks_[lock];
+  if (young_waiters_.is_full()) SumYoung();
   const uint32_t id = waiters_.Allocate(waiter);
+  if (!young_waiters_.Has(id)) young_waiters_.Add(id);
   waiters_[id].lock = lock;
   waiting_names_ += waiter.names();
   if (waiter.spec.more) value_bytes_ += waiter.spec.more->value.size();
   ++record.waiter_count;
-  digest_->Add(WaiterDigest(record, waiter));
   return id;
 }
 
@@ -360,7 +361,7 @@ void LockTable::RemoveWaiter(uint32_t waiter) {
     snapshot_->BeforeWaiterGoes(waiter);
   const WaiterRecord& gone = waiters_[waiter];
   LockRecord& record = locks_[gone.lock];
-  digest_->Subtract(WaiterDigest(record, gone));
+  MakeWaiterYoung(waiter);
   waiting_names_ -= gone.names();
   if (gone.spec.more) value_bytes_ -= gone.spec.more->value.size();
   if (gone.is_conversion()) {
@@ -374,6 +375,37 @@ void LockTable::RemoveWaiter(uint32_t waiter) {
   }
   --record.waiter_count;
   waiters_.Free(waiter);
+}
+
+// ---- Digest
+
+void LockTable::MakeHoldYoung(uint32_t hold) {
+  if (young_holds_.Has(hold)) return;
+  if (young_holds_.is_full()) SumYoung();
+  digest_->Subtract(HoldDigest(locks_[holds_[hold].lock], holds_[hold]));
+  young_holds_.Add(hold);
+}
+
+void LockTable::MakeWaiterYoung(uint32_t waiter) {
+  if (young_waiters_.Has(waiter)) return;
+  if (young_waiters_.is_full()) SumYoung();
+  digest_->Subtract(WaiterDigest(locks_[waiters_[waiter].lock], waiters_[waiter]));
+  young_waiters_.Add(waiter);
+}
+
+void LockTable::AddYoungTo(DigestSum* digest) const {
+  for (const uint32_t id : young_holds_.slots()) {
+    if (holds_.IsLive(id)) digest->Add(HoldDigest(locks_[holds_[id].lock], holds_[id]));
+  }
+  for (const uint32_t id : young_waiters_.slots()) {
+    if (waiters_.IsLive(id)) digest->Add(WaiterDigest(locks_[waiters_[id].lock], waiters_[id]));
+  }
+}
+
+void LockTable::SumYoung() {
+  AddYoungTo(digest_);
+  young_holds_.Clear();
+  young_waiters_.Clear();
 }
 
 void LockTable::AddTo(DigestSum* digest) const {

@@ -33,6 +33,7 @@
 #include "server/state/lock_modes.h"
 #include "server/state/slab.h"
 #include "server/state/types.h"
+#include "server/state/young_slots.h"
 
 namespace lockd::state {
 
@@ -155,8 +156,14 @@ class LockTable {
   // `digest` outlives the table.
   LockTable(DigestSum* digest, const HashKey& hash_key) : digest_(digest), names_(this, hash_key) {}
 
+  [[nodiscard]] HashedName Hash(absl::string_view name) const { return names_.Hash(name); }
+  [[nodiscard]] const NameIndex<LockTable>& names() const { return names_; }
   // kNoRecord when nobody holds it.
-  [[nodiscard]] uint32_t Find(absl::string_view name) const { return names_.Find(name, kNoRecord); }
+  [[nodiscard]] uint32_t Find(const HashedName& name) const {
+    found_ = {names_.Find(name, kNoRecord), name.hash};
+    return found_.lock;
+  }
+  [[nodiscard]] uint32_t Find(absl::string_view name) const { return Find(Hash(name)); }
   // The lock's hold with this token; kNoRecord when it has none.
   [[nodiscard]] uint32_t FindHold(uint32_t lock, FencingToken token) const;
   [[nodiscard]] const LockRecord& operator[](uint32_t lock) const { return locks_[lock]; }
@@ -192,7 +199,7 @@ class LockTable {
   [[nodiscard]] FencingToken FloorOf(uint32_t lock) const;
 
   // A record for a name that has none; it must be held before the command is over.
-  uint32_t Create(absl::string_view name);
+  uint32_t Create(const HashedName& name);
   // Of a lock that is neither held nor waited for.
   void Erase(uint32_t lock);
 
@@ -232,6 +239,10 @@ class LockTable {
   // Of the values of all holds and waiters.
   [[nodiscard]] uint64_t value_bytes() const { return value_bytes_; }
 
+  // The holds and waiters that the running sum lacks (young_slots.h).
+  void AddYoungTo(DigestSum* digest) const;
+  void SumYoung();
+
   // -- for invariants.h --
   [[nodiscard]] const Slab<ModeCounts>& mode_slab() const { return modes_; }
   [[nodiscard]] const Slab<HoldRecord>& hold_slab() const { return holds_; }
@@ -256,12 +267,23 @@ class LockTable {
   // `spare` holds: there it is the first of all.
   uint32_t* FirstAlike(LockRecord& record, LockMode mode, uint32_t* spare);
 
+  // Before a record changes or goes: takes it out of the running sum.
+  void MakeHoldYoung(uint32_t hold);
+  void MakeWaiterYoung(uint32_t waiter);
+
   DigestSum* digest_;
+  YoungSlots young_holds_;
+  YoungSlots young_waiters_;
   Slab<LockRecord> locks_;
   Slab<HoldRecord> holds_;
   Slab<WaiterRecord> waiters_;
   Slab<ModeCounts> modes_;
   NameIndex<LockTable> names_;
+  // What Find found last. A release finds its lock and erases it, with one hash.
+  mutable struct {
+    uint32_t lock = kNoRecord;
+    uint32_t hash = 0;
+  } found_;
   // Holds of locks with ModeCounts, by token and lock: there may be many of one lock.
   IndexMap<std::pair<uint64_t, uint32_t>, uint32_t> holds_by_token_;
   uint64_t waiting_names_ = 0;

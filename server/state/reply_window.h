@@ -22,6 +22,9 @@ using ReplyValue =
     std::variant<AcquireResult, ReleaseResult, CancelResult, ReconcileResult, SetValueResult>;
 
 struct Reply {
+  Reply(Sequence its_sequence, const ReplyValue& its_value, uint32_t its_era)
+      : sequence(its_sequence), value(its_value), era(its_era) {}
+
   Sequence sequence;
   ReplyValue value;
   uint32_t era = 0;  // SessionTable::era() when it came to be what it is
@@ -40,8 +43,8 @@ class ReplyWindow {
   }
 
   // There is no reply under this sequence yet.
-  void Insert(Sequence sequence, ReplyValue value, uint32_t era = 0) {
-    replies_.insert(Position(sequence), Reply{sequence, std::move(value), era});
+  void Insert(Sequence sequence, const ReplyValue& value, uint32_t era = 0) {
+    replies_.emplace(Position(sequence), sequence, value, era);
   }
   // There is one.
   void Replace(Sequence sequence, ReplyValue value, uint32_t era) {
@@ -57,14 +60,19 @@ class ReplyWindow {
       gone(std::as_const(replies_[first_++]));
     }
     if (first_ == replies_.size()) {
-      // A burst must not pin its memory for the life of the session.
-      if (replies_.capacity() > kKeptCapacity) std::vector<Reply>().swap(replies_);
       replies_.clear();
       first_ = 0;
     } else if (first_ >= kKeptCapacity && first_ * 2 >= replies_.size()) {
       replies_.erase(replies_.begin(), replies_.begin() + static_cast<ptrdiff_t>(first_));
       first_ = 0;
     }
+  }
+
+  // Gives back the memory that a burst has left behind.
+  void Trim() {
+    if (replies_.capacity() <= kKeptCapacity || size() > kKeptCapacity) return;
+    replies_ = std::vector<Reply>(begin(), end());
+    first_ = 0;
   }
 
   [[nodiscard]] bool empty() const { return size() == 0; }

@@ -1,5 +1,6 @@
 #include "server/state/session_table.h"
 
+#include <iterator>
 #include <variant>
 
 #include "protocol/base/check.h"
@@ -14,6 +15,13 @@ Nonce ToNonce(absl::string_view bytes) {
   LOCKD_CHECK(bytes.size() == nonce.size(), "a nonce of ", bytes.size(), " bytes");
   std::copy(bytes.begin(), bytes.end(), nonce.begin());
   return nonce;
+}
+
+// A busy session keeps its memory from one request to the next, but a burst must not pin it.
+void Trim(Session& session) {
+  session.acquires.Trim();
+  session.replies.Trim();
+  session.outcomes.Trim();
 }
 
 // ---- Canonical bytes
@@ -93,8 +101,10 @@ Digest OutcomeDigest(const Session& s, Sequence acquire, const AcquireResult& ou
 }  // namespace
 
 uint32_t SessionTable::Find(SessionId id) const {
+  if (found_ != kNoRecord && sessions_[found_].id == id) return found_;
   const uint32_t* slot = by_id_.Find(id);
-  return slot == nullptr ? kNoRecord : *slot;
+  found_ = slot == nullptr ? kNoRecord : *slot;
+  return found_;
 }
 
 uint32_t SessionTable::FindByNonce(absl::string_view nonce) const {
@@ -132,7 +142,7 @@ uint32_t SessionTable::Insert(Session session) {
   }
   digest_->Add(SessionDigest(s));
   digest_->Add(LeaseDigest(s));
-  digest_->Add(AcknowledgedThroughDigest(s));
+  if (!young_.Has(slot)) digest_->Add(AcknowledgedThroughDigest(s));
   return slot;
 }
 
@@ -147,6 +157,7 @@ void SessionTable::ChangeLease(uint32_t slot, Change change) {
 
 void SessionTable::Renew(uint32_t slot, ClusterTime deadline) {
   ChangeLease(slot, [deadline](Session& s) { s.deadline = deadline; });
+  Trim(sessions_[slot]);
 }
 
 void SessionTable::Attach(uint32_t slot, ClusterTime deadline) {
@@ -206,16 +217,14 @@ void SessionTable::Settle(uint32_t slot) {
   const Session& s = sessions_[slot];
   LOCKD_CHECK(s.ended && s.acquires.empty(), "session ", s.id, " is settled too early");
   ChangeLease(slot, [](Session& session) { session.settled = true; });
+  Trim(sessions_[slot]);
 }
 
 void SessionTable::Forget(uint32_t slot) {
   Session& s = sessions_[slot];
   LOCKD_CHECK(s.ended && s.acquires.empty(), "session ", s.id, " is forgotten too early");
   BeforeSessionChanges(slot);
-  s.replies.DropThrough(Sequence(~uint64_t{0}), [&](const Reply& r) {
-    BeforeReplyGoes(slot, r);
-    digest_->Subtract(ReplyDigest(s, r.sequence, r.value));
-  });
+  DropReplies(slot, Sequence(~uint64_t{0}));
   for (const auto& [acquire, outcome] : s.outcomes) {
     BeforeOutcomeGoes(slot, acquire, outcome);
     digest_->Subtract(OutcomeDigest(s, acquire, outcome.result));
@@ -224,8 +233,9 @@ void SessionTable::Forget(uint32_t slot) {
   for (const Sequence acquire : s.revoked()) digest_->Subtract(RevokedDigest(s, acquire));
   digest_->Subtract(SessionDigest(s));
   digest_->Subtract(LeaseDigest(s));
-  digest_->Subtract(AcknowledgedThroughDigest(s));
+  if (!young_.Has(slot)) digest_->Subtract(AcknowledgedThroughDigest(s));
   by_id_.Erase(s.id);
+  found_ = kNoRecord;
   if (--s.account->usage.records == 0) accounts_.erase(*s.principal);
   --kept_count_;
   sessions_.Free(slot);
@@ -235,12 +245,20 @@ void SessionTable::AcknowledgeThrough(uint32_t slot, Sequence through) {
   Session& s = sessions_[slot];
   if (through <= s.acknowledged_through) return;
   BeforeSessionChanges(slot);
-  digest_->Subtract(AcknowledgedThroughDigest(s));
+  MakeYoung(slot);
   s.acknowledged_through = through;
-  digest_->Add(AcknowledgedThroughDigest(s));
+  DropReplies(slot, through);
+}
+
+void SessionTable::DropReplies(uint32_t slot, Sequence through) {
+  Session& s = sessions_[slot];
   s.replies.DropThrough(through, [&](const Reply& r) {
     BeforeReplyGoes(slot, r);
-    digest_->Subtract(ReplyDigest(s, r.sequence, r.value));
+    if (r.sequence > s.summed_through) {
+      --young_replies_;
+    } else {
+      digest_->Subtract(ReplyDigest(s, r.sequence, r.value));
+    }
   });
 }
 
@@ -259,8 +277,13 @@ void SessionTable::AcknowledgeOutcomes(uint32_t slot, const std::vector<Sequence
 void SessionTable::AddReply(uint32_t slot, Sequence sequence, const ReplyValue& reply) {
   Session& s = sessions_[slot];
   LOCKD_CHECK(sequence > s.acknowledged_through, "a reply at or below X");
+  MakeYoung(slot);
   s.replies.Insert(sequence, reply, era_);
-  digest_->Add(ReplyDigest(s, sequence, reply));
+  if (sequence <= s.summed_through) {
+    digest_->Add(ReplyDigest(s, sequence, reply));
+  } else if (++young_replies_ >= kYoungRecordsMax) {
+    SumYoung();
+  }
 }
 
 void SessionTable::AddOutcome(uint32_t slot, Sequence acquire, const AcquireResult& outcome) {
@@ -268,16 +291,18 @@ void SessionTable::AddOutcome(uint32_t slot, Sequence acquire, const AcquireResu
   const Reply* reply = s.replies.AtOrAfter(acquire);
   if (reply != nullptr && reply->sequence == acquire) {
     BeforeReplyGoes(slot, *reply);
-    digest_->Subtract(ReplyDigest(s, acquire, reply->value));
+    if (acquire <= s.summed_through) {
+      digest_->Subtract(ReplyDigest(s, acquire, reply->value));
+      digest_->Add(ReplyDigest(s, acquire, outcome));
+    }
     s.replies.Replace(acquire, outcome, era_);
-    digest_->Add(ReplyDigest(s, acquire, outcome));
   }
   InsertOutcome(slot, acquire, outcome);
 }
 
 void SessionTable::InsertOutcome(uint32_t slot, Sequence acquire, const AcquireResult& outcome) {
   Session& s = sessions_[slot];
-  const bool inserted = s.outcomes.emplace(acquire, KeptOutcome{outcome, era_}).second;
+  const bool inserted = s.outcomes.emplace(acquire, KeptOutcome{outcome, era_});
   LOCKD_CHECK(inserted, "acquire ", acquire, " of session ", s.id, " has two outcomes");
   digest_->Add(OutcomeDigest(s, acquire, outcome));
   ++outcome_count_;
@@ -285,7 +310,7 @@ void SessionTable::InsertOutcome(uint32_t slot, Sequence acquire, const AcquireR
 
 void SessionTable::AddAcquire(uint32_t slot, Sequence acquire, AcquireRef ref) {
   Session& s = sessions_[slot];
-  const bool inserted = s.acquires.emplace(acquire, ref).second;
+  const bool inserted = s.acquires.emplace(acquire, ref);
   LOCKD_CHECK(inserted, "acquire ", acquire, " of session ", s.id, " lives twice");
   if (ref.is_waiting()) ++s.waits;
 }
@@ -347,6 +372,37 @@ void SessionTable::RemoveWanted(uint32_t slot, Sequence acquire) {
   if (sessions_[slot].marks == nullptr) return;
   sessions_[slot].marks->wanted.erase(acquire);
   DropEmptyMarks(slot);
+}
+
+// ---- Digest
+
+void SessionTable::MakeYoung(uint32_t slot) {
+  if (young_.Has(slot)) return;
+  if (young_.is_full()) SumYoung();
+  digest_->Subtract(AcknowledgedThroughDigest(sessions_[slot]));
+  young_.Add(slot);
+}
+
+void SessionTable::AddYoungTo(DigestSum* digest) const {
+  for (const uint32_t slot : young_.slots()) {
+    if (!sessions_.IsLive(slot)) continue;
+    const Session& s = sessions_[slot];
+    digest->Add(AcknowledgedThroughDigest(s));
+    for (auto r = s.replies.end(); r != s.replies.begin() && (--r)->sequence > s.summed_through;) {
+      digest->Add(ReplyDigest(s, r->sequence, r->value));
+    }
+  }
+}
+
+void SessionTable::SumYoung() {
+  AddYoungTo(digest_);
+  for (const uint32_t slot : young_.slots()) {
+    if (!sessions_.IsLive(slot)) continue;
+    Session& s = sessions_[slot];
+    if (!s.replies.empty()) s.summed_through = std::prev(s.replies.end())->sequence;
+  }
+  young_.Clear();
+  young_replies_ = 0;
 }
 
 void SessionTable::AddTo(DigestSum* digest) const {

@@ -18,7 +18,6 @@
 #include <utility>
 #include <vector>
 
-#include "absl/container/btree_map.h"
 #include "absl/container/btree_set.h"
 #include "absl/strings/string_view.h"
 #include "protocol/base/ids.h"
@@ -27,8 +26,10 @@
 #include "server/state/digest.h"
 #include "server/state/index_map.h"
 #include "server/state/reply_window.h"
+#include "server/state/sequence_map.h"
 #include "server/state/slab.h"
 #include "server/state/types.h"
+#include "server/state/young_slots.h"
 
 namespace lockd::state {
 
@@ -80,13 +81,14 @@ struct Session {
 
   // Waiting and holding acquires by acquire id; ordered, because ends and reconciliation go through
   // them in order.
-  absl::btree_map<Sequence, AcquireRef> acquires;
+  SequenceMap<AcquireRef> acquires;
   uint64_t waits = 0;          // how many of them wait
   uint64_t waiting_names = 0;  // names that these have not taken yet
   uint64_t holds = 0;          // names that the session holds or has reserved
   ReplyWindow replies;
+  Sequence summed_through;  // replies above it are young, and then the session is
   // Final outcomes of queued acquires that were not acknowledged singly.
-  absl::btree_map<Sequence, KeptOutcome> outcomes;
+  SequenceMap<KeptOutcome> outcomes;
 
   uint32_t deadline_handle = kNoRecord;  // DeadlineQueue's; always armed
   std::unique_ptr<HoldMarks> marks;      // nullptr: none, as nearly always
@@ -195,6 +197,10 @@ class SessionTable {
   // How many snapshots have begun: what is of the present era is too new for the one under way.
   [[nodiscard]] uint32_t era() const { return era_; }
 
+  // What the running sum lacks (young_slots.h): of young sessions X, and their newest replies.
+  void AddYoungTo(DigestSum* digest) const;
+  void SumYoung();
+
   // -- for invariants.h --
   // Entries of the two indexes.
   [[nodiscard]] uint64_t id_count() const { return by_id_.size(); }
@@ -211,6 +217,9 @@ class SessionTable {
   void InsertOutcome(uint32_t slot, Sequence acquire, const AcquireResult& outcome);
   template <typename Change>
   void ChangeLease(uint32_t slot, Change change);
+  // Before X changes, or a young reply comes.
+  void MakeYoung(uint32_t slot);
+  void DropReplies(uint32_t slot, Sequence through);
   HoldMarks& MarksOf(uint32_t slot);
   void DropEmptyMarks(uint32_t slot);
   // Tell the snapshot under way, if there is one.
@@ -220,7 +229,10 @@ class SessionTable {
 
   DigestSum* digest_;
   Slab<Session> sessions_;
+  YoungSlots young_;
+  size_t young_replies_ = 0;
   IndexMap<SessionId, uint32_t> by_id_;
+  mutable uint32_t found_ = kNoRecord;  // by Find, last: the commands of a session come together
   IndexMap<Nonce, uint32_t> by_nonce_;
   Accounts accounts_;
   uint64_t kept_count_ = 0;

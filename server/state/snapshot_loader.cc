@@ -330,7 +330,7 @@ absl::Status SnapshotLoader::OnOutcome(FieldReader& io) {
   AcquireResultFields(io, result, version_);
   if (!io.AtEnd() || !IsKnown(result)) return Damaged("it cannot be decoded");
   if (result.kind == AcquireOutcomeKind::kQueued) return Damaged("an outcome is not final");
-  if (!session.outcomes.empty() && acquire <= session.outcomes.rbegin()->first) {
+  if (session.outcomes.lower_bound(acquire) != session.outcomes.end()) {
     return Damaged(
         absl::StrCat("outcome ", acquire, " of session ", session.id, " is out of order"));
   }
@@ -456,14 +456,15 @@ absl::Status SnapshotLoader::OnLock(FieldReader& io) {
       !IsTime(hold.granted_at, database_->time_) || !IsHold(hold.spec, database_->feature_level_)) {
     return Damaged("a number is out of range");
   }
-  const uint32_t known = database_->locks_.Find(name);
+  const HashedName hashed = database_->locks_.Hash(name);
+  const uint32_t known = database_->locks_.Find(hashed);
   if (known != kNoRecord && !MayHoldToo(known, hold)) return Damaged("a lock is there twice");
   if (!FindOwnerOf(&hold)) {
     return Damaged(absl::StrCat("session ", hold.session, " cannot hold it"));
   }
   if (known == kNoRecord) {
     LeaveLock();
-    lock_ = database_->locks_.Create(name);
+    lock_ = database_->locks_.Create(hashed);
   }
   if (hold.is_part()) {
     (void)AddPart(std::move(hold));

@@ -263,7 +263,7 @@ void SnapshotWriter::StepReply() {
 
 void SnapshotWriter::StepOutcome() {
   const Session* session = OldSession();
-  const std::pair<const Sequence, KeptOutcome>* outcome = nullptr;
+  const SequenceMap<KeptOutcome>::Item* outcome = nullptr;
   if (session != nullptr) {
     const auto at = session->outcomes.lower_bound(Sequence(at_.number));
     if (at != session->outcomes.end()) outcome = &*at;

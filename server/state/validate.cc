@@ -19,20 +19,14 @@ constexpr uint64_t kRecordsMax = uint64_t{1} << 31;
 class Checker {
  public:
   void Range(const char* field, int64_t value, int64_t low, int64_t high) {
-    if (value < low || value > high) {
-      Complain(absl::StrCat(field, " is ", value, ", allowed are ", low, "..", high));
-    }
+    if (value < low || value > high) Complain(field, " is ", value, low, high);
   }
   void Range(const char* field, uint64_t value, uint64_t low, uint64_t high) {
-    if (value < low || value > high) {
-      Complain(absl::StrCat(field, " is ", value, ", allowed are ", low, "..", high));
-    }
+    if (value < low || value > high) Complain(field, " is ", value, low, high);
   }
   void Id(const char* field, uint64_t value) { Range(field, value, 1, kIdMax); }
   void Size(const char* field, size_t size, size_t low, size_t high) {
-    if (size < low || size > high) {
-      Complain(absl::StrCat(field, " has size ", size, ", allowed are ", low, "..", high));
-    }
+    if (size < low || size > high) Complain(field, " has size ", size, low, high);
   }
   void True(bool condition, const char* complaint) {
     if (!condition) Complain(complaint);
@@ -42,7 +36,13 @@ class Checker {
   [[nodiscard]] absl::Status Take() { return std::move(status_); }
 
  private:
-  void Complain(const std::string& message) {
+  // Apart, so that a check is a comparison in its caller.
+  template <typename N>
+  [[gnu::cold, gnu::noinline]] void Complain(const char* field, const char* is, N value, N low,
+                                             N high) {
+    Complain(absl::StrCat(field, is, value, ", allowed are ", low, "..", high));
+  }
+  [[gnu::cold, gnu::noinline]] void Complain(absl::string_view message) {
     if (status_.ok()) status_ = absl::InvalidArgumentError(message);
   }
   absl::Status status_;

@@ -341,6 +341,10 @@ void SimNode::ScheduleTurn() {
 void SimNode::RunTurn() {
   is_turn_scheduled_ = false;
   node_->OnTime(clock_.Now(), WallTime(scheduler_->now() / kMillis + wall_offset_ms_));
+  TakeActions();
+}
+
+void SimNode::TakeActions() {
   node::NodeActions actions = node_->TakeActions();
   if (actions.fatal.has_value()) {
     if (snapshot_read_failed_) {  // of the state, at the start
@@ -455,7 +459,13 @@ void SimNode::FinishDiskJob() {
     if (!is_wiped_) options_.on_durable(options_.node_id, *write);
     InProcess([this, id = write->id] {
       node_->OnWriteDone({id});
-      ScheduleTurn();
+      // As NodeRunner: a follower acknowledges without a turn.
+      const bool follows = node_->raft().role() == raft::Role::kFollower;
+      if (follows && !is_turn_scheduled_) {
+        TakeActions();
+      } else {
+        ScheduleTurn();
+      }
     });
   } else {
     const auto& read = std::get<storage::LogRead>(job);

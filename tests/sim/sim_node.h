@@ -204,6 +204,7 @@ class SimNode : public Host {
   void MakeNode(storage::OpenedStorage opened);
   void ScheduleTurn();
   void RunTurn();
+  void TakeActions();
   void CarryOut(node::NodeActions actions);
   void ArmTimer(LocalTime wakeup);
   void Dial(const node::PeerDial& dial);

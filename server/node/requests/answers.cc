@@ -48,10 +48,8 @@ void Answers::FailAll(const std::vector<Waiter>& waiters) {
     if (const auto* request = std::get_if<RequestRef>(&waiter)) {
       links_.ReplyOutcomeUnknown(*request);
     } else if (const auto* keep_alives = std::get_if<KeepAliveRefs>(&waiter)) {
-      for (const auto& of_session : *keep_alives) {
-        for (const KeepAliveRef& keep_alive : of_session) {
-          links_.ReplyOutcomeUnknown(keep_alive.request);
-        }
+      for (const KeepAliveRef& keep_alive : *keep_alives) {
+        links_.ReplyOutcomeUnknown(keep_alive.request);
       }
     }
   }
@@ -103,26 +101,24 @@ int64_t Answers::MsUntil(ClusterTime time) const {
 
 void Answers::AnswerKeepAlives(const KeepAliveRefs& waiters, const state::CommandResult& result) {
   const auto* sessions = std::get_if<state::KeepAliveResults>(&result.value);
-  for (size_t i = 0; i < waiters.size(); ++i) {
-    const state::Refusal refusal = sessions != nullptr && i < sessions->sessions.size()
-                                       ? sessions->sessions[i]
-                                       : result.refusal;
-    for (const KeepAliveRef& waiter : waiters[i]) {
-      if (refusal != state::Refusal::kNone) {
-        Refuse(waiter.request, refusal, result.limit);
-        continue;
-      }
-      const SessionId session = waiter.request.session;
-      if (IsOverFor(waiter.request.connection, session)) {
-        Refuse(waiter.request, state::Refusal::kSessionEnded, "");
-        continue;
-      }
-      pb::KeepAliveReply reply;
-      FillStamp(context_, reply.mutable_stamp());
-      reply.set_transmission(waiter.transmission);
-      AddMarks(waiter.request.connection, session, &reply);
-      links_.Reply(waiter.request, reply);
+  for (const KeepAliveRef& waiter : waiters) {
+    const state::Refusal refusal =
+        sessions != nullptr ? sessions->sessions[waiter.place] : result.refusal;
+    if (refusal != state::Refusal::kNone) {
+      Refuse(waiter.request, refusal, result.limit);
+      continue;
     }
+    const SessionId session = waiter.request.session;
+    if (IsOverFor(waiter.request.connection, session)) {
+      Refuse(waiter.request, state::Refusal::kSessionEnded, "");
+      continue;
+    }
+    pb::KeepAliveReply& reply = keep_alive_reply_;
+    FillStamp(context_, reply.mutable_stamp());
+    reply.set_transmission(waiter.transmission);
+    reply.clear_marks();
+    AddMarks(waiter.request.connection, session, &reply);
+    links_.Reply(waiter.request, reply);
   }
 }
 
@@ -171,7 +167,7 @@ void Answers::Answer(const RequestRef& request, const state::CommandResult& resu
     context_.latencies.Record(Latency::kAcquire, context_.now - request.since);
     AnswerAcquire(request, *acquire, result.cycle);
   } else if (const auto* release = std::get_if<state::ReleaseResult>(&result.value)) {
-    pb::ReleaseReply reply;
+    pb::ReleaseReply& reply = release_reply_;
     FillStamp(context_, reply.mutable_stamp());
     reply.set_result(WireOf(release->outcome));
     links_.Reply(request, reply);
@@ -230,19 +226,19 @@ void Answers::AnswerAcquire(const RequestRef& request, const state::AcquireResul
     if (!is_new) links_.ReplyOutcomeUnknown(std::exchange(place->second, request));
     return;
   }
-  pb::AcquireReply reply;
+  pb::AcquireReply& reply = acquire_reply_;
   FillStamp(context_, reply.mutable_stamp());
   FillAcquireReply(result, &reply);
   if (request.hides_queue) reply.clear_queue_position();
   ShowCycle(request.connection, cycle, reply.mutable_cycle());
-  if (result.kind == state::AcquireOutcomeKind::kLimit) {
-    reply.set_retry_after_ms(context_.options.retry_after_ms);
-  }
+  const bool is_limit = result.kind == state::AcquireOutcomeKind::kLimit;
+  reply.set_retry_after_ms(is_limit ? context_.options.retry_after_ms : 0);
   links_.Reply(request, reply);
 }
 
 void Answers::ShowCycle(ConnectionId client, const std::vector<state::CycleStep>& cycle,
                         google::protobuf::RepeatedPtrField<pb::CycleStep>* wire) const {
+  wire->Clear();
   if (cycle.empty()) return;
   const Rights& rights = links_.CallerOf(client).rights();
   std::vector<state::CycleStep> shown;
@@ -305,7 +301,7 @@ void Answers::OnSessionEnded(const state::SessionEnded& ended) {
 void Answers::PushOutcome(ConnectionId connection, SessionId session, Sequence acquire,
                           const state::AcquireResult& result,
                           const std::vector<state::CycleStep>& cycle) {
-  pb::AcquireOutcome push;
+  pb::AcquireOutcome& push = outcome_;
   FillStamp(context_, push.mutable_stamp());
   FillOutcome(session, acquire, result, &push);
   ShowCycle(connection, cycle, push.mutable_cycle());

@@ -17,6 +17,7 @@
 #include "absl/strings/string_view.h"
 #include "protocol/base/ids.h"
 #include "protocol/base/time.h"
+#include "protocol/lock.pb.h"
 #include "server/node/context.h"
 #include "server/node/requests/client_links.h"
 #include "server/node/requests/pending_requests.h"
@@ -69,6 +70,11 @@ class Answers {
   ClientLinks& links_;
   // Of simple clients, those whose acquires are in a queue.
   absl::btree_map<std::pair<SessionId, Sequence>, RequestRef> queued_;
+  // The frequent messages keep their memory. So each use sets or clears every field.
+  pb::AcquireReply acquire_reply_;
+  pb::AcquireOutcome outcome_;
+  pb::ReleaseReply release_reply_;
+  pb::KeepAliveReply keep_alive_reply_;
 };
 
 }  // namespace lockd::node

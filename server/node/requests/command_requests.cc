@@ -51,10 +51,12 @@ void CommandRequests::On(RequestRef request, const pb::KeepAliveRequest& wire, s
     answers_.Refuse(request, state::Refusal::kSessionEnded, "");
     return;
   }
-  state::KeepAlives::One keep_alive = CommandOf(wire, *epoch);
-  const absl::Status valid =
-      state::ValidateCommand(state::KeepAlives{{keep_alive}}, context_.database->settings(),
-                             context_.database->feature_level());
+  state::Command& command = commands_.For<state::KeepAlives>();
+  std::get<state::KeepAlives>(command).sessions.clear();
+  state::KeepAlives::One& keep_alive =
+      std::get<state::KeepAlives>(command).sessions.emplace_back(CommandOf(wire, *epoch));
+  const absl::Status valid = state::ValidateCommand(command, context_.database->settings(),
+                                                    context_.database->feature_level());
   if (!valid.ok()) {
     links_.ReplyError(request, pb::ERROR_CODE_INVALID_ARGUMENT, std::string(valid.message()));
     return;
@@ -97,7 +99,7 @@ void CommandRequests::On(const RequestRef& request, const pb::PingRequest& wire,
 
 void CommandRequests::On(const RequestRef& request, const pb::ReconcileRequest& wire,
                          size_t bytes) {
-  SubmitMutation(request, wire, bytes, Admission::kWindDown);
+  SubmitMutation<state::Reconcile>(request, wire, bytes, Admission::kWindDown);
 }
 
 void CommandRequests::On(RequestRef request, const pb::AcquireRequest& wire, size_t bytes) {
@@ -105,8 +107,8 @@ void CommandRequests::On(RequestRef request, const pb::AcquireRequest& wire, siz
   request.target = Sequence{wire.mutation().sequence()};
   // Names and value are in `bytes`. Each name is as much work as an acquire of its own.
   const auto further_names = static_cast<size_t>(wire.also_size());
-  SubmitMutation(request, wire, bytes + further_names * kClaimOverheadBytes, Admission::kNewWork,
-                 further_names * kCleanUpBytes);
+  SubmitMutation<state::Acquire>(request, wire, bytes + further_names * kClaimOverheadBytes,
+                                 Admission::kNewWork, further_names * kCleanUpBytes);
 }
 
 void CommandRequests::On(const RequestRef& request, const pb::ReleaseRequest& wire, size_t bytes) {
@@ -119,18 +121,18 @@ void CommandRequests::On(const RequestRef& request, const pb::ReleaseRequest& wi
                                  : database.AcquireOf(wire.name(), FencingToken{wire.token()});
     names = database.NamesOf(SessionId{wire.mutation().session_id()}, acquire);
   }
-  SubmitMutation(request, wire, bytes, Admission::kWindDown, names * kCleanUpBytes);
+  SubmitMutation<state::Release>(request, wire, bytes, Admission::kWindDown, names * kCleanUpBytes);
 }
 
 void CommandRequests::On(const RequestRef& request, const pb::SetValueRequest& wire, size_t bytes) {
-  SubmitMutation(request, wire, bytes, Admission::kNewWork);
+  SubmitMutation<state::SetValue>(request, wire, bytes, Admission::kNewWork);
 }
 
 void CommandRequests::On(RequestRef request, const pb::CancelRequest& wire, size_t bytes) {
   request.session = SessionId{wire.mutation().session_id()};
   request.target = Sequence{wire.acquire_id()};
   const uint64_t names = context_.database->NamesOf(request.session, request.target);
-  SubmitMutation(request, wire, bytes, Admission::kWindDown, names * kCleanUpBytes);
+  SubmitMutation<state::Cancel>(request, wire, bytes, Admission::kWindDown, names * kCleanUpBytes);
 }
 
 void CommandRequests::On(const RequestRef& request, const pb::UnlockRequest& wire, size_t bytes) {
@@ -180,30 +182,29 @@ std::optional<ConnectionEpoch> CommandRequests::BoundEpoch(const RequestRef& req
   return std::nullopt;
 }
 
-template <typename Request>
+template <typename Kind, typename Request>
 void CommandRequests::SubmitMutation(const RequestRef& request, const Request& wire, size_t bytes,
                                      Admission admission, size_t clean_up_bytes) {
   const SessionId session{wire.mutation().session_id()};
-  if (context_.is_serving && context_.database->SessionHasEnded(session)) {
-    // Nothing is attached to it any more, but what became of the request can be found out: apply
-    // answers a repeated one, and executes nothing.
-    Submit(request, CommandOf(wire, ConnectionEpoch{0}), bytes, admission, clean_up_bytes);
-    return;
-  }
-  const std::optional<ConnectionEpoch> epoch = BoundEpoch(request, session);
+  // Nothing is attached to an ended session any more, but what became of the request can be found
+  // out: apply answers a repeated one, and executes nothing.
+  const bool has_ended = context_.is_serving && context_.database->SessionHasEnded(session);
+  const std::optional<ConnectionEpoch> epoch =
+      has_ended ? ConnectionEpoch{0} : BoundEpoch(request, session);
   if (!epoch) return;
-  auto command = CommandOf(wire, *epoch);
-  state::Mutation& mutation = command.mutation;
+  state::Command& command = commands_.For<Kind>();
+  ReadCommand(wire, *epoch, &std::get<Kind>(command));
+  state::Mutation& mutation = std::get<Kind>(command).mutation;
   // A simple client acknowledges every answer in the same way.
-  if (mutation.acknowledged_acquires.empty() && links_.IsSimple(request.connection)) {
+  if (!has_ended && mutation.acknowledged_acquires.empty() && links_.IsSimple(request.connection)) {
     mutation.acknowledged_acquires =
         context_.database->OutcomesThrough(session, mutation.acknowledged_through);
     bytes += mutation.acknowledged_acquires.size() * sizeof(Sequence);
   }
-  Submit(request, std::move(command), bytes, admission, clean_up_bytes);
+  Submit(request, command, bytes, admission, clean_up_bytes);
 }
 
-void CommandRequests::Submit(const RequestRef& request, state::Command command, size_t bytes,
+void CommandRequests::Submit(const RequestRef& request, const state::Command& command, size_t bytes,
                              Admission admission, size_t clean_up_bytes) {
   if (!context_.is_serving) {
     links_.ReplyNotServing(request);
@@ -229,7 +230,7 @@ void CommandRequests::Submit(const RequestRef& request, state::Command command, 
                       "this node has too many commands under way", context_.options.retry_after_ms);
     return;
   }
-  group_commit_.Add(std::move(command), bytes, request, clean_up_bytes);
+  group_commit_.Add(command, bytes, request, clean_up_bytes);
 }
 
 void CommandRequests::ReportDisconnects() {

@@ -19,6 +19,7 @@
 #include "server/node/requests/client_links.h"
 #include "server/node/requests/keep_alive_collector.h"
 #include "server/node/requests/pending_requests.h"
+#include "server/state/command.h"
 #include "server/state/types.h"
 
 namespace lockd::node {
@@ -49,8 +50,8 @@ class CommandRequests {
   void On(const RequestRef& request, const pb::EndSessionRequest& wire, size_t bytes);
 
   // Into the next entry, or refused. `clean_up_bytes`: see GroupCommit.
-  void Submit(const RequestRef& request, state::Command command, size_t bytes, Admission admission,
-              size_t clean_up_bytes = 0);
+  void Submit(const RequestRef& request, const state::Command& command, size_t bytes,
+              Admission admission, size_t clean_up_bytes = 0);
 
   // Connections have ended: sessions with a disconnect grace have it logged.
   void ReportDisconnects();
@@ -62,7 +63,7 @@ class CommandRequests {
   [[nodiscard]] bool MayBindOneMore(const RequestRef& request);
   [[nodiscard]] std::optional<ConnectionEpoch> BoundEpoch(const RequestRef& request,
                                                           SessionId session);
-  template <typename Request>
+  template <typename Kind, typename Request>
   void SubmitMutation(const RequestRef& request, const Request& wire, size_t bytes,
                       Admission admission, size_t clean_up_bytes = 0);
 
@@ -71,6 +72,7 @@ class CommandRequests {
   Answers& answers_;
   GroupCommit& group_commit_;
   KeepAliveCollector& keep_alives_;
+  state::CommandRoom commands_;
 };
 
 }  // namespace lockd::node

@@ -1,9 +1,10 @@
 #include "server/node/requests/keep_alive_collector.h"
-#include "protocol/base/reach.h"
 
 #include <algorithm>
 #include <iterator>
 #include <utility>
+
+#include "protocol/base/reach.h"
 
 namespace lockd::node {
 namespace {
@@ -17,12 +18,14 @@ size_t BytesOf(const state::KeepAlives::One& one) {
 
 bool KeepAliveCollector::Add(state::KeepAlives::One keep_alive, KeepAliveRef waiter) {
   const auto [place, is_new] = places_.try_emplace(keep_alive.session, slots_.size());
+  waiter.place = place->second;
   if (is_new) {
-    slots_.push_back({std::move(keep_alive), {waiter}});
+    slots_.push_back(std::move(keep_alive));
+    waiters_.push_back(waiter);
     return true;
   }
-  Slot& slot = slots_[place->second];
-  std::vector<Sequence>& acknowledged = slot.keep_alive.acknowledged_acquires;
+  state::KeepAlives::One& slot = slots_[place->second];
+  std::vector<Sequence>& acknowledged = slot.acknowledged_acquires;
   if (acknowledged.size() + keep_alive.acknowledged_acquires.size() > kAcknowledgedAcquiresMax) {
     return false;
   }
@@ -30,39 +33,49 @@ bool KeepAliveCollector::Add(state::KeepAlives::One keep_alive, KeepAliveRef wai
                       keep_alive.acknowledged_acquires.end());
   // A session is bound to one connection at a time: the newest one is the one that counts, and a
   // keep-alive of an older epoch would be refused.
-  slot.keep_alive.epoch = std::max(slot.keep_alive.epoch, keep_alive.epoch);
+  slot.epoch = std::max(slot.epoch, keep_alive.epoch);
   LOCKD_REACH(kKeepAlivesOfOneSessionMerged);
-  slot.waiters.push_back(waiter);
+  waiters_.push_back(waiter);
   return true;
 }
 
-void KeepAliveCollector::OnTime(LocalTime now) {
-  if (!slots_.empty() && due_at_ == kNeverLocal) due_at_ = now + window_ns_;
+LocalTime KeepAliveCollector::due_at() const {
+  if (empty()) return kNeverLocal;
+  return slots_.size() >= kCompany ? now_ : pause_until_;
 }
 
 KeepAliveCollector::Taken KeepAliveCollector::Take(size_t bytes_max) {
-  Taken taken;
   size_t count = 0;
   for (size_t bytes = 0; count < slots_.size() && (count == 0 || bytes < bytes_max); ++count) {
-    Slot& slot = slots_[count];
-    bytes += BytesOf(slot.keep_alive);
-    taken.command.sessions.push_back(std::move(slot.keep_alive));
-    taken.waiters.push_back(std::move(slot.waiters));
+    bytes += BytesOf(slots_[count]);
   }
-  slots_.erase(slots_.begin(), slots_.begin() + static_cast<std::ptrdiff_t>(count));
+  Taken taken;
+  const auto end = slots_.begin() + static_cast<std::ptrdiff_t>(count);
+  taken.command.sessions.assign(std::make_move_iterator(slots_.begin()),
+                                std::make_move_iterator(end));
+  slots_.erase(slots_.begin(), end);
+  taken.waiters.reserve(count);
+  size_t left = 0;
+  for (KeepAliveRef waiter : waiters_) {
+    if (waiter.place < count) {
+      taken.waiters.push_back(waiter);
+      continue;
+    }
+    waiter.place -= count;
+    waiters_[left++] = waiter;
+  }
+  waiters_.resize(left);
   places_.clear();
-  for (size_t i = 0; i < slots_.size(); ++i) places_.emplace(slots_[i].keep_alive.session, i);
-  if (slots_.empty()) due_at_ = kNeverLocal;
+  places_.reserve(std::max(count, slots_.size()));
+  for (size_t i = 0; i < slots_.size(); ++i) places_.emplace(slots_[i].session, i);
+  pause_until_ = empty() ? now_ + pause_ns_ : now_;
   return taken;
 }
 
 KeepAliveRefs KeepAliveCollector::TakeAllWaiters() {
-  KeepAliveRefs waiters;
-  for (Slot& slot : slots_) waiters.push_back(std::move(slot.waiters));
   slots_.clear();
   places_.clear();
-  due_at_ = kNeverLocal;
-  return waiters;
+  return std::exchange(waiters_, {});
 }
 
 }  // namespace lockd::node

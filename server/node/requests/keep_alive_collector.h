@@ -1,4 +1,8 @@
-// KeepAliveCollector: keep-alives of a short window become one command.
+// KeepAliveCollector: the keep-alives that wait for the log become one command.
+//
+// They go with the next entry. When nothing else is to be written, they get one of their own, at
+// once. But ten thousand idle sessions would then keep the disks of all nodes busy for ever. So
+// after an entry with keep-alives, a few further ones wait for company, for a moment at most.
 //
 // One slot per session: a second keep-alive of the same session joins the first one, and both are
 // answered from the one renewal. So what is collected is bounded by the sessions, and keep-alives
@@ -10,7 +14,6 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <optional>
 #include <vector>
 
 #include "absl/container/flat_hash_map.h"
@@ -23,17 +26,20 @@ namespace lockd::node {
 
 class KeepAliveCollector {
  public:
-  explicit KeepAliveCollector(int64_t window_ms) : window_ns_(window_ms * kNanosPerMilli) {}
+  // So many wait for nobody: their own work is as much as that of an entry.
+  static constexpr size_t kCompany = 200;
+
+  // `pause_ms`: the moment.
+  explicit KeepAliveCollector(int64_t pause_ms) : pause_ns_(pause_ms * kNanosPerMilli) {}
 
   [[nodiscard]] bool Has(SessionId session) const { return places_.contains(session); }
   // False: its slot has no room for that many acknowledgements now.
   [[nodiscard]] bool Add(state::KeepAlives::One keep_alive, KeepAliveRef waiter);
 
-  // A turn begins: the window opens with the first keep-alive of a turn.
-  void OnTime(LocalTime now);
+  void OnTime(LocalTime now) { now_ = now; }
   [[nodiscard]] bool empty() const { return slots_.empty(); }
-  // The end of the window; kNeverLocal when nothing is collected.
-  [[nodiscard]] LocalTime due_at() const { return due_at_; }
+  // When they need an entry of their own; kNeverLocal when nothing is collected.
+  [[nodiscard]] LocalTime due_at() const;
 
   struct Taken {
     state::KeepAlives command;
@@ -45,15 +51,13 @@ class KeepAliveCollector {
   [[nodiscard]] KeepAliveRefs TakeAllWaiters();
 
  private:
-  struct Slot {
-    state::KeepAlives::One keep_alive;
-    std::vector<KeepAliveRef> waiters;
-  };
-
-  const int64_t window_ns_;
-  std::vector<Slot> slots_;  // in order of arrival
+  const int64_t pause_ns_;
+  // Both in order of arrival.
+  std::vector<state::KeepAlives::One> slots_;
+  KeepAliveRefs waiters_;
   absl::flat_hash_map<SessionId, size_t> places_;
-  LocalTime due_at_ = kNeverLocal;
+  LocalTime now_;
+  LocalTime pause_until_;
 };
 
 }  // namespace lockd::node

@@ -19,12 +19,15 @@ std::vector<Sequence> SequencesOf(const Repeated& numbers) {
   return sequences;
 }
 
-state::Mutation MutationOf(const pb::Mutation& mutation, ConnectionEpoch epoch) {
-  return {.session = SessionId{mutation.session_id()},
-          .epoch = epoch,
-          .sequence = Sequence{mutation.sequence()},
-          .acknowledged_through = Sequence{mutation.acknowledged_through()},
-          .acknowledged_acquires = SequencesOf(mutation.acknowledged_acquire_ids())};
+void ReadMutation(const pb::Mutation& wire, ConnectionEpoch epoch, state::Mutation* mutation) {
+  mutation->session = SessionId{wire.session_id()};
+  mutation->epoch = epoch;
+  mutation->sequence = Sequence{wire.sequence()};
+  mutation->acknowledged_through = Sequence{wire.acknowledged_through()};
+  mutation->acknowledged_acquires.clear();
+  for (const uint64_t acquire : wire.acknowledged_acquire_ids()) {
+    mutation->acknowledged_acquires.emplace_back(acquire);
+  }
 }
 
 pb::LockMode WireOf(state::LockMode mode) {
@@ -125,11 +128,42 @@ void FillGrant(const state::Grant& grant, pb::Grant* wire) {
   wire->set_is_wanted(grant.is_wanted);
 }
 
+// Of a reply or an outcome, whatever it had before.
+template <typename Wire>
+void FillResult(const state::AcquireResult& result, Wire* wire) {
+  wire->set_result(WireOf(result.kind));
+  wire->clear_limit_name();
+  if (result.limit != state::LimitKind::kNone) wire->set_limit_name(state::LimitName(result.limit));
+  if (result.kind == state::AcquireOutcomeKind::kGranted) {
+    FillGrant(result.grant, wire->mutable_grant());
+  } else {
+    wire->clear_grant();
+  }
+}
+
 // An acquire has the fields of a claim, too: those of one of its names.
 template <typename Wire>
 state::Claim ClaimOf(const Wire& wire) {
   return {
       .name = wire.name(), .mode = ModeOf(wire.mode()), .permits = wire.permits(), .of = wire.of()};
+}
+
+// Of a request for several.
+void ReadNames(const pb::AcquireRequest& request, state::Acquire* command,
+               state::HoldExtras* more) {
+  state::Claim first = ClaimOf(request);
+  more->also.reserve(static_cast<size_t>(request.also_size()));
+  for (const pb::Claim& claim : request.also()) {
+    more->also.push_back(ClaimOf(claim));
+    if (more->also.back().name < first.name) std::swap(more->also.back(), first);
+  }
+  // A name that stands there twice stays: validation refuses it.
+  std::sort(more->also.begin(), more->also.end(),
+            [](const state::Claim& a, const state::Claim& b) { return a.name < b.name; });
+  command->name = std::move(first.name);
+  command->spec.mode = first.mode;
+  more->permits = first.permits;
+  more->of = first.of;
 }
 
 void FillHold(const state::HoldView& view, pb::HoldRecord* record) {
@@ -204,7 +238,13 @@ state::CloseSession CommandOf(const pb::CloseSessionRequest& request, Connection
   return {.session = SessionId{request.session_id()}, .epoch = epoch};
 }
 
-state::Acquire CommandOf(const pb::AcquireRequest& request, ConnectionEpoch epoch) {
+void ReadCommand(const pb::AcquireRequest& request, ConnectionEpoch epoch,
+                 state::Acquire* command) {
+  ReadMutation(request.mutation(), epoch, &command->mutation);
+  command->name = request.name();
+  command->wait_ms = request.wait_ms();
+  command->spec.max_hold_ms = request.max_hold_ms();
+  command->spec.mode = ModeOf(request.mode());
   state::HoldExtras more;
   more.at_least_ms = request.at_least_ms();
   more.lock_delay_ms = request.lock_delay_ms();
@@ -216,48 +256,39 @@ state::Acquire CommandOf(const pb::AcquireRequest& request, ConnectionEpoch epoc
     more.waited_for_by.push_back({SessionId{hold.session_id()}, Sequence{hold.acquire_id()}});
   }
   more.is_inherited = request.is_inherited();
-  state::Claim first = ClaimOf(request);
-  more.also.reserve(static_cast<size_t>(request.also_size()));
-  for (const pb::Claim& claim : request.also()) {
-    more.also.push_back(ClaimOf(claim));
-    if (more.also.back().name < first.name) std::swap(more.also.back(), first);
-  }
-  // A name that stands there twice stays: validation refuses it.
-  std::sort(more.also.begin(), more.also.end(),
-            [](const state::Claim& a, const state::Claim& b) { return a.name < b.name; });
-  more.permits = first.permits;
-  more.of = first.of;
-  return {
-      .mutation = MutationOf(request.mutation(), epoch),
-      .name = std::move(first.name),
-      .spec = {.max_hold_ms = request.max_hold_ms(), .mode = first.mode, .more = std::move(more)},
-      .wait_ms = request.wait_ms()};
+  more.permits = request.permits();
+  more.of = request.of();
+  if (request.also_size() > 0) ReadNames(request, command, &more);
+  command->spec.more.Set(std::move(more));
 }
 
-state::Release CommandOf(const pb::ReleaseRequest& request, ConnectionEpoch epoch) {
-  return {.mutation = MutationOf(request.mutation(), epoch),
-          .name = request.name(),
-          .token = FencingToken{request.token()},
-          .acquire = Sequence{request.acquire_id()},
-          .is_unused = request.is_unused()};
+void ReadCommand(const pb::ReleaseRequest& request, ConnectionEpoch epoch,
+                 state::Release* command) {
+  ReadMutation(request.mutation(), epoch, &command->mutation);
+  command->name = request.name();
+  command->token = FencingToken{request.token()};
+  command->acquire = Sequence{request.acquire_id()};
+  command->is_unused = request.is_unused();
 }
 
-state::SetValue CommandOf(const pb::SetValueRequest& request, ConnectionEpoch epoch) {
-  return {.mutation = MutationOf(request.mutation(), epoch),
-          .acquire = Sequence{request.acquire_id()},
-          .value = request.value()};
+void ReadCommand(const pb::SetValueRequest& request, ConnectionEpoch epoch,
+                 state::SetValue* command) {
+  ReadMutation(request.mutation(), epoch, &command->mutation);
+  command->acquire = Sequence{request.acquire_id()};
+  command->value = request.value();
 }
 
-state::Cancel CommandOf(const pb::CancelRequest& request, ConnectionEpoch epoch) {
-  return {.mutation = MutationOf(request.mutation(), epoch),
-          .acquire = Sequence{request.acquire_id()}};
+void ReadCommand(const pb::CancelRequest& request, ConnectionEpoch epoch, state::Cancel* command) {
+  ReadMutation(request.mutation(), epoch, &command->mutation);
+  command->acquire = Sequence{request.acquire_id()};
 }
 
-state::Reconcile CommandOf(const pb::ReconcileRequest& request, ConnectionEpoch epoch) {
-  return {.mutation = MutationOf(request.mutation(), epoch),
-          .after = Sequence{request.after()},
-          .watermark = Sequence{request.watermark()},
-          .live_acquires = SequencesOf(request.live_acquire_ids())};
+void ReadCommand(const pb::ReconcileRequest& request, ConnectionEpoch epoch,
+                 state::Reconcile* command) {
+  ReadMutation(request.mutation(), epoch, &command->mutation);
+  command->after = Sequence{request.after()};
+  command->watermark = Sequence{request.watermark()};
+  command->live_acquires = SequencesOf(request.live_acquire_ids());
 }
 
 state::Unlock CommandOf(const pb::UnlockRequest& request) {
@@ -316,24 +347,15 @@ const char* MessageOf(state::Refusal refusal) {
 }
 
 void FillAcquireReply(const state::AcquireResult& result, pb::AcquireReply* reply) {
-  reply->set_result(WireOf(result.kind));
-  if (result.kind == state::AcquireOutcomeKind::kGranted) {
-    FillGrant(result.grant, reply->mutable_grant());
-  }
+  FillResult(result, reply);
   reply->set_queue_position(result.waiters_before);
-  reply->set_limit_name(state::LimitName(result.limit));
 }
 
 void FillOutcome(SessionId session, Sequence acquire, const state::AcquireResult& result,
                  pb::AcquireOutcome* outcome) {
   outcome->set_session_id(session.value());
   outcome->set_acquire_id(acquire.value());
-  outcome->set_result(WireOf(result.kind));
-  if (result.limit != state::LimitKind::kNone)
-    outcome->set_limit_name(state::LimitName(result.limit));
-  if (result.kind == state::AcquireOutcomeKind::kGranted) {
-    FillGrant(result.grant, outcome->mutable_grant());
-  }
+  FillResult(result, outcome);
 }
 
 void FillCycle(const std::vector<state::CycleStep>& cycle,

@@ -29,13 +29,15 @@ namespace lockd::node {
                                                ConnectionEpoch epoch);
 [[nodiscard]] state::CloseSession CommandOf(const pb::CloseSessionRequest& request,
                                             ConnectionEpoch epoch);
-// Clients name locks in any order; the command has them in ascending order.
-[[nodiscard]] state::Acquire CommandOf(const pb::AcquireRequest& request, ConnectionEpoch epoch);
-[[nodiscard]] state::Release CommandOf(const pb::ReleaseRequest& request, ConnectionEpoch epoch);
-[[nodiscard]] state::SetValue CommandOf(const pb::SetValueRequest& request, ConnectionEpoch epoch);
-[[nodiscard]] state::Cancel CommandOf(const pb::CancelRequest& request, ConnectionEpoch epoch);
-[[nodiscard]] state::Reconcile CommandOf(const pb::ReconcileRequest& request,
-                                         ConnectionEpoch epoch);
+// These replace all that `*command` had, and use its memory. Clients name locks in any order; the
+// command has them in ascending order.
+void ReadCommand(const pb::AcquireRequest& request, ConnectionEpoch epoch, state::Acquire* command);
+void ReadCommand(const pb::ReleaseRequest& request, ConnectionEpoch epoch, state::Release* command);
+void ReadCommand(const pb::SetValueRequest& request, ConnectionEpoch epoch,
+                 state::SetValue* command);
+void ReadCommand(const pb::CancelRequest& request, ConnectionEpoch epoch, state::Cancel* command);
+void ReadCommand(const pb::ReconcileRequest& request, ConnectionEpoch epoch,
+                 state::Reconcile* command);
 // Of operators: no session of theirs is needed.
 [[nodiscard]] state::Unlock CommandOf(const pb::UnlockRequest& request);
 [[nodiscard]] state::EndSession CommandOf(const pb::EndSessionRequest& request);

@@ -42,9 +42,10 @@ struct RequestRef {
 struct KeepAliveRef {
   RequestRef request;
   uint64_t transmission = 0;
+  size_t place = 0;  // of its session in the command
 };
 // Those that wait for one KeepAlives command: for each of its sessions, one or more.
-using KeepAliveRefs = std::vector<std::vector<KeepAliveRef>>;
+using KeepAliveRefs = std::vector<KeepAliveRef>;
 
 struct Nobody {};  // a command of the node's own
 using Waiter = std::variant<Nobody, RequestRef, KeepAliveRefs>;

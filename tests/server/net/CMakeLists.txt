@@ -7,6 +7,7 @@ lockd_test(net_test LABEL unit
     listener_test.cc
     node_runner_test.cc
     peer_transport_test.cc
+    stand_in_test.cc
     storage_executor_test.cc
   DEPS lockd_net lockd_certificates
   SLOW "*Idle*:*MissingFolder*")

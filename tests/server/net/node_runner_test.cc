@@ -322,6 +322,45 @@ TEST_F(Runner, EndsTheProcessWhenTheLogCannotBeWritten) {
   EXPECT_EQ(node.fatals[0].exit_status, kExitWriteFailed);
 }
 
+TEST_F(Runner, AnswersWhileAWriteOfItsOwnThreadHangs) {
+  RunnerOptions options = OnLoopback();
+  options.fast_write = std::chrono::hours(1);
+  RunningNode node(&io_, 1, options);
+  node.Start();
+  ASSERT_TRUE(RunUntilServing(node));
+  FarEnd client(&io_, EndpointOf(node.runner.client_listener()));
+  pb::OpenSessionRequest open;
+  open.set_nonce(std::string(kNonceBytes, 'n'));
+  open.set_ttl_ms(60'000);
+  node.disk.Hold(storage::SegmentName(1));
+  client.Send(ClientHelloFrame() + FrameOf(Opcode::kOpenSession, 1, open));
+
+  bool has_asked = false;
+  std::function<void()> ask_meanwhile = [&] {
+    if (client.frames().size() == 2) return node.disk.LetGo();
+    if (node.disk.is_holding() && !std::exchange(has_asked, true)) {
+      client.Send(FrameOf(Opcode::kStatus, 2, pb::StatusRequest()));
+    }
+    boost::asio::post(io_, ask_meanwhile);
+  };
+  ask_meanwhile();
+  ASSERT_TRUE(RunUntil([&] { return client.frames().size() == 3; }));
+  EXPECT_EQ(client.frames()[1].header.opcode, Opcode::kStatus);
+  EXPECT_EQ(client.frames()[2].header.opcode, Opcode::kOpenSession);
+  EXPECT_EQ(client.frames()[2].header.flags, kFlagReply);
+}
+
+TEST_F(Runner, EndsTheProcessWhenAWriteOfItsOwnThreadFails) {
+  RunnerOptions options = OnLoopback();
+  options.fast_write = std::chrono::hours(1);
+  RunningNode node(&io_, 1, options);
+  node.disk.Fail(storage::SegmentName(1));
+  node.Start();
+  ASSERT_TRUE(RunUntil([&] { return !node.fatals.empty(); }));
+  EXPECT_EQ(node.fatals[0].exit_status, kExitWriteFailed);
+  EXPECT_FALSE(node.HasNoted(kServing));
+}
+
 // ---- Stopping
 
 TEST_F(Runner, StopsWhenItsClientsHaveBeenTold) {

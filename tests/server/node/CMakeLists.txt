@@ -4,6 +4,7 @@ lockd_library(lockd_node_env SOURCES node_env.cc node_env_relays.cc snapshots/sn
 
 lockd_test(node_test LABEL unit
   SOURCES
+    chores_test.cc
     cluster_clock_test.cc
     peers/dial_policy_test.cc
     peers/digest_watch_test.cc

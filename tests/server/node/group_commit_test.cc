@@ -139,16 +139,20 @@ TEST(GroupCommit, ShedsNewWorkFirstThenWindDownNeverItsOwn) {
   EXPECT_FALSE(group.Admits(Admission::kWindDown, 100, 2'001));
 }
 
-TEST(KeepAliveCollector, WindowOpensWithTheFirstAndClosesInTime) {
+TEST(KeepAliveCollector, TheFirstIsDueAtOnceAndAFewAfterItWaitForCompany) {
   KeepAliveCollector keep_alives(50);
+  const LocalTime now{100};
+  keep_alives.OnTime(now);
   EXPECT_EQ(keep_alives.due_at(), kNeverLocal);
   ASSERT_TRUE(keep_alives.Add(OneOf(1), KeepAliveOf(1)));
-  keep_alives.OnTime(LocalTime{100});
-  ASSERT_TRUE(keep_alives.Add(OneOf(2), KeepAliveOf(2)));
-  keep_alives.OnTime(LocalTime{200});
-  EXPECT_EQ(keep_alives.due_at(), LocalTime{100 + 50 * kNanosPerMilli});
-  EXPECT_EQ(keep_alives.Take(100'000).command.sessions.size(), 2u);
+  EXPECT_LE(keep_alives.due_at(), now);
+  EXPECT_EQ(keep_alives.Take(100'000).command.sessions.size(), 1u);
   EXPECT_EQ(keep_alives.due_at(), kNeverLocal);
+  for (uint64_t session = 1; session <= KeepAliveCollector::kCompany; ++session) {
+    ASSERT_TRUE(keep_alives.Add(OneOf(session), KeepAliveOf(2)));
+    const bool has_company = session == KeepAliveCollector::kCompany;
+    ASSERT_EQ(keep_alives.due_at(), has_company ? now : now + 50 * kNanosPerMilli);
+  }
 }
 
 // L-16
@@ -160,7 +164,7 @@ TEST(KeepAliveCollector, OneSlotPerSessionAnswersAll) {
   ASSERT_EQ(taken.command.sessions.size(), 1u);
   EXPECT_EQ(taken.command.sessions[0].epoch, ConnectionEpoch{4}) << "the current binding's";
   EXPECT_EQ(taken.command.sessions[0].acknowledged_acquires.size(), 3u);
-  EXPECT_EQ(taken.waiters[0].size(), 2u);
+  EXPECT_EQ(taken.waiters.size(), 2u);
 }
 
 TEST(KeepAliveCollector, ASlotHoldsABoundedNumberOfAcknowledgements) {
@@ -177,11 +181,14 @@ TEST(KeepAliveCollector, WhatDoesNotFitIsDueAtOnce) {
   }
   keep_alives.OnTime(LocalTime{0});
   EXPECT_EQ(keep_alives.Take(100).command.sessions.size(), 4u);
-  EXPECT_LT(keep_alives.due_at(), kNeverLocal);
+  EXPECT_EQ(keep_alives.due_at(), LocalTime{0});
   ASSERT_TRUE(keep_alives.Add(OneOf(10), KeepAliveOf(2)));
   const KeepAliveCollector::Taken rest = keep_alives.Take(100'000);
   EXPECT_EQ(rest.command.sessions.size(), 6u);
-  EXPECT_EQ(rest.waiters.back().size(), 2u) << "still one slot";
+  ASSERT_EQ(rest.waiters.size(), 7u);
+  EXPECT_EQ(rest.waiters[0].place, 0u);
+  EXPECT_EQ(rest.waiters[5].place, 5u);
+  EXPECT_EQ(rest.waiters[6].place, 5u) << "still one slot";
 }
 
 TEST(PendingRequests, AnswersTheEntryThatWasProposedHere) {

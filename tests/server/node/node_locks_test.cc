@@ -258,7 +258,7 @@ TEST_F(Locks, RepliesOfOneTurnLeaveInOneSend) {
 // ---- Keep-alives and expiry
 
 // L-10
-TEST_F(Locks, KeepAlivesOfAWindowBecomeOneEntry) {
+TEST_F(Locks, TheFirstKeepAliveLeavesAtOnceAndThoseSoonAfterItBecomeOneEntry) {
   Start();
   TestClient client(*env, 1);
   std::vector<TestClient::Session> sessions;
@@ -268,11 +268,11 @@ TEST_F(Locks, KeepAlivesOfAWindowBecomeOneEntry) {
   std::vector<uint32_t> ids;
   for (const auto& session : sessions) {
     ids.push_back(client.Send(Opcode::kKeepAlive, KeepAliveOf(session)));
-    env->RunFor(2);
+    env->Settle();
+    EXPECT_EQ(Entries(), before + 1);
   }
-  EXPECT_EQ(Entries(), before);
-  env->RunFor(12);
-  EXPECT_EQ(Entries(), before + 1);
+  env->RunFor(NodeOptions().keep_alive_pause_ms + 1);
+  EXPECT_EQ(Entries(), before + 2);
   for (size_t i = 0; i < ids.size(); ++i) {
     const auto reply = client.ReplyTo(ids[i]);
     ASSERT_TRUE(reply.has_value());
@@ -316,12 +316,15 @@ TEST_F(Locks, AKeepAliveStampedAfterTheDeadlineIsTooLate) {
   Start();
   TestClient client(*env, 1);
   TestClient::Session session = client.Open(1'000);
-  env->RunFor(ServerDurationMs(1'000) - 30);
+  const TestClient::Session other = client.Open();
+  env->RunFor(ServerDurationMs(1'000) - 5);
+  client.Send(Opcode::kKeepAlive, KeepAliveOf(other));
+  env->Settle();
   const uint32_t id = client.Send(Opcode::kKeepAlive, KeepAliveOf(session));
   env->RunFor(200);
   const auto reply = client.ReplyTo(id);
   ASSERT_TRUE(reply.has_value());
-  ASSERT_TRUE(reply->is_error()) << "its window ended after the deadline";
+  ASSERT_TRUE(reply->is_error()) << "it waited for company until after the deadline";
   EXPECT_EQ(reply->As<pb::Error>().code(), pb::ERROR_CODE_SESSION_ENDED);
 }
 

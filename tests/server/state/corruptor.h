@@ -15,7 +15,7 @@
 namespace lockd::state {
 
 struct LockDatabaseCorruptor {
-  explicit LockDatabaseCorruptor(LockDatabase& d) : db(d) {}
+  explicit LockDatabaseCorruptor(LockDatabase& d) : db(d) { db.SumYoung(); }
 
   // -- records --
   Session& session(SessionId id) { return db.sessions_.sessions_[db.sessions_.Find(id)]; }
@@ -47,7 +47,9 @@ struct LockDatabaseCorruptor {
   // -- indexes and counters --
   IndexMap<SessionId, uint32_t>& by_id() { return db.sessions_.by_id_; }
   IndexMap<Nonce, uint32_t>& by_nonce() { return db.sessions_.by_nonce_; }
-  void EraseName(absl::string_view name) { db.locks_.names_.Erase(name); }
+  void EraseName(absl::string_view name) {
+    db.locks_.names_.Erase(db.locks_.Hash(name), lock_id(name));
+  }
   uint64_t& kept_count() { return db.sessions_.kept_count_; }
   uint64_t& outcome_count() { return db.sessions_.outcome_count_; }
 

@@ -137,7 +137,7 @@ const std::vector<Case>& Cases() {
       {"HoldsCompatible", [](C& c, S&) { c.AddHold("beta"); }},
       {"OwnerKnowsHold", [](C& c, S& s) { c.hold("beta").session = s.ann(); }},
       {"OwnerKnowsHold", [](C& c, S&) { c.hold("beta").session_slot = kNoRecord; }},
-      {"OwnerKnowsHold", [](C& c, S& s) { c.session(s.cat()).acquires.erase(s.cats_beta()); }},
+      {"OwnerKnowsHold", [](C& c, S& s) { auto& acquires = c.session(s.cat()).acquires; acquires.erase(acquires.find(s.cats_beta())); }},
       {"OwnerKnowsHold",
        [](C& c, S& s) {
          c.session(s.ann()).acquires.emplace(Sequence(50), AcquireRef::Holding(c.hold_id("beta")));
@@ -205,7 +205,7 @@ const std::vector<Case>& Cases() {
        }},
       {"OutcomesFinal",
        [](C& c, S& s) {
-         c.session(s.cat()).outcomes.begin()->second.result.kind = AcquireOutcomeKind::kQueued;
+         const_cast<KeptOutcome&>(c.session(s.cat()).outcomes.begin()->second).result.kind = AcquireOutcomeKind::kQueued;
        }},
       {"CountersExact", [](C& c, S& s) { ++c.session(s.ann()).holds; }},
       {"CountersExact", [](C& c, S&) { ++c.kept_count(); }},

@@ -26,14 +26,14 @@ using ::testing::IsEmpty;
 class SeveralHolds {
  public:
   SeveralHolds() {
-    a_ = locks.Create("a");
+    a_ = locks.Create(locks.Hash("a"));
     for (const uint64_t token : {1U, 3U, 4U, 6U}) Hold(a_, token);
     for (const uint64_t position : {5U, 7U}) {
       WaiterRecord waiter;
       waiter.position = position;
       locks.Enqueue(a_, waiter);
     }
-    Hold(locks.Create("b"), 8);
+    Hold(locks.Create(locks.Hash("b")), 8);
   }
 
   void Hold(uint32_t lock, uint64_t token) {
@@ -77,6 +77,7 @@ TEST(SeveralHolds, StandInTheOrderOfTheirTokensWhicheverEnds) {
   EXPECT_FALSE(world.HasA(1));
   EXPECT_FALSE(world.HasA(8)) << "that is a hold of b";
   EXPECT_TRUE(world.HasA(10));
+  world.locks.SumYoung();
   DigestSum recomputed;
   world.locks.AddTo(&recomputed);
   EXPECT_EQ(recomputed.value(), world.digest.value());

@@ -84,12 +84,12 @@ TEST(NameIndex, FindsIdsByNamesThatItDoesNotStore) {
   Names names;
   for (int i = 0; i < 50'000; ++i) names.names.push_back(absl::StrCat("name-", i));
   NameIndex<Names> index(&names, HashKey{1, 2});
-  for (uint32_t id = 0; id < 50'000; ++id) index.Insert(names.names[id], id);
-  for (uint32_t id = 0; id < 50'000; id += 3) index.Erase(names.names[id]);
+  for (uint32_t id = 0; id < 50'000; ++id) index.Insert(index.Hash(names.names[id]), id);
+  for (uint32_t id = 0; id < 50'000; id += 3) index.Erase(index.Hash(names.names[id]), id);
   for (uint32_t id = 0; id < 50'000; ++id) {
-    ASSERT_EQ(index.Find(names.names[id], kNoRecord), id % 3 == 0 ? kNoRecord : id);
+    ASSERT_EQ(index.Find(index.Hash(names.names[id]), kNoRecord), id % 3 == 0 ? kNoRecord : id);
   }
-  EXPECT_EQ(index.Find("name", kNoRecord), kNoRecord);
+  EXPECT_EQ(index.Find(index.Hash("name"), kNoRecord), kNoRecord);
   EXPECT_EQ(index.size(), 33'333u);
 }
 
@@ -119,11 +119,12 @@ TEST(NameIndex, LooksAtFewRecordsThoughNamesAreChosenToCollide) {
   for (uint32_t id = 0; id < kNames; ++id) names.names.push_back(CollidingName(id));
   NameIndex<CountingNames> index(&names, HashKey::FromSeed(1));
   for (uint32_t id = 0; id < kNames; ++id) {
-    index.Insert(names.names[id], id);
+    index.Insert(index.Hash(names.names[id]), id);
     ASSERT_LT(names.looks, 1'000u) << "after " << id << " names";
   }
   names.looks = 0;
-  for (uint32_t id = 0; id < kNames; ++id) ASSERT_EQ(index.Find(names.names[id], kNoRecord), id);
+  for (uint32_t id = 0; id < kNames; ++id)
+    ASSERT_EQ(index.Find(index.Hash(names.names[id]), kNoRecord), id);
   EXPECT_LT(names.looks, kNames + kNames / 100);
 }
 

@@ -64,6 +64,7 @@ std::string NameOf(uint64_t number) {
 class Population {
  public:
   Population() : sequences_(kSessions) {
+    db_.set_records_changes(true);  // as a node does
     Settings settings;
     settings.session_ttl_ms_max = 1'000'000'000;
     Apply({SetSettings{settings}});

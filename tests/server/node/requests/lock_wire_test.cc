@@ -34,6 +34,16 @@ std::vector<Claim> ClaimsIn(const state::Acquire& command) {
   return claims;
 }
 
+// Into one that had all that a command can have.
+state::Acquire CommandOf(const pb::AcquireRequest& request, ConnectionEpoch epoch) {
+  state::Acquire command;
+  command.name = "before";
+  command.spec = {
+      .max_hold_ms = 9, .mode = LockMode::kUpdate, .more = state::HoldExtras{.value = "before"}};
+  ReadCommand(request, epoch, &command);
+  return command;
+}
+
 TEST(LockWire, ARequestOfBeforeLevel2IsACommandOfBeforeLevel2) {
   pb::AcquireRequest request;
   request.set_name("a");

@@ -1,0 +1,61 @@
+// Chores: which turns do all that is not about the log and its commands. They look after links,
+// members, digests, versions and time-outs, and nearly always find nothing to do.
+//
+// A node that wakes for one message finds the processor's caches cold, and pays for each function
+// that it touches. So a turn with only the usual inputs of a busy node leaves the chores out. They
+// are then done within kDelayMsMax: no promise of the node rests on how soon.
+//
+// Threading: pure value.
+#ifndef LOCKD_SERVER_NODE_CHORES_H_
+#define LOCKD_SERVER_NODE_CHORES_H_
+
+#include <algorithm>
+#include <cstdint>
+
+#include "protocol/base/time.h"
+#include "protocol/opcode.h"
+
+namespace lockd::node {
+
+class Chores {
+ public:
+  static constexpr int64_t kDelayMsMax = 10;
+
+  // -- before a turn --
+  void OnUsualInput() { has_usual_input_ = true; }
+  void OnOtherInput() { has_other_input_ = true; }
+  void OnFrame(Opcode opcode) {
+    const bool is_usual = opcode == Opcode::kAcquire || opcode == Opcode::kRelease ||
+                          opcode == Opcode::kKeepAlive || opcode == Opcode::kPing ||
+                          opcode == Opcode::kAppend || opcode == Opcode::kAppendReply;
+    (is_usual ? has_usual_input_ : has_other_input_) = true;
+  }
+
+  void BeginTurn(LocalTime now) {
+    are_due_ = !has_usual_input_ || has_other_input_ || now >= latest_at();
+    has_usual_input_ = false;
+    has_other_input_ = false;
+    if (are_due_) done_at_ = now;
+  }
+  // In this turn.
+  [[nodiscard]] bool are_due() const { return are_due_; }
+  // They were done, and have something to do again then.
+  void OnDone(LocalTime next_at) { next_at_ = next_at; }
+
+  [[nodiscard]] LocalTime NextWakeup() const { return are_due_ ? next_at_ : latest_at(); }
+
+ private:
+  [[nodiscard]] LocalTime latest_at() const {
+    return std::min(next_at_, done_at_ + kDelayMsMax * kNanosPerMilli);
+  }
+
+  bool has_usual_input_ = false;
+  bool has_other_input_ = false;
+  bool are_due_ = true;
+  LocalTime done_at_;
+  LocalTime next_at_;
+};
+
+}  // namespace lockd::node
+
+#endif  // LOCKD_SERVER_NODE_CHORES_H_
