@@ -68,10 +68,11 @@ class BackgroundLoop {
       });
     }
     if (client::World* world = client::World::Get(); world != nullptr) {
-      world->OnWait([this, &call] {
+      const auto is_over = [this, &call] {
         MutexLock lock(&mutex_);
         return call->is_done || has_ended_;
-      });
+      };
+      world->OnWait(is_over, kNeverLocal);
     }
     MutexLock lock(&mutex_);
     while (!call->is_done && !has_ended_) changed_.Wait(&mutex_);
@@ -104,7 +105,7 @@ class BackgroundLoop {
   void Join() ABSL_LOCKS_EXCLUDED(mutex_) {
     work_.reset();
     if (client::World* world = client::World::Get(); world != nullptr) {
-      world->OnWait([this] { return context_.stopped(); });
+      world->OnWait([this] { return context_.stopped(); }, kNeverLocal);
     }
     thread_.join();
     MutexLock lock(&mutex_);

@@ -26,6 +26,9 @@ struct BootClock {
   static constexpr time_point ToTimePoint(LocalTime time) noexcept {
     return time_point(duration(time.value()));
   }
+  static constexpr LocalTime ToLocal(time_point time) noexcept {
+    return LocalTime(time.time_since_epoch().count());
+  }
 };
 
 }  // namespace lockd

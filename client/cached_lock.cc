@@ -117,9 +117,9 @@ class CachedHold {
   }
 
   bool Take(Time until) ABSL_LOCKS_EXCLUDED(mutex_) {
-    const auto is_over = [&] { return (word_.load() & kTaken) == 0 || BootClock::now() >= until; };
+    const auto is_over = [&] { return (word_.load() & kTaken) == 0; };
     client::World* const world = client::World::Get();
-    if (world != nullptr && !is_over()) world->OnWait(is_over);
+    if (world != nullptr && !is_over()) world->OnWait(is_over, BootClock::ToLocal(until));
     MutexLock lock(&mutex_);
     ++waiting_;
     bool is_taken = TakeNow();
@@ -182,10 +182,10 @@ class CachedHold {
   // Until there is a newer answer than this one, or the session is lost, or until then.
   static void AwaitAnswer(SessionValidityState& validity, int64_t known_ns, Time until) {
     if (client::World* const world = client::World::Get(); world != nullptr) {
-      world->OnWait([&] {
-        return validity.last_answer_ns.load() != known_ns || validity.deadline.Get().is_zero() ||
-               BootClock::now() >= until;
-      });
+      const auto has_news = [&] {
+        return validity.last_answer_ns.load() != known_ns || validity.deadline.Get().is_zero();
+      };
+      world->OnWait(has_news, BootClock::ToLocal(until));
     }
     validity.AwaitAnswer(known_ns, ToSteady(until));
   }

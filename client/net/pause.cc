@@ -20,7 +20,7 @@ void PauseFor(std::chrono::milliseconds pause, const std::stop_token& stop) {
 
   const BootClock::time_point end = BootClock::now() + pause;
   const auto is_over = [&] { return stop.stop_requested() || BootClock::now() >= end; };
-  world->OnWait(is_over);
+  world->OnWait(is_over, BootClock::ToLocal(end));
   // Another thread lets time pass, and does not tell this one.
   while (!is_over()) wait(std::chrono::milliseconds(1));
 }

@@ -60,8 +60,8 @@ class World {
   virtual void OnTimerSet(boost::asio::execution_context& context, LocalTime at) = 0;
   [[nodiscard]] virtual std::unique_ptr<Wire> Dial(const std::string& address, const Strand& loop,
                                                    std::weak_ptr<WireListener> listener) = 0;
-  // The calling thread can do nothing before `is_over` is true. May return earlier.
-  virtual void OnWait(const std::function<bool()>& is_over) = 0;
+  // The calling thread can do nothing before `is_over` is true, or it is `end`. May return earlier.
+  virtual void OnWait(const std::function<bool()>& is_over, LocalTime end) = 0;
   [[nodiscard]] virtual uint64_t DrawSeed() = 0;
 
  protected:

@@ -172,9 +172,9 @@ void FakeWorld::OnHungUp(ConnectionId connection) {
   }
 }
 
-void FakeWorld::OnWait(const std::function<bool()>& is_over) {
+void FakeWorld::OnWait(const std::function<bool()>& is_over, LocalTime end) {
   if (std::this_thread::get_id() != thread_) return;  // another one lets time pass
-  LOCKD_CHECK(AdvanceUntil(is_over, AddMs(Now(), kWaitMsMax)),
+  LOCKD_CHECK(AdvanceUntil(is_over, std::min(end, AddMs(Now(), kWaitMsMax))) || Now() >= end,
               "a call has waited for a day of the FakeCluster's time: does it wait for something "
               "that its own thread has to do?");
 }

@@ -40,7 +40,7 @@ class FakeWorld final : public client::World, public std::enable_shared_from_thi
   void OnTimerSet(boost::asio::execution_context& context, LocalTime at) override;
   std::unique_ptr<client::Wire> Dial(const std::string& address, const client::Strand& loop,
                                      std::weak_ptr<client::WireListener> listener) override;
-  void OnWait(const std::function<bool()>& is_over) override;
+  void OnWait(const std::function<bool()>& is_over, LocalTime end) override;
   uint64_t DrawSeed() override;
 
   // -- time --

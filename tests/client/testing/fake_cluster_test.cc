@@ -175,12 +175,12 @@ TEST_F(FakeClusterTest, TheWorkOfALeaderCostsNoTimeBetweenItsSteps) {
   const AcquireResult elected = session.Acquire("leader");
   const BootClock::time_point before = BootClock::now();
   int steps = 0;
-  EXPECT_FALSE(RunWhileHeld(elected.lock, 10s, [&](const std::stop_token& /*lost*/) {
+  EXPECT_FALSE(RunWhileHeld(elected.lock, 10007ms, [&](const std::stop_token& /*lost*/) {
     if (++steps == 3) cluster_.TakeLock("leader");
     return true;
   }));
   EXPECT_EQ(steps, 3);
-  EXPECT_EQ(BootClock::now() - before, 20s);
+  EXPECT_EQ(BootClock::now() - before, 20014ms);  // when nothing else happens in the cluster
 }
 
 TEST_F(FakeClusterTest, AnotherThreadPausesUntilTheTestLetsTimePass) {
