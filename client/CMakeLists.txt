@@ -13,7 +13,7 @@ lockd_library(lockd_session_fsm
 lockd_library(lockd_client
   SOURCES blocking_client.cc boot_clock.cc cached_lock.cc client.cc distributed_lock.cc lock_tree.cc lockable.cc multi_lock.cc options.cc run_while_held.cc session.cc leader_election.cc run_once.cc
           net/call.cc net/client_tls.cc net/connection.cc net/forks.cc net/node_reader.cc net/operator_calls.cc net/pause.cc net/read_calls.cc
-          net/session_core.cc net/snapshot_calls.cc net/survey.cc net/unlock_calls.cc net/watch_core.cc
+          net/session_core.cc net/session_handles.cc net/snapshot_calls.cc net/survey.cc net/unlock_calls.cc net/watch_core.cc
           net/watch_progress.cc net/world.cc
   DEPS lockd_session_fsm lockd_dial lockd_tls absl::any_invocable absl::cleanup absl::status absl::statusor Threads::Threads)
 

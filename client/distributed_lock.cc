@@ -66,15 +66,15 @@ HoldId DistributedLock::id() const {
 
 const std::string& DistributedLock::name() const {
   static const std::string none;
-  return hold_ == nullptr ? none : hold_->asked.name;
+  return hold_ == nullptr ? none : hold_->asked->name;
 }
 
 std::vector<std::string> DistributedLock::names() const {
   std::vector<std::string> names;
   if (hold_ == nullptr) return names;
-  names.reserve(1 + hold_->asked.also.size());
-  names.push_back(hold_->asked.name);
-  for (const Claim& claim : hold_->asked.also) names.push_back(claim.name);
+  names.reserve(1 + hold_->asked->also.size());
+  names.push_back(hold_->asked->name);
+  for (const Claim& claim : hold_->asked->also) names.push_back(claim.name);
   return names;
 }
 

@@ -50,11 +50,7 @@ void Connection::Dial(const std::string& address) {
     return;
   }
   host_ = target->host;
-  auto start = [weak = weak_from_this(), to = *target] {
-    if (const auto self = weak.lock()) self->MakeDialer()->Start(to, {}, self->OnDone());
-  };
-  if (loop_.tls == nullptr) return start();
-  start_ = loop_.tls_dials->Add(std::move(start));
+  MakeDialer()->Start(*target, {}, OnDone());
 }
 
 void Connection::Dial(std::vector<Tcp::endpoint> addresses) {
@@ -104,6 +100,7 @@ void Connection::OnDialled(const error_code& error, Tcp::socket socket) {
   socket_ = std::move(socket);
   error_code ignored;
   socket_->set_option(Tcp::no_delay(true), ignored);
+  socket_->non_blocking(true, ignored);
   Read();
 }
 
@@ -155,6 +152,10 @@ void Connection::Transmit(std::string bytes) {
     return;
   }
   if (!is_writing_) {
+    // The socket mostly takes all at once. An error comes again with the rest.
+    error_code ignored;
+    bytes.erase(0, socket_->write_some(asio::buffer(bytes), ignored));
+    if (bytes.empty()) return;
     writing_ = std::move(bytes);
     Write();
     return;
@@ -191,7 +192,6 @@ void Connection::Write() {
 void Connection::Close() {
   listener_ = nullptr;
   wire_ = nullptr;
-  start_ = nullptr;
   if (dialer_ != nullptr) dialer_->Cancel();
   error_code ignored;
   if (socket_.has_value()) socket_->close(ignored);

@@ -93,7 +93,6 @@ class Connection final : public std::enable_shared_from_this<Connection>, public
   std::unique_ptr<tls::TlsCodec> codec_;  // null: plain TCP
 
   // -- until an address has answered --
-  Pacer::Start start_;
   std::shared_ptr<net::Dialer> dialer_;
   bool was_reached_ = false;  // the listener has been told
   std::string greeting_;

@@ -8,7 +8,9 @@
 #define LOCKD_CLIENT_NET_LOOP_H_
 
 #include <boost/asio/io_context.hpp>
+#include <cstdint>
 #include <memory>
+#include <string>
 #include <utility>
 
 #include "client/net/client_tls.h"
@@ -30,7 +32,14 @@ struct Loop {
   Strand strand;
   std::shared_ptr<net::Names> names;
   std::shared_ptr<const ClientTls> tls;  // null: plain TCP
-  std::shared_ptr<Pacer> tls_dials = std::make_shared<Pacer>(strand);
+  // Of sessions. Several a round, for a busy loop's round is long; but so is one handshake.
+  std::shared_ptr<Pacer> dials = std::make_shared<Pacer>(strand, tls == nullptr ? 8 : 1);
+  // Where a session was last opened or attached, and how often that has happened.
+  struct Leader {
+    std::string address;
+    uint64_t finds = 0;
+  };
+  std::shared_ptr<Leader> leader = std::make_shared<Leader>();
   // That the endpoints belong to; zero: not known, or in doubt since none of them was reached.
   std::shared_ptr<ClusterId> cluster_id = std::make_shared<ClusterId>();
   // The last one that was known. Only most of the endpoints together make this another one.

@@ -1,18 +1,17 @@
-// Pacer: begins costly things one at a time, each behind all else that the loop has to do.
+// Pacer: begins costly things a few at a time, behind all else that the loop has to do.
 //
-// After a failover all sessions of a client dial at once. If each drew its TLS keys then, the loop
-// would stand still for longer than any of them waits for an answer. The newest goes first, because
-// it has the most time left.
+// After a failover all sessions of a client want to dial. If thousands did so at once, each would
+// wait for the loop longer than it waits for a node, give up, and dial again: none would get in.
 //
 // Threading: loop only.
 #ifndef LOCKD_CLIENT_NET_PACER_H_
 #define LOCKD_CLIENT_NET_PACER_H_
 
 #include <boost/asio/post.hpp>
+#include <deque>
 #include <functional>
 #include <memory>
 #include <utility>
-#include <vector>
 
 #include "client/net/world.h"
 
@@ -20,13 +19,15 @@ namespace lockd::client {
 
 class Pacer : public std::enable_shared_from_this<Pacer> {
  public:
-  explicit Pacer(Strand strand) : strand_(std::move(strand)) {}
+  Pacer(Strand strand, int starts_a_round)
+      : strand_(std::move(strand)), starts_a_round_(starts_a_round) {}
 
   // It is begun only if its owner still has it then.
   using Start = std::shared_ptr<std::function<void()>>;
-  [[nodiscard]] Start Add(std::function<void()> begin) {
+  // `goes_on`: the next step of what has had its turn, so it comes before all others.
+  [[nodiscard]] Start Add(std::function<void()> begin, bool goes_on = false) {
     Start start = std::make_shared<std::function<void()>>(std::move(begin));
-    waiting_.emplace_back(start);
+    waiting_.emplace(goes_on ? waiting_.begin() : waiting_.end(), start);
     Schedule();
     return start;
   }
@@ -37,15 +38,20 @@ class Pacer : public std::enable_shared_from_this<Pacer> {
     boost::asio::post(strand_, [self = shared_from_this()] { self->BeginNext(); });
   }
   void BeginNext() {
+    for (int begun = 0; begun < starts_a_round_ && !waiting_.empty();) {
+      const Start next = waiting_.front().lock();
+      waiting_.pop_front();
+      if (next == nullptr) continue;
+      (*next)();
+      ++begun;
+    }
     is_scheduled_ = false;
-    Start next;
-    for (; next == nullptr && !waiting_.empty(); waiting_.pop_back()) next = waiting_.back().lock();
-    if (next != nullptr) (*next)();
     Schedule();
   }
 
   const Strand strand_;
-  std::vector<Start::weak_type> waiting_;
+  const int starts_a_round_;
+  std::deque<Start::weak_type> waiting_;
   bool is_scheduled_ = false;
 };
 

@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "client/net/until_cancelled.h"
 #include "client/session/ticket.h"
 #include "protocol/ticket.pb.h"
 
@@ -76,12 +75,13 @@ void SessionCore::WriteTicket(Completion<absl::StatusOr<std::string>> done) {
                             done = std::move(done)]() mutable { done(std::move(written)); });
 }
 
-void SessionCore::Acquire(client::Asked asked, OnDeadlock on_deadlock,
+void SessionCore::Acquire(std::unique_ptr<client::Asked> asked, OnDeadlock on_deadlock,
                           const std::shared_ptr<Cancellation>& cancellation,
                           Completion<AcquireResult> done) {
-  const OperationId operation = fsm_.Acquire(BootClock::Read(), asked);
-  asked.value = {};
-  acquires_[operation] = {std::move(done), std::move(asked), std::move(on_deadlock)};
+  const OperationId operation = fsm_.Acquire(BootClock::Read(), *asked);
+  if (!asked->value.empty()) asked->value = std::string();
+  acquires_.emplace(operation,
+                    PendingAcquire{std::move(done), std::move(asked), std::move(on_deadlock)});
   Started(operation, cancellation);
 }
 
@@ -144,6 +144,21 @@ void SessionCore::Close(Completion<absl::Status> done) {
 
 // ---- The connection
 
+// Whoever has waited while another session found the leader need not look for it.
+void SessionCore::DialInTurn() {
+  fsm_.PutOffDial(link_);
+  auto dial = [this, finds = loop_.leader->finds] {
+    const bool is_found = loop_.leader->finds != finds;
+    fsm_.BeginDial(BootClock::Read(), link_, is_found ? loop_.leader->address : "");
+    if (!fsm_.server_address().empty() && !validity_->process.IsInherited()) {
+      connection_ = std::make_shared<client::Connection>(loop_, this);
+      connection_->Dial(fsm_.server_address());
+    }
+    Flush();
+  };
+  dial_ = loop_.dials->Add(std::move(dial), /*goes_on=*/std::exchange(is_searching_, true));
+}
+
 void SessionCore::OnConnected(client::Connection&) {
   was_connected_ = true;
   fsm_.OnConnected(BootClock::Read(), link_);
@@ -152,6 +167,9 @@ void SessionCore::OnConnected(client::Connection&) {
 
 void SessionCore::OnBytes(client::Connection&, absl::string_view bytes) {
   fsm_.OnBytes(BootClock::Read(), link_, bytes);
+  if (fsm_.is_attached() && std::exchange(is_searching_, false)) {
+    *loop_.leader = {.address = fsm_.server_address(), .finds = loop_.leader->finds + 1};
+  }
   Flush();
 }
 
@@ -205,16 +223,16 @@ void SessionCore::Flush() {
 
 void SessionCore::CarryOut(SessionActions& actions) {
   for (const client::LinkId link : actions.close) {
-    if (link != link_ || connection_ == nullptr) continue;
-    connection_->Close();
+    if (link != link_) continue;
+    if (connection_ != nullptr) connection_->Close();
     connection_ = nullptr;
+    dial_ = nullptr;
   }
   if (!actions.close.empty()) to_send_.clear();
   if (actions.dial.has_value()) {
     link_ = actions.dial->link;
     to_send_.clear();
-    connection_ = std::make_shared<client::Connection>(loop_, this);
-    connection_->Dial(actions.dial->address);
+    DialInTurn();
   }
   if (to_send_.empty()) {
     to_send_ = std::move(actions.send);
@@ -275,11 +293,13 @@ void SessionCore::MakeLocks(const SessionActions& actions) {
       continue;
     }
     const client::Asked* const asked = fsm_.FindAsked(acquired.operation);
-    if (resume_done_ && asked != nullptr) resumed_.push_back(MakeLock(*asked, acquired));
+    if (!resume_done_ || asked == nullptr) continue;
+    resumed_.push_back(MakeLock(std::make_unique<client::Asked>(*asked), acquired));
   }
 }
 
-DistributedLock SessionCore::MakeLock(client::Asked asked, const client::AcquireDone& granted) {
+DistributedLock SessionCore::MakeLock(std::unique_ptr<client::Asked> asked,
+                                      const client::AcquireDone& granted) {
   auto hold = std::make_shared<HoldState>(Owner(), validity_, std::move(asked), granted);
   holds_[granted.operation] = hold;
   return DistributedLock(std::move(hold));
@@ -398,7 +418,7 @@ void SessionCore::CompleteResume(const client::OpenDone& opened) {
 void SessionCore::CompleteAcquire(client::AcquireDone& acquired) {
   auto found = acquires_.extract(acquired.operation);
   if (found.empty()) return;  // of a session that is taken over
-  PendingAcquire pending = std::move(found.mapped());
+  PendingAcquire& pending = found.mapped();
   AcquireResult result;
   result.status = acquired.status;
   result.message = std::move(acquired.message);
@@ -455,141 +475,6 @@ void SessionCore::ArmTimer(LocalTime at) {
     self->fsm_.OnTime(BootClock::Read());
     self->Flush();
   });
-}
-
-// ---- Handles
-
-SessionOwner::~SessionOwner() {
-  if (core_->validity()->process.IsInherited()) {
-    client::NeverDestroy(core_);
-    client::NeverDestroy(anchor_);
-    return;
-  }
-  asio::post(core_->loop().strand, [core = core_] { core->OnUnowned(); });
-}
-
-asio::io_context& ContextOf(const SessionOwner& session) {
-  return session.core()->loop().strand.get_inner_executor().context();
-}
-
-asio::io_context& ContextOf(const HoldState& hold) {
-  return ContextOf(*hold.session);
-}
-
-namespace {
-
-// Null when nobody can cancel.
-std::shared_ptr<SessionCore::Cancellation> CancellationBy(
-    asio::cancellation_slot slot, const std::shared_ptr<SessionCore>& core) {
-  if (!slot.is_connected()) return nullptr;
-  auto cancellation = std::make_shared<SessionCore::Cancellation>();
-  slot.assign([weak = std::weak_ptr<SessionCore>(core), cancellation](asio::cancellation_type) {
-    const std::shared_ptr<SessionCore> target = weak.lock();
-    if (target == nullptr) return;
-    asio::dispatch(target->loop().strand,
-                   [target, cancellation] { target->Cancel(*cancellation); });
-  });
-  return cancellation;
-}
-
-void AcquireAsked(const SessionOwner& session, client::Asked asked,
-                  SessionCore::OnDeadlock on_deadlock, asio::cancellation_slot slot,
-                  Completion<AcquireResult> done) {
-  const std::shared_ptr<SessionCore>& core = session.core();
-  if (core->validity()->process.IsInherited()) {
-    AcquireResult lost;
-    lost.status = AcquireStatus::kSessionLost;
-    lost.message = "the session belongs to the process that this one was forked from";
-    done(std::move(lost));
-    return;
-  }
-  asio::dispatch(core->loop().strand,
-                 [core, asked = std::move(asked), on_deadlock = std::move(on_deadlock),
-                  cancellation = CancellationBy(slot, core), done = std::move(done)]() mutable {
-                   core->Acquire(std::move(asked), std::move(on_deadlock), cancellation,
-                                 std::move(done));
-                 });
-}
-
-}  // namespace
-
-void AcquireLock(const SessionOwner& session, std::string name, AcquireOptions options,
-                 asio::cancellation_slot slot, Completion<AcquireResult> done) {
-  AcquireAsked(session, client::AskedOf(std::move(name), options), {}, slot, std::move(done));
-}
-
-void AcquireLocks(const SessionOwner& session, LockRequest request, asio::cancellation_slot slot,
-                  Completion<AcquireResult> done) {
-  SessionCore::OnDeadlock on_deadlock = request.on_deadlock;
-  AcquireAsked(session, client::AskedOf(std::move(request)), std::move(on_deadlock), slot,
-               std::move(done));
-}
-
-void ReleaseHold(const std::shared_ptr<HoldState>& hold, bool is_unused,
-                 Completion<ReleaseStatus> done) {
-  hold->hold_deadline.Lose();
-  const std::shared_ptr<SessionCore> core = hold->session->core();
-  if (core->validity()->process.IsInherited()) {
-    if (done) done(ReleaseStatus::kSessionLost);
-    return;
-  }
-  asio::dispatch(core->loop().strand,
-                 [core, operation = hold->operation, is_unused, done = std::move(done)]() mutable {
-                   core->Release(operation, is_unused, std::move(done));
-                 });
-}
-
-void SetHoldValue(const HoldState& hold, std::string value, asio::cancellation_slot slot,
-                  Completion<SetValueStatus> done) {
-  const std::shared_ptr<SessionCore>& core = hold.session->core();
-  if (core->validity()->process.IsInherited()) {
-    done(SetValueStatus::kSessionLost);
-    return;
-  }
-  done = UntilCancelled(slot, core->loop(), SetValueStatus::kCancelled, std::move(done));
-  asio::dispatch(core->loop().strand, [core, operation = hold.operation, value = std::move(value),
-                                       done = std::move(done)]() mutable {
-    core->SetValue(operation, std::move(value), std::move(done));
-  });
-}
-
-void ConvertHold(const HoldState& hold, LockMode mode, ConvertOptions options,
-                 asio::cancellation_slot slot, Completion<ConvertResult> done) {
-  const std::shared_ptr<SessionCore>& core = hold.session->core();
-  if (core->validity()->process.IsInherited()) {
-    done({.status = ConvertStatus::kSessionLost, .message = {}});
-    return;
-  }
-  asio::dispatch(core->loop().strand,
-                 [core, operation = hold.operation, mode, options,
-                  cancellation = CancellationBy(slot, core), done = std::move(done)]() mutable {
-                   core->Convert(operation, mode, options, cancellation, std::move(done));
-                 });
-}
-
-void WriteTicket(SessionOwner& session, Completion<absl::StatusOr<std::string>> done) {
-  if (session.core()->validity()->process.IsInherited()) {
-    done(absl::FailedPreconditionError("the session belongs to the parent of this process"));
-    return;
-  }
-  asio::dispatch(session.core()->loop().strand,
-                 [core = session.core(), done = std::move(done)]() mutable {
-                   core->WriteTicket(std::move(done));
-                 });
-}
-
-void CloseSession(SessionOwner& session, asio::cancellation_slot slot,
-                  Completion<absl::Status> done) {
-  if (session.core()->validity()->process.IsInherited()) {
-    done(absl::OkStatus());
-    return;
-  }
-  done = UntilCancelled(slot, session.core()->loop(),
-                        absl::CancelledError("the call was cancelled; the close goes on"),
-                        std::move(done));
-  asio::dispatch(
-      session.core()->loop().strand,
-      [core = session.core(), done = std::move(done)]() mutable { core->Close(std::move(done)); });
 }
 
 }  // namespace lockd::internal

@@ -57,7 +57,7 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
     bool requested = false;
   };
   using OnDeadlock = std::function<void(const std::string& circle)>;
-  void Acquire(client::Asked asked, OnDeadlock on_deadlock,
+  void Acquire(std::unique_ptr<client::Asked> asked, OnDeadlock on_deadlock,
                const std::shared_ptr<Cancellation>& cancellation, Completion<AcquireResult> done);
   void Convert(client::OperationId hold, LockMode mode, ConvertOptions options,
                const std::shared_ptr<Cancellation>& cancellation, Completion<ConvertResult> done);
@@ -75,7 +75,7 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
  private:
   struct PendingAcquire {
     Completion<AcquireResult> done;
-    client::Asked asked;
+    std::unique_ptr<client::Asked> asked;  // large, and on its way to the hold
     OnDeadlock on_deadlock;
     DistributedLock lock{};  // from the grant until `done` is called
   };
@@ -84,6 +84,7 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
   void OnBytes(client::Connection& connection, absl::string_view bytes) override;
   void OnClosed(client::Connection& connection) override;
 
+  void DialInTurn();
   void ScheduleFlush();
   void Flush();
   void CarryOut(client::SessionActions& actions);
@@ -93,7 +94,8 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
   void Started(client::OperationId operation, const std::shared_ptr<Cancellation>& cancellation);
   [[nodiscard]] std::shared_ptr<HoldState> FindHold(client::OperationId hold) const;
   void MakeLocks(const client::SessionActions& actions);
-  DistributedLock MakeLock(client::Asked asked, const client::AcquireDone& granted);
+  DistributedLock MakeLock(std::unique_ptr<client::Asked> asked,
+                           const client::AcquireDone& granted);
   void LoseRevoked(const client::SessionActions& actions);
   void CompleteOpen(client::OpenDone& opened);
   void CompleteResume(const client::OpenDone& opened);
@@ -110,6 +112,8 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
 
   std::shared_ptr<client::Connection> connection_;  // of link_
   client::LinkId link_;
+  client::Pacer::Start dial_;   // of link_, until its turn has come
+  bool is_searching_ = false;   // it has dialled, and not found the leader yet
   bool was_connected_ = false;  // ever; until then the cluster knows nothing of this session
   std::string to_send_;
   client::BootTimer timer_;

@@ -113,15 +113,15 @@ class SessionOwner;
 // One hold, shared by its DistributedLock and, weakly, by the session.
 struct HoldState {
   HoldState(std::shared_ptr<SessionOwner> owner, std::shared_ptr<SessionValidityState> state,
-            client::Asked what, const client::AcquireDone& granted)
+            std::unique_ptr<const client::Asked> what, const client::AcquireDone& granted)
       : session(std::move(owner)),
         validity(std::move(state)),
         asked(std::move(what)),
         operation(granted.operation),
         previous(granted.grant.previous),
         hold_deadline(granted.hold_deadline) {
-    Show(asked.last_mode(), granted.grant);
-    if (asked.options.wants_notice) wanted = std::stop_source();
+    Show(asked->last_mode(), granted.grant);
+    if (asked->options.wants_notice) wanted = std::stop_source();
     if (granted.is_wanted) wanted.request_stop();
   }
 
@@ -136,7 +136,7 @@ struct HoldState {
 
   const std::shared_ptr<SessionOwner> session;
   const std::shared_ptr<SessionValidityState> validity;
-  const client::Asked asked;  // but for value and mode, which may change
+  const std::unique_ptr<const client::Asked> asked;  // but for value and mode, which may change
   const client::OperationId operation;
   const HoldEnd previous;
   std::atomic<LockMode> mode{LockMode::kExclusive};

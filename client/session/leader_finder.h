@@ -34,6 +34,8 @@ class LeaderFinder {
 
   // The address to dial now.
   [[nodiscard]] std::string Next();
+  // In the place of what Next() has said.
+  void OnDialledInstead(absl::string_view address) { last_ = std::string(address); }
 
   // The addresses of all members, as a node knows them.
   void OnMembers(const std::vector<std::string>& addresses);

@@ -129,11 +129,24 @@ void Link::StartDial(LocalTime now) {
     server_address_ = finder_.Next();
   }
   decoder_ = FrameDecoder(kHelloFrameBytesMax);
+  BeginDial(now, id_, "");
+  context_.actions.dial = Dial{.link = id_, .address = server_address_};
+}
+
+void Link::PutOffDial(LinkId link) {
+  if (link == id_ && state_ == State::kDialing) connect_deadline_ = kNeverLocal;
+}
+
+void Link::BeginDial(LocalTime now, LinkId link, absl::string_view leader) {
+  if (link != id_ || state_ != State::kDialing) return;
+  if (!leader.empty()) {
+    server_address_ = std::string(leader);
+    finder_.OnDialledInstead(leader);
+  }
   connect_deadline_ =
       now + (context_.life == Life::kOpening
                  ? patience_.open_ns
                  : std::min(patience_.connect_ns << give_ups_, patience_.connect_ns_max));
-  context_.actions.dial = Dial{.link = id_, .address = server_address_};
 }
 
 void Link::OnConnected(LocalTime now, LinkId link) {
@@ -190,6 +203,7 @@ void Link::Retry(LocalTime now, int64_t at_least_ms) {
 
 void Link::NoteSilence() {
   if (state_ == State::kNone) return;
+  if (state_ == State::kDialing && connect_deadline_ == kNeverLocal) return;  // it was put off
   context_.troubles.NoteSilence(server_address_, state_ == State::kDialing    ? kNoAnswer
                                                  : state_ == State::kGreeting ? kSilentProcess
                                                                               : kSlowNode);

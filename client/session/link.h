@@ -55,6 +55,8 @@ class Link {
   [[nodiscard]] LocalTime NextWakeup(const Stake& stake) const;
 
   // -- the connection; events of any but the current one are ignored --
+  void PutOffDial(LinkId link);
+  void BeginDial(LocalTime now, LinkId link, absl::string_view leader);
   void OnConnected(LocalTime now, LinkId link);
   void OnDisconnected(LocalTime now, LinkId link, absl::string_view why);
   void OnBytes(LinkId link, absl::string_view bytes);

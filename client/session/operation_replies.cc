@@ -9,6 +9,7 @@
 #include "protocol/base/text.h"
 #include "protocol/base/time.h"
 #include "protocol/lock.pb.h"
+#include "protocol/parse_again.h"
 
 namespace lockd::client {
 namespace {
@@ -54,13 +55,13 @@ Request* Operations::FindInFlight(uint32_t request_id) {
 bool Operations::OnReply(LocalTime now, Request& request, const FrameView& frame) {
   switch (request.kind) {
     case RequestKind::kAcquire: {
-      pb::AcquireReply reply;
-      return frame.header.opcode == Opcode::kAcquire && Parse(frame, &reply) &&
+      pb::AcquireReply& reply = acquire_reply_;
+      return frame.header.opcode == Opcode::kAcquire && ParseAgain(frame.payload, &reply) &&
              context_.AcceptStamp(reply.stamp()) && OnAcquireReply(now, request, reply);
     }
     case RequestKind::kRelease: {
-      pb::ReleaseReply reply;
-      return frame.header.opcode == Opcode::kRelease && Parse(frame, &reply) &&
+      pb::ReleaseReply& reply = release_reply_;
+      return frame.header.opcode == Opcode::kRelease && ParseAgain(frame.payload, &reply) &&
              context_.AcceptStamp(reply.stamp()) && OnReleaseReply(request, reply);
     }
     case RequestKind::kCancel: {

@@ -37,6 +37,7 @@
 #include "protocol/base/ids.h"
 #include "protocol/base/time.h"
 #include "protocol/frame.h"
+#include "protocol/lock.pb.h"
 
 namespace lockd::pb {
 class AcquireOutcome;
@@ -239,6 +240,10 @@ class Operations {
   std::deque<std::pair<RequestKind, OperationId>> urgent_;  // all others to send
   size_t value_change_count_ = 0;
   std::vector<OperationId> early_value_changes_;  // until the cluster's feature level is known
+
+  // The last ones, for their memory.
+  pb::AcquireReply acquire_reply_;
+  pb::ReleaseReply release_reply_;
 
   RequestWindow window_;
   size_t in_flight_max_ = 0;

@@ -128,7 +128,8 @@ void FillAsked(const Asked& asked, pb::AcquireRequest* wire) {
   wire->set_of(options.of);
   wire->set_at_least_ms(options.at_least.count());
   wire->set_lock_delay_ms(options.lock_delay.count());
-  wire->set_value(asked.value);
+  wire->clear_value();
+  if (!asked.value.empty()) wire->set_value(asked.value);
   wire->clear_trace_id();
   if (!asked.trace_id.empty()) wire->set_trace_id(asked.trace_id);
   wire->set_wants_notice(options.wants_notice);

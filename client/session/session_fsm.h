@@ -97,6 +97,12 @@ class SessionFsm {
   void Close(LocalTime now);
 
   // -- the link --
+  // For a driver that dials later than the actions ask: the time between these two is not the
+  // node's fault. It then dials server_address(), which is `leader` if it has learned of one.
+  void PutOffDial(LinkId link) { link_.PutOffDial(link); }
+  void BeginDial(LocalTime now, LinkId link, absl::string_view leader) {
+    link_.BeginDial(now, link, leader);
+  }
   void OnConnected(LocalTime now, LinkId link);
   // Also: could not connect. `why` is for people.
   void OnDisconnected(LocalTime now, LinkId link, absl::string_view why = kClosedByNode);
@@ -122,6 +128,7 @@ class SessionFsm {
   // Why the session was lost or could not be opened, for people; empty while it lives.
   [[nodiscard]] const std::string& end_message() const { return context_.end_message; }
   // Where the current link leads to; empty without one.
+  [[nodiscard]] bool is_attached() const { return link_.is_attached(); }
   [[nodiscard]] const std::string& server_address() const { return link_.server_address(); }
 
   // -- for checks --

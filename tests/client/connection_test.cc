@@ -6,6 +6,7 @@
 #include <sys/socket.h>
 
 #include <algorithm>
+#include <atomic>
 #include <boost/asio/buffer.hpp>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/tcp.hpp>
@@ -14,7 +15,11 @@
 #include <cstring>
 #include <future>
 #include <memory>
+#include <optional>
 #include <string>
+#include <thread>
+
+#include "absl/status/status.h"
 
 namespace lockd::client {
 namespace {
@@ -88,20 +93,34 @@ class ConnectionTest : public testing::Test, public Connection::Listener {
   std::string received_;
 };
 
-TEST(Pacer, BeginsTheNewestThatIsStillWantedAndLetsOthersInBetween) {
+// As every error does that the loop hands to a blocking call. See tsan_status.cc.
+TEST(Status, IsFreedByTheThreadThatHasItLast) {
+  std::atomic<bool> is_dropped = false;  // relaxed: it must not be what orders the two
+  std::optional<absl::Status> status = absl::UnavailableError(std::string(100, 'x'));
+  const std::jthread other([&is_dropped, copy = *status] {
+    while (!is_dropped.load(std::memory_order_relaxed)) std::this_thread::yield();
+  });
+  EXPECT_EQ(std::string(status->message()), std::string(100, 'x'));
+  status.reset();
+  is_dropped.store(true, std::memory_order_relaxed);
+}
+
+TEST(Pacer, BeginsInOrderWhatIsStillWantedAndLetsOthersInBetween) {
   boost::asio::io_context context;
   const client::Loop loop(context);
   std::string order;
   std::vector<client::Pacer::Start> starts;
-  for (const char name : {'a', 'b', 'c'}) {
-    starts.push_back(loop.tls_dials->Add([&, name] {
-      order += name;
-      boost::asio::post(loop.strand, [&order] { order += '.'; });
-    }));
+  for (char name = 'a'; name <= 'k'; ++name) {
+    starts.push_back(loop.dials->Add(
+        [&, name] {
+          order += name;
+          boost::asio::post(loop.strand, [&order] { order += '.'; });
+        },
+        /*goes_on=*/name == 'd'));
   }
   starts[1] = nullptr;
   context.run();
-  EXPECT_EQ(order, "c.a.");
+  EXPECT_EQ(order, "dacefghi........jk..");
 }
 
 TEST_F(ConnectionTest, TakesTheFirstAddressWhenItAnswers) {

@@ -181,9 +181,11 @@ TEST(SecureCrowd, ComesBackAfterAFailoverAndNobodyLosesALock) {
   descriptors.rlim_cur = descriptors.rlim_max;
   setrlimit(RLIMIT_NOFILE, &descriptors);
   const Files files;
-  Cluster cluster(3, files.NodeFlags());
+  // LOCKD_CROWD_PLAIN=1 shows what all this takes without any handshake.
+  const bool has_tls = std::getenv("LOCKD_CROWD_PLAIN") == nullptr;
+  Cluster cluster(3, has_tls ? files.NodeFlags() : std::vector<std::string>());
   cluster.set_more_flags({"--client-connections-max", absl::StrCat(count * 3 / 2)});
-  cluster.set_client_tls(files.Client());
+  if (has_tls) cluster.set_client_tls(files.Client());
   cluster.StartAllAlike();
   std::atomic<size_t> answered = 0;
   std::atomic<size_t> served = 0;
@@ -197,6 +199,17 @@ TEST(SecureCrowd, ComesBackAfterAFailoverAndNobodyLosesALock) {
   for (size_t i = 0; i < count; ++i) crowd[i].second = crowd[i].first.Acquire(absl::StrCat(i)).lock;
 
   const size_t leader = cluster.WaitForLeader();
+  const auto resumptions_elsewhere = [&] {
+    uint64_t sum = 0;
+    for (const size_t node : {(leader + 1) % 3, (leader + 2) % 3}) {
+      const auto status = client.GetStatus(cluster.endpoint(node), {.timeout = kPatience});
+      for (const auto& metric : status.value().metrics) {
+        if (metric.name == "tls_resumptions") sum += metric.value;
+      }
+    }
+    return sum;
+  };
+  const uint64_t resumed_before = resumptions_elsewhere();
   const auto since = Clock::now();
   cluster.Kill(leader);
   for (const auto& [session, lock] : crowd) {
@@ -211,6 +224,9 @@ TEST(SecureCrowd, ComesBackAfterAFailoverAndNobodyLosesALock) {
   EXPECT_EQ(served, count);
   EXPECT_TRUE(
       std::all_of(crowd.begin(), crowd.end(), [](const auto& one) { return one.second.held(); }));
+  // Tickets are valid on every node. A node refreshes its numbers five times a second.
+  EXPECT_TRUE(!has_tls ||
+              Eventually([&] { return resumptions_elsewhere() - resumed_before >= count; }));
   for (const size_t node : {(leader + 1) % 3, (leader + 2) % 3}) {
     const auto status = client.GetStatus(cluster.endpoint(node), {.timeout = kPatience});
     ASSERT_TRUE(status.ok()) << status.status();

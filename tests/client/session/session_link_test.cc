@@ -1,4 +1,5 @@
 // How a session finds the leader, opens, comes back, and ends.
+#include "client/session/leader_finder.h"
 #include "protocol/base/bytes.h"
 #include "tests/client/session/session_harness.h"
 
@@ -27,6 +28,28 @@ TEST(SessionLink, FollowsTheHintOfTheHello) {
   harness.Hello(1, 2, "node-b:1");
   ASSERT_TRUE(harness.dialed().has_value());
   EXPECT_EQ(harness.dialed()->address, "node-b:1");  // without a pause
+}
+
+TEST(SessionLink, ADialThatIsPutOffHasAllItsTimeAndGoesToTheLeaderFoundMeanwhile) {
+  SessionHarness harness;
+  harness.Open();
+  harness.Disconnect();
+  while (!harness.dialed().has_value()) harness.AdvanceToWakeup();
+  const LinkId link = harness.dialed()->link;
+  harness.fsm().PutOffDial(link);
+  harness.Advance(2'000);
+  harness.fsm().BeginDial(harness.now(), link, "node-z:1");
+  harness.Advance(50);
+  EXPECT_EQ(harness.fsm().server_address(), "node-z:1");
+  harness.Advance(1'000);
+  EXPECT_NE(harness.fsm().server_address(), "node-z:1") << "given up as any other";
+}
+
+TEST(LeaderFinder, DoesNotGoBackAtOnceToWhatWasDialledInstead) {
+  LeaderFinder finder({"a:1", "b:1"}, 10, 100, /*seed=*/1);
+  const std::string first = finder.Next();
+  finder.OnDialledInstead(first == "a:1" ? "b:1" : "a:1");
+  EXPECT_EQ(finder.Next(), first);
 }
 
 TEST(SessionLink, FollowsTheHintOfAnError) {

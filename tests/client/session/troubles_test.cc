@@ -73,6 +73,14 @@ TEST(Troubles, AnOpenSaysWhatTheEndpointSaid) {
             "says the server");
 }
 
+TEST(Troubles, NobodyIsBlamedForADialThatNeverBegan) {
+  SessionHarness harness;
+  harness.fsm().PutOffDial(harness.dialed()->link);
+  harness.Advance(SessionHarness::Config().operation_timeout_ms);
+  ASSERT_TRUE(harness.opened().has_value());
+  EXPECT_EQ(harness.opened()->message, "no leader was reached within 5s");
+}
+
 TEST(Troubles, ALeaderThatIsNamedAndNotReachedIsSaid) {
   SessionHarness harness;
   harness.Connect();
