@@ -11,6 +11,7 @@
 #include <csignal>
 #include <cstddef>
 #include <fstream>
+#include <optional>
 #include <set>
 #include <sstream>
 #include <thread>
@@ -248,6 +249,23 @@ void Cluster::WaitUntilAlike() {
     return states.size() == 1;
   });
   EXPECT_TRUE(alike) << seen;
+}
+
+void Cluster::WaitUntilCaughtUp() {
+  BlockingClient client(client_options());
+  std::optional<uint64_t> goal;
+  EXPECT_TRUE(Eventually([&] {
+    std::set<uint64_t> applied;
+    for (size_t node = 0; node < size(); ++node) {
+      if (processes_[node] == nullptr || !processes_[node]->is_running()) continue;
+      const auto status = client.GetStatus(endpoint(node));
+      if (!status.ok()) return false;
+      applied.insert(status->applied_index);
+    }
+    if (applied.empty()) return false;
+    if (!goal.has_value()) goal = *applied.rbegin();
+    return *applied.begin() >= *goal;
+  }));
 }
 
 }  // namespace lockd::e2e

@@ -103,6 +103,9 @@ class Cluster {
   size_t WaitForLeader();
   // All running nodes have applied the same entries with the same result.
   void WaitUntilAlike();
+  // For a cluster under load, whose nodes are alike only by chance: all running nodes have applied
+  // what one of them had applied at first.
+  void WaitUntilCaughtUp();
 
  private:
   [[nodiscard]] std::vector<std::string> FlagsOfFounder(size_t node) const;

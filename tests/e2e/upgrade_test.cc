@@ -114,7 +114,7 @@ void RestartEach(Cluster& cluster, const testing::Words& environment,
     EXPECT_EQ(cluster.Stop(node), 0);
     cluster.set_environment(node, environment);
     cluster.Start(node);
-    cluster.WaitUntilAlike();
+    cluster.WaitUntilCaughtUp();
     ASSERT_TRUE(goes_on()) << "after the restart of node " << node + 1;
   }
 }
@@ -151,6 +151,7 @@ TEST(Upgrade, LosesNoLockAndBringsNewKindsOfLocks) {
   EXPECT_EQ(load.failures(), 0u);
   EXPECT_TRUE(kept.lock.held());
   EXPECT_EQ(session->Release(std::move(kept.lock)), ReleaseStatus::kReleased);
+  cluster.WaitUntilAlike();
 
   // There is no way back.
   EXPECT_EQ(cluster.Stop(0), 0);
