@@ -20,6 +20,7 @@ add_subdirectory(sim/programs)
 if(NOT LOCKD_SANITIZE)  # the simulator is looked at as it ships, not with the bugs put back
   add_subdirectory(sim/mutants)
 endif()
+add_subdirectory(costs)
 add_subdirectory(enumeration)
 add_subdirectory(e2e)
 add_subdirectory(embedding)

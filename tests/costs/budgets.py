@@ -1,0 +1,81 @@
+#!/usr/bin/python3
+"""What locks cost the nodes, counted, against recorded budgets. LOCKD_BIN is the folder of a release build.
+
+Seconds differ from machine to machine and from run to run; counts do not. A budget is a little above what was
+measured. When a change lowers a count, lower its budget. Raise one only for something that is worth it.
+"""
+import json
+import signal
+import subprocess
+import tempfile
+import unittest
+from pathlib import Path
+
+from nodes import BIN, PATIENCE, Cluster
+
+CYCLES = 50  # kCounted of costs_test.cc
+# For one acquire and its release, without sockets and disk: on the leader, on each follower.
+INSTRUCTIONS = {"Costs.OfOneAtATime": (1, 74_000, 35_000), "Costs.OfManyAtOnce": (512, 14_800, 6_400)}
+# For one commit with 1 in flight: on the leader, on each follower. Timers add a little, and more on a slow machine.
+# A write that went to the WAL thread would add one epoll_ctl, and several others.
+SYSTEM_CALLS = {"sendto": (3.6, 1.4), "recvfrom": (3.6, 1.4), "pwrite64": (1.1, 1.1), "epoll_ctl": (3.9, 1.8), "all": (29, 16)}
+
+
+def instructions(test: str, function: str) -> int:
+    with tempfile.NamedTemporaryFile("r") as output:
+        subprocess.run(["valgrind", "--quiet", "--tool=callgrind", f"--toggle-collect=lockd::costs::{function}(*",
+                        f"--callgrind-out-file={output.name}", BIN / "costs_test", f"--gtest_filter={test}"],
+                       check=True, stdout=subprocess.DEVNULL)
+        return int(Path(output.name).read_text().split("\ntotals:")[1])
+
+
+def calls_per_commit(summary: Path) -> dict[str, float]:
+    rows = [line.split() for line in summary.read_text().splitlines()]
+    calls = {row[1]: int(row[0]) for row in rows if row and row[0].isdigit()}
+    calls["all"] = calls.pop("total")
+    return {name: count / calls["fdatasync"] for name, count in calls.items()}
+
+
+class Budgets(unittest.TestCase):
+    def check(self, what: str, counted: float, budget: float) -> None:
+        print(f"{counted:10.1f} of {budget:8}  {what}", flush=True)
+        with self.subTest(what):
+            self.assertLessEqual(counted, budget)
+
+    def test_instructions(self) -> None:
+        for test, (locks, leader, follower) in INSTRUCTIONS.items():
+            for function, nodes, budget in (("AsLeader", 1, leader), ("AsFollower", 2, follower)):
+                counted = instructions(test, function) / (CYCLES * locks * nodes)
+                self.assertGreater(counted, 1_000, f"{function} was not counted")
+                self.check(f"instructions a cycle, {locks} in an entry, {function}", counted, budget)
+
+    def test_system_calls(self) -> None:
+        # A disk that is fast on every machine, and no election while strace slows the nodes down.
+        tempfile.tempdir = "/dev/shm"
+        self.addCleanup(setattr, tempfile, "tempdir", None)
+        cluster = Cluster(self, 3, "--segment-bytes=8MiB", "--disk-reserve=0", "--election-timeout-min=2s", "--election-timeout-max=3s")
+        tracers = []
+        for node, process in cluster.nodes.items():
+            tracer = subprocess.Popen(["strace", "-f", "-c", "-U", "calls,name", "-o", cluster.folder / f"calls{node}",
+                                       "-p", str(process.pid)], stderr=subprocess.PIPE, text=True)
+            self.enterContext(tracer)
+            self.addCleanup(tracer.kill)
+            self.assertIn("attached", tracer.stderr.readline() if tracer.stderr else "")
+            tracers.append(tracer)
+        load = subprocess.run([BIN / "lockbench", "--endpoints", ",".join(cluster.endpoints), "--in-flight", "1",
+                               "--seconds", "3", "--json"], check=True, capture_output=True, timeout=PATIENCE)
+        for tracer in tracers:
+            tracer.send_signal(signal.SIGINT)
+            tracer.wait(PATIENCE)
+        self.assertEqual(json.loads(load.stdout)["errors"], 0)
+        leader = cluster.leader()
+        for node in cluster.nodes:
+            calls = calls_per_commit(cluster.folder / f"calls{node}")
+            print(", ".join(f"{name} {count:.1f}" for name, count in calls.items() if count >= 0.05))
+            for name, budgets in SYSTEM_CALLS.items():
+                role = "leader" if node == leader else "follower"
+                self.check(f"system calls a commit, {name}, {role}", calls.get(name, 0), budgets[node != leader])
+
+
+if __name__ == "__main__":
+    unittest.main()
