@@ -9,7 +9,7 @@
 namespace lockd::sim {
 namespace {
 
-constexpr uint64_t kApart = 0x6261636b75707361ULL;
+constexpr uint64_t kApartForBackups = 0x6261636b75707361ULL;
 // Two restores of one backup are farther apart than their clocks differ.
 constexpr int64_t kWallErrorMaxMs = 100;
 
@@ -19,7 +19,7 @@ Restorer::Restorer(World world, const Swarm& swarm, HostId host, uint64_t run_se
                    std::function<void(const std::string&)> trace)
     : world_(std::move(world)),
       swarm_(swarm),
-      random_(run_seed ^ kApart),
+      random_(run_seed ^ kApartForBackups),
       trace_(std::move(trace)),
       operator_(world_.scheduler, world_.network,
                 {.host = host,

@@ -92,7 +92,7 @@ if(LLD_PROGRAM AND CMAKE_CXX_COMPILER_ID MATCHES "Clang")
 endif()
 
 # lockd_batch(RESULT NAME a.cc ...): sets RESULT to what a target NAME compiles instead of these sources: with
-# LOCKD_BATCHES files that include up to eight of them each. Most of a compilation goes into headers and templates,
+# LOCKD_BATCHES files that include up to 24 of them each. Most of a compilation goes into headers and templates,
 # which files of one folder have in common. Hence names outside any header are unique within a library, and a file
 # can forget an include that one before it in its batch has: the preset `dev` compiles each by itself.
 #
@@ -104,7 +104,7 @@ function(lockd_batch result name)
     set(${result} ${ARGN} PARENT_SCOPE)
     return()
   endif()
-  math(EXPR batches "(${left} + 7) / 8")
+  math(EXPR batches "(${left} + 23) / 24")
   set(files)
   set(number 0)
   while(left GREATER 0)
