@@ -59,7 +59,7 @@ void ClientConnections::Admit(SecuredSocket socket) {
   auto connection = std::make_shared<FrameConnection>(
       std::move(socket.socket), id, limits_.connection, read_buffer_, this, open_sockets_);
   connections_.emplace(id, connection);
-  connection->Start(std::move(socket.codec), std::move(socket.early));
+  connection->Start(std::move(socket.codec), socket.early);
   on_input_();
 }
 

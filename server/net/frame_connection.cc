@@ -34,7 +34,7 @@ FrameConnection::~FrameConnection() {
   Close();
 }
 
-void FrameConnection::Start(std::unique_ptr<tls::TlsCodec> codec, std::string early) {
+void FrameConnection::Start(std::unique_ptr<tls::TlsCodec> codec, absl::string_view early) {
   codec_ = std::move(codec);
   error_code ignored;  // a socket that refuses these still works, only slower
   socket_.non_blocking(true, ignored);

@@ -74,7 +74,7 @@ class FrameConnection : public std::enable_shared_from_this<FrameConnection> {
   FrameConnection& operator=(const FrameConnection&) = delete;
 
   // `early`: what has been received already.
-  void Start(std::unique_ptr<tls::TlsCodec> codec = nullptr, std::string early = {});
+  void Start(std::unique_ptr<tls::TlsCodec> codec = nullptr, absl::string_view early = {});
   // Sends now what the socket takes. Returns false, with the connection dropped (no callback), when
   // more than output_bytes_max would have to wait.
   [[nodiscard]] bool Send(absl::string_view bytes);

@@ -84,7 +84,7 @@ NodeRunner::~NodeRunner() {
 absl::Status NodeRunner::Listen() {
   if (!options_.tls.files.is_empty()) {
     identity_ = std::make_unique<TlsIdentity>(io_, options_.tls, callbacks_.on_note);
-    const absl::Status loaded = identity_->Load();
+    absl::Status loaded = identity_->Load();
     if (!loaded.ok()) return loaded;
   }
   const absl::Status status = client_listener_.Open(options_.client_listen);

@@ -103,7 +103,7 @@ void PeerTransport::Open(PeerLinkId link, SecuredSocket socket) {
       std::make_shared<FrameConnection>(std::move(socket.socket), link.value(), limits_.connection,
                                         read_buffer_, this, open_sockets_);
   links_.emplace(link, connection);
-  connection->Start(std::move(socket.codec), std::move(socket.early));
+  connection->Start(std::move(socket.codec), socket.early);
 }
 
 void PeerTransport::Carry(const node::PeerOutput& output) {

@@ -64,7 +64,7 @@ void RelayConnections::OnDialled(RelayId id, const error_code& error, SecuredSoc
   --*open_sockets_;
   relay.connection = std::make_shared<FrameConnection>(
       std::move(socket.socket), id.value(), limits_.connection, read_buffer_, this, open_sockets_);
-  relay.connection->Start(std::move(socket.codec), std::move(socket.early));
+  relay.connection->Start(std::move(socket.codec), socket.early);
   if (!relay.connection->Send(std::exchange(relay.unsent, {}))) Lose(id);
 }
 

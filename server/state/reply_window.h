@@ -47,9 +47,9 @@ class ReplyWindow {
     replies_.emplace(Position(sequence), sequence, value, era);
   }
   // There is one.
-  void Replace(Sequence sequence, ReplyValue value, uint32_t era) {
+  void Replace(Sequence sequence, const ReplyValue& value, uint32_t era) {
     Reply& reply = replies_[static_cast<size_t>(Position(sequence) - replies_.begin())];
-    reply.value = std::move(value);
+    reply.value = value;
     reply.era = era;
   }
 

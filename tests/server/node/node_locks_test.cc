@@ -262,6 +262,7 @@ TEST_F(Locks, TheFirstKeepAliveLeavesAtOnceAndThoseSoonAfterItBecomeOneEntry) {
   Start();
   TestClient client(*env, 1);
   std::vector<TestClient::Session> sessions;
+  sessions.reserve(20);
   for (int i = 0; i < 20; ++i) sessions.push_back(client.Open());
   env->Settle();
   const size_t before = Entries();
