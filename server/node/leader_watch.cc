@@ -50,11 +50,16 @@ void LeaderWatch::OnTime(LocalTime now) {
     const int64_t pause_ms = missing == told_missing_ ? kAgainMs : kAgainWithNewsMs;
     if (MsBetween(*told_at_, now) < pause_ms) return;
   }
-  context_.outbox.Warn(
-      absl::StrCat("no leader for ", RoundDuration(without_ms), ", so no lock can be granted: ",
-                   IsMajorityWithout(missing)
-                       ? std::string("a majority is there, but has not elected anybody")
-                       : absl::StrCat(Name(missing), " not answering, and a majority is needed")));
+  std::string why = "a majority is there, but has not elected anybody";
+  if (context_.raft->configuration().voters.empty()) {
+    why =
+        "no member has sent this node the log. If lockctl member list does not show it, it has "
+        "been removed: stop it";
+  } else if (!IsMajorityWithout(missing)) {
+    why = absl::StrCat(Name(missing), " not answering, and a majority is needed");
+  }
+  context_.outbox.Warn(absl::StrCat("no leader for ", RoundDuration(without_ms),
+                                    ", so no lock can be granted: ", why));
   told_at_ = now;
   told_missing_ = std::move(missing);
   owes_end_ = true;

@@ -369,6 +369,19 @@ TEST(RemoveMember, TheLastVoterStays) {
   ExpectVoters(cluster.env, 1, {1});
 }
 
+TEST(RemoveMember, ANodeWithoutALogThatReachesNobodySaysThatItMayBeRemoved) {
+  NodeEnv env(3);
+  env.StartAll();
+  env.AddJoiner(4, env.AwaitLeader());
+  // As if it had crashed right after it was let in.
+  env.options(4).cluster_id = env.node(env.leader()).database().cluster_id();
+  env.Isolate(4);
+  env.Start(4);
+  env.RunFor(10'000);
+  EXPECT_TRUE(env.Noted(4, "no member has sent this node the log"));
+  EXPECT_FALSE(env.Noted(4, "not answering"));
+}
+
 TEST(RemoveMember, AWipedNodeComesBackUnderANewIdOnly) {
   Cluster cluster(3);
   NodeEnv& env = cluster.env;
