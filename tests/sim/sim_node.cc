@@ -392,8 +392,10 @@ void SimNode::CarryOut(node::NodeActions actions) {
   }
   const bool disk_was_idle = disk_jobs_.empty();
   for (node::DiskJob& job : actions.disk) {
-    if (const auto* write = std::get_if<storage::LogWrite>(&job); write != nullptr && !is_wiped_) {
-      options_.on_write_begins(options_.node_id, *write);
+    if (const auto* write = std::get_if<storage::LogWrite>(&job); write != nullptr) {
+      // Wiped while it waited to join, it has forgotten nothing, and is a member like any other.
+      if (!std::exchange(has_written_, true) && options_.is_spare) is_wiped_ = false;
+      if (!is_wiped_) options_.on_write_begins(options_.node_id, *write);
     }
     disk_jobs_.push_back(std::move(job));
   }

@@ -146,6 +146,7 @@ class SimNode : public Host {
   // Something was done to its disk that no majority of disks may suffer.
   [[nodiscard]] bool was_damaged() const { return was_damaged_; }
   [[nodiscard]] HostId host() const { return options_.host; }
+  [[nodiscard]] const std::string& contact_address() const { return contact_address_; }
   [[nodiscard]] const std::string& peer_address() const { return options_.peer_address; }
   [[nodiscard]] NodeId node_id() const { return options_.node_id; }
   [[nodiscard]] const node::Node& node() const { return *node_; }
@@ -248,6 +249,7 @@ class SimNode : public Host {
   int damages_ = 0;           // places in the log that no start has met
   int snapshot_damages_ = 0;  // the same, in snapshots
   bool is_wiped_ = false;
+  bool has_written_ = false;  // to its log, in any life
   bool is_lost_ = false;
   bool is_spare_ = options_.is_spare;
   bool is_removed_ = false;

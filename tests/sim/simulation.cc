@@ -74,6 +74,7 @@ class Simulation {
   [[nodiscard]] const SimNode* NodeAt(HostId host) const;
   [[nodiscard]] bool IsMember(const SimNode& node) const;
   [[nodiscard]] const SimNode* Leader() const;
+  [[nodiscard]] bool HasNobodyToAsk(const SimNode& node) const;
   [[nodiscard]] bool MembersAreSettled() const;
   [[nodiscard]] bool NothingIsLeft() const;
   // Every healed member has what was committed up to there.
@@ -530,6 +531,15 @@ bool Simulation::IsMember(const SimNode& node) const {
   });
 }
 
+// Without a log a node knows one address only: the one that it was given to join.
+bool Simulation::HasNobodyToAsk(const SimNode& node) const {
+  return node.node().raft().last_index().is_zero() &&
+         std::none_of(nodes_.begin(), nodes_.end(), [&](const auto& other) {
+           return other->peer_address() == node.contact_address() && other->is_up() &&
+                  IsMember(*other);
+         });
+}
+
 // No change is under way, all who have come up have a vote, and who is none of them knows it.
 bool Simulation::MembersAreSettled() const {
   const std::vector<state::Member>& members = log().reference().members();
@@ -538,7 +548,7 @@ bool Simulation::MembersAreSettled() const {
   });
   return are_voters && std::all_of(nodes_.begin(), nodes_.end(), [this](const auto& node) {
            return !node->is_up() || node->is_wiped() || IsMember(*node) ||
-                  node->node().is_forming();
+                  node->node().is_forming() || HasNobodyToAsk(*node);
          });
 }
 
