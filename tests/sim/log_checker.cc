@@ -404,4 +404,10 @@ void LogChecker::CheckGrant(SessionId session, Sequence acquire, FencingToken to
   granted_.emplace_back(token, locks_.at({session, acquire}));
 }
 
+bool LogChecker::IsMember(NodeId node) const {
+  const std::vector<state::Member>& members = reference_->members();
+  return std::any_of(members.begin(), members.end(),
+                     [node](const state::Member& member) { return member.node_id == node; });
+}
+
 }  // namespace lockd::sim

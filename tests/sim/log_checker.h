@@ -94,6 +94,7 @@ class LogChecker {
   void OnStaleRead(const std::string& lock, raft::Index applied, FencingToken holder) const;
 
   [[nodiscard]] const state::LockDatabase& reference() const { return *reference_; }
+  [[nodiscard]] bool IsMember(NodeId node) const;  // by the committed log
   [[nodiscard]] const raft::LogBase& base() const { return base_; }
   [[nodiscard]] FencingToken last_token() const { return last_token_; }
   // As of the last committed entry; locks without a holder may be missing.

@@ -1,9 +1,8 @@
-// Long because: it is one run from the building of its world to the last demand that is made of it.
-
 #include "tests/sim/simulation.h"
 
 #include <algorithm>
 #include <memory>
+#include <optional>
 #include <set>
 #include <utility>
 #include <vector>
@@ -14,6 +13,7 @@
 #include "tests/sim/checks/hold_ledger.h"
 #include "tests/sim/checks/version_check.h"
 #include "tests/sim/client_checks.h"
+#include "tests/sim/convergence.h"
 #include "tests/sim/fault_injector.h"
 #include "tests/sim/ledgers.h"
 #include "tests/sim/log_checker.h"
@@ -57,10 +57,6 @@ class Simulation {
   [[nodiscard]] LogChecker& log() const { return *logs_.back(); }
   [[nodiscard]] Ledgers& ledgers() const { return *ledgers_.back(); }
   [[nodiscard]] std::vector<NodeId> Founders() const;
-  void HealCore();
-  void HealRest();
-  // Some healed node's log ends where another one's has not begun yet.
-  [[nodiscard]] bool NeedsSnapshot() const;
   void Converge();
 
   void AfterTurn(const SimNode& node);
@@ -72,14 +68,6 @@ class Simulation {
   void PutUpToDate(SimNode& node) const;
   // Null: a client's, or another stranger's.
   [[nodiscard]] const SimNode* NodeAt(HostId host) const;
-  [[nodiscard]] bool IsMember(const SimNode& node) const;
-  [[nodiscard]] const SimNode* Leader() const;
-  [[nodiscard]] bool HasNobodyToAsk(const SimNode& node) const;
-  [[nodiscard]] bool MembersAreSettled() const;
-  [[nodiscard]] bool NothingIsLeft() const;
-  // Every healed member has what was committed up to there.
-  [[nodiscard]] bool CoreHas(raft::Index commit) const;
-  [[nodiscard]] bool AllReplicasAlike() const;
   [[nodiscard]] std::string DescribeAll() const;
   [[nodiscard]] SimReport Report() const;
 
@@ -108,7 +96,7 @@ class Simulation {
   std::vector<std::unique_ptr<Ledgers>> ledgers_;
   std::vector<std::unique_ptr<LogChecker>> logs_;
   std::set<ClusterId> clusters_;
-  std::set<HostId> core_;  // empty while nothing is healed
+  std::optional<Convergence> convergence_;  // once the faults have stopped
   uint64_t operations_ = 0;
   uint64_t mixed_verdicts_ = 0;
   uint32_t feature_level_ = 1;  // of the committed log
@@ -236,7 +224,7 @@ void Simulation::BuildNodes() {
       ledgers().OnRecovered(id, log);
     };
     node.on_removed = [this](SimNode& removed) {
-      LOCKD_CHECK(!IsMember(removed), "RemovedIsNoMember: node ", removed.node_id(),
+      LOCKD_CHECK(!log().IsMember(removed.node_id()), "RemovedIsNoMember: node ", removed.node_id(),
                   " leaves the cluster that it belongs to");
     };
     node.on_exit = [this](SimNode& exited) { injector_->OnExit(exited); };
@@ -381,7 +369,7 @@ void Simulation::CheckFeatureLevel() {
   if (level == feature_level_) return;
   feature_level_ = level;
   for (const auto& node : nodes_) {
-    if (!IsMember(*node)) continue;
+    if (!log().IsMember(node->node_id())) continue;
     const std::string broken = CheckLevel(node->node_id(), node->feature_level_known(), level);
     LOCKD_CHECK(broken.empty(), broken);
   }
@@ -453,132 +441,11 @@ void Simulation::AfterTurn(const SimNode& node) {
 
 // ---- Liveness
 
-// A majority of nodes with true disks is healed, and so are all clients; what else there is stays
-// as it is, cut off from everybody.
-void Simulation::HealCore() {
-  std::vector<SimNode*> candidates;
-  for (auto& node : nodes_) {
-    if (node->is_wiped() || node->is_spare() || node->is_removed()) continue;
-    // Whether a damaged disk is true shows at its start.
-    if (node->was_damaged()) node->Heal();
-    if (!node->is_lost()) candidates.push_back(node.get());
-  }
-  // Where members change, nobody outside knows which of them are a majority just now: all of them.
-  uint64_t size = candidates.size();
-  if (!swarm_.changes_members()) {
-    const size_t majority = swarm_.nodes / 2 + 1;
-    LOCKD_CHECK(size >= majority, "the fault budget was exceeded");
-    size = random_.Between(majority, size);
-  }
-  while (candidates.size() > size) {
-    candidates.erase(candidates.begin() +
-                     static_cast<std::ptrdiff_t>(random_.Below(candidates.size())));
-  }
-  network_.Heal();
-  for (const SimNode* node : candidates) core_.insert(node->host());
-  for (const auto& frozen : nodes_) {
-    if (core_.contains(frozen->host())) continue;
-    for (const auto& node : nodes_) network_.BlockBothWays(frozen->host(), node->host());
-    for (const auto* client : all_clients_) network_.BlockBothWays(frozen->host(), client->host());
-  }
-  for (SimNode* node : candidates) {
-    PutUpToDate(*node);
-    node->Heal();
-  }
-  for (auto& client : clients_) {
-    client->Resume();
-    if (!client->is_up()) client->Start();
-  }
-  for (auto& client : simple_clients_) {
-    if (!client->is_up()) client->Start();
-  }
-}
-
-void Simulation::HealRest() {
-  network_.Heal();
-  for (auto& node : nodes_) {
-    if (node->is_lost() || node->is_spare() || node->is_removed()) continue;
-    core_.insert(node->host());
-    PutUpToDate(*node);
-    node->Heal();
-  }
-}
-
-bool Simulation::NeedsSnapshot() const {
-  raft::Index base;
-  raft::Index last{UINT64_MAX};
-  for (const auto& node : nodes_) {
-    if (!core_.contains(node->host()) || !node->is_up()) continue;
-    base = std::max(base, node->node().raft().log().base_index());
-    last = std::min(last, node->node().raft().last_index());
-  }
-  return last < base;
-}
-
-const SimNode* Simulation::Leader() const {
-  for (const auto& node : nodes_) {
-    if (core_.contains(node->host()) && node->is_up() && node->node().is_serving()) {
-      return node.get();
-    }
-  }
-  return nullptr;
-}
-
-bool Simulation::IsMember(const SimNode& node) const {
-  const std::vector<state::Member>& members = log().reference().members();
-  return std::any_of(members.begin(), members.end(), [&node](const state::Member& member) {
-    return member.node_id == node.node_id();
-  });
-}
-
-// Without a log a node knows one address only: the one that it was given to join.
-bool Simulation::HasNobodyToAsk(const SimNode& node) const {
-  return node.node().raft().last_index().is_zero() &&
-         std::none_of(nodes_.begin(), nodes_.end(), [&](const auto& other) {
-           return other->peer_address() == node.contact_address() && other->is_up() &&
-                  IsMember(*other);
-         });
-}
-
-// No change is under way, all who have come up have a vote, and who is none of them knows it.
-bool Simulation::MembersAreSettled() const {
-  const std::vector<state::Member>& members = log().reference().members();
-  const bool are_voters = std::all_of(members.begin(), members.end(), [](const auto& member) {
-    return member.role == state::MemberRole::kVoter || member.incarnation.is_zero();
-  });
-  return are_voters && std::all_of(nodes_.begin(), nodes_.end(), [this](const auto& node) {
-           return !node->is_up() || node->is_wiped() || IsMember(*node) ||
-                  node->node().is_forming() || HasNobodyToAsk(*node);
-         });
-}
-
-bool Simulation::NothingIsLeft() const {
-  const state::LockDatabase& state = log().reference();
-  return state.session_count() == 0 && state.lock_count() == 0 && state.waiter_count() == 0;
-}
-
-bool Simulation::CoreHas(raft::Index commit) const {
-  return std::all_of(nodes_.begin(), nodes_.end(), [&](const auto& node) {
-    return !core_.contains(node->host()) || node->is_lost() || !IsMember(*node) ||
-           (node->is_up() && node->node().raft().commit_index() >= commit);
-  });
-}
-
-bool Simulation::AllReplicasAlike() const {
-  const SimNode* const leader = Leader();
-  if (leader == nullptr) return false;
-  return std::all_of(nodes_.begin(), nodes_.end(), [&](const auto& node) {
-    // Their digests were compared with the reference at that index.
-    return node->is_lost() || node->is_wiped() || node->is_spare() || !IsMember(*node) ||
-           (node->is_up() &&
-            node->node().raft().applied_index() == leader->node().raft().applied_index());
-  });
-}
-
 std::string Simulation::DescribeAll() const {
   std::string text;
   for (const auto& node : nodes_) {
-    absl::StrAppend(&text, core_.contains(node->host()) ? "core " : "", node->Describe(), "; ");
+    const bool is_healed = convergence_.has_value() && convergence_->IsHealed(*node);
+    absl::StrAppend(&text, is_healed ? "core " : "", node->Describe(), "; ");
   }
   for (const ClientProcess* const client : all_clients_) {
     if (!client->is_finished()) absl::StrAppend(&text, client->Describe(), "; ");
@@ -590,38 +457,21 @@ std::string Simulation::DescribeAll() const {
 }
 
 void Simulation::Converge() {
-  Trace("healed: a core, from here on");
-  HealCore();
-  const Time healed_at = scheduler_.now() + (NeedsSnapshot() ? kSnapshotTime : 0);
-  // A link whose length field was damaged before is found out only by its frame's time.
-  const Time stuck_links = swarm_.has(Fault::kBytesCorrupted) ? kPeerFrameTimeout : 0;
-  const Time silent_links = swarm_.has_silent_links() ? LinkTime(swarm_.election_ms_max) : 0;
-  const Time led_by = healed_at + stuck_links + silent_links + 3 * swarm_.election_ms_max * kMillis;
-  RunUntilDone(led_by, "a serving leader", [this] { return Leader() != nullptr; });
-  if (swarm_.has_silent_links()) {
-    const raft::Index commit = Leader()->node().raft().commit_index();
-    RunUntilDone(led_by + kSeconds, "replication to all healed nodes",
-                 [this, commit] { return CoreHas(commit); });
-  }
-  const Time led_at = scheduler_.now();
-  for (ClientProcess* const client : all_clients_) client->Finish();
-  // A queue drains one hold after another; a dead session's lock takes its TTL first.
-  const Time ttl = swarm_.LongestSession();
-  const size_t tasks = swarm_.nests_locks ? 5 : 3;
-  const Time drain = static_cast<Time>(all_clients_.size() * tasks) * 6 * swarm_.hold_mean;
-  const Time done_by = led_at + kAnswerTime + ttl + kExpirySlack + drain;
-  RunUntilDone(done_by, "an answer to every operation, and the close of every session", [this] {
-    return std::all_of(all_clients_.begin(), all_clients_.end(),
-                       [](const ClientProcess* client) { return client->is_finished(); });
-  });
-  RunUntilDone(std::max(done_by, scheduler_.now() + ttl + kExpirySlack),
-               "the end of all dead sessions, of their holds and waiters",
-               [this] { return NothingIsLeft(); });
-  Trace("healed: everything");
-  HealRest();
-  RunUntilDone(scheduler_.now() + kCatchUpTime + kSnapshotTime, "equality of all replicas",
-               [this] { return MembersAreSettled() && AllReplicasAlike(); });
-  log().reference().CheckInvariants();
+  convergence_.emplace(Convergence::Run{
+      .swarm = swarm_,
+      .random = random_,
+      .scheduler = scheduler_,
+      .network = network_,
+      .nodes = nodes_,
+      .clients = clients_,
+      .simple_clients = simple_clients_,
+      .all_clients = all_clients_,
+      .log = log(),
+      .await = [this](Time deadline, const char* what,
+                      const std::function<bool()>& done) { RunUntilDone(deadline, what, done); },
+      .put_up_to_date = [this](SimNode& node) { PutUpToDate(node); },
+      .trace = [this](const std::string& text) { Trace(text); }});
+  convergence_->Demand();
 }
 
 }  // namespace

@@ -1,0 +1,70 @@
+// Convergence: the end of a run, when the faults have stopped. It heals first a core of the nodes
+// and then the rest, and demands progress in time (simulation.h).
+//
+// Threading: one thread.
+#ifndef LOCKD_TESTS_SIM_CONVERGENCE_H_
+#define LOCKD_TESTS_SIM_CONVERGENCE_H_
+
+#include <functional>
+#include <memory>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "protocol/base/random.h"
+#include "tests/sim/client_process.h"
+#include "tests/sim/log_checker.h"
+#include "tests/sim/scheduler.h"
+#include "tests/sim/sim_client.h"
+#include "tests/sim/sim_network.h"
+#include "tests/sim/sim_node.h"
+#include "tests/sim/sim_simple_client.h"
+#include "tests/sim/swarm.h"
+
+namespace lockd::sim {
+
+class Convergence {
+ public:
+  // The parts of a simulation, which outlive this.
+  struct Run {
+    const Swarm& swarm;
+    Random& random;
+    const Scheduler& scheduler;
+    SimNetwork& network;
+    const std::vector<std::unique_ptr<SimNode>>& nodes;
+    const std::vector<std::unique_ptr<SimClient>>& clients;
+    const std::vector<std::unique_ptr<SimSimpleClient>>& simple_clients;
+    const std::vector<ClientProcess*>& all_clients;
+    const LogChecker& log;
+    // Runs until `done` says so; a bug if it does not by `deadline`.
+    std::function<void(Time deadline, const char* what, const std::function<bool()>& done)> await;
+    std::function<void(SimNode&)> put_up_to_date;
+    std::function<void(const std::string&)> trace;
+  };
+
+  explicit Convergence(Run run) : run_(std::move(run)) {}
+
+  void Demand();
+  [[nodiscard]] bool IsHealed(const SimNode& node) const { return core_.contains(node.host()); }
+
+ private:
+  void HealCore();
+  void HealRest();
+  // Some healed node's log ends where another one's has not begun yet.
+  [[nodiscard]] bool NeedsSnapshot() const;
+  [[nodiscard]] const SimNode* Leader() const;
+  [[nodiscard]] bool HasNobodyToAsk(const SimNode& node) const;
+  [[nodiscard]] bool MembersAreSettled() const;
+  [[nodiscard]] bool NothingIsLeft() const;
+  // Every healed member has what was committed up to there.
+  [[nodiscard]] bool CoreHas(raft::Index commit) const;
+  [[nodiscard]] bool AllReplicasAlike() const;
+
+  const Run run_;
+  std::set<HostId> core_;
+};
+
+}  // namespace lockd::sim
+
+#endif  // LOCKD_TESTS_SIM_CONVERGENCE_H_
