@@ -66,8 +66,11 @@ LogIndex::Found LogIndex::Find(raft::Index index) const {
               first_found(), "..", last_.index);
   auto above = std::upper_bound(marks_.begin(), marks_.end(), index,
                                 [](raft::Index i, const Mark& mark) { return i < mark.first; });
-  return {.mark = *std::prev(above),
-          .last = above == marks_.end() ? last_.index : above->first - 1};
+  const Mark& mark = *std::prev(above);
+  if (above == marks_.end()) return {.mark = mark, .last = last_.index};
+  return {.mark = mark,
+          .last = above->first - 1,
+          .bytes = above->life == mark.life ? above->offset - mark.offset : 0};
 }
 
 std::optional<uint64_t> LogIndex::oldest_life() const {

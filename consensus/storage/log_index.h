@@ -57,6 +57,7 @@ class LogIndex {
   struct Found {
     Mark mark;
     raft::Index last;
+    uint64_t bytes = 0;  // up to the next mark; zero: there is none in this life
   };
   [[nodiscard]] Found Find(raft::Index index) const;
   // Lives below it hold nothing that is still in the log; nullopt: no life holds any entry.

@@ -389,6 +389,7 @@ absl::Status LogStore::ReadRun(const LogIndex::Found& run, const LogRead& read,
   absl::StatusOr<uint64_t> file_bytes = (*file)->Size();
   if (!file_bytes.ok()) return file_bytes.status();
   WalReader reader(*file, *file_bytes, identity_.incarnation, run.mark.life, run.mark.offset);
+  if (run.bytes != 0) reader.ReadAheadAtMost(run.bytes);
   const raft::Index last = std::min(run.last, read.last);
   raft::Index next = entries->empty() ? read.first : entries->back().index + 1;
   while (next <= last && reader.Next()) {

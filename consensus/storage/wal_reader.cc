@@ -7,9 +7,6 @@
 namespace lockd::storage {
 namespace {
 
-// Read ahead this much at once.
-constexpr uint64_t kWindowBytes = 256 * 1024;
-
 LogBase LoadBase(const char* head, size_t index_at, size_t term_at, size_t time_at) {
   return {.index = raft::Index(LoadLittle<uint64_t>(head + index_at)),
           .term = raft::Term(LoadLittle<uint64_t>(head + term_at)),
@@ -104,7 +101,7 @@ WalReader::WalReader(File* file, uint64_t file_bytes, Incarnation incarnation, u
 absl::StatusOr<absl::string_view> WalReader::Bytes(uint64_t offset, uint64_t count) {
   if (offset > file_bytes_ || count > file_bytes_ - offset) return absl::string_view();
   if (offset < window_offset_ || offset + count > window_offset_ + window_.size()) {
-    const uint64_t wanted = std::min(std::max(count, kWindowBytes), file_bytes_ - offset);
+    const uint64_t wanted = std::min(std::max(count, window_bytes_), file_bytes_ - offset);
     window_.resize(wanted);
     window_offset_ = offset;
     absl::StatusOr<size_t> got = file_->Read(offset, wanted, window_.data());

@@ -11,6 +11,7 @@
 #ifndef LOCKD_CONSENSUS_STORAGE_WAL_READER_H_
 #define LOCKD_CONSENSUS_STORAGE_WAL_READER_H_
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -83,6 +84,9 @@ class WalReader {
   WalReader(File* file, uint64_t file_bytes, Incarnation incarnation, uint64_t life,
             uint64_t offset);
 
+  // For a caller who knows how far it will go. Only a matter of speed.
+  void ReadAheadAtMost(uint64_t bytes) { window_bytes_ = std::min(window_bytes_, bytes); }
+
   // Moves to the next batch. False at the first place that is not one in order, or when reading
   // fails.
   bool Next();
@@ -132,6 +136,7 @@ class WalReader {
   std::optional<BrokenCopy> broken_copy_;
   WalEnd end_;
   std::vector<Record> records_;
+  uint64_t window_bytes_ = uint64_t{256} * 1024;  // are read ahead at once
   std::string window_;
   uint64_t window_offset_ = 0;
   absl::Status status_;

@@ -209,6 +209,18 @@ TEST_F(LogTest, ReadGivesAtLeastOneEntryAndNoMoreThanAskedFor) {
   EXPECT_EQ(*read, std::vector<raft::Entry>({MakeEntry(9, 1), MakeEntry(10, 1)}));
 }
 
+TEST_F(LogTest, ALongReadGoesOverTheFileAboutOnce) {
+  options_.segment_bytes = 64 * kFileJobSliceBytes;
+  Open();
+  const uint64_t written = disk_.counters().bytes_written;
+  for (uint64_t i = 1; i <= 200; ++i) Append(i, i, 1, 10'000);
+  const MemFileSystem::Counters before = disk_.counters();
+  const LogRead all{.first = raft::Index(1), .last = raft::Index(200), .bytes_max = ~size_t{0}};
+  ASSERT_TRUE(opened_.store->Read(all).ok());
+  EXPECT_LE(disk_.counters().bytes_read - before.bytes_read,
+            (before.bytes_written - written) * 5 / 4);
+}
+
 TEST_F(LogTest, EveryRangeCanBeReadAfterCutsAndRolls) {
   Open();
   for (uint64_t i = 1; i <= 15; ++i) Append(i, i, 1, 400);
