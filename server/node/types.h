@@ -113,7 +113,7 @@ struct NodeOptions {
   // A leader appends an entry at least this often while a deadline is armed. So much waited time a
   // failover may forget.
   int64_t time_entry_ms = 500;
-  // After an entry with keep-alives, a few further ones wait at most so long for company.
+  // After an entry with keep-alives, further ones wait so long for company (KeepAliveCollector).
   int64_t keep_alive_pause_ms = 10;
   // Cluster time stands still while the oldest uncommitted entry is older.
   int64_t suppress_ms = 500;

@@ -35,6 +35,8 @@ class IndexMap {
     const auto found = shard.find(key);
     return found == shard.end() ? nullptr : &found->second;
   }
+  // For a Find that comes soon.
+  void Prefetch(const K& key) const { ShardOf(key).prefetch(key); }
   // Replaces what was there.
   void Insert(const K& key, V value) {
     if (ShardOf(key).insert_or_assign(key, std::move(value)).second) ++size_;

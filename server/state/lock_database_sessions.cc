@@ -115,6 +115,7 @@ CommandResult LockDatabase::Apply(const KeepAlives& command) {
   CommandResult result;
   std::vector<Refusal>& refusals = result.value.emplace<KeepAliveResults>().sessions;
   refusals.reserve(command.sessions.size());
+  for (const KeepAlives::One& one : command.sessions) sessions_.Prefetch(one.session);
   for (const KeepAlives::One& one : command.sessions) {
     const uint32_t slot = sessions_.Find(one.session);
     const bool is_renewable = slot != kNoRecord && sessions_[slot].IsRenewableAt(time_);

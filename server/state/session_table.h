@@ -125,6 +125,7 @@ class SessionTable {
 
   // kNoRecord when unknown (never opened, or forgotten).
   [[nodiscard]] uint32_t Find(SessionId id) const;
+  void Prefetch(SessionId id) const { by_id_.Prefetch(id); }  // for a Find that comes soon
   // The session that has this nonce and has not ended; of several, the one that lives longest: all
   // others are dead.
   [[nodiscard]] uint32_t FindByNonce(absl::string_view nonce) const;

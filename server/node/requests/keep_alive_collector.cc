@@ -20,6 +20,7 @@ bool KeepAliveCollector::Add(state::KeepAlives::One keep_alive, KeepAliveRef wai
   const auto [place, is_new] = places_.try_emplace(keep_alive.session, slots_.size());
   waiter.place = place->second;
   if (is_new) {
+    has_grown_ = true;
     slots_.push_back(std::move(keep_alive));
     waiters_.push_back(waiter);
     return true;
@@ -39,9 +40,18 @@ bool KeepAliveCollector::Add(state::KeepAlives::One keep_alive, KeepAliveRef wai
   return true;
 }
 
+void KeepAliveCollector::OnTime(LocalTime now) {
+  now_ = now;
+  if (!std::exchange(has_grown_, false)) return;
+  first_at_ = std::min(first_at_, now);
+  last_at_ = now;
+}
+
 LocalTime KeepAliveCollector::due_at() const {
   if (empty()) return kNeverLocal;
-  return slots_.size() >= kCompany ? now_ : pause_until_;
+  const auto bursts = static_cast<int64_t>(slots_.size() / kBurst);
+  if (bursts > 0 && last_at_ - first_at_ <= bursts * kGapNs) return now_;
+  return std::clamp(last_at_ + kGapNs, pause_until_, due_by_);
 }
 
 KeepAliveCollector::Taken KeepAliveCollector::Take(size_t bytes_max) {
@@ -68,13 +78,17 @@ KeepAliveCollector::Taken KeepAliveCollector::Take(size_t bytes_max) {
   places_.clear();
   places_.reserve(std::max(count, slots_.size()));
   for (size_t i = 0; i < slots_.size(); ++i) places_.emplace(slots_[i].session, i);
-  pause_until_ = empty() ? now_ + pause_ns_ : now_;
+  const int64_t pause_ns = empty() ? pause_ns_ : 0;
+  pause_until_ = now_ + pause_ns;
+  due_by_ = now_ + kPausesMax * pause_ns;
+  first_at_ = kNeverLocal;
   return taken;
 }
 
 KeepAliveRefs KeepAliveCollector::TakeAllWaiters() {
   slots_.clear();
   places_.clear();
+  first_at_ = kNeverLocal;
   return std::exchange(waiters_, {});
 }
 

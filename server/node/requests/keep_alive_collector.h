@@ -2,7 +2,8 @@
 //
 // They go with the next entry. When nothing else is to be written, they get one of their own, at
 // once. But ten thousand idle sessions would then keep the disks of all nodes busy for ever. So
-// after an entry with keep-alives, a few further ones wait for company, for a moment at most.
+// after an entry with keep-alives, further ones wait for a pause. While more keep coming they wait
+// longer, for a few pauses at most. A burst does not wait.
 //
 // One slot per session: a second keep-alive of the same session joins the first one, and both are
 // answered from the one renewal. So what is collected is bounded by the sessions, and keep-alives
@@ -26,17 +27,20 @@ namespace lockd::node {
 
 class KeepAliveCollector {
  public:
-  // So many wait for nobody: their own work is as much as that of an entry.
-  static constexpr size_t kCompany = 200;
+  // A burst: so many within kGapNs, or more at that rate. Their own work is as much as an entry's.
+  static constexpr size_t kBurst = 200;
+  // After so long without a new one, they have stopped coming.
+  static constexpr int64_t kGapNs = 2 * kNanosPerMilli;
+  static constexpr int64_t kPausesMax = 5;
 
-  // `pause_ms`: the moment.
   explicit KeepAliveCollector(int64_t pause_ms) : pause_ns_(pause_ms * kNanosPerMilli) {}
 
   [[nodiscard]] bool Has(SessionId session) const { return places_.contains(session); }
   // False: its slot has no room for that many acknowledgements now.
   [[nodiscard]] bool Add(state::KeepAlives::One keep_alive, KeepAliveRef waiter);
 
-  void OnTime(LocalTime now) { now_ = now; }
+  // After the inputs of a turn.
+  void OnTime(LocalTime now);
   [[nodiscard]] bool empty() const { return slots_.empty(); }
   // When they need an entry of their own; kNeverLocal when nothing is collected.
   [[nodiscard]] LocalTime due_at() const;
@@ -58,6 +62,11 @@ class KeepAliveCollector {
   absl::flat_hash_map<SessionId, size_t> places_;
   LocalTime now_;
   LocalTime pause_until_;
+  LocalTime due_by_;
+  bool has_grown_ = false;  // in this turn
+  // When slots came since the last entry.
+  LocalTime first_at_ = kNeverLocal;
+  LocalTime last_at_;
 };
 
 }  // namespace lockd::node

@@ -148,11 +148,37 @@ TEST(KeepAliveCollector, TheFirstIsDueAtOnceAndAFewAfterItWaitForCompany) {
   EXPECT_LE(keep_alives.due_at(), now);
   EXPECT_EQ(keep_alives.Take(100'000).command.sessions.size(), 1u);
   EXPECT_EQ(keep_alives.due_at(), kNeverLocal);
-  for (uint64_t session = 1; session <= KeepAliveCollector::kCompany; ++session) {
+  for (uint64_t session = 1; session <= KeepAliveCollector::kBurst; ++session) {
     ASSERT_TRUE(keep_alives.Add(OneOf(session), KeepAliveOf(2)));
-    const bool has_company = session == KeepAliveCollector::kCompany;
+    const bool has_company = session == KeepAliveCollector::kBurst;
     ASSERT_EQ(keep_alives.due_at(), has_company ? now : now + 50 * kNanosPerMilli);
   }
+}
+
+// The times at which entries are made, in ms, while `count` keep-alives come in each ms below
+// `end_ms`.
+std::vector<int64_t> EntriesOfAFlow(int count, int64_t end_ms) {
+  KeepAliveCollector keep_alives(10);
+  std::vector<int64_t> entries;
+  uint64_t session = 0;
+  for (int64_t ms = 0; ms < 200; ++ms) {
+    for (int i = 0; i < count && ms < end_ms; ++i) {
+      EXPECT_TRUE(keep_alives.Add(OneOf(++session), KeepAliveOf(1)));
+    }
+    const LocalTime now{ms * kNanosPerMilli};
+    keep_alives.OnTime(now);
+    if (keep_alives.due_at() > now) continue;
+    (void)keep_alives.Take(1'000'000);
+    entries.push_back(ms);
+  }
+  return entries;
+}
+
+TEST(KeepAliveCollector, ASteadyFlowWaitsUntilItStopsOrForFivePauses) {
+  using Times = std::vector<int64_t>;
+  EXPECT_EQ(EntriesOfAFlow(30, 3), Times({0, 10}));
+  EXPECT_EQ(EntriesOfAFlow(30, 120), Times({0, 50, 100, 121}));
+  EXPECT_EQ(EntriesOfAFlow(100, 7), Times({0, 2, 4, 6})) << "bursts";
 }
 
 // L-16
