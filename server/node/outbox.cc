@@ -61,6 +61,14 @@ void Outbox::SendToRelay(RelayId relay, const FrameHeader& header, absl::string_
   SendToRelay(relay, std::move(frame));
 }
 
+void Outbox::PutFirst(ConnectionId connection) {
+  const auto place = clients_.find(connection);
+  if (place == clients_.end() || place->second == 0) return;
+  std::vector<ClientOutput>& clients = actions_.clients;
+  std::swap(clients.front(), clients[place->second]);
+  std::swap(clients_.at(clients[place->second].connection), place->second);
+}
+
 void Outbox::CloseClient(ConnectionId connection) {
   OfClient(connection).close = true;
 }

@@ -26,6 +26,8 @@ class Outbox {
   void SendToClient(ConnectionId connection, const FrameHeader& header,
                     const google::protobuf::MessageLite& message);
   void SendToClient(ConnectionId connection, const FrameHeader& header, absl::string_view payload);
+  // The output of this connection, if it has any yet, is sent before that of the other clients.
+  void PutFirst(ConnectionId connection);
   void CloseClient(ConnectionId connection);
 
   void SendToPeer(PeerLinkId link, const FrameHeader& header,

@@ -306,6 +306,8 @@ void Answers::PushOutcome(ConnectionId connection, SessionId session, Sequence a
   FillOutcome(session, acquire, result, &push);
   ShowCycle(connection, cycle, push.mutable_cycle());
   links_.Push(connection, Opcode::kAcquireOutcome, push);
+  // The whole queue waits for the new holder, and nobody for the answer to the release.
+  context_.outbox.PutFirst(connection);
 }
 
 }  // namespace lockd::node

@@ -9,6 +9,7 @@ lockd_test(node_test LABEL unit
     peers/dial_policy_test.cc
     peers/digest_watch_test.cc
     disk_space_test.cc
+    outbox_test.cc
     peers/formation_test.cc
     group_commit_test.cc
     leader_watch_test.cc
