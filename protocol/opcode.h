@@ -28,6 +28,8 @@ inline constexpr uint64_t kClientFeatureSimple = 1;
 inline constexpr uint64_t kClientFeatureMarks = 2;
 // It knows ERROR_CODE_PERMISSION_DENIED.
 inline constexpr uint64_t kClientFeatureDenials = 4;
+// This hello parks the connection, until an ordinary one follows (protocol/README.md, "Standby").
+inline constexpr uint64_t kClientFeatureStandby = 8;
 
 // Bits of PeerHello.features: what a node understands beyond its version.
 inline constexpr uint64_t kPeerFeatureDigests = 1;  // digest-report, digest-verdict

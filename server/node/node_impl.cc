@@ -236,6 +236,7 @@ void Node::Impl::OnTime(LocalTime now, WallTime wall_now) {
   if (leads()) clock_.EndTurn(raft().last_index(), raft().commit_index());
   hand_over_.OnTime(now);
   if (owes_clients_ && !hand_over_.is_under_way()) TellClients();
+  if (connections.has_parked_to_tell()) connections.TellParked();
   if (stop_is_asked_ && !context.is_stopping && !hand_over_.is_under_way()) FinishStop();
   freshness_.OnTime(now, raft(), std::max(raft().commit_index(), receiver_.known_committed()));
   reads_.AnswerStale(freshness_.AgeMs(now));
@@ -409,7 +410,8 @@ void Node::Impl::Apply(const raft::Entry& entry) {
 // ---- Waking up
 
 LocalTime Node::Impl::NextWakeup() const {
-  if (!to_apply_.empty() || leaving_ || is_cut_short_) return now_;
+  if (!to_apply_.empty() || leaving_ || is_cut_short_ || connections.has_parked_to_tell())
+    return now_;
   if (is_write_done_ && (raft().HasReady() || saved_cluster_id_ != context.formation.cluster_id()))
     return now_;
   LocalTime next =

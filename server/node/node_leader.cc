@@ -28,6 +28,7 @@ void Node::Impl::CheckLeadership() {
   if (serve_from_ && raft().applied_index() >= *serve_from_ &&
       !context.database->cluster_id().is_zero()) {
     context.is_serving = true;
+    connections.OnServing();
     context.outbox.Note(
         absl::StrCat("serving as leader of term ", led_term_, " from entry ", *serve_from_));
   }

@@ -12,7 +12,9 @@ namespace lockd::node {
 namespace {
 
 constexpr size_t kSupersededMax = 1'024;  // sessions of one connection
+constexpr size_t kToldPerTurnMax = 256;
 constexpr uint64_t kFeatures = kClientFeatureSimple | kClientFeatureMarks | kClientFeatureDenials;
+constexpr char kOnlyAHello[] = "a parked connection takes only an ordinary hello";
 
 bool BindsSession(Opcode opcode) {
   return opcode == Opcode::kOpenSession || opcode == Opcode::kAttachSession;
@@ -50,6 +52,8 @@ bool ClientLinks::OnFrame(ConnectionId id, const FrameView& frame) {
                         " is not a request of the client port"));
   } else if (header.flags != 0 || !header.group.is_zero()) {
     Refuse(id, pb::ERROR_CODE_PROTOCOL, "flags and group of a request must be 0");
+  } else if (connection.is_parked && !is_hello) {
+    Refuse(id, pb::ERROR_CODE_PROTOCOL, kOnlyAHello);
   } else if (is_hello == connection.is_greeted) {
     Refuse(id, pb::ERROR_CODE_PROTOCOL,
            is_hello ? "a second hello" : "the first frame must be a hello");
@@ -92,28 +96,53 @@ void ClientLinks::OnHello(ConnectionId id, Connection& connection, const FrameVi
                         hello.cluster_id()));
     return;
   }
+  connection.version = std::min(hello.version_max(), kProtocolVersionMax);
+  if ((hello.features() & kClientFeatureStandby) != 0) {
+    // Checked like any hello. Who the client is follows from the ordinary one alone.
+    Identity unused{.credentials = connection.identity->credentials, .trace_id = {}, .caller = {}};
+    if (std::exchange(connection.is_parked, true)) {
+      Refuse(id, pb::ERROR_CODE_PROTOCOL, kOnlyAHello);
+    } else if (Identify(id, hello, &unused)) {
+      SendHello(id, frame.header.request_id, connection.version, kClientFeatureStandby);
+    }
+    return;
+  }
   if (!Identify(id, hello, connection.identity.get())) return;
   connection.is_greeted = true;
+  connection.is_parked = false;
   connection.is_simple = (hello.features() & kClientFeatureSimple) != 0;
   connection.is_relay = hello.relayed_by() != 0;
   connection.knows_marks = (hello.features() & kClientFeatureMarks) != 0;
   connection.knows_denials = (hello.features() & kClientFeatureDenials) != 0;
   if (connection.is_simple) connection.name = hello.client_name().substr(0, kClientNameBytesMax);
+  SendHello(id, frame.header.request_id, connection.version, hello.features() & kFeatures);
+}
+
+void ClientLinks::SendHello(ConnectionId id, uint32_t request_id, uint32_t version,
+                            uint64_t features) {
   pb::ServerHello answer;
   answer.set_magic(kClientMagic);
-  answer.set_version(std::min(hello.version_max(), kProtocolVersionMax));
-  answer.set_features(hello.features() & kFeatures);
-  answer.set_cluster_id(cluster_id.value());
+  answer.set_version(version);
+  answer.set_features(features);
+  answer.set_cluster_id(context_.formation.cluster_id().value());
   answer.set_node_id(context_.options.node_id.value());
   answer.set_frame_bytes_max(kClientFrameBytesMax);
   answer.set_requests_in_flight_max(context_.options.requests_in_flight_max);
   FillLeaderHint(context_, answer.mutable_leader());
-  context_.outbox.SendToClient(id,
-                               {.opcode = Opcode::kHello,
-                                .flags = kFlagReply,
-                                .group = {},
-                                .request_id = frame.header.request_id},
-                               answer);
+  context_.outbox.SendToClient(
+      id, {.opcode = Opcode::kHello, .flags = kFlagReply, .group = {}, .request_id = request_id},
+      answer);
+}
+
+void ClientLinks::TellParked() {
+  const std::optional<ConnectionId> from = std::exchange(tell_from_, std::nullopt);
+  if (!from || !context_.is_serving) return;
+  auto place = connections_.lower_bound(*from);
+  for (size_t seen = 0; place != connections_.end() && seen < kToldPerTurnMax; ++place, ++seen) {
+    const auto& [id, connection] = *place;
+    if (connection.is_parked) SendHello(id, 0, connection.version, kClientFeatureStandby);
+  }
+  if (place != connections_.end()) tell_from_ = place->first;
 }
 
 bool ClientLinks::Identify(ConnectionId id, const pb::ClientHello& hello, Identity* identity) {
@@ -223,7 +252,7 @@ void ClientLinks::OnTime(LocalTime now) {
   while (!hello_deadlines_.empty()) {
     const HelloDeadline front = hello_deadlines_.front();
     const Connection* const connection = Find(front.connection);
-    const bool waits = connection != nullptr && !connection->is_greeted;
+    const bool waits = connection != nullptr && !connection->is_greeted && !connection->is_parked;
     if (waits && *front.at > now) break;
     hello_deadlines_.pop_front();
     if (waits) Refuse(front.connection, pb::ERROR_CODE_TIMEOUT, "no hello in time");

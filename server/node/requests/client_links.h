@@ -6,6 +6,9 @@
 // serving leader has bindings. When a connection ends, its bindings become orphans, which
 // CommandRequests takes: for sessions with a disconnect grace it has the disconnect logged.
 //
+// A standby hello parks a connection. It then takes nothing but an ordinary hello, and is told when
+// this node begins to serve.
+//
 // Threading: pure value.
 #ifndef LOCKD_SERVER_NODE_REQUESTS_CLIENT_LINKS_H_
 #define LOCKD_SERVER_NODE_REQUESTS_CLIENT_LINKS_H_
@@ -78,6 +81,12 @@ class ClientLinks {
   void OnTime(LocalTime now);
   [[nodiscard]] LocalTime NextDeadline() const;
 
+  // -- parked connections --
+  void OnServing() { tell_from_ = ConnectionId{0}; }
+  // Tells some more of them that this node leads. One call a turn keeps turns short.
+  void TellParked();
+  [[nodiscard]] bool has_parked_to_tell() const { return tell_from_.has_value(); }
+
   // -- who is there; of a relay: its client; of a connection that is gone: nobody --
   [[nodiscard]] const Credentials& CredentialsOf(ConnectionId id) const {
     return IdentityOf(id).credentials;
@@ -131,11 +140,13 @@ class ClientLinks {
   };
   struct Connection {
     std::unique_ptr<Identity> identity = std::make_unique<Identity>();
-    bool is_greeted = false;
+    bool is_greeted = false;  // by an ordinary hello
+    bool is_parked = false;
     bool is_simple = false;
     bool is_relay = false;  // of another node's simple client
     bool knows_marks = false;
     bool knows_denials = false;
+    uint32_t version = 0;  // of the protocol, from its last hello
     uint32_t in_flight = 0;
     uint32_t binding = 0;                 // of these, how many open or attach a session
     absl::btree_set<SessionId> sessions;  // bound
@@ -159,6 +170,7 @@ class ClientLinks {
     return const_cast<Connection*>(std::as_const(*this).Find(id));
   }
   void OnHello(ConnectionId id, Connection& connection, const FrameView& frame);
+  void SendHello(ConnectionId id, uint32_t request_id, uint32_t version, uint64_t features);
   // Takes from the hello who the client is. False: it was refused.
   [[nodiscard]] bool Identify(ConnectionId id, const pb::ClientHello& hello, Identity* identity);
   [[nodiscard]] const Identity& IdentityOf(ConnectionId id) const;
@@ -178,6 +190,7 @@ class ClientLinks {
   FrameDeadlines<ConnectionId> frame_deadlines_;
   std::vector<SessionBinding> orphans_;
   std::vector<ConnectionId> closed_;
+  std::optional<ConnectionId> tell_from_;  // where TellParked goes on
 };
 
 }  // namespace lockd::node

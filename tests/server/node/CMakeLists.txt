@@ -40,6 +40,7 @@ lockd_test(node_test LABEL unit
     requests/setting_changes_test.cc
     requests/shared_locks_test.cc
     requests/stale_read_test.cc
+    requests/standby_test.cc
     watches/node_watch_test.cc
     watches/watches_test.cc
     access/gate_test.cc
