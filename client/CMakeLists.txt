@@ -6,14 +6,14 @@ lockd_library(lockd_session_fsm
   SOURCES session/asked.cc session/session_fsm.cc session/context.cc session/request_encoder.cc
           session/link.cc session/link_replies.cc session/patience.cc session/leader_finder.cc session/troubles.cc
           session/lease.cc session/operations.cc session/operation_requests.cc session/operation_replies.cc session/operation_marks.cc session/operation_conversions.cc session/operation_tickets.cc session/ticket.cc
-          session/request_window.cc
+          session/request_window.cc session/standby_plan.cc
   DEPS lockd_records absl::btree absl::flat_hash_map absl::strings)
 
 # What programs link: the machine above on sockets, clock and timers.
 lockd_library(lockd_client
   SOURCES blocking_client.cc boot_clock.cc cached_lock.cc client.cc distributed_lock.cc lock_tree.cc lockable.cc multi_lock.cc options.cc run_while_held.cc session.cc leader_election.cc run_once.cc
           net/call.cc net/client_tls.cc net/connection.cc net/forks.cc net/node_reader.cc net/operator_calls.cc net/pause.cc net/read_calls.cc
-          net/session_core.cc net/session_handles.cc net/snapshot_calls.cc net/survey.cc net/unlock_calls.cc net/watch_core.cc
+          net/session_core.cc net/session_handles.cc net/snapshot_calls.cc net/standbys.cc net/survey.cc net/unlock_calls.cc net/watch_core.cc
           net/watch_progress.cc net/world.cc
   DEPS lockd_session_fsm lockd_dial lockd_tls absl::any_invocable absl::cleanup absl::status absl::statusor Threads::Threads)
 

@@ -88,6 +88,7 @@ client::SessionConfig MakeConfig(const ClientShared& shared, const SessionOption
   config.connect_timeout_ms = client.connect_timeout.count();
   config.backoff_ms_min = client.backoff_min.count();
   config.backoff_ms_max = client.backoff_max.count();
+  config.has_standbys = client.standby_connections;
   config.pending_operations_max = session.pending_operations_max;
   return config;
 }

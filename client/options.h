@@ -43,6 +43,9 @@ struct ClientOptions {
   TlsOptions tls{};  // without it: plain TCP
   // Nodes log each request of this client with this id, and its answer. At most 64 bytes.
   std::string trace_id{};
+  // Each session keeps an idle connection to every other endpoint, so that a failover needs no TLS
+  // handshake. The price: as many connections to each follower as to the leader (README.md).
+  bool standby_connections = false;
 };
 
 struct SessionOptions {

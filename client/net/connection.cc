@@ -1,5 +1,9 @@
 #include "client/net/connection.h"
 
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <sys/socket.h>
+
 #include <boost/asio/buffer.hpp>
 #include <boost/asio/error.hpp>
 #include <boost/asio/post.hpp>
@@ -187,6 +191,18 @@ void Connection::Write() {
                       self->writing_ = std::exchange(self->pending_, {});
                       self->Write();
                     });
+}
+
+void Connection::ProbeWhileIdle() {
+  if (!socket_.has_value()) return;
+  // A socket that refuses one of these still works.
+  const auto set = [this](int level, int option, int value) {
+    (void)setsockopt(socket_->native_handle(), level, option, &value, sizeof(value));
+  };
+  set(IPPROTO_TCP, TCP_KEEPIDLE, 30);
+  set(IPPROTO_TCP, TCP_KEEPINTVL, 10);
+  set(IPPROTO_TCP, TCP_KEEPCNT, 3);
+  set(SOL_SOCKET, SO_KEEPALIVE, 1);
 }
 
 void Connection::Close() {

@@ -66,6 +66,11 @@ class Connection final : public std::enable_shared_from_this<Connection>, public
   void Dial(std::vector<Tcp::endpoint> addresses);  // not empty
   void Send(std::string bytes);
   void Close();
+  // Of an open connection: all further calls go to this one.
+  void set_listener(Listener* listener) { listener_ = listener; }
+  // Of one that has had bytes and will be idle: TCP's keep-alive finds out if the other machine has
+  // gone without a word, within about a minute.
+  void ProbeWhileIdle();
   // Why it was closed, for people; for OnClosed.
   [[nodiscard]] const std::string& failure() const { return failure_; }
 

@@ -8,10 +8,14 @@
 #define LOCKD_CLIENT_NET_PACER_H_
 
 #include <boost/asio/post.hpp>
+#include <cstddef>
 #include <deque>
 #include <functional>
+#include <map>
 #include <memory>
+#include <string>
 #include <utility>
+#include <vector>
 
 #include "client/net/world.h"
 
@@ -32,18 +36,64 @@ class Pacer : public std::enable_shared_from_this<Pacer> {
     return start;
   }
 
- private:
+  // A dial that nobody waits for. It comes after all others, and only kSparesMax to one address are
+  // under way at a time: from its beginning until its owner lets go of it and calls Schedule.
+  static constexpr size_t kSparesMax = 8;
+  [[nodiscard]] Start AddSpare(const std::string& address, std::function<void()> begin) {
+    Start start = std::make_shared<std::function<void()>>(std::move(begin));
+    spares_[address].waiting.emplace_back(start);
+    Schedule();
+    return start;
+  }
+
+  // A standby that is taken costs this loop so little that only the node's answers can set the
+  // pace. Nothing begins while kTakenMax are unanswered: each until its owner lets go of `start`
+  // and calls Schedule.
+  static constexpr size_t kTakenMax = 256;
+  void OnStandbyTaken(const Start& start) { taken_.emplace_back(start); }
+
   void Schedule() {
-    if (waiting_.empty() || std::exchange(is_scheduled_, true)) return;
+    if (is_scheduled_ || (waiting_.empty() && FindSparesWithRoom() == nullptr)) return;
+    if (taken_.size() >= kTakenMax) ForgetEnded(taken_);
+    if (taken_.size() >= kTakenMax) return;
+    is_scheduled_ = true;
     boost::asio::post(strand_, [self = shared_from_this()] { self->BeginNext(); });
   }
+
+ private:
+  using Queue = std::deque<Start::weak_type>;
+  struct Spares {
+    Queue waiting;
+    std::vector<Start::weak_type> begun;
+  };
+
+  // Null: nobody has any of them any more.
+  static Start TakeFirst(Queue& queue) {
+    Start first;
+    for (; first == nullptr && !queue.empty(); queue.pop_front()) first = queue.front().lock();
+    return first;
+  }
+  static void ForgetEnded(std::vector<Start::weak_type>& starts) {
+    std::erase_if(starts, [](const Start::weak_type& start) { return start.expired(); });
+  }
+  Spares* FindSparesWithRoom() {
+    for (auto& [address, spares] : spares_) {
+      ForgetEnded(spares.begun);
+      if (!spares.waiting.empty() && spares.begun.size() < kSparesMax) return &spares;
+    }
+    return nullptr;
+  }
+  Start TakeNext() {
+    Start next = TakeFirst(waiting_);
+    if (Spares* const spares = next == nullptr ? FindSparesWithRoom() : nullptr) {
+      next = TakeFirst(spares->waiting);
+      spares->begun.emplace_back(next);
+    }
+    return next;
+  }
   void BeginNext() {
-    for (int begun = 0; begun < starts_a_round_ && !waiting_.empty();) {
-      const Start next = waiting_.front().lock();
-      waiting_.pop_front();
-      if (next == nullptr) continue;
-      (*next)();
-      ++begun;
+    for (int begun = 0; begun < starts_a_round_ && taken_.size() < kTakenMax; ++begun) {
+      if (const Start next = TakeNext()) (*next)();
     }
     is_scheduled_ = false;
     Schedule();
@@ -51,7 +101,9 @@ class Pacer : public std::enable_shared_from_this<Pacer> {
 
   const Strand strand_;
   const int starts_a_round_;
-  std::deque<Start::weak_type> waiting_;
+  Queue waiting_;
+  std::vector<Start::weak_type> taken_;
+  std::map<std::string, Spares> spares_;
   bool is_scheduled_ = false;
 };
 

@@ -1,5 +1,6 @@
 #include "client/net/session_core.h"
 
+#include <algorithm>
 #include <boost/asio/dispatch.hpp>
 #include <boost/asio/post.hpp>
 #include <utility>
@@ -28,7 +29,11 @@ SessionCore::SessionCore(const client::Loop& loop, client::SessionConfig config,
       anchor_(std::move(anchor)),
       fsm_(std::move(config), std::move(nonce), seed, BootClock::Read()),
       validity_(std::make_shared<SessionValidityState>()),
-      timer_(loop.strand) {}
+      timer_(loop.strand) {
+  if (!fsm_.config().has_standbys) return;
+  standbys_ =
+      std::make_unique<client::Standbys>(loop_, fsm_.config(), seed, [this] { ScheduleFlush(); });
+}
 
 SessionCore::~SessionCore() {
   validity_->Lose();
@@ -144,19 +149,63 @@ void SessionCore::Close(Completion<absl::Status> done) {
 
 // ---- The connection
 
-// Whoever has waited while another session found the leader need not look for it.
 void SessionCore::DialInTurn() {
   fsm_.PutOffDial(link_);
-  auto dial = [this, finds = loop_.leader->finds] {
-    const bool is_found = loop_.leader->finds != finds;
-    fsm_.BeginDial(BootClock::Read(), link_, is_found ? loop_.leader->address : "");
-    if (!fsm_.server_address().empty() && !validity_->process.IsInherited()) {
-      connection_ = std::make_shared<client::Connection>(loop_, this);
-      connection_->Dial(fsm_.server_address());
-    }
-    Flush();
-  };
-  dial_ = loop_.dials->Add(std::move(dial), /*goes_on=*/std::exchange(is_searching_, true));
+  finds_ = loop_.leader->finds;
+  AwaitTurn(/*goes_on=*/std::exchange(is_searching_, true));
+}
+
+void SessionCore::AwaitTurn(bool goes_on) {
+  dial_ = loop_.dials->Add([this] { Dial(); }, goes_on);
+}
+
+// Whoever has waited while another session found the leader need not look for it.
+void SessionCore::Dial() {
+  const std::string leader = loop_.leader->finds != finds_ ? loop_.leader->address : "";
+  const bool may_dial = !fsm_.server_address().empty() && !validity_->process.IsInherited();
+  if (may_dial && !TakeOrAwaitStandby(leader)) {
+    fsm_.BeginDial(BootClock::Read(), link_, leader);
+    connection_ = std::make_shared<client::Connection>(loop_, this);
+    connection_->Dial(fsm_.server_address());
+  }
+  Flush();
+}
+
+void SessionCore::EndDial() {
+  dial_ = nullptr;
+  awaits_standby_ = false;
+  loop_.dials->Schedule();
+}
+
+// False: standbys are of no help.
+bool SessionCore::TakeOrAwaitStandby(absl::string_view leader) {
+  if (standbys_ == nullptr) return false;
+  const LocalTime now = BootClock::Read();
+  std::string address;
+  connection_ = standbys_->Take(now, leader, &address);
+  if (connection_ == nullptr) {
+    awaits_standby_ = leader.empty() && standbys_->IsWorthWaiting(now);
+    return awaits_standby_;
+  }
+  connection_->set_listener(this);
+  loop_.dials->OnStandbyTaken(dial_);
+  fsm_.OnStandbyTaken(now, link_, address);
+  return true;
+}
+
+// Returns when they have something to do again.
+LocalTime SessionCore::TendStandbys() {
+  if (fsm_.is_over()) {
+    std::exchange(standbys_, nullptr)->CloseAll();
+    return kNeverLocal;
+  }
+  const LocalTime now = BootClock::Read();
+  const LocalTime next = standbys_->Follow(now, fsm_);
+  if (awaits_standby_ && !standbys_->IsWorthWaiting(now)) {
+    awaits_standby_ = false;
+    AwaitTurn(/*goes_on=*/false);
+  }
+  return next;
 }
 
 void SessionCore::OnConnected(client::Connection&) {
@@ -169,12 +218,14 @@ void SessionCore::OnBytes(client::Connection&, absl::string_view bytes) {
   fsm_.OnBytes(BootClock::Read(), link_, bytes);
   if (fsm_.is_attached() && std::exchange(is_searching_, false)) {
     *loop_.leader = {.address = fsm_.server_address(), .finds = loop_.leader->finds + 1};
+    EndDial();
   }
   Flush();
 }
 
 void SessionCore::OnClosed(client::Connection& connection) {
   connection_ = nullptr;
+  EndDial();
   fsm_.OnDisconnected(BootClock::Read(), link_, connection.failure());
   Flush();
 }
@@ -218,6 +269,7 @@ void SessionCore::Flush() {
   if (std::exchange(flush_again_, false)) ScheduleFlush();
   if (connection_ != nullptr) connection_->Send(std::move(to_send_));
   to_send_.clear();
+  if (standbys_ != nullptr) next_wakeup = std::min(next_wakeup, TendStandbys());
   ArmTimer(next_wakeup);
 }
 
@@ -226,7 +278,7 @@ void SessionCore::CarryOut(SessionActions& actions) {
     if (link != link_) continue;
     if (connection_ != nullptr) connection_->Close();
     connection_ = nullptr;
-    dial_ = nullptr;
+    EndDial();
   }
   if (!actions.close.empty()) to_send_.clear();
   if (actions.dial.has_value()) {

@@ -28,6 +28,7 @@
 #include "client/net/boot_timer.h"
 #include "client/net/connection.h"
 #include "client/net/loop.h"
+#include "client/net/standbys.h"
 #include "client/net/validity.h"
 #include "client/session.h"
 #include "client/session/asked.h"
@@ -85,6 +86,11 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
   void OnClosed(client::Connection& connection) override;
 
   void DialInTurn();
+  void AwaitTurn(bool goes_on);
+  void Dial();
+  void EndDial();
+  [[nodiscard]] bool TakeOrAwaitStandby(absl::string_view leader);
+  [[nodiscard]] LocalTime TendStandbys();
   void ScheduleFlush();
   void Flush();
   void CarryOut(client::SessionActions& actions);
@@ -112,9 +118,13 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
 
   std::shared_ptr<client::Connection> connection_;  // of link_
   client::LinkId link_;
-  client::Pacer::Start dial_;   // of link_, until its turn has come
+  client::Pacer::Start dial_;   // of link_, until it is attached or closed
+  uint64_t finds_ = 0;          // Loop::Leader::finds when link_ was asked for
   bool is_searching_ = false;   // it has dialled, and not found the leader yet
   bool was_connected_ = false;  // ever; until then the cluster knows nothing of this session
+  // Null: not wanted, or the session is over.
+  std::unique_ptr<client::Standbys> standbys_;
+  bool awaits_standby_ = false;  // link_ waits for news, and not for its turn
   std::string to_send_;
   client::BootTimer timer_;
   LocalTime armed_for_ = kNeverLocal;

@@ -94,7 +94,8 @@ LocalTime Link::PingAt(const Stake& stake) const {
   if (stake.can_be_lost) {
     const LocalTime since = WaitingSince(stake);
     const LocalTime quiet_since = since == kNeverLocal ? heard_at_ : since;
-    at = std::min(at, std::max(pinged_at_, quiet_since) + patience_.quiet_ping_ns);
+    const LocalTime quiet_at = std::max(pinged_at_, quiet_since) + patience_.quiet_ping_ns;
+    at = std::min(at, std::max(quiet_at, busy_until_));
   }
   return at;
 }
@@ -109,8 +110,8 @@ LocalTime Link::WaitingSince(const Stake& stake) const {
 LocalTime Link::SilentAt(const Stake& stake) const {
   const LocalTime since = WaitingSince(stake);
   if (since == kNeverLocal) return kNeverLocal;
-  const LocalTime at =
-      since + std::min(patience_.silence_ns << give_ups_, patience_.silence_ns_max);
+  const LocalTime at = std::max(
+      busy_until_, since + std::min(patience_.silence_ns << give_ups_, patience_.silence_ns_max));
   // What arrives proves that the node lives, not that it serves.
   LocalTime oldest = stake.oldest_sent_at;
   if (!controls_.empty()) oldest = std::min(oldest, controls_.front().sent_at);
@@ -123,6 +124,7 @@ void Link::StartDial(LocalTime now) {
   ++id_;
   state_ = State::kDialing;
   is_closed_ = false;
+  was_standby_ = false;
   server_address_ = finder_.Next();
   // It may have two addresses: a host name, and the number that it advertises.
   for (int i = 0; i < 2 && WasJustSilent(now, server_address_); ++i) {
@@ -154,6 +156,16 @@ void Link::OnConnected(LocalTime now, LinkId link) {
   state_ = State::kGreeting;
   heard_at_ = now;
   context_.encoder->Hello(context_.actions.send, context_.config.greeting, cluster_id_);
+}
+
+void Link::OnStandbyTaken(LocalTime now, LinkId link, absl::string_view address) {
+  if (link != id_ || state_ != State::kDialing) return;
+  BeginDial(now, link, address);
+  connect_deadline_ = std::max(connect_deadline_, now + patience_.standby_busy_ns);
+  was_standby_ = true;
+  OnConnected(now, link);
+  // Its cluster is known, and the node has said that it leads: no need to wait for its hello.
+  SendOpenOrAttach(now);
 }
 
 void Link::OnDisconnected(LocalTime now, LinkId link, absl::string_view why) {
@@ -228,6 +240,13 @@ bool Link::IsSilentNode(absl::string_view address) const {
   return !silent_node_.is_zero() && node != node_at_.end() && node->second == silent_node_;
 }
 
+Attachment Link::attachment() const {
+  const auto node = node_at_.find(server_address_);
+  return {.address = server_address_,
+          .node = node == node_at_.end() ? NodeId{0} : node->second,
+          .cluster_id = ClusterId(cluster_id_)};
+}
+
 void Link::NoteNode(const std::string& address, NodeId node) {
   if (node_at_.size() >= 2 * kMembersMax) node_at_.clear();
   node_at_[address] = node;
@@ -260,7 +279,6 @@ uint32_t Link::NewControl(LocalTime now, Opcode opcode, uint64_t transmission) {
 }
 
 void Link::SendOpenOrAttach(LocalTime now) {
-  state_ = State::kOpening;
   ++attaches_sent_;
   std::string& to = context_.actions.send;
   if (context_.session_id.is_zero()) {

@@ -58,6 +58,7 @@ class Link {
   void PutOffDial(LinkId link);
   void BeginDial(LocalTime now, LinkId link, absl::string_view leader);
   void OnConnected(LocalTime now, LinkId link);
+  void OnStandbyTaken(LocalTime now, LinkId link, absl::string_view address);
   void OnDisconnected(LocalTime now, LinkId link, absl::string_view why);
   void OnBytes(LinkId link, absl::string_view bytes);
   // The next whole frame that came. False: there is none now, or no link any more.
@@ -91,6 +92,7 @@ class Link {
   [[nodiscard]] bool is_attached() const { return state_ == State::kAttached; }
   // Where it leads to; empty without one.
   [[nodiscard]] const std::string& server_address() const { return server_address_; }
+  [[nodiscard]] Attachment attachment() const;  // while it is attached
   // Mutations that the node takes at a time, less some places.
   [[nodiscard]] size_t in_flight_max() const { return in_flight_max_; }
 
@@ -144,6 +146,7 @@ class Link {
   State state_ = State::kNone;
   LinkId id_;
   bool is_closed_ = false;  // by the other side
+  bool was_standby_ = false;
   std::string server_address_;
   FrameDecoder decoder_;
   uint64_t cluster_id_;  // zero: that of the first hello; other clusters are not talked to
@@ -156,6 +159,7 @@ class Link {
   LocalTime keep_alive_at_ = kNeverLocal;     // attached: when the next one is due
   LocalTime pinged_at_;                       // the last ping, or the attach, was sent
   LocalTime heard_at_;                        // last frame from it
+  LocalTime busy_until_{};                    // attached through a standby: see Patience
   std::string silent_address_;                // of the last node that it was attached to in vain
   NodeId silent_node_;                        // which one that was; zero: not known
   LocalTime silent_until_;                    // not dialled before then, if there is another one

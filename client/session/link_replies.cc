@@ -27,6 +27,8 @@ bool Link::OnHello(LocalTime now, const FrameView& frame) {
     context_.troubles.Note(server_address_, kNotLockd);
     return false;
   }
+  // Sent while the connection was still parked. The answer follows.
+  if (was_standby_ && (hello.features() & kClientFeatureStandby) != 0) return true;
   if (hello.version() < kProtocolVersionMin || hello.version() > kProtocolVersionMax) {
     context_.troubles.Note(server_address_, OtherVersion(hello.version()));
     return false;
@@ -45,7 +47,8 @@ bool Link::OnHello(LocalTime now, const FrameView& frame) {
     Redirect(now, leader.client_address());
     return true;
   }
-  SendOpenOrAttach(now);
+  state_ = State::kOpening;
+  if (!was_standby_) SendOpenOrAttach(now);
   return true;
 }
 
@@ -131,7 +134,13 @@ bool Link::OnAttachReply(LocalTime now, const Control& control,
   context_.lease.CreditRenewal(control.sent_at, ClusterTime(reply.stamp().cluster_time_ms()));
   context_.lease.CreditPing(control.sent_at);
   OnAttached(now, control.sent_at, ConnectionEpoch(reply.epoch()));
-  AskForMembers(now);  // it may have had to move because they change
+  // It may have had to move because the members change. After a standby that can wait for the next
+  // keep-alive: this node is one of the endpoints, and busy with everybody who comes back.
+  if (was_standby_) {
+    ask_for_members_at_ = now;
+  } else {
+    AskForMembers(now);
+  }
   return true;
 }
 
@@ -143,6 +152,7 @@ void Link::OnAttached(LocalTime now, LocalTime sent_at, ConnectionEpoch epoch) {
   context_.troubles.Clear();
   ScheduleKeepAlive(sent_at);
   pinged_at_ = sent_at;
+  busy_until_ = was_standby_ ? now + patience_.standby_busy_ns : LocalTime();
   if (context_.life == Life::kClosing) SendClose(now);
 }
 

@@ -24,6 +24,8 @@ Patience::Patience(const SessionConfig& config) {
   open_ns = std::min(std::max<int64_t>(ttl_ms / 3, 300), connect_ms_max) * kNanosPerMilli;
   connect_ns = std::clamp<int64_t>(window_ms / 20, 100, 250) * kNanosPerMilli;
   connect_ns_max = connect_ms_max * kNanosPerMilli;
+  standby_news_ns = std::min<int64_t>(window_ms / 10, 2'000) * kNanosPerMilli;
+  standby_busy_ns = std::min(window_ms / 10, connect_ms_max) * kNanosPerMilli;
 }
 
 }  // namespace lockd::client

@@ -45,6 +45,13 @@ struct Patience {
   int64_t open_ns;
   int64_t connect_ns;
   int64_t connect_ns_max;
+
+  // With standby connections: for one of their nodes to say that it leads, before any is dialled.
+  int64_t standby_news_ns;
+  // That node has all clients to serve at once, and leaving it would cost a handshake. It gets so
+  // long to attach the session. For as long again it is neither pinged for being quiet nor given
+  // up.
+  int64_t standby_busy_ns;
 };
 
 }  // namespace lockd::client

@@ -57,15 +57,25 @@ pb::LockMode WireOf(LockMode mode) {
   LOCKD_UNREACHABLE("mode ", static_cast<int>(mode));
 }
 
-}  // namespace
-
-void RequestEncoder::Hello(std::string& to, const Greeting& greeting, uint64_t cluster_id) {
+pb::ClientHello BareHello(uint64_t features, ClusterId cluster_id) {
   pb::ClientHello hello;
   hello.set_magic(kClientMagic);
   hello.set_version_min(kProtocolVersionMin);
   hello.set_version_max(kProtocolVersionMax);
-  hello.set_features(kClientFeatureMarks | kClientFeatureDenials);
-  hello.set_cluster_id(cluster_id);
+  hello.set_features(features);
+  hello.set_cluster_id(cluster_id.value());
+  return hello;
+}
+
+}  // namespace
+
+void RequestEncoder::StandbyHello(std::string& to, ClusterId cluster_id) {
+  AppendFrame(to, Header(Opcode::kHello, 0), BareHello(kClientFeatureStandby, cluster_id));
+}
+
+void RequestEncoder::Hello(std::string& to, const Greeting& greeting, uint64_t cluster_id) {
+  pb::ClientHello hello =
+      BareHello(kClientFeatureMarks | kClientFeatureDenials, ClusterId(cluster_id));
   hello.set_client_name(greeting.client_name);
   hello.set_token(greeting.token);
   hello.set_trace_id(greeting.trace_id);

@@ -32,6 +32,7 @@ void FillAsked(const Asked& asked, pb::AcquireRequest* wire);
 class RequestEncoder {
  public:
   void Hello(std::string& to, const Greeting& greeting, uint64_t cluster_id);
+  static void StandbyHello(std::string& to, ClusterId cluster_id);
   void Open(std::string& to, uint32_t request_id, const SessionConfig& config,
             absl::string_view nonce);
   // `new_nonce`: empty, or what only this client knows from then on.

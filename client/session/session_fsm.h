@@ -104,6 +104,10 @@ class SessionFsm {
     link_.BeginDial(now, link, leader);
   }
   void OnConnected(LocalTime now, LinkId link);
+  // Instead of BeginDial and OnConnected: the link is a connection that was parked at `address`.
+  void OnStandbyTaken(LocalTime now, LinkId link, absl::string_view address) {
+    link_.OnStandbyTaken(now, link, address);
+  }
   // Also: could not connect. `why` is for people.
   void OnDisconnected(LocalTime now, LinkId link, absl::string_view why = kClosedByNode);
   void OnBytes(LocalTime now, LinkId link, absl::string_view bytes);
@@ -127,8 +131,11 @@ class SessionFsm {
   [[nodiscard]] const Lease& lease() const { return context_.lease; }
   // Why the session was lost or could not be opened, for people; empty while it lives.
   [[nodiscard]] const std::string& end_message() const { return context_.end_message; }
-  // Where the current link leads to; empty without one.
+  [[nodiscard]] const SessionConfig& config() const { return context_.config; }
+  [[nodiscard]] bool is_over() const { return context_.is_over(); }
   [[nodiscard]] bool is_attached() const { return link_.is_attached(); }
+  [[nodiscard]] Attachment attachment() const { return link_.attachment(); }
+  // Where the current link leads to; empty without one.
   [[nodiscard]] const std::string& server_address() const { return link_.server_address(); }
 
   // -- for checks --

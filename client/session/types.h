@@ -56,6 +56,7 @@ struct SessionConfig {
   int64_t backoff_ms_min = 20;
   int64_t backoff_ms_max = 1'000;
   size_t pending_operations_max = 65'536;
+  bool has_standbys = false;  // its driver keeps them (standby_plan.h)
 };
 
 // What a machine counts as used up when it starts. Runs that are to cross the wrap of a number
@@ -145,6 +146,13 @@ struct HoldLost {
 struct Dial {
   LinkId link;
   std::string address;
+};
+
+// The node that a session is attached to.
+struct Attachment {
+  std::string address;
+  NodeId node;
+  ClusterId cluster_id;
 };
 
 struct SessionActions {

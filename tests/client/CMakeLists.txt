@@ -2,6 +2,7 @@ lockd_test(client_test LABEL unit
   SOURCES lock_mode_test.cc lock_tree_test.cc parts_test.cc net/record_wire_test.cc net/survey_test.cc net/watch_progress_test.cc session/session_harness.cc session/session_acquire_test.cc session/session_hostile_test.cc
           session/session_lease_test.cc session/session_link_test.cc session/session_marks_test.cc session/session_convert_test.cc session/session_ticket_test.cc session/session_reconnect_test.cc fence_gate_test.cc
           session/asked_test.cc session/members_test.cc session/session_values_test.cc session/troubles_test.cc
+          net/pacer_test.cc session/standby_plan_test.cc
   DEPS lockd_client lockd_session_fsm)
 
 # The handles over sockets, against a node that does what the test says.
@@ -62,5 +63,5 @@ endif()
 
 # The test kit for users, without sockets and real time.
 lockd_test(client_testing_test LABEL unit
-  SOURCES testing/cancellation_test.cc testing/fake_cluster_test.cc
+  SOURCES testing/cancellation_test.cc testing/fake_cluster_test.cc testing/standbys_test.cc
   DEPS lockd_testing)

@@ -177,6 +177,8 @@ void AddClientFlags(CLI::App& app, ClientOptions* options) {
             options->trace_id = text;
             return "";
           });
+  app.add_flag("--standby", options->standby_connections,
+               "a session stays connected to all endpoints, so that a failover needs no handshake");
   // Many type it so. A command can have a flag of that name itself.
   if (app.get_option_no_throw("--endpoint") == nullptr) {
     AddText(app, "--endpoint", "HOST:PORT", "", take)->join()->group("");

@@ -1,0 +1,146 @@
+// Sessions with standby connections, against the nodes of a FakeCluster.
+#include <gtest/gtest.h>
+
+#include <boost/asio/io_context.hpp>
+#include <boost/asio/post.hpp>
+#include <cstddef>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "client/client.h"
+#include "client/net/world.h"
+#include "client/testing/fake_cluster.h"
+
+namespace lockd {
+namespace {
+
+using namespace std::chrono_literals;
+
+// Stands between the clients and their world, and sees their connections.
+class WatchedWorld final : public client::World {
+ public:
+  struct Dialled {
+    std::weak_ptr<client::WireListener> listener;  // gone with the connection
+    client::Strand loop;
+  };
+
+  WatchedWorld() { Set(this); }
+  ~WatchedWorld() { Set(&inner_); }
+  WatchedWorld(const WatchedWorld&) = delete;
+  WatchedWorld& operator=(const WatchedWorld&) = delete;
+
+  [[nodiscard]] size_t dials() const { return dialled_.size(); }
+  // Oldest first.
+  [[nodiscard]] std::vector<Dialled> Open() const {
+    std::vector<Dialled> open = dialled_;
+    std::erase_if(open, [](const Dialled& one) { return one.listener.expired(); });
+    return open;
+  }
+  static void Break(const Dialled& one) {
+    boost::asio::post(one.loop, [to = one.listener.lock()] { to->OnWireClosed("broken"); });
+  }
+
+ private:
+  void Enter(boost::asio::io_context& context) override { inner_.Enter(context); }
+  void OnTimerSet(boost::asio::execution_context& context, LocalTime at) override {
+    inner_.OnTimerSet(context, at);
+  }
+  std::unique_ptr<client::Wire> Dial(const std::string& address, const client::Strand& loop,
+                                     std::weak_ptr<client::WireListener> listener) override {
+    dialled_.push_back({listener, loop});
+    return inner_.Dial(address, loop, std::move(listener));
+  }
+  void OnWait(const std::function<bool()>& is_over, LocalTime end) override {
+    inner_.OnWait(is_over, end);
+  }
+  uint64_t DrawSeed() override { return inner_.DrawSeed(); }
+
+  World& inner_ = *Get();
+  std::vector<Dialled> dialled_;
+};
+
+class StandbysTest : public ::testing::Test {
+ protected:
+  // A session that holds a lock.
+  void Open(bool has_standbys, const SessionOptions& session_options = {}) {
+    cluster_.Drive(context_);
+    ClientOptions options = cluster_.client_options();
+    options.standby_connections = has_standbys;
+    client_.emplace(context_, options);
+    client_->OpenSession(session_options,
+                         [this](absl::StatusOr<Session> opened) { session_ = std::move(opened); });
+    ASSERT_TRUE(cluster_.AdvanceUntil([this] { return session_.ok(); }, 10s));
+    held_ = Try("kept");
+    ASSERT_TRUE(held_.granted());
+    cluster_.Advance(1s);
+  }
+  AcquireResult Try(const std::string& name) {
+    std::optional<AcquireResult> result;
+    session_->Acquire(name, {.wait = kTry}, [&](AcquireResult done) { result = std::move(done); });
+    cluster_.AdvanceUntil([&] { return result.has_value(); });
+    return std::move(result).value_or(AcquireResult());
+  }
+
+  testing::FakeCluster cluster_{3};
+  boost::asio::io_context context_;
+  WatchedWorld world_;  // it has strands of the context
+  std::optional<Client> client_;
+  absl::StatusOr<Session> session_;
+  AcquireResult held_;
+};
+
+TEST_F(StandbysTest, AreOffByDefault) {
+  Open(ClientOptions().standby_connections);
+  EXPECT_EQ(world_.Open().size(), 1u);
+}
+
+TEST_F(StandbysTest, CarryTheSessionThroughFailoversWithoutADial) {
+  Open(true);
+  for (int round = 0; round < 4; ++round) {
+    ASSERT_EQ(world_.Open().size(), 3u);
+    const size_t dials = world_.dials();
+    cluster_.KillLeader();
+    EXPECT_TRUE(Try(std::to_string(round)).granted());
+    EXPECT_EQ(world_.dials(), dials);
+    cluster_.RestartNodes();
+    cluster_.Advance(15s);
+    EXPECT_EQ(world_.dials(), dials + 1);
+    EXPECT_TRUE(held_.lock.held());
+  }
+}
+
+TEST_F(StandbysTest, CostNoLockWhenOnlyTheConnectionBreaks) {
+  Open(true, {.grace = 3s});
+  WatchedWorld::Break(world_.Open().front());
+  const BootClock::time_point before = BootClock::now();
+  EXPECT_TRUE(Try("next").granted());
+  EXPECT_LE(BootClock::now() - before, 400ms);
+  cluster_.Advance(15s);
+  EXPECT_TRUE(held_.lock.held());
+  EXPECT_EQ(world_.Open().size(), 3u);
+}
+
+TEST_F(StandbysTest, AreDialledAgainAfterAPause) {
+  Open(true);
+  WatchedWorld::Break(world_.Open().back());
+  cluster_.Advance(4s);
+  EXPECT_EQ(world_.Open().size(), 2u);
+  cluster_.Advance(7s);
+  EXPECT_EQ(world_.Open().size(), 3u);
+}
+
+TEST_F(StandbysTest, EndWithTheSessionAlthoughItsHandlesLive) {
+  Open(true);
+  cluster_.EndSession(session_->id());
+  cluster_.Advance(1ms);
+  EXPECT_TRUE(world_.Open().empty());
+  context_.restart();
+  context_.poll();
+  EXPECT_TRUE(context_.stopped());  // for want of work
+}
+
+}  // namespace
+}  // namespace lockd
