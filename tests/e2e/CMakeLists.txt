@@ -1,4 +1,5 @@
 lockd_program(e2e_holder SOURCES holder_main.cc DEPS lockd_client)
+lockd_program(e2e_crowd SOURCES crowd_main.cc DEPS lockd_client)
 
 lockd_library(lockd_e2e SOURCES cluster.cc load.cc raw_connection.cc DEPS lockd_client lockd_test_process GTest::gtest)
 
@@ -61,7 +62,7 @@ lockd_test(secure_cluster_test LABEL e2e TIMEOUT 300
   SOURCES secure_cluster_test.cc
   DEPS lockd_e2e
   SLOW "SecureMove.*:SecureCrowd.*")
-add_dependencies(secure_cluster_test lockd lockctl)
+add_dependencies(secure_cluster_test lockd lockctl e2e_crowd)
 lockd_python_test(policy e2e)
 lockd_python_test(audit e2e)
 lockd_python_test(strangers e2e)

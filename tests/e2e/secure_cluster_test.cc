@@ -2,14 +2,20 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <netinet/in.h>
 #include <sys/resource.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+#include <unistd.h>
 #include <algorithm>
-#include <atomic>
+#include <boost/asio/io_context.hpp>
 #include <csignal>
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
 #include <iostream>
+#include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -17,7 +23,9 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "absl/strings/strip.h"
 #include "client/blocking_client.h"
+#include "client/client.h"
 #include "tests/e2e/cluster.h"
 #include "tests/e2e/load.h"
 
@@ -170,73 +178,172 @@ TEST(SecureCluster, ChangedCertificatesAreTakenOverAndWrongOnesAreNot) {
   EXPECT_TRUE(held.lock.held());
 }
 
-// Each session has a connection of its own. LOCKD_CROWD=500 measures more than CI does.
-TEST(SecureCrowd, ComesBackAfterAFailoverAndNobodyLosesALock) {
-  size_t count = 100;
-  if (const char* const asked = std::getenv("LOCKD_CROWD")) {
-    ASSERT_TRUE(absl::SimpleAtoi(asked, &count));
-  }
-  rlimit descriptors{};
-  getrlimit(RLIMIT_NOFILE, &descriptors);
-  descriptors.rlim_cur = descriptors.rlim_max;
-  setrlimit(RLIMIT_NOFILE, &descriptors);
-  const Files files;
-  // LOCKD_CROWD_PLAIN=1 shows what all this takes without any handshake.
-  const bool has_tls = std::getenv("LOCKD_CROWD_PLAIN") == nullptr;
-  Cluster cluster(3, has_tls ? files.NodeFlags() : std::vector<std::string>());
-  cluster.set_more_flags({"--client-connections-max", absl::StrCat(count * 3 / 2)});
-  if (has_tls) cluster.set_client_tls(files.Client());
-  cluster.StartAllAlike();
-  std::atomic<size_t> answered = 0;
-  std::atomic<size_t> served = 0;
-  BlockingClient client(cluster.client_options());
-  std::vector<std::pair<BlockingSession, DistributedLock>> crowd;
-  for (size_t i = 0; i < count; ++i) {
-    auto session = client.OpenSession({.ttl = 30s, .operation_timeout = kPatience});
-    ASSERT_TRUE(session.ok()) << session.status();
-    crowd.emplace_back(*std::move(session), DistributedLock());
-  }
-  for (size_t i = 0; i < count; ++i) crowd[i].second = crowd[i].first.Acquire(absl::StrCat(i)).lock;
+// Sessions that each have a connection and a lock, when the leader is killed. LOCKD_CROWD=10000
+// measures more of them, and LOCKD_CROWD_PLAIN=1 shows what it takes without TLS.
+class SecureCrowd : public ::testing::Test {
+ protected:
+  using Metrics = std::map<std::string, uint64_t>;
+  // With standbys a session takes three file descriptors.
+  static constexpr size_t kPerProcessMax = 5'000;
 
-  const size_t leader = cluster.WaitForLeader();
-  const auto resumptions_elsewhere = [&] {
-    uint64_t sum = 0;
-    for (const size_t node : {(leader + 1) % 3, (leader + 2) % 3}) {
-      const auto status = client.GetStatus(cluster.endpoint(node), {.timeout = kPatience});
-      for (const auto& metric : status.value().metrics) {
-        if (metric.name == "tls_resumptions") sum += metric.value;
-      }
+  void Gather(bool has_standbys) {
+    if (asked_ != nullptr) {
+      ASSERT_TRUE(absl::SimpleAtoi(asked_, &count_));
+    }
+    rlimit descriptors{};
+    getrlimit(RLIMIT_NOFILE, &descriptors);
+    descriptors.rlim_cur = descriptors.rlim_max;
+    setrlimit(RLIMIT_NOFILE, &descriptors);
+    cluster_.set_more_flags({"--client-connections-max", absl::StrCat(count_ * 3 / 2)});
+    testing::ProcessOptions options{.has_input = true};
+    if (has_tls_) {
+      cluster_.set_client_tls(files_.Client());
+      options.environment = {"LOCKD_AUTHORITY=" + files_.Client().authority,
+                             "LOCKD_CERTIFICATE=" + files_.Client().certificate,
+                             "LOCKD_KEY=" + files_.Client().key};
+    }
+    cluster_.StartAllAlike();
+    client_.emplace(cluster_.client_options());
+    for (size_t first = 0; first < count_; first += kPerProcessMax) {
+      crowd_.push_back(Process::Start("e2e_crowd",
+                                      {cluster_.endpoints(), absl::StrCat(first, "/"),
+                                       absl::StrCat(std::min(kPerProcessMax, count_ - first)),
+                                       has_standbys ? "standby" : "alone"},
+                                      options));
+    }
+    for (Process& process : crowd_) ASSERT_NE(process.AwaitOutput("opened", 15min), "");
+    for (size_t node = 0; has_standbys && node < cluster_.size(); ++node) {
+      ASSERT_TRUE(Eventually([&] { return MetricsOf(node)["client_connections"] >= count_; }));
+    }
+    AskAll("lock", "locked");
+    leader_ = cluster_.WaitForLeader();
+  }
+
+  // The sum of the numbers in the answers.
+  size_t AskAll(const std::string& command, const std::string& answer) {
+    for (const Process& process : crowd_) process.WriteLine(command);
+    size_t sum = 0;
+    for (Process& process : crowd_) {
+      size_t number = 0;
+      const std::string line = process.AwaitOutput(answer, 5min);
+      if (absl::SimpleAtoi(absl::StripPrefix(line, answer), &number)) sum += number;
     }
     return sum;
-  };
-  const uint64_t resumed_before = resumptions_elsewhere();
-  const auto since = Clock::now();
-  cluster.Kill(leader);
-  for (const auto& [session, lock] : crowd) {
-    session.async().Acquire("0", {.wait = kTry}, [&](const AcquireResult& result) {
-      if (result.status == AcquireStatus::kBusy) ++served;
-      ++answered;
-    });
   }
-  EXPECT_TRUE(Eventually([&] { return answered == count; }));
-  std::cout << "[ measured ] " << served << " clients were served again after "
-            << std::chrono::duration_cast<milliseconds>(Clock::now() - since).count() << " ms\n";
-  EXPECT_EQ(served, count);
-  EXPECT_TRUE(
-      std::all_of(crowd.begin(), crowd.end(), [](const auto& one) { return one.second.held(); }));
-  // Tickets are valid on every node. A node refreshes its numbers five times a second.
-  EXPECT_TRUE(!has_tls ||
-              Eventually([&] { return resumptions_elsewhere() - resumed_before >= count; }));
-  for (const size_t node : {(leader + 1) % 3, (leader + 2) % 3}) {
-    const auto status = client.GetStatus(cluster.endpoint(node), {.timeout = kPatience});
-    ASSERT_TRUE(status.ok()) << status.status();
-    std::cout << "[ measured ] " << status->role << " of term " << status->term;
-    for (const auto& metric : status->metrics) {
-      if (absl::StartsWith(metric.name, "tls_"))
-        std::cout << ", " << metric.name << " " << metric.value;
+
+  void FailOver() {
+    const auto since = Clock::now();
+    cluster_.Kill(leader_);
+    const size_t served = AskAll("ask", "served");
+    std::cout << "[ measured ] " << served << " clients were served again after "
+              << std::chrono::duration_cast<milliseconds>(Clock::now() - since).count() << " ms\n";
+    EXPECT_EQ(served, count_);
+    EXPECT_EQ(AskAll("look", "held"), count_);
+  }
+
+  Metrics MetricsOf(size_t node) {
+    ++status_calls_;
+    const auto status = client_->GetStatus(cluster_.endpoint(node), {.timeout = kPatience});
+    if (!status.ok()) return {};
+    Metrics metrics{{"term", status->term}};
+    for (const auto& metric : status->metrics) metrics[metric.name] = metric.value;
+    return metrics;
+  }
+
+  // Of the nodes that are not killed. A node refreshes its numbers five times a second: these are
+  // from after the call.
+  uint64_t SumOfSurvivors(const std::string& name) {
+    uint64_t sum = 0;
+    for (const size_t node : {(leader_ + 1) % 3, (leader_ + 2) % 3}) {
+      const uint64_t cpu_us = MetricsOf(node)["process_cpu_us"];
+      Metrics metrics;
+      EXPECT_TRUE(Eventually([&] {
+        metrics = MetricsOf(node);
+        return metrics["process_cpu_us"] > cpu_us;
+      }));
+      std::cout << "[ measured ] node " << node + 1;
+      for (const char* shown :
+           {"term", "tls_handshakes", "tls_resumptions", "longest_turn_cpu_us", "rss_bytes"}) {
+        std::cout << ", " << shown << " " << metrics[shown];
+      }
+      std::cout << '\n';
+      sum += metrics[name];
     }
-    std::cout << '\n';
+    return sum;
   }
+
+  const char* const asked_ = std::getenv("LOCKD_CROWD");
+  const bool has_tls_ = std::getenv("LOCKD_CROWD_PLAIN") == nullptr;
+  size_t count_ = 100;
+  const Files files_;
+  Cluster cluster_{3, has_tls_ ? files_.NodeFlags() : std::vector<std::string>()};
+  std::optional<BlockingClient> client_;
+  std::vector<Process> crowd_;
+  size_t leader_ = 0;
+  size_t status_calls_ = 0;
+};
+
+TEST_F(SecureCrowd, ComesBackAfterAFailoverAndNobodyLosesALock) {
+  ASSERT_NO_FATAL_FAILURE(Gather(/*has_standbys=*/false));
+  const uint64_t before = SumOfSurvivors("tls_resumptions");
+  FailOver();
+  // Tickets are valid on every node.
+  EXPECT_GE(SumOfSurvivors("tls_resumptions") - before, has_tls_ ? count_ : 0);
+}
+
+TEST_F(SecureCrowd, WithStandbysComesBackWithoutHandshakes) {
+  ASSERT_NO_FATAL_FAILURE(Gather(/*has_standbys=*/true));
+  const uint64_t before = SumOfSurvivors("tls_handshakes");
+  status_calls_ = 0;  // each is a handshake, too
+  FailOver();
+  const uint64_t handshakes = SumOfSurvivors("tls_handshakes") - before;
+  // In a crowd that is too large for the machine, sessions give up and dial.
+  if (asked_ == nullptr) {
+    EXPECT_LE(handshakes, status_calls_ + count_ / 10);
+  }
+}
+
+// How many sockets of this process are connected to a node.
+size_t ConnectionsTo(const Cluster& cluster) {
+  size_t count = 0;
+  for (int file = 0; file < 1'024; ++file) {
+    sockaddr_in peer{};
+    socklen_t size = sizeof(peer);
+    if (getpeername(file, reinterpret_cast<sockaddr*>(&peer), &size) != 0) continue;
+    for (size_t node = 0; node < cluster.size(); ++node) {
+      if (ntohs(peer.sin_port) == cluster.client_port(node)) ++count;
+    }
+  }
+  return count;
+}
+
+TEST(SecureCluster, StandbysAreNotForAForkedChildAndEndWithTheSession) {
+  const Files files;
+  Cluster cluster(3, files.NodeFlags());
+  cluster.set_client_tls(files.Client());
+  cluster.StartAllAlike();
+  ClientOptions options = cluster.client_options();
+  options.standby_connections = true;
+  boost::asio::io_context context;
+  Client client(context, options);
+  absl::StatusOr<Session> session;
+  client.OpenSession({.operation_timeout = kPatience},
+                     [&session](absl::StatusOr<Session> opened) { session = std::move(opened); });
+  ASSERT_TRUE(Eventually([&] {
+    context.poll();
+    return session.ok() && ConnectionsTo(cluster) == 3;
+  }));
+
+  const pid_t child = fork();
+  if (child == 0) _exit(static_cast<int>(ConnectionsTo(cluster)));
+  int status = -1;
+  EXPECT_EQ(waitpid(child, &status, 0), child);
+  EXPECT_EQ(status, 0);
+
+  session->Close([](const absl::Status&) {});
+  context.run_for(kPatience);
+  EXPECT_TRUE(context.stopped());  // for want of work
+  EXPECT_EQ(ConnectionsTo(cluster), 0u);
 }
 
 // Plain to TLS and back, one node after the other:

@@ -204,7 +204,7 @@ bool Process::Poll(Clock::time_point until) {
       ReadAll();
     }
   }
-  return ready > 0;
+  return ready > 0 || Clock::now() < until;  // one poll waits for a minute at most
 }
 
 void Process::ReadAll() {
