@@ -380,7 +380,13 @@ bool Node::Impl::HasTimeToApply(const raft::Entry& next) const {
 
 void Node::Impl::Apply(const raft::Entry& entry) {
   const absl::string_view payload = StatePayload(entry);
-  state::ApplyResult result = context.database->Apply(entry.time, payload);
+  std::vector<Waiter> superseded;
+  std::optional<PendingRequests::Proposed> taken =
+      pending_.Take(entry.term, entry.index, &superseded);
+  if (taken) context.latencies.Record(Latency::kCommit, now_ - taken->at);
+  PendingRequests::Proposed own = std::move(taken).value_or(PendingRequests::Proposed{});
+  state::ApplyResult result = context.database->Apply(entry.time, payload, own.commands);
+  group_commit_.GiveBack(std::move(own.commands));
   applied_bytes_ += result.cleaned_up * kCleanUpBytes;
   const bool changes_members = entry.kind == raft::EntryKind::kConfiguration && !payload.empty();
   LOCKD_CHECK(!changes_members || result.results.front().refusal == state::Refusal::kNone,
@@ -392,13 +398,8 @@ void Node::Impl::Apply(const raft::Entry& entry) {
   }
   raft().Applied(entry.index);
   taker_.OnApplied(entry.size_bytes());
-  if (const std::optional<LocalTime> since = pending_.ProposedAt(entry.term, entry.index)) {
-    context.latencies.Record(Latency::kCommit, now_ - *since);
-  }
-  std::vector<Waiter> superseded;
-  const std::vector<Waiter> waiters = pending_.Take(entry.term, entry.index, &superseded);
   answers_.FailAll(superseded);
-  answers_.OnApplied(waiters, result);
+  answers_.OnApplied(own.waiters, result);
   // Also what the last leader has proposed, and this one commits.
   if (leads() && entry.index > told_through_) {
     NoteOperators(payload, result, *context.database, &context.outbox);

@@ -15,29 +15,22 @@ void MoveAll(std::vector<Waiter> from, std::vector<Waiter>* to) {
 
 }  // namespace
 
-void PendingRequests::Add(raft::Term term, raft::Index index, std::vector<Waiter> waiters,
-                          LocalTime now) {
-  LOCKD_CHECK(proposed_.empty() || proposed_.back().index < index, "entry ", index, " after ",
-              proposed_.back().index);
-  proposed_.push_back({term, index, std::move(waiters), now});
+void PendingRequests::Add(Proposed proposed) {
+  LOCKD_CHECK(proposed_.empty() || proposed_.back().index < proposed.index, "entry ",
+              proposed.index, " after ", proposed_.back().index);
+  proposed_.push_back(std::move(proposed));
 }
 
-std::vector<Waiter> PendingRequests::Take(raft::Term term, raft::Index index,
-                                          std::vector<Waiter>* superseded) {
+std::optional<PendingRequests::Proposed> PendingRequests::Take(raft::Term term, raft::Index index,
+                                                               std::vector<Waiter>* superseded) {
   while (!proposed_.empty() && proposed_.front().index <= index) {
     Proposed front = std::move(proposed_.front());
     proposed_.pop_front();
     // Log matching (thesis 3.5): same index and term, same entry.
-    if (front.index == index && front.term == term) return std::move(front.waiters);
+    if (front.index == index && front.term == term) return front;
     MoveAll(std::move(front.waiters), superseded);
   }
-  return {};
-}
-
-std::optional<LocalTime> PendingRequests::ProposedAt(raft::Term term, raft::Index index) const {
-  const bool is_next =
-      !proposed_.empty() && proposed_.front().index == index && proposed_.front().term == term;
-  return is_next ? std::optional(proposed_.front().at) : std::nullopt;
+  return std::nullopt;
 }
 
 std::vector<Waiter> PendingRequests::TakeAll() {

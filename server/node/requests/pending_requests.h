@@ -21,6 +21,7 @@
 #include "protocol/base/time.h"
 #include "protocol/opcode.h"
 #include "server/node/types.h"
+#include "server/state/command.h"
 
 namespace lockd::node {
 
@@ -52,24 +53,22 @@ using Waiter = std::variant<Nobody, RequestRef, KeepAliveRefs>;
 
 class PendingRequests {
  public:
-  // `waiters`: one for each command of the entry, by ordinal.
-  void Add(raft::Term term, raft::Index index, std::vector<Waiter> waiters, LocalTime now);
-
-  // The entry at `index` is applied. Returns the waiters of its commands (none when this node did
-  // not propose it), and adds those whose entry it superseded to `superseded`.
-  [[nodiscard]] std::vector<Waiter> Take(raft::Term term, raft::Index index,
-                                         std::vector<Waiter>* superseded);
-  // Nullopt: by another node, or its waiters were taken.
-  [[nodiscard]] std::optional<LocalTime> ProposedAt(raft::Term term, raft::Index index) const;
-  [[nodiscard]] std::vector<Waiter> TakeAll();
-
- private:
   struct Proposed {
     raft::Term term;
     raft::Index index;
-    std::vector<Waiter> waiters;
-    LocalTime at;
+    std::vector<Waiter> waiters;  // one for each command of the entry, by ordinal
+    state::KnownCommands commands{};
+    LocalTime at{};
   };
+  void Add(Proposed proposed);
+
+  // The entry at `index` is to be applied. Nullopt: this node did not propose it, or has given up
+  // its waiters. Adds those whose entry it superseded to `superseded`.
+  [[nodiscard]] std::optional<Proposed> Take(raft::Term term, raft::Index index,
+                                             std::vector<Waiter>* superseded);
+  [[nodiscard]] std::vector<Waiter> TakeAll();
+
+ private:
   std::deque<Proposed> proposed_;  // ascending by index
 };
 
