@@ -42,7 +42,8 @@ std::string Shown(absl::string_view text) {
 }
 
 void Log(spdlog::level::level_enum level, absl::string_view text, const LogFields& fields) {
-  spdlog::log(level, "{}{}", Shown(text), g_json ? JsonMembers(fields) : "");
+  const std::string line = Shown(text) + (g_json ? JsonMembers(fields) : "");
+  spdlog::default_logger_raw()->log(level, spdlog::string_view_t(line));
 }
 
 }  // namespace

@@ -3,6 +3,9 @@ if(NOT user_id EQUAL 0)
   message(STATUS "not root: no tests with network namespaces")
 endif()
 
+set(LOCKD_PRODUCT_BATCH_FILES ${LOCKD_BATCH_FILES})
+set(LOCKD_BATCH_FILES 24)  # files of tests are long
+
 add_subdirectory(support)
 add_subdirectory(protocol)
 add_subdirectory(consensus/raft)

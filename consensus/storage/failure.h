@@ -1,4 +1,4 @@
-// Why storage cannot go on, as a kind that `main` turns into the exit status, carried inside an
+// Why storage cannot go on, as a kind that lockd turns into the exit status, carried inside an
 // absl::Status so that callers in between pass it on unseen.
 //
 // Threading: pure value.

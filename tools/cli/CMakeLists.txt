@@ -2,3 +2,4 @@
 lockd_library(lockd_cli
   SOURCES cluster_health.cc cluster_status.cc help.cc mistakes.cc options.cc terminal.cc
   DEPS lockd_client lockd_output lockd_view CLI11::CLI11)
+lockd_seldom_run(lockd_cli)

@@ -118,8 +118,10 @@ std::string Script(absl::string_view frame, const CLI::App& app) {
 
 }  // namespace
 
-void UseShortHelp(CLI::App& app) {
-  app.formatter(std::make_shared<ShortHelp>());
+std::unique_ptr<CLI::App> NewProgram(const std::string& name, const std::string& about) {
+  auto app = std::make_unique<CLI::App>(about, name);
+  app->formatter(std::make_shared<ShortHelp>());
+  return app;
 }
 
 std::string Wrap(absl::string_view text, size_t columns) {

@@ -7,6 +7,7 @@
 #define LOCKD_TOOLS_CLI_HELP_H_
 
 #include <cstddef>
+#include <memory>
 #include <string>
 
 #include "absl/strings/string_view.h"
@@ -17,9 +18,9 @@ class App;
 
 namespace lockd::cli {
 
-// For a program, before it gets its commands. Its own help names them in its text; each explains
-// itself.
-void UseShortHelp(CLI::App& app);
+// The command line of a program. Its help names its commands in `about`; each explains itself.
+[[nodiscard]] std::unique_ptr<CLI::App> NewProgram(const std::string& name,
+                                                   const std::string& about);
 
 [[nodiscard]] std::string Wrap(absl::string_view text, size_t columns);
 

@@ -20,11 +20,12 @@ option(LOCKD_FUZZ "Build the fuzz targets (clang only)" OFF)
 set(LOCKD_SANITIZE "" CACHE STRING "Sanitizers of the whole build: address;undefined or thread")
 
 # Checkouts in different folders share the compiler cache: paths below the checkout are made relative
-# before hashing, and the binaries say `consensus/raft/raft.cc`, wherever they were built.
+# before hashing, and the binaries say `consensus/raft/raft.cc`, wherever they were built. Its depend mode
+# saves a run of the preprocessor for each file that it does not know.
 find_program(CCACHE_PROGRAM ccache)
 if(CCACHE_PROGRAM AND PROJECT_IS_TOP_LEVEL)
   set(CMAKE_CXX_COMPILER_LAUNCHER ${CMAKE_COMMAND} -E env
-    CCACHE_BASEDIR=${PROJECT_SOURCE_DIR} CCACHE_NOHASHDIR=true ${CCACHE_PROGRAM})
+    CCACHE_BASEDIR=${PROJECT_SOURCE_DIR} CCACHE_NOHASHDIR=true CCACHE_DEPEND=true ${CCACHE_PROGRAM})
 endif()
 
 # What a program of another project links must be known there too.
@@ -92,19 +93,20 @@ if(LLD_PROGRAM AND CMAKE_CXX_COMPILER_ID MATCHES "Clang")
 endif()
 
 # lockd_batch(RESULT NAME a.cc ...): sets RESULT to what a target NAME compiles instead of these sources: with
-# LOCKD_BATCHES files that include up to 24 of them each. Most of a compilation goes into headers and templates,
-# which files of one folder have in common. Hence names outside any header are unique within a library, and a file
-# can forget an include that one before it in its batch has: the preset `dev` compiles each by itself.
+# LOCKD_BATCHES files that include up to LOCKD_BATCH_FILES of them each. Most of a compilation goes into headers and
+# templates, which files of one folder have in common. Hence names outside any header are unique within a library, and a
+# file can forget an include that one before it in its batch has: the preset `dev` compiles each by itself.
 #
 # This is what UNITY_BUILD does, but for the absolute paths that CMake 3.25 writes: with these every checkout
 # has the same batches, and the compiler cache knows them.
+set(LOCKD_BATCH_FILES 80)
 function(lockd_batch result name)
   list(LENGTH ARGN left)
   if(NOT LOCKD_BATCHES OR left EQUAL 1)
     set(${result} ${ARGN} PARENT_SCOPE)
     return()
   endif()
-  math(EXPR batches "(${left} + 23) / 24")
+  math(EXPR batches "(${left} + ${LOCKD_BATCH_FILES} - 1) / ${LOCKD_BATCH_FILES}")
   set(files)
   set(number 0)
   while(left GREATER 0)
@@ -142,6 +144,13 @@ function(lockd_library name)
   list(TRANSFORM arg_SOURCES PREPEND ${CMAKE_CURRENT_SOURCE_DIR}/)
   set_property(TARGET ${name} PROPERTY LOCKD_SOURCES ${arg_SOURCES})
   target_link_libraries(${name} PRIVATE lockd_options PUBLIC ${arg_DEPS} PRIVATE lockd_warnings)
+endfunction()
+
+# lockd_seldom_run(LIBRARY ...): no lock passes through these. Optimised for size, they compile faster.
+function(lockd_seldom_run)
+  foreach(library IN LISTS ARGN)
+    target_compile_options(${library} PRIVATE $<$<CONFIG:Release>:-Os>)
+  endforeach()
 endfunction()
 
 # lockd_program(NAME SOURCES ... DEPS ...): lands in build/<preset>/bin.

@@ -1,6 +1,7 @@
 #include "tools/lockbench/command_line.h"
 
 #include <CLI/CLI.hpp>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -137,8 +138,8 @@ void AddMeasurementFlags(CLI::App& app, Arguments& arguments) {
 
 ParsedCommandLine ParseCommandLine(int argc, const char* const* argv) {
   Arguments arguments;
-  CLI::App app(kAbout, "lockbench");
-  cli::UseShortHelp(app);
+  const std::unique_ptr<CLI::App> parser = cli::NewProgram("lockbench", kAbout);
+  CLI::App& app = *parser;
   app.footer(kStatuses);
   cli::AddClientFlags(app, &arguments.client);
   AddWorkloadFlags(app, arguments);

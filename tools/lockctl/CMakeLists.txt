@@ -12,5 +12,6 @@ lockd_library(lockd_lockctl
     watch/event_stream.cc watch/event_view.cc watch/leader_changes.cc watch/watch_command.cc
   DEPS lockd_cli lockd_policy_file lockd_snapshot_file absl::time nlohmann_json::nlohmann_json)
 target_compile_definitions(lockd_lockctl PRIVATE LOCKD_VERSION="${PROJECT_VERSION}")
+lockd_seldom_run(lockd_lockctl)
 
 lockd_program(lockctl SOURCES main.cc DEPS lockd_lockctl)

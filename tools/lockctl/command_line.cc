@@ -2,6 +2,7 @@
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -153,8 +154,8 @@ std::string WithSeparator(const CLI::App& command, const char* const* argv,
 ParsedCommandLine ParseCommandLine(int argc, const char* const* argv) {
   Arguments arguments;
   std::vector<std::unique_ptr<Command>> commands = MakeCommands();
-  CLI::App app(kAbout, "lockctl");
-  cli::UseShortHelp(app);
+  const std::unique_ptr<CLI::App> parser = cli::NewProgram("lockctl", kAbout);
+  CLI::App& app = *parser;
   app.footer(kStatuses);         // of each command, too, that sets no other
   app.require_subcommand(0, 1);  // none is asked about below, so that a word that is none is named
   AddCommonFlags(app, &arguments);

@@ -1,0 +1,144 @@
+#include "server/program.h"
+
+#include <sys/resource.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <boost/asio/io_context.hpp>
+#include <boost/asio/signal_set.hpp>
+#include <csignal>
+#include <functional>
+#include <iostream>
+
+#include "absl/status/statusor.h"
+#include "absl/strings/str_cat.h"
+#include "consensus/storage/failure.h"
+#include "consensus/storage/posix_file_system.h"
+#include "protocol/base/check.h"
+#include "protocol/base/exit_status.h"
+#include "protocol/base/output.h"
+#include "server/certificates.h"
+#include "server/config.h"
+#include "server/draw_id.h"
+#include "server/log.h"
+#include "server/reload.h"
+#include "server/restore.h"
+#include "server/salvage.h"
+#include "server/server.h"
+
+namespace lockd {
+namespace {
+
+[[noreturn]] void Leave(const Exit& exit) {
+  if (exit.status == kExitOk) {
+    LogInfo(exit.message);
+  } else {
+    LogError(absl::StrCat("lockd: ", exit.message));
+  }
+  FlushLog();
+  // Other threads may be in the middle of anything: no destructors.
+  _exit(exit.status);
+}
+
+void LeaveOnBrokenInvariant(absl::string_view message) {
+  Leave({kExitBrokenInvariant, std::string(message)});
+}
+
+// What is not to run a node: the exit status, after the report.
+int DoTask(const ParsedCommandLine& command_line) {
+  umask(S_IRWXG | S_IRWXO);  // a backup has the secrets of sessions
+  storage::PosixFileSystem file_system;
+  const absl::StatusOr<std::string> report =
+      command_line.restore_file
+          ? Restore(&file_system, command_line.config, *command_line.restore_file,
+                    Incarnation(DrawId()))
+          : Salvage(&file_system, command_line.salvage_directory, *command_line.salvage_file,
+                    command_line.replaces_salvage_file ? BackupFile::Existing::kReplaced
+                                                       : BackupFile::Existing::kRefused);
+  if (!report.ok()) {
+    Leave({storage::ExitStatusOf(report.status()), std::string(report.status().message())});
+  }
+  std::cout << *report;
+  return 0;
+}
+
+int MakeCertificates(const CertificatesOptions& options) {
+  const absl::StatusOr<std::string> report = WriteCertificates(options);
+  if (!report.ok()) {
+    std::cerr << "lockd: " << report.status().message() << '\n';
+    return absl::IsInvalidArgument(report.status()) ? kExitUsage : kExitUnusableDirectory;
+  }
+  std::cout << *report;
+  return kExitOk;
+}
+
+// As many descriptors as the system allows: each client connection is one.
+void RaiseDescriptorLimit() {
+  rlimit limit{};
+  if (getrlimit(RLIMIT_NOFILE, &limit) != 0) return;
+  limit.rlim_cur = limit.rlim_max;
+  setrlimit(RLIMIT_NOFILE, &limit);
+}
+
+// `systemctl reload`, logrotate and a terminal that closes send SIGHUP. None of them wants the node
+// to end.
+void OnHangUps(boost::asio::signal_set& hang_ups, const std::function<void()>& reload) {
+  hang_ups.async_wait([&hang_ups, reload](const boost::system::error_code& error, int) {
+    if (error) return;
+    reload();
+    OnHangUps(hang_ups, reload);
+  });
+}
+
+}  // namespace
+
+int RunProgram(int argc, char** argv) {
+  const ParsedCommandLine command_line = ParseCommandLine(argc, argv);
+  if (!command_line.run) {
+    for (const std::string& warning : command_line.warnings) {
+      std::cerr << "lockd: warning: " << warning << '\n';
+    }
+    (command_line.exit_status == 0 ? std::cout : std::cerr) << command_line.text << '\n';
+    return Finish("lockd", command_line.exit_status);
+  }
+  if (command_line.certificates) {
+    return Finish("lockd", MakeCertificates(*command_line.certificates));
+  }
+  StartLog(command_line.config.log_json, command_line.config.log_level,
+           command_line.config.node_id);
+  SetCheckFailureHandler(LeaveOnBrokenInvariant);
+  std::signal(SIGPIPE, SIG_IGN);
+  // Above the limit of the size of files, a write fails and says so instead of ending the process.
+  std::signal(SIGXFSZ, SIG_IGN);
+  // Until the loop below listens for it.
+  std::signal(SIGHUP, SIG_IGN);
+  RaiseDescriptorLimit();
+  for (const std::string& warning : command_line.warnings) LogWarning(warning);
+  if (command_line.restore_file || command_line.salvage_file) {
+    const int exit_status = Finish("lockd", DoTask(command_line));
+    FlushLog();
+    return exit_status;
+  }
+
+  boost::asio::io_context io(2);  // the loop's thread and its stand-in
+  // From the beginning: one that comes while the log is read stops the node right after.
+  boost::asio::signal_set signals(io, SIGINT, SIGTERM);
+  boost::asio::signal_set hang_ups(io, SIGHUP);
+  Server server(&io, command_line.config, Leave);
+  OnHangUps(hang_ups, [&] {
+    Reload(command_line.settings, ParseCommandLine(argc, argv));
+    server.OpenFilesAgain();
+  });
+  if (const std::optional<Exit> exit = server.Start()) Leave(*exit);
+
+  signals.async_wait([&](boost::system::error_code, int signal) {
+    LogInfo(absl::StrCat("stopping on signal ", signal));
+    server.Stop([&] { io.stop(); });
+  });
+  io.run();
+  LogInfo("stopped");
+  FlushLog();
+  return 0;
+}
+
+}  // namespace lockd
