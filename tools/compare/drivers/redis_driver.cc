@@ -1,9 +1,11 @@
 // Redis, by the usual recipe: SET NX PX takes a lock, and a script deletes it if the caller still
 // owns it. Waiters subscribe to a channel and all try again at each release, as Redisson's do; so
-// there is no order among them. A session is a key whose expiry a script renews.
+// there is no order among them. The last holder sits out one release: else it can win each time,
+// and the lock is never handed over. A session is a key whose expiry a script renews.
 #include <deque>
 #include <initializer_list>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -43,11 +45,13 @@ class RedisDriver final : public BareDriver {
 
   void Wait(uint32_t client, const std::string& key) override {
     if (awaited_key_.empty()) Subscribe(key);
-    callers_[client].state = State::kTrying;
-    Try(client, key);
+    const bool sits_out = client == last_holder_;
+    callers_[client].state = sits_out ? State::kListening : State::kTrying;
+    if (!sits_out) Try(client, key);
   }
 
   void Release(uint32_t client, const std::string& key) override {
+    last_holder_ = client;
     const Script script = awaited_key_.empty() ? kDeleteScript : kDeleteAndTellScript;
     Call(client, {"EVALSHA", script_ids_[script], "1", key, callers_[client].owner});
   }
@@ -127,6 +131,7 @@ class RedisDriver final : public BareDriver {
   std::vector<Caller> callers_{options().clients};
   std::vector<std::deque<uint32_t>> unanswered_{options().connections};  // clients, in order
   std::string awaited_key_;
+  std::optional<uint32_t> last_holder_;
 };
 
 }  // namespace
