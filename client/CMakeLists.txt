@@ -1,9 +1,6 @@
-# What reads return, from the wire.
-lockd_library(lockd_records SOURCES lock_mode.cc outcomes.cc net/record_wire.cc session/from_wire.cc DEPS lockd_protocol)
-
 # What decides: runs in the simulator as it ships, hence no Asio.
 lockd_library(lockd_session_fsm
-  SOURCES session/asked.cc session/session_fsm.cc session/context.cc session/request_encoder.cc
+  SOURCES outcomes.cc session/asked.cc session/session_fsm.cc session/context.cc session/request_encoder.cc
           session/link.cc session/link_replies.cc session/patience.cc session/leader_finder.cc session/troubles.cc
           session/lease.cc session/operations.cc session/operation_requests.cc session/operation_replies.cc session/operation_marks.cc session/operation_conversions.cc session/operation_tickets.cc session/ticket.cc
           session/request_window.cc session/standby_plan.cc
@@ -47,9 +44,5 @@ if(LOCKD_SANITIZE)
 endif()
 
 if(LOCKD_BUILD_PROGRAMS)
-  # What reads return, as JSON: for lockctl, and for lockd's HTTP port.
-  lockd_library(lockd_view
-    SOURCES view/event_json.cc view/in_the_way.cc view/lock_json.cc view/node_json.cc
-    DEPS lockd_records nlohmann_json::nlohmann_json)
   add_subdirectory(examples)
 endif()

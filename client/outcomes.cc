@@ -88,24 +88,6 @@ absl::string_view ToString(ConvertStatus status) {
   return "?";
 }
 
-absl::string_view ToString(HoldEnd end) {
-  switch (end) {
-    case HoldEnd::kReleased:
-      return "released";
-    case HoldEnd::kExpired:
-      return "expired";
-    case HoldEnd::kDisconnected:
-      return "disconnected";
-    case HoldEnd::kRevoked:
-      return "revoked";
-    case HoldEnd::kMaxHold:
-      return "max_hold";
-    case HoldEnd::kUnknown:
-      return "unknown";
-  }
-  return "?";
-}
-
 absl::string_view ToString(SessionState state) {
   switch (state) {
     case SessionState::kOpening:

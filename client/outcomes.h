@@ -11,6 +11,8 @@
 
 #include "absl/strings/string_view.h"
 
+#include <lockd/base/hold_end.h>
+
 namespace lockd {
 
 enum class AcquireStatus : uint8_t {
@@ -61,17 +63,6 @@ enum class ConvertStatus : uint8_t {
   kDenied,       // by the cluster's policy
 };
 
-// How the last exclusive hold of a lock has ended. After anything but kReleased, what the lock
-// protects may have been left in the middle of a change.
-enum class HoldEnd : uint8_t {
-  kReleased,      // or there was none within the last hour
-  kExpired,       // its session was not renewed in time
-  kDisconnected,  // its session was without a connection for longer than its grace
-  kRevoked,       // an operator ended it
-  kMaxHold,       // its maximum hold time was over
-  kUnknown,       // more have ended so than the cluster remembers
-};
-
 enum class SessionState : uint8_t {
   kOpening,
   kHealthy,
@@ -87,8 +78,6 @@ enum class SessionState : uint8_t {
 [[nodiscard]] absl::string_view ToString(ReleaseStatus status);
 [[nodiscard]] absl::string_view ToString(SetValueStatus status);
 [[nodiscard]] absl::string_view ToString(ConvertStatus status);
-// "released", "expired", "disconnected", "revoked", "max_hold", "unknown".
-[[nodiscard]] absl::string_view ToString(HoldEnd end);
 [[nodiscard]] absl::string_view ToString(SessionState state);
 
 }  // namespace lockd

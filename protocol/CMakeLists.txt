@@ -1,5 +1,5 @@
 lockd_library(lockd_base
-  SOURCES base/check.cc base/crc32c.cc base/local_clock.cc base/nearest_name.cc base/policy.cc base/text.cc base/text_file.cc
+  SOURCES base/check.cc base/crc32c.cc base/hold_end.cc base/local_clock.cc base/lock_mode.cc base/nearest_name.cc base/policy.cc base/text.cc base/text_file.cc
   DEPS absl::strings absl::status absl::statusor lockd::isal)
 
 # How all programs end.
@@ -21,6 +21,16 @@ target_link_libraries(lockd_proto PRIVATE lockd_options PUBLIC protobuf::libprot
 lockd_library(lockd_protocol
   SOURCES metrics.cc opcode.cc frame.cc frame_decoder.cc policy_wire.cc
   DEPS lockd_base lockd_proto absl::status absl::statusor)
+
+# Converts replies to the records that reads return.
+lockd_library(lockd_records SOURCES view/from_wire.cc view/record_wire.cc DEPS lockd_protocol)
+
+if(LOCKD_BUILD_PROGRAMS)
+  # The records as JSON, for lockctl and the HTTP port.
+  lockd_library(lockd_view
+    SOURCES view/event_json.cc view/in_the_way.cc view/lock_json.cc view/node_json.cc
+    DEPS lockd_records nlohmann_json::nlohmann_json)
+endif()
 
 # TLS without sockets.
 lockd_library(lockd_tls

@@ -76,6 +76,7 @@ FOLDERS = {
     "protocol/net/": Folder(("protocol/base/",), ("absl", "asio", "posix")),
     # The one place where clients and nodes meet OpenSSL.
     "protocol/tls/": Folder(("protocol/base/", "protocol/limits.h"), ("absl", "openssl", "posix")),
+    "protocol/view/": Folder(("protocol/",), ("absl", "json", "protobuf")),
     "consensus/raft/": Folder(("protocol/base/",), ("absl",), pure=True),
     "consensus/storage/": Folder(
         ("protocol/base/", "consensus/raft/types.h"), ("absl", "posix")
@@ -104,9 +105,6 @@ FOLDERS = {
             "server/net/listener.h",
             "server/node/access/credentials.h",
             "server/node/insight.h",
-            "client/net/record_wire.h",
-            "client/records.h",
-            "client/view/",
         ),
         ("absl", "asio", "protobuf", "posix"),
     ),
@@ -117,11 +115,8 @@ FOLDERS = {
     "server/policy_file.cc": Folder(("protocol/base/",), ("absl", "toml")),
     "server/certificate_maker.cc": Folder(("protocol/",), ("absl", "openssl", "posix")),
     "client/": Folder(("protocol/", "client/"), ("absl", "asio", "protobuf", "posix")),
-    "client/view/": Folder(
-        ("protocol/", "client/lock_mode.h", "client/records.h"), ("absl", "json")
-    ),
     "client/session/": Folder(
-        ("protocol/", "client/lock_mode.h", "client/lock_request.h", "client/options.h", "client/outcomes.h"),
+        ("protocol/", "client/lock_request.h", "client/options.h", "client/outcomes.h"),
         ("absl", "protobuf"),
         pure=True,
     ),
@@ -253,8 +248,8 @@ def source_of(name: str, including: str = "") -> str:
     those of protocol/base find each other by their names alone (see public_headers)."""
     if "/" not in name and including.startswith("protocol/base/") and including.endswith(".h"):
         return "protocol/base/" + name
-    if name.startswith("lockd/base/"):
-        return "protocol/base/" + name[len("lockd/base/") :]
+    if name.startswith(("lockd/base/", "lockd/view/")):
+        return "protocol/" + name.removeprefix("lockd/")
     return re.sub("^lockd/", "client/", name)
 
 

@@ -17,7 +17,7 @@
 #include "client/client.h"
 #include "client/completion.h"
 #include "client/options.h"
-#include "client/records.h"
+#include "protocol/view/records.h"
 
 namespace lockd {
 

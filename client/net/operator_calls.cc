@@ -8,9 +8,9 @@
 #include "absl/strings/match.h"
 #include "client/client.h"
 #include "client/net/call.h"
-#include "client/net/record_wire.h"
 #include "protocol/lock.pb.h"
 #include "protocol/policy_wire.h"
+#include "protocol/view/record_wire.h"
 
 namespace lockd {
 

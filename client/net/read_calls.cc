@@ -11,9 +11,9 @@
 #include "client/client.h"
 #include "client/net/call.h"
 #include "client/net/lock_pages.h"
-#include "client/net/record_wire.h"
 #include "protocol/base/text.h"
 #include "protocol/lock.pb.h"
+#include "protocol/view/record_wire.h"
 
 namespace lockd {
 

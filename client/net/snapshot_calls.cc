@@ -8,9 +8,9 @@
 #include "absl/strings/str_cat.h"
 #include "client/client.h"
 #include "client/net/call.h"
-#include "client/net/record_wire.h"
 #include "protocol/base/crc32c.h"
 #include "protocol/lock.pb.h"
+#include "protocol/view/record_wire.h"
 
 namespace lockd {
 

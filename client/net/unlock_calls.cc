@@ -9,8 +9,8 @@
 #include "client/client.h"
 #include "client/net/call.h"
 #include "client/net/client_shared.h"
-#include "client/net/record_wire.h"
 #include "protocol/lock.pb.h"
+#include "protocol/view/record_wire.h"
 
 namespace lockd {
 

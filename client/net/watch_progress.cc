@@ -4,8 +4,8 @@
 #include <optional>
 #include <utility>
 
-#include "client/net/record_wire.h"
 #include "protocol/base/check.h"
+#include "protocol/view/record_wire.h"
 
 namespace lockd::client {
 namespace {

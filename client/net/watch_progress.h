@@ -18,9 +18,9 @@
 #include <deque>
 #include <string>
 
-#include "client/records.h"
 #include "client/watch.h"
 #include "protocol/lock.pb.h"
+#include "protocol/view/records.h"
 
 namespace lockd::client {
 

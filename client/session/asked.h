@@ -10,9 +10,9 @@
 #include <string>
 #include <vector>
 
-#include "client/lock_mode.h"
 #include "client/lock_request.h"
 #include "client/options.h"
+#include "protocol/base/lock_mode.h"
 
 namespace lockd::client {
 

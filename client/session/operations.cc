@@ -4,11 +4,11 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "client/session/from_wire.h"
 #include "protocol/base/check.h"
 #include "protocol/base/reach.h"
 #include "protocol/limits.h"
 #include "protocol/lock.pb.h"
+#include "protocol/view/from_wire.h"
 
 namespace lockd::client {
 namespace {

@@ -1,9 +1,9 @@
 #include "client/session/request_encoder.h"
 
-#include "client/lock_mode.h"
 #include "client/options.h"
 #include "client/session/request_window.h"
 #include "protocol/base/check.h"
+#include "protocol/base/lock_mode.h"
 #include "protocol/frame.h"
 #include "protocol/limits.h"
 

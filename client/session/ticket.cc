@@ -6,12 +6,12 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "client/session/from_wire.h"
 #include "client/session/replies.h"
 #include "protocol/base/bytes.h"
 #include "protocol/base/crc32c.h"
 #include "protocol/limits.h"
 #include "protocol/ticket.pb.h"
+#include "protocol/view/from_wire.h"
 
 namespace lockd::client {
 namespace {

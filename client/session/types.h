@@ -10,9 +10,9 @@
 #include <string>
 #include <vector>
 
-#include "client/lock_mode.h"
 #include "client/outcomes.h"
 #include "protocol/base/ids.h"
+#include "protocol/base/lock_mode.h"
 #include "protocol/base/time.h"
 
 namespace lockd::client {

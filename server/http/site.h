@@ -17,7 +17,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "client/records.h"
+#include "protocol/view/records.h"
 #include "server/http/questions.h"
 #include "server/http/response.h"
 #include "server/http/router.h"

@@ -1,5 +1,5 @@
 lockd_test(client_test LABEL unit
-  SOURCES lock_mode_test.cc lock_tree_test.cc parts_test.cc net/record_wire_test.cc net/survey_test.cc net/watch_progress_test.cc session/session_harness.cc session/session_acquire_test.cc session/session_hostile_test.cc
+  SOURCES lock_tree_test.cc parts_test.cc net/survey_test.cc net/watch_progress_test.cc session/session_harness.cc session/session_acquire_test.cc session/session_hostile_test.cc
           session/session_lease_test.cc session/session_link_test.cc session/session_marks_test.cc session/session_convert_test.cc session/session_ticket_test.cc session/session_reconnect_test.cc fence_gate_test.cc
           session/asked_test.cc session/members_test.cc session/session_values_test.cc session/troubles_test.cc
           net/pacer_test.cc session/standby_plan_test.cc

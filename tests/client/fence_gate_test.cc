@@ -8,7 +8,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "client/lock_mode.h"
+#include "protocol/base/lock_mode.h"
 #include "protocol/base/print.h"
 #include "protocol/base/random.h"
 

@@ -2,6 +2,7 @@ lockd_test(protocol_test LABEL unit
   SOURCES
     base/base_test.cc
     base/local_clock_test.cc
+    base/lock_mode_test.cc
     base/reach_test.cc
     base/nearest_name_test.cc
     base/policy_test.cc
@@ -11,7 +12,8 @@ lockd_test(protocol_test LABEL unit
     golden_frames_test.cc
     latencies_test.cc
     readme_test.cc
-  DEPS lockd_protocol absl::flat_hash_set)
+    view/record_wire_test.cc
+  DEPS lockd_records absl::flat_hash_set)
 
 lockd_test(tls_test LABEL unit
   SOURCES tls/tls_codec_test.cc tls/tls_context_test.cc

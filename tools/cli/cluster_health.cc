@@ -11,8 +11,8 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "client/client.h"
-#include "client/view/node_json.h"
 #include "protocol/base/text.h"
+#include "protocol/view/node_json.h"
 
 namespace lockd::cli {
 namespace {

@@ -12,8 +12,8 @@
 
 #include "absl/status/status.h"
 #include "client/options.h"
-#include "client/records.h"
 #include "protocol/base/ids.h"
+#include "protocol/view/records.h"
 #include "tools/cli/cluster_status.h"
 
 namespace lockd::cli {

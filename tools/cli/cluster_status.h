@@ -14,8 +14,8 @@
 #include "absl/status/statusor.h"
 #include "client/client.h"
 #include "client/options.h"
-#include "client/records.h"
 #include "protocol/base/ids.h"
+#include "protocol/view/records.h"
 
 namespace lockd::cli {
 

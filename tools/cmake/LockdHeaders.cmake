@@ -10,13 +10,13 @@
 set(LOCKD_PUBLIC_HEADERS
   blocking_client.h boot_clock.h cached_lock.h client.h completion.h distributed_lock.h fence_gate.h lock_mode.h
   lock_request.h lock_tree.h lockable.h multi_lock.h options.h outcomes.h records.h run_while_held.h session.h watch.h leader_election.h run_once.h
-  base/check.h base/ids.h base/policy.h base/print.h base/strong_int.h base/time.h)
+  base/check.h base/hold_end.h base/ids.h base/lock_mode.h base/policy.h base/print.h base/strong_int.h base/time.h view/records.h)
 set(LOCKD_INCLUDE_DIR ${PROJECT_BINARY_DIR}/include)
 set(LOCKD_OLD_INCLUDE_DIR ${PROJECT_BINARY_DIR}/include/lockd/old_paths)
 
 foreach(header IN LISTS LOCKD_PUBLIC_HEADERS)
   set(source client/${header})
-  if(header MATCHES "^base/")
+  if(header MATCHES "^(base|view)/")
     set(source protocol/${header})
   endif()
   cmake_path(GET header PARENT_PATH folder)

@@ -5,10 +5,10 @@
 #ifndef LOCKD_TESTS_SIM_CHECKS_STATE_WORDS_H_
 #define LOCKD_TESTS_SIM_CHECKS_STATE_WORDS_H_
 
-#include "client/lock_mode.h"
 #include "client/outcomes.h"
-#include "client/records.h"
 #include "protocol/base/check.h"
+#include "protocol/base/lock_mode.h"
+#include "protocol/view/records.h"
 #include "server/state/lock_changes.h"
 #include "server/state/lock_modes.h"
 #include "server/state/types.h"

@@ -15,7 +15,7 @@
 #include <vector>
 
 #include "absl/strings/string_view.h"
-#include "client/records.h"
+#include "protocol/view/records.h"
 
 namespace lockd::sim {
 

@@ -6,8 +6,8 @@
 #include "client/lock_tree.h"
 #include "client/lockable.h"
 #include "client/multi_lock.h"
-#include "client/view/in_the_way.h"
 #include "protocol/base/check.h"
+#include "protocol/view/in_the_way.h"
 
 namespace lockd::sim {
 

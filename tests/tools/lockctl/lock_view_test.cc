@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "client/view/in_the_way.h"
+#include "protocol/view/in_the_way.h"
 #include "tools/lockctl/view/lock_list.h"
 
 namespace lockd::lockctl {

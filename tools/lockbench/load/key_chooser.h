@@ -12,7 +12,7 @@
 #include <span>
 #include <string>
 
-#include "client/lock_mode.h"
+#include "protocol/base/lock_mode.h"
 #include "protocol/base/random.h"
 #include "tools/lockbench/arguments.h"
 #include "tools/lockbench/load/zipf.h"

@@ -15,8 +15,8 @@
 #include <span>
 #include <vector>
 
-#include "client/lock_mode.h"
 #include "protocol/base/ids.h"
+#include "protocol/base/lock_mode.h"
 
 namespace lockd::lockbench {
 

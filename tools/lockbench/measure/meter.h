@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "client/lock_mode.h"
+#include "protocol/base/lock_mode.h"
 #include "tools/lockbench/arguments.h"
 #include "tools/lockbench/latency_recorder.h"
 #include "tools/lockbench/measure/measurement.h"

@@ -8,8 +8,8 @@
 #include <map>
 #include <vector>
 
-#include "client/records.h"
 #include "protocol/base/ids.h"
+#include "protocol/view/records.h"
 
 namespace lockd::lockbench {
 

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "client/lock_mode.h"
+#include "protocol/base/lock_mode.h"
 #include "tools/lockctl/commands/held_command.h"
 
 namespace lockd::lockctl {

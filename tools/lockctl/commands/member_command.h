@@ -8,7 +8,7 @@
 #include <optional>
 #include <string>
 
-#include "client/records.h"
+#include "protocol/view/records.h"
 #include "tools/lockctl/command.h"
 
 namespace lockd::lockctl {

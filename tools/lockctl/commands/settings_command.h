@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "client/records.h"
+#include "protocol/view/records.h"
 #include "tools/lockctl/command.h"
 
 namespace lockd::lockctl {

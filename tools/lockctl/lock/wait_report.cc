@@ -8,8 +8,8 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "absl/time/time.h"
-#include "client/view/in_the_way.h"
 #include "protocol/base/text.h"
+#include "protocol/view/in_the_way.h"
 #include "tools/lockctl/view/lock_view.h"
 
 namespace lockd::lockctl {

@@ -9,7 +9,7 @@
 #include <string>
 
 #include "absl/status/status.h"
-#include "client/records.h"
+#include "protocol/view/records.h"
 #include "server/state/lock_database.h"
 
 namespace lockd::lockctl {

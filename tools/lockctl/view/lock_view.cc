@@ -7,10 +7,10 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "client/view/in_the_way.h"
-#include "client/view/json.h"
 #include "protocol/base/check.h"
 #include "protocol/base/text.h"
+#include "protocol/view/in_the_way.h"
+#include "protocol/view/json.h"
 #include "tools/lockctl/view/render.h"
 #include "tools/lockctl/view/table.h"
 

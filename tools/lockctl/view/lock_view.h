@@ -1,5 +1,5 @@
 // How lockctl shows one lock to people: its holders and, for `explain`, who waits for it and why.
-// As JSON: client/view/lock_json.h.
+// As JSON: protocol/view/lock_json.h.
 //
 // Threading: pure value.
 #ifndef LOCKD_TOOLS_LOCKCTL_VIEW_LOCK_VIEW_H_
@@ -8,9 +8,9 @@
 #include <cstdint>
 #include <string>
 
-#include "client/lock_mode.h"
-#include "client/records.h"
-#include "client/view/lock_json.h"
+#include "protocol/base/lock_mode.h"
+#include "protocol/view/lock_json.h"
+#include "protocol/view/records.h"
 #include "tools/cli/terminal.h"
 
 namespace lockd::lockctl {

@@ -6,10 +6,10 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
 #include "absl/time/time.h"
-#include "client/view/json.h"
 #include "protocol/base/check.h"
 #include "protocol/base/text.h"
 #include "protocol/metrics.h"
+#include "protocol/view/json.h"
 #include "tools/lockctl/view/start_line.h"
 #include "tools/lockctl/view/table.h"
 

@@ -14,8 +14,8 @@
 
 #include <nlohmann/json_fwd.hpp>
 
-#include "client/records.h"
-#include "client/view/node_json.h"
+#include "protocol/view/node_json.h"
+#include "protocol/view/records.h"
 #include "tools/cli/cluster_health.h"
 #include "tools/cli/cluster_status.h"
 #include "tools/cli/terminal.h"

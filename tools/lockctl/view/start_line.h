@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "client/records.h"
+#include "protocol/view/records.h"
 
 namespace lockd::lockctl {
 

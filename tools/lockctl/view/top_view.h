@@ -14,7 +14,7 @@
 
 #include "absl/status/status.h"
 #include "client/net/lock_pages.h"
-#include "client/records.h"
+#include "protocol/view/records.h"
 #include "tools/cli/cluster_status.h"
 #include "tools/cli/terminal.h"
 

@@ -5,10 +5,10 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "client/view/json.h"
 #include "protocol/base/check.h"
 #include "protocol/base/exit_status.h"
 #include "protocol/base/text.h"
+#include "protocol/view/json.h"
 #include "tools/lockctl/view/lock_view.h"
 #include "tools/lockctl/view/render.h"
 

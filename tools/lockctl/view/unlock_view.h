@@ -8,8 +8,8 @@
 
 #include <nlohmann/json_fwd.hpp>
 
-#include "client/records.h"
 #include "protocol/base/ids.h"
+#include "protocol/view/records.h"
 #include "tools/cli/terminal.h"
 
 namespace lockd::lockctl {

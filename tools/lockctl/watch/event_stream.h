@@ -12,8 +12,8 @@
 #include <functional>
 #include <string>
 
-#include "client/records.h"
 #include "client/watch.h"
+#include "protocol/view/records.h"
 #include "tools/lockctl/command.h"
 
 namespace lockd::lockctl {

@@ -3,9 +3,9 @@
 #include <nlohmann/json.hpp>
 
 #include "absl/strings/str_cat.h"
-#include "client/view/json.h"
 #include "protocol/base/check.h"
 #include "protocol/base/text.h"
+#include "protocol/view/json.h"
 #include "tools/lockctl/view/lock_view.h"
 #include "tools/lockctl/view/render.h"
 

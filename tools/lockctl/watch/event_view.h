@@ -6,8 +6,8 @@
 
 #include <string>
 
-#include "client/records.h"
-#include "client/view/event_json.h"
+#include "protocol/view/event_json.h"
+#include "protocol/view/records.h"
 #include "tools/cli/terminal.h"
 
 namespace lockd::lockctl {

@@ -5,7 +5,7 @@
 #ifndef LOCKD_TOOLS_LOCKCTL_WATCH_LEADER_CHANGES_H_
 #define LOCKD_TOOLS_LOCKCTL_WATCH_LEADER_CHANGES_H_
 
-#include "client/records.h"
+#include "protocol/view/records.h"
 
 namespace lockd::lockctl {
 

@@ -1,4 +1,4 @@
-#include "client/net/record_wire.h"
+#include "protocol/view/record_wire.h"
 
 #include <algorithm>
 #include <optional>
@@ -7,10 +7,10 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "client/session/from_wire.h"
 #include "protocol/base/check.h"
 #include "protocol/base/ids.h"
 #include "protocol/metrics.h"
+#include "protocol/view/from_wire.h"
 
 namespace lockd::client {
 namespace {

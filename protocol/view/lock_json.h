@@ -3,15 +3,15 @@
 // Bytes that are not printable ASCII come out as \xNN; tokens and 64-bit ids are decimal strings.
 //
 // Threading: pure value.
-#ifndef LOCKD_CLIENT_VIEW_LOCK_JSON_H_
-#define LOCKD_CLIENT_VIEW_LOCK_JSON_H_
+#ifndef LOCKD_PROTOCOL_VIEW_LOCK_JSON_H_
+#define LOCKD_PROTOCOL_VIEW_LOCK_JSON_H_
 
 #include <cstddef>
 #include <vector>
 
 #include <nlohmann/json_fwd.hpp>
 
-#include "client/records.h"
+#include "protocol/view/records.h"
 
 namespace lockd {
 
@@ -35,4 +35,4 @@ void KeepMostContended(size_t count, std::vector<LockRecord>* locks);
 
 }  // namespace lockd
 
-#endif  // LOCKD_CLIENT_VIEW_LOCK_JSON_H_
+#endif  // LOCKD_PROTOCOL_VIEW_LOCK_JSON_H_

@@ -1,4 +1,4 @@
-#include "client/session/from_wire.h"
+#include "protocol/view/from_wire.h"
 
 #include "protocol/lock.pb.h"
 

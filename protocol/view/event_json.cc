@@ -1,9 +1,9 @@
-#include "client/view/event_json.h"
+#include "protocol/view/event_json.h"
 
 #include "absl/strings/str_cat.h"
-#include "client/view/json.h"
 #include "protocol/base/check.h"
 #include "protocol/base/text.h"
+#include "protocol/view/json.h"
 
 namespace lockd {
 namespace {

@@ -1,6 +1,6 @@
 // What an answer says is what its record says; what this client does not know is an error, never
 // something else that it knows.
-#include "client/net/record_wire.h"
+#include "protocol/view/record_wire.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

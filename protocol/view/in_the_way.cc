@@ -1,4 +1,4 @@
-#include "client/view/in_the_way.h"
+#include "protocol/view/in_the_way.h"
 
 #include <algorithm>
 

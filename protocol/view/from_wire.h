@@ -1,11 +1,11 @@
 // What values on the wire mean here.
 //
 // Threading: pure value.
-#ifndef LOCKD_CLIENT_SESSION_FROM_WIRE_H_
-#define LOCKD_CLIENT_SESSION_FROM_WIRE_H_
+#ifndef LOCKD_PROTOCOL_VIEW_FROM_WIRE_H_
+#define LOCKD_PROTOCOL_VIEW_FROM_WIRE_H_
 
-#include "client/lock_mode.h"
-#include "client/outcomes.h"
+#include "protocol/base/hold_end.h"
+#include "protocol/base/lock_mode.h"
 
 namespace lockd::pb {
 enum HoldEnd : int;
@@ -21,4 +21,4 @@ namespace lockd::client {
 
 }  // namespace lockd::client
 
-#endif  // LOCKD_CLIENT_SESSION_FROM_WIRE_H_
+#endif  // LOCKD_PROTOCOL_VIEW_FROM_WIRE_H_

@@ -3,15 +3,15 @@
 // hold does not wait for that one.
 //
 // Threading: pure value. Results point into the record.
-#ifndef LOCKD_CLIENT_VIEW_IN_THE_WAY_H_
-#define LOCKD_CLIENT_VIEW_IN_THE_WAY_H_
+#ifndef LOCKD_PROTOCOL_VIEW_IN_THE_WAY_H_
+#define LOCKD_PROTOCOL_VIEW_IN_THE_WAY_H_
 
 #include <cstddef>
 #include <cstdint>
 #include <vector>
 
-#include "client/lock_mode.h"
-#include "client/records.h"
+#include "protocol/base/lock_mode.h"
+#include "protocol/view/records.h"
 
 namespace lockd {
 
@@ -38,4 +38,4 @@ struct Blocker {
 
 }  // namespace lockd
 
-#endif  // LOCKD_CLIENT_VIEW_IN_THE_WAY_H_
+#endif  // LOCKD_PROTOCOL_VIEW_IN_THE_WAY_H_

@@ -2,14 +2,14 @@
 // whether the node can be used.
 //
 // Threading: pure value.
-#ifndef LOCKD_CLIENT_VIEW_NODE_JSON_H_
-#define LOCKD_CLIENT_VIEW_NODE_JSON_H_
+#ifndef LOCKD_PROTOCOL_VIEW_NODE_JSON_H_
+#define LOCKD_PROTOCOL_VIEW_NODE_JSON_H_
 
 #include <string>
 
 #include <nlohmann/json_fwd.hpp>
 
-#include "client/records.h"
+#include "protocol/view/records.h"
 
 namespace lockd {
 
@@ -26,4 +26,4 @@ struct NodeHealth {
 
 }  // namespace lockd
 
-#endif  // LOCKD_CLIENT_VIEW_NODE_JSON_H_
+#endif  // LOCKD_PROTOCOL_VIEW_NODE_JSON_H_

@@ -2,8 +2,8 @@
 // null for what does not apply.
 //
 // Threading: pure value.
-#ifndef LOCKD_CLIENT_VIEW_JSON_H_
-#define LOCKD_CLIENT_VIEW_JSON_H_
+#ifndef LOCKD_PROTOCOL_VIEW_JSON_H_
+#define LOCKD_PROTOCOL_VIEW_JSON_H_
 
 #include <cstdint>
 #include <nlohmann/json.hpp>
@@ -28,4 +28,4 @@ inline Json NumberOrNull(const std::optional<int64_t>& number) {
 
 }  // namespace lockd
 
-#endif  // LOCKD_CLIENT_VIEW_JSON_H_
+#endif  // LOCKD_PROTOCOL_VIEW_JSON_H_

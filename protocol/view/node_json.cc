@@ -1,12 +1,12 @@
-#include "client/view/node_json.h"
+#include "protocol/view/node_json.h"
 
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "client/view/json.h"
 #include "protocol/base/check.h"
 #include "protocol/base/text.h"
 #include "protocol/metrics.h"
+#include "protocol/view/json.h"
 
 namespace lockd {
 

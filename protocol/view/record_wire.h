@@ -6,8 +6,8 @@
 // exclusive.
 //
 // Threading: pure value.
-#ifndef LOCKD_CLIENT_NET_RECORD_WIRE_H_
-#define LOCKD_CLIENT_NET_RECORD_WIRE_H_
+#ifndef LOCKD_PROTOCOL_VIEW_RECORD_WIRE_H_
+#define LOCKD_PROTOCOL_VIEW_RECORD_WIRE_H_
 
 #include <cstdint>
 #include <optional>
@@ -15,8 +15,8 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "client/records.h"
 #include "protocol/lock.pb.h"
+#include "protocol/view/records.h"
 
 namespace lockd::client {
 
@@ -49,4 +49,4 @@ using WireSettings = google::protobuf::RepeatedPtrField<pb::Setting>;
 
 }  // namespace lockd::client
 
-#endif  // LOCKD_CLIENT_NET_RECORD_WIRE_H_
+#endif  // LOCKD_PROTOCOL_VIEW_RECORD_WIRE_H_

@@ -1,13 +1,13 @@
-#include "client/view/lock_json.h"
+#include "protocol/view/lock_json.h"
 
 #include <algorithm>
 #include <cstddef>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "client/view/in_the_way.h"
-#include "client/view/json.h"
 #include "protocol/base/text.h"
+#include "protocol/view/in_the_way.h"
+#include "protocol/view/json.h"
 
 namespace lockd {
 namespace {

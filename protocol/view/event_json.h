@@ -1,12 +1,12 @@
 // What has happened to a lock as JSON, with the keys that `lockctl watch` has.
 //
 // Threading: pure value.
-#ifndef LOCKD_CLIENT_VIEW_EVENT_JSON_H_
-#define LOCKD_CLIENT_VIEW_EVENT_JSON_H_
+#ifndef LOCKD_PROTOCOL_VIEW_EVENT_JSON_H_
+#define LOCKD_PROTOCOL_VIEW_EVENT_JSON_H_
 
 #include <nlohmann/json_fwd.hpp>
 
-#include "client/records.h"
+#include "protocol/view/records.h"
 
 namespace lockd {
 
@@ -16,4 +16,4 @@ namespace lockd {
 
 }  // namespace lockd
 
-#endif  // LOCKD_CLIENT_VIEW_EVENT_JSON_H_
+#endif  // LOCKD_PROTOCOL_VIEW_EVENT_JSON_H_

@@ -1,5 +1,5 @@
 // The client's table of modes says what the servers' does.
-#include "client/lock_mode.h"
+#include "protocol/base/lock_mode.h"
 
 #include <gtest/gtest.h>
 

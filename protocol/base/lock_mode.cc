@@ -1,4 +1,4 @@
-#include "client/lock_mode.h"
+#include "protocol/base/lock_mode.h"
 
 namespace lockd {
 
