@@ -1,17 +1,17 @@
 # What decides: runs in the simulator as it ships, hence no Asio.
 lockd_library(lockd_session_fsm
-  SOURCES outcomes.cc session/asked.cc session/session_fsm.cc session/context.cc session/request_encoder.cc
-          session/link.cc session/link_replies.cc session/patience.cc session/leader_finder.cc session/troubles.cc
-          session/lease.cc session/operations.cc session/operation_requests.cc session/operation_replies.cc session/operation_marks.cc session/operation_conversions.cc session/operation_tickets.cc session/ticket.cc
-          session/request_window.cc session/standby_plan.cc
+  SOURCES api/outcomes.cc session/operations/asked.cc session/session_fsm.cc session/context.cc session/request_encoder.cc
+          session/link/link.cc session/link/link_replies.cc session/link/patience.cc session/link/leader_finder.cc session/link/troubles.cc
+          session/lease.cc session/operations/operations.cc session/operations/operation_requests.cc session/operations/operation_replies.cc session/operations/operation_marks.cc session/operations/operation_conversions.cc session/operations/operation_tickets.cc session/operations/ticket.cc
+          session/operations/request_window.cc session/link/standby_plan.cc
   DEPS lockd_records absl::btree absl::flat_hash_map absl::strings)
 
 # What programs link: the machine above on sockets, clock and timers.
 lockd_library(lockd_client
-  SOURCES blocking_client.cc boot_clock.cc cached_lock.cc client.cc distributed_lock.cc lock_tree.cc lockable.cc multi_lock.cc options.cc run_while_held.cc session.cc leader_election.cc run_once.cc
-          net/call.cc net/client_tls.cc net/connection.cc net/forks.cc net/node_reader.cc net/operator_calls.cc net/pause.cc net/read_calls.cc
-          net/session_core.cc net/session_handles.cc net/snapshot_calls.cc net/standbys.cc net/survey.cc net/unlock_calls.cc net/watch_core.cc
-          net/watch_progress.cc net/world.cc
+  SOURCES api/blocking_client.cc api/boot_clock.cc api/cached_lock.cc api/client.cc api/distributed_lock.cc api/lock_tree.cc api/lockable.cc api/multi_lock.cc api/options.cc api/run_while_held.cc api/session.cc api/leader_election.cc api/run_once.cc
+          calls/call.cc net/client_tls.cc net/connection.cc net/forks.cc calls/node_reader.cc calls/operator_calls.cc net/pause.cc calls/read_calls.cc
+          driver/session_core.cc driver/session_handles.cc calls/snapshot_calls.cc driver/standbys.cc calls/survey.cc calls/unlock_calls.cc calls/watch_core.cc
+          calls/watch_progress.cc net/world.cc
   DEPS lockd_session_fsm lockd_dial lockd_tls absl::any_invocable absl::cleanup absl::status absl::statusor Threads::Threads)
 
 # lockd::client, for the programs of others: all of the client in one library, static or shared as
@@ -33,7 +33,8 @@ target_link_libraries(lockd_client_library
 # SYSTEM, as those of an installed library always are: our headers are not to give warnings that the
 # program has asked for.
 target_include_directories(lockd_client_library SYSTEM INTERFACE
-  $<BUILD_INTERFACE:${LOCKD_INCLUDE_DIR}> $<BUILD_INTERFACE:${LOCKD_OLD_INCLUDE_DIR}>)
+  $<BUILD_INTERFACE:${LOCKD_CLIENT_INCLUDE_DIR}> $<BUILD_INTERFACE:${LOCKD_SHARED_INCLUDE_DIR}>
+  $<BUILD_INTERFACE:${LOCKD_OLD_INCLUDE_DIR}>)
 
 if(LOCKD_SANITIZE)
   list(JOIN LOCKD_SANITIZE "," sanitizers)

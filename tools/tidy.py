@@ -17,16 +17,14 @@ import os
 import re
 import sys
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass, field
-from pathlib import Path
+from dataclasses import dataclass
 
-ROOT = Path(__file__).resolve().parent.parent
-SKIPPED_FOLDERS = {".git", "build", "lockd-data", "__pycache__", ".cache", ".vscode", ".idea"}
-# Released programs and tables, which stay as they were written (tests/hygiene/released.sh).
-SKIPPED_FOLDERS.add("compat")
-TEXT_SUFFIXES = {".h", ".cc", ".proto", ".txt", ".md", ".py", ".sh", ".cmake", ".json", ".in", ""}
+from source_tree import ROOT, SourceFile, Tree
+
 LINES_MAX = 600
 COLUMNS_MAX = 100
+# Users' projects, built by tests. They have their own headers and use the old include paths.
+OTHER_PROJECTS = ("tests/client/out_of_tree/", "tests/embedding/program/")
 # They spell out what they forbid.
 THE_RULES_THEMSELVES = ("tools/tidy.py", "tests/hygiene/tidy_snippets.py")
 
@@ -61,7 +59,10 @@ class Folder:
     own_folder: bool = True
 
 
+PUBLIC = "client/include/lockd/"
 PRODUCT = ("protocol/", "consensus/", "server/", "client/")
+CLIENT_INTERNALS = ("client/calls/", "client/driver/", "client/net/", "client/session/")
+CLIENT_LIBRARIES = ("absl", "asio", "protobuf", "posix")
 EVERYTHING = tuple(sorted(set(LIBRARIES.values()))) + ("posix",)
 
 # The longest matching prefix decides.
@@ -114,21 +115,25 @@ FOLDERS = {
     ),
     "server/policy_file.cc": Folder(("protocol/base/",), ("absl", "toml")),
     "server/certificate_maker.cc": Folder(("protocol/",), ("absl", "openssl", "posix")),
-    "client/": Folder(("protocol/", "client/"), ("absl", "asio", "protobuf", "posix")),
+    PUBLIC: Folder(("protocol/base/", "protocol/view/records.h", PUBLIC), ("absl", "asio")),
+    "client/api/": Folder(("protocol/", PUBLIC, *CLIENT_INTERNALS), CLIENT_LIBRARIES),
+    "client/calls/": Folder(("protocol/", PUBLIC, *CLIENT_INTERNALS), CLIENT_LIBRARIES),
+    "client/driver/": Folder(("protocol/", PUBLIC, "client/net/", "client/session/"), CLIENT_LIBRARIES),
+    "client/net/": Folder(("protocol/", PUBLIC, "client/session/types.h"), CLIENT_LIBRARIES),
     "client/session/": Folder(
-        ("protocol/", "client/lock_request.h", "client/options.h", "client/outcomes.h"),
+        ("protocol/", "client/session/", PUBLIC + "lock_request.h", PUBLIC + "options.h", PUBLIC + "outcomes.h"),
         ("absl", "protobuf"),
         pure=True,
     ),
     # A resource includes this one alone: no library but the number types and the modes.
-    "client/fence_gate.h": Folder(("protocol/base/", "client/lock_mode.h"), (), own_folder=False),
+    PUBLIC + "fence_gate.h": Folder(("protocol/base/", PUBLIC + "lock_mode.h"), (), own_folder=False),
     # The one place where a client meets nodes without a network.
     "client/testing/": Folder(
         ("protocol/", "client/", "consensus/raft/types.h", "server/node/node.h"), ("absl", "asio")
     ),
     # Examples see what a user sees: the public headers and Asio. Those of fencing have a resource,
     # too: a file, a database (its header counts as one of POSIX).
-    "client/examples/": Folder(("client/",), ("absl", "asio", "gtest", "posix")),
+    "client/examples/": Folder((PUBLIC, "protocol/base/"), ("absl", "asio", "gtest", "posix")),
     "tools/": Folder(PRODUCT + ("tools/",), EVERYTHING),
     "tools/sim/": Folder(PRODUCT + ("tools/cli/", "tests/sim/", "tests/support/"), EVERYTHING),
     "tools/raft_script/": Folder(PRODUCT + ("tools/cli/", "tests/support/"), EVERYTHING),
@@ -145,84 +150,6 @@ IMPURE_ABSL = (
     "absl/random/",
     "absl/debugging/",
 )
-
-
-# ---------------------------------------------------------------------------------------------------
-# The tree as the rules see it.
-
-
-@dataclass
-class SourceFile:
-    path: str  # from the repository root
-    text: str
-    lines: list[str] = field(init=False)
-    blanked: list[str] | None = field(init=False, default=None)
-
-    def __post_init__(self) -> None:
-        self.lines = self.text.split("\n")
-        if self.lines and not self.lines[-1]:
-            self.lines.pop()
-
-    @property
-    def is_cpp(self) -> bool:
-        return self.path.endswith((".h", ".cc"))
-
-    def code(self) -> list[str]:
-        """The lines with comments and the contents of literals blanked; line numbers stay."""
-        if self.blanked is None:
-            self.blanked = blank_comments_and_literals(self.text).split("\n")
-        return self.blanked
-
-    def includes(self) -> Iterator[tuple[int, str, bool]]:
-        """(line number, name, is_quoted) of each #include."""
-        for number, line in enumerate(self.lines, 1):
-            match = re.match(r'\s*#\s*include\s*([<"])([^>"]+)[>"]', line)
-            if match:
-                yield number, match.group(2), match.group(1) == '"'
-
-
-def blank_comments_and_literals(text: str) -> str:
-    token = re.compile(
-        r'R"(?P<tag>[^()\s\\]{0,16})\(.*?\)(?P=tag)"'  # raw string
-        r'|"(?:\\.|[^"\\\n])*"'  # string
-        r"|(?<![0-9A-Za-z_])'(?:\\.|[^'\\\n])+'"  # character, but not the ' of 1'000
-        r"|//[^\n]*|/\*.*?\*/",
-        re.DOTALL,
-    )
-
-    def blank(match: re.Match[str]) -> str:
-        found = match.group(0)
-        if found.startswith("/"):
-            return re.sub(r"[^\n]", " ", found)
-        return '"' + re.sub(r"[^\n]", " ", found[1:-1]) + '"'
-
-    return token.sub(blank, text)
-
-
-class Tree:
-    """All text files of the repository, or the snippets of a self-test."""
-
-    def __init__(self, files: list[SourceFile]) -> None:
-        self.files = {f.path: f for f in files}
-
-    @staticmethod
-    def of_repository() -> "Tree":
-        files = []
-        for folder, subfolders, names in os.walk(ROOT):
-            subfolders[:] = sorted(set(subfolders) - SKIPPED_FOLDERS)
-            for name in sorted(names):
-                path = Path(folder, name)
-                if name == ".git" or path.suffix not in TEXT_SUFFIXES or path.is_symlink():
-                    continue
-                try:
-                    text = path.read_text(encoding="utf-8")
-                except UnicodeDecodeError:
-                    continue  # a binary test file
-                files.append(SourceFile(path.relative_to(ROOT).as_posix(), text))
-        return Tree(files)
-
-    def cpp(self) -> Iterator[SourceFile]:
-        return (f for f in self.files.values() if f.is_cpp)
 
 
 # ---------------------------------------------------------------------------------------------------
@@ -250,7 +177,12 @@ def source_of(name: str, including: str = "") -> str:
         return "protocol/base/" + name
     if name.startswith(("lockd/base/", "lockd/view/")):
         return "protocol/" + name.removeprefix("lockd/")
-    return re.sub("^lockd/", "client/", name)
+    return re.sub("^lockd/", PUBLIC, name)
+
+
+def include_name(path: str) -> str:
+    """Returns the name by which sources include a header."""
+    return path.removeprefix("client/include/")
 
 
 def library_of(name: str, is_quoted: bool) -> str:
@@ -304,8 +236,12 @@ def include_paths(tree: Tree) -> Findings:
     """Our headers are included by their path from the root, in quotes; libraries as they document."""
     tops = ("protocol/", "consensus/", "server/", "client/", "tools/", "tests/")
     for file in tree.cpp():
+        if file.path.startswith(OTHER_PROJECTS):
+            continue
         for number, name, is_quoted in file.includes():
-            if not is_quoted and name.startswith(tops):
+            if name.startswith(PUBLIC):
+                yield file.path, number, f"write #include <{include_name(name)}>"
+            elif not is_quoted and name.startswith(tops):
                 yield file.path, number, f'write #include "{name}"'
             elif name.startswith("lockd/"):
                 if is_quoted or source_of(name) not in tree.files:
@@ -363,10 +299,12 @@ def own_header_first(tree: Tree) -> Findings:
     """a.cc starts with a.h: so every header with a .cc is known to compile alone."""
     for file in tree.cpp():
         header = file.path[:-3] + ".h"
+        if header not in tree.files:
+            header = header.replace("client/api/", PUBLIC)
         if file.path.endswith(".cc") and header in tree.files:
             first = next(file.includes(), (1, "", True))
-            if first[1] != header:
-                yield file.path, first[0], f'the first include must be "{header}"'
+            if first[1] != include_name(header):
+                yield file.path, first[0], f"the first include must be {include_name(header)}"
 
 
 @rule
@@ -468,7 +406,7 @@ def no_throw(tree: Tree) -> Findings:
     """Our functions do not throw: absl::Status for the world, LOCKD_CHECK for bugs."""
     for file in tree.cpp():
         # std::unique_lock demands of a Lockable that lock() reports failure by throwing.
-        if file.path.startswith("tests/") or file.path == "client/lockable.cc":
+        if file.path.startswith("tests/") or file.path == "client/api/lockable.cc":
             continue
         for number, line in enumerate(file.code(), 1):
             if re.search(r"\bthrow\b(?! CLI::)", line):  # how a CLI11 callback reports a bad value

@@ -9,7 +9,7 @@
 #include <boost/asio/query.hpp>
 #include <chrono>
 
-#include "client/boot_clock.h"
+#include <lockd/boot_clock.h>
 #include "client/net/world.h"
 
 namespace lockd::client {

@@ -14,9 +14,9 @@
 #include <utility>
 #include <vector>
 
+#include <lockd/options.h>
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "client/options.h"
 #include "protocol/tls/tls_codec.h"
 #include "protocol/tls/tls_context.h"
 

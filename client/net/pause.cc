@@ -3,7 +3,7 @@
 #include <condition_variable>
 #include <mutex>
 
-#include "client/boot_clock.h"
+#include <lockd/boot_clock.h>
 #include "client/net/world.h"
 
 namespace lockd::client {

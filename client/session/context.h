@@ -19,7 +19,7 @@
 
 #include "absl/strings/string_view.h"
 #include "client/session/lease.h"
-#include "client/session/troubles.h"
+#include "client/session/link/troubles.h"
 #include "client/session/types.h"
 #include "protocol/base/ids.h"
 #include "protocol/base/time.h"

@@ -1,7 +1,7 @@
 #include "client/session/request_encoder.h"
 
-#include "client/options.h"
-#include "client/session/request_window.h"
+#include <lockd/options.h>
+#include "client/session/operations/request_window.h"
 #include "protocol/base/check.h"
 #include "protocol/base/lock_mode.h"
 #include "protocol/frame.h"

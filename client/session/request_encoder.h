@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "absl/strings/string_view.h"
-#include "client/session/asked.h"
+#include "client/session/operations/asked.h"
 #include "client/session/types.h"
 #include "protocol/base/ids.h"
 #include "protocol/lock.pb.h"

@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "client/session/operations/request_window.h"
 #include "client/session/replies.h"
-#include "client/session/request_window.h"
 #include "protocol/base/check.h"
 #include "protocol/base/reach.h"
 #include "protocol/base/text.h"

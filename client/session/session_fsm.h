@@ -38,13 +38,13 @@
 #include <cstdint>
 #include <string>
 
+#include <lockd/options.h>
 #include "absl/strings/string_view.h"
-#include "client/options.h"
-#include "client/session/asked.h"
 #include "client/session/context.h"
 #include "client/session/lease.h"
-#include "client/session/link.h"
-#include "client/session/operations.h"
+#include "client/session/link/link.h"
+#include "client/session/operations/asked.h"
+#include "client/session/operations/operations.h"
 #include "client/session/types.h"
 #include "protocol/base/ids.h"
 #include "protocol/base/time.h"

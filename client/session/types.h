@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "client/outcomes.h"
+#include <lockd/outcomes.h>
 #include "protocol/base/ids.h"
 #include "protocol/base/lock_mode.h"
 #include "protocol/base/time.h"

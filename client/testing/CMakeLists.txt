@@ -14,7 +14,3 @@ set_target_properties(lockd_testing_library PROPERTIES LINKER_LANGUAGE CXX
 target_link_libraries(lockd_testing_library PUBLIC lockd::client
   PRIVATE absl::btree absl::flat_hash_map absl::flat_hash_set absl::function_ref absl::hash absl::inlined_vector
     absl::str_format protobuf::libprotobuf lockd::isal)
-
-file(MAKE_DIRECTORY ${LOCKD_INCLUDE_DIR}/lockd/testing)
-file(CREATE_LINK ${CMAKE_CURRENT_SOURCE_DIR}/fake_cluster.h ${LOCKD_INCLUDE_DIR}/lockd/testing/fake_cluster.h
-  COPY_ON_ERROR SYMBOLIC)

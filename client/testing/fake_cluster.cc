@@ -1,12 +1,12 @@
-#include "client/testing/fake_cluster.h"
+#include <lockd/testing/fake_cluster.h>
 
 #include <map>
 #include <optional>
 #include <utility>
 
+#include <lockd/client.h>
+#include <lockd/session.h>
 #include "absl/status/statusor.h"
-#include "client/client.h"
-#include "client/session.h"
 #include "client/testing/fake_world.h"
 #include "protocol/base/check.h"
 #include "protocol/base/local_clock.h"

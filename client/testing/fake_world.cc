@@ -5,7 +5,7 @@
 #include <chrono>
 #include <utility>
 
-#include "client/boot_clock.h"
+#include <lockd/boot_clock.h>
 #include "client/net/boot_timer.h"
 #include "protocol/base/check.h"
 #include "protocol/base/local_clock.h"

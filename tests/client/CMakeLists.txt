@@ -1,20 +1,20 @@
 lockd_test(client_test LABEL unit
-  SOURCES lock_tree_test.cc parts_test.cc net/survey_test.cc net/watch_progress_test.cc session/session_harness.cc session/session_acquire_test.cc session/session_hostile_test.cc
-          session/session_lease_test.cc session/session_link_test.cc session/session_marks_test.cc session/session_convert_test.cc session/session_ticket_test.cc session/session_reconnect_test.cc fence_gate_test.cc
+  SOURCES api/lock_tree_test.cc parts_test.cc calls/survey_test.cc calls/watch_progress_test.cc session/session_harness.cc session/session_acquire_test.cc session/session_hostile_test.cc
+          session/session_lease_test.cc session/session_link_test.cc session/session_marks_test.cc session/session_convert_test.cc session/session_ticket_test.cc session/session_reconnect_test.cc api/fence_gate_test.cc
           session/asked_test.cc session/members_test.cc session/session_values_test.cc session/troubles_test.cc
           net/pacer_test.cc session/standby_plan_test.cc
   DEPS lockd_client lockd_session_fsm)
 
 # The handles over sockets, against a node that does what the test says.
 lockd_test(client_handles_test LABEL e2e
-  SOURCES cached_lock_test.cc handles_test.cc scripted_node.cc
+  SOURCES api/cached_lock_test.cc api/handles_test.cc scripted_node.cc
   DEPS lockd_client)
 
 # A program to run by hand (release preset), no test.
 find_package(benchmark QUIET)
 if(benchmark_FOUND)
   lockd_program(cached_lock_bench
-    SOURCES cached_lock_bench.cc scripted_node.cc
+    SOURCES api/cached_lock_bench.cc scripted_node.cc
     DEPS lockd_client benchmark::benchmark)
 endif()
 
@@ -25,15 +25,15 @@ lockd_test(client_cluster_test LABEL scenario
 
 # The public interface over sockets, against one real node.
 lockd_test(client_rim_test LABEL e2e
-  SOURCES blocking_test.cc connection_test.cc fork_test.cc leader_election_test.cc modes_test.cc rim_test.cc run_once_test.cc
-          run_while_held_test.cc loopback_node.cc other_process.cc together_test.cc
+  SOURCES api/blocking_test.cc net/connection_test.cc net/fork_test.cc api/leader_election_test.cc api/modes_test.cc api/rim_test.cc api/run_once_test.cc
+          api/run_while_held_test.cc loopback_node.cc other_process.cc api/together_test.cc
   DEPS lockd_client lockd_node_env)
 
 # ... and against nodes that are scripts.
-lockd_test(client_watch_test LABEL e2e SOURCES watch_test.cc DEPS lockd_client)
+lockd_test(client_watch_test LABEL e2e SOURCES api/watch_test.cc DEPS lockd_client)
 
 # Several client processes, against three lockd processes.
-lockd_test(client_processes_test LABEL e2e TIMEOUT 300 SOURCES other_process.cc processes_test.cc DEPS lockd_e2e)
+lockd_test(client_processes_test LABEL e2e TIMEOUT 300 SOURCES other_process.cc api/processes_test.cc DEPS lockd_e2e)
 add_dependencies(client_processes_test lockd)
 
 # What a release promised: each table in compat/ is a test, see compat_test.py. Those files are never edited.

@@ -11,7 +11,7 @@
 #include <memory>
 #include <string>
 
-#include "client/options.h"
+#include <lockd/options.h>
 
 namespace lockd {
 

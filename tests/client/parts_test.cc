@@ -7,11 +7,11 @@
 #include <limits>
 #include <set>
 
-#include "client/net/validity.h"
-#include "client/session/leader_finder.h"
+#include "client/driver/validity.h"
 #include "client/session/lease.h"
-#include "client/session/patience.h"
-#include "client/session/request_window.h"
+#include "client/session/link/leader_finder.h"
+#include "client/session/link/patience.h"
+#include "client/session/operations/request_window.h"
 
 namespace lockd::client {
 namespace {

@@ -4,8 +4,8 @@
 #include <csignal>
 #include <cstdio>
 
+#include <lockd/fence_gate.h>
 #include "absl/strings/str_cat.h"
-#include "client/fence_gate.h"
 #include "tests/e2e/cluster.h"
 
 namespace lockd::e2e {

@@ -14,7 +14,7 @@
 #include <utility>
 #include <vector>
 
-#include "client/blocking_client.h"
+#include <lockd/blocking_client.h>
 #include "tests/support/process.h"
 
 namespace lockd::e2e {

@@ -17,9 +17,9 @@
 #include <utility>
 #include <vector>
 
+#include <lockd/blocking_client.h>
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
-#include "client/blocking_client.h"
 
 namespace {
 

@@ -10,9 +10,9 @@
 #include <iostream>
 #include <string>
 
+#include <lockd/blocking_client.h>
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_split.h"
-#include "client/blocking_client.h"
 
 int main(int argc, char** argv) {
   int64_t ttl_ms = 0;

@@ -5,8 +5,8 @@
 #include <algorithm>
 #include <utility>
 
+#include <lockd/blocking_client.h>
 #include "absl/strings/str_cat.h"
-#include "client/blocking_client.h"
 
 namespace lockd::e2e {
 

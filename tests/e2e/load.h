@@ -15,7 +15,7 @@
 #include <thread>
 #include <vector>
 
-#include "client/fence_gate.h"
+#include <lockd/fence_gate.h>
 #include "tests/e2e/cluster.h"
 
 namespace lockd::e2e {

@@ -9,8 +9,8 @@
 #include <string>
 #include <vector>
 
+#include <lockd/blocking_client.h>
 #include "absl/strings/str_cat.h"
-#include "client/blocking_client.h"
 #include "tests/e2e/cluster.h"
 
 namespace lockd::e2e {

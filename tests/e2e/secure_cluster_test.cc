@@ -19,13 +19,13 @@
 #include <string>
 #include <vector>
 
+#include <lockd/blocking_client.h>
+#include <lockd/client.h>
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
-#include "client/blocking_client.h"
-#include "client/client.h"
 #include "tests/e2e/cluster.h"
 #include "tests/e2e/load.h"
 

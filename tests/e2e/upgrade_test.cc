@@ -11,7 +11,7 @@
 #include <utility>
 #include <vector>
 
-#include "client/blocking_client.h"
+#include <lockd/blocking_client.h>
 #include "protocol/base/exit_status.h"
 #include "tests/e2e/cluster.h"
 #include "tests/e2e/load.h"

@@ -11,6 +11,7 @@ def include(path: str, *names: str) -> dict[str, str]:
 
 
 MAP = "absl::flat_hash_map<std::string, uint32_t> ids_;\n"
+PUBLIC = "client/include/lockd/"
 RAFT = "consensus/raft/raft.cc"
 
 SNIPPETS = {
@@ -41,18 +42,22 @@ SNIPPETS = {
         ("bad", include("server/node/node.cc", "<spdlog/spdlog.h>")),
         ("good", include("server/net/listener.cc", "<spdlog/spdlog.h>", "<boost/asio/ip/tcp.hpp>")),
         ("bad", include("server/net/listener.cc", '"server/state/lock_table.h"')),
-        ("bad", include("server/main.cc", '"client/client.h"')),
-        ("bad", include("client/client.cc", '"server/node/node.h"')),
+        ("bad", include("server/main.cc", '"client/net/loop.h"')),
+        ("bad", include("client/api/client.cc", '"server/node/node.h"')),
         ("good", include("client/testing/nodes.h", '"server/node/node.h"')),
         ("bad", include("client/testing/nodes.h", '"server/net/listener.h"')),
-        ("bad", include("client/client.cc", "<spdlog/spdlog.h>")),
+        ("bad", include("client/api/client.cc", "<spdlog/spdlog.h>")),
         ("bad", include("server/main.cc", "<lockd/client.h>")),
+        ("bad", include("server/http/site.cc", "<lockd/records.h>")),
+        ("good", include("server/http/site.cc", '"protocol/view/records.h"')),
+        ("bad", include("client/net/connection.cc", '"client/driver/session_core.h"')),
+        ("bad", include("client/driver/session_core.cc", '"client/calls/call.h"')),
         ("good", include("server/main.cc", "<lockd/base/ids.h>")),
-        ("good", include("client/client.h", "<boost/asio/any_io_executor.hpp>", "<chrono>")),
+        ("good", include("client/include/lockd/client.h", "<boost/asio/any_io_executor.hpp>", "<chrono>")),
         ("bad", include("client/session/session_fsm.cc", "<boost/asio/any_io_executor.hpp>")),
         ("bad", include("client/session/session_fsm.h", "<chrono>")),
-        ("bad", include("client/fence_gate.h", '"absl/strings/string_view.h"')),
-        ("good", include("client/fence_gate.h", '"protocol/base/ids.h"')),
+        ("bad", include("client/include/lockd/fence_gate.h", '"absl/strings/string_view.h"')),
+        ("good", include("client/include/lockd/fence_gate.h", '"protocol/base/ids.h"')),
         ("bad", include("client/examples/blocking.cc", '"protocol/frame.h"')),
         ("bad", include("server/main.cc", "<gtest/gtest.h>")),
         ("bad", include("tools/lockctl/main.cc", '"tests/support/history.h"')),
@@ -65,8 +70,9 @@ SNIPPETS = {
         ("bad", include("client/a.cc", '"a.h"') | {"client/a.h": ""}),
         ("bad", include("client/a.cc", "<client/a.h>") | {"client/a.h": ""}),
         ("bad", include("client/a.cc", '"client/gone.h"')),
-        ("good", include("client/a.cc", "<lockd/a.h>", "<lockd/base/b.h>") | {"client/a.h": "", "protocol/base/b.h": ""}),
-        ("bad", include("client/a.cc", '"lockd/a.h"') | {"client/a.h": ""}),
+        ("good", include("client/a.cc", "<lockd/a.h>", "<lockd/base/b.h>") | {PUBLIC + "a.h": "", "protocol/base/b.h": ""}),
+        ("bad", include("client/a.cc", f'"{PUBLIC}a.h"') | {PUBLIC + "a.h": ""}),
+        ("bad", include("client/a.cc", '"lockd/a.h"') | {PUBLIC + "a.h": ""}),
         ("bad", include("client/a.cc", "<lockd/gone.h>")),
         ("good", include("protocol/base/a.h", '"b.h"') | {"protocol/base/b.h": ""}),
         ("bad", include("protocol/base/a.cc", '"b.h"') | {"protocol/base/b.h": ""}),
@@ -74,14 +80,14 @@ SNIPPETS = {
     ],
     "public_headers": [
         ("good", include("client/a.h", '"client/b.h"') | {"client/b.h": ""}),
-        ("good", include("client/a.cc", "<lockd/b.h>") | include("client/b.h", "<lockd/c.h>") | {"client/c.h": ""}),
-        ("bad", include("client/a.cc", "<lockd/b.h>") | include("client/b.h", '"client/c.h"')),
+        ("good", include("client/a.cc", "<lockd/b.h>") | include(PUBLIC + "b.h", "<lockd/c.h>") | {PUBLIC + "c.h": ""}),
+        ("bad", include("client/a.cc", "<lockd/b.h>") | include(PUBLIC + "b.h", '"client/c.h"')),
         ("good", include("client/a.h", "<lockd/base/b.h>") | include("protocol/base/b.h", '"c.h"')),
         ("bad", include("client/a.h", "<lockd/base/b.h>") | include("protocol/base/b.h", '"protocol/base/c.h"')),
     ],
     "named_files": [
         ("good", {"client/a.cc": "// See b.h, server/b.h and <unistd.h>.\n", "server/b.h": ""}),
-        ("good", {"client/README.md": "[b](../server/b.h), `<lockd/c.h>`\n", "server/b.h": "", "client/c.h": ""}),
+        ("good", {"client/README.md": "[b](../server/b.h), `<lockd/c.h>`\n", "server/b.h": "", PUBLIC + "c.h": ""}),
         ("good", {"client/a.cc": 'Open("gone.h");\n'}),
         ("bad", {"client/a.cc": "int a;  // See gone.h.\n"}),
         ("bad", {"client/a.cc": "// See client/b.h.\n", "server/b.h": ""}),
@@ -97,6 +103,8 @@ SNIPPETS = {
         ("bad", include("client/a.cc", "<vector>", '"client/a.h"') | {"client/a.h": ""}),
         ("bad", {"client/a.cc": "int a;\n", "client/a.h": ""}),
         ("good", include("client/main.cc", "<vector>")),
+        ("good", include("client/api/a.cc", "<lockd/a.h>", "<vector>") | {PUBLIC + "a.h": ""}),
+        ("bad", include("client/api/a.cc", "<vector>", "<lockd/a.h>") | {PUBLIC + "a.h": ""}),
     ],
     "header_guard": [
         ("good", header("client/a.h", "int a();")),

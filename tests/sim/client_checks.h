@@ -42,7 +42,7 @@
 #include <utility>
 #include <vector>
 
-#include "client/fence_gate.h"
+#include <lockd/fence_gate.h>
 #include "tests/sim/checks/era_ledger.h"
 #include "tests/sim/checks/session_ledger.h"
 #include "tests/sim/client_process.h"

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "client/lock_request.h"
+#include <lockd/lock_request.h>
 #include "client/session/types.h"
 #include "protocol/base/ids.h"
 #include "tests/sim/scheduler.h"

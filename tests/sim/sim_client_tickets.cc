@@ -2,7 +2,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "client/session/ticket.h"
+#include "client/session/operations/ticket.h"
 #include "protocol/base/check.h"
 #include "protocol/ticket.pb.h"
 #include "tests/sim/sim_client.h"

@@ -4,7 +4,7 @@
 #include <chrono>
 #include <utility>
 
-#include "client/net/watch_progress.h"
+#include "client/calls/watch_progress.h"
 #include "protocol/base/check.h"
 #include "protocol/frame.h"
 #include "protocol/lock.pb.h"

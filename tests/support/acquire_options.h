@@ -5,7 +5,7 @@
 #include <chrono>
 #include <cstdint>
 
-#include "client/options.h"
+#include <lockd/options.h>
 
 namespace lockd::client {
 

@@ -7,10 +7,10 @@
 #include <tuple>
 #include <utility>
 
+#include <lockd/client.h>
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "client/client.h"
 #include "protocol/base/text.h"
 #include "protocol/view/node_json.h"
 

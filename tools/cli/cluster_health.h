@@ -10,8 +10,8 @@
 #include <string>
 #include <vector>
 
+#include <lockd/options.h>
 #include "absl/status/status.h"
-#include "client/options.h"
 #include "protocol/base/ids.h"
 #include "protocol/view/records.h"
 #include "tools/cli/cluster_status.h"

@@ -10,10 +10,10 @@
 #include <string>
 #include <vector>
 
+#include <lockd/client.h>
+#include <lockd/options.h>
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
-#include "client/client.h"
-#include "client/options.h"
 #include "protocol/base/ids.h"
 #include "protocol/view/records.h"
 

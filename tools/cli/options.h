@@ -12,8 +12,8 @@
 #include <optional>
 #include <string>
 
+#include <lockd/options.h>
 #include "absl/strings/string_view.h"
-#include "client/options.h"
 #include "protocol/base/exit_status.h"
 
 namespace CLI {

@@ -62,7 +62,7 @@ endif()
 # of others.
 add_library(lockd_options INTERFACE)
 target_include_directories(lockd_options INTERFACE
-  ${PROJECT_SOURCE_DIR} ${PROJECT_BINARY_DIR} ${PROJECT_BINARY_DIR}/include)
+  ${PROJECT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/client/include ${PROJECT_BINARY_DIR} ${PROJECT_BINARY_DIR}/include)
 if(NOT PROJECT_IS_TOP_LEVEL)
   target_compile_options(lockd_options INTERFACE -w)  # whatever warnings the other project has set
 endif()

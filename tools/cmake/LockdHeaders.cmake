@@ -1,26 +1,30 @@
-# The public headers and the paths under which programs include them:
+# The public headers, and the paths under which programs include them:
 #
-#   <lockd/client.h>          client/client.h
-#   <lockd/base/ids.h>        protocol/base/ids.h
-#   "client/client.h", ...    as in version 0.1.0: a line that includes the first one
+#   <lockd/client.h>          client/include/lockd/client.h
+#   <lockd/base/ids.h>        protocol/base/ids.h, one of LOCKD_SHARED_HEADERS
+#   "client/client.h", ...    the paths of version 0.1.0; each forwards to its <lockd/...> header
 #
-# In the build folder the first two are links to the sources, so that no copy can be out of date. The
-# old paths have a folder of their own, which is searched last: a program may well have a
-# client/options.h itself.
-set(LOCKD_PUBLIC_HEADERS
-  blocking_client.h boot_clock.h cached_lock.h client.h completion.h distributed_lock.h fence_gate.h lock_mode.h
-  lock_request.h lock_tree.h lockable.h multi_lock.h options.h outcomes.h records.h run_while_held.h session.h watch.h leader_election.h run_once.h
-  base/check.h base/hold_end.h base/ids.h base/lock_mode.h base/policy.h base/print.h base/strong_int.h base/time.h view/records.h)
-set(LOCKD_INCLUDE_DIR ${PROJECT_BINARY_DIR}/include)
+# The build folder has links to the shared headers, so that no copy can be out of date. The old paths have their own
+# folder, which is searched last, because a program may have a client/options.h of its own.
+set(LOCKD_CLIENT_INCLUDE_DIR ${PROJECT_SOURCE_DIR}/client/include)
+set(LOCKD_SHARED_INCLUDE_DIR ${PROJECT_BINARY_DIR}/include)
 set(LOCKD_OLD_INCLUDE_DIR ${PROJECT_BINARY_DIR}/include/lockd/old_paths)
 
-foreach(header IN LISTS LOCKD_PUBLIC_HEADERS)
-  set(source client/${header})
-  if(header MATCHES "^(base|view)/")
-    set(source protocol/${header})
-  endif()
+# Public headers that the server uses too, relative to protocol/.
+set(LOCKD_SHARED_HEADERS base/check.h base/hold_end.h base/ids.h base/lock_mode.h base/policy.h base/print.h
+  base/strong_int.h base/time.h view/records.h)
+foreach(header IN LISTS LOCKD_SHARED_HEADERS)
   cmake_path(GET header PARENT_PATH folder)
-  file(MAKE_DIRECTORY ${LOCKD_INCLUDE_DIR}/lockd/${folder})
-  file(CREATE_LINK ${PROJECT_SOURCE_DIR}/${source} ${LOCKD_INCLUDE_DIR}/lockd/${header} COPY_ON_ERROR SYMBOLIC)
-  file(CONFIGURE OUTPUT ${LOCKD_OLD_INCLUDE_DIR}/${source} CONTENT "#include <lockd/${header}>\n")
+  file(MAKE_DIRECTORY ${LOCKD_SHARED_INCLUDE_DIR}/lockd/${folder})
+  file(CREATE_LINK ${PROJECT_SOURCE_DIR}/protocol/${header} ${LOCKD_SHARED_INCLUDE_DIR}/lockd/${header}
+    COPY_ON_ERROR SYMBOLIC)
+endforeach()
+
+# The headers that a release offered under an old path. New headers do not get one.
+foreach(name blocking_client boot_clock cached_lock client completion distributed_lock fence_gate leader_election lock_mode
+    lock_request lock_tree lockable multi_lock options outcomes records run_once run_while_held session watch)
+  file(CONFIGURE OUTPUT ${LOCKD_OLD_INCLUDE_DIR}/client/${name}.h CONTENT "#include <lockd/${name}.h>\n")
+endforeach()
+foreach(name check ids policy print strong_int time)
+  file(CONFIGURE OUTPUT ${LOCKD_OLD_INCLUDE_DIR}/protocol/base/${name}.h CONTENT "#include <lockd/base/${name}.h>\n")
 endforeach()

@@ -46,10 +46,13 @@ file(RELATIVE_PATH up /${CMAKE_INSTALL_LIBDIR}/pkgconfig /)
 configure_file(${CMAKE_CURRENT_LIST_DIR}/lockd.pc.in ${PROJECT_BINARY_DIR}/lockd.pc @ONLY)
 install(FILES ${PROJECT_BINARY_DIR}/lockd.pc DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig COMPONENT client)
 
-foreach(header IN LISTS LOCKD_PUBLIC_HEADERS)
+# lockd::testing contains the server, and is only available from a source tree.
+install(DIRECTORY ${LOCKD_CLIENT_INCLUDE_DIR}/lockd DESTINATION ${CMAKE_INSTALL_INCLUDEDIR} COMPONENT client
+  PATTERN testing EXCLUDE)
+foreach(header IN LISTS LOCKD_SHARED_HEADERS)
   cmake_path(GET header PARENT_PATH folder)
-  file(REAL_PATH ${LOCKD_INCLUDE_DIR}/lockd/${header} source)
-  install(FILES ${source} DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/lockd/${folder} COMPONENT client)
+  install(FILES ${PROJECT_SOURCE_DIR}/protocol/${header} DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/lockd/${folder}
+    COMPONENT client)
 endforeach()
 install(DIRECTORY ${LOCKD_OLD_INCLUDE_DIR} DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/lockd COMPONENT client)
 

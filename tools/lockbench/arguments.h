@@ -8,9 +8,9 @@
 #include <cstdint>
 #include <string>
 
+#include <lockd/options.h>
 #include "absl/functional/function_ref.h"
 #include "absl/strings/string_view.h"
-#include "client/options.h"
 
 namespace lockd::lockbench {
 

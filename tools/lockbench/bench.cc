@@ -17,10 +17,10 @@
 #include <string>
 #include <utility>
 
+#include <lockd/client.h>
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
-#include "client/client.h"
 #include "protocol/base/check.h"
 #include "protocol/base/exit_status.h"
 #include "protocol/base/text.h"

@@ -12,9 +12,9 @@
 #include <optional>
 #include <utility>
 
+#include <lockd/client.h>
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "client/client.h"
 #include "protocol/base/check.h"
 #include "protocol/base/exit_status.h"
 #include "tools/cli/terminal.h"

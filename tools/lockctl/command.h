@@ -13,7 +13,7 @@
 #include <string>
 #include <vector>
 
-#include "client/options.h"
+#include <lockd/options.h>
 
 namespace CLI {
 class App;

@@ -1,14 +1,14 @@
 // What an acquire asks for: how it is put in order, what is refused before it is sent, and its
 // bytes on the wire.
-#include "client/session/asked.h"
+#include "client/session/operations/asked.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <chrono>
 
+#include "client/session/operations/request_window.h"
 #include "client/session/request_encoder.h"
-#include "client/session/request_window.h"
 #include "protocol/frame.h"
 #include "protocol/frame_decoder.h"
 #include "protocol/limits.h"

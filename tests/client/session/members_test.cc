@@ -1,5 +1,5 @@
 // A session that learns the members' addresses outlives its endpoints.
-#include "client/session/leader_finder.h"
+#include "client/session/link/leader_finder.h"
 #include "tests/client/session/session_harness.h"
 
 namespace lockd::client {

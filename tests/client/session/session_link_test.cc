@@ -1,5 +1,5 @@
 // How a session finds the leader, opens, comes back, and ends.
-#include "client/session/leader_finder.h"
+#include "client/session/link/leader_finder.h"
 #include "protocol/base/bytes.h"
 #include "tests/client/session/session_harness.h"
 

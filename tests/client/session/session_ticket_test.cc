@@ -4,7 +4,7 @@
 //   another one                 ├── attach, with a nonce of its own ── holds ──
 #include <string>
 
-#include "client/session/ticket.h"
+#include "client/session/operations/ticket.h"
 #include "protocol/ticket.pb.h"
 #include "tests/client/session/session_harness.h"
 

@@ -1,5 +1,5 @@
 // Where a session keeps standbys, which one it takes, and what the link does with it.
-#include "client/session/standby_plan.h"
+#include "client/session/link/standby_plan.h"
 
 #include "tests/client/session/session_harness.h"
 

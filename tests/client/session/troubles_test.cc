@@ -1,5 +1,5 @@
 // What a session says when it cannot reach the cluster.
-#include "client/session/troubles.h"
+#include "client/session/link/troubles.h"
 
 #include "tests/client/session/session_harness.h"
 

@@ -11,9 +11,9 @@
 #include <utility>
 #include <vector>
 
-#include "client/blocking_client.h"
-#include "client/client.h"
-#include "client/testing/fake_cluster.h"
+#include <lockd/blocking_client.h>
+#include <lockd/client.h>
+#include <lockd/testing/fake_cluster.h>
 
 namespace lockd {
 namespace {

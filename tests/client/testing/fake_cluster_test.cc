@@ -1,5 +1,5 @@
 // The test kit for users of the client, seen by programs that know nothing of it.
-#include "client/testing/fake_cluster.h"
+#include <lockd/testing/fake_cluster.h>
 
 #include <gtest/gtest.h>
 
@@ -14,11 +14,11 @@
 #include <optional>
 #include <thread>
 
-#include "client/blocking_client.h"
-#include "client/cached_lock.h"
-#include "client/client.h"
-#include "client/leader_election.h"
-#include "client/run_while_held.h"
+#include <lockd/blocking_client.h>
+#include <lockd/cached_lock.h>
+#include <lockd/client.h>
+#include <lockd/leader_election.h>
+#include <lockd/run_while_held.h>
 
 namespace lockd {
 namespace {

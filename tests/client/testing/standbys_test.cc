@@ -10,9 +10,9 @@
 #include <utility>
 #include <vector>
 
-#include "client/client.h"
+#include <lockd/client.h>
+#include <lockd/testing/fake_cluster.h>
 #include "client/net/world.h"
-#include "client/testing/fake_cluster.h"
 
 namespace lockd {
 namespace {

@@ -19,7 +19,7 @@
 #include <string>
 #include <utility>
 
-#include "client/outcomes.h"
+#include <lockd/outcomes.h>
 #include "protocol/base/ids.h"
 #include "server/state/command.h"
 #include "server/state/types.h"

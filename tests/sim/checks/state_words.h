@@ -5,7 +5,7 @@
 #ifndef LOCKD_TESTS_SIM_CHECKS_STATE_WORDS_H_
 #define LOCKD_TESTS_SIM_CHECKS_STATE_WORDS_H_
 
-#include "client/outcomes.h"
+#include <lockd/outcomes.h>
 #include "protocol/base/check.h"
 #include "protocol/base/lock_mode.h"
 #include "protocol/view/records.h"

@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "client/lock_tree.h"
-#include "client/lockable.h"
-#include "client/multi_lock.h"
+#include <lockd/lock_tree.h>
+#include <lockd/lockable.h>
+#include <lockd/multi_lock.h>
 #include "protocol/base/check.h"
 #include "protocol/view/in_the_way.h"
 

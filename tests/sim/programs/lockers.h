@@ -21,8 +21,8 @@
 #include <string>
 #include <vector>
 
-#include "client/cached_lock.h"
-#include "client/fence_gate.h"
+#include <lockd/cached_lock.h>
+#include <lockd/fence_gate.h>
 #include "tests/sim/programs/stage.h"
 
 namespace lockd::sim {

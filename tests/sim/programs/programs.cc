@@ -4,10 +4,10 @@
 #include <optional>
 #include <stop_token>
 
+#include <lockd/boot_clock.h>
+#include <lockd/leader_election.h>
+#include <lockd/run_once.h>
 #include "absl/strings/str_cat.h"
-#include "client/boot_clock.h"
-#include "client/leader_election.h"
-#include "client/run_once.h"
 #include "protocol/base/check.h"
 #include "tests/sim/programs/lockers.h"
 #include "tests/sim/programs/stage.h"

@@ -11,8 +11,8 @@
 #include <cstdint>
 #include <functional>
 
-#include "client/blocking_client.h"
-#include "client/testing/fake_cluster.h"
+#include <lockd/blocking_client.h>
+#include <lockd/testing/fake_cluster.h>
 #include "protocol/base/random.h"
 #include "tests/sim/programs/programs.h"
 

@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "client/client.h"
+#include <lockd/client.h>
 #include "tools/compare/drivers/driver.h"
 #include "tools/compare/drivers/system.h"
 

@@ -5,10 +5,10 @@
 #include <fstream>
 #include <utility>
 
+#include <lockd/blocking_client.h>
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "client/blocking_client.h"
 #include "protocol/base/check.h"
 #include "tools/compare/ceiling/node.h"
 #include "tools/compare/drivers/system.h"

@@ -7,10 +7,10 @@
 #include <utility>
 #include <vector>
 
+#include <lockd/blocking_client.h>
+#include <lockd/client.h>
 #include "absl/functional/function_ref.h"
 #include "absl/strings/str_cat.h"
-#include "client/blocking_client.h"
-#include "client/client.h"
 #include "protocol/base/time.h"
 #include "tools/compare/drivers/system.h"
 #include "tools/compare/measure/loads.h"

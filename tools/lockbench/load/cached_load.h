@@ -17,8 +17,8 @@
 #include <utility>
 #include <vector>
 
-#include "client/blocking_client.h"
-#include "client/cached_lock.h"
+#include <lockd/blocking_client.h>
+#include <lockd/cached_lock.h>
 #include "protocol/base/mutex.h"
 #include "tools/lockbench/arguments.h"
 #include "tools/lockbench/load/load.h"

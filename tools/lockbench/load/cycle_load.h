@@ -16,7 +16,7 @@
 #include <utility>
 #include <vector>
 
-#include "client/client.h"
+#include <lockd/client.h>
 #include "tools/lockbench/arguments.h"
 #include "tools/lockbench/load/key_chooser.h"
 #include "tools/lockbench/load/load.h"

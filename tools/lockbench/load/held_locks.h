@@ -12,10 +12,10 @@
 #include <string>
 #include <vector>
 
+#include <lockd/client.h>
+#include <lockd/session.h>
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
-#include "client/client.h"
-#include "client/session.h"
 
 namespace lockd::lockbench {
 

@@ -15,8 +15,8 @@
 #include <string>
 #include <thread>
 
+#include <lockd/client.h>
 #include "absl/functional/any_invocable.h"
-#include "client/client.h"
 #include "tools/lockbench/measure/node_changes.h"
 
 namespace lockd::lockbench {

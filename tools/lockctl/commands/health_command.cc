@@ -2,7 +2,7 @@
 
 #include <CLI/CLI.hpp>
 
-#include "client/client.h"
+#include <lockd/client.h>
 #include "protocol/base/exit_status.h"
 #include "protocol/base/text.h"
 #include "tools/cli/options.h"

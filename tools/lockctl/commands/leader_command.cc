@@ -4,7 +4,7 @@
 #include <iostream>
 #include <utility>
 
-#include "client/client.h"
+#include <lockd/client.h>
 #include "protocol/base/exit_status.h"
 #include "protocol/base/text.h"
 #include "tools/cli/options.h"

@@ -5,8 +5,8 @@
 #include <utility>
 #include <vector>
 
+#include <lockd/client.h>
 #include "absl/strings/str_cat.h"
-#include "client/client.h"
 #include "protocol/base/exit_status.h"
 #include "protocol/base/text.h"
 #include "protocol/limits.h"

@@ -10,10 +10,10 @@
 #include <utility>
 #include <vector>
 
+#include <lockd/client.h>
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "client/client.h"
 #include "protocol/base/exit_status.h"
 #include "protocol/base/text.h"
 #include "protocol/base/text_file.h"

@@ -10,9 +10,9 @@
 #include <utility>
 #include <vector>
 
-#include "client/client.h"
-#include "client/net/lock_pages.h"
-#include "client/net/survey.h"
+#include <lockd/client.h>
+#include "client/calls/lock_pages.h"
+#include "client/calls/survey.h"
 #include "protocol/base/exit_status.h"
 #include "tools/cli/cluster_health.h"
 #include "tools/cli/cluster_status.h"

@@ -5,9 +5,9 @@
 #include <iostream>
 #include <utility>
 
+#include <lockd/client.h>
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
-#include "client/client.h"
 #include "protocol/base/exit_status.h"
 #include "protocol/base/nearest_name.h"
 #include "protocol/base/text.h"

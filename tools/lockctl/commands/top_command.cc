@@ -9,10 +9,10 @@
 #include <iostream>
 #include <utility>
 
+#include <lockd/client.h>
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
-#include "client/client.h"
-#include "client/net/lock_pages.h"
+#include "client/calls/lock_pages.h"
 #include "protocol/base/exit_status.h"
 #include "tools/cli/cluster_health.h"
 #include "tools/cli/options.h"

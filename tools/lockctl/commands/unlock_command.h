@@ -7,7 +7,7 @@
 #include <cstdint>
 #include <string>
 
-#include "client/options.h"
+#include <lockd/options.h>
 #include "tools/lockctl/command.h"
 
 namespace lockd::lockctl {

@@ -8,8 +8,8 @@
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/posix/stream_descriptor.hpp>
 
+#include <lockd/boot_clock.h>
 #include "absl/functional/any_invocable.h"
-#include "client/boot_clock.h"
 
 namespace lockd::lockctl {
 

@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "client/lock_request.h"
+#include <lockd/lock_request.h>
 
 namespace lockd::lockctl {
 

@@ -20,10 +20,10 @@
 #include <utility>
 #include <vector>
 
+#include <lockd/client.h>
+#include <lockd/session.h>
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "client/client.h"
-#include "client/session.h"
 #include "protocol/base/exit_status.h"
 #include "protocol/base/text.h"
 #include "tools/lockctl/lock/boot_alarm.h"

@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
-#include "client/lock_request.h"
-#include "client/options.h"
+#include <lockd/lock_request.h>
+#include <lockd/options.h>
 #include "tools/lockctl/command.h"
 
 namespace lockd::lockctl {

@@ -14,7 +14,7 @@
 
 #include <algorithm>
 
-#include "client/boot_clock.h"
+#include <lockd/boot_clock.h>
 
 namespace lockd::lockctl {
 

@@ -16,8 +16,8 @@
 #include <string>
 #include <vector>
 
-#include "client/client.h"
-#include "client/lock_request.h"
+#include <lockd/client.h>
+#include <lockd/lock_request.h>
 
 namespace lockd::lockctl {
 

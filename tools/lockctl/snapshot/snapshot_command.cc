@@ -15,10 +15,10 @@
 #include <utility>
 #include <vector>
 
+#include <lockd/client.h>
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/time/clock.h"
-#include "client/client.h"
 #include "consensus/storage/posix_file_system.h"
 #include "protocol/base/exit_status.h"
 #include "protocol/base/text.h"

@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "client/net/lock_pages.h"
+#include "client/calls/lock_pages.h"
 #include "protocol/view/records.h"
 #include "tools/cli/terminal.h"
 #include "tools/lockctl/view/table.h"

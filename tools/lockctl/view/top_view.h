@@ -13,7 +13,7 @@
 #include <nlohmann/json_fwd.hpp>
 
 #include "absl/status/status.h"
-#include "client/net/lock_pages.h"
+#include "client/calls/lock_pages.h"
 #include "protocol/view/records.h"
 #include "tools/cli/cluster_status.h"
 #include "tools/cli/terminal.h"

@@ -15,7 +15,7 @@
 #include <string>
 #include <utility>
 
-#include "client/client.h"
+#include <lockd/client.h>
 #include "protocol/base/exit_status.h"
 #include "protocol/base/output.h"
 #include "protocol/base/text.h"

@@ -12,7 +12,7 @@
 #include <functional>
 #include <string>
 
-#include "client/watch.h"
+#include <lockd/watch.h>
 #include "protocol/view/records.h"
 #include "tools/lockctl/command.h"
 

@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "client/watch.h"
+#include <lockd/watch.h>
 #include "tools/lockctl/command.h"
 
 namespace lockd::lockctl {

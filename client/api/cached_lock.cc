@@ -1,0 +1,253 @@
+#include <lockd/cached_lock.h>
+
+#include <algorithm>
+#include <atomic>
+#include <ctime>
+#include <optional>
+#include <stop_token>
+#include <utility>
+
+#include <lockd/lockable.h>
+#include "client/driver/session_core.h"
+#include "client/driver/validity.h"
+#include "client/net/forks.h"
+#include "client/net/world.h"
+#include "protocol/base/mutex.h"
+#include "protocol/base/time.h"
+
+namespace lockd {
+namespace {
+
+using Time = BootClock::time_point;
+using SteadyTime = std::chrono::steady_clock::time_point;
+
+constexpr Time kNoEnd = Time::max();
+
+// One reading of a clock, where BootClock takes three. NTP may slew this one by 8.3 %.
+int64_t QuickNowNs() {
+  const LocalTime of_a_test = client::World::Now();
+  if (!of_a_test.is_zero()) return of_a_test.value();
+  timespec now{};
+  clock_gettime(CLOCK_BOOTTIME, &now);
+  return int64_t{now.tv_sec} * 1'000'000'000 + now.tv_nsec;
+}
+
+Time After(std::chrono::milliseconds wait) {
+  const Time now = BootClock::now();
+  return wait < std::chrono::hours(24 * 365) ? now + std::max(wait, kTry) : kNoEnd;
+}
+
+std::chrono::milliseconds LeftUntil(Time until) {
+  if (until == kNoEnd) return kWaitWithoutLimit;
+  return std::max(std::chrono::ceil<std::chrono::milliseconds>(until - BootClock::now()), kTry);
+}
+
+// For condition variables, which do not know the other clock.
+SteadyTime ToSteady(Time until) {
+  if (until == kNoEnd) return SteadyTime::max();
+  return std::chrono::steady_clock::now() + (until - BootClock::now());
+}
+
+AcquireResult WithoutLock(AcquireStatus status) {
+  AcquireResult result;
+  result.status = status;
+  return result;
+}
+
+}  // namespace
+
+namespace internal {
+
+// The hold, and the section that may be under way. Whoever has the section, and nobody else, uses
+// and changes the hold: a thread of the program, or the session's own thread when the lock becomes
+// wanted and no section is under way.
+//
+// Threading: any.
+class CachedHold {
+ public:
+  CachedHold(BlockingSession session, std::string name)
+      : session_(std::move(session)), name_(std::move(name)) {}
+  ~CachedHold() {
+    if (process_.IsInherited()) return;  // whoever had the section will not give it back
+    Take(kNoEnd);
+    GiveBack();
+  }
+  CachedHold(const CachedHold&) = delete;
+  CachedHold& operator=(const CachedHold&) = delete;
+
+  // Begins a section when nothing is in the way, which is nearly always.
+  bool BeginAtOnce() {
+    uint32_t free = 0;
+    if (!word_.compare_exchange_strong(free, kTaken, std::memory_order_acquire)) return false;
+    if (IsFresh()) return true;
+    End();
+    return false;
+  }
+  // Granted: a section has begun. The lock in the result is empty.
+  AcquireResult Begin(std::chrono::milliseconds wait) {
+    if (process_.IsInherited()) return WithoutLock(AcquireStatus::kSessionLost);
+    const Time until = After(wait);
+    const AcquireStatus too_late = wait <= kTry ? AcquireStatus::kBusy : AcquireStatus::kTimedOut;
+    if (!Take(until)) return WithoutLock(too_late);
+    AcquireResult result = MakeUsable(until, too_late);
+    if (!result.granted()) End();
+    return result;
+  }
+  void End() {
+    uint32_t taken = kTaken;
+    if (!word_.compare_exchange_strong(taken, 0, std::memory_order_release)) EndAndLookAround();
+  }
+
+  [[nodiscard]] const DistributedLock& lock() const { return lock_; }
+
+ private:
+  // The bits of word_. With any of the last two, a section begins or ends the long way.
+  static constexpr uint32_t kTaken = 1;   // a section is under way
+  static constexpr uint32_t kWanted = 2;  // it is the last one of this hold
+  static constexpr uint32_t kLook = 4;    // a thread waits for its end, or there is no hold
+
+  struct OnWanted {
+    void operator()() const noexcept { hold->EndIfIdle(); }
+    CachedHold* hold;
+  };
+
+  // Whether the hold may be used without another look at the session.
+  [[nodiscard]] bool IsFresh() const {
+    return QuickNowNs() < fresh_until_ns_ && !lost_.stop_requested() && !process_.IsInherited();
+  }
+
+  bool Take(Time until) ABSL_LOCKS_EXCLUDED(mutex_) {
+    const auto is_over = [&] { return (word_.load() & kTaken) == 0; };
+    client::World* const world = client::World::Get();
+    if (world != nullptr && !is_over()) world->OnWait(is_over, BootClock::ToLocal(until));
+    MutexLock lock(&mutex_);
+    ++waiting_;
+    bool is_taken = TakeNow();
+    while (!is_taken && BootClock::now() < until) {
+      if (world != nullptr) {  // another thread lets time pass, and does not tell this one
+        ended_.WaitUntil(&mutex_, std::chrono::steady_clock::now() + std::chrono::milliseconds(1));
+      } else if (until == kNoEnd) {
+        ended_.Wait(&mutex_);
+      } else {
+        ended_.WaitUntil(&mutex_, ToSteady(until));
+      }
+      is_taken = TakeNow();
+    }
+    --waiting_;
+    return is_taken;
+  }
+  bool TakeNow() { return (word_.fetch_or(kTaken | kLook) & kTaken) == 0; }
+
+  void EndAndLookAround() ABSL_LOCKS_EXCLUDED(mutex_) {
+    for (;;) {
+      uint32_t seen = word_.load(std::memory_order_acquire);
+      if ((seen & kWanted) != 0) GiveBack();
+      MutexLock lock(&mutex_);
+      const bool is_quiet = waiting_ == 0 && fresh_until_ns_ != 0;
+      // It fails when the lock has become wanted just now.
+      if (!word_.compare_exchange_strong(seen, is_quiet ? 0 : kLook)) continue;
+      ended_.NotifyOne();
+      return;
+    }
+  }
+
+  // Somebody else wants the lock. If a section is under way, its end gives the lock back.
+  void EndIfIdle() {
+    if ((word_.fetch_or(kTaken | kWanted) & kTaken) == 0) EndAndLookAround();
+  }
+
+  // The rest is for whoever has the section.
+
+  AcquireResult MakeUsable(Time until, AcquireStatus too_late) {
+    if (!lock_.held() || lock_.is_wanted()) {
+      GiveBack();
+      AcquireResult acquired =
+          session_.Acquire(name_, {.wait = LeftUntil(until), .wants_notice = true});
+      if (!acquired.granted()) return acquired;
+      lock_ = std::move(acquired.lock);
+      lost_ = lock_.lost();
+      // If it is wanted already, this section is its only one.
+      on_wanted_.emplace(lock_.wanted(), OnWanted{this});
+    }
+    SessionValidityState& validity = *session_.async().owner_->core()->validity();
+    for (;;) {
+      const int64_t last_answer_ns = validity.last_answer_ns.load(std::memory_order_relaxed);
+      if (Refresh()) return WithoutLock(AcquireStatus::kGranted);
+      if (!lock_.held()) return WithoutLock(AcquireStatus::kSessionLost);
+      if (BootClock::now() >= until) return WithoutLock(too_late);
+      AwaitAnswer(validity, last_answer_ns, until);
+    }
+  }
+
+  // Until there is a newer answer than this one, or the session is lost, or until then.
+  static void AwaitAnswer(SessionValidityState& validity, int64_t known_ns, Time until) {
+    if (client::World* const world = client::World::Get(); world != nullptr) {
+      const auto has_news = [&] {
+        return validity.last_answer_ns.load() != known_ns || validity.deadline.Get().is_zero();
+      };
+      world->OnWait(has_news, BootClock::ToLocal(until));
+    }
+    validity.AwaitAnswer(known_ns, ToSteady(until));
+  }
+
+  // False: the session is in jeopardy, or lost.
+  bool Refresh() {
+    const int64_t quick_ns = QuickNowNs();  // before the clock that counts
+    const SessionValidity validity = session_.validity();
+    const BootClock::time_point jeopardy =
+        validity.last_answer + (validity.safe_until - validity.last_answer) / 2;
+    const int64_t left_ns = (jeopardy - BootClock::now()).count();
+    fresh_until_ns_ = quick_ns + std::max<int64_t>(left_ns, 0) / 10 * 9;
+    return left_ns > 0 && lock_.held();
+  }
+
+  void GiveBack() {
+    on_wanted_.reset();  // waits for it, unless this is inside of it
+    fresh_until_ns_ = 0;
+    lost_ = std::stop_token();
+    lock_.Reset();
+  }
+
+  const client::ProcessMark process_;
+  const BlockingSession session_;
+  const std::string name_;
+
+  std::atomic<uint32_t> word_{kLook};
+  int64_t fresh_until_ns_ = 0;  // by QuickNowNs; 0: there is no hold
+  DistributedLock lock_;
+  std::stop_token lost_;
+  std::optional<std::stop_callback<OnWanted>> on_wanted_;
+
+  Mutex mutex_;
+  CondVar ended_;
+  int waiting_ ABSL_GUARDED_BY(mutex_) = 0;
+};
+
+}  // namespace internal
+
+CachedLock::CachedLock(BlockingSession session, std::string name)
+    : hold_(std::make_unique<internal::CachedHold>(std::move(session), std::move(name))) {}
+
+CachedLock::~CachedLock() = default;
+
+void CachedLock::lock() {
+  if (!hold_->BeginAtOnce()) internal::LockOrThrow(hold_->Begin(kWaitWithoutLimit));
+}
+
+bool CachedLock::try_lock() {
+  return TryFor(kTry);
+}
+
+bool CachedLock::TryFor(std::chrono::milliseconds wait) {
+  return hold_->BeginAtOnce() || hold_->Begin(wait).granted();
+}
+
+void CachedLock::unlock() {
+  hold_->End();
+}
+
+const DistributedLock& CachedLock::distributed_lock() const {
+  return hold_->lock();
+}
+
+}  // namespace lockd

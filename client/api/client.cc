@@ -1,0 +1,219 @@
+#include <lockd/client.h>
+
+#include <sys/random.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "client/calls/call.h"
+#include "client/calls/client_shared.h"
+#include "client/driver/session_core.h"
+#include "client/net/client_tls.h"
+#include "client/net/world.h"
+#include "client/session/operations/ticket.h"
+#include "protocol/base/bytes.h"
+#include "protocol/base/check.h"
+#include "protocol/base/text.h"
+#include "protocol/limits.h"
+#include "protocol/ticket.pb.h"
+
+namespace lockd {
+
+namespace asio = boost::asio;
+using internal::ClientShared;
+using internal::Completion;
+using internal::OnLoop;
+
+namespace {
+
+std::string RandomBytes(size_t count) {
+  std::string bytes(count, '\0');
+  const ssize_t got = getrandom(bytes.data(), bytes.size(), 0);
+  LOCKD_CHECK(got == static_cast<ssize_t>(count), "getrandom gave ", got, " bytes");
+  return bytes;
+}
+
+uint64_t RandomSeed() {
+  if (client::World* world = client::World::Get(); world != nullptr) return world->DrawSeed();
+  return LoadLittle<uint64_t>(RandomBytes(sizeof(uint64_t)).data());
+}
+
+absl::Status CheckClientOptions(const ClientOptions& options) {
+  if (options.endpoints.empty()) return absl::InvalidArgumentError("endpoints: at least one");
+  for (const std::string& endpoint : options.endpoints) {
+    const absl::StatusOr<HostPort> parsed = ParseHostPort(endpoint);
+    if (!parsed.ok()) return parsed.status();
+  }
+  if (options.client_name.size() > kClientNameBytesMax) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("client_name: at most ", kClientNameBytesMax, " bytes"));
+  }
+  if (options.trace_id.size() > kTraceIdBytesMax) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("trace_id: at most ", kTraceIdBytesMax, " bytes"));
+  }
+  if (options.connect_timeout.count() <= 0) {
+    return absl::InvalidArgumentError("connect_timeout: above 0");
+  }
+  if (options.backoff_min.count() <= 0 || options.backoff_max < options.backoff_min) {
+    return absl::InvalidArgumentError("backoff_min, backoff_max: above 0, in this order");
+  }
+  return absl::OkStatus();
+}
+
+// The cluster has bounds of its own, and says so; these are only what cannot be sent.
+absl::Status CheckSessionOptions(const SessionOptions& options) {
+  if (options.ttl.count() <= 0 || options.operation_timeout.count() <= 0) {
+    return absl::InvalidArgumentError("ttl, operation_timeout: above 0");
+  }
+  if (options.grace.count() < 0) return absl::InvalidArgumentError("grace: 0 (off) or above");
+  if (options.owner_id.size() > kOwnerIdBytesMax) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("owner_id: at most ", kOwnerIdBytesMax, " bytes"));
+  }
+  return absl::OkStatus();
+}
+
+client::SessionConfig MakeConfig(const ClientShared& shared, const SessionOptions& session) {
+  const ClientOptions& client = shared.options;
+  client::SessionConfig config;
+  config.endpoints = client.endpoints;
+  config.greeting = shared.greeting();
+  config.owner_id = session.owner_id.empty() ? internal::DefaultOwnerId() : session.owner_id;
+  config.ttl_ms = session.ttl.count();
+  config.grace_ms = session.grace.count();
+  config.operation_timeout_ms = session.operation_timeout.count();
+  config.connect_timeout_ms = client.connect_timeout.count();
+  config.backoff_ms_min = client.backoff_min.count();
+  config.backoff_ms_max = client.backoff_max.count();
+  config.has_standbys = client.standby_connections;
+  config.pending_operations_max = session.pending_operations_max;
+  return config;
+}
+
+std::shared_ptr<internal::SessionCore> NewCore(ClientShared& shared, client::SessionConfig config) {
+  std::erase_if(shared.sessions, [](const auto& core) { return core.expired(); });
+  auto core = std::make_shared<internal::SessionCore>(shared.loop, std::move(config),
+                                                      RandomBytes(kNonceBytes),
+                                                      shared.random.Next(), shared.anchor);
+  shared.sessions.push_back(core);
+  return core;
+}
+
+// For a call that is no coroutine: its cancellation lives until it completes.
+template <typename Result>
+Completion<Result> Keeping(std::shared_ptr<internal::CallCancellation> cancellation,
+                           Completion<Result> done) {
+  return [cancellation = std::move(cancellation), done = std::move(done)](Result result) mutable {
+    done(std::move(result));
+  };
+}
+
+}  // namespace
+
+// ---- What calls share
+
+namespace internal {
+
+std::string DefaultOwnerId() {
+  char host[256] = {};
+  if (gethostname(host, sizeof(host) - 1) != 0) host[0] = '\0';
+  return absl::StrCat(host, ":", getpid()).substr(0, kOwnerIdBytesMax);
+}
+
+std::shared_ptr<ClientShared> MakeClientShared(asio::io_context& context, ClientOptions options,
+                                               std::weak_ptr<void> anchor) {
+  absl::Status checked = CheckClientOptions(options);
+  std::shared_ptr<const client::ClientTls> tls;
+  if (checked.ok()) {
+    absl::StatusOr<std::shared_ptr<const client::ClientTls>> made =
+        client::ClientTls::Make(options);
+    checked = made.status();
+    if (made.ok()) tls = *std::move(made);
+  }
+  return std::make_shared<ClientShared>(context, std::move(options), std::move(tls),
+                                        std::move(checked), std::move(anchor), RandomSeed());
+}
+
+void ClientShared::CloseAll(absl::AnyInvocable<void()> done) {
+  // Runs `done` when the last close lets go of it.
+  struct Last {
+    explicit Last(absl::AnyInvocable<void()> to_run) : run(std::move(to_run)) {}
+    Last(const Last&) = delete;
+    Last& operator=(const Last&) = delete;
+    ~Last() { run(); }
+    absl::AnyInvocable<void()> run;
+  };
+  const auto last = std::make_shared<Last>(std::move(done));
+  for (const std::weak_ptr<SessionCore>& weak : sessions) {
+    const std::shared_ptr<SessionCore> core = weak.lock();
+    if (core != nullptr) core->Close([last](const absl::Status&) {});
+  }
+  sessions.clear();
+}
+
+}  // namespace internal
+
+// ---- Client
+
+Client::Client(asio::io_context& context, ClientOptions options)
+    : Client(internal::MakeClientShared(context, std::move(options), {})) {}
+
+Client::Client(std::shared_ptr<ClientShared> shared)
+    : context_(&shared->context), shared_(std::move(shared)) {}
+
+Client::~Client() = default;
+Client::Client(Client&&) noexcept = default;
+Client& Client::operator=(Client&&) noexcept = default;
+
+const std::vector<std::string>& Client::endpoints() const {
+  return shared_->options.endpoints;
+}
+
+void Client::StartOpen(std::shared_ptr<Shared> shared, SessionOptions options,
+                       asio::cancellation_slot slot, Completion<absl::StatusOr<Session>> done) {
+  using Done = Completion<absl::StatusOr<Session>>;
+  const auto cancellation = internal::CancellationBy(slot, shared->loop);
+  OnLoop(std::move(shared), std::move(done),
+         [options = std::move(options), cancellation](const std::shared_ptr<Shared>& on_loop,
+                                                      Done open_done) {
+           const absl::Status checked = CheckSessionOptions(options);
+           if (!checked.ok()) {
+             open_done(checked);
+             return;
+           }
+           client::SessionConfig config = MakeConfig(*on_loop, options);
+           config.cluster_id = *on_loop->loop.cluster_id;
+           const auto core = NewCore(*on_loop, std::move(config));
+           core->Open(Keeping(cancellation, std::move(open_done)));
+           cancellation->Attach(core);
+         });
+}
+
+void Client::StartResume(std::shared_ptr<Shared> shared, std::string ticket,
+                         asio::cancellation_slot slot,
+                         Completion<absl::StatusOr<ResumedSession>> done) {
+  using Done = Completion<absl::StatusOr<ResumedSession>>;
+  const auto cancellation = internal::CancellationBy(slot, shared->loop);
+  OnLoop(std::move(shared), std::move(done),
+         [text = std::move(ticket), cancellation](const std::shared_ptr<Shared>& on_loop,
+                                                  Done resume_done) {
+           pb::SessionTicket read;
+           if (!client::ReadTicketText(text, &read)) {
+             resume_done(absl::InvalidArgumentError("this is no ticket, or a part of one"));
+             return;
+           }
+           const SessionOptions options{.owner_id = read.owner_id(),
+                                        .ttl = std::chrono::milliseconds(read.ttl_ms()),
+                                        .grace = std::chrono::milliseconds(read.grace_ms())};
+           client::SessionConfig config = MakeConfig(*on_loop, options);
+           config.cluster_id = ClusterId(read.cluster_id());
+           const auto core = NewCore(*on_loop, std::move(config));
+           core->Resume(read, Keeping(cancellation, std::move(resume_done)));
+           cancellation->Attach(core);
+         });
+}
+
+}  // namespace lockd

@@ -1,0 +1,143 @@
+#include <lockd/distributed_lock.h>
+
+#include <algorithm>
+
+#include "client/driver/validity.h"
+
+namespace lockd {
+
+bool DistributedLock::held() const {
+  return hold_ != nullptr && hold_->IsHeld(BootClock::Read());
+}
+
+BootClock::time_point DistributedLock::safe_until() const {
+  if (!held()) return BootClock::time_point();
+  // Either may have been lost since; the earlier one, zero, says so.
+  return BootClock::ToTimePoint(
+      std::min(hold_->validity->deadline.Get(), hold_->hold_deadline.Get()));
+}
+
+std::stop_token DistributedLock::lost() const {
+  if (hold_ == nullptr) {
+    std::stop_source empty;
+    empty.request_stop();
+    return empty.get_token();
+  }
+  if (!held()) hold_->lost.request_stop();
+  return hold_->lost.get_token();
+}
+
+absl::Status DistributedLock::ToStatus() const {
+  if (hold_ == nullptr) return absl::FailedPreconditionError("no lock is held");
+  const LocalTime now = BootClock::Read();
+  if (hold_->IsHeld(now)) return absl::OkStatus();
+  if (hold_->is_revoked.load(std::memory_order_relaxed)) {
+    return absl::AbortedError(client::kUnlockedByOperator);
+  }
+  return absl::AbortedError(hold_->validity->IsValid(now) ? "its maximum hold time is over"
+                                                          : "its session is lost or closed");
+}
+
+std::stop_token DistributedLock::wanted() const {
+  return hold_ == nullptr ? std::stop_token() : hold_->wanted.get_token();
+}
+
+bool DistributedLock::is_wanted() const {
+  return wanted().stop_requested();
+}
+
+HoldEnd DistributedLock::previous() const {
+  return hold_ == nullptr ? HoldEnd::kReleased : hold_->previous;
+}
+
+FencingToken DistributedLock::token() const {
+  return FencingToken(hold_ == nullptr ? 0 : hold_->token.load(std::memory_order_acquire));
+}
+
+FencingToken DistributedLock::fence_floor() const {
+  return FencingToken(hold_ == nullptr ? 0 : hold_->fence_floor.load(std::memory_order_relaxed));
+}
+
+HoldId DistributedLock::id() const {
+  if (hold_ == nullptr) return {};
+  return {.session_id = hold_->validity->session_id.load(std::memory_order_relaxed),
+          .acquire_id = hold_->acquire.load(std::memory_order_relaxed)};
+}
+
+const std::string& DistributedLock::name() const {
+  static const std::string none;
+  return hold_ == nullptr ? none : hold_->asked->name;
+}
+
+std::vector<std::string> DistributedLock::names() const {
+  std::vector<std::string> names;
+  if (hold_ == nullptr) return names;
+  names.reserve(1 + hold_->asked->also.size());
+  names.push_back(hold_->asked->name);
+  for (const Claim& claim : hold_->asked->also) names.push_back(claim.name);
+  return names;
+}
+
+LockMode DistributedLock::mode() const {
+  return hold_ == nullptr ? LockMode::kExclusive : hold_->mode.load(std::memory_order_acquire);
+}
+
+void DistributedLock::Reset() noexcept {
+  if (hold_ != nullptr) internal::ReleaseHold(std::exchange(hold_, nullptr), false, nullptr);
+}
+
+absl::Status ConvertResult::ToStatus() const {
+  const absl::string_view text = message.empty() ? ToString(status) : absl::string_view(message);
+  switch (status) {
+    case ConvertStatus::kConverted:
+      return absl::OkStatus();
+    case ConvertStatus::kBusy:
+      return absl::AlreadyExistsError(text);
+    case ConvertStatus::kTimedOut:
+      return absl::DeadlineExceededError(text);
+    case ConvertStatus::kCancelled:
+      return absl::CancelledError(text);
+    case ConvertStatus::kDeadlock:
+    case ConvertStatus::kSessionLost:
+      return absl::AbortedError(text);
+    case ConvertStatus::kNoHold:
+      return absl::FailedPreconditionError(text);
+    case ConvertStatus::kUnavailable:
+      return absl::UnavailableError(text);
+    case ConvertStatus::kLimit:
+      return absl::ResourceExhaustedError(text);
+    case ConvertStatus::kDenied:
+      return absl::PermissionDeniedError(text);
+    case ConvertStatus::kInvalid:
+      return absl::InvalidArgumentError(text);
+  }
+  return absl::InternalError("a status of no kind");
+}
+
+absl::Status AcquireResult::ToStatus() const {
+  const absl::string_view text = message.empty() ? ToString(status) : absl::string_view(message);
+  switch (status) {
+    case AcquireStatus::kGranted:
+      return absl::OkStatus();
+    case AcquireStatus::kBusy:
+      return absl::AlreadyExistsError(text);
+    case AcquireStatus::kTimedOut:
+      return absl::DeadlineExceededError(text);
+    case AcquireStatus::kCancelled:
+      return absl::CancelledError(text);
+    case AcquireStatus::kUnavailable:
+      return absl::UnavailableError(text);
+    case AcquireStatus::kSessionLost:
+    case AcquireStatus::kDeadlock:
+      return absl::AbortedError(text);
+    case AcquireStatus::kLimit:
+      return absl::ResourceExhaustedError(text);
+    case AcquireStatus::kDenied:
+      return absl::PermissionDeniedError(text);
+    case AcquireStatus::kInvalid:
+      return absl::InvalidArgumentError(text);
+  }
+  return absl::InternalError("a status of no kind");
+}
+
+}  // namespace lockd

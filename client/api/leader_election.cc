@@ -1,0 +1,116 @@
+#include <lockd/leader_election.h>
+
+#include <algorithm>
+#include <utility>
+
+#include <lockd/lock_request.h>
+#include <lockd/run_while_held.h>
+#include "absl/cleanup/cleanup.h"
+#include "client/net/pause.h"
+#include "protocol/limits.h"
+
+namespace lockd {
+namespace {
+
+bool CanNeverSucceed(const absl::Status& status) {
+  return absl::IsInvalidArgument(status) || absl::IsFailedPrecondition(status) ||
+         absl::IsPermissionDenied(status);
+}
+
+// Waits for its turn. A stop closes the session, which ends the wait.
+AcquireResult WaitForTurn(const BlockingSession& session, LockRequest request,
+                          const std::stop_token& stop) {
+  const std::stop_callback when_stopped(
+      stop, [&session] { session.async().Close([](const absl::Status&) {}); });
+  return session.Acquire(std::move(request));
+}
+
+}  // namespace
+
+LeaderElection::LeaderElection(BlockingClient& client, std::string name, ElectionOptions options)
+    : client_(client),
+      name_(std::move(name)),
+      options_(std::move(options)),
+      value_(options_.value) {}
+
+absl::Status LeaderElection::Run(std::chrono::milliseconds pause, const Step& step,
+                                 const std::stop_token& stop) {
+  while (!stop.stop_requested()) {
+    const absl::StatusOr<BlockingSession> session = client_.OpenSession(options_.session);
+    absl::Status ended = session.status();
+    if (session.ok()) {
+      // Also when a step throws. Without an answer, others can lead after the TTL.
+      const absl::Cleanup resign = [&session] { session->Close().IgnoreError(); };
+      ended = Campaign(*session, pause, step, stop);
+    }
+    if (ended.ok() || stop.stop_requested()) break;
+    if (CanNeverSucceed(ended)) return ended;
+    if (options_.on_retry) options_.on_retry(ended);
+    client::PauseFor(options_.retry_pause, stop);
+  }
+  return absl::OkStatus();
+}
+
+absl::Status LeaderElection::Campaign(const BlockingSession& session,
+                                      std::chrono::milliseconds pause, const Step& step,
+                                      const std::stop_token& stop) {
+  LockRequest request{.claims = {{name_}}};
+  {
+    const std::scoped_lock guard(value_mutex_);
+    request.value = value_;
+  }
+  const std::string value = request.value;
+  AcquireResult elected = WaitForTurn(session, std::move(request), stop);
+  if (!elected.granted()) return elected.ToStatus();
+
+  const auto term = std::make_shared<const Term>(Term{session, std::move(elected.lock)});
+  const absl::Cleanup end_term = [this] { set_term(nullptr); };
+  Begin(term, value);
+  const bool has_resigned = RunWhileHeld(
+      term->lead, pause, [&](const std::stop_token& over) { return step(term->lead, over); }, stop);
+  return has_resigned ? absl::OkStatus() : absl::AbortedError("the leadership was lost");
+}
+
+// `value`: what the request had. Another one may have been proclaimed while it waited.
+void LeaderElection::Begin(const std::shared_ptr<const Term>& term, const std::string& value) {
+  const std::scoped_lock guard(value_mutex_);
+  set_term(term);
+  if (value_ != value) term->session.SetValue(term->lead, value_);
+}
+
+SetValueStatus LeaderElection::Proclaim(std::string value) {
+  if (value.size() > kValueBytesMax) return SetValueStatus::kLimit;
+  const std::scoped_lock guard(value_mutex_);
+  value_ = std::move(value);
+  const std::shared_ptr<const Term> now = term();
+  if (now == nullptr) return SetValueStatus::kNotHeld;
+  return now->session.SetValue(now->lead, value_);
+}
+
+bool LeaderElection::leads() const {
+  const std::shared_ptr<const Term> now = term();
+  return now != nullptr && now->lead.held();
+}
+
+void LeaderElection::set_term(std::shared_ptr<const Term> term) {
+  const std::scoped_lock guard(term_mutex_);
+  term_ = std::move(term);
+}
+
+std::shared_ptr<const LeaderElection::Term> LeaderElection::term() const {
+  const std::scoped_lock guard(term_mutex_);
+  return term_;
+}
+
+absl::StatusOr<std::optional<HoldRecord>> LeaderElection::Leader(ReadOptions options) const {
+  const absl::StatusOr<LockRecord> lock = client_.GetLock(name_, options);
+  if (!lock.ok()) return lock.status();
+  // Another hold may close the name for a time, or reserve it for a request that waits.
+  const auto leader =
+      std::find_if(lock->holders.begin(), lock->holders.end(),
+                   [](const HoldRecord& hold) { return !hold.is_closed && !hold.is_reserved; });
+  if (leader == lock->holders.end()) return std::nullopt;
+  return *leader;
+}
+
+}  // namespace lockd

@@ -1,0 +1,89 @@
+#include <lockd/run_once.h>
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include <lockd/boot_clock.h>
+#include "protocol/limits.h"
+
+namespace lockd {
+namespace {
+
+using std::chrono::milliseconds;
+using Job = std::function<bool(const DistributedLock& lock)>;
+
+// At most once: the job's own hold closes the name for the period, however it ends.
+AcquireOptions RunAtMostOnce(milliseconds period) {
+  return {.wait = kTry, .at_least = period};
+}
+
+// Until it is done: the job holds one permit of one, which is free again however it ends. When the
+// job is done, a second permit beside it closes the name for the rest of the period: with that one
+// in use, one of one is too many.
+constexpr AcquireOptions kRunUntilDone{.wait = kTry, .permits = 1, .of = 1};
+
+bool MarkAsDone(const BlockingSession& session, const std::string& name, milliseconds rest) {
+  if (rest <= milliseconds(0)) return true;
+  const AcquireOptions mark{.wait = kTry, .permits = 1, .of = 2, .at_least = rest};
+  return session.Acquire(name, mark).granted();
+}
+
+RunOnceResult Unavailable(const absl::Status& why) {
+  return {.status = RunOnceStatus::kUnavailable, .message = std::string(why.message())};
+}
+
+// What somebody is told who came too late. Nullopt: the name is free by now.
+std::optional<RunOnceResult> WhoCameFirst(BlockingClient& client, const std::string& name) {
+  const absl::StatusOr<LockRecord> lock = client.GetLock(name);
+  if (!lock.ok()) return Unavailable(lock.status());
+  if (lock->holders.empty()) return std::nullopt;
+  const auto running = std::find_if(lock->holders.begin(), lock->holders.end(),
+                                    [](const HoldRecord& hold) { return !hold.is_closed; });
+  if (running == lock->holders.end()) {
+    return RunOnceResult{.status = RunOnceStatus::kAlreadyDone, .message = "already done"};
+  }
+  return RunOnceResult{.status = RunOnceStatus::kRunsElsewhere,
+                       .owner_id = running->owner_id,
+                       .message = "runs now at " + running->owner_id};
+}
+
+RunOnceResult RunIn(const BlockingSession& session, BlockingClient& client, const std::string& name,
+                    milliseconds period, const Job& job, bool until_done) {
+  const AcquireOptions options = until_done ? kRunUntilDone : RunAtMostOnce(period);
+  const BootClock::time_point begin = BootClock::now();
+  AcquireResult turn = session.Acquire(name, options);
+  while (turn.status == AcquireStatus::kBusy) {
+    std::optional<RunOnceResult> first = WhoCameFirst(client, name);
+    if (first.has_value()) return *std::move(first);
+    turn = session.Acquire(name, options);
+  }
+  if (!turn.granted()) return Unavailable(turn.ToStatus());
+
+  if (!job(turn.lock)) return {.status = RunOnceStatus::kFailed, .message = "the job has failed"};
+  const auto taken = std::chrono::duration_cast<milliseconds>(BootClock::now() - begin);
+  // After a loss somebody else may be at work already, and is not to be told that it is done.
+  const bool is_marked =
+      turn.lock.held() && (!until_done || MarkAsDone(session, name, period - taken));
+  if (!is_marked || !turn.lock.held()) {
+    return {.status = RunOnceStatus::kCutOff,
+            .message = "the lock was lost before the end of the job"};
+  }
+  return {.status = RunOnceStatus::kDone, .message = "done"};
+}
+
+}  // namespace
+
+RunOnceResult RunOnce(BlockingClient& client, const std::string& name, milliseconds period,
+                      const Job& job, const RunOnceOptions& options) {
+  if (period < milliseconds(1) || period > milliseconds(kAtLeastMsMax)) {
+    return Unavailable(absl::InvalidArgumentError("a period is 1 ms to 31 days"));
+  }
+  const absl::StatusOr<BlockingSession> session = client.OpenSession(options.session);
+  if (!session.ok()) return Unavailable(session.status());
+  RunOnceResult result = RunIn(*session, client, name, period, job, options.until_done);
+  session->Close().IgnoreError();  // without an answer, the session ends after its time to live
+  return result;
+}
+
+}  // namespace lockd

@@ -1,0 +1,108 @@
+#include "client/calls/call.h"
+
+#include <vector>
+
+#include "protocol/lock.pb.h"
+
+namespace lockd::internal {
+
+namespace asio = boost::asio;
+using client::NodeReader;
+using client::NodeReaderOptions;
+
+void WhenSurveyed(ClientShared& shared, client::Survey::Done then) {
+  if (shared.options.endpoints.size() < 2 || !shared.loop.cluster_id->is_zero()) {
+    then(absl::OkStatus());
+    return;
+  }
+  std::shared_ptr<client::Survey> survey = shared.survey.lock();
+  if (survey == nullptr || survey->is_over()) {
+    survey = std::make_shared<client::Survey>(shared.loop);
+    shared.survey = survey;
+    survey->Start(shared.options.endpoints, shared.options.client_name);
+  }
+  survey->Await(std::move(then));
+}
+
+NodeReaderOptions ReaderOptionsOf(ClientShared& shared, const ReadOptions& options,
+                                  const std::string& endpoint) {
+  NodeReaderOptions reader;
+  reader.endpoints =
+      endpoint.empty() ? shared.options.endpoints : std::vector<std::string>{endpoint};
+  reader.greeting = shared.greeting();
+  reader.timeout = options.timeout;
+  reader.attempt_timeout = shared.options.connect_timeout;
+  reader.backoff_min = shared.options.backoff_min;
+  reader.backoff_max = shared.options.backoff_max;
+  reader.any_node = options.stale || !endpoint.empty();
+  reader.once = !endpoint.empty();
+  if (endpoint.empty()) reader.cluster_id = *shared.loop.cluster_id;
+  reader.seed = shared.random.Next();
+  return reader;
+}
+
+std::shared_ptr<NodeReader> MakeReader(ClientShared& shared, const ReadOptions& options,
+                                       const std::string& endpoint) {
+  return std::make_shared<NodeReader>(shared.loop, ReaderOptionsOf(shared, options, endpoint));
+}
+
+void CallCancellation::Request() {
+  is_requested_ = true;
+  const std::shared_ptr<NodeReader> reader = reader_.lock();
+  if (reader != nullptr) reader->Cancel();
+  const std::shared_ptr<SessionCore> opening = opening_.lock();
+  if (opening != nullptr) opening->CancelOpen();
+}
+
+void CallCancellation::Attach(const std::shared_ptr<NodeReader>& reader) {
+  reader_ = reader;
+  if (is_requested_) reader->Cancel();
+}
+
+void CallCancellation::Attach(const std::shared_ptr<SessionCore>& opening) {
+  opening_ = opening;
+  if (is_requested_) opening->CancelOpen();
+}
+
+std::shared_ptr<CallCancellation> CancellationBy(asio::cancellation_slot slot,
+                                                 const client::Loop& loop) {
+  struct OnStrand {
+    client::Strand strand;
+    CallCancellation cancellation;
+  };
+  const auto call = std::make_shared<OnStrand>(OnStrand{loop.strand, {}});
+  if (slot.is_connected()) {
+    // The slot may outlive the io_context, which a strand must not.
+    slot.assign([weak = std::weak_ptr(call)](asio::cancellation_type) {
+      const std::shared_ptr<OnStrand> still = weak.lock();
+      if (still != nullptr) asio::post(still->strand, [still] { still->cancellation.Request(); });
+    });
+  }
+  return {call, &call->cancellation};
+}
+
+// The shortest read that there is.
+asio::awaitable<absl::StatusOr<uint64_t>> ReadCommittedIndex(std::shared_ptr<ClientShared> shared,
+                                                             std::shared_ptr<NodeReader> reader) {
+  pb::ListSessionsRequest request;
+  request.set_count_max(1);
+  pb::ListSessionsReply reply;
+  for (;;) {
+    const absl::Status status = co_await reader->Read(Opcode::kListSessions, request, &reply);
+    if (!status.ok()) co_return status;
+    if (Accept(*shared, {}, reply.stamp())) co_return reply.stamp().applied_index();
+    reader->Reject();
+  }
+}
+
+bool Accept(ClientShared& shared, const ReadOptions& options, const pb::Stamp& stamp) {
+  if (options.stale) return true;
+  if (stamp.term() < shared.seen_term || stamp.applied_index() < shared.seen_applied_index) {
+    return false;
+  }
+  shared.seen_term = stamp.term();
+  shared.seen_applied_index = stamp.applied_index();
+  return true;
+}
+
+}  // namespace lockd::internal

@@ -1,0 +1,244 @@
+#include "client/calls/node_reader.h"
+
+#include <algorithm>
+#include <boost/asio/as_tuple.hpp>
+#include <boost/asio/use_awaitable.hpp>
+#include <utility>
+
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "client/session/request_encoder.h"
+#include "protocol/base/text.h"
+#include "protocol/frame.h"
+#include "protocol/lock.pb.h"
+
+namespace lockd::client {
+
+namespace asio = boost::asio;
+using asio::as_tuple;
+using asio::use_awaitable;
+using google::protobuf::MessageLite;
+
+absl::Status OlderVersion(const std::string& address) {
+  return absl::UnimplementedError(absl::StrCat(
+      address, ": this node runs an older version of lockd, which cannot do this; upgrade it"));
+}
+
+NodeReader::NodeReader(const Loop& loop, NodeReaderOptions options)
+    : options_(std::move(options)),
+      loop_(loop),
+      finder_(options_.endpoints, options_.backoff_min.count(), options_.backoff_max.count(),
+              options_.seed),
+      deadline_(BootClock::now() + options_.timeout),
+      news_(loop.strand),
+      decoder_(kHelloFrameBytesMax) {}
+
+NodeReader::~NodeReader() {
+  Close();
+}
+
+asio::awaitable<absl::Status> NodeReader::Read(Opcode opcode, const MessageLite& request,
+                                               MessageLite* reply) {
+  const std::shared_ptr<NodeReader> keep_alive = shared_from_this();
+  refusal_ = absl::OkStatus();
+  troubles_.Clear();
+  while (!is_cancelled_ && BootClock::now() < deadline_) {
+    attempt_deadline_ = std::min(deadline_, BootClock::now() + options_.attempt_timeout);
+    const Attempt attempt = co_await TryOnce(opcode, request, reply);
+    if (attempt == Attempt::kAnswered) {
+      finder_.OnAttached();
+      co_return absl::OkStatus();
+    }
+    if (attempt == Attempt::kFinal || options_.once || is_cancelled_) break;
+    Close();
+    if (attempt == Attempt::kRedirected && finder_.OnHint(hint_)) continue;
+    const std::chrono::nanoseconds pause(finder_.OnFailureNs());
+    if (BootClock::now() + pause >= deadline_) break;
+    news_.expires_after(pause);
+    co_await news_.async_wait(as_tuple(use_awaitable));
+  }
+  Close();
+  if (is_cancelled_) co_return absl::CancelledError("the call was cancelled");
+  co_return refusal_.ok() ? Unreached() : refusal_;
+}
+
+void NodeReader::Cancel() {
+  is_cancelled_ = true;
+  Close();
+  news_.cancel();
+}
+
+absl::Status NodeReader::Unreached() {
+  // Of one node, its address comes first: it stands beside others.
+  if (options_.once) {
+    troubles_.NoteSilence(options_.endpoints.front(), kNoAnswer);
+    return absl::UnavailableError(troubles_.ToString());
+  }
+  *loop_.cluster_id = ClusterId();  // it may have been made anew
+  return absl::UnavailableError(troubles_.Because(
+      absl::StrCat(options_.any_node ? "no node answered within " : "no leader was reached within ",
+                   FormatDurationMs(options_.timeout.count()))));
+}
+
+asio::awaitable<NodeReader::Attempt> NodeReader::TryOnce(Opcode opcode, const MessageLite& request,
+                                                         MessageLite* reply) {
+  hint_.clear();
+  if (connection_ == nullptr) {
+    address_ = finder_.Next();
+    const bool is_connected = co_await Connect();
+    if (!is_connected) co_return hint_.empty() ? Attempt::kFailed : Attempt::kRedirected;
+  }
+  const uint32_t request_id = last_request_id_ = NextRequestId(last_request_id_);
+  std::string bytes;
+  AppendFrame(bytes, {.opcode = opcode, .group = GroupId(0), .request_id = request_id}, request);
+  connection_->Send(std::move(bytes));
+  asked_ = opcode;
+  const BootClock::time_point asked_at = BootClock::now();
+  attempt_deadline_ += news_wait_;
+  FrameView frame;
+  const bool is_received = co_await Receive(&frame);
+  deadline_ += std::min<BootClock::duration>(BootClock::now() - asked_at, news_wait_);
+  if (!is_received) co_return refusal_.ok() ? Attempt::kFailed : Attempt::kFinal;
+  if (frame.header.opcode != opcode || frame.header.request_id != request_id ||
+      (frame.header.flags & kFlagReply) == 0) {
+    Fail("answered with another frame than asked for");
+    co_return Attempt::kFailed;
+  }
+  if ((frame.header.flags & kFlagError) != 0) co_return OnError(frame.payload);
+  if (!reply->ParseFromArray(frame.payload.data(), static_cast<int>(frame.payload.size()))) {
+    Fail("sent a payload that does not parse");
+    co_return Attempt::kFailed;
+  }
+  co_return Attempt::kAnswered;
+}
+
+NodeReader::Attempt NodeReader::OnError(absl::string_view payload) {
+  pb::Error error;
+  if (!error.ParseFromArray(payload.data(), static_cast<int>(payload.size()))) {
+    Fail("sent an error that does not parse");
+    return Attempt::kFailed;
+  }
+  Fail(error.message());
+  switch (error.code()) {
+    case pb::ERROR_CODE_INVALID_ARGUMENT:
+      refusal_ = absl::InvalidArgumentError(error.message());
+      return Attempt::kFinal;
+    case pb::ERROR_CODE_PERMISSION_DENIED:
+      refusal_ = absl::PermissionDeniedError(error.message());
+      return Attempt::kFinal;
+    case pb::ERROR_CODE_RESOURCE_EXHAUSTED:
+      refusal_ = absl::ResourceExhaustedError(error.message());
+      return Attempt::kFailed;
+    default:
+      if (options_.any_node) return Attempt::kFailed;
+      hint_ = error.leader().client_address();
+      if (hint_.empty()) return Attempt::kFailed;
+      troubles_.NoteLeaderElsewhere(address_, hint_);
+      return Attempt::kRedirected;
+  }
+}
+
+asio::awaitable<bool> NodeReader::Connect() {
+  decoder_ = FrameDecoder(kHelloFrameBytesMax);
+  is_connected_ = is_greeted_ = false;
+  connection_ = std::make_shared<Connection>(loop_, this);
+  connection_->Dial(address_);
+  FrameView frame;
+  const bool is_received = co_await Receive(&frame);
+  if (!is_received) co_return false;
+  pb::ServerHello hello;
+  if (frame.header.opcode != Opcode::kHello ||
+      !hello.ParseFromArray(frame.payload.data(), static_cast<int>(frame.payload.size())) ||
+      hello.magic() != kClientMagic) {
+    co_return Fail(kNotLockd);
+  }
+  if (hello.version() < kProtocolVersionMin || hello.version() > kProtocolVersionMax) {
+    co_return Fail(OtherVersion(hello.version()));
+  }
+  if (!options_.cluster_id.is_zero() && hello.cluster_id() != 0 &&
+      ClusterId(hello.cluster_id()) != options_.cluster_id) {
+    co_return Fail(kOtherCluster);
+  }
+  is_greeted_ = true;
+  is_leader_ = hello.leader().node_id() != 0 && hello.leader().node_id() == hello.node_id();
+  decoder_.set_frame_bytes_max(kClientFrameBytesMax);
+  if (!options_.any_node && hello.leader().node_id() != 0 &&
+      hello.leader().node_id() != hello.node_id()) {
+    hint_ = hello.leader().client_address();
+    if (!hint_.empty()) {
+      troubles_.NoteLeaderElsewhere(address_, hint_);
+      co_return false;
+    }
+  }
+  co_return true;
+}
+
+asio::awaitable<bool> NodeReader::Receive(FrameView* frame) {
+  for (;;) {
+    const FrameDecoder::Result result = decoder_.Next(frame);
+    if (result == FrameDecoder::Result::kError) {
+      co_return Fail(is_greeted_ ? decoder_.status().message() : kNotLockd);
+    }
+    if (result == FrameDecoder::Result::kFrame) {
+      if (frame->header.opcode != Opcode::kReason) co_return true;
+      co_return OnReason(frame->payload);
+    }
+    if (connection_ == nullptr) co_return false;
+    if (BootClock::now() >= attempt_deadline_) {
+      refusal_ = absl::OkStatus();
+      troubles_.NoteSilence(address_, !is_connected_ ? kNoAnswer
+                                      : is_greeted_  ? kSlowNode
+                                                     : kSilentProcess);
+      co_return false;
+    }
+    news_.expires_at(attempt_deadline_);
+    co_await news_.async_wait(as_tuple(use_awaitable));
+  }
+}
+
+// Always false, so that a caller can return it.
+bool NodeReader::Fail(absl::string_view why) {
+  refusal_ = absl::OkStatus();
+  troubles_.Note(address_, why);
+  return false;
+}
+
+// Every version refuses a request that it does not know with its opcode. Another node may know it,
+// and lead.
+bool NodeReader::OnReason(absl::string_view payload) {
+  pb::Reason reason;
+  reason.ParseFromArray(payload.data(), static_cast<int>(payload.size()));
+  const bool is_older =
+      is_greeted_ && reason.code() == pb::ERROR_CODE_PROTOCOL &&
+      absl::StartsWith(reason.message(), absl::StrCat("opcode ", static_cast<int>(asked_), " "));
+  if (!is_older) return Fail(reason.message());
+  Fail("runs an older version of lockd, which cannot do this");
+  if (is_leader_ || options_.any_node || options_.once) refusal_ = OlderVersion(address_);
+  return false;
+}
+
+void NodeReader::Close() {
+  if (connection_ != nullptr) std::exchange(connection_, nullptr)->Close();
+}
+
+// ---- The connection
+
+void NodeReader::OnConnected(Connection& connection) {
+  is_connected_ = true;
+  std::string bytes;
+  RequestEncoder().Hello(bytes, options_.greeting, 0);
+  connection.Send(std::move(bytes));
+}
+
+void NodeReader::OnBytes(Connection&, absl::string_view bytes) {
+  decoder_.Feed(bytes);
+  news_.cancel();
+}
+
+void NodeReader::OnClosed(Connection& connection) {
+  connection_ = nullptr;
+  Fail(connection.failure());
+  news_.cancel();
+}
+
+}  // namespace lockd::client

@@ -1,0 +1,124 @@
+// NodeReader: one read call, from finding a node that answers to its reply.
+//
+//   auto reader = std::make_shared<NodeReader>(loop, endpoints, ...);
+//   absl::Status status = co_await reader->Read(Opcode::kGetLock, request, &reply);
+//
+// Asks the endpoints in turn until one gives an answer that is not "go elsewhere": follows leader
+// hints, backs off where there is no leader, gives up at the deadline. Asking again is always
+// right: reads change nothing, and what operators ask for may be done twice. A connection that has
+// answered is kept for the next Read of the same reader (the pages of a list).
+//
+// Threading: loop only; one Read at a time.
+#ifndef LOCKD_CLIENT_CALLS_NODE_READER_H_
+#define LOCKD_CLIENT_CALLS_NODE_READER_H_
+
+#include <boost/asio/awaitable.hpp>
+#include <chrono>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include <lockd/boot_clock.h>
+#include "absl/status/status.h"
+#include "client/net/boot_timer.h"
+#include "client/net/connection.h"
+#include "client/net/loop.h"
+#include "client/session/link/leader_finder.h"
+#include "client/session/link/troubles.h"
+#include "client/session/types.h"
+#include "protocol/base/ids.h"
+#include "protocol/frame_decoder.h"
+#include "protocol/opcode.h"
+
+namespace google::protobuf {
+class MessageLite;
+}
+
+namespace lockd::client {
+
+// Unimplemented: the node at this address runs a version of before what it was asked for.
+[[nodiscard]] absl::Status OlderVersion(const std::string& address);
+
+struct NodeReaderOptions {
+  std::vector<std::string> endpoints;
+  Greeting greeting;
+  std::chrono::milliseconds timeout{5'000};
+  std::chrono::milliseconds attempt_timeout{2'000};
+  std::chrono::milliseconds backoff_min{20};
+  std::chrono::milliseconds backoff_max{1'000};
+  // Any node will do: hints are not followed.
+  bool any_node = false;
+  // Stop at the first failure instead of trying until the timeout.
+  bool once = false;
+  ClusterId cluster_id{};  // nodes of others are passed over; zero: any will do
+  uint64_t seed = 0;
+};
+
+class NodeReader final : public std::enable_shared_from_this<NodeReader>,
+                         public Connection::Listener {
+ public:
+  NodeReader(const Loop& loop, NodeReaderOptions options);
+  ~NodeReader();
+  NodeReader(const NodeReader&) = delete;
+  NodeReader& operator=(const NodeReader&) = delete;
+
+  // `request` and `reply` must live until it has completed.
+  boost::asio::awaitable<absl::Status> Read(Opcode opcode,
+                                            const google::protobuf::MessageLite& request,
+                                            google::protobuf::MessageLite* reply);
+  // The timeout begins anew: for calls of many Reads, of which each may take that long.
+  void RenewDeadline() { deadline_ = BootClock::now() + options_.timeout; }
+  // From now on a node may keep back its answers for so long, because it waits for news. This does
+  // not count for the timeouts.
+  void set_news_wait(std::chrono::milliseconds wait) { news_wait_ = wait; }
+  // The Read that is under way ends soon, with Cancelled, and so does every later one.
+  void Cancel();
+  // The last answer is not good enough (it goes backwards): close, and try another node next time.
+  void Reject() { Close(); }
+  [[nodiscard]] const std::string& address() const { return address_; }
+
+ private:
+  enum class Attempt : uint8_t { kAnswered, kFinal, kFailed, kRedirected };
+
+  boost::asio::awaitable<Attempt> TryOnce(Opcode opcode,
+                                          const google::protobuf::MessageLite& request,
+                                          google::protobuf::MessageLite* reply);
+  // False: troubles_ say why.
+  boost::asio::awaitable<bool> Connect();
+  boost::asio::awaitable<bool> Receive(FrameView* frame);
+  Attempt OnError(absl::string_view payload);
+  bool Fail(absl::string_view why);
+  // The node closes the connection and says why. Always false.
+  bool OnReason(absl::string_view payload);
+  // Why there is no answer.
+  [[nodiscard]] absl::Status Unreached();
+  void Close();
+
+  void OnConnected(Connection& connection) override;
+  void OnBytes(Connection& connection, absl::string_view bytes) override;
+  void OnClosed(Connection& connection) override;
+
+  const NodeReaderOptions options_;
+  const Loop loop_;
+  std::chrono::milliseconds news_wait_{0};
+  bool is_cancelled_ = false;
+  LeaderFinder finder_;
+  BootClock::time_point deadline_;
+  BootClock::time_point attempt_deadline_;
+  std::shared_ptr<Connection> connection_;  // null: none, or it has been closed
+  BootTimer news_;                          // cancelled when something has happened to it
+  FrameDecoder decoder_;
+  std::string address_;
+  std::string hint_;
+  absl::Status refusal_;       // the last answer, if a node was reached and would not do it
+  Troubles troubles_;          // else
+  bool is_connected_ = false;  // in this attempt
+  bool is_greeted_ = false;
+  bool is_leader_ = false;  // the node that greeted
+  Opcode asked_ = Opcode::kHello;
+  uint32_t last_request_id_ = 0;
+};
+
+}  // namespace lockd::client
+
+#endif  // LOCKD_CLIENT_CALLS_NODE_READER_H_

@@ -1,0 +1,124 @@
+#include "client/calls/survey.h"
+
+#include <map>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "client/net/connection.h"
+#include "client/session/request_encoder.h"
+#include "protocol/frame_decoder.h"
+#include "protocol/limits.h"
+#include "protocol/lock.pb.h"
+
+namespace lockd::client {
+
+absl::Status CheckOneCluster(const std::vector<SurveyAnswer>& answers) {
+  std::map<ClusterId, std::string> nodes;
+  for (const SurveyAnswer& answer : answers) {
+    if (answer.cluster_id.is_zero()) continue;
+    std::string& names = nodes[answer.cluster_id];
+    absl::StrAppend(&names, names.empty() ? "" : ", ", answer.endpoint, " (node ", answer.node_id,
+                    ")");
+  }
+  if (nodes.size() < 2) return absl::OkStatus();
+  std::string text;
+  for (const auto& [cluster, names] : nodes) {
+    absl::StrAppend(&text, text.empty() ? "" : "; ", "cluster ", cluster, ": ", names);
+  }
+  return absl::FailedPreconditionError(
+      absl::StrCat("the endpoints belong to ", nodes.size(),
+                   " clusters, each of which would grant the same lock: ", text,
+                   "; give endpoints of one cluster only (if it should be one: was a node first "
+                   "started without --peers?)"));
+}
+
+class Survey::Visit final : public Connection::Listener {
+ public:
+  Visit(Survey& survey, std::string endpoint, const std::string& client_name)
+      : survey_(survey),
+        endpoint_(std::move(endpoint)),
+        client_name_(client_name),
+        connection_(std::make_shared<Connection>(survey.loop_, this)) {
+    connection_->Dial(endpoint_);
+  }
+  ~Visit() { connection_->Close(); }
+  Visit(const Visit&) = delete;
+  Visit& operator=(const Visit&) = delete;
+
+ private:
+  void OnConnected(Connection& connection) override {
+    std::string hello;
+    RequestEncoder().Hello(hello, {.client_name = client_name_}, 0);
+    connection.Send(std::move(hello));
+  }
+  // The survey may end with either, and this visit with it.
+  void OnBytes(Connection& connection, absl::string_view bytes) override {
+    decoder_.Feed(bytes);
+    FrameView frame;
+    const FrameDecoder::Result result = decoder_.Next(&frame);
+    if (result == FrameDecoder::Result::kNeedMore) return;
+    connection.Close();
+    pb::ServerHello hello;
+    if (result == FrameDecoder::Result::kFrame && frame.header.opcode == Opcode::kHello &&
+        hello.ParseFromArray(frame.payload.data(), static_cast<int>(frame.payload.size())) &&
+        hello.magic() == kClientMagic) {
+      survey_.OnAnswer({endpoint_, NodeId(hello.node_id()), ClusterId(hello.cluster_id())});
+    } else {
+      survey_.OnVisited();
+    }
+  }
+  void OnClosed(Connection&) override { survey_.OnVisited(); }
+
+  Survey& survey_;
+  const std::string endpoint_;
+  const std::string client_name_;
+  const std::shared_ptr<Connection> connection_;
+  FrameDecoder decoder_{kHelloFrameBytesMax};
+};
+
+Survey::Survey(const Loop& loop) : loop_(loop), timer_(loop.strand) {}
+
+Survey::~Survey() = default;
+
+void Survey::Start(const std::vector<std::string>& endpoints, const std::string& client_name) {
+  pending_ = endpoints.size();
+  visits_.reserve(endpoints.size());
+  for (const std::string& endpoint : endpoints) {
+    visits_.push_back(std::make_unique<Visit>(*this, endpoint, client_name));
+  }
+  FinishAfter(kPatienceMax);
+}
+
+void Survey::OnAnswer(const SurveyAnswer& answer) {
+  answers_.push_back(answer);
+  if (answers_.size() == 1) FinishAfter(kPatience);
+  OnVisited();
+}
+
+void Survey::OnVisited() {
+  if (--pending_ == 0) FinishAfter(std::chrono::milliseconds(0));
+}
+
+void Survey::FinishAfter(std::chrono::milliseconds patience) {
+  timer_.expires_after(patience);
+  timer_.async_wait([self = shared_from_this()](const boost::system::error_code& error) {
+    if (!error) self->Finish();
+  });
+}
+
+void Survey::Finish() {
+  if (std::exchange(is_over_, true)) return;
+  const size_t asked = visits_.size();
+  visits_.clear();
+  const absl::Status status = CheckOneCluster(answers_);
+  if (status.ok()) {
+    std::erase_if(answers_, [](const SurveyAnswer& one) { return one.cluster_id.is_zero(); });
+    ClusterId& last = *loop_.last_cluster_id;
+    const bool is_believed = last.is_zero() || 2 * answers_.size() > asked;
+    if (!answers_.empty() && is_believed) last = answers_.front().cluster_id;
+    *loop_.cluster_id = last;
+  }
+  for (Done& done : std::exchange(waiting_, {})) done(status);
+}
+
+}  // namespace lockd::client

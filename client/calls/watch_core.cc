@@ -1,0 +1,194 @@
+#include "client/calls/watch_core.h"
+
+#include <algorithm>
+#include <boost/asio/post.hpp>
+#include <utility>
+
+#include <lockd/client.h>
+#include "absl/strings/str_cat.h"
+#include "protocol/base/text.h"
+#include "protocol/lock.pb.h"
+
+namespace lockd::internal {
+
+namespace asio = boost::asio;
+using client::NodeReader;
+using std::chrono::milliseconds;
+
+// ---- The core
+
+WatchCore::WatchCore(std::shared_ptr<ClientShared> shared, WatchOptions options)
+    : shared_(std::move(shared)),
+      options_(std::move(options)),
+      progress_(options_, shared_->options.endpoints.size()),
+      confirmed_at_(Clock::now()) {}
+
+asio::awaitable<absl::StatusOr<LockEvent>> WatchCore::Next(
+    milliseconds wait, std::shared_ptr<CallCancellation> cancellation) {
+  if (!options_.name.empty() && !options_.prefix.empty()) {
+    co_return absl::InvalidArgumentError("name, prefix: only one of them");
+  }
+  if (is_busy_) co_return absl::FailedPreconditionError("another Next of this watch is under way");
+  is_busy_ = true;
+  const absl::Status status = co_await Learn(wait, cancellation);
+  is_busy_ = false;
+  cancellation->Detach();
+  if (status.ok()) co_return progress_.Take();
+  // After the end of a wait the connection is as good as before.
+  if (!absl::IsDeadlineExceeded(status)) node_ = leader_ = nullptr;
+  co_return status;
+}
+
+asio::awaitable<absl::Status> WatchCore::Learn(milliseconds wait,
+                                               std::shared_ptr<CallCancellation> cancellation) {
+  const Clock::time_point until =
+      wait == kWaitWithoutLimit ? Clock::time_point::max() : Clock::now() + wait;
+  bool has_asked = false;
+  while (!progress_.has_event()) {
+    if (is_stopped_) co_return absl::CancelledError("the watch has ended");
+    absl::Status status;
+    if (progress_.needs_state()) {
+      status = co_await ReadState(cancellation);
+    } else {
+      const auto left = std::max(until - Clock::now(), Clock::duration::zero());
+      if (has_asked && left == Clock::duration::zero()) {
+        co_return absl::DeadlineExceededError(
+            absl::StrCat("nothing has happened within ", FormatDurationMs(wait.count())));
+      }
+      has_asked = true;
+      status =
+          co_await Poll(std::min(std::chrono::ceil<milliseconds>(left), kNewsWait), cancellation);
+    }
+    if (!status.ok()) co_return status;
+  }
+  co_return absl::OkStatus();
+}
+
+std::shared_ptr<NodeReader> WatchCore::Ready(std::shared_ptr<NodeReader>* reader, bool any_node,
+                                             CallCancellation& cancellation) {
+  if (*reader == nullptr) {
+    *reader = MakeReader(*shared_, {.stale = any_node, .timeout = options_.timeout});
+  }
+  (*reader)->RenewDeadline();
+  cancellation.Attach(*reader);
+  return *reader;
+}
+
+// ---- What it asks
+
+asio::awaitable<absl::Status> WatchCore::ReadState(std::shared_ptr<CallCancellation> cancellation) {
+  const std::shared_ptr<NodeReader> leader = Ready(&leader_, false, *cancellation);
+  absl::Status status;
+  if (progress_.is_of_one_lock()) {
+    const pb::GetLockRequest request = progress_.LockRequest();
+    pb::GetLockReply reply;
+    status = co_await leader->Read(Opcode::kGetLock, request, &reply);
+    const bool is_accepted = status.ok() && Accept(*shared_, {}, reply.stamp());
+    if (is_accepted) progress_.OnLock(reply);
+    if (!is_accepted) leader->Reject();
+  } else {
+    status = co_await ReadPage(leader);
+  }
+  if (!progress_.needs_state()) leader_ = nullptr;
+  co_return status;
+}
+
+asio::awaitable<absl::Status> WatchCore::ReadPage(std::shared_ptr<NodeReader> leader) {
+  const pb::ListLocksRequest request = progress_.PageRequest();
+  pb::ListLocksReply reply;
+  const absl::Status status = co_await leader->Read(Opcode::kListLocks, request, &reply);
+  if (!status.ok()) co_return status;
+  const bool is_same_node = request.cursor() == 0 || leader->address() == page_from_;
+  if (is_same_node && Accept(*shared_, {}, reply.stamp())) {
+    page_from_ = leader->address();
+    progress_.OnPage(reply);
+  } else {
+    leader->Reject();
+    progress_.StartOver();
+  }
+  co_return absl::OkStatus();
+}
+
+asio::awaitable<absl::Status> WatchCore::Poll(milliseconds wait,
+                                              std::shared_ptr<CallCancellation> cancellation) {
+  const std::shared_ptr<NodeReader> node = Ready(&node_, true, *cancellation);
+  node->set_news_wait(wait);
+  const pb::WatchRequest request = progress_.EventsRequest(wait);
+  pb::WatchReply reply;
+  const absl::Status status = co_await node->Read(Opcode::kWatch, request, &reply);
+  if (!status.ok()) co_return status;
+  if (!progress_.OnEvents(reply)) node->Reject();
+  const bool is_quiet = reply.events().empty() && !reply.is_gone();
+  if (!is_quiet || Clock::now() - confirmed_at_ < kNewsWait) co_return absl::OkStatus();
+  const absl::Status confirmed = co_await Confirm(cancellation);
+  co_return confirmed;
+}
+
+asio::awaitable<absl::Status> WatchCore::Confirm(std::shared_ptr<CallCancellation> cancellation) {
+  const std::shared_ptr<NodeReader> leader = Ready(&leader_, false, *cancellation);
+  const absl::StatusOr<uint64_t> committed = co_await ReadCommittedIndex(shared_, leader);
+  leader_ = nullptr;
+  if (!committed.ok()) co_return committed.status();
+  confirmed_at_ = Clock::now();
+  progress_.OnCommitted(*committed);
+  co_return absl::OkStatus();
+}
+
+void WatchCore::Stop() {
+  is_stopped_ = true;
+  for (const std::shared_ptr<NodeReader>& reader : {node_, leader_}) {
+    if (reader != nullptr) reader->Cancel();
+  }
+}
+
+// ---- Handles
+
+WatchOwner::WatchOwner(std::shared_ptr<ClientShared> shared, WatchOptions options)
+    : anchor_(shared->anchor.lock()),
+      shared_(std::move(shared)),
+      core_(std::make_shared<WatchCore>(shared_, std::move(options))) {}
+
+WatchOwner::~WatchOwner() {
+  if (IsInherited()) {
+    client::NeverDestroy(core_);
+    client::NeverDestroy(shared_);
+    client::NeverDestroy(anchor_);
+    return;
+  }
+  asio::post(shared_->loop.strand, [core = core_] { core->Stop(); });
+}
+
+asio::io_context& ContextOf(const WatchOwner& watch) {
+  return watch.shared()->context;
+}
+
+namespace {
+
+asio::awaitable<void> GiveNext(std::shared_ptr<ClientShared> /*shared*/,
+                               std::shared_ptr<WatchCore> core, milliseconds wait,
+                               std::shared_ptr<CallCancellation> cancellation,
+                               Completion<absl::StatusOr<LockEvent>> done) {
+  absl::StatusOr<LockEvent> event = co_await core->Next(wait, cancellation);
+  done(std::move(event));
+}
+
+}  // namespace
+
+void NextEvent(const WatchOwner& watch, milliseconds wait, asio::cancellation_slot slot,
+               Completion<absl::StatusOr<LockEvent>> done) {
+  if (watch.IsInherited()) {
+    done(absl::UnavailableError("the watch belongs to the process that this one was forked from"));
+    return;
+  }
+  Spawn(watch.shared(), slot, std::move(done), GiveNext, watch.core(), wait);
+}
+
+}  // namespace lockd::internal
+
+namespace lockd {
+
+Watch Client::Watch(WatchOptions options) const {
+  return lockd::Watch(std::make_shared<internal::WatchOwner>(shared_, std::move(options)));
+}
+
+}  // namespace lockd

@@ -1,0 +1,87 @@
+// WatchCore: a watch on sockets. It asks whatever WatchProgress needs while somebody waits for the
+// next event, and nothing in between.
+//
+// Threading: loop only, but for WatchOwner.
+#ifndef LOCKD_CLIENT_CALLS_WATCH_CORE_H_
+#define LOCKD_CLIENT_CALLS_WATCH_CORE_H_
+
+#include <boost/asio/awaitable.hpp>
+#include <chrono>
+#include <memory>
+#include <string>
+
+#include <lockd/boot_clock.h>
+#include <lockd/watch.h>
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "client/calls/call.h"
+#include "client/calls/client_shared.h"
+#include "client/calls/node_reader.h"
+#include "client/calls/watch_progress.h"
+#include "client/net/forks.h"
+
+namespace lockd::internal {
+
+class WatchCore {
+ public:
+  // How long a node may wait for news before it answers that there is none. A node that has
+  // vanished without closing its connections is left this long after, at the latest.
+  static constexpr std::chrono::milliseconds kNewsWait{10'000};
+
+  WatchCore(std::shared_ptr<ClientShared> shared, WatchOptions options);
+
+  // One at a time.
+  boost::asio::awaitable<absl::StatusOr<LockEvent>> Next(
+      std::chrono::milliseconds wait, std::shared_ptr<CallCancellation> cancellation);
+  // The last handle has gone.
+  void Stop();
+
+ private:
+  using Clock = BootClock;
+
+  // Until there is an event.
+  boost::asio::awaitable<absl::Status> Learn(std::chrono::milliseconds wait,
+                                             std::shared_ptr<CallCancellation> cancellation);
+  boost::asio::awaitable<absl::Status> ReadState(std::shared_ptr<CallCancellation> cancellation);
+  boost::asio::awaitable<absl::Status> ReadPage(std::shared_ptr<client::NodeReader> leader);
+  boost::asio::awaitable<absl::Status> Poll(std::chrono::milliseconds wait,
+                                            std::shared_ptr<CallCancellation> cancellation);
+  // Asks the leader how far the log is, now and then while nothing happens.
+  boost::asio::awaitable<absl::Status> Confirm(std::shared_ptr<CallCancellation> cancellation);
+  // The one to ask, ready for the next question. `*reader` keeps its connection in between.
+  std::shared_ptr<client::NodeReader> Ready(std::shared_ptr<client::NodeReader>* reader,
+                                            bool any_node, CallCancellation& cancellation);
+
+  const std::shared_ptr<ClientShared> shared_;
+  const WatchOptions options_;
+  client::WatchProgress progress_;
+  std::shared_ptr<client::NodeReader> node_;    // gives the events
+  std::shared_ptr<client::NodeReader> leader_;  // while the state is read
+  std::string page_from_;                       // the node that gave the last page
+  Clock::time_point confirmed_at_;              // when the leader was last asked how far the log is
+  bool is_busy_ = false;
+  bool is_stopped_ = false;
+};
+
+// What handles hold. Threading: any.
+class WatchOwner {
+ public:
+  WatchOwner(std::shared_ptr<ClientShared> shared, WatchOptions options);
+  ~WatchOwner();
+  WatchOwner(const WatchOwner&) = delete;
+  WatchOwner& operator=(const WatchOwner&) = delete;
+
+  [[nodiscard]] const std::shared_ptr<ClientShared>& shared() const { return shared_; }
+  [[nodiscard]] const std::shared_ptr<WatchCore>& core() const { return core_; }
+  [[nodiscard]] bool IsInherited() const { return process_.IsInherited(); }
+
+ private:
+  const client::ProcessMark process_;
+  const std::shared_ptr<void> anchor_;  // what the io_context lives in, if it is ours; goes last
+  const std::shared_ptr<ClientShared> shared_;
+  const std::shared_ptr<WatchCore> core_;
+};
+
+}  // namespace lockd::internal
+
+#endif  // LOCKD_CLIENT_CALLS_WATCH_CORE_H_

@@ -1,0 +1,147 @@
+#include "client/calls/watch_progress.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "protocol/base/check.h"
+#include "protocol/view/record_wire.h"
+
+namespace lockd::client {
+namespace {
+
+constexpr uint32_t kPageLocksMax = 1'000;  // nodes give no more
+
+// The oldest hold that its owner can use. Null: nobody has the lock.
+const HoldRecord* UsableHold(const LockRecord& lock) {
+  const auto hold =
+      std::find_if(lock.holders.begin(), lock.holders.end(),
+                   [](const HoldRecord& one) { return !one.is_closed && !one.is_reserved; });
+  return hold == lock.holders.end() ? nullptr : &*hold;
+}
+
+}  // namespace
+
+WatchProgress::WatchProgress(WatchOptions options, size_t nodes)
+    : options_(std::move(options)),
+      nodes_(nodes),
+      needs_state_(options_.after_index == 0),
+      after_index_(options_.after_index) {}
+
+LockEvent WatchProgress::Take() {
+  LOCKD_CHECK(!events_.empty(), "no event to take");
+  LockEvent event = std::move(events_.front());
+  events_.pop_front();
+  return event;
+}
+
+// ---- The locks as they are
+
+pb::GetLockRequest WatchProgress::LockRequest() const {
+  pb::GetLockRequest request;
+  request.set_name(options_.name);
+  return request;
+}
+
+void WatchProgress::OnLock(const pb::GetLockReply& reply) {
+  after_index_ = reply.stamp().applied_index();
+  AddState(ToRecord(reply, false));
+  EndState();
+}
+
+pb::ListLocksRequest WatchProgress::PageRequest() const {
+  pb::ListLocksRequest request;
+  request.set_prefix(options_.prefix);
+  request.set_cursor(cursor_);
+  request.set_count_max(kPageLocksMax);
+  return request;
+}
+
+void WatchProgress::OnPage(const pb::ListLocksReply& reply) {
+  if (cursor_ == 0) after_index_ = reply.stamp().applied_index();
+  for (const pb::LockRecord& lock : reply.locks()) {
+    const LockRecord record = ToRecord(lock, reply.stamp(), Age());
+    if (UsableHold(record) != nullptr) AddState(record);
+  }
+  cursor_ = reply.next_cursor();
+  if (cursor_ != 0) return;
+  // After a gap even this is news.
+  if (has_gap_ && !is_state_begun_) AddState(LockRecord());
+  EndState();
+}
+
+void WatchProgress::AddState(const LockRecord& lock) {
+  LockEvent event{.index = after_index_, .lock_id = lock.lock_id};
+  const HoldRecord* const hold = UsableHold(lock);
+  if (hold != nullptr) {
+    event.token = hold->token;
+    event.mode = hold->mode;
+    event.permits = hold->permits;
+    event.session_id = hold->session_id;
+    event.owner_id = hold->owner_id;
+    event.value = hold->value;
+    event.timestamp = hold->timestamp;
+  }
+  event.starts_over = !std::exchange(is_state_begun_, true);
+  events_.push_back(std::move(event));
+}
+
+void WatchProgress::EndState() {
+  if (!events_.empty()) events_.back().ends_entry = true;
+  needs_state_ = has_gap_ = is_state_begun_ = false;
+  after_events_ = 0;
+  cursor_ = 0;
+  nodes_without_ = 0;
+}
+
+void WatchProgress::StartOver() {
+  // What has been told of it may be out of date.
+  has_gap_ = has_gap_ || is_state_begun_ || !needs_state_;
+  needs_state_ = true;
+  is_state_begun_ = false;
+  cursor_ = 0;
+}
+
+// ---- What has happened since
+
+pb::WatchRequest WatchProgress::EventsRequest(std::chrono::milliseconds wait) const {
+  pb::WatchRequest request;
+  request.set_name(options_.name);
+  request.set_prefix(options_.prefix);
+  request.set_after_index(after_index_);
+  request.set_after_events(after_events_);
+  request.set_wait_ms(static_cast<uint32_t>(wait.count()));
+  return request;
+}
+
+bool WatchProgress::OnEvents(const pb::WatchReply& reply) {
+  if (reply.is_gone()) {
+    ++nodes_without_;
+    if (nodes_without_ < nodes_) return false;
+    StartOver();
+    return true;
+  }
+  nodes_without_ = 0;
+  for (int i = 0; i < reply.events_size(); ++i) {
+    std::optional<LockEvent> event = ToRecord(reply.events(i));
+    if (!event.has_value()) continue;
+    const bool is_last_here =
+        i + 1 == reply.events_size() || reply.events(i + 1).index() != event->index;
+    event->ends_entry = is_last_here && event->index <= reply.through_index();
+    events_.push_back(*std::move(event));
+  }
+  const bool is_behind = reply.events().empty() && reply.stamp().applied_index() < committed_index_;
+  if (reply.through_index() >= after_index_) {
+    after_index_ = reply.through_index();
+    after_events_ = reply.through_events();
+  }
+  return !is_behind;
+}
+
+void WatchProgress::OnCommitted(uint64_t index) {
+  committed_index_ = index;
+  // This log has never been there: it is another one.
+  if (index < after_index_) StartOver();
+}
+
+}  // namespace lockd::client

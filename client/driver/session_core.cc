@@ -1,0 +1,532 @@
+#include "client/driver/session_core.h"
+
+#include <algorithm>
+#include <boost/asio/dispatch.hpp>
+#include <boost/asio/post.hpp>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "client/session/operations/ticket.h"
+#include "protocol/ticket.pb.h"
+
+namespace lockd::internal {
+
+namespace asio = boost::asio;
+
+using client::OperationId;
+using client::SessionActions;
+
+namespace {
+
+// Rounds of completions and what they ask for, before the loop gets a chance to read again.
+constexpr int kFlushRoundsMax = 16;
+
+}  // namespace
+
+SessionCore::SessionCore(const client::Loop& loop, client::SessionConfig config, std::string nonce,
+                         uint64_t seed, std::weak_ptr<void> anchor)
+    : loop_(loop),
+      anchor_(std::move(anchor)),
+      fsm_(std::move(config), std::move(nonce), seed, BootClock::Read()),
+      validity_(std::make_shared<SessionValidityState>()),
+      timer_(loop.strand) {
+  if (!fsm_.config().has_standbys) return;
+  standbys_ =
+      std::make_unique<client::Standbys>(loop_, fsm_.config(), seed, [this] { ScheduleFlush(); });
+}
+
+SessionCore::~SessionCore() {
+  validity_->Lose();
+  if (connection_ != nullptr) connection_->Close();
+}
+
+// ---- Callers
+
+void SessionCore::Open(OpenCompletion done) {
+  open_done_ = std::move(done);
+  ScheduleFlush();
+}
+
+void SessionCore::Resume(const pb::SessionTicket& ticket,
+                         Completion<absl::StatusOr<ResumedSession>> done) {
+  resume_done_ = std::move(done);
+  fsm_.TakeOver(BootClock::Read(), ticket);
+  ScheduleFlush();
+}
+
+// An open that may have been sent goes on: only its answer names the session that is to be closed.
+// That session has no owner, so CloseIfUnowned closes it.
+void SessionCore::CancelOpen() {
+  if (!open_done_ && (!resume_done_ || was_connected_)) return;
+  if (!was_connected_) fsm_.Close(BootClock::Read());
+  ScheduleFlush();
+  const absl::Status cancelled = absl::CancelledError("the call was cancelled");
+  if (open_done_) {
+    std::exchange(open_done_, nullptr)(cancelled);
+  } else {
+    std::exchange(resume_done_, nullptr)(cancelled);
+  }
+}
+
+void SessionCore::WriteTicket(Completion<absl::StatusOr<std::string>> done) {
+  pb::SessionTicket ticket;
+  const std::string why_not = fsm_.WriteTicket(BootClock::Read(), &ticket);
+  if (why_not.empty()) validity_->Lose();  // before another process can have it
+  ScheduleFlush();
+  // After the flush: by then the connection is closed, and everybody knows of the loss.
+  absl::StatusOr<std::string> written = absl::FailedPreconditionError(why_not);
+  if (why_not.empty()) written = client::TicketText(ticket);
+  asio::post(loop_.strand, [self = shared_from_this(), written = std::move(written),
+                            done = std::move(done)]() mutable { done(std::move(written)); });
+}
+
+void SessionCore::Acquire(std::unique_ptr<client::Asked> asked, OnDeadlock on_deadlock,
+                          const std::shared_ptr<Cancellation>& cancellation,
+                          Completion<AcquireResult> done) {
+  const OperationId operation = fsm_.Acquire(BootClock::Read(), *asked);
+  if (!asked->value.empty()) asked->value = std::string();
+  acquires_.emplace(operation,
+                    PendingAcquire{std::move(done), std::move(asked), std::move(on_deadlock)});
+  Started(operation, cancellation);
+}
+
+void SessionCore::Convert(OperationId hold, LockMode mode, ConvertOptions options,
+                          const std::shared_ptr<Cancellation>& cancellation,
+                          Completion<ConvertResult> done) {
+  const OperationId operation = fsm_.Convert(BootClock::Read(), hold, mode, options.wait);
+  conversions_[operation] = std::move(done);
+  Started(operation, cancellation);
+}
+
+void SessionCore::Started(OperationId operation,
+                          const std::shared_ptr<Cancellation>& cancellation) {
+  if (cancellation != nullptr) {
+    cancellation->operation = operation;
+    if (cancellation->requested) fsm_.Cancel(BootClock::Read(), operation);
+  }
+  ScheduleFlush();
+}
+
+void SessionCore::Cancel(Cancellation& cancellation) {
+  cancellation.requested = true;
+  if (cancellation.operation.is_zero()) return;
+  fsm_.Cancel(BootClock::Read(), cancellation.operation);
+  ScheduleFlush();
+}
+
+void SessionCore::Release(OperationId hold, bool is_unused, Completion<ReleaseStatus> done) {
+  holds_.erase(hold);
+  const bool is_releasing = fsm_.Release(BootClock::Read(), hold, is_unused);
+  ScheduleFlush();
+  if (!done) return;
+  if (is_releasing) {
+    releases_[hold] = std::move(done);
+    return;
+  }
+  // Lost before. Completes from the loop like everything else.
+  asio::post(loop_.strand, [self = shared_from_this(), done = std::move(done)]() mutable {
+    const bool is_over = self->validity_->deadline.Get() == LocalTime(0);
+    done(is_over ? ReleaseStatus::kSessionLost : ReleaseStatus::kNotHeld);
+  });
+}
+
+void SessionCore::SetValue(OperationId hold, std::string value, Completion<SetValueStatus> done) {
+  values_[fsm_.SetValue(BootClock::Read(), hold, std::move(value))] = std::move(done);
+  ScheduleFlush();
+}
+
+void SessionCore::Close(Completion<absl::Status> done) {
+  if (done) close_done_.push_back(std::move(done));
+  const LocalTime now = BootClock::Read();
+  fsm_.Close(now);
+  const SessionState state = fsm_.state(now);
+  if (state != SessionState::kClosing && !close_done_.empty()) {
+    // It was over before. Completes from the loop like everything else.
+    asio::post(loop_.strand, [self = shared_from_this()] { self->CompleteClose(true); });
+  }
+  ScheduleFlush();
+}
+
+// ---- The connection
+
+void SessionCore::DialInTurn() {
+  fsm_.PutOffDial(link_);
+  finds_ = loop_.leader->finds;
+  AwaitTurn(/*goes_on=*/std::exchange(is_searching_, true));
+}
+
+void SessionCore::AwaitTurn(bool goes_on) {
+  dial_ = loop_.dials->Add([this] { Dial(); }, goes_on);
+}
+
+// Whoever has waited while another session found the leader need not look for it.
+void SessionCore::Dial() {
+  const std::string leader = loop_.leader->finds != finds_ ? loop_.leader->address : "";
+  const bool may_dial = !fsm_.server_address().empty() && !validity_->process.IsInherited();
+  if (may_dial && !TakeOrAwaitStandby(leader)) {
+    fsm_.BeginDial(BootClock::Read(), link_, leader);
+    connection_ = std::make_shared<client::Connection>(loop_, this);
+    connection_->Dial(fsm_.server_address());
+  }
+  Flush();
+}
+
+void SessionCore::EndDial() {
+  dial_ = nullptr;
+  awaits_standby_ = false;
+  loop_.dials->Schedule();
+}
+
+// False: standbys are of no help.
+bool SessionCore::TakeOrAwaitStandby(absl::string_view leader) {
+  if (standbys_ == nullptr) return false;
+  const LocalTime now = BootClock::Read();
+  std::string address;
+  connection_ = standbys_->Take(now, leader, &address);
+  if (connection_ == nullptr) {
+    awaits_standby_ = leader.empty() && standbys_->IsWorthWaiting(now);
+    return awaits_standby_;
+  }
+  connection_->set_listener(this);
+  loop_.dials->OnStandbyTaken(dial_);
+  fsm_.OnStandbyTaken(now, link_, address);
+  return true;
+}
+
+// Returns when they have something to do again.
+LocalTime SessionCore::TendStandbys() {
+  if (fsm_.is_over()) {
+    std::exchange(standbys_, nullptr)->CloseAll();
+    return kNeverLocal;
+  }
+  const LocalTime now = BootClock::Read();
+  const LocalTime next = standbys_->Follow(now, fsm_);
+  if (awaits_standby_ && !standbys_->IsWorthWaiting(now)) {
+    awaits_standby_ = false;
+    AwaitTurn(/*goes_on=*/false);
+  }
+  return next;
+}
+
+void SessionCore::OnConnected(client::Connection&) {
+  was_connected_ = true;
+  fsm_.OnConnected(BootClock::Read(), link_);
+  Flush();
+}
+
+void SessionCore::OnBytes(client::Connection&, absl::string_view bytes) {
+  fsm_.OnBytes(BootClock::Read(), link_, bytes);
+  if (fsm_.is_attached() && std::exchange(is_searching_, false)) {
+    *loop_.leader = {.address = fsm_.server_address(), .finds = loop_.leader->finds + 1};
+    EndDial();
+  }
+  Flush();
+}
+
+void SessionCore::OnClosed(client::Connection& connection) {
+  connection_ = nullptr;
+  EndDial();
+  fsm_.OnDisconnected(BootClock::Read(), link_, connection.failure());
+  Flush();
+}
+
+// ---- The loop over actions
+
+void SessionCore::ScheduleFlush() {
+  if (is_flushing_) {
+    flush_again_ = true;
+  } else if (!flush_scheduled_) {
+    flush_scheduled_ = true;
+    asio::post(loop_.strand, [self = shared_from_this()] {
+      self->flush_scheduled_ = false;
+      self->Flush();
+    });
+  }
+}
+
+void SessionCore::Flush() {
+  if (is_flushing_) {
+    flush_again_ = true;
+    return;
+  }
+  const std::shared_ptr<SessionCore> keep_alive = shared_from_this();
+  is_flushing_ = true;
+  LocalTime next_wakeup = kNeverLocal;
+  int rounds = 0;
+  if (validity_->process.IsInherited()) {
+    // Nothing more is sent: not the close, nor another open that would find the parent's session.
+    fsm_.OnLost(BootClock::Read());
+    fsm_.Close(BootClock::Read());
+  }
+  do {
+    flush_again_ = false;
+    SessionActions actions = fsm_.TakeActions(BootClock::Read());
+    next_wakeup = actions.next_wakeup;
+    CarryOut(actions);
+    CloseIfUnowned();
+  } while (flush_again_ && ++rounds < kFlushRoundsMax);
+  is_flushing_ = false;
+  if (std::exchange(flush_again_, false)) ScheduleFlush();
+  if (connection_ != nullptr) connection_->Send(std::move(to_send_));
+  to_send_.clear();
+  if (standbys_ != nullptr) next_wakeup = std::min(next_wakeup, TendStandbys());
+  ArmTimer(next_wakeup);
+}
+
+void SessionCore::CarryOut(SessionActions& actions) {
+  for (const client::LinkId link : actions.close) {
+    if (link != link_) continue;
+    if (connection_ != nullptr) connection_->Close();
+    connection_ = nullptr;
+    EndDial();
+  }
+  if (!actions.close.empty()) to_send_.clear();
+  if (actions.dial.has_value()) {
+    link_ = actions.dial->link;
+    to_send_.clear();
+    DialInTurn();
+  }
+  if (to_send_.empty()) {
+    to_send_ = std::move(actions.send);
+  } else {
+    to_send_ += actions.send;
+  }
+
+  // What the handles show comes before anybody is told: who is told looks at them.
+  MakeLocks(actions);
+  LoseRevoked(actions);
+  for (const client::HoldChanged& changed : actions.changed) {
+    const std::shared_ptr<HoldState> hold = FindHold(changed.hold);
+    if (hold != nullptr) hold->Show(changed.mode, changed.grant);
+  }
+  Publish(actions);
+  ShowEndsAndWishes(actions);
+  if (actions.opened.has_value()) CompleteOpen(*actions.opened);
+  for (client::AcquireDone& acquired : actions.acquires) CompleteAcquire(acquired);
+  if (actions.opened.has_value()) CompleteResume(*actions.opened);
+  for (const client::ReleaseDone& released : actions.releases) {
+    auto found = releases_.extract(released.hold);
+    if (!found.empty()) found.mapped()(released.status);
+  }
+  for (const client::SetValueDone& set : actions.values) {
+    auto found = values_.extract(set.change);
+    if (!found.empty()) found.mapped()(set.status);
+  }
+  for (client::ConvertDone& converted : actions.conversions) {
+    auto found = conversions_.extract(converted.conversion);
+    if (found.empty()) continue;
+    found.mapped()({.status = converted.status,
+                    .message = std::move(converted.message),
+                    .retry_after = std::chrono::milliseconds(converted.retry_after_ms)});
+  }
+  for (const client::DeadlockSeen& seen : actions.deadlocks) {
+    const auto found = acquires_.find(seen.operation);
+    if (found == acquires_.end() || !found->second.on_deadlock) continue;
+    // As a completion is called: it may do anything with the session, and throw.
+    asio::dispatch(loop_.strand.get_inner_executor(),
+                   [tell = found->second.on_deadlock, circle = seen.circle] { tell(circle); });
+  }
+  TellOfLoss(actions);
+  if (actions.closed.has_value()) CompleteClose(actions.closed->acknowledged);
+}
+
+std::shared_ptr<HoldState> SessionCore::FindHold(OperationId hold) const {
+  const auto found = holds_.find(hold);
+  return found == holds_.end() ? nullptr : found->second.lock();
+}
+
+// Also of the holds that have ended since their grant, in the same turn.
+void SessionCore::MakeLocks(const SessionActions& actions) {
+  for (const client::AcquireDone& acquired : actions.acquires) {
+    if (acquired.status != AcquireStatus::kGranted) continue;
+    const auto pending = acquires_.find(acquired.operation);
+    if (pending != acquires_.end()) {
+      pending->second.lock = MakeLock(std::move(pending->second.asked), acquired);
+      continue;
+    }
+    const client::Asked* const asked = fsm_.FindAsked(acquired.operation);
+    if (!resume_done_ || asked == nullptr) continue;
+    resumed_.push_back(MakeLock(std::make_unique<client::Asked>(*asked), acquired));
+  }
+}
+
+DistributedLock SessionCore::MakeLock(std::unique_ptr<client::Asked> asked,
+                                      const client::AcquireDone& granted) {
+  auto hold = std::make_shared<HoldState>(Owner(), validity_, std::move(asked), granted);
+  holds_[granted.operation] = hold;
+  return DistributedLock(std::move(hold));
+}
+
+// Before the session is renewed: the answer that renews it may be the one that names them, and they
+// are not to be held for longer by that.
+void SessionCore::LoseRevoked(const SessionActions& actions) {
+  for (const client::HoldLost& lost : actions.lost) {
+    const std::shared_ptr<HoldState> hold = lost.is_revoked ? FindHold(lost.hold) : nullptr;
+    if (hold == nullptr) continue;
+    hold->is_revoked.store(true, std::memory_order_relaxed);
+    hold->hold_deadline.Lose();
+  }
+}
+
+// A lock that is granted in this turn shows it too.
+void SessionCore::ShowEndsAndWishes(const SessionActions& actions) {
+  for (const client::HoldLost& lost : actions.lost) {
+    const std::shared_ptr<HoldState> hold = FindHold(lost.hold);
+    if (hold != nullptr) hold->hold_deadline.Lose();
+  }
+  for (const OperationId wanted : actions.wanted) {
+    const std::shared_ptr<HoldState> hold = FindHold(wanted);
+    if (hold != nullptr) hold->wanted.request_stop();
+  }
+}
+
+// After all completions: a program may end with its lock what they use.
+void SessionCore::TellOfLoss(const SessionActions& actions) {
+  for (const client::HoldLost& lost : actions.lost) {
+    auto found = holds_.extract(lost.hold);
+    const std::shared_ptr<HoldState> hold = found.empty() ? nullptr : found.mapped().lock();
+    if (hold != nullptr) hold->lost.request_stop();
+  }
+  if (actions.session_lost) validity_->lost.request_stop();
+}
+
+void SessionCore::Publish(const SessionActions& actions) {
+  const SessionState state = fsm_.state(BootClock::Read());
+  validity_->session_id.store(fsm_.session_id().value(), std::memory_order_relaxed);
+  switch (state) {
+    case SessionState::kOpening:
+      return;
+    case SessionState::kHealthy:
+    case SessionState::kJeopardy:
+      if (actions.opened.has_value()) {
+        validity_->OnAnswer(fsm_.lease().last_answer());
+        validity_->deadline.Open(fsm_.lease().deadline());
+      } else if (!validity_->deadline.Renew(fsm_.lease().deadline())) {
+        fsm_.OnLost(BootClock::Read());
+        flush_again_ = true;
+      }
+      validity_->OnAnswer(fsm_.lease().last_answer());
+      validity_->state.store(SessionState::kHealthy, std::memory_order_release);
+      return;
+    case SessionState::kClosing:
+    case SessionState::kClosed:
+    case SessionState::kLost:
+    case SessionState::kOpenFailed:
+      validity_->Lose();
+      validity_->state.store(state, std::memory_order_release);
+      return;
+  }
+}
+
+void SessionCore::CompleteOpen(client::OpenDone& opened) {
+  if (!open_done_) return;
+  OpenCompletion done = std::exchange(open_done_, nullptr);
+  switch (opened.status) {
+    case client::OpenStatus::kOpened:
+      done(Session(Owner()));
+      return;
+    case client::OpenStatus::kUnavailable:
+      *loop_.cluster_id = ClusterId();  // it may have been made anew
+      done(absl::UnavailableError(opened.message));
+      return;
+    case client::OpenStatus::kDenied:
+      done(absl::PermissionDeniedError(opened.message));
+      return;
+    case client::OpenStatus::kTicketWasUsed:
+    case client::OpenStatus::kHasEnded:
+    case client::OpenStatus::kRefused:
+      done(absl::InvalidArgumentError(absl::StrCat("the session is refused: ", opened.message)));
+      return;
+  }
+}
+
+// The holds have completed before it.
+void SessionCore::CompleteResume(const client::OpenDone& opened) {
+  if (!resume_done_) return;
+  auto done = std::exchange(resume_done_, nullptr);
+  switch (opened.status) {
+    case client::OpenStatus::kOpened:
+      done(ResumedSession{.session = Session(Owner()), .locks = std::exchange(resumed_, {})});
+      return;
+    case client::OpenStatus::kUnavailable:
+      done(absl::UnavailableError(opened.message));
+      return;
+    case client::OpenStatus::kDenied:
+      done(absl::PermissionDeniedError(opened.message));
+      return;
+    case client::OpenStatus::kTicketWasUsed:
+      done(absl::FailedPreconditionError(
+          "the ticket was used before: another process has the session"));
+      return;
+    case client::OpenStatus::kHasEnded:
+      done(absl::NotFoundError(absl::StrCat("the session has ended: ", opened.message)));
+      return;
+    case client::OpenStatus::kRefused:
+      done(absl::InvalidArgumentError(absl::StrCat("the ticket is refused: ", opened.message)));
+      return;
+  }
+}
+
+void SessionCore::CompleteAcquire(client::AcquireDone& acquired) {
+  auto found = acquires_.extract(acquired.operation);
+  if (found.empty()) return;  // of a session that is taken over
+  PendingAcquire& pending = found.mapped();
+  AcquireResult result;
+  result.status = acquired.status;
+  result.message = std::move(acquired.message);
+  result.retry_after = std::chrono::milliseconds(acquired.retry_after_ms);
+  result.lock = std::move(pending.lock);
+  pending.done(std::move(result));
+}
+
+void SessionCore::CompleteClose(bool acknowledged) {
+  std::vector<Completion<absl::Status>> waiting = std::exchange(close_done_, {});
+  for (Completion<absl::Status>& done : waiting) {
+    done(acknowledged ? absl::OkStatus()
+                      : absl::DeadlineExceededError(
+                            "no answer to the close of the session; it ends by its TTL"));
+  }
+}
+
+// The handles may all have gone while something was pending; what it comes to gets a new owner.
+std::shared_ptr<SessionOwner> SessionCore::Owner() {
+  std::shared_ptr<SessionOwner> owner = owner_.lock();
+  if (owner == nullptr) {
+    owner = std::make_shared<SessionOwner>(shared_from_this());
+    owner_ = owner;
+  }
+  return owner;
+}
+
+void SessionCore::CloseIfUnowned() {
+  if (open_done_ || resume_done_ || !owner_.expired() || !acquires_.empty() || !releases_.empty() ||
+      !values_.empty() || !conversions_.empty()) {
+    return;
+  }
+  const LocalTime now = BootClock::Read();
+  const SessionState state = fsm_.state(now);
+  if (state != SessionState::kHealthy && state != SessionState::kJeopardy) return;
+  fsm_.Close(now);
+  flush_again_ = true;
+}
+
+// A timer that is due earlier than needed stays: waking up too early costs less than setting the
+// timer at every turn.
+void SessionCore::ArmTimer(LocalTime at) {
+  if (at == kNeverLocal) {
+    armed_for_ = kNeverLocal;
+    timer_.cancel();
+    return;
+  }
+  if (armed_for_ <= at) return;
+  armed_for_ = at;
+  timer_.expires_at(BootClock::ToTimePoint(at));
+  timer_.async_wait([self = shared_from_this()](const boost::system::error_code& error) {
+    if (error) return;  // set anew, or not needed any more
+    self->armed_for_ = kNeverLocal;
+    self->fsm_.OnTime(BootClock::Read());
+    self->Flush();
+  });
+}
+
+}  // namespace lockd::internal

@@ -1,0 +1,165 @@
+// SessionCore: the session machine on sockets, clock and timer. One loop over its actions.
+//
+//   handles (any thread)                            the loop
+//   Session, DistributedLock ──dispatch──► SessionFsm ──TakeActions──► Connection, timer,
+//                                                                      completions
+//
+// All that happens in one turn of the loop leaves in one write: inputs from callers only note that
+// a flush is due. Completions run inside a flush; what they ask for joins the same flush.
+//
+// Lifetime: handles share a SessionOwner. When the last of them goes and nothing is pending, the
+// session is closed in the background. The core lives on by its own timer until the machine has
+// nothing left to wait for. Nothing that sits in the io_context holds an owner: an owner may hold
+// what the io_context lives in.
+//
+// Threading: loop only, but for SessionOwner.
+#ifndef LOCKD_CLIENT_DRIVER_SESSION_CORE_H_
+#define LOCKD_CLIENT_DRIVER_SESSION_CORE_H_
+
+#include <boost/asio/cancellation_signal.hpp>
+#include <chrono>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include <lockd/boot_clock.h>
+#include <lockd/session.h>
+#include "absl/container/flat_hash_map.h"
+#include "absl/status/statusor.h"
+#include "client/driver/standbys.h"
+#include "client/driver/validity.h"
+#include "client/net/boot_timer.h"
+#include "client/net/connection.h"
+#include "client/net/loop.h"
+#include "client/session/operations/asked.h"
+#include "client/session/session_fsm.h"
+
+namespace lockd::internal {
+
+class SessionCore final : public std::enable_shared_from_this<SessionCore>,
+                          public client::Connection::Listener {
+ public:
+  using OpenCompletion = Completion<absl::StatusOr<Session>>;
+
+  // `anchor`, if not null, is what the io_context lives in: every handle keeps it alive.
+  SessionCore(const client::Loop& loop, client::SessionConfig config, std::string nonce,
+              uint64_t seed, std::weak_ptr<void> anchor);
+  ~SessionCore();
+
+  void Open(OpenCompletion done);
+  // Instead of that.
+  void Resume(const pb::SessionTicket& ticket, Completion<absl::StatusOr<ResumedSession>> done);
+  // Gives up either, where that is still possible (client.h).
+  void CancelOpen();
+  void WriteTicket(Completion<absl::StatusOr<std::string>> done);
+  // The identity of an acquire for its cancellation, before and after it has got its number.
+  struct Cancellation {
+    client::OperationId operation;
+    bool requested = false;
+  };
+  using OnDeadlock = std::function<void(const std::string& circle)>;
+  void Acquire(std::unique_ptr<client::Asked> asked, OnDeadlock on_deadlock,
+               const std::shared_ptr<Cancellation>& cancellation, Completion<AcquireResult> done);
+  void Convert(client::OperationId hold, LockMode mode, ConvertOptions options,
+               const std::shared_ptr<Cancellation>& cancellation, Completion<ConvertResult> done);
+  void Cancel(Cancellation& cancellation);
+  void Release(client::OperationId hold, bool is_unused, Completion<ReleaseStatus> done);
+  void SetValue(client::OperationId hold, std::string value, Completion<SetValueStatus> done);
+  void Close(Completion<absl::Status> done);
+  // The last handle has gone.
+  void OnUnowned() { ScheduleFlush(); }
+
+  [[nodiscard]] const client::Loop& loop() const { return loop_; }
+  [[nodiscard]] const std::shared_ptr<SessionValidityState>& validity() const { return validity_; }
+  [[nodiscard]] std::shared_ptr<void> anchor() const { return anchor_.lock(); }
+
+ private:
+  struct PendingAcquire {
+    Completion<AcquireResult> done;
+    std::unique_ptr<client::Asked> asked;  // large, and on its way to the hold
+    OnDeadlock on_deadlock;
+    DistributedLock lock{};  // from the grant until `done` is called
+  };
+
+  void OnConnected(client::Connection& connection) override;
+  void OnBytes(client::Connection& connection, absl::string_view bytes) override;
+  void OnClosed(client::Connection& connection) override;
+
+  void DialInTurn();
+  void AwaitTurn(bool goes_on);
+  void Dial();
+  void EndDial();
+  [[nodiscard]] bool TakeOrAwaitStandby(absl::string_view leader);
+  [[nodiscard]] LocalTime TendStandbys();
+  void ScheduleFlush();
+  void Flush();
+  void CarryOut(client::SessionActions& actions);
+  void Publish(const client::SessionActions& actions);
+  void ShowEndsAndWishes(const client::SessionActions& actions);
+  void TellOfLoss(const client::SessionActions& actions);
+  void Started(client::OperationId operation, const std::shared_ptr<Cancellation>& cancellation);
+  [[nodiscard]] std::shared_ptr<HoldState> FindHold(client::OperationId hold) const;
+  void MakeLocks(const client::SessionActions& actions);
+  DistributedLock MakeLock(std::unique_ptr<client::Asked> asked,
+                           const client::AcquireDone& granted);
+  void LoseRevoked(const client::SessionActions& actions);
+  void CompleteOpen(client::OpenDone& opened);
+  void CompleteResume(const client::OpenDone& opened);
+  void CompleteAcquire(client::AcquireDone& acquired);
+  void CompleteClose(bool acknowledged);
+  void CloseIfUnowned();
+  std::shared_ptr<SessionOwner> Owner();
+  void ArmTimer(LocalTime at);
+
+  const client::Loop loop_;
+  const std::weak_ptr<void> anchor_;
+  client::SessionFsm fsm_;
+  const std::shared_ptr<SessionValidityState> validity_;
+
+  std::shared_ptr<client::Connection> connection_;  // of link_
+  client::LinkId link_;
+  client::Pacer::Start dial_;   // of link_, until it is attached or closed
+  uint64_t finds_ = 0;          // Loop::Leader::finds when link_ was asked for
+  bool is_searching_ = false;   // it has dialled, and not found the leader yet
+  bool was_connected_ = false;  // ever; until then the cluster knows nothing of this session
+  // Null: not wanted, or the session is over.
+  std::unique_ptr<client::Standbys> standbys_;
+  bool awaits_standby_ = false;  // link_ waits for news, and not for its turn
+  std::string to_send_;
+  client::BootTimer timer_;
+  LocalTime armed_for_ = kNeverLocal;
+  bool flush_scheduled_ = false;
+  bool is_flushing_ = false;
+  bool flush_again_ = false;
+
+  std::weak_ptr<SessionOwner> owner_;
+  OpenCompletion open_done_;
+  Completion<absl::StatusOr<ResumedSession>> resume_done_;
+  std::vector<DistributedLock> resumed_;  // until that is called
+  std::vector<Completion<absl::Status>> close_done_;
+  absl::flat_hash_map<client::OperationId, PendingAcquire> acquires_;
+  absl::flat_hash_map<client::OperationId, Completion<ReleaseStatus>> releases_;
+  absl::flat_hash_map<client::OperationId, Completion<SetValueStatus>> values_;
+  absl::flat_hash_map<client::OperationId, Completion<ConvertResult>> conversions_;
+  absl::flat_hash_map<client::OperationId, std::weak_ptr<HoldState>> holds_;
+};
+
+// What handles hold. Threading: any.
+class SessionOwner {
+ public:
+  explicit SessionOwner(std::shared_ptr<SessionCore> core)
+      : anchor_(core->anchor()), core_(std::move(core)) {}
+  ~SessionOwner();
+  SessionOwner(const SessionOwner&) = delete;
+  SessionOwner& operator=(const SessionOwner&) = delete;
+
+  [[nodiscard]] const std::shared_ptr<SessionCore>& core() const { return core_; }
+
+ private:
+  const std::shared_ptr<void> anchor_;  // goes last
+  const std::shared_ptr<SessionCore> core_;
+};
+
+}  // namespace lockd::internal
+
+#endif  // LOCKD_CLIENT_DRIVER_SESSION_CORE_H_

@@ -1,0 +1,148 @@
+// What the public handles do with their SessionCore, from any thread.
+#include <boost/asio/dispatch.hpp>
+#include <boost/asio/post.hpp>
+#include <memory>
+#include <utility>
+
+#include "client/driver/session_core.h"
+#include "client/driver/until_cancelled.h"
+
+namespace lockd::internal {
+
+namespace asio = boost::asio;
+
+SessionOwner::~SessionOwner() {
+  if (core_->validity()->process.IsInherited()) {
+    client::NeverDestroy(core_);
+    client::NeverDestroy(anchor_);
+    return;
+  }
+  asio::post(core_->loop().strand, [core = core_] { core->OnUnowned(); });
+}
+
+asio::io_context& ContextOf(const SessionOwner& session) {
+  return session.core()->loop().strand.get_inner_executor().context();
+}
+
+asio::io_context& ContextOf(const HoldState& hold) {
+  return ContextOf(*hold.session);
+}
+
+namespace {
+
+// Null when nobody can cancel.
+std::shared_ptr<SessionCore::Cancellation> CancellationBy(
+    asio::cancellation_slot slot, const std::shared_ptr<SessionCore>& core) {
+  if (!slot.is_connected()) return nullptr;
+  auto cancellation = std::make_shared<SessionCore::Cancellation>();
+  slot.assign([weak = std::weak_ptr<SessionCore>(core), cancellation](asio::cancellation_type) {
+    const std::shared_ptr<SessionCore> target = weak.lock();
+    if (target == nullptr) return;
+    asio::dispatch(target->loop().strand,
+                   [target, cancellation] { target->Cancel(*cancellation); });
+  });
+  return cancellation;
+}
+
+void AcquireAsked(const SessionOwner& session, client::Asked&& asked,
+                  SessionCore::OnDeadlock on_deadlock, asio::cancellation_slot slot,
+                  Completion<AcquireResult> done) {
+  const std::shared_ptr<SessionCore>& core = session.core();
+  if (core->validity()->process.IsInherited()) {
+    AcquireResult lost;
+    lost.status = AcquireStatus::kSessionLost;
+    lost.message = "the session belongs to the process that this one was forked from";
+    done(std::move(lost));
+    return;
+  }
+  asio::dispatch(core->loop().strand,
+                 [core, asked = std::make_unique<client::Asked>(std::move(asked)),
+                  on_deadlock = std::move(on_deadlock), cancellation = CancellationBy(slot, core),
+                  done = std::move(done)]() mutable {
+                   core->Acquire(std::move(asked), std::move(on_deadlock), cancellation,
+                                 std::move(done));
+                 });
+}
+
+}  // namespace
+
+void AcquireLock(const SessionOwner& session, std::string name, AcquireOptions options,
+                 asio::cancellation_slot slot, Completion<AcquireResult> done) {
+  AcquireAsked(session, client::AskedOf(std::move(name), options), {}, slot, std::move(done));
+}
+
+void AcquireLocks(const SessionOwner& session, LockRequest request, asio::cancellation_slot slot,
+                  Completion<AcquireResult> done) {
+  SessionCore::OnDeadlock on_deadlock = request.on_deadlock;
+  AcquireAsked(session, client::AskedOf(std::move(request)), std::move(on_deadlock), slot,
+               std::move(done));
+}
+
+void ReleaseHold(const std::shared_ptr<HoldState>& hold, bool is_unused,
+                 Completion<ReleaseStatus> done) {
+  hold->hold_deadline.Lose();
+  const std::shared_ptr<SessionCore> core = hold->session->core();
+  if (core->validity()->process.IsInherited()) {
+    if (done) done(ReleaseStatus::kSessionLost);
+    return;
+  }
+  asio::dispatch(core->loop().strand,
+                 [core, operation = hold->operation, is_unused, done = std::move(done)]() mutable {
+                   core->Release(operation, is_unused, std::move(done));
+                 });
+}
+
+void SetHoldValue(const HoldState& hold, std::string value, asio::cancellation_slot slot,
+                  Completion<SetValueStatus> done) {
+  const std::shared_ptr<SessionCore>& core = hold.session->core();
+  if (core->validity()->process.IsInherited()) {
+    done(SetValueStatus::kSessionLost);
+    return;
+  }
+  done = UntilCancelled(slot, core->loop(), SetValueStatus::kCancelled, std::move(done));
+  asio::dispatch(core->loop().strand, [core, operation = hold.operation, value = std::move(value),
+                                       done = std::move(done)]() mutable {
+    core->SetValue(operation, std::move(value), std::move(done));
+  });
+}
+
+void ConvertHold(const HoldState& hold, LockMode mode, ConvertOptions options,
+                 asio::cancellation_slot slot, Completion<ConvertResult> done) {
+  const std::shared_ptr<SessionCore>& core = hold.session->core();
+  if (core->validity()->process.IsInherited()) {
+    done({.status = ConvertStatus::kSessionLost, .message = {}});
+    return;
+  }
+  asio::dispatch(core->loop().strand,
+                 [core, operation = hold.operation, mode, options,
+                  cancellation = CancellationBy(slot, core), done = std::move(done)]() mutable {
+                   core->Convert(operation, mode, options, cancellation, std::move(done));
+                 });
+}
+
+void WriteTicket(SessionOwner& session, Completion<absl::StatusOr<std::string>> done) {
+  if (session.core()->validity()->process.IsInherited()) {
+    done(absl::FailedPreconditionError("the session belongs to the parent of this process"));
+    return;
+  }
+  asio::dispatch(session.core()->loop().strand,
+                 [core = session.core(), done = std::move(done)]() mutable {
+                   core->WriteTicket(std::move(done));
+                 });
+}
+
+void CloseSession(SessionOwner& session, asio::cancellation_slot slot,
+                  Completion<absl::Status> done) {
+  if (session.core()->validity()->process.IsInherited()) {
+    done(absl::OkStatus());
+    return;
+  }
+  done = UntilCancelled(slot, session.core()->loop(),
+                        absl::CancelledError("the call was cancelled; the close goes on"),
+                        std::move(done));
+  asio::dispatch(
+      session.core()->loop().strand,
+      [core = session.core(), done = std::move(done)]() mutable { core->Close(std::move(done)); });
+}
+
+}  // namespace lockd::internal

@@ -1,0 +1,154 @@
+// What the loop of a session and any thread that asks share: until when the session and each of its
+// holds may be believed in.
+//
+// Loss is final, also between threads: whoever sees a deadline pass first writes it down, and a
+// renewal that comes in at the same moment finds that and gives up. So no thread can see "lost" and
+// another one "held" after it.
+//
+// Threading: any (lock-free).
+#ifndef LOCKD_CLIENT_DRIVER_VALIDITY_H_
+#define LOCKD_CLIENT_DRIVER_VALIDITY_H_
+
+#include <atomic>
+#include <chrono>
+#include <cstdint>
+#include <memory>
+#include <stop_token>
+#include <utility>
+
+#include <lockd/outcomes.h>
+#include "client/net/forks.h"
+#include "client/session/operations/asked.h"
+#include "client/session/types.h"
+#include "protocol/base/ids.h"
+#include "protocol/base/mutex.h"
+#include "protocol/base/time.h"
+
+namespace lockd::internal {
+
+class SharedDeadline {
+ public:
+  explicit SharedDeadline(LocalTime deadline) : deadline_ns_(deadline.value()) {}
+
+  // Whether `now` is before the deadline. If not, it is lost for good.
+  bool IsBefore(LocalTime now) {
+    int64_t deadline = deadline_ns_.load(std::memory_order_acquire);
+    while (deadline != kLost) {
+      if (now.value() < deadline) return true;
+      if (deadline_ns_.compare_exchange_weak(deadline, kLost, std::memory_order_acq_rel)) break;
+    }
+    return false;
+  }
+  // The first deadline, before anybody asks.
+  void Open(LocalTime deadline) { deadline_ns_.store(deadline.value(), std::memory_order_release); }
+  // Moves the deadline, never back. False: it had been seen to be lost.
+  bool Renew(LocalTime to) {
+    int64_t deadline = deadline_ns_.load(std::memory_order_acquire);
+    while (deadline != kLost) {
+      if (to.value() <= deadline) return true;
+      if (deadline_ns_.compare_exchange_weak(deadline, to.value(), std::memory_order_acq_rel)) {
+        return true;
+      }
+    }
+    return false;
+  }
+  void Lose() { deadline_ns_.store(kLost, std::memory_order_release); }
+  // Zero when lost.
+  [[nodiscard]] LocalTime Get() const {
+    return LocalTime(deadline_ns_.load(std::memory_order_acquire));
+  }
+
+ private:
+  static constexpr int64_t kLost = 0;
+  std::atomic<int64_t> deadline_ns_;
+};
+
+struct SessionValidityState {
+  // False: the session is lost for good. So it is in a forked child, from the start.
+  bool IsValid(LocalTime now) {
+    if (process.IsInherited()) deadline.Lose();
+    return deadline.IsBefore(now);
+  }
+
+  // Of a transmission that moves the deadline.
+  void OnAnswer(LocalTime sent_at) ABSL_LOCKS_EXCLUDED(mutex) {
+    if (last_answer_ns.exchange(sent_at.value()) != sent_at.value()) WakeWaiting();
+  }
+  void Lose() ABSL_LOCKS_EXCLUDED(mutex) {
+    deadline.Lose();
+    WakeWaiting();
+  }
+  // Blocks until there is a newer answer than this one, or the session is lost, or until then.
+  void AwaitAnswer(int64_t known_ns, std::chrono::steady_clock::time_point until)
+      ABSL_LOCKS_EXCLUDED(mutex) {
+    const MutexLock lock(&mutex);
+    while (last_answer_ns.load() == known_ns && !deadline.Get().is_zero() &&
+           std::chrono::steady_clock::now() < until) {
+      if (until == std::chrono::steady_clock::time_point::max()) {
+        answered.Wait(&mutex);
+      } else {
+        answered.WaitUntil(&mutex, until);
+      }
+    }
+  }
+  // The mutex comes between a look at the values and the wait for them to change.
+  void WakeWaiting() ABSL_LOCKS_EXCLUDED(mutex) {
+    { const MutexLock lock(&mutex); }
+    answered.NotifyAll();
+  }
+
+  const client::ProcessMark process;
+  // Until the session opens nothing asks, and nothing may be lost by asking.
+  SharedDeadline deadline{kNeverLocal};
+  std::atomic<int64_t> last_answer_ns{0};
+  std::atomic<SessionState> state{SessionState::kOpening};
+  std::atomic<uint64_t> session_id{0};
+  std::stop_source lost;
+  Mutex mutex;
+  CondVar answered;
+};
+
+class SessionOwner;
+
+// One hold, shared by its DistributedLock and, weakly, by the session.
+struct HoldState {
+  HoldState(std::shared_ptr<SessionOwner> owner, std::shared_ptr<SessionValidityState> state,
+            std::unique_ptr<const client::Asked> what, const client::AcquireDone& granted)
+      : session(std::move(owner)),
+        validity(std::move(state)),
+        asked(std::move(what)),
+        operation(granted.operation),
+        previous(granted.grant.previous),
+        hold_deadline(granted.hold_deadline) {
+    Show(asked->last_mode(), granted.grant);
+    if (asked->options.wants_notice) wanted = std::stop_source();
+    if (granted.is_wanted) wanted.request_stop();
+  }
+
+  bool IsHeld(LocalTime now) { return validity->IsValid(now) && hold_deadline.IsBefore(now); }
+  // The token first: whoever sees a mode that keeps out more others finds the token for it.
+  void Show(LockMode now_held_in, const client::Grant& grant) {
+    acquire.store(grant.acquire.value(), std::memory_order_relaxed);
+    fence_floor.store(grant.fence_floor.value(), std::memory_order_relaxed);
+    token.store(grant.token.value(), std::memory_order_release);
+    mode.store(now_held_in, std::memory_order_release);
+  }
+
+  const std::shared_ptr<SessionOwner> session;
+  const std::shared_ptr<SessionValidityState> validity;
+  const std::unique_ptr<const client::Asked> asked;  // but for value and mode, which may change
+  const client::OperationId operation;
+  const HoldEnd previous;
+  std::atomic<LockMode> mode{LockMode::kExclusive};
+  std::atomic<uint64_t> token{0};
+  std::atomic<uint64_t> fence_floor{0};
+  std::atomic<uint64_t> acquire{0};
+  SharedDeadline hold_deadline;  // of a maximum hold; lost as soon as the hold ends in any way
+  std::atomic<bool> is_revoked{false};  // by an operator; set before hold_deadline is lost
+  std::stop_source lost;
+  std::stop_source wanted{std::nostopstate};
+};
+
+}  // namespace lockd::internal
+
+#endif  // LOCKD_CLIENT_DRIVER_VALIDITY_H_

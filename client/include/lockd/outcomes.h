@@ -1,0 +1,85 @@
+// The results of a session's operations. Expected outcomes are values, not errors.
+//
+// No result is "unknown". If a connection breaks before the answer, the session finds out by itself
+// what has happened.
+//
+// Threading: pure value.
+#ifndef LOCKD_CLIENT_INCLUDE_LOCKD_OUTCOMES_H_
+#define LOCKD_CLIENT_INCLUDE_LOCKD_OUTCOMES_H_
+
+#include <cstdint>
+
+#include "absl/strings/string_view.h"
+
+#include <lockd/base/hold_end.h>
+
+namespace lockd {
+
+enum class AcquireStatus : uint8_t {
+  kGranted,
+  kBusy,         // it was a try, and somebody holds the lock
+  kTimedOut,     // the wait is over; nothing is held
+  kCancelled,    // by the caller; nothing is held
+  kUnavailable,  // no leader answered in time; the session makes sure that nothing stays held
+  kSessionLost,  // the session is lost or closed
+  kLimit,        // a limit named in the message is reached; try again later
+  kInvalid,      // can never succeed; the message says why
+  kDeadlock,     // it would wait for itself; the message says over whom. Nothing is held
+  kDenied,       // by the cluster's policy; the message names principal and lock
+};
+
+enum class ReleaseStatus : uint8_t {
+  kReleased,
+  kNotHeld,      // the hold had ended before: released, lost, or its maximum hold time was over
+  kUnavailable,  // no answer in time; the session keeps trying to release it
+  kSessionLost,  // the session is lost or closed, and the hold with it
+};
+
+// The result of a change of a hold's value.
+enum class SetValueStatus : uint8_t {
+  kDone,
+  kNotHeld,  // the hold had ended before; nothing was changed
+  kLimit,    // the value has more than 4,096 bytes, or all values together are too long
+  // No answer in time; the session keeps trying. Or the cluster is below feature level 2, and the
+  // value stays as it was.
+  kUnavailable,
+  kSessionLost,  // the session is lost or closed, and the hold with it
+  kCancelled,    // the caller waits no longer; the session keeps trying
+};
+
+// The result of a conversion: DistributedLock::Convert. Whatever is not kConverted leaves the lock
+// as it was.
+enum class ConvertStatus : uint8_t {
+  kConverted,
+  kBusy,      // it was a try, and other holders are in the way
+  kTimedOut,  // the wait is over
+  kCancelled,
+  kDeadlock,     // another holder waits to be converted too: release the lock, and begin again
+  kNoHold,       // the hold had ended before, or ended meanwhile
+  kUnavailable,  // no leader answered in time
+  kSessionLost,  // the session is lost or closed, and the hold with it
+  kLimit,        // a limit named in the message is reached; try again later
+  kInvalid,      // can never succeed; the message says why
+  kDenied,       // by the cluster's policy
+};
+
+enum class SessionState : uint8_t {
+  kOpening,
+  kHealthy,
+  kJeopardy,  // half of the time between the last answer and the deadline has passed
+  kClosing,
+  kClosed,
+  kLost,        // the deadline has passed, or the server said that the session is over
+  kOpenFailed,  // it never opened
+};
+
+// "granted", "busy", "timed out", ...: for logs.
+[[nodiscard]] absl::string_view ToString(AcquireStatus status);
+[[nodiscard]] absl::string_view ToString(ReleaseStatus status);
+[[nodiscard]] absl::string_view ToString(SetValueStatus status);
+[[nodiscard]] absl::string_view ToString(ConvertStatus status);
+[[nodiscard]] absl::string_view ToString(SessionState state);
+
+}  // namespace lockd
+
+#endif  // LOCKD_CLIENT_INCLUDE_LOCKD_OUTCOMES_H_

@@ -1,0 +1,333 @@
+#include "client/session/link/link.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "client/session/request_encoder.h"
+#include "protocol/base/check.h"
+#include "protocol/base/reach.h"
+#include "protocol/limits.h"
+#include "protocol/ticket.pb.h"
+
+namespace lockd::client {
+namespace {
+
+constexpr int kGiveUpsMax = 6;  // doublings: beyond all that is waited for here
+constexpr int64_t kMembersAgeNs = 60'000 * kNanosPerMilli;
+
+}  // namespace
+
+Link::Link(SessionContext& context, std::string nonce, uint64_t seed, LocalTime now,
+           const UsedNumbers& used)
+    : context_(context),
+      nonce_(std::move(nonce)),
+      patience_(context.config),
+      random_(seed),
+      finder_(context.config.endpoints, context.config.backoff_ms_min,
+              context.config.backoff_ms_max, random_.Next()),
+      decoder_(kHelloFrameBytesMax),
+      cluster_id_(context.config.cluster_id.value()),
+      dial_at_(now),
+      next_transmission_(used.transmission + 1),
+      last_control_id_(used.control_id) {
+  LOCKD_CHECK(nonce_.size() == kNonceBytes, "a nonce of ", nonce_.size(), " bytes");
+}
+
+void Link::TakeOver(const pb::SessionTicket& ticket) {
+  nonce_before_ = ticket.nonce();
+  attaches_sent_ = ticket.attaches();
+  next_transmission_ = ticket.transmission() + 1;
+}
+
+void Link::WriteTo(pb::SessionTicket* ticket) const {
+  ticket->set_cluster_id(cluster_id_);
+  ticket->set_nonce(nonce_);
+  ticket->set_attaches(attaches_sent_);
+  ticket->set_transmission(next_transmission_ - 1);
+}
+
+// ---- Time
+
+// What is due, and whether the link is still worth keeping.
+void Link::OnTime(LocalTime now, const Stake& stake) {
+  switch (state_) {
+    case State::kNone:
+      if (now >= dial_at_) StartDial(now);
+      return;
+    case State::kDialing:
+    case State::kGreeting:
+    case State::kOpening:
+      if (now >= connect_deadline_) GiveUp(now);
+      return;
+    case State::kAttached:
+      if (now >= SilentAt(stake)) {
+        LOCKD_REACH(kClientGivesUpSilentNode);
+        GiveUp(now);
+        return;
+      }
+      if (now >= keep_alive_at_) SendKeepAlive(now);
+      if (now >= PingAt(stake)) SendPing(now);
+      if (stake.needs_feature_level && members_request_id_ == 0) AskForMembers(now);
+      return;
+  }
+}
+
+LocalTime Link::NextWakeup(const Stake& stake) const {
+  switch (state_) {
+    case State::kNone:
+      return dial_at_;
+    case State::kDialing:
+    case State::kGreeting:
+    case State::kOpening:
+      return connect_deadline_;
+    case State::kAttached:
+      return std::min({keep_alive_at_, PingAt(stake), SilentAt(stake)});
+  }
+  LOCKD_UNREACHABLE("link state");
+}
+
+// Pings cost the cluster no log. They keep a disconnect grace from running out; and while there is
+// a hold or a place in a queue to lose, they find out whether a node that has nothing to say lives.
+LocalTime Link::PingAt(const Stake& stake) const {
+  LocalTime at = kNeverLocal;
+  if (patience_.grace_ping_ns > 0) at = pinged_at_ + patience_.grace_ping_ns;
+  if (stake.can_be_lost) {
+    const LocalTime since = WaitingSince(stake);
+    const LocalTime quiet_since = since == kNeverLocal ? heard_at_ : since;
+    const LocalTime quiet_at = std::max(pinged_at_, quiet_since) + patience_.quiet_ping_ns;
+    at = std::min(at, std::max(quiet_at, busy_until_));
+  }
+  return at;
+}
+
+// Since when the node has been silent although it owes an answer; kNeverLocal: it owes none.
+LocalTime Link::WaitingSince(const Stake& stake) const {
+  LocalTime since = stake.unanswered_since;
+  if (!controls_.empty()) since = std::min(since, controls_.front().sent_at);
+  return since == kNeverLocal ? kNeverLocal : std::max(since, heard_at_);
+}
+
+LocalTime Link::SilentAt(const Stake& stake) const {
+  const LocalTime since = WaitingSince(stake);
+  if (since == kNeverLocal) return kNeverLocal;
+  const LocalTime at = std::max(
+      busy_until_, since + std::min(patience_.silence_ns << give_ups_, patience_.silence_ns_max));
+  // What arrives proves that the node lives, not that it serves.
+  LocalTime oldest = stake.oldest_sent_at;
+  if (!controls_.empty()) oldest = std::min(oldest, controls_.front().sent_at);
+  return oldest == kNeverLocal ? at : std::min(at, oldest + patience_.answer_ns);
+}
+
+// ---- The connection
+
+void Link::StartDial(LocalTime now) {
+  ++id_;
+  state_ = State::kDialing;
+  is_closed_ = false;
+  was_standby_ = false;
+  server_address_ = finder_.Next();
+  // It may have two addresses: a host name, and the number that it advertises.
+  for (int i = 0; i < 2 && WasJustSilent(now, server_address_); ++i) {
+    server_address_ = finder_.Next();
+  }
+  decoder_ = FrameDecoder(kHelloFrameBytesMax);
+  BeginDial(now, id_, "");
+  context_.actions.dial = Dial{.link = id_, .address = server_address_};
+}
+
+void Link::PutOffDial(LinkId link) {
+  if (link == id_ && state_ == State::kDialing) connect_deadline_ = kNeverLocal;
+}
+
+void Link::BeginDial(LocalTime now, LinkId link, absl::string_view leader) {
+  if (link != id_ || state_ != State::kDialing) return;
+  if (!leader.empty()) {
+    server_address_ = std::string(leader);
+    finder_.OnDialledInstead(leader);
+  }
+  connect_deadline_ =
+      now + (context_.life == Life::kOpening
+                 ? patience_.open_ns
+                 : std::min(patience_.connect_ns << give_ups_, patience_.connect_ns_max));
+}
+
+void Link::OnConnected(LocalTime now, LinkId link) {
+  if (link != id_ || state_ != State::kDialing) return;
+  state_ = State::kGreeting;
+  heard_at_ = now;
+  context_.encoder->Hello(context_.actions.send, context_.config.greeting, cluster_id_);
+}
+
+void Link::OnStandbyTaken(LocalTime now, LinkId link, absl::string_view address) {
+  if (link != id_ || state_ != State::kDialing) return;
+  BeginDial(now, link, address);
+  connect_deadline_ = std::max(connect_deadline_, now + patience_.standby_busy_ns);
+  was_standby_ = true;
+  OnConnected(now, link);
+  // Its cluster is known, and the node has said that it leads: no need to wait for its hello.
+  SendOpenOrAttach(now);
+}
+
+void Link::OnDisconnected(LocalTime now, LinkId link, absl::string_view why) {
+  if (link != id_ || state_ == State::kNone) return;
+  context_.troubles.Note(server_address_, why);
+  is_closed_ = true;
+  Retry(now);
+}
+
+void Link::OnBytes(LinkId link, absl::string_view bytes) {
+  if (link != id_ || state_ == State::kNone || state_ == State::kDialing) return;
+  decoder_.Feed(bytes);
+}
+
+bool Link::NextFrame(LocalTime now, FrameView* frame) {
+  if (state_ == State::kNone || state_ == State::kDialing) return false;
+  const FrameDecoder::Result result = decoder_.Next(frame);
+  if (result == FrameDecoder::Result::kNeedMore) return false;
+  // Whole frames count, not bytes: behind a damaged length field nothing is ever heard again.
+  heard_at_ = now;
+  if (result == FrameDecoder::Result::kFrame) return true;
+  context_.troubles.Note(server_address_, is_greeting() ? kNotLockd : decoder_.status().message());
+  Retry(now);
+  return false;
+}
+
+void Link::Drop() {
+  if (state_ == State::kNone) return;
+  state_ = State::kNone;
+  dial_at_ = kNeverLocal;
+  if (context_.actions.dial.has_value()) {
+    context_.actions.dial.reset();  // dialled in this very turn: nobody knows of it yet
+  } else if (!is_closed_) {
+    context_.actions.close.push_back(id_);
+  }
+  context_.actions.send.clear();
+  controls_.clear();
+  members_request_id_ = 0;
+  server_address_.clear();
+  decoder_ = FrameDecoder(kHelloFrameBytesMax);
+}
+
+void Link::Retry(LocalTime now, int64_t at_least_ms) {
+  Drop();
+  dial_at_ = now + std::max(finder_.OnFailureNs(), at_least_ms * kNanosPerMilli);
+}
+
+void Link::NoteSilence() {
+  if (state_ == State::kNone) return;
+  if (state_ == State::kDialing && connect_deadline_ == kNeverLocal) return;  // it was put off
+  context_.troubles.NoteSilence(server_address_, state_ == State::kDialing    ? kNoAnswer
+                                                 : state_ == State::kGreeting ? kSilentProcess
+                                                                              : kSlowNode);
+}
+
+// Nothing came in time.
+void Link::GiveUp(LocalTime now) {
+  NoteSilence();
+  if (give_ups_ < kGiveUpsMax) ++give_ups_;
+  if (state_ == State::kAttached || IsSilentNode(server_address_)) {
+    silent_address_ = server_address_;
+    const auto node = node_at_.find(server_address_);
+    silent_node_ = node == node_at_.end() ? NodeId{0} : node->second;
+    silent_until_ = now + patience_.silence_ns;
+  }
+  Retry(now);
+}
+
+bool Link::IsSilentNode(absl::string_view address) const {
+  if (address == silent_address_) return true;
+  const auto node = node_at_.find(std::string(address));
+  return !silent_node_.is_zero() && node != node_at_.end() && node->second == silent_node_;
+}
+
+Attachment Link::attachment() const {
+  const auto node = node_at_.find(server_address_);
+  return {.address = server_address_,
+          .node = node == node_at_.end() ? NodeId{0} : node->second,
+          .cluster_id = ClusterId(cluster_id_)};
+}
+
+void Link::NoteNode(const std::string& address, NodeId node) {
+  if (node_at_.size() >= 2 * kMembersMax) node_at_.clear();
+  node_at_[address] = node;
+}
+
+void Link::Redirect(LocalTime now, absl::string_view address) {
+  context_.troubles.NoteLeaderElsewhere(server_address_, address);
+  if (!WasJustSilent(now, address) && finder_.OnHint(address)) {
+    Drop();
+    dial_at_ = now;
+  } else {
+    Retry(now);
+  }
+}
+
+// ---- What the link asks for
+
+// Never zero, and never a mutation's id, which has bit 30 set.
+uint32_t Link::NextControlId() {
+  last_control_id_ = last_control_id_ % 0x3fffffffu + 1;
+  return last_control_id_;
+}
+
+uint32_t Link::NewControl(LocalTime now, Opcode opcode, uint64_t transmission) {
+  controls_.push_back({.opcode = opcode,
+                       .request_id = NextControlId(),
+                       .transmission = transmission,
+                       .sent_at = now});
+  return last_control_id_;
+}
+
+void Link::SendOpenOrAttach(LocalTime now) {
+  ++attaches_sent_;
+  std::string& to = context_.actions.send;
+  if (context_.session_id.is_zero()) {
+    const uint32_t request_id = NewControl(now, Opcode::kOpenSession, 0);
+    context_.encoder->Open(to, request_id, context_.config, nonce_);
+  } else {
+    const uint32_t request_id = NewControl(now, Opcode::kAttachSession, 0);
+    const bool takes_over = !nonce_before_.empty();
+    context_.encoder->Attach(to, request_id, context_.session_id,
+                             takes_over ? nonce_before_ : nonce_, takes_over ? nonce_ : "");
+  }
+}
+
+// Every third of the TTL, a little earlier by chance: sessions that were opened together drift
+// apart.
+void Link::ScheduleKeepAlive(LocalTime sent_at) {
+  const int64_t every_ns = patience_.keep_alive_ns;
+  const int64_t jitter_ns =
+      static_cast<int64_t>(random_.Below(static_cast<uint64_t>(every_ns / 10 + 1)));
+  keep_alive_at_ = sent_at + (every_ns - jitter_ns);
+}
+
+void Link::SendKeepAlive(LocalTime now) {
+  const uint64_t transmission = next_transmission_++;
+  const uint32_t request_id = NewControl(now, Opcode::kKeepAlive, transmission);
+  context_.encoder->KeepAlive(context_.actions.send, request_id, context_.session_id, transmission,
+                              &context_.acknowledgements);
+  ScheduleKeepAlive(now);
+  if (now >= ask_for_members_at_) AskForMembers(now);
+}
+
+// So that the session finds the cluster again when its endpoints have been replaced.
+void Link::AskForMembers(LocalTime now) {
+  members_request_id_ = NextControlId();
+  ask_for_members_at_ = now + kMembersAgeNs;
+  context_.encoder->Status(context_.actions.send, members_request_id_);
+}
+
+void Link::SendPing(LocalTime now) {
+  const uint64_t transmission = next_transmission_++;
+  const uint32_t request_id = NewControl(now, Opcode::kPing, transmission);
+  context_.encoder->Ping(context_.actions.send, request_id, context_.session_id, epoch_,
+                         transmission);
+  pinged_at_ = now;
+}
+
+void Link::SendClose(LocalTime now) {
+  const uint32_t request_id = NewControl(now, Opcode::kCloseSession, 0);
+  context_.encoder->Close(context_.actions.send, request_id, context_.session_id);
+}
+
+}  // namespace lockd::client

@@ -1,0 +1,238 @@
+// What the link learns from the frames of a node.
+#include <algorithm>
+
+#include "absl/strings/str_cat.h"
+#include "client/session/link/link.h"
+#include "client/session/replies.h"
+#include "protocol/base/check.h"
+#include "protocol/limits.h"
+#include "protocol/lock.pb.h"
+
+namespace lockd::client {
+namespace {
+
+constexpr uint32_t kInFlightMin = 16;
+
+}  // namespace
+
+void Link::OnReason(const FrameView& frame) {
+  pb::Reason reason;
+  if (Parse(frame, &reason)) context_.troubles.Note(server_address_, reason.message());
+}
+
+bool Link::OnHello(LocalTime now, const FrameView& frame) {
+  pb::ServerHello hello;
+  if (frame.header.opcode != Opcode::kHello || !Parse(frame, &hello) ||
+      hello.magic() != kClientMagic) {
+    context_.troubles.Note(server_address_, kNotLockd);
+    return false;
+  }
+  // Sent while the connection was still parked. The answer follows.
+  if (was_standby_ && (hello.features() & kClientFeatureStandby) != 0) return true;
+  if (hello.version() < kProtocolVersionMin || hello.version() > kProtocolVersionMax) {
+    context_.troubles.Note(server_address_, OtherVersion(hello.version()));
+    return false;
+  }
+  if (cluster_id_ != 0 && hello.cluster_id() != 0 && hello.cluster_id() != cluster_id_) {
+    context_.troubles.Note(server_address_, kOtherCluster);
+    return false;
+  }
+  if (cluster_id_ == 0) cluster_id_ = hello.cluster_id();
+  NoteNode(server_address_, NodeId{hello.node_id()});
+  decoder_.set_frame_bytes_max(kClientFrameBytesMax);
+  in_flight_max_ = std::max(hello.requests_in_flight_max(), kInFlightMin) - kInFlightMin / 2;
+  const pb::LeaderHint& leader = hello.leader();
+  if (leader.node_id() != 0 && leader.node_id() != hello.node_id() &&
+      !leader.client_address().empty()) {
+    Redirect(now, leader.client_address());
+    return true;
+  }
+  state_ = State::kOpening;
+  if (!was_standby_) SendOpenOrAttach(now);
+  return true;
+}
+
+bool Link::OnReply(LocalTime now, const FrameView& frame, pb::AttachSessionReply* news) {
+  if (frame.header.opcode == Opcode::kStatus) return OnMembers(frame);
+  const auto found = std::find_if(controls_.begin(), controls_.end(), [&](const Control& control) {
+    return control.request_id == frame.header.request_id;
+  });
+  if (found == controls_.end() || found->opcode != frame.header.opcode) return false;
+  const Control control = *found;
+  controls_.erase(found);
+
+  if ((frame.header.flags & kFlagError) != 0) {
+    pb::Error error;
+    return Parse(frame, &error) && OnError(now, control, error);
+  }
+  switch (control.opcode) {
+    case Opcode::kOpenSession: {
+      pb::OpenSessionReply reply;
+      return Parse(frame, &reply) && OnOpenReply(now, control, reply);
+    }
+    case Opcode::kAttachSession:
+      return Parse(frame, news) && OnAttachReply(now, control, *news);
+    case Opcode::kKeepAlive: {
+      pb::KeepAliveReply reply;
+      if (!Parse(frame, &reply) || !context_.AcceptStamp(reply.stamp())) return false;
+      // A reply credits its own transmission and no other.
+      if (reply.transmission() != control.transmission) return false;
+      give_ups_ = 0;
+      context_.lease.CreditRenewal(control.sent_at, ClusterTime(reply.stamp().cluster_time_ms()));
+      news->mutable_marks()->Swap(reply.mutable_marks());
+      return true;
+    }
+    case Opcode::kPing: {
+      pb::PingReply reply;
+      if (!Parse(frame, &reply) || !context_.AcceptStamp(reply.stamp())) return false;
+      if (reply.transmission() != control.transmission || reply.epoch() != epoch_.value()) {
+        return false;
+      }
+      context_.lease.CreditPing(control.sent_at);
+      return true;
+    }
+    case Opcode::kCloseSession: {
+      pb::CloseSessionReply reply;
+      if (!Parse(frame, &reply)) return false;
+      context_.FinishClose(true);
+      return true;
+    }
+    default:
+      LOCKD_UNREACHABLE("a control request of kind ", static_cast<int>(control.opcode));
+  }
+}
+
+bool Link::OnOpenReply(LocalTime now, const Control& control, const pb::OpenSessionReply& reply) {
+  if (!IsId(reply.session_id()) || !IsId(reply.epoch()) || !context_.AcceptStamp(reply.stamp())) {
+    return false;
+  }
+  // An answer that took as long as the session lives opens nothing; the next try finds what is
+  // there.
+  if (now >= AddMs(control.sent_at, context_.config.ttl_ms)) return false;
+  context_.session_id = SessionId(reply.session_id());
+  OnOpened();
+  context_.lease.CreditRenewal(control.sent_at, ClusterTime(reply.stamp().cluster_time_ms()));
+  context_.lease.CreditPing(control.sent_at);
+  OnAttached(now, control.sent_at, ConnectionEpoch(reply.epoch()));
+  return true;
+}
+
+void Link::OnOpened() {
+  nonce_before_.clear();
+  context_.life = Life::kLive;
+  context_.actions.opened = OpenDone{.status = OpenStatus::kOpened, .message = {}};
+}
+
+bool Link::OnAttachReply(LocalTime now, const Control& control,
+                         const pb::AttachSessionReply& reply) {
+  if (!IsId(reply.epoch()) || !context_.AcceptStamp(reply.stamp())) return false;
+  if (reply.epoch() <= epoch_.value()) return false;  // each attach raises it
+  if (context_.life == Life::kOpening) {
+    if (now >= AddMs(control.sent_at, context_.config.ttl_ms)) return false;
+    OnOpened();
+  }
+  context_.lease.CreditRenewal(control.sent_at, ClusterTime(reply.stamp().cluster_time_ms()));
+  context_.lease.CreditPing(control.sent_at);
+  OnAttached(now, control.sent_at, ConnectionEpoch(reply.epoch()));
+  // It may have had to move because the members change. After a standby that can wait for the next
+  // keep-alive: this node is one of the endpoints, and busy with everybody who comes back.
+  if (was_standby_) {
+    ask_for_members_at_ = now;
+  } else {
+    AskForMembers(now);
+  }
+  return true;
+}
+
+void Link::OnAttached(LocalTime now, LocalTime sent_at, ConnectionEpoch epoch) {
+  state_ = State::kAttached;
+  epoch_ = epoch;
+  if (!IsSilentNode(server_address_)) give_ups_ = 0;  // it was another node that was slow
+  finder_.OnAttached();
+  context_.troubles.Clear();
+  ScheduleKeepAlive(sent_at);
+  pinged_at_ = sent_at;
+  busy_until_ = was_standby_ ? now + patience_.standby_busy_ns : LocalTime();
+  if (context_.life == Life::kClosing) SendClose(now);
+}
+
+bool Link::OnMembers(const FrameView& frame) {
+  if (members_request_id_ == 0 || frame.header.request_id != members_request_id_) return false;
+  members_request_id_ = 0;
+  // A node that does not tell is of before there were levels.
+  context_.feature_level = std::max<uint64_t>(context_.feature_level, 1);
+  if ((frame.header.flags & kFlagError) != 0) return true;
+  pb::StatusReply status;
+  if (!Parse(frame, &status)) return false;
+  for (const pb::MetricReading& metric : status.metrics()) {
+    if (metric.name() != "feature_level") continue;
+    context_.feature_level = std::max(context_.feature_level, metric.value());
+  }
+  std::vector<std::string> addresses;
+  addresses.reserve(static_cast<size_t>(status.members_size()));
+  for (const pb::MemberRecord& member : status.members()) {
+    addresses.push_back(member.client_address());
+    NoteNode(member.client_address(), NodeId{member.node_id()});
+  }
+  finder_.OnMembers(addresses);
+  return true;
+}
+
+bool Link::OnError(LocalTime now, const Control& control, const pb::Error& error) {
+  context_.troubles.Note(server_address_, error.message());
+  const bool is_open = control.opcode == Opcode::kOpenSession;
+  switch (error.code()) {
+    case pb::ERROR_CODE_NOT_LEADER:
+    case pb::ERROR_CODE_UNAVAILABLE:
+      OnLeaderError(now, error);
+      return true;
+    case pb::ERROR_CODE_RESOURCE_EXHAUSTED: {
+      const int64_t retry_after_ms = RetryAfterMs(error.retry_after_ms());
+      if (control.opcode == Opcode::kKeepAlive) {
+        keep_alive_at_ = std::min(keep_alive_at_, AddMs(now, retry_after_ms));
+      } else if (control.opcode != Opcode::kPing) {  // the next ping is due soon anyway
+        Retry(now, retry_after_ms);
+      }
+      return true;
+    }
+    case pb::ERROR_CODE_SESSION_ENDED:
+      if (is_open) return false;
+      context_.OnEnded("the server says that the session is over");
+      return true;
+    case pb::ERROR_CODE_STALE_EPOCH:
+      return OnStaleEpoch();
+    case pb::ERROR_CODE_INVALID_ARGUMENT:
+    case pb::ERROR_CODE_PERMISSION_DENIED:
+    case pb::ERROR_CODE_WRONG_SECRET:
+      if (!nonce_before_.empty() && error.code() == pb::ERROR_CODE_WRONG_SECRET) {
+        context_.FailOpen(OpenStatus::kTicketWasUsed, error.message());
+      } else if (context_.life == Life::kOpening) {
+        const bool is_denied = error.code() == pb::ERROR_CODE_PERMISSION_DENIED;
+        context_.FailOpen(is_denied ? OpenStatus::kDenied : OpenStatus::kRefused, error.message());
+      } else {
+        context_.Lose(error.message());
+      }
+      return true;
+    default:
+      return false;
+  }
+}
+
+// Each open and attach raises the epoch by one. An attach of our own may take effect late, after
+// its connection was given up: then the epoch known here is below the number of those sent.
+bool Link::OnStaleEpoch() {
+  if (epoch_.value() < attaches_sent_) return false;
+  context_.OnEnded("another client has attached this session: two must not share one");
+  return true;
+}
+
+void Link::OnLeaderError(LocalTime now, const pb::Error& error) {
+  const std::string& leader = error.leader().client_address();
+  if (leader.empty()) {
+    Retry(now, std::min<int64_t>(error.retry_after_ms(), context_.config.backoff_ms_max));
+  } else {
+    Redirect(now, leader);
+  }
+}
+
+}  // namespace lockd::client

@@ -1,0 +1,139 @@
+#include "client/session/link/standby_plan.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "client/session/link/patience.h"
+#include "client/session/replies.h"
+#include "client/session/request_encoder.h"
+#include "protocol/lock.pb.h"
+
+namespace lockd::client {
+
+StandbyPlan::StandbyPlan(const SessionConfig& config, uint64_t seed)
+    : news_ns_(Patience(config).standby_news_ns),
+      connect_ns_(Patience(config).connect_ns_max),
+      random_(seed) {
+  places_.reserve(config.endpoints.size());
+  for (const std::string& endpoint : config.endpoints) places_.push_back({.address = endpoint});
+}
+
+// ---- The session
+
+void StandbyPlan::OnAttached(Attachment attachment) {
+  attachment_ = std::move(attachment);
+  is_attached_ = true;
+}
+
+void StandbyPlan::OnDetached(LocalTime now) {
+  is_attached_ = false;
+  wait_until_ = now + news_ns_;
+  // That node is probably down, and the next seconds belong to the sessions that come back.
+  for (Place& place : places_) {
+    if (place.state == State::kAbsent && IsAtOwnNode(place)) Vacate(now, place, kPauseMs);
+  }
+}
+
+bool StandbyPlan::IsAtOwnNode(const Place& place) const {
+  return place.address == attachment_.address ||
+         (!place.node.is_zero() && place.node == attachment_.node);
+}
+
+// Not in the middle of a frame: the link would get only its end.
+bool StandbyPlan::CanBeTaken(const Place& place) {
+  return place.state == State::kParked && place.decoder.buffered_bytes() == 0;
+}
+
+std::optional<size_t> StandbyPlan::Take(LocalTime now, absl::string_view leader) {
+  std::optional<size_t> best;
+  for (size_t i = 0; i < places_.size(); ++i) {
+    if (!CanBeTaken(places_[i])) continue;
+    if (places_[i].address == leader) {
+      best = i;
+      break;
+    }
+    if (places_[i].news > (best ? places_[*best].news : 0)) best = i;
+  }
+  if (best) Vacate(now, places_[*best], kPauseMs);
+  return best;
+}
+
+bool StandbyPlan::IsWorthWaiting(LocalTime now) const {
+  const auto is_parked = [](const Place& place) { return place.state == State::kParked; };
+  const auto leads = [](const Place& place) { return CanBeTaken(place) && place.news != 0; };
+  return now < wait_until_ && std::any_of(places_.begin(), places_.end(), is_parked) &&
+         std::none_of(places_.begin(), places_.end(), leads);
+}
+
+// ---- The connections
+
+void StandbyPlan::OnDialling(LocalTime now, size_t place) {
+  places_[place].state = State::kDialling;
+  places_[place].due = now + connect_ns_;
+}
+
+std::string StandbyPlan::Hello() const {
+  std::string bytes;
+  RequestEncoder::StandbyHello(bytes, attachment_.cluster_id);
+  return bytes;
+}
+
+bool StandbyPlan::OnBytes(LocalTime now, size_t place, absl::string_view bytes) {
+  FrameDecoder& decoder = places_[place].decoder;
+  decoder.Feed(bytes);
+  for (FrameView frame;;) {
+    const FrameDecoder::Result result = decoder.Next(&frame);
+    if (result == FrameDecoder::Result::kNeedMore) return true;
+    if (result == FrameDecoder::Result::kError) {
+      OnClosed(now, place);
+      return false;
+    }
+    if (!OnFrame(now, places_[place], frame)) return false;
+  }
+}
+
+bool StandbyPlan::OnFrame(LocalTime now, Place& place, const FrameView& frame) {
+  pb::ServerHello hello;
+  const bool is_hello = frame.header.opcode == Opcode::kHello && Parse(frame, &hello) &&
+                        hello.magic() == kClientMagic;
+  if (!is_hello || (hello.features() & kClientFeatureStandby) == 0) {
+    Vacate(now, place, is_hello ? kOldNodePauseMs : kPauseMs);
+    return false;
+  }
+  place.state = State::kParked;
+  place.node = NodeId{hello.node_id()};
+  place.news = hello.leader().node_id() == hello.node_id() ? ++last_news_ : 0;
+  return true;
+}
+
+void StandbyPlan::Vacate(LocalTime now, Place& place, int64_t pause_ms) {
+  const auto jitter_ms = static_cast<int64_t>(random_.Below(static_cast<uint64_t>(pause_ms)));
+  place.state = State::kAbsent;
+  place.due = AddMs(now, pause_ms + jitter_ms);
+  place.news = 0;
+  place.decoder = FrameDecoder(kHelloFrameBytesMax);
+}
+
+StandbyPlan::Actions StandbyPlan::TakeActions(LocalTime now) {
+  Actions actions;
+  if (!is_attached_ && now < wait_until_) actions.next_wakeup = wait_until_;
+  for (size_t i = 0; i < places_.size(); ++i) {
+    Place& place = places_[i];
+    const bool is_needless = is_attached_ && IsAtOwnNode(place);
+    const bool is_late = place.state == State::kDialling && now >= place.due;
+    if (is_late || (is_needless && place.state != State::kAbsent)) {
+      Vacate(now, place, kPauseMs);
+      actions.close.push_back(i);
+    }
+    const bool is_wanted = place.state == State::kAbsent && is_attached_ && !is_needless;
+    if (is_wanted && now >= place.due) {
+      place.state = State::kQueued;
+      actions.dial.push_back(i);
+    } else if (is_wanted || place.state == State::kDialling) {
+      actions.next_wakeup = std::min(actions.next_wakeup, place.due);
+    }
+  }
+  return actions;
+}
+
+}  // namespace lockd::client

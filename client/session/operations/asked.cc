@@ -1,0 +1,147 @@
+#include "client/session/operations/asked.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "protocol/base/text.h"
+#include "protocol/limits.h"
+
+namespace lockd::client {
+namespace {
+
+// Permits need no mode beside them.
+LockMode ModeOf(LockMode mode, uint64_t permits, uint64_t of) {
+  return mode == LockMode::kExclusive && (permits != 0 || of != 0) ? LockMode::kPermits : mode;
+}
+
+std::string WhyInvalidMode(LockMode mode, uint64_t permits, uint64_t of) {
+  if (mode > LockMode::kPermits) {
+    return absl::StrCat("there is no lock mode ", static_cast<int>(mode));
+  }
+  if (mode != LockMode::kPermits) {
+    if (permits == 0 && of == 0) return "";
+    return absl::StrCat("permits do not go with the mode ", ToString(mode));
+  }
+  if (permits >= 1 && permits <= of && of <= kPermitsMax) return "";
+  return absl::StrCat("permits are 1..`of`, and `of` is at most ", kPermitsMax, ", not ", permits,
+                      " of ", of);
+}
+
+std::string WhyInvalidName(const std::string& name) {
+  if (!name.empty() && name.size() <= kLockNameBytesMax) return "";
+  return absl::StrCat("a lock name has 1..", kLockNameBytesMax, " bytes, not ", name.size());
+}
+
+std::string WhyInvalidTimes(const AcquireOptions& options) {
+  if (options.wait.count() < 0 || options.max_hold.count() < 0 || options.at_least.count() < 0 ||
+      options.lock_delay.count() < 0) {
+    return "a negative duration";
+  }
+  if (options.at_least.count() > kAtLeastMsMax) {
+    return absl::StrCat("at_least is at most ", FormatDurationMs(kAtLeastMsMax));
+  }
+  if (options.lock_delay.count() <= kClosedMsMax) return "";
+  return absl::StrCat("lock_delay is at most ", FormatDurationMs(kClosedMsMax));
+}
+
+std::string WhyInvalidTogether(const Asked& asked) {
+  if (asked.also.size() >= kNamesMax) {
+    return absl::StrCat("a request has at most ", kNamesMax, " names, not ", asked.also.size() + 1);
+  }
+  size_t bytes = asked.name.size();
+  const std::string* before = &asked.name;
+  for (const Claim& claim : asked.also) {
+    std::string why = WhyInvalidName(claim.name);
+    if (why.empty()) why = WhyInvalidMode(claim.mode, claim.permits, claim.of);
+    if (!why.empty()) return why;
+    if (claim.name == *before) {
+      return absl::StrCat("a request names each lock once, not ", EscapeName(claim.name), " twice");
+    }
+    before = &claim.name;
+    bytes += claim.name.size();
+  }
+  if (bytes <= kNamesBytesMax) return "";
+  return absl::StrCat("the names of a request have together at most ", kNamesBytesMax,
+                      " bytes, not ", bytes);
+}
+
+}  // namespace
+
+bool Asked::is_plain() const {
+  return options.mode == LockMode::kExclusive && also.empty() && value.empty() &&
+         options.at_least.count() == 0 && options.lock_delay.count() == 0 &&
+         !options.wants_notice && waited_for_by.empty();
+}
+
+Asked AskedOf(std::string name, const AcquireOptions& options) {
+  Asked asked{.name = std::move(name), .options = options};
+  asked.options.mode = ModeOf(options.mode, options.permits, options.of);
+  return asked;
+}
+
+Asked AskedOf(LockRequest request) {
+  std::vector<Claim>& claims = request.claims;
+  for (Claim& claim : claims) claim.mode = ModeOf(claim.mode, claim.permits, claim.of);
+  std::sort(claims.begin(), claims.end(),
+            [](const Claim& a, const Claim& b) { return a.name < b.name; });
+  Asked asked{
+      .name = {}, .options = request.options, .also = {}, .value = std::move(request.value)};
+  if (claims.empty()) return asked;  // its empty name is refused
+  std::vector<HoldId>& holds = request.waited_for_by;
+  std::sort(holds.begin(), holds.end());
+  holds.erase(std::unique(holds.begin(), holds.end()), holds.end());
+  asked.may_deadlock = request.on_deadlock != nullptr && !holds.empty();
+  asked.waited_for_by = std::move(holds);
+  asked.trace_id = request.trace_id.substr(0, kTraceIdBytesMax);
+  Claim& first = claims.front();
+  asked.name = std::move(first.name);
+  asked.options.mode = first.mode;
+  asked.options.permits = first.permits;
+  asked.options.of = first.of;
+  claims.erase(claims.begin());
+  asked.also = std::move(claims);
+  return asked;
+}
+
+bool IsDown(LockMode from, LockMode to) {
+  for (int other = 0; other <= static_cast<int>(LockMode::kPermits); ++other) {
+    const auto beside = static_cast<LockMode>(other);
+    if (AreCompatible(from, beside) && !AreCompatible(to, beside)) return false;
+  }
+  return true;
+}
+
+LockMode ModeBetween(LockMode from, LockMode to) {
+  if (IsDown(from, to)) return to;
+  if (IsDown(to, from)) return from;
+  return LockMode::kIntentShared;  // one of them is kIntentExclusive, the other one reads
+}
+
+std::string WhyNotConvertible(const Asked& held, LockMode to) {
+  if (to > LockMode::kPermits) return absl::StrCat("there is no lock mode ", static_cast<int>(to));
+  if (!held.also.empty()) return "only a hold of one name can be converted";
+  if (held.options.mode == LockMode::kPermits || to == LockMode::kPermits) {
+    return "permits cannot be converted";
+  }
+  return "";
+}
+
+std::string WhyInvalid(const Asked& asked) {
+  std::string why = WhyInvalidName(asked.name);
+  if (why.empty()) why = WhyInvalidTimes(asked.options);
+  if (why.empty()) {
+    why = WhyInvalidMode(asked.options.mode, asked.options.permits, asked.options.of);
+  }
+  if (why.empty() && !asked.also.empty()) why = WhyInvalidTogether(asked);
+  if (why.empty() && asked.waited_for_by.size() > kWaitedForByMax) {
+    why = absl::StrCat("at most ", kWaitedForByMax, " holds can wait for a request, not ",
+                       asked.waited_for_by.size());
+  }
+  if (why.empty() && asked.value.size() > kValueBytesMax) {
+    why = absl::StrCat("a value has at most ", kValueBytesMax, " bytes, not ", asked.value.size());
+  }
+  return why;
+}
+
+}  // namespace lockd::client

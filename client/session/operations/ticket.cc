@@ -1,0 +1,86 @@
+#include "client/session/operations/ticket.h"
+
+#include <algorithm>
+#include <cstdint>
+
+#include "absl/strings/escaping.h"
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "client/session/replies.h"
+#include "protocol/base/bytes.h"
+#include "protocol/base/crc32c.h"
+#include "protocol/limits.h"
+#include "protocol/ticket.pb.h"
+#include "protocol/view/from_wire.h"
+
+namespace lockd::client {
+namespace {
+
+constexpr absl::string_view kPrefix = "lockd1.";
+
+using AcquireIds = google::protobuf::RepeatedField<uint64_t>;
+
+// Whoever hands it over may have cut it, or put something else in its place.
+bool IsSane(const pb::SessionTicket& ticket) {
+  const auto was_used = [&](uint64_t acquire) {
+    return acquire != 0 && acquire <= ticket.sequence();
+  };
+  const auto were_used = [&](const AcquireIds& acquires) {
+    return std::all_of(acquires.begin(), acquires.end(), was_used);
+  };
+  const bool has_sane_holds =
+      std::all_of(ticket.holds().begin(), ticket.holds().end(), [&](const pb::TicketHold& hold) {
+        return was_used(hold.request().mutation().sequence()) && IsId(hold.grant().token());
+      });
+  return has_sane_holds && were_used(ticket.released_acquire_ids()) &&
+         were_used(ticket.ending_acquire_ids()) && IsId(ticket.session_id()) &&
+         ticket.nonce().size() == kNonceBytes && ticket.ttl_ms() > 0 &&
+         ticket.ttl_ms() <= kDurationMsMax && ticket.grace_ms() >= 0 &&
+         ticket.grace_ms() <= kDurationMsMax && ticket.sequence() <= kIdMax;
+}
+
+}  // namespace
+
+std::string TicketText(const pb::SessionTicket& ticket) {
+  const std::string content = ticket.SerializeAsString();
+  std::string bytes;
+  AppendLittle(bytes, Crc32c(content));
+  bytes += content;
+  return absl::StrCat(kPrefix, absl::WebSafeBase64Escape(bytes));
+}
+
+bool ReadTicketText(absl::string_view text, pb::SessionTicket* ticket) {
+  std::string bytes;
+  if (!absl::StartsWith(text, kPrefix) ||
+      !absl::WebSafeBase64Unescape(text.substr(kPrefix.size()), &bytes)) {
+    return false;
+  }
+  ByteReader reader(bytes);
+  const uint32_t checksum = reader.U32();
+  if (!reader.ok()) return false;
+  const absl::string_view content = absl::string_view(bytes).substr(sizeof(checksum));
+  return Crc32c(content) == checksum &&
+         ticket->ParseFromArray(content.data(), static_cast<int>(content.size())) &&
+         IsSane(*ticket);
+}
+
+Asked AskedOf(const pb::AcquireRequest& wire) {
+  Asked asked{.name = wire.name()};
+  AcquireOptions& options = asked.options;
+  options.max_hold = std::chrono::milliseconds(wire.max_hold_ms());
+  options.mode = FromWire(wire.mode());
+  options.permits = wire.permits();
+  options.of = wire.of();
+  options.at_least = std::chrono::milliseconds(wire.at_least_ms());
+  options.lock_delay = std::chrono::milliseconds(wire.lock_delay_ms());
+  options.wants_notice = wire.wants_notice();
+  for (const pb::Claim& claim : wire.also()) {
+    asked.also.push_back({.name = claim.name(),
+                          .mode = FromWire(claim.mode()),
+                          .permits = claim.permits(),
+                          .of = claim.of()});
+  }
+  return asked;
+}
+
+}  // namespace lockd::client

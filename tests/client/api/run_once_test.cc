@@ -1,0 +1,128 @@
+// Jobs that run once in a period, against one real node.
+#include <lockd/run_once.h>
+
+#include <gtest/gtest.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <string>
+#include <thread>
+#include <utility>
+
+#include "tests/client/loopback_node.h"
+#include "tests/client/other_process.h"
+
+namespace lockd {
+namespace {
+
+using namespace std::chrono_literals;
+
+class Once : public ::testing::TestWithParam<bool> {
+ protected:
+  RunOnceResult Run(bool is_success, std::chrono::milliseconds period = 1h) {
+    const auto job = [&](const DistributedLock& lock) {
+      EXPECT_TRUE(lock.held());
+      ++runs_;
+      return is_success;
+    };
+    return RunOnce(client_, "report", period, job, {.until_done = GetParam()});
+  }
+
+  LoopbackNode node_;
+  BlockingClient client_{At(node_)};
+  int runs_ = 0;
+};
+
+INSTANTIATE_TEST_SUITE_P(UntilDone, Once, ::testing::Bool());
+
+TEST_P(Once, AJobThatIsDoneDoesNotRunAgainInItsPeriod) {
+  EXPECT_EQ(Run(true).message, "done");
+  const RunOnceResult second = Run(true);
+  EXPECT_EQ(second.status, RunOnceStatus::kAlreadyDone);
+  EXPECT_EQ(second.message, "already done");
+  EXPECT_EQ(runs_, 1);
+}
+
+TEST_P(Once, ItRunsAgainInTheNextPeriod) {
+  EXPECT_EQ(Run(true, 100ms).status, RunOnceStatus::kDone);
+  const absl::StatusOr<BlockingSession> session = client_.OpenSession();
+  ASSERT_TRUE(session.ok()) << session.status();
+  AcquireResult opened = session->Acquire("report", {.wait = 20s});
+  ASSERT_TRUE(opened.granted()) << opened.ToStatus();
+  session->Release(std::move(opened.lock));
+  EXPECT_EQ(Run(true).status, RunOnceStatus::kDone);
+}
+
+TEST_P(Once, OthersAreToldWhereItRuns) {
+  RunOnceResult other;
+  const auto job = [&](const DistributedLock&) {
+    other = Run(true);
+    return true;
+  };
+  const RunOnceOptions options{.until_done = GetParam(), .session = {.owner_id = "host-a"}};
+  EXPECT_EQ(RunOnce(client_, "report", 1h, job, options).status, RunOnceStatus::kDone);
+  EXPECT_EQ(other.status, RunOnceStatus::kRunsElsewhere);
+  EXPECT_EQ(other.owner_id, "host-a");
+  EXPECT_EQ(other.message, "runs now at host-a");
+  EXPECT_EQ(runs_, 0);
+}
+
+TEST_P(Once, AJobThatHasFailedRunsAgainUntilItIsDone) {
+  EXPECT_EQ(Run(false).status, RunOnceStatus::kFailed);
+  EXPECT_EQ(Run(true).status, GetParam() ? RunOnceStatus::kDone : RunOnceStatus::kAlreadyDone);
+  EXPECT_EQ(Run(true).status, RunOnceStatus::kAlreadyDone);
+}
+
+TEST_P(Once, AJobThatHasLostItsLockIsNotMarkedAsDone) {
+  const auto job = [&](const DistributedLock& lock) {
+    const absl::StatusOr<UnlockRecord> unlocked = client_.Unlock("report");
+    EXPECT_TRUE(unlocked.ok()) << unlocked.status();
+    while (lock.held()) std::this_thread::yield();  // until it hears of that
+    return true;
+  };
+  const RunOnceResult cut_off = RunOnce(client_, "report", 1h, job, {.until_done = GetParam()});
+  EXPECT_EQ(cut_off.status, RunOnceStatus::kCutOff) << cut_off.message;
+  EXPECT_EQ(Run(true).status, RunOnceStatus::kDone);  // an operator has opened the name
+}
+
+TEST_P(Once, NothingRunsWithoutTheCluster) {
+  EXPECT_EQ(Run(true, 0ms).message, "a period is 1 ms to 31 days");
+  node_.Freeze();
+  const auto job = [&](const DistributedLock&) { return ++runs_ > 0; };
+  const RunOnceResult result =
+      RunOnce(client_, "report", 1h, job,
+              {.until_done = GetParam(), .session = {.operation_timeout = 100ms}});
+  EXPECT_EQ(result.status, RunOnceStatus::kUnavailable);
+  EXPECT_FALSE(result.message.empty());
+  EXPECT_EQ(runs_, 0);
+}
+
+class OnceThatIsCutOff : public ::testing::TestWithParam<bool> {};
+INSTANTIATE_TEST_SUITE_P(UntilDone, OnceThatIsCutOff, ::testing::Bool());
+
+TEST_P(OnceThatIsCutOff, RunsAgainUntilItIsDone) {
+  OtherProcess other([](const std::string& address) {
+    BlockingClient client(ClientOptions{.endpoints = {address}});
+    const auto job = [](const DistributedLock&) -> bool { _exit(7); };
+    (void)RunOnce(client, "report", 1h, job, {.until_done = GetParam(), .session = {.ttl = 1s}});
+  });
+  LoopbackNode node;
+  int status = 0;
+  const pid_t child = other.Start(node.address());
+  ASSERT_EQ(waitpid(child, &status, 0), child);
+  ASSERT_TRUE(WIFEXITED(status) && WEXITSTATUS(status) == 7) << status;
+
+  BlockingClient client(At(node));
+  const auto run = [&client] {
+    return RunOnce(client, "report", 1h, [](const DistributedLock&) { return true; },
+                   {.until_done = GetParam()})
+        .status;
+  };
+  RunOnceStatus next = run();
+  EXPECT_EQ(next, RunOnceStatus::kRunsElsewhere);  // as far as the cluster knows
+  while (next == RunOnceStatus::kRunsElsewhere) next = run();
+  EXPECT_EQ(next, GetParam() ? RunOnceStatus::kDone : RunOnceStatus::kAlreadyDone);
+}
+
+}  // namespace
+}  // namespace lockd

@@ -1,0 +1,334 @@
+// Watches, and the calls of operators, over sockets: the nodes are scripts.
+#include <lockd/watch.h>
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <array>
+#include <boost/asio/as_tuple.hpp>
+#include <boost/asio/bind_cancellation_slot.hpp>
+#include <boost/asio/cancellation_signal.hpp>
+#include <boost/asio/co_spawn.hpp>
+#include <boost/asio/detached.hpp>
+#include <boost/asio/io_context.hpp>
+#include <boost/asio/ip/tcp.hpp>
+#include <boost/asio/use_awaitable.hpp>
+#include <boost/asio/write.hpp>
+#include <deque>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include <lockd/blocking_client.h>
+#include <lockd/client.h>
+#include "protocol/frame.h"
+#include "protocol/frame_decoder.h"
+#include "protocol/lock.pb.h"
+
+namespace lockd {
+namespace {
+
+namespace asio = boost::asio;
+using asio::ip::tcp;
+using namespace std::chrono_literals;
+
+// A node that leads, and answers from lists. What it has no answer for it leaves unanswered, as a
+// node does while nothing happens.
+class ScriptedNode {
+ public:
+  explicit ScriptedNode(asio::io_context& context)
+      : context_(context), acceptor_(context, {asio::ip::address_v4::loopback(), 0}) {
+    asio::co_spawn(context_, Accept(), asio::detached);
+  }
+
+  [[nodiscard]] std::string address() const {
+    return "127.0.0.1:" + std::to_string(acceptor_.local_endpoint().port());
+  }
+  // No more connections, and those that there are break.
+  void Die() {
+    acceptor_.close();
+    for (const std::shared_ptr<tcp::socket>& socket : sockets_) socket->close();
+  }
+
+  std::deque<pb::WatchReply> events;
+  pb::GetLockReply lock;
+  std::optional<pb::UnlockReply> unlock;
+  std::vector<pb::WatchRequest> watched;  // the requests
+  std::vector<pb::UnlockRequest> unlocked;
+  std::function<void()> on_unanswered = [] {};
+
+ private:
+  asio::awaitable<void> Accept() {
+    for (;;) {
+      auto [error, socket] = co_await acceptor_.async_accept(asio::as_tuple(asio::use_awaitable));
+      if (error) co_return;
+      sockets_.push_back(std::make_shared<tcp::socket>(std::move(socket)));
+      asio::co_spawn(context_, Serve(sockets_.back()), asio::detached);
+    }
+  }
+
+  asio::awaitable<void> Serve(std::shared_ptr<tcp::socket> socket) {
+    FrameDecoder decoder(kClientFrameBytesMax);
+    std::array<char, 4'096> buffer;
+    for (;;) {
+      auto [error, count] = co_await socket->async_read_some(asio::buffer(buffer),
+                                                             asio::as_tuple(asio::use_awaitable));
+      if (error) co_return;
+      decoder.Feed(absl::string_view(buffer.data(), count));
+      std::string answers;
+      FrameView frame;
+      while (decoder.Next(&frame) == FrameDecoder::Result::kFrame) {
+        if (!Answer(frame, &answers)) on_unanswered();
+      }
+      co_await asio::async_write(*socket, asio::buffer(answers),
+                                 asio::as_tuple(asio::use_awaitable));
+    }
+  }
+
+  bool Answer(const FrameView& frame, std::string* answers) {
+    FrameHeader header = frame.header;
+    header.flags = kFlagReply;
+    const auto size = static_cast<int>(frame.payload.size());
+    switch (header.opcode) {
+      case Opcode::kHello: {
+        pb::ServerHello hello;
+        hello.set_magic(kClientMagic);
+        hello.set_version(kProtocolVersionMax);
+        hello.set_cluster_id(1);
+        hello.set_node_id(1);
+        AppendFrame(*answers, header, hello);
+        return true;
+      }
+      case Opcode::kGetLock:
+        AppendFrame(*answers, header, lock);
+        return true;
+      case Opcode::kWatch:
+        EXPECT_TRUE(watched.emplace_back().ParseFromArray(frame.payload.data(), size));
+        if (events.empty()) return false;
+        AppendFrame(*answers, header, events.front());
+        events.pop_front();
+        return true;
+      case Opcode::kUnlock:
+        EXPECT_TRUE(unlocked.emplace_back().ParseFromArray(frame.payload.data(), size));
+        if (!unlock.has_value()) return false;
+        AppendFrame(*answers, header, *unlock);
+        return true;
+      default:
+        ADD_FAILURE() << "opcode " << static_cast<int>(header.opcode);
+        return false;
+    }
+  }
+
+  asio::io_context& context_;
+  tcp::acceptor acceptor_;
+  std::vector<std::shared_ptr<tcp::socket>> sockets_;
+};
+
+pb::GetLockReply LockAt(uint64_t index, uint64_t token) {
+  pb::GetLockReply reply;
+  reply.mutable_stamp()->set_applied_index(index);
+  reply.mutable_lock()->set_lock_id("a");
+  if (token == 0) return reply;
+  reply.mutable_lock()->set_status(pb::LOCK_STATUS_HELD);
+  reply.mutable_lock()->set_token(token);
+  reply.mutable_lock()->add_holds()->set_token(token);
+  return reply;
+}
+
+pb::WatchReply GrantAt(uint64_t index) {
+  pb::WatchReply reply;
+  reply.mutable_stamp()->set_applied_index(index);
+  reply.set_through_index(index);
+  pb::LockEvent& event = *reply.add_events();
+  event.set_index(index);
+  event.set_kind(pb::LOCK_EVENT_KIND_GRANTED);
+  event.set_lock_id("a");
+  event.set_token(index);
+  return reply;
+}
+
+pb::WatchReply NothingUntil(uint64_t index) {
+  pb::WatchReply reply;
+  reply.mutable_stamp()->set_applied_index(index);
+  reply.set_through_index(index);
+  return reply;
+}
+
+// "7": the token of the next event; else the name of the error.
+std::string NextOf(asio::io_context& context, const Watch& watch,
+                   std::chrono::milliseconds wait = kWaitWithoutLimit) {
+  std::string text;
+  watch.Next(wait, [&text](const absl::StatusOr<LockEvent>& event) {
+    text = event.ok() ? std::to_string(event->token.value())
+                      : absl::StatusCodeToString(event.status().code());
+  });
+  while (text.empty() && context.run_one() > 0) {
+  }
+  return text;
+}
+
+TEST(Watch, BeginsWithTheLockAsItIsAndGoesOnFromThere) {
+  asio::io_context context;
+  ScriptedNode node(context);
+  node.lock = LockAt(40, 7);
+  node.events = {GrantAt(44), NothingUntil(50), GrantAt(51)};
+  Client client(context, {.endpoints = {node.address()}});
+  const Watch watch = client.Watch({.name = "a"});
+  EXPECT_EQ(NextOf(context, watch), "7");
+  EXPECT_EQ(NextOf(context, watch), "44");
+  EXPECT_EQ(NextOf(context, watch), "51");
+  ASSERT_EQ(node.watched.size(), 3u);
+  EXPECT_EQ(node.watched[0].after_index(), 40u);
+  EXPECT_EQ(node.watched[1].after_index(), 44u);
+  EXPECT_EQ(node.watched[2].after_index(), 50u);
+}
+
+TEST(Watch, GoesOnAtAnotherNodeWhenItsOwnDies) {
+  asio::io_context context;
+  ScriptedNode one(context);
+  ScriptedNode two(context);
+  Client client(context, {.endpoints = {one.address(), two.address()}});
+  const Watch watch = client.Watch({.name = "a", .after_index = 4});
+  one.events = two.events = {GrantAt(5)};
+  EXPECT_EQ(NextOf(context, watch), "5");
+  ScriptedNode& first = one.events.empty() ? one : two;
+  ScriptedNode& second = one.events.empty() ? two : one;
+  second.events = {GrantAt(6)};
+  first.on_unanswered = [&first] { first.Die(); };
+  EXPECT_EQ(NextOf(context, watch), "6");
+  EXPECT_EQ(second.watched.back().after_index(), 5u);
+}
+
+TEST(Watch, TellsThatNothingHasHappened) {
+  asio::io_context context;
+  ScriptedNode node(context);
+  node.events = {NothingUntil(5), GrantAt(6)};
+  Client client(context, {.endpoints = {node.address()}});
+  const Watch watch = client.Watch({.name = "a", .after_index = 4});
+  EXPECT_EQ(NextOf(context, watch, 0ms), "DEADLINE_EXCEEDED");
+  EXPECT_EQ(NextOf(context, watch, 0ms), "6");
+}
+
+TEST(Watch, ACancelledWaitLosesNoEvent) {
+  asio::io_context context;
+  ScriptedNode node(context);
+  Client client(context, {.endpoints = {node.address()}});
+  const Watch watch = client.Watch({.name = "a", .after_index = 4});
+  asio::cancellation_signal signal;
+  node.on_unanswered = [&signal] { signal.emit(asio::cancellation_type::terminal); };
+  std::optional<absl::Status> ended;
+  watch.Next(asio::bind_cancellation_slot(
+      signal.slot(), [&ended](const absl::StatusOr<LockEvent>& event) { ended = event.status(); }));
+  while (!ended.has_value() && context.run_one() > 0) {
+  }
+  EXPECT_TRUE(absl::IsCancelled(*ended)) << *ended;
+  node.events = {GrantAt(5)};
+  EXPECT_EQ(NextOf(context, watch), "5");
+}
+
+TEST(Watch, EndsWithItsHandle) {
+  asio::io_context context;
+  ScriptedNode node(context);
+  Client client(context, {.endpoints = {node.address()}});
+  std::optional<Watch> watch = client.Watch({.name = "a", .after_index = 4});
+  node.on_unanswered = [&] {
+    watch.reset();
+    node.Die();
+  };
+  std::optional<absl::Status> ended;
+  watch->Next([&ended](const absl::StatusOr<LockEvent>& event) { ended = event.status(); });
+  context.run();  // nothing is left to wait for
+  ASSERT_TRUE(ended.has_value());
+  EXPECT_TRUE(absl::IsCancelled(*ended)) << *ended;
+}
+
+TEST(Watch, OneNextAtATimeAndOneKindOfNames) {
+  asio::io_context context;
+  ScriptedNode node(context);
+  Client client(context, {.endpoints = {node.address()}});
+  const Watch watch = client.Watch({.name = "a", .after_index = 4});
+  bool is_asked = false;
+  node.on_unanswered = [&is_asked] { is_asked = true; };
+  watch.Next([](const absl::StatusOr<LockEvent>&) {});
+  while (!is_asked && context.run_one() > 0) {
+  }
+  EXPECT_EQ(NextOf(context, watch), "FAILED_PRECONDITION");
+  const Watch both = client.Watch({.name = "a", .prefix = "b"});
+  EXPECT_EQ(NextOf(context, both), "INVALID_ARGUMENT");
+}
+
+TEST(Watch, IsUnavailableWhenNobodyAnswers) {
+  asio::io_context context;
+  Client client(context, {.endpoints = {"127.0.0.1:1"}});
+  const Watch watch = client.Watch({.name = "a", .after_index = 4, .timeout = 100ms});
+  EXPECT_EQ(NextOf(context, watch), "UNAVAILABLE");
+}
+
+TEST(Watch, BlocksInAProgramWithoutALoop) {
+  asio::io_context context;
+  ScriptedNode node(context);
+  node.lock = LockAt(40, 0);
+  node.events = {GrantAt(44)};
+  std::jthread thread([&context] { context.run(); });
+  {
+    BlockingClient client({.endpoints = {node.address()}});
+    const BlockingWatch watch = client.Watch({.name = "a"});
+    const absl::StatusOr<LockEvent> state = watch.Next();
+    ASSERT_TRUE(state.ok()) << state.status();
+    EXPECT_TRUE(state->token.is_zero());
+    const absl::StatusOr<LockEvent> granted = watch.Next(30s);
+    ASSERT_TRUE(granted.ok()) << granted.status();
+    EXPECT_EQ(granted->token, FencingToken(44));
+  }
+  context.stop();
+}
+
+// ---- Operators
+
+// Asking twice must not end the hold of the next one.
+TEST(Unlock, NamesTheOnlyHoldByItsToken) {
+  asio::io_context context;
+  ScriptedNode node(context);
+  node.lock = LockAt(40, 7);
+  node.unlock.emplace().set_result(pb::UNLOCK_RESULT_FREED);
+  Client client(context, {.endpoints = {node.address()}});
+  std::optional<UnlockStatus> status;
+  client.Unlock("a", {.now = true, .reason = "why"},
+                [&status](const absl::StatusOr<UnlockRecord>& record) {
+                  ASSERT_TRUE(record.ok()) << record.status();
+                  status = record->status;
+                });
+  while (!status.has_value() && context.run_one() > 0) {
+  }
+  EXPECT_EQ(status, UnlockStatus::kFreed);
+  ASSERT_EQ(node.unlocked.size(), 1u);
+  EXPECT_EQ(node.unlocked[0].name(), "a");
+  EXPECT_EQ(node.unlocked[0].token(), 7u);
+  EXPECT_TRUE(node.unlocked[0].is_now());
+  EXPECT_EQ(node.unlocked[0].reason(), "why");
+  EXPECT_NE(node.unlocked[0].by(), "");
+}
+
+TEST(Unlock, CanBeCancelled) {
+  asio::io_context context;
+  ScriptedNode node(context);
+  Client client(context, {.endpoints = {node.address()}});
+  asio::cancellation_signal signal;
+  node.on_unanswered = [&signal] { signal.emit(asio::cancellation_type::terminal); };
+  std::optional<absl::Status> ended;
+  client.Unlock("a", {.token = FencingToken(7)},
+                asio::bind_cancellation_slot(signal.slot(),
+                                             [&ended](const absl::StatusOr<UnlockRecord>& record) {
+                                               ended = record.status();
+                                             }));
+  while (!ended.has_value() && context.run_one() > 0) {
+  }
+  EXPECT_TRUE(absl::IsCancelled(*ended)) << *ended;
+}
+
+}  // namespace
+}  // namespace lockd

@@ -1,0 +1,107 @@
+// A program that forks while its client is connected.
+#include <fcntl.h>
+#include <gtest/gtest.h>
+#include <netinet/in.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include <lockd/blocking_client.h>
+#include "protocol/base/text.h"
+#include "tests/client/loopback_node.h"
+
+namespace lockd {
+namespace {
+
+// Runs `checks` in a forked child: which of them is the first to fail, from 1 on; 0: none. A child
+// that hangs is ended by its alarm.
+int FirstFailureInChild(const std::function<int()>& checks) {
+  const pid_t child = fork();
+  if (child == 0) {
+    alarm(60);
+    _exit(checks());
+  }
+  int status = 0;
+  EXPECT_EQ(waitpid(child, &status, 0), child);
+  EXPECT_TRUE(WIFEXITED(status)) << "ended by signal " << WTERMSIG(status);
+  return WEXITSTATUS(status);
+}
+
+// How many sockets of this process are connected to that port; `flags`: what all of them have.
+int ConnectionsTo(uint16_t port, int* flags) {
+  int count = 0;
+  *flags = ~0;
+  for (int file = 0; file < 1'024; ++file) {
+    sockaddr_in peer{};
+    socklen_t size = sizeof(peer);
+    if (getpeername(file, reinterpret_cast<sockaddr*>(&peer), &size) != 0) continue;
+    if (ntohs(peer.sin_port) != port) continue;
+    ++count;
+    *flags &= fcntl(file, F_GETFD);
+  }
+  return count;
+}
+
+TEST(Fork, AChildHasLostEverythingAndTheParentNothing) {
+  LoopbackNode node;
+  const uint16_t port = ParseHostPort(node.address())->port;
+  auto client = std::make_unique<BlockingClient>(At(node));
+  absl::StatusOr<BlockingSession> session = client->OpenSession();
+  ASSERT_TRUE(session.ok()) << session.status();
+  AcquireResult result = session->Acquire("a");
+  ASSERT_TRUE(result.granted()) << result.ToStatus();
+  int flags = 0;
+  EXPECT_EQ(ConnectionsTo(port, &flags), 1);
+  EXPECT_NE(flags & FD_CLOEXEC, 0);
+
+  EXPECT_EQ(FirstFailureInChild([&] {
+              int check = 0;
+              const auto fails = [&check](bool is_right) {
+                ++check;
+                return !is_right;
+              };
+              if (fails(!result.lock.held())) return check;
+              if (fails(result.lock.lost().stop_requested())) return check;
+              if (fails(session->state() == SessionState::kLost)) return check;
+              if (fails(session->Acquire("b").status == AcquireStatus::kSessionLost)) return check;
+              if (fails(session->Release(std::move(result.lock)) == ReleaseStatus::kSessionLost)) {
+                return check;
+              }
+              if (fails(!client->GetLock("a").ok() && !client->OpenSession().ok())) return check;
+              // The server is to see that the parent has died, however long the child lives.
+              if (fails(ConnectionsTo(port, &flags) == 0)) return check;
+              session = absl::UnavailableError("");
+              client.reset();
+              return 0;
+            }),
+            0);
+
+  EXPECT_TRUE(result.lock.held());
+  EXPECT_EQ(session->Release(std::move(result.lock)), ReleaseStatus::kReleased);
+  EXPECT_TRUE(session->Acquire("b").granted());
+}
+
+#ifndef __SANITIZE_THREAD__  // it ends a child that starts a thread
+TEST(Fork, AChildCanHaveAClientOfItsOwn) {
+  LoopbackNode node;
+  BlockingClient parent(At(node));
+  absl::StatusOr<BlockingSession> session = parent.OpenSession();
+  ASSERT_TRUE(session.ok()) << session.status();
+  EXPECT_EQ(FirstFailureInChild([&] {
+              BlockingClient own(At(node));
+              absl::StatusOr<BlockingSession> opened = own.OpenSession();
+              return opened.ok() && opened->Acquire("a").granted() ? 0 : 1;
+            }),
+            0);
+  EXPECT_TRUE(session->Acquire("a", {.wait = std::chrono::seconds(20)}).granted());
+}
+#endif
+
+}  // namespace
+}  // namespace lockd
