@@ -213,7 +213,7 @@ endfunction()
 # lockd_python_test(NAME LABEL ARGUMENT...): NAME_test.py of this folder, with the Python client from the sources.
 function(lockd_python_test name label)
   cmake_path(GET CMAKE_CURRENT_SOURCE_DIR FILENAME folder)
-  set(path ${PROJECT_SOURCE_DIR}/python:${PROJECT_SOURCE_DIR}/tests/python)
+  set(path ${PROJECT_SOURCE_DIR}/client/python:${PROJECT_SOURCE_DIR}/tests/client/python)
   add_test(NAME ${folder}/${name} COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py ${ARGN})
   set_tests_properties(${folder}/${name} PROPERTIES LABELS ${label} TIMEOUT 300 ENVIRONMENT
     "PYTHONPATH=${path};PYTHONDONTWRITEBYTECODE=1;LOCKD_BIN=$<TARGET_FILE_DIR:lockd>")

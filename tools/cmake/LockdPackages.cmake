@@ -17,7 +17,7 @@ install(FILES ${package_files}/grafana-dashboard.json ${package_files}/prometheu
 lockd_build_first(service lockctl_completion)
 install(FILES ${PROJECT_BINARY_DIR}/made/completion.zsh DESTINATION /usr/share/zsh/vendor-completions RENAME _lockctl
   COMPONENT service EXCLUDE_FROM_ALL)
-install(DIRECTORY ${PROJECT_SOURCE_DIR}/python/lockd DESTINATION /usr/lib/python3/dist-packages COMPONENT python
+install(DIRECTORY ${PROJECT_SOURCE_DIR}/client/python/lockd DESTINATION /usr/lib/python3/dist-packages COMPONENT python
   EXCLUDE_FROM_ALL PATTERN __pycache__ EXCLUDE)
 foreach(package lockd lockd-client-dev python3-lockd)
   set(component service)
@@ -70,6 +70,6 @@ set(CPACK_DEBIAN_PYTHON_PACKAGE_ARCHITECTURE all)
 set(CPACK_DEBIAN_PYTHON_DESCRIPTION "The client in Python.")
 set(CPACK_DEBIAN_PYTHON_PACKAGE_DEPENDS "python3 (>= 3.11), python3-protobuf")
 set(CPACK_DEBIAN_PYTHON_PACKAGE_CONTROL_EXTRA
-  "${PROJECT_SOURCE_DIR}/python/debian/postinst;${PROJECT_SOURCE_DIR}/python/debian/prerm")
+  "${PROJECT_SOURCE_DIR}/client/python/debian/postinst;${PROJECT_SOURCE_DIR}/client/python/debian/prerm")
 set(CPACK_DEBIAN_PYTHON_PACKAGE_CONTROL_STRICT_PERMISSION ON)
 include(CPack)

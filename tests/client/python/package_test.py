@@ -7,8 +7,8 @@ from pathlib import Path
 
 import build_wheel
 
-ROOT = Path(__file__).resolve().parents[2]
-MESSAGES = ROOT / "python/lockd/lock_pb2.py"
+ROOT = Path(__file__).resolve().parents[3]
+MESSAGES = ROOT / "client/python/lockd/lock_pb2.py"
 PROTOC, VERSION = sys.argv[1:]
 
 
@@ -22,7 +22,7 @@ class PackageTest(unittest.TestCase):
         subprocess.run([PROTOC, f"--python_out={self.folder}", f"-I{ROOT}", "protocol/lock.proto"], check=True)
         made = Path(self.folder, "protocol/lock_pb2.py").read_bytes()
         self.assertTrue(made == MESSAGES.read_bytes(), f"{MESSAGES} is old. In {ROOT}: protoc --python_out=build -I. "
-                        f"protocol/lock.proto && mv build/protocol/lock_pb2.py python/lockd/")
+                        f"protocol/lock.proto && mv build/protocol/lock_pb2.py client/python/lockd/")
 
     def test_the_wheel_has_all_and_the_version_of_lockd(self) -> None:
         wheel = build_wheel.build_wheel(self.folder)

@@ -6,6 +6,6 @@ lockd_python_test(cluster e2e)
 find_program(MYPY_PROGRAM mypy)  # of the packages for .ci/run
 if(MYPY_PROGRAM)
   add_test(NAME python/types COMMAND ${MYPY_PROGRAM} --cache-dir=${PROJECT_BINARY_DIR}/mypy lockd
-    WORKING_DIRECTORY ${PROJECT_SOURCE_DIR}/python)
+    WORKING_DIRECTORY ${PROJECT_SOURCE_DIR}/client/python)
   set_tests_properties(python/types PROPERTIES LABELS hygiene TIMEOUT 300)
 endif()
