@@ -4,18 +4,18 @@ add_subdirectory(net)
 add_subdirectory(http)
 
 find_package(spdlog REQUIRED)
-lockd_library(lockd_policy_file SOURCES policy_file.cc DEPS lockd_base)
+lockd_library(lockd_policy_file SOURCES config/policy_file.cc DEPS lockd_base)
 target_link_libraries(lockd_policy_file PRIVATE tomlplusplus::tomlplusplus)
-lockd_library(lockd_config SOURCES config.cc config_file.cc knobs.cc
+lockd_library(lockd_config SOURCES config/config.cc config/config_file.cc config/knobs.cc
   DEPS lockd_base lockd_policy_file lockd_state lockd_tls absl::str_format CLI11::CLI11)
 target_compile_definitions(lockd_config PRIVATE LOCKD_VERSION="${PROJECT_VERSION}")
-lockd_library(lockd_certificates SOURCES certificate_maker.cc certificates.cc DEPS lockd_tls OpenSSL::Crypto)
+lockd_library(lockd_certificates SOURCES certificates/certificate_maker.cc certificates/certificates.cc DEPS lockd_tls OpenSSL::Crypto)
 lockd_library(lockd_snapshot_file
-  SOURCES backup_file.cc restored_log.cc snapshot_file.cc
+  SOURCES recovery/backup_file.cc recovery/restored_log.cc recovery/snapshot_file.cc
   DEPS lockd_storage lockd_state)
 lockd_library(lockd_server
-  SOURCES audit_log.cc descriptor_budget.cc draw_id.cc known_log.cc log.cc log_writer.cc origin_file.cc
-    program.cc rejoin.cc reload.cc restore.cc salvage.cc server.cc service_manager.cc
+  SOURCES logging/audit_log.cc descriptor_budget.cc draw_id.cc known_log.cc logging/log.cc logging/log_writer.cc origin_file.cc
+    program.cc recovery/rejoin.cc config/reload.cc recovery/restore.cc recovery/salvage.cc server.cc service_manager.cc
   DEPS lockd_certificates lockd_config lockd_http lockd_net lockd_output lockd_snapshot_file absl::time spdlog::spdlog nlohmann_json::nlohmann_json)
 lockd_program(lockd SOURCES main.cc DEPS lockd_server)
 lockd_seldom_run(lockd_policy_file lockd_config lockd_certificates lockd_http lockd_server)

@@ -20,7 +20,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "consensus/storage/file_system.h"
-#include "server/config.h"
+#include "server/config/config.h"
 #include "server/state/types.h"
 
 namespace lockd {

@@ -12,16 +12,16 @@
 #include "consensus/storage/directory_access.h"
 #include "consensus/storage/failure.h"
 #include "consensus/storage/log_store.h"
-#include "consensus/storage/snapshot_survey.h"
+#include "consensus/storage/snapshot/snapshot_survey.h"
 #include "consensus/storage/start.h"
 #include "protocol/base/check.h"
 #include "protocol/base/exit_status.h"
 #include "server/descriptor_budget.h"
 #include "server/draw_id.h"
 #include "server/known_log.h"
-#include "server/log.h"
+#include "server/logging/log.h"
 #include "server/node/peers/dial_policy.h"
-#include "server/rejoin.h"
+#include "server/recovery/rejoin.h"
 
 namespace lockd {
 namespace {

@@ -9,7 +9,7 @@
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
-#include "server/log.h"
+#include "server/logging/log.h"
 
 namespace lockd {
 namespace {

@@ -80,15 +80,17 @@ FOLDERS = {
     "protocol/view/": Folder(("protocol/",), ("absl", "json", "protobuf")),
     "consensus/raft/": Folder(("protocol/base/",), ("absl",), pure=True),
     "consensus/storage/": Folder(
-        ("protocol/base/", "consensus/raft/types.h"), ("absl", "posix")
+        ("protocol/base/", "consensus/raft/types.h", "consensus/storage/"), ("absl", "posix")
     ),
-    "server/state/": Folder(("protocol/",), ("absl", "protobuf"), pure=True),
+    "server/state/": Folder(("protocol/", "server/state/"), ("absl", "protobuf"), pure=True),
+    # General-purpose containers, which know nothing about locks.
+    "server/state/containers/": Folder(("protocol/base/",), ("absl",), pure=True),
     "server/node/": Folder(
         (
             "protocol/",
             "consensus/raft/",
             "consensus/storage/log_job.h",
-            "consensus/storage/snapshot_job.h",
+            "consensus/storage/snapshot/snapshot_job.h",
             "server/state/",
             "server/node/",
         ),
@@ -113,8 +115,8 @@ FOLDERS = {
         ("protocol/", "consensus/", "server/"),
         ("absl", "asio", "protobuf", "spdlog", "cli11", "json", "posix"),
     ),
-    "server/policy_file.cc": Folder(("protocol/base/",), ("absl", "toml")),
-    "server/certificate_maker.cc": Folder(("protocol/",), ("absl", "openssl", "posix")),
+    "server/config/policy_file.cc": Folder(("protocol/base/",), ("absl", "toml")),
+    "server/certificates/certificate_maker.cc": Folder(("protocol/",), ("absl", "openssl", "posix")),
     PUBLIC: Folder(("protocol/base/", "protocol/view/records.h", PUBLIC), ("absl", "asio")),
     "client/api/": Folder(("protocol/", PUBLIC, *CLIENT_INTERNALS), CLIENT_LIBRARIES),
     "client/calls/": Folder(("protocol/", PUBLIC, *CLIENT_INTERNALS), CLIENT_LIBRARIES),

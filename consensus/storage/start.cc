@@ -5,7 +5,7 @@
 
 #include "consensus/storage/data_directory.h"
 #include "consensus/storage/recovery.h"
-#include "consensus/storage/snapshot_survey.h"
+#include "consensus/storage/snapshot/snapshot_survey.h"
 #include "consensus/storage/start_decision.h"
 #include "protocol/base/check.h"
 #include "protocol/base/reach.h"

@@ -22,7 +22,7 @@
 #include "consensus/raft/types.h"
 #include "consensus/storage/file_system.h"
 #include "consensus/storage/log_store.h"
-#include "consensus/storage/snapshot_store.h"
+#include "consensus/storage/snapshot/snapshot_store.h"
 
 namespace lockd::storage {
 

@@ -18,7 +18,7 @@
 #include "absl/types/span.h"
 #include "consensus/raft/types.h"
 #include "consensus/storage/log_index.h"
-#include "consensus/storage/snapshot_survey.h"
+#include "consensus/storage/snapshot/snapshot_survey.h"
 
 namespace lockd::storage {
 

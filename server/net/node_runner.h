@@ -31,7 +31,7 @@
 
 #include "consensus/storage/file_system.h"
 #include "consensus/storage/log_store.h"
-#include "consensus/storage/snapshot_store.h"
+#include "consensus/storage/snapshot/snapshot_store.h"
 #include "protocol/base/text.h"
 #include "protocol/base/time.h"
 #include "server/net/client_connections.h"

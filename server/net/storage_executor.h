@@ -36,8 +36,8 @@
 #include "consensus/storage/file_system.h"
 #include "consensus/storage/log_job.h"
 #include "consensus/storage/log_store.h"
-#include "consensus/storage/snapshot_job.h"
-#include "consensus/storage/snapshot_store.h"
+#include "consensus/storage/snapshot/snapshot_job.h"
+#include "consensus/storage/snapshot/snapshot_store.h"
 #include "protocol/base/mutex.h"
 #include "server/node/types.h"
 

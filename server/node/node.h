@@ -31,7 +31,7 @@
 #include "absl/status/status.h"
 #include "consensus/raft/raft.h"
 #include "consensus/storage/log_job.h"
-#include "consensus/storage/snapshot_job.h"
+#include "consensus/storage/snapshot/snapshot_job.h"
 #include "protocol/base/ids.h"
 #include "protocol/base/time.h"
 #include "protocol/frame.h"

@@ -16,13 +16,13 @@
 #include "absl/strings/string_view.h"
 #include "consensus/raft/types.h"
 #include "consensus/storage/log_job.h"
-#include "consensus/storage/snapshot_job.h"
+#include "consensus/storage/snapshot/snapshot_job.h"
 #include "protocol/base/ids.h"
 #include "protocol/base/strong_int.h"
 #include "protocol/base/time.h"
 #include "protocol/opcode.h"
 #include "server/state/lock_database.h"
-#include "server/state/snapshot_loader.h"
+#include "server/state/snapshot/snapshot_loader.h"
 #include "server/state/types.h"
 
 namespace lockd::node {

@@ -15,8 +15,8 @@
 #include <vector>
 
 #include "absl/container/btree_set.h"
-#include "server/state/lock_table.h"
-#include "server/state/session_table.h"
+#include "server/state/tables/lock_table.h"
+#include "server/state/tables/session_table.h"
 #include "server/state/types.h"
 
 namespace lockd::state {

@@ -21,7 +21,7 @@
 #include <vector>
 
 #include "absl/strings/string_view.h"
-#include "server/state/rare.h"
+#include "server/state/containers/rare.h"
 #include "server/state/types.h"
 
 namespace lockd::state {

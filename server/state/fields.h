@@ -24,7 +24,7 @@
 #include "protocol/base/bytes.h"
 #include "protocol/base/check.h"
 #include "protocol/base/strong_int.h"
-#include "server/state/rare.h"
+#include "server/state/containers/rare.h"
 
 namespace lockd::state {
 

@@ -12,8 +12,8 @@
 #include "protocol/base/check.h"
 #include "server/state/command.h"
 #include "server/state/members.h"
-#include "server/state/snapshot_content_format.h"
-#include "server/state/snapshot_writer.h"
+#include "server/state/snapshot/snapshot_content_format.h"
+#include "server/state/snapshot/snapshot_writer.h"
 
 namespace lockd::state {
 namespace {

@@ -37,13 +37,13 @@
 #include "protocol/base/policy.h"
 #include "protocol/base/time.h"
 #include "server/state/command.h"
-#include "server/state/deadline_queue.h"
 #include "server/state/deadlocks.h"
 #include "server/state/digest.h"
-#include "server/state/hold_ends.h"
 #include "server/state/lock_changes.h"
-#include "server/state/lock_table.h"
-#include "server/state/session_table.h"
+#include "server/state/tables/deadline_queue.h"
+#include "server/state/tables/hold_ends.h"
+#include "server/state/tables/lock_table.h"
+#include "server/state/tables/session_table.h"
 #include "server/state/types.h"
 
 namespace lockd::state {

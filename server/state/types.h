@@ -19,8 +19,8 @@
 #include "protocol/base/policy.h"
 #include "protocol/base/time.h"
 #include "protocol/limits.h"
+#include "server/state/containers/rare.h"
 #include "server/state/lock_modes.h"
-#include "server/state/rare.h"
 
 namespace lockd::state {
 

@@ -18,7 +18,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "consensus/storage/posix_file_system.h"
-#include "server/snapshot_file.h"
+#include "server/recovery/snapshot_file.h"
 #include "server/state/digest_text.h"
 #include "tests/e2e/cluster.h"
 #include "tests/e2e/load.h"

@@ -17,7 +17,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "protocol/base/check.h"
-#include "server/config.h"
+#include "server/config/config.h"
 #include "tests/fuzz/choices.h"
 #include "tools/lockbench/command_line.h"
 #include "tools/lockctl/command_line.h"

@@ -7,7 +7,7 @@
 #include "absl/strings/string_view.h"
 #include "protocol/base/check.h"
 #include "protocol/policy_wire.h"
-#include "server/policy_file.h"
+#include "server/config/policy_file.h"
 
 namespace lockd {
 namespace {

@@ -13,7 +13,7 @@
 #include "absl/strings/string_view.h"
 #include "protocol/base/check.h"
 #include "server/state/lock_database.h"
-#include "server/state/snapshot_loader.h"
+#include "server/state/snapshot/snapshot_loader.h"
 #include "tests/fuzz/choices.h"
 #include "tests/support/snapshot_content.h"
 

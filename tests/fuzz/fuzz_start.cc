@@ -19,7 +19,7 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
 #include "consensus/storage/failure.h"
-#include "consensus/storage/snapshot_file_format.h"
+#include "consensus/storage/snapshot/snapshot_file_format.h"
 #include "consensus/storage/start.h"
 #include "protocol/base/bytes.h"
 #include "protocol/base/check.h"

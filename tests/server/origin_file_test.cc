@@ -8,7 +8,7 @@
 #include <optional>
 
 #include "consensus/storage/posix_file_system.h"
-#include "server/config.h"
+#include "server/config/config.h"
 
 namespace lockd {
 namespace {

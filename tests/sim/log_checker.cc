@@ -10,7 +10,7 @@
 #include "protocol/base/check.h"
 #include "server/node/members/configurations.h"
 #include "server/state/command.h"
-#include "server/state/invariants.h"
+#include "server/state/invariants/invariants.h"
 #include "server/state/lock_changes.h"
 #include "tests/support/describe_state.h"
 

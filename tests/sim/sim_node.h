@@ -23,7 +23,7 @@
 #include <vector>
 
 #include "consensus/storage/log_store.h"
-#include "consensus/storage/snapshot_store.h"
+#include "consensus/storage/snapshot/snapshot_store.h"
 #include "consensus/storage/start.h"
 #include "protocol/base/random.h"
 #include "protocol/frame_decoder.h"

@@ -5,8 +5,8 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "protocol/base/check.h"
-#include "server/restored_log.h"
-#include "server/snapshot_file.h"
+#include "server/recovery/restored_log.h"
+#include "server/recovery/snapshot_file.h"
 #include "tests/sim/sim_node.h"
 
 namespace lockd::sim {

@@ -29,7 +29,7 @@
 #include "protocol/frame_decoder.h"
 #include "protocol/lock.pb.h"
 #include "protocol/opcode.h"
-#include "server/backup_file.h"
+#include "server/recovery/backup_file.h"
 #include "server/state/types.h"
 #include "tests/sim/scheduler.h"
 #include "tests/sim/sim_network.h"

@@ -14,8 +14,8 @@
 #include "absl/strings/string_view.h"
 #include "protocol/base/bytes.h"
 #include "server/state/lock_database.h"
-#include "server/state/snapshot_content_format.h"
-#include "server/state/snapshot_loader.h"
+#include "server/state/snapshot/snapshot_content_format.h"
+#include "server/state/snapshot/snapshot_loader.h"
 
 namespace lockd::state {
 

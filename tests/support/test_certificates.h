@@ -9,7 +9,7 @@
 
 #include "protocol/base/check.h"
 #include "protocol/tls/tls_context.h"
-#include "server/certificate_maker.h"
+#include "server/certificates/certificate_maker.h"
 
 namespace lockd::testing {
 

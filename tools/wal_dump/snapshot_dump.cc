@@ -5,8 +5,8 @@
 #include <optional>
 #include <utility>
 
-#include "consensus/storage/snapshot_file_format.h"
-#include "consensus/storage/snapshot_file_reader.h"
+#include "consensus/storage/snapshot/snapshot_file_format.h"
+#include "consensus/storage/snapshot/snapshot_file_reader.h"
 
 namespace lockd::wal_dump {
 namespace {

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "consensus/storage/file_system.h"
-#include "consensus/storage/snapshot_survey.h"
+#include "consensus/storage/snapshot/snapshot_survey.h"
 
 namespace lockd::wal_dump {
 

@@ -5,7 +5,7 @@
 #include <utility>
 #include <variant>
 
-#include "consensus/storage/snapshot_job.h"
+#include "consensus/storage/snapshot/snapshot_job.h"
 #include "protocol/raft.pb.h"
 
 namespace lockd::node {

@@ -23,7 +23,7 @@
 #include <string>
 
 #include "consensus/raft/types.h"
-#include "consensus/storage/snapshot_job.h"
+#include "consensus/storage/snapshot/snapshot_job.h"
 #include "protocol/base/time.h"
 #include "protocol/frame.h"
 #include "protocol/lock.pb.h"

@@ -15,7 +15,7 @@
 #include "absl/status/status.h"
 #include "consensus/raft/raft.h"
 #include "consensus/raft/types.h"
-#include "consensus/storage/snapshot_job.h"
+#include "consensus/storage/snapshot/snapshot_job.h"
 #include "server/node/outbox.h"
 
 namespace lockd::node {

@@ -18,10 +18,10 @@
 
 #include "absl/status/status.h"
 #include "consensus/raft/types.h"
-#include "consensus/storage/snapshot_job.h"
+#include "consensus/storage/snapshot/snapshot_job.h"
 #include "server/node/snapshots/snapshot_files.h"
 #include "server/state/lock_database.h"
-#include "server/state/snapshot_loader.h"
+#include "server/state/snapshot/snapshot_loader.h"
 
 namespace lockd::node {
 

@@ -22,7 +22,7 @@
 
 #include "absl/status/status.h"
 #include "consensus/raft/types.h"
-#include "consensus/storage/snapshot_job.h"
+#include "consensus/storage/snapshot/snapshot_job.h"
 #include "protocol/base/ids.h"
 #include "protocol/base/time.h"
 #include "server/node/context.h"

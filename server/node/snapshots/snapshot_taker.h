@@ -20,7 +20,7 @@
 
 #include "absl/status/status.h"
 #include "consensus/raft/types.h"
-#include "consensus/storage/snapshot_job.h"
+#include "consensus/storage/snapshot/snapshot_job.h"
 #include "protocol/base/time.h"
 #include "server/node/context.h"
 #include "server/node/snapshots/snapshot_pace.h"

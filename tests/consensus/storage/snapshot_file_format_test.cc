@@ -1,8 +1,8 @@
 // The bytes of a snapshot file are those of the example in consensus/README.md; and no change to
 // any of them goes unnoticed.
-#include "consensus/storage/snapshot_file_format.h"
+#include "consensus/storage/snapshot/snapshot_file_format.h"
 
-#include "consensus/storage/snapshot_survey.h"
+#include "consensus/storage/snapshot/snapshot_survey.h"
 #include "protocol/base/bytes.h"
 #include "tests/consensus/storage/readme_example.h"
 #include "tests/consensus/storage/snapshot_fixture.h"

@@ -11,9 +11,9 @@
 #include <utility>
 #include <vector>
 
-#include "consensus/storage/snapshot_file_format.h"
-#include "consensus/storage/snapshot_job.h"
-#include "consensus/storage/snapshot_store.h"
+#include "consensus/storage/snapshot/snapshot_file_format.h"
+#include "consensus/storage/snapshot/snapshot_job.h"
+#include "consensus/storage/snapshot/snapshot_store.h"
 #include "consensus/storage/start.h"
 #include "protocol/base/crc32c.h"
 #include "tests/consensus/storage/log_fixture.h"

@@ -1,6 +1,6 @@
 // Snapshot files as their user sees them: what was finished is there, whole, after any power cut;
 // what was not is gone; and nothing older goes before two newer ones have been read in full.
-#include "consensus/storage/snapshot_store.h"
+#include "consensus/storage/snapshot/snapshot_store.h"
 
 #include "tests/consensus/storage/snapshot_fixture.h"
 

@@ -5,7 +5,7 @@
 // (damaged).
 #include "consensus/storage/start.h"
 
-#include "consensus/storage/snapshot_survey.h"
+#include "consensus/storage/snapshot/snapshot_survey.h"
 #include "consensus/storage/start_decision.h"
 #include "protocol/base/bytes.h"
 #include "tests/consensus/storage/snapshot_fixture.h"

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "gtest/gtest.h"
-#include "server/certificates.h"
+#include "server/certificates/certificates.h"
 #include "tests/server/net/loop_fixture.h"
 
 namespace lockd::net {

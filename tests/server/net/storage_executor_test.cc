@@ -13,7 +13,7 @@
 #include "absl/strings/str_cat.h"
 #include "consensus/storage/failure.h"
 #include "consensus/storage/recovery.h"
-#include "consensus/storage/snapshot_file_format.h"
+#include "consensus/storage/snapshot/snapshot_file_format.h"
 #include "gtest/gtest.h"
 #include "protocol/base/crc32c.h"
 #include "tests/server/net/loop_fixture.h"

@@ -4,7 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "consensus/storage/failure.h"
-#include "consensus/storage/snapshot_survey.h"
+#include "consensus/storage/snapshot/snapshot_survey.h"
 #include "consensus/storage/wal_format.h"
 
 namespace lockd::node {

@@ -27,7 +27,7 @@
 #include <vector>
 
 #include "consensus/storage/log_store.h"
-#include "consensus/storage/snapshot_store.h"
+#include "consensus/storage/snapshot/snapshot_store.h"
 #include "consensus/storage/start.h"
 #include "gtest/gtest.h"
 #include "protocol/frame.h"

@@ -5,8 +5,8 @@
 
 #include "gtest/gtest.h"
 #include "server/node/snapshots/snapshot_taker.h"
-#include "server/state/snapshot_loader.h"
-#include "server/state/snapshot_writer.h"
+#include "server/state/snapshot/snapshot_loader.h"
+#include "server/state/snapshot/snapshot_writer.h"
 #include "tests/server/node/snapshots/snapshot_cluster.h"
 
 namespace lockd::node {

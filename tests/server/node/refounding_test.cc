@@ -8,7 +8,7 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
-#include "server/restored_log.h"
+#include "server/recovery/restored_log.h"
 #include "tests/server/node/node_env.h"
 #include "tests/server/state/driver.h"
 #include "tests/support/mem_file_system.h"

@@ -1,6 +1,6 @@
 // Every invariant of the lock database trips: a healthy database is broken by hand, in one place,
 // and exactly that rule is named.
-#include "server/state/invariants.h"
+#include "server/state/invariants/invariants.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -11,11 +11,11 @@
 #include "gtest/gtest.h"
 #include "protocol/base/bytes.h"
 #include "protocol/base/random.h"
-#include "server/state/deadline_queue.h"
-#include "server/state/index_map.h"
-#include "server/state/keyed_hash.h"
-#include "server/state/reply_window.h"
-#include "server/state/slab.h"
+#include "server/state/containers/index_map.h"
+#include "server/state/containers/keyed_hash.h"
+#include "server/state/containers/slab.h"
+#include "server/state/tables/deadline_queue.h"
+#include "server/state/tables/reply_window.h"
 
 namespace lockd::state {
 namespace {

@@ -7,7 +7,7 @@
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "tests/server/state/driver.h"
-#include "tests/server/state/snapshot_world.h"
+#include "tests/server/state/snapshot/snapshot_world.h"
 #include "tests/support/snapshot_content.h"
 
 namespace lockd::state {

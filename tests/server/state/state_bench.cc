@@ -30,8 +30,8 @@
 #include "protocol/base/check.h"
 #include "server/state/command.h"
 #include "server/state/lock_database.h"
-#include "server/state/snapshot_loader.h"
-#include "server/state/snapshot_writer.h"
+#include "server/state/snapshot/snapshot_loader.h"
+#include "server/state/snapshot/snapshot_writer.h"
 
 namespace lockd::state {
 namespace {

@@ -3,8 +3,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "gtest/gtest.h"
-#include "server/state/lock_table.h"
-#include "server/state/session_table.h"
+#include "server/state/tables/lock_table.h"
+#include "server/state/tables/session_table.h"
 
 namespace lockd::state {
 namespace {

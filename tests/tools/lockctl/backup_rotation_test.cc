@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "server/backup_file.h"
-#include "tests/server/state/snapshot_world.h"
+#include "server/recovery/backup_file.h"
+#include "tests/server/state/snapshot/snapshot_world.h"
 #include "tests/support/mem_file_system.h"
 #include "tests/support/snapshot_content.h"
 

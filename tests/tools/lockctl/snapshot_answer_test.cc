@@ -8,7 +8,7 @@
 #include <string>
 
 #include "server/state/digest_text.h"
-#include "tests/server/state/snapshot_world.h"
+#include "tests/server/state/snapshot/snapshot_world.h"
 
 namespace lockd::lockctl {
 namespace {

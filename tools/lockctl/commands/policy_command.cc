@@ -19,7 +19,7 @@
 #include "protocol/base/text_file.h"
 #include "protocol/tls/token.h"
 #include "protocol/view/json.h"
-#include "server/policy_file.h"
+#include "server/config/policy_file.h"
 #include "tools/cli/options.h"
 #include "tools/lockctl/call.h"
 

@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "consensus/storage/snapshot_file_reader.h"
+#include "consensus/storage/snapshot/snapshot_file_reader.h"
 
 namespace lockd::lockctl {
 namespace {

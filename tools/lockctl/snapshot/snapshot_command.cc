@@ -22,7 +22,7 @@
 #include "consensus/storage/posix_file_system.h"
 #include "protocol/base/exit_status.h"
 #include "protocol/base/text.h"
-#include "server/backup_file.h"
+#include "server/recovery/backup_file.h"
 #include "tools/cli/options.h"
 #include "tools/lockctl/call.h"
 #include "tools/lockctl/snapshot/backup_rotation.h"

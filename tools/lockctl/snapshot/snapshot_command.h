@@ -7,7 +7,7 @@
 #include <cstdint>
 #include <string>
 
-#include "server/backup_file.h"
+#include "server/recovery/backup_file.h"
 #include "tools/lockctl/command.h"
 
 namespace lockd::lockctl {

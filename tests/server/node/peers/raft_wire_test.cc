@@ -3,7 +3,7 @@
 #include <string>
 #include <vector>
 
-#include "consensus/storage/snapshot_job.h"
+#include "consensus/storage/snapshot/snapshot_job.h"
 #include "gtest/gtest.h"
 #include "protocol/frame_decoder.h"
 #include "protocol/raft.pb.h"

@@ -11,7 +11,7 @@
 #include "gtest/gtest.h"
 #include "protocol/base/crc32c.h"
 #include "server/state/digest_text.h"
-#include "server/state/snapshot_loader.h"
+#include "server/state/snapshot/snapshot_loader.h"
 #include "tests/server/node/snapshots/snapshot_cluster.h"
 
 namespace lockd::node {

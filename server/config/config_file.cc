@@ -1,0 +1,249 @@
+#include "server/config/config_file.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <utility>
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "absl/strings/str_replace.h"
+#include "absl/strings/str_split.h"
+#include "absl/strings/strip.h"
+#include "protocol/base/text.h"
+#include "protocol/base/text_file.h"
+
+namespace lockd {
+namespace {
+
+constexpr absl::string_view kNoBreakSpace = "\xC2\xA0";
+
+struct QuotePair {
+  absl::string_view open;
+  absl::string_view close;
+};
+// Word processors and web pages make curly ones.
+constexpr QuotePair kQuotes[] = {{"\"", "\""}, {"'", "'"}, {"“", "”"}, {"”", "”"},
+                                 {"„", "“"},   {"‘", "’"}, {"’", "’"}};
+
+// ---- What people typed
+
+// Marks stand at the beginning of each file that was put behind another one.
+absl::string_view Trimmed(absl::string_view text) {
+  for (size_t before = text.size() + 1; text.size() < before;) {
+    before = text.size();
+    text = absl::StripAsciiWhitespace(text);
+    for (const absl::string_view space : {kByteOrderMark, kNoBreakSpace}) {
+      text = absl::StripSuffix(absl::StripPrefix(text, space), space);
+    }
+  }
+  return text;
+}
+
+bool BeginsComment(char c) {
+  return c == '#' || c == ';';
+}
+
+// "" when that cannot be a name.
+std::string NameOf(absl::string_view written) {
+  for (const char quote : {'"', '\''}) {
+    const std::string mark(1, quote);
+    if (written.size() > 1 && absl::StartsWith(written, mark) && absl::EndsWith(written, mark)) {
+      written = written.substr(1, written.size() - 2);
+    }
+  }
+  while (absl::ConsumePrefix(&written, "-")) continue;
+  const bool is_name = std::all_of(written.begin(), written.end(), [](char c) {
+    return absl::ascii_isalnum(static_cast<unsigned char>(c)) || absl::StrContains("-_.", c);
+  });
+  if (!is_name) return "";
+  const std::string name = absl::StrReplaceAll(absl::AsciiStrToLower(written), {{"_", "-"}});
+  return std::string(absl::StripPrefix(name, "lockd-"));
+}
+
+// "[::1]:7420" is an address and no list.
+bool BeginsList(absl::string_view text) {
+  if (!absl::StartsWith(text, "[")) return false;
+  const size_t end = text.find(']');
+  return end == absl::string_view::npos || text.substr(end, 2) != "]:" ||
+         text.substr(0, end).find_first_of("='\", \t") != absl::string_view::npos;
+}
+
+class ConfigReader {
+ public:
+  ConfigReader(absl::string_view path, absl::string_view text)
+      : path_(path), lines_(absl::StrSplit(text, '\n')) {}
+
+  absl::StatusOr<std::vector<FileSetting>> Read() {
+    std::vector<FileSetting> settings;
+    for (; line_ < lines_.size(); ++line_) {
+      rest_ = lines_[line_];
+      begin_ = line_;
+      if (IsAtEnd()) continue;
+      if (rest_.front() == '[') {
+        if (absl::Status status = ReadSection(); !status.ok()) return status;
+        continue;
+      }
+      absl::StatusOr<FileSetting> setting = ReadSetting();
+      if (!setting.ok()) return setting.status();
+      settings.push_back(*std::move(setting));
+    }
+    return settings;
+  }
+
+ private:
+  // Of the line, but for a comment.
+  bool IsAtEnd() {
+    rest_ = Trimmed(rest_);
+    return rest_.empty() || BeginsComment(rest_.front());
+  }
+  [[nodiscard]] std::string Place() const { return absl::StrCat(path_, ":", begin_ + 1); }
+  [[nodiscard]] absl::Status Wrong(absl::string_view what) const {
+    return absl::InvalidArgumentError(absl::StrCat(Place(), ": ", what));
+  }
+
+  absl::Status ReadSection() {
+    const absl::string_view line = TakeBare(/*is_in_list=*/false);
+    const std::string name = absl::AsciiStrToLower(Trimmed(line.substr(1, line.find(']') - 1)));
+    if (name == "lockd" || name == "default") return absl::OkStatus();
+    return Wrong(absl::StrCat("no section [", EscapeName(name),
+                              "]: a file has the settings of one node, without sections"));
+  }
+
+  absl::StatusOr<FileSetting> ReadSetting() {
+    const size_t equals = rest_.find('=');
+    const absl::string_view written = Trimmed(rest_.substr(0, equals));
+    FileSetting setting{
+        .name = NameOf(written), .written = std::string(written), .value = {}, .place = Place()};
+    if (equals == absl::string_view::npos || setting.name.empty()) {
+      return Wrong(absl::StrCat("\"", EscapeName(rest_.substr(0, 40)),
+                                "\" is not NAME = VALUE, such as node-id = 1"));
+    }
+    rest_.remove_prefix(equals + 1);
+    absl::StatusOr<std::string> value = ReadValue();
+    if (!value.ok()) return value.status();
+    setting.value = *std::move(value);
+    return setting;
+  }
+
+  absl::StatusOr<std::string> ReadValue() {
+    if (IsAtEnd()) return "";
+    const bool is_bracketed = BeginsList(rest_);
+    if (!is_bracketed && QuoteAt(rest_) == nullptr) return std::string(TakeBare(false));
+    if (is_bracketed) rest_.remove_prefix(1);
+    return ReadList(is_bracketed);
+  }
+
+  // Also a single text in quotes.
+  absl::StatusOr<std::string> ReadList(bool is_bracketed) {
+    std::vector<std::string> items;
+    bool is_separated = true;
+    for (;;) {
+      if (IsAtEnd()) {
+        if (!is_bracketed) break;
+        if (++line_ == lines_.size()) return Wrong("the list has no closing ]");
+        rest_ = lines_[line_];
+        is_separated = true;
+        continue;
+      }
+      if (absl::ConsumePrefix(&rest_, ",")) {
+        is_separated = true;
+        continue;
+      }
+      if (is_bracketed && absl::ConsumePrefix(&rest_, "]")) {
+        if (IsAtEnd()) break;
+        is_separated = false;
+      }
+      if (!is_separated) {
+        return Wrong(absl::StrCat("\"", EscapeName(rest_.substr(0, 40)),
+                                  "\" stands behind the value; put all of it in one pair of "
+                                  "quotes, and a # before a comment"));
+      }
+      absl::StatusOr<std::string> item =
+          QuoteAt(rest_) != nullptr ? TakeQuoted() : std::string(TakeBare(/*is_in_list=*/true));
+      if (!item.ok()) return item.status();
+      items.push_back(*std::move(item));
+      is_separated = false;
+    }
+    return absl::StrJoin(items, ",");
+  }
+
+  // Up to a comment behind a space; in a list up to its next item or end.
+  absl::string_view TakeBare(bool is_in_list) {
+    size_t end = 0;
+    int depth = 0;  // "[::1]:7420" in a list
+    for (; end < rest_.size(); ++end) {
+      const char c = rest_[end];
+      if (end > 0 && BeginsComment(c) &&
+          absl::ascii_isspace(static_cast<unsigned char>(rest_[end - 1])))
+        break;
+      if (!is_in_list) continue;
+      if (c == '[') ++depth;
+      if (c == ',' || (c == ']' && --depth < 0)) break;
+    }
+    const absl::string_view taken = Trimmed(rest_.substr(0, end));
+    rest_.remove_prefix(end);
+    return taken;
+  }
+
+  // A quote within is written \".
+  absl::StatusOr<std::string> TakeQuoted() {
+    const QuotePair& quotes = *QuoteAt(rest_);
+    rest_.remove_prefix(quotes.open.size());
+    size_t end = rest_.find(quotes.close);
+    while (end != absl::string_view::npos && end > 0 && rest_[end - 1] == '\\') {
+      end = rest_.find(quotes.close, end + 1);
+    }
+    if (end == absl::string_view::npos) end = rest_.rfind(quotes.close);  // "a\"
+    if (end == absl::string_view::npos) return Wrong("the value has no closing quote");
+    const absl::string_view inside = rest_.substr(0, end);
+    rest_.remove_prefix(end + quotes.close.size());
+    return absl::StrReplaceAll(inside, {{absl::StrCat("\\", quotes.close), quotes.close}});
+  }
+
+  static const QuotePair* QuoteAt(absl::string_view text) {
+    const auto* const found =
+        std::find_if(std::begin(kQuotes), std::end(kQuotes),
+                     [text](const QuotePair& pair) { return absl::StartsWith(text, pair.open); });
+    return found == std::end(kQuotes) ? nullptr : found;
+  }
+
+  const absl::string_view path_;
+  const std::vector<absl::string_view> lines_;
+  size_t line_ = 0;
+  size_t begin_ = 0;  // of the setting, whose value may go on in later lines
+  absl::string_view rest_;
+};
+
+}  // namespace
+
+absl::StatusOr<std::vector<FileSetting>> ParseConfigText(absl::string_view path,
+                                                         absl::string_view text) {
+  const std::string plain = PlainText(text);
+  if (absl::StrContains(plain, '\0')) {
+    return absl::InvalidArgumentError(absl::StrCat(path, ": is not a text file"));
+  }
+  return ConfigReader(path, plain).Read();
+}
+
+absl::StatusOr<std::vector<FileSetting>> LoadConfigFile(const std::string& path) {
+  const absl::StatusOr<std::string> text = ReadSmallFile("configuration file", path);
+  if (!text.ok()) return text.status();
+  return ParseConfigText(path, *text);
+}
+
+std::string QuoteSetting(absl::string_view value) {
+  const bool is_plain = std::all_of(value.begin(), value.end(), [](char c) {
+    return absl::ascii_isalnum(static_cast<unsigned char>(c)) ||
+           absl::StrContains("-_.:/=,[]+@%~", c);
+  });
+  if (is_plain && !BeginsList(value)) return std::string(value);
+  const bool is_printable = std::none_of(value.begin(), value.end(), [](char c) {
+    return absl::ascii_iscntrl(static_cast<unsigned char>(c));
+  });
+  if (!is_printable) return absl::StrCat("\"", EscapeName(value), "\"");  // for people only
+  return absl::StrCat("\"", absl::StrReplaceAll(value, {{"\"", "\\\""}}), "\"");
+}
+
+}  // namespace lockd

@@ -1,0 +1,77 @@
+#include "server/logging/audit_log.h"
+
+#include <fcntl.h>
+#include <unistd.h>
+#include <cerrno>
+#include <chrono>
+#include <cstring>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/time/time.h"
+
+namespace lockd {
+namespace {
+
+constexpr size_t kAuditWaitingBytesMax = 8 * 1024 * 1024;
+
+absl::Status AuditFailure(const std::string& path) {
+  return absl::InvalidArgumentError(
+      absl::StrCat("--audit: ", path, " cannot be written: ", std::strerror(errno)));
+}
+
+// O_NONBLOCK: a named pipe that nobody reads is an error, and no wait.
+int OpenForAudit(const std::string& path) {
+  if (path == "-") return fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, 0);
+  return open(path.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC | O_NONBLOCK, 0600);
+}
+
+std::string AuditLine(NodeId node, const LogFields& fields) {
+  const std::string time =
+      absl::FormatTime("%Y-%m-%dT%H:%M:%E3SZ", absl::FromChrono(std::chrono::system_clock::now()),
+                       absl::UTCTimeZone());
+  return absl::StrCat(R"({"time":")", time, R"(","node":")", node, "\"", JsonMembers(fields),
+                      "}\n");
+}
+
+}  // namespace
+
+absl::StatusOr<std::unique_ptr<AuditLog>> AuditLog::Open(const std::string& path, NodeId node) {
+  const int fd = OpenForAudit(path);
+  if (fd < 0) return AuditFailure(path);
+  return std::unique_ptr<AuditLog>(new AuditLog(path, node, fd));
+}
+
+AuditLog::AuditLog(std::string path, NodeId node, int fd)
+    : path_(std::move(path)),
+      node_(node),
+      fd_(fd),
+      writer_(new LogWriter(fd, kAuditWaitingBytesMax, [node](uint64_t lines) {
+        return AuditLine(node, {{"event", "dropped"}, {"lines", absl::StrCat(lines)}});
+      })) {}
+
+AuditLog::~AuditLog() {
+  if (!Flush()) return;  // to wait for its thread would keep the process from ending
+  delete writer_;
+  close(fd_);
+}
+
+void AuditLog::Write(const LogFields& fields) {
+  const std::string& event = fields.front().second;
+  const bool is_of_operator = event != "denied" && event != "granted" && event != "ended";
+  writer_->Write(AuditLine(node_, fields), is_of_operator);
+}
+
+absl::Status AuditLog::Reopen() {
+  const int fd = OpenForAudit(path_);
+  if (fd < 0) return AuditFailure(path_);
+  absl::Status status = dup3(fd, fd_, O_CLOEXEC) < 0 ? AuditFailure(path_) : absl::OkStatus();
+  close(fd);
+  return status;
+}
+
+bool AuditLog::Flush() {
+  return writer_->Flush(std::chrono::milliseconds(500));
+}
+
+}  // namespace lockd

@@ -1,0 +1,97 @@
+#include "server/logging/log.h"
+
+#include <spdlog/pattern_formatter.h>
+#include <spdlog/sinks/base_sink.h>
+#include <spdlog/spdlog.h>
+#include <unistd.h>
+
+#include <chrono>
+#include <memory>
+#include <mutex>
+#include <nlohmann/json.hpp>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "protocol/base/text.h"
+#include "server/logging/log_writer.h"
+
+namespace lockd {
+namespace {
+
+constexpr size_t kWaitingBytesMax = 1024 * 1024;
+constexpr std::chrono::milliseconds kFlushPatience{500};
+
+bool g_json = false;
+// Never destroyed: other threads log until the process has ended, and its own may stand still.
+LogWriter* g_writer = nullptr;
+
+class WriterSink : public spdlog::sinks::base_sink<std::mutex> {
+ protected:
+  void sink_it_(const spdlog::details::log_msg& message) override {
+    spdlog::memory_buf_t line;
+    formatter_->format(message, line);
+    g_writer->Write({line.data(), line.size()});
+  }
+  void flush_() override {}
+};
+
+// Bytes from outside (names, addresses) never reach the terminal raw.
+std::string Shown(absl::string_view text) {
+  const std::string safe = EscapeName(text);
+  return g_json ? nlohmann::json(safe).dump() : safe;
+}
+
+void Log(spdlog::level::level_enum level, absl::string_view text, const LogFields& fields) {
+  const std::string line = Shown(text) + (g_json ? JsonMembers(fields) : "");
+  spdlog::default_logger_raw()->log(level, spdlog::string_view_t(line));
+}
+
+}  // namespace
+
+std::string JsonMembers(const LogFields& fields) {
+  std::string members;
+  for (const auto& [key, value] : fields) {
+    absl::StrAppend(&members, ",\"", key, "\":", nlohmann::json(EscapeName(value)).dump());
+  }
+  return members;
+}
+
+void StartLog(bool json, const std::string& level, NodeId node) {
+  g_json = json;
+  const std::string pattern =
+      json ? absl::StrCat(R"({"time":"%Y-%m-%dT%H:%M:%S.%e%z","level":"%l","message":%v,"node":")",
+                          node, "\"}")
+           : "%Y-%m-%d %H:%M:%S.%e %l: %v";
+  const auto formatter = std::make_shared<spdlog::pattern_formatter>(pattern);
+  g_writer = new LogWriter(STDERR_FILENO, kWaitingBytesMax, [formatter](uint64_t lines) {
+    const std::string text = Shown(absl::StrCat(
+        lines, " lines of this log are missing here: whoever reads it had stopped reading"));
+    spdlog::memory_buf_t line;
+    formatter->format(spdlog::details::log_msg("lockd", spdlog::level::warn, text), line);
+    return std::string(line.data(), line.size());
+  });
+  auto logger = std::make_shared<spdlog::logger>("lockd", std::make_shared<WriterSink>());
+  logger->set_pattern(pattern);
+  spdlog::set_default_logger(std::move(logger));
+  SetLogLevel(level);
+}
+
+void SetLogLevel(const std::string& level) {
+  spdlog::set_level(spdlog::level::from_str(level == "warning" ? "warn" : level));
+}
+
+void FlushLog() {
+  if (g_writer != nullptr) g_writer->Flush(kFlushPatience);
+}
+
+void LogInfo(absl::string_view text, const LogFields& fields) {
+  Log(spdlog::level::info, text, fields);
+}
+void LogWarning(absl::string_view text, const LogFields& fields) {
+  Log(spdlog::level::warn, text, fields);
+}
+void LogError(absl::string_view text) {
+  Log(spdlog::level::err, text, {});
+}
+
+}  // namespace lockd

@@ -1,0 +1,91 @@
+#include "server/logging/log_writer.h"
+
+#include <poll.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <utility>
+
+namespace lockd {
+
+LogWriter::LogWriter(int fd, size_t bytes_max, TellDropped tell_dropped)
+    : fd_(fd),
+      bytes_max_(bytes_max),
+      tell_dropped_(std::move(tell_dropped)),
+      thread_([this] { Run(); }) {}
+
+LogWriter::~LogWriter() {
+  {
+    const MutexLock lock(&mutex_);
+    is_ending_ = true;
+    changed_.NotifyAll();
+  }
+  thread_.join();
+}
+
+void LogWriter::Write(absl::string_view line, bool is_rare) {
+  const MutexLock lock(&mutex_);
+  // After the first one that was dropped, all are, so that the gap is in one place. A line that
+  // comes alone is taken whatever its length.
+  const size_t bytes = waiting_.empty() ? 0 : waiting_.size() + line.size();
+  if (is_rare ? bytes > 2 * bytes_max_ : dropped_ > 0 || bytes > bytes_max_) {
+    ++dropped_;
+    ++lines_lost_;
+    return;
+  }
+  waiting_.append(line.data(), line.size());
+  changed_.NotifyAll();
+}
+
+bool LogWriter::Flush(std::chrono::milliseconds patience) {
+  const auto until = std::chrono::steady_clock::now() + patience;
+  const MutexLock lock(&mutex_);
+  while (is_writing_ || !waiting_.empty()) {
+    if (std::chrono::steady_clock::now() >= until) return false;
+    changed_.WaitUntil(&mutex_, until);
+  }
+  return true;
+}
+
+void LogWriter::Run() {
+  uint64_t untold = 0;
+  for (;;) {
+    std::string text;
+    {
+      const MutexLock lock(&mutex_);
+      is_writing_ = false;
+      if (waiting_.empty()) changed_.NotifyAll();
+      while (waiting_.empty() && !is_ending_) changed_.Wait(&mutex_);
+      if (waiting_.empty()) return;
+      text.swap(waiting_);
+      untold += std::exchange(dropped_, 0);
+      is_writing_ = true;
+    }
+    if (!WriteAll(text)) {
+      const auto lines = static_cast<uint64_t>(std::count(text.begin(), text.end(), '\n'));
+      untold += lines;
+      lines_lost_ += lines;
+    } else if (untold > 0 && WriteAll(tell_dropped_(untold))) {
+      untold = 0;
+    }
+  }
+}
+
+bool LogWriter::WriteAll(absl::string_view text) const {
+  while (!text.empty()) {
+    const ssize_t written = write(fd_, text.data(), text.size());
+    if (written >= 0) {
+      text.remove_prefix(static_cast<size_t>(written));
+    } else if (errno == EAGAIN) {
+      // Whoever shares the descriptor has made it non-blocking.
+      pollfd writable{.fd = fd_, .events = POLLOUT, .revents = 0};
+      poll(&writable, 1, -1);
+    } else if (errno != EINTR) {
+      return false;
+    }
+  }
+  return true;
+}
+
+}  // namespace lockd

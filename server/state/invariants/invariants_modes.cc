@@ -1,0 +1,114 @@
+// The invariants of locks that can be held in several modes, and of holds of several names.
+
+#include "absl/strings/str_cat.h"
+#include "server/state/invariants/invariants_walk.h"
+#include "server/state/lock_modes.h"
+
+namespace lockd::state {
+namespace {
+
+// Counts the parts of a chain that belong to `hold`; more than there are: one does not.
+uint64_t CountParts(const LockDatabase& db, const HoldRecord& hold, uint32_t first,
+                    HoldState state) {
+  const Slab<HoldRecord>& holds = db.locks().hold_slab();
+  uint64_t count = 0;
+  for (uint32_t id = first; id != kNoRecord; id = holds[id].next_part) {
+    const bool belongs =
+        IsRecord(holds, id) && holds[id].is_part() && holds[id].state() == state &&
+        holds[id].session == hold.session && holds[id].acquire == hold.acquire &&
+        holds[id].session_slot == hold.session_slot &&
+        (state != HoldState::kClosed || holds[id].deadline_handle == hold.deadline_handle);
+    if (!belongs || ++count > holds.live_count()) return holds.live_count() + 1;
+  }
+  return count;
+}
+
+}  // namespace
+
+std::string PartsJoined(const LockDatabase& db) {
+  uint64_t parts = 0;
+  uint64_t joined = 0;
+  (void)ForEachHold(db, [&](uint32_t, const HoldRecord& hold) {
+    parts += hold.is_part() ? 1 : 0;
+    if (!hold.is_part()) joined += CountParts(db, hold, hold.next_part, hold.state());
+    return std::string();
+  });
+  (void)ForEachWaiter(db, [&](uint32_t, const WaiterRecord& waiter) {
+    HoldRecord owner;
+    owner.session = waiter.session;
+    owner.acquire = waiter.acquire;
+    owner.session_slot = waiter.session_slot;
+    joined += CountParts(db, owner, waiter.reserved, HoldState::kReserved);
+    return std::string();
+  });
+  return parts == joined ? "" : absl::StrCat(parts, " parts, ", joined, " joined");
+}
+
+std::string ModesCounted(const LockDatabase& db) {
+  return ForEachLock(db, [&](uint32_t id, const LockRecord& lock) {
+    ModeCounts counts;
+    bool is_exclusive = true;
+    for (uint32_t hold = lock.first_hold; hold != kNoRecord; hold = db.locks().hold(hold).next) {
+      const HoldSpec& spec = db.locks().hold(hold).spec;
+      ++counts.holds[static_cast<size_t>(spec.mode)];
+      counts.permits += spec.more->permits;
+      is_exclusive = is_exclusive && spec.mode == LockMode::kExclusive;
+    }
+    for (uint32_t waiter = lock.first_waiter; waiter != kNoRecord;
+         waiter = db.locks().waiter(waiter).next) {
+      const LockMode mode = db.locks().waiter(waiter).spec.mode;
+      uint32_t& first = counts.first_waiter[static_cast<size_t>(mode)];
+      if (first == kNoRecord) first = waiter;
+      is_exclusive = is_exclusive && mode == LockMode::kExclusive;
+    }
+    if (lock.modes == kNoRecord) {
+      return is_exclusive && db.locks().HoldsOf(id) == counts.holds[1]
+                 ? std::string()
+                 : NameOf(lock) + " has modes";
+    }
+    const ModeCounts& known = db.locks().mode_slab()[lock.modes];
+    const bool is_exact = known.holds == counts.holds && known.permits == counts.permits &&
+                          known.first_waiter == counts.first_waiter;
+    return is_exact ? std::string() : NameOf(lock) + " is counted wrongly";
+  });
+}
+
+std::string ConversionJoined(const LockDatabase& db) {
+  uint64_t joined = 0;
+  std::string wrong = ForEachLock(db, [&](uint32_t id, const LockRecord& lock) {
+    if (lock.modes == kNoRecord) return std::string();
+    const ModeCounts& modes = db.locks().mode_slab()[lock.modes];
+    if (modes.conversion == kNoRecord && modes.converting == kNoRecord) return std::string();
+    if (IsRecord(db.locks().waiter_slab(), modes.conversion) &&
+        IsRecord(db.locks().hold_slab(), modes.converting)) {
+      const WaiterRecord& waiter = db.locks().waiter(modes.conversion);
+      const HoldRecord& hold = db.locks().hold(modes.converting);
+      joined += waiter.is_conversion() ? 1 : 0;
+      if (waiter.lock == id && hold.lock == id && waiter.session == hold.session &&
+          waiter.spec.more->converts == hold.acquire && hold.is_convertible()) {
+        return std::string();
+      }
+    }
+    return NameOf(lock) + " has a conversion of another hold";
+  });
+  uint64_t conversions = 0;
+  (void)ForEachWaiter(db, [&](uint32_t, const WaiterRecord& waiter) {
+    conversions += waiter.is_conversion() ? 1 : 0;
+    return std::string();
+  });
+  if (wrong.empty() && joined != conversions) {
+    wrong = absl::StrCat(joined, " of locks, ", conversions, " conversions");
+  }
+  return wrong;
+}
+
+std::string NobodyForgotten(const LockDatabase& db) {
+  return ForEachLock(db, [&](uint32_t id, const LockRecord& lock) {
+    const uint32_t next = db.locks().NextToTake(id);
+    const bool is_known =
+        next == kNoRecord || db.left_over().contains({db.locks().waiter(next).position, id});
+    return is_known ? std::string() : NameOf(lock) + " could be handed on";
+  });
+}
+
+}  // namespace lockd::state

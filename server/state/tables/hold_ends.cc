@@ -1,0 +1,84 @@
+#include "server/state/tables/hold_ends.h"
+
+#include "server/state/containers/chain.h"
+#include "server/state/snapshot/snapshot_writer.h"
+
+namespace lockd::state {
+namespace {
+
+// In one entry, so that forgetting never makes a turn long.
+constexpr int kForgottenMax = 1'024;
+
+bool IsOld(ClusterTime at, ClusterTime now) {
+  return at + kHoldEndKeptMs <= now;
+}
+
+Digest DigestOf(absl::string_view name, HoldEnd end, ClusterTime at) {
+  return Hasher(DigestTag::kHoldEnd).Bytes(name).Word(static_cast<uint64_t>(end)).Word(at).Finish();
+}
+Digest DigestOf(const HoldEnds::Record& record) {
+  return DigestOf(record.name, record.end, record.at);
+}
+// Of all names that are not here.
+Digest DigestOfLost(ClusterTime at) {
+  return DigestOf("", HoldEnd::kUnknown, at);
+}
+
+}  // namespace
+
+HoldEnds::Known HoldEnds::Find(absl::string_view name, ClusterTime now) const {
+  const uint32_t id = FindRecord(name);
+  if (id != kNoRecord && !IsOld(records_[id].at, now)) {
+    return {records_[id].number, records_[id].end};
+  }
+  const bool is_certain = !lost_at_.has_value() || IsOld(*lost_at_, now);
+  return {0, is_certain ? HoldEnd::kReleased : HoldEnd::kUnknown};
+}
+
+void HoldEnds::Remember(absl::string_view name, HoldEnd end, ClusterTime at) {
+  Forget(name);
+  const uint32_t id = records_.Allocate(Record{std::string(name), end, at, ++last_number_});
+  AppendToChain(records_, &first_, id);
+  names_.Insert(names_.Hash(name), id);
+  digest_->Add(DigestOf(records_[id]));
+  if (records_.live_count() <= kHoldEndsMax) return;
+  set_lost_at(records_[first_].at);
+  Remove(first_);
+}
+
+void HoldEnds::Forget(absl::string_view name) {
+  const uint32_t id = FindRecord(name);
+  if (id != kNoRecord) Remove(id);
+}
+
+void HoldEnds::ForgetOld(ClusterTime now) {
+  for (int i = 0; i < kForgottenMax && first_ != kNoRecord && IsOld(records_[first_].at, now);
+       ++i) {
+    Remove(first_);
+  }
+  if (lost_at_.has_value() && IsOld(*lost_at_, now)) set_lost_at(std::nullopt);
+}
+
+void HoldEnds::set_lost_at(std::optional<ClusterTime> at) {
+  if (lost_at_.has_value()) digest_->Subtract(DigestOfLost(*lost_at_));
+  lost_at_ = at;
+  if (lost_at_.has_value()) digest_->Add(DigestOfLost(*lost_at_));
+}
+
+void HoldEnds::Remove(uint32_t id) {
+  if (snapshot_ != nullptr) [[unlikely]]
+    snapshot_->BeforeHoldEndGoes(id);
+  digest_->Subtract(DigestOf(records_[id]));
+  names_.Erase(names_.Hash(records_[id].name), id);
+  RemoveFromChain(records_, &first_, id);
+  records_.Free(id);
+}
+
+void HoldEnds::AddTo(DigestSum* digest) const {
+  for (uint32_t id = first_; id != kNoRecord; id = records_[id].next) {
+    digest->Add(DigestOf(records_[id]));
+  }
+  if (lost_at_.has_value()) digest->Add(DigestOfLost(*lost_at_));
+}
+
+}  // namespace lockd::state

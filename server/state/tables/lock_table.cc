@@ -1,0 +1,426 @@
+#include "server/state/tables/lock_table.h"
+
+#include <algorithm>
+#include <cstring>
+#include <numeric>
+#include <utility>
+
+#include "protocol/base/check.h"
+#include "server/state/containers/chain.h"
+#include "server/state/fields.h"
+#include "server/state/snapshot/snapshot_writer.h"
+
+namespace lockd::state {
+namespace {
+
+// ---- Canonical bytes
+
+Digest HoldDigest(const LockRecord& lock, const HoldRecord& hold) {
+  Hasher hasher(DigestTag::kHold);
+  hasher.Bytes(lock.name.view())
+      .Word(hold.session)
+      .Word(hold.acquire)
+      .Word(hold.token)
+      .Word(hold.granted_at)
+      .Word(hold.granted_wall);
+  HoldSpecFields(hasher, hold.spec);
+  return hasher.Finish();
+}
+
+Digest WaiterDigest(const LockRecord& lock, const WaiterRecord& waiter) {
+  Hasher hasher(waiter.queued_at == kNeverCluster ? DigestTag::kWaiter : DigestTag::kTimedWaiter);
+  if (waiter.queued_at != kNeverCluster) hasher.Word(waiter.queued_at);
+  hasher.Bytes(lock.name.view())
+      .Word(waiter.session)
+      .Word(waiter.acquire)
+      .Word(waiter.position)
+      .Word(waiter.deadline);
+  HoldSpecFields(hasher, waiter.spec);
+  return hasher.Finish();
+}
+
+}  // namespace
+
+// ---- LockName
+
+LockName::~LockName() {
+  if (length_ > kInlineBytes) delete[] long_name();
+}
+
+void LockName::Set(absl::string_view name) {
+  LOCKD_CHECK(length_ == 0 && !name.empty() && name.size() <= kLockNameBytesMax, "a name of ",
+              name.size(), " bytes");
+  length_ = static_cast<uint16_t>(name.size());
+  if (length_ <= kInlineBytes) {
+    std::memcpy(bytes_, name.data(), name.size());
+    return;
+  }
+  char* copy = new char[name.size()];
+  std::memcpy(copy, name.data(), name.size());
+  std::memcpy(bytes_, &copy, sizeof(copy));
+}
+
+absl::string_view LockName::view() const {
+  return {length_ <= kInlineBytes ? bytes_ : long_name(), length_};
+}
+
+char* LockName::long_name() const {
+  char* name;
+  std::memcpy(&name, bytes_, sizeof(name));
+  return name;
+}
+
+uint32_t ModeCounts::held_modes() const {
+  uint32_t modes = 0;
+  for (size_t mode = 0; mode < holds.size(); ++mode) modes |= uint32_t{holds[mode] > 0} << mode;
+  return modes;
+}
+
+// ---- LockTable
+
+uint32_t LockTable::Create(const HashedName& name) {
+  const uint32_t lock = locks_.Allocate();
+  locks_[lock].name.Set(name.name);
+  names_.Insert(name, lock);
+  return lock;
+}
+
+void LockTable::Erase(uint32_t lock) {
+  const LockRecord& record = locks_[lock];
+  LOCKD_CHECK(record.first_hold == kNoRecord && record.first_waiter == kNoRecord,
+              "a lock in use is erased");
+  const absl::string_view name = record.name.view();
+  names_.Erase(found_.lock == lock ? HashedName{name, found_.hash} : Hash(name), lock);
+  found_.lock = kNoRecord;
+  if (record.modes != kNoRecord) modes_.Free(record.modes);
+  locks_.Free(lock);
+}
+
+// ---- Who may have it
+
+ModeCounts& LockTable::ModesOf(uint32_t lock) {
+  LockRecord& record = locks_[lock];
+  if (record.modes == kNoRecord) {
+    record.modes = modes_.Allocate();
+    // All that there is has come in exclusive mode.
+    ModeCounts& modes = modes_[record.modes];
+    const auto exclusive = static_cast<size_t>(LockMode::kExclusive);
+    modes.first_waiter[exclusive] = record.first_waiter;
+    if (record.first_hold != kNoRecord) {
+      const HoldRecord& hold = holds_[record.first_hold];
+      modes.holds[exclusive] = 1;
+      if (hold.state() != HoldState::kReserved) modes.first_granted = record.first_hold;
+      holds_by_token_.Insert({hold.token.value(), lock}, record.first_hold);
+    }
+  }
+  return modes_[record.modes];
+}
+
+uint32_t* LockTable::FirstAlike(LockRecord& record, LockMode mode, uint32_t* spare) {
+  if (record.modes != kNoRecord) {
+    return &modes_[record.modes].first_waiter[static_cast<size_t>(mode)];
+  }
+  *spare = record.first_waiter;
+  return spare;
+}
+
+bool LockTable::Fits(const LockRecord& record, LockMode mode, uint64_t permits, uint64_t of) const {
+  if (record.modes == kNoRecord) return record.first_hold == kNoRecord;
+  const ModeCounts& modes = modes_[record.modes];
+  return (modes.held_modes() & ConflictingHolds(mode)) == 0 && modes.permits + permits <= of;
+}
+
+bool LockTable::IsInTheWay(uint32_t hold, LockMode mode, uint64_t permits, uint64_t of) const {
+  const HoldRecord& record = holds_[hold];
+  return !AreCompatible(record.spec.mode, mode) ||
+         (mode == LockMode::kPermits && !Fits(locks_[record.lock], mode, permits, of));
+}
+
+bool LockTable::IsWaitedFor(uint32_t hold) const {
+  const LockRecord& record = locks_[holds_[hold].lock];
+  if (record.modes == kNoRecord) return record.waiter_count > 0;
+  const auto waits_for_it = [&](uint32_t waiter) {
+    if (waiter == kNoRecord) return false;
+    const HoldSpec& spec = waiters_[waiter].spec;
+    return IsInTheWay(hold, spec.mode, spec.more->permits, spec.more->of);
+  };
+  const ModeCounts& modes = modes_[record.modes];
+  return (modes.converting != hold && waits_for_it(modes.conversion)) ||
+         std::any_of(modes.first_waiter.begin(), modes.first_waiter.end(), waits_for_it);
+}
+
+bool LockTable::CanConvert(uint32_t hold, LockMode mode) const {
+  const LockRecord& record = locks_[holds_[hold].lock];
+  if (record.modes == kNoRecord) return true;  // it is the only one
+  const ModeCounts& modes = modes_[record.modes];
+  uint32_t others = modes.held_modes();
+  const LockMode own = holds_[hold].spec.mode;
+  if (modes.holds[static_cast<size_t>(own)] == 1) others &= ~BitOf(own);
+  return (others & ConflictingHolds(mode)) == 0;
+}
+
+bool LockTable::IsBehindConversion(const ModeCounts& modes, LockMode mode) const {
+  return modes.conversion != kNoRecord &&
+         (ConflictingWaiters(mode) & BitOf(waiters_[modes.conversion].spec.mode)) != 0;
+}
+
+bool LockTable::IsOpenTo(uint32_t lock, LockMode mode, uint64_t permits, uint64_t of) const {
+  const LockRecord& record = locks_[lock];
+  if (!Fits(record, mode, permits, of)) return false;
+  if (record.modes == kNoRecord) return record.first_waiter == kNoRecord;
+  const ModeCounts& modes = modes_[record.modes];
+  if (IsBehindConversion(modes, mode)) return false;
+  for (size_t other = 0; other < kLockModeEnd; ++other) {
+    const bool conflicts = (ConflictingWaiters(mode) & uint32_t{1} << other) != 0;
+    if (conflicts && modes.first_waiter[other] != kNoRecord) return false;
+  }
+  return true;
+}
+
+// Whoever waits behind another one of the same mode waits for all that this one waits for: only the
+// first of each mode can be next.
+uint32_t LockTable::NextToTake(uint32_t lock) const {
+  const LockRecord& record = locks_[lock];
+  if (record.modes == kNoRecord) {
+    return record.first_hold == kNoRecord ? record.first_waiter : kNoRecord;
+  }
+  const ModeCounts& modes = modes_[record.modes];
+  if (modes.conversion != kNoRecord &&
+      CanConvert(modes.converting, waiters_[modes.conversion].spec.mode)) {
+    return modes.conversion;
+  }
+  uint32_t next = kNoRecord;
+  for (const uint32_t first : modes.first_waiter) {
+    if (first == kNoRecord) continue;
+    const WaiterRecord& waiter = waiters_[first];
+    if (next != kNoRecord && waiters_[next].position < waiter.position) continue;
+    const HoldExtras& more = *waiter.spec.more;
+    if (!Fits(record, waiter.spec.mode, more.permits, more.of)) continue;
+    bool is_next = !IsBehindConversion(modes, waiter.spec.mode);
+    for (size_t other = 0; other < kLockModeEnd && is_next; ++other) {
+      const uint32_t before = modes.first_waiter[other];
+      is_next = before == kNoRecord || waiters_[before].position >= waiter.position ||
+                (ConflictingWaiters(waiter.spec.mode) & uint32_t{1} << other) == 0;
+    }
+    if (is_next) next = first;
+  }
+  return next;
+}
+
+uint64_t LockTable::HoldsOf(uint32_t lock) const {
+  const LockRecord& record = locks_[lock];
+  if (record.modes == kNoRecord) return record.first_hold == kNoRecord ? 0 : 1;
+  const auto& holds = modes_[record.modes].holds;
+  return std::accumulate(holds.begin(), holds.end(), uint64_t{0});
+}
+
+FencingToken LockTable::FloorOf(uint32_t lock) const {
+  const LockRecord& record = locks_[lock];
+  const uint32_t first =
+      record.modes == kNoRecord ? record.first_hold : modes_[record.modes].first_granted;
+  return holds_[first].first_token();
+}
+
+// ---- Holds and waiters
+
+uint32_t LockTable::FindHold(uint32_t lock, FencingToken token) const {
+  const LockRecord& record = locks_[lock];
+  if (record.modes != kNoRecord) {
+    const uint32_t* const id = holds_by_token_.Find({token.value(), lock});
+    return id == nullptr ? kNoRecord : *id;
+  }
+  const uint32_t only = record.first_hold;
+  return only == kNoRecord || holds_[only].token != token ? kNoRecord : only;
+}
+
+uint32_t LockTable::AddHold(uint32_t lock, const HoldRecord& hold) {
+  LockRecord& record = locks_[lock];
+  const uint32_t last = LastOfChain(holds_, record.first_hold);
+  LOCKD_CHECK(last == kNoRecord || holds_[last].first_token() < hold.first_token(),
+              "holds out of order");
+  if (record.modes != kNoRecord || hold.spec.mode != LockMode::kExclusive) {
+    ModeCounts& modes = ModesOf(lock);
+    ++modes.holds[static_cast<size_t>(hold.spec.mode)];
+    modes.permits += hold.spec.more->permits;
+  }
+  if (hold.spec.more) {
+    value_bytes_ += hold.spec.more->value.size();
+    part_count_ += hold.is_part() ? 1 : 0;
+  }
+  if (young_holds_.is_full()) SumYoung();
+  const uint32_t id = holds_.Allocate(hold);
+  if (!young_holds_.Has(id)) young_holds_.Add(id);
+  holds_[id].lock = lock;
+  if (record.modes != kNoRecord) {
+    holds_by_token_.Insert({hold.token.value(), lock}, id);
+    uint32_t& first = modes_[record.modes].first_granted;
+    if (first == kNoRecord && hold.state() != HoldState::kReserved) first = id;
+  }
+  AppendToChain(holds_, &record.first_hold, id);
+  return id;
+}
+
+void LockTable::RemoveHold(uint32_t hold) {
+  if (snapshot_ != nullptr) [[unlikely]]
+    snapshot_->BeforeHoldEnds(hold);
+  const HoldRecord& gone = holds_[hold];
+  LockRecord& record = locks_[gone.lock];
+  MakeHoldYoung(hold);
+  if (record.modes != kNoRecord) {
+    ModeCounts& modes = modes_[record.modes];
+    --modes.holds[static_cast<size_t>(gone.spec.mode)];
+    modes.permits -= gone.spec.more->permits;
+    holds_by_token_.Erase({gone.token.value(), gone.lock});
+    // What is only reserved never becomes a hold in its place: this goes forward only.
+    while (modes.first_granted == hold ||
+           (modes.first_granted != kNoRecord &&
+            holds_[modes.first_granted].state() == HoldState::kReserved)) {
+      modes.first_granted = holds_[modes.first_granted].next;
+    }
+  }
+  if (gone.spec.more) {
+    value_bytes_ -= gone.spec.more->value.size();
+    part_count_ -= gone.is_part() ? 1 : 0;
+  }
+  RemoveFromChain(holds_, &record.first_hold, hold);
+  holds_.Free(hold);
+}
+
+void LockTable::ChangeHold(uint32_t hold, HoldExtras extras) {
+  if (snapshot_ != nullptr) [[unlikely]]
+    snapshot_->BeforeHoldChanges(hold);
+  HoldRecord& record = holds_[hold];
+  MakeHoldYoung(hold);
+  value_bytes_ -= record.spec.more->value.size();
+  record.spec.more.Set(std::move(extras));
+  value_bytes_ += record.spec.more->value.size();
+}
+
+void LockTable::ConvertHold(uint32_t hold, Sequence acquire, LockMode mode, FencingToken token) {
+  if (snapshot_ != nullptr) [[unlikely]]
+    snapshot_->BeforeHoldChanges(hold);
+  HoldRecord& record = holds_[hold];
+  const LockRecord& lock = locks_[record.lock];
+  MakeHoldYoung(hold);
+  if (lock.modes != kNoRecord || mode != LockMode::kExclusive) {
+    ModeCounts& modes = ModesOf(record.lock);
+    --modes.holds[static_cast<size_t>(record.spec.mode)];
+    ++modes.holds[static_cast<size_t>(mode)];
+    holds_by_token_.Erase({record.token.value(), record.lock});
+    holds_by_token_.Insert({token.value(), record.lock}, hold);
+  }
+  if (token != record.token) {
+    HoldExtras extras = *record.spec.more;
+    extras.first_token = record.first_token();
+    record.spec.more.Set(std::move(extras));
+  }
+  record.acquire = acquire;
+  record.spec.mode = mode;
+  record.token = token;
+}
+
+uint32_t LockTable::Enqueue(uint32_t lock, const WaiterRecord& waiter) {
+  LockRecord& record = locks_[lock];
+  const uint32_t last = LastOfChain(waiters_, record.first_waiter);
+  LOCKD_CHECK(last == kNoRecord || waiters_[last].position < waiter.position,
+              "a queue out of order");
+  const LockMode mode = waiter.spec.mode;
+  if (mode != LockMode::kExclusive) (void)ModesOf(lock);
+  const uint32_t id = AddWaiter(lock, waiter);
+  uint32_t spare = kNoRecord;
+  AppendToChain<WaiterRecord, &WaiterRecord::previous_alike, &WaiterRecord::next_alike>(
+      waiters_, FirstAlike(record, mode, &spare), id);
+  AppendToChain(waiters_, &record.first_waiter, id);
+  return id;
+}
+
+uint32_t LockTable::AddConversion(uint32_t hold, const WaiterRecord& waiter) {
+  const uint32_t lock = holds_[hold].lock;
+  ModeCounts& modes = ModesOf(lock);
+  LOCKD_CHECK(modes.conversion == kNoRecord, "two conversions wait at one lock");
+  modes.converting = hold;
+  modes.conversion = AddWaiter(lock, waiter);
+  return modes.conversion;
+}
+
+// All but its place in the queue.
+uint32_t LockTable::AddWaiter(uint32_t lock, const WaiterRecord& waiter) {
+  LockRecord& record = locks_[lock];
+  if (young_waiters_.is_full()) SumYoung();
+  const uint32_t id = waiters_.Allocate(waiter);
+  if (!young_waiters_.Has(id)) young_waiters_.Add(id);
+  waiters_[id].lock = lock;
+  waiting_names_ += waiter.names();
+  if (waiter.spec.more) value_bytes_ += waiter.spec.more->value.size();
+  ++record.waiter_count;
+  return id;
+}
+
+void LockTable::RemoveWaiter(uint32_t waiter) {
+  if (snapshot_ != nullptr) [[unlikely]]
+    snapshot_->BeforeWaiterGoes(waiter);
+  const WaiterRecord& gone = waiters_[waiter];
+  LockRecord& record = locks_[gone.lock];
+  MakeWaiterYoung(waiter);
+  waiting_names_ -= gone.names();
+  if (gone.spec.more) value_bytes_ -= gone.spec.more->value.size();
+  if (gone.is_conversion()) {
+    modes_[record.modes].converting = kNoRecord;
+    modes_[record.modes].conversion = kNoRecord;
+  } else {
+    uint32_t spare = kNoRecord;
+    RemoveFromChain<WaiterRecord, &WaiterRecord::previous_alike, &WaiterRecord::next_alike>(
+        waiters_, FirstAlike(record, gone.spec.mode, &spare), waiter);
+    RemoveFromChain(waiters_, &record.first_waiter, waiter);
+  }
+  --record.waiter_count;
+  waiters_.Free(waiter);
+}
+
+// ---- Digest
+
+void LockTable::MakeHoldYoung(uint32_t hold) {
+  if (young_holds_.Has(hold)) return;
+  if (young_holds_.is_full()) SumYoung();
+  digest_->Subtract(HoldDigest(locks_[holds_[hold].lock], holds_[hold]));
+  young_holds_.Add(hold);
+}
+
+void LockTable::MakeWaiterYoung(uint32_t waiter) {
+  if (young_waiters_.Has(waiter)) return;
+  if (young_waiters_.is_full()) SumYoung();
+  digest_->Subtract(WaiterDigest(locks_[waiters_[waiter].lock], waiters_[waiter]));
+  young_waiters_.Add(waiter);
+}
+
+void LockTable::AddYoungTo(DigestSum* digest) const {
+  for (const uint32_t id : young_holds_.slots()) {
+    if (holds_.IsLive(id)) digest->Add(HoldDigest(locks_[holds_[id].lock], holds_[id]));
+  }
+  for (const uint32_t id : young_waiters_.slots()) {
+    if (waiters_.IsLive(id)) digest->Add(WaiterDigest(locks_[waiters_[id].lock], waiters_[id]));
+  }
+}
+
+void LockTable::SumYoung() {
+  AddYoungTo(digest_);
+  young_holds_.Clear();
+  young_waiters_.Clear();
+}
+
+void LockTable::AddTo(DigestSum* digest) const {
+  for (uint32_t lock = 0; lock < locks_.end_id(); ++lock) {
+    if (!locks_.IsLive(lock)) continue;
+    const LockRecord& record = locks_[lock];
+    for (uint32_t id = record.first_hold; id != kNoRecord; id = holds_[id].next) {
+      digest->Add(HoldDigest(record, holds_[id]));
+    }
+    for (uint32_t id = record.first_waiter; id != kNoRecord; id = waiters_[id].next) {
+      digest->Add(WaiterDigest(record, waiters_[id]));
+    }
+    const uint32_t conversion = ConversionAt(lock);
+    if (conversion != kNoRecord) digest->Add(WaiterDigest(record, waiters_[conversion]));
+  }
+}
+
+}  // namespace lockd::state

@@ -1,0 +1,297 @@
+// LockTable: held locks, their holds, and the queues of those that wait for them.
+//
+// A lock has a record only while somebody holds it; when it is freed and nobody waits, nothing is
+// left of its name. The table keeps records, chains, the name index and the digest consistent; it
+// does not decide. LockDatabase decides, and owns sessions and deadlines.
+//
+//   name index ──► LockRecord {name}
+//                     ├─ first_hold ────► HoldRecord ◄──► ...              ascending first tokens
+//                     ├─ first_waiter ──► WaiterRecord ◄──► WaiterRecord   ascending positions
+//                     └─ modes ─────────► ModeCounts {holds, first waiter} for each mode
+//
+// A lock that was only ever asked for in exclusive mode has no ModeCounts: one hold at most, and
+// whoever waits first is next. In general it may be the first waiter of any mode, or the request
+// that converts a hold: one at most waits at a lock, and stands in no chain.
+//
+// A hold of several names has a record for each. The last name's stands for the whole, and leads to
+// the others, its parts.
+//
+// Threading: pure value.
+#ifndef LOCKD_SERVER_STATE_TABLES_LOCK_TABLE_H_
+#define LOCKD_SERVER_STATE_TABLES_LOCK_TABLE_H_
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <utility>
+
+#include "absl/strings/string_view.h"
+#include "protocol/base/ids.h"
+#include "protocol/base/time.h"
+#include "server/state/containers/index_map.h"
+#include "server/state/containers/slab.h"
+#include "server/state/containers/young_slots.h"
+#include "server/state/digest.h"
+#include "server/state/lock_modes.h"
+#include "server/state/types.h"
+
+namespace lockd::state {
+
+// A lock's name: short ones inside the record, long ones beside it.
+class LockName {
+ public:
+  LockName() = default;
+  LockName(const LockName&) = delete;
+  LockName& operator=(const LockName&) = delete;
+  ~LockName();
+
+  // Once.
+  void Set(absl::string_view name);
+  [[nodiscard]] absl::string_view view() const;
+
+ private:
+  static constexpr size_t kInlineBytes = 42;
+  [[nodiscard]] char* long_name() const;
+
+  uint16_t length_ = 0;
+  char bytes_[kInlineBytes];  // or, for a longer name, a pointer to it
+};
+
+struct HoldRecord {
+  SessionId session;
+  Sequence acquire;
+  FencingToken token;
+  ClusterTime granted_at;
+  WallTime granted_wall;
+  HoldSpec spec;
+  uint32_t session_slot = kNoRecord;
+  uint32_t lock = kNoRecord;
+  uint32_t previous = kNoRecord;
+  uint32_t next = kNoRecord;
+  uint32_t deadline_handle = kNoRecord;  // of the hold's maximum, or of when its names open
+  uint32_t next_part = kNoRecord;        // of a hold of several names, or of what is reserved
+
+  [[nodiscard]] HoldState state() const { return spec.more ? spec.more->state : HoldState::kHeld; }
+  [[nodiscard]] bool is_part() const { return spec.more && spec.more->is_part; }
+  [[nodiscard]] bool is_revoked() const { return spec.more && !spec.more->revoked_until.is_zero(); }
+  // Its owner wants to know when it is in somebody's way, which it has not been yet.
+  [[nodiscard]] bool awaits_mark() const {
+    return spec.more && spec.more->wants_notice && !spec.more->is_wanted &&
+           spec.more->state == HoldState::kHeld && !spec.more->is_part;
+  }
+  // The one that it was granted with: whatever it is converted to, it keeps its place in the order
+  // of holds and of deadlines.
+  [[nodiscard]] FencingToken first_token() const {
+    return spec.more && !spec.more->first_token.is_zero() ? spec.more->first_token : token;
+  }
+  // Whether it can get another mode: neither of several names nor of permits.
+  [[nodiscard]] bool is_convertible() const {
+    return !is_part() && next_part == kNoRecord && spec.mode != LockMode::kPermits;
+  }
+  // When the maximum is reached, as the server counts it; of a revoked one, when it is freed at the
+  // latest; of a closed one, when its names open.
+  [[nodiscard]] ClusterTime deadline() const {
+    if (state() == HoldState::kClosed) return spec.more->closed_until;
+    if (is_revoked()) return spec.more->revoked_until;
+    return spec.max_hold_ms == 0 ? kNeverCluster : granted_at + ServerDurationMs(spec.max_hold_ms);
+  }
+};
+
+// The chains of its holds and waiters (chain.h) begin here. Without a hold only within one command,
+// between free and grant.
+struct LockRecord {
+  uint32_t first_hold = kNoRecord;
+  uint32_t first_waiter = kNoRecord;
+  uint32_t waiter_count = 0;
+  uint32_t modes = kNoRecord;
+  LockName name;
+};
+
+// What a held lock weighs: this, up to 21 bytes of the name index and up to 24 of its session's
+// acquires, for a name of up to 42 bytes. The design allows 250.
+static_assert(sizeof(LockRecord) + sizeof(HoldRecord) <= 152);
+
+struct ModeCounts {
+  ModeCounts() { first_waiter.fill(kNoRecord); }
+  // BitOf each mode in which somebody holds the lock.
+  [[nodiscard]] uint32_t held_modes() const;
+
+  std::array<uint32_t, kLockModeEnd> holds{};
+  std::array<uint32_t, kLockModeEnd> first_waiter;
+  uint64_t permits = 0;                // held
+  uint32_t first_granted = kNoRecord;  // the oldest hold that is not only reserved
+  // The hold that waits for another mode, and the request for it. Both or none.
+  uint32_t converting = kNoRecord;
+  uint32_t conversion = kNoRecord;
+};
+
+struct WaiterRecord {
+  SessionId session;
+  Sequence acquire;
+  uint64_t position = 0;
+  ClusterTime deadline = kNeverCluster;
+  // When it came to this name; kNeverCluster: before feature level 2.
+  ClusterTime queued_at = kNeverCluster;
+  HoldSpec spec;  // its mode and permits are those for this name
+  uint32_t session_slot = kNoRecord;
+  uint32_t lock = kNoRecord;
+  uint32_t previous = kNoRecord;
+  uint32_t next = kNoRecord;
+  // The chain of those that wait for the lock in the same mode.
+  uint32_t previous_alike = kNoRecord;
+  uint32_t next_alike = kNoRecord;
+  uint32_t deadline_handle = kNoRecord;
+  uint32_t reserved = kNoRecord;  // the first of the holds of names that it has taken
+
+  // It has the lock, and waits for another mode.
+  [[nodiscard]] bool is_conversion() const { return spec.more && !spec.more->converts.is_zero(); }
+  // Names that it has not taken yet.
+  [[nodiscard]] uint64_t names() const { return spec.more ? 1 + spec.more->also.size() : 1; }
+};
+
+class SnapshotWriter;
+
+class LockTable {
+ public:
+  // `digest` outlives the table.
+  LockTable(DigestSum* digest, const HashKey& hash_key) : digest_(digest), names_(this, hash_key) {}
+
+  [[nodiscard]] HashedName Hash(absl::string_view name) const { return names_.Hash(name); }
+  [[nodiscard]] const NameIndex<LockTable>& names() const { return names_; }
+  // kNoRecord when nobody holds it.
+  [[nodiscard]] uint32_t Find(const HashedName& name) const {
+    found_ = {names_.Find(name, kNoRecord), name.hash};
+    return found_.lock;
+  }
+  [[nodiscard]] uint32_t Find(absl::string_view name) const { return Find(Hash(name)); }
+  // The lock's hold with this token; kNoRecord when it has none.
+  [[nodiscard]] uint32_t FindHold(uint32_t lock, FencingToken token) const;
+  [[nodiscard]] const LockRecord& operator[](uint32_t lock) const { return locks_[lock]; }
+  [[nodiscard]] const HoldRecord& hold(uint32_t hold) const { return holds_[hold]; }
+  [[nodiscard]] const WaiterRecord& waiter(uint32_t waiter) const { return waiters_[waiter]; }
+  [[nodiscard]] const Slab<LockRecord>& slab() const { return locks_; }
+
+  // Whether a new request can take the name at once: it is compatible with all holds, and nobody
+  // whom it would pass waits.
+  [[nodiscard]] bool IsOpenTo(uint32_t lock, LockMode mode, uint64_t permits, uint64_t of) const;
+  // Of those that wait and could take the name now, the conversion, or else the one with the
+  // smallest position; kNoRecord: there is none.
+  [[nodiscard]] uint32_t NextToTake(uint32_t lock) const;
+  // Whether a claim of its name conflicts with its mode, or lacks permits of which it has some.
+  [[nodiscard]] bool IsInTheWay(uint32_t hold, LockMode mode, uint64_t permits, uint64_t of) const;
+  // The same of any request that waits there; of those for permits, only the first one counts.
+  [[nodiscard]] bool IsWaitedFor(uint32_t hold) const;
+  // Whether the lock's other holds let this one have another mode. Who waits does not matter.
+  [[nodiscard]] bool CanConvert(uint32_t hold, LockMode mode) const;
+  // The waiting request that converts a hold of this lock; kNoRecord: there is none.
+  [[nodiscard]] uint32_t ConversionAt(uint32_t lock) const {
+    const uint32_t modes = locks_[lock].modes;
+    return modes == kNoRecord ? uint32_t{kNoRecord} : modes_[modes].conversion;
+  }
+  // The same of one hold.
+  [[nodiscard]] uint32_t ConversionOf(uint32_t hold) const {
+    const uint32_t modes = locks_[holds_[hold].lock].modes;
+    const bool waits = modes != kNoRecord && modes_[modes].converting == hold;
+    return waits ? modes_[modes].conversion : uint32_t{kNoRecord};
+  }
+  [[nodiscard]] uint64_t HoldsOf(uint32_t lock) const;
+  // The smallest first token of its holds, reserved ones aside.
+  [[nodiscard]] FencingToken FloorOf(uint32_t lock) const;
+
+  // A record for a name that has none; it must be held before the command is over.
+  uint32_t Create(const HashedName& name);
+  // Of a lock that is neither held nor waited for.
+  void Erase(uint32_t lock);
+
+  // `hold` has all but lock, previous and next; its token is above those of the lock's others.
+  uint32_t AddHold(uint32_t lock, const HoldRecord& hold);
+  void RemoveHold(uint32_t hold);
+  // Another value, or another state; the mode stays.
+  void ChangeHold(uint32_t hold, HoldExtras extras);
+  // The hold goes by another acquire and has another mode, and perhaps a later token. It keeps its
+  // place among the others.
+  void ConvertHold(uint32_t hold, Sequence acquire, LockMode mode, FencingToken token);
+  // `waiter` has all but lock, previous and next; its position is above all others'.
+  uint32_t Enqueue(uint32_t lock, const WaiterRecord& waiter);
+  // `waiter` converts this hold, the only one of its lock that waits for that.
+  uint32_t AddConversion(uint32_t hold, const WaiterRecord& waiter);
+  void RemoveWaiter(uint32_t waiter);
+
+  void set_hold_deadline_handle(uint32_t hold, uint32_t handle) {
+    holds_[hold].deadline_handle = handle;
+  }
+  void set_waiter_deadline_handle(uint32_t waiter, uint32_t handle) {
+    waiters_[waiter].deadline_handle = handle;
+  }
+  void set_session_slot(uint32_t hold, uint32_t slot) { holds_[hold].session_slot = slot; }
+  void set_next_part(uint32_t hold, uint32_t part) { holds_[hold].next_part = part; }
+  void set_reserved(uint32_t waiter, uint32_t hold) { waiters_[waiter].reserved = hold; }
+
+  // From here on the writer is told what changes, before it does; until it is nullptr again.
+  void set_snapshot(SnapshotWriter* snapshot) { snapshot_ = snapshot; }
+
+  [[nodiscard]] uint64_t hold_count() const { return holds_.live_count(); }
+  [[nodiscard]] uint64_t waiter_count() const { return waiters_.live_count(); }
+  // Names that waiters have not taken yet.
+  [[nodiscard]] uint64_t waiting_names() const { return waiting_names_; }
+  // Records of holds of several names, beside that of the last one, and of reserved names.
+  [[nodiscard]] uint64_t part_count() const { return part_count_; }
+  // Of the values of all holds and waiters.
+  [[nodiscard]] uint64_t value_bytes() const { return value_bytes_; }
+
+  // The holds and waiters that the running sum lacks (young_slots.h).
+  void AddYoungTo(DigestSum* digest) const;
+  void SumYoung();
+
+  // -- for invariants.h --
+  [[nodiscard]] const Slab<ModeCounts>& mode_slab() const { return modes_; }
+  [[nodiscard]] const Slab<HoldRecord>& hold_slab() const { return holds_; }
+  [[nodiscard]] const Slab<WaiterRecord>& waiter_slab() const { return waiters_; }
+  // Names in the index.
+  [[nodiscard]] uint64_t name_count() const { return names_.size(); }
+  // What all holds and waiters contribute to the digest.
+  void AddTo(DigestSum* digest) const;
+
+ private:
+  friend class NameIndex<LockTable>;
+  friend struct LockDatabaseCorruptor;  // tests/server/state/corruptor.h
+  [[nodiscard]] absl::string_view NameOf(uint32_t lock) const { return locks_[lock].name.view(); }
+  // Makes them if there are none.
+  ModeCounts& ModesOf(uint32_t lock);
+  [[nodiscard]] bool Fits(const LockRecord& record, LockMode mode, uint64_t permits,
+                          uint64_t of) const;
+  // Whether a request in this mode has to let the lock's waiting conversion go first.
+  [[nodiscard]] bool IsBehindConversion(const ModeCounts& modes, LockMode mode) const;
+  uint32_t AddWaiter(uint32_t lock, const WaiterRecord& waiter);
+  // Where the first one is that waits in this mode. Of a lock without ModeCounts a copy, which
+  // `spare` holds: there it is the first of all.
+  uint32_t* FirstAlike(LockRecord& record, LockMode mode, uint32_t* spare);
+
+  // Before a record changes or goes: takes it out of the running sum.
+  void MakeHoldYoung(uint32_t hold);
+  void MakeWaiterYoung(uint32_t waiter);
+
+  DigestSum* digest_;
+  YoungSlots young_holds_;
+  YoungSlots young_waiters_;
+  Slab<LockRecord> locks_;
+  Slab<HoldRecord> holds_;
+  Slab<WaiterRecord> waiters_;
+  Slab<ModeCounts> modes_;
+  NameIndex<LockTable> names_;
+  // What Find found last. A release finds its lock and erases it, with one hash.
+  mutable struct {
+    uint32_t lock = kNoRecord;
+    uint32_t hash = 0;
+  } found_;
+  // Holds of locks with ModeCounts, by token and lock: there may be many of one lock.
+  IndexMap<std::pair<uint64_t, uint32_t>, uint32_t> holds_by_token_;
+  uint64_t waiting_names_ = 0;
+  uint64_t part_count_ = 0;
+  uint64_t value_bytes_ = 0;
+  SnapshotWriter* snapshot_ = nullptr;
+};
+
+}  // namespace lockd::state
+
+#endif  // LOCKD_SERVER_STATE_TABLES_LOCK_TABLE_H_

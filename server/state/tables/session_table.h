@@ -1,0 +1,247 @@
+// SessionTable: sessions with their leases, remembered replies and kept outcomes.
+//
+// It keeps records, indexes and the digest consistent; it does not decide. LockDatabase decides,
+// and owns the deadlines and the locks that a session's acquires refer to.
+//
+// The life of a record: live -> (End) ended -> (Forget) gone. "Dead" is not a state of the record:
+// a live session whose effective deadline has come is dead whether anybody noticed or not.
+//
+// Threading: pure value.
+#ifndef LOCKD_SERVER_STATE_TABLES_SESSION_TABLE_H_
+#define LOCKD_SERVER_STATE_TABLES_SESSION_TABLE_H_
+
+#include <algorithm>
+#include <array>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/container/btree_set.h"
+#include "absl/strings/string_view.h"
+#include "protocol/base/ids.h"
+#include "protocol/base/time.h"
+#include "server/state/containers/index_map.h"
+#include "server/state/containers/sequence_map.h"
+#include "server/state/containers/slab.h"
+#include "server/state/containers/young_slots.h"
+#include "server/state/digest.h"
+#include "server/state/tables/accounts.h"
+#include "server/state/tables/reply_window.h"
+#include "server/state/types.h"
+
+namespace lockd::state {
+
+// What a live acquire of a session is at the moment: a waiter or a hold.
+class AcquireRef {
+ public:
+  static AcquireRef Waiting(uint32_t waiter) { return AcquireRef(waiter | kWaitingBit); }
+  static AcquireRef Holding(uint32_t hold) { return AcquireRef(hold); }
+  [[nodiscard]] bool is_waiting() const { return (bits_ & kWaitingBit) != 0; }
+  [[nodiscard]] uint32_t record() const { return bits_ & ~kWaitingBit; }
+  friend bool operator==(AcquireRef, AcquireRef) = default;
+
+ private:
+  static constexpr uint32_t kWaitingBit = uint32_t{1} << 31;
+  explicit AcquireRef(uint32_t bits) : bits_(bits) {}
+  uint32_t bits_;
+};
+
+using Nonce = std::array<char, kNonceBytes>;
+
+// The final outcome of a queued acquire.
+struct KeptOutcome {
+  AcquireResult result;
+  uint32_t era = 0;  // SessionTable::era() when it was added
+};
+
+// What a session's owner has to know of its holds.
+struct HoldMarks {
+  std::vector<Sequence> revoked;     // acquires that an operator has ended, ascending
+  absl::btree_set<Sequence> wanted;  // somebody waits for these; it follows from the holds
+};
+
+struct Session {
+  SessionId id;
+  Nonce nonce{};
+  std::string owner_id;
+  Rare<std::string> principal;  // as in OpenSession
+  int64_t ttl_ms = 0;
+  int64_t grace_ms = 0;
+  ConnectionEpoch epoch;
+  ClusterTime deadline;                        // by TTL
+  ClusterTime grace_deadline = kNeverCluster;  // armed by a Disconnect
+  Sequence acknowledged_through;               // X: every reply is known to the client up to here
+
+  bool ended = false;
+  SessionEndReason end_reason = SessionEndReason::kClosed;  // while it lives: this, or kRevoked
+  ClusterTime kept_until;                                   // once ended
+  bool settled = false;  // nothing is left of it but what it remembers, until `kept_until`
+
+  // Waiting and holding acquires by acquire id; ordered, because ends and reconciliation go through
+  // them in order.
+  SequenceMap<AcquireRef> acquires;
+  uint64_t waits = 0;          // how many of them wait
+  uint64_t waiting_names = 0;  // names that these have not taken yet
+  uint64_t holds = 0;          // names that the session holds or has reserved
+  ReplyWindow replies;
+  Sequence summed_through;  // replies above it are young, and then the session is
+  // Final outcomes of queued acquires that were not acknowledged singly.
+  SequenceMap<KeptOutcome> outcomes;
+
+  uint32_t deadline_handle = kNoRecord;  // DeadlineQueue's; always armed
+  std::unique_ptr<HoldMarks> marks;      // nullptr: none, as nearly always
+  Account* account = nullptr;            // of its principal, while it is in the table
+
+  [[nodiscard]] ClusterTime effective_deadline() const {
+    return std::min(deadline, grace_deadline);
+  }
+  // What the session's entry in the DeadlineQueue is armed for.
+  [[nodiscard]] ClusterTime armed_deadline() const {
+    return settled ? kept_until : effective_deadline();
+  }
+  [[nodiscard]] bool IsLiveAt(ClusterTime now) const {
+    return !ended && effective_deadline() > now;
+  }
+  // Whether its owner can still renew it, and come back to it.
+  [[nodiscard]] bool IsRenewableAt(ClusterTime now) const {
+    return IsLiveAt(now) && end_reason != SessionEndReason::kRevoked;
+  }
+  [[nodiscard]] const std::vector<Sequence>& revoked() const {
+    return marks == nullptr ? kNoAcquires : marks->revoked;
+  }
+  static inline const std::vector<Sequence> kNoAcquires{};
+  // Whether an ended session has anything left that somebody may want to find out.
+  [[nodiscard]] bool remembers() const { return !replies.empty() || !outcomes.empty(); }
+};
+
+class SnapshotWriter;
+
+class SessionTable {
+ public:
+  // `digest` outlives the table.
+  explicit SessionTable(DigestSum* digest) : digest_(digest) {}
+
+  // kNoRecord when unknown (never opened, or forgotten).
+  [[nodiscard]] uint32_t Find(SessionId id) const;
+  void Prefetch(SessionId id) const { by_id_.Prefetch(id); }  // for a Find that comes soon
+  // The session that has this nonce and has not ended; of several, the one that lives longest: all
+  // others are dead.
+  [[nodiscard]] uint32_t FindByNonce(absl::string_view nonce) const;
+  [[nodiscard]] const Session& operator[](uint32_t slot) const { return sessions_[slot]; }
+  [[nodiscard]] const Slab<Session>& slab() const { return sessions_; }
+
+  uint32_t Open(SessionId id, const OpenSession& command, ClusterTime deadline);
+  void Renew(uint32_t slot, ClusterTime deadline);
+  // Another connection takes over: renews, raises the epoch, cancels a pending disconnect.
+  void Attach(uint32_t slot, ClusterTime deadline);
+  void ArmGrace(uint32_t slot, ClusterTime grace_deadline);
+  // No other live session has this nonce.
+  void ChangeNonce(uint32_t slot, absl::string_view nonce);
+  // It lives on until its deadline, and is not renewed any more.
+  void Revoke(uint32_t slot);
+  // `deadline` is where its end stands in the order of clean-up.
+  void End(uint32_t slot, SessionEndReason reason, ClusterTime deadline, ClusterTime kept_until);
+  // Of an ended session that has acquires: it keeps them until `deadline`, by a refounding.
+  void PutOffEnd(uint32_t slot, ClusterTime deadline);
+  // Of an ended session without acquires that remembers something.
+  void Settle(uint32_t slot);
+  // Of an ended session without acquires.
+  void Forget(uint32_t slot);
+  // A session as a snapshot has it, without replies, outcomes and acquires; its id is unknown.
+  uint32_t Restore(Session session) { return Insert(std::move(session)); }
+  void RestoreOutcome(uint32_t slot, Sequence acquire, const AcquireResult& outcome) {
+    InsertOutcome(slot, acquire, outcome);
+  }
+
+  // Raises X and drops the replies at or below it.
+  void AcknowledgeThrough(uint32_t slot, Sequence through);
+  void AcknowledgeOutcomes(uint32_t slot, const std::vector<Sequence>& acquires);
+  void AddReply(uint32_t slot, Sequence sequence, const ReplyValue& reply);
+  // The final outcome of a queued acquire: kept until acknowledged singly, and given to repeats.
+  void AddOutcome(uint32_t slot, Sequence acquire, const AcquireResult& outcome);
+
+  void AddAcquire(uint32_t slot, Sequence acquire, AcquireRef ref);
+  void RemoveAcquire(uint32_t slot, Sequence acquire);
+  // kNoRecord if the session has no hold of this acquire.
+  [[nodiscard]] uint32_t FindHold(uint32_t slot, Sequence acquire) const;
+  // Marks on its holds. What is not there may be removed.
+  void AddRevoked(uint32_t slot, Sequence acquire);
+  void RemoveRevoked(uint32_t slot, Sequence acquire);
+  void AddWanted(uint32_t slot, Sequence acquire);
+  void RemoveWanted(uint32_t slot, Sequence acquire);
+  // Names that are held or reserved, and names that are waited for; less of them: negative.
+  void CountHolds(uint32_t slot, int64_t more) {
+    sessions_[slot].holds += static_cast<uint64_t>(more);
+    sessions_[slot].account->usage.holds += static_cast<uint64_t>(more);
+  }
+  void CountWaiting(uint32_t slot, int64_t more) {
+    sessions_[slot].waiting_names += static_cast<uint64_t>(more);
+    sessions_[slot].account->usage.waiting_names += static_cast<uint64_t>(more);
+  }
+
+  void set_deadline_handle(uint32_t slot, uint32_t handle) {
+    sessions_[slot].deadline_handle = handle;
+  }
+
+  [[nodiscard]] uint64_t live_count() const { return sessions_.live_count() - kept_count_; }
+  [[nodiscard]] uint64_t kept_count() const { return kept_count_; }  // ended, not forgotten
+  [[nodiscard]] uint64_t outcome_count() const { return outcome_count_; }
+  [[nodiscard]] const Accounts& accounts() const { return accounts_; }
+
+  // From here on the writer is told what changes, before it does; until it is nullptr again.
+  void set_snapshot(SnapshotWriter* snapshot) {
+    snapshot_ = snapshot;
+    if (snapshot != nullptr) ++era_;
+  }
+  // How many snapshots have begun: what is of the present era is too new for the one under way.
+  [[nodiscard]] uint32_t era() const { return era_; }
+
+  // What the running sum lacks (young_slots.h): of young sessions X, and their newest replies.
+  void AddYoungTo(DigestSum* digest) const;
+  void SumYoung();
+
+  // -- for invariants.h --
+  // Entries of the two indexes.
+  [[nodiscard]] uint64_t id_count() const { return by_id_.size(); }
+  [[nodiscard]] uint64_t nonce_count() const { return by_nonce_.size(); }
+  // What all sessions contribute to the digest.
+  void AddTo(DigestSum* digest) const;
+
+ private:
+  friend struct LockDatabaseCorruptor;  // tests/server/state/corruptor.h
+
+  uint32_t Insert(Session session);
+  // From the index, if this session is found by its nonce.
+  void EraseNonce(uint32_t slot);
+  void InsertOutcome(uint32_t slot, Sequence acquire, const AcquireResult& outcome);
+  template <typename Change>
+  void ChangeLease(uint32_t slot, Change change);
+  // Before X changes, or a young reply comes.
+  void MakeYoung(uint32_t slot);
+  void DropReplies(uint32_t slot, Sequence through);
+  HoldMarks& MarksOf(uint32_t slot);
+  void DropEmptyMarks(uint32_t slot);
+  // Tell the snapshot under way, if there is one.
+  void BeforeSessionChanges(uint32_t slot);
+  void BeforeReplyGoes(uint32_t slot, const Reply& reply);
+  void BeforeOutcomeGoes(uint32_t slot, Sequence acquire, const KeptOutcome& outcome);
+
+  DigestSum* digest_;
+  Slab<Session> sessions_;
+  YoungSlots young_;
+  size_t young_replies_ = 0;
+  IndexMap<SessionId, uint32_t> by_id_;
+  mutable uint32_t found_ = kNoRecord;  // by Find, last: the commands of a session come together
+  IndexMap<Nonce, uint32_t> by_nonce_;
+  Accounts accounts_;
+  uint64_t kept_count_ = 0;
+  uint64_t outcome_count_ = 0;
+  SnapshotWriter* snapshot_ = nullptr;
+  uint32_t era_ = 0;
+};
+
+}  // namespace lockd::state
+
+#endif  // LOCKD_SERVER_STATE_TABLES_SESSION_TABLE_H_

@@ -1,0 +1,83 @@
+// The table of how holds have ended, alone: what is told, for how long, and of how many names.
+
+#include "server/state/tables/hold_ends.h"
+
+#include <optional>
+#include <string>
+
+#include "absl/strings/str_cat.h"
+#include "gtest/gtest.h"
+
+namespace lockd::state {
+namespace {
+
+class HoldEndsTable : public ::testing::Test {
+ protected:
+  [[nodiscard]] HoldEnd Of(absl::string_view name, int64_t now) const {
+    return ends_.Find(name, ClusterTime(now)).end;
+  }
+  [[nodiscard]] bool IsDigestExact() const {
+    DigestSum sum;
+    ends_.AddTo(&sum);
+    return sum.value() == digest_.value();
+  }
+
+  DigestSum digest_;
+  HoldEnds ends_{&digest_, HashKey{}};
+};
+
+TEST_F(HoldEndsTable, RemembersTheLastEndOfAName) {
+  EXPECT_TRUE(ends_.empty());
+  ends_.Remember("a", HoldEnd::kExpired, ClusterTime(5));
+  ends_.Remember("b", HoldEnd::kMaxHold, ClusterTime(5));
+  EXPECT_LT(ends_.Find("a", ClusterTime(5)), ends_.Find("b", ClusterTime(5)));
+  ends_.Remember("a", HoldEnd::kRevoked, ClusterTime(5));
+  EXPECT_GT(ends_.Find("a", ClusterTime(5)), ends_.Find("b", ClusterTime(5)));
+  EXPECT_EQ(Of("a", 5), HoldEnd::kRevoked);
+  EXPECT_EQ(Of("c", 5), HoldEnd::kReleased);
+  EXPECT_TRUE(IsDigestExact());
+  ends_.Forget("a");
+  ends_.Forget("b");
+  ends_.Forget("c");
+  EXPECT_TRUE(ends_.empty());
+  EXPECT_EQ(digest_.value(), Digest{});
+}
+
+TEST_F(HoldEndsTable, ForgetsTheOldestFirstAndFewAtATime) {
+  constexpr int kEnds = 1'500;
+  for (int i = 0; i < kEnds; ++i) {
+    ends_.Remember(absl::StrCat("old ", i), HoldEnd::kExpired, ClusterTime(10));
+  }
+  ends_.Remember("new", HoldEnd::kExpired, ClusterTime(11));
+  ends_.ForgetOld(ClusterTime(kHoldEndKeptMs + 9));
+  EXPECT_EQ(ends_.name_count(), kEnds + 1U);
+  EXPECT_EQ(Of("old 1499", kHoldEndKeptMs + 10), HoldEnd::kReleased) << "removed or not";
+  ends_.ForgetOld(ClusterTime(kHoldEndKeptMs + 10));
+  EXPECT_EQ(ends_.name_count(), kEnds + 1U - 1'024);
+  EXPECT_EQ(ends_[ends_.first()].name, "old 1024");
+  ends_.ForgetOld(ClusterTime(kHoldEndKeptMs + 10));
+  EXPECT_EQ(ends_.name_count(), 1U);
+  EXPECT_EQ(Of("new", kHoldEndKeptMs + 10), HoldEnd::kExpired);
+}
+
+TEST_F(HoldEndsTable, IsUncertainForAnHourWhenOneHadToGo) {
+  for (size_t i = 0; i < kHoldEndsMax; ++i) {
+    ends_.Remember(absl::StrCat(i), HoldEnd::kExpired, ClusterTime(i < 2 ? 100 : 200));
+  }
+  EXPECT_EQ(Of("never held", 300), HoldEnd::kReleased);
+  ends_.Remember("one more", HoldEnd::kMaxHold, ClusterTime(300));
+  EXPECT_EQ(ends_.name_count(), kHoldEndsMax);
+  EXPECT_EQ(Of("0", 300), HoldEnd::kUnknown);
+  EXPECT_EQ(Of("1", 300), HoldEnd::kExpired);
+  EXPECT_EQ(Of("never held", 300), HoldEnd::kUnknown);
+  EXPECT_LT(ends_.Find("never held", ClusterTime(300)), ends_.Find("1", ClusterTime(300)));
+  EXPECT_TRUE(IsDigestExact());
+  EXPECT_EQ(Of("never held", 100 + kHoldEndKeptMs), HoldEnd::kReleased);
+  ends_.ForgetOld(ClusterTime(100 + kHoldEndKeptMs));
+  EXPECT_EQ(ends_.lost_at(), std::nullopt);
+  EXPECT_EQ(ends_.name_count(), kHoldEndsMax - 1);
+  EXPECT_TRUE(IsDigestExact());
+}
+
+}  // namespace
+}  // namespace lockd::state
