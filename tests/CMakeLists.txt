@@ -20,6 +20,7 @@ add_subdirectory(tools)
 add_subdirectory(sim/checks)
 add_subdirectory(sim)
 add_subdirectory(sim/programs)
+add_subdirectory(sim/runner)
 if(NOT LOCKD_SANITIZE)  # the simulator is looked at as it ships, not with the bugs put back
   add_subdirectory(sim/mutants)
 endif()

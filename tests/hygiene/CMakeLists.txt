@@ -1,7 +1,7 @@
-# Repository rules as tests: one per rule of tools/tidy.py, so that a failure names the rule.
-execute_process(COMMAND ${CMAKE_SOURCE_DIR}/tools/tidy.py --list
+# Repository rules as tests: one per rule of tools/dev/tidy.py, so that a failure names the rule.
+execute_process(COMMAND ${CMAKE_SOURCE_DIR}/tools/dev/tidy.py --list
   OUTPUT_VARIABLE rules OUTPUT_STRIP_TRAILING_WHITESPACE COMMAND_ERROR_IS_FATAL ANY)
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/tools/tidy.py)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/tools/dev/tidy.py)
 string(REPLACE "\n" ";" rules "${rules}")
 
 function(hygiene_test name)
@@ -10,9 +10,9 @@ function(hygiene_test name)
 endfunction()
 
 foreach(rule IN LISTS rules)
-  hygiene_test(${rule} tools/tidy.py --rule ${rule})
+  hygiene_test(${rule} tools/dev/tidy.py --rule ${rule})
 endforeach()
-hygiene_test(rules_can_fail tools/tidy.py --self-test)
+hygiene_test(rules_can_fail tools/dev/tidy.py --self-test)
 hygiene_test(catalogue tests/hygiene/catalogue.py)
 hygiene_test(catalogue_check_can_fail tests/hygiene/catalogue.py --self-test)
 hygiene_test(released_files_stay tests/hygiene/released.sh)
@@ -30,7 +30,7 @@ if(SYSTEMD_ANALYZE_PROGRAM)
   hygiene_test(services_are_hardened ${SYSTEMD_ANALYZE_PROGRAM} security --offline=true --threshold=30
     tools/package/lockd.service tools/package/lockd-backup.service)
 endif()
-hygiene_test(format tools/format.sh --check)
+hygiene_test(format tools/dev/format.sh --check)
 hygiene_test(builds_without_tests tests/hygiene/builds_without_tests.sh ${CMAKE_BINARY_DIR})
 if(LOCKD_CHECK_HEADERS)
   # Usually nothing to do: the build has compiled them.

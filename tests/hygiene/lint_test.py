@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""tools/lint on small repositories: it finds what each linter finds, and passes over what has not changed."""
+"""tools/dev/lint on small repositories: it finds what each linter finds, and passes over what has not changed."""
 
 import json
 import os
@@ -19,13 +19,13 @@ PATH = "int %s(const int* number) {\n  return number == nullptr ? *number : 1;\n
 
 
 class Repository:
-    """A git repository with tools/lint and a compilation database."""
+    """A git repository with tools/dev/lint and a compilation database."""
 
     def __init__(self, path: str) -> None:
         self.path = Path(path)
         self.git("init", "-q", "-b", "main")
-        for name in ("tools/lint", ".clang-tidy"):
-            (self.path / name).parent.mkdir(exist_ok=True)
+        for name in ("tools/dev/lint", ".clang-tidy"):
+            (self.path / name).parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(ROOT / name, self.path / name)
         self.write(".gitignore", "build/\n.mypy_cache/\n")
         self.compile("any.cc")
@@ -52,7 +52,7 @@ class Repository:
         self.git("commit", "-q", "-m", "change")
 
     def lint(self, *words: str) -> tuple[int, str]:
-        result = subprocess.run(["tools/lint", *words], cwd=self.path, text=True, capture_output=True,
+        result = subprocess.run(["tools/dev/lint", *words], cwd=self.path, text=True, capture_output=True,
                                 env=os.environ | {"MYPY_CACHE_DIR": os.devnull})
         return result.returncode, result.stdout + result.stderr
 

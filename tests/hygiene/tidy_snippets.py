@@ -1,4 +1,4 @@
-"""What each rule of tools/tidy.py must accept and refuse: rule -> list of (good or bad, files)."""
+"""What each rule of tools/dev/tidy.py must accept and refuse: rule -> list of (good or bad, files)."""
 
 
 def header(path: str, body: str) -> dict[str, str]:
@@ -61,7 +61,6 @@ SNIPPETS = {
         ("bad", include("client/examples/blocking.cc", '"protocol/frame.h"')),
         ("bad", include("server/main.cc", "<gtest/gtest.h>")),
         ("bad", include("tools/lockctl/main.cc", '"tests/support/history.h"')),
-        ("good", include("tools/sim/main.cc", '"tests/sim/sim_cluster.h"')),
         ("bad", include("elsewhere/a.cc", "<vector>")),
     ],
     "include_paths": [

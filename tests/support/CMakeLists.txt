@@ -32,6 +32,7 @@ lockd_library(lockd_test_process SOURCES process.cc terminal.cc DEPS GTest::gtes
 target_compile_definitions(lockd_test_process PRIVATE LOCKD_BIN_DIR="${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")
 
 add_subdirectory(history)
+add_subdirectory(raft_script)
 
 # Declared in every preset, so that the linter knows it.
 set(status_unref _ZN4absl7debian36Status15UnrefNonInlinedEm)

@@ -1,17 +1,8 @@
-lockd_test(raft_script_test LABEL unit
-  SOURCES raft_script_test.cc)
-target_compile_definitions(raft_script_test PRIVATE LOCKD_RAFT_SCRIPT="$<TARGET_FILE:raft_script>")
-add_dependencies(raft_script_test raft_script)
-
 lockd_test(lockctl_test LABEL unit
   SOURCES cli/cluster_health_test.cc cli/help_test.cc cli/terminal_test.cc lockctl/backup_rotation_test.cc lockctl/command_line_test.cc lockctl/event_view_test.cc lockctl/leader_changes_test.cc lockctl/lock_list_test.cc
     lockctl/lock_view_test.cc lockctl/member_test.cc lockctl/render_test.cc
     lockctl/snapshot_answer_test.cc lockctl/stop_times_test.cc lockctl/top_view_test.cc lockctl/unlock_view_test.cc
   DEPS lockd_lockctl lockd_mem_file_system)
-
-lockd_test(sim_tool_test LABEL unit
-  SOURCES sim/seed_ledger_test.cc sim/shrink_test.cc sim/totals_test.cc
-  DEPS lockd_sim_tool)
 
 lockd_test(lockbench_test LABEL unit
   SOURCES lockbench/load_test.cc lockbench/lockbench_test.cc lockbench/measure_test.cc
@@ -25,7 +16,7 @@ add_dependencies(lockbench_e2e_test lockd lockbench)
 lockd_test(output_test LABEL unit SOURCES output_test.cc DEPS lockd_test_process)
 add_dependencies(output_test lockd lockctl lockbench wal_dump raft_script sim)
 
-lockd_test(compare_test LABEL unit SOURCES compare/compare_test.cc DEPS lockd_compare_results)
+lockd_test(compare_test LABEL unit SOURCES lockbench/compare/compare_test.cc DEPS lockd_compare_results)
 
 # Against a real node.
 lockd_test(tools_e2e_test LABEL e2e SOURCES tools_e2e_test.cc

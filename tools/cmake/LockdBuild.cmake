@@ -236,7 +236,7 @@ function(lockd_fuzzer name)
 endfunction()
 
 # lockd_check_headers(): each header compiles alone. Those with a .cc of the same name do, because that .cc
-# includes them first (a rule of tools/tidy.py) and is compiled anyway; the others get a file of their own
+# includes them first (a rule of tools/dev/tidy.py) and is compiled anyway; the others get a file of their own
 # here, compiled without optimisation. Called once, after all other targets.
 function(lockd_check_headers)
   set(sources)

@@ -10,3 +10,5 @@ lockd_library(lockd_lockbench
 target_compile_definitions(lockd_lockbench PRIVATE LOCKD_VERSION="${PROJECT_VERSION}")
 
 lockd_program(lockbench SOURCES compare.cc main.cc DEPS lockd_lockbench)
+
+add_subdirectory(compare EXCLUDE_FROM_ALL)

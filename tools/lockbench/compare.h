@@ -1,5 +1,5 @@
-// `lockbench compare` is a program of its own (tools/compare), which few need and no default target
-// builds.
+// `lockbench compare` is a program of its own (tools/lockbench/compare), which few need and no
+// default target builds.
 //
 // Threading: the main thread.
 #ifndef LOCKD_TOOLS_LOCKBENCH_COMPARE_H_

@@ -1,0 +1,235 @@
+// The pure parts of `lockbench compare`. resume.sh runs the program itself.
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "tools/lockbench/compare/plan.h"
+#include "tools/lockbench/compare/report/charts.h"
+#include "tools/lockbench/compare/report/page.h"
+#include "tools/lockbench/compare/report/plots.h"
+#include "tools/lockbench/compare/report/tables.h"
+#include "tools/lockbench/compare/results.h"
+
+namespace lockd::compare {
+namespace {
+
+using ::testing::ContainsRegex;
+using ::testing::HasSubstr;
+using ::testing::Not;
+
+constexpr char kRate[] = "cycles_per_s";
+
+Settings OneRound(std::vector<Kind> kinds, Workload workload) {
+  return {.kinds = std::move(kinds),
+          .builds = {{}},
+          .workloads = {workload},
+          .in_flight = {8},
+          .rounds = 1};
+}
+
+// "ROUND:LOAD:TARGET " for each step.
+std::string Turns(const std::vector<Step>& steps) {
+  std::string text;
+  for (const Step& step : steps) {
+    absl::StrAppend(&text, step.round, ":", step.load, ":", step.target.Name(), " ");
+  }
+  return text;
+}
+
+// One value for each round.
+void Add(Results& results, const Point& point, const std::string& figure,
+         const std::vector<double>& values) {
+  for (size_t i = 0; i < values.size(); ++i) {
+    results.measurements.push_back({point, i + 1, {{figure, values[i]}}});
+  }
+}
+
+Point At64(const std::string& target) {
+  return {"uncontended", 64, target};
+}
+
+TEST(ComparePlan, TargetsTakeTurnsAndAnotherGoesFirstInEachRound) {
+  Settings settings = OneRound({Kind::kCeiling, Kind::kRedis}, Workload::kUncontended);
+  settings.in_flight = {1, 8};
+  settings.rounds = 2;
+  EXPECT_EQ(Turns(Plan(settings)),
+            "1:1:ceiling 1:1:redis 1:8:ceiling 1:8:redis "
+            "2:1:redis 2:1:ceiling 2:8:redis 2:8:ceiling ");
+}
+
+TEST(ComparePlan, EachBuildOfLockdIsATarget) {
+  Settings settings = OneRound({Kind::kLockd, Kind::kEtcd}, Workload::kUncontended);
+  settings.builds = {{"old", "a"}, {"new", "b"}};
+  EXPECT_EQ(Turns(Plan(settings)), "1:8:lockd@old 1:8:lockd@new 1:8:etcd ");
+}
+
+TEST(ComparePlan, LockdRunsEveryWorkloadOnceWithTheDriverThatCan) {
+  const std::vector<Kind> both = {Kind::kLockd, Kind::kLockdRaw};
+  EXPECT_EQ(Turns(Plan(OneRound(both, Workload::kRenewal))), "1:100000:lockd-raw ");
+  EXPECT_EQ(Turns(Plan(OneRound({Kind::kLockd}, Workload::kTurns))), "1:1000000:lockd-raw ");
+  EXPECT_EQ(Turns(Plan(OneRound({Kind::kLockdRaw}, Workload::kFreeze))), "1:0:lockd ");
+  EXPECT_EQ(Turns(Plan(OneRound({Kind::kCeiling}, Workload::kKill))), "");
+}
+
+TEST(ComparePlan, TheEstimateCountsEverySecondOfEveryStep) {
+  Settings settings = OneRound({Kind::kCeiling, Kind::kLockd}, Workload::kUncontended);
+  const uint64_t before = EstimatedSeconds(Plan(settings), settings);
+  settings.seconds += 10;
+  EXPECT_EQ(EstimatedSeconds(Plan(settings), settings), before + 20);
+  EXPECT_EQ(EstimatedSeconds({}, settings), 0);
+}
+
+TEST(CompareResume, OnlyWhatIsMissingIsLeft) {
+  Settings settings = OneRound({Kind::kCeiling, Kind::kRedis}, Workload::kUncontended);
+  settings.rounds = 2;
+  Results results;
+  Add(results, {"uncontended", 8, "redis"}, kRate, {1});
+  Add(results, {"keepalive", 8, "ceiling"}, kRate, {1, 1});
+  EXPECT_EQ(Turns(StepsLeft(Plan(settings), results)), "1:8:ceiling 2:8:redis 2:8:ceiling ");
+}
+
+TEST(CompareResume, OtherConditionsAreRefusedByName) {
+  Settings settings = OneRound({Kind::kLockd}, Workload::kUncontended);
+  const Conditions before = ConditionsOf(settings);
+  EXPECT_TRUE(CheckSame(before, before).ok());
+  settings.kinds.push_back(Kind::kRedis);
+  EXPECT_EQ(CheckSame(before, ConditionsOf(settings)).message(),
+            "--targets was lockd and is now lockd,redis");
+  EXPECT_EQ(CheckSame({{"a", "1"}}, {}).message(), "a was 1 and is now absent");
+  EXPECT_EQ(CheckSame({}, {{"a", "1"}}).message(), "a was absent and is now 1");
+}
+
+TEST(CompareResults, MediansOfOddAndEvenCounts) {
+  Results results;
+  Add(results, At64("lockd"), kRate, {30, 1'000, 10});
+  Add(results, At64("redis"), kRate, {4, 1, 2, 9});
+  const Spread odd = SpreadOf(results, At64("lockd"), kRate).value();
+  EXPECT_EQ(std::vector({odd.min, odd.median, odd.max}), std::vector({10.0, 30.0, 1'000.0}));
+  EXPECT_EQ(SpreadOf(results, At64("redis"), kRate).value().median, 3);
+  EXPECT_FALSE(SpreadOf(results, At64("etcd"), kRate).has_value());
+  EXPECT_FALSE(SpreadOf(results, At64("lockd"), "another").has_value());
+}
+
+TEST(CompareResults, RatiosAreTakenWithinEachRound) {
+  Results results;
+  Add(results, At64("lockd"), kRate, {5, 100, 60, 7, 7});
+  Add(results, At64("ceiling"), kRate, {10, 200, 30, 0});
+  const Spread ratio = RatioOf(results, At64("lockd"), kRate, "ceiling").value();
+  EXPECT_EQ(ratio.median, 0.5);
+  EXPECT_EQ(ratio.max, 2);
+  EXPECT_FALSE(RatioOf(results, At64("lockd"), kRate, "redis").has_value());
+}
+
+TEST(CompareResults, JsonIsReadBackAsItWas) {
+  Results results{"a \"b\"\n\\", "2026-01-02", {{"machine", "µ"}}};
+  Add(results, At64("lockd"), kRate, {1.0 / 3, 1e9});
+  EXPECT_TRUE(ResultsFromJson(ToJson(results)).value() == results);
+  EXPECT_TRUE(ResultsFromJson(ToJson({.command = "not UTF-8: \xff"})).ok());
+}
+
+TEST(CompareResults, OtherJsonIsRefused) {
+  for (const char* text : {"", "[]", "{}", R"({"command": 1})", R"({"command": "cut)"}) {
+    EXPECT_FALSE(ResultsFromJson(text).ok()) << text;
+  }
+}
+
+TEST(CompareResults, CsvQuotesWhereItMust) {
+  Results results;
+  Add(results, At64("lockd"), kRate, {1'234'567.5});
+  Add(results, At64("a,\"b\""), kRate, {2});
+  EXPECT_EQ(ToCsv(results),
+            "workload,load,target,round,figure,value\n"
+            "uncontended,64,lockd,1,cycles_per_s,1234567.5\n"
+            "uncontended,64,\"a,\"\"b\"\"\",1,cycles_per_s,2\n");
+}
+
+TEST(CompareReport, Numbers) {
+  const std::pair<double, const char*> rows[] = {
+      {0, "0"},         {0.0625, "0.0625"}, {17.54, "17.5"},         {99.96, "100"},
+      {999.6, "1,000"}, {-1'234, "-1,234"}, {1'000'000, "1,000,000"}};
+  for (const auto& [value, text] : rows) EXPECT_EQ(FormatNumber(value), text);
+}
+
+TEST(CompareReport, GoalsAreJudgedInBothDirectionsAndOnlyWhereMeasured) {
+  Results results;
+  Add(results, At64("ceiling"), kRate, {100});
+  Add(results, At64("lockd-raw"), kRate, {85});
+  Add(results, At64("lockd"), kRate, {60});
+  Add(results, {"freeze", 0, "lockd"}, "first_lock_ms", {2'017});
+  Add(results, {"kill", 100'000, "lockd"}, "first_lock_ms", {53});
+  Add(results, {"restart", 1'000, "lockd-raw"}, "first_lock_ms", {5});  // too few locks to count
+  EXPECT_EQ(ToMarkdown(GoalsTable(results)),
+            "| figure | goal | lockd | lockd-raw |\n"
+            "| --- | --- | --- | --- |\n"
+            "| rate against the ceiling, 64 in flight | ≥ 0.85 | 0.6 (missed) | 0.85 |\n"
+            "| kill -9 of the leader to the first lock, 100,000 sessions, ms | ≤ 150 | 53 | – |\n"
+            "| frozen leader to the first lock, ms | ≤ 900 | 2,017 (missed) | – |\n");
+}
+
+TEST(CompareReport, FurtherBuildsAreAlsoShownAgainstTheFirst) {
+  Results results;
+  Add(results, At64("lockd@old"), kRate, {10, 20});
+  Add(results, At64("lockd@a|b"), kRate, {20, 40});
+  EXPECT_EQ(ToMarkdown(ChartTable(results, ChartsOf(results).at(0))),
+            "| cycles a second | 64 in flight |\n"
+            "| --- | --- |\n"
+            "| lockd@old | 15 (10–20) |\n"
+            "| lockd@a\\|b | 30 (20–40) |\n"
+            "| lockd@a\\|b / lockd@old | 2 |\n");
+}
+
+TEST(CompareReport, TheCaptionAdmitsMissingRounds) {
+  Results results;
+  Add(results, At64("lockd"), kRate, {1, 1, 1});
+  EXPECT_THAT(Caption(results), HasSubstr("Medians of 3 rounds"));
+  Add(results, At64("redis"), kRate, {1, 1});
+  EXPECT_THAT(Caption(results), HasSubstr("Medians of 2 to 3 rounds"));
+}
+
+TEST(CompareReport, EveryWorkloadHasATable) {
+  for (const absl::string_view workload : kWorkloadNames) {
+    Results results{"the command", "2026-01-02", {{"machine", "an abacus"}}};
+    for (const char* figure : {kRate, "hand_overs_per_s", "server_cpu_percent", "keep_alives_per_s",
+                               "first_lock_ms", "longest_turn_cpu_us"}) {
+      Add(results, {std::string(workload), 1, "lockd"}, figure, {1});
+    }
+    EXPECT_THAT(
+        ToMarkdown(results),
+        ContainsRegex(absl::StrCat("## ", workload, ".*2026-01-02 with an abacus.*the command")));
+  }
+}
+
+TEST(ComparePage, TextStaysText) {
+  const std::string evil = "<img src=x onerror=\"a&'b\">";
+  Results results{evil, evil, {{"machine", evil}}};
+  Add(results, {"freeze", 0, "lockd@" + evil}, "first_lock_ms", {1});
+  for (const uint64_t load : {1u, 8u, 64u})
+    Add(results, {"uncontended", load, "lockd@" + evil}, kRate, {1});
+  const std::string html = ToHtml(results);
+  EXPECT_THAT(html, HasSubstr("&lt;img src=x onerror=&quot;a&amp;&#39;b&quot;&gt;"));
+  EXPECT_THAT(html, Not(HasSubstr("<img")));
+}
+
+TEST(ComparePage, LoadsNothing) {
+  Results results;
+  Add(results, At64("lockd"), kRate, {1, 2});
+  EXPECT_THAT(ToHtml(results), HasSubstr("<svg"));
+  EXPECT_THAT(ToHtml(results), Not(ContainsRegex("://|src=|href=|url\\(|@import|<script")));
+}
+
+TEST(ComparePage, PlotsSurviveZerosGapsAndEqualValues) {
+  for (const double value : {0.0, -5.0, 1.0, 1e9}) {
+    const Spread spread{value, value, value};
+    Chart chart{"w", "f", "about", "title", "unit", {1, 8, 64}, {{"lockd", {spread, {}, spread}}}};
+    EXPECT_THAT(Plot(chart, {"lockd"}), Not(ContainsRegex("nan|inf")));
+    chart.loads.pop_back();
+    EXPECT_THAT(Plot(chart, {"lockd"}), Not(ContainsRegex("nan|inf")));
+  }
+}
+
+}  // namespace
+}  // namespace lockd::compare

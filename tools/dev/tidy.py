@@ -1,0 +1,527 @@
+#!/usr/bin/env python3
+"""Repository rules that no compiler checks: which folder may include what, and a few habits.
+
+    tools/dev/tidy.py                 all rules over the whole tree; exit 1 with file:line: rule: what
+    tools/dev/tidy.py --rule NAME     one rule (tests/hygiene runs each as a test of its own)
+    tools/dev/tidy.py --list          names of the rules, one a line
+    tools/dev/tidy.py --self-test     shows every rule a good and a bad snippet: a rule that cannot fail
+                                  checks nothing
+
+The table FOLDERS below is the architecture. Packaged headers are on every include path, so that only
+this table keeps Asio out of the Raft core. Where a rule makes code worse, change the rule here, with
+the reason beside it.
+"""
+
+import argparse
+import os
+import re
+import sys
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+
+from source_tree import ROOT, SourceFile, Tree
+
+LINES_MAX = 600
+COLUMNS_MAX = 100
+# Users' projects, built by tests. They have their own headers and use the old include paths.
+OTHER_PROJECTS = ("tests/client/out_of_tree/", "tests/embedding/program/")
+# They spell out what they forbid.
+THE_RULES_THEMSELVES = ("tools/dev/tidy.py", "tests/hygiene/tidy_snippets.py")
+
+# ---------------------------------------------------------------------------------------------------
+# The include table.
+
+# Library of an include that is not ours, by prefix; anything else in <> is std or POSIX, see below.
+LIBRARIES = {
+    "absl/": "absl",
+    "google/protobuf/": "protobuf",
+    "boost/": "asio",
+    "spdlog/": "spdlog",
+    "fmt/": "spdlog",
+    "CLI/": "cli11",
+    "nlohmann/": "json",
+    "isa-l": "isal",
+    "openssl/": "openssl",
+    "toml++/": "toml",
+    "gtest/": "gtest",
+    "gmock/": "gtest",
+    "benchmark/": "benchmark",
+}
+
+
+@dataclass(frozen=True)
+class Folder:
+    """What files of a folder (or one file) may include, besides std and their own folder."""
+
+    ours: tuple[str, ...]  # prefixes of repository paths
+    libraries: tuple[str, ...]  # values of LIBRARIES, and "posix"
+    pure: bool = False  # no clock, randomness, thread, I/O, environment, unordered container
+    own_folder: bool = True
+
+
+PUBLIC = "client/include/lockd/"
+PRODUCT = ("protocol/", "consensus/", "server/", "client/")
+CLIENT_INTERNALS = ("client/calls/", "client/driver/", "client/net/", "client/session/")
+CLIENT_LIBRARIES = ("absl", "asio", "protobuf", "posix")
+EVERYTHING = tuple(sorted(set(LIBRARIES.values()))) + ("posix",)
+
+# The longest matching prefix decides.
+FOLDERS = {
+    "protocol/base/": Folder((), ("absl",)),
+    # The one place that knows which library computes CRC32C.
+    "protocol/base/crc32c.cc": Folder((), ("absl", "isal")),
+    "protocol/": Folder(("protocol/",), ("absl", "protobuf")),
+    # Asio itself, for server and client; nothing else of this folder links it.
+    "protocol/asio_impl.cc": Folder((), ("asio",), own_folder=False),
+    # How clients and nodes dial: all other folders that may include protocol/ do not link it.
+    "protocol/net/": Folder(("protocol/base/",), ("absl", "asio", "posix")),
+    # The one place where clients and nodes meet OpenSSL.
+    "protocol/tls/": Folder(("protocol/base/", "protocol/limits.h"), ("absl", "openssl", "posix")),
+    "protocol/view/": Folder(("protocol/",), ("absl", "json", "protobuf")),
+    "consensus/raft/": Folder(("protocol/base/",), ("absl",), pure=True),
+    "consensus/storage/": Folder(
+        ("protocol/base/", "consensus/raft/types.h", "consensus/storage/"), ("absl", "posix")
+    ),
+    "server/state/": Folder(("protocol/", "server/state/"), ("absl", "protobuf"), pure=True),
+    # General-purpose containers, which know nothing about locks.
+    "server/state/containers/": Folder(("protocol/base/",), ("absl",), pure=True),
+    "server/node/": Folder(
+        (
+            "protocol/",
+            "consensus/raft/",
+            "consensus/storage/log_job.h",
+            "consensus/storage/snapshot/snapshot_job.h",
+            "server/state/",
+            "server/node/",
+        ),
+        ("absl", "protobuf"),
+        pure=True,
+    ),
+    "server/net/": Folder(
+        ("protocol/", "consensus/", "server/node/", "server/state/types.h"),
+        ("absl", "asio", "protobuf", "spdlog", "posix"),
+    ),
+    # A client of its own node, within the process: it shows what lockctl shows.
+    "server/http/": Folder(
+        (
+            "protocol/",
+            "server/net/listener.h",
+            "server/node/access/credentials.h",
+            "server/node/insight.h",
+        ),
+        ("absl", "asio", "protobuf", "posix"),
+    ),
+    "server/": Folder(
+        ("protocol/", "consensus/", "server/"),
+        ("absl", "asio", "protobuf", "spdlog", "cli11", "json", "posix"),
+    ),
+    "server/config/policy_file.cc": Folder(("protocol/base/",), ("absl", "toml")),
+    "server/certificates/certificate_maker.cc": Folder(("protocol/",), ("absl", "openssl", "posix")),
+    PUBLIC: Folder(("protocol/base/", "protocol/view/records.h", PUBLIC), ("absl", "asio")),
+    "client/api/": Folder(("protocol/", PUBLIC, *CLIENT_INTERNALS), CLIENT_LIBRARIES),
+    "client/calls/": Folder(("protocol/", PUBLIC, *CLIENT_INTERNALS), CLIENT_LIBRARIES),
+    "client/driver/": Folder(("protocol/", PUBLIC, "client/net/", "client/session/"), CLIENT_LIBRARIES),
+    "client/net/": Folder(("protocol/", PUBLIC, "client/session/types.h"), CLIENT_LIBRARIES),
+    "client/session/": Folder(
+        ("protocol/", "client/session/", PUBLIC + "lock_request.h", PUBLIC + "options.h", PUBLIC + "outcomes.h"),
+        ("absl", "protobuf"),
+        pure=True,
+    ),
+    # A resource includes this one alone: no library but the number types and the modes.
+    PUBLIC + "fence_gate.h": Folder(("protocol/base/", PUBLIC + "lock_mode.h"), (), own_folder=False),
+    # The one place where a client meets nodes without a network.
+    "client/testing/": Folder(
+        ("protocol/", "client/", "consensus/raft/types.h", "server/node/node.h"), ("absl", "asio")
+    ),
+    # Examples see what a user sees: the public headers and Asio. Those of fencing have a resource,
+    # too: a file, a database (its header counts as one of POSIX).
+    "client/examples/": Folder((PUBLIC, "protocol/base/"), ("absl", "asio", "gtest", "posix")),
+    "tools/": Folder(PRODUCT + ("tools/",), EVERYTHING),
+    "tests/": Folder(PRODUCT + ("tools/", "tests/"), EVERYTHING),
+}
+
+IMPURE_STD = set(
+    "thread chrono random iostream fstream filesystem mutex shared_mutex condition_variable future"
+    " stop_token semaphore latch barrier ctime csignal unordered_map unordered_set".split()
+)
+IMPURE_ABSL = (
+    "absl/time/clock.h",
+    "absl/synchronization/",
+    "absl/random/",
+    "absl/debugging/",
+)
+
+
+# ---------------------------------------------------------------------------------------------------
+# The rules. Each is a function of the tree that yields (path, line, message).
+
+Findings = Iterator[tuple[str, int, str]]
+Rule = Callable[[Tree], Findings]
+RULES: dict[str, Rule] = {}
+
+
+def rule(function: Rule) -> Rule:
+    RULES[function.__name__] = function
+    return function
+
+
+def folder_of(path: str) -> Folder | None:
+    matches = [prefix for prefix in FOLDERS if path.startswith(prefix)]
+    return FOLDERS[max(matches, key=len)] if matches else None
+
+
+def source_of(name: str, including: str = "") -> str:
+    """The path of an included file: <lockd/client.h> and <lockd/base/ids.h> are public headers, and
+    those of protocol/base find each other by their names alone (see public_headers)."""
+    if "/" not in name and including.startswith("protocol/base/") and including.endswith(".h"):
+        return "protocol/base/" + name
+    if name.startswith(("lockd/base/", "lockd/view/")):
+        return "protocol/" + name.removeprefix("lockd/")
+    return re.sub("^lockd/", PUBLIC, name)
+
+
+def include_name(path: str) -> str:
+    """Returns the name by which sources include a header."""
+    return path.removeprefix("client/include/")
+
+
+def library_of(name: str, is_quoted: bool) -> str:
+    for prefix, library in LIBRARIES.items():
+        if name.startswith(prefix):
+            return library
+    if is_quoted:
+        return "ours"
+    return "posix" if name.endswith(".h") else "std"
+
+
+def include_error(path: str, folder: Folder, name: str, is_quoted: bool) -> str | None:
+    """Why `path` must not include `name`, or None."""
+    library = library_of(name, is_quoted)
+    if library == "ours":
+        own = os.path.dirname(path) + "/"
+        if folder.own_folder and name.startswith(own):
+            return None
+        if not any(name.startswith(prefix) for prefix in folder.ours):
+            return f"{own} may not include {name}"
+        return None
+    if library == "std":
+        if folder.pure and name in IMPURE_STD:
+            return f"a pure part may not include <{name}>"
+        return None
+    if library not in folder.libraries:
+        return f"{os.path.dirname(path)}/ may not include {name} ({library})"
+    if folder.pure and name.startswith(IMPURE_ABSL):
+        return f"a pure part may not include {name}"
+    return None
+
+
+@rule
+def include_table(tree: Tree) -> Findings:
+    """A folder includes only what the table FOLDERS allows."""
+    for file in tree.cpp():
+        folder = folder_of(file.path)
+        if folder is None:
+            yield file.path, 1, "this folder has no row in the table FOLDERS of tools/dev/tidy.py"
+            continue
+        for number, name, is_quoted in file.includes():
+            is_ours = is_quoted or name.startswith("lockd/")
+            source = source_of(name, file.path) if is_ours else name
+            error = include_error(file.path, folder, source, is_ours)
+            if error:
+                yield file.path, number, error
+
+
+@rule
+def include_paths(tree: Tree) -> Findings:
+    """Our headers are included by their path from the root, in quotes; libraries as they document."""
+    tops = ("protocol/", "consensus/", "server/", "client/", "tools/", "tests/")
+    for file in tree.cpp():
+        if file.path.startswith(OTHER_PROJECTS):
+            continue
+        for number, name, is_quoted in file.includes():
+            if name.startswith(PUBLIC):
+                yield file.path, number, f"write #include <{include_name(name)}>"
+            elif not is_quoted and name.startswith(tops):
+                yield file.path, number, f'write #include "{name}"'
+            elif name.startswith("lockd/"):
+                if is_quoted or source_of(name) not in tree.files:
+                    yield file.path, number, f"there is no public header <{name}>"
+            elif is_quoted and library_of(name, is_quoted) == "ours":
+                generated = name.endswith(".pb.h")
+                source = name[: -len(".pb.h")] + ".proto" if generated else source_of(name, file.path)
+                if source not in tree.files:
+                    yield file.path, number, f"{name} is no path from the repository root"
+
+
+@rule
+def public_headers(tree: Tree) -> Findings:
+    """Headers that programs of others include find each other as <lockd/client.h>, those of
+    protocol/base as "ids.h" beside them. By their paths in here they would find nothing once they are
+    installed, or a file of the program itself."""
+    public: set[str] = set()
+    new = set(tree.files)
+    while new:
+        included = {source_of(name) for path in new for _, name, quoted in tree.files[path].includes() if not quoted}
+        new = (included & set(tree.files)) - public
+        public |= new
+    for path in sorted(public):
+        for number, name, is_quoted in tree.files[path].includes():
+            if is_quoted and "/" in name and library_of(name, is_quoted) == "ours":
+                yield path, number, f"a public header may not include {name} by this path"
+
+
+@rule
+def named_files(tree: Tree) -> Findings:
+    """The files that comments and documents name exist, in this folder or another one."""
+    named = re.compile(r"(?<![\w./*$}-])(?:(?<!<)|(?=lockd/))([\w./-]*\w\.(?:h|cc|proto|md|py|sh))\b(?!/)")
+    known = {path[match.end() :] for path in tree.files for match in re.finditer("^|/", path)}
+    for file in tree.files.values():
+        if not file.path.endswith((".h", ".cc", ".proto", ".md")):
+            continue
+        for number, line in enumerate(file.lines, 1):
+            text = line[len(file.code()[number - 1].rstrip()) :] if file.is_cpp else line
+            for name in named.findall(text):
+                if source_of(re.sub(r"^[./]+", "", name)) not in known:
+                    yield file.path, number, f"there is no file {name}"
+
+
+@rule
+def comment_width(tree: Tree) -> Findings:
+    """Comments have at most 100 columns, as code has: the formatter leaves them alone."""
+    for file in tree.cpp():
+        for number, line in enumerate(file.lines, 1):
+            if len(line) > COLUMNS_MAX and len(file.code()[number - 1].rstrip()) <= COLUMNS_MAX:
+                yield file.path, number, f"a comment up to column {len(line)}: break the line"
+
+
+@rule
+def own_header_first(tree: Tree) -> Findings:
+    """a.cc starts with a.h: so every header with a .cc is known to compile alone."""
+    for file in tree.cpp():
+        header = file.path[:-3] + ".h"
+        if header not in tree.files:
+            header = header.replace("client/api/", PUBLIC)
+        if file.path.endswith(".cc") and header in tree.files:
+            first = next(file.includes(), (1, "", True))
+            if first[1] != include_name(header):
+                yield file.path, first[0], f"the first include must be {include_name(header)}"
+
+
+@rule
+def header_guard(tree: Tree) -> Findings:
+    """Guards are LOCKD_<PATH>_H_."""
+    for file in tree.cpp():
+        if not file.path.endswith(".h"):
+            continue
+        guard = "LOCKD_" + re.sub(r"[^A-Za-z0-9]", "_", file.path).upper() + "_"
+        directives = [line for line in file.code() if line.startswith("#")]
+        if directives[:2] != [f"#ifndef {guard}", f"#define {guard}"]:
+            yield file.path, 1, f"the header guard must be {guard}"
+
+
+@rule
+def threading_line(tree: Tree) -> Findings:
+    """A header says who may call it: `Threading: pure value.`, `loop only.`, `any (locked).`, ..."""
+    for file in tree.cpp():
+        if not file.path.endswith(".h") or file.path.startswith("tests/"):
+            continue
+        declares = any(re.match(r"\s*(class|struct)\s+\w[^;]*\{", line) for line in file.code())
+        if declares and "Threading:" not in file.text:
+            yield file.path, 1, "no comment with a `Threading:` line"
+
+
+@rule
+def file_length(tree: Tree) -> Findings:
+    """At most 600 lines; the head of a longer file says `Long because: ...`."""
+    for file in tree.files.values():
+        if not file.path.endswith((".h", ".cc", ".py", ".sh", ".proto", ".cmake")):
+            continue
+        if len(file.lines) > LINES_MAX and "Long because: " not in "\n".join(file.lines[:40]):
+            yield (
+                file.path,
+                len(file.lines),
+                f"{len(file.lines)} lines: split it, or say `Long because: ...` in its head",
+            )
+
+
+@rule
+def todo(tree: Tree) -> Findings:
+    """`TODO(issue): what is missing`, never a bare one."""
+    for file in tree.files.values():
+        if file.path in THE_RULES_THEMSELVES:
+            continue
+        for number, line in enumerate(file.lines, 1):
+            for match in re.finditer(r"\b(TODO|FIXME|XXX|HACK)\b(.*)", line):
+                if match.group(1) != "TODO" or not re.match(r"\((issue|#\d+)[^)]*\):? \w", match.group(2)):
+                    yield file.path, number, "write `TODO(issue): what is missing`"
+
+
+@rule
+def no_sleep(tree: Tree) -> Findings:
+    """Nothing waits by sleeping, but end-to-end tests, whose subject is real time."""
+    pattern = re.compile(r"\b(sleep_for|sleep_until|usleep|nanosleep|clock_nanosleep|SleepFor|sleep)\s*\(")
+    for file in tree.cpp():
+        if file.path.startswith("tests/e2e/"):
+            continue
+        for number, line in enumerate(file.code(), 1):
+            if pattern.search(line):
+                yield file.path, number, "no sleep: wait for the event itself"
+
+
+@rule
+def pure_calls(tree: Tree) -> Findings:
+    """Pure parts take time, randomness and settings as arguments, and hold no floating point."""
+    words = r"\w+_clock::now|clock_gettime|gettimeofday|random_device|std::c(?:err|out)|thread_local|float|double"
+    # Only called, and not as a member or in a declaration: `entry.time()` is fine.
+    calls = r"(?<![\w.>]\s)(?<![\w.>])(?:std::)?(?:rand|srand|time|getenv|f?printf)(?=\()|(?<=return )time(?=\()"
+    pattern = re.compile(rf"\b(?:{words})\b|{calls}")
+    for file in tree.cpp():
+        folder = folder_of(file.path)
+        if not folder or not folder.pure:
+            continue
+        for number, line in enumerate(file.code(), 1):
+            for match in pattern.finditer(line):
+                yield file.path, number, f"`{match.group(0)}` in a pure part"
+
+
+@rule
+def hash_order(tree: Tree) -> Findings:
+    """Pure parts never walk a hash map or set: its order changes at every process start."""
+    declared = re.compile(r"\b(?:flat|node)_hash_(?:map|set)<[^;(]*>\s+(\w+)\s*(?:;|\{|=|ABSL_)")
+    pure = [f for f in tree.cpp() if (folder_of(f.path) or Folder((), ())).pure]
+    names_of = {f.path: set(declared.findall("\n".join(f.code()))) for f in pure}
+    for file in pure:
+        names = names_of[file.path] | names_of.get(file.path[:-3] + ".h", set())
+        if not names:
+            continue
+        name = r"(?:\w+(?:\.|->))*(?:" + "|".join(sorted(names)) + ")"
+        walk = re.compile(rf"\bfor\s*\([^;]*:\s*{name}\s*\)|\b{name}(?:\.|->)c?begin\(|\berase_if\({name}\b")
+        for number, line in enumerate(file.code(), 1):
+            if walk.search(line):
+                yield file.path, number, "walks a hash container: keep an ordered one, or sort the keys"
+
+
+@rule
+def no_throw(tree: Tree) -> Findings:
+    """Our functions do not throw: absl::Status for the world, LOCKD_CHECK for bugs."""
+    for file in tree.cpp():
+        # std::unique_lock demands of a Lockable that lock() reports failure by throwing.
+        if file.path.startswith("tests/") or file.path == "client/api/lockable.cc":
+            continue
+        for number, line in enumerate(file.code(), 1):
+            if re.search(r"\bthrow\b(?! CLI::)", line):  # how a CLI11 callback reports a bad value
+                yield file.path, number, "no throw: return absl::Status, or LOCKD_CHECK"
+
+
+@rule
+def coroutine_lambda(tree: Tree) -> Findings:
+    """No capturing lambda inside an expression with co_await: g++ 12 destroys it twice."""
+    capture = re.compile(r"(?:^|[(,=?:&|{\s])\[(?!\])[^\[\]]*\]\s*(?:\([^()]*\)\s*)?(?:mutable|noexcept|->|\{)")
+    for file in tree.cpp():
+        code = "\n".join(file.code())
+        for match in re.finditer(r"\bco_await\b[^;]*", code):
+            if capture.search(match.group(0)):
+                number = code.count("\n", 0, match.start()) + 1
+                yield file.path, number, "name the lambda before the co_await"
+
+
+@rule
+def no_disabled_test(tree: Tree) -> Findings:
+    """No test is switched off: one that does not run is documentation that lies."""
+    for file in tree.cpp():
+        for number, line in enumerate(file.code(), 1):
+            if re.search(r"\bDISABLED_|\bGTEST_SKIP\b", line):
+                yield file.path, number, "a test is switched off"
+
+
+@rule
+def no_machine_path(tree: Tree) -> Findings:
+    """Nothing names a folder of somebody's machine."""
+    pattern = re.compile(r"(?<![\w.$}/])/(home|root|Users|work)/\w")
+    for file in tree.files.values():
+        if file.path in THE_RULES_THEMSELVES:
+            continue
+        for number, line in enumerate(file.lines, 1):
+            if pattern.search(line):
+                yield file.path, number, "a path of one machine"
+
+
+@rule
+def listed_in_cmake(tree: Tree) -> Findings:
+    """Every .cc and .proto is listed in the CMakeLists.txt of its folder or of one above: a file that
+    nothing compiles is a lie. Headers follow their .cc, or are compiled alone (check_headers)."""
+    for file in tree.files.values():
+        if not file.path.endswith((".cc", ".proto")):
+            continue
+        folder = os.path.dirname(file.path)
+        listed = False
+        while not listed:
+            cmake = tree.files.get(f"{folder}/CMakeLists.txt" if folder else "CMakeLists.txt")
+            name = file.path[len(folder) + 1 :] if folder else file.path
+            pattern = r"(^|[\s(\"/])" + re.escape(name) + r"($|[\s)\"])"
+            listed = cmake is not None and re.search(pattern, cmake.text) is not None
+            if not folder:
+                break
+            folder = os.path.dirname(folder)
+        if not listed:
+            yield file.path, 1, "listed in no CMakeLists.txt"
+
+
+@rule
+def script_habits(tree: Tree) -> Findings:
+    """Shell scripts stop at the first error, say what they are, and are executable."""
+    for file in tree.files.values():
+        if not file.lines or not file.lines[0].startswith("#!"):
+            continue
+        on_disk = ROOT / file.path
+        if on_disk.exists() and not os.access(on_disk, os.X_OK):
+            yield file.path, 1, "has a #! line but is not executable"
+        if "bash" in file.lines[0] and not re.search(r"^set -euo pipefail$", file.text, re.MULTILINE):
+            yield file.path, 1, "no `set -euo pipefail`"
+
+
+# ---------------------------------------------------------------------------------------------------
+
+
+def self_test() -> int:
+    """Every rule accepts its good snippets and refuses each of its bad ones."""
+    sys.path.insert(0, str(ROOT / "tests" / "hygiene"))
+    from tidy_snippets import SNIPPETS  # pylint: disable=import-outside-toplevel
+
+    failures = [f"{name}: no snippets" for name in RULES if name not in SNIPPETS]
+    for name, cases in SNIPPETS.items():
+        for wanted, snippets in cases:
+            files = [SourceFile(path, text) for path, text in snippets.items()]
+            found = list(RULES[name](Tree(files)))
+            if bool(found) != (wanted == "bad"):
+                failures.append(f"{name}: {wanted} snippet {snippets} gave {found}")
+    for failure in failures:
+        print(failure)
+    print(f"{len(SNIPPETS)} rules, {sum(len(c) for c in SNIPPETS.values())} snippets")
+    return 1 if failures else 0
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__.split("\n", maxsplit=1)[0])
+    parser.add_argument("--rule", choices=sorted(RULES), help="check only this rule")
+    parser.add_argument("--list", action="store_true", help="print the names of the rules")
+    parser.add_argument("--self-test", action="store_true", help="show that each rule can fail")
+    options = parser.parse_args()
+    if options.list:
+        print("\n".join(RULES))
+        return 0
+    if options.self_test:
+        return self_test()
+    tree = Tree.of_repository()
+    count = 0
+    for name in [options.rule] if options.rule else RULES:
+        for path, line, message in RULES[name](tree):
+            print(f"{path}:{line}: {name}: {message}")
+            count += 1
+    if count:
+        print(f"{count} violations; the rules and their reasons are in tools/dev/tidy.py")
+    return 1 if count else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

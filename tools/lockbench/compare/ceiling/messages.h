@@ -1,0 +1,55 @@
+// The messages of the ceiling: fixed sizes, in the byte order of the machine.
+//
+// Threading: pure value.
+#ifndef LOCKD_TOOLS_LOCKBENCH_COMPARE_CEILING_MESSAGES_H_
+#define LOCKD_TOOLS_LOCKBENCH_COMPARE_CEILING_MESSAGES_H_
+
+#include <cstdint>
+#include <cstring>
+#include <string>
+
+namespace lockd::compare::ceiling {
+
+enum class Verb : uint32_t { kTry = 1, kWait, kRelease, kKeepAlive };
+
+// Also an entry of the log. It has room for what a real service would have to write.
+struct Request {
+  Verb verb = Verb::kTry;
+  uint32_t client = 0;
+  uint64_t owner = 0;
+  uint64_t sequence = 0;
+  char key[32] = {};
+  int64_t ttl_ms = 0;
+};
+static_assert(sizeof(Request) == 64);
+
+struct Reply {
+  uint32_t client = 0;
+  uint32_t is_refused = 0;
+  uint64_t sequence = 0;
+  uint64_t token = 0;
+};
+static_assert(sizeof(Reply) == 24);
+
+// From the leader, before so many requests. A follower answers with `last_index`.
+struct BatchHeader {
+  uint32_t requests = 0;
+  uint32_t crc32c = 0;
+  uint64_t last_index = 0;
+};
+
+template <typename Message>
+void Put(std::string& to, const Message& message) {
+  to.append(reinterpret_cast<const char*>(&message), sizeof message);
+}
+
+template <typename Message>
+[[nodiscard]] Message Get(const char* from) {
+  Message message;
+  std::memcpy(&message, from, sizeof message);
+  return message;
+}
+
+}  // namespace lockd::compare::ceiling
+
+#endif  // LOCKD_TOOLS_LOCKBENCH_COMPARE_CEILING_MESSAGES_H_

@@ -1,0 +1,26 @@
+// The command line of `lockbench compare`.
+//
+// Threading: pure value.
+#ifndef LOCKD_TOOLS_LOCKBENCH_COMPARE_COMMAND_LINE_H_
+#define LOCKD_TOOLS_LOCKBENCH_COMPARE_COMMAND_LINE_H_
+
+#include <string>
+#include <variant>
+
+#include "tools/cli/options.h"
+#include "tools/lockbench/compare/plan.h"
+
+namespace lockd::compare {
+
+struct Arguments {
+  Settings settings;  // without builds if no flag has named one
+  std::string out;
+  std::string command;  // as it can be typed again
+};
+
+[[nodiscard]] std::variant<Arguments, cli::Ending> ParseCommandLine(int argc,
+                                                                    const char* const* argv);
+
+}  // namespace lockd::compare
+
+#endif  // LOCKD_TOOLS_LOCKBENCH_COMPARE_COMMAND_LINE_H_

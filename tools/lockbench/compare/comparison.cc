@@ -1,0 +1,162 @@
+#include "tools/lockbench/compare/comparison.h"
+
+#include <linux/magic.h>
+#include <sys/utsname.h>
+#include <sys/vfs.h>
+#include <unistd.h>
+
+#include <iostream>
+#include <string>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_format.h"
+#include "absl/time/clock.h"
+#include "absl/time/time.h"
+#include "protocol/base/crc32c.h"
+#include "protocol/base/exit_status.h"
+#include "protocol/base/output.h"
+#include "tools/lockbench/compare/folder.h"
+#include "tools/lockbench/compare/measure/servers.h"
+#include "tools/lockbench/compare/measure/workloads.h"
+#include "tools/lockbench/compare/report/tables.h"
+
+namespace lockd::compare {
+namespace {
+
+template <typename... Parts>
+void Say(const Parts&... parts) {
+  std::cerr << absl::StrCat("lockbench compare: ", parts..., "\n");
+}
+
+// Leaves out what is not installed, and finds the builds of lockd.
+absl::Status FitToMachine(Settings& settings) {
+  std::erase_if(settings.kinds, [](Kind kind) {
+    const std::string missing = MissingPackages(kind);
+    if (missing.empty()) return false;
+    Say(ToString(kind), " is left out: it needs ", missing, " (tools/install_packages compare)");
+    return true;
+  });
+  if (settings.builds.empty()) {
+    settings.builds.push_back({.path = OwnProgram().replace_filename("lockd")});
+  }
+  for (Build& build : settings.builds) {
+    std::error_code error;
+    if (!std::filesystem::is_regular_file(build.path, error) ||
+        access(build.path.c_str(), X_OK) != 0) {
+      return absl::NotFoundError(absl::StrCat("--lockd: ", build.path, " is not a program"));
+    }
+    build.path = std::filesystem::absolute(build.path, error);
+  }
+  return absl::OkStatus();
+}
+
+// "2 cores (AMD EPYC), 24 GiB, Linux 6.1.0"
+std::string DescribeMachine() {
+  const std::string info = ReadFile("/proc/cpuinfo");
+  utsname system{};
+  uname(&system);
+  std::string model = system.machine;
+  if (const size_t line = info.find("model name"); line != std::string::npos) {
+    const size_t begin = info.find(": ", line) + 2;
+    model = info.substr(begin, info.find('\n', begin) - begin);
+  }
+  const int64_t bytes = sysconf(_SC_PHYS_PAGES) * sysconf(_SC_PAGESIZE);
+  return absl::StrFormat("%d cores (%s), %d GiB, Linux %s", std::thread::hardware_concurrency(),
+                         model, (bytes >> 30) + 1, system.release);
+}
+
+Results FreshResults(const Arguments& arguments) {
+  const auto checksum = [](const std::filesystem::path& program) {
+    return absl::StrFormat("%08x", Crc32c(ReadFile(program)));
+  };
+  Results results{arguments.command, absl::FormatTime("%F", absl::Now(), absl::LocalTimeZone()),
+                  ConditionsOf(arguments.settings)};
+  results.conditions["machine"] = DescribeMachine();
+  results.conditions["the checksum of this program"] = checksum(OwnProgram());  // has the library
+  for (const Build& build : arguments.settings.builds) {
+    results.conditions["the checksum of " + Target{Kind::kLockd, build}.Name()] =
+        checksum(build.path);
+  }
+  return results;
+}
+
+void SayPlan(size_t planned, const std::vector<Step>& left, const Settings& settings,
+             const Folder& folder) {
+  const uint64_t seconds = EstimatedSeconds(left, settings);
+  Say(left.size(), " of ", planned, " measurements to make, in about ",
+      seconds < 120 ? absl::StrCat(seconds, " s") : absl::StrCat((seconds + 30) / 60, " minutes"));
+  struct statfs disk {};
+  if (statfs(folder.path().c_str(), &disk) == 0 && disk.f_type == TMPFS_MAGIC) {
+    Say(folder.path().string(), " is in memory: syncs cost nothing there, unlike on a disk");
+  }
+}
+
+// Measures one step and tells how it went. The servers' output is kept only if it has failed.
+absl::StatusOr<Figures> MeasureAloud(const Step& step, const Settings& settings,
+                                     const Folder& folder) {
+  const std::string name = absl::StrCat("round-", step.round, "-", ToString(step.workload), "-",
+                                        step.load, "-", step.target.Name());
+  std::cerr << name << ":";
+  absl::StatusOr<Figures> figures = Measure(step, settings, folder.path());
+  std::error_code ignored;
+  const std::filesystem::path kept_log = folder.path() / (name + ".log");
+  if (figures.ok()) {
+    for (const auto& [figure, value] : *figures)
+      std::cerr << " " << figure << "=" << FormatNumber(value);
+    std::filesystem::remove(kept_log, ignored);
+  } else if (StopSignal() == 0) {
+    std::cerr << " failed: " << figures.status().message() << "; see " << kept_log.string();
+    std::filesystem::rename(folder.path() / kServersLog, kept_log, ignored);
+  }
+  std::cerr << "\n";
+  std::filesystem::remove(folder.path() / kServersLog, ignored);
+  return figures;
+}
+
+int Refuse(const absl::Status& why, int exit_status) {
+  Say(why.message());
+  return exit_status;
+}
+
+}  // namespace
+
+int RunComparison(Arguments arguments) {
+  const Settings& settings = arguments.settings;
+  const absl::Status fitted = FitToMachine(arguments.settings);
+  if (!fitted.ok()) return Refuse(fitted, kExitUsage);
+  const std::vector<Step> plan = Plan(settings);
+  if (plan.empty()) {
+    Say("none of these targets runs any of these workloads");
+    return kExitUsage;
+  }
+  Folder folder(arguments.out);
+  absl::StatusOr<Results> results = folder.Open(FreshResults(arguments));
+  if (!results.ok()) return Refuse(results.status(), kExitUsage);
+
+  CatchStopSignals();
+  const std::vector<Step> steps = StepsLeft(plan, *results);
+  SayPlan(plan.size(), steps, settings, folder);
+  for (const Step& step : steps) {
+    if (StopSignal() != 0) break;
+    std::cerr << "[" << results->measurements.size() + 1 << "/" << plan.size() << "] ";
+    absl::StatusOr<Figures> figures = MeasureAloud(step, settings, folder);
+    if (!figures.ok()) continue;
+    results->measurements.push_back({PointOf(step), step.round, *std::move(figures)});
+    const absl::Status saved = folder.SaveResults(*results);
+    if (!saved.ok()) return Refuse(saved, kExitNotWritten);
+  }
+
+  const absl::Status saved = folder.SaveReports(*results);
+  if (!saved.ok()) return Refuse(saved, kExitNotWritten);
+  if (StopSignal() == 0) std::cout << ToMarkdown(*results) << std::flush;
+  const size_t missing = StepsLeft(plan, *results).size();
+  if (missing > 0)
+    Say(missing, " of ", plan.size(), " measurements are missing; the same command makes them");
+  if (StopSignal() != 0) return kExitSignalBase + StopSignal();
+  return missing == 0 ? kExitOk : kExitUnavailable;
+}
+
+}  // namespace lockd::compare

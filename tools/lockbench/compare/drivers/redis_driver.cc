@@ -1,0 +1,143 @@
+// Redis, by the usual recipe: SET NX PX takes a lock, and a script deletes it if the caller still
+// owns it. Waiters subscribe to a channel and all try again at each release, as Redisson's do; so
+// there is no order among them. The last holder sits out one release: else it can win each time,
+// and the lock is never handed over. A session is a key whose expiry a script renews.
+#include <deque>
+#include <initializer_list>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "tools/lockbench/compare/drivers/bare_driver.h"
+
+namespace lockd::compare {
+namespace {
+
+constexpr char kIfOwner[] = "if redis.call('get',KEYS[1])~=ARGV[1] then return 0 end ";
+enum Script : uint8_t { kDeleteScript, kDeleteAndTellScript, kRenewScript };
+constexpr const char* kScripts[] = {
+    "return redis.call('del',KEYS[1])",
+    "redis.call('del',KEYS[1]) redis.call('publish',KEYS[1],'') return 1",
+    "return redis.call('pexpire',KEYS[1],ARGV[2])",
+};
+
+class RedisDriver final : public BareDriver {
+ public:
+  using BareDriver::BareDriver;
+
+  absl::Status Open() override {
+    absl::Status status = Connect(options().connections);
+    if (!status.ok()) return status;
+    for (uint32_t i = 0; i < callers_.size(); ++i) {
+      callers_[i].owner = absl::StrCat(absl::Hex(i, absl::kZeroPad16));
+    }
+    for (const char* script : kScripts) Call(0, {"SCRIPT", "LOAD", absl::StrCat(kIfOwner, script)});
+    return AwaitCalls(std::size(kScripts));
+  }
+
+  void Try(uint32_t client, const std::string& key) override {
+    Call(client, {"SET", key, callers_[client].owner, "NX", "PX", ttl_});
+  }
+
+  void Wait(uint32_t client, const std::string& key) override {
+    if (awaited_key_.empty()) Subscribe(key);
+    const bool sits_out = client == last_holder_;
+    callers_[client].state = sits_out ? State::kListening : State::kTrying;
+    if (!sits_out) Try(client, key);
+  }
+
+  void Release(uint32_t client, const std::string& key) override {
+    last_holder_ = client;
+    const Script script = awaited_key_.empty() ? kDeleteScript : kDeleteAndTellScript;
+    Call(client, {"EVALSHA", script_ids_[script], "1", key, callers_[client].owner});
+  }
+
+  void OpenSession(uint32_t client) override { Try(client, callers_[client].owner); }
+  void KeepAlive(uint32_t client) override {
+    const std::string& owner = callers_[client].owner;
+    Call(client, {"EVALSHA", script_ids_[kRenewScript], "1", owner, owner, ttl_});
+  }
+
+ private:
+  enum class State : uint8_t { kNotWaiting, kTrying, kToldWhileTrying, kListening };
+  struct Caller {
+    std::string owner;
+    State state = State::kNotWaiting;
+  };
+
+  // Each client gets a second connection, after all the first ones.
+  void Subscribe(const std::string& key) {
+    awaited_key_ = key;
+    const uint32_t count = options().connections;
+    if (const absl::Status status = Connect(count); !status.ok()) return Fail(status.message());
+    for (uint32_t i = 0; i < count; ++i) PutCommand(Output(count + i), {"SUBSCRIBE", key});
+  }
+
+  static void PutCommand(std::string& to, std::initializer_list<absl::string_view> words) {
+    absl::StrAppend(&to, "*", words.size(), "\r\n");
+    for (const absl::string_view word : words) {
+      absl::StrAppend(&to, "$", word.size(), "\r\n", word, "\r\n");
+    }
+  }
+
+  void Call(uint32_t client, std::initializer_list<absl::string_view> words) {
+    PutCommand(Output(ConnectionOf(client)), words);
+    unanswered_[ConnectionOf(client)].push_back(client);
+  }
+
+  size_t Consume(uint32_t connection, absl::string_view bytes) override {
+    if (connection >= options().connections) {
+      OnTold(connection - options().connections);
+      return bytes.size();
+    }
+    const size_t end = bytes.find("\r\n");
+    if (end == absl::string_view::npos) return 0;
+    const absl::string_view line = bytes.substr(0, end);
+    if (line != "$40") OnReply(connection, line);  // that announces the id of a script
+    return end + 2;
+  }
+
+  void OnReply(uint32_t connection, absl::string_view line) {
+    if (absl::StartsWith(line, "-") || unanswered_[connection].empty()) return Fail(line);
+    const uint32_t client = unanswered_[connection].front();
+    unanswered_[connection].pop_front();
+    const State state = std::exchange(callers_[client].state, State::kNotWaiting);
+    if (script_ids_.size() < std::size(kScripts)) {
+      script_ids_.emplace_back(line);
+      Done(client);
+    } else if (line == "+OK" || line == ":1") {
+      Done(client);
+    } else if (state == State::kTrying) {
+      callers_[client].state = State::kListening;
+    } else if (state == State::kToldWhileTrying) {
+      Wait(client, awaited_key_);
+    } else {
+      Fail(absl::StrCat("an unexpected answer: ", line));
+    }
+  }
+
+  void OnTold(uint32_t client) {
+    State& state = callers_[client].state;
+    if (state == State::kTrying) state = State::kToldWhileTrying;
+    if (state == State::kListening) Wait(client, awaited_key_);
+  }
+
+  const std::string ttl_ = absl::StrCat(options().ttl_ms);
+  std::vector<std::string> script_ids_;
+  std::vector<Caller> callers_{options().clients};
+  std::vector<std::deque<uint32_t>> unanswered_{options().connections};  // clients, in order
+  std::string awaited_key_;
+  std::optional<uint32_t> last_holder_;
+};
+
+}  // namespace
+
+std::unique_ptr<Driver> NewRedisDriver(DriverOptions options) {
+  return std::make_unique<RedisDriver>(std::move(options));
+}
+
+}  // namespace lockd::compare

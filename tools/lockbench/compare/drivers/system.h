@@ -1,0 +1,69 @@
+// What drivers and the ceiling need of the system: a clock, the wish to stop, and TCP on loopback.
+// They use plain sockets because they share the cores with what they measure.
+//
+// Threading: one thread.
+#ifndef LOCKD_TOOLS_LOCKBENCH_COMPARE_DRIVERS_SYSTEM_H_
+#define LOCKD_TOOLS_LOCKBENCH_COMPARE_DRIVERS_SYSTEM_H_
+
+#include <cstdint>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "absl/strings/string_view.h"
+
+namespace lockd::compare {
+
+[[nodiscard]] int64_t NowNs();
+
+// From now on SIGINT, SIGTERM and SIGHUP only set StopSignal(), which is 0 before.
+void CatchStopSignals();
+[[nodiscard]] int StopSignal();
+
+// Unavailable: "WHAT: the text of errno".
+[[nodiscard]] absl::Status SystemError(absl::string_view what);
+
+// Owns a file descriptor.
+class Descriptor {
+ public:
+  explicit Descriptor(int fd = -1) : fd_(fd) {}
+  Descriptor(Descriptor&& other) noexcept : fd_(std::exchange(other.fd_, -1)) {}
+  Descriptor& operator=(Descriptor&& other) noexcept {
+    std::swap(fd_, other.fd_);
+    return *this;
+  }
+  ~Descriptor();
+
+  [[nodiscard]] int fd() const { return fd_; }
+  [[nodiscard]] bool is_open() const { return fd_ >= 0; }
+
+ private:
+  int fd_;
+};
+
+// A connection with its buffers. Both calls return false when it has ended.
+struct Stream {
+  Descriptor socket;
+  std::string in{};
+  std::string out{};
+
+  // Sends as much of `out` as the socket takes now.
+  bool Flush();
+  // Appends to `in` with one system call; `flags` as for recv().
+  bool Fill(int flags);
+};
+
+[[nodiscard]] std::string LoopbackAddress(uint16_t port);
+[[nodiscard]] absl::StatusOr<Descriptor> Listen(uint16_t port);
+[[nodiscard]] absl::StatusOr<Descriptor> Accept(const Descriptor& listener);
+[[nodiscard]] absl::StatusOr<Descriptor> Dial(uint16_t port);
+// Different ports that nobody uses at this moment.
+[[nodiscard]] absl::StatusOr<std::vector<uint16_t>> FreePorts(size_t count);
+// What a server answers until it closes the connection or is silent for a second.
+[[nodiscard]] std::string Ask(uint16_t port, absl::string_view request);
+
+}  // namespace lockd::compare
+
+#endif  // LOCKD_TOOLS_LOCKBENCH_COMPARE_DRIVERS_SYSTEM_H_

@@ -1,0 +1,42 @@
+// Folder: where a comparison keeps its results. One comparison at a time has it.
+//
+// Threading: one thread.
+#ifndef LOCKD_TOOLS_LOCKBENCH_COMPARE_FOLDER_H_
+#define LOCKD_TOOLS_LOCKBENCH_COMPARE_FOLDER_H_
+
+#include <filesystem>
+#include <string>
+#include <utility>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "tools/lockbench/compare/drivers/system.h"
+#include "tools/lockbench/compare/results.h"
+
+namespace lockd::compare {
+
+class Folder {
+ public:
+  explicit Folder(std::filesystem::path path) : path_(std::move(path)) {}
+
+  // Returns the results that the folder has, or `fresh` if it is new or empty. Refuses a folder
+  // with results under other conditions, and one with other files: data below it gets removed.
+  [[nodiscard]] absl::StatusOr<Results> Open(Results fresh);
+  // Each file is replaced in one step.
+  absl::Status SaveResults(const Results& results) const;
+  absl::Status SaveReports(const Results& results) const;
+
+  [[nodiscard]] const std::filesystem::path& path() const { return path_; }
+
+ private:
+  absl::Status Save(const std::string& name, const std::string& content) const;
+
+  std::filesystem::path path_;
+  Descriptor lock_;
+};
+
+[[nodiscard]] std::string ReadFile(const std::filesystem::path& path);
+
+}  // namespace lockd::compare
+
+#endif  // LOCKD_TOOLS_LOCKBENCH_COMPARE_FOLDER_H_

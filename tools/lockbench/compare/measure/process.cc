@@ -1,0 +1,104 @@
+#include "tools/lockbench/compare/measure/process.h"
+
+#include <fcntl.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <csignal>
+#include <cstdlib>
+#include <ctime>
+#include <fstream>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
+#include "protocol/base/exit_status.h"
+#include "tools/lockbench/compare/drivers/system.h"
+
+namespace lockd::compare {
+namespace {
+
+int64_t ReadNs(clockid_t clock) {
+  timespec time{};
+  clock_gettime(clock, &time);
+  return time.tv_sec * 1'000'000'000 + time.tv_nsec;
+}
+
+}  // namespace
+
+absl::Status Process::Start(std::vector<std::string> command, const std::filesystem::path& folder,
+                            const std::filesystem::path& log) {
+  const Descriptor output(open(log.c_str(), O_CREAT | O_WRONLY | O_APPEND | O_CLOEXEC, 0644));
+  if (!output.is_open()) return SystemError(log.string());
+  std::vector<char*> words(command.size() + 1);
+  for (size_t i = 0; i < command.size(); ++i) words[i] = command[i].data();
+  const pid_t parent = getpid();
+  const pid_t child = fork();
+  if (child < 0) return SystemError("fork");
+  if (child == 0) {
+    // In a group of its own: Ctrl-C reaches only us, and Kill reaches the server's children too.
+    setpgid(0, 0);
+    prctl(PR_SET_PDEATHSIG, SIGKILL);
+    dup2(output.fd(), STDOUT_FILENO);
+    dup2(output.fd(), STDERR_FILENO);
+    close_range(STDERR_FILENO + 1, ~0u, 0);
+    if (getppid() == parent && chdir(folder.c_str()) == 0) execv(words[0], words.data());
+    _exit(kExitNotRunnable);
+  }
+  setpgid(child, child);  // whoever runs first
+  pid_ = child;
+  return absl::OkStatus();
+}
+
+void Process::Kill() {
+  if (pid_ == 0) return;
+  kill(-pid_, SIGKILL);
+  waitpid(std::exchange(pid_, 0), nullptr, 0);
+}
+
+void Process::Freeze() {
+  if (pid_ == 0) return;
+  kill(pid_, SIGSTOP);
+  siginfo_t info{};
+  waitid(P_PID, static_cast<id_t>(pid_), &info, WSTOPPED | WEXITED | WNOWAIT);
+}
+
+bool Process::is_running() const {
+  siginfo_t info{};
+  return pid_ != 0 &&
+         waitid(P_PID, static_cast<id_t>(pid_), &info, WEXITED | WNOHANG | WNOWAIT) == 0 &&
+         info.si_pid == 0;
+}
+
+int64_t Process::CpuNs() const {
+  clockid_t clock{};
+  return pid_ != 0 && clock_getcpuclockid(pid_, &clock) == 0 ? ReadNs(clock) : 0;
+}
+
+int64_t Process::ResidentBytes() const {
+  int64_t pages = 0;
+  int64_t resident_pages = 0;
+  std::ifstream(absl::StrCat("/proc/", pid_, "/statm")) >> pages >> resident_pages;
+  return resident_pages * sysconf(_SC_PAGESIZE);
+}
+
+std::string FindProgram(const std::string& name) {
+  const char* const folders = std::getenv("PATH");
+  for (const absl::string_view folder : absl::StrSplit(absl::NullSafeStringView(folders), ':')) {
+    const std::filesystem::path path = absl::StrCat(folder, "/", name);
+    if (path.is_absolute() && access(path.c_str(), X_OK) == 0) return path;
+  }
+  return "";
+}
+
+std::filesystem::path OwnProgram() {
+  std::error_code error;
+  return std::filesystem::read_symlink("/proc/self/exe", error);
+}
+
+int64_t OwnCpuNs() {
+  return ReadNs(CLOCK_PROCESS_CPUTIME_ID);
+}
+
+}  // namespace lockd::compare

@@ -1,0 +1,171 @@
+#include "tools/lockbench/compare/measure/services.h"
+
+#include <unistd.h>
+
+#include <fstream>
+#include <utility>
+
+#include <lockd/blocking_client.h>
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "protocol/base/check.h"
+#include "tools/lockbench/compare/ceiling/node.h"
+#include "tools/lockbench/compare/drivers/system.h"
+#include "tools/lockbench/compare/measure/process.h"
+
+namespace lockd::compare {
+namespace {
+
+using Cluster = std::vector<NodePorts>;
+using Words = std::vector<std::string>;
+
+constexpr char kZooKeeperJar[] = "/usr/share/java/zookeeper.jar";
+
+// "1=127.0.0.1:4001,2=..."
+std::string PeerList(const Cluster& cluster, absl::string_view scheme) {
+  Words peers;
+  for (const NodePorts& ports : cluster) {
+    peers.push_back(absl::StrCat(peers.size() + 1, "=", scheme, LoopbackAddress(ports.peer)));
+  }
+  return absl::StrJoin(peers, ",");
+}
+
+// The last node leads: the others listen by the time it starts.
+Words CeilingCommand(const Cluster& cluster, size_t node) {
+  Words words = {"/proc/self/exe", ceiling::kNodeCommand, absl::StrCat(cluster[node].client)};
+  if (node + 1 < cluster.size()) return words;
+  for (size_t i = 0; i < node; ++i) words.push_back(absl::StrCat(cluster[i].client));
+  return words;
+}
+
+Words LockdCommand(const Build& build, const Cluster& cluster, size_t node) {
+  return {build.path,
+          absl::StrCat("--node-id=", node + 1),
+          "--cluster-name=compare",
+          "--data-dir=lockd",
+          "--client-listen=" + LoopbackAddress(cluster[node].client),
+          "--peer-listen=" + LoopbackAddress(cluster[node].peer),
+          "--peers=" + PeerList(cluster, "")};
+}
+
+Words RedisCommand(const NodePorts& ports, const std::filesystem::path& folder) {
+  std::ofstream(folder / "redis.conf") << "bind 127.0.0.1\nport " << ports.client << "\n"
+                                       << "save \"\"\nappendonly yes\nappendfsync always\n";
+  return {FindProgram("redis-server"), "redis.conf"};
+}
+
+Words EtcdCommand(const Cluster& cluster, size_t node) {
+  const std::string client = "http://" + LoopbackAddress(cluster[node].client);
+  const std::string peer = "http://" + LoopbackAddress(cluster[node].peer);
+  return {FindProgram("etcd"),
+          absl::StrCat("--name=", node + 1),
+          "--data-dir=etcd",
+          "--listen-client-urls=" + client,
+          "--advertise-client-urls=" + client,
+          "--listen-peer-urls=" + peer,
+          "--initial-advertise-peer-urls=" + peer,
+          "--initial-cluster=" + PeerList(cluster, "http://")};
+}
+
+Words ZooKeeperCommand(const Cluster& cluster, size_t node, const std::filesystem::path& folder) {
+  std::error_code ignored;  // the server will tell
+  std::filesystem::create_directory(folder / "zookeeper", ignored);
+  std::ofstream(folder / "zookeeper" / "myid") << node + 1 << "\n";
+  std::ofstream config(folder / "zoo.cfg");
+  config << "tickTime=2000\ninitLimit=10\nsyncLimit=5\ndataDir=./zookeeper\nmaxClientCnxns=0\n"
+         << "admin.enableServer=false\nclientPortAddress=127.0.0.1\n"
+         << "clientPort=" << cluster[node].client << "\n";
+  for (size_t i = 0; i < cluster.size(); ++i) {
+    config << "server." << i + 1 << "=" << LoopbackAddress(cluster[i].peer) << ":"
+           << cluster[i].election << "\n";
+  }
+  return {FindProgram("java"),
+          "-Xmx1000m",
+          "-XX:-UsePerfData",  // a killed JVM would leave that file in /tmp
+          absl::StrCat("-Djava.class.path=", kZooKeeperJar, ":/usr/share/java/slf4j-simple.jar"),
+          "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
+          "org.apache.zookeeper.server.quorum.QuorumPeerMain",
+          "./zoo.cfg"};
+}
+
+NodeRole RoleIn(const std::string& answer, absl::string_view leader, absl::string_view follower) {
+  if (absl::StrContains(answer, leader)) return NodeRole::kLeader;
+  return absl::StrContains(answer, follower) ? NodeRole::kFollower : NodeRole::kNotReady;
+}
+
+NodeRole LockdRole(uint16_t port) {
+  const std::string address = LoopbackAddress(port);
+  const absl::StatusOr<NodeStatus> status =
+      BlockingClient({.endpoints = {address}}).GetStatus(address);
+  if (!status.ok() || status->leader_id == NodeId()) return NodeRole::kNotReady;
+  return status->leader_id == status->node_id ? NodeRole::kLeader : NodeRole::kFollower;
+}
+
+}  // namespace
+
+std::string MissingPackages(Kind kind) {
+  if (kind == Kind::kRedis && FindProgram("redis-server").empty()) return "redis-server";
+  if (kind == Kind::kEtcd && FindProgram("etcd").empty()) return "etcd-server";
+  if (kind == Kind::kZooKeeper &&
+      (FindProgram("java").empty() || access(kZooKeeperJar, R_OK) != 0)) {
+    return "libzookeeper-java, default-jre-headless";
+  }
+  return "";
+}
+
+Words PrepareNode(const Target& target, const Cluster& cluster, size_t node,
+                  const std::filesystem::path& folder) {
+  switch (target.kind) {
+    case Kind::kCeiling:
+      return CeilingCommand(cluster, node);
+    case Kind::kLockd:
+    case Kind::kLockdRaw:
+      return LockdCommand(target.build, cluster, node);
+    case Kind::kRedis:
+      return RedisCommand(cluster[node], folder);
+    case Kind::kEtcd:
+      return EtcdCommand(cluster, node);
+    case Kind::kZooKeeper:
+      return ZooKeeperCommand(cluster, node, folder);
+  }
+  LOCKD_UNREACHABLE("kind");
+}
+
+NodeRole AskRole(Kind kind, const Cluster& cluster, size_t node) {
+  const uint16_t port = cluster[node].client;
+  switch (kind) {
+    case Kind::kCeiling:
+    case Kind::kRedis:
+      return node + 1 == cluster.size() ? NodeRole::kLeader : NodeRole::kFollower;
+    case Kind::kLockd:
+    case Kind::kLockdRaw:
+      return LockdRole(port);
+    case Kind::kEtcd:
+      return RoleIn(Ask(port, "GET /metrics HTTP/1.0\r\n\r\n"), "\netcd_server_is_leader 1",
+                    "\netcd_server_has_leader 1");
+    case Kind::kZooKeeper:
+      return RoleIn(Ask(port, "srvr"), "Mode: leader", "Mode: follower");
+  }
+  LOCKD_UNREACHABLE("kind");
+}
+
+std::unique_ptr<Driver> NewDriver(Kind kind, DriverOptions options) {
+  switch (kind) {
+    case Kind::kCeiling:
+      return NewCeilingDriver(std::move(options));
+    case Kind::kLockd:
+      return NewLockdDriver(std::move(options));
+    case Kind::kLockdRaw:
+      return NewLockdRawDriver(std::move(options));
+    case Kind::kRedis:
+      return NewRedisDriver(std::move(options));
+    case Kind::kEtcd:
+      return NewEtcdDriver(std::move(options));
+    case Kind::kZooKeeper:
+      return NewZooKeeperDriver(std::move(options));
+  }
+  LOCKD_UNREACHABLE("kind");
+}
+
+}  // namespace lockd::compare

@@ -1,0 +1,234 @@
+#include "tools/lockbench/compare/measure/workloads.h"
+
+#include <algorithm>
+#include <boost/asio/io_context.hpp>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include <lockd/blocking_client.h>
+#include <lockd/client.h>
+#include "absl/functional/function_ref.h"
+#include "absl/strings/str_cat.h"
+#include "protocol/base/time.h"
+#include "tools/lockbench/compare/drivers/system.h"
+#include "tools/lockbench/compare/measure/loads.h"
+#include "tools/lockbench/compare/measure/servers.h"
+
+namespace lockd::compare {
+namespace {
+
+constexpr uint32_t kConnections = 8;
+
+double Quotient(int64_t a, int64_t b) {
+  return static_cast<double>(a) / static_cast<double>(b);
+}
+
+// The workloads. Each returns at its first failure, which Ok has kept for Run.
+class Bench {
+ public:
+  Bench(const Step& step, const Settings& settings, Servers& servers)
+      : step_(step),
+        measured_ms_(static_cast<int64_t>(settings.seconds) * 1'000),
+        servers_(servers) {}
+
+  absl::StatusOr<Figures> Run() {
+    if (Ok(servers_.Start()) && WarmUpJava()) RunWorkload(static_cast<uint32_t>(step_.load));
+    if (!status_.ok()) return status_;
+    return figures_;
+  }
+
+ private:
+  void RunWorkload(uint32_t load) {
+    switch (step_.workload) {
+      case Workload::kUncontended:
+        return Uncontended(std::min(load, kConnections), load);
+      case Workload::kConnections:
+        return Uncontended(load, load);
+      case Workload::kContended:
+        return Contended(load);
+      case Workload::kKeepAlive:
+        return KeepAlive(load);
+      case Workload::kRenewal:
+        return Renewal(load);
+      case Workload::kKill:
+        return Failover(load, &Process::Kill);
+      case Workload::kFreeze:
+        return Failover(load, &Process::Freeze);
+      case Workload::kRestart:
+        return Restart(load);
+      case Workload::kTurns:
+        return Turns(load);
+    }
+  }
+
+  void Uncontended(uint32_t connections, uint32_t in_flight) {
+    const auto driver = Connect({.connections = connections, .clients = in_flight});
+    if (driver == nullptr) return;
+    Cycles load(*driver);
+    MeasureClosedLoop(*driver, load, "cycles", "acquire");
+  }
+
+  void Contended(uint32_t waiters) {
+    const auto driver = Connect({.connections = waiters, .clients = waiters});
+    if (driver == nullptr) return;
+    HandOvers load(*driver);
+    MeasureClosedLoop(*driver, load, "hand_overs", "hand_over");
+  }
+
+  void KeepAlive(uint32_t in_flight) {
+    const auto driver = Connect({.connections = kConnections, .clients = 10'000});
+    if (driver == nullptr || !Ok(OpenSessions(*driver))) return;
+    KeepAlives load(*driver, in_flight);
+    MeasureClosedLoop(*driver, load, "keep_alives", "keep_alive");
+  }
+
+  // For a whole TTL, so that the server's own look at each deadline is part of it.
+  void Renewal(uint32_t sessions) {
+    const auto driver =
+        Connect({.connections = kConnections, .clients = sessions, .ttl_ms = kRenewalTtlMs});
+    if (driver == nullptr) return;
+    Renewals load(*driver, kRenewalTtlMs / 3);
+    if (!Ok(load.RunPeriods(2))) return;
+    MeasureLoad(load, "keep_alives", "keep_alive", [&] { return load.RunPeriods(3); });
+  }
+
+  // Only an acquire that was sent after the blow counts: the old leader may have answered others.
+  void Failover(uint32_t idle_sessions, void (Process::*blow)()) {
+    std::unique_ptr<Driver> idle;
+    const auto driver = Connect({.connections = kConnections, .clients = 16});
+    if (driver == nullptr) return;
+    if (idle_sessions > 0) {
+      idle = NewLockdRawDriver({.ports = driver->options().ports,
+                                .connections = kConnections,
+                                .clients = idle_sessions});
+      if (!Ok(idle->Open()) || !Ok(OpenSessions(*idle))) return;
+    }
+    const Cycles load(*driver);
+    if (!Ok(driver->RunFor(kWarmUpMs))) return;
+    const int64_t blow_ns = NowNs();
+    (servers_.leader().*blow)();
+    const int64_t gone_ns = NowNs();
+    Ok(driver->RunUntil([&] { return load.newest_granted_ns() > gone_ns; }));
+    figures_["first_lock_ms"] = Quotient(NowNs() - blow_ns, kNanosPerMilli);
+  }
+
+  void Restart(uint32_t locks) {
+    auto driver = Connect({.connections = kConnections, .clients = 256});
+    if (driver == nullptr || !Fill(*driver, locks, 1)) return;
+    servers_.leader().Kill();
+    const int64_t start_ns = NowNs();
+    if (!Ok(servers_.RestartLeader())) return;
+    driver = Connect({});
+    if (driver == nullptr || !Ok(TakeLocks(*driver, locks, 1))) return;
+    figures_["first_lock_ms"] = Quotient(NowNs() - start_ns, kNanosPerMilli);
+  }
+
+  // A node tells the longest turn since it began, so taking the locks is part of it.
+  void Turns(uint32_t locks) {
+    const auto driver = Connect({.connections = kConnections, .clients = 1'024});
+    if (driver == nullptr || !Fill(*driver, locks, 3)) return;
+    std::vector<std::string> nodes;
+    for (const uint16_t port : driver->options().ports) nodes.push_back(LoopbackAddress(port));
+    const Cycles load(*driver, locks);
+    if (!Ok(driver->RunFor(measured_ms_)) || !TakeSnapshots(*driver, nodes)) return;
+    BlockingClient client({.endpoints = nodes});
+    double& longest_us = figures_["longest_turn_cpu_us"];
+    for (const std::string& node : nodes) {
+      const absl::StatusOr<NodeStatus> status = client.GetStatus(node);
+      if (!Ok(status.status())) return;
+      longest_us = std::max(longest_us, static_cast<double>(status->longest_turn_cpu_us));
+    }
+  }
+
+  // ---- Parts of several workloads
+
+  bool Ok(const absl::Status& status) {
+    status_.Update(status);
+    return status_.ok();
+  }
+
+  std::unique_ptr<Driver> Connect(DriverOptions options) {
+    absl::StatusOr<std::unique_ptr<Driver>> driver = servers_.Connect(std::move(options));
+    return Ok(driver.status()) ? *std::move(driver) : nullptr;
+  }
+
+  bool WarmUpJava() {
+    if (step_.target.kind != Kind::kZooKeeper) return true;
+    const auto driver = Connect({.connections = kConnections, .clients = 256});
+    if (driver == nullptr) return false;
+    const Cycles load(*driver, uint64_t{1} << 63);  // it leaves locks behind
+    return Ok(driver->RunFor(kJavaWarmUpMs));
+  }
+
+  bool Fill(Driver& driver, uint32_t locks, int64_t nodes) {
+    const int64_t before = servers_.ResidentBytes();
+    if (!Ok(TakeLocks(driver, 0, locks))) return false;
+    figures_["memory_per_lock_bytes"] = Quotient(servers_.ResidentBytes() - before, nodes * locks);
+    return true;
+  }
+
+  // On all nodes at once, while the driver's load goes on.
+  bool TakeSnapshots(Driver& driver, const std::vector<std::string>& nodes) {
+    boost::asio::io_context context;
+    Client client(context, {.endpoints = nodes});
+    size_t taken = 0;
+    for (const std::string& node : nodes) {
+      client.TakeSnapshot(node, {}, [&](const absl::StatusOr<SnapshotRecord>& snapshot) {
+        Ok(snapshot.status());
+        ++taken;
+      });
+    }
+    return Ok(driver.RunUntil([&] {
+      context.poll();
+      return taken == nodes.size();
+    }));
+  }
+
+  void MeasureClosedLoop(Driver& driver, Load& load, absl::string_view work,
+                         absl::string_view latency) {
+    if (!Ok(driver.RunFor(kWarmUpMs))) return;
+    MeasureLoad(load, work, latency, [&] { return driver.RunFor(measured_ms_); });
+  }
+
+  void MeasureLoad(Load& load, absl::string_view work, absl::string_view latency,
+                   absl::FunctionRef<absl::Status()> run) {
+    load.latencies().Clear();
+    int64_t server_ns = -servers_.CpuNs();
+    int64_t driver_ns = -OwnCpuNs();
+    int64_t wall_ns = -NowNs();
+    if (!Ok(run())) return;
+    wall_ns += NowNs();
+    driver_ns += OwnCpuNs();
+    server_ns += servers_.CpuNs();
+
+    const lockbench::LatencySummary summary = load.latencies().Summarize();
+    const auto count = static_cast<int64_t>(summary.count);
+    if (count == 0) return status_.Update(absl::UnavailableError("nothing was completed"));
+    figures_[absl::StrCat(work, "_per_s")] = 1e9 * Quotient(count, wall_ns);
+    figures_[absl::StrCat(latency, "_p50_us")] = static_cast<double>(summary.p50_us);
+    figures_[absl::StrCat(latency, "_p99_us")] = static_cast<double>(summary.p99_us);
+    figures_["server_cpu_percent"] = 100 * Quotient(server_ns, wall_ns);
+    // Microseconds for one are milliseconds for 1,000.
+    figures_["server_cpu_per_1000_ms"] = Quotient(server_ns, count) / 1e3;
+    figures_["driver_cpu_per_1000_ms"] = Quotient(driver_ns, count) / 1e3;
+  }
+
+  const Step& step_;
+  const int64_t measured_ms_;
+  Servers& servers_;
+  absl::Status status_;
+  Figures figures_;
+};
+
+}  // namespace
+
+absl::StatusOr<Figures> Measure(const Step& step, const Settings& settings,
+                                const std::filesystem::path& out) {
+  const bool is_alone = step.target.kind == Kind::kRedis || step.workload == Workload::kRestart;
+  Servers servers(step.target, is_alone ? 1 : 3, out);
+  return Bench(step, settings, servers).Run();
+}
+
+}  // namespace lockd::compare

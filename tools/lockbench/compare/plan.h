@@ -1,0 +1,92 @@
+// The plan of a comparison: which target runs which workload, in which order, and for how long.
+//
+// Threading: pure value.
+#ifndef LOCKD_TOOLS_LOCKBENCH_COMPARE_PLAN_H_
+#define LOCKD_TOOLS_LOCKBENCH_COMPARE_PLAN_H_
+
+#include <array>
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "absl/strings/string_view.h"
+
+namespace lockd::compare {
+
+// A service, and the way to speak to it.
+enum class Kind : uint8_t { kCeiling, kLockd, kLockdRaw, kRedis, kEtcd, kZooKeeper };
+inline constexpr std::array<absl::string_view, 6> kKindNames = {"ceiling", "lockd", "lockd-raw",
+                                                                "redis",   "etcd",  "zookeeper"};
+
+// README.md describes them.
+enum class Workload : uint8_t {
+  kUncontended,
+  kConnections,
+  kContended,
+  kKeepAlive,
+  kRenewal,
+  kKill,
+  kFreeze,
+  kRestart,
+  kTurns,
+};
+inline constexpr std::array<absl::string_view, 9> kWorkloadNames = {
+    "uncontended", "connections", "contended", "keepalive", "renewal",
+    "kill",        "freeze",      "restart",   "turns"};
+
+[[nodiscard]] absl::string_view ToString(Kind kind);
+[[nodiscard]] absl::string_view ToString(Workload workload);
+[[nodiscard]] inline bool IsLockd(Kind kind) {
+  return kind == Kind::kLockd || kind == Kind::kLockdRaw;
+}
+
+// One lockd program. Several can take turns.
+struct Build {
+  std::string name{};  // may be empty
+  std::string path{};
+
+  friend bool operator==(const Build&, const Build&) = default;
+};
+
+struct Target {
+  Kind kind = Kind::kCeiling;
+  Build build{};  // only for lockd
+
+  // "redis", "lockd", "lockd-raw@new"
+  [[nodiscard]] std::string Name() const;
+  friend bool operator==(const Target&, const Target&) = default;
+};
+
+struct Settings {
+  std::vector<Kind> kinds{};
+  std::vector<Build> builds{};
+  std::vector<Workload> workloads{};
+  std::vector<uint64_t> in_flight = {1, 8, 64, 256, 1'024};
+  uint64_t seconds = 3;
+  uint64_t rounds = 5;
+  uint64_t sessions = 100'000;
+  uint64_t locks = 1'000'000;
+};
+
+// One measurement, on servers of its own.
+struct Step {
+  Workload workload = Workload::kUncontended;
+  uint64_t load = 0;  // what the workload varies: requests in flight, waiters, sessions, locks
+  Target target{};
+  uint64_t round = 0;  // from 1
+};
+
+inline constexpr int64_t kWarmUpMs = 1'000;
+inline constexpr int64_t kJavaWarmUpMs = 15'000;  // until the JVM has compiled what it runs
+inline constexpr int64_t kRenewalTtlMs = 10'000;
+
+// Round by round. At each load the targets run right after each other, so that they meet the same
+// noise. Another target goes first in each round.
+[[nodiscard]] std::vector<Step> Plan(const Settings& settings);
+
+// Roughly, on a small machine.
+[[nodiscard]] uint64_t EstimatedSeconds(const std::vector<Step>& steps, const Settings& settings);
+
+}  // namespace lockd::compare
+
+#endif  // LOCKD_TOOLS_LOCKBENCH_COMPARE_PLAN_H_

@@ -1,0 +1,132 @@
+#include "tools/lockbench/compare/report/charts.h"
+
+#include <cmath>
+#include <map>
+#include <set>
+#include <utility>
+
+#include "absl/algorithm/container.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_format.h"
+
+namespace lockd::compare {
+namespace {
+
+struct WorkloadText {
+  Workload workload;
+  const char* load_unit;
+  const char* about;
+  std::vector<const char*> figures;  // that people see; the files have more
+};
+
+std::vector<WorkloadText> WorkloadTexts() {
+  static constexpr char kCpu[] = "server_cpu_per_1000_ms";
+  return {
+      {Workload::kUncontended,
+       "in flight",
+       "Each client takes a new lock and releases it, on 8 connections in all.",
+       {"cycles_per_s", kCpu, "acquire_p50_us", "acquire_p99_us"}},
+      {Workload::kConnections,
+       "connections",
+       "Each client takes a new lock and releases it, on its own connection.",
+       {"cycles_per_s", kCpu}},
+      {Workload::kContended,
+       "waiters",
+       "All clients wait for one lock, and release it at once.",
+       {"hand_over_p50_us", "hand_overs_per_s"}},
+      {Workload::kKeepAlive,
+       "in flight",
+       "10,000 sessions are renewed as fast as possible.",
+       {"keep_alives_per_s", kCpu}},
+      {Workload::kRenewal,
+       "sessions",
+       "Each session is renewed three times in its TTL of 10 s.",
+       {"server_cpu_percent", "keep_alive_p50_us"}},
+      {Workload::kKill, "idle sessions", "The leader is killed under load.", {"first_lock_ms"}},
+      {Workload::kFreeze, "idle sessions", "The leader is frozen under load.", {"first_lock_ms"}},
+      {Workload::kRestart,
+       "locks",
+       "A single node that holds many locks is killed and started.",
+       {"first_lock_ms", "memory_per_lock_bytes"}},
+      {Workload::kTurns,
+       "locks",
+       "Three nodes hold many locks, serve 1,024 requests in flight, and take a snapshot.",
+       {"longest_turn_cpu_us", "memory_per_lock_bytes"}},
+  };
+}
+
+std::string TitleOf(const std::string& figure) {
+  const std::map<std::string, std::string> titles = {
+      {"cycles_per_s", "cycles a second"},
+      {"hand_overs_per_s", "hand-overs a second"},
+      {"keep_alives_per_s", "keep-alives a second"},
+      {"acquire_p50_us", "acquire p50, µs"},
+      {"acquire_p99_us", "acquire p99, µs"},
+      {"hand_over_p50_us", "hand-over p50, µs"},
+      {"keep_alive_p50_us", "keep-alive p50, µs"},
+      {"server_cpu_per_1000_ms", "CPU of all nodes for 1,000, ms"},
+      {"server_cpu_percent", "CPU of all nodes, % of a core"},
+      {"first_lock_ms", "time to the first lock, ms"},
+      {"memory_per_lock_bytes", "memory for a lock on one node, bytes"},
+      {"longest_turn_cpu_us", "longest turn of a loop, µs of CPU"},
+  };
+  return titles.at(figure);
+}
+
+void AddSeries(const Results& results, Chart& chart) {
+  std::set<uint64_t> loads;
+  for (const Measurement& measurement : results.measurements) {
+    if (measurement.point.workload == chart.workload) loads.insert(measurement.point.load);
+  }
+  chart.loads.assign(loads.begin(), loads.end());
+  for (const std::string& target : TargetsOf(results)) {
+    Series series{target};
+    for (const uint64_t load : loads) {
+      series.values.push_back(SpreadOf(results, {chart.workload, load, target}, chart.figure));
+    }
+    if (absl::c_any_of(series.values, [](const auto& value) { return value.has_value(); })) {
+      chart.series.push_back(std::move(series));
+    }
+  }
+}
+
+}  // namespace
+
+std::vector<Chart> ChartsOf(const Results& results) {
+  std::vector<Chart> charts;
+  for (const WorkloadText& text : WorkloadTexts()) {
+    for (const char* figure : text.figures) {
+      Chart chart{std::string(ToString(text.workload)), figure, text.about, TitleOf(figure),
+                  text.load_unit};
+      AddSeries(results, chart);
+      if (!chart.series.empty()) charts.push_back(std::move(chart));
+    }
+  }
+  return charts;
+}
+
+std::vector<std::string> TargetsOf(const Results& results) {
+  std::vector<std::string> targets;
+  for (const absl::string_view kind : kKindNames) {
+    for (const Measurement& measurement : results.measurements) {
+      const std::string& target = measurement.point.target;
+      if (target.substr(0, target.find('@')) == kind && !absl::c_linear_search(targets, target)) {
+        targets.push_back(target);
+      }
+    }
+  }
+  return targets;
+}
+
+std::string FormatNumber(double value) {
+  if (std::abs(value) < 99.95) return absl::StrFormat("%.3g", value);
+  std::string digits = absl::StrFormat("%.0f", std::abs(value));
+  for (size_t at = digits.size(); at > 3; at -= 3) digits.insert(at - 3, 1, ',');
+  return absl::StrCat(value < 0 ? "-" : "", digits);
+}
+
+std::string FormatLoad(const Chart& chart, uint64_t load) {
+  return absl::StrCat(FormatNumber(static_cast<double>(load)), " ", chart.load_unit);
+}
+
+}  // namespace lockd::compare

@@ -1,0 +1,44 @@
+// Chart: one figure of one workload, for all targets and loads. Tables and plots are made of it.
+//
+// Threading: pure value.
+#ifndef LOCKD_TOOLS_LOCKBENCH_COMPARE_REPORT_CHARTS_H_
+#define LOCKD_TOOLS_LOCKBENCH_COMPARE_REPORT_CHARTS_H_
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "tools/lockbench/compare/results.h"
+
+namespace lockd::compare {
+
+struct Series {
+  std::string target;
+  std::vector<std::optional<Spread>> values{};  // one for each load
+};
+
+struct Chart {
+  std::string workload;
+  std::string figure;
+  std::string about;      // the workload, in a sentence
+  std::string title;      // the figure with its unit
+  std::string load_unit;  // "in flight"
+  std::vector<uint64_t> loads{};
+  std::vector<Series> series{};
+};
+
+// Those for which there are measurements, workload by workload.
+[[nodiscard]] std::vector<Chart> ChartsOf(const Results& results);
+
+// All that were measured: by kind, and builds in the order of their first turn.
+[[nodiscard]] std::vector<std::string> TargetsOf(const Results& results);
+
+// Three digits, or a whole number: "0.0625", "17.5", "315,814".
+[[nodiscard]] std::string FormatNumber(double value);
+// "1,024 in flight"
+[[nodiscard]] std::string FormatLoad(const Chart& chart, uint64_t load);
+
+}  // namespace lockd::compare
+
+#endif  // LOCKD_TOOLS_LOCKBENCH_COMPARE_REPORT_CHARTS_H_
