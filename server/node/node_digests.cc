@@ -19,7 +19,7 @@ std::string TextOf(const DigestWatch::Alarm& alarm) {
   return absl::StrCat("ALARM: the states of the nodes differ after entry ", alarm.index, ": ",
                       values,
                       "; no majority of the voters agrees, so nobody knows which one is right, and "
-                      "no node stops. What to do: server/docs/operating.md, \"Digest alarms\"");
+                      "no node stops. What to do: docs/operating.md, \"Digest alarms\"");
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-# Alert rules for lockd. What to do about each: server/docs/monitoring.md.
+# Alert rules for lockd. What to do about each: docs/monitoring.md.
 # The scrape job is expected to be one cluster, with a name that begins with "lockd".
 groups:
   - name: lockd

@@ -1,4 +1,4 @@
-# A cluster of three lockd nodes. server/docs/kubernetes.md says how to start, restart and repair it.
+# A cluster of three lockd nodes. docs/kubernetes.md says how to start, restart and repair it.
 apiVersion: v1
 kind: Service
 metadata:
