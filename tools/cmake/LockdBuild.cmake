@@ -192,7 +192,7 @@ function(lockd_test name)
     endif()
   elseif(arg_LABEL STREQUAL e2e OR NOT arg_SLOW)
     # Likewise, but for long searches, which compute in their own code too.
-    target_compile_options(${name} PRIVATE -Og)
+    target_compile_options(${name} PRIVATE -O0 -g0)
   endif()
   if(NOT arg_SLOW)
     lockd_discover_tests(${name} "" "${arg_LABEL}" ${arg_TIMEOUT})
