@@ -4,8 +4,9 @@
         with client.lock("invoices", wait=5) as lock:
             write(data, token=lock.token)
 """
-from .client import Client, Lock
+from .client import Client
 from .errors import Denied, LockdError, LockLost, Refused, TimedOut, Unavailable
 from .identity import tls_context
+from .lock import Lock
 
 __all__ = ["Client", "Denied", "Lock", "LockdError", "LockLost", "Refused", "TimedOut", "Unavailable", "tls_context"]

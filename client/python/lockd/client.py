@@ -1,85 +1,22 @@
-"""Client and Lock: what programs use."""
+"""Client: the entry point of the package."""
 import os
 import socket
 import ssl
-from collections.abc import Callable, Iterable
-from types import TracebackType
+from collections.abc import Iterable
+from typing import Any
 
 from . import lock_pb2 as pb
 from .background import Background
 from .endpoints import parse_endpoints
-from .errors import LockLost, Unavailable
+from .errors import Unavailable
 from .identity import File, find_identity
-from .session import PATIENCE, Session
+from .lock import Lock
+from .session import Session
 
 _CLOSING_SECONDS = 5.0
 _WAIT_MAX = 100_000_000
 _NAME_BYTES_MAX = 1024
 _OWNER_BYTES_MAX = 256
-
-
-class Lock:
-    """A lock that was granted. `Client.lock` makes it."""
-
-    def __init__(self, background: Background, session: Session) -> None:
-        self._background, self._session, self._process = background, session, os.getpid()
-        self._is_released = False
-
-    @property
-    def name(self) -> str:
-        return self._session.name
-
-    @property
-    def token(self) -> int:
-        """The fencing token. Send it with each write: the resource refuses a lower one than it has seen."""
-        return self._session.token
-
-    @property
-    def remaining(self) -> float:
-        """For so many seconds nobody else gets the lock, even if no node answers from now on. 0.0: it is lost."""
-        if self._session.is_released or os.getpid() != self._process:
-            return 0.0
-        return self._session.lease.remaining()
-
-    @property
-    def held(self) -> bool:
-        """Asks the clock, and needs neither network nor background thread. A forked process holds nothing."""
-        return self.remaining > 0
-
-    def on_lost(self, callback: Callable[[], object]) -> None:
-        """Called once if the lock is lost: in the background thread, so be quick; or now, if it is lost already.
-
-        It may be called a moment later than `held` turns false. It may release other locks and close the client; both
-        happen after it has returned.
-        """
-        self._session.call_when_lost(callback)
-
-    def release(self) -> None:
-        """Raises LockLost if the lock was lost before. To release it again does nothing."""
-        if self._is_released:
-            return
-        self._is_released = True
-        if os.getpid() != self._process:
-            raise LockLost(f"lock '{self.name}' belongs to the process that this one was forked from")
-        if not self.held:
-            self._background.wait_for_end(self._session, 1)  # the background thread knows why
-            why = "its client was closed" if self._session.is_released else "it was not renewed in time"
-            raise self._session.failure or LockLost(f"lock '{self.name}' is lost: {why}")
-        self._background.release(self._session)
-        self._background.wait_for_end(self._session, min(self._session.lease.remaining(), PATIENCE))
-        if isinstance(self._session.failure, LockLost):
-            raise self._session.failure
-
-    def __enter__(self) -> "Lock":
-        return self
-
-    def __exit__(self, kind: type[BaseException] | None, error: BaseException | None,
-                 trace: TracebackType | None) -> None:
-        try:
-            self.release()
-        except LockLost:
-            if error is None:  # else that one is on its way, and says more
-                raise
 
 
 class Client:
@@ -109,10 +46,6 @@ class Client:
         `permits`, `of`: a semaphore; so many of all its permits.
         Raises TimedOut, Unavailable or Refused.
         """
-        if os.getpid() != self._process:
-            raise Unavailable("this client belongs to the process that this one was forked from: make a new one")
-        if self._background.is_current():
-            raise RuntimeError("a callback of on_lost cannot wait for a lock")
         if wait is not None and not 0 <= wait <= _WAIT_MAX:
             raise ValueError(f"the time to wait must be 0 to {_WAIT_MAX} seconds, not {wait}")
         if shared and permits:
@@ -121,7 +54,18 @@ class Client:
         if not 1 <= len(key) <= _NAME_BYTES_MAX:
             raise ValueError(f"the name of a lock has 1 to {_NAME_BYTES_MAX} bytes, not {len(key)}")
         mode = pb.LOCK_MODE_PERMITS if permits else pb.LOCK_MODE_SHARED if shared else pb.LOCK_MODE_EXCLUSIVE
-        request = pb.AcquireRequest(name=key, mode=mode, permits=permits, of=of)
+
+        def acquire() -> Session:
+            return self._acquire(pb.AcquireRequest(name=key, mode=mode, permits=permits, of=of), wait)
+
+        return Lock(self._background, acquire)
+
+    def _acquire(self, request: Any, wait: float | None) -> Session:
+        """Returns a new session once it holds the lock. The session takes ownership of `request`."""
+        if os.getpid() != self._process:
+            raise Unavailable("this client belongs to the process that this one was forked from: make a new one")
+        if self._background.is_current():
+            raise RuntimeError("a callback of on_lost cannot wait for a lock")
         session = Session(request, wait, self._ttl, self._owner)
         self._background.add(session)
         try:
@@ -130,7 +74,7 @@ class Client:
                 raise session.failure
             if session.is_released:
                 raise Unavailable(f"lock '{session.name}' is not granted. The client was closed")
-            return Lock(self._background, session)
+            return session
         except BaseException:  # also KeyboardInterrupt: a grant that is on its way is given back
             self._background.release(session)
             raise
