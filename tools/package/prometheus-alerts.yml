@@ -3,12 +3,20 @@
 groups:
   - name: lockd
     rules:
+      # Dead nodes export no metrics, and service discovery may drop their `up` series too. The first half therefore
+      # takes every cluster that was seen in the last day or has an unreachable target, and removes those with a
+      # reachable leader. The second half fires, without a job label, if no cluster is known at all.
       - alert: LockdNoLeader
-        expr: sum by (job) (lockd_is_leader) == 0
+        expr: |
+          (
+            group by (job) (last_over_time(lockd_is_leader[1d]) or up{job=~"lockd.*"} == 0)
+            unless on (job) (lockd_is_leader == 1 unless on (job, instance) up == 0)
+          )
+          or (absent_over_time(lockd_is_leader[1d]) unless on () up{job=~"lockd.*"} == 0)
         for: 15s
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.job }}: no node leads, so nobody gets a lock"
+          summary: '{{ or $labels.job "lockd" }}: no node leads, so nobody gets a lock'
       - alert: LockdNodeDown
         expr: up{job=~"lockd.*"} == 0
         for: 1m
