@@ -16,11 +16,11 @@
 #ifndef LOCKD_SERVER_STATE_DIGEST_H_
 #define LOCKD_SERVER_STATE_DIGEST_H_
 
-#include <bit>
 #include <cstdint>
 #include <vector>
 
 #include "absl/strings/string_view.h"
+#include "protocol/base/sip_hash.h"
 #include "server/state/containers/rare.h"
 #include "server/state/types.h"
 
@@ -55,9 +55,7 @@ class Hasher {
   [[gnu::always_inline]] explicit Hasher(DigestTag tag) { Word(static_cast<uint64_t>(tag)); }
 
   [[gnu::always_inline]] Hasher& Word(uint64_t word) {
-    v3_ ^= word;
-    Round();
-    v0_ ^= word;
+    hash_.AddWord(word);
     return *this;
   }
   [[gnu::always_inline]] Hasher& Word(int64_t word) { return Word(static_cast<uint64_t>(word)); }
@@ -89,28 +87,10 @@ class Hasher {
   [[nodiscard]] Digest Finish();
 
  private:
-  // Inlined, the four words stay in registers from one round to the next. g++ -O2 would call it.
-  [[gnu::always_inline]] void Round() {
-    v0_ += v1_;
-    v1_ = std::rotl(v1_, 13) ^ v0_;
-    v0_ = std::rotl(v0_, 32);
-    v2_ += v3_;
-    v3_ = std::rotl(v3_, 16) ^ v2_;
-    v0_ += v3_;
-    v3_ = std::rotl(v3_, 21) ^ v0_;
-    v2_ += v1_;
-    v1_ = std::rotl(v1_, 17) ^ v2_;
-    v2_ = std::rotl(v2_, 32);
-  }
-
-  // SipHash's constants with the key ("lockd st", "ate dig" + version) and the marks of its 128-bit
-  // variant mixed in.
+  // The key is "lockd state dig", followed by the version.
   static constexpr uint64_t kKey0 = 0x74732064'6b636f6cu;
   static constexpr uint64_t kKey1 = 0x00676964'20657461u + (kDigestVersion << 56);
-  uint64_t v0_ = 0x736f6d65'70736575u ^ kKey0;
-  uint64_t v1_ = 0x646f7261'6e646f6du ^ kKey1 ^ 0xee;
-  uint64_t v2_ = 0x6c796765'6e657261u ^ kKey0;
-  uint64_t v3_ = 0x74656462'79746573u ^ kKey1;
+  SipHash<128> hash_{kKey0, kKey1};
 };
 
 // The running sum.
