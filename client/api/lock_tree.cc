@@ -24,16 +24,9 @@ LockMode IntentFor(const Claim& claim) {
   return reads && !IsOfPermits(claim) ? LockMode::kIntentShared : LockMode::kIntentExclusive;
 }
 
-// Whether `mode` keeps out all that `other` keeps out.
-bool Covers(LockMode mode, LockMode other) {
-  return std::all_of(kWeakestFirst.begin(), kWeakestFirst.end(), [&](LockMode beside) {
-    return !AreCompatible(mode, beside) || AreCompatible(other, beside);
-  });
-}
-
 LockMode Merged(LockMode a, LockMode b) {
   for (const LockMode mode : kWeakestFirst) {
-    if (Covers(mode, a) && Covers(mode, b)) return mode;
+    if (IsDown(mode, a) && IsDown(mode, b)) return mode;
   }
   return LockMode::kExclusive;
 }

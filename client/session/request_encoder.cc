@@ -2,8 +2,8 @@
 
 #include <lockd/options.h>
 #include "client/session/operations/request_window.h"
-#include "protocol/base/check.h"
 #include "protocol/base/lock_mode.h"
+#include "protocol/enum_wire.h"
 #include "protocol/frame.h"
 #include "protocol/limits.h"
 
@@ -35,26 +35,6 @@ void Fill(const MutationHead& head, pb::Mutation* mutation) {
   mutation->set_acknowledged_through(head.acknowledged_through.value());
   mutation->clear_acknowledged_acquire_ids();
   MoveAcknowledgements(head.acknowledgements, mutation->mutable_acknowledged_acquire_ids());
-}
-
-pb::LockMode WireOf(LockMode mode) {
-  switch (mode) {
-    case LockMode::kExclusive:
-      return pb::LOCK_MODE_EXCLUSIVE;
-    case LockMode::kShared:
-      return pb::LOCK_MODE_SHARED;
-    case LockMode::kUpdate:
-      return pb::LOCK_MODE_UPDATE;
-    case LockMode::kIntentShared:
-      return pb::LOCK_MODE_INTENT_SHARED;
-    case LockMode::kIntentExclusive:
-      return pb::LOCK_MODE_INTENT_EXCLUSIVE;
-    case LockMode::kSharedIntentExclusive:
-      return pb::LOCK_MODE_SHARED_INTENT_EXCLUSIVE;
-    case LockMode::kPermits:
-      return pb::LOCK_MODE_PERMITS;
-  }
-  LOCKD_UNREACHABLE("mode ", static_cast<int>(mode));
 }
 
 pb::ClientHello BareHello(uint64_t features, ClusterId cluster_id) {

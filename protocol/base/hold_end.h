@@ -1,28 +1,70 @@
 // HoldEnd: the reason why a hold ended.
 //
+// A grant reports how the last exclusive hold of its lock ended. After any reason except kReleased,
+// the previous holder may have left the resource in the middle of a change.
+//
+// Clients, servers and tools all use the table kHoldEnds. To add a reason, append an enumerator, a
+// row, and a value of HoldEnd in lock.proto.
+//
 // Threading: pure value.
 #ifndef LOCKD_PROTOCOL_BASE_HOLD_END_H_
 #define LOCKD_PROTOCOL_BASE_HOLD_END_H_
 
+#include <array>
+#include <cstddef>
 #include <cstdint>
 
 #include "absl/strings/string_view.h"
 
 namespace lockd {
 
-// How the last exclusive hold of a lock has ended. After anything but kReleased, what the lock
-// protects may have been left in the middle of a change.
+// Frames, snapshots and digests contain these numbers.
 enum class HoldEnd : uint8_t {
-  kReleased,      // or there was none within the last hour
-  kExpired,       // its session was not renewed in time
-  kDisconnected,  // its session was without a connection for longer than its grace
-  kRevoked,       // an operator ended it
-  kMaxHold,       // its maximum hold time was over
-  kUnknown,       // more have ended so than the cluster remembers
+  kReleased = 0,      // or the lock had no exclusive hold within the last hour
+  kExpired = 1,       // its session was not renewed in time
+  kDisconnected = 2,  // its session had no connection for longer than its grace period
+  kRevoked = 3,       // an operator ended it
+  kMaxHold = 4,       // it reached its maximum hold time
+  kUnknown = 5,       // the cluster no longer has a record of the reason
 };
 
-// "released", "expired", "disconnected", "revoked", "max_hold", "unknown".
-[[nodiscard]] absl::string_view ToString(HoldEnd end);
+struct HoldEndRow {
+  HoldEnd end;
+  absl::string_view name;         // in JSON and messages
+  absl::string_view explanation;  // human-readable; empty if the name is enough
+};
+
+// Indexed by reason.
+inline constexpr std::array kHoldEnds = {
+    HoldEndRow{HoldEnd::kReleased, "released", ""},
+    HoldEndRow{HoldEnd::kExpired, "expired", "its session was not renewed in time"},
+    HoldEndRow{HoldEnd::kDisconnected, "disconnected",
+               "its client has lost its connection, or died"},
+    HoldEndRow{HoldEnd::kRevoked, "revoked", "an operator has ended it"},
+    HoldEndRow{HoldEnd::kMaxHold, "max_hold", "its maximum was over"},
+    HoldEndRow{HoldEnd::kUnknown, "unknown", "it may have ended without a release"},
+};
+
+static_assert(
+    [] {
+      for (size_t i = 0; i < kHoldEnds.size(); ++i) {
+        if (static_cast<size_t>(kHoldEnds[i].end) != i) return false;
+      }
+      return true;
+    }(),
+    "kHoldEnds needs one row for each HoldEnd, in the order of the enumerators");
+
+// Returns the row of `end`, or nullptr if the value is not a valid reason.
+[[nodiscard]] constexpr const HoldEndRow* FindHoldEnd(HoldEnd end) {
+  const auto index = static_cast<size_t>(end);
+  return index < kHoldEnds.size() ? &kHoldEnds[index] : nullptr;
+}
+
+// Returns the name of the reason, such as "expired" or "max_hold".
+[[nodiscard]] constexpr absl::string_view ToString(HoldEnd end) {
+  const auto index = static_cast<size_t>(end);
+  return index < kHoldEnds.size() ? kHoldEnds[index].name : "?";
+}
 
 }  // namespace lockd
 

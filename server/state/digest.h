@@ -73,6 +73,7 @@ class Hasher {
   void Enum(const E& value) {
     Word(static_cast<uint64_t>(value));
   }
+  void Enum(const LockMode& mode) { Word(uint64_t{EncodeLockMode(mode)}); }
   void Flag(const bool& value) { Word(uint64_t{value}); }
   template <typename T, typename Each>
   void List(const std::vector<T>& list, Each each) {

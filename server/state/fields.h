@@ -23,6 +23,7 @@
 #include "absl/strings/string_view.h"
 #include "protocol/base/bytes.h"
 #include "protocol/base/check.h"
+#include "protocol/base/lock_mode.h"
 #include "protocol/base/strong_int.h"
 #include "server/state/containers/rare.h"
 
@@ -61,6 +62,7 @@ class BasicFieldWriter {
     static_assert(std::is_enum_v<E> && sizeof(E) == 1);
     Put(static_cast<uint8_t>(value));
   }
+  void Enum(const LockMode& mode) { Put(EncodeLockMode(mode)); }
   void Flag(const bool& value) { Put(static_cast<uint8_t>(value ? 1 : 0)); }
   void Bytes(absl::string_view bytes) {
     Count(bytes.size());
@@ -122,6 +124,7 @@ class FieldReader {
     static_assert(std::is_enum_v<E> && sizeof(E) == 1);
     value = static_cast<E>(reader_.U8());
   }
+  void Enum(LockMode& mode) { mode = DecodeLockMode(reader_.U8()); }
   void Flag(bool& value) {
     const uint8_t byte = reader_.U8();
     value = byte == 1;

@@ -15,6 +15,7 @@
 #include <variant>
 #include <vector>
 
+#include "protocol/base/hold_end.h"
 #include "protocol/base/ids.h"
 #include "protocol/base/policy.h"
 #include "protocol/base/time.h"
@@ -101,15 +102,7 @@ struct AcquireName {
   friend auto operator<=>(const AcquireName&, const AcquireName&) = default;
 };
 
-// How an exclusive hold has ended, for those who get the lock next.
-enum class HoldEnd : uint8_t {
-  kReleased = 0,  // or nothing is known of it
-  kExpired = 1,
-  kDisconnected = 2,
-  kRevoked = 3,
-  kMaxHold = 4,
-  kUnknown = 5,  // it may have ended in any way
-};
+using lockd::HoldEnd;
 
 // What most requests and holds do not have.
 struct HoldExtras {

@@ -2,12 +2,12 @@ lockd_test(protocol_test LABEL unit
   SOURCES
     base/base_test.cc
     base/local_clock_test.cc
-    base/lock_mode_test.cc
     base/reach_test.cc
     base/nearest_name_test.cc
     base/policy_test.cc
     base/sip_hash_test.cc
     base/text_test.cc
+    enum_wire_test.cc
     frame_test.cc
     frame_decoder_test.cc
     golden_frames_test.cc

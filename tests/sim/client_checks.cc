@@ -3,8 +3,7 @@
 #include <algorithm>
 
 #include "protocol/base/check.h"
-#include "server/state/lock_modes.h"
-#include "tests/sim/checks/state_words.h"
+#include "protocol/base/lock_mode.h"
 #include "tests/support/history/check_history.h"
 
 namespace lockd::sim {
@@ -156,10 +155,10 @@ void ClientChecks::OnClaimsBelieved(const ClientProcess& owner,
           if (beside.name != claim.name) continue;
           // Others may have got the permits of a freed hold.
           if (!freed_now_.contains(other.token)) permits += beside.permits;
-          LOCKD_CHECK(state::AreCompatible(StateModeOf(claim.mode), StateModeOf(beside.mode)),
-                      "ClaimsFit: client ", owner.host(), " has ", claim.name, " as ",
-                      ToString(claim.mode), " under token ", claimed.token, " and client ",
-                      client->host(), " as ", ToString(beside.mode), " under ", other.token);
+          LOCKD_CHECK(AreCompatible(claim.mode, beside.mode), "ClaimsFit: client ", owner.host(),
+                      " has ", claim.name, " as ", ToString(claim.mode), " under token ",
+                      claimed.token, " and client ", client->host(), " as ", ToString(beside.mode),
+                      " under ", other.token);
         }
       }
     }

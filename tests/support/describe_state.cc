@@ -55,24 +55,9 @@ const char* Name(AcquireOutcomeKind kind) {
   return "?";
 }
 
-const char* Name(LockMode mode) {
-  switch (mode) {
-    case LockMode::kExclusive:
-      return "X";
-    case LockMode::kShared:
-      return "S";
-    case LockMode::kUpdate:
-      return "U";
-    case LockMode::kIntentShared:
-      return "IS";
-    case LockMode::kIntentExclusive:
-      return "IX";
-    case LockMode::kSharedIntentExclusive:
-      return "SIX";
-    case LockMode::kPermits:
-      return "permits";
-  }
-  return "?";
+std::string Name(LockMode mode) {
+  const LockModeRow* const row = FindLockMode(mode);
+  return row == nullptr ? "?" : std::string(row->abbreviation);
 }
 
 const char* Name(HoldState state) {
@@ -83,24 +68,6 @@ const char* Name(HoldState state) {
       return "reserved";
     case HoldState::kClosed:
       return "closed";
-  }
-  return "?";
-}
-
-const char* Name(HoldEnd end) {
-  switch (end) {
-    case HoldEnd::kReleased:
-      return "released";
-    case HoldEnd::kExpired:
-      return "expired";
-    case HoldEnd::kDisconnected:
-      return "disconnected";
-    case HoldEnd::kRevoked:
-      return "revoked";
-    case HoldEnd::kMaxHold:
-      return "max-hold";
-    case HoldEnd::kUnknown:
-      return "unknown";
   }
   return "?";
 }
@@ -196,7 +163,7 @@ std::string Text(const AcquireResult& result) {
   if (!(grant == Grant{})) {
     StrAppend(&text, " token ", grant.token.value(), " mode ", Name(grant.mode), " floor ",
               grant.fence_floor.value(), " at ", grant.granted_at.value(), " until ",
-              grant.hold_deadline.value(), " after ", Name(grant.previous),
+              grant.hold_deadline.value(), " after ", ToString(grant.previous),
               grant.is_wanted ? " wanted" : "");
   }
   return text;
@@ -374,9 +341,10 @@ std::string Describe(const Event& event) {
 }
 
 std::string Describe(const LockView& lock) {
-  std::string text = StrCat(EscapeName(lock.name), lock.held ? " taken" : " free", ", holds ",
-                            lock.holds, " waiters ", lock.waiters, " after ", Name(lock.previous),
-                            ": ", Text(static_cast<const HoldView&>(lock)));
+  std::string text =
+      StrCat(EscapeName(lock.name), lock.held ? " taken" : " free", ", holds ", lock.holds,
+             " waiters ", lock.waiters, " after ", ToString(lock.previous), ": ",
+             Text(static_cast<const HoldView&>(lock)));
   for (const HoldView& other : lock.others) StrAppend(&text, "; ", Text(other));
   return text;
 }

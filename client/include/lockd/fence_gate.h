@@ -84,7 +84,7 @@ class FenceGate {
  private:
   FencingToken& LatestIn(LockMode mode) { return latest_.at(static_cast<size_t>(mode)); }
 
-  std::array<FencingToken, static_cast<size_t>(LockMode::kPermits) + 1> latest_;  // by mode
+  std::array<FencingToken, kLockModes.size()> latest_;  // by mode
   FencingToken largest_token_;  // of all modes, also before the gate was made anew
   FencingToken floor_;
 };

@@ -16,7 +16,7 @@ LockMode ModeOf(LockMode mode, uint64_t permits, uint64_t of) {
 }
 
 std::string WhyInvalidMode(LockMode mode, uint64_t permits, uint64_t of) {
-  if (mode > LockMode::kPermits) {
+  if (FindLockMode(mode) == nullptr) {
     return absl::StrCat("there is no lock mode ", static_cast<int>(mode));
   }
   if (mode != LockMode::kPermits) {
@@ -104,14 +104,6 @@ Asked AskedOf(LockRequest request) {
   return asked;
 }
 
-bool IsDown(LockMode from, LockMode to) {
-  for (int other = 0; other <= static_cast<int>(LockMode::kPermits); ++other) {
-    const auto beside = static_cast<LockMode>(other);
-    if (AreCompatible(from, beside) && !AreCompatible(to, beside)) return false;
-  }
-  return true;
-}
-
 LockMode ModeBetween(LockMode from, LockMode to) {
   if (IsDown(from, to)) return to;
   if (IsDown(to, from)) return from;
@@ -119,7 +111,9 @@ LockMode ModeBetween(LockMode from, LockMode to) {
 }
 
 std::string WhyNotConvertible(const Asked& held, LockMode to) {
-  if (to > LockMode::kPermits) return absl::StrCat("there is no lock mode ", static_cast<int>(to));
+  if (FindLockMode(to) == nullptr) {
+    return absl::StrCat("there is no lock mode ", static_cast<int>(to));
+  }
   if (!held.also.empty()) return "only a hold of one name can be converted";
   if (held.options.mode == LockMode::kPermits || to == LockMode::kPermits) {
     return "permits cannot be converted";

@@ -39,8 +39,6 @@ struct Asked {
 [[nodiscard]] Asked AskedOf(std::string name, const AcquireOptions& options);
 [[nodiscard]] Asked AskedOf(LockRequest request);
 
-// Whether a hold lets everybody beside it in `to` that it lets in `from`. Then nobody is asked.
-[[nodiscard]] bool IsDown(LockMode from, LockMode to);
 // What a hold is certainly held in while it is converted: the server may have changed it already,
 // or not yet.
 [[nodiscard]] LockMode ModeBetween(LockMode from, LockMode to);

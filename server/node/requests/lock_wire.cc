@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "protocol/base/check.h"
-#include "server/state/lock_modes.h"
+#include "protocol/enum_wire.h"
 
 namespace lockd::node {
 namespace {
@@ -30,32 +30,9 @@ void ReadMutation(const pb::Mutation& wire, ConnectionEpoch epoch, state::Mutati
   }
 }
 
-pb::LockMode WireOf(state::LockMode mode) {
-  switch (mode) {
-    case state::LockMode::kExclusive:
-      return pb::LOCK_MODE_EXCLUSIVE;
-    case state::LockMode::kShared:
-      return pb::LOCK_MODE_SHARED;
-    case state::LockMode::kUpdate:
-      return pb::LOCK_MODE_UPDATE;
-    case state::LockMode::kIntentShared:
-      return pb::LOCK_MODE_INTENT_SHARED;
-    case state::LockMode::kIntentExclusive:
-      return pb::LOCK_MODE_INTENT_EXCLUSIVE;
-    case state::LockMode::kSharedIntentExclusive:
-      return pb::LOCK_MODE_SHARED_INTENT_EXCLUSIVE;
-    case state::LockMode::kPermits:
-      return pb::LOCK_MODE_PERMITS;
-  }
-  return pb::LOCK_MODE_UNSPECIFIED;
-}
-
-// Any number that is no mode becomes one that validation refuses.
-state::LockMode ModeOf(pb::LockMode wire) {
-  for (const state::LockModeRow& row : state::kLockModes) {
-    if (WireOf(row.mode) == wire) return row.mode;
-  }
-  return state::LockMode{};
+// An unknown number becomes an invalid mode, which validation refuses.
+LockMode ModeOf(pb::LockMode wire) {
+  return ParseWire(wire).value_or(DecodeLockMode(pb::LOCK_MODE_UNSPECIFIED));
 }
 
 pb::AcquireResult WireOf(state::AcquireOutcomeKind kind) {
@@ -78,24 +55,6 @@ pb::AcquireResult WireOf(state::AcquireOutcomeKind kind) {
       return pb::ACQUIRE_RESULT_NO_HOLD;
   }
   return pb::ACQUIRE_RESULT_UNSPECIFIED;
-}
-
-pb::HoldEnd WireOf(state::HoldEnd end) {
-  switch (end) {
-    case state::HoldEnd::kReleased:
-      return pb::HOLD_END_UNSPECIFIED;
-    case state::HoldEnd::kExpired:
-      return pb::HOLD_END_EXPIRED;
-    case state::HoldEnd::kDisconnected:
-      return pb::HOLD_END_DISCONNECTED;
-    case state::HoldEnd::kRevoked:
-      return pb::HOLD_END_REVOKED;
-    case state::HoldEnd::kMaxHold:
-      return pb::HOLD_END_MAX_HOLD;
-    case state::HoldEnd::kUnknown:
-      return pb::HOLD_END_UNKNOWN;
-  }
-  return pb::HOLD_END_UNKNOWN;
 }
 
 pb::LockEventKind WireOf(state::LockChangeKind kind) {

@@ -62,7 +62,8 @@ std::string ModesCounted(const LockDatabase& db) {
       is_exclusive = is_exclusive && mode == LockMode::kExclusive;
     }
     if (lock.modes == kNoRecord) {
-      return is_exclusive && db.locks().HoldsOf(id) == counts.holds[1]
+      const uint32_t exclusive_holds = counts.holds[static_cast<size_t>(LockMode::kExclusive)];
+      return is_exclusive && db.locks().HoldsOf(id) == exclusive_holds
                  ? std::string()
                  : NameOf(lock) + " has modes";
     }

@@ -62,7 +62,7 @@ bool AreOfOneHold(const HoldRecord& a, const HoldRecord& b) {
 bool IsKnown(const AcquireResult& r) {
   return IsBetween(r.kind, AcquireOutcomeKind::kQueued, AcquireOutcomeKind::kNoHold) &&
          IsBetween(r.limit, LimitKind::kNone, LimitKind::kWaitersQuota) && IsMode(r.grant.mode) &&
-         IsBetween(r.grant.previous, HoldEnd::kReleased, HoldEnd::kUnknown);
+         FindHoldEnd(r.grant.previous) != nullptr;
 }
 bool IsKnown(const ReleaseResult& r) {
   return IsBetween(r.outcome, ReleaseOutcome::kReleased, ReleaseOutcome::kStale);

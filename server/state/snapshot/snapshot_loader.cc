@@ -346,7 +346,7 @@ absl::Status SnapshotLoader::OnHoldEnd(FieldReader& io) {
   if (!io.AtEnd()) return Damaged("it cannot be decoded");
   HoldEnds& ends = database_->hold_ends_;
   const ClusterTime last = ends.last_at().value_or(ClusterTime(0));
-  if (name.size() > kLockNameBytesMax || !IsBetween(end, HoldEnd::kExpired, HoldEnd::kUnknown) ||
+  if (name.size() > kLockNameBytesMax || FindHoldEnd(end) == nullptr || end == HoldEnd::kReleased ||
       at < last || at > database_->time_) {
     return Damaged("a number is out of range");
   }

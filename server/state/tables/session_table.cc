@@ -62,7 +62,7 @@ Digest RevokedDigest(const Session& s, Sequence acquire) {
 void HashInto(Hasher& hasher, const AcquireResult& r) {
   hasher
       .Word(static_cast<uint64_t>(r.kind) | static_cast<uint64_t>(r.limit) << 8 |
-            static_cast<uint64_t>(r.grant.mode) << 16 |
+            uint64_t{EncodeLockMode(r.grant.mode)} << 16 |
             static_cast<uint64_t>(r.grant.previous) << 24 | uint64_t{r.grant.is_wanted} << 32)
       .Word(r.grant.token)
       .Word(r.grant.fence_floor)

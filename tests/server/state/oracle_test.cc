@@ -83,7 +83,7 @@ void NoteGrant(const std::string& how, const Acquire& asked, const AcquireResult
   if (result.kind != AcquireOutcomeKind::kGranted) return;
   ++(*seen)[Text("previous", result.grant.previous)];
   if (result.grant.is_wanted) ++(*seen)[converts ? "converted wanted" : "granted wanted"];
-  ++(*seen)[how + " mode " + std::to_string(static_cast<int>(result.grant.mode))];
+  ++(*seen)[how + " mode " + std::to_string(EncodeLockMode(result.grant.mode))];
   if (!asked.spec.more->also.empty()) ++(*seen)[how + " several names"];
   if (result.grant.fence_floor < result.grant.token) ++(*seen)["granted beside an older hold"];
 }

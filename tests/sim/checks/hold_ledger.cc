@@ -6,7 +6,6 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
 #include "server/state/lock_changes.h"
-#include "tests/sim/checks/state_words.h"
 
 namespace lockd::sim {
 namespace {
@@ -69,10 +68,10 @@ HoldLedger::Logged HoldLedger::Find(const Id& id) const {
 
 std::string HoldLedger::ToldPrevious(const Id& id, HoldEnd previous) const {
   const state::HoldEnd logged = Find(id).previous;
-  if (StateEndOf(previous) == logged) return "";
+  if (previous == logged) return "";
   return absl::StrCat("PreviousIsTold: ", HoldText(id), " follows an end of kind ",
                       static_cast<int>(logged), ", and its owner is told ",
-                      static_cast<int>(StateEndOf(previous)));
+                      static_cast<int>(previous));
 }
 
 std::string HoldLedger::ToldValue(const Id& id, const std::string& value) const {

@@ -26,11 +26,11 @@ std::string ChangeText(const LockEvent& event) {
   change.session = event.session_id;
   change.acquire = Sequence(event.acquire_id);
   change.token = event.token;
-  change.mode = StateModeOf(event.mode);
+  change.mode = event.mode;
   change.permits = event.permits;
   change.owner_id = event.owner_id;
   change.value = event.value;
-  change.end = StateEndOf(event.reason);
+  change.end = event.reason;
   change.converts = Sequence(event.converts_acquire_id);
   return ChangeText(event.index, change);
 }

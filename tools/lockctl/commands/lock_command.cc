@@ -1,9 +1,9 @@
 #include "tools/lockctl/commands/lock_command.h"
 
 #include <CLI/CLI.hpp>
-#include <array>
 #include <set>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
@@ -50,20 +50,23 @@ constexpr char kLockAbout[] =
     "group live on, and a stopped lockctl (SIGSTOP) stops nothing. Only the token protects the "
     "resource then.";
 
-constexpr std::array kModes = {LockMode::kExclusive,       LockMode::kShared,
-                               LockMode::kUpdate,          LockMode::kIntentShared,
-                               LockMode::kIntentExclusive, LockMode::kSharedIntentExclusive};
+// Permits have flags of their own.
+bool IsChosenByName(const LockModeRow& row) {
+  return row.mode != LockMode::kPermits;
+}
 
 std::string AllowedModes() {
-  return absl::StrJoin(kModes, ", ", [](std::string* out, LockMode mode) {
-    absl::StrAppend(out, std::string(ToString(mode)));
-  });
+  std::vector<absl::string_view> names;
+  for (const LockModeRow& row : kLockModes) {
+    if (IsChosenByName(row)) names.push_back(row.name);
+  }
+  return absl::StrJoin(names, ", ");
 }
 
 std::string TakeMode(const std::string& text, LockMode* taken) {
-  for (const LockMode mode : kModes) {
-    if (text != ToString(mode)) continue;
-    *taken = mode;
+  for (const LockModeRow& row : kLockModes) {
+    if (!IsChosenByName(row) || text != row.name) continue;
+    *taken = row.mode;
     return "";
   }
   return absl::StrCat("\"", EscapeName(text), "\" is no mode; allowed: ", AllowedModes(),

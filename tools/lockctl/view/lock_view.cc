@@ -7,7 +7,6 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "protocol/base/check.h"
 #include "protocol/base/text.h"
 #include "protocol/view/in_the_way.h"
 #include "protocol/view/json.h"
@@ -44,21 +43,8 @@ std::string Remark(const HoldRecord& hold, const cli::Screen& screen) {
 
 // How the last exclusive hold has ended, when that was no release.
 std::string ShownEnd(HoldEnd end) {
-  switch (end) {
-    case HoldEnd::kReleased:
-      return "released";
-    case HoldEnd::kExpired:
-      return "expired: its session was not renewed in time";
-    case HoldEnd::kDisconnected:
-      return "disconnected: its client has lost its connection, or died";
-    case HoldEnd::kRevoked:
-      return "revoked: an operator has ended it";
-    case HoldEnd::kMaxHold:
-      return "max_hold: its maximum was over";
-    case HoldEnd::kUnknown:
-      return "unknown: it may have ended without a release";
-  }
-  LOCKD_UNREACHABLE("end ", static_cast<int>(end));
+  const HoldEndRow& row = kHoldEnds.at(static_cast<size_t>(end));
+  return absl::StrCat(row.name, row.explanation.empty() ? "" : ": ", row.explanation);
 }
 
 std::string ShownHold(const HoldRecord& hold, const cli::Screen& screen) {

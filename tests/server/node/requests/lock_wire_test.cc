@@ -96,7 +96,7 @@ TEST(LockWire, ANumberThatIsNoModeBecomesNone) {
     request.set_mode(static_cast<pb::LockMode>(number));
     AddClaim(&request, {.name = "b"}, static_cast<pb::LockMode>(number));
     for (const Claim& claim : ClaimsIn(CommandOf(request, ConnectionEpoch{1}))) {
-      EXPECT_EQ(state::FindLockMode(claim.mode), nullptr) << number;
+      EXPECT_EQ(FindLockMode(claim.mode), nullptr) << number;
     }
   }
 }
