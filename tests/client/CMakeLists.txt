@@ -40,7 +40,8 @@ add_dependencies(client_processes_test lockd)
 function(lockd_compat_test target label table)
   add_test(NAME ${target}/${table} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR}
     COMMAND tests/client/compat_test.py ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} tests/client/compat/${table}.txt)
-  set_tests_properties(${target}/${table} PROPERTIES LABELS ${label} TIMEOUT 300)
+  set_tests_properties(${target}/${table} PROPERTIES LABELS ${label} TIMEOUT 300
+    ENVIRONMENT "PYTHONPATH=${CMAKE_SOURCE_DIR}/client/python;PYTHONDONTWRITEBYTECODE=1")
 endfunction()
 
 # A program as its author built it: with nothing but lockd::client.
@@ -51,12 +52,24 @@ add_dependencies(compat_client lockd lockctl)
 lockd_compat_test(compat_client e2e eeee169/client)
 add_dependencies(threaded_tests compat_client)
 
+add_executable(compat_client_0b1cdbd compat/0b1cdbd/client.cc)
+target_compile_options(compat_client_0b1cdbd PRIVATE -O0 -g0)
+target_link_libraries(compat_client_0b1cdbd PRIVATE lockd::client lockd::testing)
+add_dependencies(compat_client_0b1cdbd lockd lockctl)
+lockd_compat_test(compat_client_0b1cdbd e2e 0b1cdbd/client)
+add_dependencies(threaded_tests compat_client_0b1cdbd)
+
 if(NOT LOCKD_SANITIZE)  # other tests take these ways through the programs, too
   add_custom_target(compat_tables DEPENDS lockd lockctl lockbench wal_dump)
   lockd_compat_test(compat_tables e2e eeee169/lockctl)
   lockd_compat_test(compat_tables e2e eeee169/lockd)
   lockd_compat_test(compat_tables e2e-slow eeee169/operators)
   lockd_compat_test(compat_tables e2e-slow eeee169/tools)
+  lockd_compat_test(compat_tables e2e 0b1cdbd/lockd)
+  lockd_compat_test(compat_tables e2e 0b1cdbd/python)
+  lockd_compat_test(compat_tables e2e-slow 0b1cdbd/lockbench)
+  lockd_compat_test(compat_tables e2e-slow 0b1cdbd/lockctl)
+  lockd_compat_test(compat_tables e2e-slow 0b1cdbd/security)
   add_custom_target(compat_simulation DEPENDS raft_script sim)
   lockd_compat_test(compat_simulation sim-slow eeee169/simulation)
 endif()

@@ -6,6 +6,7 @@
 The tables are in compat/, a folder for each release. They are read from the top:
 
     node FLAG...             starts a node with these flags, in place of the one before
+    export NAME=VALUE...     sets these variables for all later lines and nodes
     0 lockctl get a --json   what sh is to run, and the exit status that it ends with;
       {"waiters": "number"}  indented: more for sh, and then what it prints, as JSON
 
@@ -159,18 +160,21 @@ class Stage:
 @dataclass
 class Row:
     number: int
-    status: int | None  # None: starts a node
+    verb: str  # "node", "export", or the expected exit status
     line: str
     shape: str = ""
 
     def try_on(self, stage: Stage) -> Iterator[str]:
-        if self.status is None:
+        if self.verb == "export":
+            stage.environment.update(word.split("=", 1) for word in self.line.split())
+            return
+        if self.verb == "node":
             if problem := stage.start_node(self.number, self.line):
                 yield f"the node does not serve: {problem}"
             return
         status, output, errors = stage.run(self.line)
-        if status != self.status:
-            yield f"exit status {status}, not {self.status}\n{output}{errors}"
+        if status != int(self.verb):
+            yield f"exit status {status}, not {self.verb}\n{output}{errors}"
         elif self.shape:
             try:
                 shape = string.Template(self.shape).substitute(stage.environment)
@@ -188,8 +192,8 @@ def rows_of(table: str) -> list[Row]:
             else:
                 rows[-1].line += text[2:] + "\n"
         elif text and not text.startswith("#"):
-            status, _, line = text.partition(" ")
-            rows.append(Row(number, None if status == "node" else int(status), line.strip() + "\n"))
+            verb, _, line = text.partition(" ")
+            rows.append(Row(number, verb, line.strip() + "\n"))
     return rows
 
 
