@@ -1,6 +1,7 @@
 #include "protocol/base/policy.h"
 
 #include <algorithm>
+#include <iterator>
 #include <set>
 
 #include "absl/strings/match.h"
@@ -32,6 +33,17 @@ bool HasVerb(const Policy::Rule& rule, Verb verb) {
     return given == verb ||
            (verb == Verb::kRead && (given == Verb::kWatch || given == Verb::kUnlock));
   });
+}
+
+// Sorts the prefixes and removes those that begin with another one. After that, the only prefix
+// that can match a name is the last one that is not greater than the name.
+void SortAndMinimize(std::vector<absl::string_view>* prefixes) {
+  std::sort(prefixes->begin(), prefixes->end());
+  size_t kept = 0;
+  for (const absl::string_view prefix : *prefixes) {
+    if (kept == 0 || !absl::StartsWith(prefix, (*prefixes)[kept - 1])) (*prefixes)[kept++] = prefix;
+  }
+  prefixes->resize(kept);
 }
 
 absl::Status ValidateWho(const std::vector<std::string>& who) {
@@ -149,30 +161,41 @@ QuotaLimits QuotaOf(const Policy& policy, absl::string_view principal) {
   return limits;
 }
 
-Rights::Rights(const Policy& policy, absl::string_view principal) : are_all_(policy.is_none()) {
-  for (const Policy::Rule& rule : policy.rules) {
-    if (IsAmong(principal, rule.who)) rules_.push_back(&rule);
-  }
+bool AppliesTo(const Policy::Rule& rule, absl::string_view principal) {
+  return IsAmong(principal, rule.who);
 }
 
-template <typename Matches>
-bool Rights::AllowWhere(Verb verb, Matches matches) const {
-  return are_all_ || std::any_of(rules_.begin(), rules_.end(), [&](const Policy::Rule* rule) {
-           return HasVerb(*rule, verb) &&
-                  (!IsForNames(verb) ||
-                   std::any_of(rule->names.begin(), rule->names.end(), matches));
-         });
+Rights::Rights(const Policy& policy, absl::string_view principal) : are_all_(policy.is_none()) {
+  for (const Policy::Rule& rule : policy.rules) {
+    if (!AppliesTo(rule, principal)) continue;
+    has_rules_ = true;
+    for (size_t number = 0; number < prefixes_.size(); ++number) {
+      const auto verb = static_cast<Verb>(number);
+      if (!HasVerb(rule, verb)) continue;
+      std::vector<absl::string_view>& prefixes = prefixes_[number];
+      if (IsForNames(verb)) {
+        prefixes.insert(prefixes.end(), rule.names.begin(), rule.names.end());
+      } else {
+        prefixes.emplace_back("");
+      }
+    }
+  }
+  for (std::vector<absl::string_view>& prefixes : prefixes_) SortAndMinimize(&prefixes);
 }
 
 bool Rights::Allow(Verb verb, absl::string_view name) const {
-  return AllowWhere(verb,
-                    [name](absl::string_view allowed) { return absl::StartsWith(name, allowed); });
+  if (are_all_ || verb > Verb::kPolicy) return are_all_;
+  const std::vector<absl::string_view>& allowed = prefixes_[static_cast<size_t>(verb)];
+  const auto next = std::upper_bound(allowed.begin(), allowed.end(), name);
+  return next != allowed.begin() && absl::StartsWith(name, *std::prev(next));
 }
 
 bool Rights::AllowSome(Verb verb, absl::string_view prefix) const {
-  return AllowWhere(verb, [prefix](absl::string_view allowed) {
-    return absl::StartsWith(prefix, allowed) || absl::StartsWith(allowed, prefix);
-  });
+  if (are_all_ || verb > Verb::kPolicy) return are_all_;
+  const std::vector<absl::string_view>& allowed = prefixes_[static_cast<size_t>(verb)];
+  const auto next = std::upper_bound(allowed.begin(), allowed.end(), prefix);
+  return (next != allowed.begin() && absl::StartsWith(prefix, *std::prev(next))) ||
+         (next != allowed.end() && absl::StartsWith(*next, prefix));
 }
 
 }  // namespace lockd

@@ -96,7 +96,11 @@ struct Policy {
 
 [[nodiscard]] QuotaLimits QuotaOf(const Policy& policy, absl::string_view principal);
 
+// Returns whether the rule's `who` names the principal, directly or through a group.
+[[nodiscard]] bool AppliesTo(const Policy::Rule& rule, absl::string_view principal);
+
 // What a policy allows one principal. For a verb of the whole cluster, names do not matter.
+// The constructor sorts the prefixes of the principal's rules, and each check is a binary search.
 class Rights {
  public:
   Rights() = default;  // nothing
@@ -107,14 +111,14 @@ class Rights {
   [[nodiscard]] bool Allow(Verb verb, absl::string_view name = {}) const;
   // With at least one of the names that begin with `prefix`.
   [[nodiscard]] bool AllowSome(Verb verb, absl::string_view prefix = {}) const;
-  [[nodiscard]] bool are_none() const { return !are_all_ && rules_.empty(); }
+  [[nodiscard]] bool are_none() const { return !are_all_ && !has_rules_; }
 
  private:
-  template <typename Matches>
-  [[nodiscard]] bool AllowWhere(Verb verb, Matches matches) const;
-
   bool are_all_ = false;
-  std::vector<const Policy::Rule*> rules_;
+  bool has_rules_ = false;
+  // The allowed prefixes of each verb, sorted. None of them begins with another one. An allowed
+  // verb of the whole cluster has the empty prefix.
+  std::array<std::vector<absl::string_view>, kVerbNames.size()> prefixes_;
 };
 
 }  // namespace lockd

@@ -25,8 +25,8 @@ namespace {
 namespace asio = boost::asio;
 
 constexpr uint32_t kLocksPerQuestion = 100;
-// A rare prefix may need many questions for few locks.
-constexpr int kQuestionsMax = 100;
+// If few locks match, the node examines 16,384 for each question. This limit covers 16 million.
+constexpr int kQuestionsMax = 1'000;
 constexpr size_t kContendedShown = 20;
 constexpr size_t kAskersKeptMax = 64;
 constexpr uint32_t kQueueShown = 100;  // nodes show no more

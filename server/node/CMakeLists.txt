@@ -18,6 +18,7 @@ lockd_library(lockd_node
     access/journal.cc
     access/message_fields.cc
     access/policy_changes.cc
+    access/rights_cache.cc
     members/configurations.cc
     members/feature_levels.cc
     members/founding_search.cc

@@ -239,7 +239,7 @@ void Node::Impl::OnTime(LocalTime now, WallTime wall_now) {
   if (connections.has_parked_to_tell()) connections.TellParked();
   if (stop_is_asked_ && !context.is_stopping && !hand_over_.is_under_way()) FinishStop();
   freshness_.OnTime(now, raft(), std::max(raft().commit_index(), receiver_.known_committed()));
-  reads_.AnswerStale(freshness_.AgeMs(now));
+  reads_.EndTurn(freshness_.AgeMs(now));
   watch_requests_.OnTime(now);
 }
 
@@ -270,7 +270,7 @@ void Node::Impl::DoChoresAfterPump() {
 
 Insight Node::Impl::insight(const Credentials& asker) const {
   Insight insight{.latencies = context.latencies, .followers = {}, .last_lost = {}};
-  const Caller caller(context.database->policy(), asker);
+  const Caller caller = connections.CallerWith(asker);
   for (const pb::LockEvent& event : watches_.tally().last_lost()) {
     if (caller.rights().Allow(Verb::kRead, event.lock_id())) insight.last_lost.push_back(event);
   }
@@ -413,6 +413,7 @@ void Node::Impl::Apply(const raft::Entry& entry) {
 LocalTime Node::Impl::NextWakeup() const {
   if (!to_apply_.empty() || leaving_ || is_cut_short_ || connections.has_parked_to_tell())
     return now_;
+  if (reads_.has_deferred_lists()) return now_;
   if (is_write_done_ && (raft().HasReady() || saved_cluster_id_ != context.formation.cluster_id()))
     return now_;
   LocalTime next =

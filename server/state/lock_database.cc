@@ -256,12 +256,15 @@ LockView LockDatabase::GetLock(absl::string_view name) const {
 }
 
 uint64_t LockDatabase::ListLocks(absl::string_view prefix, uint64_t cursor, size_t count_max,
-                                 std::vector<LockView>* locks, const Rights* rights) const {
+                                 std::vector<LockView>* locks, const Rights* rights,
+                                 size_t* scan_budget) const {
   // The cursor is a slab id: a lock keeps its record, hence its place, while it is held.
   const Slab<LockRecord>& slab = locks_.slab();
   const uint64_t end = std::min<uint64_t>(slab.end_id(), cursor + kListedRecordsMax);
   size_t count = 0;
   for (; cursor < end && count < count_max; ++cursor) {
+    if (scan_budget != nullptr && *scan_budget == 0) break;
+    if (scan_budget != nullptr) --*scan_budget;
     const auto lock = static_cast<uint32_t>(cursor);
     if (!slab.IsLive(lock) || !absl::StartsWith(slab[lock].name.view(), prefix)) continue;
     if (rights != nullptr && !rights->Allow(Verb::kRead, slab[lock].name.view())) continue;
@@ -272,11 +275,13 @@ uint64_t LockDatabase::ListLocks(absl::string_view prefix, uint64_t cursor, size
 }
 
 uint64_t LockDatabase::ListSessions(uint64_t cursor, size_t count_max,
-                                    std::vector<SessionView>* sessions) const {
+                                    std::vector<SessionView>* sessions, size_t* scan_budget) const {
   const Slab<Session>& slab = sessions_.slab();
   const uint64_t end = std::min<uint64_t>(slab.end_id(), cursor + kListedRecordsMax);
   size_t count = 0;
   for (; cursor < end && count < count_max; ++cursor) {
+    if (scan_budget != nullptr && *scan_budget == 0) break;
+    if (scan_budget != nullptr) --*scan_budget;
     const auto slot = static_cast<uint32_t>(cursor);
     if (!slab.IsLive(slot) || !slab[slot].IsLiveAt(time_)) continue;
     const Session& session = slab[slot];

@@ -75,13 +75,15 @@ class LockDatabase {
   // Returns the next cursor, 0 at the end. Order is unspecified; a lock held during the whole
   // listing is seen exactly once. One call looks at a bounded number of records, so a page may be
   // empty and not the last. With `rights`, what they do not allow to read is passed over like any
-  // name with another prefix: not even the cursor tells of it.
+  // name with another prefix: not even the cursor tells of it. With `scan_budget`, the call
+  // examines at most that many records, and subtracts the number that it examined.
   uint64_t ListLocks(absl::string_view prefix, uint64_t cursor, size_t count_max,
-                     std::vector<LockView>* locks, const Rights* rights = nullptr) const;
+                     std::vector<LockView>* locks, const Rights* rights = nullptr,
+                     size_t* scan_budget = nullptr) const;
   // The first of those that wait for this lock, in order.
   [[nodiscard]] std::vector<WaiterView> GetQueue(absl::string_view name, size_t count_max) const;
-  uint64_t ListSessions(uint64_t cursor, size_t count_max,
-                        std::vector<SessionView>* sessions) const;
+  uint64_t ListSessions(uint64_t cursor, size_t count_max, std::vector<SessionView>* sessions,
+                        size_t* scan_budget = nullptr) const;
   [[nodiscard]] bool SessionIsLive(SessionId session) const;
   // Over, and kept for a while: what became of its requests can still be found out.
   [[nodiscard]] bool SessionHasEnded(SessionId session) const;

@@ -16,6 +16,8 @@ from nodes import BIN, PATIENCE, Cluster
 CYCLES = 50  # kCounted of costs_test.cc
 # For one acquire and its release, without sockets and disk: on the leader, on each follower.
 INSTRUCTIONS = {"Costs.OfOneAtATime": (1, 74_000, 35_000), "Costs.OfManyAtOnce": (512, 14_800, 6_400)}
+# For one check of a name against 1,000 prefixes of a policy.
+PREFIX_CHECK_INSTRUCTIONS = 600
 # For one commit with 1 in flight: on the leader, on each follower. Timers add a little, and more on a slow machine.
 # A write that went to the WAL thread would add one epoll_ctl, and several others.
 SYSTEM_CALLS = {"sendto": (3.6, 1.4), "recvfrom": (3.6, 1.4), "pwrite64": (1.1, 1.1), "epoll_ctl": (3.9, 1.8), "all": (29, 16)}
@@ -48,6 +50,11 @@ class Budgets(unittest.TestCase):
                 counted = instructions(test, function) / (CYCLES * locks * nodes)
                 self.assertGreater(counted, 1_000, f"{function} was not counted")
                 self.check(f"instructions a cycle, {locks} in an entry, {function}", counted, budget)
+
+    def test_prefix_checks(self) -> None:
+        counted = instructions("Costs.OfPrefixChecks", "CheckNames") / 2_000
+        self.assertGreater(counted, 10, "CheckNames was not counted")
+        self.check("instructions a check against 1,000 prefixes", counted, PREFIX_CHECK_INSTRUCTIONS)
 
     def test_system_calls(self) -> None:
         # A disk that is fast on every machine, and no election while strace slows the nodes down.

@@ -1,12 +1,27 @@
-// What acquires and releases cost the nodes, counted. budgets.py runs two of these
+// What acquires and releases cost the nodes, counted. budgets.py runs the `Costs` tests
 // under callgrind.
 #include <cstddef>
 #include <iostream>
+#include <string>
+#include <vector>
 
+#include "absl/strings/str_cat.h"
 #include "gtest/gtest.h"
+#include "protocol/base/policy.h"
 #include "tests/costs/steady_cluster.h"
 
 namespace lockd::costs {
+
+// Returns how many of the checks succeed. budgets.py counts the instructions of this function.
+[[gnu::noinline]] int CheckNames(const Rights& rights, const std::vector<std::string>& names) {
+  int allowed = 0;
+  for (const std::string& name : names) {
+    allowed += rights.Allow(Verb::kRead, name) ? 1 : 0;
+    allowed += rights.AllowSome(Verb::kRead, name) ? 1 : 0;
+  }
+  return allowed;
+}
+
 namespace {
 
 constexpr int kCounted = 50;  // cycles of two entries
@@ -48,6 +63,17 @@ TEST(Costs, OfManyAtOnce) {
 // A small entry gets no turn of its own.
 TEST(Costs, OfOneAtATime) {
   EXPECT_GT(CountCycles(1, 1).delayed_writes(), 0U);
+}
+
+// Checks 1,000 names, twice each, against 1,000 prefixes. Half of the names are readable.
+TEST(Costs, OfPrefixChecks) {
+  Policy policy{.rules = {{{"reader"}, {Verb::kRead}, {}}}};
+  std::vector<std::string> names;
+  for (int i = 0; i < 1'000; ++i) {
+    policy.rules[0].names.push_back(absl::StrCat("team", 2 * i, "/"));
+    names.push_back(absl::StrCat("team", i, "/orders"));
+  }
+  EXPECT_EQ(CheckNames(Rights(policy, "reader"), names), 1'000);
 }
 
 }  // namespace

@@ -8,7 +8,8 @@ namespace lockd::node {
 
 // Without a policy a token names nobody, and does not give way to the certificate either: its
 // sessions stay anonymous, so that their client can still attach once the token has a principal.
-Caller::Caller(std::shared_ptr<const state::PolicyRecord> policy, const Credentials& credentials)
+Caller::Caller(std::shared_ptr<const state::PolicyRecord> policy, const Credentials& credentials,
+               RightsCache* cache)
     : policy_(std::move(policy)) {
   if (!credentials.token_sha256.empty()) {
     const std::vector<Policy::Token>& tokens = policy_->policy.tokens;
@@ -21,7 +22,12 @@ Caller::Caller(std::shared_ptr<const state::PolicyRecord> policy, const Credenti
     principal_ = credentials.certificate_name;
   }
   if (principal_ == kAnonymous) principal_.clear();
-  if (!has_unknown_token_) rights_ = Rights(policy_->policy, name());
+  if (!has_unknown_token_) rights_ = cache->Get(policy_, name());
+}
+
+const Rights& Caller::rights() const {
+  static const Rights none;
+  return rights_ != nullptr ? *rights_ : none;
 }
 
 absl::string_view Caller::name() const {

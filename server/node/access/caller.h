@@ -10,6 +10,7 @@
 #include "absl/strings/string_view.h"
 #include "protocol/base/policy.h"
 #include "server/node/access/credentials.h"
+#include "server/node/access/rights_cache.h"
 #include "server/state/types.h"
 
 namespace lockd::node {
@@ -17,7 +18,8 @@ namespace lockd::node {
 class Caller {
  public:
   Caller() = default;  // nobody, who may do nothing
-  Caller(std::shared_ptr<const state::PolicyRecord> policy, const Credentials& credentials);
+  Caller(std::shared_ptr<const state::PolicyRecord> policy, const Credentials& credentials,
+         RightsCache* cache);
 
   [[nodiscard]] bool IsUnder(const std::shared_ptr<const state::PolicyRecord>& policy) const {
     return policy_ == policy;
@@ -26,13 +28,13 @@ class Caller {
   [[nodiscard]] const std::string& principal() const { return principal_; }
   // For people.
   [[nodiscard]] absl::string_view name() const;
-  [[nodiscard]] const Rights& rights() const { return rights_; }
+  [[nodiscard]] const Rights& rights() const;
 
  private:
   std::shared_ptr<const state::PolicyRecord> policy_;  // `rights_` point into it
   std::string principal_;
   bool has_unknown_token_ = false;
-  Rights rights_;
+  std::shared_ptr<const Rights> rights_;  // null if the caller may do nothing
 };
 
 }  // namespace lockd::node

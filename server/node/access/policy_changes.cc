@@ -44,8 +44,9 @@ std::string PolicyChanges::Objection(ConnectionId author, const Policy& policy) 
         "the first policy needs all nodes up, to see that they require TLS, and node ",
         peer.node_id, " is not reached");
   }
+  RightsCache cache;
   const Caller then(std::make_shared<state::PolicyRecord>(state::PolicyRecord{policy, 0, {}}),
-                    links_.CredentialsOf(author));
+                    links_.CredentialsOf(author), &cache);
   if (then.rights().Allow(Verb::kPolicy)) return "";
   return absl::StrCat(
       "this policy would lock you out: under it, ", then.name(),

@@ -181,7 +181,7 @@ const ClientLinks::Identity& ClientLinks::IdentityOf(ConnectionId id) const {
 const Caller& ClientLinks::CallerOf(ConnectionId id) const {
   const Identity& identity = IdentityOf(id);
   if (&identity != &nobody_ && !identity.caller.IsUnder(context_.database->policy())) {
-    identity.caller = Caller(context_.database->policy(), identity.credentials);
+    identity.caller = CallerWith(identity.credentials);
   }
   return identity.caller;
 }

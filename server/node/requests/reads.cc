@@ -23,9 +23,15 @@ constexpr size_t kPiece = 16;
 constexpr size_t kPageBytes = kClientFrameBytesMax - kPiece * kRecordBytesMax - 1024;
 constexpr size_t kPageCountDefault = 100;
 constexpr size_t kPageCountMax = 1'000;
-// A rare prefix may need many steps through the table for few records: a page may then be short,
-// even empty, and its cursor leads on.
-constexpr int kPiecesMax = 64;
+// If few records match, a page ends at one of these limits. It is then short or even empty, and the
+// client continues at its cursor.
+constexpr size_t kScannedPerPageMax = 16'384;
+constexpr int kSessionPiecesMax = 64;
+// The work for lists is counted in examined records, each of which takes up to about 0.1 us. A loop
+// iteration starts no further page once it has done kListWorkPerTurn.
+constexpr size_t kListWorkPerTurn = 8'192;
+constexpr size_t kListWorkPerPage = 32;
+constexpr size_t kListWorkPerRecordBuilt = 8;
 static_assert(kPiece * kRecordBytesMax + 1024 < kClientFrameBytesMax);
 
 // One lock: all waiters and ends that are asked for fit beside the oldest hold, whatever its value.
@@ -66,6 +72,11 @@ bool IsStale(const Reads::Query& query) {
       query);
 }
 
+bool IsList(const Reads::Query& query) {
+  return std::holds_alternative<pb::ListLocksRequest>(query) ||
+         std::holds_alternative<pb::ListSessionsRequest>(query);
+}
+
 }  // namespace
 
 void Reads::On(const RequestRef& request, Query query) {
@@ -103,7 +114,7 @@ void Reads::OnReleased(const raft::ReleasedRead& released) {
   read.is_confirmed = true;
   read.index = released.index;
   if (read.index <= context_.raft->applied_index()) {
-    Answer(read, 0);
+    AnswerOrDefer(read, 0);
     waiting_.erase(place);
   } else {
     confirmed_.push_back(released.context);
@@ -117,20 +128,31 @@ void Reads::OnApplied() {
     const auto place = waiting_.find(context);
     if (place == waiting_.end()) return true;
     if (place->second.index > applied) return false;
-    Answer(place->second, 0);
+    AnswerOrDefer(place->second, 0);
     waiting_.erase(place);
     return true;
   });
 }
 
-void Reads::AnswerStale(std::optional<int64_t> age_ms) {
+void Reads::EndTurn(std::optional<int64_t> age_ms) {
   for (const Read& read : std::exchange(stale_, {})) {
     if (context_.is_loading) {
       connections_.ReplyNotServing(read.request);
     } else {
-      Answer(read, age_ms.value_or(-1));
+      AnswerOrDefer(read, age_ms.value_or(-1));
     }
   }
+  while (!deferred_lists_.empty() && list_work_ < kListWorkPerTurn) {
+    const Read read = deferred_lists_.Pop();
+    if (connections_.IsOpen(read.request.connection)) {
+      Answer(read, IsStale(read.query) ? age_ms.value_or(-1) : 0);
+    } else {
+      // No client receives this reply, but it completes the request's line in the journal.
+      connections_.ReplyError(read.request, pb::ERROR_CODE_UNAVAILABLE, "the connection is closed");
+      ++list_work_;
+    }
+  }
+  list_work_ = 0;
 }
 
 void Reads::FailAll() {
@@ -139,7 +161,19 @@ void Reads::FailAll() {
   confirmed_.clear();
 }
 
+void Reads::AnswerOrDefer(const Read& read, int64_t age_ms) {
+  if (!IsList(read.query) || (deferred_lists_.empty() && list_work_ < kListWorkPerTurn)) {
+    Answer(read, age_ms);
+  } else if (deferred_lists_.size() < context_.options.pending_reads_max) {
+    deferred_lists_.Push(read.request.connection, read);
+  } else {
+    connections_.ReplyError(read.request, pb::ERROR_CODE_RESOURCE_EXHAUSTED,
+                            "too many list requests are waiting", context_.options.retry_after_ms);
+  }
+}
+
 void Reads::Answer(const Read& read, int64_t age_ms) {
+  if (IsList(read.query)) list_work_ += kListWorkPerPage;
   const Need need = std::visit([](const auto& wire) { return NeedOf(wire); }, read.query);
   if (!gate_.Allows(read.request, need)) return;
   if (const auto* get = std::get_if<pb::GetLockRequest>(&read.query)) {
@@ -198,16 +232,17 @@ void Reads::AnswerListLocks(const RequestRef& request, const pb::ListLocksReques
   const size_t count_max = PageCount(query.count_max());
   uint64_t cursor = query.cursor();
   size_t count = 0;
-  int pieces = 0;
+  size_t scan_budget = kScannedPerPageMax;
+  const Rights& rights = connections_.CallerOf(request.connection).rights();
   do {
     std::vector<state::LockView> piece;
-    cursor =
-        context_.database->ListLocks(query.prefix(), cursor, std::min(kPiece, count_max - count),
-                                     &piece, &connections_.CallerOf(request.connection).rights());
+    cursor = context_.database->ListLocks(
+        query.prefix(), cursor, std::min(kPiece, count_max - count), &piece, &rights, &scan_budget);
     for (const state::LockView& view : piece) FillListedLock(view, reply.add_locks());
     count += piece.size();
-  } while (cursor != 0 && count < count_max && ++pieces < kPiecesMax &&
+  } while (cursor != 0 && count < count_max && scan_budget > 0 &&
            reply.ByteSizeLong() < kPageBytes);
+  list_work_ += kScannedPerPageMax - scan_budget + count * kListWorkPerRecordBuilt;
   reply.set_next_cursor(cursor);
   connections_.Reply(request, reply);
 }
@@ -227,14 +262,18 @@ void Reads::AnswerListSessions(const RequestRef& request, const pb::ListSessions
   uint64_t cursor = query.cursor();
   size_t count = 0;
   int pieces = 0;
+  size_t scan_budget = kScannedPerPageMax;
   do {
     std::vector<state::SessionView> piece;
-    cursor = context_.database->ListSessions(cursor, std::min(kPiece, count_max - count), &piece);
+    cursor = context_.database->ListSessions(cursor, std::min(kPiece, count_max - count), &piece,
+                                             &scan_budget);
+    list_work_ += piece.size() * kListWorkPerRecordBuilt;
     if (!sees_all) std::erase_if(piece, is_anothers);
     for (const state::SessionView& view : piece) FillSession(view, reply.add_sessions());
     count += piece.size();
-  } while (cursor != 0 && count < count_max && ++pieces < kPiecesMax &&
+  } while (cursor != 0 && count < count_max && scan_budget > 0 && ++pieces < kSessionPiecesMax &&
            reply.ByteSizeLong() < kPageBytes);
+  list_work_ += kScannedPerPageMax - scan_budget;
   reply.set_next_cursor(cursor);
   connections_.Reply(request, reply);
 }

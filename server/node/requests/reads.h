@@ -6,10 +6,16 @@
 // role, with the age of that (freshness.h): before the end of the turn a process that stood still
 // does not know yet for how long it did.
 //
+// Lists are the only reads whose cost depends on the size of the state. A page examines a bounded
+// number of records, and all pages of a loop iteration share a budget. When the budget is spent,
+// further lists are deferred to the following iterations, where the connections take turns. A
+// deferred list shows the state at the time of its reply, so a linearizable one stays linearizable.
+//
 // Threading: pure value.
 #ifndef LOCKD_SERVER_NODE_REQUESTS_READS_H_
 #define LOCKD_SERVER_NODE_REQUESTS_READS_H_
 
+#include <cstddef>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -21,6 +27,7 @@
 #include "server/node/access/gate.h"
 #include "server/node/context.h"
 #include "server/node/requests/client_links.h"
+#include "server/node/requests/fair_queue.h"
 #include "server/node/requests/pending_requests.h"
 #include "server/node/watches/watches.h"
 
@@ -40,8 +47,11 @@ class Reads {
   void OnReleased(const raft::ReleasedRead& released);
   // More is applied.
   void OnApplied();
-  // The end of a turn; what this node shows is so old.
-  void AnswerStale(std::optional<int64_t> age_ms);
+  // Answers stale reads and deferred lists, and renews the budget for lists. `age_ms` is the age of
+  // this node's state, if it is known.
+  void EndTurn(std::optional<int64_t> age_ms);
+  // If true, the next loop iteration is due at once.
+  [[nodiscard]] bool has_deferred_lists() const { return !deferred_lists_.empty(); }
   // Leadership is lost: nothing can be confirmed any more.
   void FailAll();
 
@@ -54,6 +64,7 @@ class Reads {
   };
 
   // `age_ms` is zero for a linearizable read, and -1 where it is unknown.
+  void AnswerOrDefer(const Read& read, int64_t age_ms);
   void Answer(const Read& read, int64_t age_ms);
   void AnswerGetLock(const RequestRef& request, const pb::GetLockRequest& query, int64_t age_ms);
   void AnswerListLocks(const RequestRef& request, const pb::ListLocksRequest& query,
@@ -71,6 +82,8 @@ class Reads {
   std::map<uint64_t, Read> waiting_;  // by the core's context number
   std::vector<uint64_t> confirmed_;   // waiting for apply
   std::vector<Read> stale_;           // of this turn
+  FairQueue<Read> deferred_lists_;
+  size_t list_work_ = 0;  // done in this loop iteration, in examined records
 };
 
 }  // namespace lockd::node

@@ -2,6 +2,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/strings/match.h"
 #include "gtest/gtest.h"
 #include "protocol/base/policy.h"
 #include "protocol/policy_wire.h"
@@ -56,6 +57,33 @@ TEST(Rights, AreThoseOfAllRulesThatNameThePrincipal) {
   EXPECT_TRUE(Rights(policy, "billing-1").AllowSome(Verb::kLock, "bill"));
   EXPECT_TRUE(Rights(policy, "billing-1").AllowSome(Verb::kLock, "billing/a"));
   EXPECT_FALSE(Rights(policy, "billing-1").AllowSome(Verb::kLock, "bills"));
+}
+
+// Compares the lookup with its definition for every subset of some nested and adjacent prefixes.
+TEST(Rights, MatchEverySetOfNestedPrefixes) {
+  const std::vector<std::string> prefixes = {"b", "ab", "", "a\xff", "abb", "a", "aa", "ba"};
+  std::vector<std::string> names = {"abba", "aba", "ac", "a\xff\xff", "bb", "c", "A"};
+  names.insert(names.end(), prefixes.begin(), prefixes.end());
+  for (size_t subset = 0; subset < size_t{1} << prefixes.size(); ++subset) {
+    Policy policy{.rules = {{{"ann"}, {Verb::kRead}, {}}, {{"a*"}, {Verb::kWatch}, {}}}};
+    for (size_t i = 0; i < prefixes.size(); ++i) {
+      if (((subset >> i) & 1) != 0) policy.rules[i % 2].names.push_back(prefixes[i]);
+    }
+    const Rights rights(policy, "ann");
+    for (const std::string& name : names) {
+      bool is_covered = false;
+      bool is_extended = false;
+      for (const Policy::Rule& rule : policy.rules) {
+        for (const std::string& prefix : rule.names) {
+          is_covered |= absl::StartsWith(name, prefix);
+          is_extended |= absl::StartsWith(prefix, name);
+        }
+      }
+      ASSERT_EQ(rights.Allow(Verb::kRead, name), is_covered) << subset << " " << name;
+      ASSERT_EQ(rights.AllowSome(Verb::kRead, name), is_covered || is_extended)
+          << subset << " " << name;
+    }
+  }
 }
 
 TEST(QuotaOf, TakesEachLimitFromTheFirstThatHasIt) {

@@ -34,6 +34,7 @@ lockd_test(node_test LABEL unit
     snapshots/snapshot_backup_test.cc
     snapshots/snapshot_transfer_test.cc
     requests/hold_marks_test.cc
+    requests/list_budget_test.cc
     requests/lock_wire_test.cc
     requests/operators_test.cc
     requests/relays_test.cc

@@ -1,4 +1,5 @@
 // Three nodes with a policy: what passes the gate, what answers give away, and what is audited.
+#include <memory>
 #include <set>
 #include <string>
 #include <tuple>
@@ -10,6 +11,7 @@
 #include "protocol/policy_wire.h"
 #include "protocol/tls/token.h"
 #include "server/node/access/journal.h"
+#include "server/node/access/rights_cache.h"
 #include "tests/server/node/node_env.h"
 
 namespace lockd::node {
@@ -80,6 +82,22 @@ class Access : public ::testing::Test {
                  .tokens = {{"ann", tls::Sha256("secret")}}};
   std::vector<Fields> audit_;
 };
+
+TEST(RightsCache, SharesRightsAmongPrincipalsWithTheSameRules) {
+  Policy policy{.rules = {{{"app-*"}, {Verb::kRead}, {"a/"}}, {{"app-3"}, {Verb::kRead}, {"b/"}}}};
+  const auto first = std::make_shared<state::PolicyRecord>(state::PolicyRecord{policy, 1, {}});
+  RightsCache cache;
+  const std::shared_ptr<const Rights> shared = cache.Get(first, "app-1");
+  EXPECT_EQ(cache.Get(first, "app-2"), shared);
+  EXPECT_FALSE(shared->Allow(Verb::kRead, "b/1"));
+  EXPECT_TRUE(cache.Get(first, "app-3")->Allow(Verb::kRead, "b/1"));
+  EXPECT_TRUE(cache.Get(first, "other")->are_none());
+
+  policy.rules[0].names = {"c/"};
+  const auto second = std::make_shared<state::PolicyRecord>(state::PolicyRecord{policy, 2, {}});
+  EXPECT_FALSE(cache.Get(second, "app-1")->Allow(Verb::kRead, "a/1"));
+  EXPECT_TRUE(cache.Get(second, "app-1")->Allow(Verb::kRead, "c/1"));
+}
 
 TEST_F(Access, AStrangerGetsNoAnswerButStatusAndSettings) {
   TestClient stranger = As("stranger");
