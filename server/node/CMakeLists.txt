@@ -1,6 +1,6 @@
 lockd_library(lockd_node
   SOURCES
-    cluster_clock.cc command_pool.cc
+    cluster_clock.cc
     context.cc
     disk_space.cc
     group_commit.cc

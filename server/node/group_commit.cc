@@ -24,8 +24,7 @@ void GroupCommit::Add(const state::Command& command, size_t bytes, Waiter waiter
                       size_t clean_up_bytes) {
   const size_t before = envelopes_.size();
   state::AppendEnvelope(&envelopes_, command);
-  pending_.push_back(
-      {bytes, clean_up_bytes, envelopes_.size() - before, std::move(waiter), pool_.Copy(command)});
+  pending_.push_back({bytes, clean_up_bytes, envelopes_.size() - before, std::move(waiter)});
   pending_bytes_ += bytes;
 }
 
@@ -41,12 +40,10 @@ void GroupCommit::OnTime(LocalTime now) {
 GroupCommit::Draft GroupCommit::Take(KeepAliveCollector& keep_alives, WallTime wall_time) {
   Draft draft;
   draft.waiters.reserve(1 + std::min(pending_.size() - first_, kWaitersExpectedMax));
-  draft.commands.reserve(draft.waiters.capacity());
   state::BatchBuilder builder(std::min(envelopes_.size() - first_byte_, batch_bytes_max_));
   if (!keep_alives.empty()) {
     KeepAliveCollector::Taken taken = keep_alives.Take(batch_bytes_max_);
-    draft.commands.push_back(std::make_unique<state::Command>(std::move(taken.command)));
-    builder.Add(*draft.commands.back());
+    builder.Add(std::move(taken.command));
     draft.waiters.emplace_back(std::move(taken.waiters));
   }
   size_t used_bytes = builder.bytes();
@@ -59,7 +56,6 @@ GroupCommit::Draft GroupCommit::Take(KeepAliveCollector& keep_alives, WallTime w
     used_bytes += next.envelope_bytes + next.clean_up_bytes;
     envelope_bytes += next.envelope_bytes;
     draft.waiters.push_back(std::move(next.waiter));
-    draft.commands.push_back(std::move(next.command));
     pending_bytes_ -= next.bytes;
   }
   builder.AddEnvelopes(absl::string_view(envelopes_).substr(first_byte_, envelope_bytes), count);

@@ -10,17 +10,13 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <memory>
 #include <string>
-#include <utility>
 #include <vector>
 
 #include "protocol/base/time.h"
-#include "server/node/command_pool.h"
 #include "server/node/requests/keep_alive_collector.h"
 #include "server/node/requests/pending_requests.h"
 #include "server/node/types.h"
-#include "server/state/command.h"
 #include "server/state/types.h"
 
 namespace lockd::node {
@@ -54,14 +50,11 @@ class GroupCommit {
   struct Draft {
     std::string payload;
     std::vector<Waiter> waiters;  // one for each command, by ordinal
-    state::KnownCommands commands{};
   };
   // The next entry: keep-alives, then commands in the order in which they came, up to the batch
   // limit. Without either it is a time entry.
   [[nodiscard]] Draft Take(KeepAliveCollector& keep_alives, WallTime wall_time);
   [[nodiscard]] std::vector<Waiter> TakeAllWaiters();
-  // Those of a draft, when it is applied.
-  void GiveBack(state::KnownCommands commands) { pool_.GiveBack(std::move(commands)); }
 
  private:
   struct Pending {
@@ -69,7 +62,6 @@ class GroupCommit {
     size_t clean_up_bytes;
     size_t envelope_bytes;
     Waiter waiter;
-    std::unique_ptr<state::Command> command;  // may be null
   };
 
   void ForgetTaken();
@@ -77,7 +69,6 @@ class GroupCommit {
   const size_t batch_bytes_max_;
   const size_t pending_bytes_max_;
   const size_t uncommitted_bytes_max_;
-  CommandPool pool_;
   // Both keep their memory. What stands before `first_` and `first_byte_` has been taken.
   std::vector<Pending> pending_;
   std::string envelopes_;  // of the commands, as the log has them

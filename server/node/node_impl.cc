@@ -384,9 +384,8 @@ void Node::Impl::Apply(const raft::Entry& entry) {
   std::optional<PendingRequests::Proposed> taken =
       pending_.Take(entry.term, entry.index, &superseded);
   if (taken) context.latencies.Record(Latency::kCommit, now_ - taken->at);
-  PendingRequests::Proposed own = std::move(taken).value_or(PendingRequests::Proposed{});
-  state::ApplyResult result = context.database->Apply(entry.time, payload, own.commands);
-  group_commit_.GiveBack(std::move(own.commands));
+  const PendingRequests::Proposed own = std::move(taken).value_or(PendingRequests::Proposed{});
+  state::ApplyResult result = context.database->Apply(entry.time, payload);
   applied_bytes_ += result.cleaned_up * kCleanUpBytes;
   const bool changes_members = entry.kind == raft::EntryKind::kConfiguration && !payload.empty();
   LOCKD_CHECK(!changes_members || result.results.front().refusal == state::Refusal::kNone,

@@ -176,11 +176,8 @@ void Node::Impl::ProposeEntry(GroupCommit::Draft draft) {
   LOCKD_CHECK(outcome == raft::ProposeOutcome::kAccepted,
               "a leader's own entry was refused: ", static_cast<int>(outcome),
               ", uncommitted bytes ", raft().uncommitted_bytes());
-  pending_.Add({.term = led_term_,
-                .index = index,
-                .waiters = std::move(draft.waiters),
-                .commands = std::move(draft.commands),
-                .at = now_});
+  pending_.Add(
+      {.term = led_term_, .index = index, .waiters = std::move(draft.waiters), .at = now_});
   proposed_at_ = now_;
 }
 

@@ -328,9 +328,8 @@ std::string BatchBuilder::Take(WallTime wall_time) {
   return std::exchange(*this, BatchBuilder()).bytes_;
 }
 
-size_t BatchReader::Begin(absl::string_view payload, const KnownCommands& known) {
+size_t BatchReader::Begin(absl::string_view payload) {
   rest_ = ByteReader(payload);
-  known_ = known;
   status_ = absl::OkStatus();
   const uint16_t version = rest_.U16();
   const bool is_known = !rest_.ok() || version == kBatchVersion;
@@ -355,7 +354,6 @@ const Command* BatchReader::Next() {
     return Fail(
         TooNew(absl::StrCat("command ", read_, " of a log entry has"), version, kCommandVersion));
   }
-  if (read_ < known_.size() && known_[read_] != nullptr) return known_[read_++].get();
   const Command* const command = DecodePayload(static_cast<CommandKind>(kind), fields, &room_);
   if (command == nullptr) {
     return Fail(

@@ -16,8 +16,6 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <memory>
-#include <span>
 #include <string>
 #include <type_traits>
 #include <variant>
@@ -76,15 +74,12 @@ class CommandRoom {
   Command other_;
 };
 
-// The commands of a batch as its maker still has them, by ordinal. Null: only its bytes are left.
-using KnownCommands = std::vector<std::unique_ptr<Command>>;
-
 // Walks over the payload of a log entry where it lies. One reader serves any number of entries, and
 // then allocates nothing for plain acquires and releases.
 class BatchReader {
  public:
-  // Both outlive the walk. What is `known` is not decoded. Returns about how many commands follow.
-  size_t Begin(absl::string_view payload, const KnownCommands& known = {});
+  // `payload` outlives the walk. Returns about how many commands there are.
+  size_t Begin(absl::string_view payload);
   [[nodiscard]] WallTime wall_time() const { return wall_time_; }
   // The command lives until the next call. Null: at the end, or `status` says why not.
   [[nodiscard]] const Command* Next();
@@ -96,7 +91,6 @@ class BatchReader {
   const Command* Fail(absl::Status status);
 
   ByteReader rest_{{}};
-  std::span<const KnownCommands::value_type> known_;
   WallTime wall_time_;
   uint32_t count_ = 0;
   uint32_t read_ = 0;

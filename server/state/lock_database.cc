@@ -64,13 +64,12 @@ LockDatabase::LockDatabase(const HashKey& hash_key, uint64_t numbers_drawn)
 
 LockDatabase::~LockDatabase() = default;
 
-ApplyResult LockDatabase::Apply(ClusterTime time, absl::string_view payload,
-                                const KnownCommands& known) {
+ApplyResult LockDatabase::Apply(ClusterTime time, absl::string_view payload) {
   LOCKD_CHECK(time >= time_, "cluster time goes back from ", time_, " to ", time);
   if (time.value() / kYoungMsMax != time_.value() / kYoungMsMax) SumYoung();
   time_ = time;
-  if (locks_.names().is_large() && !payload.empty()) PrefetchNames(payload, known);
-  const size_t count = payload.empty() ? 0 : batch_.Begin(payload, known);
+  if (locks_.names().is_large() && !payload.empty()) PrefetchNames(payload);
+  const size_t count = payload.empty() ? 0 : batch_.Begin(payload);
   if (!payload.empty()) wall_time_ = batch_.wall_time();
 
   ApplyResult result;
@@ -106,8 +105,8 @@ ApplyResult LockDatabase::Apply(ClusterTime time, absl::string_view payload,
 
 // Each new name of a large table would wait for memory, one after the other. This way they wait
 // side by side, which saves more than reading and hashing them twice costs.
-void LockDatabase::PrefetchNames(absl::string_view payload, const KnownCommands& known) {
-  batch_.Begin(payload, known);
+void LockDatabase::PrefetchNames(absl::string_view payload) {
+  batch_.Begin(payload);
   while (const Command* const command = batch_.Next()) {
     const auto* const acquire = std::get_if<Acquire>(command);
     if (acquire != nullptr) locks_.names().Prefetch(locks_.Hash(acquire->name));

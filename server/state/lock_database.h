@@ -60,9 +60,8 @@ class LockDatabase {
 
   // Applies one log entry. `time` never decreases. `payload` is empty for a no-op (which only moves
   // time). Ends the process on a payload that this build does not understand: it must not be
-  // skipped, and a newer build can go on from the same log. `known`: those of its commands that the
-  // caller has made itself, and which need not be decoded.
-  ApplyResult Apply(ClusterTime time, absl::string_view payload, const KnownCommands& known = {});
+  // skipped, and a newer build can go on from the same log.
+  ApplyResult Apply(ClusterTime time, absl::string_view payload);
 
   // From the next entry on, ApplyResult::changes tells what has happened to locks; or does not.
   void set_records_changes(bool records) { records_changes_ = records; }
@@ -370,7 +369,7 @@ class LockDatabase {
   CommandResult Apply(const Refound& command);
   void EndForRefounding(uint32_t slot, ClusterTime delayed_until);
 
-  void PrefetchNames(absl::string_view payload, const KnownCommands& known);
+  void PrefetchNames(absl::string_view payload);
   void SumYoung();
   void AddChangesTo(DigestSum* sum) const;
 

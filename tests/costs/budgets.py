@@ -15,7 +15,7 @@ from nodes import BIN, PATIENCE, Cluster
 
 CYCLES = 50  # kCounted of costs_test.cc
 # For one acquire and its release, without sockets and disk: on the leader, on each follower.
-INSTRUCTIONS = {"Costs.OfOneAtATime": (1, 74_000, 35_000), "Costs.OfManyAtOnce": (512, 14_800, 6_400)}
+INSTRUCTIONS = {"Costs.OfOneAtATime": (1, 72_000, 35_000), "Costs.OfManyAtOnce": (512, 14_800, 6_400)}
 # For one check of a name against 1,000 prefixes of a policy.
 PREFIX_CHECK_INSTRUCTIONS = 600
 # For one commit with 1 in flight: on the leader, on each follower. Timers add a little, and more on a slow machine.

@@ -21,7 +21,6 @@
 #include "protocol/base/time.h"
 #include "protocol/opcode.h"
 #include "server/node/types.h"
-#include "server/state/command.h"
 
 namespace lockd::node {
 
@@ -57,7 +56,6 @@ class PendingRequests {
     raft::Term term;
     raft::Index index;
     std::vector<Waiter> waiters;  // one for each command of the entry, by ordinal
-    state::KnownCommands commands{};
     LocalTime at{};
   };
   void Add(Proposed proposed);

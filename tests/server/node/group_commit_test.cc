@@ -6,7 +6,6 @@
 #include <vector>
 
 #include "gtest/gtest.h"
-#include "server/node/command_pool.h"
 #include "server/node/requests/keep_alive_collector.h"
 #include "server/node/requests/pending_requests.h"
 #include "server/state/command.h"
@@ -89,59 +88,6 @@ TEST(GroupCommit, KeepAlivesGoFirst) {
   EXPECT_TRUE(std::holds_alternative<state::KeepAlives>(batch->commands[0]));
   EXPECT_TRUE(std::holds_alternative<KeepAliveRefs>(draft.waiters[0]));
   EXPECT_EQ(RequestIdOf(draft.waiters[1]), 1u);
-}
-
-state::Command AcquireWithValue() {
-  state::Command command = AcquireOf(2);
-  std::get<state::Acquire>(command).spec.more.Set({.value = "v"});
-  return command;
-}
-
-TEST(GroupCommit, ItsEntryIsReadWithoutDecodingWhatIsPlain) {
-  GroupCommit group(NodeOptions{});
-  KeepAliveCollector keep_alives(50);
-  ASSERT_TRUE(keep_alives.Add(OneOf(9), KeepAliveOf(1)));
-  group.Add(AcquireOf(1), 100, RequestOf(2));
-  group.Add(AcquireWithValue(), 100, RequestOf(3));
-  group.Add(state::Release{.mutation = {}, .name = "n"}, 100, RequestOf(4));
-  const GroupCommit::Draft draft = group.Take(keep_alives, WallTime{0});
-  state::BatchReader reader;
-  reader.Begin(draft.payload, draft.commands);
-  state::BatchBuilder again;
-  std::vector<bool> is_known;
-  while (const state::Command* const command = reader.Next()) {
-    is_known.push_back(command == draft.commands.at(again.Add(*command)).get());
-  }
-  EXPECT_TRUE(reader.status().ok());
-  EXPECT_EQ(is_known, (std::vector<bool>{true, true, false, true}));
-  EXPECT_EQ(again.Take(WallTime{0}), draft.payload);
-}
-
-TEST(CommandPool, ACopyHasNothingOfTheLastOneInItsPlace) {
-  CommandPool pool;
-  state::Command first = AcquireOf(1, 100);
-  std::get<state::Acquire>(first).mutation.acknowledged_acquires = {Sequence{7}};
-  state::KnownCommands used;
-  const state::Command* const place = used.emplace_back(pool.Copy(first)).get();
-  pool.GiveBack(std::move(used));
-  const auto second = pool.Copy(AcquireOf(2));
-  ASSERT_EQ(second.get(), place);
-  std::string copied;
-  std::string expected;
-  state::AppendEnvelope(&copied, *second);
-  state::AppendEnvelope(&expected, AcquireOf(2));
-  EXPECT_EQ(copied, expected);
-}
-
-TEST(CommandPool, KeepsFewAndSmallOnes) {
-  CommandPool pool;
-  state::Release large;
-  large.mutation.acknowledged_acquires.resize(CommandPool::kAcknowledgedMax + 1);
-  state::KnownCommands used;
-  EXPECT_EQ(used.emplace_back(pool.Copy(large)), nullptr);
-  for (size_t i = 0; i <= CommandPool::kSparesMax; ++i) used.push_back(pool.Copy(AcquireOf(i)));
-  pool.GiveBack(std::move(used));
-  EXPECT_EQ(pool.spares(), CommandPool::kSparesMax);
 }
 
 TEST(GroupCommit, LeavesWhatIsTooMuchForOneEntryForTheNext) {
