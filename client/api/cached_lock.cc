@@ -8,20 +8,16 @@
 #include <utility>
 
 #include <lockd/lockable.h>
+#include "client/api/lock_deadline.h"
+#include "client/api/lock_slot.h"
 #include "client/driver/session_core.h"
 #include "client/driver/validity.h"
-#include "client/net/forks.h"
 #include "client/net/world.h"
 #include "protocol/base/mutex.h"
 #include "protocol/base/time.h"
 
 namespace lockd {
 namespace {
-
-using Time = BootClock::time_point;
-using SteadyTime = std::chrono::steady_clock::time_point;
-
-constexpr Time kNoEnd = Time::max();
 
 // One reading of a clock, where BootClock takes three. NTP may slew this one by 8.3 %.
 int64_t QuickNowNs() {
@@ -30,22 +26,6 @@ int64_t QuickNowNs() {
   timespec now{};
   clock_gettime(CLOCK_BOOTTIME, &now);
   return int64_t{now.tv_sec} * 1'000'000'000 + now.tv_nsec;
-}
-
-Time After(std::chrono::milliseconds wait) {
-  const Time now = BootClock::now();
-  return wait < std::chrono::hours(24 * 365) ? now + std::max(wait, kTry) : kNoEnd;
-}
-
-std::chrono::milliseconds LeftUntil(Time until) {
-  if (until == kNoEnd) return kWaitWithoutLimit;
-  return std::max(std::chrono::ceil<std::chrono::milliseconds>(until - BootClock::now()), kTry);
-}
-
-// For condition variables, which do not know the other clock.
-SteadyTime ToSteady(Time until) {
-  if (until == kNoEnd) return SteadyTime::max();
-  return std::chrono::steady_clock::now() + (until - BootClock::now());
 }
 
 AcquireResult WithoutLock(AcquireStatus status) {
@@ -68,8 +48,8 @@ class CachedHold {
   CachedHold(BlockingSession session, std::string name)
       : session_(std::move(session)), name_(std::move(name)) {}
   ~CachedHold() {
-    if (process_.IsInherited()) return;  // whoever had the section will not give it back
-    Take(kNoEnd);
+    if (slot_.is_inherited()) return;  // whoever had the section will not give it back
+    Take(LockDeadline(kWaitWithoutLimit));
     GiveBack();
   }
   CachedHold(const CachedHold&) = delete;
@@ -85,11 +65,10 @@ class CachedHold {
   }
   // Granted: a section has begun. The lock in the result is empty.
   AcquireResult Begin(std::chrono::milliseconds wait) {
-    if (process_.IsInherited()) return WithoutLock(AcquireStatus::kSessionLost);
-    const Time until = After(wait);
-    const AcquireStatus too_late = wait <= kTry ? AcquireStatus::kBusy : AcquireStatus::kTimedOut;
-    if (!Take(until)) return WithoutLock(too_late);
-    AcquireResult result = MakeUsable(until, too_late);
+    if (slot_.is_inherited()) return WithoutLock(AcquireStatus::kSessionLost);
+    const LockDeadline deadline(wait);
+    if (!Take(deadline)) return WithoutLock(deadline.missed_status());
+    AcquireResult result = MakeUsable(deadline);
     if (!result.granted()) End();
     return result;
   }
@@ -98,7 +77,7 @@ class CachedHold {
     if (!word_.compare_exchange_strong(taken, 0, std::memory_order_release)) EndAndLookAround();
   }
 
-  [[nodiscard]] const DistributedLock& lock() const { return lock_; }
+  [[nodiscard]] const LockSlot& slot() const { return slot_; }
 
  private:
   // The bits of word_. With any of the last two, a section begins or ends the long way.
@@ -113,24 +92,16 @@ class CachedHold {
 
   // Whether the hold may be used without another look at the session.
   [[nodiscard]] bool IsFresh() const {
-    return QuickNowNs() < fresh_until_ns_ && !lost_.stop_requested() && !process_.IsInherited();
+    return QuickNowNs() < fresh_until_ns_ && !lost_.stop_requested() && !slot_.is_inherited();
   }
 
-  bool Take(Time until) ABSL_LOCKS_EXCLUDED(mutex_) {
-    const auto is_over = [&] { return (word_.load() & kTaken) == 0; };
-    client::World* const world = client::World::Get();
-    if (world != nullptr && !is_over()) world->OnWait(is_over, BootClock::ToLocal(until));
+  bool Take(const LockDeadline& deadline) ABSL_LOCKS_EXCLUDED(mutex_) {
+    deadline.AdvanceSimulatedTime([&] { return (word_.load() & kTaken) == 0; });
     MutexLock lock(&mutex_);
     ++waiting_;
     bool is_taken = TakeNow();
-    while (!is_taken && BootClock::now() < until) {
-      if (world != nullptr) {  // another thread lets time pass, and does not tell this one
-        ended_.WaitUntil(&mutex_, std::chrono::steady_clock::now() + std::chrono::milliseconds(1));
-      } else if (until == kNoEnd) {
-        ended_.Wait(&mutex_);
-      } else {
-        ended_.WaitUntil(&mutex_, ToSteady(until));
-      }
+    while (!is_taken && !deadline.has_passed()) {
+      deadline.Wait(&ended_, &mutex_);
       is_taken = TakeNow();
     }
     --waiting_;
@@ -158,36 +129,34 @@ class CachedHold {
 
   // The rest is for whoever has the section.
 
-  AcquireResult MakeUsable(Time until, AcquireStatus too_late) {
-    if (!lock_.held() || lock_.is_wanted()) {
+  AcquireResult MakeUsable(const LockDeadline& deadline) {
+    if (!slot_.get().held() || slot_.get().is_wanted()) {
       GiveBack();
       AcquireResult acquired =
-          session_.Acquire(name_, {.wait = LeftUntil(until), .wants_notice = true});
+          session_.Acquire(name_, {.wait = deadline.left(), .wants_notice = true});
       if (!acquired.granted()) return acquired;
-      lock_ = std::move(acquired.lock);
-      lost_ = lock_.lost();
+      slot_.Exchange(std::move(acquired.lock));
+      lost_ = slot_.get().lost();
       // If it is wanted already, this section is its only one.
-      on_wanted_.emplace(lock_.wanted(), OnWanted{this});
+      on_wanted_.emplace(slot_.get().wanted(), OnWanted{this});
     }
     SessionValidityState& validity = *session_.async().owner_->core()->validity();
     for (;;) {
       const int64_t last_answer_ns = validity.last_answer_ns.load(std::memory_order_relaxed);
       if (Refresh()) return WithoutLock(AcquireStatus::kGranted);
-      if (!lock_.held()) return WithoutLock(AcquireStatus::kSessionLost);
-      if (BootClock::now() >= until) return WithoutLock(too_late);
-      AwaitAnswer(validity, last_answer_ns, until);
+      if (!slot_.get().held()) return WithoutLock(AcquireStatus::kSessionLost);
+      if (deadline.has_passed()) return WithoutLock(deadline.missed_status());
+      AwaitAnswer(validity, last_answer_ns, deadline);
     }
   }
 
   // Until there is a newer answer than this one, or the session is lost, or until then.
-  static void AwaitAnswer(SessionValidityState& validity, int64_t known_ns, Time until) {
-    if (client::World* const world = client::World::Get(); world != nullptr) {
-      const auto has_news = [&] {
-        return validity.last_answer_ns.load() != known_ns || validity.deadline.Get().is_zero();
-      };
-      world->OnWait(has_news, BootClock::ToLocal(until));
-    }
-    validity.AwaitAnswer(known_ns, ToSteady(until));
+  static void AwaitAnswer(SessionValidityState& validity, int64_t known_ns,
+                          const LockDeadline& deadline) {
+    deadline.AdvanceSimulatedTime([&] {
+      return validity.last_answer_ns.load() != known_ns || validity.deadline.Get().is_zero();
+    });
+    validity.AwaitAnswer(known_ns, deadline.ToSteady());
   }
 
   // False: the session is in jeopardy, or lost.
@@ -198,23 +167,22 @@ class CachedHold {
         validity.last_answer + (validity.safe_until - validity.last_answer) / 2;
     const int64_t left_ns = (jeopardy - BootClock::now()).count();
     fresh_until_ns_ = quick_ns + std::max<int64_t>(left_ns, 0) / 10 * 9;
-    return left_ns > 0 && lock_.held();
+    return left_ns > 0 && slot_.get().held();
   }
 
   void GiveBack() {
     on_wanted_.reset();  // waits for it, unless this is inside of it
     fresh_until_ns_ = 0;
     lost_ = std::stop_token();
-    lock_.Reset();
+    slot_.Exchange({});
   }
 
-  const client::ProcessMark process_;
   const BlockingSession session_;
   const std::string name_;
 
   std::atomic<uint32_t> word_{kLook};
   int64_t fresh_until_ns_ = 0;  // by QuickNowNs; 0: there is no hold
-  DistributedLock lock_;
+  LockSlot slot_;
   std::stop_token lost_;
   std::optional<std::stop_callback<OnWanted>> on_wanted_;
 
@@ -234,10 +202,6 @@ void CachedLock::lock() {
   if (!hold_->BeginAtOnce()) internal::LockOrThrow(hold_->Begin(kWaitWithoutLimit));
 }
 
-bool CachedLock::try_lock() {
-  return TryFor(kTry);
-}
-
 bool CachedLock::TryFor(std::chrono::milliseconds wait) {
   return hold_->BeginAtOnce() || hold_->Begin(wait).granted();
 }
@@ -246,8 +210,16 @@ void CachedLock::unlock() {
   hold_->End();
 }
 
+bool CachedLock::held() const {
+  return hold_->slot().held();
+}
+
+FencingToken CachedLock::token() const {
+  return hold_->slot().token();
+}
+
 const DistributedLock& CachedLock::distributed_lock() const {
-  return hold_->lock();
+  return hold_->slot().get();
 }
 
 }  // namespace lockd

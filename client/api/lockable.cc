@@ -1,8 +1,9 @@
 #include <lockd/lockable.h>
 
-#include <algorithm>
 #include <system_error>
 #include <utility>
+
+#include "client/api/lock_owners.h"
 
 namespace lockd {
 
@@ -13,29 +14,47 @@ DistributedLock internal::LockOrThrow(AcquireResult result) {
 }
 
 Lockable::Lockable(BlockingSession session, std::string name)
-    : session_(std::move(session)), name_(std::move(name)) {}
+    : session_(std::move(session)),
+      name_(std::move(name)),
+      owners_(std::make_unique<internal::LockOwners>()) {}
+
+Lockable::~Lockable() = default;
 
 void Lockable::lock() {
   Lock(LockMode::kExclusive);
 }
 
-bool Lockable::try_lock() {
-  return TryFor(kTry, LockMode::kExclusive);
-}
-
 void Lockable::Lock(LockMode mode) {
-  lock_ = internal::LockOrThrow(session_.Acquire(name_, {.mode = mode}));
+  internal::LockOrThrow(Acquire(kWaitWithoutLimit, mode));
 }
 
 bool Lockable::TryFor(std::chrono::milliseconds wait, LockMode mode) {
-  AcquireResult result = session_.Acquire(name_, {.wait = std::max(wait, kTry), .mode = mode});
-  if (!result.granted()) return false;
-  lock_ = std::move(result.lock);
-  return true;
+  return Acquire(wait, mode).granted();
+}
+
+AcquireResult Lockable::Acquire(std::chrono::milliseconds wait, LockMode mode) {
+  using internal::Ownership;
+  const Ownership ownership =
+      mode == LockMode::kShared ? Ownership::kShared : Ownership::kExclusive;
+  return owners_->Lock(ownership, wait, [&](std::chrono::milliseconds left) {
+    return session_.Acquire(name_, {.wait = left, .mode = mode});
+  });
 }
 
 void Lockable::unlock() {
-  lock_.Reset();
+  owners_->Unlock();
+}
+
+bool Lockable::held() const {
+  return owners_->slot().held();
+}
+
+FencingToken Lockable::token() const {
+  return owners_->slot().token();
+}
+
+const DistributedLock& Lockable::distributed_lock() const {
+  return owners_->slot().get();
 }
 
 }  // namespace lockd

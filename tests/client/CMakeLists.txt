@@ -76,5 +76,5 @@ endif()
 
 # The test kit for users, without sockets and real time.
 lockd_test(client_testing_test LABEL unit
-  SOURCES testing/cancellation_test.cc testing/fake_cluster_test.cc testing/standbys_test.cc
+  SOURCES testing/cancellation_test.cc testing/fake_cluster_test.cc testing/mutex_threads_test.cc testing/standbys_test.cc
   DEPS lockd_testing)

@@ -32,6 +32,7 @@
 
 #include <lockd/blocking_client.h>
 #include <lockd/distributed_lock.h>
+#include <lockd/timed_lockable.h>
 
 namespace lockd {
 
@@ -39,31 +40,26 @@ namespace internal {
 class CachedHold;
 }
 
-class CachedLock {
+class CachedLock : public internal::TimedLockable<CachedLock> {
  public:
   CachedLock(BlockingSession session, std::string name);
   ~CachedLock();  // gives the lock back
   CachedLock(const CachedLock&) = delete;
   CachedLock& operator=(const CachedLock&) = delete;
 
+  // try_lock(), try_lock_for() and try_lock_until() are inherited.
   void lock();
-  [[nodiscard]] bool try_lock();
-  template <typename Rep, typename Period>
-  [[nodiscard]] bool try_lock_for(std::chrono::duration<Rep, Period> wait) {
-    return TryFor(std::chrono::ceil<std::chrono::milliseconds>(wait));
-  }
-  template <typename Clock, typename Duration>
-  [[nodiscard]] bool try_lock_until(std::chrono::time_point<Clock, Duration> until) {
-    return try_lock_for(until - Clock::now());
-  }
   void unlock();
 
-  // These are for the thread that is in a section.
-  [[nodiscard]] bool held() const { return distributed_lock().held(); }
-  [[nodiscard]] FencingToken token() const { return distributed_lock().token(); }
+  // Any thread may call these. Between sections they describe the cached hold, if there is one.
+  [[nodiscard]] bool held() const;
+  [[nodiscard]] FencingToken token() const;
+  // Only the thread that is in a section may use the result, and only until it unlocks.
   [[nodiscard]] const DistributedLock& distributed_lock() const;
 
  private:
+  friend class internal::TimedLockable<CachedLock>;
+
   bool TryFor(std::chrono::milliseconds wait);
 
   const std::unique_ptr<internal::CachedHold> hold_;

@@ -12,49 +12,50 @@
 // As with Lockable, a loss in the middle is not reported, so the resource must check the token, and
 // only lock() throws, std::system_error. Needs a cluster at feature level 2 (lock_request.h).
 //
-// Threading: each task has a MultiLock of its own, and calls lock() and unlock() in turn.
+// Threading: any. Threads may share one object. It has one owner at a time, as std::timed_mutex
+// has, even if its claims are all shared.
 #ifndef LOCKD_CLIENT_INCLUDE_LOCKD_MULTI_LOCK_H_
 #define LOCKD_CLIENT_INCLUDE_LOCKD_MULTI_LOCK_H_
 
 #include <chrono>
+#include <memory>
 #include <vector>
 
 #include <lockd/blocking_client.h>
 #include <lockd/distributed_lock.h>
 #include <lockd/lock_request.h>
+#include <lockd/timed_lockable.h>
 
 namespace lockd {
 
-class MultiLock {
+namespace internal {
+class LockOwners;
+}
+
+class MultiLock : public internal::TimedLockable<MultiLock> {
  public:
   // In any order, each name once.
   MultiLock(BlockingSession session, std::vector<Claim> claims);
+  ~MultiLock();
   MultiLock(const MultiLock&) = delete;
   MultiLock& operator=(const MultiLock&) = delete;
 
+  // These work as those of Lockable. try_lock(), try_lock_for() and try_lock_until() are inherited.
   void lock();
-  [[nodiscard]] bool try_lock();
-  template <typename Rep, typename Period>
-  [[nodiscard]] bool try_lock_for(std::chrono::duration<Rep, Period> wait) {
-    return TryFor(std::chrono::ceil<std::chrono::milliseconds>(wait));
-  }
-  template <typename Clock, typename Duration>
-  [[nodiscard]] bool try_lock_until(std::chrono::time_point<Clock, Duration> until) {
-    return try_lock_for(until - Clock::now());
-  }
-  // Does not wait for the server, as that of Lockable.
   void unlock();
-
-  [[nodiscard]] bool held() const { return lock_.held(); }
-  [[nodiscard]] FencingToken token() const { return lock_.token(); }  // one for all names
-  [[nodiscard]] const DistributedLock& distributed_lock() const { return lock_; }
+  [[nodiscard]] bool held() const;
+  [[nodiscard]] FencingToken token() const;  // one for all names
+  [[nodiscard]] const DistributedLock& distributed_lock() const;
 
  private:
+  friend class internal::TimedLockable<MultiLock>;
+
   bool TryFor(std::chrono::milliseconds wait);
+  AcquireResult Acquire(std::chrono::milliseconds wait);
 
   const BlockingSession session_;
   const std::vector<Claim> claims_;
-  DistributedLock lock_;
+  const std::unique_ptr<internal::LockOwners> owners_;
 };
 
 }  // namespace lockd

@@ -1,0 +1,243 @@
+// Tests of Lockable, SharedLockable, MultiLock and CachedLock when threads share one object.
+#include <gtest/gtest.h>
+
+#include <atomic>
+#include <mutex>
+#include <shared_mutex>
+#include <string>
+#include <system_error>
+#include <thread>
+#include <type_traits>
+#include <utility>
+
+#include <lockd/blocking_client.h>
+#include <lockd/cached_lock.h>
+#include <lockd/lockable.h>
+#include <lockd/multi_lock.h>
+#include <lockd/testing/fake_cluster.h>
+
+namespace lockd {
+namespace {
+
+using namespace std::chrono_literals;
+
+// A thread that constructs a Guard and keeps it until Leave() is called.
+template <typename Guard>
+class GuardThread {
+ public:
+  explicit GuardThread(typename Guard::mutex_type& mutex)
+      : thread_([this, &mutex] {
+          const Guard guard(mutex);
+          has_entered_ = true;
+          has_entered_.notify_all();
+          may_leave_.wait(false);
+        }) {}
+  ~GuardThread() { Leave(); }
+
+  [[nodiscard]] bool has_entered() const { return has_entered_; }
+  void AwaitEntry() const { has_entered_.wait(false); }
+  void Leave() {
+    may_leave_ = true;
+    may_leave_.notify_all();
+    if (thread_.joinable()) thread_.join();
+  }
+
+ private:
+  std::atomic<bool> has_entered_{false};
+  std::atomic<bool> may_leave_{false};
+  std::thread thread_;
+};
+
+using ReaderThread = GuardThread<std::shared_lock<SharedLockable>>;
+template <typename Mutex>
+using WriterThread = GuardThread<std::unique_lock<Mutex>>;
+
+class MutexThreads : public ::testing::Test {
+ protected:
+  template <typename Mutex>
+  Mutex Make() {
+    if constexpr (std::is_same_v<Mutex, MultiLock>) {
+      return MultiLock(session_, {{"a"}, {"b"}});
+    } else {
+      return Mutex(session_, "a");
+    }
+  }
+
+  // Returns whether another session can lock the name exclusively now.
+  bool IsFree() {
+    cluster_.Advance(0ms);
+    AcquireResult result = other_session_.Acquire("a", {.wait = kTry});
+    if (result.granted()) other_session_.Release(std::move(result.lock));
+    return result.granted();
+  }
+
+  // Ends the hold as an operator would. The session stays open.
+  template <typename Mutex>
+  void Revoke(const Mutex& mutex) {
+    ASSERT_TRUE(client_.Unlock("a", {.token = mutex.token()}).ok());
+    ASSERT_TRUE(cluster_.AdvanceUntil([&] { return !mutex.held(); }));
+  }
+
+  void AwaitWaiters(size_t count) {
+    while (client_.GetLock("a")->waiters < count) std::this_thread::yield();
+  }
+
+  lockd::testing::FakeCluster cluster_;
+  BlockingClient client_{cluster_.client_options()};
+  const BlockingSession session_ = *client_.OpenSession();
+  const BlockingSession other_session_ = *client_.OpenSession();
+};
+
+TEST_F(MutexThreads, TheLockIsHeldUntilTheLastReaderLeaves) {
+  SharedLockable mutex(session_, "a");
+  for (const bool first_leaves_first : {true, false}) {
+    ReaderThread first(mutex);
+    first.AwaitEntry();
+    const FencingToken token = mutex.token();
+    ReaderThread second(mutex);
+    second.AwaitEntry();
+
+    (first_leaves_first ? first : second).Leave();
+    EXPECT_TRUE(mutex.held());
+    EXPECT_EQ(mutex.token(), token);
+    EXPECT_FALSE(IsFree());
+
+    (first_leaves_first ? second : first).Leave();
+    EXPECT_FALSE(mutex.held());
+    EXPECT_TRUE(IsFree());
+  }
+}
+
+TEST_F(MutexThreads, ANewReaderDoesNotOvertakeAWaitingWriter) {
+  SharedLockable mutex(session_, "a");
+  SharedLockable of_other_session(other_session_, "a");
+  for (SharedLockable* writers_mutex : {&mutex, &of_other_session}) {
+    ReaderThread first(mutex);
+    first.AwaitEntry();
+    WriterThread<SharedLockable> writer(*writers_mutex);
+    AwaitWaiters(1);
+    EXPECT_FALSE(mutex.try_lock_shared());
+    ReaderThread second(mutex);
+    AwaitWaiters(2);
+
+    first.Leave();
+    writer.AwaitEntry();
+    EXPECT_FALSE(second.has_entered());
+    writer.Leave();
+    second.AwaitEntry();
+    EXPECT_TRUE(mutex.held());
+  }
+}
+
+TEST_F(MutexThreads, NoReaderJoinsALostHold) {
+  SharedLockable mutex(session_, "a");
+  ReaderThread reader(mutex);
+  reader.AwaitEntry();
+  Revoke(mutex);
+  EXPECT_FALSE(mutex.try_lock_shared());
+  EXPECT_FALSE(mutex.try_lock_shared_for(1s));
+  EXPECT_FALSE(mutex.held());
+
+  reader.Leave();
+  const std::shared_lock guard(mutex);
+  EXPECT_TRUE(mutex.held());
+}
+
+TEST_F(MutexThreads, AMultiLockOfSharedClaimsAdmitsOneThread) {
+  MultiLock mutex(session_, {{"a", LockMode::kShared}, {"b", LockMode::kShared}});
+  WriterThread<MultiLock> owner(mutex);
+  owner.AwaitEntry();
+  EXPECT_FALSE(mutex.try_lock());
+  EXPECT_TRUE(mutex.held());
+  owner.Leave();
+  EXPECT_TRUE(IsFree());
+}
+
+TEST_F(MutexThreads, LockingAgainAfterALossFailsInsteadOfWaitingForItself) {
+  Lockable mutex(session_, "a");
+  const std::unique_lock guard(mutex);
+  Revoke(mutex);
+  EXPECT_THROW(mutex.lock(), std::system_error);
+  EXPECT_FALSE(mutex.held());
+  EXPECT_TRUE(IsFree());
+}
+
+TEST_F(MutexThreads, AnotherThreadMayUnlock) {
+  Lockable mutex(session_, "a");
+  mutex.lock();
+  std::jthread([&] { mutex.unlock(); }).join();
+  EXPECT_TRUE(IsFree());
+  mutex.unlock();  // Without a matching lock(), this does nothing.
+  const std::unique_lock guard(mutex);
+  EXPECT_TRUE(mutex.held());
+}
+
+template <typename Mutex>
+class EveryMutex : public MutexThreads {};
+using MutexTypes = ::testing::Types<Lockable, SharedLockable, MultiLock, CachedLock>;
+TYPED_TEST_SUITE(EveryMutex, MutexTypes);
+
+TYPED_TEST(EveryMutex, ATimedLockWaitsForTheThreadThatLostItsHold) {
+  auto mutex = this->template Make<TypeParam>();
+  WriterThread<TypeParam> owner(mutex);
+  owner.AwaitEntry();
+  this->Revoke(mutex);
+
+  const BootClock::time_point start = BootClock::now();
+  EXPECT_FALSE(mutex.try_lock());
+  EXPECT_FALSE(mutex.try_lock_for(1min));
+  EXPECT_FALSE(mutex.try_lock_until(start + 2min));
+  EXPECT_EQ(BootClock::now() - start, 2min);
+  EXPECT_FALSE(mutex.held());
+}
+
+TYPED_TEST(EveryMutex, AThreadThatLostItsHoldDoesNotReleaseTheNextOne) {
+  auto mutex = this->template Make<TypeParam>();
+  WriterThread<TypeParam> first(mutex);
+  first.AwaitEntry();
+  const FencingToken lost_token = mutex.token();
+  WriterThread<TypeParam> second(mutex);
+  if (!std::is_same_v<TypeParam, CachedLock>) this->AwaitWaiters(1);
+  ASSERT_TRUE(this->client_.Unlock("a", {.token = lost_token}).ok());
+  this->cluster_.Advance(1s);
+  EXPECT_FALSE(second.has_entered());
+
+  first.Leave();
+  second.AwaitEntry();
+  EXPECT_TRUE(mutex.held());
+  EXPECT_GT(mutex.token(), lost_token);
+  EXPECT_EQ(mutex.distributed_lock().previous(), HoldEnd::kRevoked);
+  EXPECT_FALSE(this->IsFree());
+}
+
+// ThreadSanitizer checks the calls of the thread that only observes.
+TYPED_TEST(EveryMutex, ThreadsExcludeEachOtherWhileAnotherReadsTheAccessors) {
+  auto mutex = this->template Make<TypeParam>();
+  constexpr int kRounds = 50;
+  int count = 0;
+  const auto work = [&] {
+    for (int i = 0; i < kRounds; ++i) {
+      const std::unique_lock guard(mutex);
+      EXPECT_TRUE(mutex.held());
+      ++count;
+    }
+  };
+  const std::jthread observer([&](const std::stop_token& stop) {
+    FencingToken newest;
+    while (!stop.stop_requested()) {
+      const FencingToken token = mutex.held() ? mutex.token() : FencingToken();
+      if (!token.is_zero()) {
+        EXPECT_GE(token, std::exchange(newest, token));
+      }
+      std::this_thread::yield();
+    }
+  });
+  {
+    const std::jthread one(work);
+    const std::jthread other(work);
+  }
+  EXPECT_EQ(count, 2 * kRounds);
+}
+
+}  // namespace
+}  // namespace lockd
