@@ -36,7 +36,7 @@ NodeReaderOptions ReaderOptionsOf(ClientShared& shared, const ReadOptions& optio
   reader.backoff_max = shared.options.backoff_max;
   reader.any_node = options.stale || !endpoint.empty();
   reader.once = !endpoint.empty();
-  if (endpoint.empty()) reader.cluster_id = *shared.loop.cluster_id;
+  if (endpoint.empty()) *reader.cluster_id = *shared.loop.cluster_id;
   reader.seed = shared.random.Next();
   return reader;
 }

@@ -24,6 +24,10 @@ absl::Status OlderVersion(const std::string& address) {
       address, ": this node runs an older version of lockd, which cannot do this; upgrade it"));
 }
 
+std::string WrongCluster(ClusterId found, ClusterId wanted) {
+  return absl::StrCat("this node belongs to cluster ", found, ", the client wants ", wanted);
+}
+
 NodeReader::NodeReader(const Loop& loop, NodeReaderOptions options)
     : options_(std::move(options)),
       loop_(loop),
@@ -155,10 +159,10 @@ asio::awaitable<bool> NodeReader::Connect() {
   if (hello.version() < kProtocolVersionMin || hello.version() > kProtocolVersionMax) {
     co_return Fail(OtherVersion(hello.version()));
   }
-  if (!options_.cluster_id.is_zero() && hello.cluster_id() != 0 &&
-      ClusterId(hello.cluster_id()) != options_.cluster_id) {
-    co_return Fail(kOtherCluster);
-  }
+  const ClusterId found(hello.cluster_id());
+  ClusterId& wanted = *options_.cluster_id;
+  if (wanted.is_zero()) wanted = found;
+  if (!found.is_zero() && found != wanted) co_return Fail(WrongCluster(found, wanted));
   is_greeted_ = true;
   is_leader_ = hello.leader().node_id() != 0 && hello.leader().node_id() == hello.node_id();
   decoder_.set_frame_bytes_max(kClientFrameBytesMax);
@@ -226,7 +230,7 @@ void NodeReader::Close() {
 void NodeReader::OnConnected(Connection& connection) {
   is_connected_ = true;
   std::string bytes;
-  RequestEncoder().Hello(bytes, options_.greeting, 0);
+  RequestEncoder().Hello(bytes, options_.greeting, options_.cluster_id->value());
   connection.Send(std::move(bytes));
 }
 

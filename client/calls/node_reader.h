@@ -8,6 +8,9 @@
 // right: reads change nothing, and what operators ask for may be done twice. A connection that has
 // answered is kept for the next Read of the same reader (the pages of a list).
 //
+// A reader stays with one cluster. A leader hint is only an address, and may lead to a node of
+// another cluster. The reader sends no request to such a node, and treats it as unreachable.
+//
 // Threading: loop only; one Read at a time.
 #ifndef LOCKD_CLIENT_CALLS_NODE_READER_H_
 #define LOCKD_CLIENT_CALLS_NODE_READER_H_
@@ -39,6 +42,10 @@ namespace lockd::client {
 // Unimplemented: the node at this address runs a version of before what it was asked for.
 [[nodiscard]] absl::Status OlderVersion(const std::string& address);
 
+// Returns the reason why a node of the cluster `found` is not used. A node that refuses a hello for
+// this reason uses the same words.
+[[nodiscard]] std::string WrongCluster(ClusterId found, ClusterId wanted);
+
 struct NodeReaderOptions {
   std::vector<std::string> endpoints;
   Greeting greeting;
@@ -50,7 +57,9 @@ struct NodeReaderOptions {
   bool any_node = false;
   // Stop at the first failure instead of trying until the timeout.
   bool once = false;
-  ClusterId cluster_id{};  // nodes of others are passed over; zero: any will do
+  // The cluster to talk to. If it is zero, the first hello that names a cluster sets it. The
+  // readers of one call share it.
+  std::shared_ptr<ClusterId> cluster_id = std::make_shared<ClusterId>();
   uint64_t seed = 0;
 };
 

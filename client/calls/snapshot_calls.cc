@@ -28,8 +28,10 @@ namespace {
 
 // Asks the leader that this node knows.
 std::shared_ptr<NodeReader> MakeLeaderReader(ClientShared& shared, const ReadOptions& options,
-                                             const std::string& endpoint) {
+                                             const std::string& endpoint,
+                                             std::shared_ptr<ClusterId> cluster_id) {
   NodeReaderOptions to_leader = internal::ReaderOptionsOf(shared, options, endpoint);
+  to_leader.cluster_id = std::move(cluster_id);
   to_leader.any_node = false;
   to_leader.once = false;
   return std::make_shared<NodeReader>(shared.loop, std::move(to_leader));
@@ -39,10 +41,11 @@ asio::awaitable<void> TakeOneSnapshot(std::shared_ptr<ClientShared> shared, std:
                                       SnapshotOptions options,
                                       std::shared_ptr<CallCancellation> cancellation,
                                       Completion<absl::StatusOr<SnapshotRecord>> done) {
+  const auto cluster_id = std::make_shared<ClusterId>();
   pb::TakeSnapshotRequest request;
   if (!options.stale) {
     const std::shared_ptr<NodeReader> to_leader =
-        MakeLeaderReader(*shared, {.timeout = options.timeout}, endpoint);
+        MakeLeaderReader(*shared, {.timeout = options.timeout}, endpoint, cluster_id);
     cancellation->Attach(to_leader);
     const absl::StatusOr<uint64_t> committed =
         co_await internal::ReadCommittedIndex(shared, to_leader);
@@ -54,6 +57,7 @@ asio::awaitable<void> TakeOneSnapshot(std::shared_ptr<ClientShared> shared, std:
   }
   NodeReaderOptions to_node =
       internal::ReaderOptionsOf(*shared, {.timeout = options.take_timeout}, endpoint);
+  to_node.cluster_id = cluster_id;
   to_node.attempt_timeout = options.take_timeout;  // one answer may take all of it
   const auto reader = std::make_shared<NodeReader>(shared->loop, std::move(to_node));
   cancellation->Attach(reader);
@@ -82,6 +86,7 @@ asio::awaitable<void> ReadTheSnapshot(std::shared_ptr<ClientShared> shared, std:
                                       std::shared_ptr<CallCancellation> cancellation,
                                       Completion<absl::Status> done) {
   NodeReaderOptions to_node = internal::ReaderOptionsOf(*shared, options, endpoint);
+  *to_node.cluster_id = snapshot.cluster_id;
   to_node.once = false;  // it may be begun at any place, again and again
   const auto reader = std::make_shared<NodeReader>(shared->loop, std::move(to_node));
   cancellation->Attach(reader);

@@ -67,7 +67,11 @@ asio::awaitable<absl::Status> WatchCore::Learn(milliseconds wait,
 std::shared_ptr<NodeReader> WatchCore::Ready(std::shared_ptr<NodeReader>* reader, bool any_node,
                                              CallCancellation& cancellation) {
   if (*reader == nullptr) {
-    *reader = MakeReader(*shared_, {.stale = any_node, .timeout = options_.timeout});
+    client::NodeReaderOptions options =
+        ReaderOptionsOf(*shared_, {.stale = any_node, .timeout = options_.timeout});
+    if (cluster_id_->is_zero()) *cluster_id_ = *options.cluster_id;
+    options.cluster_id = cluster_id_;
+    *reader = std::make_shared<NodeReader>(shared_->loop, std::move(options));
   }
   (*reader)->RenewDeadline();
   cancellation.Attach(*reader);

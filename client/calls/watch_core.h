@@ -54,6 +54,8 @@ class WatchCore {
 
   const std::shared_ptr<ClientShared> shared_;
   const WatchOptions options_;
+  // All readers of the watch use this cluster, because progress_ is a position in its log.
+  const std::shared_ptr<ClusterId> cluster_id_ = std::make_shared<ClusterId>();
   client::WatchProgress progress_;
   std::shared_ptr<client::NodeReader> node_;    // gives the events
   std::shared_ptr<client::NodeReader> leader_;  // while the state is read

@@ -4,6 +4,7 @@
 
 #include <csignal>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
@@ -61,6 +62,45 @@ TEST(Reach, EndpointsOfSeveralClustersAreRefused) {
   EXPECT_TRUE(is_refused({"get", "a"}, kExitRefused));
   EXPECT_TRUE(is_refused({"status"}, kExitRefused));
   silent.process(0).Signal(SIGCONT);
+}
+
+// This happens when two Kubernetes namespaces use the same short host names.
+TEST(Reach, NoCommandFollowsAnAdvertisedAddressIntoAnotherCluster) {
+  Cluster other(1);
+  other.StartAll();
+  other.WaitForLeader();
+  Cluster own(3);
+  own.set_more_flags({"--client-advertise", other.endpoint(0)});
+  const std::string follower = own.endpoint((own.StartAllAlike() + 1) % own.size());
+  BlockingClient client(other.client_options());
+  const absl::StatusOr<NodeStatus> own_node = client.GetStatus(follower);
+  const absl::StatusOr<NodeStatus> other_node = client.GetStatus(other.endpoint(0));
+  const absl::StatusOr<BlockingSession> session = client.OpenSession();
+  ASSERT_TRUE(own_node.ok() && other_node.ok() && session.ok());
+  const AcquireResult held = session->Acquire("a");
+  const std::string message =
+      absl::StrCat(other.endpoint(0), ": this node belongs to cluster ", other_node->cluster_id,
+                   ", the client wants ", own_node->cluster_id);
+
+  const std::vector<std::pair<testing::Words, int>> commands = {
+      {{"get", "a"}, kExitUnavailable},
+      {{"unlock", "a", "--now"}, kExitUnavailable},
+      {{"member", "remove", "1"}, kExitUnavailable},
+      {{"settings", "set", "sessions_max=5"}, kExitUnavailable},
+      {{"snapshot", "take"}, kExitUnavailable},
+      {{"health"}, kExitUnavailable},
+      {{"status"}, kExitRefused},
+      {{"member", "list"}, kExitRefused},
+      {{"top"}, kExitRefused},
+  };
+  for (const auto& [command, exit_status] : commands) {
+    testing::Words words = command;
+    words.insert(words.end(), {"--endpoints", follower, "--timeout", "1s"});
+    const testing::ProcessResult result = testing::RunProcess("lockctl", words);
+    EXPECT_EQ(result.exit_status, exit_status) << command.front();
+    EXPECT_THAT(result.output + result.error, HasSubstr(message)) << command.front();
+  }
+  EXPECT_TRUE(held.lock.held());
 }
 
 TEST(Reach, EachCommandSaysWhyThereIsNoLeader) {

@@ -93,6 +93,10 @@ Health HealthOf(const std::vector<NodeReport>& reports, const absl::Status& read
     health.verdict = absl::StrCat("these nodes belong to different clusters: ", clusters);
     return health;
   }
+  if (const absl::Status one_cluster = CheckOneCluster(reports); !one_cluster.ok()) {
+    health.verdict = std::string(one_cluster.message());
+    return health;
+  }
   if (best->members.empty()) {
     health.verdict = absl::StrCat("node ", best->node_id, " belongs to no cluster yet");
     return health;

@@ -6,6 +6,10 @@
 #include <set>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
+#include "client/calls/node_reader.h"
+#include "client/calls/survey.h"
+
 namespace lockd::cli {
 namespace {
 
@@ -31,14 +35,23 @@ class Collector : public std::enable_shared_from_this<Collector> {
   }
 
   void OnAnswer(const std::string& address, NodeId node_id, absl::StatusOr<NodeStatus> status) {
-    if (status.ok()) {
+    // Only members have a node id before they answer. Endpoints may belong to any cluster.
+    const bool is_misdirected = status.ok() && !node_id.is_zero() && !clusters_.empty() &&
+                                !status->cluster_id.is_zero() &&
+                                !clusters_.contains(status->cluster_id);
+    if (is_misdirected) {
+      status = absl::FailedPreconditionError(
+          absl::StrCat(address, ": ", client::WrongCluster(status->cluster_id, *clusters_.begin()),
+                       " (check --client-advertise of node ", node_id, ")"));
+    } else if (status.ok()) {
       node_id = status->node_id;
+      if (!status->cluster_id.is_zero()) clusters_.insert(status->cluster_id);
       for (const MemberRecord& member : status->members) {
         const auto [known, is_new] = members_.insert({member.node_id, member.client_address});
         if (known->second.empty()) known->second = member.client_address;
       }
     }
-    reports_.push_back({address, node_id, std::move(status)});
+    reports_.push_back({address, node_id, std::move(status), is_misdirected});
     if (--pending_ > 0) return;
     AskOtherMembers();
     if (pending_ == 0) Finish();
@@ -90,7 +103,7 @@ class Collector : public std::enable_shared_from_this<Collector> {
       bool is_reported = HasAnswered(node_id);
       for (NodeReport& report : reports_) {
         if (address.empty() || report.address != address) continue;
-        if (!report.status.ok()) report.node_id = node_id;
+        if (!report.status.ok() && !report.is_misdirected) report.node_id = node_id;
         is_reported = true;
       }
       if (is_reported) continue;
@@ -103,6 +116,7 @@ class Collector : public std::enable_shared_from_this<Collector> {
   const ReadOptions options_;
   absl::AnyInvocable<void(std::vector<NodeReport>)> done_;
   std::set<std::string> asked_;
+  std::set<ClusterId> clusters_;           // of the endpoints
   std::map<NodeId, std::string> members_;  // client addresses
   std::vector<NodeReport> reports_;
   int pending_ = 0;
@@ -113,6 +127,16 @@ class Collector : public std::enable_shared_from_this<Collector> {
 void CollectStatus(Client& client, ReadOptions options,
                    absl::AnyInvocable<void(std::vector<NodeReport>)> done) {
   std::make_shared<Collector>(client, options, std::move(done))->Start();
+}
+
+absl::Status CheckOneCluster(const std::vector<NodeReport>& reports) {
+  std::vector<client::SurveyAnswer> nodes;
+  for (const NodeReport& report : reports) {
+    if (report.is_misdirected) return report.status.status();
+    if (!report.status.ok()) continue;
+    nodes.push_back({report.address, report.node_id, report.status->cluster_id});
+  }
+  return client::CheckOneCluster(nodes);
 }
 
 }  // namespace lockd::cli

@@ -13,6 +13,9 @@
 // The nodes keep the last 100,000 events or so. A watch that is further behind than all of them, or
 // that begins `after_index` at such an entry, has a gap: it starts over with the locks as they are.
 //
+// A watch stays with the cluster that it reached first. If a new cluster replaces that one, Next
+// fails with Unavailable, and the program needs a new watch.
+//
 // To go on in another process, keep the index of an event with `ends_entry`, and begin after it.
 //
 // It needs nodes of a version that knows watches, and no session. BlockingClient has the same for

@@ -54,6 +54,10 @@ class ScriptedNode {
     for (const std::shared_ptr<tcp::socket>& socket : sockets_) socket->close();
   }
 
+  uint64_t cluster_id = 1;
+  std::string leader_address;  // If set, the node is a follower, and its hello names this leader.
+  std::vector<uint64_t> wanted_cluster_ids;  // from the hellos of the clients
+  int requests = 0;                          // not counting hellos
   std::deque<pb::WatchReply> events;
   pb::GetLockReply lock;
   std::optional<pb::UnlockReply> unlock;
@@ -93,13 +97,21 @@ class ScriptedNode {
     FrameHeader header = frame.header;
     header.flags = kFlagReply;
     const auto size = static_cast<int>(frame.payload.size());
+    if (header.opcode != Opcode::kHello) ++requests;
     switch (header.opcode) {
       case Opcode::kHello: {
+        pb::ClientHello of_client;
+        EXPECT_TRUE(of_client.ParseFromArray(frame.payload.data(), size));
+        wanted_cluster_ids.push_back(of_client.cluster_id());
         pb::ServerHello hello;
         hello.set_magic(kClientMagic);
         hello.set_version(kProtocolVersionMax);
-        hello.set_cluster_id(1);
+        hello.set_cluster_id(cluster_id);
         hello.set_node_id(1);
+        if (!leader_address.empty()) {
+          hello.mutable_leader()->set_node_id(2);
+          hello.mutable_leader()->set_client_address(leader_address);
+        }
         AppendFrame(*answers, header, hello);
         return true;
       }
@@ -328,6 +340,100 @@ TEST(Unlock, CanBeCancelled) {
   while (!ended.has_value() && context.run_one() > 0) {
   }
   EXPECT_TRUE(absl::IsCancelled(*ended)) << *ended;
+}
+
+// ---- Cluster ids
+
+// The only endpoint is a follower in cluster 1. The address that it gives for its leader leads to a
+// node of cluster 2, which does not check the cluster id in the client's hello.
+class OtherCluster : public ::testing::Test {
+ protected:
+  static constexpr std::chrono::milliseconds kTimeout{500};
+
+  OtherCluster() {
+    foreign_.cluster_id = 2;
+    follower_.leader_address = foreign_.address();
+  }
+
+  // Returns a completion handler whose result ExpectRefusal checks.
+  auto Done() {
+    return [this](const auto& result) { status_ = StatusOf(result); };
+  }
+  void ExpectRefusal() {
+    while (!status_.has_value() && context_.run_one() > 0) {
+    }
+    const absl::Status status = std::exchange(status_, std::nullopt).value();
+    EXPECT_TRUE(absl::IsUnavailable(status)) << status;
+    EXPECT_THAT(std::string(status.message()),
+                ::testing::HasSubstr(foreign_.address() +
+                                     ": this node belongs to cluster 2, the client wants 1"));
+    EXPECT_EQ(foreign_.requests, 0);
+    EXPECT_THAT(foreign_.wanted_cluster_ids, ::testing::Each(1u));
+  }
+
+  asio::io_context context_;
+  ScriptedNode follower_{context_};
+  ScriptedNode foreign_{context_};
+  Client client_{context_, {.endpoints = {follower_.address()}}};
+
+ private:
+  static absl::Status StatusOf(const absl::Status& status) { return status; }
+  template <typename Value>
+  static absl::Status StatusOf(const absl::StatusOr<Value>& result) {
+    return result.status();
+  }
+
+  std::optional<absl::Status> status_;
+};
+
+TEST_F(OtherCluster, GetsNoRead) {
+  client_.GetLock("a", {.timeout = kTimeout}, Done());
+  ExpectRefusal();
+}
+
+TEST_F(OtherCluster, GetsNoAdminCall) {
+  client_.Unlock("a", {.timeout = kTimeout}, Done());
+  ExpectRefusal();
+  client_.ChangeMembers({.action = MemberAction::kRemove, .node_id = NodeId(3)},
+                        {.timeout = kTimeout}, Done());
+  ExpectRefusal();
+}
+
+TEST_F(OtherCluster, IsNotAskedForTheIndexOfASnapshot) {
+  client_.TakeSnapshot(follower_.address(), {.timeout = kTimeout}, Done());
+  ExpectRefusal();
+}
+
+TEST_F(OtherCluster, IsNotAskedForTheContentOfASnapshot) {
+  SnapshotRecord snapshot;
+  snapshot.cluster_id = ClusterId(1);
+  snapshot.bytes = 1;
+  client_.ReadSnapshot(
+      foreign_.address(), snapshot, [](absl::string_view) { return absl::OkStatus(); },
+      {.timeout = kTimeout}, Done());
+  ExpectRefusal();
+}
+
+TEST_F(OtherCluster, DoesNotSupplyTheInitialStateOfAWatch) {
+  const Watch watch = client_.Watch({.name = "a", .timeout = kTimeout});
+  watch.Next(Done());
+  ExpectRefusal();
+}
+
+// An index in the log of one cluster means nothing in another.
+TEST(Watch, StaysWithItsClusterWhenTheEndpointLeadsToAnother) {
+  asio::io_context context;
+  ScriptedNode node(context);
+  node.lock = LockAt(40, 7);
+  node.events = {GrantAt(44)};
+  Client client(context, {.endpoints = {node.address()}});
+  const Watch watch = client.Watch({.name = "a", .timeout = 1s});
+  EXPECT_EQ(NextOf(context, watch), "7");
+  node.cluster_id = 2;
+  EXPECT_EQ(NextOf(context, watch), "UNAVAILABLE");
+  EXPECT_TRUE(node.watched.empty());
+  // A new watch has no position yet, and uses the cluster that it finds.
+  EXPECT_EQ(NextOf(context, client.Watch({.name = "a"})), "7");
 }
 
 }  // namespace

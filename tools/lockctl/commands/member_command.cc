@@ -71,6 +71,8 @@ int ListMembers(const Arguments& arguments) {
       Await<std::vector<cli::NodeReport>>(arguments, [&](Client& client, auto done) {
         cli::CollectStatus(client, arguments.read, std::move(done));
       });
+  const absl::Status one_cluster = cli::CheckOneCluster(reports);
+  if (!one_cluster.ok()) return Report(arguments, one_cluster);
   const NodeStatus* const best = cli::BestInformed(reports);
   if (best == nullptr) {
     std::cerr << "lockctl: no node of the cluster answers\n";

@@ -12,7 +12,6 @@
 
 #include <lockd/client.h>
 #include "client/calls/lock_pages.h"
-#include "client/calls/survey.h"
 #include "protocol/base/exit_status.h"
 #include "tools/cli/cluster_health.h"
 #include "tools/cli/cluster_status.h"
@@ -179,12 +178,7 @@ int StatusCommand::Run(const Arguments& arguments) const {
         cli::CollectStatus(client, arguments.read, std::move(done));
       });
   Print(arguments, reports);
-  std::vector<client::SurveyAnswer> nodes;
-  for (const cli::NodeReport& report : reports) {
-    if (!report.status.ok()) continue;
-    nodes.push_back({report.address, report.node_id, report.status->cluster_id});
-  }
-  const absl::Status one_cluster = client::CheckOneCluster(nodes);
+  const absl::Status one_cluster = cli::CheckOneCluster(reports);
   if (!one_cluster.ok()) return Report(arguments, one_cluster);
   const bool has_answer =
       std::any_of(reports.begin(), reports.end(), [](const auto& r) { return r.status.ok(); });

@@ -57,6 +57,8 @@ class Top {
   void Measure() {
     view_.before = std::exchange(view_.now, {});
     cli::CollectStatus(client_, arguments_.read, [this](std::vector<cli::NodeReport> reports) {
+      const absl::Status one_cluster = cli::CheckOneCluster(reports);
+      if (!one_cluster.ok()) return Fail(one_cluster);
       view_.now.at = std::chrono::steady_clock::now();
       view_.now.reports = std::move(reports);
       ReadLocks();
@@ -67,10 +69,14 @@ class Top {
     ReadOptions read = arguments_.read;
     read.stale = true;  // a glance must not cost the leader anything
     ReadLockPages(client_, "", &view_.now.contended, read, [this](const absl::Status& status) {
-      if (!absl::IsPermissionDenied(status)) return Show();
-      exit_status_ = Report(arguments_, status);
-      context_.stop();
+      if (absl::IsPermissionDenied(status)) return Fail(status);
+      Show();
     });
+  }
+
+  void Fail(const absl::Status& status) {
+    exit_status_ = Report(arguments_, status);
+    context_.stop();
   }
 
   void Show() {
