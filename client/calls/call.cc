@@ -41,9 +41,23 @@ NodeReaderOptions ReaderOptionsOf(ClientShared& shared, const ReadOptions& optio
   return reader;
 }
 
-std::shared_ptr<NodeReader> MakeReader(ClientShared& shared, const ReadOptions& options,
-                                       const std::string& endpoint) {
-  return std::make_shared<NodeReader>(shared.loop, ReaderOptionsOf(shared, options, endpoint));
+std::shared_ptr<NodeReader> MakeReader(const client::Loop& loop, NodeReaderOptions options,
+                                       const std::shared_ptr<ClusterId>& cluster_id) {
+  if (cluster_id->is_zero()) *cluster_id = *options.cluster_id;
+  options.cluster_id = cluster_id;
+  return std::make_shared<NodeReader>(loop, std::move(options));
+}
+
+NodeReader& CallContext::NewReader(NodeReaderOptions options) {
+  reader_ = MakeReader(shared_->loop, std::move(options), cluster_id_);
+  cancellation_->Attach(reader_);
+  return *reader_;
+}
+
+asio::awaitable<absl::Status> CallContext::Ask(const ReadOptions& options, Opcode opcode,
+                                               const google::protobuf::MessageLite& request,
+                                               google::protobuf::MessageLite* reply) {
+  return NewReader(ReaderOptionsOf(*shared_, options)).Read(opcode, request, reply);
 }
 
 void CallCancellation::Request() {
@@ -82,17 +96,14 @@ std::shared_ptr<CallCancellation> CancellationBy(asio::cancellation_slot slot,
 }
 
 // The shortest read that there is.
-asio::awaitable<absl::StatusOr<uint64_t>> ReadCommittedIndex(std::shared_ptr<ClientShared> shared,
-                                                             std::shared_ptr<NodeReader> reader) {
+Async<uint64_t> ReadCommittedIndex(ClientShared& shared, NodeReader& reader) {
   pb::ListSessionsRequest request;
   request.set_count_max(1);
   pb::ListSessionsReply reply;
-  for (;;) {
-    const absl::Status status = co_await reader->Read(Opcode::kListSessions, request, &reply);
-    if (!status.ok()) co_return status;
-    if (Accept(*shared, {}, reply.stamp())) co_return reply.stamp().applied_index();
-    reader->Reject();
-  }
+  const absl::Status status =
+      co_await ReadMonotonic(shared, reader, {}, Opcode::kListSessions, request, &reply);
+  if (!status.ok()) co_return status;
+  co_return reply.stamp().applied_index();
 }
 
 bool Accept(ClientShared& shared, const ReadOptions& options, const pb::Stamp& stamp) {

@@ -1,25 +1,20 @@
-// What the calls of a Client share. A call is a coroutine on the loop, which asks nodes through a
-// NodeReader and ends by calling `done` once:
+// The common part of all reads and admin calls. Each call is a struct with one coroutine, which
+// runs on the client's loop:
 //
-//   asio::awaitable<void> ReadThing(std::shared_ptr<ClientShared> shared, std::string name,
-//                                   ReadOptions options,
-//                                   std::shared_ptr<CallCancellation> cancellation,
-//                                   Completion<absl::StatusOr<Thing>> done) {
-//     const std::shared_ptr<NodeReader> reader = MakeReader(*shared, options);
-//     cancellation->Attach(reader);
-//     ...
-//     const absl::Status status = co_await reader->Read(Opcode::kThing, request, &reply);
+//   struct GetThingCall : ClusterCall {
+//     static Async<Thing> Run(CallContext& call, std::string name, ReadOptions options) {
+//       ...
+//       const absl::Status status = co_await call.Ask(options, Opcode::kThing, request, &reply);
+//       if (!status.ok()) co_return status;
+//       co_return ToRecord(reply);
+//     }
+//   };
+//   template struct CallStarter<GetThingCall, absl::StatusOr<Thing>, std::string, ReadOptions>;
 //
-//   void StartReadThing(std::shared_ptr<ClientShared> shared, std::string name,
-//                       ReadOptions options, asio::cancellation_slot slot,
-//                       Completion<absl::StatusOr<Thing>> done) {
-//     Spawn(std::move(shared), slot, std::move(done), ReadThing, std::move(name), options);
-//   }
+// A header only declares `struct GetThingCall;` and passes it to Client::InitiateCall, so it does
+// not depend on protobuf. The argument types there must match those of the instantiation.
 //
-// Client::Initiate makes an asynchronous function of StartReadThing. So a call can have a header
-// and a source of its own.
-//
-// Threading: OnLoop, Spawn and CancellationBy any, the rest loop only.
+// Threading: OnLoop, CallStarter and CancellationBy any, the rest loop only.
 #ifndef LOCKD_CLIENT_CALLS_CALL_H_
 #define LOCKD_CLIENT_CALLS_CALL_H_
 
@@ -33,6 +28,7 @@
 #include <string>
 #include <utility>
 
+#include <lockd/client.h>
 #include <lockd/completion.h>
 #include <lockd/options.h>
 #include "absl/status/statusor.h"
@@ -96,37 +92,98 @@ void OnLoop(std::shared_ptr<ClientShared> shared, Completion<Result> done, Start
   });
 }
 
-// The same for a call that is a coroutine: call(shared, arguments..., cancellation, done).
-template <Asks asks = Asks::kCluster, typename Result, typename Call, typename... Arguments>
-void Spawn(std::shared_ptr<ClientShared> shared, boost::asio::cancellation_slot slot,
-           Completion<Result> done, Call call, Arguments... arguments) {
-  std::shared_ptr<CallCancellation> cancellation = CancellationBy(slot, shared->loop);
-  OnLoop<asks>(std::move(shared), std::move(done),
-               [call, cancellation = std::move(cancellation), ... arguments = std::move(arguments)](
-                   std::shared_ptr<ClientShared> on_loop, Completion<Result> on_done) mutable {
-                 const client::Loop loop = on_loop->loop;
-                 boost::asio::co_spawn(loop.strand,
-                                       call(std::move(on_loop), std::move(arguments)...,
-                                            std::move(cancellation), std::move(on_done)),
-                                       boost::asio::detached);
-               });
-}
-
 // `endpoint` not empty: of the node at this very address.
 [[nodiscard]] client::NodeReaderOptions ReaderOptionsOf(ClientShared& shared,
                                                         const ReadOptions& options,
                                                         const std::string& endpoint = {});
-[[nodiscard]] std::shared_ptr<client::NodeReader> MakeReader(ClientShared& shared,
-                                                             const ReadOptions& options,
-                                                             const std::string& endpoint = {});
+// Returns a reader that shares `cluster_id` with the other readers of its call or watch. If that id
+// is still zero, it takes the value in `options`.
+[[nodiscard]] std::shared_ptr<client::NodeReader> MakeReader(
+    const client::Loop& loop, client::NodeReaderOptions options,
+    const std::shared_ptr<ClusterId>& cluster_id);
+
+// Whether the answer of a leader may follow what earlier ones have shown.
+[[nodiscard]] bool Accept(ClientShared& shared, const ReadOptions& options, const pb::Stamp& stamp);
+
+// Repeats a read until the reply is at least as new as every earlier reply to this client.
+template <typename Reply>
+boost::asio::awaitable<absl::Status> ReadMonotonic(ClientShared& shared, client::NodeReader& reader,
+                                                   ReadOptions options, Opcode opcode,
+                                                   const google::protobuf::MessageLite& request,
+                                                   Reply* reply) {
+  for (;;) {
+    const absl::Status status = co_await reader.Read(opcode, request, reply);
+    if (!status.ok() || Accept(shared, options, reply->stamp())) co_return status;
+    reader.Reject();
+  }
+}
 
 // An entry such that all that is committed now is in the state after it. The reader asks the
 // leader.
 [[nodiscard]] boost::asio::awaitable<absl::StatusOr<uint64_t>> ReadCommittedIndex(
-    std::shared_ptr<ClientShared> shared, std::shared_ptr<client::NodeReader> reader);
+    ClientShared& shared, client::NodeReader& reader);
 
-// Whether the answer of a leader may follow what earlier ones have shown.
-[[nodiscard]] bool Accept(ClientShared& shared, const ReadOptions& options, const pb::Stamp& stamp);
+// CallContext gives one call its readers. They can be cancelled, and all use the same cluster.
+class CallContext {
+ public:
+  CallContext(std::shared_ptr<ClientShared> shared, std::shared_ptr<CallCancellation> cancellation)
+      : shared_(std::move(shared)), cancellation_(std::move(cancellation)) {}
+
+  // Returns a new reader, which is valid until the next call of NewReader or Ask.
+  client::NodeReader& NewReader(client::NodeReaderOptions options);
+  // Sends one request through a new reader that starts at the client's endpoints.
+  boost::asio::awaitable<absl::Status> Ask(const ReadOptions& options, Opcode opcode,
+                                           const google::protobuf::MessageLite& request,
+                                           google::protobuf::MessageLite* reply);
+
+  [[nodiscard]] ClientShared& shared() const { return *shared_; }
+  [[nodiscard]] const std::shared_ptr<CallCancellation>& cancellation() const {
+    return cancellation_;
+  }
+
+ private:
+  const std::shared_ptr<ClientShared> shared_;
+  const std::shared_ptr<CallCancellation> cancellation_;
+  const std::shared_ptr<ClusterId> cluster_id_ = std::make_shared<ClusterId>();
+  std::shared_ptr<client::NodeReader> reader_;
+};
+
+// The base classes of calls, and the return type of most Run functions.
+struct ClusterCall {
+  static constexpr Asks kAsks = Asks::kCluster;
+};
+struct NodeCall {
+  static constexpr Asks kAsks = Asks::kNode;
+};
+template <typename Value>
+using Async = boost::asio::awaitable<absl::StatusOr<Value>>;
+
+template <typename Call, typename Result, typename... Args>
+boost::asio::awaitable<void> RunCall(std::shared_ptr<ClientShared> shared,
+                                     std::shared_ptr<CallCancellation> cancellation,
+                                     Completion<Result> done, Args... args) {
+  CallContext context(std::move(shared), std::move(cancellation));
+  boost::asio::awaitable<Result> run = Call::Run(context, std::move(args)...);
+  Result result = co_await std::move(run);
+  done(std::move(result));
+}
+
+template <typename Call, typename Result, typename... Args>
+void CallStarter<Call, Result, Args...>::Start(std::shared_ptr<ClientShared> shared, Args... args,
+                                               boost::asio::cancellation_slot slot,
+                                               Completion<Result> done) {
+  std::shared_ptr<CallCancellation> cancellation = CancellationBy(slot, shared->loop);
+  OnLoop<Call::kAsks>(
+      std::move(shared), std::move(done),
+      [cancellation = std::move(cancellation), ... args = std::move(args)](
+          std::shared_ptr<ClientShared> on_loop, Completion<Result> on_done) mutable {
+        const client::Strand strand = on_loop->loop.strand;
+        boost::asio::co_spawn(strand,
+                              RunCall<Call, Result>(std::move(on_loop), std::move(cancellation),
+                                                    std::move(on_done), std::move(args)...),
+                              boost::asio::detached);
+      });
+}
 
 }  // namespace lockd::internal
 

@@ -6,15 +6,12 @@
 #define LOCKD_CLIENT_CALLS_LOCK_PAGES_H_
 
 #include <algorithm>
-#include <boost/asio/cancellation_signal.hpp>
 #include <iterator>
-#include <memory>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include <lockd/client.h>
-#include <lockd/completion.h>
 #include <lockd/options.h>
 #include "absl/status/status.h"
 #include "protocol/view/records.h"
@@ -50,12 +47,8 @@ class PageCollector final : public PageTaker<Record> {
   std::vector<Record> records;
 };
 
-void StartReadLockPages(std::shared_ptr<ClientShared> shared, std::string prefix,
-                        PageTaker<LockRecord>* taker, ReadOptions options,
-                        boost::asio::cancellation_slot slot, Completion<absl::Status> done);
-void StartReadSessionPages(std::shared_ptr<ClientShared> shared, PageTaker<SessionRecord>* taker,
-                           ReadOptions options, boost::asio::cancellation_slot slot,
-                           Completion<absl::Status> done);
+struct LockPagesCall;
+struct SessionPagesCall;
 }  // namespace internal
 
 // void(absl::Status): OK when the taker, which must live until then, has all. The timeout is for
@@ -63,15 +56,15 @@ void StartReadSessionPages(std::shared_ptr<ClientShared> shared, PageTaker<Sessi
 template <typename CompletionToken>
 auto ReadLockPages(Client& client, std::string prefix, PageTaker<LockRecord>* taker,
                    ReadOptions options, CompletionToken&& token) {
-  return client.Initiate<absl::Status>(&internal::StartReadLockPages, token, std::move(prefix),
-                                       taker, options);
+  return client.InitiateCall<internal::LockPagesCall, absl::Status>(token, std::move(prefix), taker,
+                                                                    options);
 }
 
 // The same for Client::ListSessions.
 template <typename CompletionToken>
 auto ReadSessionPages(Client& client, PageTaker<SessionRecord>* taker, ReadOptions options,
                       CompletionToken&& token) {
-  return client.Initiate<absl::Status>(&internal::StartReadSessionPages, token, taker, options);
+  return client.InitiateCall<internal::SessionPagesCall, absl::Status>(token, taker, options);
 }
 
 }  // namespace lockd

@@ -1,7 +1,5 @@
 // The calls about the cluster itself: its leader, feature level, settings, policy and members.
 #include <boost/asio/awaitable.hpp>
-#include <memory>
-#include <utility>
 #include <vector>
 
 #include <lockd/client.h>
@@ -12,114 +10,13 @@
 #include "protocol/policy_wire.h"
 #include "protocol/view/record_wire.h"
 
-namespace lockd {
+namespace lockd::internal {
 
 namespace asio = boost::asio;
 using client::NodeReader;
 using client::ToRecord;
-using internal::Accept;
-using internal::CallCancellation;
-using internal::ClientShared;
-using internal::Completion;
-using internal::MakeReader;
-using internal::Spawn;
 
 namespace {
-
-asio::awaitable<void> MoveLeadership(std::shared_ptr<ClientShared> shared, NodeId to,
-                                     ReadOptions options,
-                                     std::shared_ptr<CallCancellation> cancellation,
-                                     Completion<absl::StatusOr<TransferRecord>> done) {
-  const std::shared_ptr<NodeReader> reader = MakeReader(*shared, options);
-  cancellation->Attach(reader);
-  pb::TransferLeadershipRequest request;
-  request.set_to_node_id(to.value());
-  pb::TransferLeadershipReply reply;
-  const absl::Status status = co_await reader->Read(Opcode::kTransferLeadership, request, &reply);
-  if (!status.ok()) {
-    done(status);
-    co_return;
-  }
-  done(ToRecord(reply));
-}
-
-asio::awaitable<void> RaiseTheFeatureLevel(std::shared_ptr<ClientShared> shared,
-                                           ReadOptions options,
-                                           std::shared_ptr<CallCancellation> cancellation,
-                                           Completion<absl::StatusOr<FeatureLevelRecord>> done) {
-  const std::shared_ptr<NodeReader> reader = MakeReader(*shared, options);
-  cancellation->Attach(reader);
-  const pb::RaiseFeatureLevelRequest request;
-  pb::RaiseFeatureLevelReply reply;
-  const absl::Status status = co_await reader->Read(Opcode::kRaiseFeatureLevel, request, &reply);
-  if (!status.ok()) {
-    done(status);
-    co_return;
-  }
-  done(FeatureLevelRecord{reply.feature_level(), reply.held_back_by()});
-}
-
-asio::awaitable<void> ReadTheSettings(std::shared_ptr<ClientShared> shared, ReadOptions options,
-                                      std::shared_ptr<CallCancellation> cancellation,
-                                      Completion<absl::StatusOr<std::vector<Setting>>> done) {
-  const std::shared_ptr<NodeReader> reader = MakeReader(*shared, options);
-  cancellation->Attach(reader);
-  const pb::GetSettingsRequest request;
-  pb::GetSettingsReply reply;
-  for (;;) {
-    const absl::Status status = co_await reader->Read(Opcode::kGetSettings, request, &reply);
-    if (!status.ok()) {
-      done(status);
-      co_return;
-    }
-    if (Accept(*shared, options, reply.stamp())) break;
-    reader->Reject();
-  }
-  done(client::ToRecords(reply.settings()));
-}
-
-asio::awaitable<void> ChangeTheSettings(std::shared_ptr<ClientShared> shared,
-                                        std::vector<Setting> changes, ReadOptions options,
-                                        std::shared_ptr<CallCancellation> cancellation,
-                                        Completion<absl::StatusOr<std::vector<Setting>>> done) {
-  const std::shared_ptr<NodeReader> reader = MakeReader(*shared, options);
-  cancellation->Attach(reader);
-  const pb::ChangeSettingsRequest request = client::ToWire(changes);
-  pb::ChangeSettingsReply reply;
-  const absl::Status status = co_await reader->Read(Opcode::kChangeSettings, request, &reply);
-  if (!status.ok()) {
-    done(status);
-    co_return;
-  }
-  done(client::ToRecords(reply.settings()));
-}
-
-asio::awaitable<void> ReadThePolicy(std::shared_ptr<ClientShared> shared, ReadOptions options,
-                                    std::shared_ptr<CallCancellation> cancellation,
-                                    Completion<absl::StatusOr<Policy>> done) {
-  const std::shared_ptr<NodeReader> reader = MakeReader(*shared, options);
-  cancellation->Attach(reader);
-  const pb::GetPolicyRequest request;
-  pb::GetPolicyReply reply;
-  const absl::Status status = co_await reader->Read(Opcode::kGetPolicy, request, &reply);
-  done(status.ok() ? absl::StatusOr<Policy>(PolicyOf(reply.policy())) : status);
-}
-
-asio::awaitable<void> ReplaceThePolicy(std::shared_ptr<ClientShared> shared, Policy policy,
-                                       ReadOptions options,
-                                       std::shared_ptr<CallCancellation> cancellation,
-                                       Completion<absl::Status> done) {
-  absl::Status status = Validate(policy);  // one that is too long would not fit into a frame
-  if (status.ok()) {
-    const std::shared_ptr<NodeReader> reader = MakeReader(*shared, options);
-    cancellation->Attach(reader);
-    pb::SetPolicyRequest request;
-    FillPolicy(policy, request.mutable_policy());
-    pb::SetPolicyReply reply;
-    status = co_await reader->Read(Opcode::kSetPolicy, request, &reply);
-  }
-  done(status);
-}
 
 // A node of before kUpdate refuses it as no action at all; the others came with the request.
 bool IsUnknownAction(const MemberChange& change, const absl::Status& status) {
@@ -127,62 +24,98 @@ bool IsUnknownAction(const MemberChange& change, const absl::Status& status) {
          absl::StartsWith(status.message(), "action ");
 }
 
-asio::awaitable<void> ChangeTheMembers(std::shared_ptr<ClientShared> shared, MemberChange change,
-                                       ReadOptions options,
-                                       std::shared_ptr<CallCancellation> cancellation,
-                                       Completion<absl::StatusOr<ChangeMembersRecord>> done) {
-  const std::shared_ptr<NodeReader> reader = MakeReader(*shared, options);
-  cancellation->Attach(reader);
-  const pb::ChangeMembersRequest request = client::ToWire(change);
-  pb::ChangeMembersReply reply;
-  const absl::Status status = co_await reader->Read(Opcode::kChangeMembers, request, &reply);
-  if (!status.ok()) {
-    done(IsUnknownAction(change, status) ? client::OlderVersion(reader->address()) : status);
-    co_return;
-  }
-  done(ToRecord(reply));
-}
-
 }  // namespace
 
-void Client::StartTransfer(std::shared_ptr<Shared> shared, NodeId to, ReadOptions options,
-                           asio::cancellation_slot slot,
-                           Completion<absl::StatusOr<TransferRecord>> done) {
-  Spawn(std::move(shared), slot, std::move(done), MoveLeadership, to, options);
-}
+struct TransferCall : ClusterCall {
+  static Async<TransferRecord> Run(CallContext& call, NodeId to, ReadOptions options) {
+    pb::TransferLeadershipRequest request;
+    request.set_to_node_id(to.value());
+    pb::TransferLeadershipReply reply;
+    const absl::Status status =
+        co_await call.Ask(options, Opcode::kTransferLeadership, request, &reply);
+    if (!status.ok()) co_return status;
+    co_return ToRecord(reply);
+  }
+};
+template struct CallStarter<TransferCall, absl::StatusOr<TransferRecord>, NodeId, ReadOptions>;
 
-void Client::StartRaiseFeatureLevel(std::shared_ptr<Shared> shared, ReadOptions options,
-                                    asio::cancellation_slot slot,
-                                    Completion<absl::StatusOr<FeatureLevelRecord>> done) {
-  Spawn(std::move(shared), slot, std::move(done), RaiseTheFeatureLevel, options);
-}
+struct RaiseFeatureLevelCall : ClusterCall {
+  static Async<FeatureLevelRecord> Run(CallContext& call, ReadOptions options) {
+    const pb::RaiseFeatureLevelRequest request;
+    pb::RaiseFeatureLevelReply reply;
+    const absl::Status status =
+        co_await call.Ask(options, Opcode::kRaiseFeatureLevel, request, &reply);
+    if (!status.ok()) co_return status;
+    FeatureLevelRecord record{reply.feature_level(), reply.held_back_by()};
+    co_return record;
+  }
+};
+template struct CallStarter<RaiseFeatureLevelCall, absl::StatusOr<FeatureLevelRecord>, ReadOptions>;
 
-void Client::StartGetSettings(std::shared_ptr<Shared> shared, ReadOptions options,
-                              asio::cancellation_slot slot,
-                              Completion<absl::StatusOr<std::vector<Setting>>> done) {
-  Spawn(std::move(shared), slot, std::move(done), ReadTheSettings, options);
-}
+struct GetSettingsCall : ClusterCall {
+  static Async<std::vector<Setting>> Run(CallContext& call, ReadOptions options) {
+    const pb::GetSettingsRequest request;
+    pb::GetSettingsReply reply;
+    NodeReader& reader = call.NewReader(ReaderOptionsOf(call.shared(), options));
+    const absl::Status status = co_await ReadMonotonic(call.shared(), reader, options,
+                                                       Opcode::kGetSettings, request, &reply);
+    if (!status.ok()) co_return status;
+    co_return client::ToRecords(reply.settings());
+  }
+};
+template struct CallStarter<GetSettingsCall, absl::StatusOr<std::vector<Setting>>, ReadOptions>;
 
-void Client::StartChangeSettings(std::shared_ptr<Shared> shared, std::vector<Setting> changes,
-                                 ReadOptions options, asio::cancellation_slot slot,
-                                 Completion<absl::StatusOr<std::vector<Setting>>> done) {
-  Spawn(std::move(shared), slot, std::move(done), ChangeTheSettings, std::move(changes), options);
-}
+struct ChangeSettingsCall : ClusterCall {
+  static Async<std::vector<Setting>> Run(CallContext& call, std::vector<Setting> changes,
+                                         ReadOptions options) {
+    const pb::ChangeSettingsRequest request = client::ToWire(changes);
+    pb::ChangeSettingsReply reply;
+    const absl::Status status =
+        co_await call.Ask(options, Opcode::kChangeSettings, request, &reply);
+    if (!status.ok()) co_return status;
+    co_return client::ToRecords(reply.settings());
+  }
+};
+template struct CallStarter<ChangeSettingsCall, absl::StatusOr<std::vector<Setting>>,
+                            std::vector<Setting>, ReadOptions>;
 
-void Client::StartGetPolicy(std::shared_ptr<Shared> shared, ReadOptions options,
-                            asio::cancellation_slot slot, Completion<absl::StatusOr<Policy>> done) {
-  Spawn(std::move(shared), slot, std::move(done), ReadThePolicy, options);
-}
+struct GetPolicyCall : ClusterCall {
+  static Async<Policy> Run(CallContext& call, ReadOptions options) {
+    const pb::GetPolicyRequest request;
+    pb::GetPolicyReply reply;
+    const absl::Status status = co_await call.Ask(options, Opcode::kGetPolicy, request, &reply);
+    if (!status.ok()) co_return status;
+    co_return PolicyOf(reply.policy());
+  }
+};
+template struct CallStarter<GetPolicyCall, absl::StatusOr<Policy>, ReadOptions>;
 
-void Client::StartSetPolicy(std::shared_ptr<Shared> shared, Policy policy, ReadOptions options,
-                            asio::cancellation_slot slot, Completion<absl::Status> done) {
-  Spawn(std::move(shared), slot, std::move(done), ReplaceThePolicy, std::move(policy), options);
-}
+struct SetPolicyCall : ClusterCall {
+  static asio::awaitable<absl::Status> Run(CallContext& call, Policy policy, ReadOptions options) {
+    absl::Status status = Validate(policy);  // one that is too long would not fit into a frame
+    if (!status.ok()) co_return status;
+    pb::SetPolicyRequest request;
+    FillPolicy(policy, request.mutable_policy());
+    pb::SetPolicyReply reply;
+    status = co_await call.Ask(options, Opcode::kSetPolicy, request, &reply);
+    co_return status;
+  }
+};
+template struct CallStarter<SetPolicyCall, absl::Status, Policy, ReadOptions>;
 
-void Client::StartChangeMembers(std::shared_ptr<Shared> shared, MemberChange change,
-                                ReadOptions options, asio::cancellation_slot slot,
-                                Completion<absl::StatusOr<ChangeMembersRecord>> done) {
-  Spawn(std::move(shared), slot, std::move(done), ChangeTheMembers, std::move(change), options);
-}
+struct ChangeMembersCall : ClusterCall {
+  static Async<ChangeMembersRecord> Run(CallContext& call, MemberChange change,
+                                        ReadOptions options) {
+    const pb::ChangeMembersRequest request = client::ToWire(change);
+    pb::ChangeMembersReply reply;
+    NodeReader& reader = call.NewReader(ReaderOptionsOf(call.shared(), options));
+    const absl::Status status = co_await reader.Read(Opcode::kChangeMembers, request, &reply);
+    if (IsUnknownAction(change, status)) co_return client::OlderVersion(reader.address());
+    if (!status.ok()) co_return status;
+    co_return ToRecord(reply);
+  }
+};
+template struct CallStarter<ChangeMembersCall, absl::StatusOr<ChangeMembersRecord>, MemberChange,
+                            ReadOptions>;
 
-}  // namespace lockd
+}  // namespace lockd::internal

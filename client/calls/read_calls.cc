@@ -1,8 +1,6 @@
 // The calls that read what the cluster holds, and how a node is.
 #include <algorithm>
 #include <boost/asio/awaitable.hpp>
-#include <iterator>
-#include <memory>
 #include <string>
 #include <utility>
 #include <vector>
@@ -15,44 +13,14 @@
 #include "protocol/lock.pb.h"
 #include "protocol/view/record_wire.h"
 
-namespace lockd {
+namespace lockd::internal {
 
 namespace asio = boost::asio;
 using client::AgeOf;
 using client::NodeReader;
 using client::ToRecord;
-using internal::Accept;
-using internal::Asks;
-using internal::CallCancellation;
-using internal::ClientShared;
-using internal::Completion;
-using internal::MakeReader;
-using internal::Spawn;
 
 namespace {
-
-asio::awaitable<void> ReadLock(std::shared_ptr<ClientShared> shared, std::string name,
-                               ReadOptions options, std::shared_ptr<CallCancellation> cancellation,
-                               Completion<absl::StatusOr<LockRecord>> done) {
-  const std::shared_ptr<NodeReader> reader = MakeReader(*shared, options);
-  cancellation->Attach(reader);
-  pb::GetLockRequest request;
-  request.set_name(std::move(name));
-  request.set_stale(options.stale);
-  request.set_queue_max(options.queue_max);
-  request.set_ends_max(options.ends_max);
-  pb::GetLockReply reply;
-  for (;;) {
-    const absl::Status status = co_await reader->Read(Opcode::kGetLock, request, &reply);
-    if (!status.ok()) {
-      done(status);
-      co_return;
-    }
-    if (Accept(*shared, options, reply.stamp())) break;
-    reader->Reject();
-  }
-  done(ToRecord(reply, options.stale));
-}
 
 // The lists that are read in pages.
 struct LockList {
@@ -78,31 +46,29 @@ constexpr uint32_t kPageRecordsMax = 1'000;  // nodes give no more
 constexpr int kFreshStartsMax = 10;
 
 template <typename List>
-asio::awaitable<absl::Status> ReadPages(std::shared_ptr<ClientShared> shared,
-                                        typename List::Request request, ReadOptions options,
-                                        PageTaker<typename List::Record>* taker,
-                                        std::shared_ptr<CallCancellation> cancellation) {
-  const std::shared_ptr<NodeReader> reader = MakeReader(*shared, options);
-  cancellation->Attach(reader);
+asio::awaitable<absl::Status> ReadPages(CallContext& call, typename List::Request request,
+                                        ReadOptions options,
+                                        PageTaker<typename List::Record>* taker) {
+  NodeReader& reader = call.NewReader(ReaderOptionsOf(call.shared(), options));
   request.set_stale(options.stale);
   request.set_count_max(kPageRecordsMax);
   typename List::Reply reply;
   std::string page_from;
   int fresh_starts = 0;
   for (;;) {
-    absl::Status status = co_await reader->Read(List::kOpcode, request, &reply);
+    absl::Status status = co_await reader.Read(List::kOpcode, request, &reply);
     if (!status.ok()) co_return status;
     // A cursor means something to the node that gave it only: with another one, from the start.
-    const bool is_same_node = request.cursor() == 0 || reader->address() == page_from;
-    if (!is_same_node || !Accept(*shared, options, reply.stamp())) {
-      reader->Reject();
+    const bool is_same_node = request.cursor() == 0 || reader.address() == page_from;
+    if (!is_same_node || !Accept(call.shared(), options, reply.stamp())) {
+      reader.Reject();
       ++fresh_starts;
       if (request.cursor() != 0) status = taker->StartOver();
       if (!status.ok()) co_return status;
       request.set_cursor(0);
       continue;
     }
-    page_from = reader->address();
+    page_from = reader.address();
     std::vector<typename List::Record> records;
     records.reserve(static_cast<size_t>(List::Items(reply).size()));
     for (const auto& item : List::Items(reply)) {
@@ -112,110 +78,94 @@ asio::awaitable<absl::Status> ReadPages(std::shared_ptr<ClientShared> shared,
     if (!status.ok() || reply.next_cursor() == 0) co_return status;
     request.set_cursor(reply.next_cursor());
     // The timeout is for a silent cluster, not for a long list, nor for a taker that is slow.
-    if (fresh_starts < kFreshStartsMax) reader->RenewDeadline();
+    if (fresh_starts < kFreshStartsMax) reader.RenewDeadline();
   }
 }
 
 template <typename List>
-asio::awaitable<void> ReadList(
-    std::shared_ptr<ClientShared> shared, typename List::Request request, ReadOptions options,
-    std::shared_ptr<CallCancellation> cancellation,
-    Completion<absl::StatusOr<std::vector<typename List::Record>>> done) {
+Async<std::vector<typename List::Record>> ReadList(CallContext& call,
+                                                   typename List::Request request,
+                                                   ReadOptions options) {
   using Record = typename List::Record;
-  internal::PageCollector<Record> all;
-  const absl::Status status =
-      co_await ReadPages<List>(shared, request, options, &all, cancellation);
-  if (!status.ok()) {
-    done(status);
-    co_return;
-  }
+  PageCollector<Record> all;
+  const absl::Status status = co_await ReadPages<List>(call, request, options, &all);
+  if (!status.ok()) co_return status;
   std::sort(all.records.begin(), all.records.end(),
             [](const Record& a, const Record& b) { return List::Key(a) < List::Key(b); });
-  done(std::move(all.records));
+  co_return std::move(all.records);
 }
 
-asio::awaitable<void> ReadLocksInto(std::shared_ptr<ClientShared> shared, std::string prefix,
-                                    PageTaker<LockRecord>* taker, ReadOptions options,
-                                    std::shared_ptr<CallCancellation> cancellation,
-                                    Completion<absl::Status> done) {
+pb::ListLocksRequest LocksWithPrefix(std::string prefix) {
   pb::ListLocksRequest request;
   request.set_prefix(std::move(prefix));
-  const absl::Status status =
-      co_await ReadPages<LockList>(shared, request, options, taker, cancellation);
-  done(status);
-}
-
-asio::awaitable<void> ReadSessionsInto(std::shared_ptr<ClientShared> shared,
-                                       PageTaker<SessionRecord>* taker, ReadOptions options,
-                                       std::shared_ptr<CallCancellation> cancellation,
-                                       Completion<absl::Status> done) {
-  const pb::ListSessionsRequest request;
-  const absl::Status status =
-      co_await ReadPages<SessionList>(shared, request, options, taker, cancellation);
-  done(status);
-}
-
-asio::awaitable<void> ReadStatus(std::shared_ptr<ClientShared> shared, std::string endpoint,
-                                 ReadOptions options,
-                                 std::shared_ptr<CallCancellation> cancellation,
-                                 Completion<absl::StatusOr<NodeStatus>> done) {
-  const absl::StatusOr<HostPort> parsed = ParseHostPort(endpoint);
-  if (!parsed.ok()) {
-    done(parsed.status());
-    co_return;
-  }
-  const std::shared_ptr<NodeReader> reader = MakeReader(*shared, options, endpoint);
-  cancellation->Attach(reader);
-  const pb::StatusRequest request;
-  pb::StatusReply reply;
-  const absl::Status status = co_await reader->Read(Opcode::kStatus, request, &reply);
-  if (status.ok()) {
-    done(ToRecord(reply));
-  } else {
-    done(status);
-  }
+  return request;
 }
 
 }  // namespace
 
-void internal::StartReadLockPages(std::shared_ptr<ClientShared> shared, std::string prefix,
-                                  PageTaker<LockRecord>* taker, ReadOptions options,
-                                  asio::cancellation_slot slot, Completion<absl::Status> done) {
-  Spawn(std::move(shared), slot, std::move(done), ReadLocksInto, std::move(prefix), taker, options);
-}
+struct GetLockCall : ClusterCall {
+  static Async<LockRecord> Run(CallContext& call, std::string name, ReadOptions options) {
+    pb::GetLockRequest request;
+    request.set_name(std::move(name));
+    request.set_stale(options.stale);
+    request.set_queue_max(options.queue_max);
+    request.set_ends_max(options.ends_max);
+    pb::GetLockReply reply;
+    NodeReader& reader = call.NewReader(ReaderOptionsOf(call.shared(), options));
+    const absl::Status status =
+        co_await ReadMonotonic(call.shared(), reader, options, Opcode::kGetLock, request, &reply);
+    if (!status.ok()) co_return status;
+    co_return ToRecord(reply, options.stale);
+  }
+};
+template struct CallStarter<GetLockCall, absl::StatusOr<LockRecord>, std::string, ReadOptions>;
 
-void internal::StartReadSessionPages(std::shared_ptr<ClientShared> shared,
-                                     PageTaker<SessionRecord>* taker, ReadOptions options,
-                                     asio::cancellation_slot slot, Completion<absl::Status> done) {
-  Spawn(std::move(shared), slot, std::move(done), ReadSessionsInto, taker, options);
-}
+struct ListLocksCall : ClusterCall {
+  static Async<std::vector<LockRecord>> Run(CallContext& call, std::string prefix,
+                                            ReadOptions options) {
+    return ReadList<LockList>(call, LocksWithPrefix(std::move(prefix)), options);
+  }
+};
+template struct CallStarter<ListLocksCall, absl::StatusOr<std::vector<LockRecord>>, std::string,
+                            ReadOptions>;
 
-void Client::StartGetLock(std::shared_ptr<Shared> shared, std::string name, ReadOptions options,
-                          asio::cancellation_slot slot,
-                          Completion<absl::StatusOr<LockRecord>> done) {
-  Spawn(std::move(shared), slot, std::move(done), ReadLock, std::move(name), options);
-}
+struct ListSessionsCall : ClusterCall {
+  static Async<std::vector<SessionRecord>> Run(CallContext& call, ReadOptions options) {
+    return ReadList<SessionList>(call, {}, options);
+  }
+};
+template struct CallStarter<ListSessionsCall, absl::StatusOr<std::vector<SessionRecord>>,
+                            ReadOptions>;
 
-void Client::StartListLocks(std::shared_ptr<Shared> shared, std::string prefix, ReadOptions options,
-                            asio::cancellation_slot slot,
-                            Completion<absl::StatusOr<std::vector<LockRecord>>> done) {
-  pb::ListLocksRequest request;
-  request.set_prefix(std::move(prefix));
-  Spawn(std::move(shared), slot, std::move(done), ReadList<LockList>, std::move(request), options);
-}
+struct LockPagesCall : ClusterCall {
+  static asio::awaitable<absl::Status> Run(CallContext& call, std::string prefix,
+                                           PageTaker<LockRecord>* taker, ReadOptions options) {
+    return ReadPages<LockList>(call, LocksWithPrefix(std::move(prefix)), options, taker);
+  }
+};
+template struct CallStarter<LockPagesCall, absl::Status, std::string, PageTaker<LockRecord>*,
+                            ReadOptions>;
 
-void Client::StartListSessions(std::shared_ptr<Shared> shared, ReadOptions options,
-                               asio::cancellation_slot slot,
-                               Completion<absl::StatusOr<std::vector<SessionRecord>>> done) {
-  Spawn(std::move(shared), slot, std::move(done), ReadList<SessionList>, pb::ListSessionsRequest(),
-        options);
-}
+struct SessionPagesCall : ClusterCall {
+  static asio::awaitable<absl::Status> Run(CallContext& call, PageTaker<SessionRecord>* taker,
+                                           ReadOptions options) {
+    return ReadPages<SessionList>(call, {}, options, taker);
+  }
+};
+template struct CallStarter<SessionPagesCall, absl::Status, PageTaker<SessionRecord>*, ReadOptions>;
 
-void Client::StartGetStatus(std::shared_ptr<Shared> shared, std::string endpoint,
-                            ReadOptions options, asio::cancellation_slot slot,
-                            Completion<absl::StatusOr<NodeStatus>> done) {
-  Spawn<Asks::kNode>(std::move(shared), slot, std::move(done), ReadStatus, std::move(endpoint),
-                     options);
-}
+struct GetStatusCall : NodeCall {
+  static Async<NodeStatus> Run(CallContext& call, std::string endpoint, ReadOptions options) {
+    const absl::StatusOr<HostPort> parsed = ParseHostPort(endpoint);
+    if (!parsed.ok()) co_return parsed.status();
+    NodeReader& reader = call.NewReader(ReaderOptionsOf(call.shared(), options, endpoint));
+    const pb::StatusRequest request;
+    pb::StatusReply reply;
+    const absl::Status status = co_await reader.Read(Opcode::kStatus, request, &reply);
+    if (!status.ok()) co_return status;
+    co_return ToRecord(reply);
+  }
+};
+template struct CallStarter<GetStatusCall, absl::StatusOr<NodeStatus>, std::string, ReadOptions>;
 
-}  // namespace lockd
+}  // namespace lockd::internal

@@ -67,11 +67,8 @@ asio::awaitable<absl::Status> WatchCore::Learn(milliseconds wait,
 std::shared_ptr<NodeReader> WatchCore::Ready(std::shared_ptr<NodeReader>* reader, bool any_node,
                                              CallCancellation& cancellation) {
   if (*reader == nullptr) {
-    client::NodeReaderOptions options =
-        ReaderOptionsOf(*shared_, {.stale = any_node, .timeout = options_.timeout});
-    if (cluster_id_->is_zero()) *cluster_id_ = *options.cluster_id;
-    options.cluster_id = cluster_id_;
-    *reader = std::make_shared<NodeReader>(shared_->loop, std::move(options));
+    const ReadOptions options{.stale = any_node, .timeout = options_.timeout};
+    *reader = MakeReader(shared_->loop, ReaderOptionsOf(*shared_, options), cluster_id_);
   }
   (*reader)->RenewDeadline();
   cancellation.Attach(*reader);
@@ -130,7 +127,7 @@ asio::awaitable<absl::Status> WatchCore::Poll(milliseconds wait,
 
 asio::awaitable<absl::Status> WatchCore::Confirm(std::shared_ptr<CallCancellation> cancellation) {
   const std::shared_ptr<NodeReader> leader = Ready(&leader_, false, *cancellation);
-  const absl::StatusOr<uint64_t> committed = co_await ReadCommittedIndex(shared_, leader);
+  const absl::StatusOr<uint64_t> committed = co_await ReadCommittedIndex(*shared_, *leader);
   leader_ = nullptr;
   if (!committed.ok()) co_return committed.status();
   confirmed_at_ = Clock::now();
@@ -168,13 +165,13 @@ asio::io_context& ContextOf(const WatchOwner& watch) {
 
 namespace {
 
-asio::awaitable<void> GiveNext(std::shared_ptr<ClientShared> /*shared*/,
-                               std::shared_ptr<WatchCore> core, milliseconds wait,
-                               std::shared_ptr<CallCancellation> cancellation,
-                               Completion<absl::StatusOr<LockEvent>> done) {
-  absl::StatusOr<LockEvent> event = co_await core->Next(wait, cancellation);
-  done(std::move(event));
-}
+struct NextEventCall : ClusterCall {
+  static Async<LockEvent> Run(CallContext& call, std::shared_ptr<WatchCore> core,
+                              milliseconds wait) {
+    absl::StatusOr<LockEvent> event = co_await core->Next(wait, call.cancellation());
+    co_return event;
+  }
+};
 
 }  // namespace
 
@@ -184,7 +181,9 @@ void NextEvent(const WatchOwner& watch, milliseconds wait, asio::cancellation_sl
     done(absl::UnavailableError("the watch belongs to the process that this one was forked from"));
     return;
   }
-  Spawn(watch.shared(), slot, std::move(done), GiveNext, watch.core(), wait);
+  using Starter = CallStarter<NextEventCall, absl::StatusOr<LockEvent>, std::shared_ptr<WatchCore>,
+                              milliseconds>;
+  Starter::Start(watch.shared(), watch.core(), wait, slot, std::move(done));
 }
 
 }  // namespace lockd::internal

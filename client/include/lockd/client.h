@@ -53,7 +53,31 @@ namespace lockd {
 
 namespace internal {
 struct ClientShared;
-}
+
+// Starts a read or an admin call. The library defines the calls, and instantiates this template for
+// each of them.
+template <typename Call, typename Result, typename... Args>
+struct CallStarter {
+  static void Start(std::shared_ptr<ClientShared> shared, Args... args,
+                    boost::asio::cancellation_slot slot, Completion<Result> done);
+};
+
+struct ChangeMembersCall;
+struct ChangeSettingsCall;
+struct EndSessionCall;
+struct GetLockCall;
+struct GetPolicyCall;
+struct GetSettingsCall;
+struct GetStatusCall;
+struct ListLocksCall;
+struct ListSessionsCall;
+struct RaiseFeatureLevelCall;
+struct ReadSnapshotCall;
+struct SetPolicyCall;
+struct TakeSnapshotCall;
+struct TransferCall;
+struct UnlockCall;
+}  // namespace internal
 
 class Client {
  public:
@@ -91,8 +115,8 @@ class Client {
   // void(absl::StatusOr<LockRecord>). A name that was never used is a free lock.
   template <typename CompletionToken>
   auto GetLock(std::string name, ReadOptions options, CompletionToken&& token) {
-    return Initiate<absl::StatusOr<LockRecord>>(&Client::StartGetLock, token, std::move(name),
-                                                options);
+    return InitiateCall<internal::GetLockCall, absl::StatusOr<LockRecord>>(token, std::move(name),
+                                                                           options);
   }
 
   // void(absl::StatusOr<std::vector<LockRecord>>): the held locks whose names begin with this
@@ -100,22 +124,22 @@ class Client {
   // list; one that was acquired or released meanwhile may be missing.
   template <typename CompletionToken>
   auto ListLocks(std::string prefix, ReadOptions options, CompletionToken&& token) {
-    return Initiate<absl::StatusOr<std::vector<LockRecord>>>(&Client::StartListLocks, token,
-                                                             std::move(prefix), options);
+    return InitiateCall<internal::ListLocksCall, absl::StatusOr<std::vector<LockRecord>>>(
+        token, std::move(prefix), options);
   }
 
   // void(absl::StatusOr<std::vector<SessionRecord>>), in order of id.
   template <typename CompletionToken>
   auto ListSessions(ReadOptions options, CompletionToken&& token) {
-    return Initiate<absl::StatusOr<std::vector<SessionRecord>>>(&Client::StartListSessions, token,
-                                                                options);
+    return InitiateCall<internal::ListSessionsCall, absl::StatusOr<std::vector<SessionRecord>>>(
+        token, options);
   }
 
   // void(absl::StatusOr<NodeStatus>): the status of the node at this address.
   template <typename CompletionToken>
   auto GetStatus(std::string endpoint, ReadOptions options, CompletionToken&& token) {
-    return Initiate<absl::StatusOr<NodeStatus>>(&Client::StartGetStatus, token, std::move(endpoint),
-                                                options);
+    return InitiateCall<internal::GetStatusCall, absl::StatusOr<NodeStatus>>(
+        token, std::move(endpoint), options);
   }
 
   // What happens to a lock, or to all whose names begin with a prefix (watch.h).
@@ -127,16 +151,16 @@ class Client {
   // feature level 2.
   template <typename CompletionToken>
   auto Unlock(std::string name, UnlockOptions options, CompletionToken&& token) {
-    return Initiate<absl::StatusOr<UnlockRecord>>(&Client::StartUnlock, token, std::move(name),
-                                                  std::move(options));
+    return InitiateCall<internal::UnlockCall, absl::StatusOr<UnlockRecord>>(token, std::move(name),
+                                                                            std::move(options));
   }
 
   // void(absl::StatusOr<EndSessionRecord>): ends a session that is somebody else's, with all that
   // it holds: it is not renewed any more. As Unlock in all else.
   template <typename CompletionToken>
   auto EndSession(SessionId session, EndSessionOptions options, CompletionToken&& token) {
-    return Initiate<absl::StatusOr<EndSessionRecord>>(&Client::StartEndSession, token, session,
-                                                      std::move(options));
+    return InitiateCall<internal::EndSessionCall, absl::StatusOr<EndSessionRecord>>(
+        token, session, std::move(options));
   }
 
   // void(absl::StatusOr<TransferRecord>): moves the leadership to this node; zero: to the node that
@@ -144,22 +168,22 @@ class Client {
   // leadership twice.
   template <typename CompletionToken>
   auto TransferLeadership(NodeId to, ReadOptions options, CompletionToken&& token) {
-    return Initiate<absl::StatusOr<TransferRecord>>(&Client::StartTransfer, token, to, options);
+    return InitiateCall<internal::TransferCall, absl::StatusOr<TransferRecord>>(token, to, options);
   }
 
   // void(absl::StatusOr<FeatureLevelRecord>): raises the cluster's feature level now, if every
   // member can follow. Older versions of lockd can no longer take part afterwards.
   template <typename CompletionToken>
   auto RaiseFeatureLevel(ReadOptions options, CompletionToken&& token) {
-    return Initiate<absl::StatusOr<FeatureLevelRecord>>(&Client::StartRaiseFeatureLevel, token,
-                                                        options);
+    return InitiateCall<internal::RaiseFeatureLevelCall, absl::StatusOr<FeatureLevelRecord>>(
+        token, options);
   }
 
   // void(absl::StatusOr<std::vector<Setting>>): the limits that belong to the cluster.
   template <typename CompletionToken>
   auto GetSettings(ReadOptions options, CompletionToken&& token) {
-    return Initiate<absl::StatusOr<std::vector<Setting>>>(&Client::StartGetSettings, token,
-                                                          options);
+    return InitiateCall<internal::GetSettingsCall, absl::StatusOr<std::vector<Setting>>>(token,
+                                                                                         options);
   }
 
   // void(absl::StatusOr<std::vector<Setting>>): changes these settings together and leaves the
@@ -168,21 +192,21 @@ class Client {
   // This may undo what another operator has done to the same settings in between.
   template <typename CompletionToken>
   auto ChangeSettings(std::vector<Setting> changes, ReadOptions options, CompletionToken&& token) {
-    return Initiate<absl::StatusOr<std::vector<Setting>>>(&Client::StartChangeSettings, token,
-                                                          std::move(changes), options);
+    return InitiateCall<internal::ChangeSettingsCall, absl::StatusOr<std::vector<Setting>>>(
+        token, std::move(changes), options);
   }
 
   // void(absl::StatusOr<Policy>): who may do what, as the leader has it.
   template <typename CompletionToken>
   auto GetPolicy(ReadOptions options, CompletionToken&& token) {
-    return Initiate<absl::StatusOr<Policy>>(&Client::StartGetPolicy, token, options);
+    return InitiateCall<internal::GetPolicyCall, absl::StatusOr<Policy>>(token, options);
   }
 
   // void(absl::Status): replaces the policy; an empty one removes it. InvalidArgument: nothing was
   // changed, for example because this client could not set the next one.
   template <typename CompletionToken>
   auto SetPolicy(Policy policy, ReadOptions options, CompletionToken&& token) {
-    return Initiate<absl::Status>(&Client::StartSetPolicy, token, std::move(policy), options);
+    return InitiateCall<internal::SetPolicyCall, absl::Status>(token, std::move(policy), options);
   }
 
   // void(absl::StatusOr<ChangeMembersRecord>): adds, removes or promotes a member of the cluster,
@@ -193,8 +217,8 @@ class Client {
   // members.
   template <typename CompletionToken>
   auto ChangeMembers(MemberChange change, ReadOptions options, CompletionToken&& token) {
-    return Initiate<absl::StatusOr<ChangeMembersRecord>>(&Client::StartChangeMembers, token,
-                                                         std::move(change), options);
+    return InitiateCall<internal::ChangeMembersCall, absl::StatusOr<ChangeMembersRecord>>(
+        token, std::move(change), options);
   }
 
   // void(absl::StatusOr<SnapshotRecord>): makes the node at this address, leader or not, take a
@@ -204,8 +228,8 @@ class Client {
   // Unavailable: the node does not answer, has no state yet or is behind, or no leader is found.
   template <typename CompletionToken>
   auto TakeSnapshot(std::string endpoint, SnapshotOptions options, CompletionToken&& token) {
-    return Initiate<absl::StatusOr<SnapshotRecord>>(&Client::StartTakeSnapshot, token,
-                                                    std::move(endpoint), options);
+    return InitiateCall<internal::TakeSnapshotCall, absl::StatusOr<SnapshotRecord>>(
+        token, std::move(endpoint), options);
   }
 
   // Gets the next bytes of a snapshot's content, on a thread of the io_context. If it returns an
@@ -218,13 +242,13 @@ class Client {
   template <typename CompletionToken>
   auto ReadSnapshot(std::string endpoint, SnapshotRecord snapshot, SnapshotSink sink,
                     ReadOptions options, CompletionToken&& token) {
-    return Initiate<absl::Status>(&Client::StartReadSnapshot, token, std::move(endpoint),
-                                  std::move(snapshot), std::move(sink), options);
+    return InitiateCall<internal::ReadSnapshotCall, absl::Status>(
+        token, std::move(endpoint), std::move(snapshot), std::move(sink), options);
   }
 
   [[nodiscard]] const std::vector<std::string>& endpoints() const;
 
-  // Internal: how every call begins, also those with a header of their own. Calls
+  // Internal: starts an asynchronous operation. Calls
   // start(std::shared_ptr<internal::ClientShared>, args..., slot, internal::Completion<Result>).
   template <typename Result, typename Start, typename CompletionToken, typename... Args>
   auto Initiate(Start start, CompletionToken&& token, Args... args) {
@@ -238,6 +262,12 @@ class Client {
         },
         token, start, shared_, context_, std::move(args)...);
   }
+  // Internal: Initiate for the reads and the admin calls.
+  template <typename Call, typename Result, typename CompletionToken, typename... Args>
+  auto InitiateCall(CompletionToken& token, Args... args) {
+    return Initiate<Result>(&internal::CallStarter<Call, Result, Args...>::Start, token,
+                            std::move(args)...);
+  }
 
  private:
   using Shared = internal::ClientShared;
@@ -247,44 +277,6 @@ class Client {
                         internal::Completion<absl::StatusOr<Session>> done);
   static void StartResume(std::shared_ptr<Shared> shared, std::string ticket, Slot slot,
                           internal::Completion<absl::StatusOr<ResumedSession>> done);
-  static void StartGetLock(std::shared_ptr<Shared> shared, std::string name, ReadOptions options,
-                           Slot slot, internal::Completion<absl::StatusOr<LockRecord>> done);
-  static void StartListLocks(std::shared_ptr<Shared> shared, std::string prefix,
-                             ReadOptions options, Slot slot,
-                             internal::Completion<absl::StatusOr<std::vector<LockRecord>>> done);
-  static void StartListSessions(
-      std::shared_ptr<Shared> shared, ReadOptions options, Slot slot,
-      internal::Completion<absl::StatusOr<std::vector<SessionRecord>>> done);
-  static void StartGetStatus(std::shared_ptr<Shared> shared, std::string endpoint,
-                             ReadOptions options, Slot slot,
-                             internal::Completion<absl::StatusOr<NodeStatus>> done);
-  static void StartUnlock(std::shared_ptr<Shared> shared, std::string name, UnlockOptions options,
-                          Slot slot, internal::Completion<absl::StatusOr<UnlockRecord>> done);
-  static void StartEndSession(std::shared_ptr<Shared> shared, SessionId session,
-                              EndSessionOptions options, Slot slot,
-                              internal::Completion<absl::StatusOr<EndSessionRecord>> done);
-  static void StartTransfer(std::shared_ptr<Shared> shared, NodeId to, ReadOptions options,
-                            Slot slot, internal::Completion<absl::StatusOr<TransferRecord>> done);
-  static void StartRaiseFeatureLevel(std::shared_ptr<Shared> shared, ReadOptions options, Slot slot,
-                                     internal::Completion<absl::StatusOr<FeatureLevelRecord>> done);
-  static void StartGetSettings(std::shared_ptr<Shared> shared, ReadOptions options, Slot slot,
-                               internal::Completion<absl::StatusOr<std::vector<Setting>>> done);
-  static void StartChangeSettings(std::shared_ptr<Shared> shared, std::vector<Setting> changes,
-                                  ReadOptions options, Slot slot,
-                                  internal::Completion<absl::StatusOr<std::vector<Setting>>> done);
-  static void StartGetPolicy(std::shared_ptr<Shared> shared, ReadOptions options, Slot slot,
-                             internal::Completion<absl::StatusOr<Policy>> done);
-  static void StartSetPolicy(std::shared_ptr<Shared> shared, Policy policy, ReadOptions options,
-                             Slot slot, internal::Completion<absl::Status> done);
-  static void StartChangeMembers(std::shared_ptr<Shared> shared, MemberChange change,
-                                 ReadOptions options, Slot slot,
-                                 internal::Completion<absl::StatusOr<ChangeMembersRecord>> done);
-  static void StartTakeSnapshot(std::shared_ptr<Shared> shared, std::string endpoint,
-                                SnapshotOptions options, Slot slot,
-                                internal::Completion<absl::StatusOr<SnapshotRecord>> done);
-  static void StartReadSnapshot(std::shared_ptr<Shared> shared, std::string endpoint,
-                                SnapshotRecord snapshot, SnapshotSink sink, ReadOptions options,
-                                Slot slot, internal::Completion<absl::Status> done);
 
   boost::asio::io_context* context_;
   std::shared_ptr<Shared> shared_;
