@@ -33,4 +33,5 @@ lockd_test(lockctl_guest_test LABEL e2e SOURCES lockctl/guest_test.cc
   DEPS lockd_e2e)
 add_dependencies(lockctl_guest_test lockd lockctl)
 
+lockd_python_test(process_group e2e)
 lockd_python_test(help_pages unit ${CMAKE_COMMAND})

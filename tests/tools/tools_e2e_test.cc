@@ -288,7 +288,7 @@ TEST_F(Tools, ASignalWhileWaitingGivesUp) {
 }
 
 TEST_F(Tools, ASignalIsPassedOnToTheCommandWhichDecides) {
-  Process holder = Hold("passed-on", "trap 'exit 9' TERM; echo up; sleep 3600 & wait");
+  Process holder = Hold("passed-on", "trap 'exit 9' TERM; (echo up; exec sleep 3600) & wait");
   holder.AwaitOutput("up");
   holder.Signal(SIGTERM);
   EXPECT_EQ(holder.Await(), 9);

@@ -123,13 +123,13 @@ TEST_F(Guest, WhatACommandLeavesBehindLivesOn) {
 
 // As nohup does it, and a script for `&`.
 TEST_F(Guest, IgnoredSignalsStayIgnoredHereAndInTheCommand) {
-  Process holder = Process::Start(
-      "/bin/sh",
-      {"-c",
-       "trap '' HUP INT; exec \"$0\" lock ignored --ttl 120s -- "
-       "sh -c 'kill -HUP $$; kill -INT $$; trap \"exit 9\" TERM; sleep 3600 & echo up; wait'",
-       ProgramPath("lockctl")},
-      {.environment = Environment()});
+  Process holder = Process::Start("/bin/sh",
+                                  {"-c",
+                                   "trap '' HUP INT; exec \"$0\" lock ignored --ttl 120s -- "
+                                   "sh -c 'kill -HUP $$; kill -INT $$; trap \"exit 9\" TERM; "
+                                   "(echo up; exec sleep 3600) & wait'",
+                                   ProgramPath("lockctl")},
+                                  {.environment = Environment()});
   holder.AwaitOutput("up");
   for (const int signal : {SIGHUP, SIGINT, SIGTERM}) holder.Signal(signal);
   EXPECT_EQ(holder.Await(), 9) << holder.error();

@@ -49,8 +49,10 @@ void HeldCommand::AddHeldFlags(CLI::App& app, Arguments* arguments, const std::s
   cli::AddDuration(app, "--lock-delay", &lock.acquire.lock_delay, {1, kClosedMsMax, true},
                    "if the lock is lost, nobody else gets it for this long, so that late writes "
                    "arrive before; default 0s");
-  cli::AddDuration(app, "--kill-after", &lock.kill_after, {1, kDayMs},
-                   "send KILL this long after TERM; default: only when the lock is in danger");
+  cli::AddDuration(
+      app, "--kill-after", &lock.kill_after, {1, kDayMs},
+      "send KILL to the command's process group this long after TERM, or after another signal has "
+      "ended the command; default: only when the lock is in danger");
   app.add_flag("--verbose", lock.verbose,
                "say on stderr who holds the lock while waiting; default: only at a terminal");
   cli::AddText(app, "--owner", "TEXT",

@@ -5,12 +5,14 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <csignal>
 #include <cstring>
 
 #include "absl/strings/str_cat.h"
 #include "protocol/base/exit_status.h"
+#include "tools/lockctl/lock/signals.h"
 
 namespace lockd::lockctl {
 namespace {
@@ -78,8 +80,8 @@ bool IsForGroup(int signal) {
 
 absl::StatusOr<Child> Child::Start(
     const std::vector<std::string>& command,
-    const std::vector<std::pair<std::string, std::string>>& variables, int terminal,
-    const sigset_t& mask) {
+    const std::vector<std::pair<std::string, std::string>>& variables, bool has_terminal,
+    int terminal, const sigset_t& mask) {
   // Everything that allocates comes before fork.
   const std::vector<std::string> environment = EnvironmentWith(variables);
   const std::vector<char*> argv = Pointers(command);
@@ -90,6 +92,7 @@ absl::StatusOr<Child> Child::Start(
   if (pipe2(pipe_ends, O_CLOEXEC | O_NONBLOCK) != 0) {
     return absl::ErrnoToStatus(errno, "cannot make a pipe");
   }
+  prctl(PR_SET_CHILD_SUBREAPER, 1);
   const pid_t parent = getpid();
   const pid_t pid = fork();
   const int fork_error = errno;
@@ -103,69 +106,65 @@ absl::StatusOr<Child> Child::Start(
   }
   // In both processes: whoever is first, the group exists from here on.
   setpgid(pid, pid);
-  return Child(pid, pipe_ends[0], *std::move(guard));
+  Child child(pid, pipe_ends[0], *std::move(guard));
+  if (has_terminal) child.witness_.Start(pid);
+  return child;
 }
 
 Child::Child(Child&& other) noexcept
-    : pid_(std::exchange(other.pid_, 0)),
+    : pid_(other.pid_),
       exec_error_pipe_(std::exchange(other.exec_error_pipe_, -1)),
-      guard_(std::move(other.guard_)) {}
+      guard_(std::move(other.guard_)),
+      witness_(std::move(other.witness_)),
+      was_asked_to_end_(other.was_asked_to_end_),
+      end_(other.end_) {}
 
 Child::~Child() {
   if (exec_error_pipe_ >= 0) close(exec_error_pipe_);
 }
 
-int Child::Signal(int signal) const {
-  if (pid_ == 0) return 0;
+int Child::Signal(int signal) {
+  if (end_.has_value() && !IsForGroup(signal)) return 0;
+  const bool asks_to_end = std::ranges::count(kTerminatingSignals, signal) > 0;
   const int error = kill(IsForGroup(signal) ? -pid_ : pid_, signal) == 0 ? 0 : errno;
-  // What is stopped acts on these only when it goes on.
-  const bool asks_to_end =
-      signal == SIGTERM || signal == SIGINT || signal == SIGHUP || signal == SIGQUIT;
+  // A stopped process handles the signal only after it has been continued.
   if (asks_to_end) kill(-pid_, SIGCONT);
-  return error;
+  if (!asks_to_end && signal != SIGKILL) return error;
+  was_asked_to_end_ = true;
+  // The witness has nothing more to report, and as a recipient it hides EPERM.
+  witness_.Finish();
+  return kill(-pid_, 0) != 0 && errno == EPERM ? EPERM : error;
 }
 
 int Child::TakeStop() const {
-  if (pid_ == 0) return 0;
   siginfo_t info{};
+  const idtype_t which = end_.has_value() ? P_PGID : P_PID;
   const bool is_stopped =
-      waitid(P_PID, static_cast<id_t>(pid_), &info, WSTOPPED | WNOHANG) == 0 && info.si_pid != 0;
+      waitid(which, static_cast<id_t>(pid_), &info, WSTOPPED | WNOHANG) == 0 && info.si_pid != 0;
   return is_stopped ? info.si_status : 0;
 }
 
-std::optional<Child::End> Child::Reap(bool kill_group) {
-  if (pid_ == 0) return std::nullopt;
-  // Looked at first and reaped after the group has been signalled: as long as the dead child is
-  // there, nobody else can get its number.
-  siginfo_t info{};
-  const int flags = WEXITED | WNOHANG | WNOWAIT;
-  if (waitid(P_PID, static_cast<id_t>(pid_), &info, flags) != 0 || info.si_pid == 0) {
-    return std::nullopt;
+void Child::ReapAll(std::optional<Child>& child) {
+  for (;;) {
+    int wait_status = 0;
+    const pid_t pid = waitpid(-1, &wait_status, WNOHANG);
+    if (pid <= 0) return;
+    if (child.has_value()) child->OnReaped(pid, wait_status);
   }
-  int wait_status = 0;
-  if (kill_group) kill(-pid_, SIGKILL);
-  guard_.Dismiss();
-  if (waitpid(pid_, &wait_status, WNOHANG) != pid_) return std::nullopt;
-  const pid_t group = std::exchange(pid_, 0);
-  End end;
-  end.leaves_others = kill_group && kill(-group, 0) != 0 && errno == EPERM;
-  end.killed_by = WIFSIGNALED(wait_status) ? WTERMSIG(wait_status) : 0;
-  end.exit_status = end.killed_by != 0 ? kExitSignalBase + end.killed_by : WEXITSTATUS(wait_status);
-  int error = 0;
-  if (read(exec_error_pipe_, &error, sizeof(error)) == sizeof(error)) end.exec_error = error;
-  return end;
 }
 
-void Child::ReapOrphans(std::optional<Child>& child) {
-  for (;;) {
-    siginfo_t info{};
-    const int flags = WEXITED | WNOHANG | WNOWAIT;
-    if (waitid(P_ALL, 0, &info, flags) != 0 || info.si_pid == 0) return;
-    // It has ended this very moment, and another SIGCHLD says so.
-    if (child.has_value() && info.si_pid == child->pid_) return;
-    waitpid(info.si_pid, nullptr, WNOHANG);
-    if (child.has_value()) child->guard_.OnReaped(info.si_pid);
-  }
+void Child::OnReaped(pid_t pid, int wait_status) {
+  guard_.OnReaped(pid);
+  witness_.OnReaped(pid, wait_status);
+  if (pid != pid_ || end_.has_value()) return;
+  End end;
+  end.killed_by = WIFSIGNALED(wait_status) ? WTERMSIG(wait_status) : 0;
+  end.exit_status = end.killed_by != 0 ? kExitSignalBase + end.killed_by : WEXITSTATUS(wait_status);
+  end.was_interrupted = witness_.Finish() || was_asked_to_end_ || end.killed_by != 0;
+  int error = 0;
+  if (read(exec_error_pipe_, &error, sizeof(error)) == sizeof(error)) end.exec_error = error;
+  close(std::exchange(exec_error_pipe_, -1));
+  end_ = end;
 }
 
 }  // namespace lockd::lockctl

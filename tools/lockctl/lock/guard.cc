@@ -2,29 +2,17 @@
 
 #include <fcntl.h>
 #include <sys/prctl.h>
-#include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include <algorithm>
 #include <cerrno>
 #include <csignal>
 #include <utility>
 
+#include "tools/lockctl/lock/descriptors.h"
+
 namespace lockd::lockctl {
 namespace {
-
-// An open connection would hide lockctl's death from the cluster, and an open pipe the command's
-// end from whoever reads its output.
-void CloseAllBehind(int last) {
-  const auto first = static_cast<unsigned int>(last) + 1;
-  if (close_range(first, ~0U, 0) == 0) return;
-  // Kernels before 5.9, and containers that forbid the call. A limit may be a billion.
-  rlimit limit{};
-  getrlimit(RLIMIT_NOFILE, &limit);
-  const auto end = static_cast<int>(std::min<rlim_t>(limit.rlim_cur, 65'536));
-  for (int descriptor = last + 1; descriptor < end; ++descriptor) close(descriptor);
-}
 
 // Whole numbers arrive whole: they are smaller than what a pipe takes in one piece.
 bool ReadGroup(int pipe, pid_t* group) {
@@ -43,7 +31,9 @@ bool ReadGroup(int pipe, pid_t* group) {
   setsid();
   prctl(PR_SET_NAME, "lock-guard");
   dup2(pipe, STDIN_FILENO);
-  CloseAllBehind(STDIN_FILENO);
+  // An open connection would hide lockctl's death from the cluster. An open pipe would hide the end
+  // of the command's output from its reader.
+  CloseDescriptorsFrom(STDIN_FILENO + 1);
   pid_t group = 0;
   pid_t more = 0;
   if (!ReadGroup(STDIN_FILENO, &group)) _exit(0);

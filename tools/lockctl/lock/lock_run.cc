@@ -32,6 +32,7 @@
 #include "tools/lockctl/lock/holds_around.h"
 #include "tools/lockctl/lock/interrupt.h"
 #include "tools/lockctl/lock/job.h"
+#include "tools/lockctl/lock/process_group.h"
 #include "tools/lockctl/lock/signals.h"
 #include "tools/lockctl/lock/stop_times.h"
 #include "tools/lockctl/lock/wait_report.h"
@@ -41,6 +42,10 @@ namespace {
 
 namespace asio = boost::asio;
 using std::chrono::milliseconds;
+
+// Processes that are not children of lockctl end without a SIGCHLD, so their group is polled.
+constexpr milliseconds kGroupPollInterval{100};
+constexpr milliseconds kGroupNoticeDelay{1'000};
 
 std::vector<std::string> EscapedNames(const std::vector<Claim>& claims) {
   std::vector<std::string> names;
@@ -58,7 +63,8 @@ std::vector<std::string> EscapedNames(const std::vector<Claim>& claims) {
 //        └── lost, with --again: the command is ──────┘
 //            stopped first
 //
-// A signal before the command has started gives up; after it, it is passed on.
+// A signal before the command has started gives up; after it, it is passed on. If the command
+// was interrupted, the lock is kept until its process group is empty ("draining").
 class LockRun {
  public:
   // `job`: none without a terminal.
@@ -91,6 +97,10 @@ class LockRun {
   // Once: the rest of the sentence is the same.
   void ComplainOfOtherUser(const std::string& trouble);
   void OnChildChanged();
+  void StartDraining();
+  void PollGroup();
+  // Whether any process is left that the release of the lock has to wait for.
+  [[nodiscard]] bool MustWaitForGroup();
   int ExitStatusOf(const Child::End& end);
   // After a loss.
   [[nodiscard]] bool RunsAgain() const;
@@ -116,6 +126,7 @@ class LockRun {
   asio::cancellation_signal cancel_acquire_;
   BootAlarm alarm_;
   asio::steady_timer continue_again_;
+  asio::steady_timer group_poll_{context_};
 
   Session session_;
   AcquireOptions acquire_ = lock_arguments_.acquire;  // `wait`: what is left of it
@@ -135,6 +146,13 @@ class LockRun {
   bool is_other_user_told_ = false;
   bool was_told_to_end_ = false;  // by a signal that the command got
   std::optional<BootClock::time_point> first_term_;
+  // The command has ended, but its process group may not have.
+  struct Draining {
+    BootClock::time_point notice_at;
+    BootClock::time_point kill_at = BootClock::time_point::max();
+    bool was_killed = false;
+  };
+  std::optional<Draining> draining_;
   int exit_status_ = kExitFailure;
 };
 
@@ -302,16 +320,16 @@ void LockRun::StartCommand() {
                                             {"lock_ids", names}};
     std::cerr << granted.dump() << '\n';
   }
-  absl::StatusOr<Child> child =
-      Child::Start(lock_arguments_.command,
-                   {{"LOCKD_LOCK", names.front()},
-                    {"LOCKD_LOCKS", absl::StrJoin(names, "\n")},
-                    {"LOCKD_TOKEN", absl::StrCat(lock_.token())},
-                    {"LOCKD_FENCE_FLOOR", absl::StrCat(lock_.fence_floor())},
-                    {"LOCKD_ACTOR", ShowHolds(HoldsAround(), lock_.id())},
-                    {"LOCKD_PREVIOUS", std::string(ToString(lock_.previous()))},
-                    {"LOCKD_SESSION", absl::StrCat(session_.id())}},
-                   job_.has_value() ? job_->TerminalForCommand() : -1, command_mask_);
+  absl::StatusOr<Child> child = Child::Start(
+      lock_arguments_.command,
+      {{"LOCKD_LOCK", names.front()},
+       {"LOCKD_LOCKS", absl::StrJoin(names, "\n")},
+       {"LOCKD_TOKEN", absl::StrCat(lock_.token())},
+       {"LOCKD_FENCE_FLOOR", absl::StrCat(lock_.fence_floor())},
+       {"LOCKD_ACTOR", ShowHolds(HoldsAround(), lock_.id())},
+       {"LOCKD_PREVIOUS", std::string(ToString(lock_.previous()))},
+       {"LOCKD_SESSION", absl::StrCat(session_.id())}},
+      job_.has_value(), job_.has_value() ? job_->TerminalForCommand() : -1, command_mask_);
   if (!child.ok()) {
     Complain(std::string(child.status().message()));
     Finish(kExitFailure);
@@ -340,7 +358,12 @@ void LockRun::Watch() {
   if (first_term_.has_value() && lock_arguments_.kill_after > milliseconds(0)) {
     times.kill = std::min(times.kill, *first_term_ + lock_arguments_.kill_after);
   }
+  if (draining_.has_value() && was_stopped_) {
+    // Even if the cluster recovers, leftover processes must not keep the lock for ever.
+    times.kill = draining_->kill_at = std::min(draining_->kill_at, times.kill);
+  }
   if (now >= times.kill) {
+    if (draining_.has_value()) draining_->was_killed = true;
     SignalCommand(SIGKILL);  // its end is told by SIGCHLD
     return;
   }
@@ -349,7 +372,7 @@ void LockRun::Watch() {
 
 void LockRun::SignalCommand(int signal) {
   const int error = child_->Signal(signal);
-  if (error == EPERM) {
+  if (error == EPERM && !draining_.has_value()) {
     ComplainOfOtherUser(absl::StrCat("cannot send ", sigabbrev_np(signal), " to ",
                                      lock_arguments_.command.front()));
   }
@@ -413,20 +436,21 @@ void LockRun::OnSignal(int signal) {
 }
 
 void LockRun::OnChildChanged() {
-  if (!child_.has_value()) {
-    Child::ReapOrphans(child_);
+  Child::ReapAll(child_);
+  if (!child_.has_value()) return;
+  const pid_t group = child_->group();
+  const std::optional<Child::End> end = child_->end();
+  const bool is_in_danger = was_stopped_ || !lock_.held();
+  if (end.has_value() && !draining_.has_value() && (end->was_interrupted || is_in_danger)) {
+    StartDraining();
+  }
+  if (!end.has_value() || MustWaitForGroup()) {
+    const int stopped_by = job_.has_value() ? child_->TakeStop() : 0;
+    if (stopped_by != 0 && job_->OnCommandStopped(group, stopped_by)) ContinueAgain();
     return;
   }
-  const pid_t group = child_->group();
-  if (job_.has_value()) {
-    const int stopped_by = child_->TakeStop();
-    if (stopped_by != 0 && job_->OnCommandStopped(group, stopped_by)) ContinueAgain();
-  }
-  const bool is_in_danger = was_stopped_ || !lock_.held();
-  const std::optional<Child::End> end = child_->Reap(is_in_danger);
-  if (end.has_value()) child_.reset();
-  Child::ReapOrphans(child_);
-  if (!end.has_value()) return;
+  child_.reset();
+  draining_.reset();
   const bool had_terminal = job_.has_value() && job_->OnCommandEnded(group);
   interrupt_.OnCommandEnded(end->killed_by, had_terminal);
   alarm_.Stop();
@@ -434,11 +458,44 @@ void LockRun::OnChildChanged() {
   Finish(ExitStatusOf(*end));
 }
 
-int LockRun::ExitStatusOf(const Child::End& end) {
-  if (end.leaves_others) {
-    ComplainOfOtherUser(
-        absl::StrCat("cannot kill what ", lock_arguments_.command.front(), " has started"));
+void LockRun::StartDraining() {
+  const BootClock::time_point now = BootClock::now();
+  draining_ = Draining{.notice_at = now + kGroupNoticeDelay};
+  if (!first_term_.has_value()) first_term_ = now;  // --kill-after also follows other signals.
+  SignalCommand(SIGCONT);  // A signal from the terminal is still pending in stopped processes.
+  Watch();
+  PollGroup();
+}
+
+void LockRun::PollGroup() {
+  group_poll_.expires_after(kGroupPollInterval);
+  group_poll_.async_wait([this](const boost::system::error_code& error) {
+    if (error || !draining_.has_value()) return;
+    PollGroup();
+    OnChildChanged();
+  });
+}
+
+bool LockRun::MustWaitForGroup() {
+  if (!draining_.has_value()) return false;
+  const GroupState state = StateOfGroup(child_->group());
+  if (state == GroupState::kEmpty) return false;
+  const std::string& command = lock_arguments_.command.front();
+  if (state == GroupState::kOnlyOtherUsers && was_stopped_ && draining_->was_killed) {
+    ComplainOfOtherUser(absl::StrCat("cannot kill what ", command, " has started"));
+    return false;
   }
+  if (BootClock::now() >= draining_->notice_at) {
+    draining_->notice_at = BootClock::time_point::max();
+    Complain(absl::StrCat(command, " has ended; keeping ", ShownNames(),
+                          " until the rest of its process group has ended too (to force that: "
+                          "kill -KILL -",
+                          child_->group(), ")"));
+  }
+  return true;
+}
+
+int LockRun::ExitStatusOf(const Child::End& end) {
   was_lost_ = !lock_.held() || was_stopped_;
   was_used_ = end.exec_error == 0;
   if (!lock_.held()) {

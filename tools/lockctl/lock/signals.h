@@ -6,6 +6,7 @@
 #ifndef LOCKD_TOOLS_LOCKCTL_LOCK_SIGNALS_H_
 #define LOCKD_TOOLS_LOCKCTL_LOCK_SIGNALS_H_
 
+#include <array>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/posix/stream_descriptor.hpp>
 #include <csignal>
@@ -21,6 +22,9 @@ struct TakenSignals {
 
   static TakenSignals Take();
 };
+
+// The signals that ask a job to end.
+inline constexpr std::array kTerminatingSignals = {SIGHUP, SIGINT, SIGQUIT, SIGTERM};
 
 // Signals that do nothing to a program that does not ask for them, or only stop or continue it.
 [[nodiscard]] bool EndsByDefault(int signal);

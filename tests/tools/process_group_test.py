@@ -1,0 +1,172 @@
+"""After a terminating signal, lockctl keeps the lock until the command's process group is empty."""
+import contextlib
+import ctypes
+import json
+import os
+import signal
+import subprocess
+import sys
+import unittest
+from pathlib import Path
+
+from nodes import BIN, PATIENCE, Cluster, eventually
+
+PR_SET_CHILD_SUBREAPER = 36
+CTRL_C = b"\x03"
+# A tool that needs time to clean up. After a signal, it runs until the test creates the file "finish".
+TOOL = """
+import os, pathlib, signal, time
+for number in (signal.SIGHUP, signal.SIGINT, signal.SIGQUIT, signal.SIGTERM):
+    signal.signal(number, lambda *_: pathlib.Path("cleaning").touch())
+pathlib.Path("pid.tmp").write_text(str(os.getpid()))
+os.rename("pid.tmp", "pid")
+while not os.path.exists("finish"):
+    time.sleep(0.02)
+pathlib.Path("done").touch()
+"""
+RUN_TOOL = f"{sys.executable} -S tool.py"
+JOB = f"{RUN_TOOL} & wait"
+
+
+def state_of(pid: int) -> str:
+    """Returns the state letter from /proc, such as T for stopped. A process that is gone counts as a zombie (Z)."""
+    try:
+        return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0]
+    except (FileNotFoundError, ProcessLookupError):
+        return "Z"
+
+
+def kill_if_running(pid: int) -> None:
+    with contextlib.suppress(ProcessLookupError):
+        os.kill(pid, signal.SIGKILL)
+
+
+class ProcessGroupTest(unittest.TestCase):
+    def setUp(self) -> None:
+        # This process adopts orphans and never reaps them, like a container whose first process is no init.
+        self.assertEqual(ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0), 0)
+        self.cluster = Cluster(self, 1)
+        self.folder = self.cluster.folder
+        (self.folder / "tool.py").write_text(TOOL)
+
+    def start(self, script: str, *flags: str, verb: str = "lock", at_terminal: bool = False) -> subprocess.Popen[bytes]:
+        """Runs the script under lock "a", and waits until it has started the tool."""
+        for file in ("pid", "cleaning", "finish", "done"):
+            (self.folder / file).unlink(missing_ok=True)
+        command = [str(BIN / "lockctl"), verb, "a", "--endpoints", self.cluster.endpoints[0],
+                   *(flags or ("--ttl=120s", "--grace=0s")), "--", "sh", "-c", script]
+        stdin = subprocess.DEVNULL
+        if at_terminal:
+            self.keyboard, stdin = os.openpty()
+            self.addCleanup(os.close, self.keyboard)
+            self.addCleanup(os.close, stdin)
+        with open(self.folder / "errors", "wb") as errors:
+            holder = subprocess.Popen(["env", "--default-signal", "setsid", *(["--ctty"] if at_terminal else []), *command],
+                                      cwd=self.folder, stdin=stdin, stdout=subprocess.DEVNULL, stderr=errors)
+        self.addCleanup(holder.wait)
+        self.addCleanup(holder.kill)
+        self.await_file("pid")
+        self.tool = int((self.folder / "pid").read_text())
+        self.addCleanup(kill_if_running, self.tool)
+        return holder
+
+    def await_file(self, name: str) -> None:
+        self.assertTrue(eventually((self.folder / name).exists), f"no file {name}: {self.errors()}")
+
+    def errors(self) -> str:
+        return (self.folder / "errors").read_text()
+
+    def status(self) -> str:
+        return str(json.loads(self.cluster.ask("get", "a", "--json"))["status"])
+
+    def assert_waits_for_the_tool(self, holder: subprocess.Popen[bytes], exit_status: int) -> None:
+        eventually(lambda: "keeping a until" in self.errors() or holder.poll() is not None)
+        self.assertIsNone(holder.poll(), "lockctl has ended before the tool")
+        self.assertIn(f"kill -KILL -{os.getpgid(self.tool)})", self.errors())
+        self.assertEqual(self.status(), "held")
+        (self.folder / "finish").touch()
+        self.assertEqual(holder.wait(PATIENCE), exit_status, self.errors())
+        self.assertTrue((self.folder / "done").exists())
+        self.assertEqual(self.status(), "free")
+
+    def test_a_forwarded_signal_keeps_the_lock_until_the_group_is_empty(self) -> None:
+        for verb, number, script, exit_status in (("lock", signal.SIGTERM, JOB, 143),
+                                                  ("elect", signal.SIGINT, f"trap 'exit 0' INT; {JOB}", 0),
+                                                  ("lock", signal.SIGHUP, f"trap 'exit 9' HUP; {JOB}", 9)):
+            with self.subTest(number):
+                holder = self.start(script, verb=verb)
+                holder.send_signal(number)
+                self.await_file("cleaning")
+                self.assert_waits_for_the_tool(holder, exit_status)
+
+    def test_a_signal_that_kills_only_the_script_keeps_the_lock(self) -> None:
+        holder = self.start(JOB)
+        holder.send_signal(signal.SIGUSR1)
+        self.assert_waits_for_the_tool(holder, 128 + signal.SIGUSR1)
+
+    def test_ctrl_c_keeps_the_lock_even_if_the_script_catches_it(self) -> None:
+        for script, exit_status in ((JOB, -signal.SIGINT), (f"trap 'exit 1' INT; {JOB}", 1)):
+            with self.subTest(script):
+                holder = self.start(script, at_terminal=True)
+                os.write(self.keyboard, CTRL_C)
+                self.await_file("cleaning")
+                self.assert_waits_for_the_tool(holder, exit_status)
+
+    def test_a_stopped_tool_is_continued_so_that_it_can_clean_up(self) -> None:
+        holder = self.start(JOB, at_terminal=True)
+        os.kill(self.tool, signal.SIGSTOP)
+        self.assertTrue(eventually(lambda: state_of(self.tool) == "T"))
+        os.write(self.keyboard, CTRL_C)
+        self.await_file("cleaning")
+        self.assert_waits_for_the_tool(holder, -signal.SIGINT)
+
+    def test_kill_after_applies_to_the_group(self) -> None:
+        for number in (signal.SIGTERM, signal.SIGHUP):
+            with self.subTest(number):
+                holder = self.start(JOB, "--ttl=120s", "--grace=0s", "--kill-after=300ms")
+                holder.send_signal(number)
+                self.assertEqual(holder.wait(PATIENCE), 128 + number)
+                self.assertEqual(state_of(self.tool), "Z")
+
+    def test_the_group_dies_if_lockctl_is_killed_while_it_waits(self) -> None:
+        holder = self.start(JOB)
+        holder.terminate()
+        eventually(lambda: "keeping a until" in self.errors() or holder.poll() is not None)
+        holder.kill()
+        self.assertTrue(eventually(lambda: state_of(self.tool) == "Z"))
+
+    def test_a_zombie_whose_parent_has_left_the_group_does_not_keep_the_lock(self) -> None:
+        holder = self.start(f"({RUN_TOOL} & exec setsid sh -c 'echo $$ >parent; touch left; exec sleep 300') & wait")
+        self.await_file("left")
+        self.addCleanup(kill_if_running, int((self.folder / "parent").read_text()))
+        holder.terminate()
+        self.assert_waits_for_the_tool(holder, 143)
+        self.assertTrue(Path(f"/proc/{self.tool}").exists(), "the tool was reaped")
+
+    def test_a_normal_exit_releases_at_once_and_spares_a_daemon(self) -> None:
+        for at_terminal in (False, True):
+            with self.subTest(at_terminal=at_terminal):
+                holder = self.start(f"{RUN_TOOL} & until [ -e pid ]; do sleep 0.02; done", at_terminal=at_terminal)
+                self.assertEqual(holder.wait(PATIENCE), 0)
+                self.assertEqual((self.status(), self.errors()), ("free", ""))
+                (self.folder / "finish").touch()
+                self.await_file("done")
+
+    def test_the_group_may_clean_up_while_the_lock_is_in_danger(self) -> None:
+        holder = self.start(JOB, "--max-hold=12s", "--ttl=120s", "--grace=0s")
+        self.await_file("cleaning")
+        self.assertTrue(eventually(lambda: state_of(self.tool) == "Z" or state_of(os.getpgid(self.tool)) == "Z"))
+        (self.folder / "finish").touch()
+        self.assertEqual(holder.wait(PATIENCE), 122)
+        self.assertTrue((self.folder / "done").exists())
+
+    def test_the_group_is_killed_if_the_lock_is_lost_during_the_wait(self) -> None:
+        holder = self.start(JOB)
+        holder.terminate()
+        eventually(lambda: "keeping a until" in self.errors() or holder.poll() is not None)
+        self.cluster.lockctl("unlock", "a")
+        self.assertEqual(holder.wait(PATIENCE), 122)
+        self.assertEqual(state_of(self.tool), "Z")
+
+
+unittest.main()
