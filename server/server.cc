@@ -16,12 +16,12 @@
 #include "consensus/storage/start.h"
 #include "protocol/base/check.h"
 #include "protocol/base/exit_status.h"
-#include "server/descriptor_budget.h"
 #include "server/draw_id.h"
 #include "server/known_log.h"
 #include "server/logging/log.h"
 #include "server/node/peers/dial_policy.h"
 #include "server/recovery/rejoin.h"
+#include "server/start_retry.h"
 
 namespace lockd {
 namespace {
@@ -110,15 +110,7 @@ std::optional<Exit> Server::Start() {
     if (!audit.ok()) return Exit{kExitUsage, std::string(audit.status().message())};
     audit_ = *std::move(audit);
   }
-  runner_ = std::make_unique<net::NodeRunner>(io_, MakeRunnerOptions(config_, *descriptors),
-                                              RunnerCallbacks());
-  absl::Status listening = runner_->Listen();
-  if (listening.ok()) listening = ListenForHttp(descriptors->http_connections);
-  if (absl::IsCancelled(listening)) return Exit{kExitOk, std::string(listening.message())};
-  if (!listening.ok()) {
-    return Exit{absl::IsUnavailable(listening) ? kExitPortInUse : kExitUsage,
-                std::string(listening.message())};
-  }
+  if (std::optional<Exit> exit = Listen(*descriptors)) return exit;
 
   storage::StorageOptions options;
   options.log.directory = directory_->wal_path();
@@ -200,6 +192,35 @@ void Server::WarnOfOpenPorts() const {
   LogWarning(
       "without TLS, whoever reaches these ports can take locks and join the cluster: keep them in "
       "a trusted network, or use --certificate (lockd certificates --help)");
+}
+
+std::optional<Exit> Server::Listen(const DescriptorBudget& descriptors) {
+  const auto attempt = [&] { return TryToListen(descriptors); };
+  const bool retries = !service_manager_.is_present() && isatty(STDERR_FILENO) == 0;
+  const absl::Status status = retries ? RetryWhileNotReady(attempt) : attempt();
+  if (status.ok()) return std::nullopt;
+  const std::string message(status.message());
+  if (absl::IsCancelled(status)) return Exit{kExitOk, message};
+  if (absl::IsUnavailable(status)) return Exit{kExitPortInUse, message};
+  if (absl::IsFailedPrecondition(status) && service_manager_.is_present()) {
+    return Exit{kExitNotReady,
+                absl::StrCat(message,
+                             "; this may be temporary, so the service manager should "
+                             "restart lockd. If it persists, check the configuration")};
+  }
+  return Exit{kExitUsage, message};
+}
+
+absl::Status Server::TryToListen(const DescriptorBudget& descriptors) {
+  runner_ = std::make_unique<net::NodeRunner>(io_, MakeRunnerOptions(config_, descriptors),
+                                              RunnerCallbacks());
+  absl::Status status = runner_->Listen();
+  if (status.ok()) status = ListenForHttp(descriptors.http_connections);
+  if (!status.ok()) {
+    http_port_.reset();
+    runner_.reset();
+  }
+  return status;
 }
 
 absl::Status Server::ListenForHttp(size_t connections_max) {

@@ -18,6 +18,7 @@
 #include "consensus/storage/posix_file_system.h"
 #include "consensus/storage/start.h"
 #include "server/config/config.h"
+#include "server/descriptor_budget.h"
 #include "server/http/http_port.h"
 #include "server/logging/audit_log.h"
 #include "server/net/node_runner.h"
@@ -55,6 +56,10 @@ class Server {
   void WarnOfOpenPorts() const;
   // How this directory comes to its cluster; kept in it from now on.
   absl::StatusOr<Origin> StartingOrigin(const storage::OpenedLog& opened);
+  // Loads the TLS files and opens all ports. Treats temporary failures as start_retry.h describes.
+  std::optional<Exit> Listen(const DescriptorBudget& descriptors);
+  // One attempt. If it fails, no port stays open.
+  absl::Status TryToListen(const DescriptorBudget& descriptors);
   // Opens the HTTP port, if there is to be one.
   absl::Status ListenForHttp(size_t connections_max);
   node::NodeOptions MakeNodeOptions(const storage::OpenedStorage& opened, Origin origin) const;

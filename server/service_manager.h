@@ -34,6 +34,9 @@ class ServiceManager {
  public:
   ServiceManager(boost::asio::io_context* io, const ServiceManagerOptions& options);
 
+  // Whether a service manager has started this process.
+  [[nodiscard]] bool is_present() const { return socket_.is_open(); }
+
   // A node that is stopping may still find a leader: whoever waits for it must not take it for up.
   void OnReady() {
     if (state_ != kStopping) Enter("READY=1");

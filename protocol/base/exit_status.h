@@ -42,6 +42,8 @@ inline constexpr int kExitDamaged = 14;
 inline constexpr int kExitWriteFailed = 15;
 inline constexpr int kExitBrokenInvariant = 16;
 inline constexpr int kExitRemoved = 17;  // or an empty directory under an id that the cluster knows
+// Only under a service manager: a listen address or a TLS file is not usable yet. Restart the node.
+inline constexpr int kExitNotReady = 18;
 
 }  // namespace lockd
 

@@ -384,7 +384,9 @@ const char* const kDescription =
     "Exit status: 0 orderly stop, 2 bad flag or configuration, 10 directory in use, 11 directory "
     "of another node or cluster, 12 directory not usable, 13 port in use or no name server, 14 "
     "damaged log, 15 "
-    "write or sync failed, 16 broken invariant, 17 removed from the cluster or wiped";
+    "write or sync failed, 16 broken invariant, 17 removed from the cluster or wiped, 18 listen "
+    "address or TLS file not usable yet (only under a service manager, which should restart lockd; "
+    "otherwise 2)";
 
 void DeclareAll(CLI::App& app, Knobs& knobs, ParsedCommandLine& parsed, Typed& typed) {
   app.set_version_flag("--version", absl::StrCat("lockd ", kVersion));

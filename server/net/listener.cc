@@ -24,7 +24,7 @@ constexpr std::chrono::seconds kListenNamePatience{30};
 absl::Status NameFailure(const HostPort& address, const error_code& error) {
   const std::string what = absl::StrCat("cannot resolve ", address.ToString(), ": ");
   if (error == asio::error::host_not_found) {
-    return absl::InvalidArgumentError(what + "there is no such host");
+    return absl::FailedPreconditionError(what + "there is no such host");
   }
   if (error != asio::error::host_not_found_try_again) {
     return absl::UnavailableError(what + error.message());
@@ -82,8 +82,16 @@ absl::Status Listener::Open(const HostPort& address) {
         absl::StrCat("port in use: ", address.ToString(),
                      " (another process listens there; stop it or choose another port)"));
   }
-  return absl::InvalidArgumentError(
-      absl::StrCat("cannot listen on ", address.ToString(), ": ", error.message()));
+  const std::string what = absl::StrCat("cannot listen on ", address.ToString(), ": ");
+  // If the interface of a link-local address does not exist yet, bind() reports EINVAL or ENODEV.
+  const asio::ip::address ip = endpoint->address();
+  const bool lacks_interface =
+      ip.is_v6() && ip.to_v6().is_link_local() &&
+      (error == asio::error::invalid_argument || error == asio::error::no_such_device);
+  if (error == boost::system::errc::address_not_available || lacks_interface) {
+    return absl::FailedPreconditionError(what + "no network interface has this address");
+  }
+  return absl::InvalidArgumentError(what + error.message());
 }
 
 void Listener::Start(OnAccepted on_accepted) {

@@ -31,8 +31,9 @@ class Listener {
 
   explicit Listener(boost::asio::io_context* io);
 
-  // Binds and listens. Unavailable: the port is in use; InvalidArgument: not an address of this
-  // machine. A name may make it wait, and fail, as Resolve does.
+  // Binds and listens. Returns Unavailable if the port is in use, FailedPrecondition if no
+  // interface has the address, and InvalidArgument for other errors. If the host is a name, the
+  // call can block and fail as Resolve does.
   [[nodiscard]] absl::Status Open(const HostPort& address);
   // Calls `on_accepted` for each connection, from the loop, until Close.
   void Start(OnAccepted on_accepted);
@@ -57,7 +58,7 @@ class Listener {
 };
 
 // The first address of the host. For start-up only: a name makes it wait, for the patience of
-// `names` at most. Unavailable: no name server has answered; InvalidArgument: there is no such
+// `names` at most. Unavailable: no name server has answered; FailedPrecondition: there is no such
 // name; Cancelled: SIGINT or SIGTERM came. The process's own signal_set hears of these, too.
 [[nodiscard]] absl::StatusOr<boost::asio::ip::tcp::endpoint> Resolve(
     const HostPort& address, const std::shared_ptr<Names>& names);

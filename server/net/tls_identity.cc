@@ -35,7 +35,8 @@ absl::Status TlsIdentity::Load() {
   Reading reading = Read(settings_, {});
   texts_ = std::move(reading.texts);
   Use(std::move(reading.context));
-  return reading.status;
+  return reading.status.ok() ? absl::OkStatus()
+                             : absl::FailedPreconditionError(reading.status.message());
 }
 
 void TlsIdentity::Start() {

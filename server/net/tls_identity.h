@@ -46,7 +46,8 @@ class TlsIdentity {
   TlsIdentity(const TlsIdentity&) = delete;
   TlsIdentity& operator=(const TlsIdentity&) = delete;
 
-  // Reads the files for the first time, and waits for them. The status names what is wrong.
+  // Reads the files for the first time, synchronously. Every failure is FailedPrecondition, because
+  // another program may still be writing or renewing the files, or the clock may not be set yet.
   [[nodiscard]] absl::Status Load();
   // From now on looks whether they have changed.
   void Start();

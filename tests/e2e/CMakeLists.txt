@@ -69,6 +69,7 @@ lockd_python_test(audit e2e)
 lockd_python_test(strangers e2e)
 lockd_python_test(renewal e2e-slow)
 lockd_python_test(repair e2e)
+lockd_python_test(late_certificate e2e)
 
 lockd_test(watch_test LABEL e2e
   SOURCES watch_test.cc

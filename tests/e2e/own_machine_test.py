@@ -41,15 +41,20 @@ class OwnMachine(unittest.TestCase):
         run("mount", "--no-mtab", *words)
         self.addCleanup(run, "umount", "--no-mtab", words[-1])
 
-    def start(self, *flags: str) -> subprocess.Popen[bytes]:
+    def start(self, *flags: str, as_service: bool = False) -> subprocess.Popen[bytes]:
+        environment = {**os.environ, "NOTIFY_SOCKET": str(self.folder / "notify")} if as_service else None
         with open(self.folder / "log", "wb") as log:
-            node = subprocess.Popen([BIN / "lockd", "--data-dir=data", *flags], stderr=log, cwd=self.folder)
+            node = subprocess.Popen([BIN / "lockd", "--data-dir=data", *flags], stderr=log, cwd=self.folder, env=environment)
         self.addCleanup(node.wait)
         self.addCleanup(node.kill)
         return node
 
     def log(self) -> str:
         return (self.folder / "log").read_text()
+
+    def await_log(self, node: subprocess.Popen[bytes], text: str) -> None:
+        eventually(lambda: text in self.log() or node.poll() is not None)
+        self.assertIn(text, self.log())
 
     def start_and_stop(self, *flags: str) -> str:
         """Returns the log."""
@@ -75,11 +80,12 @@ class ListenNameTest(OwnMachine):
 
     def start_name_server(self, is_known: bool) -> None:
         server = self.silent_name_server()
+        self.is_known = is_known
 
         def serve() -> None:
             while True:
                 query, asker = server.recvfrom(512)
-                server.sendto(answer_to(query, is_known), asker)
+                server.sendto(answer_to(query, self.is_known), asker)
 
         threading.Thread(target=serve, daemon=True).start()
 
@@ -95,6 +101,14 @@ class ListenNameTest(OwnMachine):
         self.start_name_server(is_known=False)
         self.assertEqual(self.start(NAMED).wait(PATIENCE), 2, self.log())
 
+    def test_a_name_that_does_not_exist_yet_is_retried_or_restarted(self) -> None:
+        self.start_name_server(is_known=False)
+        self.assertEqual(self.start(NAMED, as_service=True).wait(PATIENCE), 18, self.log())
+        node = self.start(NAMED)
+        self.await_log(node, "node.test:7420: there is no such host; retrying")
+        self.is_known = True
+        self.await_log(node, "clients at node.test:7420 (127.0.0.2)")
+
     def test_a_stop_does_not_wait_for_the_name_server(self) -> None:
         with self.silent_name_server() as server:
             node = self.start(NAMED)
@@ -103,6 +117,25 @@ class ListenNameTest(OwnMachine):
             node.terminate()
             self.assertEqual(node.wait(PATIENCE), 0, self.log())
         self.assertIn("while looking up node.test", self.log())
+
+
+class LateAddressTest(OwnMachine):
+    FLAGS = ("--client-listen", "--peer-listen", "--http-listen")
+
+    def test_the_node_starts_once_the_address_is_assigned(self) -> None:
+        for number, flag in enumerate(self.FLAGS, start=1):
+            node = self.start(f"{flag}=10.0.0.{number}:7425")
+            self.await_log(node, f"10.0.0.{number}:7425: no network interface has this address; retrying")
+            run("ip", "address", "add", f"10.0.0.{number}/32", "dev", "lo")
+            self.await_log(node, f" at 10.0.0.{number}:7425")
+            node.terminate()
+            self.assertEqual(node.wait(PATIENCE), 0, self.log())
+
+    def test_a_service_manager_is_asked_for_a_restart(self) -> None:
+        ipv6 = ["--http-listen=[fd00::1]:7425", "--http-listen=[fe80::1%eth9]:7425"]
+        for flag in [f"{name}=10.0.0.1:7425" for name in self.FLAGS] + ipv6:
+            self.assertEqual(self.start(flag, as_service=True).wait(PATIENCE), 18, self.log())
+            self.assertIn("no network interface has this address", self.log())
 
 
 class OpenPortsTest(OwnMachine):

@@ -20,7 +20,7 @@ TEST(ListenerTest, SaysWhatIsWrongWithAnAddress) {
   Listener second(&io);
   EXPECT_TRUE(absl::IsUnavailable(second.Open({"127.0.0.1", first.port()})));
   // Of the documentation, and of no machine.
-  EXPECT_TRUE(absl::IsInvalidArgument(Listener(&io).Open({"192.0.2.1", 0})));
+  EXPECT_TRUE(absl::IsFailedPrecondition(Listener(&io).Open({"192.0.2.1", 0})));
 }
 
 TEST(ListenerTest, ShowsTheAddressBehindAName) {

@@ -1,0 +1,42 @@
+#include "server/start_retry.h"
+
+#include <boost/asio/io_context.hpp>
+#include <boost/asio/signal_set.hpp>
+#include <csignal>
+
+#include "absl/strings/str_cat.h"
+#include "server/logging/log.h"
+
+namespace lockd {
+
+absl::Status RetryWhileNotReady(absl::FunctionRef<absl::Status()> attempt) {
+  constexpr std::chrono::milliseconds kPause{250};
+  absl::Status status = attempt();
+  if (!absl::IsFailedPrecondition(status)) return status;
+
+  // The node's own loop must not run yet.
+  boost::asio::io_context io(1);
+  boost::asio::signal_set stops(io, SIGINT, SIGTERM);
+  int stopped_by = 0;
+  stops.async_wait([&](const boost::system::error_code& error, int signal) {
+    if (!error) stopped_by = signal;
+  });
+  const auto deadline = std::chrono::steady_clock::now() + kStartRetryTime;
+  absl::Status logged;
+  while (absl::IsFailedPrecondition(status) && std::chrono::steady_clock::now() < deadline) {
+    if (status != logged) {
+      LogWarning(absl::StrCat(status.message(), "; retrying for up to ", kStartRetryTime.count(),
+                              " s in case this is temporary"));
+      logged = status;
+    }
+    io.run_for(kPause);
+    if (stopped_by != 0) {
+      return absl::CancelledError(
+          absl::StrCat("stopped on signal ", stopped_by, " while waiting to start"));
+    }
+    status = attempt();
+  }
+  return status;
+}
+
+}  // namespace lockd
