@@ -14,7 +14,6 @@ namespace lockd::internal {
 
 namespace asio = boost::asio;
 using client::NodeReader;
-using client::ToRecord;
 
 namespace {
 
@@ -60,7 +59,7 @@ struct GetSettingsCall : ClusterCall {
     const absl::Status status = co_await ReadMonotonic(call.shared(), reader, options,
                                                        Opcode::kGetSettings, request, &reply);
     if (!status.ok()) co_return status;
-    co_return client::ToRecords(reply.settings());
+    co_return ToRecords(reply.settings());
   }
 };
 template struct CallStarter<GetSettingsCall, absl::StatusOr<std::vector<Setting>>, ReadOptions>;
@@ -68,12 +67,12 @@ template struct CallStarter<GetSettingsCall, absl::StatusOr<std::vector<Setting>
 struct ChangeSettingsCall : ClusterCall {
   static Async<std::vector<Setting>> Run(CallContext& call, std::vector<Setting> changes,
                                          ReadOptions options) {
-    const pb::ChangeSettingsRequest request = client::ToWire(changes);
+    const pb::ChangeSettingsRequest request = ToWire(changes);
     pb::ChangeSettingsReply reply;
     const absl::Status status =
         co_await call.Ask(options, Opcode::kChangeSettings, request, &reply);
     if (!status.ok()) co_return status;
-    co_return client::ToRecords(reply.settings());
+    co_return ToRecords(reply.settings());
   }
 };
 template struct CallStarter<ChangeSettingsCall, absl::StatusOr<std::vector<Setting>>,
@@ -106,7 +105,7 @@ template struct CallStarter<SetPolicyCall, absl::Status, Policy, ReadOptions>;
 struct ChangeMembersCall : ClusterCall {
   static Async<ChangeMembersRecord> Run(CallContext& call, MemberChange change,
                                         ReadOptions options) {
-    const pb::ChangeMembersRequest request = client::ToWire(change);
+    const pb::ChangeMembersRequest request = ToWire(change);
     pb::ChangeMembersReply reply;
     NodeReader& reader = call.NewReader(ReaderOptionsOf(call.shared(), options));
     const absl::Status status = co_await reader.Read(Opcode::kChangeMembers, request, &reply);

@@ -16,9 +16,7 @@
 namespace lockd::internal {
 
 namespace asio = boost::asio;
-using client::AgeOf;
 using client::NodeReader;
-using client::ToRecord;
 
 namespace {
 

@@ -16,13 +16,12 @@ namespace lockd::internal {
 namespace asio = boost::asio;
 using client::NodeReader;
 using client::NodeReaderOptions;
-using client::ToRecord;
 
 namespace {
 
 // What is wrong with a piece, from which the rest of the content is so long.
 absl::Status CheckPiece(const pb::ReadSnapshotReply& reply, uint64_t rest) {
-  if (absl::Status status = client::ToStatus(reply); !status.ok()) return status;
+  if (absl::Status status = ToStatus(reply); !status.ok()) return status;
   if (reply.content().empty() || reply.content().size() > rest) {
     return absl::DataLossError(absl::StrCat("the node gave ", reply.content().size(), " of the ",
                                             rest, " bytes that are left of its snapshot"));
@@ -71,7 +70,7 @@ struct ReadSnapshotCall : NodeCall {
     uint64_t offset = 0;
     uint32_t checksum = 0;
     while (offset < snapshot.bytes) {
-      const pb::ReadSnapshotRequest request = client::ToWire(snapshot, offset);
+      const pb::ReadSnapshotRequest request = ToWire(snapshot, offset);
       pb::ReadSnapshotReply reply;
       reader.RenewDeadline();
       absl::Status status = co_await reader.Read(Opcode::kReadSnapshot, request, &reply);

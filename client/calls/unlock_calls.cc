@@ -12,7 +12,6 @@
 namespace lockd::internal {
 
 using client::NodeReader;
-using client::ToRecord;
 
 namespace {
 

@@ -2,7 +2,7 @@
 
 #include "protocol/enum_wire.h"
 
-namespace lockd::client {
+namespace lockd {
 
 LockMode FromWire(pb::LockMode mode) {
   return ParseWire(mode).value_or(LockMode::kExclusive);
@@ -12,4 +12,4 @@ HoldEnd FromWire(pb::HoldEnd end) {
   return ParseWire(end).value_or(HoldEnd::kUnknown);
 }
 
-}  // namespace lockd::client
+}  // namespace lockd

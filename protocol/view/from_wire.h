@@ -12,13 +12,13 @@ enum HoldEnd : int;
 enum LockMode : int;
 }  // namespace lockd::pb
 
-namespace lockd::client {
+namespace lockd {
 
 // A mode that came after this client counts as exclusive, which promises nothing to anybody.
 [[nodiscard]] LockMode FromWire(pb::LockMode mode);
 // What came after this client is some end that was no release.
 [[nodiscard]] HoldEnd FromWire(pb::HoldEnd end);
 
-}  // namespace lockd::client
+}  // namespace lockd
 
 #endif  // LOCKD_PROTOCOL_VIEW_FROM_WIRE_H_

@@ -12,7 +12,7 @@
 #include "protocol/metrics.h"
 #include "protocol/view/from_wire.h"
 
-namespace lockd::client {
+namespace lockd {
 namespace {
 
 absl::Status UnknownValue(absl::string_view what) {
@@ -391,4 +391,4 @@ pb::ChangeMembersRequest ToWire(const MemberChange& change) {
   return request;
 }
 
-}  // namespace lockd::client
+}  // namespace lockd

@@ -18,7 +18,7 @@
 #include "protocol/lock.pb.h"
 #include "protocol/view/records.h"
 
-namespace lockd::client {
+namespace lockd {
 
 // Of a reply to a read that was `is_stale` or not.
 [[nodiscard]] Age AgeOf(bool is_stale, int64_t age_ms);
@@ -47,6 +47,6 @@ using WireSettings = google::protobuf::RepeatedPtrField<pb::Setting>;
 [[nodiscard]] pb::ChangeSettingsRequest ToWire(const std::vector<Setting>& changes);
 [[nodiscard]] pb::ReadSnapshotRequest ToWire(const SnapshotRecord& snapshot, uint64_t offset);
 
-}  // namespace lockd::client
+}  // namespace lockd
 
 #endif  // LOCKD_PROTOCOL_VIEW_RECORD_WIRE_H_

@@ -78,7 +78,7 @@ uint64_t PolicyVersionIn(const pb::StatusReply& status) {
 Json LostToJson(const node::Insight& insight) {
   Json lost = Json::array();
   for (auto event = insight.last_lost.rbegin(); event != insight.last_lost.rend(); ++event) {
-    if (const auto record = client::ToRecord(*event)) lost.push_back(ToJson(*record));
+    if (const auto record = ToRecord(*event)) lost.push_back(ToJson(*record));
   }
   return lost;
 }
@@ -132,7 +132,7 @@ asio::awaitable<Response> Site::Health(Asker asker) {
   if (!status.ok()) {
     co_return HealthResponse(false, NodeId{0}, std::string(status.status().message()));
   }
-  const absl::StatusOr<NodeStatus> node = client::ToRecord(*status);
+  const absl::StatusOr<NodeStatus> node = ToRecord(*status);
   if (!node.ok()) co_return Failure(node.status());
   const NodeHealth health = HealthOf(*node);
   co_return HealthResponse(health.is_serving, node->leader_id, health.verdict);
@@ -167,9 +167,9 @@ asio::awaitable<absl::StatusOr<Site::LockPage>> Site::ReadLocks(Asker asker, std
         co_await questions_.Put(*asker, Opcode::kListLocks, request.SerializeAsString());
     const absl::StatusOr<pb::ListLocksReply> reply = Parsed<pb::ListLocksReply>(answer);
     if (!reply.ok()) co_return reply.status();
-    const Age age = client::AgeOf(/*is_stale=*/true, reply->age_ms());
+    const Age age = AgeOf(/*is_stale=*/true, reply->age_ms());
     for (const pb::LockRecord& lock : reply->locks()) {
-      page.locks.push_back(client::ToRecord(lock, reply->stamp(), age));
+      page.locks.push_back(ToRecord(lock, reply->stamp(), age));
     }
     page.next_cursor = reply->next_cursor();
   } while (page.next_cursor != 0 && page.locks.size() < count_max && ++questions < kQuestionsMax);
@@ -201,7 +201,7 @@ asio::awaitable<Response> Site::Explain(Asker asker, std::string name) {
       co_await questions_.Put(*asker, Opcode::kGetLock, request.SerializeAsString());
   const absl::StatusOr<pb::GetLockReply> reply = Parsed<pb::GetLockReply>(answer);
   if (!reply.ok()) co_return Failure(reply.status());
-  co_return JsonResponse(ToJson(ExplainedLock{client::ToRecord(*reply, /*is_stale=*/true)}));
+  co_return JsonResponse(ToJson(ExplainedLock{ToRecord(*reply, /*is_stale=*/true)}));
 }
 
 asio::awaitable<absl::StatusOr<std::vector<LockRecord>>> Site::LookForContended(
@@ -225,7 +225,7 @@ asio::awaitable<Response> Site::Overview(Asker asker) {
   const Answer answer = co_await questions_.Put(*asker, Opcode::kStatus, "");
   const absl::StatusOr<pb::StatusReply> status = Parsed<pb::StatusReply>(answer);
   if (!status.ok()) co_return Failure(status.status());
-  const absl::StatusOr<NodeStatus> node = client::ToRecord(*status);
+  const absl::StatusOr<NodeStatus> node = ToRecord(*status);
   if (!node.ok()) co_return Failure(node.status());
   const uint64_t policy_version = PolicyVersionIn(*status);
   const absl::StatusOr<std::vector<LockRecord>> locks =

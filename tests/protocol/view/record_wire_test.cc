@@ -10,7 +10,7 @@
 
 #include "protocol/metrics.h"
 
-namespace lockd::client {
+namespace lockd {
 namespace {
 
 pb::ChangeMembersReply DoneReply() {
@@ -337,4 +337,4 @@ TEST(RecordWire, SettingsKeepTheirOrderThereAndBack) {
 }
 
 }  // namespace
-}  // namespace lockd::client
+}  // namespace lockd
