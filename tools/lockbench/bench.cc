@@ -32,6 +32,7 @@
 #include "tools/lockbench/measure/loop_lag.h"
 #include "tools/lockbench/measure/meter.h"
 #include "tools/lockbench/measure/node_poll.h"
+#include "tools/lockbench/process_info.h"
 #include "tools/lockbench/progress.h"
 #include "tools/lockbench/report.h"
 #include "tools/lockbench/server_cost.h"
@@ -52,15 +53,6 @@ uint64_t DrawSeed() {
   uint64_t seed = 0;
   LOCKD_CHECK(getrandom(&seed, sizeof(seed), 0) == sizeof(seed), "no randomness from the kernel");
   return seed;
-}
-
-double ProcessCpuSeconds() {
-  rusage usage{};
-  getrusage(RUSAGE_SELF, &usage);
-  const auto to_seconds = [](const timeval& time) {
-    return static_cast<double>(time.tv_sec) + static_cast<double>(time.tv_usec) / 1e6;
-  };
-  return to_seconds(usage.ru_utime) + to_seconds(usage.ru_stime);
 }
 
 // Phases, each begun by the end of the one before, or by Ctrl-C:
@@ -116,7 +108,7 @@ class Bench {
 
   Phase phase_ = Phase::kOpening;
   Clock::time_point measured_from_;
-  double cpu_s_from_ = 0;
+  int64_t cpu_ns_from_ = 0;
   ClusterLook before_;
   Measurement measurement_;
   Clock::time_point snapshots_from_;
@@ -232,7 +224,7 @@ void Bench::BeginMeasurement() {
                      [this](std::vector<cli::NodeReport> nodes) {
                        before_ = {std::move(nodes), meter_.cycles()};
                      });
-  cpu_s_from_ = ProcessCpuSeconds();
+  cpu_ns_from_ = ProcessCpuNs();
   measured_from_ = Clock::now();
   meter_.Begin(measured_from_);
   progress_.Begin(measured_from_);
@@ -300,7 +292,7 @@ void Bench::EndMeasurement() {
   node_poll_.reset();
   measurement_.client_lag = loop_lag_.Stop();
   measurement_.elapsed_s = std::chrono::duration<double>(now - measured_from_).count();
-  measurement_.client_cpu_s = ProcessCpuSeconds() - cpu_s_from_;
+  measurement_.client_cpu_s = static_cast<double>(ProcessCpuNs() - cpu_ns_from_) / 1e9;
   measurement_.schedule = load_->ScheduleCountsAt(now);
   progress_.End(now);
   if (arguments_.snapshot && (!has_taken_snapshots_ || snapshots_due_ > 0)) {

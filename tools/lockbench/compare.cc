@@ -4,18 +4,16 @@
 
 #include <cerrno>
 #include <cstring>
-#include <filesystem>
 #include <iostream>
 #include <string>
 
 #include "protocol/base/exit_status.h"
+#include "tools/lockbench/process_info.h"
 
 namespace lockd::lockbench {
 
 int ExecCompare(char** words) {
-  std::error_code ignored;
-  std::string program = std::filesystem::read_symlink("/proc/self/exe", ignored)
-                            .replace_filename("lockbench-compare");
+  std::string program = OwnProgram().replace_filename("lockbench-compare");
   words[0] = program.data();
   execv(program.c_str(), words);
   const int error = errno;

@@ -22,6 +22,7 @@
 #include "tools/lockbench/compare/measure/servers.h"
 #include "tools/lockbench/compare/measure/workloads.h"
 #include "tools/lockbench/compare/report/tables.h"
+#include "tools/lockbench/process_info.h"
 
 namespace lockd::compare {
 namespace {
@@ -40,7 +41,7 @@ absl::Status FitToMachine(Settings& settings) {
     return true;
   });
   if (settings.builds.empty()) {
-    settings.builds.push_back({.path = OwnProgram().replace_filename("lockd")});
+    settings.builds.push_back({.path = lockbench::OwnProgram().replace_filename("lockd")});
   }
   for (Build& build : settings.builds) {
     std::error_code error;
@@ -75,7 +76,8 @@ Results FreshResults(const Arguments& arguments) {
   Results results{arguments.command, absl::FormatTime("%F", absl::Now(), absl::LocalTimeZone()),
                   ConditionsOf(arguments.settings)};
   results.conditions["machine"] = DescribeMachine();
-  results.conditions["the checksum of this program"] = checksum(OwnProgram());  // has the library
+  results.conditions["the checksum of this program"] =
+      checksum(lockbench::OwnProgram());  // has the library
   for (const Build& build : arguments.settings.builds) {
     results.conditions["the checksum of " + Target{Kind::kLockd, build}.Name()] =
         checksum(build.path);

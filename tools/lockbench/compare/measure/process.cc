@@ -7,7 +7,6 @@
 
 #include <csignal>
 #include <cstdlib>
-#include <ctime>
 #include <fstream>
 #include <utility>
 
@@ -15,17 +14,9 @@
 #include "absl/strings/str_split.h"
 #include "protocol/base/exit_status.h"
 #include "tools/lockbench/compare/drivers/system.h"
+#include "tools/lockbench/process_info.h"
 
 namespace lockd::compare {
-namespace {
-
-int64_t ReadNs(clockid_t clock) {
-  timespec time{};
-  clock_gettime(clock, &time);
-  return time.tv_sec * 1'000'000'000 + time.tv_nsec;
-}
-
-}  // namespace
 
 absl::Status Process::Start(std::vector<std::string> command, const std::filesystem::path& folder,
                             const std::filesystem::path& log) {
@@ -72,8 +63,7 @@ bool Process::is_running() const {
 }
 
 int64_t Process::CpuNs() const {
-  clockid_t clock{};
-  return pid_ != 0 && clock_getcpuclockid(pid_, &clock) == 0 ? ReadNs(clock) : 0;
+  return pid_ != 0 ? lockbench::ProcessCpuNs(pid_) : 0;
 }
 
 int64_t Process::ResidentBytes() const {
@@ -90,15 +80,6 @@ std::string FindProgram(const std::string& name) {
     if (path.is_absolute() && access(path.c_str(), X_OK) == 0) return path;
   }
   return "";
-}
-
-std::filesystem::path OwnProgram() {
-  std::error_code error;
-  return std::filesystem::read_symlink("/proc/self/exe", error);
-}
-
-int64_t OwnCpuNs() {
-  return ReadNs(CLOCK_PROCESS_CPUTIME_ID);
 }
 
 }  // namespace lockd::compare

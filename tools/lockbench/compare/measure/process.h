@@ -41,8 +41,6 @@ class Process {
 
 // The path of a program on PATH; empty if there is none.
 [[nodiscard]] std::string FindProgram(const std::string& name);
-[[nodiscard]] std::filesystem::path OwnProgram();
-[[nodiscard]] int64_t OwnCpuNs();
 
 }  // namespace lockd::compare
 

@@ -15,6 +15,7 @@
 #include "tools/lockbench/compare/drivers/system.h"
 #include "tools/lockbench/compare/measure/loads.h"
 #include "tools/lockbench/compare/measure/servers.h"
+#include "tools/lockbench/process_info.h"
 
 namespace lockd::compare {
 namespace {
@@ -196,11 +197,11 @@ class Bench {
                    absl::FunctionRef<absl::Status()> run) {
     load.latencies().Clear();
     int64_t server_ns = -servers_.CpuNs();
-    int64_t driver_ns = -OwnCpuNs();
+    int64_t driver_ns = -lockbench::ProcessCpuNs();
     int64_t wall_ns = -NowNs();
     if (!Ok(run())) return;
     wall_ns += NowNs();
-    driver_ns += OwnCpuNs();
+    driver_ns += lockbench::ProcessCpuNs();
     server_ns += servers_.CpuNs();
 
     const lockbench::LatencySummary summary = load.latencies().Summarize();
