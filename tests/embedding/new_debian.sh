@@ -4,7 +4,7 @@
 #
 # The system is in memory, and the script starts again in namespaces of its own: when it ends, however that is,
 # its processes, mounts and files are gone. Needs root and debootstrap. Debian's packages come from where this
-# machine gets them.
+# machine gets them. LOCKD_DEBIAN_SUITE selects the release, such as trixie; the default is this machine's.
 
 if [[ ${LOCKD_NAMESPACES:-} != own ]]; then
   if ((EUID != 0)); then
@@ -38,6 +38,6 @@ mkdir -p "$system"
 mount -t tmpfs -o mode=755 tmpfs "$system"
 mirror=$(apt-get indextargets --format "\$(REPO_URI)" | head -n 1)
 # shellcheck disable=SC1091
-suite=$(source /etc/os-release && echo "$VERSION_CODENAME")
+suite=${LOCKD_DEBIAN_SUITE:-$(source /etc/os-release && echo "$VERSION_CODENAME")}
 run debootstrap --variant=minbase "$suite" "$system" "$mirror"
 mount -t proc proc "$system/proc"

@@ -30,7 +30,12 @@ if(SYSTEMD_ANALYZE_PROGRAM)
   hygiene_test(services_are_hardened ${SYSTEMD_ANALYZE_PROGRAM} security --offline=true --threshold=30
     tools/package/lockd.service tools/package/lockd-backup.service)
 endif()
-hygiene_test(format tools/dev/format.sh --check)
+# Versions of clang-format differ in their output, so only the one among the packages for .ci/run is used.
+find_program(CLANG_FORMAT_PROGRAM clang-format-14)
+if(CLANG_FORMAT_PROGRAM)
+  hygiene_test(format tools/dev/format.sh --check)
+endif()
+hygiene_test(install_packages tests/hygiene/install_packages_test.py)
 hygiene_test(builds_without_tests tests/hygiene/builds_without_tests.sh ${CMAKE_BINARY_DIR})
 if(LOCKD_CHECK_HEADERS)
   # Usually nothing to do: the build has compiled them.

@@ -62,7 +62,8 @@ file(CONFIGURE OUTPUT ${PROJECT_BINARY_DIR}/conffiles CONTENT "/etc/lockd/backup
 set(CPACK_DEBIAN_CLIENT_PACKAGE_NAME lockd-client-dev)
 set(CPACK_DEBIAN_CLIENT_PACKAGE_SECTION libdevel)
 set(CPACK_DEBIAN_CLIENT_DESCRIPTION "The C++ client, for find_package(lockd) and pkg-config.")
-set(CPACK_DEBIAN_CLIENT_PACKAGE_DEPENDS "libboost1.81-dev, libabsl-dev, libprotobuf-dev, libisal-dev, libssl-dev")
+set(CPACK_DEBIAN_CLIENT_PACKAGE_DEPENDS
+  "libboost${Boost_VERSION_MAJOR}.${Boost_VERSION_MINOR}-dev, libabsl-dev, libprotobuf-dev, libisal-dev, libssl-dev")
 
 set(CPACK_DEBIAN_PYTHON_PACKAGE_NAME python3-lockd)
 set(CPACK_DEBIAN_PYTHON_PACKAGE_SECTION python)
