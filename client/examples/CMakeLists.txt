@@ -31,5 +31,5 @@ endif()
 
 # What a user's own tests look like.
 if(LOCKD_BUILD_TESTS)
-  lockd_test(example_lost_lock_test LABEL unit SOURCES lost_lock_test.cc DEPS lockd::testing)
+  lockd_test(example_lost_lock_test LABEL unit EXTRA SOURCES lost_lock_test.cc DEPS lockd::testing)
 endif()

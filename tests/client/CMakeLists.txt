@@ -5,10 +5,20 @@ lockd_test(client_test LABEL unit
           net/pacer_test.cc session/standby_plan_test.cc
   DEPS lockd_client lockd_session_fsm)
 
-# The handles over sockets, against a node that does what the test says.
-lockd_test(client_handles_test LABEL e2e
-  SOURCES api/cached_lock_test.cc api/handles_test.cc scripted_node.cc
-  DEPS lockd_client)
+# The client and real nodes, without sockets and real time: the session machine, and the test kit for users.
+lockd_test(client_cluster_test LABEL scenario
+  SOURCES session/session_cluster_test.cc session/session_scenario_test.cc
+          testing/cancellation_test.cc testing/fake_cluster_test.cc testing/mutex_threads_test.cc testing/standbys_test.cc
+  DEPS lockd_node_env lockd_testing)
+
+# The public interface over sockets, against scripted nodes, a node in this process, and lockd processes.
+lockd_test(client_e2e_test LABEL e2e TIMEOUT 300
+  SOURCES loopback_node.cc other_process.cc scripted_node.cc
+          api/blocking_test.cc api/cached_lock_test.cc api/handles_test.cc api/leader_election_test.cc api/modes_test.cc
+          api/processes_test.cc api/rim_test.cc api/run_once_test.cc api/run_while_held_test.cc api/together_test.cc
+          api/watch_test.cc net/connection_test.cc net/fork_test.cc
+  DEPS lockd_e2e lockd_node_env)
+add_dependencies(client_e2e_test lockd)
 
 # A program to run by hand (release preset), no test.
 find_package(benchmark QUIET)
@@ -17,24 +27,6 @@ if(benchmark_FOUND)
     SOURCES api/cached_lock_bench.cc scripted_node.cc
     DEPS lockd_client benchmark::benchmark)
 endif()
-
-# The session machine and real nodes, without sockets.
-lockd_test(client_cluster_test LABEL scenario
-  SOURCES session/session_cluster_test.cc session/session_scenario_test.cc
-  DEPS lockd_session_fsm lockd_node_env)
-
-# The public interface over sockets, against one real node.
-lockd_test(client_rim_test LABEL e2e
-  SOURCES api/blocking_test.cc net/connection_test.cc net/fork_test.cc api/leader_election_test.cc api/modes_test.cc api/rim_test.cc api/run_once_test.cc
-          api/run_while_held_test.cc loopback_node.cc other_process.cc api/together_test.cc
-  DEPS lockd_client lockd_node_env)
-
-# ... and against nodes that are scripts.
-lockd_test(client_watch_test LABEL e2e SOURCES api/watch_test.cc DEPS lockd_client)
-
-# Several client processes, against three lockd processes.
-lockd_test(client_processes_test LABEL e2e TIMEOUT 300 SOURCES other_process.cc api/processes_test.cc DEPS lockd_e2e)
-add_dependencies(client_processes_test lockd)
 
 # What a release promised: each table in compat/ is a test, see compat_test.py. Those files are never edited.
 function(lockd_compat_test target label table)
@@ -49,14 +41,16 @@ add_executable(compat_client compat/eeee169/client.cc)
 target_compile_options(compat_client PRIVATE -O0 -g0)
 target_link_libraries(compat_client PRIVATE lockd::client)
 add_dependencies(compat_client lockd lockctl)
-lockd_compat_test(compat_client e2e eeee169/client)
+lockd_compat_test(compat_client e2e-extra eeee169/client)
+add_dependencies(short_tests compat_client)
 add_dependencies(threaded_tests compat_client)
 
 add_executable(compat_client_0b1cdbd compat/0b1cdbd/client.cc)
 target_compile_options(compat_client_0b1cdbd PRIVATE -O0 -g0)
 target_link_libraries(compat_client_0b1cdbd PRIVATE lockd::client lockd::testing)
 add_dependencies(compat_client_0b1cdbd lockd lockctl)
-lockd_compat_test(compat_client_0b1cdbd e2e 0b1cdbd/client)
+lockd_compat_test(compat_client_0b1cdbd e2e-extra 0b1cdbd/client)
+add_dependencies(short_tests compat_client_0b1cdbd)
 add_dependencies(threaded_tests compat_client_0b1cdbd)
 
 if(NOT LOCKD_SANITIZE)  # other tests take these ways through the programs, too
@@ -74,7 +68,3 @@ if(NOT LOCKD_SANITIZE)  # other tests take these ways through the programs, too
   lockd_compat_test(compat_simulation sim-slow eeee169/simulation)
 endif()
 
-# The test kit for users, without sockets and real time.
-lockd_test(client_testing_test LABEL unit
-  SOURCES testing/cancellation_test.cc testing/fake_cluster_test.cc testing/mutex_threads_test.cc testing/standbys_test.cc
-  DEPS lockd_testing)

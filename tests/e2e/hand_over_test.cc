@@ -3,7 +3,7 @@
 //
 // The gaps are printed; what is asserted leaves room for a busy machine. To measure on a quiet one:
 //
-//   LOCKD_E2E_ROUNDS=20 build/release/bin/hand_over_test
+//   LOCKD_E2E_ROUNDS=20 build/release/bin/operations_test --gtest_filter='HandOver.*'
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 

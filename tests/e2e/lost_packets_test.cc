@@ -3,7 +3,8 @@
 // connection that was cut for 16 s is silent until 25 s, so nodes have to replace it.
 // At the end: networks that lose one direction, lose some packets, or are slow.
 //
-//   LOCKD_CUTS_MS=1000,8000,16000,40000 build/release/bin/lost_packets_test     measures these
+// To measure other cuts:
+//   LOCKD_CUTS_MS=1000,8000,16000,40000 build/release/bin/faults_test --gtest_filter='Lost*'
 #include <gtest/gtest.h>
 
 #include <chrono>

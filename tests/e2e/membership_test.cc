@@ -23,14 +23,14 @@ namespace {
 using ::testing::HasSubstr;
 using Json = nlohmann::json;
 
-testing::ProcessResult Lockctl(const Cluster& cluster, testing::Words words) {
+testing::ProcessResult RunLockctl(const Cluster& cluster, testing::Words words) {
   words.insert(words.end(), {"--json", "--timeout", "30s", "--endpoints", cluster.endpoints()});
   return testing::RunProcess("lockctl", words);
 }
 
 // Of a command that is expected to do what it was told.
 Json Done(const Cluster& cluster, const testing::Words& words) {
-  const testing::ProcessResult result = Lockctl(cluster, words);
+  const testing::ProcessResult result = RunLockctl(cluster, words);
   EXPECT_EQ(result.exit_status, 0) << result.error;
   return Json::parse(result.output, nullptr, false);
 }
@@ -42,7 +42,7 @@ std::string Id(size_t node) {
 // The role of each member by its id; empty: nobody could say.
 std::map<std::string, std::string> Roles(const Cluster& cluster) {
   std::map<std::string, std::string> roles;
-  const testing::ProcessResult result = Lockctl(cluster, {"member", "list"});
+  const testing::ProcessResult result = RunLockctl(cluster, {"member", "list"});
   if (result.exit_status != 0) return roles;
   for (const Json& member : Json::parse(result.output)) roles[member["node_id"]] = member["role"];
   return roles;
@@ -87,7 +87,7 @@ size_t LeaderAmong(Cluster& cluster, const std::vector<size_t>& nodes) {
   EXPECT_TRUE(Eventually([&] {
     leader = cluster.WaitForLeader();
     if (std::find(nodes.begin(), nodes.end(), leader) != nodes.end()) return true;
-    (void)Lockctl(cluster, {"transfer-leadership", "--to", Id(nodes.front())});
+    (void)RunLockctl(cluster, {"transfer-leadership", "--to", Id(nodes.front())});
     return false;
   }));
   return leader;
@@ -118,7 +118,7 @@ TEST(Membership, EveryNodeIsReplacedUnderAClientThatKeepsItsLock) {
                               : leader;
     ASSERT_TRUE(load.Goes(20));
     // Asked again when a leader that leaves takes its answer with it: then there is no such member.
-    (void)Lockctl(cluster, {"member", "remove", Id(leaves)});
+    (void)RunLockctl(cluster, {"member", "remove", Id(leaves)});
     EXPECT_FALSE(Roles(cluster).contains(Id(leaves)));
     ExpectLeavesAsRemoved(cluster, leaves);
     std::erase(old_nodes, leaves);
@@ -149,7 +149,7 @@ TEST(Membership, ASessionOutlivesTheReplacementOfAllItsEndpoints) {
   const AcquireResult held = session->Acquire("kept");
   ASSERT_TRUE(held.granted()) << held.ToStatus();
   Join(cluster, successor);
-  (void)Lockctl(cluster, {"member", "remove", Id(0)});
+  (void)RunLockctl(cluster, {"member", "remove", Id(0)});
   ExpectLeavesAsRemoved(cluster, 0);
   // The old leader has sent it here. Now it has to find the way by itself.
   EXPECT_TRUE(session->Acquire("a").granted());
@@ -395,7 +395,7 @@ TEST(Membership, WhatCannotBeDoneIsRefusedWithTheReason) {
     testing::Words words = {"member"};
     words.insert(words.end(), row.words.begin(), row.words.end());
     SCOPED_TRACE(::testing::PrintToString(words));
-    const testing::ProcessResult result = Lockctl(cluster, words);
+    const testing::ProcessResult result = RunLockctl(cluster, words);
     EXPECT_EQ(result.exit_status, row.exit_status) << result.error;
     EXPECT_EQ(Json::parse(result.output, nullptr, false)["result"], row.result);
     EXPECT_THAT(result.error, HasSubstr(row.why));
@@ -424,10 +424,10 @@ TEST(Settings, AreSeenAndChangedWhileTheClusterWorks) {
   EXPECT_TRUE(client.OpenSession().ok());
 
   const testing::ProcessResult wrong =
-      Lockctl(cluster, {"settings", "set", "locks_max=7", "sessions_max=0"});
+      RunLockctl(cluster, {"settings", "set", "locks_max=7", "sessions_max=0"});
   EXPECT_EQ(wrong.exit_status, kExitRefused);
   EXPECT_THAT(wrong.error, HasSubstr("sessions_max is 0, allowed are 1.."));
-  const testing::ProcessResult unknown = Lockctl(cluster, {"settings", "get", "lock_max"});
+  const testing::ProcessResult unknown = RunLockctl(cluster, {"settings", "get", "lock_max"});
   EXPECT_EQ(unknown.exit_status, kExitNoSuch);
   EXPECT_THAT(unknown.error, HasSubstr("did you mean locks_max?"));
 }

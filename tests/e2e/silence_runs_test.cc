@@ -2,7 +2,8 @@
 // lockctl are the defaults, and so are the options of the C++ client: nothing may be lost, and all
 // are soon served by the next leader.
 //
-//   LOCKD_SILENCE_RUNS=100 build/release/bin/silence_runs_test      measures more than CI does
+// To measure more runs than CI does:
+//   LOCKD_SILENCE_RUNS=100 build/release/bin/faults_test --gtest_filter='Silence.*'
 //
 // All clients are on a machine of their own, which a leader that is cut off cannot reach either.
 #include <gtest/gtest.h>

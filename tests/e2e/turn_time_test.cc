@@ -11,7 +11,8 @@
 // long turn may be the neighbours' doing (a page that is not there counts as CPU time, too), one in
 // each of three tries is not.
 //
-//   LOCKD_E2E_LOCKS=4000000 build/release/bin/turn_time_test      for other numbers of locks
+// For other numbers of locks:
+//   LOCKD_E2E_LOCKS=4000000 build/release/bin/faults_test --gtest_filter='TurnTime.*'
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <sys/resource.h>

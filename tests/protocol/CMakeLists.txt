@@ -13,12 +13,10 @@ lockd_test(protocol_test LABEL unit
     golden_frames_test.cc
     latencies_test.cc
     readme_test.cc
+    tls/tls_codec_test.cc
+    tls/tls_context_test.cc
     view/record_wire_test.cc
-  DEPS lockd_records absl::flat_hash_set)
-
-lockd_test(tls_test LABEL unit
-  SOURCES tls/tls_codec_test.cc tls/tls_context_test.cc
-  DEPS lockd_tls lockd_certificates)
+  DEPS lockd_certificates lockd_records absl::flat_hash_set)
 
 lockd_test(dial_test LABEL unit
   SOURCES net/dialer_test.cc net/names_test.cc

@@ -11,7 +11,7 @@ if(LOCKD_MIMALLOC AND NOT LOCKD_SANITIZE)
   target_link_libraries(lockd_sim PUBLIC ${LOCKD_MIMALLOC})
 endif()
 
-lockd_test(long_time_test LABEL sim SOURCES long_time_test.cc long_time_world.cc DEPS lockd_sim
+lockd_test(long_time_test LABEL sim EXTRA OPTIMIZE SOURCES long_time_test.cc long_time_world.cc DEPS lockd_sim
   SLOW "*.Slow*" TIMEOUT 600)
 
 lockd_test(sim_test LABEL sim SOURCES client_checks_test.cc disk_shadow_test.cc log_checker_test.cc sim_test.cc DEPS lockd_sim SLOW "*.Slow*" TIMEOUT 600)

@@ -6,12 +6,12 @@ lockd_library(lockd_state_oracle
     naive_lock_database_marks.cc naive_lock_database_reads.cc oracle_check.cc
   DEPS lockd_state)
 
-lockd_library(lockd_test_support
+lockd_test_library(lockd_test_support
   SOURCES datadriven/arguments.cc datadriven/datadriven.cc datadriven/line_diff.cc
   DEPS lockd_base absl::status absl::statusor absl::strings)
 
 # The scenario scripts of the Raft core: members, disks and network by hand.
-lockd_library(lockd_raft_env
+lockd_test_library(lockd_raft_env
   SOURCES
     raft_env/disk.cc raft_env/network.cc raft_env/raft_env.cc raft_env/safety.cc
     raft_env/verb.cc raft_env/verbs.cc
@@ -19,16 +19,14 @@ lockd_library(lockd_raft_env
     raft_env/verbs_messages.cc raft_env/verbs_outputs.cc raft_env/verbs_snapshots.cc
   DEPS lockd_test_support lockd_raft)
 
-lockd_test(datadriven_test LABEL unit
-  SOURCES datadriven/datadriven_test.cc
-  DEPS lockd_test_support)
-
-lockd_test(raft_env_test LABEL unit
-  SOURCES raft_env/raft_env_test.cc
+lockd_test(support_test LABEL unit EXTRA
+  SOURCES datadriven/datadriven_test.cc raft_env/raft_env_test.cc raft_script/raft_script_test.cc
   DEPS lockd_raft_env)
+target_compile_definitions(support_test PRIVATE LOCKD_RAFT_SCRIPT="$<TARGET_FILE:raft_script>")
+add_dependencies(support_test raft_script)
 
 # Programs of this build as processes, for end-to-end tests.
-lockd_library(lockd_test_process SOURCES process.cc terminal.cc DEPS GTest::gtest)
+lockd_test_library(lockd_test_process SOURCES process.cc terminal.cc DEPS GTest::gtest)
 target_compile_definitions(lockd_test_process PRIVATE LOCKD_BIN_DIR="${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")
 
 add_subdirectory(history)

@@ -1,37 +1,21 @@
-lockd_test(lockctl_test LABEL unit
+lockd_test(tools_test LABEL unit
   SOURCES cli/cluster_health_test.cc cli/help_test.cc cli/terminal_test.cc lockctl/backup_rotation_test.cc lockctl/command_line_test.cc lockctl/event_view_test.cc lockctl/leader_changes_test.cc lockctl/lock_list_test.cc
     lockctl/lock_view_test.cc lockctl/member_test.cc lockctl/render_test.cc
     lockctl/snapshot_answer_test.cc lockctl/stop_times_test.cc lockctl/top_view_test.cc lockctl/unlock_view_test.cc
-  DEPS lockd_lockctl lockd_mem_file_system)
+    lockbench/load_test.cc lockbench/lockbench_test.cc lockbench/measure_test.cc
+  DEPS lockd_lockbench lockd_lockctl lockd_mem_file_system)
 
-lockd_test(lockbench_test LABEL unit
-  SOURCES lockbench/load_test.cc lockbench/lockbench_test.cc lockbench/measure_test.cc
-  DEPS lockd_lockbench)
-
-lockd_test(lockbench_e2e_test LABEL e2e SOURCES lockbench/workloads_test.cc
-  SLOW Workloads.*:Outage.*
-  DEPS lockd_e2e absl::str_format nlohmann_json::nlohmann_json)
-add_dependencies(lockbench_e2e_test lockd lockbench)
-
-lockd_test(output_test LABEL unit SOURCES output_test.cc DEPS lockd_test_process)
-add_dependencies(output_test lockd lockctl lockbench wal_dump raft_script sim)
-
-lockd_test(compare_test LABEL unit SOURCES lockbench/compare/compare_test.cc DEPS lockd_compare_results)
-
-# Against a real node.
-lockd_test(tools_e2e_test LABEL e2e SOURCES tools_e2e_test.cc
-  SLOW Tools.LockbenchExitStatuses:Tools.LockbenchPrints*:Tools.ACommandIsStopped*
-  DEPS lockd_test_process nlohmann_json::nlohmann_json)
+# Against real nodes.
+lockd_test(tools_e2e_test LABEL e2e
+  SOURCES lockbench/workloads_test.cc lockctl/guest_test.cc shown_e2e_test.cc tools_e2e_test.cc
+  DEPS lockd_e2e absl::str_format
+  SLOW "Guest.AScripts*:Outage.*:ShownOutput.ALongList*:Tools.ACommandIsStopped*:Tools.LockbenchExitStatuses:Tools.LockbenchPrints*:Workloads.*")
 add_dependencies(tools_e2e_test lockd lockctl lockbench)
 
-lockd_test(shown_e2e_test LABEL e2e SOURCES shown_e2e_test.cc SLOW ShownOutput.ALongList*
-  DEPS lockd_test_process nlohmann_json::nlohmann_json)
-add_dependencies(shown_e2e_test lockd lockctl lockbench)
+lockd_test(output_test LABEL unit EXTRA SOURCES output_test.cc DEPS lockd_test_process)
+add_dependencies(output_test lockd lockctl lockbench wal_dump raft_script sim)
 
-lockd_test(lockctl_guest_test LABEL e2e SOURCES lockctl/guest_test.cc
-  SLOW Guest.AScripts*
-  DEPS lockd_e2e)
-add_dependencies(lockctl_guest_test lockd lockctl)
+lockd_test(compare_test LABEL unit EXTRA SOURCES lockbench/compare/compare_test.cc DEPS lockd_compare_results)
 
 lockd_python_test(process_group e2e)
 lockd_python_test(help_pages unit ${CMAKE_COMMAND})

@@ -153,6 +153,12 @@ function(lockd_seldom_run)
   endforeach()
 endfunction()
 
+# lockd_test_library(NAME SOURCES ... DEPS ...): code that short tests share. Like theirs, it is not optimised.
+function(lockd_test_library name)
+  lockd_library(${name} ${ARGN})
+  target_compile_options(${name} PRIVATE -O0)
+endfunction()
+
 # lockd_program(NAME SOURCES ... DEPS ...): lands in build/<preset>/bin.
 function(lockd_program name)
   cmake_parse_arguments(arg "" "" "SOURCES;DEPS" ${ARGN})
@@ -160,15 +166,22 @@ function(lockd_program name)
   target_link_libraries(${name} PRIVATE lockd_options lockd_warnings ${arg_DEPS})
 endfunction()
 
-# lockd_test(NAME LABEL unit|scenario|sim|e2e|hygiene|fuzz SOURCES ... DEPS ... [SLOW filter] [TIMEOUT seconds])
+# lockd_test(NAME LABEL unit|scenario|sim|e2e|hygiene|fuzz SOURCES ... DEPS ...
+#            [EXTRA] [SLOW filter] [OPTIMIZE] [TIMEOUT seconds])
 #
-# A GoogleTest binary; ctest knows each test in it. `tools/test` runs the fast set: every test but those
-# that match SLOW, a GoogleTest filter ("*" for the whole binary); their label is `sim-slow` instead of
-# `sim`, and so on. `ctest -L sim` still runs both, `ctest -LE slow` is the fast set, and `tools/test --all`
-# runs all. A test above a second belongs to the slow ones, unless it is the smoke of something that
-# nothing else in the fast set touches.
+# A GoogleTest program; ctest knows each test in it. Every program parses the same large headers, so add a new file to an
+# existing program where you can. Tests belong to one of three sets:
+#
+#   set     chosen by                      label      run by                          built by the target
+#   fast    default                        sim        tools/test, sanitizers          fast_tests
+#   extra   EXTRA, for the whole program   sim-extra  tools/test --all, sanitizers    short_tests (with the fast set)
+#   slow    SLOW, a GoogleTest filter      sim-slow   tools/test --all                all
+#
+# A test that takes more than a second is slow, unless it is the only smoke test of something. A program is EXTRA if it
+# tests the test tools, or if it costs much more to build than it adds to the fast set. `ctest -L sim` runs all three
+# sets. The code of tests is compiled without optimisation, except with OPTIMIZE, which is for long searches.
 function(lockd_test name)
-  cmake_parse_arguments(arg "" "LABEL;TIMEOUT;SLOW" "SOURCES;DEPS" ${ARGN})
+  cmake_parse_arguments(arg "EXTRA;OPTIMIZE" "LABEL;TIMEOUT;SLOW" "SOURCES;DEPS" ${ARGN})
   if(NOT arg_LABEL MATCHES "^(unit|scenario|sim|e2e|hygiene|fuzz)$" OR arg_UNPARSED_ARGUMENTS)
     message(FATAL_ERROR "lockd_test(${name}): LABEL ${arg_LABEL}, unknown ${arg_UNPARSED_ARGUMENTS}")
   endif()
@@ -181,26 +194,34 @@ function(lockd_test name)
   lockd_batch(sources ${name} ${arg_SOURCES})
   add_executable(${name} ${sources})
   target_link_libraries(${name} PRIVATE lockd_options lockd_warnings ${arg_DEPS} GTest::gmock GTest::gtest_main)
+  if(LOCKD_SANITIZE)
+    target_compile_options(${name} PRIVATE -O0)
+    if(LOCKD_FUZZ)  # No fuzzer runs the code of a test.
+      set_source_files_properties(${sources} PROPERTIES COMPILE_OPTIONS -fno-sanitize=fuzzer-no-link)
+    endif()
+  elseif(NOT arg_OPTIMIZE)
+    target_compile_options(${name} PRIVATE -O0 -g0)
+  endif()
+
+  if(arg_SLOW STREQUAL "*")
+    lockd_discover_tests(${name} "" ${arg_LABEL}-slow ${arg_TIMEOUT})
+    return()
+  endif()
+  set(label ${arg_LABEL})
+  if(arg_EXTRA)
+    set(label ${arg_LABEL}-extra)
+    add_dependencies(short_tests ${name})
+  else()
+    add_dependencies(fast_tests ${name})
+  endif()
   if(arg_LABEL STREQUAL e2e)
     add_dependencies(threaded_tests ${name})
   endif()
-  if(LOCKD_SANITIZE)
-    # A test's own code runs for moments; optimising it is a third of what a sanitizer build takes.
-    target_compile_options(${name} PRIVATE -O0)
-    if(LOCKD_FUZZ)  # and no fuzzer runs it
-      set_source_files_properties(${sources} PROPERTIES COMPILE_OPTIONS -fno-sanitize=fuzzer-no-link)
-    endif()
-  elseif(arg_LABEL STREQUAL e2e OR NOT arg_SLOW)
-    # Likewise, but for long searches, which compute in their own code too.
-    target_compile_options(${name} PRIVATE -O0 -g0)
-  endif()
-  if(NOT arg_SLOW)
-    lockd_discover_tests(${name} "" "${arg_LABEL}" ${arg_TIMEOUT})
-  elseif(arg_SLOW STREQUAL "*")
-    lockd_discover_tests(${name} "" ${arg_LABEL}-slow ${arg_TIMEOUT})
-  else()
-    lockd_discover_tests(${name} "-${arg_SLOW}" "${arg_LABEL}" ${arg_TIMEOUT})
+  if(arg_SLOW)
+    lockd_discover_tests(${name} "-${arg_SLOW}" ${label} ${arg_TIMEOUT})
     lockd_discover_tests(${name} "${arg_SLOW}" ${arg_LABEL}-slow ${arg_TIMEOUT})
+  else()
+    lockd_discover_tests(${name} "" ${label} ${arg_TIMEOUT})
   endif()
 endfunction()
 
@@ -269,6 +290,11 @@ if(LOCKD_BUILD_TESTS)
     include(GoogleTest)
     # What ThreadSanitizer looks at: end-to-end tests, and others that say so.
     add_custom_target(threaded_tests)
+    # See lockd_test. Tests that are scripts need the programs.
+    add_custom_target(fast_tests)
+    add_dependencies(fast_tests lockd lockctl lockbench wal_dump)
+    add_custom_target(short_tests)
+    add_dependencies(short_tests fast_tests)
   else()
     message(STATUS "GoogleTest is not installed: no tests (tools/install_packages test)")
     set(LOCKD_BUILD_TESTS OFF)

@@ -38,9 +38,9 @@ using namespace std::chrono_literals;
 
 // A node that leads, and answers from lists. What it has no answer for it leaves unanswered, as a
 // node does while nothing happens.
-class ScriptedNode {
+class WatchServer {
  public:
-  explicit ScriptedNode(asio::io_context& context)
+  explicit WatchServer(asio::io_context& context)
       : context_(context), acceptor_(context, {asio::ip::address_v4::loopback(), 0}) {
     asio::co_spawn(context_, Accept(), asio::detached);
   }
@@ -185,7 +185,7 @@ std::string NextOf(asio::io_context& context, const Watch& watch,
 
 TEST(Watch, BeginsWithTheLockAsItIsAndGoesOnFromThere) {
   asio::io_context context;
-  ScriptedNode node(context);
+  WatchServer node(context);
   node.lock = LockAt(40, 7);
   node.events = {GrantAt(44), NothingUntil(50), GrantAt(51)};
   Client client(context, {.endpoints = {node.address()}});
@@ -201,14 +201,14 @@ TEST(Watch, BeginsWithTheLockAsItIsAndGoesOnFromThere) {
 
 TEST(Watch, GoesOnAtAnotherNodeWhenItsOwnDies) {
   asio::io_context context;
-  ScriptedNode one(context);
-  ScriptedNode two(context);
+  WatchServer one(context);
+  WatchServer two(context);
   Client client(context, {.endpoints = {one.address(), two.address()}});
   const Watch watch = client.Watch({.name = "a", .after_index = 4});
   one.events = two.events = {GrantAt(5)};
   EXPECT_EQ(NextOf(context, watch), "5");
-  ScriptedNode& first = one.events.empty() ? one : two;
-  ScriptedNode& second = one.events.empty() ? two : one;
+  WatchServer& first = one.events.empty() ? one : two;
+  WatchServer& second = one.events.empty() ? two : one;
   second.events = {GrantAt(6)};
   first.on_unanswered = [&first] { first.Die(); };
   EXPECT_EQ(NextOf(context, watch), "6");
@@ -217,7 +217,7 @@ TEST(Watch, GoesOnAtAnotherNodeWhenItsOwnDies) {
 
 TEST(Watch, TellsThatNothingHasHappened) {
   asio::io_context context;
-  ScriptedNode node(context);
+  WatchServer node(context);
   node.events = {NothingUntil(5), GrantAt(6)};
   Client client(context, {.endpoints = {node.address()}});
   const Watch watch = client.Watch({.name = "a", .after_index = 4});
@@ -227,7 +227,7 @@ TEST(Watch, TellsThatNothingHasHappened) {
 
 TEST(Watch, ACancelledWaitLosesNoEvent) {
   asio::io_context context;
-  ScriptedNode node(context);
+  WatchServer node(context);
   Client client(context, {.endpoints = {node.address()}});
   const Watch watch = client.Watch({.name = "a", .after_index = 4});
   asio::cancellation_signal signal;
@@ -244,7 +244,7 @@ TEST(Watch, ACancelledWaitLosesNoEvent) {
 
 TEST(Watch, EndsWithItsHandle) {
   asio::io_context context;
-  ScriptedNode node(context);
+  WatchServer node(context);
   Client client(context, {.endpoints = {node.address()}});
   std::optional<Watch> watch = client.Watch({.name = "a", .after_index = 4});
   node.on_unanswered = [&] {
@@ -260,7 +260,7 @@ TEST(Watch, EndsWithItsHandle) {
 
 TEST(Watch, OneNextAtATimeAndOneKindOfNames) {
   asio::io_context context;
-  ScriptedNode node(context);
+  WatchServer node(context);
   Client client(context, {.endpoints = {node.address()}});
   const Watch watch = client.Watch({.name = "a", .after_index = 4});
   bool is_asked = false;
@@ -282,7 +282,7 @@ TEST(Watch, IsUnavailableWhenNobodyAnswers) {
 
 TEST(Watch, BlocksInAProgramWithoutALoop) {
   asio::io_context context;
-  ScriptedNode node(context);
+  WatchServer node(context);
   node.lock = LockAt(40, 0);
   node.events = {GrantAt(44)};
   std::jthread thread([&context] { context.run(); });
@@ -304,7 +304,7 @@ TEST(Watch, BlocksInAProgramWithoutALoop) {
 // Asking twice must not end the hold of the next one.
 TEST(Unlock, NamesTheOnlyHoldByItsToken) {
   asio::io_context context;
-  ScriptedNode node(context);
+  WatchServer node(context);
   node.lock = LockAt(40, 7);
   node.unlock.emplace().set_result(pb::UNLOCK_RESULT_FREED);
   Client client(context, {.endpoints = {node.address()}});
@@ -327,7 +327,7 @@ TEST(Unlock, NamesTheOnlyHoldByItsToken) {
 
 TEST(Unlock, CanBeCancelled) {
   asio::io_context context;
-  ScriptedNode node(context);
+  WatchServer node(context);
   Client client(context, {.endpoints = {node.address()}});
   asio::cancellation_signal signal;
   node.on_unanswered = [&signal] { signal.emit(asio::cancellation_type::terminal); };

@@ -59,7 +59,7 @@ class Answerer {
   std::array<char, 64> buffer_{};
 };
 
-class ConnectionTest : public testing::Test, public Connection::Listener {
+class ConnectionTest : public ::testing::Test, public Connection::Listener {
  protected:
   void OnConnected(Connection& connection) override {
     ++connected_;

@@ -44,7 +44,7 @@ lockd_program(sim_mutants SOURCES main.cc hunt.cc ${mutated_batches} DEPS lockd_
 # The control, and two that are found at once; CI runs `sim_mutants --all`.
 function(mutant_test name)
   add_test(NAME sim_mutants/${name} COMMAND ${ARGN})
-  set_tests_properties(sim_mutants/${name} PROPERTIES LABELS sim TIMEOUT 300)
+  set_tests_properties(sim_mutants/${name} PROPERTIES LABELS sim-extra TIMEOUT 300)
 endfunction()
 mutant_test(make_sources ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/make_sources_test.py)
 mutant_test(control_passes sim_mutants --mutation none --seeds 1..3)
