@@ -1,7 +1,6 @@
 #!/usr/bin/env bash
 # usage: tests/embedding/debian_checkout.sh
-# The first command of the README on a new Debian: `tools/run` installs what is missing, builds, and shows what
-# lockd does. Says how long that took.
+# Runs the two commands of the README on a new Debian system, and prints how long each took.
 set -euo pipefail
 # shellcheck source=tests/embedding/new_debian.sh
 source "$(dirname "${BASH_SOURCE[0]}")/new_debian.sh"
@@ -10,3 +9,4 @@ mkdir "$system/lockd"
 cd "$source_root"
 git ls-files -z | xargs -0 cp --parents -t "$system/lockd"
 time timeout 30m chroot "$system" /lockd/tools/run --demo
+time timeout 45m chroot "$system" /lockd/tools/test
