@@ -59,7 +59,7 @@ spec:
             matchLabels: {app.kubernetes.io/name: lockd}
       containers:
         - name: lockd
-          image: lockd:0.2.0
+          image: lockd:0.3.0
           command:
             - /bin/sh
             - -euc
