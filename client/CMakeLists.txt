@@ -2,9 +2,12 @@
 lockd_library(lockd_session_fsm
   SOURCES api/outcomes.cc session/operations/asked.cc session/session_fsm.cc session/context.cc session/request_encoder.cc
           session/link/link.cc session/link/link_replies.cc session/link/patience.cc session/link/leader_finder.cc session/link/troubles.cc
-          session/lease.cc session/operations/operations.cc session/operations/operation_requests.cc session/operations/operation_replies.cc session/operations/operation_marks.cc session/operations/operation_conversions.cc session/operations/operation_tickets.cc session/operations/ticket.cc
+          session/lease.cc session/operations/operations.cc session/operations/ticket.cc
+          session/operations/acquire_queue.cc session/operations/acquires.cc session/operations/conversions.cc
+          session/operations/holds.cc session/operations/operation_table.cc session/operations/reconciler.cc
+          session/operations/request_sender.cc session/operations/value_changes.cc
           session/operations/request_window.cc session/link/standby_plan.cc
-  DEPS lockd_records absl::btree absl::flat_hash_map absl::strings)
+  DEPS lockd_records absl::btree absl::flat_hash_map absl::span absl::strings)
 
 # What programs link: the machine above on sockets, clock and timers.
 lockd_library(lockd_client

@@ -1,5 +1,5 @@
 // The parts of the session machine by themselves: lease arithmetic, patience, leader finder,
-// request window; and what stands beside it: shared deadlines.
+// request window, operation table; and what stands beside it: shared deadlines.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -11,6 +11,7 @@
 #include "client/session/lease.h"
 #include "client/session/link/leader_finder.h"
 #include "client/session/link/patience.h"
+#include "client/session/operations/operation_table.h"
 #include "client/session/operations/request_window.h"
 
 namespace lockd::client {
@@ -185,7 +186,7 @@ TEST(LeaderFinder, RefusesHintsThatAreNoAddress) {
 
 TEST(RequestWindow, MovesOverAnsweredPrefixesOnly) {
   RequestWindow window;
-  for (int i = 0; i < 4; ++i) window.Add(RequestKind::kAcquire, 0);
+  for (int i = 0; i < 4; ++i) window.Add(RequestKind::kAcquire, OperationId(1));
   window.Answered(*window.Find(Sequence(2)));
   EXPECT_EQ(window.acknowledged_through(), Sequence(0));
   window.Answered(*window.Find(Sequence(1)));
@@ -196,11 +197,11 @@ TEST(RequestWindow, MovesOverAnsweredPrefixesOnly) {
 
 TEST(RequestWindow, HasExactlyTheRoomThatTheServerAccepts) {
   RequestWindow window;
-  while (window.room() > 0) window.Add(RequestKind::kAcquire, 0);
+  while (window.room() > 0) window.Add(RequestKind::kAcquire, OperationId(1));
   EXPECT_EQ(window.last(), Sequence(1'024));
   window.Answered(*window.Find(Sequence(1)));
   EXPECT_EQ(window.room(), 1u);
-  EXPECT_EQ(window.Add(RequestKind::kAcquire, 0).sequence, Sequence(1'025));
+  EXPECT_EQ(window.Add(RequestKind::kAcquire, OperationId(1)).sequence, Sequence(1'025));
   EXPECT_EQ(window.Find(Sequence(1)), nullptr);  // same place
   EXPECT_NE(window.Find(Sequence(1'025)), nullptr);
 }
@@ -208,7 +209,7 @@ TEST(RequestWindow, HasExactlyTheRoomThatTheServerAccepts) {
 TEST(RequestWindow, RequestIdsFindTheirRequest) {
   RequestWindow window;
   for (int i = 0; i < 3'000; ++i) {
-    Request& request = window.Add(RequestKind::kAcquire, 0);
+    Request& request = window.Add(RequestKind::kAcquire, OperationId(1));
     const uint32_t id = RequestWindow::RequestId(request.sequence);
     ASSERT_EQ(window.FindByRequestId(id), &request);
     ASSERT_EQ(window.FindByRequestId(id + 1'024), nullptr);
@@ -224,7 +225,7 @@ TEST(RequestWindow, CrossingAPowerOfTwoKeepsEveryRequestApart) {
     EXPECT_EQ(window.room(), kSequenceWindow);
     std::set<uint32_t> ids;
     for (int i = 0; i < 6; ++i) {
-      const Request& request = window.Add(RequestKind::kAcquire, 0);
+      const Request& request = window.Add(RequestKind::kAcquire, OperationId(1));
       const uint32_t id = RequestWindow::RequestId(request.sequence);
       EXPECT_NE(id, 0u);
       EXPECT_TRUE(ids.insert(id).second) << id;
@@ -238,7 +239,7 @@ TEST(RequestWindow, CrossingAPowerOfTwoKeepsEveryRequestApart) {
 
 TEST(RequestWindow, OffersEachOnceUntilTheLinkIsLost) {
   RequestWindow window;
-  for (int i = 0; i < 3; ++i) window.Add(RequestKind::kAcquire, 0);
+  for (int i = 0; i < 3; ++i) window.Add(RequestKind::kAcquire, OperationId(1));
   std::vector<uint64_t> sent;
   const auto send = [&](Request& request) {
     if (request.sequence == Sequence(2)) return false;  // not now
@@ -265,6 +266,37 @@ TEST(SharedDeadline, ALossThatWasSeenCannotBeRenewedAway) {
   EXPECT_FALSE(deadline.Renew(LocalTime(300)));
   EXPECT_FALSE(deadline.IsBefore(LocalTime(1)));
   EXPECT_EQ(deadline.Get(), LocalTime(0));
+}
+
+TEST(OperationTable, ARemovedOperationIsNotFoundAfterItsSlotIsReused) {
+  OperationTable table;
+  Operation& first = table.Add();
+  const OperationId first_id = first.id;
+  table.SetState(first, Holding());
+  table.SetAcquireId(first, Sequence(7));
+  table.SetTimer(first, LocalTime(100));
+  EXPECT_EQ(table.FindByAcquireId(Sequence(7)), &first);
+  EXPECT_EQ(table.count<Holding>(), 1u);
+
+  table.Remove(first);
+  const Operation& second = table.Add();
+  EXPECT_EQ(table.slots().size(), 1u);
+  EXPECT_EQ(table.Find(second.id), &second);
+  EXPECT_EQ(table.Find(first_id), nullptr);
+  EXPECT_EQ(table.FindByAcquireId(Sequence(7)), nullptr);
+  EXPECT_EQ(table.TakeDueTimer(LocalTime(100)), nullptr);
+  EXPECT_EQ(table.count<Holding>(), 0u);
+}
+
+// Otherwise every acquire of a long name would allocate.
+TEST(OperationTable, AReusedSlotKeepsTheMemoryOfTheLockName) {
+  OperationTable table;
+  Operation& first = table.Add();
+  first.asked.name = std::string(100, 'a');
+  table.Remove(first);
+  const Operation& second = table.Add();
+  EXPECT_EQ(second.asked.name, "");
+  EXPECT_GE(second.asked.name.capacity(), 100u);
 }
 
 }  // namespace

@@ -4,10 +4,10 @@
 
 namespace lockd::client {
 
-Request& RequestWindow::Add(RequestKind kind, uint64_t subject) {
+Request& RequestWindow::Add(RequestKind kind, OperationId operation) {
   LOCKD_CHECK(room() > 0, "sequence ", next_, " above the window");
   Request& request = places_[next_.value() % kSequenceWindow];
-  request = Request{.sequence = next_, .kind = kind, .subject = subject};
+  request = Request{.sequence = next_, .kind = kind, .operation = operation};
   ++next_;
   ++unanswered_;
   return request;

@@ -17,6 +17,7 @@
 #include <cstdint>
 #include <vector>
 
+#include "client/session/types.h"
 #include "protocol/base/ids.h"
 #include "protocol/base/time.h"
 #include "protocol/limits.h"
@@ -28,9 +29,9 @@ enum class RequestKind : uint8_t { kAcquire, kRelease, kCancel, kSetValue, kReco
 struct Request {
   Sequence sequence;  // zero: a free place
   RequestKind kind = RequestKind::kAcquire;
-  bool in_flight = false;  // on the current link
-  uint64_t subject = 0;    // the operation, or for a reconcile its place in the batch
-  LocalTime sent_at{};     // last time
+  bool in_flight = false;   // on the current link
+  OperationId operation{};  // zero for a reconcile
+  LocalTime sent_at{};      // last time
 };
 
 class RequestWindow {
@@ -48,6 +49,10 @@ class RequestWindow {
   }
   [[nodiscard]] Sequence acknowledged_through() const { return acknowledged_through_; }
   [[nodiscard]] Sequence last() const { return next_ - 1; }
+  // Returns true if this sequence has been handed out.
+  [[nodiscard]] bool WasUsed(Sequence sequence) const {
+    return !sequence.is_zero() && sequence < next_;
+  }
   [[nodiscard]] size_t in_flight() const { return in_flight_; }
   // Something has been in flight without a break since this send time; kNeverLocal: nothing is.
   [[nodiscard]] LocalTime in_flight_since() const {
@@ -56,7 +61,7 @@ class RequestWindow {
   [[nodiscard]] size_t unanswered() const { return unanswered_; }
 
   // The next sequence, not in flight yet. There is room.
-  Request& Add(RequestKind kind, uint64_t subject);
+  Request& Add(RequestKind kind, OperationId operation);
   // The unanswered request of this sequence, or null.
   [[nodiscard]] Request* Find(Sequence sequence);
   // The unanswered request with this request id on the wire, or null.
