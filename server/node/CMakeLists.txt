@@ -5,13 +5,12 @@ lockd_library(lockd_node
     disk_space.cc
     group_commit.cc
     leader_watch.cc
+    log_writer.cc
     node.cc
-    node_digests.cc
     node_impl.cc
-    node_leader.cc
-    node_members.cc
-    node_snapshots.cc
     outbox.cc
+    proposer.cc
+    startup.cc
     timing.cc
     access/caller.cc
     access/gate.cc
@@ -24,8 +23,10 @@ lockd_library(lockd_node
     members/founding_search.cc
     members/hand_over.cc
     members/member_changes.cc
+    members/membership.cc
     peers/address_book.cc
     peers/dial_policy.cc
+    peers/digest_monitor.cc
     peers/digest_watch.cc
     peers/digest_wire.cc
     peers/formation.cc
@@ -49,6 +50,7 @@ lockd_library(lockd_node
     snapshots/snapshot_receiver.cc
     snapshots/snapshot_sender.cc
     snapshots/snapshot_taker.cc
+    snapshots/snapshots.cc
     watches/change_history.cc
     watches/last_ends.cc
     watches/lock_tally.cc

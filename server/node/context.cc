@@ -2,6 +2,13 @@
 
 namespace lockd::node {
 
+std::unique_ptr<state::LockDatabase> NodeContext::ReplaceDatabase(
+    std::unique_ptr<state::LockDatabase> loaded, const raft::LogBase& base) {
+  loaded->set_records_changes(true);
+  applied = base;
+  return std::exchange(database, std::move(loaded));
+}
+
 void FillStamp(const NodeContext& context, pb::Stamp* stamp) {
   stamp->set_term(context.raft->term().value());
   stamp->set_applied_index(context.raft->applied_index().value());

@@ -29,7 +29,9 @@ struct NodeContext {
         formation(options, recovered),
         disk_space(options.disk_reserve_bytes),
         snapshots(outbox, std::move(kept_snapshots)),
-        database(std::make_unique<state::LockDatabase>(hash_key(), options.numbers_drawn)) {}
+        database(std::make_unique<state::LockDatabase>(hash_key(), options.numbers_drawn)) {
+    database->set_records_changes(true);
+  }
 
   const NodeOptions options;
   Outbox outbox;
@@ -43,6 +45,7 @@ struct NodeContext {
   LatencyValues latencies;
   LocalTime now;  // of the last turn that was given one
 
+  raft::Term led_term;  // the term in which this node leads, or zero
   // Leads, has committed in its term, and has applied all that was committed before: only then is
   // anything answered that depends on the leader.
   bool is_serving = false;
@@ -53,6 +56,11 @@ struct NodeContext {
   // the node takes part in nothing.
   bool is_loading = false;
 
+  // Installs `loaded`, which is the state after the entry `base`. Returns the previous database.
+  std::unique_ptr<state::LockDatabase> ReplaceDatabase(std::unique_ptr<state::LockDatabase> loaded,
+                                                       const raft::LogBase& base);
+
+  [[nodiscard]] bool leads() const { return !led_term.is_zero(); }
   [[nodiscard]] bool is_forming() const { return formation.cluster_id().is_zero(); }
   // Of every database that this node has.
   [[nodiscard]] state::HashKey hash_key() const { return state::HashKey::FromSeed(options.seed); }

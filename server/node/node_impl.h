@@ -1,64 +1,57 @@
-// Node::Impl: what node.h promises, made of the parts beside it.
-//
-// node_impl.cc has the start, the inputs and the turn; node_leader.cc what only a leader does;
-// node_members.cc how state, log and links come to have the same members; node_snapshots.cc how a
-// snapshot becomes the state, and who works on them when; node_digests.cc what it does when
-// replicas differ.
+// Node::Impl: owns the parts of a node, passes each input to the part that handles it, and calls
+// the parts in the right order in each loop iteration. It also handles the events that concern many
+// parts at once: applying an entry, gaining or losing leadership, and stopping.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_NODE_NODE_IMPL_H_
 #define LOCKD_SERVER_NODE_NODE_IMPL_H_
 
-#include <cstddef>
 #include <cstdint>
-#include <deque>
 #include <optional>
 #include <string>
-#include <vector>
 
 #include "consensus/raft/raft.h"
 #include "consensus/raft/types.h"
 #include "consensus/storage/log_job.h"
+#include "consensus/storage/snapshot/snapshot_job.h"
 #include "protocol/base/ids.h"
 #include "protocol/base/time.h"
 #include "protocol/frame.h"
 #include "server/node/access/gate.h"
 #include "server/node/access/policy_changes.h"
+#include "server/node/apply_queue.h"
 #include "server/node/chores.h"
-#include "server/node/cluster_clock.h"
 #include "server/node/context.h"
 #include "server/node/group_commit.h"
 #include "server/node/insight.h"
 #include "server/node/leader_watch.h"
+#include "server/node/log_writer.h"
 #include "server/node/members/feature_levels.h"
-#include "server/node/members/founding_search.h"
 #include "server/node/members/hand_over.h"
 #include "server/node/members/member_changes.h"
+#include "server/node/members/membership.h"
 #include "server/node/node.h"
-#include "server/node/peers/digest_watch.h"
-#include "server/node/peers/digest_wire.h"
+#include "server/node/own_job_ids.h"
+#include "server/node/peers/digest_monitor.h"
 #include "server/node/peers/peer_links.h"
+#include "server/node/proposer.h"
 #include "server/node/request_router.h"
 #include "server/node/requests/answers.h"
 #include "server/node/requests/client_links.h"
 #include "server/node/requests/command_requests.h"
 #include "server/node/requests/freshness.h"
 #include "server/node/requests/keep_alive_collector.h"
-#include "server/node/requests/pending_requests.h"
 #include "server/node/requests/reads.h"
 #include "server/node/requests/relays.h"
 #include "server/node/requests/setting_changes.h"
 #include "server/node/requests/status.h"
 #include "server/node/snapshots/snapshot_backup.h"
-#include "server/node/snapshots/snapshot_load.h"
-#include "server/node/snapshots/snapshot_receiver.h"
-#include "server/node/snapshots/snapshot_sender.h"
-#include "server/node/snapshots/snapshot_taker.h"
+#include "server/node/snapshots/snapshots.h"
+#include "server/node/startup.h"
 #include "server/node/timing.h"
 #include "server/node/types.h"
 #include "server/node/watches/watch_requests.h"
 #include "server/node/watches/watches.h"
-#include "server/state/types.h"
 
 namespace lockd::node {
 
@@ -67,6 +60,7 @@ class Node::Impl {
   Impl(NodeOptions options, raft::RecoveredLog recovered, LocalTime now,
        RecoveredSnapshots snapshots);
 
+  // node.h documents these functions.
   void OnClientFrame(ConnectionId connection, const FrameView& frame);
   void OnPeerFrame(PeerLinkId link, const FrameView& frame);
   void OnPeerClosed(PeerLinkId link);
@@ -74,103 +68,65 @@ class Node::Impl {
   void OnWriteDone(const storage::LogWriteDone& done);
   void OnReadDone(storage::LogReadDone done);
   void OnSnapshotJobDone(const storage::SnapshotJobDone& done);
-  void TakeSnapshot() { taker_.Ask(); }
+  void TakeSnapshot() { snapshots_.RequestSnapshot(); }
   void OnTime(LocalTime now, WallTime wall_now);
   void OnStop();
   void TakeActions(NodeActions* actions);
   [[nodiscard]] Insight insight(const Credentials& asker) const;
+  [[nodiscard]] int64_t suppressed_ms() const { return proposer_.suppressed_ms(); }
 
+  // Node passes some inputs directly to these parts.
   NodeContext context;
   ClientLinks connections{context};
   Relays relays{context, connections};
   PeerLinks peer_links{context.options, context.formation, context.outbox};
-  [[nodiscard]] int64_t suppressed_ms() const { return clock_.suppressed_ms(); }
 
  private:
-  struct Write {
-    uint64_t id = 0;
-    std::vector<raft::Message> messages_once_durable;
-  };
-
   [[nodiscard]] raft::Raft& raft() { return *context.raft; }
   [[nodiscard]] const raft::Raft& raft() const { return *context.raft; }
-  [[nodiscard]] bool takes_part() const {
-    return is_recovered() && context.formation.participates();
+  [[nodiscard]] bool participates() const {
+    return startup_.is_done() && context.formation.participates();
   }
-  [[nodiscard]] bool leads() const { return !led_term_.is_zero(); }
 
-  // -- start --
-  // The state, then the membership: until both are known, the node takes part in nothing.
-  [[nodiscard]] bool is_recovered() const { return !recovered_.has_value(); }
-  void MakeRaft(raft::RecoveredLog recovered);
-  void MakeIdleRaft();
-  void SearchFounding();
-  void FinishRecovery();
-  void HearTerms();
-  void Participate();
+  // -- Joining and leaving the cluster --
+  void OnStartupDone();
+  void ReportPeerTerms();
+  void BeginParticipating();
+  void SuspectLeaderIfGone();
+  void FinishStop();
 
-  // -- snapshots --
-  void OnLoadJobDone(const storage::SnapshotJobDone& done);
-  void CarryOutSnapshots(raft::Ready& ready);
-  void InstallReceived();
-  // The database is another one, after this entry.
-  void RecordChangesAfter(raft::Index applied);
-  void RunSnapshots();
-
-  // -- the digest watch --
-  void OnDigestMessage(const DigestMessage& message);
-  void WatchDigests();
-  void StopForDigest(const DigestPoint& majority, const state::Digest& own);
-
-  // -- a turn --
-  void Pump();
+  // -- One loop iteration --
   void DoChoresBeforePump();
+  void Pump();
+  void CarryOut(raft::Ready ready);
+  void ApplyCommitted();
+  void Apply(const raft::Entry& entry);
+  void OnStateReplaced();
   void DoChoresAfterPump();
+  void PublishProgress();
+  void LogWaitingReason();
+  [[nodiscard]] LocalTime NextWakeup() const;
+  [[nodiscard]] LocalTime NextChore() const;
+
+  // -- Leadership --
   void CheckStillLeads();
   void CheckLeadership();
   void BeginLeading();
   void StopLeading();
-  void TellClients();
-  void FinishStop();
-  void CheckLeaderIsThere();
-  void CarryOut(raft::Ready ready);
-  void StartWrite(raft::WriteRequest write);
-  void SaveClusterId();
-  [[nodiscard]] bool SendsBeforeApplying() const;
-  void ApplyCommitted();
-  [[nodiscard]] bool HasTimeToApply(const raft::Entry& next) const;
-  void Apply(const raft::Entry& entry);
-  void Propose();
-  void ProposeBootstrap();
-  void ProposeRefound(state::Bootstrap founding);
-  // True: an entry was proposed.
-  [[nodiscard]] bool ProposeSettings();
-  [[nodiscard]] bool IsTimeEntryDue() const;
-  [[nodiscard]] LocalTime NextTimeEntry() const;
-  void ProposeEntry(GroupCommit::Draft draft);
-  [[nodiscard]] LocalTime NextWakeup() const;
-  [[nodiscard]] LocalTime NextChore() const;
-  [[nodiscard]] LocalTime NextLeaderWakeup() const;
-  void NoteWaiting();
-  void SayProgress();
-
-  // -- members --
-  void AdoptMembership();
-  // False: this node is none of the members, and ends.
-  [[nodiscard]] bool TakeOverMembers();
-  void LeaveIfRemoved();
-  void LeaveIfTooOld();
-  void FollowConfigurations();
-  void LookForMoves(const raft::RecoveredLog& recovered);
-  // True: an entry was proposed.
-  [[nodiscard]] bool ProposeMembers();
+  void FailClientRequests();
 
   const Timing timing_{context.options};
-  ClusterClock clock_{context.options.suppress_ms, context.options.turn_advance_ms_max};
+  Chores chores_;
+  OwnJobIds job_ids_;
+  Membership membership_{context};
+  Startup startup_{context, timing_, membership_, job_ids_};
+  LogWriter log_writer_{context, peer_links, job_ids_};
+  ApplyQueue apply_queue_;
+  DigestMonitor digests_{context, peer_links};
+  LeaderWatch leader_watch_{context};
+  Freshness freshness_;
   KeepAliveCollector keep_alives_{context.options.keep_alive_pause_ms};
   GroupCommit group_commit_{context.options};
-  PendingRequests pending_;
-  Freshness freshness_;
   Gate gate_{context, connections};
   Watches watches_;
   Reads reads_{context, connections, gate_, watches_};
@@ -178,8 +134,11 @@ class Node::Impl {
   MemberChanges member_changes_{context, connections, hand_over_};
   FeatureLevels feature_levels_{context, connections};
   SettingChanges setting_changes_{context, connections};
-  SnapshotTaker taker_{context};
-  SnapshotBackup backup_{context, connections, gate_, taker_};
+  Proposer proposer_{
+      context,
+      log_writer_,
+      {group_commit_, keep_alives_, member_changes_, feature_levels_, setting_changes_}};
+  Snapshots snapshots_{context, connections, gate_};
   Answers answers_{context, connections};
   CommandRequests commands_{context, connections, answers_, group_commit_, keep_alives_};
   PolicyChanges policy_changes_{context, connections, peer_links, commands_, group_commit_};
@@ -187,49 +146,25 @@ class Node::Impl {
   WatchRequests watch_requests_{context, connections, gate_, watches_};
   RequestRouter<CommandRequests, Reads, HandOver, MemberChanges, FeatureLevels, SettingChanges,
                 SnapshotBackup, StatusRequests, WatchRequests, PolicyChanges>
-      router_{context, connections, gate_,           keep_alives_,    commands_,
-              reads_,  hand_over_,  member_changes_, feature_levels_, setting_changes_,
-              backup_, status_,     watch_requests_, policy_changes_};
-
-  // The state is loaded from its snapshot, if there is one, and has the membership; else that is
-  // looked for in the log.
-  std::optional<SnapshotLoad> load_;
-  FoundingSearch founding_search_;
-  std::optional<raft::RecoveredLog> recovered_;  // until then
-
-  SnapshotSender sender_{context};
-  SnapshotReceiver receiver_{context};
-  DigestWatch digest_watch_{context.options.node_id};
-  LeaderWatch leader_watch_{context};
+      router_{context,          connections,         gate_,
+              keep_alives_,     commands_,           reads_,
+              hand_over_,       member_changes_,     feature_levels_,
+              setting_changes_, snapshots_.backup(), status_,
+              watch_requests_,  policy_changes_};
 
   LocalTime now_;
-  WallTime wall_now_;
-  LocalTime ticked_;  // up to here, time has been given to the core
+  LocalTime ticked_until_;      // Raft has received the ticks up to this time
+  bool is_write_done_ = false;  // a write has completed since the last iteration
+  bool is_cut_short_ = false;   // the last iteration ended although Raft may have had more work
 
-  raft::Term led_term_;                    // the term in which this node leads; zero: none
-  std::optional<raft::Index> serve_from_;  // serves once this is applied
-  // What operators did up to here stands in some node's log for people already: this node had it
-  // when it started, or another one led when it was committed.
-  raft::Index told_through_;
-  bool owes_clients_ = false;  // leads no more, and clients have not been told yet
-  bool stop_is_asked_ = false;
-  LocalTime proposed_at_;  // when an entry was last proposed
-
-  Chores chores_;
-  bool looks_at_members_ = true;  // a chore that waits until an entry can be proposed
-
-  std::deque<Write> writes_;    // under way, in order
-  bool is_write_done_ = false;  // since the last turn
-  uint64_t own_jobs_ = 0;
-  ClusterId saved_cluster_id_;  // in the directory, or on its way there
-  std::deque<raft::Entry> to_apply_;
-  size_t applied_bytes_ = 0;   // in this turn, and what counts as such
-  bool is_cut_short_ = false;  // the core has, or may have, more than this turn was to do
-  std::vector<state::Member> adopted_members_;
-  // Why this node leaves in the next turn: what it still has to say goes out in this one.
-  std::optional<std::string> leaving_;
-  std::string noted_;
-  std::string founding_waits_for_;  // empty: for nothing
+  // A leader starts serving when it has applied this entry.
+  std::optional<raft::Index> serve_from_;
+  // Operators' actions up to this entry are not logged or audited again: this node had the entry
+  // when it started, or another node led when the entry was committed.
+  raft::Index audited_through_;
+  bool must_fail_requests_ = false;  // leadership is lost, and clients have not been notified yet
+  bool is_stop_requested_ = false;
+  std::string logged_waiting_reason_;
 };
 
 }  // namespace lockd::node

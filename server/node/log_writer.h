@@ -1,0 +1,61 @@
+// LogWriter: starts the writes to the node's log and tracks them until they are durable.
+//
+// Raft attaches messages to a write, such as votes and acknowledgements, that must not be sent
+// before the write is durable. LogWriter holds them back until then. It also stores the cluster id
+// in the data directory once the node has learned it.
+//
+// Threading: pure value.
+#ifndef LOCKD_SERVER_NODE_LOG_WRITER_H_
+#define LOCKD_SERVER_NODE_LOG_WRITER_H_
+
+#include <cstdint>
+#include <deque>
+#include <vector>
+
+#include "consensus/raft/raft.h"
+#include "consensus/raft/types.h"
+#include "consensus/storage/log_job.h"
+#include "protocol/base/ids.h"
+#include "server/node/context.h"
+#include "server/node/own_job_ids.h"
+#include "server/node/peers/peer_links.h"
+
+namespace lockd::node {
+
+class LogWriter {
+ public:
+  // All arguments must outlive this object.
+  LogWriter(NodeContext& context, PeerLinks& peer_links, OwnJobIds& job_ids)
+      : context_(context),
+        peer_links_(peer_links),
+        job_ids_(job_ids),
+        saved_cluster_id_(context.options.cluster_id) {}
+
+  // Starts the write. If the directory lacks the cluster id, the write includes it.
+  void Start(raft::WriteRequest write);
+  // If the directory lacks the cluster id and no write is in flight, starts a write for the id.
+  void SaveClusterId();
+  // Completes the oldest write in flight: sends its messages, and reports it to Raft.
+  void OnDone(const storage::LogWriteDone& done);
+
+  [[nodiscard]] bool is_idle() const { return in_flight_.empty(); }
+  [[nodiscard]] bool has_unsaved_cluster_id() const {
+    return saved_cluster_id_ != context_.formation.cluster_id();
+  }
+
+ private:
+  struct Write {
+    uint64_t id = 0;
+    std::vector<raft::Message> messages_once_durable;
+  };
+
+  NodeContext& context_;
+  PeerLinks& peer_links_;
+  OwnJobIds& job_ids_;
+  std::deque<Write> in_flight_;  // oldest first
+  ClusterId saved_cluster_id_;   // in the directory, or in a write in flight
+};
+
+}  // namespace lockd::node
+
+#endif  // LOCKD_SERVER_NODE_LOG_WRITER_H_

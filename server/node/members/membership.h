@@ -1,0 +1,47 @@
+// Membership: keeps `context.formation`, and with it the peer links, in step with the members in
+// the applied state and in the log. It also makes the node exit if it cannot remain a member.
+//
+// Threading: pure value.
+#ifndef LOCKD_SERVER_NODE_MEMBERS_MEMBERSHIP_H_
+#define LOCKD_SERVER_NODE_MEMBERS_MEMBERSHIP_H_
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "server/node/context.h"
+#include "server/state/types.h"
+
+namespace lockd::node {
+
+class Membership {
+ public:
+  // `context` must outlive this object.
+  explicit Membership(NodeContext& context) : context_(context) {}
+
+  // Passes the members of the applied state to the formation. Returns false if this node is not one
+  // of them, in which case it exits in this loop iteration or the next.
+  [[nodiscard]] bool AdoptFromState();
+  // Call after applying entries or installing a snapshot. If the members have changed, adopts them
+  // and checks that Raft's configuration agrees.
+  void OnStateChanged();
+  // Passes the members that unapplied log entries add to the formation. Raft uses a configuration
+  // as soon as it is in the log, so a candidate may need the vote of such a member.
+  void FollowLog();
+
+  // Call at the start of each loop iteration. Exits if this node was removed, or if the cluster's
+  // feature level is above the highest one that this node may run.
+  void ExitIfExcluded();
+  // If true, the next loop iteration is due at once, and ExitIfExcluded() will exit.
+  [[nodiscard]] bool is_removed() const { return removal_message_.has_value(); }
+
+ private:
+  NodeContext& context_;
+  std::vector<state::Member> adopted_;
+  // A removed node exits one iteration later, so that its last messages and replies are sent.
+  std::optional<std::string> removal_message_;
+};
+
+}  // namespace lockd::node
+
+#endif  // LOCKD_SERVER_NODE_MEMBERS_MEMBERSHIP_H_

@@ -1,0 +1,194 @@
+#include "server/node/proposer.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "protocol/base/check.h"
+#include "server/state/command.h"
+#include "server/state/refounding.h"
+
+namespace lockd::node {
+namespace {
+
+// How often a leader checks whether the wall clock lets it start a restored cluster.
+constexpr int64_t kWallClockPollMs = 100;
+
+}  // namespace
+
+void Proposer::OnElected() {
+  clock_.Start(raft().last_time(), context_.now);
+  proposed_at_ = context_.now;
+}
+
+void Proposer::BeginTurn(WallTime wall_now) {
+  wall_now_ = wall_now;
+  if (context_.leads()) clock_.Advance(context_.now);
+}
+
+void Proposer::EndTurn() {
+  if (context_.leads()) clock_.EndTurn(raft().last_index(), raft().commit_index());
+}
+
+void Proposer::Propose(bool has_housekeeping) {
+  if (!context_.leads() || !log_writer_.is_idle() || context_.outbox.is_dying()) return;
+  if (is_transferring()) return;
+  if (context_.database->cluster_id().is_zero()) {
+    ProposeBootstrap();
+    return;
+  }
+  if (!context_.is_serving || (is_member_check_due_ && ProposeMembers())) return;
+  is_member_check_due_ = has_housekeeping;
+  if (is_transferring()) return;  // ProposeMembers() may have started a transfer.
+  if (ProposeSettings()) return;
+  const bool has_work = !sources_.commands.empty() ||
+                        sources_.keep_alives.due_at() <= context_.now || IsTimeEntryDue();
+  if (!has_work) return;
+  if (raft().uncommitted_bytes() > 2 * context_.options.uncommitted_bytes_max) return;
+  ProposeEntry(sources_.commands.Take(sources_.keep_alives, wall_now_));
+}
+
+// The first leader bootstraps the cluster once it has heard from every initial member, so that the
+// first command registers all incarnations. It waits until its whole log is applied, which proves
+// that the log has no Bootstrap yet.
+void Proposer::ProposeBootstrap() {
+  if (!raft().has_committed_in_term() || raft().applied_index() != raft().last_index()) return;
+  std::optional<std::vector<state::Member>> members = context_.formation.Founders();
+  if (!members) return;
+  state::Bootstrap founding{.cluster_id = context_.options.cluster_id_draw,
+                            .feature_level = context_.formation.CommonFeatureLevel(),
+                            .settings = context_.options.bootstrap_settings,
+                            .members = *std::move(members)};
+  if (context_.options.restored_from) {
+    ProposeRestore(std::move(founding));
+    return;
+  }
+  const std::optional<uint64_t> numbers_from =
+      state::NumbersFrom(context_.database->last_number(), wall_now_);
+  if (numbers_from) {
+    ProposeCommand(state::Refound{.bootstrap = std::move(founding), .numbers_from = *numbers_from});
+  } else {
+    ProposeCommand(std::move(founding));
+  }
+}
+
+void Proposer::ProposeRestore(state::Bootstrap founding) {
+  const uint64_t last = context_.database->last_number();
+  const std::optional<uint64_t> numbers_from = state::NumbersFrom(last, wall_now_);
+  if (!numbers_from) {
+    bootstrap_obstacle_ =
+        absl::StrCat("waiting to found the cluster: the backup has tokens up to ", last,
+                     ", from this second or a later one by this node's clock. If the clock is "
+                     "right, this takes at most a second; otherwise set the clock");
+    return;
+  }
+  bootstrap_obstacle_.clear();
+  founding.settings = context_.database->settings();
+  ProposeCommand(state::Refound{.bootstrap = std::move(founding), .numbers_from = *numbers_from});
+}
+
+bool Proposer::ProposeMembers() {
+  if (raft().uncommitted_bytes() > context_.options.uncommitted_bytes_max) return false;
+  if (const std::optional<raft::ConfigurationChange> change =
+          sources_.member_changes.NextChange(wall_now_)) {
+    const raft::ChangeOutcome outcome = raft().ProposeConfiguration(*change);
+    LOCKD_CHECK(outcome == raft::ChangeOutcome::kAccepted,
+                "a leader's own change of members was refused: ", static_cast<int>(outcome));
+    return true;
+  }
+  // If this node is to be removed, NextChange() has started a leadership transfer.
+  if (is_transferring()) return false;
+  if (std::optional<state::RegisterMember> member = sources_.member_changes.NextRegistration()) {
+    ProposeCommand(*std::move(member));
+    sources_.member_changes.OnRegistering(raft().last_index());
+    return true;
+  }
+  if (const std::optional<state::SetFeatureLevel> level = sources_.feature_levels.Next()) {
+    ProposeCommand(*level);
+    return true;
+  }
+  return false;
+}
+
+bool Proposer::ProposeSettings() {
+  if (raft().uncommitted_bytes() > context_.options.uncommitted_bytes_max) return false;
+  const std::optional<SettingChanges::Change> change = sources_.setting_changes.Next();
+  if (!change) return false;
+  ProposeCommand(change->command, change->request);
+  sources_.setting_changes.OnProposed(raft().last_index());
+  return true;
+}
+
+void Proposer::ProposeCommand(const state::Command& command, Waiter waiter) {
+  state::BatchBuilder builder;
+  builder.Add(command);
+  ProposeEntry({.payload = builder.Take(wall_now_), .waiters = {std::move(waiter)}});
+}
+
+void Proposer::ProposeEntry(GroupCommit::Draft draft) {
+  raft::Index index;
+  const raft::ProposeOutcome outcome =
+      raft().Propose(clock_.Now(), std::move(draft.payload), &index);
+  LOCKD_CHECK(outcome == raft::ProposeOutcome::kAccepted,
+              "a leader's own entry was refused: ", static_cast<int>(outcome),
+              ", uncommitted bytes ", raft().uncommitted_bytes());
+  pending_.Add({.term = context_.led_term,
+                .index = index,
+                .waiters = std::move(draft.waiters),
+                .at = context_.now});
+  proposed_at_ = context_.now;
+}
+
+std::vector<Waiter> Proposer::TakeWaiters(const raft::Entry& entry,
+                                          std::vector<Waiter>* superseded) {
+  std::optional<PendingRequests::Proposed> own = pending_.Take(entry.term, entry.index, superseded);
+  if (!own) return {};
+  context_.latencies.Record(Latency::kCommit, context_.now - own->at);
+  return std::move(own->waiters);
+}
+
+bool Proposer::IsTimeEntryDue() const {
+  // Each entry cleans up a part of the backlog. The next one follows when it is applied.
+  if (context_.database->HasBacklog()) return raft().applied_index() == raft().last_index();
+  return NextTimeEntry() <= context_.now;
+}
+
+// Returns when a time entry is due if nothing else is proposed: soon after the next deadline, and
+// often enough that a new leader knows how much time has passed. Close deadlines share one entry.
+LocalTime Proposer::NextTimeEntry() const {
+  const ClusterTime deadline = context_.database->NextDeadline();
+  if (deadline == kNeverCluster) return kNeverLocal;
+  const int64_t interval_ns = context_.options.time_entry_ms * kNanosPerMilli;
+  const LocalTime regular = proposed_at_ + interval_ns;
+  // A deadline stays armed until an entry with its time is applied, but one such entry is enough.
+  if (raft().last_time() >= deadline || clock_.is_suppressed()) return regular;
+  const int64_t missing_ms = std::max<int64_t>(deadline - clock_.Now(), 0);
+  if (missing_ms >= context_.options.time_entry_ms) return regular;
+  const LocalTime at_deadline = context_.now + missing_ms * kNanosPerMilli;
+  return std::min(regular, std::max(at_deadline, proposed_at_ + interval_ns / 10));
+}
+
+LocalTime Proposer::NextWakeup() const {
+  const LocalTime next = context_.is_serving ? NextServingWakeup() : kNeverLocal;
+  if (bootstrap_obstacle_.empty()) return next;
+  return std::min(next, context_.now + kWallClockPollMs * kNanosPerMilli);
+}
+
+LocalTime Proposer::NextServingWakeup() const {
+  LocalTime next = kNeverLocal;
+  if (context_.database->NextDeadline() != kNeverCluster) {
+    // One iteration adds a limited amount to the cluster time, so a longer sleep would lose time.
+    const int64_t turn_ms =
+        std::min(context_.options.turn_advance_ms_max, context_.options.suppress_ms) / 2;
+    next = context_.now + turn_ms * kNanosPerMilli;
+  }
+  // The end of a write or of a leadership transfer causes an iteration anyway.
+  if (log_writer_.is_idle() && !is_transferring()) {
+    next = std::min({next, sources_.keep_alives.due_at(), NextTimeEntry()});
+  }
+  // An entry that is overdue could not be proposed, and an immediate retry would only spin.
+  return std::max(next, context_.now + kNanosPerMilli);
+}
+
+}  // namespace lockd::node

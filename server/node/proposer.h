@@ -1,0 +1,110 @@
+// Proposer: decides what a leader appends to the log next, stamps it with the cluster time, and
+// remembers which requests wait for it.
+//
+// It proposes at most one entry for each write, and none while a write is in flight. Commands that
+// arrive during a write form the next entry. The candidates, in order of priority, are:
+//
+//   1. the Bootstrap or Refound command, if the cluster has no id yet;
+//   2. a change of the members, a member's registration, or a higher feature level;
+//   3. a change of the settings;
+//   4. keep-alives and clients' commands, or an empty entry that only advances the time.
+//
+// In each loop iteration, call BeginTurn(), then Propose() any number of times, then EndTurn().
+//
+// Threading: pure value.
+#ifndef LOCKD_SERVER_NODE_PROPOSER_H_
+#define LOCKD_SERVER_NODE_PROPOSER_H_
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "consensus/raft/types.h"
+#include "protocol/base/time.h"
+#include "server/node/cluster_clock.h"
+#include "server/node/context.h"
+#include "server/node/group_commit.h"
+#include "server/node/log_writer.h"
+#include "server/node/members/feature_levels.h"
+#include "server/node/members/member_changes.h"
+#include "server/node/requests/keep_alive_collector.h"
+#include "server/node/requests/pending_requests.h"
+#include "server/node/requests/setting_changes.h"
+#include "server/state/types.h"
+
+namespace lockd::node {
+
+class Proposer {
+ public:
+  // The parts in which commands wait to be proposed.
+  struct Sources {
+    GroupCommit& commands;
+    KeepAliveCollector& keep_alives;
+    MemberChanges& member_changes;
+    FeatureLevels& feature_levels;
+    SettingChanges& setting_changes;
+  };
+
+  // All references must outlive this object.
+  Proposer(NodeContext& context, const LogWriter& log_writer, const Sources& sources)
+      : context_(context),
+        log_writer_(log_writer),
+        sources_(sources),
+        clock_(context.options.suppress_ms, context.options.turn_advance_ms_max) {}
+
+  void OnElected();
+  void OnDeposed() { bootstrap_obstacle_.clear(); }
+
+  // Requires that `context.now` is up to date.
+  void BeginTurn(WallTime wall_now);
+  // Makes Propose() look for candidates of the second kind. A busy leader looks for them only in
+  // iterations with housekeeping (chores.h), or as soon afterwards as it can propose.
+  void ScheduleMemberCheck() { is_member_check_due_ = true; }
+  // Proposes one entry, if this node leads and one is due. `has_housekeeping` is true in an
+  // iteration that does housekeeping.
+  void Propose(bool has_housekeeping);
+  void EndTurn();
+
+  // Call for each entry that is about to be applied. Returns the waiters of its commands if this
+  // node proposed it. Adds the waiters of entries that another leader overwrote to `superseded`.
+  [[nodiscard]] std::vector<Waiter> TakeWaiters(const raft::Entry& entry,
+                                                std::vector<Waiter>* superseded);
+  // Returns the waiters of all entries that are proposed but not applied.
+  [[nodiscard]] std::vector<Waiter> TakeAllWaiters() { return pending_.TakeAll(); }
+
+  // Returns when the next loop iteration is needed, or kNeverLocal.
+  [[nodiscard]] LocalTime NextWakeup() const;
+  // Returns a message if the wall clock keeps a restored cluster from starting, or else "".
+  [[nodiscard]] const std::string& bootstrap_obstacle() const { return bootstrap_obstacle_; }
+  [[nodiscard]] int64_t suppressed_ms() const { return clock_.suppressed_ms(); }
+
+ private:
+  [[nodiscard]] raft::Raft& raft() const { return *context_.raft; }
+  [[nodiscard]] bool is_transferring() const { return !raft().transfer_target().is_zero(); }
+
+  void ProposeBootstrap();
+  void ProposeRestore(state::Bootstrap founding);
+  // These two return whether they proposed an entry.
+  [[nodiscard]] bool ProposeMembers();
+  [[nodiscard]] bool ProposeSettings();
+  void ProposeCommand(const state::Command& command, Waiter waiter = Nobody{});
+  void ProposeEntry(GroupCommit::Draft draft);
+
+  [[nodiscard]] bool IsTimeEntryDue() const;
+  [[nodiscard]] LocalTime NextTimeEntry() const;
+  [[nodiscard]] LocalTime NextServingWakeup() const;
+
+  NodeContext& context_;
+  const LogWriter& log_writer_;
+  const Sources sources_;
+  ClusterClock clock_;
+  PendingRequests pending_;
+  WallTime wall_now_;
+  LocalTime proposed_at_;  // of the last entry, or of the election
+  bool is_member_check_due_ = true;
+  std::string bootstrap_obstacle_;
+};
+
+}  // namespace lockd::node
+
+#endif  // LOCKD_SERVER_NODE_PROPOSER_H_

@@ -1,0 +1,50 @@
+#include "server/node/snapshots/snapshots.h"
+
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "server/node/members/configurations.h"
+
+namespace lockd::node {
+
+void Snapshots::OnJobDone(const storage::SnapshotJobDone& done) {
+  if (taker_.OnJobDone(done) || receiver_.OnJobDone(done) || sender_.OnJobDone(done)) return;
+  (void)backup_.OnJobDone(done);
+}
+
+void Snapshots::OnReady(raft::Ready& ready) {
+  for (raft::ReceivedChunk& received : ready.snapshot_chunks) {
+    receiver_.OnChunk(received.from, std::move(received.chunk));
+    // The leader's snapshot is newer than any that this node could take.
+    if (receiver_.is_busy()) taker_.Cancel();
+  }
+  for (const raft::ReceivedChunkReply& received : ready.snapshot_replies) {
+    sender_.OnReply(received.from, received.reply);
+  }
+}
+
+void Snapshots::ContinueTaking(LocalTime now) {
+  if (sender_.needs_snapshot() && !taker_.is_taking()) taker_.Ask();
+  backup_.OnTime(now);
+  taker_.OnTime(now, /*may_begin=*/!receiver_.is_busy() && !context_.outbox.is_dying());
+}
+
+// No client request has to be failed here: a follower has no commands in flight, and it answers
+// stale reads from the old state until the new one is installed.
+bool Snapshots::ContinueReceiving(LocalTime now) {
+  receiver_.OnTime(now);
+  if (!receiver_.has_loaded()) return false;
+  const raft::LogBase base = receiver_.snapshot().base;
+  const raft::Configuration configuration = ConfigurationOf(receiver_.loaded().members());
+  // A candidate refuses the snapshot, which then waits until a leader is known.
+  if (!context_.raft->RestoreSnapshot(base, configuration)) return false;
+  taker_.OnStateReplaced();
+  context_.outbox.Discard(context_.ReplaceDatabase(receiver_.TakeLoaded(), base));
+  context_.outbox.Note(
+      absl::StrCat("state after entry ", base.index,
+                   " taken over from the leader: ", context_.database->lock_count(), " locks, ",
+                   context_.database->session_count(), " sessions"));
+  return true;
+}
+
+}  // namespace lockd::node

@@ -1,0 +1,69 @@
+// Snapshots: owns and coordinates the four activities that involve snapshots on a running node:
+// taking one, sending one to a follower, receiving one from the leader, and reading one out as a
+// backup. Loading the snapshot at start-up is the job of Startup.
+//
+// Threading: pure value.
+#ifndef LOCKD_SERVER_NODE_SNAPSHOTS_SNAPSHOTS_H_
+#define LOCKD_SERVER_NODE_SNAPSHOTS_SNAPSHOTS_H_
+
+#include <algorithm>
+#include <cstddef>
+
+#include "consensus/raft/raft.h"
+#include "consensus/raft/types.h"
+#include "consensus/storage/snapshot/snapshot_job.h"
+#include "protocol/base/time.h"
+#include "server/node/access/gate.h"
+#include "server/node/context.h"
+#include "server/node/requests/client_links.h"
+#include "server/node/snapshots/snapshot_backup.h"
+#include "server/node/snapshots/snapshot_receiver.h"
+#include "server/node/snapshots/snapshot_sender.h"
+#include "server/node/snapshots/snapshot_taker.h"
+
+namespace lockd::node {
+
+class Snapshots {
+ public:
+  // All arguments must outlive this object.
+  Snapshots(NodeContext& context, ClientLinks& connections, Gate& gate)
+      : context_(context), backup_(context, connections, gate, taker_) {}
+
+  // Passes the result to the activity that started the job. Ignores jobs that were abandoned.
+  void OnJobDone(const storage::SnapshotJobDone& done);
+  // Takes the snapshot chunks and their replies out of `ready`.
+  void OnReady(raft::Ready& ready);
+
+  // -- Taking snapshots, and backups --
+  void RequestSnapshot() { taker_.Ask(); }
+  void OnApplied(size_t entry_bytes) { taker_.OnApplied(entry_bytes); }
+  // Call after the entries of a loop iteration are applied, so that a snapshot includes them.
+  void ContinueTaking(LocalTime now);
+  [[nodiscard]] LocalTime NextTakingWakeup() const {
+    return std::min(taker_.NextWakeup(), backup_.NextWakeup());
+  }
+  // Returns the handler of clients' snapshot requests.
+  [[nodiscard]] SnapshotBackup& backup() { return backup_; }
+
+  // -- Sending, on a leader --
+  void ContinueSending(LocalTime now) { sender_.OnTime(now); }
+  [[nodiscard]] LocalTime NextSendingWakeup() const { return sender_.NextWakeup(); }
+
+  // -- Receiving, on a follower --
+  // Returns true if a received snapshot has just replaced the state. The caller must then discard
+  // whatever it has derived from the previous state.
+  [[nodiscard]] bool ContinueReceiving(LocalTime now);
+  // Returns the last index of the snapshot being received, which is committed, or zero.
+  [[nodiscard]] raft::Index receiving_index() const { return receiver_.known_committed(); }
+
+ private:
+  NodeContext& context_;
+  SnapshotTaker taker_{context_};
+  SnapshotBackup backup_;
+  SnapshotSender sender_{context_};
+  SnapshotReceiver receiver_{context_};
+};
+
+}  // namespace lockd::node
+
+#endif  // LOCKD_SERVER_NODE_SNAPSHOTS_SNAPSHOTS_H_
