@@ -18,6 +18,9 @@ lockd_library(lockd_node
     access/message_fields.cc
     access/policy_changes.cc
     access/rights_cache.cc
+    history/change_history.cc
+    history/last_ends.cc
+    history/lock_tally.cc
     members/configurations.cc
     members/feature_levels.cc
     members/founding_search.cc
@@ -51,9 +54,6 @@ lockd_library(lockd_node
     snapshots/snapshot_sender.cc
     snapshots/snapshot_taker.cc
     snapshots/snapshots.cc
-    watches/change_history.cc
-    watches/last_ends.cc
-    watches/lock_tally.cc
     watches/watch_index.cc
     watches/watch_page.cc
     watches/watch_requests.cc

@@ -8,7 +8,7 @@
 
 #include "consensus/raft/types.h"
 #include "protocol/lock.pb.h"
-#include "server/node/watches/change_history.h"
+#include "server/node/history/change_history.h"
 #include "server/node/watches/lock_filter.h"
 
 namespace lockd::node {

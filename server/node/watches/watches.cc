@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "server/node/watches/last_ends.h"
+#include "server/node/history/last_ends.h"
 #include "server/state/lock_changes.h"
 
 namespace lockd::node {

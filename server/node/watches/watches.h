@@ -29,11 +29,11 @@
 #include "consensus/raft/types.h"
 #include "protocol/base/time.h"
 #include "protocol/lock.pb.h"
+#include "server/node/history/change_history.h"
+#include "server/node/history/lock_tally.h"
 #include "server/node/requests/pending_requests.h"
 #include "server/node/types.h"
-#include "server/node/watches/change_history.h"
 #include "server/node/watches/lock_filter.h"
-#include "server/node/watches/lock_tally.h"
 #include "server/node/watches/watch_index.h"
 #include "server/node/watches/watch_page.h"
 

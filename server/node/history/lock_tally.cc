@@ -1,4 +1,4 @@
-#include "server/node/watches/lock_tally.h"
+#include "server/node/history/lock_tally.h"
 
 #include "server/node/requests/lock_wire.h"
 

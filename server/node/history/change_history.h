@@ -5,8 +5,8 @@
 // empty again: a state does not tell what has changed.
 //
 // Threading: pure value.
-#ifndef LOCKD_SERVER_NODE_WATCHES_CHANGE_HISTORY_H_
-#define LOCKD_SERVER_NODE_WATCHES_CHANGE_HISTORY_H_
+#ifndef LOCKD_SERVER_NODE_HISTORY_CHANGE_HISTORY_H_
+#define LOCKD_SERVER_NODE_HISTORY_CHANGE_HISTORY_H_
 
 #include <cstddef>
 #include <deque>
@@ -58,4 +58,4 @@ class ChangeHistory {
 
 }  // namespace lockd::node
 
-#endif  // LOCKD_SERVER_NODE_WATCHES_CHANGE_HISTORY_H_
+#endif  // LOCKD_SERVER_NODE_HISTORY_CHANGE_HISTORY_H_

@@ -4,15 +4,15 @@
 // through the changes of all locks, as far as its budget allows.
 //
 // Threading: pure value.
-#ifndef LOCKD_SERVER_NODE_WATCHES_LAST_ENDS_H_
-#define LOCKD_SERVER_NODE_WATCHES_LAST_ENDS_H_
+#ifndef LOCKD_SERVER_NODE_HISTORY_LAST_ENDS_H_
+#define LOCKD_SERVER_NODE_HISTORY_LAST_ENDS_H_
 
 #include <cstddef>
 
 #include "absl/strings/string_view.h"
 #include "protocol/lock.pb.h"
-#include "server/node/watches/change_history.h"
-#include "server/node/watches/lock_tally.h"
+#include "server/node/history/change_history.h"
+#include "server/node/history/lock_tally.h"
 
 namespace lockd::node {
 
@@ -25,4 +25,4 @@ namespace lockd::node {
 
 }  // namespace lockd::node
 
-#endif  // LOCKD_SERVER_NODE_WATCHES_LAST_ENDS_H_
+#endif  // LOCKD_SERVER_NODE_HISTORY_LAST_ENDS_H_

@@ -1,4 +1,4 @@
-#include "server/node/watches/last_ends.h"
+#include "server/node/history/last_ends.h"
 
 #include <vector>
 

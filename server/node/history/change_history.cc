@@ -1,4 +1,4 @@
-#include "server/node/watches/change_history.h"
+#include "server/node/history/change_history.h"
 
 #include <algorithm>
 #include <utility>

@@ -2,8 +2,8 @@
 // a release lately.
 //
 // Threading: pure value.
-#ifndef LOCKD_SERVER_NODE_WATCHES_LOCK_TALLY_H_
-#define LOCKD_SERVER_NODE_WATCHES_LOCK_TALLY_H_
+#ifndef LOCKD_SERVER_NODE_HISTORY_LOCK_TALLY_H_
+#define LOCKD_SERVER_NODE_HISTORY_LOCK_TALLY_H_
 
 #include <cstddef>
 #include <cstdint>
@@ -37,4 +37,4 @@ class LockTally {
 
 }  // namespace lockd::node
 
-#endif  // LOCKD_SERVER_NODE_WATCHES_LOCK_TALLY_H_
+#endif  // LOCKD_SERVER_NODE_HISTORY_LOCK_TALLY_H_
