@@ -9,6 +9,7 @@
 #include "protocol/base/check.h"
 #include "server/node/members/configurations.h"
 #include "server/node/requests/operator_notes.h"
+#include "server/state/lock_changes.h"
 #include "server/state/lock_database.h"
 
 namespace lockd::node {
@@ -18,10 +19,10 @@ namespace lockd::node {
 Node::Impl::Impl(NodeOptions options, raft::RecoveredLog recovered, LocalTime now,
                  RecoveredSnapshots snapshots)
     : context(std::move(options), recovered, std::move(snapshots.kept)),
+      tally_(recovered.last_index),
       now_(now),
       ticked_until_(now) {
-  watches_.OnStateReplaced(recovered.applied_index);
-  watches_.tally().set_known_through(recovered.last_index);
+  history_.Restart(recovered.applied_index);
   peer_links.SetAcknowledged([this](NodeId node) { return raft().MatchIndexOf(node); });
   startup_.Begin(std::move(recovered), snapshots.to_load);
   if (startup_.is_done()) OnStartupDone();
@@ -175,7 +176,9 @@ void Node::Impl::OnTime(LocalTime now, WallTime wall_now) {
   if (is_stop_requested_ && !context.is_stopping && !hand_over_.is_under_way()) FinishStop();
   freshness_.OnTime(now, raft(), std::max(raft().commit_index(), snapshots_.receiving_index()));
   reads_.EndTurn(freshness_.AgeMs(now));
+  last_ends_.EndTurn();
   watch_requests_.OnTime(now);
+  context.metrics.Set("lock_events", history_.count());
 }
 
 void Node::Impl::DoChoresBeforePump() {
@@ -261,14 +264,27 @@ void Node::Impl::Apply(const raft::Entry& entry) {
     NoteOperators(payload, result, *context.database, &context.outbox);
     connections.journal().OnApplied(entry.index, result.changes);
   }
-  watches_.OnApplied(entry.index, std::move(result.changes));
+  RecordChanges(entry.index, std::move(result.changes));
+}
+
+// Decodes the lock changes of an entry once, for all parts that follow them.
+void Node::Impl::RecordChanges(raft::Index index, std::string changes) {
+  size_t count = 0;
+  absl::string_view rest = changes;
+  for (state::LockChange change; state::NextLockChange(&rest, &change); ++count) {
+    tally_.OnChange(index, change);
+    last_ends_.OnChange(index, change);
+    watches_.OnChange(index, change.name);
+  }
+  history_.Add(index, count, std::move(changes));
 }
 
 // A snapshot from the leader has replaced the state.
 void Node::Impl::OnStateReplaced() {
   apply_queue_.Clear();
   digests_.OnStateReplaced();
-  watches_.OnStateReplaced(context.applied.index);
+  watches_.OnStateReplaced();
+  history_.Restart(context.applied.index);
   membership_.OnStateChanged();
 }
 
@@ -389,7 +405,7 @@ LocalTime Node::Impl::NextChore() const {
 Insight Node::Impl::insight(const Credentials& asker) const {
   Insight insight{.latencies = context.latencies, .followers = {}, .last_lost = {}};
   const Caller caller = connections.CallerWith(asker);
-  for (const pb::LockEvent& event : watches_.tally().last_lost()) {
+  for (const pb::LockEvent& event : last_ends_.lost()) {
     if (caller.rights().Allow(Verb::kRead, event.lock_id())) insight.last_lost.push_back(event);
   }
   if (!raft().is_leader()) return insight;

@@ -23,6 +23,9 @@
 #include "server/node/chores.h"
 #include "server/node/context.h"
 #include "server/node/group_commit.h"
+#include "server/node/history/change_history.h"
+#include "server/node/history/last_ends.h"
+#include "server/node/history/lock_tally.h"
 #include "server/node/insight.h"
 #include "server/node/leader_watch.h"
 #include "server/node/log_writer.h"
@@ -101,6 +104,7 @@ class Node::Impl {
   void CarryOut(raft::Ready ready);
   void ApplyCommitted();
   void Apply(const raft::Entry& entry);
+  void RecordChanges(raft::Index index, std::string changes);
   void OnStateReplaced();
   void DoChoresAfterPump();
   void PublishProgress();
@@ -128,8 +132,11 @@ class Node::Impl {
   KeepAliveCollector keep_alives_{context.options.keep_alive_pause_ms};
   GroupCommit group_commit_{context.options};
   Gate gate_{context, connections};
-  Watches watches_;
-  Reads reads_{context, connections, gate_, watches_};
+  ChangeHistory history_;
+  LockTally tally_;
+  LastEnds last_ends_{history_};
+  Watches watches_{history_};
+  Reads reads_{context, connections, gate_, last_ends_};
   HandOver hand_over_{context, connections, peer_links};
   MemberChanges member_changes_{context, connections, hand_over_};
   FeatureLevels feature_levels_{context, connections};
@@ -142,7 +149,7 @@ class Node::Impl {
   Answers answers_{context, connections};
   CommandRequests commands_{context, connections, answers_, group_commit_, keep_alives_};
   PolicyChanges policy_changes_{context, connections, peer_links, commands_, group_commit_};
-  StatusRequests status_{context, connections, feature_levels_};
+  StatusRequests status_{context, connections, feature_levels_, tally_};
   WatchRequests watch_requests_{context, connections, gate_, watches_};
   RequestRouter<CommandRequests, Reads, HandOver, MemberChanges, FeatureLevels, SettingChanges,
                 SnapshotBackup, StatusRequests, WatchRequests, PolicyChanges>

@@ -14,7 +14,7 @@ void ChangeHistory::Add(raft::Index index, size_t count, std::string changes) {
   entries_.push_back({.index = index, .count = count, .changes = std::move(changes)});
   count_ += count;
   bytes_ += BytesOf(entries_.back());
-  while (count_ > count_max_ || bytes_ > bytes_max_) {
+  while (count_ > limits_.changes_max || bytes_ > limits_.bytes_max) {
     const Entry& oldest = entries_.front();
     begin_ = oldest.index;
     count_ -= oldest.count;

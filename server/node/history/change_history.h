@@ -1,4 +1,4 @@
-// ChangeHistory: what has happened to locks lately, for those who watch them.
+// ChangeHistory: the recent changes of locks. Watches and LastEnds read it.
 //
 // It has the changes of the last entries as apply gives them, so keeping them costs an append. When
 // there are too many, the oldest entry goes. After a start, or a snapshot from the leader, it is
@@ -16,6 +16,12 @@
 
 namespace lockd::node {
 
+// The history drops its oldest entries when it exceeds either limit.
+struct HistoryLimits {
+  size_t changes_max = 100'000;
+  size_t bytes_max = 64 * 1024 * 1024;
+};
+
 class ChangeHistory {
  public:
   struct Entry {
@@ -25,8 +31,7 @@ class ChangeHistory {
   };
   using Iterator = std::deque<Entry>::const_iterator;
 
-  ChangeHistory(size_t count_max, size_t bytes_max)
-      : count_max_(count_max), bytes_max_(bytes_max) {}
+  explicit ChangeHistory(const HistoryLimits& limits = {}) : limits_(limits) {}
 
   // This entry has been applied after the one of the last call. It may have no changes.
   void Add(raft::Index index, size_t count, std::string changes);
@@ -47,8 +52,7 @@ class ChangeHistory {
     return sizeof(Entry) + entry.changes.capacity();
   }
 
-  const size_t count_max_;
-  const size_t bytes_max_;
+  const HistoryLimits limits_;
   std::deque<Entry> entries_;  // ascending; none is without changes
   size_t count_ = 0;           // sums over entries_
   size_t bytes_ = 0;

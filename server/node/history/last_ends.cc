@@ -1,5 +1,6 @@
 #include "server/node/history/last_ends.h"
 
+#include <algorithm>
 #include <vector>
 
 #include "server/node/requests/lock_wire.h"
@@ -22,12 +23,18 @@ std::vector<state::LockChange> EndsIn(const ChangeHistory::Entry& entry, absl::s
 
 }  // namespace
 
-size_t FindLastEnds(const ChangeHistory& history, const LockTally& tally, absl::string_view name,
-                    size_t count_max, size_t changes_max, pb::GetLockReply* reply) {
+void LastEnds::OnChange(raft::Index index, const state::LockChange& change) {
+  if (change.kind != state::LockChangeKind::kEnded) return;
+  FillEvent(index, change, &lost_.emplace_back());
+  if (lost_.size() > kLostKept) lost_.pop_front();
+}
+
+void LastEnds::Find(absl::string_view name, size_t count_max, pb::GetLockReply* reply) {
+  const size_t changes_max = std::min(limits_.search_changes_max, changes_left_);
   const auto has_room = [&] { return static_cast<size_t>(reply->last_ends_size()) < count_max; };
-  raft::Index unread = history.begin_index();  // the newest entry that may have further ends
+  raft::Index unread = history_.begin_index();  // the newest entry that may have further ends
   size_t read = 0;
-  for (auto entry = history.end(); entry != history.begin();) {
+  for (auto entry = history_.end(); entry != history_.begin();) {
     --entry;
     if (read >= changes_max || !has_room()) {
       unread = entry->index;
@@ -44,14 +51,12 @@ size_t FindLastEnds(const ChangeHistory& history, const LockTally& tally, absl::
     }
   }
   reply->set_last_ends_after_index(unread.value());
-  // Ends that were no release matter most, and are kept for longer.
-  const auto& lost = tally.last_lost();
-  for (auto end = lost.rbegin(); end != lost.rend() && has_room(); ++end) {
+  for (auto end = lost_.rbegin(); end != lost_.rend() && has_room(); ++end) {
     if (end->index() <= unread.value() && end->lock_id() == name) *reply->add_last_ends() = *end;
   }
   // A long name would take much of the frame.
   for (pb::LockEvent& end : *reply->mutable_last_ends()) end.clear_lock_id();
-  return read;
+  changes_left_ -= std::min(changes_left_, read);
 }
 
 }  // namespace lockd::node

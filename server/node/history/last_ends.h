@@ -1,27 +1,56 @@
-// FindLastEnds: which holds of a lock have ended last, from what a node keeps for watches.
+// LastEnds: reports which holds have ended recently, for `lockctl explain` and the web UI.
 //
-// There is no index by name, which every release would have to pay for. The search goes back
-// through the changes of all locks, as far as its budget allows.
+// There is no index by name, because every release would pay for it. A search walks backwards
+// through the ChangeHistory of all locks, as far as its budget allows. Lost holds, which ended
+// without a release, matter most, so the newest ones are also kept here, beyond that budget.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_NODE_HISTORY_LAST_ENDS_H_
 #define LOCKD_SERVER_NODE_HISTORY_LAST_ENDS_H_
 
 #include <cstddef>
+#include <deque>
 
 #include "absl/strings/string_view.h"
+#include "consensus/raft/types.h"
 #include "protocol/lock.pb.h"
 #include "server/node/history/change_history.h"
-#include "server/node/history/lock_tally.h"
+#include "server/state/lock_changes.h"
 
 namespace lockd::node {
 
-// Fills `last_ends` of the reply, up to `count_max`, and `last_ends_after_index`. Returns how many
-// changes it has read: an entry that is begun is read whole, so at most one entry more than
-// `changes_max`.
-[[nodiscard]] size_t FindLastEnds(const ChangeHistory& history, const LockTally& tally,
-                                  absl::string_view name, size_t count_max, size_t changes_max,
-                                  pb::GetLockReply* reply);
+// The number of changes that searches may read. An entry is always read whole, so a search can
+// exceed a limit by one entry.
+struct LastEndsLimits {
+  size_t search_changes_max = 25'000;
+  size_t turn_changes_max = 50'000;  // for all searches of one loop iteration
+};
+
+class LastEnds {
+ public:
+  static constexpr size_t kLostKept = 20;
+
+  // `history` must outlive this object.
+  explicit LastEnds(const ChangeHistory& history, const LastEndsLimits& limits = {})
+      : history_(history), limits_(limits) {}
+
+  // Call for each change that the entry at `index` has made, including replayed entries.
+  void OnChange(raft::Index index, const state::LockChange& change);
+  // Renews the budget of the loop iteration.
+  void EndTurn() { changes_left_ = limits_.turn_changes_max; }
+
+  // Adds up to `count_max` ends of the lock to `reply`, newest first. If the budget runs out,
+  // the search stops early. `last_ends_after_index` in the reply shows how far back it went.
+  void Find(absl::string_view name, size_t count_max, pb::GetLockReply* reply);
+  // Returns the last kLostKept lost holds of all locks, oldest first.
+  [[nodiscard]] const std::deque<pb::LockEvent>& lost() const { return lost_; }
+
+ private:
+  const ChangeHistory& history_;
+  const LastEndsLimits limits_;
+  size_t changes_left_ = limits_.turn_changes_max;
+  std::deque<pb::LockEvent> lost_;
+};
 
 }  // namespace lockd::node
 

@@ -215,7 +215,7 @@ void Reads::AnswerGetLock(const RequestRef& request, const pb::GetLockRequest& q
     }
   }
   if (query.ends_max() > 0) {
-    watches_.FillLastEnds(query.name(), std::min<size_t>(query.ends_max(), kEndsMax), &reply);
+    last_ends_.Find(query.name(), std::min<size_t>(query.ends_max(), kEndsMax), &reply);
   }
   // The holds get what the rest leaves of the frame.
   const size_t others = kFrameHeaderBytes + reply.ByteSizeLong() + kLockBytesMax;

@@ -26,10 +26,10 @@
 #include "protocol/lock.pb.h"
 #include "server/node/access/gate.h"
 #include "server/node/context.h"
+#include "server/node/history/last_ends.h"
 #include "server/node/requests/client_links.h"
 #include "server/node/requests/fair_queue.h"
 #include "server/node/requests/pending_requests.h"
-#include "server/node/watches/watches.h"
 
 namespace lockd::node {
 
@@ -39,8 +39,8 @@ class Reads {
                              pb::GetSettingsRequest, pb::GetPolicyRequest>;
 
   // All must outlive this.
-  Reads(NodeContext& context, ClientLinks& connections, Gate& gate, Watches& watches)
-      : context_(context), connections_(connections), gate_(gate), watches_(watches) {}
+  Reads(NodeContext& context, ClientLinks& connections, Gate& gate, LastEnds& last_ends)
+      : context_(context), connections_(connections), gate_(gate), last_ends_(last_ends) {}
 
   void On(const RequestRef& request, Query query);
   // The core has decided about a read; it is answered now, or once enough is applied.
@@ -77,7 +77,7 @@ class Reads {
   NodeContext& context_;
   ClientLinks& connections_;
   Gate& gate_;
-  Watches& watches_;
+  LastEnds& last_ends_;
   uint64_t last_context_ = 0;
   std::map<uint64_t, Read> waiting_;  // by the core's context number
   std::vector<uint64_t> confirmed_;   // waiting for apply

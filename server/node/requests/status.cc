@@ -70,6 +70,7 @@ void StatusRequests::On(const RequestRef& request, const pb::StatusRequest& /*wi
   metrics.Set("snapshot_index", context_.snapshots.newest_index().value());
   metrics.Set("snapshots_taken", context_.snapshots.taken);
   metrics.Set("snapshots_received", context_.snapshots.received);
+  tally_.FillMetrics(&metrics);
 
   pb::StatusReply status;
   FillStamp(context_, status.mutable_stamp());

@@ -6,6 +6,7 @@
 
 #include "protocol/lock.pb.h"
 #include "server/node/context.h"
+#include "server/node/history/lock_tally.h"
 #include "server/node/members/feature_levels.h"
 #include "server/node/requests/client_links.h"
 #include "server/node/requests/pending_requests.h"
@@ -20,8 +21,8 @@ class StatusRequests {
  public:
   // All must outlive this.
   StatusRequests(const NodeContext& context, ClientLinks& links,
-                 const FeatureLevels& feature_levels)
-      : context_(context), links_(links), feature_levels_(feature_levels) {}
+                 const FeatureLevels& feature_levels, const LockTally& tally)
+      : context_(context), links_(links), feature_levels_(feature_levels), tally_(tally) {}
 
   void On(const RequestRef& request, const pb::StatusRequest& wire);
 
@@ -29,6 +30,7 @@ class StatusRequests {
   const NodeContext& context_;
   ClientLinks& links_;
   const FeatureLevels& feature_levels_;
+  const LockTally& tally_;
 };
 
 }  // namespace lockd::node

@@ -47,8 +47,6 @@ void WatchRequests::OnTime(LocalTime now) {
     links_.Reply(answer.request, answer.reply);
   }
   context_.metrics.Set("watches", watches_.count());
-  context_.metrics.Set("lock_events", watches_.event_count());
-  watches_.tally().Show(&context_.metrics);
 }
 
 }  // namespace lockd::node

@@ -2,9 +2,6 @@
 
 #include <algorithm>
 
-#include "server/node/history/last_ends.h"
-#include "server/state/lock_changes.h"
-
 namespace lockd::node {
 namespace {
 
@@ -22,27 +19,18 @@ void SetPlace(const WatchPlace& place, pb::WatchReply* reply) {
 
 }  // namespace
 
-void Watches::OnApplied(raft::Index index, std::string changes) {
-  size_t count = 0;
-  absl::string_view left = changes;
-  state::LockChange change;
-  for (; state::NextLockChange(&left, &change); ++count) {
-    tally_.Count(index, change);
-    if (deadlines_.empty()) continue;  // nobody waits
-    for (const WatchId id : waiting_.Take(change.name)) Wake(id, index);
-  }
-  history_.Add(index, count, std::move(changes));
+void Watches::OnChange(raft::Index index, absl::string_view name) {
+  if (deadlines_.empty()) return;  // No watch is waiting.
+  for (const WatchId id : waiting_.Take(name)) Wake(id, index);
 }
 
-// Whoever waits learns that it has missed something.
-void Watches::OnStateReplaced(raft::Index applied) {
+void Watches::OnStateReplaced() {
   const raft::Index known = history_.through_index();
   while (!deadlines_.empty()) {
     const WatchId id = deadlines_.begin()->second;
     waiting_.Remove(watches_.at(id).filter, id);
     Wake(id, known + 1);
   }
-  history_.Restart(applied);
 }
 
 absl::string_view Watches::Add(const RequestRef& request, const pb::WatchRequest& wire) {
@@ -85,14 +73,8 @@ void Watches::OnClientClosed(ConnectionId client) {
   for (const WatchId id : watches) Remove(watches_.find(id));
 }
 
-void Watches::FillLastEnds(absl::string_view name, size_t count_max, pb::GetLockReply* reply) {
-  const size_t changes_max = std::min(limits_.ends_changes_max, ends_changes_left_);
-  Spend(FindLastEnds(history_, tally_, name, count_max, changes_max, reply), &ends_changes_left_);
-}
-
 std::vector<Watches::Answer> Watches::OnTime(LocalTime now) {
   now_ = now;
-  ends_changes_left_ = limits_.turn_ends_changes_max;
   std::vector<Answer> answers;
   size_t work_left = limits_.turn_bytes_max;
   const auto answer = [&](Iterator watch, pb::WatchReply reply) {

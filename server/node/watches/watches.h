@@ -18,7 +18,6 @@
 #include <deque>
 #include <map>
 #include <optional>
-#include <string>
 #include <utility>
 #include <vector>
 
@@ -30,7 +29,6 @@
 #include "protocol/base/time.h"
 #include "protocol/lock.pb.h"
 #include "server/node/history/change_history.h"
-#include "server/node/history/lock_tally.h"
 #include "server/node/requests/pending_requests.h"
 #include "server/node/types.h"
 #include "server/node/watches/lock_filter.h"
@@ -40,9 +38,6 @@
 namespace lockd::node {
 
 struct WatchLimits {
-  // What is remembered: whichever is less.
-  size_t events_max = 100'000;
-  size_t history_bytes_max = 64 * 1024 * 1024;
   size_t watches_max = 16'384;
   size_t watches_of_connection_max = 1'024;
   // Each costs every change of a lock a look-up. One connection must not take them all.
@@ -50,28 +45,25 @@ struct WatchLimits {
   size_t prefix_lengths_of_connection_max = 16;
   // Of a turn: bytes of changes that are read, and of answers.
   size_t turn_bytes_max = 512 * 1024;
-  // Changes that are read to find the last ends of a lock: for one request, and in one turn.
-  size_t ends_changes_max = 25'000;
-  size_t turn_ends_changes_max = 50'000;
 };
 
 class Watches {
  public:
-  explicit Watches(const WatchLimits& limits = {})
-      : limits_(limits), history_(limits.events_max, limits.history_bytes_max) {}
+  // `history` must outlive this object.
+  explicit Watches(const ChangeHistory& history, const WatchLimits& limits = {})
+      : history_(history), limits_(limits) {}
 
   // -- what the node applies --
-  void OnApplied(raft::Index index, std::string changes);
-  // The state was loaded, and is that after `applied`.
-  void OnStateReplaced(raft::Index applied);
+  // Wakes the watches of the lock `name`, which the entry at `index` has changed. The entry must be
+  // in the history by the next call of OnTime().
+  void OnChange(raft::Index index, absl::string_view name);
+  // Wakes all watches, which will then report a gap. Call this before restarting the history.
+  void OnStateReplaced();
 
   // -- requests --
   // Its fields are in their ranges. Empty, or of what there is too much already.
   [[nodiscard]] absl::string_view Add(const RequestRef& request, const pb::WatchRequest& wire);
   void OnClientClosed(ConnectionId client);
-  // For a read of this lock (last_ends.h). It never waits: when the turn's budget is spent, it
-  // looks back less far, and the reply says so.
-  void FillLastEnds(absl::string_view name, size_t count_max, pb::GetLockReply* reply);
 
   // -- time, after all else in a turn --
   struct Answer {
@@ -83,9 +75,6 @@ class Watches {
   [[nodiscard]] LocalTime NextWakeup() const;
 
   [[nodiscard]] size_t count() const { return watches_.size(); }
-  [[nodiscard]] size_t event_count() const { return history_.count(); }
-  [[nodiscard]] const LockTally& tally() const { return tally_; }
-  [[nodiscard]] LockTally& tally() { return tally_; }
 
  private:
   struct Watch {
@@ -113,10 +102,8 @@ class Watches {
   void Remove(Iterator watch);
   static void RemoveLength(size_t length, PrefixLengths* lengths);
 
+  const ChangeHistory& history_;
   const WatchLimits limits_;
-  ChangeHistory history_;
-  LockTally tally_;
-  size_t ends_changes_left_ = limits_.turn_ends_changes_max;  // in this turn
   LocalTime now_;
   WatchId last_id_ = 0;
   std::map<WatchId, Watch> watches_;

@@ -1,6 +1,7 @@
 // Watching through nodes: any of them answers, a failover loses nothing, and who comes too late for
 // what a node remembers is told.
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -8,6 +9,7 @@
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "protocol/limits.h"
+#include "protocol/metrics.h"
 #include "tests/server/node/node_env.h"
 #include "tests/server/node/snapshots/snapshot_cluster.h"
 
@@ -134,6 +136,36 @@ TEST_F(NodeWatch, TheStatusOfANodeCountsWatchesAndEvents) {
   client.Disconnect();
   env_.RunFor(100);
   EXPECT_EQ(env_.node(leader_).metrics().Get("watches"), 0u);
+}
+
+// Returns the numbers of granted, released and lost locks in the status of node 1.
+std::vector<uint64_t> LockCountersOf(NodeEnv& env) {
+  std::map<std::string, uint64_t> values;
+  ReadMetrics(TestClient(env, 1).Call<pb::StatusReply>(Opcode::kStatus, pb::StatusRequest()),
+              [&](absl::string_view name, uint64_t value) { values[std::string(name)] = value; });
+  return {values.at("locks_granted"), values.at("locks_released"), values.at("locks_lost")};
+}
+
+TEST(NodeHistory, ARestartResetsTheCountersButKeepsTheLostHolds) {
+  NodeEnv env(1);
+  env.StartAll();
+  env.AwaitLeader();
+  TestClient client(env, 1);
+  TestClient::Session session = client.Open(/*ttl_ms=*/10'000);
+  for (const char* name : {"a", "b"}) {
+    client.Release(session, name, client.Acquire(session, name).grant().token());
+  }
+  client.Acquire(session, "lost");
+  env.RunFor(12'000);
+  EXPECT_THAT(LockCountersOf(env), ElementsAre(3, 2, 1));
+
+  env.Crash(1);
+  env.Start(1);
+  env.AwaitLeader();
+  EXPECT_THAT(LockCountersOf(env), ElementsAre(0, 0, 0));
+  const Insight insight = env.node(1).insight({});
+  ASSERT_EQ(insight.last_lost.size(), 1u);
+  EXPECT_EQ(insight.last_lost[0].lock_id(), "lost");
 }
 
 // What was before the snapshot cannot be told any more.

@@ -22,7 +22,11 @@ using ::testing::IsEmpty;
 
 class WatchesTest : public ::testing::Test {
  protected:
-  void Limit(const WatchLimits& limits) { watches_.emplace(limits); }
+  void Limit(const WatchLimits& limits) { watches_.emplace(*history_, limits); }
+  void LimitHistory(const HistoryLimits& limits) {
+    history_.emplace(limits);
+    watches_.emplace(*history_);
+  }
   // The next entry.
   void Apply(const std::vector<std::string>& names, const std::string& value = {}) {
     std::string changes;
@@ -34,7 +38,9 @@ class WatchesTest : public ::testing::Test {
       change.value = value;
       state::AppendLockChange(&changes, change);
     }
-    watches_->OnApplied(raft::Index{++index_}, std::move(changes));
+    const raft::Index index{++index_};
+    for (const std::string& name : names) watches_->OnChange(index, name);
+    history_->Add(index, names.size(), std::move(changes));
   }
 
   static pb::WatchRequest OfName(const std::string& name, uint64_t after,
@@ -76,7 +82,8 @@ class WatchesTest : public ::testing::Test {
     return names;
   }
 
-  std::optional<Watches> watches_{std::in_place};
+  std::optional<ChangeHistory> history_{std::in_place};
+  std::optional<Watches> watches_{std::in_place, *history_};
   LocalTime now_{int64_t{5'000'000'000}};
   uint64_t index_ = 0;
   uint64_t token_ = 0;
@@ -225,15 +232,15 @@ TEST_F(WatchesTest, AnEntryThatIsTooLongForAReplyComesInParts) {
 // ---- What is not remembered
 
 TEST_F(WatchesTest, OldEventsAreForgottenAndWhoWantsThemIsTold) {
-  Limit({.events_max = 3});
+  LimitHistory({.changes_max = 3});
   Apply({"a"});
   Apply({"a", "a"});
   Apply({"a"});  // and entry 1 goes
-  EXPECT_EQ(watches_->event_count(), 3u);
+  EXPECT_EQ(history_->count(), 3u);
   ASSERT_TRUE(Ask(OfName("a", 1)));
   EXPECT_EQ(Reply()->events_size(), 3);
   Apply({"a"});  // and entry 2 goes, which is two events
-  EXPECT_EQ(watches_->event_count(), 2u);
+  EXPECT_EQ(history_->count(), 2u);
   ASSERT_TRUE(Ask(OfName("a", 1)));
   const auto reply = Reply();
   ASSERT_TRUE(reply.has_value());
@@ -245,15 +252,15 @@ TEST_F(WatchesTest, OldEventsAreForgottenAndWhoWantsThemIsTold) {
 }
 
 TEST_F(WatchesTest, LongEventsAreForgottenSooner) {
-  Limit({.history_bytes_max = 20'000});
+  LimitHistory({.bytes_max = 20'000});
   for (int i = 0; i < 100; ++i) Apply({"a"}, std::string(4'000, 'v'));
-  EXPECT_GE(watches_->event_count(), 2u);
-  EXPECT_LE(watches_->event_count(), 4u);
+  EXPECT_GE(history_->count(), 2u);
+  EXPECT_LE(history_->count(), 4u);
 }
 
 // Waiting for a rare event, one misses nothing, however much happens to other locks.
 TEST_F(WatchesTest, WhoWaitsIsNotTooLateWhateverIsForgotten) {
-  Limit({.events_max = 3});
+  LimitHistory({.changes_max = 3});
   Apply({"a"});
   ASSERT_TRUE(Ask(OfName("a", 1)));
   EXPECT_FALSE(Reply().has_value());
@@ -270,7 +277,8 @@ TEST_F(WatchesTest, AStateFromElsewhereTellsNothingOfWhatHappened) {
   Apply({"a"});
   ASSERT_TRUE(Ask(OfName("a", 1)));
   EXPECT_FALSE(Reply().has_value());
-  watches_->OnStateReplaced(raft::Index{50});
+  watches_->OnStateReplaced();
+  history_->Restart(raft::Index{50});
   const auto reply = Reply();
   ASSERT_TRUE(reply.has_value());
   EXPECT_TRUE(reply->is_gone());
@@ -373,78 +381,6 @@ TEST_F(WatchesTest, WhoseTimeIsOverLearnsHowFarTheNodeHasLooked) {
   EXPECT_EQ(reply->events_size(), 0);
   EXPECT_GT(reply->through_index(), 100u);
   EXPECT_LT(reply->through_index(), 1'000u);
-}
-
-// ---- The last ends of a lock
-
-class LastEnds : public WatchesTest {
- protected:
-  // The next entry ends a hold of each. Tokens count from 1.
-  void End(const std::vector<std::string>& names, state::HoldEnd end = state::HoldEnd::kReleased) {
-    std::string changes;
-    for (const std::string& name : names) {
-      state::LockChange change;
-      change.kind = end == state::HoldEnd::kReleased ? state::LockChangeKind::kReleased
-                                                     : state::LockChangeKind::kEnded;
-      change.name = name;
-      change.token = FencingToken{++token_};
-      change.end = end;
-      state::AppendLockChange(&changes, change);
-    }
-    watches_->OnApplied(raft::Index{++index_}, std::move(changes));
-  }
-  // Of "a": each as token@entry, and after which entry none is missing.
-  std::string Find(size_t count_max = 10) {
-    pb::GetLockReply reply;
-    watches_->FillLastEnds("a", count_max, &reply);
-    std::string text;
-    for (const pb::LockEvent& end : reply.last_ends()) {
-      EXPECT_THAT(end.lock_id(), IsEmpty());
-      absl::StrAppend(&text, end.token(), "@", end.index(), " ");
-    }
-    return absl::StrCat(text, "after ", reply.last_ends_after_index());
-  }
-};
-
-TEST_F(LastEnds, AreThoseOfTheNameWithTheNewestFirst) {
-  EXPECT_EQ(Find(), "after 0");
-  End({"a"}, state::HoldEnd::kExpired);
-  End({"a", "ab", "a"});
-  Apply({"a"});
-  End({"b"}, state::HoldEnd::kExpired);
-  EXPECT_EQ(Find(), "4@2 2@2 1@1 after 0");
-  EXPECT_EQ(Find(2), "4@2 2@2 after 1");
-  EXPECT_EQ(Find(1), "4@2 after 2");
-}
-
-TEST_F(LastEnds, BeyondTheBudgetOfARequestAreOnlyThoseThatWereNoRelease) {
-  Limit({.ends_changes_max = 3});
-  End({"a"}, state::HoldEnd::kExpired);
-  End({"b"}, state::HoldEnd::kExpired);
-  End({"a"});
-  End({"a", "b"});
-  Apply({"b", "b"});
-  EXPECT_EQ(Find(), "4@4 1@1 after 3");
-}
-
-TEST_F(LastEnds, OfManyRequestsShareTheBudgetOfATurn) {
-  Limit({.ends_changes_max = 2, .turn_ends_changes_max = 3});
-  End({"a"});
-  End({"a"});
-  EXPECT_EQ(Find(), "2@2 1@1 after 0");
-  EXPECT_EQ(Find(), "2@2 after 1");
-  EXPECT_EQ(Find(), "after 2");
-  (void)Turn();
-  EXPECT_EQ(Find(), "2@2 1@1 after 0");
-}
-
-TEST_F(LastEnds, SayWhereTheHistoryBegins) {
-  End({"a"}, state::HoldEnd::kRevoked);
-  End({"a"});
-  index_ = 50;
-  watches_->OnStateReplaced(raft::Index{index_});
-  End({"a"});
-  EXPECT_EQ(Find(), "3@51 1@1 after 50");
 }
 
 }  // namespace
