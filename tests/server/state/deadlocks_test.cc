@@ -9,7 +9,7 @@
 #include "absl/status/statusor.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "server/state/deadlocks.h"
+#include "server/state/apply/deadlocks.h"
 #include "tests/server/state/driver.h"
 #include "tests/support/snapshot_content.h"
 

@@ -7,8 +7,8 @@
 //                                 └► an earlier request, or one that has reserved the name
 //
 // Threading: pure value.
-#ifndef LOCKD_SERVER_STATE_DEADLOCKS_H_
-#define LOCKD_SERVER_STATE_DEADLOCKS_H_
+#ifndef LOCKD_SERVER_STATE_APPLY_DEADLOCKS_H_
+#define LOCKD_SERVER_STATE_APPLY_DEADLOCKS_H_
 
 #include <cstdint>
 #include <tuple>
@@ -55,4 +55,4 @@ class Dependences {
 
 }  // namespace lockd::state
 
-#endif  // LOCKD_SERVER_STATE_DEADLOCKS_H_
+#endif  // LOCKD_SERVER_STATE_APPLY_DEADLOCKS_H_

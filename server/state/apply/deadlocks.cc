@@ -1,4 +1,4 @@
-#include "server/state/deadlocks.h"
+#include "server/state/apply/deadlocks.h"
 
 #include <algorithm>
 #include <string>
