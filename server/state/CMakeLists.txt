@@ -1,7 +1,13 @@
 lockd_library(lockd_state
-  SOURCES command.cc tables/deadline_queue.cc digest.cc tables/hold_ends.cc invariants/invariants.cc invariants/invariants_marks.cc invariants/invariants_modes.cc containers/keyed_hash.cc lock_database.cc apply/deadlocks.cc
-    apply/lock_database_changes.cc apply/lock_database_conversions.cc apply/lock_database_grants.cc apply/lock_database_locks.cc apply/lock_database_marks.cc
-    apply/lock_database_policy.cc apply/lock_database_sessions.cc apply/lock_database_wanted.cc lock_changes.cc tables/lock_table.cc members.cc refounding.cc tables/session_table.cc settings.cc
-    snapshot/snapshot_checks.cc snapshot/snapshot_loader.cc snapshot/snapshot_writer.cc validate.cc
+  SOURCES
+    command.cc digest.cc lock_changes.cc lock_database.cc members.cc refounding.cc settings.cc validate.cc
+    apply/change_recorder.cc apply/contention_notices.cc apply/deadlocks.cc apply/exactly_once.cc apply/granter.cc
+    apply/holds.cc apply/limit_checks.cc apply/lock_commands.cc apply/releaser.cc apply/session_lifecycle.cc
+    apply/waiters.cc
+    containers/keyed_hash.cc
+    invariants/invariants.cc invariants/invariants_marks.cc invariants/invariants_modes.cc
+    snapshot/snapshot_checks.cc snapshot/snapshot_loader.cc snapshot/snapshot_writer.cc
+    tables/cluster_metadata.cc tables/deadline_queue.cc tables/hold_ends.cc tables/lock_table.cc
+    tables/session_table.cc tables/tables.cc
   DEPS lockd_base absl::btree absl::flat_hash_map absl::flat_hash_set absl::hash absl::status
     absl::statusor absl::strings)

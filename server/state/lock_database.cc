@@ -1,17 +1,16 @@
 #include "server/state/lock_database.h"
 
 #include <algorithm>
-#include <limits>
 #include <string>
 #include <utility>
 #include <variant>
 
-#include "absl/status/status.h"
-#include "absl/status/statusor.h"
 #include "absl/strings/match.h"
 #include "protocol/base/check.h"
+#include "protocol/base/reach.h"
+#include "server/state/apply/budget.h"
 #include "server/state/command.h"
-#include "server/state/members.h"
+#include "server/state/invariants/invariants.h"
 #include "server/state/snapshot/snapshot_content_format.h"
 #include "server/state/snapshot/snapshot_writer.h"
 
@@ -24,11 +23,48 @@ constexpr uint32_t kListedRecordsMax = 16'384;
 // So that records which stay are not hashed again at each look at the digest.
 constexpr int64_t kYoungMsMax = 250;
 
-// What a level above means, this build does not know: no replica may guess.
-void CheckKnown(uint32_t feature_level) {
-  LOCKD_CHECK(feature_level <= kFeatureLevelMax, "the cluster runs at feature level ",
-              feature_level, ", this build knows levels up to ", kFeatureLevelMax,
-              ": run a newer version of lockd");
+template <typename Part, typename C>
+concept Applies = requires(Part& part, const C& command) {
+  part.Apply(command);
+};
+
+HoldView ViewOf(const Tables& tables, const HoldRecord& hold) {
+  HoldView view;
+  view.state = hold.state();
+  view.session = hold.session;
+  if (hold.state() != HoldState::kReserved) view.token = hold.token;
+  view.mode = hold.spec.mode;
+  view.permits = hold.spec.more->permits;
+  view.granted_wall = hold.granted_wall;
+  ClusterTime end = kNeverCluster;
+  const SessionSlot slot = tables.sessions.Find(hold.session);
+  if (slot != kNoRecord) view.owner_id = tables.sessions[slot].owner_id;
+  if (hold.session_slot != kNoRecord) {
+    end = tables.sessions[hold.session_slot].effective_deadline();
+    // The last of several names has the maximum.
+    const HoldSlot whole = tables.sessions.FindHold(hold.session_slot, hold.acquire);
+    if (whole != kNoRecord) {
+      end = std::min(end, tables.locks.hold(whole).deadline());
+      view.is_revoked = tables.locks.hold(whole).is_revoked();
+    }
+  } else {
+    end = hold.deadline();
+  }
+  view.expiration_wall = tables.wall_time + (end - tables.time);
+  return view;
+}
+
+// Returns a view with only the oldest hold of the lock, and without values.
+LockView ViewOf(const Tables& tables, LockSlot lock) {
+  const LockRecord& record = tables.locks[lock];
+  LockView view;
+  view.name = std::string(record.name.view());
+  view.held = true;
+  static_cast<HoldView&>(view) = ViewOf(tables, tables.locks.hold(record.first_hold));
+  view.holds = tables.locks.HoldsOf(lock);
+  view.waiters = record.waiter_count;
+  view.previous = tables.hold_ends.Find(view.name, tables.time).end;
+  return view;
 }
 
 }  // namespace
@@ -60,46 +96,58 @@ const char* LimitName(LimitKind limit) {
 }
 
 LockDatabase::LockDatabase(const HashKey& hash_key, uint64_t numbers_drawn)
-    : counter_(numbers_drawn), locks_(&digest_sum_, hash_key), hold_ends_(&digest_sum_, hash_key) {}
+    : tables_(hash_key, numbers_drawn) {}
 
 LockDatabase::~LockDatabase() = default;
 
+template <typename C>
+CommandResult LockDatabase::Dispatch(const C& command) {
+  if constexpr (Applies<LockCommands, C>) {
+    return lock_commands_.Apply(command);
+  } else if constexpr (Applies<SessionLifecycle, C>) {
+    return session_lifecycle_.Apply(command);
+  } else {
+    return tables_.cluster.Apply(command);
+  }
+}
+
+// A Refound is a Bootstrap that also moves the counter forward.
+CommandResult LockDatabase::Dispatch(const Refound& command) {
+  if (command.numbers_from <= tables_.last_number ||
+      command.bootstrap.feature_level < feature_level()) {
+    return Refused(Refusal::kInvalid);
+  }
+  CommandResult result = tables_.cluster.Apply(command.bootstrap);
+  if (result.refusal == Refusal::kNone) tables_.last_number = command.numbers_from;
+  return result;
+}
+
 ApplyResult LockDatabase::Apply(ClusterTime time, absl::string_view payload) {
-  LOCKD_CHECK(time >= time_, "cluster time goes back from ", time_, " to ", time);
-  if (time.value() / kYoungMsMax != time_.value() / kYoungMsMax) SumYoung();
-  time_ = time;
-  if (locks_.names().is_large() && !payload.empty()) PrefetchNames(payload);
+  LOCKD_CHECK(time >= tables_.time, "cluster time goes back from ", tables_.time, " to ", time);
+  if (time.value() / kYoungMsMax != tables_.time.value() / kYoungMsMax) tables_.SumYoung();
+  tables_.time = time;
+  if (tables_.locks.names().is_large() && !payload.empty()) PrefetchNames(payload);
   const size_t count = payload.empty() ? 0 : batch_.Begin(payload);
-  if (!payload.empty()) wall_time_ = batch_.wall_time();
+  if (!payload.empty()) tables_.wall_time = batch_.wall_time();
 
   ApplyResult result;
-  events_ = &result.events;
-  queue_waits_ms_ = &result.queue_waits_ms;
-  if (records_changes_) changes_ = &changes_room_;
-  cleaned_up_ = 0;
-  handing_on_left_ = settings_.cleanup_holds_max;
-  marks_left_ = settings_.cleanup_holds_max;
-  cycle_looks_left_ = kCycleLooksPerEntryMax;
-  if (!left_over_.empty()) HandOn();
+  const ClusterMetadata& cluster = tables_.cluster;
+  context_.Begin(cluster.settings(), records_changes_, &result);
+  if (granter_.has_backlog()) granter_.HandOver();
   CleanUp();
-  if (!hold_ends_.empty()) hold_ends_.ForgetOld(time_);
+  if (!tables_.hold_ends.empty()) tables_.hold_ends.ForgetOld(time);
   result.results.reserve(count);
   while (const Command* const command = batch_.Next()) {
-    if (!ValidateCommand(*command, settings_, feature_level_).ok()) {
+    if (!ValidateCommand(*command, cluster.settings(), cluster.feature_level()).ok()) {
       result.results.push_back(Refused(Refusal::kInvalid));
       continue;
     }
-    result.results.push_back(std::visit([this](const auto& c) { return Apply(c); }, *command));
+    result.results.push_back(std::visit([this](const auto& c) { return Dispatch(c); }, *command));
   }
   LOCKD_CHECK(batch_.status().ok(), batch_.status().message());
-  if (!to_mark_.empty()) MarkForWaiters();
-  events_ = nullptr;
-  queue_waits_ms_ = nullptr;
-  changes_ = nullptr;
-  result.changes = changes_room_;
-  changes_room_.clear();
-  if (!left_over_.empty()) TidyLeftOver();
-  result.cleaned_up = cleaned_up_;
+  if (notices_.has_backlog()) notices_.MarkForWaiters();
+  if (granter_.has_backlog()) granter_.PruneBacklog();
+  context_.Finish();
   return result;
 }
 
@@ -109,147 +157,70 @@ void LockDatabase::PrefetchNames(absl::string_view payload) {
   batch_.Begin(payload);
   while (const Command* const command = batch_.Next()) {
     const auto* const acquire = std::get_if<Acquire>(command);
-    if (acquire != nullptr) locks_.names().Prefetch(locks_.Hash(acquire->name));
+    if (acquire != nullptr) tables_.locks.names().Prefetch(tables_.locks.Hash(acquire->name));
   }
 }
 
-// ---- The cluster's own record
-
-CommandResult LockDatabase::Apply(const Bootstrap& command) {
-  if (!cluster_id_.is_zero()) return Refused(Refusal::kInvalid);
-  CheckKnown(command.feature_level);
-  cluster_id_ = command.cluster_id;
-  feature_level_ = command.feature_level;
-  settings_ = command.settings;
-  members_ = command.members;
-  last_node_id_ = members_.back().node_id;
-  return {};
-}
-
-CommandResult LockDatabase::Apply(const RegisterMember& command) {
-  const Member& news = command.member;
-  const auto known = std::find_if(members_.begin(), members_.end(), [&news](const Member& member) {
-    return member.node_id == news.node_id;
-  });
-  if (known == members_.end()) return Refused(Refusal::kInvalid);
-  // Another incarnation under the same id has lost the log that the first one promised to keep.
-  const bool other = !known->incarnation.is_zero() && known->incarnation != news.incarnation;
-  if (other) return Refused(Refusal::kInvalid);
-  known->incarnation = news.incarnation;
-  if (!news.peer_address.empty()) known->peer_address = news.peer_address;
-  if (!news.client_address.empty()) known->client_address = news.client_address;
-  return {};
-}
-
-CommandResult LockDatabase::Apply(const SetSettings& command) {
-  settings_ = command.settings;
-  return {};
-}
-
-CommandResult LockDatabase::Apply(const SetFeatureLevel& command) {
-  if (command.feature_level < feature_level_) return Refused(Refusal::kInvalid);
-  CheckKnown(command.feature_level);
-  feature_level_ = command.feature_level;
-  return {};
-}
-
-CommandResult LockDatabase::Apply(const ChangeMembers& command) {
-  if (!state::CheckChange(command, members_, last_node_id_).ok()) {
-    return Refused(Refusal::kInvalid);
+void LockDatabase::CleanUp() {
+  const uint64_t units = settings().cleanup_holds_max;
+  Budget budget(units);
+  while (!budget.is_exhausted() && NextDeadline() <= tables_.time) {
+    const DeadlineOwner due = tables_.deadlines.earliest().owner;
+    if (const auto* const waiter = std::get_if<WaiterSlot>(&due)) {
+      budget.Spend(1 + waiters_.Expire(*waiter));
+      granter_.HandOver();
+    } else if (const auto* const hold = std::get_if<HoldSlot>(&due)) {
+      budget.Spend(releaser_.Expire(*hold));
+      granter_.HandOver();
+    } else {
+      session_lifecycle_.Expire(std::get<SessionSlot>(due), &budget);
+    }
   }
-  members_ = MembersAfter(command, members_);
-  if (!command.added.empty()) last_node_id_ = command.added.back().node_id;
-  return {};
-}
-
-absl::Status LockDatabase::CheckChange(const ChangeMembers& change) const {
-  const absl::Status valid = ValidateCommand(change, settings_, feature_level_);
-  return valid.ok() ? state::CheckChange(change, members_, last_node_id_) : valid;
-}
-
-uint64_t LockDatabase::NextNumber() {
-  LOCKD_CHECK(counter_ < uint64_t{std::numeric_limits<int64_t>::max()}, "the counter is used up");
-  return ++counter_;
+  context_.AddCleanedUp(units - budget.left());
+  cleaned_all_ = NextDeadline() > tables_.time;
+  if (!cleaned_all_) LOCKD_REACH(kCleanupBudgetExhausted);
 }
 
 // ---- Reads
 
-LockView LockDatabase::ViewOf(uint32_t lock) const {
-  const LockRecord& record = locks_[lock];
-  LockView view;
-  view.name = std::string(record.name.view());
-  view.held = true;
-  static_cast<HoldView&>(view) = ViewOf(locks_.hold(record.first_hold));
-  view.holds = locks_.HoldsOf(lock);
-  view.waiters = record.waiter_count;
-  view.previous = hold_ends_.Find(view.name, time_).end;
-  return view;
-}
-
-HoldView LockDatabase::ViewOf(const HoldRecord& hold) const {
-  HoldView view;
-  view.state = hold.state();
-  view.session = hold.session;
-  if (hold.state() != HoldState::kReserved) view.token = hold.token;
-  view.mode = hold.spec.mode;
-  view.permits = hold.spec.more->permits;
-  view.granted_wall = hold.granted_wall;
-  ClusterTime end = kNeverCluster;
-  const uint32_t slot = sessions_.Find(hold.session);
-  if (slot != kNoRecord) view.owner_id = sessions_[slot].owner_id;
-  if (hold.session_slot != kNoRecord) {
-    end = sessions_[hold.session_slot].effective_deadline();
-    // The last of several names has the maximum.
-    const uint32_t whole = sessions_.FindHold(hold.session_slot, hold.acquire);
-    if (whole != kNoRecord) {
-      end = std::min(end, locks_.hold(whole).deadline());
-      view.is_revoked = locks_.hold(whole).is_revoked();
-    }
-  } else {
-    end = hold.deadline();
-  }
-  view.expiration_wall = wall_time_ + (end - time_);
-  return view;
-}
-
 std::vector<WaiterView> LockDatabase::GetQueue(absl::string_view name, size_t count_max) const {
   std::vector<WaiterView> queue;
-  const uint32_t lock = locks_.Find(name);
+  const LockSlot lock = tables_.locks.Find(name);
   if (lock == kNoRecord) return queue;
-  const uint32_t conversion = locks_.ConversionAt(lock);
-  const uint32_t first = locks_[lock].first_waiter;
-  uint32_t next = conversion == kNoRecord ? first : conversion;
+  const WaiterSlot conversion = tables_.locks.ConversionAt(lock);
+  const WaiterSlot first = tables_.locks[lock].first_waiter;
+  WaiterSlot next = conversion == kNoRecord ? first : conversion;
   while (next != kNoRecord && queue.size() < count_max) {
-    const WaiterRecord& waiter = locks_.waiter(next);
+    const WaiterRecord& waiter = tables_.locks.waiter(next);
     next = next == conversion ? first : waiter.next;
     WaiterView& view = queue.emplace_back();
     view.session = waiter.session;
-    view.owner_id = sessions_[waiter.session_slot].owner_id;
+    view.owner_id = tables_.sessions[waiter.session_slot].owner_id;
     view.acquire = waiter.acquire;
     view.mode = waiter.spec.mode;
     view.permits = waiter.spec.more->permits;
     view.of = waiter.spec.more->of;
-    if (waiter.queued_at != kNeverCluster) view.waiting_ms = time_ - waiter.queued_at;
+    if (waiter.queued_at != kNeverCluster) view.waiting_ms = tables_.time - waiter.queued_at;
     view.is_convert = waiter.is_conversion();
   }
   return queue;
 }
 
 LockView LockDatabase::GetLock(absl::string_view name) const {
-  const uint32_t lock = locks_.Find(name);
+  const LockSlot lock = tables_.locks.Find(name);
   if (lock == kNoRecord) {
     LockView free;
     free.name = std::string(name);
-    free.previous = hold_ends_.Find(name, time_).end;
+    free.previous = tables_.hold_ends.Find(name, tables_.time).end;
     return free;
   }
-  LockView view = ViewOf(lock);
-  const HoldRecord& first = locks_.hold(locks_[lock].first_hold);
+  LockView view = ViewOf(tables_, lock);
+  const HoldRecord& first = tables_.locks.hold(tables_.locks[lock].first_hold);
   view.value = first.spec.more->value;
-  for (uint32_t id = first.next; id != kNoRecord && view.others.size() + 1 < kHoldsShownMax;
-       id = locks_.hold(id).next) {
-    view.others.push_back(ViewOf(locks_.hold(id)));
-    view.others.back().value = locks_.hold(id).spec.more->value;
+  for (HoldSlot id = first.next; id != kNoRecord && view.others.size() + 1 < kHoldsShownMax;
+       id = tables_.locks.hold(id).next) {
+    view.others.push_back(ViewOf(tables_, tables_.locks.hold(id)));
+    view.others.back().value = tables_.locks.hold(id).spec.more->value;
   }
   return view;
 }
@@ -258,89 +229,102 @@ uint64_t LockDatabase::ListLocks(absl::string_view prefix, uint64_t cursor, size
                                  std::vector<LockView>* locks, const Rights* rights,
                                  size_t* scan_budget) const {
   // The cursor is a slab id: a lock keeps its record, hence its place, while it is held.
-  const Slab<LockRecord>& slab = locks_.slab();
-  const uint64_t end = std::min<uint64_t>(slab.end_id(), cursor + kListedRecordsMax);
+  const Slab<LockRecord>& slab = tables_.locks.slab();
+  const uint64_t end = std::min<uint64_t>(slab.end_index(), cursor + kListedRecordsMax);
   size_t count = 0;
   for (; cursor < end && count < count_max; ++cursor) {
     if (scan_budget != nullptr && *scan_budget == 0) break;
     if (scan_budget != nullptr) --*scan_budget;
-    const auto lock = static_cast<uint32_t>(cursor);
+    const LockSlot lock(static_cast<uint32_t>(cursor));
     if (!slab.IsLive(lock) || !absl::StartsWith(slab[lock].name.view(), prefix)) continue;
     if (rights != nullptr && !rights->Allow(Verb::kRead, slab[lock].name.view())) continue;
-    locks->push_back(ViewOf(lock));
+    locks->push_back(ViewOf(tables_, lock));
     ++count;
   }
-  return cursor < slab.end_id() ? cursor : 0;
+  return cursor < slab.end_index() ? cursor : 0;
 }
 
 uint64_t LockDatabase::ListSessions(uint64_t cursor, size_t count_max,
                                     std::vector<SessionView>* sessions, size_t* scan_budget) const {
-  const Slab<Session>& slab = sessions_.slab();
-  const uint64_t end = std::min<uint64_t>(slab.end_id(), cursor + kListedRecordsMax);
+  const Slab<Session>& slab = tables_.sessions.slab();
+  const uint64_t end = std::min<uint64_t>(slab.end_index(), cursor + kListedRecordsMax);
   size_t count = 0;
   for (; cursor < end && count < count_max; ++cursor) {
     if (scan_budget != nullptr && *scan_budget == 0) break;
     if (scan_budget != nullptr) --*scan_budget;
-    const auto slot = static_cast<uint32_t>(cursor);
-    if (!slab.IsLive(slot) || !slab[slot].IsLiveAt(time_)) continue;
+    const SessionSlot slot(static_cast<uint32_t>(cursor));
+    if (!slab.IsLive(slot) || !slab[slot].IsLiveAt(tables_.time)) continue;
     const Session& session = slab[slot];
     SessionView& view = sessions->emplace_back();
     view.session = session.id;
     view.owner_id = session.owner_id;
     view.ttl_ms = session.ttl_ms;
     view.grace_ms = session.grace_ms;
-    view.remaining_ms = session.effective_deadline() - time_;
+    view.remaining_ms = session.effective_deadline() - tables_.time;
     view.holds = session.holds;
     view.waiters = session.waiting_names;
     view.epoch = session.epoch;
     ++count;
   }
-  return cursor < slab.end_id() ? cursor : 0;
+  return cursor < slab.end_index() ? cursor : 0;
 }
 
 bool LockDatabase::SessionIsLive(SessionId session) const {
-  const uint32_t slot = sessions_.Find(session);
-  return slot != kNoRecord && sessions_[slot].IsLiveAt(time_);
+  const SessionSlot slot = tables_.sessions.Find(session);
+  return slot != kNoRecord && tables_.sessions[slot].IsLiveAt(tables_.time);
 }
 
 bool LockDatabase::SessionHasEnded(SessionId session) const {
-  const uint32_t slot = sessions_.Find(session);
-  return slot != kNoRecord && !sessions_[slot].IsLiveAt(time_);
+  const SessionSlot slot = tables_.sessions.Find(session);
+  return slot != kNoRecord && !tables_.sessions[slot].IsLiveAt(tables_.time);
+}
+
+absl::string_view LockDatabase::PrincipalOf(SessionId session) const {
+  const SessionSlot slot = tables_.sessions.Find(session);
+  if (slot == kNoRecord) return {};
+  return *tables_.sessions[slot].principal;
+}
+
+bool LockDatabase::HasReply(SessionId session, Sequence sequence) const {
+  const SessionSlot slot = tables_.sessions.Find(session);
+  return slot != kNoRecord && tables_.sessions[slot].replies.Find(sequence) != nullptr;
 }
 
 int64_t LockDatabase::SessionGraceMs(SessionId session) const {
-  const uint32_t slot = sessions_.Find(session);
-  return slot != kNoRecord && sessions_[slot].IsLiveAt(time_) ? sessions_[slot].grace_ms : 0;
+  const SessionSlot slot = tables_.sessions.Find(session);
+  return slot != kNoRecord && tables_.sessions[slot].IsLiveAt(tables_.time)
+             ? tables_.sessions[slot].grace_ms
+             : 0;
 }
 
 uint64_t LockDatabase::SessionAcquires(SessionId session) const {
-  const uint32_t slot = sessions_.Find(session);
-  return slot != kNoRecord ? sessions_[slot].holds + sessions_[slot].waits : 0;
+  const SessionSlot slot = tables_.sessions.Find(session);
+  return slot != kNoRecord ? tables_.sessions[slot].holds + tables_.sessions[slot].waits : 0;
 }
 
 uint64_t LockDatabase::NamesOf(SessionId session, Sequence acquire) const {
-  const uint32_t slot = sessions_.Find(session);
+  const SessionSlot slot = tables_.sessions.Find(session);
   if (slot == kNoRecord) return 0;
-  const auto found = sessions_[slot].acquires.find(acquire);
-  if (found == sessions_[slot].acquires.end()) return 0;
-  const uint32_t record = found->second.record();
+  const auto found = tables_.sessions[slot].acquires.find(acquire);
+  if (found == tables_.sessions[slot].acquires.end()) return 0;
+  const AcquireRef ref = found->second;
   uint64_t names = 0;
-  uint32_t part = found->second.is_waiting() ? locks_.waiter(record).reserved : record;
-  for (; part != kNoRecord; part = locks_.hold(part).next_part) ++names;
+  HoldSlot part = ref.is_waiting() ? tables_.locks.waiter(ref.waiter()).reserved : ref.hold();
+  for (; part != kNoRecord; part = tables_.locks.hold(part).next_part) ++names;
   return names;
 }
 
 Sequence LockDatabase::AcquireOf(absl::string_view name, FencingToken token) const {
-  const uint32_t lock = locks_.Find(name);
-  const uint32_t hold = lock == kNoRecord ? kNoRecord : locks_.FindHold(lock, token);
-  return hold == kNoRecord ? Sequence(0) : locks_.hold(hold).acquire;
+  const LockSlot lock = tables_.locks.Find(name);
+  const HoldSlot hold = lock == kNoRecord ? kNoRecord : tables_.locks.FindHold(lock, token);
+  return hold == kNoRecord ? Sequence(0) : tables_.locks.hold(hold).acquire;
 }
 
 std::vector<Sequence> LockDatabase::OutcomesThrough(SessionId session, Sequence through) const {
   std::vector<Sequence> acquires;
-  const uint32_t slot = sessions_.Find(session);
+  const SessionSlot slot = tables_.sessions.Find(session);
   if (slot == kNoRecord) return acquires;
-  for (const auto& [acquire, outcome] : sessions_[slot].outcomes) {
+  for (const auto& [acquire, outcome] : tables_.sessions[slot].outcomes) {
     if (acquire > through || acquires.size() == kAcknowledgedAcquiresMax) break;
     acquires.push_back(acquire);
   }
@@ -348,40 +332,35 @@ std::vector<Sequence> LockDatabase::OutcomesThrough(SessionId session, Sequence 
 }
 
 std::vector<Sequence> LockDatabase::RevokedAcquires(SessionId session) const {
-  const uint32_t slot = sessions_.Find(session);
-  return slot == kNoRecord ? std::vector<Sequence>() : sessions_[slot].revoked();
+  const SessionSlot slot = tables_.sessions.Find(session);
+  return slot == kNoRecord ? std::vector<Sequence>() : tables_.sessions[slot].revoked();
 }
 
 std::vector<Sequence> LockDatabase::WantedAcquires(SessionId session, size_t count_max) const {
   std::vector<Sequence> acquires;
-  const uint32_t slot = sessions_.Find(session);
-  if (slot == kNoRecord || sessions_[slot].marks == nullptr) return acquires;
-  for (const Sequence acquire : sessions_[slot].marks->wanted) {
+  const SessionSlot slot = tables_.sessions.Find(session);
+  if (slot == kNoRecord || tables_.sessions[slot].marks == nullptr) return acquires;
+  for (const Sequence acquire : tables_.sessions[slot].marks->wanted) {
     if (acquires.size() == count_max) break;
     acquires.push_back(acquire);
   }
   return acquires;
 }
 
-ClusterTime LockDatabase::NextDeadline() const {
-  return deadlines_.empty() ? kNeverCluster : deadlines_.earliest().time;
-}
-
 bool LockDatabase::HasBacklog() const {
-  return NextDeadline() <= time_ || !left_over_.empty() || !to_mark_.empty();
+  return NextDeadline() <= tables_.time || granter_.has_backlog() || notices_.has_backlog();
 }
 
-// ---- Snapshots
+// ---- Snapshots, restores and checks
 
 void LockDatabase::BeginSnapshot() {
   LOCKD_CHECK(snapshot_ == nullptr && !is_applying(), "a snapshot begins at a wrong moment");
-  const ClusterRecord cluster{time_,          wall_time_, counter_,     cluster_id_,
-                              feature_level_, settings_,  last_node_id_};
-  snapshot_ = std::make_unique<SnapshotWriter>(cluster, members_, *policy_, digest(), &sessions_,
-                                               &hold_ends_, &locks_);
-  sessions_.set_snapshot(snapshot_.get());
-  hold_ends_.set_snapshot(snapshot_.get());
-  locks_.set_snapshot(snapshot_.get());
+  const ClusterRecord cluster{tables_.time,    tables_.wall_time, last_number(), cluster_id(),
+                              feature_level(), settings(),        last_node_id()};
+  snapshot_ =
+      std::make_unique<SnapshotWriter>(cluster, members(), *policy(), digest(), &tables_.sessions,
+                                       &tables_.hold_ends, &tables_.locks);
+  tables_.set_snapshot(snapshot_.get());
 }
 
 bool LockDatabase::NextSnapshotPiece(size_t bytes_max, std::string* piece) {
@@ -392,69 +371,19 @@ bool LockDatabase::NextSnapshotPiece(size_t bytes_max, std::string* piece) {
 }
 
 void LockDatabase::CancelSnapshot() {
-  sessions_.set_snapshot(nullptr);
-  hold_ends_.set_snapshot(nullptr);
-  locks_.set_snapshot(nullptr);
+  tables_.set_snapshot(nullptr);
   snapshot_.reset();
 }
 
-// ---- Digest
-
-// What ChangeMembers alone can bring about, as records of its own: without it the sum is that of
-// the builds that did not know it.
-void LockDatabase::AddChangesTo(DigestSum* sum) const {
-  if (AreAsFounded(members_, last_node_id_)) return;
-  sum->Add(Hasher(DigestTag::kLastNodeId).Word(last_node_id_).Finish());
-  for (const Member& member : members_) {
-    sum->Add(Hasher(DigestTag::kRole)
-                 .Word(member.node_id)
-                 .Word(uint64_t{static_cast<uint8_t>(member.role)})
-                 .Finish());
-  }
+ClusterTime LockDatabase::PrepareRefounding() {
+  LOCKD_CHECK(snapshot_ == nullptr && !is_applying(), "a state is refounded at a wrong moment");
+  tables_.cluster.ClearMembership();
+  return session_lifecycle_.EndAllForRefounding();
 }
 
-void LockDatabase::SumYoung() {
-  sessions_.SumYoung();
-  locks_.SumYoung();
-}
-
-DigestSum LockDatabase::digest_sum() const {
-  DigestSum sum = digest_sum_;
-  sessions_.AddYoungTo(&sum);
-  locks_.AddYoungTo(&sum);
-  return sum;
-}
-
-Digest LockDatabase::digest() const {
-  DigestSum sum = digest_sum();
-  const Settings& s = settings_;
-  sum.Add(Hasher(DigestTag::kCluster)
-              .Word(time_)
-              .Word(wall_time_)
-              .Word(counter_)
-              .Word(cluster_id_)
-              .Word(uint64_t{feature_level_})
-              .Word(s.session_ttl_ms_min)
-              .Word(s.session_ttl_ms_max)
-              .Word(s.grace_ms_min)
-              .Word(s.sessions_max)
-              .Word(s.locks_max)
-              .Word(s.waiters_max)
-              .Word(s.locks_per_session_max)
-              .Word(s.waiters_per_session_max)
-              .Word(s.cleanup_holds_max)
-              .Finish());
-  for (const Member& member : members_) {
-    sum.Add(Hasher(DigestTag::kMember)
-                .Word(member.node_id)
-                .Bytes(member.peer_address)
-                .Bytes(member.client_address)
-                .Word(member.incarnation)
-                .Finish());
-  }
-  AddChangesTo(&sum);
-  sum.Add(policy_digest_);
-  return sum.value();
+void LockDatabase::CheckInvariants() const {
+  const std::string broken = FirstBrokenInvariant(*this);
+  LOCKD_CHECK(broken.empty(), broken);
 }
 
 }  // namespace lockd::state

@@ -58,7 +58,7 @@ std::optional<Ended> FindFreed(const state::Unlock& command, absl::string_view c
 // Of one that has ended and is forgotten already, what its last locks tell.
 std::string OwnerOf(SessionId session, const state::LockDatabase& database,
                     absl::string_view changes) {
-  const uint32_t slot = database.sessions().Find(session);
+  const state::SessionSlot slot = database.sessions().Find(session);
   if (slot != state::kNoRecord) return database.sessions()[slot].owner_id;
   state::LockChange change;
   while (state::NextLockChange(&changes, &change)) {

@@ -30,7 +30,7 @@ bool IsWaitedFor(LockMode held, LockMode wanted) {
 class Search {
  public:
   Search(const LockTable& locks, const SessionTable& sessions, const Dependences& dependences,
-         uint32_t start, uint64_t looks)
+         WaiterSlot start, uint64_t looks)
       : locks_(locks), sessions_(sessions), dependences_(dependences), looks_left_(looks) {
     reached_.push_back({start, 0});
   }
@@ -46,7 +46,7 @@ class Search {
 
  private:
   struct Reached {
-    uint32_t waiter;
+    WaiterSlot waiter;
     size_t from;  // an index of `reached_`
   };
 
@@ -62,7 +62,7 @@ class Search {
     is_back_ = false;
     const WaiterRecord& waiter = locks_.waiter(reached_[at].waiter);
     const LockMode mode = waiter.spec.mode;
-    for (uint32_t id = locks_[waiter.lock].first_hold; id != kNoRecord && !is_back_;
+    for (HoldSlot id = locks_[waiter.lock].first_hold; id != kNoRecord && !is_back_;
          id = locks_.hold(id).next) {
       if (!Look()) return false;
       if (IsWaitedFor(locks_.hold(id).spec.mode, mode)) GoOnThrough(waiter, locks_.hold(id));
@@ -75,7 +75,7 @@ class Search {
 
   // In which somebody waits now. Whether the lock has ModeCounts says only what it was once asked
   // for, which nodes that have loaded a snapshot do not know.
-  [[nodiscard]] uint32_t WaitingModes(uint32_t lock) const {
+  [[nodiscard]] uint32_t WaitingModes(LockSlot lock) const {
     const LockRecord& record = locks_[lock];
     if (record.modes == kNoRecord) return BitOf(LockMode::kExclusive);
     uint32_t modes = 0;
@@ -88,18 +88,18 @@ class Search {
 
   // Of each mode the nearest one: whoever stands before that one in the same mode waits for nothing
   // else. So of a lock that was only ever asked for in exclusive mode there is none to go to.
-  void GoToEarlierOnes(uint32_t waiter) {
+  void GoToEarlierOnes(WaiterSlot waiter) {
     const WaiterRecord& record = locks_.waiter(waiter);
     if (record.is_conversion()) return;  // it stands before all
-    const uint32_t conversion = locks_.ConversionAt(record.lock);
+    const WaiterSlot conversion = locks_.ConversionAt(record.lock);
     if (conversion != kNoRecord &&
         IsWaitedFor(locks_.waiter(conversion).spec.mode, record.spec.mode)) {
       GoTo(conversion);
     }
     uint32_t modes =
         ConflictingHolds(record.spec.mode) & ~BitOf(LockMode::kPermits) & WaitingModes(record.lock);
-    const uint32_t first = locks_[record.lock].first_waiter;
-    for (uint32_t id = waiter; id != first && modes != 0 && !is_back_;) {
+    const WaiterSlot first = locks_[record.lock].first_waiter;
+    for (WaiterSlot id = waiter; id != first && modes != 0 && !is_back_;) {
       id = locks_.waiter(id).previous;
       if (!Look()) return;
       const uint32_t mode = BitOf(locks_.waiter(id).spec.mode);
@@ -116,26 +116,26 @@ class Search {
       case HoldState::kReserved: {
         const auto& acquires = sessions_[hold.session_slot].acquires;
         const auto owner = acquires.find(hold.acquire);
-        if (owner != acquires.end() && owner->second.is_waiting()) GoTo(owner->second.record());
+        if (owner != acquires.end() && owner->second.is_waiting()) GoTo(owner->second.waiter());
         return;
       }
       case HoldState::kHeld:
         break;
     }
     // The last name of several has what the request has asked for.
-    const uint32_t last =
-        hold.is_part() ? sessions_.FindHold(hold.session_slot, hold.acquire) : uint32_t{kNoRecord};
+    const HoldSlot last =
+        hold.is_part() ? sessions_.FindHold(hold.session_slot, hold.acquire) : kNoRecord;
     const HoldRecord& whole = last == kNoRecord ? hold : locks_.hold(last);
     if (whole.spec.more && whole.spec.more->wants_notice) return;  // given back when asked for
     const AcquireName name{hold.session, hold.acquire};
     if (waiter.session == name.session && waiter.spec.more->converts == name.acquire) return;
-    dependences_.ForEach(name, [this](uint32_t id) {
+    dependences_.ForEach(name, [this](WaiterSlot id) {
       GoTo(id);
       return !is_back_ && looks_left_ > 0;
     });
   }
 
-  void GoTo(uint32_t waiter) {
+  void GoTo(WaiterSlot waiter) {
     if (waiter == reached_.front().waiter) is_back_ = true;
     if (is_back_ || !Look() || !seen_.insert(waiter).second) return;
     reached_.push_back({waiter, at_});
@@ -158,18 +158,18 @@ class Search {
   const Dependences& dependences_;
   uint64_t looks_left_;
   std::vector<Reached> reached_;
-  absl::flat_hash_set<uint32_t> seen_;  // only asked, never gone through
+  absl::flat_hash_set<WaiterSlot> seen_;  // only asked, never gone through
   size_t at_ = 0;
   bool is_back_ = false;
 };
 
 }  // namespace
 
-void Dependences::Add(const WaiterRecord& waiter, uint32_t id) {
+void Dependences::Add(const WaiterRecord& waiter, WaiterSlot id) {
   ForEachNamed(waiter, [&](const AcquireName& hold) { all_.emplace(hold, waiter.position, id); });
 }
 
-void Dependences::Remove(const WaiterRecord& waiter, uint32_t id) {
+void Dependences::Remove(const WaiterRecord& waiter, WaiterSlot id) {
   ForEachNamed(waiter, [&](const AcquireName& hold) { all_.erase({hold, waiter.position, id}); });
 }
 
@@ -180,12 +180,12 @@ size_t DependencesOf(const WaiterRecord& waiter) {
 }
 
 std::vector<CycleStep> FindCycle(const LockTable& locks, const SessionTable& sessions,
-                                 const Dependences& dependences, uint32_t waiter,
-                                 uint64_t* looks_left) {
-  const uint64_t looks = std::min(*looks_left, kCycleLooksMax);
+                                 const Dependences& dependences, WaiterSlot waiter,
+                                 Budget* budget) {
+  const uint64_t looks = std::min(budget->left(), kCycleLooksMax);
   Search search(locks, sessions, dependences, waiter, looks);
   std::vector<CycleStep> cycle = search.Run();
-  *looks_left -= looks - search.looks_left();
+  budget->Spend(looks - search.looks_left());
   return cycle;
 }
 

@@ -12,20 +12,18 @@
 #ifndef LOCKD_SERVER_STATE_CONTAINERS_CHAIN_H_
 #define LOCKD_SERVER_STATE_CONTAINERS_CHAIN_H_
 
-#include <cstdint>
-
 #include "server/state/containers/slab.h"
 
 namespace lockd::state {
 
 // kNoRecord: the chain is empty.
 template <typename T>
-[[nodiscard]] uint32_t LastOfChain(const Slab<T>& records, uint32_t first) {
+[[nodiscard]] Slot<T> LastOfChain(const Slab<T>& records, Slot<T> first) {
   return first == kNoRecord ? kNoRecord : records[first].previous;
 }
 
-template <typename T, uint32_t T::*kPrevious = &T::previous, uint32_t T::*kNext = &T::next>
-void AppendToChain(Slab<T>& records, uint32_t* first, uint32_t id) {
+template <typename T, Slot<T> T::*kPrevious = &T::previous, Slot<T> T::*kNext = &T::next>
+void AppendToChain(Slab<T>& records, Slot<T>* first, Slot<T> id) {
   T& added = records[id];
   added.*kNext = kNoRecord;
   if (*first == kNoRecord) {
@@ -39,11 +37,11 @@ void AppendToChain(Slab<T>& records, uint32_t* first, uint32_t id) {
   oldest.*kPrevious = id;
 }
 
-template <typename T, uint32_t T::*kPrevious = &T::previous, uint32_t T::*kNext = &T::next>
-void RemoveFromChain(Slab<T>& records, uint32_t* first, uint32_t id) {
+template <typename T, Slot<T> T::*kPrevious = &T::previous, Slot<T> T::*kNext = &T::next>
+void RemoveFromChain(Slab<T>& records, Slot<T>* first, Slot<T> id) {
   const T& gone = records[id];
-  const uint32_t previous = gone.*kPrevious;
-  const uint32_t next = gone.*kNext;
+  const Slot<T> previous = gone.*kPrevious;
+  const Slot<T> next = gone.*kNext;
   records[next == kNoRecord ? *first : next].*kPrevious = previous;
   (id == *first ? *first : records[previous].*kNext) = next;
 }

@@ -23,6 +23,7 @@
 #include "absl/strings/string_view.h"
 #include "protocol/base/check.h"
 #include "server/state/containers/keyed_hash.h"
+#include "server/state/containers/slot.h"
 
 namespace lockd::state {
 
@@ -77,13 +78,13 @@ struct HashedName {
 
 // Name -> id of the record that holds the name, without storing the name a second time: the set
 // holds ids, each with 32 bits of its name's hash (9 bytes with the set's own), and compares names
-// through `Records`, which has `absl::string_view NameOf(uint32_t id) const` and outlives the
+// through `Records`, which has `absl::string_view NameOf(Slot<T> id) const` and outlives the
 // index. Because the hash is at hand, growing touches no record: a cache miss for each would make
 // the rehash of one shard a stall. Names come from clients, hence the keyed hash.
 //
 // It begins as one shard, which stays in the processor's caches. A shard that is full is split by
 // one more bit of the hash (extendible hashing: Fagin and others, 1979).
-template <typename Records>
+template <typename Records, typename T>
 class NameIndex {
  public:
   NameIndex(const Records* records, const HashKey& hash_key)
@@ -96,17 +97,17 @@ class NameIndex {
     return {name, static_cast<uint32_t>(KeyedHash(hash_key_, name))};
   }
 
-  // `none` when there is none.
-  [[nodiscard]] uint32_t Find(const HashedName& key, uint32_t none) const {
+  // Returns kNoRecord if the name is not in the index.
+  [[nodiscard]] Slot<T> Find(const HashedName& key) const {
     const Set& set = ShardOf(key.hash).set;
     const auto found = set.find(key);
-    return found == set.end() ? none : found->id;
+    return found == set.end() ? kNoRecord : found->id;
   }
   // For a Find that comes soon. Pays when the index is larger than the processor's caches.
   void Prefetch(const HashedName& key) const { ShardOf(key.hash).set.prefetch(key); }
   [[nodiscard]] bool is_large() const { return size_ >= 100'000; }
   // The name is not in the index.
-  void Insert(const HashedName& key, uint32_t id) {
+  void Insert(const HashedName& key, Slot<T> id) {
     if (ShardOf(key.hash).set.size() >= kShardNamesMax) Split(key.hash);
     bool inserted = false;
     ShardOf(key.hash).set.lazy_emplace(key, [&](const typename Set::constructor& construct) {
@@ -116,7 +117,7 @@ class NameIndex {
     LOCKD_CHECK(inserted, "a name stands in the index twice");
     ++size_;
   }
-  void Erase(const HashedName& key, uint32_t id) {
+  void Erase(const HashedName& key, Slot<T> id) {
     const size_t erased = ShardOf(key.hash).set.erase(Entry{id, key.hash});
     LOCKD_CHECK(erased == 1, "a name is not in the index");
     --size_;
@@ -129,7 +130,7 @@ class NameIndex {
   static constexpr size_t kShardNamesMax = 6'144;
 
   struct Entry {
-    uint32_t id;
+    Slot<T> id;
     uint32_t hash;
   };
   // The low bits choose the shard, so within it they are all alike.

@@ -12,34 +12,38 @@
 #include <cstdint>
 #include <vector>
 
+#include "server/state/containers/slot.h"
+
 namespace lockd::state {
 
 // Of each kind. To hash so many takes a fraction of a millisecond.
 inline constexpr size_t kYoungRecordsMax = 2'048;
 
+template <typename T>
 class YoungSlots {
  public:
-  [[nodiscard]] bool Has(uint32_t slot) const {
-    return slot / 64 < bits_.size() && (bits_[slot / 64] & BitOf(slot)) != 0;
+  [[nodiscard]] bool Has(Slot<T> slot) const {
+    return WordOf(slot) < bits_.size() && (bits_[WordOf(slot)] & BitOf(slot)) != 0;
   }
   [[nodiscard]] bool is_full() const { return slots_.size() >= kYoungRecordsMax; }
-  [[nodiscard]] const std::vector<uint32_t>& slots() const { return slots_; }
+  [[nodiscard]] const std::vector<Slot<T>>& slots() const { return slots_; }
 
   // One that is not young.
-  void Add(uint32_t slot) {
-    if (slot / 64 >= bits_.size()) bits_.resize(slot / 64 + 1);
-    bits_[slot / 64] |= BitOf(slot);
+  void Add(Slot<T> slot) {
+    if (WordOf(slot) >= bits_.size()) bits_.resize(WordOf(slot) + 1);
+    bits_[WordOf(slot)] |= BitOf(slot);
     slots_.push_back(slot);
   }
   void Clear() {
-    for (const uint32_t slot : slots_) bits_[slot / 64] = 0;
+    for (const Slot<T> slot : slots_) bits_[WordOf(slot)] = 0;
     slots_.clear();
   }
 
  private:
-  static uint64_t BitOf(uint32_t slot) { return uint64_t{1} << (slot % 64); }
+  static size_t WordOf(Slot<T> slot) { return slot.index() / 64; }
+  static uint64_t BitOf(Slot<T> slot) { return uint64_t{1} << (slot.index() % 64); }
 
-  std::vector<uint32_t> slots_;
+  std::vector<Slot<T>> slots_;
   std::vector<uint64_t> bits_;  // by slot
 };
 

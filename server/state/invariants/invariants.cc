@@ -6,7 +6,6 @@
 #include <optional>
 
 #include "absl/strings/str_cat.h"
-#include "protocol/base/check.h"
 #include "server/state/invariants/invariants_walk.h"
 #include "server/state/lock_modes.h"
 #include "server/state/members.h"
@@ -28,7 +27,7 @@ std::string DeadlinesInOrder(const LockDatabase& db) {
 }
 
 std::string SessionIndexAgrees(const LockDatabase& db) {
-  std::string wrong = ForEachSession(db, [&](uint32_t slot, const Session& session) {
+  std::string wrong = ForEachSession(db, [&](SessionSlot slot, const Session& session) {
     if (db.sessions().Find(session.id) == slot) return std::string();
     return absl::StrCat("session ", session.id, " is not found");
   });
@@ -40,7 +39,7 @@ std::string SessionIndexAgrees(const LockDatabase& db) {
 
 std::string NonceIndexAgrees(const LockDatabase& db) {
   uint64_t named = 0;
-  std::string wrong = ForEachSession(db, [&](uint32_t slot, const Session& session) {
+  std::string wrong = ForEachSession(db, [&](SessionSlot slot, const Session& session) {
     const bool is_found = db.sessions().FindByNonce(absl::string_view(
                               session.nonce.data(), session.nonce.size())) == slot;
     if (is_found) ++named;
@@ -55,7 +54,7 @@ std::string NonceIndexAgrees(const LockDatabase& db) {
 }
 
 std::string NameIndexAgrees(const LockDatabase& db) {
-  std::string wrong = ForEachLock(db, [&](uint32_t id, const LockRecord& lock) {
+  std::string wrong = ForEachLock(db, [&](LockSlot id, const LockRecord& lock) {
     return db.locks().Find(lock.name.view()) == id ? "" : NameOf(lock) + " is not found";
   });
   if (wrong.empty() && db.locks().name_count() != db.locks().slab().live_count()) {
@@ -66,11 +65,11 @@ std::string NameIndexAgrees(const LockDatabase& db) {
 
 // How many records a chain of this lock has; nothing when it is broken.
 template <typename T>
-std::optional<uint32_t> ChainLength(const Slab<T>& records, uint32_t lock, uint32_t first) {
+std::optional<uint32_t> ChainLength(const Slab<T>& records, LockSlot lock, Slot<T> first) {
   uint32_t count = 0;
-  uint32_t last = kNoRecord;
-  for (uint32_t id = first; id != kNoRecord; id = records[id].next) {
-    const bool is_link = IsRecord(records, id) && records[id].lock == lock &&
+  Slot<T> last = kNoRecord;
+  for (Slot<T> id = first; id != kNoRecord; id = records[id].next) {
+    const bool is_link = records.Contains(id) && records[id].lock == lock &&
                          (id == first || records[id].previous == last);
     if (!is_link || ++count > records.live_count()) return std::nullopt;
     last = id;
@@ -82,7 +81,7 @@ std::optional<uint32_t> ChainLength(const Slab<T>& records, uint32_t lock, uint3
 std::string HoldsLinked(const LockDatabase& db) {
   const Slab<HoldRecord>& holds = db.locks().hold_slab();
   uint64_t linked = 0;
-  std::string wrong = ForEachLock(db, [&](uint32_t id, const LockRecord& lock) {
+  std::string wrong = ForEachLock(db, [&](LockSlot id, const LockRecord& lock) {
     const std::optional<uint32_t> count = ChainLength(holds, id, lock.first_hold);
     linked += count.value_or(0);
     return count.has_value() ? "" : NameOf(lock) + " has broken holds";
@@ -94,7 +93,7 @@ std::string HoldsLinked(const LockDatabase& db) {
 }
 
 std::string HoldsInOrder(const LockDatabase& db) {
-  return ForEachHold(db, [&](uint32_t, const HoldRecord& hold) {
+  return ForEachHold(db, [&](HoldSlot, const HoldRecord& hold) {
     const bool is_last = hold.next == kNoRecord;
     if (is_last || hold.first_token() < db.locks().hold(hold.next).first_token()) {
       return std::string();
@@ -104,7 +103,7 @@ std::string HoldsInOrder(const LockDatabase& db) {
 }
 
 std::string QueueLinked(const LockDatabase& db) {
-  return ForEachLock(db, [&](uint32_t id, const LockRecord& lock) {
+  return ForEachLock(db, [&](LockSlot id, const LockRecord& lock) {
     const std::optional<uint32_t> count =
         ChainLength(db.locks().waiter_slab(), id, lock.first_waiter);
     if (!count.has_value()) return NameOf(lock) + " has a broken queue";
@@ -117,7 +116,7 @@ std::string QueueLinked(const LockDatabase& db) {
 std::string WaiterInOneQueue(const LockDatabase& db) {
   // Chains that agree both ways hold nobody twice: it is enough to count.
   uint64_t queued = 0;
-  (void)ForEachLock(db, [&](uint32_t, const LockRecord& lock) {
+  (void)ForEachLock(db, [&](LockSlot, const LockRecord& lock) {
     queued += lock.waiter_count;
     return std::string();
   });
@@ -126,9 +125,9 @@ std::string WaiterInOneQueue(const LockDatabase& db) {
 }
 
 std::string QueueInOrder(const LockDatabase& db) {
-  return ForEachLock(db, [&](uint32_t, const LockRecord& lock) {
+  return ForEachLock(db, [&](LockSlot, const LockRecord& lock) {
     uint64_t position = 0;
-    for (uint32_t id = lock.first_waiter; id != kNoRecord; id = db.locks().waiter(id).next) {
+    for (WaiterSlot id = lock.first_waiter; id != kNoRecord; id = db.locks().waiter(id).next) {
       if (db.locks().waiter(id).position <= position) {
         return absl::StrCat(NameOf(lock), " at position ", position);
       }
@@ -141,16 +140,16 @@ std::string QueueInOrder(const LockDatabase& db) {
 // ---- Locks and sessions
 
 std::string FreeLockHasNoQueue(const LockDatabase& db) {
-  return ForEachLock(db, [](uint32_t, const LockRecord& lock) {
+  return ForEachLock(db, [](LockSlot, const LockRecord& lock) {
     if (lock.first_hold != kNoRecord) return std::string();
     return absl::StrCat(NameOf(lock), " is free and has ", lock.waiter_count, " waiters");
   });
 }
 
 std::string HoldsCompatible(const LockDatabase& db) {
-  return ForEachLock(db, [&](uint32_t, const LockRecord& lock) {
+  return ForEachLock(db, [&](LockSlot, const LockRecord& lock) {
     uint32_t modes = 0;  // of the holds so far
-    for (uint32_t id = lock.first_hold; id != kNoRecord; id = db.locks().hold(id).next) {
+    for (HoldSlot id = lock.first_hold; id != kNoRecord; id = db.locks().hold(id).next) {
       const LockModeRow* const mode = FindLockMode(db.locks().hold(id).spec.mode);
       if (mode == nullptr) return NameOf(lock) + " has an unknown mode";
       if ((modes & ~mode->compatible_with) != 0) return NameOf(lock) + " has two owners";
@@ -161,16 +160,17 @@ std::string HoldsCompatible(const LockDatabase& db) {
 }
 
 // Is `ref` what the session lists under `acquire`?
-bool Lists(const LockDatabase& db, uint32_t slot, SessionId id, Sequence acquire, AcquireRef ref) {
+bool Lists(const LockDatabase& db, SessionSlot slot, SessionId id, Sequence acquire,
+           AcquireRef ref) {
   const Slab<Session>& sessions = db.sessions().slab();
-  if (!IsRecord(sessions, slot) || sessions[slot].id != id) return false;
+  if (!sessions.Contains(slot) || sessions[slot].id != id) return false;
   const auto found = sessions[slot].acquires.find(acquire);
   return found != sessions[slot].acquires.end() && found->second == ref;
 }
 
 std::string OwnerKnowsHold(const LockDatabase& db) {
   uint64_t whole = 0;
-  std::string wrong = ForEachHold(db, [&](uint32_t id, const HoldRecord& hold) {
+  std::string wrong = ForEachHold(db, [&](HoldSlot id, const HoldRecord& hold) {
     if (hold.state() == HoldState::kClosed || hold.is_part()) return std::string();
     ++whole;
     if (Lists(db, hold.session_slot, hold.session, hold.acquire, AcquireRef::Holding(id))) {
@@ -180,7 +180,7 @@ std::string OwnerKnowsHold(const LockDatabase& db) {
   });
   // Every hold is listed by its session; as many as that are listed in all.
   uint64_t listed = 0;
-  (void)ForEachSession(db, [&](uint32_t, const Session& session) {
+  (void)ForEachSession(db, [&](SessionSlot, const Session& session) {
     for (const auto& [acquire, ref] : session.acquires) listed += ref.is_waiting() ? 0 : 1;
     return std::string();
   });
@@ -189,7 +189,7 @@ std::string OwnerKnowsHold(const LockDatabase& db) {
 }
 
 std::string WaiterKnowsAcquire(const LockDatabase& db) {
-  std::string wrong = ForEachWaiter(db, [&](uint32_t id, const WaiterRecord& waiter) {
+  std::string wrong = ForEachWaiter(db, [&](WaiterSlot id, const WaiterRecord& waiter) {
     if (Lists(db, waiter.session_slot, waiter.session, waiter.acquire, AcquireRef::Waiting(id))) {
       return std::string();
     }
@@ -197,7 +197,7 @@ std::string WaiterKnowsAcquire(const LockDatabase& db) {
                         waiter.session);
   });
   uint64_t listed = 0;
-  (void)ForEachSession(db, [&](uint32_t, const Session& session) {
+  (void)ForEachSession(db, [&](SessionSlot, const Session& session) {
     for (const auto& [acquire, ref] : session.acquires) listed += ref.is_waiting() ? 1 : 0;
     return std::string();
   });
@@ -208,7 +208,7 @@ std::string WaiterKnowsAcquire(const LockDatabase& db) {
 }
 
 // Alive, or found by the next clean-up because its deadline is due.
-bool IsAliveOrDue(const LockDatabase& db, uint32_t slot) {
+bool IsAliveOrDue(const LockDatabase& db, SessionSlot slot) {
   const Session& session = db.sessions()[slot];
   return session.IsLiveAt(db.time()) ||
          (db.deadlines().IsArmed(session.deadline_handle) &&
@@ -221,7 +221,7 @@ bool IsDelayed(const Session& session) {
 }
 
 std::string OwnerSessionAlive(const LockDatabase& db) {
-  return ForEachHold(db, [&](uint32_t, const HoldRecord& hold) {
+  return ForEachHold(db, [&](HoldSlot, const HoldRecord& hold) {
     if (hold.state() == HoldState::kClosed) return std::string();
     if (IsAliveOrDue(db, hold.session_slot)) return std::string();
     if (IsDelayed(db.sessions()[hold.session_slot])) return std::string();
@@ -230,14 +230,14 @@ std::string OwnerSessionAlive(const LockDatabase& db) {
 }
 
 std::string WaiterSessionAlive(const LockDatabase& db) {
-  return ForEachWaiter(db, [&](uint32_t, const WaiterRecord& waiter) {
+  return ForEachWaiter(db, [&](WaiterSlot, const WaiterRecord& waiter) {
     if (IsAliveOrDue(db, waiter.session_slot)) return std::string();
     return absl::StrCat("session ", waiter.session, " waits at ", waiter.position);
   });
 }
 
 std::string AcquireHasOneState(const LockDatabase& db) {
-  return ForEachWaiter(db, [&](uint32_t, const WaiterRecord& waiter) {
+  return ForEachWaiter(db, [&](WaiterSlot, const WaiterRecord& waiter) {
     const Session& session = db.sessions()[waiter.session_slot];
     if (!session.outcomes.contains(waiter.acquire)) return std::string();
     return absl::StrCat("acquire ", waiter.acquire, " of session ", session.id,
@@ -246,7 +246,7 @@ std::string AcquireHasOneState(const LockDatabase& db) {
 }
 
 std::string SettledIsBare(const LockDatabase& db) {
-  return ForEachSession(db, [](uint32_t, const Session& session) {
+  return ForEachSession(db, [](SessionSlot, const Session& session) {
     if (!session.settled) return std::string();
     if (session.ended && session.acquires.empty() && session.remembers()) return std::string();
     return absl::StrCat("session ", session.id, " has ", session.acquires.size(), " acquires");
@@ -254,14 +254,14 @@ std::string SettledIsBare(const LockDatabase& db) {
 }
 
 std::string GrantNotInTheFuture(const LockDatabase& db) {
-  return ForEachHold(db, [&](uint32_t, const HoldRecord& hold) {
+  return ForEachHold(db, [&](HoldSlot, const HoldRecord& hold) {
     if (hold.granted_at <= db.time()) return std::string();
     return absl::StrCat(NameOf(db, hold), " was granted at ", hold.granted_at);
   });
 }
 
 std::string LeaseBounded(const LockDatabase& db) {
-  return ForEachSession(db, [&](uint32_t, const Session& session) {
+  return ForEachSession(db, [&](SessionSlot, const Session& session) {
     const int64_t ttl_ms = IsDelayed(session) ? kDurationMsMax : session.ttl_ms;
     const ClusterTime lease = db.time() + ServerDurationMs(ttl_ms);
     const ClusterTime grace = db.time() + ServerDurationMs(session.grace_ms);
@@ -279,18 +279,18 @@ std::string LeaseBounded(const LockDatabase& db) {
 // Session ids, positions and tokens, ascending.
 std::vector<uint64_t> DrawnNumbers(const LockDatabase& db) {
   std::vector<uint64_t> drawn;
-  (void)ForEachSession(db, [&](uint32_t, const Session& session) {
+  (void)ForEachSession(db, [&](SessionSlot, const Session& session) {
     drawn.push_back(session.id.value());
     return std::string();
   });
-  (void)ForEachHold(db, [&](uint32_t, const HoldRecord& hold) {
+  (void)ForEachHold(db, [&](HoldSlot, const HoldRecord& hold) {
     // The parts of a hold share its token; what is only reserved has numbers of its own.
     const bool is_own = !hold.is_part() || hold.state() == HoldState::kReserved;
     if (is_own) drawn.push_back(hold.token.value());
     if (hold.first_token() != hold.token) drawn.push_back(hold.first_token().value());
     return std::string();
   });
-  (void)ForEachWaiter(db, [&](uint32_t, const WaiterRecord& waiter) {
+  (void)ForEachWaiter(db, [&](WaiterSlot, const WaiterRecord& waiter) {
     drawn.push_back(waiter.position);
     return std::string();
   });
@@ -312,7 +312,7 @@ std::string TokensBelowCounter(const LockDatabase& db) {
 }
 
 std::string RepliesAboveX(const LockDatabase& db) {
-  return ForEachSession(db, [](uint32_t, const Session& session) {
+  return ForEachSession(db, [](SessionSlot, const Session& session) {
     Sequence last = session.acknowledged_through;
     for (const Reply& reply : session.replies) {
       if (reply.sequence <= last) {
@@ -326,7 +326,7 @@ std::string RepliesAboveX(const LockDatabase& db) {
 }
 
 std::string RepliesBounded(const LockDatabase& db) {
-  return ForEachSession(db, [](uint32_t, const Session& session) {
+  return ForEachSession(db, [](SessionSlot, const Session& session) {
     if (session.replies.empty()) return std::string();
     const Sequence last = (session.replies.end() - 1)->sequence;
     if (last - session.acknowledged_through <= kSequenceWindow) return std::string();
@@ -336,7 +336,7 @@ std::string RepliesBounded(const LockDatabase& db) {
 }
 
 std::string OutcomesFinal(const LockDatabase& db) {
-  return ForEachSession(db, [](uint32_t, const Session& session) {
+  return ForEachSession(db, [](SessionSlot, const Session& session) {
     for (const auto& [acquire, outcome] : session.outcomes) {
       if (outcome.result.kind == AcquireOutcomeKind::kQueued) {
         return absl::StrCat("acquire ", acquire, " of session ", session.id);
@@ -348,8 +348,7 @@ std::string OutcomesFinal(const LockDatabase& db) {
 
 std::string CheckAccounts(const SessionTable& sessions) {
   std::map<absl::string_view, Usage> counted;
-  for (uint32_t slot = 0; slot < sessions.slab().end_id(); ++slot) {
-    if (!sessions.slab().IsLive(slot)) continue;
+  for (const SessionSlot slot : sessions.slab().live_slots()) {
     const Session& session = sessions[slot];
     Usage& usage = counted[*session.principal];
     ++usage.records;
@@ -368,19 +367,18 @@ std::string CountersExact(const LockDatabase& db) {
   uint64_t ended = 0;
   uint64_t dependences = 0;
   uint64_t outcomes = 0;
-  std::string wrong = ForEachSession(db, [&](uint32_t, const Session& session) {
+  std::string wrong = ForEachSession(db, [&](SessionSlot, const Session& session) {
     if (session.ended) ++ended;
     outcomes += session.outcomes.size();
     uint64_t holds = 0;
     uint64_t waits = 0;
     uint64_t waiting_names = 0;
     for (const auto& [acquire, ref] : session.acquires) {
-      uint32_t part = ref.record();
+      HoldSlot part = ref.is_waiting() ? db.locks().waiter(ref.waiter()).reserved : ref.hold();
       if (ref.is_waiting()) {
         ++waits;
-        waiting_names += db.locks().waiter(ref.record()).names();
-        dependences += DependencesOf(db.locks().waiter(ref.record()));
-        part = db.locks().waiter(ref.record()).reserved;
+        waiting_names += db.locks().waiter(ref.waiter()).names();
+        dependences += DependencesOf(db.locks().waiter(ref.waiter()));
       }
       for (; part != kNoRecord; part = db.locks().hold(part).next_part) ++holds;
     }
@@ -397,18 +395,18 @@ std::string CountersExact(const LockDatabase& db) {
   if (db.sessions().outcome_count() != outcomes) {
     return absl::StrCat(db.sessions().outcome_count(), " outcomes counted, ", outcomes);
   }
-  if (db.dependences().size() != dependences) {
-    return absl::StrCat(db.dependences().size(), " dependences known, ", dependences);
+  if (db.waiters().dependences().size() != dependences) {
+    return absl::StrCat(db.waiters().dependences().size(), " dependences known, ", dependences);
   }
   return CheckAccounts(db.sessions());
 }
 
 // What is wrong with a deadline that should be armed.
-std::string CheckArmed(const LockDatabase& db, uint32_t handle, const DeadlineQueue::Entry& want) {
+std::string CheckArmed(const LockDatabase& db, DeadlineHandle handle,
+                       const DeadlineQueue::Entry& want) {
   if (!db.deadlines().IsArmed(handle)) return absl::StrCat("that of ", want.id, " is not");
   const DeadlineQueue::Entry is = db.deadlines().Get(handle);
-  if (is.time == want.time && is.id == want.id && is.kind == want.kind &&
-      is.record == want.record) {
+  if (is.time == want.time && is.id == want.id && is.owner == want.owner) {
     return "";
   }
   return absl::StrCat("that of ", want.id, " is armed for ", is.time, " not ", want.time);
@@ -416,24 +414,22 @@ std::string CheckArmed(const LockDatabase& db, uint32_t handle, const DeadlineQu
 
 std::string DeadlinesArmed(const LockDatabase& db) {
   uint64_t armed = 0;
-  std::string wrong = ForEachSession(db, [&](uint32_t slot, const Session& session) {
+  std::string wrong = ForEachSession(db, [&](SessionSlot slot, const Session& session) {
     ++armed;
     return CheckArmed(db, session.deadline_handle,
-                      {session.armed_deadline(), session.id.value(), DeadlineKind::kSession, slot});
+                      {session.armed_deadline(), session.id.value(), slot});
   });
   if (!wrong.empty()) return wrong;
-  wrong = ForEachHold(db, [&](uint32_t id, const HoldRecord& hold) {
+  wrong = ForEachHold(db, [&](HoldSlot id, const HoldRecord& hold) {
     if (hold.is_part() || hold.deadline() == kNeverCluster) return std::string();
     ++armed;
-    return CheckArmed(db, hold.deadline_handle,
-                      {hold.deadline(), hold.first_token().value(), DeadlineKind::kHold, id});
+    return CheckArmed(db, hold.deadline_handle, {hold.deadline(), hold.first_token().value(), id});
   });
   if (!wrong.empty()) return wrong;
-  wrong = ForEachWaiter(db, [&](uint32_t id, const WaiterRecord& waiter) {
+  wrong = ForEachWaiter(db, [&](WaiterSlot id, const WaiterRecord& waiter) {
     if (waiter.deadline == kNeverCluster) return std::string();
     ++armed;
-    return CheckArmed(db, waiter.deadline_handle,
-                      {waiter.deadline, waiter.position, DeadlineKind::kWait, id});
+    return CheckArmed(db, waiter.deadline_handle, {waiter.deadline, waiter.position, id});
   });
   if (wrong.empty() && armed != db.deadlines().size()) {
     wrong = absl::StrCat(db.deadlines().size(), " are armed for ", armed);
@@ -444,17 +440,17 @@ std::string DeadlinesArmed(const LockDatabase& db) {
 std::string NoDeadlineInThePast(const LockDatabase& db) {
   if (!db.cleaned_all()) return "";
   // After the clean-up commands may have ended sessions, whose end is due at once.
-  std::string wrong = ForEachSession(db, [&](uint32_t, const Session& session) {
+  std::string wrong = ForEachSession(db, [&](SessionSlot, const Session& session) {
     if (session.ended || session.IsLiveAt(db.time())) return std::string();
     return absl::StrCat("session ", session.id, " was due at ", session.effective_deadline());
   });
   if (!wrong.empty()) return wrong;
-  wrong = ForEachWaiter(db, [&](uint32_t, const WaiterRecord& waiter) {
+  wrong = ForEachWaiter(db, [&](WaiterSlot, const WaiterRecord& waiter) {
     if (waiter.deadline > db.time()) return std::string();
     return absl::StrCat("the wait at ", waiter.position, " was due at ", waiter.deadline);
   });
   if (!wrong.empty()) return wrong;
-  return ForEachHold(db, [&](uint32_t, const HoldRecord& hold) {
+  return ForEachHold(db, [&](HoldSlot, const HoldRecord& hold) {
     if (hold.deadline() > db.time()) return std::string();
     return NameOf(db, hold) + " is held beyond its maximum";
   });
@@ -490,7 +486,9 @@ std::string DigestExact(const LockDatabase& db) {
   db.sessions().AddTo(&recomputed);
   db.locks().AddTo(&recomputed);
   db.hold_ends().AddTo(&recomputed);
-  return recomputed.value() == db.digest_sum().value() ? "" : "the sum is not that of the records";
+  return recomputed.value() == db.tables().DigestOfRecords().value()
+             ? ""
+             : "the sum is not that of the records";
 }
 
 struct Invariant {
@@ -557,11 +555,6 @@ std::vector<absl::string_view> InvariantNames() {
   names.reserve(kInvariants.size());
   for (const Invariant& invariant : kInvariants) names.push_back(invariant.name);
   return names;
-}
-
-void LockDatabase::CheckInvariants() const {
-  const std::string broken = FirstBrokenInvariant(*this);
-  LOCKD_CHECK(broken.empty(), broken);
 }
 
 }  // namespace lockd::state

@@ -13,7 +13,7 @@ namespace lockd::state {
 std::string WantedKnown(const LockDatabase& db) {
   uint64_t wanted = 0;
   uint64_t unmarked = 0;
-  std::string wrong = ForEachHold(db, [&](uint32_t id, const HoldRecord& hold) {
+  std::string wrong = ForEachHold(db, [&](HoldSlot id, const HoldRecord& hold) {
     for (; hold.awaits_mark() && id != kNoRecord; id = db.locks().hold(id).next_part) {
       ++unmarked;
       if (db.locks().IsWaitedFor(id) && !db.HasBacklog()) {
@@ -27,19 +27,20 @@ std::string WantedKnown(const LockDatabase& db) {
     return absl::StrCat("session ", hold.session, " does not know it of ", NameOf(db, hold));
   });
   uint64_t known = 0;
-  (void)ForEachSession(db, [&](uint32_t, const Session& session) {
+  (void)ForEachSession(db, [&](SessionSlot, const Session& session) {
     if (session.marks != nullptr) known += session.marks->wanted.size();
     return std::string();
   });
   if (wrong.empty() && known != wanted) wrong = absl::StrCat(known, " known, ", wanted, " wanted");
-  if (wrong.empty() && unmarked != db.unmarked_count()) {
-    wrong = absl::StrCat(unmarked, " await a mark, ", db.unmarked_count(), " are known to");
+  if (wrong.empty() && unmarked != db.notices().tracked_count()) {
+    wrong =
+        absl::StrCat(unmarked, " await a mark, ", db.notices().tracked_count(), " are known to");
   }
   return wrong;
 }
 
 std::string RevokedKnown(const LockDatabase& db) {
-  std::string wrong = ForEachSession(db, [](uint32_t, const Session& session) {
+  std::string wrong = ForEachSession(db, [](SessionSlot, const Session& session) {
     const std::vector<Sequence>& revoked = session.revoked();
     const bool ascends =
         std::adjacent_find(revoked.begin(), revoked.end(), std::greater_equal<>()) == revoked.end();
@@ -47,7 +48,7 @@ std::string RevokedKnown(const LockDatabase& db) {
     return absl::StrCat("session ", session.id, " has ", revoked.size(), " revoked acquires");
   });
   if (!wrong.empty()) return wrong;
-  return ForEachHold(db, [&](uint32_t, const HoldRecord& hold) {
+  return ForEachHold(db, [&](HoldSlot, const HoldRecord& hold) {
     // A dead one may have been confirmed, and is left to the clean-up.
     if (!hold.is_revoked() || hold.deadline() <= db.time()) return std::string();
     const Session& session = db.sessions()[hold.session_slot];
@@ -65,8 +66,8 @@ std::string HoldEndsInOrder(const LockDatabase& db) {
   uint64_t count = 0;
   uint64_t number = 0;
   ClusterTime at = ends.lost_at().value_or(ClusterTime(0));
-  for (uint32_t id = ends.first(); id != kNoRecord; id = ends[id].next) {
-    const bool is_next = IsRecord(ends.slab(), id) && ++count <= ends.slab().live_count() &&
+  for (HoldEnds::RecordSlot id = ends.first(); id != kNoRecord; id = ends[id].next) {
+    const bool is_next = ends.slab().Contains(id) && ++count <= ends.slab().live_count() &&
                          ends[id].number > number && ends[id].at >= at && ends[id].at <= db.time();
     if (!is_next) return absl::StrCat("after the one at ", at);
     if (ends.FindRecord(ends[id].name) != id) {

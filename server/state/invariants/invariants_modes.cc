@@ -8,13 +8,13 @@ namespace lockd::state {
 namespace {
 
 // Counts the parts of a chain that belong to `hold`; more than there are: one does not.
-uint64_t CountParts(const LockDatabase& db, const HoldRecord& hold, uint32_t first,
+uint64_t CountParts(const LockDatabase& db, const HoldRecord& hold, HoldSlot first,
                     HoldState state) {
   const Slab<HoldRecord>& holds = db.locks().hold_slab();
   uint64_t count = 0;
-  for (uint32_t id = first; id != kNoRecord; id = holds[id].next_part) {
+  for (HoldSlot id = first; id != kNoRecord; id = holds[id].next_part) {
     const bool belongs =
-        IsRecord(holds, id) && holds[id].is_part() && holds[id].state() == state &&
+        holds.Contains(id) && holds[id].is_part() && holds[id].state() == state &&
         holds[id].session == hold.session && holds[id].acquire == hold.acquire &&
         holds[id].session_slot == hold.session_slot &&
         (state != HoldState::kClosed || holds[id].deadline_handle == hold.deadline_handle);
@@ -28,12 +28,12 @@ uint64_t CountParts(const LockDatabase& db, const HoldRecord& hold, uint32_t fir
 std::string PartsJoined(const LockDatabase& db) {
   uint64_t parts = 0;
   uint64_t joined = 0;
-  (void)ForEachHold(db, [&](uint32_t, const HoldRecord& hold) {
+  (void)ForEachHold(db, [&](HoldSlot, const HoldRecord& hold) {
     parts += hold.is_part() ? 1 : 0;
     if (!hold.is_part()) joined += CountParts(db, hold, hold.next_part, hold.state());
     return std::string();
   });
-  (void)ForEachWaiter(db, [&](uint32_t, const WaiterRecord& waiter) {
+  (void)ForEachWaiter(db, [&](WaiterSlot, const WaiterRecord& waiter) {
     HoldRecord owner;
     owner.session = waiter.session;
     owner.acquire = waiter.acquire;
@@ -45,19 +45,19 @@ std::string PartsJoined(const LockDatabase& db) {
 }
 
 std::string ModesCounted(const LockDatabase& db) {
-  return ForEachLock(db, [&](uint32_t id, const LockRecord& lock) {
+  return ForEachLock(db, [&](LockSlot id, const LockRecord& lock) {
     ModeCounts counts;
     bool is_exclusive = true;
-    for (uint32_t hold = lock.first_hold; hold != kNoRecord; hold = db.locks().hold(hold).next) {
+    for (HoldSlot hold = lock.first_hold; hold != kNoRecord; hold = db.locks().hold(hold).next) {
       const HoldSpec& spec = db.locks().hold(hold).spec;
       ++counts.holds[static_cast<size_t>(spec.mode)];
       counts.permits += spec.more->permits;
       is_exclusive = is_exclusive && spec.mode == LockMode::kExclusive;
     }
-    for (uint32_t waiter = lock.first_waiter; waiter != kNoRecord;
+    for (WaiterSlot waiter = lock.first_waiter; waiter != kNoRecord;
          waiter = db.locks().waiter(waiter).next) {
       const LockMode mode = db.locks().waiter(waiter).spec.mode;
-      uint32_t& first = counts.first_waiter[static_cast<size_t>(mode)];
+      WaiterSlot& first = counts.first_waiter[static_cast<size_t>(mode)];
       if (first == kNoRecord) first = waiter;
       is_exclusive = is_exclusive && mode == LockMode::kExclusive;
     }
@@ -76,12 +76,12 @@ std::string ModesCounted(const LockDatabase& db) {
 
 std::string ConversionJoined(const LockDatabase& db) {
   uint64_t joined = 0;
-  std::string wrong = ForEachLock(db, [&](uint32_t id, const LockRecord& lock) {
+  std::string wrong = ForEachLock(db, [&](LockSlot id, const LockRecord& lock) {
     if (lock.modes == kNoRecord) return std::string();
     const ModeCounts& modes = db.locks().mode_slab()[lock.modes];
     if (modes.conversion == kNoRecord && modes.converting == kNoRecord) return std::string();
-    if (IsRecord(db.locks().waiter_slab(), modes.conversion) &&
-        IsRecord(db.locks().hold_slab(), modes.converting)) {
+    if (db.locks().waiter_slab().Contains(modes.conversion) &&
+        db.locks().hold_slab().Contains(modes.converting)) {
       const WaiterRecord& waiter = db.locks().waiter(modes.conversion);
       const HoldRecord& hold = db.locks().hold(modes.converting);
       joined += waiter.is_conversion() ? 1 : 0;
@@ -93,7 +93,7 @@ std::string ConversionJoined(const LockDatabase& db) {
     return NameOf(lock) + " has a conversion of another hold";
   });
   uint64_t conversions = 0;
-  (void)ForEachWaiter(db, [&](uint32_t, const WaiterRecord& waiter) {
+  (void)ForEachWaiter(db, [&](WaiterSlot, const WaiterRecord& waiter) {
     conversions += waiter.is_conversion() ? 1 : 0;
     return std::string();
   });
@@ -104,10 +104,9 @@ std::string ConversionJoined(const LockDatabase& db) {
 }
 
 std::string NobodyForgotten(const LockDatabase& db) {
-  return ForEachLock(db, [&](uint32_t id, const LockRecord& lock) {
-    const uint32_t next = db.locks().NextToTake(id);
-    const bool is_known =
-        next == kNoRecord || db.left_over().contains({db.locks().waiter(next).position, id});
+  return ForEachLock(db, [&](LockSlot id, const LockRecord& lock) {
+    const WaiterSlot next = db.locks().NextToTake(id);
+    const bool is_known = next == kNoRecord || db.granter().IsInBacklog(db.locks().waiter(next));
     return is_known ? std::string() : NameOf(lock) + " could be handed on";
   });
 }

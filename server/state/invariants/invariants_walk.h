@@ -7,7 +7,6 @@
 #ifndef LOCKD_SERVER_STATE_INVARIANTS_INVARIANTS_WALK_H_
 #define LOCKD_SERVER_STATE_INVARIANTS_INVARIANTS_WALK_H_
 
-#include <cstdint>
 #include <string>
 
 #include "absl/strings/str_cat.h"
@@ -15,50 +14,34 @@
 
 namespace lockd::state {
 
-template <typename T>
-[[nodiscard]] bool IsRecord(const Slab<T>& slab, uint32_t id) {
-  return id < slab.end_id() && slab.IsLive(id);
+// Calls `check(slot, record)` for each record, until it returns a message.
+template <typename T, typename Check>
+std::string ForEachRecord(const Slab<T>& slab, Check check) {
+  for (const Slot<T> slot : slab.live_slots()) {
+    std::string wrong = check(slot, slab[slot]);
+    if (!wrong.empty()) return wrong;
+  }
+  return "";
 }
 
-// `check(slot, session)` for each session, until it returns something.
 template <typename Check>
 std::string ForEachSession(const LockDatabase& db, Check check) {
-  const Slab<Session>& sessions = db.sessions().slab();
-  std::string wrong;
-  for (uint32_t slot = 0; slot < sessions.end_id() && wrong.empty(); ++slot) {
-    if (sessions.IsLive(slot)) wrong = check(slot, sessions[slot]);
-  }
-  return wrong;
+  return ForEachRecord(db.sessions().slab(), check);
 }
 
 template <typename Check>
 std::string ForEachLock(const LockDatabase& db, Check check) {
-  const Slab<LockRecord>& locks = db.locks().slab();
-  std::string wrong;
-  for (uint32_t lock = 0; lock < locks.end_id() && wrong.empty(); ++lock) {
-    if (locks.IsLive(lock)) wrong = check(lock, locks[lock]);
-  }
-  return wrong;
+  return ForEachRecord(db.locks().slab(), check);
 }
 
 template <typename Check>
 std::string ForEachHold(const LockDatabase& db, Check check) {
-  const Slab<HoldRecord>& holds = db.locks().hold_slab();
-  std::string wrong;
-  for (uint32_t id = 0; id < holds.end_id() && wrong.empty(); ++id) {
-    if (holds.IsLive(id)) wrong = check(id, holds[id]);
-  }
-  return wrong;
+  return ForEachRecord(db.locks().hold_slab(), check);
 }
 
 template <typename Check>
 std::string ForEachWaiter(const LockDatabase& db, Check check) {
-  const Slab<WaiterRecord>& waiters = db.locks().waiter_slab();
-  std::string wrong;
-  for (uint32_t id = 0; id < waiters.end_id() && wrong.empty(); ++id) {
-    if (waiters.IsLive(id)) wrong = check(id, waiters[id]);
-  }
-  return wrong;
+  return ForEachRecord(db.locks().waiter_slab(), check);
 }
 
 inline std::string NameOf(const LockRecord& lock) {

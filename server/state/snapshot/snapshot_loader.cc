@@ -45,7 +45,7 @@ std::optional<ReplyValue> ReadReply(ReplyKind kind, FieldReader& io, uint16_t ve
 }  // namespace
 
 SnapshotLoader::SnapshotLoader(const HashKey& hash_key)
-    : database_(std::make_unique<LockDatabase>(hash_key)) {}
+    : database_(std::make_unique<LockDatabase>(hash_key)), tables_(database_->tables_) {}
 
 // ---- Bytes into records
 
@@ -121,7 +121,7 @@ bool SnapshotLoader::MayFollow(RecordKind kind) const {
       return !has_begun;
     case RecordKind::kPolicy:
       return version_ >= 3 && last_kind_ == RecordKind::kCluster &&
-             database_->policy_->version == 0;
+             tables_.cluster.policy()->version == 0;
     case RecordKind::kMember:
       return last_kind_ == RecordKind::kCluster || last_kind_ == RecordKind::kMember;
     case RecordKind::kSession:
@@ -206,13 +206,11 @@ absl::Status SnapshotLoader::OnCluster(FieldReader& io) {
       cluster.last_node_id.value() > kNumberMax || !IsTime(cluster.time, kTimeMax)) {
     return Damaged("a number is out of range");
   }
-  database_->time_ = cluster.time;
-  database_->wall_time_ = cluster.wall_time;
-  database_->counter_ = cluster.last_number;
-  database_->cluster_id_ = cluster.cluster_id;
-  database_->feature_level_ = cluster.feature_level;
-  database_->settings_ = cluster.settings;
-  database_->last_node_id_ = cluster.last_node_id;
+  tables_.time = cluster.time;
+  tables_.wall_time = cluster.wall_time;
+  tables_.last_number = cluster.last_number;
+  tables_.cluster.Restore(cluster.cluster_id, cluster.feature_level, cluster.settings,
+                          cluster.last_node_id);
   return absl::OkStatus();
 }
 
@@ -225,7 +223,7 @@ absl::Status SnapshotLoader::OnPolicy(FieldReader& io) {
   if (!IsNumber(record.version, kNumberMax) || record.used_overrides.size() > kUsedOverridesMax) {
     return Damaged("a number is out of range");
   }
-  database_->AdoptPolicy(std::move(record));
+  tables_.cluster.RestorePolicy(std::move(record));
   return absl::OkStatus();
 }
 
@@ -233,31 +231,30 @@ absl::Status SnapshotLoader::OnMember(FieldReader& io) {
   Member member;
   MemberRecordFields(io, member, version_);
   if (!io.AtEnd()) return Damaged("it cannot be decoded");
-  const absl::Status valid =
-      ValidateCommand(RegisterMember{member}, database_->settings_, database_->feature_level_);
+  const absl::Status valid = ValidateCommand(RegisterMember{member}, tables_.cluster.settings(),
+                                             tables_.cluster.feature_level());
   if (!valid.ok()) return Damaged(valid.message());
   if (!IsBetween(member.role, MemberRole::kVoter, MemberRole::kOutgoing)) {
     return Damaged(absl::StrCat("node ", member.node_id, " has an unknown role"));
   }
-  std::vector<Member>& members = database_->members_;
+  const std::vector<Member>& members = tables_.cluster.members();
   if (!members.empty() && members.back().node_id >= member.node_id) {
     return Damaged("members do not ascend by node id");
   }
   if (members.size() == kMembersMax) return Damaged("there are too many members");
-  if (version_ == 1) database_->last_node_id_ = member.node_id;
-  if (member.node_id > database_->last_node_id_) {
+  if (version_ > 1 && member.node_id > tables_.cluster.last_node_id()) {
     return Damaged(absl::StrCat("node id ", member.node_id, " was never given"));
   }
-  members.push_back(std::move(member));
+  tables_.cluster.RestoreMember(std::move(member));
   return absl::OkStatus();
 }
 
 absl::Status SnapshotLoader::CheckMembers() const {
-  const std::vector<Member>& members = database_->members_;
+  const std::vector<Member>& members = tables_.cluster.members();
   if (!members.empty() && !HaveVoters(members)) return Damaged("nobody could be elected");
   // Each state has one content.
   const uint16_t version =
-      SnapshotVersionOf(database_->feature_level_, members, database_->last_node_id_);
+      SnapshotVersionOf(tables_.cluster.feature_level(), members, tables_.cluster.last_node_id());
   if (version == version_) return absl::OkStatus();
   return Damaged(absl::StrCat("what is there is of version ", version, ", not ", version_));
 }
@@ -269,9 +266,9 @@ absl::Status SnapshotLoader::OnSession(FieldReader& io) {
   std::vector<Sequence> revoked;
   SessionFields(io, session, revoked, version_);
   if (!io.AtEnd()) return Damaged("it cannot be decoded");
-  const ClusterTime now = database_->time_;
-  if (!IsNumber(session.id.value(), database_->counter_) ||
-      database_->sessions_.Find(session.id) != kNoRecord) {
+  const ClusterTime now = tables_.time;
+  if (!IsNumber(session.id.value(), tables_.last_number) ||
+      tables_.sessions.Find(session.id) != kNoRecord) {
     return Damaged(absl::StrCat("session ", session.id, " is there twice or was never opened"));
   }
   if (!IsDuration(session.ttl_ms) || !IsDuration(session.grace_ms)) {
@@ -298,14 +295,14 @@ absl::Status SnapshotLoader::OnSession(FieldReader& io) {
                                             (session.end_reason == SessionEndReason::kClosed ||
                                              session.end_reason == SessionEndReason::kRevoked);
   if (!is_whole) return Damaged(absl::StrCat("session ", session.id, " is half ended"));
-  slot_ = database_->sessions_.Restore(std::move(session));
-  for (const Sequence acquire : revoked) database_->sessions_.AddRevoked(slot_, acquire);
-  database_->ArmSession(slot_);
+  slot_ = tables_.sessions.Restore(std::move(session));
+  for (const Sequence acquire : revoked) tables_.sessions.AddRevoked(slot_, acquire);
+  database_->session_lifecycle_.ArmDeadline(slot_);
   return absl::OkStatus();
 }
 
 absl::Status SnapshotLoader::OnReply(FieldReader& io) {
-  const Session& session = database_->sessions_[slot_];
+  const Session& session = tables_.sessions[slot_];
   Sequence sequence;
   ReplyKind kind{};
   io.Number(sequence);
@@ -318,12 +315,12 @@ absl::Status SnapshotLoader::OnReply(FieldReader& io) {
     return Damaged(absl::StrCat("reply ", sequence, " of session ", session.id,
                                 " is out of order or outside the window"));
   }
-  database_->sessions_.AddReply(slot_, sequence, *value);
+  tables_.sessions.AddReply(slot_, sequence, *value);
   return absl::OkStatus();
 }
 
 absl::Status SnapshotLoader::OnOutcome(FieldReader& io) {
-  const Session& session = database_->sessions_[slot_];
+  const Session& session = tables_.sessions[slot_];
   Sequence acquire;
   AcquireResult result;
   io.Number(acquire);
@@ -334,7 +331,7 @@ absl::Status SnapshotLoader::OnOutcome(FieldReader& io) {
     return Damaged(
         absl::StrCat("outcome ", acquire, " of session ", session.id, " is out of order"));
   }
-  database_->sessions_.RestoreOutcome(slot_, acquire, result);
+  tables_.sessions.RestoreOutcome(slot_, acquire, result);
   return absl::OkStatus();
 }
 
@@ -344,10 +341,10 @@ absl::Status SnapshotLoader::OnHoldEnd(FieldReader& io) {
   ClusterTime at;
   HoldEndFields(io, name, end, at);
   if (!io.AtEnd()) return Damaged("it cannot be decoded");
-  HoldEnds& ends = database_->hold_ends_;
+  HoldEnds& ends = tables_.hold_ends;
   const ClusterTime last = ends.last_at().value_or(ClusterTime(0));
   if (name.size() > kLockNameBytesMax || FindHoldEnd(end) == nullptr || end == HoldEnd::kReleased ||
-      at < last || at > database_->time_) {
+      at < last || at > tables_.time) {
     return Damaged("a number is out of range");
   }
   if (name.empty()) {
@@ -364,15 +361,15 @@ absl::Status SnapshotLoader::OnHoldEnd(FieldReader& io) {
 
 // ---- Locks
 
-uint32_t SnapshotLoader::FindOwner(SessionId id, Sequence acquire) const {
-  const uint32_t slot = database_->sessions_.Find(id);
+SessionSlot SnapshotLoader::FindOwner(SessionId id, Sequence acquire) const {
+  const SessionSlot slot = tables_.sessions.Find(id);
   if (slot == kNoRecord) return kNoRecord;
-  const Session& session = database_->sessions_[slot];
+  const Session& session = tables_.sessions[slot];
   return session.settled || session.acquires.contains(acquire) ? kNoRecord : slot;
 }
 
-bool SnapshotLoader::MayHoldToo(uint32_t lock, const HoldRecord& hold) const {
-  const LockTable& locks = database_->locks_;
+bool SnapshotLoader::MayHoldToo(LockSlot lock, const HoldRecord& hold) const {
+  const LockTable& locks = tables_.locks;
   // Permits were there when they were given. Others may have asked for another number since.
   constexpr uint64_t kEnough = ~uint64_t{0};
   return lock == lock_ && locks.IsOpenTo(lock, hold.spec.mode, 0, kEnough) &&
@@ -387,63 +384,61 @@ bool SnapshotLoader::FindOwnerOf(HoldRecord* hold) const {
     hold->session_slot = FindOwner(hold->session, hold->acquire);
     return hold->session_slot != kNoRecord;
   }
-  hold->session_slot = database_->sessions_.Find(hold->session);
-  return hold->session_slot != kNoRecord && !database_->sessions_[hold->session_slot].settled;
+  hold->session_slot = tables_.sessions.Find(hold->session);
+  return hold->session_slot != kNoRecord && !tables_.sessions[hold->session_slot].settled;
 }
 
-absl::Status SnapshotLoader::CheckParts(uint32_t first, const HoldRecord& whole) const {
-  const LockTable& locks = database_->locks_;
-  for (uint32_t part = first; part != kNoRecord; part = locks.hold(part).next_part) {
+absl::Status SnapshotLoader::CheckParts(HoldSlot first, const HoldRecord& whole) const {
+  const LockTable& locks = tables_.locks;
+  for (HoldSlot part = first; part != kNoRecord; part = locks.hold(part).next_part) {
     if (!AreOfOneHold(locks.hold(part), whole)) return Damaged("a part belongs to another hold");
   }
   return absl::OkStatus();
 }
 
-uint32_t SnapshotLoader::AddPart(HoldRecord hold) {
-  LockTable& locks = database_->locks_;
+HoldSlot SnapshotLoader::AddPart(HoldRecord hold) {
+  LockTable& locks = tables_.locks;
   const bool is_reserved = hold.state() == HoldState::kReserved;
   // The chain that it joins begins at the whole hold, or at the waiter, or here as long as that one
   // has not come.
   if (is_reserved) {
-    const Session& session = database_->sessions_[hold.session_slot];
+    const Session& session = tables_.sessions[hold.session_slot];
     const auto waits = session.acquires.find(hold.acquire);
     if (waits != session.acquires.end() && waits->second.is_waiting()) {
-      const uint32_t waiter = waits->second.record();
+      const WaiterSlot waiter = waits->second.waiter();
       hold.next_part = locks.waiter(waiter).reserved;
-      const uint32_t id = database_->AddHold(lock_, hold);
+      const HoldSlot id = database_->holds_.Add(lock_, hold);
       locks.set_reserved(waiter, id);
       return id;
     }
   } else {
     const auto closed = closed_.find(hold.token.value());
-    const uint32_t whole = hold.session_slot != kNoRecord
-                               ? database_->sessions_.FindHold(hold.session_slot, hold.acquire)
-                           : closed == closed_.end() ? uint32_t{kNoRecord}
+    const HoldSlot whole = hold.session_slot != kNoRecord
+                               ? tables_.sessions.FindHold(hold.session_slot, hold.acquire)
+                           : closed == closed_.end() ? kNoRecord
                                                      : closed->second;
     if (whole != kNoRecord && AreOfOneHold(locks.hold(whole), hold) &&
         locks.ConversionOf(whole) == kNoRecord) {
       hold.next_part = locks.hold(whole).next_part;
-      const uint32_t id = database_->AddHold(lock_, hold);
+      const HoldSlot id = database_->holds_.Add(lock_, hold);
       locks.set_next_part(whole, id);
-      if (locks.hold(whole).awaits_mark()) database_->AwaitMark(id);
-      if (hold.state() == HoldState::kClosed) database_->ShareDeadline(whole);
+      if (locks.hold(whole).awaits_mark()) database_->notices_.TrackPart(id);
+      if (hold.state() == HoldState::kClosed) database_->holds_.ShareDeadline(whole);
       return id;
     }
   }
-  uint32_t& first =
+  HoldSlot& first =
       is_reserved ? reserved_.try_emplace({hold.session, hold.acquire}, kNoRecord).first->second
                   : parts_.try_emplace(hold.token.value(), kNoRecord).first->second;
   hold.next_part = first;
-  first = database_->AddHold(lock_, hold);
+  first = database_->holds_.Add(lock_, hold);
   return first;
 }
 
 // All of the last lock has come.
 void SnapshotLoader::LeaveLock() {
-  const LockTable& locks = database_->locks_;
-  if (lock_ == kNoRecord || locks[lock_].modes == kNoRecord) return;
-  const uint32_t next = locks.NextToTake(lock_);
-  if (next != kNoRecord) database_->left_over_.emplace(locks.waiter(next).position, lock_);
+  if (lock_ == kNoRecord || tables_.locks[lock_].modes == kNoRecord) return;
+  database_->granter_.AddToBacklog(lock_);
 }
 
 absl::Status SnapshotLoader::OnLock(FieldReader& io) {
@@ -452,19 +447,20 @@ absl::Status SnapshotLoader::OnLock(FieldReader& io) {
   LockFields(io, name, hold);
   if (!io.AtEnd()) return Damaged("it cannot be decoded");
   if (name.empty() || name.size() > kLockNameBytesMax) return Damaged("a lock has a bad name");
-  if (!IsNumber(hold.token.value(), database_->counter_) || hold.first_token() > hold.token ||
-      !IsTime(hold.granted_at, database_->time_) || !IsHold(hold.spec, database_->feature_level_)) {
+  if (!IsNumber(hold.token.value(), tables_.last_number) || hold.first_token() > hold.token ||
+      !IsTime(hold.granted_at, tables_.time) ||
+      !IsHold(hold.spec, tables_.cluster.feature_level())) {
     return Damaged("a number is out of range");
   }
-  const HashedName hashed = database_->locks_.Hash(name);
-  const uint32_t known = database_->locks_.Find(hashed);
+  const HashedName hashed = tables_.locks.Hash(name);
+  const LockSlot known = tables_.locks.Find(hashed);
   if (known != kNoRecord && !MayHoldToo(known, hold)) return Damaged("a lock is there twice");
   if (!FindOwnerOf(&hold)) {
     return Damaged(absl::StrCat("session ", hold.session, " cannot hold it"));
   }
   if (known == kNoRecord) {
     LeaveLock();
-    lock_ = database_->locks_.Create(hashed);
+    lock_ = tables_.locks.Create(hashed);
   }
   if (hold.is_part()) {
     (void)AddPart(std::move(hold));
@@ -476,27 +472,26 @@ absl::Status SnapshotLoader::OnLock(FieldReader& io) {
     hold.next_part = parts->second;
     parts_.erase(parts);
   }
-  const uint32_t id = database_->AddHold(lock_, hold);
+  const HoldSlot id = database_->holds_.Add(lock_, hold);
   if (hold.state() == HoldState::kClosed) {
     closed_[hold.token.value()] = id;
-    database_->ShareDeadline(id);
+    database_->holds_.ShareDeadline(id);
   }
   return absl::OkStatus();
 }
 
 bool SnapshotLoader::IsInOrder(const WaiterRecord& waiter) const {
-  const LockTable& locks = database_->locks_;
-  for (const uint32_t before :
+  const LockTable& locks = tables_.locks;
+  for (const WaiterSlot before :
        {LastOfChain(locks.waiter_slab(), locks[lock_].first_waiter), locks.ConversionAt(lock_)}) {
     if (before != kNoRecord && locks.waiter(before).position >= waiter.position) return false;
   }
-  return IsNumber(waiter.position, database_->counter_);
+  return IsNumber(waiter.position, tables_.last_number);
 }
 
 bool SnapshotLoader::MayConvert(const WaiterRecord& waiter) const {
-  const LockTable& locks = database_->locks_;
-  const uint32_t hold =
-      database_->sessions_.FindHold(waiter.session_slot, waiter.spec.more->converts);
+  const LockTable& locks = tables_.locks;
+  const HoldSlot hold = tables_.sessions.FindHold(waiter.session_slot, waiter.spec.more->converts);
   return hold != kNoRecord && locks.hold(hold).lock == lock_ && locks.hold(hold).is_convertible() &&
          locks.ConversionAt(lock_) == kNoRecord && waiter.spec.mode != LockMode::kPermits &&
          waiter.names() == 1;
@@ -506,19 +501,19 @@ absl::Status SnapshotLoader::OnWaiter(FieldReader& io) {
   WaiterRecord waiter;
   WaiterFields(io, waiter, version_);
   if (!io.AtEnd()) return Damaged("it cannot be decoded");
-  const LockTable& locks = database_->locks_;
+  const LockTable& locks = tables_.locks;
   if (!IsInOrder(waiter)) {
     return Damaged(absl::StrCat("position ", waiter.position, " is out of order"));
   }
   const bool is_in_range =
       (waiter.deadline == kNeverCluster ||
-       IsTime(waiter.deadline, database_->time_ + kDurationMsMax)) &&
-      (waiter.queued_at == kNeverCluster || IsTime(waiter.queued_at, database_->time_)) &&
-      IsRequest(waiter.spec, locks[lock_].name.view(), database_->feature_level_);
+       IsTime(waiter.deadline, tables_.time + kDurationMsMax)) &&
+      (waiter.queued_at == kNeverCluster || IsTime(waiter.queued_at, tables_.time)) &&
+      IsRequest(waiter.spec, locks[lock_].name.view(), tables_.cluster.feature_level());
   if (!is_in_range) return Damaged("a number is out of range");
   waiter.session_slot = FindOwner(waiter.session, waiter.acquire);
   if (waiter.session_slot == kNoRecord ||
-      database_->sessions_[waiter.session_slot].outcomes.contains(waiter.acquire) ||
+      tables_.sessions[waiter.session_slot].outcomes.contains(waiter.acquire) ||
       (waiter.is_conversion() && !MayConvert(waiter))) {
     return Damaged(absl::StrCat("session ", waiter.session, " cannot wait for it"));
   }
@@ -526,13 +521,13 @@ absl::Status SnapshotLoader::OnWaiter(FieldReader& io) {
       reserved != reserved_.end()) {
     waiter.reserved = reserved->second;
     reserved_.erase(reserved);
-    for (uint32_t part = waiter.reserved; part != kNoRecord; part = locks.hold(part).next_part) {
+    for (HoldSlot part = waiter.reserved; part != kNoRecord; part = locks.hold(part).next_part) {
       if (locks[locks.hold(part).lock].name.view() >= locks[lock_].name.view()) {
         return Damaged("a request has reserved a name that comes later");
       }
     }
   }
-  database_->AddWaiter(lock_, waiter);
+  database_->waiters_.Add(lock_, waiter);
   return absl::OkStatus();
 }
 
@@ -545,9 +540,8 @@ absl::Status SnapshotLoader::OnEnd(FieldReader& io) {
   if (!members.ok()) return members;
   LeaveLock();
   if (!parts_.empty() || !reserved_.empty()) return Damaged("a hold of several names is not whole");
-  const EndRecord found{database_->sessions_.slab().live_count(),
-                        database_->sessions_.outcome_count(), database_->lock_count(),
-                        database_->locks_.waiter_count(), end_.digest};
+  const EndRecord found{tables_.sessions.slab().live_count(), tables_.sessions.outcome_count(),
+                        database_->lock_count(), tables_.locks.waiter_count(), end_.digest};
   if (found == end_) return absl::OkStatus();
   return Damaged(absl::StrCat("it counts ", end_.sessions, " sessions, ", end_.outcomes,
                               " outcomes, ", end_.locks, " locks and ", end_.waiters,

@@ -74,23 +74,24 @@ class SnapshotLoader {
   [[nodiscard]] absl::Status CheckMembers() const;
   [[nodiscard]] bool MayFollow(RecordKind kind) const;
   // The slot of a session that may have this acquire; kNoRecord: there is none.
-  [[nodiscard]] uint32_t FindOwner(SessionId id, Sequence acquire) const;
+  [[nodiscard]] SessionSlot FindOwner(SessionId id, Sequence acquire) const;
   // Whether a further hold of a lock may come next: they stand together, by their tokens.
-  [[nodiscard]] bool MayHoldToo(uint32_t lock, const HoldRecord& hold) const;
+  [[nodiscard]] bool MayHoldToo(LockSlot lock, const HoldRecord& hold) const;
   // Sets the slot of its session. False: there is none that could have this hold.
   [[nodiscard]] bool FindOwnerOf(HoldRecord* hold) const;
   // Whether a waiter comes after those of its lock that have come.
   [[nodiscard]] bool IsInOrder(const WaiterRecord& waiter) const;
   // Whether a waiter with a session can convert the hold that it names.
   [[nodiscard]] bool MayConvert(const WaiterRecord& waiter) const;
-  [[nodiscard]] absl::Status CheckParts(uint32_t first, const HoldRecord& whole) const;
+  [[nodiscard]] absl::Status CheckParts(HoldSlot first, const HoldRecord& whole) const;
   // A hold that belongs to one of several names, or to a request that waits for more of them.
-  uint32_t AddPart(HoldRecord hold);
+  HoldSlot AddPart(HoldRecord hold);
   void LeaveLock();
   // Of the record under way.
   [[nodiscard]] absl::Status Damaged(absl::string_view why) const;
 
   std::unique_ptr<LockDatabase> database_;
+  Tables& tables_;       // of `database_`
   absl::Status status_;  // the first error
 
   uint64_t offset_ = 0;  // where the part under way begins
@@ -99,15 +100,15 @@ class SnapshotLoader {
   std::string partial_;  // its beginning, when a piece ended within it
 
   uint16_t version_ = 0;
-  RecordKind last_kind_{};     // of the record before; none: 0
-  RecordKind kind_{};          // of the one under way
-  uint32_t slot_ = kNoRecord;  // of the last session
-  uint32_t lock_ = kNoRecord;  // the last lock
+  RecordKind last_kind_{};        // of the record before; none: 0
+  RecordKind kind_{};             // of the one under way
+  SessionSlot slot_ = kNoRecord;  // of the last session
+  LockSlot lock_ = kNoRecord;     // the last lock
   // Parts of holds whose last name has not come yet, by token, and what is reserved for requests
   // that have not come yet, by session and acquire: the first of each chain.
-  absl::btree_map<uint64_t, uint32_t> parts_;
-  absl::btree_map<std::pair<SessionId, Sequence>, uint32_t> reserved_;
-  absl::btree_map<uint64_t, uint32_t> closed_;  // whole ones, by token
+  absl::btree_map<uint64_t, HoldSlot> parts_;
+  absl::btree_map<std::pair<SessionId, Sequence>, HoldSlot> reserved_;
+  absl::btree_map<uint64_t, HoldSlot> closed_;  // whole ones, by token
   EndRecord end_;
 };
 

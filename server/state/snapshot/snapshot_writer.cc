@@ -68,8 +68,8 @@ SnapshotWriter::SnapshotWriter(const ClusterRecord& cluster, const std::vector<M
       version_(SnapshotVersionOf(cluster.feature_level, members, cluster.last_node_id)),
       last_number_(cluster.last_number),
       last_hold_end_(hold_ends->last_number()),
-      sessions_end_(sessions->slab().end_id()),
-      locks_end_(locks->slab().end_id()),
+      sessions_end_(sessions->slab().end_index()),
+      locks_end_(locks->slab().end_index()),
       end_{sessions->slab().live_count(), sessions->outcome_count(), locks->hold_count(),
            locks->waiter_count(), digest},
       next_hold_end_(hold_ends->first()) {
@@ -117,28 +117,28 @@ void SnapshotWriter::Save(const Place& place, Fields fields) {
   LOCKD_REACH(kStateChangedUnderSnapshot);
 }
 
-void SnapshotWriter::BeforeSessionChanges(uint32_t slot) {
+void SnapshotWriter::BeforeSessionChanges(SessionSlot slot) {
   const Session& session = (*sessions_)[slot];
-  const Place place{RecordKind::kSession, slot, RecordKind::kSession, 0};
+  const Place place{RecordKind::kSession, slot.index(), RecordKind::kSession, 0};
   // The only thing that changes more than once.
   if (!IsOld(session.id.value()) || place < at_ || images_.contains(place)) return;
   Save(place, FieldsOf(session, version_));
 }
 
-void SnapshotWriter::BeforeReplyGoes(uint32_t slot, const Reply& reply) {
-  const Place place{RecordKind::kSession, slot, RecordKind::kReply, reply.sequence.value()};
+void SnapshotWriter::BeforeReplyGoes(SessionSlot slot, const Reply& reply) {
+  const Place place{RecordKind::kSession, slot.index(), RecordKind::kReply, reply.sequence.value()};
   if (reply.era == sessions_->era() || place < at_) return;
   Save(place, FieldsOf(reply, version_));
 }
 
-void SnapshotWriter::BeforeOutcomeGoes(uint32_t slot, Sequence acquire,
+void SnapshotWriter::BeforeOutcomeGoes(SessionSlot slot, Sequence acquire,
                                        const KeptOutcome& outcome) {
-  const Place place{RecordKind::kSession, slot, RecordKind::kOutcome, acquire.value()};
+  const Place place{RecordKind::kSession, slot.index(), RecordKind::kOutcome, acquire.value()};
   if (outcome.era == sessions_->era() || place < at_) return;
   Save(place, FieldsOf(acquire, outcome, version_));
 }
 
-void SnapshotWriter::BeforeHoldEndGoes(uint32_t id) {
+void SnapshotWriter::BeforeHoldEndGoes(HoldEnds::RecordSlot id) {
   const HoldEnds::Record& record = (*hold_ends_)[id];
   if (id == next_hold_end_) next_hold_end_ = record.next;
   const Place place{RecordKind::kSession, sessions_end_, RecordKind::kHoldEnd, record.number};
@@ -148,25 +148,25 @@ void SnapshotWriter::BeforeHoldEndGoes(uint32_t id) {
 
 void SnapshotWriter::SaveHold(const HoldRecord& hold) {
   const uint64_t token = hold.first_token().value();
-  const Place place{RecordKind::kLock, hold.lock, RecordKind::kLock, token};
+  const Place place{RecordKind::kLock, hold.lock.index(), RecordKind::kLock, token};
   if (!IsOld(token) || place < at_ || images_.contains(place)) return;
   Save(place, FieldsOf((*locks_)[hold.lock], hold));
 }
 
-void SnapshotWriter::BeforeHoldChanges(uint32_t hold) {
+void SnapshotWriter::BeforeHoldChanges(HoldSlot hold) {
   SaveHold(locks_->hold(hold));
 }
 
-void SnapshotWriter::BeforeHoldEnds(uint32_t hold) {
+void SnapshotWriter::BeforeHoldEnds(HoldSlot hold) {
   const HoldRecord& record = locks_->hold(hold);
   if (hold == next_hold_) next_hold_ = record.next;
   SaveHold(record);
 }
 
-void SnapshotWriter::BeforeWaiterGoes(uint32_t waiter) {
+void SnapshotWriter::BeforeWaiterGoes(WaiterSlot waiter) {
   const WaiterRecord& record = locks_->waiter(waiter);
   if (waiter == next_waiter_) next_waiter_ = record.next;
-  const Place place{RecordKind::kLock, record.lock, RecordKind::kWaiter, record.position};
+  const Place place{RecordKind::kLock, record.lock.index(), RecordKind::kWaiter, record.position};
   if (!IsOld(record.position) || place < at_) return;
   Save(place, FieldsOf(record, version_));
 }
@@ -226,8 +226,9 @@ bool SnapshotWriter::IsAtSlotInUse(const Slab<T>& slab, uint32_t end) {
 
 const Session* SnapshotWriter::OldSession() const {
   const Slab<Session>& slab = sessions_->slab();
-  if (!slab.IsLive(at_.slot) || !IsOld(slab[at_.slot].id.value())) return nullptr;
-  return &slab[at_.slot];
+  const SessionSlot slot(at_.slot);
+  if (!slab.IsLive(slot) || !IsOld(slab[slot].id.value())) return nullptr;
+  return &slab[slot];
 }
 
 void SnapshotWriter::StepSession() {
@@ -296,13 +297,14 @@ void SnapshotWriter::StepHoldEnd() {
 
 void SnapshotWriter::StepLock() {
   const Slab<LockRecord>& slab = locks_->slab();
+  const LockSlot lock(at_.slot);
   const bool has_begun = at_.number != 0;
   if (!has_begun) {
     if (!IsAtSlotInUse(slab, locks_end_)) {
       if (at_.slot == locks_end_) at_ = {RecordKind::kEnd, 0, RecordKind::kEnd, 0};
       return;
     }
-    next_hold_ = slab.IsLive(at_.slot) ? slab[at_.slot].first_hold : kNoRecord;
+    next_hold_ = slab.IsLive(lock) ? slab[lock].first_hold : kNoRecord;
   }
   const HoldRecord* hold = next_hold_ == kNoRecord ? nullptr : &locks_->hold(next_hold_);
   if (hold != nullptr && hold->first_token().value() < at_.number) {
@@ -312,7 +314,7 @@ void SnapshotWriter::StepLock() {
   if (hold != nullptr && !IsOld(hold->first_token().value())) hold = nullptr;
   if (IsImageNext(hold == nullptr ? kNoNumber : hold->first_token().value())) return WriteImage();
   if (hold != nullptr) {
-    AppendRecord(at_.kind, FieldsOf(slab[at_.slot], *hold), &ready_);
+    AppendRecord(at_.kind, FieldsOf(slab[lock], *hold), &ready_);
     at_.number = hold->first_token().value() + 1;
     next_hold_ = hold->next;
     return;
@@ -322,7 +324,7 @@ void SnapshotWriter::StepLock() {
     return;
   }
   // Whoever holds it now: as long as somebody of then waits, the record is the one of then.
-  next_waiter_ = slab.IsLive(at_.slot) ? slab[at_.slot].first_waiter : kNoRecord;
+  next_waiter_ = slab.IsLive(lock) ? slab[lock].first_waiter : kNoRecord;
   at_.kind = RecordKind::kWaiter;
   at_.number = 0;
   StepWaiter();
@@ -331,8 +333,8 @@ void SnapshotWriter::StepLock() {
 const WaiterRecord* SnapshotWriter::OldWaiter() const {
   const WaiterRecord* next = next_waiter_ == kNoRecord ? nullptr : &locks_->waiter(next_waiter_);
   // A conversion is in no queue: it has its place among those who are.
-  const uint32_t id =
-      locks_->slab().IsLive(at_.slot) ? locks_->ConversionAt(at_.slot) : uint32_t{kNoRecord};
+  const LockSlot lock(at_.slot);
+  const WaiterSlot id = locks_->slab().IsLive(lock) ? locks_->ConversionAt(lock) : kNoRecord;
   if (id != kNoRecord) {
     const WaiterRecord& conversion = locks_->waiter(id);
     const bool is_next = next == nullptr || conversion.position < next->position;

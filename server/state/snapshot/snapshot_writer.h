@@ -51,14 +51,14 @@ class SnapshotWriter {
 
   // -- told by the tables, before the change --
   // Anything of the session's own record; or it is forgotten.
-  void BeforeSessionChanges(uint32_t slot);
+  void BeforeSessionChanges(SessionSlot slot);
   // A reply or an outcome is dropped, or replaced by another.
-  void BeforeReplyGoes(uint32_t slot, const Reply& reply);
-  void BeforeOutcomeGoes(uint32_t slot, Sequence acquire, const KeptOutcome& outcome);
-  void BeforeHoldEndGoes(uint32_t id);
-  void BeforeHoldChanges(uint32_t hold);
-  void BeforeHoldEnds(uint32_t hold);
-  void BeforeWaiterGoes(uint32_t waiter);
+  void BeforeReplyGoes(SessionSlot slot, const Reply& reply);
+  void BeforeOutcomeGoes(SessionSlot slot, Sequence acquire, const KeptOutcome& outcome);
+  void BeforeHoldEndGoes(HoldEnds::RecordSlot id);
+  void BeforeHoldChanges(HoldSlot hold);
+  void BeforeHoldEnds(HoldSlot hold);
+  void BeforeWaiterGoes(WaiterSlot waiter);
 
   // -- how much work it is, for tests --
   // Of one piece. A look is at one record, or at 64 slots that nobody uses.
@@ -74,7 +74,7 @@ class SnapshotWriter {
   // of holds stand behind the sessions, as if they were those of one more, at `sessions_end_`.
   struct Place {
     RecordKind section = RecordKind::kSession;  // kSession, kLock, kEnd
-    uint32_t slot = 0;
+    uint32_t slot = 0;  // the index of a SessionSlot or of a LockSlot, depending on `section`
     RecordKind kind = RecordKind::kSession;
     uint64_t number = 0;
     // NOLINTNEXTLINE(modernize-use-nullptr): the 0 is the compiler's.
@@ -118,11 +118,11 @@ class SnapshotWriter {
   const EndRecord end_;
 
   Place at_;  // all places before have been written
-  uint32_t next_hold_end_;
+  HoldEnds::RecordSlot next_hold_end_;
   // The next of the holds, then of the waiters, of the lock at `at_`; the last ones may be newer
   // than the snapshot.
-  uint32_t next_hold_ = kNoRecord;
-  uint32_t next_waiter_ = kNoRecord;
+  HoldSlot next_hold_ = kNoRecord;
+  WaiterSlot next_waiter_ = kNoRecord;
   absl::btree_map<Place, std::string> images_;  // records, none before `at_`
   std::string ready_;                           // written, and not in a piece yet
   bool is_complete_ = false;                    // the end record is written

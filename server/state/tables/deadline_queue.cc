@@ -6,15 +6,15 @@
 
 namespace lockd::state {
 
-DeadlineQueue::Handle DeadlineQueue::Arm(const Entry& entry) {
-  const Handle handle = nodes_.Allocate();
-  nodes_[handle] = Node{0, entry.record, entry.kind};
+DeadlineHandle DeadlineQueue::Arm(const Entry& entry) {
+  const DeadlineHandle handle = nodes_.Allocate();
+  nodes_[handle] = DeadlineNode{0, entry.owner};
   heap_.emplace_back();
   SiftUp(heap_.size() - 1, HeapItem{entry.time, entry.id, handle});
   return handle;
 }
 
-void DeadlineQueue::Move(Handle handle, ClusterTime time) {
+void DeadlineQueue::Move(DeadlineHandle handle, ClusterTime time) {
   const size_t place = nodes_[handle].place;
   HeapItem item = heap_[place];
   const bool later = item.time < time;
@@ -26,7 +26,7 @@ void DeadlineQueue::Move(Handle handle, ClusterTime time) {
   }
 }
 
-void DeadlineQueue::Disarm(Handle handle) {
+void DeadlineQueue::Disarm(DeadlineHandle handle) {
   if (handle == kNoRecord) return;
   const size_t place = nodes_[handle].place;
   nodes_.Free(handle);
@@ -47,16 +47,16 @@ DeadlineQueue::Entry DeadlineQueue::earliest() const {
   return Get(heap_.front().handle);
 }
 
-DeadlineQueue::Entry DeadlineQueue::Get(Handle handle) const {
-  const Node& node = nodes_[handle];
+DeadlineQueue::Entry DeadlineQueue::Get(DeadlineHandle handle) const {
+  const DeadlineNode& node = nodes_[handle];
   const HeapItem& item = heap_[node.place];
-  return Entry{item.time, item.id, node.kind, node.record};
+  return Entry{item.time, item.id, node.owner};
 }
 
 bool DeadlineQueue::IsOrdered() const {
   if (nodes_.live_count() != heap_.size()) return false;
   for (size_t place = 0; place < heap_.size(); ++place) {
-    const Handle handle = heap_[place].handle;
+    const DeadlineHandle handle = heap_[place].handle;
     if (!IsArmed(handle) || nodes_[handle].place != place) return false;
     if (place > 0 && !(heap_[(place - 1) / kFanOut] < heap_[place])) return false;
   }

@@ -12,40 +12,44 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <variant>
 
 #include "protocol/base/time.h"
 #include "server/state/containers/slab.h"
+#include "server/state/tables/slots.h"
 
 namespace lockd::state {
 
-enum class DeadlineKind : uint8_t { kSession, kWait, kHold };
+// The session, waiter or hold that a deadline belongs to.
+using DeadlineOwner = std::variant<SessionSlot, WaiterSlot, HoldSlot>;
+
+// The record behind a DeadlineHandle.
+struct DeadlineNode {
+  uint32_t place = 0;  // in the heap
+  DeadlineOwner owner;
+};
 
 class DeadlineQueue {
  public:
   struct Entry {
     ClusterTime time;
     uint64_t id = 0;
-    DeadlineKind kind = DeadlineKind::kSession;
-    uint32_t record = kNoRecord;  // slab id of the session, waiter or hold
+    DeadlineOwner owner;
   };
-  // Names an armed deadline until it is disarmed; kNoRecord: none.
-  using Handle = uint32_t;
 
-  Handle Arm(const Entry& entry);
-  void Move(Handle handle, ClusterTime time);
+  DeadlineHandle Arm(const Entry& entry);
+  void Move(DeadlineHandle handle, ClusterTime time);
   // Does nothing for kNoRecord.
-  void Disarm(Handle handle);
+  void Disarm(DeadlineHandle handle);
 
   [[nodiscard]] bool empty() const { return heap_.empty(); }
   [[nodiscard]] size_t size() const { return heap_.size(); }
   // Not when empty.
   [[nodiscard]] Entry earliest() const;
-  [[nodiscard]] Entry Get(Handle handle) const;
+  [[nodiscard]] Entry Get(DeadlineHandle handle) const;
 
   // -- for invariants.h --
-  [[nodiscard]] bool IsArmed(Handle handle) const {
-    return handle < nodes_.end_id() && nodes_.IsLive(handle);
-  }
+  [[nodiscard]] bool IsArmed(DeadlineHandle handle) const { return nodes_.Contains(handle); }
   // Heap order and places agree. O(n).
   [[nodiscard]] bool IsOrdered() const;
 
@@ -55,15 +59,10 @@ class DeadlineQueue {
   struct HeapItem {
     ClusterTime time;
     uint64_t id = 0;
-    Handle handle = kNoRecord;
+    DeadlineHandle handle = kNoRecord;
     friend bool operator<(const HeapItem& a, const HeapItem& b) {
       return a.time != b.time ? a.time < b.time : a.id < b.id;
     }
-  };
-  struct Node {
-    uint32_t place = 0;  // in heap_
-    uint32_t record = kNoRecord;
-    DeadlineKind kind = DeadlineKind::kSession;
   };
 
   static constexpr size_t kFanOut = 4;
@@ -74,7 +73,7 @@ class DeadlineQueue {
 
   // A deque: growing a heap of millions must not copy it.
   std::deque<HeapItem> heap_;
-  Slab<Node> nodes_;
+  Slab<DeadlineNode> nodes_;
 };
 
 }  // namespace lockd::state

@@ -27,7 +27,7 @@ Digest DigestOfLost(ClusterTime at) {
 }  // namespace
 
 HoldEnds::Known HoldEnds::Find(absl::string_view name, ClusterTime now) const {
-  const uint32_t id = FindRecord(name);
+  const RecordSlot id = FindRecord(name);
   if (id != kNoRecord && !IsOld(records_[id].at, now)) {
     return {records_[id].number, records_[id].end};
   }
@@ -37,7 +37,7 @@ HoldEnds::Known HoldEnds::Find(absl::string_view name, ClusterTime now) const {
 
 void HoldEnds::Remember(absl::string_view name, HoldEnd end, ClusterTime at) {
   Forget(name);
-  const uint32_t id = records_.Allocate(Record{std::string(name), end, at, ++last_number_});
+  const RecordSlot id = records_.Allocate(Record{std::string(name), end, at, ++last_number_});
   AppendToChain(records_, &first_, id);
   names_.Insert(names_.Hash(name), id);
   digest_->Add(DigestOf(records_[id]));
@@ -47,7 +47,7 @@ void HoldEnds::Remember(absl::string_view name, HoldEnd end, ClusterTime at) {
 }
 
 void HoldEnds::Forget(absl::string_view name) {
-  const uint32_t id = FindRecord(name);
+  const RecordSlot id = FindRecord(name);
   if (id != kNoRecord) Remove(id);
 }
 
@@ -65,7 +65,7 @@ void HoldEnds::set_lost_at(std::optional<ClusterTime> at) {
   if (lost_at_.has_value()) digest_->Add(DigestOfLost(*lost_at_));
 }
 
-void HoldEnds::Remove(uint32_t id) {
+void HoldEnds::Remove(RecordSlot id) {
   if (snapshot_ != nullptr) [[unlikely]]
     snapshot_->BeforeHoldEndGoes(id);
   digest_->Subtract(DigestOf(records_[id]));
@@ -75,7 +75,7 @@ void HoldEnds::Remove(uint32_t id) {
 }
 
 void HoldEnds::AddTo(DigestSum* digest) const {
-  for (uint32_t id = first_; id != kNoRecord; id = records_[id].next) {
+  for (RecordSlot id = first_; id != kNoRecord; id = records_[id].next) {
     digest->Add(DigestOf(records_[id]));
   }
   if (lost_at_.has_value()) digest->Add(DigestOfLost(*lost_at_));

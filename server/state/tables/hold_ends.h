@@ -30,14 +30,16 @@ class SnapshotWriter;
 
 class HoldEnds {
  public:
+  struct Record;
+  using RecordSlot = Slot<Record>;
   struct Record {
     std::string name;
     HoldEnd end = HoldEnd::kUnknown;
     ClusterTime at;
     uint64_t number =
         0;  // ascends in the order in which they were remembered; each node has its own
-    uint32_t previous = kNoRecord;
-    uint32_t next = kNoRecord;
+    RecordSlot previous = kNoRecord;
+    RecordSlot next = kNoRecord;
   };
   // What is known of a name. Of several names, the greatest one counts: it was remembered last.
   struct Known {
@@ -67,8 +69,8 @@ class HoldEnds {
   void set_snapshot(SnapshotWriter* snapshot) { snapshot_ = snapshot; }
 
   // -- for snapshots and invariants.h --
-  [[nodiscard]] uint32_t first() const { return first_; }  // the oldest; kNoRecord: there is none
-  [[nodiscard]] const Record& operator[](uint32_t id) const { return records_[id]; }
+  [[nodiscard]] RecordSlot first() const { return first_; }  // the oldest; kNoRecord: there is none
+  [[nodiscard]] const Record& operator[](RecordSlot id) const { return records_[id]; }
   [[nodiscard]] const Slab<Record>& slab() const { return records_; }
   [[nodiscard]] std::optional<ClusterTime> lost_at() const { return lost_at_; }
   // When the last one of all ended.
@@ -76,22 +78,22 @@ class HoldEnds {
     return first_ == kNoRecord ? lost_at_ : records_[records_[first_].previous].at;
   }
   [[nodiscard]] uint64_t last_number() const { return last_number_; }
-  [[nodiscard]] uint32_t FindRecord(absl::string_view name) const {
-    return first_ == kNoRecord ? first_ : names_.Find(names_.Hash(name), kNoRecord);
+  [[nodiscard]] RecordSlot FindRecord(absl::string_view name) const {
+    return first_ == kNoRecord ? first_ : names_.Find(names_.Hash(name));
   }
   [[nodiscard]] uint64_t name_count() const { return names_.size(); }
   void AddTo(DigestSum* digest) const;
 
  private:
-  friend class NameIndex<HoldEnds>;
+  friend class NameIndex<HoldEnds, Record>;
   friend struct LockDatabaseCorruptor;  // tests/server/state/corruptor.h
-  [[nodiscard]] absl::string_view NameOf(uint32_t id) const { return records_[id].name; }
-  void Remove(uint32_t id);
+  [[nodiscard]] absl::string_view NameOf(RecordSlot id) const { return records_[id].name; }
+  void Remove(RecordSlot id);
 
   DigestSum* digest_;
   Slab<Record> records_;
-  NameIndex<HoldEnds> names_;
-  uint32_t first_ = kNoRecord;  // of their chain (chain.h)
+  NameIndex<HoldEnds, Record> names_;
+  RecordSlot first_ = kNoRecord;  // of their chain (chain.h)
   uint64_t last_number_ = 0;
   std::optional<ClusterTime> lost_at_;
   SnapshotWriter* snapshot_ = nullptr;

@@ -78,14 +78,20 @@ uint32_t ModeCounts::held_modes() const {
 
 // ---- LockTable
 
-uint32_t LockTable::Create(const HashedName& name) {
-  const uint32_t lock = locks_.Allocate();
+LockSlot LockTable::Create(const HashedName& name) {
+  const LockSlot lock = locks_.Allocate();
   locks_[lock].name.Set(name.name);
   names_.Insert(name, lock);
   return lock;
 }
 
-void LockTable::Erase(uint32_t lock) {
+LockSlot LockTable::FindOrCreate(absl::string_view name) {
+  const HashedName hashed = Hash(name);
+  const LockSlot lock = Find(hashed);
+  return lock == kNoRecord ? Create(hashed) : lock;
+}
+
+void LockTable::Erase(LockSlot lock) {
   const LockRecord& record = locks_[lock];
   LOCKD_CHECK(record.first_hold == kNoRecord && record.first_waiter == kNoRecord,
               "a lock in use is erased");
@@ -98,7 +104,7 @@ void LockTable::Erase(uint32_t lock) {
 
 // ---- Who may have it
 
-ModeCounts& LockTable::ModesOf(uint32_t lock) {
+ModeCounts& LockTable::ModesOf(LockSlot lock) {
   LockRecord& record = locks_[lock];
   if (record.modes == kNoRecord) {
     record.modes = modes_.Allocate();
@@ -116,7 +122,7 @@ ModeCounts& LockTable::ModesOf(uint32_t lock) {
   return modes_[record.modes];
 }
 
-uint32_t* LockTable::FirstAlike(LockRecord& record, LockMode mode, uint32_t* spare) {
+WaiterSlot* LockTable::FirstAlike(LockRecord& record, LockMode mode, WaiterSlot* spare) {
   if (record.modes != kNoRecord) {
     return &modes_[record.modes].first_waiter[static_cast<size_t>(mode)];
   }
@@ -130,16 +136,16 @@ bool LockTable::Fits(const LockRecord& record, LockMode mode, uint64_t permits, 
   return (modes.held_modes() & ConflictingHolds(mode)) == 0 && modes.permits + permits <= of;
 }
 
-bool LockTable::IsInTheWay(uint32_t hold, LockMode mode, uint64_t permits, uint64_t of) const {
+bool LockTable::IsInTheWay(HoldSlot hold, LockMode mode, uint64_t permits, uint64_t of) const {
   const HoldRecord& record = holds_[hold];
   return !AreCompatible(record.spec.mode, mode) ||
          (mode == LockMode::kPermits && !Fits(locks_[record.lock], mode, permits, of));
 }
 
-bool LockTable::IsWaitedFor(uint32_t hold) const {
+bool LockTable::IsWaitedFor(HoldSlot hold) const {
   const LockRecord& record = locks_[holds_[hold].lock];
   if (record.modes == kNoRecord) return record.waiter_count > 0;
-  const auto waits_for_it = [&](uint32_t waiter) {
+  const auto waits_for_it = [&](WaiterSlot waiter) {
     if (waiter == kNoRecord) return false;
     const HoldSpec& spec = waiters_[waiter].spec;
     return IsInTheWay(hold, spec.mode, spec.more->permits, spec.more->of);
@@ -149,7 +155,7 @@ bool LockTable::IsWaitedFor(uint32_t hold) const {
          std::any_of(modes.first_waiter.begin(), modes.first_waiter.end(), waits_for_it);
 }
 
-bool LockTable::CanConvert(uint32_t hold, LockMode mode) const {
+bool LockTable::CanConvert(HoldSlot hold, LockMode mode) const {
   const LockRecord& record = locks_[holds_[hold].lock];
   if (record.modes == kNoRecord) return true;  // it is the only one
   const ModeCounts& modes = modes_[record.modes];
@@ -164,7 +170,7 @@ bool LockTable::IsBehindConversion(const ModeCounts& modes, LockMode mode) const
          (ConflictingWaiters(mode) & BitOf(waiters_[modes.conversion].spec.mode)) != 0;
 }
 
-bool LockTable::IsOpenTo(uint32_t lock, LockMode mode, uint64_t permits, uint64_t of) const {
+bool LockTable::IsOpenTo(LockSlot lock, LockMode mode, uint64_t permits, uint64_t of) const {
   const LockRecord& record = locks_[lock];
   if (!Fits(record, mode, permits, of)) return false;
   if (record.modes == kNoRecord) return record.first_waiter == kNoRecord;
@@ -177,9 +183,19 @@ bool LockTable::IsOpenTo(uint32_t lock, LockMode mode, uint64_t permits, uint64_
   return true;
 }
 
+size_t LockTable::CountOpen(const std::vector<Claim>& claims) const {
+  size_t open = 0;
+  for (const Claim& claim : claims) {
+    const LockSlot lock = Find(claim.name);
+    if (lock != kNoRecord && !IsOpenTo(lock, claim.mode, claim.permits, claim.of)) break;
+    ++open;
+  }
+  return open;
+}
+
 // Whoever waits behind another one of the same mode waits for all that this one waits for: only the
 // first of each mode can be next.
-uint32_t LockTable::NextToTake(uint32_t lock) const {
+WaiterSlot LockTable::NextToTake(LockSlot lock) const {
   const LockRecord& record = locks_[lock];
   if (record.modes == kNoRecord) {
     return record.first_hold == kNoRecord ? record.first_waiter : kNoRecord;
@@ -189,8 +205,8 @@ uint32_t LockTable::NextToTake(uint32_t lock) const {
       CanConvert(modes.converting, waiters_[modes.conversion].spec.mode)) {
     return modes.conversion;
   }
-  uint32_t next = kNoRecord;
-  for (const uint32_t first : modes.first_waiter) {
+  WaiterSlot next = kNoRecord;
+  for (const WaiterSlot first : modes.first_waiter) {
     if (first == kNoRecord) continue;
     const WaiterRecord& waiter = waiters_[first];
     if (next != kNoRecord && waiters_[next].position < waiter.position) continue;
@@ -198,7 +214,7 @@ uint32_t LockTable::NextToTake(uint32_t lock) const {
     if (!Fits(record, waiter.spec.mode, more.permits, more.of)) continue;
     bool is_next = !IsBehindConversion(modes, waiter.spec.mode);
     for (size_t other = 0; other < kLockModeEnd && is_next; ++other) {
-      const uint32_t before = modes.first_waiter[other];
+      const WaiterSlot before = modes.first_waiter[other];
       is_next = before == kNoRecord || waiters_[before].position >= waiter.position ||
                 (ConflictingWaiters(waiter.spec.mode) & uint32_t{1} << other) == 0;
     }
@@ -207,35 +223,35 @@ uint32_t LockTable::NextToTake(uint32_t lock) const {
   return next;
 }
 
-uint64_t LockTable::HoldsOf(uint32_t lock) const {
+uint64_t LockTable::HoldsOf(LockSlot lock) const {
   const LockRecord& record = locks_[lock];
   if (record.modes == kNoRecord) return record.first_hold == kNoRecord ? 0 : 1;
   const auto& holds = modes_[record.modes].holds;
   return std::accumulate(holds.begin(), holds.end(), uint64_t{0});
 }
 
-FencingToken LockTable::FloorOf(uint32_t lock) const {
+FencingToken LockTable::FloorOf(LockSlot lock) const {
   const LockRecord& record = locks_[lock];
-  const uint32_t first =
+  const HoldSlot first =
       record.modes == kNoRecord ? record.first_hold : modes_[record.modes].first_granted;
   return holds_[first].first_token();
 }
 
 // ---- Holds and waiters
 
-uint32_t LockTable::FindHold(uint32_t lock, FencingToken token) const {
+HoldSlot LockTable::FindHold(LockSlot lock, FencingToken token) const {
   const LockRecord& record = locks_[lock];
   if (record.modes != kNoRecord) {
-    const uint32_t* const id = holds_by_token_.Find({token.value(), lock});
+    const HoldSlot* const id = holds_by_token_.Find({token.value(), lock});
     return id == nullptr ? kNoRecord : *id;
   }
-  const uint32_t only = record.first_hold;
+  const HoldSlot only = record.first_hold;
   return only == kNoRecord || holds_[only].token != token ? kNoRecord : only;
 }
 
-uint32_t LockTable::AddHold(uint32_t lock, const HoldRecord& hold) {
+HoldSlot LockTable::AddHold(LockSlot lock, const HoldRecord& hold) {
   LockRecord& record = locks_[lock];
-  const uint32_t last = LastOfChain(holds_, record.first_hold);
+  const HoldSlot last = LastOfChain(holds_, record.first_hold);
   LOCKD_CHECK(last == kNoRecord || holds_[last].first_token() < hold.first_token(),
               "holds out of order");
   if (record.modes != kNoRecord || hold.spec.mode != LockMode::kExclusive) {
@@ -248,19 +264,19 @@ uint32_t LockTable::AddHold(uint32_t lock, const HoldRecord& hold) {
     part_count_ += hold.is_part() ? 1 : 0;
   }
   if (young_holds_.is_full()) SumYoung();
-  const uint32_t id = holds_.Allocate(hold);
+  const HoldSlot id = holds_.Allocate(hold);
   if (!young_holds_.Has(id)) young_holds_.Add(id);
   holds_[id].lock = lock;
   if (record.modes != kNoRecord) {
     holds_by_token_.Insert({hold.token.value(), lock}, id);
-    uint32_t& first = modes_[record.modes].first_granted;
+    HoldSlot& first = modes_[record.modes].first_granted;
     if (first == kNoRecord && hold.state() != HoldState::kReserved) first = id;
   }
   AppendToChain(holds_, &record.first_hold, id);
   return id;
 }
 
-void LockTable::RemoveHold(uint32_t hold) {
+void LockTable::RemoveHold(HoldSlot hold) {
   if (snapshot_ != nullptr) [[unlikely]]
     snapshot_->BeforeHoldEnds(hold);
   const HoldRecord& gone = holds_[hold];
@@ -286,7 +302,7 @@ void LockTable::RemoveHold(uint32_t hold) {
   holds_.Free(hold);
 }
 
-void LockTable::ChangeHold(uint32_t hold, HoldExtras extras) {
+void LockTable::ChangeHold(HoldSlot hold, HoldExtras extras) {
   if (snapshot_ != nullptr) [[unlikely]]
     snapshot_->BeforeHoldChanges(hold);
   HoldRecord& record = holds_[hold];
@@ -296,7 +312,7 @@ void LockTable::ChangeHold(uint32_t hold, HoldExtras extras) {
   value_bytes_ += record.spec.more->value.size();
 }
 
-void LockTable::ConvertHold(uint32_t hold, Sequence acquire, LockMode mode, FencingToken token) {
+void LockTable::ConvertHold(HoldSlot hold, Sequence acquire, LockMode mode, FencingToken token) {
   if (snapshot_ != nullptr) [[unlikely]]
     snapshot_->BeforeHoldChanges(hold);
   HoldRecord& record = holds_[hold];
@@ -319,23 +335,23 @@ void LockTable::ConvertHold(uint32_t hold, Sequence acquire, LockMode mode, Fenc
   record.token = token;
 }
 
-uint32_t LockTable::Enqueue(uint32_t lock, const WaiterRecord& waiter) {
+WaiterSlot LockTable::Enqueue(LockSlot lock, const WaiterRecord& waiter) {
   LockRecord& record = locks_[lock];
-  const uint32_t last = LastOfChain(waiters_, record.first_waiter);
+  const WaiterSlot last = LastOfChain(waiters_, record.first_waiter);
   LOCKD_CHECK(last == kNoRecord || waiters_[last].position < waiter.position,
               "a queue out of order");
   const LockMode mode = waiter.spec.mode;
   if (mode != LockMode::kExclusive) (void)ModesOf(lock);
-  const uint32_t id = AddWaiter(lock, waiter);
-  uint32_t spare = kNoRecord;
+  const WaiterSlot id = AddWaiter(lock, waiter);
+  WaiterSlot spare = kNoRecord;
   AppendToChain<WaiterRecord, &WaiterRecord::previous_alike, &WaiterRecord::next_alike>(
       waiters_, FirstAlike(record, mode, &spare), id);
   AppendToChain(waiters_, &record.first_waiter, id);
   return id;
 }
 
-uint32_t LockTable::AddConversion(uint32_t hold, const WaiterRecord& waiter) {
-  const uint32_t lock = holds_[hold].lock;
+WaiterSlot LockTable::AddConversion(HoldSlot hold, const WaiterRecord& waiter) {
+  const LockSlot lock = holds_[hold].lock;
   ModeCounts& modes = ModesOf(lock);
   LOCKD_CHECK(modes.conversion == kNoRecord, "two conversions wait at one lock");
   modes.converting = hold;
@@ -344,10 +360,10 @@ uint32_t LockTable::AddConversion(uint32_t hold, const WaiterRecord& waiter) {
 }
 
 // All but its place in the queue.
-uint32_t LockTable::AddWaiter(uint32_t lock, const WaiterRecord& waiter) {
+WaiterSlot LockTable::AddWaiter(LockSlot lock, const WaiterRecord& waiter) {
   LockRecord& record = locks_[lock];
   if (young_waiters_.is_full()) SumYoung();
-  const uint32_t id = waiters_.Allocate(waiter);
+  const WaiterSlot id = waiters_.Allocate(waiter);
   if (!young_waiters_.Has(id)) young_waiters_.Add(id);
   waiters_[id].lock = lock;
   waiting_names_ += waiter.names();
@@ -356,7 +372,7 @@ uint32_t LockTable::AddWaiter(uint32_t lock, const WaiterRecord& waiter) {
   return id;
 }
 
-void LockTable::RemoveWaiter(uint32_t waiter) {
+void LockTable::RemoveWaiter(WaiterSlot waiter) {
   if (snapshot_ != nullptr) [[unlikely]]
     snapshot_->BeforeWaiterGoes(waiter);
   const WaiterRecord& gone = waiters_[waiter];
@@ -368,7 +384,7 @@ void LockTable::RemoveWaiter(uint32_t waiter) {
     modes_[record.modes].converting = kNoRecord;
     modes_[record.modes].conversion = kNoRecord;
   } else {
-    uint32_t spare = kNoRecord;
+    WaiterSlot spare = kNoRecord;
     RemoveFromChain<WaiterRecord, &WaiterRecord::previous_alike, &WaiterRecord::next_alike>(
         waiters_, FirstAlike(record, gone.spec.mode, &spare), waiter);
     RemoveFromChain(waiters_, &record.first_waiter, waiter);
@@ -379,14 +395,14 @@ void LockTable::RemoveWaiter(uint32_t waiter) {
 
 // ---- Digest
 
-void LockTable::MakeHoldYoung(uint32_t hold) {
+void LockTable::MakeHoldYoung(HoldSlot hold) {
   if (young_holds_.Has(hold)) return;
   if (young_holds_.is_full()) SumYoung();
   digest_->Subtract(HoldDigest(locks_[holds_[hold].lock], holds_[hold]));
   young_holds_.Add(hold);
 }
 
-void LockTable::MakeWaiterYoung(uint32_t waiter) {
+void LockTable::MakeWaiterYoung(WaiterSlot waiter) {
   if (young_waiters_.Has(waiter)) return;
   if (young_waiters_.is_full()) SumYoung();
   digest_->Subtract(WaiterDigest(locks_[waiters_[waiter].lock], waiters_[waiter]));
@@ -394,10 +410,10 @@ void LockTable::MakeWaiterYoung(uint32_t waiter) {
 }
 
 void LockTable::AddYoungTo(DigestSum* digest) const {
-  for (const uint32_t id : young_holds_.slots()) {
+  for (const HoldSlot id : young_holds_.slots()) {
     if (holds_.IsLive(id)) digest->Add(HoldDigest(locks_[holds_[id].lock], holds_[id]));
   }
-  for (const uint32_t id : young_waiters_.slots()) {
+  for (const WaiterSlot id : young_waiters_.slots()) {
     if (waiters_.IsLive(id)) digest->Add(WaiterDigest(locks_[waiters_[id].lock], waiters_[id]));
   }
 }
@@ -409,16 +425,15 @@ void LockTable::SumYoung() {
 }
 
 void LockTable::AddTo(DigestSum* digest) const {
-  for (uint32_t lock = 0; lock < locks_.end_id(); ++lock) {
-    if (!locks_.IsLive(lock)) continue;
+  for (const LockSlot lock : locks_.live_slots()) {
     const LockRecord& record = locks_[lock];
-    for (uint32_t id = record.first_hold; id != kNoRecord; id = holds_[id].next) {
+    for (HoldSlot id = record.first_hold; id != kNoRecord; id = holds_[id].next) {
       digest->Add(HoldDigest(record, holds_[id]));
     }
-    for (uint32_t id = record.first_waiter; id != kNoRecord; id = waiters_[id].next) {
+    for (WaiterSlot id = record.first_waiter; id != kNoRecord; id = waiters_[id].next) {
       digest->Add(WaiterDigest(record, waiters_[id]));
     }
-    const uint32_t conversion = ConversionAt(lock);
+    const WaiterSlot conversion = ConversionAt(lock);
     if (conversion != kNoRecord) digest->Add(WaiterDigest(record, waiters_[conversion]));
   }
 }

@@ -2,7 +2,7 @@
 //
 // A lock has a record only while somebody holds it; when it is freed and nobody waits, nothing is
 // left of its name. The table keeps records, chains, the name index and the digest consistent; it
-// does not decide. LockDatabase decides, and owns sessions and deadlines.
+// does not decide. The classes in server/state/apply do.
 //
 //   name index ──► LockRecord {name}
 //                     ├─ first_hold ────► HoldRecord ◄──► ...              ascending first tokens
@@ -24,6 +24,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/string_view.h"
 #include "protocol/base/ids.h"
@@ -33,6 +34,7 @@
 #include "server/state/containers/young_slots.h"
 #include "server/state/digest.h"
 #include "server/state/lock_modes.h"
+#include "server/state/tables/slots.h"
 #include "server/state/types.h"
 
 namespace lockd::state {
@@ -57,6 +59,9 @@ class LockName {
   char bytes_[kInlineBytes];  // or, for a longer name, a pointer to it
 };
 
+struct ModeCounts;
+using ModeCountsSlot = Slot<ModeCounts>;
+
 struct HoldRecord {
   SessionId session;
   Sequence acquire;
@@ -64,12 +69,12 @@ struct HoldRecord {
   ClusterTime granted_at;
   WallTime granted_wall;
   HoldSpec spec;
-  uint32_t session_slot = kNoRecord;
-  uint32_t lock = kNoRecord;
-  uint32_t previous = kNoRecord;
-  uint32_t next = kNoRecord;
-  uint32_t deadline_handle = kNoRecord;  // of the hold's maximum, or of when its names open
-  uint32_t next_part = kNoRecord;        // of a hold of several names, or of what is reserved
+  SessionSlot session_slot = kNoRecord;
+  LockSlot lock = kNoRecord;
+  HoldSlot previous = kNoRecord;
+  HoldSlot next = kNoRecord;
+  DeadlineHandle deadline_handle = kNoRecord;  // of the hold's maximum, or of when its names open
+  HoldSlot next_part = kNoRecord;              // of a hold of several names, or of what is reserved
 
   [[nodiscard]] HoldState state() const { return spec.more ? spec.more->state : HoldState::kHeld; }
   [[nodiscard]] bool is_part() const { return spec.more && spec.more->is_part; }
@@ -100,10 +105,10 @@ struct HoldRecord {
 // The chains of its holds and waiters (chain.h) begin here. Without a hold only within one command,
 // between free and grant.
 struct LockRecord {
-  uint32_t first_hold = kNoRecord;
-  uint32_t first_waiter = kNoRecord;
+  HoldSlot first_hold = kNoRecord;
+  WaiterSlot first_waiter = kNoRecord;
   uint32_t waiter_count = 0;
-  uint32_t modes = kNoRecord;
+  ModeCountsSlot modes = kNoRecord;
   LockName name;
 };
 
@@ -112,17 +117,16 @@ struct LockRecord {
 static_assert(sizeof(LockRecord) + sizeof(HoldRecord) <= 152);
 
 struct ModeCounts {
-  ModeCounts() { first_waiter.fill(kNoRecord); }
   // BitOf each mode in which somebody holds the lock.
   [[nodiscard]] uint32_t held_modes() const;
 
   std::array<uint32_t, kLockModeEnd> holds{};
-  std::array<uint32_t, kLockModeEnd> first_waiter;
+  std::array<WaiterSlot, kLockModeEnd> first_waiter;
   uint64_t permits = 0;                // held
-  uint32_t first_granted = kNoRecord;  // the oldest hold that is not only reserved
+  HoldSlot first_granted = kNoRecord;  // the oldest hold that is not only reserved
   // The hold that waits for another mode, and the request for it. Both or none.
-  uint32_t converting = kNoRecord;
-  uint32_t conversion = kNoRecord;
+  HoldSlot converting = kNoRecord;
+  WaiterSlot conversion = kNoRecord;
 };
 
 struct WaiterRecord {
@@ -133,15 +137,15 @@ struct WaiterRecord {
   // When it came to this name; kNeverCluster: before feature level 2.
   ClusterTime queued_at = kNeverCluster;
   HoldSpec spec;  // its mode and permits are those for this name
-  uint32_t session_slot = kNoRecord;
-  uint32_t lock = kNoRecord;
-  uint32_t previous = kNoRecord;
-  uint32_t next = kNoRecord;
+  SessionSlot session_slot = kNoRecord;
+  LockSlot lock = kNoRecord;
+  WaiterSlot previous = kNoRecord;
+  WaiterSlot next = kNoRecord;
   // The chain of those that wait for the lock in the same mode.
-  uint32_t previous_alike = kNoRecord;
-  uint32_t next_alike = kNoRecord;
-  uint32_t deadline_handle = kNoRecord;
-  uint32_t reserved = kNoRecord;  // the first of the holds of names that it has taken
+  WaiterSlot previous_alike = kNoRecord;
+  WaiterSlot next_alike = kNoRecord;
+  DeadlineHandle deadline_handle = kNoRecord;
+  HoldSlot reserved = kNoRecord;  // the first of the holds of names that it has taken
 
   // It has the lock, and waits for another mode.
   [[nodiscard]] bool is_conversion() const { return spec.more && !spec.more->converts.is_zero(); }
@@ -157,75 +161,78 @@ class LockTable {
   LockTable(DigestSum* digest, const HashKey& hash_key) : digest_(digest), names_(this, hash_key) {}
 
   [[nodiscard]] HashedName Hash(absl::string_view name) const { return names_.Hash(name); }
-  [[nodiscard]] const NameIndex<LockTable>& names() const { return names_; }
+  [[nodiscard]] const NameIndex<LockTable, LockRecord>& names() const { return names_; }
   // kNoRecord when nobody holds it.
-  [[nodiscard]] uint32_t Find(const HashedName& name) const {
-    found_ = {names_.Find(name, kNoRecord), name.hash};
+  [[nodiscard]] LockSlot Find(const HashedName& name) const {
+    found_ = {names_.Find(name), name.hash};
     return found_.lock;
   }
-  [[nodiscard]] uint32_t Find(absl::string_view name) const { return Find(Hash(name)); }
+  [[nodiscard]] LockSlot Find(absl::string_view name) const { return Find(Hash(name)); }
   // The lock's hold with this token; kNoRecord when it has none.
-  [[nodiscard]] uint32_t FindHold(uint32_t lock, FencingToken token) const;
-  [[nodiscard]] const LockRecord& operator[](uint32_t lock) const { return locks_[lock]; }
-  [[nodiscard]] const HoldRecord& hold(uint32_t hold) const { return holds_[hold]; }
-  [[nodiscard]] const WaiterRecord& waiter(uint32_t waiter) const { return waiters_[waiter]; }
+  [[nodiscard]] HoldSlot FindHold(LockSlot lock, FencingToken token) const;
+  [[nodiscard]] const LockRecord& operator[](LockSlot lock) const { return locks_[lock]; }
+  [[nodiscard]] const HoldRecord& hold(HoldSlot hold) const { return holds_[hold]; }
+  [[nodiscard]] const WaiterRecord& waiter(WaiterSlot waiter) const { return waiters_[waiter]; }
   [[nodiscard]] const Slab<LockRecord>& slab() const { return locks_; }
 
   // Whether a new request can take the name at once: it is compatible with all holds, and nobody
   // whom it would pass waits.
-  [[nodiscard]] bool IsOpenTo(uint32_t lock, LockMode mode, uint64_t permits, uint64_t of) const;
+  [[nodiscard]] bool IsOpenTo(LockSlot lock, LockMode mode, uint64_t permits, uint64_t of) const;
+  // Returns the length of the longest prefix of `claims` that a new request can take at once.
+  [[nodiscard]] size_t CountOpen(const std::vector<Claim>& claims) const;
   // Of those that wait and could take the name now, the conversion, or else the one with the
   // smallest position; kNoRecord: there is none.
-  [[nodiscard]] uint32_t NextToTake(uint32_t lock) const;
+  [[nodiscard]] WaiterSlot NextToTake(LockSlot lock) const;
   // Whether a claim of its name conflicts with its mode, or lacks permits of which it has some.
-  [[nodiscard]] bool IsInTheWay(uint32_t hold, LockMode mode, uint64_t permits, uint64_t of) const;
+  [[nodiscard]] bool IsInTheWay(HoldSlot hold, LockMode mode, uint64_t permits, uint64_t of) const;
   // The same of any request that waits there; of those for permits, only the first one counts.
-  [[nodiscard]] bool IsWaitedFor(uint32_t hold) const;
+  [[nodiscard]] bool IsWaitedFor(HoldSlot hold) const;
   // Whether the lock's other holds let this one have another mode. Who waits does not matter.
-  [[nodiscard]] bool CanConvert(uint32_t hold, LockMode mode) const;
+  [[nodiscard]] bool CanConvert(HoldSlot hold, LockMode mode) const;
   // The waiting request that converts a hold of this lock; kNoRecord: there is none.
-  [[nodiscard]] uint32_t ConversionAt(uint32_t lock) const {
-    const uint32_t modes = locks_[lock].modes;
-    return modes == kNoRecord ? uint32_t{kNoRecord} : modes_[modes].conversion;
+  [[nodiscard]] WaiterSlot ConversionAt(LockSlot lock) const {
+    const ModeCountsSlot modes = locks_[lock].modes;
+    return modes == kNoRecord ? kNoRecord : modes_[modes].conversion;
   }
   // The same of one hold.
-  [[nodiscard]] uint32_t ConversionOf(uint32_t hold) const {
-    const uint32_t modes = locks_[holds_[hold].lock].modes;
+  [[nodiscard]] WaiterSlot ConversionOf(HoldSlot hold) const {
+    const ModeCountsSlot modes = locks_[holds_[hold].lock].modes;
     const bool waits = modes != kNoRecord && modes_[modes].converting == hold;
-    return waits ? modes_[modes].conversion : uint32_t{kNoRecord};
+    return waits ? modes_[modes].conversion : kNoRecord;
   }
-  [[nodiscard]] uint64_t HoldsOf(uint32_t lock) const;
+  [[nodiscard]] uint64_t HoldsOf(LockSlot lock) const;
   // The smallest first token of its holds, reserved ones aside.
-  [[nodiscard]] FencingToken FloorOf(uint32_t lock) const;
+  [[nodiscard]] FencingToken FloorOf(LockSlot lock) const;
 
   // A record for a name that has none; it must be held before the command is over.
-  uint32_t Create(const HashedName& name);
+  LockSlot Create(const HashedName& name);
+  LockSlot FindOrCreate(absl::string_view name);
   // Of a lock that is neither held nor waited for.
-  void Erase(uint32_t lock);
+  void Erase(LockSlot lock);
 
   // `hold` has all but lock, previous and next; its token is above those of the lock's others.
-  uint32_t AddHold(uint32_t lock, const HoldRecord& hold);
-  void RemoveHold(uint32_t hold);
+  HoldSlot AddHold(LockSlot lock, const HoldRecord& hold);
+  void RemoveHold(HoldSlot hold);
   // Another value, or another state; the mode stays.
-  void ChangeHold(uint32_t hold, HoldExtras extras);
+  void ChangeHold(HoldSlot hold, HoldExtras extras);
   // The hold goes by another acquire and has another mode, and perhaps a later token. It keeps its
   // place among the others.
-  void ConvertHold(uint32_t hold, Sequence acquire, LockMode mode, FencingToken token);
+  void ConvertHold(HoldSlot hold, Sequence acquire, LockMode mode, FencingToken token);
   // `waiter` has all but lock, previous and next; its position is above all others'.
-  uint32_t Enqueue(uint32_t lock, const WaiterRecord& waiter);
+  WaiterSlot Enqueue(LockSlot lock, const WaiterRecord& waiter);
   // `waiter` converts this hold, the only one of its lock that waits for that.
-  uint32_t AddConversion(uint32_t hold, const WaiterRecord& waiter);
-  void RemoveWaiter(uint32_t waiter);
+  WaiterSlot AddConversion(HoldSlot hold, const WaiterRecord& waiter);
+  void RemoveWaiter(WaiterSlot waiter);
 
-  void set_hold_deadline_handle(uint32_t hold, uint32_t handle) {
+  void set_hold_deadline_handle(HoldSlot hold, DeadlineHandle handle) {
     holds_[hold].deadline_handle = handle;
   }
-  void set_waiter_deadline_handle(uint32_t waiter, uint32_t handle) {
+  void set_waiter_deadline_handle(WaiterSlot waiter, DeadlineHandle handle) {
     waiters_[waiter].deadline_handle = handle;
   }
-  void set_session_slot(uint32_t hold, uint32_t slot) { holds_[hold].session_slot = slot; }
-  void set_next_part(uint32_t hold, uint32_t part) { holds_[hold].next_part = part; }
-  void set_reserved(uint32_t waiter, uint32_t hold) { waiters_[waiter].reserved = hold; }
+  void set_session_slot(HoldSlot hold, SessionSlot slot) { holds_[hold].session_slot = slot; }
+  void set_next_part(HoldSlot hold, HoldSlot part) { holds_[hold].next_part = part; }
+  void set_reserved(WaiterSlot waiter, HoldSlot hold) { waiters_[waiter].reserved = hold; }
 
   // From here on the writer is told what changes, before it does; until it is nullptr again.
   void set_snapshot(SnapshotWriter* snapshot) { snapshot_ = snapshot; }
@@ -253,39 +260,39 @@ class LockTable {
   void AddTo(DigestSum* digest) const;
 
  private:
-  friend class NameIndex<LockTable>;
+  friend class NameIndex<LockTable, LockRecord>;
   friend struct LockDatabaseCorruptor;  // tests/server/state/corruptor.h
-  [[nodiscard]] absl::string_view NameOf(uint32_t lock) const { return locks_[lock].name.view(); }
+  [[nodiscard]] absl::string_view NameOf(LockSlot lock) const { return locks_[lock].name.view(); }
   // Makes them if there are none.
-  ModeCounts& ModesOf(uint32_t lock);
+  ModeCounts& ModesOf(LockSlot lock);
   [[nodiscard]] bool Fits(const LockRecord& record, LockMode mode, uint64_t permits,
                           uint64_t of) const;
   // Whether a request in this mode has to let the lock's waiting conversion go first.
   [[nodiscard]] bool IsBehindConversion(const ModeCounts& modes, LockMode mode) const;
-  uint32_t AddWaiter(uint32_t lock, const WaiterRecord& waiter);
+  WaiterSlot AddWaiter(LockSlot lock, const WaiterRecord& waiter);
   // Where the first one is that waits in this mode. Of a lock without ModeCounts a copy, which
   // `spare` holds: there it is the first of all.
-  uint32_t* FirstAlike(LockRecord& record, LockMode mode, uint32_t* spare);
+  WaiterSlot* FirstAlike(LockRecord& record, LockMode mode, WaiterSlot* spare);
 
   // Before a record changes or goes: takes it out of the running sum.
-  void MakeHoldYoung(uint32_t hold);
-  void MakeWaiterYoung(uint32_t waiter);
+  void MakeHoldYoung(HoldSlot hold);
+  void MakeWaiterYoung(WaiterSlot waiter);
 
   DigestSum* digest_;
-  YoungSlots young_holds_;
-  YoungSlots young_waiters_;
+  YoungSlots<HoldRecord> young_holds_;
+  YoungSlots<WaiterRecord> young_waiters_;
   Slab<LockRecord> locks_;
   Slab<HoldRecord> holds_;
   Slab<WaiterRecord> waiters_;
   Slab<ModeCounts> modes_;
-  NameIndex<LockTable> names_;
+  NameIndex<LockTable, LockRecord> names_;
   // What Find found last. A release finds its lock and erases it, with one hash.
   mutable struct {
-    uint32_t lock = kNoRecord;
+    LockSlot lock = kNoRecord;
     uint32_t hash = 0;
   } found_;
   // Holds of locks with ModeCounts, by token and lock: there may be many of one lock.
-  IndexMap<std::pair<uint64_t, uint32_t>, uint32_t> holds_by_token_;
+  IndexMap<std::pair<uint64_t, LockSlot>, HoldSlot> holds_by_token_;
   uint64_t waiting_names_ = 0;
   uint64_t part_count_ = 0;
   uint64_t value_bytes_ = 0;

@@ -100,19 +100,19 @@ Digest OutcomeDigest(const Session& s, Sequence acquire, const AcquireResult& ou
 
 }  // namespace
 
-uint32_t SessionTable::Find(SessionId id) const {
+SessionSlot SessionTable::Find(SessionId id) const {
   if (found_ != kNoRecord && sessions_[found_].id == id) return found_;
-  const uint32_t* slot = by_id_.Find(id);
+  const SessionSlot* slot = by_id_.Find(id);
   found_ = slot == nullptr ? kNoRecord : *slot;
   return found_;
 }
 
-uint32_t SessionTable::FindByNonce(absl::string_view nonce) const {
-  const uint32_t* slot = by_nonce_.Find(ToNonce(nonce));
+SessionSlot SessionTable::FindByNonce(absl::string_view nonce) const {
+  const SessionSlot* slot = by_nonce_.Find(ToNonce(nonce));
   return slot == nullptr ? kNoRecord : *slot;
 }
 
-uint32_t SessionTable::Open(SessionId id, const OpenSession& command, ClusterTime deadline) {
+SessionSlot SessionTable::Open(SessionId id, const OpenSession& command, ClusterTime deadline) {
   Session s;
   s.id = id;
   s.nonce = ToNonce(command.nonce);
@@ -125,8 +125,8 @@ uint32_t SessionTable::Open(SessionId id, const OpenSession& command, ClusterTim
   return Insert(std::move(s));
 }
 
-uint32_t SessionTable::Insert(Session session) {
-  const uint32_t slot = sessions_.Allocate();
+SessionSlot SessionTable::Insert(Session session) {
+  const SessionSlot slot = sessions_.Allocate();
   Session& s = sessions_[slot];
   s = std::move(session);
   by_id_.Insert(s.id, slot);
@@ -135,7 +135,7 @@ uint32_t SessionTable::Insert(Session session) {
   if (!s.ended) ++s.account->usage.sessions;
   if (s.ended) {
     ++kept_count_;
-  } else if (const uint32_t* other = by_nonce_.Find(s.nonce);
+  } else if (const SessionSlot* other = by_nonce_.Find(s.nonce);
              other == nullptr || sessions_[*other].effective_deadline() < s.effective_deadline()) {
     // Dead sessions that nobody cleaned up yet may have this nonce too; it is that of the live one.
     by_nonce_.Insert(s.nonce, slot);
@@ -147,7 +147,7 @@ uint32_t SessionTable::Insert(Session session) {
 }
 
 template <typename Change>
-void SessionTable::ChangeLease(uint32_t slot, Change change) {
+void SessionTable::ChangeLease(SessionSlot slot, Change change) {
   BeforeSessionChanges(slot);
   Session& s = sessions_[slot];
   digest_->Subtract(LeaseDigest(s));
@@ -155,12 +155,12 @@ void SessionTable::ChangeLease(uint32_t slot, Change change) {
   digest_->Add(LeaseDigest(s));
 }
 
-void SessionTable::Renew(uint32_t slot, ClusterTime deadline) {
+void SessionTable::Renew(SessionSlot slot, ClusterTime deadline) {
   ChangeLease(slot, [deadline](Session& s) { s.deadline = deadline; });
   Trim(sessions_[slot]);
 }
 
-void SessionTable::Attach(uint32_t slot, ClusterTime deadline) {
+void SessionTable::Attach(SessionSlot slot, ClusterTime deadline) {
   ChangeLease(slot, [deadline](Session& s) {
     s.deadline = deadline;
     s.grace_deadline = kNeverCluster;
@@ -168,11 +168,11 @@ void SessionTable::Attach(uint32_t slot, ClusterTime deadline) {
   });
 }
 
-void SessionTable::ArmGrace(uint32_t slot, ClusterTime grace_deadline) {
+void SessionTable::ArmGrace(SessionSlot slot, ClusterTime grace_deadline) {
   ChangeLease(slot, [grace_deadline](Session& s) { s.grace_deadline = grace_deadline; });
 }
 
-void SessionTable::ChangeNonce(uint32_t slot, absl::string_view nonce) {
+void SessionTable::ChangeNonce(SessionSlot slot, absl::string_view nonce) {
   BeforeSessionChanges(slot);
   Session& s = sessions_[slot];
   digest_->Subtract(SessionDigest(s));
@@ -182,16 +182,16 @@ void SessionTable::ChangeNonce(uint32_t slot, absl::string_view nonce) {
   digest_->Add(SessionDigest(s));
 }
 
-void SessionTable::EraseNonce(uint32_t slot) {
-  const uint32_t* const named = by_nonce_.Find(sessions_[slot].nonce);
+void SessionTable::EraseNonce(SessionSlot slot) {
+  const SessionSlot* const named = by_nonce_.Find(sessions_[slot].nonce);
   if (named != nullptr && *named == slot) by_nonce_.Erase(sessions_[slot].nonce);
 }
 
-void SessionTable::Revoke(uint32_t slot) {
+void SessionTable::Revoke(SessionSlot slot) {
   ChangeLease(slot, [](Session& s) { s.end_reason = SessionEndReason::kRevoked; });
 }
 
-void SessionTable::End(uint32_t slot, SessionEndReason reason, ClusterTime deadline,
+void SessionTable::End(SessionSlot slot, SessionEndReason reason, ClusterTime deadline,
                        ClusterTime kept_until) {
   LOCKD_CHECK(!sessions_[slot].ended, "session ", sessions_[slot].id, " ends twice");
   ChangeLease(slot, [&](Session& s) {
@@ -206,21 +206,21 @@ void SessionTable::End(uint32_t slot, SessionEndReason reason, ClusterTime deadl
   EraseNonce(slot);
 }
 
-void SessionTable::PutOffEnd(uint32_t slot, ClusterTime deadline) {
+void SessionTable::PutOffEnd(SessionSlot slot, ClusterTime deadline) {
   ChangeLease(slot, [deadline](Session& s) {
     s.end_reason = SessionEndReason::kRefounded;
     s.deadline = deadline;
   });
 }
 
-void SessionTable::Settle(uint32_t slot) {
+void SessionTable::Settle(SessionSlot slot) {
   const Session& s = sessions_[slot];
   LOCKD_CHECK(s.ended && s.acquires.empty(), "session ", s.id, " is settled too early");
   ChangeLease(slot, [](Session& session) { session.settled = true; });
   Trim(sessions_[slot]);
 }
 
-void SessionTable::Forget(uint32_t slot) {
+void SessionTable::Forget(SessionSlot slot) {
   Session& s = sessions_[slot];
   LOCKD_CHECK(s.ended && s.acquires.empty(), "session ", s.id, " is forgotten too early");
   BeforeSessionChanges(slot);
@@ -241,7 +241,7 @@ void SessionTable::Forget(uint32_t slot) {
   sessions_.Free(slot);
 }
 
-void SessionTable::AcknowledgeThrough(uint32_t slot, Sequence through) {
+void SessionTable::AcknowledgeThrough(SessionSlot slot, Sequence through) {
   Session& s = sessions_[slot];
   if (through <= s.acknowledged_through) return;
   BeforeSessionChanges(slot);
@@ -250,7 +250,7 @@ void SessionTable::AcknowledgeThrough(uint32_t slot, Sequence through) {
   DropReplies(slot, through);
 }
 
-void SessionTable::DropReplies(uint32_t slot, Sequence through) {
+void SessionTable::DropReplies(SessionSlot slot, Sequence through) {
   Session& s = sessions_[slot];
   s.replies.DropThrough(through, [&](const Reply& r) {
     BeforeReplyGoes(slot, r);
@@ -262,7 +262,7 @@ void SessionTable::DropReplies(uint32_t slot, Sequence through) {
   });
 }
 
-void SessionTable::AcknowledgeOutcomes(uint32_t slot, const std::vector<Sequence>& acquires) {
+void SessionTable::AcknowledgeOutcomes(SessionSlot slot, const std::vector<Sequence>& acquires) {
   Session& s = sessions_[slot];
   for (const Sequence acquire : acquires) {
     const auto found = s.outcomes.find(acquire);
@@ -274,7 +274,7 @@ void SessionTable::AcknowledgeOutcomes(uint32_t slot, const std::vector<Sequence
   }
 }
 
-void SessionTable::AddReply(uint32_t slot, Sequence sequence, const ReplyValue& reply) {
+void SessionTable::AddReply(SessionSlot slot, Sequence sequence, const ReplyValue& reply) {
   Session& s = sessions_[slot];
   LOCKD_CHECK(sequence > s.acknowledged_through, "a reply at or below X");
   MakeYoung(slot);
@@ -286,7 +286,7 @@ void SessionTable::AddReply(uint32_t slot, Sequence sequence, const ReplyValue& 
   }
 }
 
-void SessionTable::AddOutcome(uint32_t slot, Sequence acquire, const AcquireResult& outcome) {
+void SessionTable::AddOutcome(SessionSlot slot, Sequence acquire, const AcquireResult& outcome) {
   Session& s = sessions_[slot];
   const Reply* reply = s.replies.AtOrAfter(acquire);
   if (reply != nullptr && reply->sequence == acquire) {
@@ -300,7 +300,7 @@ void SessionTable::AddOutcome(uint32_t slot, Sequence acquire, const AcquireResu
   InsertOutcome(slot, acquire, outcome);
 }
 
-void SessionTable::InsertOutcome(uint32_t slot, Sequence acquire, const AcquireResult& outcome) {
+void SessionTable::InsertOutcome(SessionSlot slot, Sequence acquire, const AcquireResult& outcome) {
   Session& s = sessions_[slot];
   const bool inserted = s.outcomes.emplace(acquire, KeptOutcome{outcome, era_});
   LOCKD_CHECK(inserted, "acquire ", acquire, " of session ", s.id, " has two outcomes");
@@ -308,21 +308,21 @@ void SessionTable::InsertOutcome(uint32_t slot, Sequence acquire, const AcquireR
   ++outcome_count_;
 }
 
-void SessionTable::AddAcquire(uint32_t slot, Sequence acquire, AcquireRef ref) {
+void SessionTable::AddAcquire(SessionSlot slot, Sequence acquire, AcquireRef ref) {
   Session& s = sessions_[slot];
   const bool inserted = s.acquires.emplace(acquire, ref);
   LOCKD_CHECK(inserted, "acquire ", acquire, " of session ", s.id, " lives twice");
   if (ref.is_waiting()) ++s.waits;
 }
 
-uint32_t SessionTable::FindHold(uint32_t slot, Sequence acquire) const {
+HoldSlot SessionTable::FindHold(SessionSlot slot, Sequence acquire) const {
   const Session& s = sessions_[slot];
   const auto found = s.acquires.find(acquire);
   const bool holds = found != s.acquires.end() && !found->second.is_waiting();
-  return holds ? found->second.record() : kNoRecord;
+  return holds ? found->second.hold() : kNoRecord;
 }
 
-void SessionTable::RemoveAcquire(uint32_t slot, Sequence acquire) {
+void SessionTable::RemoveAcquire(SessionSlot slot, Sequence acquire) {
   Session& s = sessions_[slot];
   const auto found = s.acquires.find(acquire);
   LOCKD_CHECK(found != s.acquires.end(), "acquire ", acquire, " is not one of session ", s.id);
@@ -332,18 +332,18 @@ void SessionTable::RemoveAcquire(uint32_t slot, Sequence acquire) {
 
 // ---- Marks
 
-HoldMarks& SessionTable::MarksOf(uint32_t slot) {
+HoldMarks& SessionTable::MarksOf(SessionSlot slot) {
   std::unique_ptr<HoldMarks>& marks = sessions_[slot].marks;
   if (marks == nullptr) marks = std::make_unique<HoldMarks>();
   return *marks;
 }
 
-void SessionTable::DropEmptyMarks(uint32_t slot) {
+void SessionTable::DropEmptyMarks(SessionSlot slot) {
   std::unique_ptr<HoldMarks>& marks = sessions_[slot].marks;
   if (marks->revoked.empty() && marks->wanted.empty()) marks.reset();
 }
 
-void SessionTable::AddRevoked(uint32_t slot, Sequence acquire) {
+void SessionTable::AddRevoked(SessionSlot slot, Sequence acquire) {
   BeforeSessionChanges(slot);
   std::vector<Sequence>& revoked = MarksOf(slot).revoked;
   const auto place = std::lower_bound(revoked.begin(), revoked.end(), acquire);
@@ -353,7 +353,7 @@ void SessionTable::AddRevoked(uint32_t slot, Sequence acquire) {
   digest_->Add(RevokedDigest(sessions_[slot], acquire));
 }
 
-void SessionTable::RemoveRevoked(uint32_t slot, Sequence acquire) {
+void SessionTable::RemoveRevoked(SessionSlot slot, Sequence acquire) {
   if (sessions_[slot].marks == nullptr) return;
   std::vector<Sequence>& revoked = sessions_[slot].marks->revoked;
   const auto place = std::lower_bound(revoked.begin(), revoked.end(), acquire);
@@ -364,11 +364,11 @@ void SessionTable::RemoveRevoked(uint32_t slot, Sequence acquire) {
   DropEmptyMarks(slot);
 }
 
-void SessionTable::AddWanted(uint32_t slot, Sequence acquire) {
+void SessionTable::AddWanted(SessionSlot slot, Sequence acquire) {
   MarksOf(slot).wanted.insert(acquire);
 }
 
-void SessionTable::RemoveWanted(uint32_t slot, Sequence acquire) {
+void SessionTable::RemoveWanted(SessionSlot slot, Sequence acquire) {
   if (sessions_[slot].marks == nullptr) return;
   sessions_[slot].marks->wanted.erase(acquire);
   DropEmptyMarks(slot);
@@ -376,15 +376,14 @@ void SessionTable::RemoveWanted(uint32_t slot, Sequence acquire) {
 
 // ---- Digest
 
-void SessionTable::MakeYoung(uint32_t slot) {
-  if (young_.Has(slot)) return;
+void SessionTable::AddToYoung(SessionSlot slot) {
   if (young_.is_full()) SumYoung();
   digest_->Subtract(AcknowledgedThroughDigest(sessions_[slot]));
   young_.Add(slot);
 }
 
 void SessionTable::AddYoungTo(DigestSum* digest) const {
-  for (const uint32_t slot : young_.slots()) {
+  for (const SessionSlot slot : young_.slots()) {
     if (!sessions_.IsLive(slot)) continue;
     const Session& s = sessions_[slot];
     digest->Add(AcknowledgedThroughDigest(s));
@@ -396,7 +395,7 @@ void SessionTable::AddYoungTo(DigestSum* digest) const {
 
 void SessionTable::SumYoung() {
   AddYoungTo(digest_);
-  for (const uint32_t slot : young_.slots()) {
+  for (const SessionSlot slot : young_.slots()) {
     if (!sessions_.IsLive(slot)) continue;
     Session& s = sessions_[slot];
     if (!s.replies.empty()) s.summed_through = std::prev(s.replies.end())->sequence;
@@ -406,8 +405,7 @@ void SessionTable::SumYoung() {
 }
 
 void SessionTable::AddTo(DigestSum* digest) const {
-  for (uint32_t slot = 0; slot < sessions_.end_id(); ++slot) {
-    if (!sessions_.IsLive(slot)) continue;
+  for (const SessionSlot slot : sessions_.live_slots()) {
     const Session& s = sessions_[slot];
     digest->Add(SessionDigest(s));
     digest->Add(LeaseDigest(s));
@@ -424,17 +422,18 @@ void SessionTable::AddTo(DigestSum* digest) const {
 
 // ---- Snapshots
 
-void SessionTable::BeforeSessionChanges(uint32_t slot) {
+void SessionTable::BeforeSessionChanges(SessionSlot slot) {
   if (snapshot_ != nullptr) [[unlikely]]
     snapshot_->BeforeSessionChanges(slot);
 }
 
-void SessionTable::BeforeReplyGoes(uint32_t slot, const Reply& reply) {
+void SessionTable::BeforeReplyGoes(SessionSlot slot, const Reply& reply) {
   if (snapshot_ != nullptr) [[unlikely]]
     snapshot_->BeforeReplyGoes(slot, reply);
 }
 
-void SessionTable::BeforeOutcomeGoes(uint32_t slot, Sequence acquire, const KeptOutcome& outcome) {
+void SessionTable::BeforeOutcomeGoes(SessionSlot slot, Sequence acquire,
+                                     const KeptOutcome& outcome) {
   if (snapshot_ != nullptr) [[unlikely]]
     snapshot_->BeforeOutcomeGoes(slot, acquire, outcome);
 }

@@ -1,7 +1,7 @@
 // SessionTable: sessions with their leases, remembered replies and kept outcomes.
 //
-// It keeps records, indexes and the digest consistent; it does not decide. LockDatabase decides,
-// and owns the deadlines and the locks that a session's acquires refer to.
+// It keeps records, indexes and the digest consistent; it does not decide. The classes in
+// server/state/apply decide, and keep the deadlines and the locks in step with the sessions.
 //
 // The life of a record: live -> (End) ended -> (Forget) gone. "Dead" is not a state of the record:
 // a live session whose effective deadline has come is dead whether anybody noticed or not.
@@ -29,6 +29,7 @@
 #include "server/state/digest.h"
 #include "server/state/tables/accounts.h"
 #include "server/state/tables/reply_window.h"
+#include "server/state/tables/slots.h"
 #include "server/state/types.h"
 
 namespace lockd::state {
@@ -36,10 +37,13 @@ namespace lockd::state {
 // What a live acquire of a session is at the moment: a waiter or a hold.
 class AcquireRef {
  public:
-  static AcquireRef Waiting(uint32_t waiter) { return AcquireRef(waiter | kWaitingBit); }
-  static AcquireRef Holding(uint32_t hold) { return AcquireRef(hold); }
+  static AcquireRef Waiting(WaiterSlot waiter) { return AcquireRef(waiter.index() | kWaitingBit); }
+  static AcquireRef Holding(HoldSlot hold) { return AcquireRef(hold.index()); }
   [[nodiscard]] bool is_waiting() const { return (bits_ & kWaitingBit) != 0; }
-  [[nodiscard]] uint32_t record() const { return bits_ & ~kWaitingBit; }
+  // Requires is_waiting().
+  [[nodiscard]] WaiterSlot waiter() const { return WaiterSlot(bits_ & ~kWaitingBit); }
+  // Requires !is_waiting().
+  [[nodiscard]] HoldSlot hold() const { return HoldSlot(bits_); }
   friend bool operator==(AcquireRef, AcquireRef) = default;
 
  private:
@@ -90,9 +94,9 @@ struct Session {
   // Final outcomes of queued acquires that were not acknowledged singly.
   SequenceMap<KeptOutcome> outcomes;
 
-  uint32_t deadline_handle = kNoRecord;  // DeadlineQueue's; always armed
-  std::unique_ptr<HoldMarks> marks;      // nullptr: none, as nearly always
-  Account* account = nullptr;            // of its principal, while it is in the table
+  DeadlineHandle deadline_handle = kNoRecord;  // DeadlineQueue's; always armed
+  std::unique_ptr<HoldMarks> marks;            // nullptr: none, as nearly always
+  Account* account = nullptr;                  // of its principal, while it is in the table
 
   [[nodiscard]] ClusterTime effective_deadline() const {
     return std::min(deadline, grace_deadline);
@@ -124,64 +128,64 @@ class SessionTable {
   explicit SessionTable(DigestSum* digest) : digest_(digest) {}
 
   // kNoRecord when unknown (never opened, or forgotten).
-  [[nodiscard]] uint32_t Find(SessionId id) const;
+  [[nodiscard]] SessionSlot Find(SessionId id) const;
   void Prefetch(SessionId id) const { by_id_.Prefetch(id); }  // for a Find that comes soon
   // The session that has this nonce and has not ended; of several, the one that lives longest: all
   // others are dead.
-  [[nodiscard]] uint32_t FindByNonce(absl::string_view nonce) const;
-  [[nodiscard]] const Session& operator[](uint32_t slot) const { return sessions_[slot]; }
+  [[nodiscard]] SessionSlot FindByNonce(absl::string_view nonce) const;
+  [[nodiscard]] const Session& operator[](SessionSlot slot) const { return sessions_[slot]; }
   [[nodiscard]] const Slab<Session>& slab() const { return sessions_; }
 
-  uint32_t Open(SessionId id, const OpenSession& command, ClusterTime deadline);
-  void Renew(uint32_t slot, ClusterTime deadline);
+  SessionSlot Open(SessionId id, const OpenSession& command, ClusterTime deadline);
+  void Renew(SessionSlot slot, ClusterTime deadline);
   // Another connection takes over: renews, raises the epoch, cancels a pending disconnect.
-  void Attach(uint32_t slot, ClusterTime deadline);
-  void ArmGrace(uint32_t slot, ClusterTime grace_deadline);
+  void Attach(SessionSlot slot, ClusterTime deadline);
+  void ArmGrace(SessionSlot slot, ClusterTime grace_deadline);
   // No other live session has this nonce.
-  void ChangeNonce(uint32_t slot, absl::string_view nonce);
+  void ChangeNonce(SessionSlot slot, absl::string_view nonce);
   // It lives on until its deadline, and is not renewed any more.
-  void Revoke(uint32_t slot);
+  void Revoke(SessionSlot slot);
   // `deadline` is where its end stands in the order of clean-up.
-  void End(uint32_t slot, SessionEndReason reason, ClusterTime deadline, ClusterTime kept_until);
+  void End(SessionSlot slot, SessionEndReason reason, ClusterTime deadline, ClusterTime kept_until);
   // Of an ended session that has acquires: it keeps them until `deadline`, by a refounding.
-  void PutOffEnd(uint32_t slot, ClusterTime deadline);
+  void PutOffEnd(SessionSlot slot, ClusterTime deadline);
   // Of an ended session without acquires that remembers something.
-  void Settle(uint32_t slot);
+  void Settle(SessionSlot slot);
   // Of an ended session without acquires.
-  void Forget(uint32_t slot);
+  void Forget(SessionSlot slot);
   // A session as a snapshot has it, without replies, outcomes and acquires; its id is unknown.
-  uint32_t Restore(Session session) { return Insert(std::move(session)); }
-  void RestoreOutcome(uint32_t slot, Sequence acquire, const AcquireResult& outcome) {
+  SessionSlot Restore(Session session) { return Insert(std::move(session)); }
+  void RestoreOutcome(SessionSlot slot, Sequence acquire, const AcquireResult& outcome) {
     InsertOutcome(slot, acquire, outcome);
   }
 
   // Raises X and drops the replies at or below it.
-  void AcknowledgeThrough(uint32_t slot, Sequence through);
-  void AcknowledgeOutcomes(uint32_t slot, const std::vector<Sequence>& acquires);
-  void AddReply(uint32_t slot, Sequence sequence, const ReplyValue& reply);
+  void AcknowledgeThrough(SessionSlot slot, Sequence through);
+  void AcknowledgeOutcomes(SessionSlot slot, const std::vector<Sequence>& acquires);
+  void AddReply(SessionSlot slot, Sequence sequence, const ReplyValue& reply);
   // The final outcome of a queued acquire: kept until acknowledged singly, and given to repeats.
-  void AddOutcome(uint32_t slot, Sequence acquire, const AcquireResult& outcome);
+  void AddOutcome(SessionSlot slot, Sequence acquire, const AcquireResult& outcome);
 
-  void AddAcquire(uint32_t slot, Sequence acquire, AcquireRef ref);
-  void RemoveAcquire(uint32_t slot, Sequence acquire);
+  void AddAcquire(SessionSlot slot, Sequence acquire, AcquireRef ref);
+  void RemoveAcquire(SessionSlot slot, Sequence acquire);
   // kNoRecord if the session has no hold of this acquire.
-  [[nodiscard]] uint32_t FindHold(uint32_t slot, Sequence acquire) const;
+  [[nodiscard]] HoldSlot FindHold(SessionSlot slot, Sequence acquire) const;
   // Marks on its holds. What is not there may be removed.
-  void AddRevoked(uint32_t slot, Sequence acquire);
-  void RemoveRevoked(uint32_t slot, Sequence acquire);
-  void AddWanted(uint32_t slot, Sequence acquire);
-  void RemoveWanted(uint32_t slot, Sequence acquire);
+  void AddRevoked(SessionSlot slot, Sequence acquire);
+  void RemoveRevoked(SessionSlot slot, Sequence acquire);
+  void AddWanted(SessionSlot slot, Sequence acquire);
+  void RemoveWanted(SessionSlot slot, Sequence acquire);
   // Names that are held or reserved, and names that are waited for; less of them: negative.
-  void CountHolds(uint32_t slot, int64_t more) {
+  void CountHolds(SessionSlot slot, int64_t more) {
     sessions_[slot].holds += static_cast<uint64_t>(more);
     sessions_[slot].account->usage.holds += static_cast<uint64_t>(more);
   }
-  void CountWaiting(uint32_t slot, int64_t more) {
+  void CountWaiting(SessionSlot slot, int64_t more) {
     sessions_[slot].waiting_names += static_cast<uint64_t>(more);
     sessions_[slot].account->usage.waiting_names += static_cast<uint64_t>(more);
   }
 
-  void set_deadline_handle(uint32_t slot, uint32_t handle) {
+  void set_deadline_handle(SessionSlot slot, DeadlineHandle handle) {
     sessions_[slot].deadline_handle = handle;
   }
 
@@ -212,29 +216,32 @@ class SessionTable {
  private:
   friend struct LockDatabaseCorruptor;  // tests/server/state/corruptor.h
 
-  uint32_t Insert(Session session);
+  SessionSlot Insert(Session session);
   // From the index, if this session is found by its nonce.
-  void EraseNonce(uint32_t slot);
-  void InsertOutcome(uint32_t slot, Sequence acquire, const AcquireResult& outcome);
+  void EraseNonce(SessionSlot slot);
+  void InsertOutcome(SessionSlot slot, Sequence acquire, const AcquireResult& outcome);
   template <typename Change>
-  void ChangeLease(uint32_t slot, Change change);
+  void ChangeLease(SessionSlot slot, Change change);
   // Before X changes, or a young reply comes.
-  void MakeYoung(uint32_t slot);
-  void DropReplies(uint32_t slot, Sequence through);
-  HoldMarks& MarksOf(uint32_t slot);
-  void DropEmptyMarks(uint32_t slot);
+  void MakeYoung(SessionSlot slot) {
+    if (!young_.Has(slot)) AddToYoung(slot);
+  }
+  void AddToYoung(SessionSlot slot);
+  void DropReplies(SessionSlot slot, Sequence through);
+  HoldMarks& MarksOf(SessionSlot slot);
+  void DropEmptyMarks(SessionSlot slot);
   // Tell the snapshot under way, if there is one.
-  void BeforeSessionChanges(uint32_t slot);
-  void BeforeReplyGoes(uint32_t slot, const Reply& reply);
-  void BeforeOutcomeGoes(uint32_t slot, Sequence acquire, const KeptOutcome& outcome);
+  void BeforeSessionChanges(SessionSlot slot);
+  void BeforeReplyGoes(SessionSlot slot, const Reply& reply);
+  void BeforeOutcomeGoes(SessionSlot slot, Sequence acquire, const KeptOutcome& outcome);
 
   DigestSum* digest_;
   Slab<Session> sessions_;
-  YoungSlots young_;
+  YoungSlots<Session> young_;
   size_t young_replies_ = 0;
-  IndexMap<SessionId, uint32_t> by_id_;
-  mutable uint32_t found_ = kNoRecord;  // by Find, last: the commands of a session come together
-  IndexMap<Nonce, uint32_t> by_nonce_;
+  IndexMap<SessionId, SessionSlot> by_id_;
+  mutable SessionSlot found_ = kNoRecord;  // by Find, last: the commands of a session come together
+  IndexMap<Nonce, SessionSlot> by_nonce_;
   Accounts accounts_;
   uint64_t kept_count_ = 0;
   uint64_t outcome_count_ = 0;

@@ -66,8 +66,8 @@ class RandomConverters {
   Command SomeCommand() {
     std::vector<const Session*> live;
     const Slab<Session>& slab = check_.database().sessions().slab();
-    for (uint32_t slot = 0; slot < slab.end_id(); ++slot) {
-      if (slab.IsLive(slot) && slab[slot].IsLiveAt(ClusterTime(time_ms_))) {
+    for (const SessionSlot slot : slab.live_slots()) {
+      if (slab[slot].IsLiveAt(ClusterTime(time_ms_))) {
         live.push_back(&slab[slot]);
       }
     }
@@ -140,8 +140,8 @@ class RandomConverters {
     std::vector<Found> found;
     for (const auto& [acquire, ref] : session.acquires) {
       if (ref.is_waiting() != are_waiting) continue;
-      const uint32_t lock =
-          are_waiting ? locks.waiter(ref.record()).lock : locks.hold(ref.record()).lock;
+      const LockSlot lock =
+          are_waiting ? locks.waiter(ref.waiter()).lock : locks.hold(ref.hold()).lock;
       found.emplace_back(acquire, std::string(locks[lock].name.view()));
     }
     return found;

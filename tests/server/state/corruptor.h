@@ -15,65 +15,69 @@
 namespace lockd::state {
 
 struct LockDatabaseCorruptor {
-  explicit LockDatabaseCorruptor(LockDatabase& d) : db(d) { db.SumYoung(); }
+  explicit LockDatabaseCorruptor(LockDatabase& d) : db(d) { db.tables_.SumYoung(); }
 
   // -- records --
-  Session& session(SessionId id) { return db.sessions_.sessions_[db.sessions_.Find(id)]; }
-  uint32_t lock_id(absl::string_view name) { return db.locks_.Find(name); }
-  LockRecord& lock(absl::string_view name) { return db.locks_.locks_[lock_id(name)]; }
+  Session& session(SessionId id) {
+    return db.tables_.sessions.sessions_[db.tables_.sessions.Find(id)];
+  }
+  LockSlot lock_id(absl::string_view name) { return db.tables_.locks.Find(name); }
+  LockRecord& lock(absl::string_view name) { return db.tables_.locks.locks_[lock_id(name)]; }
   // The oldest of a lock.
-  uint32_t hold_id(absl::string_view name) { return lock(name).first_hold; }
-  HoldRecord& hold(absl::string_view name) { return db.locks_.holds_[hold_id(name)]; }
+  HoldSlot hold_id(absl::string_view name) { return lock(name).first_hold; }
+  HoldRecord& hold(absl::string_view name) { return db.tables_.locks.holds_[hold_id(name)]; }
   // Another one beside it; nobody asks whether it may be there.
   HoldRecord& AddHold(absl::string_view name) {
     HoldRecord hold;
-    hold.token = FencingToken(++db.counter_);
-    return db.locks_.holds_[db.locks_.AddHold(lock_id(name), hold)];
+    hold.token = FencingToken(++db.tables_.last_number);
+    return db.tables_.locks.holds_[db.tables_.locks.AddHold(lock_id(name), hold)];
   }
-  void RemoveHold(absl::string_view name) { db.locks_.RemoveHold(hold_id(name)); }
-  uint32_t AllocateHold() { return db.locks_.holds_.Allocate(); }
+  void RemoveHold(absl::string_view name) { db.tables_.locks.RemoveHold(hold_id(name)); }
+  HoldSlot AllocateHold() { return db.tables_.locks.holds_.Allocate(); }
   // The first, second, ... in the queue of a lock.
-  uint32_t waiter_id(absl::string_view name, int place) {
-    uint32_t id = lock(name).first_waiter;
-    for (; place > 0; --place) id = db.locks_.waiters_[id].next;
+  WaiterSlot waiter_id(absl::string_view name, int place) {
+    WaiterSlot id = lock(name).first_waiter;
+    for (; place > 0; --place) id = db.tables_.locks.waiters_[id].next;
     return id;
   }
   WaiterRecord& waiter(absl::string_view name, int place) {
-    return db.locks_.waiters_[waiter_id(name, place)];
+    return db.tables_.locks.waiters_[waiter_id(name, place)];
   }
-  ModeCounts& modes(absl::string_view name) { return db.locks_.ModesOf(lock_id(name)); }
-  uint32_t AllocateWaiter() { return db.locks_.waiters_.Allocate(); }
+  ModeCounts& modes(absl::string_view name) { return db.tables_.locks.ModesOf(lock_id(name)); }
+  WaiterSlot AllocateWaiter() { return db.tables_.locks.waiters_.Allocate(); }
 
   // -- indexes and counters --
-  IndexMap<SessionId, uint32_t>& by_id() { return db.sessions_.by_id_; }
-  IndexMap<Nonce, uint32_t>& by_nonce() { return db.sessions_.by_nonce_; }
+  IndexMap<SessionId, SessionSlot>& by_id() { return db.tables_.sessions.by_id_; }
+  IndexMap<Nonce, SessionSlot>& by_nonce() { return db.tables_.sessions.by_nonce_; }
   void EraseName(absl::string_view name) {
-    db.locks_.names_.Erase(db.locks_.Hash(name), lock_id(name));
+    db.tables_.locks.names_.Erase(db.tables_.locks.Hash(name), lock_id(name));
   }
-  uint64_t& kept_count() { return db.sessions_.kept_count_; }
-  uint64_t& outcome_count() { return db.sessions_.outcome_count_; }
+  uint64_t& kept_count() { return db.tables_.sessions.kept_count_; }
+  uint64_t& outcome_count() { return db.tables_.sessions.outcome_count_; }
 
   // -- the rest --
-  HoldEnds& hold_ends() { return db.hold_ends_; }
+  HoldEnds& hold_ends() { return db.tables_.hold_ends; }
   HoldEnds::Record& hold_end(absl::string_view name) {
-    return db.hold_ends_.records_[db.hold_ends_.FindRecord(name)];
+    return db.tables_.hold_ends.records_[db.tables_.hold_ends.FindRecord(name)];
   }
   // Without telling the hold.
   void AddWanted(SessionId id, Sequence acquire) {
-    db.sessions_.AddWanted(db.sessions_.Find(id), acquire);
+    db.tables_.sessions.AddWanted(db.tables_.sessions.Find(id), acquire);
   }
-  ClusterTime& time() { return db.time_; }
-  uint64_t& counter() { return db.counter_; }
-  std::vector<Member>& members() { return db.members_; }
-  NodeId& last_node_id() { return db.last_node_id_; }
-  std::vector<uint32_t>& freed() { return db.freed_; }
-  auto& left_over() { return db.left_over_; }
-  DeadlineQueue& deadlines() { return db.deadlines_; }
-  void SwapFirstDeadlines() { std::swap(db.deadlines_.heap_[0], db.deadlines_.heap_[1]); }
+  ClusterTime& time() { return db.tables_.time; }
+  uint64_t& counter() { return db.tables_.last_number; }
+  std::vector<Member>& members() { return db.tables_.cluster.members_; }
+  NodeId& last_node_id() { return db.tables_.cluster.last_node_id_; }
+  std::vector<LockSlot>& freed() { return db.context_.freed_locks(); }
+  Granter& granter() { return db.granter_; }
+  DeadlineQueue& deadlines() { return db.tables_.deadlines; }
+  void SwapFirstDeadlines() {
+    std::swap(db.tables_.deadlines.heap_[0], db.tables_.deadlines.heap_[1]);
+  }
   // Without telling the digest.
   void Renew(SessionId id, ClusterTime deadline) {
     session(id).deadline = deadline;
-    db.deadlines_.Move(session(id).deadline_handle, deadline);
+    db.tables_.deadlines.Move(session(id).deadline_handle, deadline);
   }
 
   LockDatabase& db;

@@ -166,11 +166,11 @@ TEST_F(Deadlocks, WhoLooksForRequestsCanStop) {
     HoldExtras more;
     more.waited_for_by = {hold};
     waiter.spec.more.Set(std::move(more));
-    dependences.Add(waiter, id);
+    dependences.Add(waiter, WaiterSlot(id));
   }
   std::vector<uint32_t> visited;
-  dependences.ForEach(hold, [&visited](uint32_t id) {
-    visited.push_back(id);
+  dependences.ForEach(hold, [&visited](WaiterSlot waiter) {
+    visited.push_back(waiter.index());
     return visited.size() < 2;
   });
   EXPECT_THAT(visited, ElementsAre(4, 3));

@@ -107,16 +107,16 @@ const std::vector<Case>& Cases() {
   using S = const State;
   static const auto* const cases = new std::vector<Case>{
       // -- structure --
-      {"BetweenCommands", [](C& c, S&) { c.freed().push_back(0); }},
+      {"BetweenCommands", [](C& c, S&) { c.freed().push_back(LockSlot(0)); }},
       {"DeadlinesInOrder", [](C& c, S&) { c.SwapFirstDeadlines(); }},
       {"SessionIndexAgrees", [](C& c, S& s) { c.by_id().Erase(s.ann()); }},
-      {"SessionIndexAgrees", [](C& c, S&) { c.by_id().Insert(SessionId(99), 0); }},
+      {"SessionIndexAgrees", [](C& c, S&) { c.by_id().Insert(SessionId(99), SessionSlot(0)); }},
       {"NonceIndexAgrees", [](C& c, S& s) { c.by_nonce().Erase(c.session(s.ann()).nonce); }},
       {"NonceIndexAgrees",
        [](C& c, S& s) {
          c.by_nonce().Insert(c.session(s.dan()).nonce, c.db.sessions().Find(s.dan()));
        }},
-      {"NonceIndexAgrees", [](C& c, S&) { c.by_nonce().Insert(Nonce{}, 0); }},
+      {"NonceIndexAgrees", [](C& c, S&) { c.by_nonce().Insert(Nonce{}, SessionSlot(0)); }},
       {"NameIndexAgrees", [](C& c, S&) { c.EraseName("alpha"); }},
       {"HoldsLinked", [](C& c, S&) { c.hold("beta").previous = kNoRecord; }},
       {"HoldsLinked", [](C& c, S&) { c.hold("beta").lock = c.lock_id("alpha"); }},
@@ -148,7 +148,7 @@ const std::vector<Case>& Cases() {
       {"ModesCounted", [](C& c, S&) { c.hold("beta").spec.mode = LockMode::kShared; }},
       {"ConversionJoined",
        [](C& c, S&) { c.modes("delta").converting = c.hold_id("delta"); }},
-      {"NobodyForgotten", [](C& c, S&) { c.left_over().clear(); }},
+      {"NobodyForgotten", [](C& c, S&) { c.granter().ClearBacklog(); }},
       {"WaiterKnowsAcquire", [](C& c, S& s) { c.waiter("alpha", 0).session = s.cat(); }},
       {"WaiterKnowsAcquire",
        [](C& c, S& s) {
@@ -216,7 +216,7 @@ const std::vector<Case>& Cases() {
       {"DeadlinesArmed", [](C& c, S&) { c.waiter("alpha", 0).deadline = ClusterTime(30'000); }},
       {"DeadlinesArmed",
        [](C& c, S&) {
-         c.deadlines().Arm({ClusterTime(9'000), 77, DeadlineKind::kWait, 0});
+         c.deadlines().Arm({ClusterTime(9'000), 77, WaiterSlot(0)});
        }},
       {"NoDeadlineInThePast", [](C& c, S& s) { c.Renew(s.ann(), ClusterTime(2'000)); }},
       {"NoDeadlineInThePast", [](C& c, S&) { c.time() = ClusterTime(40'000); }},

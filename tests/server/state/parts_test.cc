@@ -4,6 +4,7 @@
 #include <map>
 #include <set>
 #include <string>
+#include <type_traits>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
@@ -27,7 +28,7 @@ using ::testing::IsEmpty;
 
 TEST(Slab, KeepsRecordsInPlaceWhileItGrows) {
   Slab<std::string> slab;
-  const uint32_t first = slab.Allocate();
+  const Slot<std::string> first = slab.Allocate();
   slab[first] = "first";
   const std::string* place = &slab[first];
   for (int i = 0; i < 10'000; ++i) slab.Allocate();
@@ -38,16 +39,44 @@ TEST(Slab, KeepsRecordsInPlaceWhileItGrows) {
 
 TEST(Slab, UsesFreedIdsAgainWithFreshRecords) {
   Slab<std::string> slab;
-  const uint32_t a = slab.Allocate();
-  const uint32_t b = slab.Allocate();
+  const Slot<std::string> a = slab.Allocate();
+  const Slot<std::string> b = slab.Allocate();
   slab[a] = "a name too long to be stored within the string itself";
   slab.Free(a);
   EXPECT_FALSE(slab.IsLive(a));
   EXPECT_TRUE(slab.IsLive(b));
   EXPECT_EQ(slab.Allocate(), a);
   EXPECT_EQ(slab[a], "");
-  EXPECT_EQ(slab.end_id(), 2u);
+  EXPECT_EQ(slab.end_index(), 2u);
 }
+
+TEST(Slab, WalksLiveSlotsInOrderWhileTheyAreFreed) {
+  Slab<std::string> slab;
+  for (const char* text : {"a", "b", "c", "d", "e"}) slab.Allocate(text);
+  for (const uint32_t index : {0u, 2u, 4u}) slab.Free(Slot<std::string>(index));
+  std::vector<std::string> seen;
+  for (const Slot<std::string> slot : slab.live_slots()) {
+    seen.push_back(slab[slot]);
+    slab.Free(slot);
+  }
+  EXPECT_THAT(seen, ElementsAre("b", "d"));
+  EXPECT_EQ(slab.live_count(), 0u);
+}
+
+TEST(Slab, ContainsOnlyLiveSlots) {
+  Slab<std::string> slab;
+  const Slot<std::string> slot = slab.Allocate();
+  EXPECT_TRUE(slab.Contains(slot));
+  EXPECT_FALSE(slab.Contains(Slot<std::string>(5'000)));
+  EXPECT_FALSE(slab.Contains(kNoRecord));
+  slab.Free(slot);
+  EXPECT_FALSE(slab.Contains(slot));
+}
+
+// Mixing up two kinds of slot, or a slot and a number, does not compile.
+static_assert(!std::is_constructible_v<HoldSlot, WaiterSlot>);
+static_assert(!std::is_convertible_v<uint32_t, HoldSlot>);
+static_assert(!std::is_convertible_v<HoldSlot, uint32_t>);
 
 // ---- Indexes
 
@@ -75,21 +104,24 @@ TEST(IndexMap, GivesItsKeysOnlySorted) {
   EXPECT_THAT(index.SortedKeys(), ElementsAre(1, 3, 7, 9));
 }
 
+using NameSlot = Slot<std::string>;
+
 struct Names {
-  absl::string_view NameOf(uint32_t id) const { return names[id]; }
+  absl::string_view NameOf(NameSlot id) const { return names[id.index()]; }
   std::vector<std::string> names;
 };
 
 TEST(NameIndex, FindsIdsByNamesThatItDoesNotStore) {
   Names names;
   for (int i = 0; i < 50'000; ++i) names.names.push_back(absl::StrCat("name-", i));
-  NameIndex<Names> index(&names, HashKey{1, 2});
-  for (uint32_t id = 0; id < 50'000; ++id) index.Insert(index.Hash(names.names[id]), id);
-  for (uint32_t id = 0; id < 50'000; id += 3) index.Erase(index.Hash(names.names[id]), id);
+  NameIndex<Names, std::string> index(&names, HashKey{1, 2});
+  for (uint32_t id = 0; id < 50'000; ++id) index.Insert(index.Hash(names.names[id]), NameSlot(id));
+  for (uint32_t id = 0; id < 50'000; id += 3)
+    index.Erase(index.Hash(names.names[id]), NameSlot(id));
   for (uint32_t id = 0; id < 50'000; ++id) {
-    ASSERT_EQ(index.Find(index.Hash(names.names[id]), kNoRecord), id % 3 == 0 ? kNoRecord : id);
+    ASSERT_EQ(index.Find(index.Hash(names.names[id])), id % 3 == 0 ? kNoRecord : NameSlot(id));
   }
-  EXPECT_EQ(index.Find(index.Hash("name"), kNoRecord), kNoRecord);
+  EXPECT_EQ(index.Find(index.Hash("name")), kNoRecord);
   EXPECT_EQ(index.size(), 33'333u);
 }
 
@@ -104,9 +136,9 @@ std::string CollidingName(uint64_t number) {
 
 // Counts how often the index has to look at a record.
 struct CountingNames {
-  absl::string_view NameOf(uint32_t id) const {
+  absl::string_view NameOf(NameSlot id) const {
     ++looks;
-    return names[id];
+    return names[id.index()];
   }
   std::vector<std::string> names;
   mutable size_t looks = 0;
@@ -117,14 +149,14 @@ TEST(NameIndex, LooksAtFewRecordsThoughNamesAreChosenToCollide) {
   constexpr uint32_t kNames = 100'000;
   CountingNames names;
   for (uint32_t id = 0; id < kNames; ++id) names.names.push_back(CollidingName(id));
-  NameIndex<CountingNames> index(&names, HashKey::FromSeed(1));
+  NameIndex<CountingNames, std::string> index(&names, HashKey::FromSeed(1));
   for (uint32_t id = 0; id < kNames; ++id) {
-    index.Insert(index.Hash(names.names[id]), id);
+    index.Insert(index.Hash(names.names[id]), NameSlot(id));
     ASSERT_LT(names.looks, 1'000u) << "after " << id << " names";
   }
   names.looks = 0;
   for (uint32_t id = 0; id < kNames; ++id)
-    ASSERT_EQ(index.Find(index.Hash(names.names[id]), kNoRecord), id);
+    ASSERT_EQ(index.Find(index.Hash(names.names[id])), NameSlot(id));
   EXPECT_LT(names.looks, kNames + kNames / 100);
 }
 
@@ -149,12 +181,11 @@ TEST(KeyedHash, DiffersUnderEveryKey) {
 
 TEST(DeadlineQueue, GivesTheEarliestAndAmongEqualsTheSmallestId) {
   DeadlineQueue queue;
-  queue.Arm({ClusterTime(20), 1, DeadlineKind::kWait, 11});
-  const auto second = queue.Arm({ClusterTime(10), 3, DeadlineKind::kHold, 12});
-  const auto first = queue.Arm({ClusterTime(10), 2, DeadlineKind::kSession, 13});
+  queue.Arm({ClusterTime(20), 1, WaiterSlot(11)});
+  const auto second = queue.Arm({ClusterTime(10), 3, HoldSlot(12)});
+  const auto first = queue.Arm({ClusterTime(10), 2, SessionSlot(13)});
   EXPECT_EQ(queue.earliest().id, 2u);
-  EXPECT_EQ(queue.earliest().kind, DeadlineKind::kSession);
-  EXPECT_EQ(queue.earliest().record, 13u);
+  EXPECT_EQ(queue.earliest().owner, DeadlineOwner(SessionSlot(13)));
   queue.Move(first, ClusterTime(30));
   EXPECT_EQ(queue.earliest().id, 3u);
   queue.Disarm(second);
@@ -168,7 +199,7 @@ TEST(DeadlineQueue, AgreesWithASortedSetOverRandomSteps) {
   DeadlineQueue queue;
   std::set<std::pair<int64_t, uint64_t>> expected;
   struct Armed {
-    DeadlineQueue::Handle handle;
+    DeadlineHandle handle;
     int64_t time;
     uint64_t id;
   };
@@ -179,8 +210,7 @@ TEST(DeadlineQueue, AgreesWithASortedSetOverRandomSteps) {
     const auto time = static_cast<int64_t>(random.Below(500));
     if (choice < 4 || armed.empty()) {
       ++next_id;
-      armed.push_back(
-          {queue.Arm({ClusterTime(time), next_id, DeadlineKind::kWait, 0}), time, next_id});
+      armed.push_back({queue.Arm({ClusterTime(time), next_id, WaiterSlot(0)}), time, next_id});
       expected.emplace(time, next_id);
     } else {
       const size_t at = random.Below(armed.size());

@@ -23,7 +23,7 @@ TEST(YoungRecords, HoldsAndWaitersAreSummedWhenTheyAreTooMany) {
   DigestSum sum;
   LockTable locks(&sum, HashKey{});
   for (uint64_t i = 1; i <= kMoreThanMayBeYoung; ++i) {
-    const uint32_t lock = locks.Create(locks.Hash(absl::StrCat(i)));
+    const LockSlot lock = locks.Create(locks.Hash(absl::StrCat(i)));
     HoldRecord hold;
     hold.token = FencingToken(i);
     locks.AddHold(lock, hold);
@@ -37,8 +37,8 @@ TEST(YoungRecords, HoldsAndWaitersAreSummedWhenTheyAreTooMany) {
   EXPECT_NE(sum.value(), Digest());
   ExpectExactSum(locks, sum);
   for (uint32_t id = 0; id < kMoreThanMayBeYoung; ++id) {
-    locks.RemoveWaiter(id);
-    locks.RemoveHold(id);
+    locks.RemoveWaiter(WaiterSlot(id));
+    locks.RemoveHold(HoldSlot(id));
     if (id % 500 == 0) ExpectExactSum(locks, sum);
   }
   EXPECT_EQ(sum.value(), Digest());
@@ -49,21 +49,21 @@ TEST(YoungRecords, SoAreSessionsAndTheirReplies) {
   SessionTable sessions(&sum);
   const OpenSession open{.nonce = std::string(kNonceBytes, 'n'), .owner_id = {}};
   for (uint64_t i = 1; i <= kMoreThanMayBeYoung; ++i) {
-    const uint32_t slot = sessions.Open(SessionId(i), open, ClusterTime(1));
+    const SessionSlot slot = sessions.Open(SessionId(i), open, ClusterTime(1));
     sessions.AcknowledgeThrough(slot, Sequence(1));
   }
   ExpectExactSum(sessions, sum);
   // Also below one that has been summed.
   for (const uint64_t sequence : {uint64_t{4}, uint64_t{3}, uint64_t{5}}) {
-    for (uint32_t slot = 0; slot < kMoreThanMayBeYoung; ++slot) {
+    for (const SessionSlot slot : sessions.slab().live_slots()) {
       sessions.AddReply(slot, Sequence(sequence), AcquireResult());
     }
     ExpectExactSum(sessions, sum);
   }
-  for (uint32_t slot = 0; slot < kMoreThanMayBeYoung; ++slot) {
+  for (const SessionSlot slot : sessions.slab().live_slots()) {
     sessions.AddOutcome(slot, Sequence(5), {.kind = AcquireOutcomeKind::kTimedOut, .grant = {}});
     sessions.AcknowledgeThrough(slot, Sequence(3));
-    if (slot % 2 == 0) continue;
+    if (slot.index() % 2 == 0) continue;
     sessions.End(slot, SessionEndReason::kClosed, ClusterTime(1), ClusterTime(2));
     sessions.Forget(slot);
   }

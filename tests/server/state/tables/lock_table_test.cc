@@ -36,7 +36,7 @@ class SeveralHolds {
     Hold(locks.Create(locks.Hash("b")), 8);
   }
 
-  void Hold(uint32_t lock, uint64_t token) {
+  void Hold(LockSlot lock, uint64_t token) {
     HoldRecord hold;
     hold.session = SessionId(9);
     hold.token = FencingToken(token);
@@ -50,7 +50,7 @@ class SeveralHolds {
   }
   [[nodiscard]] std::vector<uint64_t> TokensOfA() const {
     std::vector<uint64_t> tokens;
-    for (uint32_t id = locks[a_].first_hold; id != kNoRecord; id = locks.hold(id).next) {
+    for (HoldSlot id = locks[a_].first_hold; id != kNoRecord; id = locks.hold(id).next) {
       tokens.push_back(locks.hold(id).token.value());
     }
     return tokens;
@@ -60,7 +60,7 @@ class SeveralHolds {
   LockTable locks{&digest, HashKey{}};
 
  private:
-  uint32_t a_;
+  LockSlot a_;
 };
 
 TEST(SeveralHolds, StandInTheOrderOfTheirTokensWhicheverEnds) {

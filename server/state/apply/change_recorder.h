@@ -1,0 +1,60 @@
+// ChangeRecorder: encodes what an entry does to locks (lock_changes.h), for watches and the audit
+// log.
+//
+// The Record functions do nothing unless they are called between Start and Stop. They read the
+// record from the tables, so call them after adding a record and before removing one.
+//
+// Threading: pure value.
+#ifndef LOCKD_SERVER_STATE_APPLY_CHANGE_RECORDER_H_
+#define LOCKD_SERVER_STATE_APPLY_CHANGE_RECORDER_H_
+
+#include <string>
+
+#include "protocol/base/ids.h"
+#include "server/state/lock_changes.h"
+#include "server/state/tables/tables.h"
+
+namespace lockd::state {
+
+class ChangeRecorder {
+ public:
+  explicit ChangeRecorder(const Tables& tables) : tables_(tables) {}
+
+  void Start() { is_recording_ = true; }
+  // Copies the recorded changes to `changes`. The copy allocates at most once.
+  void Stop(std::string* changes) {
+    is_recording_ = false;
+    *changes = buffer_;
+    buffer_.clear();
+  }
+
+  // Records one change for each name of the hold, in byte order of the names.
+  void RecordHold(LockChangeKind kind, HoldSlot hold, HoldEnd end = HoldEnd::kReleased) {
+    if (is_recording_) AppendHold(kind, hold, end);
+  }
+  // `converts` is the acquire id that the hold had before the conversion.
+  void RecordConversion(HoldSlot hold, Sequence converts) {
+    if (is_recording_) AppendConversion(hold, converts);
+  }
+  void RecordValue(HoldSlot hold) {
+    if (is_recording_) AppendValue(hold);
+  }
+  void RecordWaiter(LockChangeKind kind, WaiterSlot waiter) {
+    if (is_recording_) AppendWaiter(kind, waiter);
+  }
+
+ private:
+  [[nodiscard]] LockChange ChangeOf(LockChangeKind kind, const HoldRecord& hold) const;
+  void AppendHold(LockChangeKind kind, HoldSlot hold, HoldEnd end);
+  void AppendConversion(HoldSlot hold, Sequence converts);
+  void AppendValue(HoldSlot hold);
+  void AppendWaiter(LockChangeKind kind, WaiterSlot slot);
+
+  const Tables& tables_;
+  std::string buffer_;
+  bool is_recording_ = false;
+};
+
+}  // namespace lockd::state
+
+#endif  // LOCKD_SERVER_STATE_APPLY_CHANGE_RECORDER_H_

@@ -1,0 +1,177 @@
+#include "server/state/apply/granter.h"
+
+#include <vector>
+
+#include "protocol/base/reach.h"
+#include "server/state/apply/acquire_results.h"
+#include "server/state/apply/limit_checks.h"
+
+namespace lockd::state {
+
+void Granter::HandOver() {
+  std::vector<LockSlot>& freed = context_.freed_locks();
+  if (freed.empty() && (backlog_.empty() || context_.grant_budget().is_exhausted())) return;
+  // The common case needs no sets, and so no allocation.
+  if (freed.size() == 1 && backlog_.empty() && tables_.locks[freed.front()].modes == kNoRecord) {
+    const LockSlot lock = freed.front();
+    freed.clear();
+    if (HandOverExclusive(lock)) return;
+    freed.push_back(lock);
+  }
+  HandOverInPositionOrder();
+}
+
+bool Granter::HandOverExclusive(LockSlot lock) {
+  LockTable& locks = tables_.locks;
+  bool dropped = false;
+  for (WaiterSlot next = locks.NextToTake(lock); next != kNoRecord; next = locks.NextToTake(lock)) {
+    const std::optional<uint64_t> further = Serve(next);
+    context_.grant_budget().Spend(further.value_or(0));
+    if (further.has_value() && dropped) LOCKD_REACH(kGrantToWaiterAfterDeadWaiter);
+    dropped = !further.has_value();
+    // A removed waiter frees the names that it had reserved.
+    if (!context_.freed_locks().empty()) return false;
+  }
+  if (locks[lock].first_hold == kNoRecord) locks.Erase(lock);
+  return true;
+}
+
+void Granter::HandOverInPositionOrder() {
+  LockTable& locks = tables_.locks;
+  Budget& budget = context_.grant_budget();
+  // A lock is fresh from the time it is freed until a waiter takes it. Waiters at fresh locks are
+  // served even if the budget is exhausted. All others go through the backlog.
+  absl::btree_set<LockSlot> fresh;
+  absl::btree_set<Candidate> at_fresh_locks;
+  const auto examine = [&](LockSlot lock) {
+    if (!locks.slab().IsLive(lock)) return;
+    if (locks[lock].first_hold == kNoRecord && locks[lock].waiter_count == 0) {
+      fresh.erase(lock);
+      locks.Erase(lock);
+      return;
+    }
+    const WaiterSlot next = locks.NextToTake(lock);
+    if (next == kNoRecord) return;
+    (fresh.contains(lock) ? at_fresh_locks : backlog_).emplace(locks.waiter(next).position, lock);
+  };
+  const auto examine_freed = [&] {
+    std::vector<LockSlot>& freed = context_.freed_locks();
+    if (freed.size() > 1) LOCKD_REACH(kSeveralLocksFreedAtOnce);
+    fresh.insert(freed.begin(), freed.end());
+    for (const LockSlot lock : std::exchange(freed, {})) examine(lock);
+  };
+  examine_freed();
+  bool dropped = false;
+  for (;;) {
+    const bool may_use_backlog = !budget.is_exhausted() && !backlog_.empty();
+    if (at_fresh_locks.empty() && !may_use_backlog) break;
+    const bool is_backlog_first =
+        at_fresh_locks.empty() || (may_use_backlog && *backlog_.begin() < *at_fresh_locks.begin());
+    absl::btree_set<Candidate>& from = is_backlog_first ? backlog_ : at_fresh_locks;
+    const Candidate candidate = *from.begin();
+    const LockSlot lock = candidate.second;
+    from.erase(from.begin());
+    if (const WaiterSlot next = WaiterOf(candidate); next != kNoRecord) {
+      const std::optional<uint64_t> further = Serve(next);
+      if (further.has_value()) {
+        if (dropped) LOCKD_REACH(kGrantToWaiterAfterDeadWaiter);
+        budget.Spend(*further + (fresh.erase(lock) > 0 ? 0 : 1));
+      }
+      dropped = !further.has_value();
+    }
+    examine_freed();
+    examine(lock);
+  }
+}
+
+// ---- The backlog
+
+void Granter::AddToBacklog(LockSlot lock) {
+  const WaiterSlot next = tables_.locks.NextToTake(lock);
+  if (next != kNoRecord) backlog_.emplace(tables_.locks.waiter(next).position, lock);
+}
+
+void Granter::PruneBacklog() {
+  while (!backlog_.empty()) {
+    const Candidate first = *backlog_.begin();
+    if (WaiterOf(first) != kNoRecord) {
+      LOCKD_REACH(kHandingOnLeftToNextEntry);
+      return;
+    }
+    backlog_.erase(backlog_.begin());
+    // Another waiter may be next at this lock now.
+    if (tables_.locks.slab().IsLive(first.second)) AddToBacklog(first.second);
+  }
+}
+
+WaiterSlot Granter::WaiterOf(const Candidate& candidate) const {
+  const auto [position, lock] = candidate;
+  const LockTable& locks = tables_.locks;
+  if (!locks.slab().IsLive(lock)) return kNoRecord;
+  const WaiterSlot next = locks.NextToTake(lock);
+  return next != kNoRecord && locks.waiter(next).position == position ? next : kNoRecord;
+}
+
+// ---- Serving one waiter
+
+std::optional<uint64_t> Granter::Serve(WaiterSlot slot) {
+  const WaiterRecord& queued = tables_.locks.waiter(slot);
+  // The session may have died or the wait timed out, and the clean-up may not have reached it yet.
+  const Session& session = tables_.sessions[queued.session_slot];
+  const bool is_live = session.IsLiveAt(tables_.time);
+  if (!is_live || queued.deadline <= tables_.time) {
+    if (is_live) LOCKD_REACH(kWaitTimesOutInSameEntry);
+    if (!is_live && !session.ended) LOCKD_REACH(kWaiterSessionExpiresInSameEntry);
+    waiters_.Expire(slot);
+    return std::nullopt;
+  }
+  if (queued.is_conversion()) return ServeConversion(slot);
+  const size_t further = tables_.locks.CountOpen(queued.spec.more->also);
+  const LimitKind limit = HoldLimit(tables_, queued.session_slot, 1 + further);
+  if (limit != LimitKind::kNone) {
+    waiters_.Finish(slot, OverLimit(limit));
+    return std::nullopt;
+  }
+  WaiterRecord waiter = queued;  // Dequeue destroys the record.
+  if (further < waiter.spec.more->also.size()) {
+    context_.changes().RecordWaiter(LockChangeKind::kLeft, slot);
+    waiters_.Dequeue(slot);
+    MoveToNextQueue(std::move(waiter), 1 + further);
+    return further;
+  }
+  waiters_.Dequeue(slot);
+  ReportGrant(waiter, holds_.GrantNames(waiter.lock, waiter.session_slot, waiter.acquire,
+                                        waiter.spec, waiter.reserved));
+  return further;
+}
+
+std::optional<uint64_t> Granter::ServeConversion(WaiterSlot slot) {
+  const WaiterRecord waiter = tables_.locks.waiter(slot);
+  const HoldSlot hold = tables_.sessions.FindHold(waiter.session_slot, waiter.spec.more->converts);
+  if (tables_.IsDead(tables_.locks.hold(hold))) {
+    waiters_.Finish(slot, NotGranted(AcquireOutcomeKind::kNoHold));
+    return std::nullopt;
+  }
+  waiters_.Dequeue(slot);
+  ReportGrant(waiter, holds_.Convert(hold, waiter.acquire, waiter.spec.mode));
+  return 0;
+}
+
+void Granter::MoveToNextQueue(WaiterRecord waiter, size_t available) {
+  const LockSlot lock = waiter.lock;
+  const bool is_inherited = waiter.spec.more->is_inherited;
+  const WaiterSlot slot = waiters_.Enqueue(lock, std::move(waiter), available);
+  if (is_inherited) return;
+  std::vector<CycleStep> cycle = waiters_.FindDeadlock(slot);
+  if (cycle.empty()) return;
+  waiters_.Finish(slot, NotGranted(AcquireOutcomeKind::kDeadlock), std::move(cycle));
+}
+
+void Granter::ReportGrant(const WaiterRecord& waiter, const Grant& grant) {
+  const AcquireResult outcome = Granted(grant);
+  tables_.sessions.AddOutcome(waiter.session_slot, waiter.acquire, outcome);
+  if (waiter.queued_at != kNeverCluster) context_.AddQueueWait(tables_.time - waiter.queued_at);
+  context_.Emit(AcquireDone{waiter.session, waiter.acquire, outcome});
+}
+
+}  // namespace lockd::state

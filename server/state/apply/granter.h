@@ -1,0 +1,77 @@
+// Granter: hands freed locks over to the requests that wait for them.
+//
+// A command or a clean-up step first frees everything that it frees, and then calls HandOver once.
+// Waiters are served in the order of their positions across all freed locks, so tokens and limits
+// do not depend on the order in which the locks were freed.
+//
+// The work of one entry is bounded. Grants that exceed the budget form a backlog, which the next
+// entry serves first. The backlog follows from the tables, so snapshots do not contain it. See "Who
+// gets a lock" in server/state/README.md for the rules.
+//
+// Threading: pure value.
+#ifndef LOCKD_SERVER_STATE_APPLY_GRANTER_H_
+#define LOCKD_SERVER_STATE_APPLY_GRANTER_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <utility>
+
+#include "absl/container/btree_set.h"
+#include "server/state/apply/apply_context.h"
+#include "server/state/apply/holds.h"
+#include "server/state/apply/waiters.h"
+#include "server/state/tables/tables.h"
+#include "server/state/types.h"
+
+namespace lockd::state {
+
+class Granter {
+ public:
+  Granter(Tables& tables, ApplyContext& context, Holds& holds, Waiters& waiters)
+      : tables_(tables), context_(context), holds_(holds), waiters_(waiters) {}
+
+  // Serves the waiters of ApplyContext::freed_locks(), and the backlog as far as the budget allows.
+  // Erases the freed locks that end up with no holds and no waiters.
+  void HandOver();
+
+  // If a waiter could take `lock` now, adds it to the backlog.
+  void AddToBacklog(LockSlot lock);
+  // Drops stale elements from the front of the backlog, which makes has_backlog() exact. Runs at
+  // the end of each entry.
+  void PruneBacklog();
+  // May only be called when no waiters are left.
+  void ClearBacklog() { backlog_.clear(); }
+
+  [[nodiscard]] bool has_backlog() const { return !backlog_.empty(); }
+  [[nodiscard]] bool IsInBacklog(const WaiterRecord& waiter) const {
+    return backlog_.contains({waiter.position, waiter.lock});
+  }
+
+ private:
+  // The position of a waiter that could take a lock. The waiter may have left since.
+  using Candidate = std::pair<uint64_t, LockSlot>;
+
+  // Serves a lock that has only seen exclusive requests. Returns false if that frees other locks.
+  bool HandOverExclusive(LockSlot lock);
+  void HandOverInPositionOrder();
+  // Returns the candidate's waiter if it is still the next to take its lock, or else kNoRecord.
+  [[nodiscard]] WaiterSlot WaiterOf(const Candidate& candidate) const;
+  // Lets the next waiter of a lock take it, and returns the number of further names that the waiter
+  // took in the same step. If the waiter is dead or over a limit, removes it and returns nullopt.
+  std::optional<uint64_t> Serve(WaiterSlot slot);
+  std::optional<uint64_t> ServeConversion(WaiterSlot slot);
+  // Reserves `available` names and queues the request at its next name, unless it deadlocks there.
+  void MoveToNextQueue(WaiterRecord waiter, size_t available);
+  void ReportGrant(const WaiterRecord& waiter, const Grant& grant);
+
+  Tables& tables_;
+  ApplyContext& context_;
+  Holds& holds_;
+  Waiters& waiters_;
+  absl::btree_set<Candidate> backlog_;
+};
+
+}  // namespace lockd::state
+
+#endif  // LOCKD_SERVER_STATE_APPLY_GRANTER_H_

@@ -1,0 +1,151 @@
+#include "server/state/apply/releaser.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/container/btree_set.h"
+#include "absl/strings/string_view.h"
+#include "protocol/base/reach.h"
+
+namespace lockd::state {
+
+uint64_t Releaser::End(HoldSlot slot, HoldEnd end, bool is_unused) {
+  waiters_.DropConversionOf(slot);
+  const HoldRecord& hold = tables_.locks.hold(slot);
+  if (hold.is_revoked()) end = HoldEnd::kRevoked;
+  const bool is_released = end == HoldEnd::kReleased;
+  if (!is_released || (!is_unused && !tables_.hold_ends.empty())) RecordEnd(slot, end);
+  context_.changes().RecordHold(is_released ? LockChangeKind::kReleased : LockChangeKind::kEnded,
+                                slot, end);
+  tables_.deadlines.Disarm(hold.deadline_handle);
+  tables_.locks.set_hold_deadline_handle(slot, kNoRecord);
+  tables_.sessions.RemoveAcquire(hold.session_slot, hold.acquire);
+  if (hold.spec.more) {
+    const HoldExtras& more = *hold.spec.more;
+    notices_.Untrack(slot);
+    if (more.is_wanted) tables_.sessions.RemoveWanted(hold.session_slot, hold.acquire);
+    ClusterTime until;
+    if (!is_unused && more.at_least_ms > 0) until = hold.granted_at + more.at_least_ms;
+    // kUnknown follows a restore from a backup, which has already delayed the hold's end.
+    if (!is_released && end != HoldEnd::kUnknown && more.lock_delay_ms > 0) {
+      until = std::max(until, tables_.time + more.lock_delay_ms);
+    }
+    if (until > tables_.time && end != HoldEnd::kRevoked) return CloseNames(slot, until);
+  }
+  return holds_.FreeNames(slot);
+}
+
+uint64_t Releaser::Expire(HoldSlot slot) {
+  const HoldRecord& hold = tables_.locks.hold(slot);
+  if (hold.state() == HoldState::kClosed) return OpenNames(slot);
+  // The owner of a revoked hold has been notified already, and SessionEnded covers a dead session.
+  if (!hold.is_revoked()) {
+    LOCKD_REACH(kMaxHoldExpiry);
+    if (tables_.IsLive(hold.session_slot)) context_.Emit(HoldExpired{hold.session, hold.token});
+  }
+  return End(slot, HoldEnd::kMaxHold);
+}
+
+UnlockResult Releaser::ForceUnlock(HoldSlot part, bool is_now) {
+  const UnlockResult freed{UnlockResult::Kind::kFreed, {}};
+  const HoldState state = tables_.locks.hold(part).state();
+  if (state == HoldState::kReserved) {
+    const HoldRecord& reserved = tables_.locks.hold(part);
+    const Session& session = tables_.sessions[reserved.session_slot];
+    waiters_.Cancel(session.acquires.find(reserved.acquire)->second.waiter());
+    return freed;
+  }
+  const HoldSlot slot = tables_.WholeOf(part);
+  if (state == HoldState::kClosed) {
+    OpenNames(slot);
+    return freed;
+  }
+  const HoldRecord& hold = tables_.locks.hold(slot);
+  const Session& session = tables_.sessions[hold.session_slot];
+  const bool ends_anyway =
+      hold.is_revoked() || tables_.IsDead(hold) || !tables_.IsLive(hold.session_slot);
+  if (!ends_anyway) {
+    if (session.revoked().size() >= kMarkedHoldsMax) return {UnlockResult::Kind::kTooMany, {}};
+    tables_.sessions.AddRevoked(hold.session_slot, hold.acquire);
+    context_.Emit(HoldMarked{hold.session, hold.acquire, /*is_revoked=*/true});
+  }
+  if (is_now) {
+    LOCKD_REACH(kHoldFreedNow);
+    End(slot, HoldEnd::kRevoked);
+    return freed;
+  }
+  if (!ends_anyway) Revoke(slot);
+  const ClusterTime deadline = hold.deadline();
+  return {UnlockResult::Kind::kRevoked,
+          deadline == kNeverCluster ? session.effective_deadline() : deadline};
+}
+
+void Releaser::Revoke(HoldSlot slot) {
+  waiters_.DropConversionOf(slot);
+  const HoldRecord& hold = tables_.locks.hold(slot);
+  const int64_t ttl_ms = tables_.sessions[hold.session_slot].ttl_ms;
+  HoldExtras more = *hold.spec.more;
+  more.revoked_until = std::min(hold.deadline(), tables_.LeaseFromNow(ttl_ms));
+  tables_.locks.ChangeHold(slot, std::move(more));
+  if (hold.deadline_handle == kNoRecord) {
+    holds_.ArmDeadline(slot);
+  } else {
+    tables_.deadlines.Move(hold.deadline_handle, hold.deadline());
+  }
+}
+
+uint64_t Releaser::CloseNames(HoldSlot hold, ClusterTime until) {
+  LOCKD_REACH(kNameClosed);
+  LockTable& locks = tables_.locks;
+  uint64_t names = 0;
+  for (HoldSlot part = hold; part != kNoRecord; part = locks.hold(part).next_part) {
+    const HoldRecord& record = locks.hold(part);
+    HoldExtras extras = *record.spec.more;
+    extras.state = HoldState::kClosed;
+    extras.closed_until = until;
+    extras.value.clear();
+    extras.wants_notice = false;
+    extras.is_wanted = false;
+    tables_.sessions.CountHolds(record.session_slot, -1);
+    locks.ChangeHold(part, std::move(extras));
+    locks.set_session_slot(part, kNoRecord);
+    ++names;
+  }
+  holds_.ArmDeadline(hold);
+  holds_.ShareDeadline(hold);
+  return names;
+}
+
+uint64_t Releaser::OpenNames(HoldSlot hold) {
+  LOCKD_REACH(kClosedNameOpens);
+  tables_.deadlines.Disarm(tables_.locks.hold(hold).deadline_handle);
+  return holds_.FreeNames(hold);
+}
+
+void Releaser::RecordEnd(HoldSlot hold, HoldEnd end) {
+  if (tables_.cluster.feature_level() < 2) return;
+  const LockTable& locks = tables_.locks;
+  const auto record = [&](absl::string_view name) {
+    if (end == HoldEnd::kReleased) {
+      tables_.hold_ends.Forget(name);
+    } else {
+      tables_.hold_ends.Remember(name, end, tables_.time);
+    }
+  };
+  const auto name_of = [&](HoldSlot part) { return locks[locks.hold(part).lock].name.view(); };
+  const auto is_exclusive = [&](HoldSlot part) {
+    return locks.hold(part).spec.mode == LockMode::kExclusive;
+  };
+  if (locks.hold(hold).next_part == kNoRecord) {
+    if (is_exclusive(hold)) record(name_of(hold));
+    return;
+  }
+  // The order of the parts differs between replicas, so sort the names.
+  absl::btree_set<absl::string_view> names;
+  for (HoldSlot part = hold; part != kNoRecord; part = locks.hold(part).next_part) {
+    if (is_exclusive(part)) names.insert(name_of(part));
+  }
+  for (const absl::string_view name : names) record(name);
+}
+
+}  // namespace lockd::state

@@ -1,0 +1,78 @@
+// SessionLifecycle: opens, renews and ends sessions.
+//
+//   live ──► ended ──► settled ──► forgotten
+//
+// An ended session loses its holds and waiters, which can take several entries. If it has replies
+// or outcomes that a client may still ask for, it is then kept as settled for a minute. See
+// "Sessions" in server/state/README.md for the rules.
+//
+// Threading: pure value.
+#ifndef LOCKD_SERVER_STATE_APPLY_SESSION_LIFECYCLE_H_
+#define LOCKD_SERVER_STATE_APPLY_SESSION_LIFECYCLE_H_
+
+#include "protocol/base/ids.h"
+#include "protocol/base/time.h"
+#include "server/state/apply/apply_context.h"
+#include "server/state/apply/budget.h"
+#include "server/state/apply/granter.h"
+#include "server/state/apply/releaser.h"
+#include "server/state/apply/waiters.h"
+#include "server/state/tables/tables.h"
+#include "server/state/types.h"
+
+namespace lockd::state {
+
+class SessionLifecycle {
+ public:
+  SessionLifecycle(Tables& tables, ApplyContext& context, Waiters& waiters, Releaser& releaser,
+                   Granter& granter)
+      : tables_(tables),
+        context_(context),
+        waiters_(waiters),
+        releaser_(releaser),
+        granter_(granter) {}
+
+  // The command must have passed ValidateCommand.
+  CommandResult Apply(const OpenSession& command);
+  CommandResult Apply(const AttachSession& command);
+  CommandResult Apply(const TakeOverSession& command);
+  CommandResult Apply(const KeepAlives& command);
+  CommandResult Apply(const CloseSession& command);
+  CommandResult Apply(const EndSession& command);
+  CommandResult Apply(const Disconnect& command);
+
+  // Handles a session's deadline by moving it towards "forgotten". If the budget runs out, the
+  // deadline stays due, and the next entry continues.
+  void Expire(SessionSlot slot, Budget* budget);
+
+  // Ends all sessions and removes all waiters, without events, for a restore from a backup
+  // (refounding.h). Holds remain until the returned time, which is the longest TTL from now.
+  ClusterTime EndAllForRefounding();
+
+  // Arms the deadline of a session that was just added to the table.
+  void ArmDeadline(SessionSlot slot);
+
+ private:
+  CommandResult Attach(SessionSlot slot);
+  // Returns kNone if the session exists, is live, and `epoch` is its current connection.
+  [[nodiscard]] Refusal CheckConnection(SessionSlot slot, ConnectionEpoch epoch) const;
+  // Ends a session by command, with a budget of its own.
+  void EndNow(SessionSlot slot, SessionEndReason reason);
+  void BeginEnd(SessionSlot slot, SessionEndReason reason, ClusterTime deadline);
+  // Removes the holds and waiters of an ended session while the budget lasts.
+  void ContinueEnd(SessionSlot slot, Budget* budget);
+  // Keeps or forgets an ended session that has no holds and no waiters.
+  void Settle(SessionSlot slot);
+  void Forget(SessionSlot slot);
+  void EndForRefounding(SessionSlot slot, ClusterTime delayed_until);
+
+  Tables& tables_;
+  ApplyContext& context_;
+  Waiters& waiters_;
+  Releaser& releaser_;
+  Granter& granter_;
+};
+
+}  // namespace lockd::state
+
+#endif  // LOCKD_SERVER_STATE_APPLY_SESSION_LIFECYCLE_H_

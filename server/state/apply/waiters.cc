@@ -1,0 +1,106 @@
+#include "server/state/apply/waiters.h"
+
+#include <utility>
+
+#include "protocol/base/reach.h"
+#include "server/state/apply/acquire_results.h"
+
+namespace lockd::state {
+
+WaiterSlot Waiters::Enqueue(LockSlot lock, WaiterRecord waiter, size_t available) {
+  if (available > 0) lock = holds_.Reserve(lock, available, &waiter);
+  waiter.position = tables_.NextNumber();
+  if (tables_.cluster.feature_level() >= 2) waiter.queued_at = tables_.time;
+  const WaiterSlot slot = Add(lock, waiter);
+  context_.changes().RecordWaiter(LockChangeKind::kQueued, slot);
+  return slot;
+}
+
+WaiterSlot Waiters::Add(LockSlot lock, const WaiterRecord& waiter) {
+  LockTable& locks = tables_.locks;
+  SessionTable& sessions = tables_.sessions;
+  const WaiterSlot slot =
+      waiter.is_conversion()
+          ? locks.AddConversion(sessions.FindHold(waiter.session_slot, waiter.spec.more->converts),
+                                waiter)
+          : locks.Enqueue(lock, waiter);
+  if (waiter.spec.more) dependences_.Add(waiter, slot);
+  notices_.OnLockChanged(lock);
+  sessions.AddAcquire(waiter.session_slot, waiter.acquire, AcquireRef::Waiting(slot));
+  sessions.CountWaiting(waiter.session_slot, static_cast<int64_t>(waiter.names()));
+  if (waiter.deadline != kNeverCluster) {
+    locks.set_waiter_deadline_handle(
+        slot, tables_.deadlines.Arm({waiter.deadline, waiter.position, slot}));
+  }
+  return slot;
+}
+
+void Waiters::Dequeue(WaiterSlot slot) {
+  const WaiterRecord& waiter = tables_.locks.waiter(slot);
+  if (waiter.spec.more) dependences_.Remove(waiter, slot);
+  tables_.deadlines.Disarm(waiter.deadline_handle);
+  tables_.sessions.RemoveAcquire(waiter.session_slot, waiter.acquire);
+  tables_.sessions.CountWaiting(waiter.session_slot, -static_cast<int64_t>(waiter.names()));
+  const LockSlot lock = waiter.lock;
+  tables_.locks.RemoveWaiter(slot);
+  notices_.OnLockChanged(lock);  // The next waiter may need more permits than this one did.
+}
+
+uint64_t Waiters::Remove(WaiterSlot slot) {
+  const LockSlot lock = tables_.locks.waiter(slot).lock;
+  const HoldSlot reserved = tables_.locks.waiter(slot).reserved;
+  context_.changes().RecordWaiter(LockChangeKind::kLeft, slot);
+  Dequeue(slot);
+  // A waiter behind this one may now be grantable, unless all requests are exclusive.
+  if (tables_.locks[lock].modes != kNoRecord) context_.freed_locks().push_back(lock);
+  return holds_.FreeNames(reserved);
+}
+
+uint64_t Waiters::Finish(WaiterSlot slot, const AcquireResult& outcome,
+                         std::vector<CycleStep> cycle) {
+  const WaiterRecord& waiter = tables_.locks.waiter(slot);
+  const SessionSlot session = waiter.session_slot;
+  AcquireDone done{waiter.session, waiter.acquire, outcome, std::move(cycle)};
+  const uint64_t reservations = Remove(slot);
+  tables_.sessions.AddOutcome(session, done.acquire, outcome);
+  context_.Emit(std::move(done));
+  return reservations;
+}
+
+uint64_t Waiters::Expire(WaiterSlot slot) {
+  if (!tables_.IsLive(tables_.locks.waiter(slot).session_slot)) return Remove(slot);
+  return Finish(slot, NotGranted(AcquireOutcomeKind::kTimedOut));
+}
+
+AcquireResult Waiters::Cancel(WaiterSlot slot) {
+  const WaiterRecord& waiter = tables_.locks.waiter(slot);
+  if (waiter.deadline <= tables_.time || !tables_.IsLive(waiter.session_slot)) {
+    Expire(slot);
+    return NotGranted(AcquireOutcomeKind::kTimedOut);
+  }
+  const AcquireResult cancelled = NotGranted(AcquireOutcomeKind::kCancelled);
+  Finish(slot, cancelled);
+  return cancelled;
+}
+
+void Waiters::DropConversion(WaiterSlot slot) {
+  LOCKD_REACH(kConversionLosesItsHold);
+  if (tables_.IsLive(tables_.locks.waiter(slot).session_slot)) {
+    Finish(slot, NotGranted(AcquireOutcomeKind::kNoHold));
+  } else {
+    Remove(slot);
+  }
+}
+
+std::vector<CycleStep> Waiters::FindDeadlock(WaiterSlot slot) {
+  const WaiterRecord& waiter = tables_.locks.waiter(slot);
+  // Nothing waits for a new request that has no reservations and declares no dependences.
+  if (waiter.reserved == kNoRecord && DependencesOf(waiter) == 0) return {};
+  std::vector<CycleStep> cycle =
+      FindCycle(tables_.locks, tables_.sessions, dependences_, slot, &context_.deadlock_budget());
+  if (!cycle.empty()) LOCKD_REACH(kDeadlockFound);
+  if (cycle.size() > 1) LOCKD_REACH(kDeadlockOfSeveral);
+  return cycle;
+}
+
+}  // namespace lockd::state

@@ -1,0 +1,140 @@
+#include "server/state/tables/cluster_metadata.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "protocol/base/check.h"
+#include "server/state/command.h"
+#include "server/state/fields.h"
+#include "server/state/members.h"
+
+namespace lockd::state {
+namespace {
+
+// A replica that guessed the rules of an unknown level would diverge from the others.
+void CheckLevelIsKnown(uint32_t feature_level) {
+  LOCKD_CHECK(feature_level <= kFeatureLevelMax, "the cluster runs at feature level ",
+              feature_level, ", this build knows levels up to ", kFeatureLevelMax,
+              ": run a newer version of lockd");
+}
+
+}  // namespace
+
+bool ClusterMetadata::IsOverrideUsed(uint64_t file_hash) const {
+  const std::vector<uint64_t>& used = policy_->used_overrides;
+  return std::find(used.begin(), used.end(), file_hash) != used.end();
+}
+
+absl::Status ClusterMetadata::CheckChange(const ChangeMembers& change) const {
+  const absl::Status valid = ValidateCommand(change, settings_, feature_level_);
+  return valid.ok() ? state::CheckChange(change, members_, last_node_id_) : valid;
+}
+
+CommandResult ClusterMetadata::Apply(const Bootstrap& command) {
+  if (!id_.is_zero()) return Refused(Refusal::kInvalid);
+  CheckLevelIsKnown(command.feature_level);
+  id_ = command.cluster_id;
+  feature_level_ = command.feature_level;
+  settings_ = command.settings;
+  members_ = command.members;
+  last_node_id_ = members_.back().node_id;
+  return {};
+}
+
+CommandResult ClusterMetadata::Apply(const RegisterMember& command) {
+  const Member& update = command.member;
+  const auto known = std::find_if(members_.begin(), members_.end(), [&](const Member& member) {
+    return member.node_id == update.node_id;
+  });
+  if (known == members_.end()) return Refused(Refusal::kInvalid);
+  // A new incarnation of the same node id has lost the log that the old one promised to keep.
+  const bool is_new = !known->incarnation.is_zero() && known->incarnation != update.incarnation;
+  if (is_new) return Refused(Refusal::kInvalid);
+  known->incarnation = update.incarnation;
+  if (!update.peer_address.empty()) known->peer_address = update.peer_address;
+  if (!update.client_address.empty()) known->client_address = update.client_address;
+  return {};
+}
+
+CommandResult ClusterMetadata::Apply(const SetSettings& command) {
+  settings_ = command.settings;
+  return {};
+}
+
+CommandResult ClusterMetadata::Apply(const SetFeatureLevel& command) {
+  if (command.feature_level < feature_level_) return Refused(Refusal::kInvalid);
+  CheckLevelIsKnown(command.feature_level);
+  feature_level_ = command.feature_level;
+  return {};
+}
+
+CommandResult ClusterMetadata::Apply(const ChangeMembers& command) {
+  if (!state::CheckChange(command, members_, last_node_id_).ok()) {
+    return Refused(Refusal::kInvalid);
+  }
+  members_ = MembersAfter(command, members_);
+  if (!command.added.empty()) last_node_id_ = command.added.back().node_id;
+  return {};
+}
+
+CommandResult ClusterMetadata::Apply(const SetPolicy& command) {
+  std::vector<uint64_t> used = policy_->used_overrides;
+  if (command.file_hash != 0) {
+    if (IsOverrideUsed(command.file_hash)) return Refused(Refusal::kInvalid);
+    if (used.size() == kUsedOverridesMax) used.erase(used.begin());
+    used.push_back(command.file_hash);
+  }
+  RestorePolicy({command.policy, policy_->version + 1, std::move(used)});
+  return {};
+}
+
+void ClusterMetadata::ClearMembership() {
+  id_ = ClusterId(0);
+  members_.clear();
+  last_node_id_ = NodeId(0);
+}
+
+void ClusterMetadata::Restore(ClusterId id, uint32_t feature_level, const Settings& settings,
+                              NodeId last_node_id) {
+  id_ = id;
+  feature_level_ = feature_level;
+  settings_ = settings;
+  last_node_id_ = last_node_id;
+}
+
+void ClusterMetadata::RestoreMember(Member member) {
+  // A version 1 snapshot does not store the highest node id.
+  last_node_id_ = std::max(last_node_id_, member.node_id);
+  members_.push_back(std::move(member));
+}
+
+void ClusterMetadata::RestorePolicy(PolicyRecord record) {
+  policy_ = std::make_shared<PolicyRecord>(std::move(record));
+  Hasher hasher(DigestTag::kPolicy);
+  PolicyRecordFields(hasher, *policy_);
+  policy_digest_ = hasher.Finish();
+}
+
+void ClusterMetadata::AddTo(DigestSum* sum) const {
+  sum->Add(policy_digest_);
+  for (const Member& member : members_) {
+    sum->Add(Hasher(DigestTag::kMember)
+                 .Word(member.node_id)
+                 .Bytes(member.peer_address)
+                 .Bytes(member.client_address)
+                 .Word(member.incarnation)
+                 .Finish());
+  }
+  // The following records exist only for states that need ChangeMembers. All other states have the
+  // same digest as in builds without that command.
+  if (AreAsFounded(members_, last_node_id_)) return;
+  sum->Add(Hasher(DigestTag::kLastNodeId).Word(last_node_id_).Finish());
+  for (const Member& member : members_) {
+    sum->Add(Hasher(DigestTag::kRole)
+                 .Word(member.node_id)
+                 .Word(uint64_t{static_cast<uint8_t>(member.role)})
+                 .Finish());
+  }
+}
+
+}  // namespace lockd::state

@@ -1,0 +1,67 @@
+#include "server/state/tables/tables.h"
+
+#include <limits>
+#include <variant>
+
+#include "protocol/base/check.h"
+
+namespace lockd::state {
+
+uint64_t Tables::NextNumber() {
+  LOCKD_CHECK(last_number < uint64_t{std::numeric_limits<int64_t>::max()},
+              "the counter is used up");
+  return ++last_number;
+}
+
+HoldSlot Tables::WholeOf(HoldSlot hold) const {
+  const HoldRecord& record = locks.hold(hold);
+  if (!record.is_part()) return hold;
+  // A closed hold has no session, but all its records share one deadline.
+  if (record.state() == HoldState::kClosed) {
+    return std::get<HoldSlot>(deadlines.Get(record.deadline_handle).owner);
+  }
+  return sessions.FindHold(record.session_slot, record.acquire);
+}
+
+void Tables::SumYoung() {
+  sessions.SumYoung();
+  locks.SumYoung();
+}
+
+DigestSum Tables::DigestOfRecords() const {
+  DigestSum sum = running_digest;
+  sessions.AddYoungTo(&sum);
+  locks.AddYoungTo(&sum);
+  return sum;
+}
+
+Digest Tables::digest() const {
+  DigestSum sum = DigestOfRecords();
+  const Settings& settings = cluster.settings();
+  sum.Add(Hasher(DigestTag::kCluster)
+              .Word(time)
+              .Word(wall_time)
+              .Word(last_number)
+              .Word(cluster.id())
+              .Word(uint64_t{cluster.feature_level()})
+              .Word(settings.session_ttl_ms_min)
+              .Word(settings.session_ttl_ms_max)
+              .Word(settings.grace_ms_min)
+              .Word(settings.sessions_max)
+              .Word(settings.locks_max)
+              .Word(settings.waiters_max)
+              .Word(settings.locks_per_session_max)
+              .Word(settings.waiters_per_session_max)
+              .Word(settings.cleanup_holds_max)
+              .Finish());
+  cluster.AddTo(&sum);
+  return sum.value();
+}
+
+void Tables::set_snapshot(SnapshotWriter* snapshot) {
+  sessions.set_snapshot(snapshot);
+  hold_ends.set_snapshot(snapshot);
+  locks.set_snapshot(snapshot);
+}
+
+}  // namespace lockd::state

@@ -1,0 +1,73 @@
+// Tables: all replicated data of a LockDatabase, which is what a snapshot and the digest cover.
+//
+// Each table keeps its own records and indexes consistent. The rules that span several tables are
+// in the classes of server/state/apply.
+//
+// Threading: pure value.
+#ifndef LOCKD_SERVER_STATE_TABLES_TABLES_H_
+#define LOCKD_SERVER_STATE_TABLES_TABLES_H_
+
+#include <cstdint>
+
+#include "protocol/base/time.h"
+#include "server/state/containers/keyed_hash.h"
+#include "server/state/digest.h"
+#include "server/state/tables/cluster_metadata.h"
+#include "server/state/tables/deadline_queue.h"
+#include "server/state/tables/hold_ends.h"
+#include "server/state/tables/lock_table.h"
+#include "server/state/tables/session_table.h"
+#include "server/state/tables/slots.h"
+
+namespace lockd::state {
+
+struct Tables {
+  Tables(const HashKey& hash_key, uint64_t numbers_drawn)
+      : last_number(numbers_drawn),
+        locks(&running_digest, hash_key),
+        hold_ends(&running_digest, hash_key) {}
+  Tables(const Tables&) = delete;
+  Tables& operator=(const Tables&) = delete;
+
+  // Returns a new session id, queue position or fencing token. All come from one counter.
+  [[nodiscard]] uint64_t NextNumber();
+  // Returns the deadline of a lease that starts now, including the margin for clock drift.
+  [[nodiscard]] ClusterTime LeaseFromNow(int64_t client_ms) const {
+    return ClusterTime(time.value() + ServerDurationMs(client_ms));
+  }
+  // Returns the earliest armed deadline, or kNeverCluster if there is none.
+  [[nodiscard]] ClusterTime NextDeadline() const {
+    return deadlines.empty() ? kNeverCluster : deadlines.earliest().time;
+  }
+
+  // A session or a hold is dead as soon as its deadline has come, even before it is cleaned up.
+  [[nodiscard]] bool IsLive(SessionSlot session) const { return sessions[session].IsLiveAt(time); }
+  [[nodiscard]] bool IsDead(const HoldRecord& hold) const { return hold.deadline() <= time; }
+  // Returns the record that represents the whole of a multi-name hold, given any of its records.
+  // The hold must not be a reservation.
+  [[nodiscard]] HoldSlot WholeOf(HoldSlot hold) const;
+
+  // Hashes recently changed records into `running_digest` (young_slots.h).
+  void SumYoung();
+  // Returns the digest of `sessions`, `locks` and `hold_ends`.
+  [[nodiscard]] DigestSum DigestOfRecords() const;
+  // Returns the digest of all replicated data.
+  [[nodiscard]] Digest digest() const;
+
+  // Makes the tables notify `snapshot` before each change. nullptr stops the notifications.
+  void set_snapshot(SnapshotWriter* snapshot);
+
+  ClusterTime time;      // of the current or last entry
+  WallTime wall_time;    // of the last entry that had one; used only for display
+  uint64_t last_number;  // the last result of NextNumber
+  ClusterMetadata cluster;
+  DigestSum running_digest;  // maintained by the next three tables; it omits their young records
+  SessionTable sessions{&running_digest};
+  LockTable locks;
+  HoldEnds hold_ends;
+  DeadlineQueue deadlines;
+};
+
+}  // namespace lockd::state
+
+#endif  // LOCKD_SERVER_STATE_TABLES_TABLES_H_
