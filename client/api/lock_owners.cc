@@ -12,8 +12,8 @@ AcquireResult LockOwners::Lock(Ownership ownership, std::chrono::milliseconds wa
     AcquireResult result = acquire(deadline.left());
     if (!result.granted()) return result;
     const Admission admission = Admit(ownership, deadline, &result.lock);
-    if (admission == Admission::kAdmitted) return result;
     result.lock.Reset();
+    if (admission == Admission::kAdmitted) return result;
     if (admission == Admission::kSelfDeadlock) {
       result.status = AcquireStatus::kDeadlock;
       result.message = "this thread already owns the mutex; unlock it before locking it again";
@@ -32,7 +32,13 @@ LockOwners::Admission LockOwners::Admit(Ownership ownership, const LockDeadline&
   {
     const MutexLock guard(&mutex_);
     const bool is_owner = std::find(owners_.begin(), owners_.end(), self) != owners_.end();
-    if (is_owner && !HasRoomFor(ownership)) return Admission::kSelfDeadlock;
+    if (is_owner && !HasRoomFor(ownership)) {
+      if (owners_.size() > 1 || slot_.held()) return Admission::kSelfDeadlock;
+      ownership_ = ownership;
+      *hold = slot_.Exchange(std::move(*hold));
+      replaced_by_ = self;
+      return Admission::kAdmitted;
+    }
   }
   deadline.AdvanceSimulatedTime([&] {
     const MutexLock guard(&mutex_);
@@ -67,8 +73,12 @@ void LockOwners::Unlock() {
   DistributedLock released;
   const MutexLock guard(&mutex_);
   if (owners_.empty()) return;
-  // A task may lock on one thread and unlock on another.
   const auto self = std::find(owners_.begin(), owners_.end(), std::this_thread::get_id());
+  if (self == owners_.end() && replaced_by_ == std::this_thread::get_id()) {
+    replaced_by_ = {};
+    return;
+  }
+  // A task may lock on one thread and unlock on another.
   owners_.erase(self != owners_.end() ? self : owners_.begin());
   if (owners_.empty()) {
     released = slot_.Exchange({});

@@ -5,7 +5,8 @@
 //
 // A grant alone does not make a thread an owner. The cluster also grants the lock while an earlier
 // owner, whose hold was lost, is still running. The new thread then keeps its hold and waits until
-// the earlier owners have unlocked.
+// the earlier owners have unlocked. If that thread is itself the only owner, its new hold replaces
+// the lost one, so `if (!mutex.held()) mutex.lock();` needs no unlock() first.
 //
 // The hold of the first owner is the one that slot() shows. It stays there until the last owner
 // unlocks, so its token and its stop tokens do not change under a reader.
@@ -55,10 +56,13 @@ class LockOwners {
   CondVar unlocked_;
   std::vector<std::thread::id> owners_ ABSL_GUARDED_BY(mutex_);
   Ownership ownership_ ABSL_GUARDED_BY(mutex_) = Ownership::kExclusive;
-  // Changes only under mutex_, when the first owner is added or the last one is removed.
+  // Changes only under mutex_, and only while there is at most one owner.
   LockSlot slot_;
   // Has one hold for each owner beyond the first.
   std::vector<DistributedLock> extra_holds_ ABSL_GUARDED_BY(mutex_);
+  // The last thread that replaced a lost hold. If it did so with a second guard, it calls Unlock
+  // once more than it owns, and that call must not release the hold of another thread.
+  std::thread::id replaced_by_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace lockd::internal

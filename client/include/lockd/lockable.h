@@ -12,7 +12,7 @@
 //
 // A guard is not interrupted if the lock is lost. Check held(), and let the resource check the
 // token. After a loss, other threads cannot lock the same object until its owners have unlocked it.
-// An owner that locks it again at that point gets an error.
+// The only owner may lock it again to replace the lost hold; one of several owners gets an error.
 //
 // lock() throws std::system_error if it cannot acquire the lock, for example because the session is
 // lost or a limit is reached. The standard requires this; nothing else in lockd throws. The

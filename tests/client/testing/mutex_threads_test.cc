@@ -153,13 +153,38 @@ TEST_F(MutexThreads, AMultiLockOfSharedClaimsAdmitsOneThread) {
   EXPECT_TRUE(IsFree());
 }
 
-TEST_F(MutexThreads, LockingAgainAfterALossFailsInsteadOfWaitingForItself) {
+TEST_F(MutexThreads, TheOnlyOwnerMayReplaceALostHold) {
   Lockable mutex(session_, "a");
-  const std::unique_lock guard(mutex);
+  mutex.lock();
+  const FencingToken lost_token = mutex.token();
   Revoke(mutex);
-  EXPECT_THROW(mutex.lock(), std::system_error);
-  EXPECT_FALSE(mutex.held());
+  mutex.lock();
+  EXPECT_TRUE(mutex.held());
+  EXPECT_GT(mutex.token(), lost_token);
+  mutex.unlock();
   EXPECT_TRUE(IsFree());
+}
+
+TEST_F(MutexThreads, TheGuardOfAReplacedHoldDoesNotUnlockForAnotherThread) {
+  SharedLockable mutex(session_, "a");
+  std::shared_lock outer(mutex);
+  Revoke(mutex);
+  { const std::shared_lock inner(mutex); }
+  const ReaderThread reader(mutex);
+  reader.AwaitEntry();
+  outer.unlock();
+  EXPECT_TRUE(mutex.held());
+  EXPECT_FALSE(IsFree());
+}
+
+TEST_F(MutexThreads, OneOfSeveralOwnersCannotReplaceALostHold) {
+  SharedLockable mutex(session_, "a");
+  const std::shared_lock guard(mutex);
+  const ReaderThread reader(mutex);
+  reader.AwaitEntry();
+  Revoke(mutex);
+  EXPECT_THROW(mutex.lock_shared(), std::system_error);
+  EXPECT_FALSE(mutex.held());
 }
 
 TEST_F(MutexThreads, AnotherThreadMayUnlock) {
