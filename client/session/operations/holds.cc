@@ -8,6 +8,7 @@
 #include "client/session/operations/ticket.h"
 #include "client/session/request_encoder.h"
 #include "protocol/base/reach.h"
+#include "protocol/enum_wire.h"
 #include "protocol/limits.h"
 #include "protocol/lock.pb.h"
 #include "protocol/ticket.pb.h"
@@ -18,10 +19,6 @@ namespace {
 
 // The send time for the holds of a ticket: earlier than anything that this process has sent.
 constexpr LocalTime kLongAgo{INT64_MIN / 2};
-
-// A ticket stores a HoldEnd by its number.
-static_assert(static_cast<int>(HoldEnd::kReleased) == pb::HOLD_END_UNSPECIFIED &&
-              static_cast<int>(HoldEnd::kUnknown) == pb::HOLD_END_UNKNOWN);
 
 // A correct server sends no time outside this range. Clamping prevents overflows.
 ClusterTime ToClusterTime(int64_t ms) {
@@ -47,7 +44,7 @@ void WriteHold(const Operation& operation, const Holding& hold, pb::TicketHold* 
   grant.set_fence_floor(hold.grant.fence_floor.value());
   grant.set_granted_time_ms(hold.granted_at.value());
   grant.set_hold_deadline_ms(hold.ends_at.value());
-  grant.set_previous(static_cast<pb::HoldEnd>(hold.grant.previous));
+  grant.set_previous(WireOf(hold.grant.previous));
   grant.set_is_wanted(hold.is_wanted);
 }
 
