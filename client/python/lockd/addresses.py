@@ -19,7 +19,7 @@ class Addresses:
         self._is_idle.set()
 
     def look_up(self) -> None:
-        """Begins to. Only for the thread that calls `connect`."""
+        """Starts a look-up unless one is in progress. If two threads race, both may start one, which is harmless."""
         if not self._is_idle.is_set():
             return
         self._is_idle.clear()

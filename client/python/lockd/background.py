@@ -7,6 +7,7 @@ from typing import Any, NamedTuple
 
 from . import lock_pb2 as pb
 from .addresses import Addresses
+from .cluster_probe import ClusterProbe, describe_conflict
 from .connection import ACQUIRE, Connection
 from .endpoints import Endpoint
 from .errors import Unavailable
@@ -31,6 +32,7 @@ class Background(threading.Thread):
         self._endpoints, self._identity = endpoints, identity
         self._addresses = {endpoint: Addresses(endpoint) for endpoint in endpoints}
         self._patience = min(max(ttl / 6, _NODE_PATIENCE_MIN), _NODE_PATIENCE_MAX)  # for an answer that needs no waiting
+        self._probe = ClusterProbe(identity, self._patience)
         self._connection: Connection | None = None
         self._cluster_id = 0
         self._questions: dict[int, _Question] = {}
@@ -116,7 +118,20 @@ class Background(threading.Thread):
                     return list(self._sessions)
             self._wait(None)
 
+    def _choose_cluster(self) -> str:
+        """Probes the endpoints. Returns an error message if they belong to several clusters."""
+        cluster_ids = self._probe.ask_all(self._addresses)
+        conflict = describe_conflict(cluster_ids)
+        if cluster_ids and not conflict:
+            self._cluster_id = next(iter(cluster_ids.values()))
+            self._endpoints.sort(key=lambda endpoint: endpoint not in cluster_ids)  # Silent endpoints are tried last.
+        return conflict
+
     def _turn(self, sessions: list[Session]) -> None:
+        if not self._cluster_id and len(self._addresses) > 1 and (conflict := self._choose_cluster()):
+            for session in sessions:
+                session.reject(conflict)
+            return
         if not self._connection:
             endpoint = self._endpoints[0]
             connected = self._addresses[endpoint].connect(self._patience)

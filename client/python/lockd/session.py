@@ -124,6 +124,11 @@ class Session:
             return False
         return True
 
+    def reject(self, reason: str) -> None:
+        """Fails the request with Refused. The session must not have been opened."""
+        self._give_up(Refused(f"lock '{self.name}' is refused. {reason}"))
+        self.end()
+
     def end_if_lost(self, troubles: str) -> None:
         trouble = f"No node has helped in time. {self.trouble or troubles}".strip()
         if self.is_released and not self._id and not self._asked:
