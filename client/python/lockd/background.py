@@ -7,7 +7,7 @@ from typing import Any, NamedTuple
 
 from . import lock_pb2 as pb
 from .addresses import Addresses
-from .cluster_probe import ClusterProbe, describe_conflict
+from .cluster_probe import ClusterProbe, LeaderCheck, describe_conflict
 from .connection import ACQUIRE, Connection
 from .endpoints import Endpoint
 from .errors import Unavailable
@@ -33,6 +33,7 @@ class Background(threading.Thread):
         self._addresses = {endpoint: Addresses(endpoint) for endpoint in endpoints}
         self._patience = min(max(ttl / 6, _NODE_PATIENCE_MIN), _NODE_PATIENCE_MAX)  # for an answer that needs no waiting
         self._probe = ClusterProbe(identity, self._patience)
+        self._leader_check = LeaderCheck(self._probe)
         self._connection: Connection | None = None
         self._cluster_id = 0
         self._questions: dict[int, _Question] = {}
@@ -158,9 +159,13 @@ class Background(threading.Thread):
         endpoint = str(self._endpoints[0])
         if not isinstance(message, pb.Error):
             self._troubles.clear()
+            self._leader_check.reset()
             session.answered(opcode, sent, message, endpoint)
         elif not session.refused(opcode, message, endpoint):
-            raise ConnectionError(message.message.decode(errors="replace"))
+            cause = ""
+            if message.code == pb.ERROR_CODE_NOT_LEADER:
+                cause = self._leader_check.explain(message.leader.client_address.decode(errors="replace"), self._cluster_id)
+            raise ConnectionError(cause or message.message.decode(errors="replace"))
 
     def _leave(self, sessions: list[Session], error: OSError) -> None:
         """The next node is asked, and what has no answer is asked again."""

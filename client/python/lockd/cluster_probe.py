@@ -11,7 +11,7 @@ from contextlib import closing
 
 from .addresses import Addresses
 from .connection import Connection
-from .endpoints import Endpoint
+from .endpoints import Endpoint, parse_endpoints
 from .identity import Identity
 
 _TIMEOUT = 0.5  # seconds until the first endpoint replies
@@ -60,6 +60,36 @@ class ClusterProbe:
                     deadline = time.monotonic() + _TIMEOUT_AFTER_FIRST_REPLY
                 cluster_ids[endpoint] = cluster_id
         return cluster_ids
+
+
+class LeaderCheck:
+    """Explains why a follower cannot relay requests, if the leader's advertised address leads to another cluster.
+
+    It never waits for the network, because the calling thread also renews the locks.
+    """
+
+    def __init__(self, probe: ClusterProbe) -> None:
+        self._probe = probe
+        self._cluster_ids: dict[Endpoint, int | None] = {}  # None while the probe is in flight
+
+    def explain(self, leader_address: str, cluster_id: int) -> str:
+        """Returns the cause, or an empty string if none is known yet. Starts a probe for later calls if necessary."""
+        try:
+            [leader] = parse_endpoints([leader_address])
+        except ValueError:  # The follower knows no leader.
+            return ""
+        if self._cluster_ids.get(leader, 0) == 0:
+            self._cluster_ids[leader] = None
+            self._probe.start(leader, Addresses(leader), self._cluster_ids.__setitem__)
+        found = self._cluster_ids[leader]
+        if not found or found == cluster_id:
+            return ""
+        return (f"the leader's advertised address {leader} belongs to cluster {found}, but this node belongs to cluster "
+                f"{cluster_id}; correct --client-advertise on the nodes")
+
+    def reset(self) -> None:
+        """Discards the results, because an address may lead elsewhere by the next failure."""
+        self._cluster_ids = {}
 
 
 def describe_conflict(cluster_ids: dict[Endpoint, int]) -> str:

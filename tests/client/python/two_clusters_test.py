@@ -6,7 +6,7 @@ from unittest import mock
 import lockd
 from fake_node import SILENT, FakeNode
 from lockd.connection import HELLO
-from nodes import PATIENCE, Cluster, free_address
+from nodes import PATIENCE, Cluster, eventually, free_address
 
 
 class TwoClustersTest(unittest.TestCase):
@@ -43,6 +43,27 @@ class TwoClustersTest(unittest.TestCase):
             for _ in range(2):
                 client.lock("a", wait=0).release()
         self.assertEqual([hello.cluster_id for hello in node.asked(HELLO)], [0, 5], "one probe, one connection")
+
+    def test_reports_a_leader_address_that_leads_to_another_cluster(self) -> None:
+        other = Cluster(self, 1)
+        address = other.endpoints[0]
+        cluster = Cluster(self, 2, f"--client-advertise={address}")
+        cause = (f"the leader's advertised address {address} belongs to cluster {cluster_id(other)}, "
+                 f"but this node belongs to cluster {cluster_id(cluster)}")
+        self.enterContext(mock.patch("lockd.session.PATIENCE", 1.0))
+        errors: list[str] = []
+
+        def reports_cause() -> bool:
+            """Tries again on each call, because a loaded machine may change the leader or delay the probe."""
+            with lockd.Client(cluster.endpoints[1 - cluster.leader()]) as client:
+                try:
+                    client.lock("a", wait=0).release()
+                except lockd.Unavailable as error:
+                    errors.append(str(error))
+            return any(cause in error for error in errors)
+
+        self.assertTrue(eventually(reports_cause), errors[-1:])
+        self.assertEqual(json.loads(other.ask("sessions", "--json")), [])
 
 
 def cluster_id(cluster: Cluster) -> str:
