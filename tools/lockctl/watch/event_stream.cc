@@ -62,7 +62,10 @@ class EventStream {
 
  private:
   void Ask() {
-    watch_.Next(kQuiet, [this](const absl::StatusOr<LockEvent>& event) {
+    // The first call does not wait for events, so that it shows at once whether the cluster is
+    // reachable, even if there is nothing to print.
+    const std::chrono::milliseconds wait = has_answer_ ? kQuiet : std::chrono::milliseconds(0);
+    watch_.Next(wait, [this](const absl::StatusOr<LockEvent>& event) {
       if (event.ok()) {
         OnEvent(*event);
       } else {

@@ -1,0 +1,40 @@
+"""Tests for lockctl watch and lockctl observe while the cluster is unavailable."""
+import subprocess
+import unittest
+
+from nodes import BIN, Cluster, eventually
+
+
+class WatchOutageTest(unittest.TestCase):
+    def setUp(self) -> None:
+        self.cluster = Cluster(self, 1)
+
+    def follow(self, *words: str) -> None:
+        """Starts lockctl, and returns once it waits for events."""
+        command = [str(BIN / "lockctl"), *words, "--timeout=3s", f"--endpoints={self.cluster.endpoints[0]}"]
+        with open(self.cluster.folder / "stdout", "wb") as stdout, open(self.cluster.folder / "stderr", "wb") as stderr:
+            self.lockctl = subprocess.Popen(command, stdout=stdout, stderr=stderr)
+        self.addCleanup(self.lockctl.wait)
+        self.addCleanup(self.lockctl.kill)
+        self.assertTrue(eventually(lambda: self.cluster.metric(0, "watches") == 1), self.read("stderr"))
+
+    def read(self, stream: str) -> str:
+        return (self.cluster.folder / stream).read_text()
+
+    def expect(self, stream: str, text: str) -> None:
+        """Waits until lockctl has printed `text`, and checks that it is still running."""
+        eventually(lambda: text in self.read(stream) or self.lockctl.poll() is not None)
+        self.assertIn(text, self.read(stream), self.read("stderr"))
+        self.assertIsNone(self.lockctl.poll(), self.read("stderr"))
+
+    def test_a_watch_that_has_printed_nothing_continues(self) -> None:
+        self.follow("watch")
+        self.cluster.stop(0)
+        self.expect("stderr", "; asking again")
+        self.assertEqual(self.read("stdout"), "")
+        self.cluster.start(0)
+        self.cluster.ask("lock", "a", "--", "true")
+        self.expect("stdout", "a: granted to")
+
+
+unittest.main()
