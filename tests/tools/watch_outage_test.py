@@ -36,5 +36,14 @@ class WatchOutageTest(unittest.TestCase):
         self.cluster.ask("lock", "a", "--", "true")
         self.expect("stdout", "a: granted to")
 
+    def test_observe_reports_when_another_cluster_takes_the_address(self) -> None:
+        other = Cluster(self, 1)
+        other.stop(0)
+        self.follow("observe", "x")
+        self.cluster.stop(0)
+        self.expect("stderr", "connection refused")
+        other.start(0, f"--client-listen={self.cluster.endpoints[0]}")
+        self.expect("stderr", "this node belongs to cluster")
+
 
 unittest.main()

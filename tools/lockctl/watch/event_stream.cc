@@ -12,10 +12,12 @@
 #include <csignal>
 #include <cstring>
 #include <iostream>
+#include <set>
 #include <string>
 #include <utility>
 
 #include <lockd/client.h>
+#include "absl/strings/str_split.h"
 #include "protocol/base/exit_status.h"
 #include "protocol/base/output.h"
 #include "protocol/base/text.h"
@@ -41,6 +43,12 @@ bool IsWritable() {
 bool IsReaderGone() {
   pollfd output{.fd = STDOUT_FILENO, .events = 0, .revents = 0};
   return poll(&output, 1, 0) == 1 && (output.revents & POLLERR) != 0;
+}
+
+// Returns the words of an error message. A message lists the nodes in the order of the attempts, so
+// two messages with the same words describe the same failure.
+std::set<std::string> WordsOf(const absl::Status& status) {
+  return absl::StrSplit(status.message(), absl::ByAnyChar(" ,;:"), absl::SkipEmpty());
 }
 
 class EventStream {
@@ -76,7 +84,7 @@ class EventStream {
 
   void OnEvent(const LockEvent& event) {
     has_answer_ = true;
-    is_down_ = false;
+    outage_ = absl::OkStatus();
     unwritten_ = show_(event);
     WriteOut();
   }
@@ -117,11 +125,11 @@ class EventStream {
       context_.stop();
       return;
     }
-    if (is_down && !is_down_) {
+    if (is_down && (outage_.ok() || WordsOf(status) != WordsOf(outage_))) {
       std::cerr << "lockctl: " << EscapeName(status.message()) << "; asking again\n";
     }
     has_answer_ = true;
-    is_down_ = is_down;
+    outage_ = is_down ? status : absl::OkStatus();
     Ask();
   }
 
@@ -146,7 +154,7 @@ class EventStream {
   boost::asio::steady_timer room_timer_{context_};
   std::string unwritten_;  // of the line of the last event
   bool has_answer_ = false;
-  bool is_down_ = false;
+  absl::Status outage_;  // the last error while the cluster is unavailable, otherwise OK
   int exit_status_ = kExitOk;
 };
 
