@@ -372,8 +372,8 @@ class OtherCluster : public ::testing::Test {
   }
 
   asio::io_context context_;
-  ScriptedNode follower_{context_};
-  ScriptedNode foreign_{context_};
+  WatchServer follower_{context_};
+  WatchServer foreign_{context_};
   Client client_{context_, {.endpoints = {follower_.address()}}};
 
  private:
@@ -423,7 +423,7 @@ TEST_F(OtherCluster, DoesNotSupplyTheInitialStateOfAWatch) {
 // An index in the log of one cluster means nothing in another.
 TEST(Watch, StaysWithItsClusterWhenTheEndpointLeadsToAnother) {
   asio::io_context context;
-  ScriptedNode node(context);
+  WatchServer node(context);
   node.lock = LockAt(40, 7);
   node.events = {GrantAt(44)};
   Client client(context, {.endpoints = {node.address()}});
