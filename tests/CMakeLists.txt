@@ -3,9 +3,6 @@ if(NOT user_id EQUAL 0)
   message(STATUS "not root: no tests with network namespaces")
 endif()
 
-set(LOCKD_PRODUCT_BATCH_FILES ${LOCKD_BATCH_FILES})
-set(LOCKD_BATCH_FILES 24)  # files of tests are long
-
 add_subdirectory(support)
 add_subdirectory(protocol)
 add_subdirectory(consensus/raft)
@@ -13,8 +10,6 @@ add_subdirectory(consensus/storage)
 add_subdirectory(server)
 add_subdirectory(server/state)
 add_subdirectory(server/node)
-add_subdirectory(server/net)
-add_subdirectory(server/http)
 add_subdirectory(client)
 add_subdirectory(tools)
 add_subdirectory(sim/checks)

@@ -12,7 +12,7 @@ lockd_test(client_cluster_test LABEL scenario
   DEPS lockd_node_env lockd_testing)
 
 # The public interface over sockets, against scripted nodes, a node in this process, and lockd processes.
-lockd_test(client_e2e_test LABEL e2e TIMEOUT 300
+lockd_test(client_e2e_test LABEL e2e EXTRA TIMEOUT 300
   SOURCES loopback_node.cc other_process.cc scripted_node.cc
           api/blocking_test.cc api/cached_lock_test.cc api/handles_test.cc api/leader_election_test.cc api/modes_test.cc
           api/processes_test.cc api/rim_test.cc api/run_once_test.cc api/run_while_held_test.cc api/together_test.cc

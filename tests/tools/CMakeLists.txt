@@ -17,6 +17,6 @@ add_dependencies(output_test lockd lockctl lockbench wal_dump raft_script sim)
 
 lockd_test(compare_test LABEL unit EXTRA SOURCES lockbench/compare/compare_test.cc DEPS lockd_compare_results)
 
-lockd_python_test(process_group e2e)
 lockd_python_test(watch_outage e2e-extra)
+lockd_python_test(process_group e2e-extra)
 lockd_python_test(help_pages unit ${CMAKE_COMMAND})

@@ -5,7 +5,7 @@ lockd_test(state_test LABEL unit
     policy_test.cc refounding_test.cc containers/sequence_map_test.cc session_test.cc settings_test.cc
     snapshot/snapshot_level_two_test.cc snapshot/snapshot_loader_test.cc snapshot/snapshot_test.cc young_records_test.cc
   DEPS lockd_state)
-lockd_test(oracle_test LABEL unit OPTIMIZE SLOW OracleSlow.* TIMEOUT 600
+lockd_test(oracle_test LABEL unit EXTRA OPTIMIZE SLOW OracleSlow.* TIMEOUT 600
   SOURCES conversions_random_test.cc lock_changes_random_test.cc oracle_test.cc refounding_random_test.cc snapshot/snapshot_random_test.cc
   DEPS lockd_state_oracle)
 

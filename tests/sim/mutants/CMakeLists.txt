@@ -19,7 +19,6 @@ add_custom_command(OUTPUT ${mutated} VERBATIM
 
 set(mutated_batches ${CMAKE_CURRENT_BINARY_DIR}/mutated/table.cc)
 set(elsewhere ${originals})
-set(LOCKD_BATCH_FILES ${LOCKD_PRODUCT_BATCH_FILES})
 foreach(library lockd_raft lockd_storage lockd_state lockd_node lockd_session_fsm lockd_client lockd_testing lockd_view)
   # The same batches as in the library, with the copies in the place of the originals.
   get_target_property(sources ${library} LOCKD_SOURCES)
