@@ -3,13 +3,13 @@
 #include <algorithm>
 
 #include <lockd/options.h>
+#include <lockd/timed_lockable.h>
 #include "client/net/world.h"
 
 namespace lockd::internal {
 
 LockDeadline::LockDeadline(std::chrono::milliseconds wait)
-    : until_(wait < std::chrono::hours(24 * 365) ? BootClock::now() + std::max(wait, kTry)
-                                                 : kNoLimit),
+    : until_(wait < kEndlessWait ? BootClock::now() + std::max(wait, kTry) : kNoLimit),
       missed_status_(wait <= kTry ? AcquireStatus::kBusy : AcquireStatus::kTimedOut) {}
 
 std::chrono::milliseconds LockDeadline::left() const {

@@ -14,6 +14,8 @@
 // token. After a loss, other threads cannot lock the same object until its owners have unlocked it.
 // The only owner may lock it again to replace the lost hold; one of several owners gets an error.
 //
+// These types are not recursive: a thread that locks one again while it holds it waits for itself.
+//
 // lock() throws std::system_error if it cannot acquire the lock, for example because the session is
 // lost or a limit is reached. The standard requires this; nothing else in lockd throws. The
 // try_lock functions return false instead.

@@ -11,15 +11,25 @@
 
 namespace lockd::internal {
 
-// Converts a timeout or a deadline into the time to wait from now, rounded up. The result is
-// negative if the deadline has passed.
+// Any duration converts to this type without overflow.
+using RoughDuration = std::chrono::duration<double>;
+// A wait of at least this length has no limit.
+inline constexpr std::chrono::hours kEndlessWait{24 * 365};
+
+// Converts a timeout or a deadline into the time to wait from now, rounded up. Returns kTry if the
+// deadline has passed.
 template <typename Rep, typename Period>
 std::chrono::milliseconds TimeToWait(std::chrono::duration<Rep, Period> wait) {
+  if (RoughDuration(wait) >= kEndlessWait) return kWaitWithoutLimit;
+  if (wait <= wait.zero()) return kTry;
   return std::chrono::ceil<std::chrono::milliseconds>(wait);
 }
 template <typename Clock, typename Duration>
 std::chrono::milliseconds TimeToWait(std::chrono::time_point<Clock, Duration> until) {
-  return TimeToWait(until - Clock::now());
+  const auto now = Clock::now();
+  const RoughDuration wait =
+      RoughDuration(until.time_since_epoch()) - RoughDuration(now.time_since_epoch());
+  return std::chrono::abs(wait) >= kEndlessWait ? TimeToWait(wait) : TimeToWait(until - now);
 }
 
 // Derived provides `bool TryFor(std::chrono::milliseconds wait)`.

@@ -216,6 +216,21 @@ TYPED_TEST(EveryMutex, ATimedLockWaitsForTheThreadThatLostItsHold) {
   EXPECT_FALSE(mutex.held());
 }
 
+TYPED_TEST(EveryMutex, ExtremeTimeoutsSaturate) {
+  using Hours = std::chrono::time_point<BootClock, std::chrono::hours>;
+  auto mutex = this->template Make<TypeParam>();
+  const auto waits = [&](const auto& try_lock) {
+    const AcquireResult other = this->other_session_.Acquire("a", {.max_hold = 1min});
+    EXPECT_TRUE(other.granted());
+    const std::unique_lock guard = try_lock();
+    return guard.owns_lock();
+  };
+  EXPECT_TRUE(waits([&] { return std::unique_lock(mutex, std::chrono::seconds::max()); }));
+  EXPECT_TRUE(waits([&] { return std::unique_lock(mutex, Hours::max()); }));
+  EXPECT_FALSE(waits([&] { return std::unique_lock(mutex, std::chrono::hours::min()); }));
+  EXPECT_FALSE(waits([&] { return std::unique_lock(mutex, BootClock::time_point::min()); }));
+}
+
 TYPED_TEST(EveryMutex, AThreadThatLostItsHoldDoesNotReleaseTheNextOne) {
   auto mutex = this->template Make<TypeParam>();
   WriterThread<TypeParam> first(mutex);
