@@ -133,6 +133,7 @@ TEST_F(Embedding, PkgConfig) {
   RunOrFail("/bin/sh",
             {"-ec",
              R"(cd "$1"; flags=$(pkg-config --cflags --libs lockd)
+                echo '#include "client/outcomes.h"' | "$0" -std=c++20 -fsyntax-only -xc++ - $flags
                 exec "$0" -std=c++20 -O2 -I. main.cc -o program $flags)",
              LOCKD_CXX, program_},
             {"PKG_CONFIG_PATH=" + prefix_ + "/lib/pkgconfig"});
