@@ -133,9 +133,9 @@ TEST_F(Embedding, PkgConfig) {
   RunOrFail("/bin/sh",
             {"-ec",
              R"(cd "$1"; flags=$(pkg-config --cflags --libs lockd)
-                echo '#include "client/outcomes.h"' | "$0" -std=c++20 -fsyntax-only -xc++ - $flags
+                "$0" -std=c++20 -fsyntax-only "$2" $flags
                 exec "$0" -std=c++20 -O2 -I. main.cc -o program $flags)",
-             LOCKD_CXX, program_},
+             LOCKD_CXX, program_, LOCKD_SOURCE_DIR "/tests/client/out_of_tree/main.cc"},
             {"PKG_CONFIG_PATH=" + prefix_ + "/lib/pkgconfig"});
   RunsAgainstTheNode(program_ + "/program");
 }
