@@ -4,6 +4,7 @@ add_custom_target(lockd_examples)
 function(lockd_example source)
   cmake_path(GET source STEM name)
   lockd_program(example_${name} SOURCES ${source} DEPS lockd_client ${ARGN})
+  lockd_seldom_run(example_${name})
   add_dependencies(lockd_examples example_${name})
 endfunction()
 

@@ -146,10 +146,11 @@ function(lockd_library name)
   target_link_libraries(${name} PRIVATE lockd_options PUBLIC ${arg_DEPS} PRIVATE lockd_warnings)
 endfunction()
 
-# lockd_seldom_run(LIBRARY ...): no lock passes through these. Optimised for size, they compile faster.
+# lockd_seldom_run(LIBRARY ...): targets that are not on the path of a lock. To compile faster, they are optimised for
+# size, and not at all with sanitizers.
 function(lockd_seldom_run)
   foreach(library IN LISTS ARGN)
-    target_compile_options(${library} PRIVATE $<$<CONFIG:Release>:-Os>)
+    target_compile_options(${library} PRIVATE $<$<CONFIG:Release>:-Os> $<$<BOOL:${LOCKD_SANITIZE}>:-O0>)
   endforeach()
 endfunction()
 

@@ -2,6 +2,7 @@
 lockd_library(lockd_compare_results
   SOURCES plan.cc results.cc report/charts.cc report/page.cc report/plots.cc report/tables.cc
   DEPS lockd_base absl::str_format nlohmann_json::nlohmann_json)
+lockd_seldom_run(lockd_compare_results)
 
 lockd_library(lockd_compare_drivers
   SOURCES drivers/bare_driver.cc drivers/ceiling_driver.cc drivers/driver.cc drivers/etcd_driver.cc
