@@ -166,7 +166,9 @@ class Row:
 
     def try_on(self, stage: Stage) -> Iterator[str]:
         if self.verb == "export":
-            stage.environment.update(word.split("=", 1) for word in self.line.split())
+            for word in self.line.split():
+                name, _, value = word.partition("=")
+                stage.environment[name] = value
             return
         if self.verb == "node":
             if problem := stage.start_node(self.number, self.line):

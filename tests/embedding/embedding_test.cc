@@ -129,13 +129,14 @@ TEST_F(Embedding, OldPaths) {
 }
 
 TEST_F(Embedding, PkgConfig) {
+  const std::string with_old_paths = LOCKD_SOURCE_DIR "/tests/client/out_of_tree/main.cc";
   Install(LOCKD_BUILD_DIR, prefix_, {"--component", "client"});
   RunOrFail("/bin/sh",
             {"-ec",
              R"(cd "$1"; flags=$(pkg-config --cflags --libs lockd)
                 "$0" -std=c++20 -fsyntax-only "$2" $flags
                 exec "$0" -std=c++20 -O2 -I. main.cc -o program $flags)",
-             LOCKD_CXX, program_, LOCKD_SOURCE_DIR "/tests/client/out_of_tree/main.cc"},
+             LOCKD_CXX, program_, with_old_paths},
             {"PKG_CONFIG_PATH=" + prefix_ + "/lib/pkgconfig"});
   RunsAgainstTheNode(program_ + "/program");
 }

@@ -6,13 +6,14 @@
 
 #include <array>
 #include <boost/asio/as_tuple.hpp>
+#include <boost/asio/awaitable.hpp>
 #include <boost/asio/bind_cancellation_slot.hpp>
 #include <boost/asio/cancellation_signal.hpp>
 #include <boost/asio/co_spawn.hpp>
+#include <boost/asio/deferred.hpp>
 #include <boost/asio/detached.hpp>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/tcp.hpp>
-#include <boost/asio/use_awaitable.hpp>
 #include <boost/asio/write.hpp>
 #include <deque>
 #include <functional>
@@ -68,7 +69,7 @@ class WatchServer {
  private:
   asio::awaitable<void> Accept() {
     for (;;) {
-      auto [error, socket] = co_await acceptor_.async_accept(asio::as_tuple(asio::use_awaitable));
+      auto [error, socket] = co_await acceptor_.async_accept(asio::as_tuple(asio::deferred));
       if (error) co_return;
       sockets_.push_back(std::make_shared<tcp::socket>(std::move(socket)));
       asio::co_spawn(context_, Serve(sockets_.back()), asio::detached);
@@ -79,8 +80,8 @@ class WatchServer {
     FrameDecoder decoder(kClientFrameBytesMax);
     std::array<char, 4'096> buffer;
     for (;;) {
-      auto [error, count] = co_await socket->async_read_some(asio::buffer(buffer),
-                                                             asio::as_tuple(asio::use_awaitable));
+      auto [error, count] =
+          co_await socket->async_read_some(asio::buffer(buffer), asio::as_tuple(asio::deferred));
       if (error) co_return;
       decoder.Feed(absl::string_view(buffer.data(), count));
       std::string answers;
@@ -88,8 +89,7 @@ class WatchServer {
       while (decoder.Next(&frame) == FrameDecoder::Result::kFrame) {
         if (!Answer(frame, &answers)) on_unanswered();
       }
-      co_await asio::async_write(*socket, asio::buffer(answers),
-                                 asio::as_tuple(asio::use_awaitable));
+      co_await asio::async_write(*socket, asio::buffer(answers), asio::as_tuple(asio::deferred));
     }
   }
 
