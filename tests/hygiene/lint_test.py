@@ -83,6 +83,11 @@ class Lint(unittest.TestCase):
             self.assertIn(f"==== {heading}", output)
         self.assertNotIn("old.", output)
 
+    def test_tests_are_linted_but_not_type_checked(self) -> None:
+        self.repository.commit(good_cc=GOOD)
+        self.repository.write("tests/untyped.py", "import os\ndef helper(argument):\n    return argument\n")
+        self.assertIn("==== pyflakes3 tests/untyped.py", self.expect(1, "1 with findings", "HEAD"))
+
     def test_moves_includes_and_comments_are_no_new_code(self) -> None:
         self.repository.commit(a_cc='#include "x.h"\n' + BAD + GOOD, x_h="", y_h="")
         self.repository.git("mv", "a.cc", "b.cc")
