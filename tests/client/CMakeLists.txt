@@ -10,6 +10,7 @@ lockd_test(client_cluster_test LABEL scenario
   SOURCES session/session_cluster_test.cc session/session_scenario_test.cc
           testing/cancellation_test.cc testing/fake_cluster_test.cc testing/mutex_threads_test.cc testing/standbys_test.cc
   DEPS lockd_node_env lockd_testing)
+add_dependencies(threaded_tests client_cluster_test)
 
 # The public interface over sockets, against scripted nodes, a node in this process, and lockd processes.
 lockd_test(client_e2e_test LABEL e2e EXTRA TIMEOUT 300

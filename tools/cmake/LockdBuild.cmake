@@ -17,6 +17,7 @@ option(LOCKD_CHECK_HEADERS "Compile each header alone (target check_headers)" OF
 option(LOCKD_WERROR "Warnings are errors" ${PROJECT_IS_TOP_LEVEL})
 option(LOCKD_BATCHES "Compile several sources of a library at once: a quarter of the time" ON)
 option(LOCKD_FUZZ "Build the fuzz targets (clang only)" OFF)
+option(LOCKD_SANITIZE_POINTERS "With the sanitizer `undefined`, check pointers too: null, alignment, overflow, dynamic type" ON)
 set(LOCKD_SANITIZE "" CACHE STRING "Sanitizers of the whole build: address;undefined or thread")
 
 # Checkouts in different folders share the compiler cache: paths below the checkout are made relative
@@ -75,6 +76,10 @@ if(LOCKD_SANITIZE)
   if(CMAKE_CXX_COMPILER_ID MATCHES "Clang" AND sanitizers MATCHES "undefined")
     # What it puts before each function clang 14 cannot put before a coroutine.
     target_compile_options(lockd_options INTERFACE -fno-sanitize=function)
+  endif()
+  if(NOT LOCKD_SANITIZE_POINTERS)
+    # These checks precede every member access and prevent inlining. They double the time to build and to run.
+    target_compile_options(lockd_options INTERFACE -fno-sanitize=null,alignment,vptr,pointer-overflow,object-size)
   endif()
   target_link_options(lockd_options INTERFACE -fsanitize=${sanitizers})
   if(sanitizers MATCHES "thread")
@@ -168,7 +173,7 @@ function(lockd_program name)
 endfunction()
 
 # lockd_test(NAME LABEL unit|scenario|sim|e2e|hygiene|fuzz SOURCES ... DEPS ...
-#            [EXTRA] [SLOW filter] [OPTIMIZE] [TIMEOUT seconds])
+#            [EXTRA] [SLOW filter] [SEARCHES filter] [OPTIMIZE] [TIMEOUT seconds])
 #
 # A GoogleTest program; ctest knows each test in it. Every program parses the same large headers, so add a new file to an
 # existing program where you can. Tests belong to one of three sets:
@@ -181,8 +186,11 @@ endfunction()
 # A test that takes more than a second is slow, unless it is the only smoke test of something. A program is EXTRA if it
 # tests the test tools, or if it costs much more to build than it adds to the fast set. `ctest -L sim` runs all three
 # sets. The code of tests is compiled without optimisation, except with OPTIMIZE, which is for long searches.
+#
+# SEARCHES is a GoogleTest filter for tests that are not slow, but take more than 10 s with a sanitizer. Their label ends
+# in -search. They stay in their set, and only `.ci/run --full` repeats them with sanitizers.
 function(lockd_test name)
-  cmake_parse_arguments(arg "EXTRA;OPTIMIZE" "LABEL;TIMEOUT;SLOW" "SOURCES;DEPS" ${ARGN})
+  cmake_parse_arguments(arg "EXTRA;OPTIMIZE" "LABEL;TIMEOUT;SLOW;SEARCHES" "SOURCES;DEPS" ${ARGN})
   if(NOT arg_LABEL MATCHES "^(unit|scenario|sim|e2e|hygiene|fuzz)$" OR arg_UNPARSED_ARGUMENTS)
     message(FATAL_ERROR "lockd_test(${name}): LABEL ${arg_LABEL}, unknown ${arg_UNPARSED_ARGUMENTS}")
   endif()
@@ -218,11 +226,14 @@ function(lockd_test name)
   if(arg_LABEL STREQUAL e2e)
     add_dependencies(threaded_tests ${name})
   endif()
+  set(excluded ${arg_SLOW} ${arg_SEARCHES})
+  list(JOIN excluded ":" excluded)
+  lockd_discover_tests(${name} "*-${excluded}" ${label} ${arg_TIMEOUT})
   if(arg_SLOW)
-    lockd_discover_tests(${name} "-${arg_SLOW}" ${label} ${arg_TIMEOUT})
     lockd_discover_tests(${name} "${arg_SLOW}" ${arg_LABEL}-slow ${arg_TIMEOUT})
-  else()
-    lockd_discover_tests(${name} "" ${label} ${arg_TIMEOUT})
+  endif()
+  if(arg_SEARCHES)
+    lockd_discover_tests(${name} "${arg_SEARCHES}" ${label}-search ${arg_TIMEOUT})
   endif()
 endfunction()
 
@@ -241,7 +252,7 @@ function(lockd_python_test name label)
     "PYTHONPATH=${path};PYTHONDONTWRITEBYTECODE=1;LOCKD_BIN=$<TARGET_FILE_DIR:lockd>")
 endfunction()
 
-# lockd_fuzzer(NAME SOURCES ... DEPS ...): a libFuzzer program, built by the preset `asan` only (target
+# lockd_fuzzer(NAME SOURCES ... DEPS ...): a libFuzzer program, built only by the asan presets (target
 # `fuzzers` builds all). Its seeds are the files below tests/fuzz/seeds/NAME/, if there are any.
 function(lockd_fuzzer name)
   cmake_parse_arguments(arg "" "" "SOURCES;DEPS" ${ARGN})

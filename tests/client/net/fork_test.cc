@@ -1,4 +1,5 @@
 // A program that forks while its client is connected.
+#include <absl/base/config.h>
 #include <fcntl.h>
 #include <gtest/gtest.h>
 #include <netinet/in.h>
@@ -87,7 +88,7 @@ TEST(Fork, AChildHasLostEverythingAndTheParentNothing) {
   EXPECT_TRUE(session->Acquire("b").granted());
 }
 
-#ifndef __SANITIZE_THREAD__  // it ends a child that starts a thread
+#ifndef ABSL_HAVE_THREAD_SANITIZER  // It ends a child that starts a thread.
 TEST(Fork, AChildCanHaveAClientOfItsOwn) {
   LoopbackNode node;
   BlockingClient parent(At(node));
