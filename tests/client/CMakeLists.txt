@@ -6,7 +6,7 @@ lockd_test(client_test LABEL unit
   DEPS lockd_client lockd_session_fsm)
 
 # The client and real nodes, without sockets and real time: the session machine, and the test kit for users.
-lockd_test(client_cluster_test LABEL scenario
+lockd_test(client_cluster_test LABEL scenario EXTRA
   SOURCES session/session_cluster_test.cc session/session_scenario_test.cc
           testing/cancellation_test.cc testing/fake_cluster_test.cc testing/mutex_threads_test.cc testing/standbys_test.cc
   DEPS lockd_node_env lockd_testing)

@@ -4,7 +4,7 @@ lockd_test(server_test LABEL unit EXTRA
     service_manager_test.cc recovery/snapshot_file_test.cc
   DEPS lockd_server lockd_snapshot_file lockd_storage lockd_mem_file_system lockd_state_oracle)
 
-lockd_test(net_test LABEL unit
+lockd_test(net_test LABEL unit EXTRA
   SOURCES net/client_connections_test.cc net/disk_watch_test.cc net/frame_connection_test.cc net/handshakes_test.cc
     net/listener_test.cc net/node_runner_test.cc net/peer_transport_test.cc net/stand_in_test.cc
     net/storage_executor_test.cc http/http_port_test.cc http/metrics_text_test.cc http/router_test.cc http/site_test.cc

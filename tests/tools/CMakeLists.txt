@@ -1,4 +1,4 @@
-lockd_test(tools_test LABEL unit
+lockd_test(tools_test LABEL unit EXTRA
   SOURCES cli/cluster_health_test.cc cli/help_test.cc cli/terminal_test.cc lockctl/backup_rotation_test.cc lockctl/command_line_test.cc lockctl/event_view_test.cc lockctl/leader_changes_test.cc lockctl/lock_list_test.cc
     lockctl/lock_view_test.cc lockctl/member_test.cc lockctl/render_test.cc
     lockctl/snapshot_answer_test.cc lockctl/stop_times_test.cc lockctl/top_view_test.cc lockctl/unlock_view_test.cc

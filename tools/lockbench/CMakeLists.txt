@@ -8,6 +8,7 @@ lockd_library(lockd_lockbench
           measure/measurement.cc measure/meter.cc measure/node_changes.cc measure/timeline.cc
   DEPS lockd_cli absl::str_format nlohmann_json::nlohmann_json)
 target_compile_definitions(lockd_lockbench PRIVATE LOCKD_VERSION="${PROJECT_VERSION}")
+target_compile_options(lockd_lockbench PRIVATE $<$<BOOL:${LOCKD_SANITIZE}>:-O0>)  # It measures nothing with sanitizers.
 
 lockd_program(lockbench SOURCES compare.cc main.cc DEPS lockd_lockbench)
 

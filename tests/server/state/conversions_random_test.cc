@@ -16,6 +16,7 @@
 #include "protocol/base/random.h"
 #include "tests/support/command_stream.h"
 #include "tests/support/oracle_check.h"
+#include "tests/support/search_depth.h"
 
 namespace lockd::state {
 namespace {
@@ -187,7 +188,7 @@ TEST(ConversionsRandom, AreAsTheRulesSay) {
 }
 
 TEST(OracleSlow, ConversionsAreAsTheRulesSay) {
-  ExpectSameConversions(1'000'000, 3'000, 300);
+  ExpectSameConversions(1'000'000, SearchDepth(3'000), 300);
 }
 
 }  // namespace

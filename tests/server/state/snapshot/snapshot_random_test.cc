@@ -14,6 +14,7 @@
 #include "tests/support/command_stream.h"
 #include "tests/support/describe_state.h"
 #include "tests/support/oracle_check.h"
+#include "tests/support/search_depth.h"
 #include "tests/support/snapshot_content.h"
 
 namespace lockd::state {
@@ -155,7 +156,7 @@ TEST(SnapshotRandom, IsSoAlsoInLongRuns) {
 }
 
 TEST(OracleSlow, SnapshotsAreTheStateOfTheirMoment) {
-  ExpectAlike(1'000'000, 2'000, 400);
+  ExpectAlike(1'000'000, SearchDepth(2'000), 400);
 }
 
 }  // namespace
