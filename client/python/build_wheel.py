@@ -12,7 +12,7 @@ def build_wheel(wheel_directory: str, config_settings: object = None, metadata_d
     """What pip calls (PEP 517). Returns the name of the file."""
     project = tomllib.loads((HERE / "pyproject.toml").read_text())["project"]
     release = f"{project['name']}-{project['version']}"
-    files = {f"lockd/{path.name}": path.read_bytes() for path in sorted((HERE / "lockd").glob("*.*")) if path.is_file()}
+    files = {f"lockd/{path.relative_to(HERE / 'lockd')}": path.read_bytes() for path in sorted((HERE / "lockd").rglob("*.*")) if path.is_file()}
     metadata = ["Metadata-Version: 2.1", f"Name: {project['name']}", f"Version: {project['version']}",
                 f"Summary: {project['description']}", f"Requires-Python: {project['requires-python']}",
                 *(f"Requires-Dist: {each}" for each in project["dependencies"])]

@@ -1,20 +1,18 @@
 """Bad input with TLS and a policy in the way. Whatever comes, a good client keeps its lock, and the next is served."""
 import contextlib
 import json
-import select
 import socket
 import ssl
 import subprocess
 import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
-from typing import Any
 
 import lockd
 from lockd import lock_pb2 as pb
-from lockd.connection import OPEN, Connection
-from lockd.identity import Identity
+from lockd.core.wire import OPEN
 from nodes import BIN, PATIENCE, SecureCluster, eventually
+from raw_connection import RawConnection
 
 SET_POLICY = 74
 
@@ -22,14 +20,6 @@ SET_POLICY = 74
 def dial(address: str) -> socket.socket:
     host, port = address.split(":")
     return socket.create_connection((host, int(port)), PATIENCE)
-
-
-def call(connection: Connection, opcode: int, request: Any) -> Any:
-    connection.send(opcode, request)
-    while not (answers := list(connection.receive())):
-        if not select.select([connection], [], [], PATIENCE)[0]:
-            raise TimeoutError("the node does not answer")
-    return answers[0].message
 
 
 def openssl(cluster: SecureCluster, words: str) -> None:
@@ -58,8 +48,8 @@ class WithGoodClient(unittest.TestCase):
         self.assertLess(len(self.cluster.log(0).splitlines()), 30)
         self.cluster.stop(0)
 
-    def greet(self, tls: ssl.SSLContext, address: str = "") -> Connection:
-        return Connection(dial(address or self.cluster.endpoints[0]), "127.0.0.1", PATIENCE, Identity(tls, b""), 0)
+    def greet(self, tls: ssl.SSLContext, address: str = "") -> RawConnection:
+        return RawConnection(dial(address or self.cluster.endpoints[0]), tls)
 
 
 class StrangersTest(WithGoodClient):
@@ -101,7 +91,7 @@ class StrangersTest(WithGoodClient):
         request = pb.SetPolicyRequest()
         request.policy.rules.add(who=[b"admin"], may=[b"policy"], names=[b"x" * 1000] * 60)
         with contextlib.closing(self.greet(self.cluster.tls("admin"))) as connection:
-            self.assertIn(b"allowed: 32768", call(connection, SET_POLICY, request).message)
+            self.assertIn(b"allowed: 32768", connection.call(SET_POLICY, request).message)
 
 
 class KeyUpdatesTest(WithGoodClient):
@@ -147,8 +137,8 @@ class FailedLoginsTest(unittest.TestCase):
         ticket = None
         for attempt in range(self.LOGINS_EACH):
             with tls.wrap_socket(dial(address), server_hostname="127.0.0.1", session=ticket) as secured:
-                connection = Connection(secured, "", PATIENCE, Identity(None, b"guessed-secret-%d" % attempt), 0)
-                self.assertEqual(call(connection, OPEN, request).code, pb.ERROR_CODE_PERMISSION_DENIED)
+                connection = RawConnection(secured, access_token=b"guessed-secret-%d" % attempt)
+                self.assertEqual(connection.call(OPEN, request).code, pb.ERROR_CODE_PERMISSION_DENIED)
                 self.assertEqual(secured.session_reused, ticket is not None)
                 ticket = ticket or secured.session
 

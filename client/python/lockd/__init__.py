@@ -1,12 +1,20 @@
-"""Locks of a lockd cluster, with fencing tokens.
+"""The Python client of lockd, a distributed lock service with fencing tokens.
 
     with lockd.Client("node-a:7420,node-b:7420") as client:
         with client.lock("invoices", wait=5) as lock:
             write(data, token=lock.token)
 """
-from .client import Client
-from .errors import Denied, LockdError, LockLost, Refused, TimedOut, Unavailable
+from .async_client import AsyncClient, AsyncElection, AsyncWatch
+from .async_lock import AsyncLock, AsyncRLock
+from .base import current_lock
+from .client import Client, Election, Watch
+from .errors import Deadlock, Denied, LockdError, LockLost, Refused, TimedOut, Unavailable
 from .identity import tls_context
-from .lock import Lock
+from .lock import Lock, RLock
+from .records import Event, Holder, LockInfo
 
-__all__ = ["Client", "Denied", "Lock", "LockdError", "LockLost", "Refused", "TimedOut", "Unavailable", "tls_context"]
+__all__ = [
+    "AsyncClient", "AsyncElection", "AsyncLock", "AsyncRLock", "AsyncWatch", "Client", "Deadlock", "Denied", "Election",
+    "Event", "Holder", "Lock", "LockInfo", "LockLost", "LockdError", "RLock", "Refused", "TimedOut", "Unavailable", "Watch",
+    "current_lock", "tls_context",
+]

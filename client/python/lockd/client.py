@@ -1,93 +1,202 @@
-"""Client: the entry point of the package."""
-import os
-import socket
-import ssl
-from collections.abc import Iterable
-from typing import Any
+"""The blocking front end."""
+import functools
+import inspect
+from collections.abc import Callable, Generator
+from typing import ParamSpec, TypeVar
 
-from . import lock_pb2 as pb
-from .background import Background
-from .endpoints import parse_endpoints
-from .errors import Unavailable
-from .identity import File, find_identity
-from .lock import Lock
-from .session import Session
+from . import arguments, clock
+from .arguments import Duration, Name, Names, Value
+from .base import CURRENT_LOCK, BaseClient
+from .core import reads
+from .driver import Close
+from .errors import LockLost
+from .holds import Hold
+from .lock import Lock, RLock, current_thread
+from .records import Event, Holder, LockInfo
 
-_CLOSING_SECONDS = 5.0
-_WAIT_MAX = 100_000_000
-_NAME_BYTES_MAX = 1024
-_OWNER_BYTES_MAX = 256
+P = ParamSpec("P")
+T = TypeVar("T")
 
 
-class Client:
-    """Locks of one cluster. Any thread may use it. It has one background thread and one connection."""
+class Client(BaseClient):
+    """A client of one cluster. Any thread may use it. All its locks share one session, connection and background thread."""
 
-    def __init__(self, endpoints: str | Iterable[str] | None = None, *, ttl: float = 10.0, owner: str = "",
-                 tls: ssl.SSLContext | None = None, token_file: File | None = None) -> None:
-        """`endpoints`: some nodes, or all; None: LOCKD_ENDPOINTS, else 127.0.0.1:7420.
-        `ttl`: when this process dies, its locks are free after so many seconds, 1 to 3600.
-        `owner`: shown by `lockctl get`; else host name and process.
-        `tls`: see `tls_context`; None: LOCKD_AUTHORITY, LOCKD_CERTIFICATE and LOCKD_KEY, else plain TCP.
-        `token_file`: has a secret that the policy knows; None: LOCKD_TOKEN_FILE.
-        """
-        if not 1 <= ttl <= 3600:
-            raise ValueError(f"the time to live must be 1 to 3600 seconds, not {ttl}")
-        self._ttl = ttl
-        self._owner = (owner or f"{socket.gethostname()}:{os.getpid()}").encode()[:_OWNER_BYTES_MAX]
-        self._process = os.getpid()
-        self._background = Background(parse_endpoints(endpoints), ttl, find_identity(tls, token_file))
-        self._background.start()
+    def lock(self, name: Names, *, wait: Duration | None = None, shared: bool = False, permits: int = 0, of: int = 0,
+             value: Value = b"", at_least: Duration | None = None, lock_delay: Duration | None = None) -> Lock:
+        """Returns once the lock is granted. It is renewed until it is released, best by a `with` statement.
 
-    def lock(self, name: str | bytes, *, wait: float | None = None, shared: bool = False,
-             permits: int = 0, of: int = 0) -> Lock:
-        """Returns when the lock is granted. Release it, best by a `with` statement: until then it is renewed.
+        `name`: one name, or several that are granted together. A mapping gives each name a mode.
+        `wait`: 0 only tries, and None waits without a limit.
+        `shared`: allows other shared holders.
+        `permits`, `of`: takes so many permits of a semaphore.
+        `value`: data that other clients can read while the lock is held.
+        `at_least`: no other request is granted for this time after the grant, even if the lock is released.
+        `lock_delay`: no other request is granted for this time after the session has expired.
 
-        `wait`: seconds; 0 only tries; None: without limit. `shared`: together with others who share it.
-        `permits`, `of`: a semaphore; so many of all its permits.
         Raises TimedOut, Unavailable or Refused.
         """
-        if wait is not None and not 0 <= wait <= _WAIT_MAX:
-            raise ValueError(f"the time to wait must be 0 to {_WAIT_MAX} seconds, not {wait}")
-        if shared and permits:
-            raise ValueError("a lock is either shared or has permits")
-        key = name.encode() if isinstance(name, str) else name
-        if not 1 <= len(key) <= _NAME_BYTES_MAX:
-            raise ValueError(f"the name of a lock has 1 to {_NAME_BYTES_MAX} bytes, not {len(key)}")
-        mode = pb.LOCK_MODE_PERMITS if permits else pb.LOCK_MODE_SHARED if shared else pb.LOCK_MODE_EXCLUSIVE
-
-        def acquire() -> Session:
-            return self._acquire(pb.AcquireRequest(name=key, mode=mode, permits=permits, of=of), wait)
-
-        return Lock(self._background, acquire)
-
-    def _acquire(self, request: Any, wait: float | None) -> Session:
-        """Returns a new session once it holds the lock. The session takes ownership of `request`."""
-        if os.getpid() != self._process:
-            raise Unavailable("this client belongs to the process that this one was forked from: make a new one")
-        if self._background.is_current():
-            raise RuntimeError("a callback of on_lost cannot wait for a lock")
-        session = Session(request, wait, self._ttl, self._owner)
-        self._background.add(session)
+        lock = Lock(self, arguments.lock_spec(name, wait, shared, permits, of, value, at_least, lock_delay))
+        hold = lock._explicit = lock._latest = Hold(lock._spec, current_thread())
         try:
-            session.settled.wait()
-            if session.failure:
-                raise session.failure
-            if session.is_released:
-                raise Unavailable(f"lock '{session.name}' is not granted. The client was closed")
-            return session
-        except BaseException:  # also KeyboardInterrupt: a grant that is on its way is given back
-            self._background.release(session)
+            self._driver.wait(hold)
+            hold.raise_failure()
+            return lock
+        except BaseException:  # After KeyboardInterrupt, a grant may still be on its way.
+            self._driver.discard(hold, is_unused=True)
             raise
 
+    def rlock(self, name: Names, *, wait: Duration | None = None, shared: bool = False, permits: int = 0, of: int = 0,
+              value: Value = b"", at_least: Duration | None = None, lock_delay: Duration | None = None) -> RLock:
+        """Returns a re-entrant lock for `with` statements. It is not acquired yet. The arguments are those of `lock`."""
+        return RLock(self, arguments.lock_spec(name, wait, shared, permits, of, value, at_least, lock_delay))
+
+    def locked(self, name: Names, *, wait: Duration | None = None, shared: bool = False, permits: int = 0, of: int = 0,
+               value: Value = b"", at_least: Duration | None = None, lock_delay: Duration | None = None,
+               reentrant: bool = False) -> Callable[[Callable[P, T]], Callable[P, T]]:
+        """Returns a decorator that holds the lock during each call. Inside, `lockd.current_lock()` returns the lock."""
+        spec = arguments.lock_spec(name, wait, shared, permits, of, value, at_least, lock_delay)
+
+        def decorate(function: Callable[P, T]) -> Callable[P, T]:
+            advice = f"locked() cannot protect {function!r}, whose code runs after the call has returned. Use "
+            if inspect.iscoroutinefunction(function):
+                raise TypeError(advice + "lockd.AsyncClient")
+            if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
+                raise TypeError(advice + "a `with` block inside the generator")
+
+            @functools.wraps(function)
+            def call(*args: P.args, **kwargs: P.kwargs) -> T:
+                guard: Lock | RLock = RLock(self, spec) if reentrant else Lock(self, spec)
+                with guard as lock:
+                    before = CURRENT_LOCK.set(lock)
+                    try:
+                        result = function(*args, **kwargs)
+                    finally:
+                        CURRENT_LOCK.reset(before)
+                if inspect.iscoroutine(result):  # Another decorator has hidden the kind of the function.
+                    result.close()
+                    raise TypeError(advice + "lockd.AsyncClient")
+                if inspect.isgenerator(result) or inspect.isasyncgen(result):
+                    raise TypeError(advice + "a `with` block inside the generator")
+                return result
+
+            return call
+
+        return decorate
+
+    def election(self, name: Name) -> "Election":
+        return Election(self, arguments.name_bytes(name))
+
+    def get(self, name: Name) -> LockInfo:
+        """Returns the state of a lock. The read is linearizable."""
+        return self._read(reads.get(arguments.name_bytes(name)))
+
+    def watch(self, name: Name | None = None, *, prefix: Name | None = None) -> "Watch":
+        """Returns the events of one lock, or of all locks with a prefix. The first events describe the current holds."""
+        cursor = self._watch_cursor(name, prefix)
+        self._read(cursor.start())
+        return Watch(self, cursor)
+
+    def list(self, prefix: Name = "") -> list[LockInfo]:
+        """Returns the held and delayed locks whose names start with `prefix`, sorted by name. Use `get` for values."""
+        return self._read(reads.list_locks(arguments.name_bytes(prefix, "prefix", 0)))
+
     def close(self) -> None:
-        """Releases all locks. Without a cluster it takes a few seconds, and the locks end with their time to live."""
-        if os.getpid() == self._process:
-            self._background.stop(_CLOSING_SECONDS)
-            if not self._background.is_current():
-                self._background.join(2 * _CLOSING_SECONDS)
+        """Releases all locks and cancels all requests. If the cluster is unavailable, it gives up after 5 seconds.
+
+        If another thread is inside a `with` block, its lock counts as lost at once, but is released only when that
+        block ends.
+        """
+        if not self._driver.is_inherited():
+            self._driver.wait(Close(current_thread()))
 
     def __enter__(self) -> "Client":
         return self
 
     def __exit__(self, *_: object) -> None:
         self.close()
+
+    def _read(self, read: reads.Read[T]) -> T:
+        while True:
+            try:
+                call = next(read)
+            except StopIteration as stop:
+                result: T = stop.value
+                return result
+            self._driver.wait(call)
+            call.raise_failure()
+
+
+class Watch:
+    """An iterator over lock events, for one thread. After Unavailable, it can continue without missing an event."""
+
+    def __init__(self, client: Client, cursor: reads.WatchCursor) -> None:
+        self._client, self._cursor = client, cursor
+        self._is_closed = False
+
+    def next(self, timeout: Duration | None = None) -> Event | None:
+        """Returns the next event, or None after `timeout` or `close`."""
+        deadline = clock.now() + arguments.time_limit("timeout", timeout)
+        while not self._cursor.events and not self._is_closed:
+            self._client._read(self._cursor.poll(deadline - clock.now()))
+            if clock.now() >= deadline:
+                break
+        return self._cursor.events.popleft() if self._cursor.events and not self._is_closed else None
+
+    def close(self) -> None:
+        """Ends the iteration within a second. Any thread may call it."""
+        self._is_closed = True
+
+    def __iter__(self) -> "Watch":
+        return self
+
+    def __next__(self) -> Event:
+        if event := self.next():
+            return event
+        raise StopIteration
+
+    def __enter__(self) -> "Watch":
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+
+class Election:
+    """A leader election. The leader is the holder of the lock with this name, as for `lockctl elect`."""
+
+    def __init__(self, client: Client, name: bytes) -> None:
+        self._client, self._name = client, name
+
+    def campaign(self, value: Value = b"", *, wait: Duration | None = None) -> Lock:
+        """Returns once this client is elected. Release the lock to resign."""
+        return self._client.lock(self._name, wait=wait, value=value)
+
+    def run(self, lead: Callable[[Lock], T], value: Value = b"") -> T:
+        """Calls `lead` once elected, resigns, and returns its result. If the lock was lost, it campaigns again."""
+        if inspect.iscoroutinefunction(lead) or inspect.isgeneratorfunction(lead):
+            raise TypeError(f"lead must be a plain function, not {lead!r}")
+        while True:
+            lock, is_lost = self.campaign(value), True
+            try:
+                with lock:
+                    try:
+                        result = lead(lock)
+                    except LockLost:
+                        is_lost = not lock.held  # Otherwise the exception is about another lock.
+                        raise
+                return result
+            except LockLost:
+                if not is_lost:
+                    raise
+
+    def leader(self) -> Holder | None:
+        holders = self._client.get(self._name).holders
+        return holders[0] if holders else None
+
+    def observe(self) -> Generator[Holder | None, None, None]:
+        """Yields the current leader or None, and then again whenever the leader or its value has changed."""
+        with self._client.watch(self._name) as watch:
+            yield (known := self.leader())
+            for _ in watch:
+                if not reads.is_same_leader(known, leader := self.leader()):
+                    yield (known := leader)

@@ -21,7 +21,9 @@ def parse_endpoints(given: str | Iterable[str] | None) -> list[Endpoint]:
     """None: those in LOCKD_ENDPOINTS, else the node on this machine."""
     if given is None:
         given = os.environ.get("LOCKD_ENDPOINTS") or f"127.0.0.1:{DEFAULT_PORT}"
-    texts = given.split(",") if isinstance(given, str) else list(given)
+    texts = given.split(",") if isinstance(given, str) else list(given) if isinstance(given, Iterable) else None
+    if texts is None or not all(isinstance(text, str) for text in texts):
+        raise TypeError(f"endpoints must be a string such as 'node-a:7420,node-b:7420' or a list of strings, not {given!r}")
     if not texts:
         raise ValueError("a client needs the address of at least one node")
     return [_parse(text.strip()) for text in texts]

@@ -1,25 +1,29 @@
-"""What can go wrong, in sentences for people."""
+"""The exceptions of the package."""
 
 
 class LockdError(Exception):
-    """Any of those below."""
+    """The base class of all exceptions below."""
 
 
 class TimedOut(LockdError):
-    """Somebody else had the lock for as long as the caller wanted to wait."""
+    """The lock was busy for the whole of `wait`."""
 
 
 class Unavailable(LockdError):
-    """No node could help in time. Nothing is locked, or it is given back."""
+    """The cluster did not respond in time or has reached a limit, or the client is closed. No lock was acquired."""
 
 
 class Refused(LockdError):
-    """The cluster refuses the request, and would refuse it again."""
+    """The request cannot succeed, and repeating it does not help."""
 
 
 class Denied(Refused):
-    """The policy of the cluster does not allow it."""
+    """The policy of the cluster does not allow the request."""
+
+
+class Deadlock(Refused, RuntimeError):
+    """The request would wait forever for a lock that the same thread or task holds."""
 
 
 class LockLost(LockdError):
-    """The lock ended before it was released: somebody else may have it now."""
+    """The lock ended before it was released. Another client may hold it now."""

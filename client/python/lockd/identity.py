@@ -1,4 +1,5 @@
 """Who a client is: TLS, its certificate, its token. The variables of the environment are those of lockctl."""
+import codecs
 import os
 import ssl
 from pathlib import Path
@@ -29,13 +30,29 @@ def tls_context(authority: File, certificate: File | None = None, key: File | No
 
 
 def find_identity(tls: ssl.SSLContext | None, token_file: File | None) -> Identity:
+    if tls is not None and not hasattr(tls, "wrap_bio"):  # gevent and eventlet replace the class ssl.SSLContext.
+        raise TypeError(f"tls must be an ssl.SSLContext, such as lockd.tls_context('authority.crt'), not {tls!r}")
     authority, certificate, key = (os.environ.get(f"LOCKD_{name}") or None for name in ("AUTHORITY", "CERTIFICATE", "KEY"))
     if tls is None and authority:
         tls = tls_context(authority, certificate, key)
     token_file = token_file or os.environ.get("LOCKD_TOKEN_FILE")
     if tls is None and (token_file or certificate):
         raise ValueError("a token or a certificate needs TLS: give tls=, or set LOCKD_AUTHORITY")
-    token = Path(token_file).read_text(encoding="utf-8-sig").strip().encode() if token_file else b""
+    token = _read_token(token_file) if token_file else b""
     if token_file and not _TOKEN_BYTES_MIN <= len(token) <= _TOKEN_BYTES_MAX:
-        raise ValueError(f"the token in {token_file} has {len(token)} bytes, not {_TOKEN_BYTES_MIN} to {_TOKEN_BYTES_MAX}")
+        raise ValueError(f"the token in token_file {token_file} has {len(token)} bytes, not {_TOKEN_BYTES_MIN} to {_TOKEN_BYTES_MAX}")
     return Identity(tls, token)
+
+
+def _read_token(file: File) -> bytes:
+    if not isinstance(file, (str, os.PathLike)):
+        raise TypeError(f"token_file must be the path of a file, not {type(file).__name__}")
+    data = Path(file).read_bytes()
+    is_utf16 = data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))  # Windows PowerShell writes such files.
+    try:
+        token = data.decode("utf-16" if is_utf16 else "utf-8-sig").strip()
+        if "\0" not in token:
+            return token.encode()
+    except UnicodeDecodeError:
+        pass
+    raise ValueError(f"token_file {file} must be text in UTF-8, or in UTF-16 with a byte order mark")

@@ -4,6 +4,7 @@ lockd_python_test(client unit)
 lockd_python_test(package unit $<TARGET_FILE:protobuf::protoc> ${PROJECT_VERSION})
 lockd_python_test(cluster e2e)
 lockd_python_test(with_block e2e)
+lockd_python_test(asyncio e2e)
 lockd_python_test(two_clusters e2e-extra)
 find_program(MYPY_PROGRAM mypy)  # of the packages for .ci/run
 if(MYPY_PROGRAM)

@@ -12,9 +12,9 @@ import lockd
 from fake_node import HANG_UP, SILENT, FakeNode
 from lockd import lock_pb2 as pb
 from lockd.addresses import Addresses
-from lockd.connection import ACQUIRE, ATTACH, CLOSE, HELLO, KEEP_ALIVE, OPEN
+from lockd.core.machine import Machine
+from lockd.core.wire import ACQUIRE, ATTACH, CLOSE, HELLO, KEEP_ALIVE, OPEN, PING, RELEASE
 from lockd.endpoints import Endpoint
-from lockd.session import Session
 
 PATIENCE = 30.0
 
@@ -40,8 +40,9 @@ class ClientTest(unittest.TestCase):
             self.assertEqual((lock.name, lock.token, lock.held), ("a", 42, True))
             self.assertTrue(0 < lock.remaining <= 10)
         self.assertFalse(lock.held)
-        self.assertEqual([opcode for opcode, _ in self.node.requests], [HELLO, OPEN, ACQUIRE, CLOSE])
         lock.release()  # again: nothing happens
+        self.assertEqual([opcode for opcode, _ in self.node.requests if opcode not in (PING, KEEP_ALIVE)],
+                         [HELLO, OPEN, ACQUIRE, RELEASE])
 
     def test_repeats_a_request_under_its_sequence(self) -> None:
         self.node.script = lambda opcode, _: HANG_UP if opcode == ACQUIRE and not self.node.asked(ATTACH) else None
@@ -54,7 +55,7 @@ class ClientTest(unittest.TestCase):
 
     def test_a_lost_lock_is_told_and_raises_at_the_end_of_the_block(self) -> None:
         told = threading.Event()
-        with self.assertRaisesRegex(lockd.LockLost, f"'a' is lost.*{self.node.endpoint}: the node does not answer"):
+        with self.assertRaisesRegex(lockd.LockLost, f"'a' is lost.*{self.node.endpoint}: the node does not respond"):
             with self.client(ttl=1).lock("a") as lock:
                 lock.on_lost(told.set)
                 self.fall_silent()
@@ -74,20 +75,19 @@ class ClientTest(unittest.TestCase):
 
     def test_a_session_that_an_operator_ends_is_lost_at_once(self) -> None:
         told = threading.Semaphore(0)
-        self.answer(KEEP_ALIVE, pb.Error(code=pb.ERROR_CODE_SESSION_ENDED, message=b"ended by root"))
         client = self.client(ttl=3)
-        with self.assertRaisesRegex(lockd.LockLost, f"{self.node.endpoint} says: ended by root"):
+        with self.assertRaisesRegex(lockd.LockLost, "ended by root"):
             with client.lock("a") as lock:
+                self.answer(KEEP_ALIVE, pb.Error(code=pb.ERROR_CODE_SESSION_ENDED, message=b"ended by root"))
                 lock.on_lost(told.release)
                 self.assertTrue(told.acquire(timeout=PATIENCE))
         client.close()
         self.assertFalse(told.acquire(blocking=False), "told twice")
 
     def test_a_callback_may_release_other_locks_and_close_the_client(self) -> None:
-        ended = pb.Error(code=pb.ERROR_CODE_SESSION_ENDED)
-        self.node.script = lambda opcode, _: ended if opcode == KEEP_ALIVE and len(self.node.asked(opcode)) == 1 else None
         client = self.client(ttl=3)
         lost, other = client.lock("a"), client.lock("b")
+        self.answer(KEEP_ALIVE, pb.KeepAliveReply(marks=pb.HoldMarks(revoked_acquire_ids=[1])))
         told = threading.Event()
 
         def end_all() -> None:
@@ -97,8 +97,8 @@ class ClientTest(unittest.TestCase):
 
         lost.on_lost(end_all)
         self.assertTrue(told.wait(PATIENCE))
-        client.close()
-        self.assertEqual(len(self.node.asked(CLOSE)), 1, "the other lock was not released")
+        self.assertEqual([request.name for request in self.node.asked(RELEASE)][:2], [b"b", b"a"])
+        self.assertEqual(len(self.node.asked(CLOSE)), 1)
 
     def test_says_that_a_client_was_closed_only_if_it_was(self) -> None:
         client = self.client(ttl=1)
@@ -106,15 +106,13 @@ class ClientTest(unittest.TestCase):
         said: queue.Queue[str] = queue.Queue()
 
         def release_other() -> None:
-            while other.held:  # then it is over, and the thread that would say why is this one
-                threading.Event().wait(other.remaining)
             with self.assertRaises(lockd.LockLost) as raised:
                 other.release()
             said.put(str(raised.exception))
 
         lost.on_lost(release_other)
         self.fall_silent()
-        self.assertEqual(said.get(timeout=PATIENCE), "lock 'b' is lost: it was not renewed in time")
+        self.assertRegex(said.get(timeout=PATIENCE), "^lock 'b' is lost: its session was not renewed")
 
     def test_says_that_its_client_was_closed(self) -> None:
         client = self.client()
@@ -125,7 +123,7 @@ class ClientTest(unittest.TestCase):
 
     def test_says_that_its_thread_has_ended(self) -> None:
         client = self.client()
-        with mock.patch.object(Session, "message", side_effect=RuntimeError), mock.patch("threading.excepthook"):
+        with mock.patch.object(Machine, "step", side_effect=RuntimeError), mock.patch("threading.excepthook"):
             for _ in range(2):
                 with self.assertRaisesRegex(lockd.Unavailable, "background thread has ended"):
                     client.lock("a")
@@ -141,15 +139,11 @@ class ClientTest(unittest.TestCase):
         client.lock("b", wait=0).release()
         self.assertEqual(len(self.node.asked(HELLO)), 1)
 
-    def test_a_close_that_took_effect_before_the_connection_broke_is_a_release(self) -> None:
-        def script(opcode: int, _: Any) -> Any:
-            if opcode == ATTACH:
-                return pb.Error(code=pb.ERROR_CODE_SESSION_ENDED)
-            return HANG_UP if opcode == CLOSE else None
-
-        self.node.script = script
+    def test_a_release_that_took_effect_before_the_connection_broke_is_no_loss(self) -> None:
+        self.node.script = lambda opcode, _: HANG_UP if opcode == RELEASE and not self.node.asked(ATTACH) else None
         self.client().lock("a").release()
-        self.assertEqual(len(self.node.asked(ATTACH)), 1)
+        first, second = self.node.asked(RELEASE)
+        self.assertEqual(first, second)
 
     def test_says_why_there_is_no_lock(self) -> None:
         def error(code: int) -> Any:
@@ -160,10 +154,10 @@ class ClientTest(unittest.TestCase):
             (pb.AcquireReply(result=pb.ACQUIRE_RESULT_TIMED_OUT), lockd.TimedOut),
             (pb.AcquireReply(result=pb.ACQUIRE_RESULT_LIMIT, limit_name=b"locks"), lockd.Unavailable),
             (error(pb.ERROR_CODE_INVALID_ARGUMENT), lockd.Refused),
-            (error(pb.ERROR_CODE_SESSION_ENDED), lockd.Unavailable),
+            (error(pb.ERROR_CODE_PERMISSION_DENIED), lockd.Denied),
         ):
             self.answer(ACQUIRE, answer)
-            with self.subTest(answer), self.assertRaisesRegex(expected, f"'a' .*{self.node.endpoint}"):
+            with self.subTest(answer), self.assertRaisesRegex(expected, "^lock 'a' "):
                 self.client().lock("a", wait=0)
 
     def test_a_full_node_is_asked_again_on_the_same_connection(self) -> None:
@@ -184,7 +178,7 @@ class ClientTest(unittest.TestCase):
         self.node.script = script
         client = self.client()
         threading.Thread(target=lambda: (waits.wait(PATIENCE), client.close()), daemon=True).start()
-        with self.assertRaisesRegex(lockd.Unavailable, "The client was closed"):
+        with self.assertRaisesRegex(lockd.Unavailable, "the client was closed"):
             client.lock("a")
         with self.assertRaisesRegex(lockd.Unavailable, "closed"):
             client.lock("a")
@@ -197,7 +191,7 @@ class ClientTest(unittest.TestCase):
                 os._exit(self.errors_of_fork(client, lock))
             self.assertEqual(os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]), 0)
             self.assertTrue(lock.held)
-        self.assertEqual(len(self.node.asked(CLOSE)), 1)
+        self.assertEqual((len(self.node.asked(RELEASE)), len(self.node.asked(CLOSE))), (1, 0))
 
     @staticmethod
     def errors_of_fork(client: lockd.Client, lock: lockd.Lock) -> int:
@@ -249,11 +243,11 @@ class NamesTest(unittest.TestCase):
 
     def test_a_lock_is_renewed_while_the_name_server_hangs(self) -> None:
         renewed = threading.Event()
-        first, second = self.nodes.values()
-        second.script = lambda opcode, _: renewed.set() if opcode == KEEP_ALIVE else None
         with lockd.Client(self.names, ttl=3) as client, client.lock("a", wait=PATIENCE) as lock:
             self.assertEqual({self.looked_up.get(timeout=PATIENCE) for _ in self.names}, set(self.nodes))
             self.answers.clear()
+            first, second = sorted(self.nodes.values(), key=lambda node: not node.asked(OPEN))
+            second.script = lambda opcode, _: renewed.set() if opcode == KEEP_ALIVE else None
             first.script = lambda opcode, _: HANG_UP
             self.assertTrue(renewed.wait(PATIENCE))
             self.assertTrue(lock.held)

@@ -55,7 +55,7 @@ class ClusterTest(unittest.TestCase):
         with lockd.Client(cluster.endpoints, tls=cluster.tls("billing-1")) as client:
             with client.lock("a", wait=PATIENCE) as lock:
                 self.assertTrue(lock.held)
-        with lockd.Client(cluster.endpoints, tls=ssl.create_default_context()) as client:
+        with lockd.Client(cluster.endpoints, tls=ssl.create_default_context(), timeout=1) as client:
             with self.assertRaisesRegex(lockd.Unavailable, f"{cluster.endpoints[0]}: .*certificate"):
                 client.lock("a", wait=0)
         with self.assertRaisesRegex(ValueError, "needs TLS"):

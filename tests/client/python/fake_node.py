@@ -1,4 +1,5 @@
-"""A node that grants every lock, until a test tells it to be difficult."""
+"""A leader that grants every lock, unless a test scripts another reply."""
+import contextlib
 import socket
 import struct
 import threading
@@ -6,19 +7,42 @@ from collections.abc import Callable
 from typing import Any
 
 from lockd import lock_pb2 as pb
-from lockd.connection import ACQUIRE, ATTACH, CLOSE, HELLO, KEEP_ALIVE, OPEN, crc32c
+from lockd.core import wire
 
-_REQUESTS = {HELLO: pb.ClientHello, OPEN: pb.OpenSessionRequest, ATTACH: pb.AttachSessionRequest,
-             KEEP_ALIVE: pb.KeepAliveRequest, CLOSE: pb.CloseSessionRequest, ACQUIRE: pb.AcquireRequest}
-_ANSWERS = {HELLO: pb.ServerHello(features=1, cluster_id=5), OPEN: pb.OpenSessionReply(session_id=17),
-            ATTACH: pb.AttachSessionReply(), KEEP_ALIVE: pb.KeepAliveReply(), CLOSE: pb.CloseSessionReply(),
-            ACQUIRE: pb.AcquireReply(result=pb.ACQUIRE_RESULT_GRANTED, grant=pb.Grant(token=42))}
+_REQUESTS = {wire.HELLO: pb.ClientHello, wire.OPEN: pb.OpenSessionRequest, wire.ATTACH: pb.AttachSessionRequest,
+             wire.KEEP_ALIVE: pb.KeepAliveRequest, wire.CLOSE: pb.CloseSessionRequest, wire.PING: pb.PingRequest,
+             wire.ACQUIRE: pb.AcquireRequest, wire.RELEASE: pb.ReleaseRequest, wire.CANCEL: pb.CancelRequest,
+             wire.SET_VALUE: pb.SetValueRequest, wire.GET: pb.GetLockRequest, wire.WATCH: pb.WatchRequest}
 SILENT = object()
 HANG_UP = object()
 
 
+def hello(cluster_id: int = 5, leader: str = "", features: int = 0) -> Any:
+    """Returns the hello of a leader, or of a follower if `leader` is an address."""
+    return pb.ServerHello(magic=wire.MAGIC, version=1, cluster_id=cluster_id, node_id=1, requests_in_flight_max=4096,
+                          features=features, leader=pb.LeaderHint(node_id=2 if leader else 1, client_address=leader.encode()))
+
+
+REPLIES = {wire.HELLO: hello(), wire.OPEN: pb.OpenSessionReply(session_id=17), wire.ATTACH: pb.AttachSessionReply(),
+           wire.KEEP_ALIVE: pb.KeepAliveReply(), wire.CLOSE: pb.CloseSessionReply(), wire.PING: pb.PingReply(),
+           wire.ACQUIRE: pb.AcquireReply(result=pb.ACQUIRE_RESULT_GRANTED, grant=pb.Grant(token=42)),
+           wire.RELEASE: pb.ReleaseReply(result=pb.RELEASE_RESULT_RELEASED),
+           wire.CANCEL: pb.CancelReply(result=pb.CANCEL_RESULT_CANCELLED)}
+
+
+def parse_request(frame: bytes) -> tuple[int, int, Any]:
+    """Returns the opcode, the request id and the message."""
+    _, _, opcode, _, _, request_id = struct.unpack_from("<IIBBHI", frame)
+    return opcode, request_id, _REQUESTS[opcode].FromString(frame[16:])
+
+
+def reply_frame(opcode: int, request_id: int, reply: Any) -> bytes:
+    flags = wire.FLAG_REPLY | (wire.FLAG_ERROR if isinstance(reply, pb.Error) else 0)
+    return wire.frame(opcode, request_id, reply.SerializeToString(), flags)
+
+
 class FakeNode:
-    """`script` may answer a request itself: with a message, SILENT or HANG_UP. None: the usual answer."""
+    """`script` returns a message, SILENT or HANG_UP for a request, or None for the usual reply."""
 
     def __init__(self, script: Callable[[int, Any], Any] = lambda opcode, request: None) -> None:
         self.script = script
@@ -43,21 +67,12 @@ class FakeNode:
             threading.Thread(target=self._serve, args=(connection,), daemon=True).start()
 
     def _serve(self, connection: socket.socket) -> None:
-        with connection, connection.makefile("rb") as stream:
+        with contextlib.suppress(ConnectionError), connection, connection.makefile("rb") as stream:
             while header := stream.read(16):
-                length, _, opcode, _, _, request_id = struct.unpack("<IIBBHI", header)
-                request = _REQUESTS[opcode].FromString(stream.read(length - 16))
+                opcode, request_id, request = parse_request(header + stream.read(int.from_bytes(header[:4], "little") - 16))
                 self.requests.append((opcode, request))
-                answer = self.script(opcode, request) or _ANSWERS[opcode]
-                if answer is HANG_UP:
+                reply = self.script(opcode, request) or REPLIES[opcode]
+                if reply is HANG_UP:
                     return
-                if answer is not SILENT:
-                    connection.sendall(_frame(opcode, request_id, answer))
-
-
-def _frame(opcode: int, request_id: int, answer: Any) -> bytes:
-    payload = answer.SerializeToString()
-    flags = 3 if isinstance(answer, pb.Error) else 1
-    length = struct.pack("<I", 16 + len(payload))
-    rest = struct.pack("<BBHI", opcode, flags, 0, request_id) + payload
-    return length + struct.pack("<I", crc32c(length + rest)) + rest
+                if reply is not SILENT:
+                    connection.sendall(reply_frame(opcode, request_id, reply))

@@ -2,41 +2,41 @@
 import unittest
 from unittest import mock
 
-from lockd.connection import crc32c
+from lockd.core.lease import Lease
+from lockd.core.wire import crc32c
 from lockd.endpoints import parse_endpoints
-from lockd.lease import Lease
 
 
 class LeaseTest(unittest.TestCase):
     def setUp(self) -> None:
         self.now = 100.0
-        self.lease = Lease(10, sent=99, clock=lambda: self.now)
+        self.lease = Lease(10, sent=99)
 
     def test_counts_from_the_sending(self) -> None:
-        self.assertEqual(self.lease.remaining(), 9)
+        self.assertEqual(self.lease.remaining(self.now), 9)
         self.now = 105
-        self.lease.renew(sent=103)
-        self.assertEqual(self.lease.remaining(), 8)
+        self.lease.renew(sent=103, now=self.now)
+        self.assertEqual(self.lease.remaining(self.now), 8)
 
     def test_an_older_answer_does_not_shorten_it(self) -> None:
-        self.lease.renew(sent=95)
-        self.assertEqual(self.lease.remaining(), 9)
+        self.lease.renew(sent=95, now=self.now)
+        self.assertEqual(self.lease.remaining(self.now), 9)
 
     def test_is_over_at_the_deadline_and_not_before(self) -> None:
         self.now = 108.5
-        self.assertEqual(self.lease.remaining(), 0.5)
+        self.assertEqual(self.lease.remaining(self.now), 0.5)
         self.now = 109
-        self.assertEqual(self.lease.remaining(), 0)
+        self.assertEqual(self.lease.remaining(self.now), 0)
 
     def test_an_answer_after_the_deadline_comes_too_late(self) -> None:
         self.now = 109
-        self.lease.renew(sent=108)  # nobody has looked at the lease before
-        self.assertEqual(self.lease.remaining(), 0)
+        self.lease.renew(sent=108, now=self.now)  # nobody has looked at the lease before
+        self.assertEqual(self.lease.remaining(self.now), 0)
 
     def test_stays_over_when_it_was_ended(self) -> None:
         self.lease.end()
-        self.lease.renew(sent=100)
-        self.assertEqual(self.lease.remaining(), 0)
+        self.lease.renew(sent=100, now=self.now)
+        self.assertEqual(self.lease.remaining(self.now), 0)
 
 
 class EndpointsTest(unittest.TestCase):

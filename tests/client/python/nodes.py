@@ -1,4 +1,5 @@
 """Real nodes on loopback, for tests in Python. LOCKD_BIN is the folder with lockd and lockctl."""
+import functools
 import http.client
 import json
 import os
@@ -122,6 +123,14 @@ class Cluster:
     def metric(self, node: int, name: str) -> float:
         lines = self.get(node, "/metrics")[1].splitlines()
         return next((float(line.split()[1]) for line in lines if line.startswith(f"lockd_{name} ")), -1)
+
+
+@functools.cache
+def shared_cluster() -> Cluster:
+    """Returns one node that all tests of the program share. Each test must leave its locks free."""
+    owner = unittest.TestCase()
+    unittest.addModuleCleanup(owner.doCleanups)
+    return Cluster(owner, 1, "--segment-bytes=1MiB")
 
 
 class SecureCluster(Cluster):

@@ -7,12 +7,12 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 
 import lockd
-from nodes import PATIENCE, Cluster, eventually
+from nodes import PATIENCE, eventually, shared_cluster
 
 
 class WithBlockTest(unittest.TestCase):
     def setUp(self) -> None:
-        self.cluster = Cluster(self, 1)
+        self.cluster = shared_cluster()
         self.threads = self.enterContext(ThreadPoolExecutor(4))
         self.client = self.enterContext(lockd.Client(self.cluster.endpoints, ttl=PATIENCE))
 
@@ -33,10 +33,6 @@ class WithBlockTest(unittest.TestCase):
     def lose(self, lock: lockd.Lock) -> None:
         self.cluster.ask("session", "end", json.loads(self.cluster.ask("get", "a", "--json"))["session_id"], "--now")
         self.assertTrue(eventually(lambda: not lock.held))
-
-    def short_lived_lock(self) -> lockd.Lock:
-        """The client notices a loss at its next keep-alive, which is at most two seconds away."""
-        return self.enterContext(lockd.Client(self.cluster.endpoints, ttl=6)).lock("a")
 
     def test_each_round_of_a_loop_acquires_the_lock(self) -> None:
         lock = self.client.lock("a")
@@ -62,7 +58,7 @@ class WithBlockTest(unittest.TestCase):
             self.assertEqual(self.tokens(), [])
 
     def test_a_lost_lock_raises_on_entry_and_can_then_be_retried(self) -> None:
-        lock = self.short_lived_lock()
+        lock = self.client.lock("a")
         self.lose(lock)
         self.assert_entry_raises(lock, lockd.LockLost, "'a' is lost")
         with lock:
@@ -76,6 +72,7 @@ class WithBlockTest(unittest.TestCase):
 
     def test_no_block_runs_in_a_forked_process(self) -> None:
         lock = self.client.lock("a")
+        self.addCleanup(lock.release)
         child = os.fork()
         if child == 0:
             try:
@@ -147,7 +144,7 @@ class WithBlockTest(unittest.TestCase):
             self.assertEqual(self.tokens(), [])
 
     def test_only_a_callback_from_outside_a_block_applies_to_later_blocks(self) -> None:
-        lock = self.short_lived_lock()
+        lock = self.client.lock("a")
         calls: list[str] = []
         lock.on_lost(lambda: calls.append("outside"))
         with lock:

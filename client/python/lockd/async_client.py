@@ -1,0 +1,168 @@
+"""The asyncio front end. Its methods match those of the blocking `Client`, which documents the arguments."""
+import functools
+import inspect
+from collections.abc import AsyncGenerator, Awaitable, Callable, Coroutine
+from typing import Any, ParamSpec, TypeVar
+
+from . import arguments, clock
+from .arguments import Duration, Name, Names, Value
+from .async_lock import AsyncLock, AsyncRLock, current_task, perform
+from .base import CURRENT_LOCK, BaseClient
+from .core import reads
+from .driver import Close
+from .errors import LockLost
+from .records import Event, Holder, LockInfo
+
+P = ParamSpec("P")
+T = TypeVar("T")
+
+
+class AsyncClient(BaseClient):
+    """A client of one cluster for asyncio. It can be created outside an event loop, and used in any loop."""
+
+    def lock(self, name: Names, *, wait: Duration | None = None, shared: bool = False, permits: int = 0, of: int = 0,
+             value: Value = b"", at_least: Duration | None = None, lock_delay: Duration | None = None) -> AsyncLock:
+        """Returns a lock that is not acquired yet. Use it with `async with`, or `await` it and release it later."""
+        return AsyncLock(self, arguments.lock_spec(name, wait, shared, permits, of, value, at_least, lock_delay))
+
+    def rlock(self, name: Names, *, wait: Duration | None = None, shared: bool = False, permits: int = 0, of: int = 0,
+              value: Value = b"", at_least: Duration | None = None, lock_delay: Duration | None = None) -> AsyncRLock:
+        """Returns a lock for `async with` that the same task can enter again."""
+        return AsyncRLock(self, arguments.lock_spec(name, wait, shared, permits, of, value, at_least, lock_delay))
+
+    def locked(self, name: Names, *, wait: Duration | None = None, shared: bool = False, permits: int = 0, of: int = 0,
+               value: Value = b"", at_least: Duration | None = None, lock_delay: Duration | None = None,
+               reentrant: bool = False) -> Callable[[Callable[P, Awaitable[T]]], Callable[P, Coroutine[Any, Any, T]]]:
+        """Returns a decorator that holds the lock during each call of a coroutine function."""
+        spec = arguments.lock_spec(name, wait, shared, permits, of, value, at_least, lock_delay)
+
+        def decorate(function: Callable[P, Awaitable[T]]) -> Callable[P, Coroutine[Any, Any, T]]:
+            if not any(map(inspect.iscoroutinefunction, (function, inspect.unwrap(function)))):
+                raise TypeError(f"AsyncClient.locked() needs an `async def` function without `yield`, not {function!r}")
+
+            @functools.wraps(function)
+            async def call(*args: P.args, **kwargs: P.kwargs) -> T:
+                guard: AsyncLock | AsyncRLock = AsyncRLock(self, spec) if reentrant else AsyncLock(self, spec)
+                async with guard as lock:
+                    before = CURRENT_LOCK.set(lock)
+                    try:
+                        return await function(*args, **kwargs)
+                    finally:
+                        CURRENT_LOCK.reset(before)
+
+            return call
+
+        return decorate
+
+    def election(self, name: Name) -> "AsyncElection":
+        return AsyncElection(self, arguments.name_bytes(name))
+
+    async def get(self, name: Name) -> LockInfo:
+        return await self._read(reads.get(arguments.name_bytes(name)))
+
+    def watch(self, name: Name | None = None, *, prefix: Name | None = None) -> "AsyncWatch":
+        """Returns the events of one lock, or of all locks with a prefix. It starts at `async with` or `async for`."""
+        return AsyncWatch(self, self._watch_cursor(name, prefix))
+
+    async def list(self, prefix: Name = "") -> list[LockInfo]:
+        return await self._read(reads.list_locks(arguments.name_bytes(prefix, "prefix", 0)))
+
+    async def close(self) -> None:
+        """Releases all locks and cancels all requests. A lock stays held until another task's block has ended."""
+        if not self._driver.is_inherited():
+            await perform(self._driver, Close(current_task()))
+
+    aclose = close  # for contextlib.aclosing
+
+    async def __aenter__(self) -> "AsyncClient":
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()
+
+    async def _read(self, read: reads.Read[T]) -> T:
+        while True:
+            try:
+                call = next(read)
+            except StopIteration as stop:
+                result: T = stop.value
+                return result
+            await perform(self._driver, call)
+            call.raise_failure()
+
+
+class AsyncWatch:
+    """An iterator over lock events. After Unavailable or a cancellation, it can continue without missing an event."""
+
+    def __init__(self, client: AsyncClient, cursor: reads.WatchCursor) -> None:
+        self._client, self._cursor = client, cursor
+        self._is_closed = False
+
+    async def next(self, timeout: Duration | None = None) -> Event | None:
+        """Returns the next event, or None after `timeout` or `close`."""
+        deadline = clock.now() + arguments.time_limit("timeout", timeout)
+        await self.__aenter__()
+        while not self._cursor.events and not self._is_closed:
+            await self._client._read(self._cursor.poll(deadline - clock.now()))
+            if clock.now() >= deadline:
+                break
+        return self._cursor.events.popleft() if self._cursor.events and not self._is_closed else None
+
+    def close(self) -> None:
+        """Ends the iteration within a second."""
+        self._is_closed = True
+
+    def __aiter__(self) -> "AsyncWatch":
+        return self
+
+    async def __anext__(self) -> Event:
+        if event := await self.next():
+            return event
+        raise StopAsyncIteration
+
+    async def __aenter__(self) -> "AsyncWatch":
+        if not self._cursor.is_started:
+            await self._client._read(self._cursor.start())
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        self.close()
+
+
+class AsyncElection:
+    """A leader election. The leader is the holder of the lock with this name, as for `lockctl elect`."""
+
+    def __init__(self, client: AsyncClient, name: bytes) -> None:
+        self._client, self._name = client, name
+
+    def campaign(self, value: Value = b"", *, wait: Duration | None = None) -> AsyncLock:
+        """Returns the lock that makes this client the leader. Use it with `async with` or `await`."""
+        return self._client.lock(self._name, wait=wait, value=value)
+
+    async def run(self, lead: Callable[[AsyncLock], Awaitable[T]], value: Value = b"") -> T:
+        """Awaits `lead` once elected, resigns, and returns its result. If the lock was lost, it campaigns again."""
+        while True:
+            is_lost = True
+            try:
+                async with self.campaign(value) as lock:
+                    try:
+                        result = await lead(lock)
+                    except LockLost:
+                        is_lost = not lock.held  # Otherwise the exception is about another lock.
+                        raise
+                return result
+            except LockLost:
+                if not is_lost:
+                    raise
+
+    async def leader(self) -> Holder | None:
+        holders = (await self._client.get(self._name)).holders
+        return holders[0] if holders else None
+
+    async def observe(self) -> AsyncGenerator[Holder | None, None]:
+        """Yields the current leader or None, and then again whenever the leader or its value has changed."""
+        async with self._client.watch(self._name) as watch:
+            yield (known := await self.leader())
+            async for _ in watch:
+                if not reads.is_same_leader(known, leader := await self.leader()):
+                    yield (known := leader)

@@ -1,0 +1,199 @@
+"""The locks of the asyncio front end."""
+import asyncio
+import inspect
+import threading
+import weakref
+from collections.abc import Callable, Coroutine, Generator
+from types import TracebackType
+from typing import Any, NoReturn
+
+from . import arguments, clock
+from .arguments import Duration, Value
+from .base import BaseLock, BaseRLock, Nesting
+from .core.operations import Operation, Release, SetValue
+from .driver import Driver
+from .errors import LockLost
+from .holds import Block, Hold, Owner
+
+_CALLBACK_TASKS: set["asyncio.Future[Any]"] = set()  # An event loop keeps only weak references to its tasks.
+
+
+def current_task() -> Owner:
+    try:
+        task = asyncio.current_task()
+    except RuntimeError:  # No event loop runs in this thread.
+        task = None
+    return weakref.ref(task or threading.current_thread())
+
+
+def _future() -> tuple["asyncio.Future[None]", Callable[[], object]]:
+    """Returns a future, and a function with which any thread can complete it."""
+    loop = asyncio.get_running_loop()
+    future: asyncio.Future[None] = loop.create_future()
+
+    def complete() -> None:
+        if not future.done():
+            future.set_result(None)
+
+    return future, lambda: loop.call_soon_threadsafe(complete)
+
+
+async def perform(driver: Driver, operation: Operation) -> None:
+    """Submits an operation and waits until it is complete. A cancellation ends only the waiting."""
+    future, operation.notify = _future()
+    driver.submit(operation)
+    await future
+
+
+class AsyncLock(BaseLock):
+    """A lock, as returned by `AsyncClient.lock`. It is acquired by `async with` or by `await`.
+
+    Every `async with` block runs under a grant of its own, so tasks may share an AsyncLock. In a task that has entered
+    a block, the properties and methods refer to the grant of that task's latest block. In any other task they refer to
+    the latest grant.
+    """
+
+    _owner = staticmethod(current_task)
+    _acquired_by: Owner  # the task that has last called `acquire`
+
+    def acquire(self) -> Coroutine[Any, Any, "AsyncLock"]:
+        """Acquires the lock until `release`. `await lock` does the same. If it is cancelled, nothing stays held."""
+        return self._acquire(current_task())  # asyncio.wait_for runs the coroutine in another task than the caller's.
+
+    async def _acquire(self, caller: Owner) -> "AsyncLock":
+        if self._is_in_block(caller) or (self._explicit and not self._explicit.is_given_up):
+            raise RuntimeError(f"lock '{self.name}' is already in use: call lock() for each acquisition, or share the "
+                               "object through `async with`")
+        hold = self._explicit = Hold(self._spec, current_task())
+        self._acquired_by = caller
+        try:
+            await perform(self._driver, hold)
+            hold.raise_failure()
+            self._set_own(caller, hold)
+            self._adopt(hold)
+            return self
+        except BaseException:
+            hold.claim(None)
+            self._driver.discard(hold, is_unused=True)
+            raise
+
+    def _may_take_over(self, hold: Hold, owner: Owner) -> bool:
+        # While the task that has awaited the lock is running, it may be working under it.
+        task = self._acquired_by()
+        return hold is self._latest and (owner == self._acquired_by or not isinstance(task, asyncio.Task) or task.done())
+
+    def __await__(self) -> Generator[Any, None, "AsyncLock"]:
+        return self.acquire().__await__()
+
+    def on_lost(self, callback: Callable[[], object]) -> None:
+        """Calls `callback` in the running event loop when the lock is lost. It may be a coroutine function.
+
+        A callback registered inside a block applies to that block. One registered outside applies to all later blocks.
+        """
+        if not callable(callback):
+            raise TypeError(f"callback must be a function without arguments, not {callback!r}")
+        loop = asyncio.get_running_loop()
+
+        def run() -> None:
+            if inspect.isawaitable(result := callback()):
+                task = asyncio.ensure_future(result)
+                _CALLBACK_TASKS.add(task)
+                task.add_done_callback(_CALLBACK_TASKS.discard)
+
+        self._add_on_lost(lambda: loop.is_closed() or loop.call_soon_threadsafe(run))
+
+    async def wait_until_lost(self, timeout: Duration | None = None) -> bool:
+        """Returns True as soon as `held` is false, or False after `timeout`."""
+        deadline = clock.now() + arguments.time_limit("timeout", timeout)
+        hold = self._acquired_hold()
+        ended, wake = _future()
+        hold.on_end.append(wake)
+        try:
+            while not hold.is_given_up and (remaining := self._remaining(hold)):
+                if (left := deadline - clock.now()) <= 0:
+                    return False
+                await asyncio.wait([ended], timeout=min(left, remaining, 1.0))
+            return True
+        finally:
+            try:
+                hold.on_end.remove(wake)
+            except ValueError:  # The driver has taken it.
+                pass
+
+    async def set_value(self, value: Value) -> None:
+        """Replaces the value that other clients can read. Raises LockLost if the lock is not held."""
+        self._check_process()
+        change = SetValue(self._acquired_hold(), arguments.value_bytes(value))
+        await perform(self._driver, change)
+        change.raise_failure()
+
+    async def release(self) -> None:
+        """Releases the lock. Raises LockLost if it was lost before. A second call does nothing.
+
+        If another task is inside a block, `held` turns false at once, but the lock is released only when that block ends.
+        """
+        hold = self._acquired_hold()
+        if self._give_up(hold):
+            await self._release(hold)
+
+    async def __aenter__(self) -> "AsyncLock":
+        block = Block(current_task())
+        try:
+            hold = self._choose_hold(block)
+            if not hold.is_done:
+                await perform(self._driver, hold)
+                hold.raise_failure()
+            if not self._start_block(block, hold):
+                await perform(self._driver, Release(hold, is_unused=True))  # The driver also records the cause.
+                raise self._loss(hold)
+            return self
+        except BaseException:
+            self._abort_block(block)
+            raise
+
+    async def __aexit__(self, kind: type[BaseException] | None, error: BaseException | None,
+                        trace: TracebackType | None) -> None:
+        hold = self._hold_of_ending_block()
+        self._end_block(hold)
+        if kind is GeneratorExit:  # A coroutine that is being closed must not await.
+            self._driver.discard(hold, is_unused=False)
+            return
+        try:
+            await self._release(hold)
+        except LockLost:
+            if error is None:  # The block's own exception takes precedence.
+                raise
+
+    async def _release(self, hold: Hold) -> None:
+        if started := self._start_release(hold):
+            await perform(self._driver, started[0])
+            self._finish_release(hold, started[1])
+
+    def __enter__(self) -> NoReturn:
+        raise TypeError("the lock of an AsyncClient needs `async with`")
+
+    def __exit__(self, *_: object) -> NoReturn:
+        self.__enter__()
+
+    def __call__(self, function: NoReturn) -> NoReturn:
+        raise TypeError("lock() is not a decorator: use @client.locked(name)")
+
+
+class AsyncRLock(BaseRLock):
+    """A re-entrant lock, as returned by `AsyncClient.rlock`. The outermost block of a task acquires and releases it."""
+
+    async def __aenter__(self) -> AsyncLock:
+        owner = current_task()
+        lock: AsyncLock | None = self._reenter(owner)
+        if lock is None:
+            lock = await AsyncLock(self._client, self._spec).__aenter__()
+            nesting = Nesting(self._key(owner), lock)
+            self._nestings[nesting.key] = nesting
+        return lock
+
+    async def __aexit__(self, *exception: Any) -> None:
+        nesting = self._nesting(current_task())
+        nesting.depth -= 1
+        if not nesting.depth:
+            del self._nestings[nesting.key]
+            await nesting.lock.__aexit__(*exception)

@@ -1,0 +1,288 @@
+"""The parts of a client and of a lock that never wait. The blocking and the asyncio front end derive from them."""
+import contextvars
+import ssl
+import warnings
+from collections.abc import Iterable
+from typing import Any
+
+from . import arguments, clock, records
+from .arguments import Duration, Name
+from .core.operations import Config, Release, Spec
+from .core.reads import WatchCursor
+from .driver import Driver
+from .endpoints import parse_endpoints
+from .errors import LockLost
+from .holds import Block, Callback, Hold, Owner
+from .identity import File, find_identity
+
+
+class BaseClient:
+    def __init__(self, endpoints: str | Iterable[str] | None = None, *, ttl: Duration = 10.0, owner: str = "",
+                 tls: ssl.SSLContext | None = None, token_file: File | None = None, timeout: Duration = 10.0) -> None:
+        """Creates a client. It connects when it is first used.
+
+        `endpoints`: addresses of some or all nodes. The default is LOCKD_ENDPOINTS, or else 127.0.0.1:7420.
+        `ttl`: if this process dies, its locks are free after this time (1 to 3600 seconds).
+        `owner`: the name that other clients see. The default is the host name and the process id.
+        `tls`: see `tls_context`. The default comes from LOCKD_AUTHORITY, LOCKD_CERTIFICATE and LOCKD_KEY.
+        `token_file`: a file with an access token. The default is LOCKD_TOKEN_FILE.
+        `timeout`: the limit for requests that do not wait for a lock.
+        """
+        identity = find_identity(tls, token_file)
+        config = Config(parse_endpoints(endpoints), arguments.seconds("ttl", ttl, 1, 3600),
+                        arguments.seconds("timeout", timeout, 0.1, 86400), arguments.owner_bytes(owner), identity.token)
+        self._nestings: dict[tuple[Owner, object], Nesting] = {}
+        self._driver = Driver(config, identity.tls)
+        self._driver.start()
+
+    def __del__(self) -> None:
+        # Locks and watches refer to their client, so none of them is left at this point.
+        if hasattr(self, "_driver"):
+            self._driver.abandon()
+
+    def __reduce__(self) -> Any:
+        raise TypeError("a lockd client cannot be copied or pickled: create one in each process")
+
+    @staticmethod
+    def _watch_cursor(name: Name | None, prefix: Name | None) -> WatchCursor:
+        if (name is None) == (prefix is None):
+            raise TypeError("watch() needs either name or prefix; prefix='' watches all locks")
+        if name is None:
+            return WatchCursor(b"", arguments.name_bytes(prefix, "prefix", 0))
+        return WatchCursor(arguments.name_bytes(name), b"")
+
+
+class BaseLock:
+    """Keeps track of which hold belongs to which thread or task.
+
+    Every block runs under a hold of its own. In a thread or task that has entered a block, the properties and methods
+    refer to the hold of its latest block. Elsewhere they refer to the latest hold.
+    """
+
+    def __init__(self, client: BaseClient, spec: Spec) -> None:
+        self._explicit: Hold | None = None  # acquired outside a `with` statement; the next block takes it over
+        self._latest: Hold | None = None
+        self._client, self._driver, self._spec = client, client._driver, spec
+        self._own: dict[Owner, Hold] = {}
+        self._own_max = 16
+        self._in_block: set[Hold] = set()
+        self._on_lost: list[Callback] = []  # for all future holds
+
+    @staticmethod
+    def _owner() -> Owner:
+        raise NotImplementedError
+
+    @property
+    def name(self) -> str:
+        """The name of the lock. Several names are joined by commas."""
+        return self._spec.name
+
+    @property
+    def names(self) -> tuple[str, ...]:
+        return tuple(records.decode(name) for name, _ in self._spec.claims)
+
+    @property
+    def token(self) -> int:
+        """The fencing token. Send it with each write, so that the resource can reject an earlier holder."""
+        return self._acquired_hold().token
+
+    @property
+    def fence_floor(self) -> int:
+        """The smallest token among the holders at the time of the grant. Resources of shared locks compare with it."""
+        return self._acquired_hold().fence_floor
+
+    @property
+    def previous(self) -> str:
+        """How the last exclusive hold ended: "released", "expired", "disconnected", "revoked", "max_hold" or "unknown"."""
+        return records.hold_end(self._acquired_hold().previous)
+
+    @property
+    def remaining(self) -> float:
+        """Seconds for which the lock stays held even if no node replies any more; 0.0 if it is lost or released."""
+        hold = self._hold()
+        return 0.0 if hold is None or hold.is_given_up else self._remaining(hold)
+
+    @property
+    def held(self) -> bool:
+        """Whether the lock is still held. Reads only the clock. Always false in a forked process."""
+        return self.remaining > 0
+
+    def __repr__(self) -> str:
+        hold = self._hold()
+        return f"<lockd.{type(self).__name__} {self.name!r} {f'token={hold.token}' if hold and self.held else 'not held'}>"
+
+    def __reduce__(self) -> Any:
+        raise TypeError("a lock cannot be copied or pickled: pass its token instead")
+
+    def __del__(self) -> None:
+        hold = getattr(self, "_latest", None)
+        if hold and not hold.is_release_started and self._remaining(hold):
+            warnings.warn(f"lock '{self.name}' was dropped without release(); it stays held until its client is closed",
+                          ResourceWarning, stacklevel=2)
+
+    def _hold(self) -> Hold | None:
+        return self._own.get(self._owner(), self._latest) if self._own else self._latest
+
+    def _acquired_hold(self) -> Hold:
+        hold = self._hold()
+        if hold is None:
+            raise RuntimeError(f"lock '{self.name}' has not been acquired: use `async with` or `await`")
+        return hold
+
+    def _remaining(self, hold: Hold) -> float:
+        return 0.0 if self._driver.is_inherited() else hold.remaining(clock.now())
+
+    def _check_process(self) -> None:
+        if self._driver.is_inherited():
+            raise LockLost(f"lock '{self.name}' belongs to the process that this one was forked from")
+
+    def _loss(self, hold: Hold) -> LockLost:
+        return LockLost(f"lock '{self.name}' is lost: {hold.loss or 'its session was not renewed in time'}")
+
+    def _is_in_block(self, owner: Owner) -> bool:
+        hold = self._own.get(owner)
+        block = hold.block if hold else None
+        return block is not None and block.owner == owner
+
+    def _add_on_lost(self, callback: Callback) -> None:
+        if not self._is_in_block(self._owner()):
+            self._on_lost.append(callback)
+        if hold := self._hold():
+            _call_when_lost(hold, callback)
+
+    def _set_own(self, owner: Owner, hold: Hold) -> None:
+        if len(self._own) >= self._own_max:
+            for ended in [each for each in list(self._own) if each() is None]:
+                self._own.pop(ended, None)
+            self._own_max = 2 * len(self._own) + 16
+        self._own[owner] = hold
+
+    def _adopt(self, hold: Hold) -> None:
+        """Makes a newly granted hold the latest one."""
+        self._latest = hold
+        for callback in list(self._on_lost):
+            _call_when_lost(hold, callback)
+
+    # ---- Blocks
+
+    def _choose_hold(self, block: Block) -> Hold:
+        """Returns the hold for a new block. The caller must acquire it unless it `is_done`."""
+        self._check_process()
+        if self._is_in_block(block.owner):
+            raise RuntimeError(f"lock '{self.name}' is not re-entrant: the caller is already inside a block of the same "
+                               "lock object. Use rlock() to nest it")
+        hold = self._explicit
+        if hold and self._may_take_over(hold, block.owner):
+            block.hold = hold
+            if hold.claim(block):
+                return hold
+        hold = block.hold = Hold(self._spec, block.owner)
+        hold.claim(block)
+        return hold
+
+    def _may_take_over(self, hold: Hold, owner: Owner) -> bool:
+        """Returns whether a block of `owner` may run under the hold that was acquired outside a `with` statement."""
+        return True
+
+    def _start_block(self, block: Block, hold: Hold) -> bool:
+        """Returns whether the lock is held, so that the block may run."""
+        self._set_own(block.owner, hold)
+        self._in_block.add(hold)
+        if hold is not self._explicit:
+            self._adopt(hold)
+        return self._remaining(hold) > 0
+
+    def _abort_block(self, block: Block) -> None:
+        """Cleans up after `__enter__` has failed or was interrupted at any point."""
+        if block.hold and block.hold.block is block:
+            self._end_block(block.hold)
+            self._driver.discard(block.hold, is_unused=True)
+
+    def _hold_of_ending_block(self) -> Hold:
+        # A block can end in another thread or task than it began in, for example in a generator or an ExitStack.
+        own = self._own.get(self._owner())
+        holds = [own] if own and own in self._in_block else list(self._in_block)
+        if len(holds) > 1:
+            raise RuntimeError(f"lock '{self.name}' was not released: several blocks are running, and the caller has "
+                               "entered none of them. Call lock() once for each block")
+        return holds[0] if holds else self._acquired_hold()
+
+    def _end_block(self, hold: Hold) -> None:
+        hold.end_block()
+        self._in_block.discard(hold)
+
+    # ---- Releases
+
+    def _give_up(self, hold: Hold) -> bool:
+        """Returns whether the hold may be released now. Otherwise the end of another thread's block releases it."""
+        hold.is_given_up = True
+        return hold.claim(None) or hold.is_used_by(self._owner())
+
+    def _start_release(self, hold: Hold) -> tuple[Release, bool] | None:
+        """Returns the operation to submit and whether the lock was held up to now, or None for a repeated release."""
+        if hold.is_release_started:
+            return None
+        was_held = self._remaining(hold) > 0
+        hold.is_release_started = True
+        self._check_process()
+        return Release(hold), was_held
+
+    def _finish_release(self, hold: Hold, was_held: bool) -> None:
+        # A lease that runs out while the release is in flight is not a loss: the work was already done.
+        if not was_held or hold.was_taken_away:
+            raise self._loss(hold)
+
+
+def _call_when_lost(hold: Hold, callback: Callback) -> None:
+    hold.on_lost.append(callback)
+    if hold.is_loss_reported:
+        try:
+            hold.on_lost.remove(callback)
+        except ValueError:  # The thread that reports the loss has taken it.
+            return
+        callback()
+
+
+class Nesting:
+    """The blocks of a re-entrant lock that one thread or task has entered."""
+
+    def __init__(self, key: tuple[Owner, object], lock: Any) -> None:
+        self.key, self.lock = key, lock
+        self.depth = 1
+
+
+class BaseRLock:
+    """All re-entrant locks of one client with the same names and modes share their nestings."""
+
+    def __init__(self, client: BaseClient, spec: Spec) -> None:
+        self._client, self._nestings, self._spec = client, client._nestings, spec
+
+    def _key(self, owner: Owner) -> tuple[Owner, object]:
+        return owner, (self._spec.claims, self._spec.permits, self._spec.of)
+
+    def _reenter(self, owner: Owner) -> Any:
+        """Returns the lock of the enclosing block, or None if this is the outermost block."""
+        nesting = self._nestings.get(self._key(owner))
+        if nesting is None:
+            return None
+        if not nesting.lock.held:
+            raise LockLost(f"lock '{self._spec.name}' of the enclosing block is no longer held")
+        nesting.depth += 1
+        return nesting.lock
+
+    def _nesting(self, owner: Owner) -> Nesting:
+        nesting = self._nestings.get(self._key(owner))
+        if nesting is None:
+            raise RuntimeError(f"re-entrant lock '{self._spec.name}' must be left by the thread or task that entered it")
+        return nesting
+
+
+CURRENT_LOCK: contextvars.ContextVar[BaseLock] = contextvars.ContextVar("lockd.current_lock")
+
+
+def current_lock() -> BaseLock:
+    """Returns the lock of the innermost running function that is decorated with `locked`."""
+    try:
+        return CURRENT_LOCK.get()
+    except LookupError:
+        raise RuntimeError("current_lock() must be called inside a function that is decorated with locked()") from None

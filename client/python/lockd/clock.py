@@ -1,0 +1,26 @@
+"""A monotonic clock that keeps counting while the machine sleeps. Leases are measured with it."""
+import sys
+import time
+from collections.abc import Callable
+
+
+def _linux_clock() -> float:
+    # NTP can slew CLOCK_BOOTTIME by up to 8 %, but not CLOCK_MONOTONIC_RAW, which in turn stops during sleep.
+    asleep = time.clock_gettime(time.CLOCK_BOOTTIME) - time.clock_gettime(time.CLOCK_MONOTONIC)
+    return time.clock_gettime(time.CLOCK_MONOTONIC_RAW) + asleep
+
+
+def _macos_clock() -> float:
+    # On macOS, this clock counts sleep, and time.monotonic() does not.
+    return time.clock_gettime(time.CLOCK_MONOTONIC_RAW)
+
+
+def choose_clock(platform: str) -> Callable[[], float]:
+    if platform == "darwin":
+        return _macos_clock
+    if hasattr(time, "CLOCK_BOOTTIME") and hasattr(time, "CLOCK_MONOTONIC_RAW"):
+        return _linux_clock
+    return time.monotonic  # On Windows, it counts sleep.
+
+
+now = choose_clock(sys.platform)

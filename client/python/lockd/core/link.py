@@ -1,0 +1,61 @@
+"""The protocol state of one connection to a node."""
+from collections.abc import Callable
+from typing import Any, NamedTuple
+
+from ..endpoints import Endpoint
+from . import wire
+from .operations import NEVER, Outputs
+
+LONG_POLL = 1.0  # seconds for which a node may hold back the reply to a watch request
+
+Handler = Callable[[Any, Any, float], None]  # takes the context of the request, the reply or pb.Error, and the time
+
+
+class Pending(NamedTuple):
+    opcode: int
+    handler: Handler
+    context: Any
+    may_wait: bool
+
+
+class Link:
+    """Matches replies to requests, and tracks since when the node has owed a reply."""
+
+    def __init__(self, link_id: int, endpoint: Endpoint, is_relay: bool, now: float, outputs: Outputs) -> None:
+        self.id, self.endpoint = link_id, endpoint
+        self.is_relay = is_relay  # The node forwards requests to the leader, and sends no pushes.
+        self.dialed_at = self.heard_at = now
+        self.hello: Any = None
+        self.decoder = wire.Decoder()
+        self.pending: dict[int, Pending] = {}
+        self._outputs = outputs
+        self._request_id = 0
+        self._prompt_count = 0  # pending requests that the node should answer at once
+        self._sent_at = now  # of the request that ended the last period without such requests
+
+    def has_room(self) -> bool:
+        """Returns whether a request can be sent without taking the room that releases and renewals need."""
+        return len(self.pending) <= int(self.hello.requests_in_flight_max) * 3 // 4
+
+    def send(self, opcode: int, payload: bytes, now: float, handler: Handler, context: Any,
+             may_wait: bool = False) -> None:
+        if not self.pending or not (may_wait or self._prompt_count):
+            self._sent_at = now
+        self._prompt_count += not may_wait
+        self._request_id = self._request_id % 0xFFFFFFFF + 1
+        self.pending[self._request_id] = Pending(opcode, handler, context, may_wait)
+        self._outputs.send.append((self.id, wire.frame(opcode, self._request_id, payload)))
+
+    def take(self, opcode: int, request_id: int) -> Pending:
+        """Removes and returns the request that a reply belongs to."""
+        pending = self.pending.pop(request_id, None)
+        if pending is None or pending.opcode != opcode:
+            raise wire.ProtocolError("the node sent a reply that matches no request")
+        self._prompt_count -= not pending.may_wait
+        return pending
+
+    def silent_since(self) -> float:
+        """Returns the time since which the node should have sent something, or NEVER if it owes no reply."""
+        if not self.pending:
+            return NEVER
+        return max(self.heard_at, self._sent_at) + (0 if self._prompt_count else LONG_POLL)

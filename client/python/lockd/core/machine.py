@@ -1,0 +1,345 @@
+"""The state machine of a client: one connection to the leader, a shared session, and the timeouts of operations."""
+import hashlib
+import heapq
+import itertools
+from collections import OrderedDict
+from random import Random
+from typing import Any
+
+from .. import lock_pb2 as pb
+from ..errors import LockLost, Refused, Unavailable
+from . import wire
+from .finder import LeaderFinder
+from .link import Link
+from .locks import busy, not_granted, refusal
+from .operations import NEVER, Acquire, Call, Config, Drain, Failure, Operation, Outputs, Release, SetValue
+from .session import Session
+
+_REPLY_SLACK = 0.5  # seconds after the end of a wait in which the cluster's own verdict can still arrive
+_DRAIN_TIMEOUT = 5.0
+_REOPEN_PAUSE = 0.05
+_SLOWDOWN_MAX = 8
+# After any other error, the client reconnects and repeats its requests.
+_REQUEST_ERRORS = {pb.ERROR_CODE_INVALID_ARGUMENT, pb.ERROR_CODE_PERMISSION_DENIED, pb.ERROR_CODE_RESOURCE_EXHAUSTED,
+                   pb.ERROR_CODE_SESSION_ENDED, pb.ERROR_CODE_BAD_SEQUENCE, pb.ERROR_CODE_WRONG_SECRET}
+
+
+class Machine:
+    """Call `submit`, `receive` and `disconnected` as events occur, then `step`, and then execute `outputs`.
+
+    `secret` is the source of all randomness, including session nonces. Only one thread may use a machine.
+    """
+
+    def __init__(self, config: Config, secret: bytes) -> None:
+        self.outputs = Outputs()
+        self._config, self._secret = config, secret
+        self._numbers = itertools.count()
+        self._finder = LeaderFinder(config, Random(self._draw()), self.outputs)
+        self._link: Link | None = None
+        self._sessions: list[Session] = []  # Only the last one can take new requests.
+        self._calls: set[Call] = set()
+        self._unsent_calls: OrderedDict[Call, None] = OrderedDict()
+        self._drains: list[Drain] = []
+        self._timers: list[tuple[float, int, Operation]] = []  # a heap; completed operations are removed lazily
+        self._timers_max = 64
+        self._wake_at = NEVER
+        self._slowdown = 1  # grows while the leader is slow, so that the client does not reconnect again and again
+        self._warned_at = -NEVER
+
+    @property
+    def cluster_id(self) -> int:
+        return self._finder.cluster_id
+
+    # ---- Inputs
+
+    def submit(self, operation: Operation, now: float) -> None:
+        self._check_leases(now)
+        timeout = self._config.timeout
+        if isinstance(operation, Acquire):
+            operation.submitted_at, operation.wait_until = now, now + operation.spec.wait
+            self._open_session(now).locks.add(operation)
+            timeout = min(timeout, operation.spec.wait + _REPLY_SLACK)
+        elif isinstance(operation, Release):
+            self._release(operation)
+        elif isinstance(operation, SetValue):
+            self._set_value(operation)
+        elif isinstance(operation, Call):
+            self._calls.add(operation)
+            self._unsent_calls[operation] = None
+            timeout += operation.request.wait_ms / 1000 if operation.opcode == wire.WATCH else 0
+        elif isinstance(operation, Drain):
+            self._drains.append(operation)
+            timeout = min(timeout, _DRAIN_TIMEOUT)
+            for session in self._sessions:
+                session.is_retired = True
+        self._set_timer(operation, now + timeout)
+
+    def fail(self, operation: Acquire | Call, failure: Failure) -> None:
+        """Completes an operation with an error, and removes it from the cluster. Does nothing if it is complete."""
+        if operation.is_done:
+            return
+        if isinstance(operation, Call):
+            self._calls.discard(operation)
+            self._unsent_calls.pop(operation, None)
+        elif session := self._session_of(operation):
+            session.locks.withdraw(operation)
+        self.outputs.complete(operation, failure)
+
+    def receive(self, link_id: int, data: bytes, now: float) -> None:
+        link = self._find_link(link_id)
+        if link is None:
+            return
+        self._check_leases(now)
+        link.heard_at = now
+        try:
+            for opcode, request_id, message in link.decoder.feed(data):
+                if link is self._link:
+                    self._on_message(link, opcode, request_id, message, now)
+                elif link_id in self._finder.links:
+                    self._finder.on_message(link, opcode, message, now)
+                    self._adopt_found_link()
+        except wire.ProtocolError as error:
+            self.disconnected(link_id, str(error), now, is_misconfigured=True)
+
+    def disconnected(self, link_id: int, error: str, now: float, is_misconfigured: bool = False) -> None:
+        link = self._find_link(link_id)
+        if link is None:
+            return
+        if link is self._link:
+            self._finder.on_error(link.endpoint, error, now)
+            self._set_link(None)
+        else:
+            self._finder.on_failure(link, error, now, is_misconfigured)
+
+    def step(self, now: float) -> float:
+        """Handles timeouts and sends what is due. Returns the latest time for the next call."""
+        self._check_leases(now)
+        timers = self._timers
+        while timers and (timers[0][2].is_done or timers[0][0] <= now):
+            operation = heapq.heappop(timers)[2]
+            if not operation.is_done:
+                self._on_timeout(operation, now)
+        wake_at = NEVER
+        for session in self._sessions:
+            wake_at = min(wake_at, session.step(self._link, now))
+        while self._unsent_calls and self._link and self._link.has_room():
+            call = self._unsent_calls.popitem(last=False)[0]
+            self._link.send(call.opcode, call.request.SerializeToString(), now, self._on_call_reply, call,
+                            call.opcode == wire.WATCH)
+        if self._drains:
+            self._complete_drains()
+        self._wake_at = min(wake_at, self._maintain_link(now), timers[0][0] if timers else NEVER)
+        return self._wake_at
+
+    # ---- Sessions
+
+    def _draw(self) -> bytes:
+        return hashlib.blake2b(b"%d" % next(self._numbers), key=self._secret, digest_size=16).digest()
+
+    def _open_session(self, start_at: float) -> Session:
+        if not self._sessions or self._sessions[-1].is_retired:
+            self._sessions.append(Session(self._config, self._draw(), start_at, self.outputs))
+        return self._sessions[-1]
+
+    def _session_of(self, acquire: Acquire) -> Session | None:
+        for session in self._sessions:
+            if acquire in session.locks:
+                return session
+        return None
+
+    def _check_leases(self, now: float) -> None:
+        """Ends the sessions that are over, and moves their waiters to a new session."""
+        has_changed = False
+        for session in self._sessions:
+            if now > self._wake_at:
+                session.stall = max(session.stall, now - self._wake_at)
+            if session.is_overdue(now):
+                session.expire(self._describe_errors())
+            if session.locks.fatal_error and not session.has_ended:
+                session.end(session.locks.fatal_error)
+            has_changed = has_changed or session.has_ended or bool(session.displaced)
+        if has_changed:
+            displaced = [acquire for session in self._sessions for acquire in session.displaced if not acquire.is_done]
+            for session in self._sessions:
+                session.displaced = []
+            self._sessions = [session for session in self._sessions if not session.has_ended]
+            for acquire in displaced:
+                self._open_session(now + _REOPEN_PAUSE).locks.add(acquire)
+
+    def _release(self, release: Release) -> None:
+        acquire = release.acquire
+        if not acquire.is_done:
+            self.fail(acquire, not_granted(Unavailable, acquire, "the request was cancelled"))
+        elif session := self._session_of(acquire):
+            session.locks.release(release)
+            return
+        self.outputs.complete(release)
+
+    def _set_value(self, change: SetValue) -> None:
+        acquire = change.acquire
+        if not acquire.loss and (session := self._session_of(acquire)):
+            session.locks.set_value(change)
+        else:
+            cause = acquire.loss or "it was released"
+            self.outputs.complete(change, Failure(LockLost, f"lock '{acquire.spec.name}' is lost: {cause}"))
+
+    def _complete_drains(self) -> None:
+        for session in self._sessions:
+            is_reachable = not session.has_ended and not (session.has_expired and self._link is None)
+            if is_reachable and (session.locks.is_empty() or not session.locks.is_settled()):
+                return
+        for drain in self._drains:
+            self.outputs.complete(drain)
+        self._drains = []
+
+    # ---- Timeouts
+
+    def _set_timer(self, operation: Operation, at: float) -> None:
+        if len(self._timers) >= self._timers_max:
+            self._timers[:] = [timer for timer in self._timers if not timer[2].is_done]
+            heapq.heapify(self._timers)
+            self._timers_max = 2 * len(self._timers) + 64
+        heapq.heappush(self._timers, (at, next(self._numbers), operation))
+
+    def _describe_errors(self) -> str:
+        overloads = [session.locks.overload for session in self._sessions if session.locks.overload]
+        dials = [f"{link.endpoint}: the node does not respond" for link in self._finder.links.values()]
+        errors = self._finder.describe_errors() or "; ".join(dials)
+        return "; ".join(filter(None, [*overloads, errors])) or (
+            f"{self._link.endpoint}: the node does not respond" if self._link else "no node responded")
+
+    def _on_timeout(self, operation: Operation, now: float) -> None:
+        cause = f"the cluster is unavailable ({self._describe_errors()})"
+        if isinstance(operation, Acquire):
+            self._on_acquire_timeout(operation, cause, now)
+        elif isinstance(operation, Call):
+            self.fail(operation, Failure(Unavailable, f"{operation.subject}: {cause}"))
+        elif isinstance(operation, SetValue):
+            message = f"the new value of lock '{operation.acquire.spec.name}' is not confirmed: {cause}"
+            self.outputs.complete(operation, Failure(Unavailable, message))
+        else:  # The caller stops waiting, but the release is repeated for as long as the session lives.
+            self.outputs.complete(operation)
+
+    def _on_acquire_timeout(self, acquire: Acquire, cause: str, now: float) -> None:
+        session = self._session_of(acquire)
+        is_served = session is not None and session.is_attached and not self._finder.links
+        is_waiting = is_served and (acquire.was_queued or (self._link is not None and self._link.is_relay))
+        # Even a short wait gets the whole timeout for its first reply: the client may have to connect first.
+        timeout_at = acquire.submitted_at + self._config.timeout
+        give_up_at = acquire.wait_until + _REPLY_SLACK
+        if not acquire.was_queued:
+            give_up_at = timeout_at if self._finder.is_misconfigured() else max(give_up_at, timeout_at)
+        if now >= give_up_at:
+            self.fail(acquire, busy(acquire) if is_waiting else not_granted(Unavailable, acquire, cause))
+            return
+        if not is_waiting and now >= max(timeout_at, self._warned_at + 60):
+            self._warned_at = now
+            self.outputs.warnings.append(f"still waiting for lock '{acquire.spec.name}': {cause}")
+        wait_ends_at = acquire.wait_until + _REPLY_SLACK
+        self._set_timer(acquire, min(give_up_at, now + self._config.timeout, wait_ends_at if now < wait_ends_at else NEVER))
+
+    # ---- The connection
+
+    def _find_link(self, link_id: int) -> Link | None:
+        return self._link if self._link and self._link.id == link_id else self._finder.links.get(link_id)
+
+    def _set_link(self, link: Link | None) -> None:
+        if self._link:
+            self.outputs.close.append(self._link.id)
+            for pending in self._link.pending.values():
+                if isinstance(pending.context, Call) and not pending.context.is_done:
+                    self._unsent_calls[pending.context] = None
+        self._link = link
+        for session in self._sessions:
+            session.on_disconnected()
+
+    def _adopt_found_link(self) -> None:
+        if found := self._finder.found:
+            self._finder.found = None
+            if self._link and self._link.endpoint == found.endpoint:
+                self._slowdown = min(2 * self._slowdown, _SLOWDOWN_MAX)
+            self._set_link(found)
+
+    def _maintain_link(self, now: float) -> float:
+        """Searches for the leader while there is no link, or while the link's node is late.
+
+        A late node keeps its link until another connection reaches a leader, because the node may only be slow.
+        """
+        link, finder = self._link, self._finder
+        suspect_at = -NEVER
+        if link:
+            timeout = min(max(self._config.ttl / 6, 0.25), 0.5) * self._slowdown
+            suspect_at = link.silent_since() + timeout
+            for session in self._sessions:
+                suspect_at = min(suspect_at, session.renewal_sent_at + 4 * timeout)
+            if link.is_relay and not self._sessions and not self._calls:
+                self._set_link(None)  # The next request tries the leader again.
+        if now < suspect_at or not (self._calls or any(not session.has_expired for session in self._sessions)):
+            if finder.links:
+                finder.stop()
+            return suspect_at if now < suspect_at else NEVER
+        wake_at = finder.search(now)
+        self._adopt_found_link()
+        if conflict := finder.conflict:
+            finder.conflict = ""
+            for call in list(self._calls):
+                self.fail(call, Failure(Refused, f"{call.subject}: {conflict}"))
+            for session in self._sessions:
+                for acquire in session.locks.take_waiters():
+                    self.outputs.complete(acquire, not_granted(Refused, acquire, conflict))
+        return wake_at
+
+    def _on_message(self, link: Link, opcode: int, request_id: int, message: Any, now: float) -> None:
+        if request_id:
+            if isinstance(message, pb.Error) and message.code not in _REQUEST_ERRORS:
+                self.disconnected(link.id, wire.text(message.message), now)
+                self._finder.follow(message.leader, now)
+                return
+            pending = link.take(opcode, request_id)
+            if opcode != wire.PING:
+                self._finder.on_progress()
+            if opcode == wire.KEEP_ALIVE:
+                self._slowdown = 1
+            pending.handler(pending.context, message, now)
+        elif isinstance(message, pb.NotLeader):
+            self.disconnected(link.id, "the node is no longer the leader", now)
+            self._finder.follow(message.leader, now)
+        elif isinstance(message, pb.Reason):
+            if message.code == pb.ERROR_CODE_PROTOCOL:
+                self._reject_new_opcodes(link, message, now)
+            self.disconnected(link.id, wire.text(message.message), now)
+        elif isinstance(message, (pb.AcquireOutcome, pb.HoldMarked, pb.SessionEnded)):
+            for session in self._sessions:
+                if session.id == message.session_id and not session.has_ended:
+                    self._on_push(session, opcode, message, now)
+        else:
+            raise wire.ProtocolError(f"the node sent an unexpected frame with opcode {opcode}")
+
+    @staticmethod
+    def _on_push(session: Session, opcode: int, message: Any, now: float) -> None:
+        if opcode == wire.OUTCOME:
+            session.locks.on_outcome(message, now)
+        elif opcode == wire.HOLD_MARKED:
+            session.locks.on_marks(message.marks)
+        else:
+            by_operator = message.reason == pb.SESSION_END_REASON_REVOKED
+            session.end("an operator has ended its session" if by_operator else "the cluster has ended its session")
+
+    @staticmethod
+    def _reject_new_opcodes(link: Link, reason: Any, now: float) -> None:
+        """An old node closes the connection on these requests. Repeating them would keep all locks from being renewed."""
+        error = pb.Error(code=pb.ERROR_CODE_INVALID_ARGUMENT, message=b"the node is too old (%s)" % reason.message)
+        for pending in list(link.pending.values()):
+            if pending.opcode in (wire.SET_VALUE, wire.WATCH):
+                pending.handler(pending.context, error, now)
+
+    def _on_call_reply(self, call: Call, reply: Any, now: float) -> None:
+        if isinstance(reply, pb.Error):
+            kind = refusal(reply)
+            if reply.code == pb.ERROR_CODE_RESOURCE_EXHAUSTED:
+                kind = Unavailable
+            self.fail(call, Failure(kind, f"{call.subject}: {wire.text(reply.message)}"))
+        else:
+            call.reply = reply
+            self._calls.discard(call)
+            self.outputs.complete(call)

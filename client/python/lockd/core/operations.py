@@ -1,0 +1,130 @@
+"""The inputs and outputs of the core. All times are seconds on one clock that also counts while the machine sleeps."""
+from collections.abc import Callable
+from typing import Any, NamedTuple
+
+from .. import lock_pb2 as pb
+from ..endpoints import Endpoint
+from ..errors import LockdError
+from .lease import Lease
+from .wire import text
+
+NEVER = float("inf")
+
+
+class Config(NamedTuple):
+    endpoints: list[Endpoint]
+    ttl: float
+    timeout: float  # for operations that do not wait for a lock
+    owner: bytes
+    access_token: bytes
+
+
+class Spec(NamedTuple):
+    """The validated arguments of a lock request."""
+    claims: tuple[tuple[bytes, int], ...]  # name and mode, sorted by name
+    wait: float = NEVER
+    permits: int = 0
+    of: int = 0
+    value: bytes = b""
+    at_least_ms: int = 0
+    lock_delay_ms: int = 0
+
+    @property
+    def name(self) -> str:
+        return ", ".join(text(name) for name, _ in self.claims)
+
+    def to_request(self) -> Any:
+        name, mode = self.claims[0]
+        request = pb.AcquireRequest(name=name, mode=mode)
+        if self.permits:
+            request.permits, request.of = self.permits, self.of
+        if self.value or self.at_least_ms or self.lock_delay_ms:
+            request.value, request.at_least_ms, request.lock_delay_ms = self.value, self.at_least_ms, self.lock_delay_ms
+        for name, mode in self.claims[1:]:
+            request.also.add(name=name, mode=mode, permits=self.permits, of=self.of)
+        return request
+
+
+class Failure(NamedTuple):
+    """Describes an exception. A stored exception would keep the caller's frames alive through its traceback."""
+    kind: type[LockdError] | type[SystemExit]
+    message: str
+
+
+class Operation:
+    """A request of the application. The core completes each operation exactly once."""
+    is_done = False
+    failure: Failure | None = None
+    notify: Callable[[], object] | None = None  # The driver calls it on completion.
+
+    def raise_failure(self) -> None:
+        if self.failure:
+            raise self.failure.kind(self.failure.message)
+
+
+class Acquire(Operation):
+    """Completes when the lock is granted or refused. After a grant, it represents the hold."""
+    submitted_at = 0.0
+    wait_until = NEVER
+    was_queued = False  # The cluster has reported that the lock is busy.
+    token = 0
+    fence_floor = 0
+    previous = 0  # a pb.HoldEnd
+    lease: Lease | None = None  # set by the grant, and cleared when the hold ends
+    loss = ""  # why the hold ended without a release
+    was_taken_away = False  # The cluster ended the hold while the lease was still valid.
+
+    def __init__(self, spec: Spec) -> None:
+        self.spec = spec
+
+    def remaining(self, now: float) -> float:
+        """Returns the seconds for which the lock is certainly held. Any thread may call it."""
+        lease = self.lease
+        return lease.remaining(now) if lease and not self.loss else 0.0
+
+
+class Release(Operation):
+    """Releases a hold, or cancels an acquire that is still in progress. It never fails."""
+
+    def __init__(self, acquire: Acquire, is_unused: bool = False) -> None:
+        self.acquire = acquire
+        self.is_unused = is_unused  # No code has run under the lock, so `at_least` does not apply.
+
+
+class SetValue(Operation):
+    def __init__(self, acquire: Acquire, value: bytes) -> None:
+        self.acquire, self.value = acquire, value
+
+
+class Call(Operation):
+    """A read. It needs no session, and is repeated after a failover."""
+    reply: Any = None
+
+    def __init__(self, opcode: int, request: Any, subject: str) -> None:
+        self.opcode, self.request = opcode, request
+        self.subject = subject  # the start of an error message
+
+
+class Drain(Operation):
+    """Completes when all releases and cancellations are confirmed, and each session without holds is closed."""
+
+
+class Outputs:
+    """Work for the driver, which empties the lists. Connections are identified by link ids."""
+
+    def __init__(self) -> None:
+        self.dial: list[tuple[int, Endpoint]] = []
+        self.send: list[tuple[int, bytes]] = []  # The driver buffers the bytes until the connection is established.
+        self.close: list[int] = []
+        self.completed: list[Operation] = []
+        self.queued: list[Acquire] = []  # These requests have started to wait behind another hold.
+        self.lost: list[Acquire] = []  # The driver reports each loss, and then submits a Release to confirm it.
+        self.released: list[Acquire] = []
+        self.warnings: list[str] = []
+
+    def complete(self, operation: Operation, failure: Failure | None = None) -> None:
+        """Does nothing if the operation is already complete."""
+        if not operation.is_done:
+            operation.failure = failure
+            operation.is_done = True
+            self.completed.append(operation)

@@ -1,0 +1,100 @@
+"""Reads that take several requests. Each is a generator that yields calls; the front end completes them."""
+from collections import deque
+from collections.abc import Generator
+from typing import Any, TypeVar
+
+from .. import lock_pb2 as pb
+from .. import records
+from ..records import Event, Holder, LockInfo
+from . import wire
+from .link import LONG_POLL
+from .operations import Call
+
+T = TypeVar("T")
+Read = Generator[Call, None, T]
+
+
+def _call(opcode: int, request: Any, subject: str) -> Read[Any]:
+    call = Call(opcode, request, subject)
+    yield call
+    return call.reply
+
+
+def _get(name: bytes) -> Read[Any]:
+    return _call(wire.GET, pb.GetLockRequest(name=name), f"lock '{wire.text(name)}' was not read")
+
+
+def _list(prefix: bytes) -> Read[list[Any]]:
+    found: list[Any] = []
+    cursor = 0
+    while True:
+        request = pb.ListLocksRequest(prefix=prefix, cursor=cursor, count_max=1000)
+        page = yield from _call(wire.LIST, request, f"the locks with prefix '{wire.text(prefix)}' were not listed")
+        found += page.locks
+        if not (cursor := page.next_cursor):
+            return sorted({record.lock_id: record for record in found}.values(), key=lambda record: bytes(record.lock_id))
+
+
+def get(name: bytes) -> Read[LockInfo]:
+    return records.lock_info((yield from _get(name)).lock, name)
+
+
+def list_locks(prefix: bytes) -> Read[list[LockInfo]]:
+    locks = []
+    for record in (yield from _list(prefix)):
+        if record.hold_count > 1:  # A page has only the oldest hold of each lock.
+            locks.append((yield from get(record.lock_id)))
+        else:
+            locks.append(records.lock_info(record, record.lock_id))
+    return [lock for lock in locks if lock.status != "free"]
+
+
+class WatchCursor:
+    """The position of a watch. It changes only when a step is complete, so a failed or cancelled step can be repeated."""
+
+    def __init__(self, name: bytes, prefix: bytes) -> None:
+        self.events: deque[Event] = deque()
+        self.is_started = False
+        self._name, self._prefix = name, prefix
+        self._index = self._event_count = 0
+        self._state_index: dict[bytes, int] = {}  # Events up to this index are already part of the lock's initial state.
+        self._state_index_max = 0
+
+    def start(self) -> Read[None]:
+        """Reads the current position and the holds that exist."""
+        index = (yield from self._watch(0, 0, 0)).through_index
+        names = [self._name] if self._name else [record.lock_id for record in (yield from _list(self._prefix))]
+        state, state_index = [], {}
+        for name in names:
+            reply = yield from _get(name)
+            state_index[name] = reply.stamp.applied_index
+            lock = records.lock_info(reply.lock, name)
+            state += [Event("state", state_index[name], lock.name, each.owner, each.session_id, each.token, each.mode,
+                            each.value) for each in lock.holders]
+        self.events += [Event("restart", index), *state] if self.is_started else state
+        self._index, self._event_count, self.is_started = index, 0, True
+        self._state_index, self._state_index_max = state_index, max(state_index.values(), default=0)
+
+    def poll(self, seconds: float) -> Read[None]:
+        """Waits for events, but at most LONG_POLL seconds."""
+        position = self._index, self._event_count
+        reply = yield from self._watch(*position, int(1000 * max(min(seconds, LONG_POLL), 0)))
+        if position != (self._index, self._event_count):
+            return  # Another task has polled in the meantime.
+        if reply.is_gone:
+            yield from self.start()
+            return
+        self.events += [records.event(each) for each in reply.events if each.index > self._state_index.get(each.lock_id, 0)]
+        self._index, self._event_count = max(position, (reply.through_index, reply.through_events))
+        if self._index >= self._state_index_max:
+            self._state_index = {}
+
+    def _watch(self, index: int, event_count: int, wait_ms: int) -> Read[Any]:
+        request = pb.WatchRequest(name=self._name, prefix=self._prefix, after_index=index, after_events=event_count,
+                                  wait_ms=wait_ms)
+        return _call(wire.WATCH, request, f"the watch of '{wire.text(self._name or self._prefix)}' has failed")
+
+
+def is_same_leader(a: Holder | None, b: Holder | None) -> bool:
+    # `since` is left out, because each node converts it to its own wall clock.
+    return (a and (a.token, a.value)) == (b and (b.token, b.value))

@@ -1,0 +1,175 @@
+"""The life cycle of one session: open, attach, renew, close (protocol/README.md, section 4)."""
+from typing import Any
+
+from .. import lock_pb2 as pb
+from . import wire
+from .lease import Lease
+from .link import Link
+from .locks import Locks, not_granted, refusal
+from .operations import NEVER, Acquire, Config, Outputs
+
+_IDLE_MAX = 60.0  # seconds after which a session without locks is closed
+
+
+class Session:
+    """A session, with the locks that share it."""
+
+    def __init__(self, config: Config, nonce: bytes, start_at: float, outputs: Outputs) -> None:
+        self.locks = Locks(outputs)
+        self.id = 0
+        self.is_attached = False
+        self.is_retired = False  # It takes no new requests, and is closed when its locks have ended.
+        self.has_expired = False  # Its lease is over. It remains only to remove its requests from the cluster.
+        self.has_ended = False
+        self.displaced: list[Acquire] = []  # waiters that need another session
+        self.stall = 0.0  # the longest time for which this process did not run since the last renewal
+        self.renewal_sent_at = NEVER  # of the oldest unanswered open, attach or keep-alive
+        self._config, self._nonce, self._outputs = config, nonce, outputs
+        self._epoch = 0
+        self._transmission = 0
+        self._in_flight: set[int] = set()  # opcodes of unanswered opens, attaches, closes and pings
+        self._retry_at = start_at
+        self._renew_at = NEVER
+        self._idle_since = NEVER
+        self._ping_after = min(max(config.ttl / 10, 0.1), 0.5)
+
+    def is_overdue(self, now: float) -> bool:
+        """Returns whether the lease has run out, and `expire` must be called."""
+        lease = self.locks.lease
+        return lease is not None and not self.has_expired and not self.has_ended and not lease.remaining(now)
+
+    def expire(self, errors: str) -> None:
+        cause = f"its session was not renewed within the TTL of {self._config.ttl:g} s"
+        if self.stall >= self._config.ttl / 3:
+            cause += (f", because this process did not run for {self.stall:.1f} s or more. It was suspended, or a long "
+                      "call kept other threads from running. Use a longer ttl")
+        else:
+            cause += f" ({errors or 'no node responded'})"
+        # If code may still run under a hold, the cluster must see an expiry: only that triggers lock-delay and
+        # `previous`. Otherwise the session is closed, so that no lock is granted to its abandoned requests.
+        self.has_ended = self.locks.has_holds() or self.locks.is_empty()
+        self.has_expired = self.is_retired = True
+        self.displaced += self.locks.take_waiters()
+        self.locks.lose_all(cause, is_taken_away=False)
+
+    def end(self, cause: str) -> None:
+        """Handles the cluster's report that the session is over."""
+        self.has_ended = self.is_retired = True
+        if self.locks.lease:
+            self.locks.lease.end()
+        self.displaced += self.locks.take_waiters()
+        self.locks.lose_all(cause, is_taken_away=True)
+
+    def on_disconnected(self) -> None:
+        self.is_attached = False
+        self.renewal_sent_at = NEVER
+        self._in_flight.clear()
+
+    def step(self, link: Link | None, now: float) -> float:
+        """Sends what is due. Returns the time of the next step."""
+        is_empty = self.locks.is_empty()
+        self._idle_since = min(self._idle_since, now) if is_empty else NEVER
+        if now >= self._idle_since + _IDLE_MAX:
+            self.is_retired = True
+        if is_empty and not self.id and not self._in_flight:
+            self.has_ended = self.is_retired = True
+            return now
+        lease = self.locks.lease
+        wake_at = lease.deadline if lease and not self.has_expired else NEVER
+        if link is None:
+            return wake_at
+        if not self.is_attached or (self.is_retired and is_empty):
+            return min(wake_at, self._attach_or_close(link, now))
+        wake_at = min(wake_at, self.locks.send(link, now))
+        if self.has_expired:
+            return wake_at
+        if now >= self._renew_at:
+            self._send_keep_alive(link, now)
+        if not is_empty and wire.PING not in self._in_flight:  # Pings reveal a silent leader long before the lease ends.
+            if now < link.heard_at + self._ping_after:
+                wake_at = min(wake_at, link.heard_at + self._ping_after)
+            else:
+                self._transmission += 1
+                self._send(link, wire.PING, pb.PingRequest(session_id=self.id, epoch=self._epoch,
+                                                           transmission=self._transmission), now)
+        return min(wake_at, self._renew_at)
+
+    def _attach_or_close(self, link: Link, now: float) -> float:
+        opcode = wire.CLOSE if self.is_attached else wire.ATTACH if self.id else wire.OPEN
+        if opcode in self._in_flight:
+            return NEVER
+        if now < self._retry_at:
+            return self._retry_at
+        if opcode == wire.CLOSE:
+            request = pb.CloseSessionRequest(session_id=self.id)
+        elif opcode == wire.ATTACH:
+            request = pb.AttachSessionRequest(session_id=self.id, nonce=self._nonce)
+        else:
+            request = pb.OpenSessionRequest(nonce=self._nonce, ttl_ms=int(self._config.ttl * 1000 + 0.999),
+                                            owner_id=self._config.owner)
+        self._send(link, opcode, request, now)
+        return NEVER
+
+    def _send_keep_alive(self, link: Link, now: float) -> None:
+        self._transmission += 1
+        self._renew_at = now + self._renewal_interval()
+        request = pb.KeepAliveRequest(session_id=self.id, transmission=self._transmission,
+                                      acknowledged_acquire_ids=self.locks.window.take_received_outcomes())
+        self._send(link, wire.KEEP_ALIVE, request, now)
+
+    def _renewal_interval(self) -> float:
+        # The cap bounds how late the client learns that an operator has ended the session, which is not pushed.
+        return min(self._config.ttl, 10.0) / 3
+
+    def _send(self, link: Link, opcode: int, request: Any, now: float) -> None:
+        self._in_flight.add(opcode)
+        if opcode != wire.PING:
+            self.renewal_sent_at = min(self.renewal_sent_at, now)
+        link.send(opcode, request.SerializeToString(), now, self._on_reply, (link, opcode, now))
+
+    def _on_reply(self, context: tuple[Link, int, float], reply: Any, now: float) -> None:
+        link, opcode, sent = context
+        self._in_flight.discard(opcode)
+        if opcode != wire.PING:
+            self.renewal_sent_at = NEVER
+        if self.has_ended:
+            return
+        if isinstance(reply, pb.Error):
+            self._on_error(opcode, reply, now)
+        elif opcode == wire.CLOSE:
+            self.has_ended = True
+        elif opcode == wire.OPEN:
+            if now < sent + self._config.ttl:  # Otherwise the open is repeated.
+                self.id = self.locks.session_id = reply.session_id
+                self.locks.lease = Lease(self._config.ttl, sent)
+                self.locks.overload = ""
+                self._on_attached(link, reply.epoch, sent)
+        elif opcode != wire.PING:
+            # Marks come first: the renewal must not extend a revoked hold, and a revoked grant must not be delivered.
+            self.locks.on_marks(reply.marks)
+            if self.locks.lease:
+                self.locks.lease.renew(sent, now)
+            if sent + self._renewal_interval() > now:
+                self.stall = 0.0
+            if opcode == wire.ATTACH:
+                for outcome in reply.outcomes:
+                    self.locks.on_outcome(outcome, now)
+                self._on_attached(link, reply.epoch, sent)
+
+    def _on_attached(self, link: Link, epoch: int, sent: float) -> None:
+        self.is_attached, self._epoch = True, epoch
+        self._renew_at = sent + self._renewal_interval()
+        self.locks.on_attached(link)
+
+    def _on_error(self, opcode: int, error: Any, now: float) -> None:
+        message = wire.text(error.message)
+        if error.code == pb.ERROR_CODE_RESOURCE_EXHAUSTED:
+            self.locks.overload = message
+            self._retry_at = now + min(max(error.retry_after_ms / 1000, 0.05), self._config.ttl / 6)
+            if opcode == wire.KEEP_ALIVE:
+                self._renew_at = self._retry_at
+            return
+        if opcode == wire.OPEN and error.code != pb.ERROR_CODE_SESSION_ENDED:
+            for acquire in self.locks.take_waiters():
+                self._outputs.complete(acquire, not_granted(refusal(error), acquire, message))
+        self.end(f"the cluster has ended its session ({message})")

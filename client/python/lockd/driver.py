@@ -1,0 +1,327 @@
+"""The background thread of a client. It is the only thread that touches the core and the sockets.
+
+Both front ends use it. So neither KeyboardInterrupt nor a cancelled task can leave the protocol state half updated, and
+a blocked event loop does not stop renewals.
+"""
+import atexit
+import functools
+import os
+import ssl
+import sys
+import threading
+from collections import deque
+
+from . import callbacks, clock
+from .core.machine import Machine
+from .core.operations import NEVER, Acquire, Call, Config, Drain, Failure, Operation, Release
+from .errors import Deadlock, TimedOut, Unavailable
+from .holds import INDEX, Hold, Owner
+from .network import Network
+
+# Seconds for which a request may wait for a lock that its own thread acquired outside a `with` block. The thread may
+# have passed that lock to another thread, which is about to release it.
+_HAND_OFF_GRACE = 2.0
+_SLEEP_MAX = 1.0  # The timeout of a selector does not count while the machine sleeps.
+_CLOSED = Failure(Unavailable, "the client was closed")
+_EXITING = Failure(SystemExit, "the interpreter is exiting")  # ends a daemon thread without a traceback
+
+
+class Close(Drain):
+    """Releases all locks, except those under which another thread or task is running a block, and ends the driver."""
+
+    def __init__(self, caller: Owner) -> None:
+        self.caller = caller
+
+
+class _Exit(Drain):
+    """Releases all locks that no daemon thread is using. Later exit handlers can still use the client."""
+
+
+class _Abandon(Operation):
+    """Ends the driver once it has no locks, because the application has dropped the client."""
+
+
+class Driver:
+    def __init__(self, config: Config, tls: ssl.SSLContext | None) -> None:
+        self._process = os.getpid()
+        self._machine = Machine(config, os.urandom(32))
+        self._network = Network(self._machine, config.endpoints, tls)
+        self._inbox: deque[Operation] = deque()
+        self._is_asleep = False
+        self._end: Failure | None = None  # set when the thread has ended
+        self._thread = threading.Thread(target=self._run, name="lockd", daemon=True)
+
+        # Only the driver's thread uses the rest.
+        self._pending: set[Operation] = set()
+        self._holds: set[Hold] = set()
+        self._suspects: deque[tuple[float, Hold]] = deque()  # requests that may be waiting for their own thread
+        self._is_closed = self._is_abandoned = self._is_exiting = False
+        self._last_drain: Drain | None = None
+
+    # ---- For any thread
+
+    def start(self) -> None:
+        _DRIVERS.add(self)
+        self._thread.start()
+
+    def is_inherited(self) -> bool:
+        """Returns whether this process is a fork of the one that created the client."""
+        return os.getpid() != self._process
+
+    def can_wait(self) -> bool:
+        """Returns False in a finalizer that runs in the driver's thread, or after the interpreter has stopped that thread."""
+        return threading.get_ident() != self._thread.ident and not sys.is_finalizing() or self._end is not None
+
+    def submit(self, operation: Operation) -> None:
+        """Hands an operation to the thread, which calls its `notify` on completion. Never blocks."""
+        if self.is_inherited():
+            raise Unavailable("this client belongs to the process that this one was forked from: create a new client")
+        self._inbox.append(operation)
+        if self._end:
+            self._reject_inbox(self._end)
+        elif self._is_asleep:
+            self._is_asleep = False
+            self._network.wake()
+
+    def discard(self, hold: Hold, is_unused: bool) -> None:
+        """Cancels or releases a hold without waiting. It is safe after an interrupted call, and in any state."""
+        if not self.is_inherited():
+            hold.is_given_up = hold.is_release_started = True
+            self.submit(Release(hold, is_unused))
+            self._network.wake()  # An interrupted `submit` may have cleared `_is_asleep` without waking the thread.
+
+    def abandon(self) -> None:
+        if not self.is_inherited() and not sys.is_finalizing():
+            self.submit(_Abandon())
+
+    def wait(self, operation: Operation) -> None:
+        """Submits an operation and blocks until it is complete."""
+        gate = threading.Lock()  # An Event has Python code that KeyboardInterrupt can leave in a locked state.
+        gate.acquire()
+        operation.notify = gate.release
+        if self.can_wait():
+            try:
+                self.submit(operation)
+                gate.acquire()
+            except BaseException:
+                if not self.is_inherited():
+                    self._network.wake()
+                raise
+        elif isinstance(operation, (Release, Drain)):
+            self.submit(operation)
+        else:
+            raise Unavailable("the client cannot be used in a finalizer")
+
+    def _reject_inbox(self, failure: Failure) -> None:
+        while True:
+            try:
+                operation = self._inbox.popleft()
+            except IndexError:
+                return
+            operation.failure, operation.is_done = failure, True
+            self._notify(operation)
+
+    # ---- The thread
+
+    def _run(self) -> None:
+        end = _CLOSED
+        try:
+            self._loop()
+        except BaseException as error:
+            end = Failure(Unavailable, f"the client's background thread has ended with {error!r}")
+            raise
+        finally:
+            _DRIVERS.discard(self)
+            if not self.is_inherited():
+                self._shut_down(end)
+
+    def _loop(self) -> None:
+        machine, network = self._machine, self._network
+        wake_at = NEVER
+        while not (self._last_drain and self._last_drain.is_done):
+            self._is_asleep = True
+            timeout = None if wake_at == NEVER else min(max(wake_at - clock.now(), 0), _SLEEP_MAX)
+            readable = network.wait(0 if self._inbox else timeout)
+            self._is_asleep = False
+            if self.is_inherited():  # With gevent or eventlet, this loop survives a fork.
+                return
+            now = clock.now()
+            network.receive(readable, now)
+            if self._inbox:
+                operations = [self._inbox.popleft() for _ in range(len(self._inbox))]
+                now = clock.now()  # A wait must not be counted from before its call.
+                for operation in operations:
+                    self._accept(operation, now)
+            while self._suspects and self._suspects[0][0] <= now:
+                self._check_deadlock(self._suspects.popleft()[1], now, is_grace_over=True)
+            wake_at = machine.step(now)
+            if not network.execute(now):
+                wake_at = now
+            if self._report(now):
+                wake_at = now
+            if self._suspects:
+                wake_at = min(wake_at, self._suspects[0][0])
+
+    def _accept(self, operation: Operation, now: float) -> None:
+        if isinstance(operation, _Abandon):
+            self._is_abandoned = True
+            return
+        self._pending.add(operation)
+        if isinstance(operation, (Hold, Call)):
+            if self._is_closed:
+                self._machine.outputs.complete(operation, _CLOSED)
+                return
+            if self._is_exiting and isinstance(operation, Hold) and operation.thread.daemon:
+                self._machine.outputs.complete(operation, _EXITING)
+                return
+        elif isinstance(operation, Close):
+            self._close(operation, now)
+        elif isinstance(operation, _Exit):
+            self._exit(now)
+        self._machine.submit(operation, now)
+
+    def _close(self, close: Close, now: float) -> None:
+        self._is_closed = True
+        self._fail_waiters(_CLOSED, now)
+        in_use = []
+        for hold in list(self._holds):
+            was_held = not hold.loss and not hold.is_release_started
+            if was_held:  # This comes first: a block that starts now either sees the loss, or is seen below.
+                hold.loss = "its client was closed"
+            block = hold.block
+            if block is None or block.owner == close.caller or hold.is_release_started:
+                self._machine.submit(Release(hold), now)
+            else:
+                in_use.append((hold, was_held))
+        callbacks.report_losses([hold for hold, was_held in in_use if was_held], lambda hold: None)
+        for hold, _ in in_use:
+            self._wake_observers(hold)
+        if not in_use and not self._last_drain:
+            self._last_drain = close
+
+    def _exit(self, now: float) -> None:
+        self._is_exiting = True
+        self._fail_waiters(_EXITING, now)
+        for hold in list(self._holds):
+            block = hold.block
+            thread = block.thread if block else hold.thread
+            if not (thread.daemon and thread.is_alive()):
+                if not hold.is_release_started:
+                    hold.loss = hold.loss or "it was released because the interpreter is exiting"
+                self._machine.submit(Release(hold), now)
+
+    def _fail_waiters(self, failure: Failure, now: float) -> None:
+        for operation in list(self._pending):
+            if isinstance(operation, Acquire) or (isinstance(operation, Call) and failure is _CLOSED):
+                self._machine.fail(operation, failure)
+        self._report(now)
+
+    def _report(self, now: float) -> bool:
+        """Passes the core's results to the application. Returns whether the core has received new input."""
+        outputs, cluster_id = self._machine.outputs, self._machine.cluster_id
+        has_input = False
+        while outputs.queued:
+            has_input |= self._check_deadlock(outputs.queued.pop(), now, is_grace_over=False)
+        completed, outputs.completed = outputs.completed, []
+        for operation in completed:
+            if isinstance(operation, Hold):
+                self._on_acquire_done(operation, cluster_id)
+            if operation is not self._last_drain:  # Its caller also waits for the sockets to be closed.
+                self._pending.discard(operation)
+                self._notify(operation)
+        if outputs.lost:
+            lost = [hold for hold in outputs.lost if isinstance(hold, Hold)]
+            outputs.lost = []
+            # The release confirms an operator's unlock. It follows the callbacks, which may stop the work first.
+            callbacks.report_losses(lost, lambda hold: self.submit(Release(hold)))
+            for hold in lost:
+                self._wake_observers(hold)
+        while outputs.released:
+            if isinstance(ended := outputs.released.pop(), Hold):
+                self._holds.remove(ended)
+                INDEX.remove(cluster_id, ended)
+                self._wake_observers(ended)
+        while outputs.warnings:
+            callbacks.spawn(functools.partial(callbacks.LOG.warning, "%s", outputs.warnings.pop()))
+        if (self._is_closed or self._is_abandoned) and not (self._holds or self._pending or self._last_drain):
+            self._last_drain = Drain()
+            self._machine.submit(self._last_drain, now)
+            has_input = True
+        return has_input
+
+    def _on_acquire_done(self, hold: Hold, cluster_id: int) -> None:
+        if not hold.failure:
+            self._holds.add(hold)
+            INDEX.add(cluster_id, hold)
+        elif hold.failure.kind is TimedOut and INDEX.own_blockers(cluster_id, hold):
+            hold.failure = Failure(TimedOut, f"lock '{hold.spec.name}' is held by this same {_kind_of(hold.owner)}; "
+                                             "use rlock() to nest it")
+
+    def _check_deadlock(self, request: Acquire, now: float, is_grace_over: bool) -> bool:
+        """Fails a request that would wait forever for its own thread or task. Returns whether it did."""
+        if request.is_done or request.spec.wait != NEVER or not isinstance(request, Hold):
+            return False
+        blockers = INDEX.own_blockers(self._machine.cluster_id, request)
+        if not blockers:
+            return False
+        if not is_grace_over and not any(hold.block for hold in blockers):
+            self._suspects.append((now + _HAND_OFF_GRACE, request))
+            return False
+        kind = _kind_of(request.owner)
+        self._machine.fail(request, Failure(Deadlock, (
+            f"lock '{request.spec.name}' is already held by this {kind}, so the request would wait forever. Use rlock() "
+            f"to nest it, or pass wait= if another {kind} will release it")))
+        return True
+
+    def _notify(self, operation: Operation) -> None:
+        notify, operation.notify = operation.notify, None
+        try:
+            if notify:
+                notify()
+        except RuntimeError:  # The caller's event loop is closed, so the caller will never see a grant.
+            if isinstance(operation, Hold) and not operation.failure:
+                self.discard(operation, is_unused=True)
+
+    @staticmethod
+    def _wake_observers(hold: Hold) -> None:
+        for wake in callbacks.take_all(hold.on_end):
+            try:
+                wake()
+            except RuntimeError:  # The observer's event loop is closed.
+                pass
+
+    def _shut_down(self, end: Failure) -> None:
+        self._network.close()
+        lost = [hold for hold in self._holds if not hold.loss and not hold.is_release_started]
+        for hold in lost:
+            hold.loss = end.message
+        for hold in self._holds:
+            hold.lease = None
+            INDEX.remove(self._machine.cluster_id, hold)
+            self._wake_observers(hold)
+        self._end = end
+        self._inbox.extendleft(self._pending)
+        self._reject_inbox(end)
+        callbacks.report_losses(lost, lambda hold: None)
+
+
+def _kind_of(owner: Owner) -> str:
+    return "task" if hasattr(owner(), "get_coro") else "thread"
+
+
+_DRIVERS: set[Driver] = set()
+
+
+@atexit.register
+def _release_at_exit() -> None:
+    """Runs after all threads except daemon threads have ended. All clients work side by side."""
+    gates = []
+    for driver in list(_DRIVERS):
+        if not driver.is_inherited():
+            gate, operation = threading.Lock(), _Exit()
+            gate.acquire()
+            operation.notify = gate.release
+            driver.submit(operation)
+            gates.append(gate)
+    for gate in gates:
+        gate.acquire(timeout=10)

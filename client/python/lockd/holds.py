@@ -1,0 +1,105 @@
+"""What the front ends know about a hold: who uses it, and who must be notified when it ends.
+
+Application threads share this state without a mutex, because KeyboardInterrupt or a signal handler can interrupt them
+anywhere. Each decision between threads is a single atomic operation on a list or a dict.
+"""
+import os
+import threading
+import weakref
+from collections.abc import Callable
+from typing import Any
+
+from . import lock_pb2 as pb
+from .core.operations import Acquire, Spec
+
+Owner = weakref.ref[Any]  # refers to a thread, or to an asyncio task
+Callback = Callable[[], object]
+
+
+class Block:
+    """One execution of a `with` statement."""
+    hold: "Hold | None" = None
+
+    def __init__(self, owner: Owner) -> None:
+        self.owner = owner
+        self.thread = threading.current_thread()
+
+
+class Hold(Acquire):
+    """One acquisition of a lock. It protects at most one `with` block."""
+    is_given_up = False  # release() was called, or the block has ended
+    is_release_started = False
+    is_loss_reported = False
+
+    def __init__(self, spec: Spec, owner: Owner) -> None:
+        super().__init__(spec)
+        self.owner = owner
+        self.thread = threading.current_thread()
+        self.on_lost: list[Callback] = []
+        self.on_end: list[Callback] = []  # These run in the driver's thread, and must not block.
+        self._claim: dict[str, Block | None] = {}
+
+    def claim(self, block: Block | None) -> bool:
+        """Reserves the hold for a block, or with None for a release outside any block. The first claim wins."""
+        return self._claim.setdefault("winner", block) is block
+
+    @property
+    def block(self) -> Block | None:
+        """The block that is running under this hold."""
+        return self._claim.get("winner")
+
+    def end_block(self) -> None:
+        self.is_given_up = True
+        self._claim["winner"] = None
+
+    def is_used_by(self, owner: Owner) -> bool:
+        block = self.block
+        return (block.owner if block else self.owner) == owner
+
+
+class HoldIndex:
+    """The holds of all clients in this process, by cluster and name. Only driver threads use it."""
+
+    def __init__(self) -> None:
+        self.reset()
+
+    def reset(self) -> None:
+        self._mutex = threading.Lock()
+        self._holds: dict[tuple[int, bytes], set[Hold]] = {}
+
+    def add(self, cluster_id: int, hold: Hold) -> None:
+        with self._mutex:
+            for name, _ in hold.spec.claims:
+                self._holds.setdefault((cluster_id, name), set()).add(hold)
+
+    def remove(self, cluster_id: int, hold: Hold) -> None:
+        with self._mutex:
+            for name, _ in hold.spec.claims:
+                holds = self._holds[cluster_id, name]
+                holds.remove(hold)
+                if not holds:
+                    del self._holds[cluster_id, name]
+
+    def own_blockers(self, cluster_id: int, request: Hold) -> list[Hold]:
+        """Returns the holds of the same thread or task that a busy request has to wait for."""
+        spec = request.spec
+        for name, mode in spec.claims:
+            with self._mutex:
+                holds = list(self._holds.get((cluster_id, name), ()))
+            own = [hold for hold in holds if hold.is_used_by(request.owner) and not hold.is_release_started and not hold.loss]
+            modes = {dict(hold.spec.claims)[name] for hold in own}
+            if modes == {mode} == {pb.LOCK_MODE_PERMITS}:
+                is_blocked = sum(hold.spec.permits for hold in own) + spec.permits > spec.of
+            elif modes == {mode} == {pb.LOCK_MODE_SHARED}:
+                # A second reader is busy only behind a writer, and that writer waits for the first reader.
+                is_blocked = len(spec.claims) == 1
+            else:
+                is_blocked = any({held, mode} != {pb.LOCK_MODE_SHARED, pb.LOCK_MODE_UPDATE} for held in modes)
+            if is_blocked:
+                return own
+        return []
+
+
+INDEX = HoldIndex()
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=INDEX.reset)

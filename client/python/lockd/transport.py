@@ -1,0 +1,78 @@
+"""A non-blocking TCP connection, with optional TLS."""
+import socket
+import ssl
+
+_READ_BYTES = 65536
+
+
+class Transport:
+    """Buffers outgoing bytes until the socket accepts them. Methods raise OSError if the connection has failed.
+
+    TLS runs on memory buffers, so it behaves the same with the sockets of gevent and eventlet.
+    """
+
+    def __init__(self, host: str, tls: ssl.SSLContext | None) -> None:
+        self.socket: socket.socket | None = None  # None while the dial is in progress
+        self.events = 0  # what the driver's selector is waiting for
+        self._host, self._context = host, tls
+        self._unencrypted = bytearray()
+        self._outgoing = bytearray()
+        self._tls: ssl.SSLObject | None = None
+        self._is_secured = False
+        self._tls_in, self._tls_out = ssl.MemoryBIO(), ssl.MemoryBIO()
+
+    def attach(self, connected: "socket.socket") -> None:
+        self.socket = connected
+        connected.setblocking(False)
+        connected.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        if self._context:
+            try:
+                self._tls = self._context.wrap_bio(self._tls_in, self._tls_out, server_hostname=self._host)
+            except ValueError as error:
+                raise ssl.SSLError(str(error)) from None
+            self._decrypt(self._tls)
+
+    def write(self, data: bytes) -> None:
+        (self._unencrypted if self._context else self._outgoing).extend(data)
+
+    def flush(self) -> bool:
+        """Sends as much as possible. Returns whether bytes are left that wait for the socket."""
+        if self.socket is None:
+            return False
+        if self._tls:
+            while self._unencrypted and self._is_secured:
+                del self._unencrypted[:self._tls.write(self._unencrypted)]
+            self._outgoing += self._tls_out.read()
+        if self._outgoing:
+            try:
+                del self._outgoing[:self.socket.send(self._outgoing)]
+            except BlockingIOError:
+                pass
+        return bool(self._outgoing)
+
+    def read(self) -> bytes:
+        """Returns the bytes that have arrived, which may be none."""
+        if self.socket is None:
+            return b""
+        try:
+            data = self.socket.recv(_READ_BYTES)
+        except BlockingIOError:
+            return b""
+        if not data:
+            raise ConnectionError("the node closed the connection")
+        if not self._tls:
+            return data
+        self._tls_in.write(data)
+        return self._decrypt(self._tls)
+
+    def _decrypt(self, tls: ssl.SSLObject) -> bytes:
+        plain = b""
+        try:
+            if not self._is_secured:
+                tls.do_handshake()
+                self._is_secured = True
+            while chunk := tls.read(_READ_BYTES):
+                plain += chunk
+        except (ssl.SSLWantReadError, ssl.SSLZeroReturnError):
+            pass
+        return plain

@@ -1,0 +1,188 @@
+"""The asyncio front end, against a real node."""
+import asyncio
+import contextlib
+import time
+import unittest
+from collections.abc import AsyncIterator
+
+import lockd
+from nodes import PATIENCE, shared_cluster
+
+
+class AsyncioTest(unittest.IsolatedAsyncioTestCase):
+    async def asyncSetUp(self) -> None:
+        asyncio.get_running_loop().set_debug(False)
+        self.cluster = shared_cluster()
+        self.client, self.rival = [await self.enterAsyncContext(lockd.AsyncClient(self.cluster.endpoints, ttl=PATIENCE))
+                                   for _ in range(2)]
+
+    async def tokens(self, name: str = "a") -> list[int]:
+        return [holder.token for holder in (await self.client.get(name)).holders]
+
+    async def wait_for_waiters(self, count: int) -> None:
+        async with asyncio.timeout(PATIENCE):
+            while (await self.client.get("a")).waiters != count:
+                await asyncio.sleep(0.005)
+
+    async def test_a_block_holds_the_lock(self) -> None:
+        async with self.client.lock("a", wait=PATIENCE) as lock:
+            self.assertEqual((lock.held, await self.tokens()), (True, [lock.token]))
+            with self.assertRaises(lockd.TimedOut):
+                await self.rival.lock("a", wait=0)
+        self.assertEqual((lock.held, await self.tokens()), (False, []))
+
+    async def test_an_awaited_lock_is_held_until_release(self) -> None:
+        lock = self.client.lock("a")
+        self.assertFalse(lock.held)
+        for _ in range(2):
+            await asyncio.wait_for(lock.acquire(), PATIENCE)
+            self.assertEqual(await self.tokens(), [lock.token])
+            with self.assertRaisesRegex(RuntimeError, "already in use"):
+                await lock
+            await lock.release()
+            self.assertEqual(await self.tokens(), [])
+        async with await self.client.lock("a") as lock:
+            self.assertEqual(await self.tokens(), [lock.token])
+
+    async def test_a_block_of_another_task_does_not_take_over_an_awaited_lock(self) -> None:
+        lock = await self.client.lock("a", wait=0)
+        with self.assertRaises(lockd.TimedOut):
+            await asyncio.create_task(lock.__aenter__())
+        self.assertEqual((lock.held, await self.tokens()), (True, [lock.token]))
+        await lock.release()
+
+    async def test_tasks_that_share_a_lock_take_turns(self) -> None:
+        lock = self.client.lock("a")
+
+        async def work() -> int:
+            async with lock:
+                self.assertEqual(await self.tokens(), [lock.token])
+                return lock.token
+
+        self.assertEqual(len(set(await asyncio.gather(*(work() for _ in range(20))))), 20)
+
+    async def test_a_cancelled_wait_leaves_nothing_behind(self) -> None:
+        async with self.rival.lock("a"):
+            waiter = asyncio.ensure_future(self.client.lock("a"))
+            await self.wait_for_waiters(1)
+            waiter.cancel()
+            await self.wait_for_waiters(0)
+        self.assertEqual(await self.tokens(), [])
+
+    async def test_a_grant_that_races_with_a_cancellation_is_released_as_unused(self) -> None:
+        waiter = asyncio.ensure_future(self.client.lock("a", at_least=3600))
+        await asyncio.sleep(0)
+        with lockd.Client(self.cluster.endpoints) as observer:
+            while not observer.get("a").holders:  # The event loop does not run, so the task cannot see its grant.
+                time.sleep(0.005)
+        waiter.cancel()
+        async with self.rival.lock("a", wait=PATIENCE):
+            self.assertTrue(waiter.cancelled())
+
+    async def test_a_cancelled_block_releases_the_lock(self) -> None:
+        with self.assertRaises(TimeoutError):
+            async with asyncio.timeout(None) as timeout, self.client.lock("a"):
+                timeout.reschedule(0)
+                await asyncio.Event().wait()
+        self.assertEqual(await self.tokens(), [])
+
+    async def test_a_grant_for_a_closed_event_loop_is_released(self) -> None:
+        def abandon_a_waiter() -> None:
+            loop = asyncio.new_event_loop()
+            loop.set_exception_handler(lambda *_: None)
+            self.waiter = loop.create_task(self.client.lock("a").acquire())
+            loop.run_until_complete(self.wait_for_waiters(1))
+            loop.close()
+
+        async with self.rival.lock("a"):
+            await asyncio.to_thread(abandon_a_waiter)
+        async with self.rival.lock("a", wait=PATIENCE) as lock:
+            self.assertEqual(await self.tokens(), [lock.token])
+
+    async def test_a_loss_calls_back_in_the_loop_and_raises(self) -> None:
+        called = asyncio.Event()
+
+        async def on_lost() -> None:
+            called.set()
+
+        with self.assertRaisesRegex(lockd.LockLost, "operator"):
+            async with self.client.lock("a") as lock:
+                lock.on_lost(on_lost)
+                self.assertFalse(await lock.wait_until_lost(0))
+                self.cluster.ask("unlock", "a")
+                self.assertTrue(await lock.wait_until_lost(PATIENCE))
+                await asyncio.wait_for(called.wait(), PATIENCE)
+
+    async def test_close_keeps_the_lock_of_a_running_block_of_another_task(self) -> None:
+        with self.assertRaisesRegex(lockd.LockLost, "closed"):
+            async with self.rival.lock("a") as lock:
+                await asyncio.create_task(self.rival.close())
+                self.assertEqual((lock.held, await self.tokens()), (False, [lock.token]))
+        self.assertEqual(await self.tokens(), [])
+
+    async def test_a_task_cannot_wait_for_itself_but_can_reenter(self) -> None:
+        async with self.client.rlock("a") as outer:
+            with self.assertRaisesRegex(lockd.Deadlock, "already held by this task"):
+                await self.client.lock("a")
+            async with self.client.rlock("a") as inner:
+                self.assertIs(inner, outer)
+            with self.assertRaises(lockd.TimedOut):
+                await asyncio.create_task(self.client.rlock("a", wait=0).__aenter__())
+            self.assertEqual(await self.tokens(), [outer.token])
+        self.assertEqual(await self.tokens(), [])
+
+    async def test_decorator(self) -> None:
+        @self.client.locked("a", reentrant=True)
+        async def descend(depth: int) -> list[int]:
+            self.assertEqual(await self.tokens(), [lockd.current_lock().token])
+            return [depth, *await descend(depth - 1)] if depth else []
+
+        self.assertEqual((await descend(2), descend.__name__, await self.tokens()), ([2, 1], "descend", []))
+
+    async def test_mistakes_raise_and_lock_nothing(self) -> None:
+        async def generate() -> AsyncIterator[int]:
+            yield 1
+
+        for function in (generate, lambda: None):
+            self.assertRaisesRegex(TypeError, "async def", self.client.locked("a"), function)
+        self.assertRaisesRegex(TypeError, r"client\.locked", self.client.lock("a"), generate)
+        self.assertRaisesRegex(TypeError, "async with", self.client.lock("a").__enter__)
+        self.assertRaisesRegex(RuntimeError, "not been acquired", lambda: self.client.lock("a").token)
+        with lockd.Client(self.cluster.endpoints) as blocking:
+            with self.assertRaisesRegex(TypeError, "AsyncClient"):
+                async with blocking.lock("a"):
+                    self.fail("the block ran")
+            with self.assertRaisesRegex(TypeError, "AsyncClient"):
+                await blocking.lock("a")
+            self.assertEqual(blocking.get("a").status, "free")
+
+    async def test_list_and_watch(self) -> None:
+        async with self.client.lock("w/1", value="old") as lock, self.rival.watch(prefix="w/") as watch:
+            self.assertEqual([each.name for each in await self.rival.list("w/")], ["w/1"])
+            self.assertEqual((await anext(watch)).kind, "state")
+            with self.assertRaises(TimeoutError):
+                await asyncio.wait_for(anext(watch), 0.01)
+            await lock.set_value("new")
+            event = await anext(watch)
+            self.assertEqual((event.kind, event.name, event.value), ("value", "w/1", b"new"))
+
+    async def test_election(self) -> None:
+        terms: list[int] = []
+
+        async def lead(lock: lockd.AsyncLock) -> str:
+            terms.append(lock.token)
+            while not (leader := await anext(leaders)):
+                pass
+            self.assertEqual((leader.token, leader.value), (lock.token, b"me"))
+            if len(terms) == 1:
+                self.cluster.ask("unlock", "a")
+                await lock.wait_until_lost()
+            return "done"
+
+        async with contextlib.aclosing(self.rival.election("a").observe()) as leaders:
+            self.assertIsNone(await anext(leaders))
+            self.assertEqual((await self.client.election("a").run(lead, "me"), len(terms)), ("done", 2))
+        self.assertIsNone(await self.rival.election("a").leader())
+
+
+unittest.main()
