@@ -61,8 +61,8 @@ class Driver:
     # ---- For any thread
 
     def start(self) -> None:
-        _DRIVERS.add(self)
         self._thread.start()
+        _DRIVERS.add(self)
 
     def is_inherited(self) -> bool:
         """Returns whether this process is a fork of the one that created the client."""
@@ -102,7 +102,9 @@ class Driver:
         if self.can_wait():
             try:
                 self.submit(operation)
-                gate.acquire()
+                # Without a timeout, signal handlers would not run on Windows, or if another thread got the signal.
+                while not gate.acquire(True, _SLEEP_MAX):
+                    pass
             except BaseException:
                 if not self.is_inherited():
                     self._network.wake()
@@ -202,10 +204,12 @@ class Driver:
     def _exit(self, now: float) -> None:
         self._is_exiting = True
         self._fail_waiters(_EXITING, now)
+        running = set(threading.enumerate())
         for hold in list(self._holds):
             block = hold.block
             thread = block.thread if block else hold.thread
-            if not (thread.daemon and thread.is_alive()):
+            # The green threads of eventlet are not listed, and are not instances of Thread.
+            if not (thread.daemon and (thread in running or not isinstance(thread, threading.Thread))):
                 if not hold.is_release_started:
                     hold.loss = hold.loss or "it was released because the interpreter is exiting"
                 self._machine.submit(Release(hold), now)

@@ -55,7 +55,7 @@ class ClientTest(unittest.TestCase):
 
     def test_a_lost_lock_is_told_and_raises_at_the_end_of_the_block(self) -> None:
         told = threading.Event()
-        with self.assertRaisesRegex(lockd.LockLost, f"'a' is lost.*{self.node.endpoint}: the node does not respond"):
+        with self.assertRaisesRegex(lockd.LockLost, "'a' is lost: its session was not renewed"):
             with self.client(ttl=1).lock("a") as lock:
                 lock.on_lost(told.set)
                 self.fall_silent()

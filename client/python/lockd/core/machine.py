@@ -128,7 +128,7 @@ class Machine:
                             call.opcode == wire.WATCH)
         if self._drains:
             self._complete_drains()
-        self._wake_at = min(wake_at, self._maintain_link(now), timers[0][0] if timers else NEVER)
+        self._wake_at = max(now, min(wake_at, self._maintain_link(now), timers[0][0] if timers else NEVER))
         return self._wake_at
 
     # ---- Sessions

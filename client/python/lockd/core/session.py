@@ -40,7 +40,7 @@ class Session:
 
     def expire(self, errors: str) -> None:
         cause = f"its session was not renewed within the TTL of {self._config.ttl:g} s"
-        if self.stall >= self._config.ttl / 3:
+        if self.stall >= self._config.ttl / 2:
             cause += (f", because this process did not run for {self.stall:.1f} s or more. It was suspended, or a long "
                       "call kept other threads from running. Use a longer ttl")
         else:
