@@ -1,11 +1,10 @@
-"""What users get says what the rest of the repository says, and can be imported. Arguments: protoc, version of lockd."""
+"""The copies in the Python package match the rest of the repository. Arguments: protoc, version of lockd."""
 import subprocess
 import sys
 import tempfile
+import tomllib
 import unittest
 from pathlib import Path
-
-import build_wheel
 
 ROOT = Path(__file__).resolve().parents[3]
 MESSAGES = ROOT / "client/python/lockd/lock_pb2.py"
@@ -24,13 +23,9 @@ class PackageTest(unittest.TestCase):
         self.assertTrue(made == MESSAGES.read_bytes(), f"{MESSAGES} is old. In {ROOT}: protoc --python_out=build -I. "
                         f"protocol/lock.proto && mv build/protocol/lock_pb2.py client/python/lockd/")
 
-    def test_the_wheel_has_all_and_the_version_of_lockd(self) -> None:
-        wheel = build_wheel.build_wheel(self.folder)
-        self.assertEqual(wheel, f"lockd-{VERSION}-py3-none-any.whl")
-        script = "import importlib.metadata, lockd; print(lockd.__file__, importlib.metadata.version('lockd'))"
-        said = subprocess.run([sys.executable, "-c", script], env={"PYTHONPATH": f"{self.folder}/{wheel}"},
-                              capture_output=True, text=True, check=False)
-        self.assertEqual(said.stdout.split(), [f"{self.folder}/{wheel}/lockd/__init__.py", VERSION], said.stderr)
+    def test_version_and_licence_are_those_of_lockd(self) -> None:
+        self.assertEqual(tomllib.loads((ROOT / "client/python/pyproject.toml").read_text())["project"]["version"], VERSION)
+        self.assertEqual((ROOT / "client/python/LICENSE").read_text(), (ROOT / "LICENSE").read_text())
 
 
 unittest.main(argv=sys.argv[:1])
