@@ -1,12 +1,15 @@
 """The client and real nodes."""
 import json
 import signal
+import socket
 import ssl
 import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
+from unittest import mock
 
 import lockd
+from lockd.addresses import Addresses
 from nodes import PATIENCE, Cluster, SecureCluster, eventually
 
 TTL = 6.0
@@ -15,7 +18,7 @@ TTL = 6.0
 class ClusterTest(unittest.TestCase):
     def survives(self, harm: signal.Signals) -> None:
         """A lock is kept, and a place in the queue, when this happens to the leader to which both clients talk."""
-        cluster = Cluster(self, 3)
+        cluster = Cluster(self, 3, "--segment-bytes=1MiB")
         leader = cluster.leader()
         nodes = cluster.endpoints[leader:] + cluster.endpoints[:leader]
         with (lockd.Client(nodes, ttl=TTL) as client, lockd.Client(nodes, ttl=TTL) as other,
@@ -37,8 +40,29 @@ class ClusterTest(unittest.TestCase):
     def test_keeps_its_lock_when_the_leader_is_stopped(self) -> None:
         self.survives(signal.SIGSTOP)
 
+    def test_a_follower_relays_if_the_leader_is_unreachable(self) -> None:
+        cluster = Cluster(self, 2, "--segment-bytes=1MiB", "--election-timeout-min=1s", "--election-timeout-max=2s")
+        leader = cluster.leader()
+        connect = Addresses.connect
+
+        def connect_unless_leader(addresses: Addresses, timeout: float) -> socket.socket:
+            if str(addresses._endpoint) == cluster.endpoints[leader]:
+                raise ConnectionRefusedError
+            return connect(addresses, timeout)
+
+        self.enterContext(mock.patch.object(Addresses, "connect", connect_unless_leader))
+        threads = self.enterContext(ThreadPoolExecutor())
+        with lockd.Client(cluster.endpoints[1 - leader], ttl=TTL) as client:
+            with self.assertRaises(lockd.LockLost), client.lock("a", wait=PATIENCE) as lock:
+                later = threads.submit(client.lock, "a")
+                self.assertTrue(eventually(lambda: client.get("a").waiters))
+                self.assertRaises(lockd.TimedOut, client.lock, "a", wait=0.01)
+                cluster.ask("unlock", "a")
+                self.assertTrue(lock.wait_until_lost(PATIENCE))
+            later.result(PATIENCE).release()
+
     def test_locks_of_all_kinds(self) -> None:
-        cluster = Cluster(self, 1)
+        cluster = Cluster(self, 1, "--segment-bytes=1MiB")
         with lockd.Client(cluster.endpoints) as client:
             with client.lock("a"), self.assertRaises(lockd.TimedOut):
                 client.lock("a", wait=0)
@@ -51,7 +75,7 @@ class ClusterTest(unittest.TestCase):
         self.assertEqual(json.loads(cluster.ask("sessions", "--json")), [])
 
     def test_speaks_tls(self) -> None:
-        cluster = SecureCluster(self, 1)
+        cluster = SecureCluster(self, 1, "--segment-bytes=1MiB")
         with lockd.Client(cluster.endpoints, tls=cluster.tls("billing-1")) as client:
             with client.lock("a", wait=PATIENCE) as lock:
                 self.assertTrue(lock.held)

@@ -12,7 +12,7 @@ from nodes import PATIENCE, Cluster, eventually, free_address
 class TwoClustersTest(unittest.TestCase):
     def test_refuses_endpoints_of_two_clusters(self) -> None:
         self.enterContext(mock.patch("lockd.core.finder._PROBE_GRACE", PATIENCE))  # for a loaded machine
-        clusters = [Cluster(self, 1), Cluster(self, 1)]
+        clusters = [Cluster(self, 1, "--segment-bytes=1MiB"), Cluster(self, 1, "--segment-bytes=1MiB")]
         a, b = (cluster.endpoints[0] for cluster in clusters)
         for endpoints in (f"{a},{b}", f"{b},{a}"):
             client = self.enterContext(lockd.Client(endpoints))
@@ -39,9 +39,9 @@ class TwoClustersTest(unittest.TestCase):
         self.assertEqual([hello.cluster_id for hello in node.asked(HELLO)], [0], "the probe is also the connection")
 
     def test_reports_a_leader_address_that_leads_to_another_cluster(self) -> None:
-        other = Cluster(self, 1)
+        other = Cluster(self, 1, "--segment-bytes=1MiB")
         address = other.endpoints[0]
-        cluster = Cluster(self, 2, f"--client-advertise={address}")
+        cluster = Cluster(self, 2, "--segment-bytes=1MiB", f"--client-advertise={address}")
         cause = f"{address}: this address belongs to another cluster than cluster {cluster_id(cluster)}"
         errors: list[str] = []
 

@@ -1,0 +1,232 @@
+"""The features of the blocking client, and its reaction to mistakes. Runs against a real node."""
+import contextlib
+import copy
+import json
+import sys
+import threading
+import unittest
+import uuid
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from datetime import timedelta
+from pathlib import Path
+from typing import Any
+from unittest import mock
+
+import lockd
+from lockd.core.locks import Locks
+from lockd.identity import find_identity
+from nodes import PATIENCE, eventually, shared_cluster
+
+
+class WithClients(unittest.TestCase):
+    def setUp(self) -> None:
+        self.cluster = shared_cluster()
+        self.threads = self.enterContext(ThreadPoolExecutor(4))
+        self.client, self.rival = (self.enterContext(lockd.Client(self.cluster.endpoints, ttl=PATIENCE, owner=owner))
+                                   for owner in ("client", "rival"))
+
+    def tokens(self, name: Any = "a") -> list[int]:
+        return [holder.token for holder in self.rival.get(name).holders]
+
+
+class FeaturesTest(WithClients):
+    def test_several_names_are_granted_together_or_not_at_all(self) -> None:
+        with self.rival.lock("b"), self.assertRaises(lockd.TimedOut):
+            self.client.lock(["a", "b"], wait=0.01)
+        self.assertEqual(self.client.list("a"), [])
+        with self.client.lock(["b", "a", "b"]) as lock:
+            self.assertEqual((lock.names, self.tokens("a"), self.tokens("b")), (("a", "b"), [lock.token], [lock.token]))
+        with self.client.lock({"a": "shared", "b": "exclusive"}) as first, self.rival.lock("a", shared=True) as second:
+            self.assertEqual([holder.mode for holder in self.client.get("b").holders], ["exclusive"])
+            self.assertEqual(second.fence_floor, first.token)
+            self.assertEqual([len(each.holders) for each in self.client.list("a")], [2])
+
+    def test_values(self) -> None:
+        with self.client.lock("a", value="ä") as lock:
+            [holder] = self.rival.get("a").holders
+            self.assertEqual((holder.owner, holder.value), ("client", "ä".encode()))
+            lock.set_value(b"\xff")
+            self.assertEqual(self.rival.get("a").holders[0].value, b"\xff")
+        self.assertRaises(lockd.LockLost, lock.set_value, "late")
+
+    def test_at_least_delays_the_name_after_the_release(self) -> None:
+        self.client.lock("daily", at_least=timedelta(hours=23)).release()
+        self.assertEqual([(each.status, each.holders) for each in self.client.list("daily")], [("delayed", ())])
+        self.assertRaises(lockd.TimedOut, self.rival.lock, "daily", wait=0)
+
+    def test_watch_starts_with_the_holds_and_then_reports_changes(self) -> None:
+        with self.client.lock("w/old", of=2) as first, self.client.lock("w/old", of=2) as second:
+            watch = self.rival.watch(prefix="w/")
+            self.assertEqual([(each.kind, each.token) for each in (next(watch), next(watch))],
+                             [("state", first.token), ("state", second.token)])
+            self.assertIsNone(watch.next(timeout=0))
+            self.client.lock("other").release()
+            self.client.lock(b"w/\xff").release()
+            self.assertEqual([(each.kind, each.name, each.owner) for each in (next(watch), next(watch))],
+                             [("granted", "w/\udcff", "client"), ("released", "w/\udcff", "client")])
+            watch.close()
+            self.assertEqual(list(watch), [])
+
+    def test_a_leader_campaigns_again_after_a_loss(self) -> None:
+        terms: list[str] = []
+
+        def lead(lock: lockd.Lock) -> str:
+            terms.append(lock.previous)
+            leader = next(each for each in leaders if each)
+            self.assertEqual((leader.token, leader.value), (lock.token, b"me"))
+            if len(terms) == 1:
+                self.cluster.ask("unlock", "leader")
+                self.assertTrue(lock.wait_until_lost(PATIENCE))
+            return "done"
+
+        with contextlib.closing(self.rival.election("leader").observe()) as leaders:
+            self.assertIsNone(next(leaders))
+            self.assertEqual((self.client.election("leader").run(lead, "me"), terms), ("done", ["released", "revoked"]))
+            self.assertIsNone(next(leaders))
+
+    def test_decorator(self) -> None:
+        @self.client.locked("a", reentrant=True)
+        def descend(depth: int) -> list[int]:
+            self.assertEqual(self.tokens(), [lockd.current_lock().token])
+            return [depth, *descend(depth - 1)] if depth else []
+
+        self.assertEqual((self.tokens(), descend(2), descend.__name__, self.tokens()), ([], [2, 1], "descend", []))
+        self.assertRaises(RuntimeError, lockd.current_lock)
+
+    def test_decorators_refuse_code_that_would_run_without_the_lock(self) -> None:
+        def generate() -> Iterator[int]:
+            yield 1
+
+        async def coroutine() -> None:
+            pass
+
+        for function in (generate, coroutine):
+            self.assertRaisesRegex(TypeError, "cannot protect", self.client.locked("a"), function)
+            self.assertRaisesRegex(TypeError, "cannot protect", self.client.locked("a")(lambda: function()))
+        self.assertRaisesRegex(TypeError, r"@client\.locked", self.client.lock("a"), generate)
+        self.assertEqual(self.tokens(), [])
+
+    def test_a_reentrant_lock_excludes_other_threads_and_reports_a_loss(self) -> None:
+        with self.assertRaises(lockd.LockLost), self.client.rlock("a") as outer:
+            with self.client.rlock("a") as inner:
+                self.assertIs(inner, outer)
+            self.assertEqual(self.tokens(), [outer.token])
+            self.assertRaises(lockd.TimedOut, self.threads.submit(self.client.rlock("a", wait=0).__enter__).result)
+            self.cluster.ask("unlock", "a")
+            self.assertTrue(outer.wait_until_lost(PATIENCE))
+            self.assertRaises(lockd.LockLost, self.client.rlock("a").__enter__)
+
+
+class LossTest(WithClients):
+    def test_an_immediate_unlock_raises_at_the_end_of_the_block(self) -> None:
+        for is_pushed in (True, False):  # Without the push, only the reply to the release shows the loss.
+            with mock.patch.object(Locks, "on_marks", Locks.on_marks if is_pushed else lambda *_: None):
+                with self.assertRaisesRegex(lockd.LockLost, "operator"), self.client.lock("a"):
+                    self.cluster.ask("unlock", "a", "--now")
+                    with self.rival.lock("a", wait=PATIENCE) as second:
+                        self.assertEqual(second.previous, "revoked")
+
+    def test_an_unlock_is_confirmed_after_the_callbacks_and_spares_other_locks(self) -> None:
+        seen = []
+        with self.client.lock("b") as other, self.assertRaises(lockd.LockLost), self.client.lock("a") as lock:
+            lock.on_lost(lambda: seen.append(self.tokens()))
+            self.cluster.ask("unlock", "a")
+            self.rival.lock("a", wait=PATIENCE / 2).release()
+            self.assertEqual((seen, lock.held, other.held), ([[lock.token]], False, True))
+
+    def test_callbacks_that_exit_or_hang_do_not_harm_other_locks(self) -> None:
+        may_return, called = threading.Event(), threading.Semaphore(0)
+        self.addCleanup(may_return.set)
+        first, second = self.client.lock("a"), self.client.lock("b")
+        for lock, callbacks in ((first, (sys.exit, called.release, may_return.wait)), (second, (called.release,))):
+            for callback in callbacks:
+                lock.on_lost(callback)
+        with self.assertLogs("lockd", "ERROR") as logs:
+            self.cluster.ask("session", "end", str(self.client.get("a").holders[0].session_id), "--now")
+            self.assertTrue(called.acquire(timeout=PATIENCE) and called.acquire(timeout=PATIENCE))
+        self.assertIn("SystemExit", logs.output[0])
+        self.client.lock("a", wait=PATIENCE).release()
+
+    def test_close_keeps_the_lock_of_a_running_block_of_another_thread(self) -> None:
+        with self.assertRaisesRegex(lockd.LockLost, "closed"), self.client.lock("a") as lock:
+            self.threads.submit(self.client.close).result(PATIENCE)
+            self.assertEqual((lock.held, self.tokens()), (False, [lock.token]))
+        self.assertTrue(eventually(lambda: "client" not in [
+            session["owner_id"] for session in json.loads(self.cluster.ask("sessions", "--json"))]))
+
+
+class SelfDeadlockTest(WithClients):
+    def test_a_thread_cannot_wait_forever_for_its_own_lock(self) -> None:
+        rows: list[tuple[dict[str, Any], Any, dict[str, Any]]] = [
+            ({}, "a", {}), ({}, ["a", "b"], {}), ({}, "a", {"shared": True}), ({"shared": True}, "a", {}),
+            ({"permits": 2, "of": 3}, "a", {"permits": 2, "of": 3})]
+        for held, name, options in rows:
+            for client in (self.client, self.rival):
+                with self.subTest((held, name, options)), self.client.lock("a", **held):
+                    with self.assertRaisesRegex(lockd.Deadlock, "already held by this thread"):
+                        client.lock(name, **options)
+                    with self.assertRaisesRegex(lockd.TimedOut, "held by this same thread"):
+                        client.lock(name, wait=0.001, **options)
+
+    def test_a_second_read_lock_behind_a_writer_is_a_deadlock(self) -> None:
+        with self.client.lock("a", shared=True):
+            writer = self.threads.submit(lambda: self.rival.lock("a").release())
+            self.assertTrue(eventually(lambda: self.client.get("a").waiters))
+            self.assertRaises(lockd.Deadlock, self.client.lock, "a", shared=True)
+        writer.result(PATIENCE)
+
+    def test_a_lock_outside_a_block_may_be_released_by_another_thread(self) -> None:
+        lock = self.client.lock("a")
+        with mock.patch("lockd.driver._HAND_OFF_GRACE", 0.01):
+            self.assertRaises(lockd.Deadlock, self.client.lock, "a")
+        self.assertTrue(eventually(lambda: not self.rival.get("a").waiters))
+        with mock.patch("lockd.driver._HAND_OFF_GRACE", PATIENCE):
+            self.threads.submit(lambda: eventually(lambda: self.rival.get("a").waiters) and lock.release())
+            self.client.lock("a").release()
+
+
+class ArgumentsTest(WithClients):
+    def test_accepts_natural_forms(self) -> None:
+        key = uuid.uuid4()
+        for name, expected in ((Path("x/y"), "x/y"), (key, str(key))):
+            for wait in (timedelta(seconds=30), timedelta.max, float("inf"), 10**400, False):
+                with self.client.lock(name, wait=wait) as lock:
+                    self.assertEqual(self.tokens(expected), [lock.token])
+        with self.client.lock("a", of=3):
+            self.assertEqual(self.client.get("a").holders[0].permits, 1)
+
+    def test_errors_name_the_argument(self) -> None:
+        rows: list[tuple[Any, str, list[Any]]] = [
+            (self.client.lock, "name", [7, None, "", "x" * 1025, "\ud800", [], [7], map(str, range(129)), {"a": "read"}]),
+            (self.client.lock, "wait", [True, "5", -1, float("nan"), timedelta(seconds=-1)]),
+            (self.client.lock, "permits", [2, -1, 1.5, True]),
+            (self.client.lock, "of", [-1, "3", 10**10]),
+            (self.client.lock, "value", [7, b"x" * 4097]),
+            (self.client.lock, "at_least", [-1, timedelta(days=32)]),
+            (self.client.lock, "lock_delay", [3601, "1s"]),
+            (lockd.Client, "endpoints", [7420, ("node-a", 7420), b"node-a"]),
+            (lockd.Client, "ttl", [0.5, "10", None, timedelta(hours=2)]),
+            (lockd.Client, "owner", ["x" * 300, 7]),
+            (lockd.Client, "tls", [True, "authority.crt"]),
+            (lockd.Client, "timeout", [0, None]),
+        ]
+        for function, argument, values in rows:
+            for value in values:
+                with self.subTest((argument, value)), self.assertRaisesRegex((TypeError, ValueError), argument):
+                    function(**({} if function is lockd.Client else {"name": "a"}) | {argument: value})
+        self.assertRaisesRegex(TypeError, "name or prefix", self.client.watch)
+        with self.client.lock("a") as lock:
+            self.assertRaisesRegex(TypeError, "callback", lock.on_lost, None)
+            self.assertRaisesRegex(TypeError, "cannot be copied", copy.copy, lock)
+
+    def test_token_files_in_common_encodings(self) -> None:
+        file, tls = self.cluster.folder / "token", mock.Mock()
+        for encoding in ("utf-8", "utf-8-sig", "utf-16"):
+            file.write_text("0123456789abcdef\r\n", encoding=encoding)
+            self.assertEqual(find_identity(tls, file).token, b"0123456789abcdef")
+        file.write_text("0123456789abcdef", encoding="utf-16-le")
+        self.assertRaisesRegex(ValueError, "token_file .* UTF-8", find_identity, tls, file)
+
+
+unittest.main()

@@ -1,0 +1,259 @@
+"""The core with scripted nodes and simulated time. No test here waits or opens a socket."""
+import heapq
+import itertools
+import unittest
+from collections.abc import Callable
+from typing import Any, TypeVar
+
+import lockd
+from fake_node import HANG_UP, REPLIES, SILENT, hello, parse_request, reply_frame
+from lockd import lock_pb2 as pb
+from lockd.core import window, wire
+from lockd.core.machine import Machine
+from lockd.core.operations import NEVER, Acquire, Config, Drain, Operation, Release, SetValue, Spec
+from lockd.endpoints import parse_endpoints
+
+TTL = 10
+QUEUED = pb.AcquireReply(result=pb.ACQUIRE_RESULT_QUEUED)
+FULL = pb.Error(code=pb.ERROR_CODE_RESOURCE_EXHAUSTED, message=b"disk is low", retry_after_ms=100)
+T = TypeVar("T", bound=Operation)
+
+
+class CoreTest(unittest.TestCase):
+    """`self.nodes` has a script for each host that is up: a dict from opcodes to replies, or to functions of the request."""
+
+    def setUp(self) -> None:
+        self.start("a")
+
+    def start(self, endpoints: str) -> None:
+        self.machine = Machine(Config(parse_endpoints(endpoints), TTL, 10, b"test", b""), b"secret")
+        self.now, self.round_trip = 0.0, 0.001
+        self.nodes: dict[str, dict[int, Any]] = {"a": {}}
+        self.links: dict[int, str] = {}
+        self.requests: list[tuple[str, int, Any]] = []
+        self.in_flight: list[tuple[float, int, Callable[[], None]]] = []
+        self.order = itertools.count()
+
+    def later(self, delay: float, function: Callable[..., None], *arguments: Any) -> None:
+        heapq.heappush(self.in_flight, (self.now + delay, next(self.order), lambda: function(*arguments, self.now)))
+
+    def run_for(self, seconds: float) -> None:
+        end, outputs = self.now + seconds, self.machine.outputs
+        for _ in range(100_000):
+            wake_at = self.machine.step(self.now)
+            self.links.update((link, endpoint.host) for link, endpoint in outputs.dial)
+            for link, frame in outputs.send:
+                self.serve(link, *parse_request(frame))
+            for link in outputs.close:
+                del self.links[link]
+            outputs.dial, outputs.send, outputs.close = [], [], []
+            if self.now >= end:
+                return
+            self.now = max(self.now, min(wake_at, end, self.in_flight[0][0] if self.in_flight else NEVER))
+            while self.in_flight and self.in_flight[0][0] <= self.now:
+                heapq.heappop(self.in_flight)[2]()
+        self.fail("the core never goes to sleep")
+
+    def serve(self, link: int, opcode: int, request_id: int, request: Any) -> None:
+        host = self.links[link]
+        self.requests.append((host, opcode, request))
+        reply = self.nodes[host].get(opcode) if host in self.nodes else HANG_UP
+        reply = (reply(request) if callable(reply) else reply) or REPLIES[opcode]
+        delay = self.round_trip * (3 if opcode == wire.HELLO else 1)  # TCP and TLS come first.
+        if reply is HANG_UP:
+            self.later(delay, self.machine.disconnected, link, "connection refused")
+        elif reply is not SILENT:
+            frame = reply_frame(wire.REASON if isinstance(reply, pb.Reason) else opcode, request_id, reply)
+            self.later(delay, self.machine.receive, link, frame)
+
+    def push(self, opcode: int, message: Any) -> None:
+        [link] = self.links
+        self.machine.receive(link, wire.frame(opcode, 0, message.SerializeToString()), self.now)
+        self.run_for(0.01)
+
+    def grant(self, acquire_id: int) -> None:
+        self.push(wire.OUTCOME, pb.AcquireOutcome(session_id=17, acquire_id=acquire_id, result=pb.ACQUIRE_RESULT_GRANTED,
+                                                  grant=pb.Grant(token=43)))
+
+    def do(self, operation: T, seconds: float = 0.01) -> T:
+        self.machine.submit(operation, self.now)
+        self.run_for(seconds)
+        return operation
+
+    def acquire(self, seconds: float = 0.01, **options: Any) -> Acquire:
+        return self.do(Acquire(Spec(((b"job", pb.LOCK_MODE_EXCLUSIVE),), **options)), seconds)
+
+    def sent(self, opcode: int, host: str = "a") -> list[Any]:
+        return [request for to, each, request in self.requests if (to, each) == (host, opcode)]
+
+    def assert_fails(self, operation: Operation, kind: type[Exception], message: str) -> None:
+        self.assertRaisesRegex(kind, message, operation.raise_failure)
+
+    # ---- Leases
+
+    def test_the_deadline_counts_from_the_sending_of_the_last_answered_renewal(self) -> None:
+        self.round_trip = 0.25
+        hold = self.acquire(2)  # The open is sent at 0.75 s.
+        self.nodes["a"] = dict.fromkeys((wire.KEEP_ALIVE, wire.ATTACH), SILENT)  # Pings must not renew the lease.
+        self.run_for(0.75 + TTL - self.now - 0.01)
+        self.assertAlmostEqual(hold.remaining(self.now), 0.01)
+        self.assertEqual(hold.remaining(self.now + 0.011), 0, "the holder needs no step of the core to see the loss")
+        self.run_for(0.02)
+        self.assertRegex(hold.loss, "not renewed.*a:7420: the node does not respond")
+
+    def test_a_loss_after_a_pause_blames_this_process(self) -> None:
+        hold = self.acquire()
+        self.now += 12
+        self.run_for(1)
+        self.assertRegex(hold.loss, r"this process did not run for 11\.5 s")
+        self.assertEqual(self.sent(wire.CLOSE), [], "the cluster must see an expiry, because the holder may still work")
+
+    def test_a_release_that_the_cluster_cannot_confirm_is_no_loss(self) -> None:
+        hold = self.acquire()
+        self.nodes.clear()
+        self.assertTrue(self.do(Release(hold), 2 * TTL).is_done)
+        self.assertEqual((hold.loss, hold.was_taken_away), ("", False))
+
+    def test_a_release_that_is_answered_with_not_leader_is_repeated(self) -> None:
+        hold = self.acquire()
+        self.nodes = {"a": {wire.RELEASE: pb.Error(code=pb.ERROR_CODE_NOT_LEADER, leader=pb.LeaderHint(client_address=b"b"))},
+                      "b": {}}
+        self.assertTrue(self.do(Release(hold), 0.1).is_done)
+        self.assertEqual((self.sent(wire.RELEASE, "b"), hold.loss), (self.sent(wire.RELEASE), ""))
+
+    def test_an_idle_session_is_closed(self) -> None:
+        self.do(Release(self.acquire()), 100)
+        self.assertEqual((len(self.sent(wire.CLOSE)), self.machine.step(self.now)), (1, NEVER))
+        self.assertTrue(self.acquire().token)
+
+    # ---- Waiting
+
+    def test_a_waiter_outlives_its_session_and_removes_it(self) -> None:
+        for wait in (120, NEVER):
+            self.start("a")
+            self.nodes["a"][wire.ACQUIRE] = QUEUED
+            waiter = self.acquire(wait=wait)
+            self.nodes.clear()
+            self.run_for(13)
+            self.assertFalse(waiter.is_done)
+            self.nodes["a"] = {wire.OPEN: pb.OpenSessionReply(session_id=18)}
+            self.run_for(1)
+            self.assertGreater(waiter.remaining(self.now), 0)
+            self.assertEqual(len({request.nonce for request in self.sent(wire.OPEN)}), 2)
+            self.assertAlmostEqual(self.sent(wire.ACQUIRE)[-1].wait_ms, -1 if wait == NEVER else 106_500, delta=500)
+            self.assertEqual([request.session_id for request in self.sent(wire.CLOSE)], [17])
+
+    def test_a_wait_covers_connecting_and_logs_a_warning(self) -> None:
+        self.nodes.clear()
+        waiter, limited = self.acquire(), self.acquire(wait=20)
+        self.run_for(20)
+        self.assertFalse(limited.is_done)
+        self.run_for(1)
+        self.assert_fails(limited, lockd.Unavailable, "a:7420: connection refused")
+        self.assertRegex("".join(self.machine.outputs.warnings), "^still waiting for lock 'job'.*refused\\)$")
+        self.nodes["a"] = {}
+        self.run_for(1)
+        self.assertTrue(waiter.token)
+
+    def test_a_wait_without_limit_ends_if_no_endpoint_can_ever_work(self) -> None:
+        self.nodes["a"][wire.HELLO] = pb.Reason(code=pb.ERROR_CODE_PROTOCOL, message=b"this is the peer port")
+        self.assert_fails(self.acquire(11), lockd.Unavailable, "peer port")
+
+    def test_a_queued_request_ends_with_its_wait_although_the_cluster_is_down(self) -> None:
+        self.nodes["a"][wire.ACQUIRE] = QUEUED
+        waiter = self.acquire(wait=2)
+        self.nodes.clear()
+        self.run_for(2.5)
+        self.assert_fails(waiter, lockd.Unavailable, "unavailable")
+
+    def test_closing_settles_a_grant_that_nobody_has_seen(self) -> None:
+        self.nodes["a"][wire.ACQUIRE] = SILENT
+        waiter = self.acquire(at_least_ms=3_600_000)
+        outcome = pb.AcquireOutcome(result=pb.ACQUIRE_RESULT_GRANTED, grant=pb.Grant(token=43))
+        self.nodes["a"][wire.CANCEL] = pb.CancelReply(result=pb.CANCEL_RESULT_TOO_LATE, outcome=outcome)
+        self.machine.submit(Release(waiter), self.now)
+        self.assertTrue(self.do(Drain()).is_done)
+        self.assertEqual([opcode for _, opcode, _ in self.requests[-3:]], [wire.CANCEL, wire.RELEASE, wire.CLOSE])
+        self.assertEqual((self.sent(wire.RELEASE)[0].is_unused, waiter.token), (True, 0))
+
+    def test_a_grant_is_not_delivered_after_its_revocation_or_the_deadline(self) -> None:
+        def revoke() -> None:
+            self.push(wire.HOLD_MARKED, pb.HoldMarked(session_id=17, marks=pb.HoldMarks(revoked_acquire_ids=[1])))
+
+        for harm in (revoke, lambda: setattr(self, "now", self.now + TTL)):
+            self.start("a")
+            self.nodes["a"][wire.ACQUIRE] = QUEUED
+            waiter = self.acquire()
+            harm()
+            self.grant(1)
+            self.run_for(0.1)
+            self.assertEqual((waiter.is_done, len(self.sent(wire.RELEASE)), len(self.sent(wire.ACQUIRE))), (False, 1, 2))
+
+    def test_a_pushed_outcome_is_acknowledged_once(self) -> None:
+        self.nodes["a"][wire.ACQUIRE] = QUEUED
+        waiter = self.acquire()
+        self.grant(1)
+        self.run_for(TTL)
+        self.assertEqual(waiter.token, 43)
+        self.assertEqual([each for request in self.sent(wire.KEEP_ALIVE) for each in request.acknowledged_acquire_ids], [1])
+
+    # ---- The window of sequence numbers
+
+    def test_a_rejected_acquire_does_not_block_releases(self) -> None:
+        holds = [self.acquire() for _ in range(window.SIZE + 10)]
+        self.nodes["a"][wire.ACQUIRE] = FULL
+        waiter = self.acquire()
+        releases = [self.do(Release(hold), 0) for hold in holds]
+        self.run_for(2)
+        self.assertEqual([release for release in releases if not release.is_done], [])
+        del self.nodes["a"][wire.ACQUIRE]
+        self.run_for(1)
+        self.assertTrue(waiter.token)
+        heads = [request.mutation for _, _, request in self.requests if hasattr(request, "mutation")]
+        self.assertEqual(max(head.sequence - head.acknowledged_through for head in heads), window.SIZE)
+
+    def test_a_node_that_does_not_know_an_opcode_costs_no_lock(self) -> None:
+        hold = self.acquire()
+        [link] = self.links
+        self.nodes["a"][wire.SET_VALUE] = SILENT
+        change = self.do(SetValue(hold, b"new"))
+        self.push(wire.REASON, pb.Reason(code=pb.ERROR_CODE_PROTOCOL, message=b"unknown opcode"))
+        self.run_for(2 * TTL)
+        self.assert_fails(change, lockd.Refused, "too old")
+        self.assertEqual((len(self.sent(wire.SET_VALUE)), hold.loss, link in self.links), (1, "", False))
+
+    # ---- Finding the leader
+
+    def test_a_frozen_leader_is_left_within_one_and_a_half_seconds(self) -> None:
+        self.start("a,b,c")
+        self.nodes |= {"b": {wire.HELLO: hello(leader="a")}, "c": {wire.HELLO: hello(leader="a")}}
+        self.acquire()
+        self.nodes = {"a": dict.fromkeys(REPLIES, SILENT), "b": {wire.HELLO: hello(leader="c")}, "c": {}}
+        self.run_for(1.5)
+        self.assertEqual((len(self.sent(wire.ATTACH, "c")), list(self.links.values())), (1, ["c"]))
+
+    def test_a_distant_leader_keeps_its_connection(self) -> None:
+        self.round_trip = 0.6
+        hold = self.acquire(6 * TTL, wait=0)
+        self.assertEqual((hold.failure, hold.loss, self.sent(wire.ATTACH)), (None, "", []))
+
+    def test_an_endpoint_that_comes_up_in_another_cluster_is_skipped(self) -> None:
+        refusal = pb.Reason(code=pb.ERROR_CODE_WRONG_CLUSTER, message=b"wrong cluster")
+        for reply in (refusal, hello(cluster_id=6)):
+            self.start("b,a")
+            self.do(Release(self.acquire()))
+            self.nodes = {"b": {wire.HELLO: reply}}
+            self.assert_fails(self.acquire(6 * TTL, wait=5 * TTL), lockd.Unavailable, "b:7420: .*another cluster")
+            self.assertEqual({opcode for host, opcode, _ in self.requests if host == "b"}, {wire.HELLO})
+            self.assertEqual(sum("skipping b:7420" in each for each in self.machine.outputs.warnings), 1)
+
+    def test_endpoints_that_were_all_down_are_compared_when_they_come_up(self) -> None:
+        self.start("a,b")
+        self.nodes.clear()
+        waiter = self.acquire(3)
+        self.nodes = {"a": {}, "b": {wire.HELLO: hello(cluster_id=6)}}
+        self.run_for(1)
+        self.assert_fails(waiter, lockd.Refused, "cluster 5: a:7420; cluster 6: b:7420")
+
+
+unittest.main()

@@ -1,0 +1,65 @@
+"""What a lock costs, in log entries, sessions and function calls. Runs against a real node."""
+import asyncio
+import json
+import sys
+import unittest
+from typing import Any
+
+import lockd
+from lockd.core.operations import Acquire, Release, Spec
+from nodes import PATIENCE, shared_cluster
+
+
+class CostsTest(unittest.TestCase):
+    def setUp(self) -> None:
+        self.cluster = shared_cluster()
+
+    def test_a_lock_and_its_release_take_two_log_entries(self) -> None:
+        client = self.enterContext(lockd.Client(self.cluster.endpoints, ttl=3600))
+        watch = client.watch("a")
+        for _ in range(20):
+            client.lock("a").release()
+        grants = [event.index for event in (next(watch) for _ in range(40)) if event.kind == "granted"]
+        # Keep-alives and the leader's time entries can fall between two cycles, but they never remove an entry.
+        self.assertEqual(min(later - earlier for earlier, later in zip(grants, grants[1:])), 2)
+
+    def test_the_10000th_held_lock_costs_no_more_than_the_100th(self) -> None:
+        asyncio.run(self.compare_costs())
+
+    async def compare_costs(self) -> None:
+        async with lockd.AsyncClient(self.cluster.endpoints, ttl=3600, timeout=PATIENCE) as client:
+            held: list[lockd.AsyncLock] = []
+            costs = []
+            for count in (99, 9_999):
+                held += await asyncio.gather(*(client.lock(f"many/{number}") for number in range(len(held), count)))
+                costs.append(min([await self.lines_per_cycle(client) for _ in range(20)]))
+            self.assertGreater(costs[0], 100)
+            self.assertLessEqual(costs[1], costs[0] * 1.05)  # The number of the driver's loop iterations varies a little.
+            self.assertEqual([each["holds"] for each in json.loads(self.cluster.ask("sessions", "--json"))], [9_999])
+            self.assertEqual(len(await client.list("many/")), 9_999)
+
+    @staticmethod
+    async def lines_per_cycle(client: lockd.AsyncClient) -> int:
+        """Returns the lines that both threads execute for a lock and its release. A loop over all locks would show here."""
+        lines = 0
+
+        def count(*_: object) -> Any:
+            nonlocal lines
+            lines += 1
+            return count
+
+        def trace(function: Any) -> None:
+            operation = Release(Acquire(Spec(())))  # It does nothing, but its `notify` runs in the driver's thread.
+            operation.notify = lambda: sys.settrace(function)
+            client._driver.submit(operation)
+            client._driver.wait(Release(operation.acquire))
+            sys.settrace(function)
+
+        trace(count)
+        async with client.lock("measured"):
+            pass
+        trace(None)
+        return lines
+
+
+unittest.main()

@@ -1,0 +1,145 @@
+"""Interrupts, interpreter exit, dropped objects, green threads and other platforms. Runs against a real node."""
+import gc
+import itertools
+import os
+import subprocess
+import sys
+import textwrap
+import threading
+import time
+import unittest
+import warnings
+from collections.abc import Callable
+from pathlib import Path
+from unittest import mock
+
+import lockd
+from interrupts import interrupt_at
+from lockd import clock
+from nodes import PATIENCE, eventually, shared_cluster
+
+
+class ProcessTest(unittest.TestCase):
+    def setUp(self) -> None:
+        self.cluster = shared_cluster()
+        self.client = self.enterContext(lockd.Client(self.cluster.endpoints, ttl=PATIENCE))
+
+    def run_script(self, script: str, before_import: str = "") -> str:
+        source = f"{before_import}\nimport lockd, threading, time\nclient = lockd.Client(ttl=3600)\n{textwrap.dedent(script)}"
+        return self.run_python("-c", source)
+
+    def run_python(self, *arguments: str | Path) -> str:
+        done = subprocess.run([sys.executable, *arguments], capture_output=True, text=True, timeout=PATIENCE, check=False,
+                              env={**os.environ, "LOCKD_ENDPOINTS": self.cluster.endpoints[0], "EVENTLET_NO_GREENDNS": "yes"})
+        self.assertEqual((done.returncode, done.stderr), (0, ""))
+        return done.stdout
+
+    def test_examples(self) -> None:
+        folder = Path(__file__).resolve().parents[3] / "client/examples/python"
+        self.assertRegex(self.run_python(folder / "locked_counter.py", self.cluster.folder / "counter"), "^count 1, ")
+        self.assertEqual(len(self.run_python(folder / "async_workers.py").splitlines()), 6)
+        self.assertRegex(self.run_python(folder / "leader.py", "me", "1"), "^step 0, ")
+
+    def test_an_interrupt_at_any_point_leaves_nothing_held(self) -> None:
+        def block(make: Callable[[], lockd.Lock | lockd.RLock]) -> Callable[[], None]:
+            def run() -> None:
+                with make():
+                    pass
+            return run
+
+        reused = self.client.lock("i")
+        reused.release()
+        programs = {"block": block(lambda: self.client.lock("i")), "reused": block(lambda: reused),
+                    "release": lambda: self.client.lock("i").release(), "rlock": block(lambda: self.client.rlock("i")),
+                    "decorator": self.client.locked("i")(lambda: None)}
+        for name, program in programs.items():
+            for point in itertools.count():
+                with self.subTest(name, point=point):
+                    was_interrupted = interrupt_at(point, program)
+                    self.client.lock("i", wait=PATIENCE / 10).release()
+                if not was_interrupted:
+                    break
+            self.assertGreater(point, 20)
+
+    def test_a_dropped_lock_warns_and_stays_held_although_its_client_is_dropped(self) -> None:
+        with self.assertWarnsRegex(ResourceWarning, "'dropped' was dropped"):
+            lockd.Client(self.cluster.endpoints).lock("dropped")
+        gc.collect()
+        self.assertRaises(lockd.TimedOut, self.client.lock, "dropped", wait=0.05)
+        self.cluster.ask("unlock", "dropped")
+
+    def test_a_dropped_client_that_holds_nothing_ends(self) -> None:
+        def in_use() -> set[object]:
+            return {*threading.enumerate(), *os.listdir("/proc/self/fd")}
+
+        with self.client.lock("busy"), warnings.catch_warnings():
+            warnings.simplefilter("error")
+            before = in_use()
+            for _ in range(5):
+                lockd.Client(self.cluster.endpoints)
+                lockd.Client(self.cluster.endpoints).lock("a").release()
+                self.assertRaises(lockd.TimedOut, lockd.Client(self.cluster.endpoints).lock, "busy", wait=0)
+            self.assertTrue(eventually(lambda: in_use() <= before), in_use() - before)
+
+    def test_exit_releases_all_locks_except_those_of_daemon_threads(self) -> None:
+        output = self.run_script("""
+            def stay_inside():
+                with client.lock("exit/daemon"):
+                    time.sleep(3600)
+
+            def generate():
+                with client.lock("exit/generator"):
+                    yield
+
+            client.lock("exit/plain")
+            lockd.Client(ttl=3600).lock("exit/dropped client")
+            next(suspended := generate())
+            threading.Thread(target=stay_inside, daemon=True).start()
+            threading.Thread(target=client.lock, args=["exit/plain"], daemon=True).start()
+            while not (client.get("exit/plain").waiters and client.get("exit/daemon").holders):
+                time.sleep(0.01)
+            if (child := os.fork()) == 0:
+                raise SystemExit
+            os.waitpid(child, 0)
+            print(len(client.list("exit/")))
+            parent = os.getpid()
+            """, before_import=textwrap.dedent("""
+            import atexit, os
+            parent = 0
+            atexit.register(lambda: parent and print(client.lock("exit/late handler").release()))
+            """))
+        self.assertEqual(output.split(), ["4", "None"])
+        self.assertEqual([(each.name, each.waiters) for each in self.client.list("exit/")], [("exit/daemon", 0)])
+
+    def test_green_threads(self) -> None:
+        for library, patch in (("eventlet", "import eventlet; eventlet.monkey_patch()"),
+                               ("gevent", "import gevent.monkey; gevent.monkey.patch_all()")):
+            with self.subTest(library):
+                output = self.run_script(f"""
+                    lock = client.lock("{library}")
+                    def work(number):
+                        with lock:
+                            print("in", end=" ")
+                            time.sleep(0.01)
+                            print(lock.held, end=" ")
+                    for each in [{library}.spawn(work, number) for number in range(3)]:
+                        each.{"wait" if library == "eventlet" else "get"}()
+                    client.lock("{library}")
+                    """, before_import=patch)
+                self.assertEqual((output, self.client.get(library).status), ("in True " * 3, "free"))
+
+    def test_a_system_without_linux_clocks_poll_and_fork(self) -> None:
+        output = self.run_script("print(client.lock('windows').held)", before_import=textwrap.dedent("""
+            import os, select, time
+            del time.CLOCK_BOOTTIME, time.CLOCK_MONOTONIC_RAW, time.clock_gettime, select.poll, select.epoll
+            del os.fork, os.register_at_fork
+            """))
+        self.assertEqual(output, "True\n")
+
+    def test_the_clocks_of_linux_and_macos_count_sleep(self) -> None:
+        for platform, counting_sleep in (("linux", time.CLOCK_BOOTTIME), ("darwin", time.CLOCK_MONOTONIC_RAW)):
+            with mock.patch("time.clock_gettime", lambda which: 160.0 if which == counting_sleep else 100.0):
+                self.assertEqual(clock.choose_clock(platform)(), 160)
+
+
+unittest.main()
