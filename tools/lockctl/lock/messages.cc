@@ -1,0 +1,33 @@
+#include "tools/lockctl/lock/messages.h"
+
+#include <algorithm>
+#include <iostream>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "protocol/base/text.h"
+
+namespace lockd::lockctl {
+
+void PrintMessage(const std::string& message) {
+  // A single write keeps the line apart from the command's own output.
+  std::cerr << absl::StrCat("lockctl: ", message, "\n");
+}
+
+std::vector<std::string> EscapedNames(const std::vector<Claim>& claims) {
+  std::vector<std::string> names;
+  names.reserve(claims.size());
+  for (const Claim& claim : claims) names.push_back(EscapeName(claim.name));
+  return names;
+}
+
+std::string ShownNames(const std::vector<Claim>& claims) {
+  constexpr size_t kShown = 2;
+  std::vector<std::string> names = EscapedNames(claims);
+  const size_t others = names.size() - std::min(names.size(), kShown);
+  names.resize(names.size() - others);
+  return absl::StrCat(absl::StrJoin(names, ", "),
+                      others > 0 ? absl::StrCat(" and ", others, " more") : "");
+}
+
+}  // namespace lockd::lockctl

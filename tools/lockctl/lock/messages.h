@@ -1,0 +1,23 @@
+// Helpers for the messages that `lockctl lock` writes to stderr.
+//
+// Threading: any.
+#ifndef LOCKD_TOOLS_LOCKCTL_LOCK_MESSAGES_H_
+#define LOCKD_TOOLS_LOCKCTL_LOCK_MESSAGES_H_
+
+#include <string>
+#include <vector>
+
+#include <lockd/lock_request.h>
+
+namespace lockd::lockctl {
+
+// Writes "lockctl: MESSAGE" as one line to stderr.
+void PrintMessage(const std::string& message);
+
+[[nodiscard]] std::vector<std::string> EscapedNames(const std::vector<Claim>& claims);
+// Returns "a", "a, b" or "a, b and 3 more".
+[[nodiscard]] std::string ShownNames(const std::vector<Claim>& claims);
+
+}  // namespace lockd::lockctl
+
+#endif  // LOCKD_TOOLS_LOCKCTL_LOCK_MESSAGES_H_

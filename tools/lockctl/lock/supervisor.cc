@@ -1,0 +1,183 @@
+#include "tools/lockctl/lock/supervisor.h"
+
+#include <algorithm>
+#include <cerrno>
+#include <chrono>
+#include <cstring>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "tools/lockctl/lock/command_environment.h"
+#include "tools/lockctl/lock/messages.h"
+#include "tools/lockctl/lock/process_group.h"
+#include "tools/lockctl/lock/stop_times.h"
+
+namespace lockd::lockctl {
+namespace {
+
+// Processes that are not children of lockctl end without a SIGCHLD, so their group is polled.
+constexpr std::chrono::milliseconds kGroupPollInterval{100};
+constexpr std::chrono::milliseconds kGroupNoticeDelay{1'000};
+
+}  // namespace
+
+Supervisor::Supervisor(boost::asio::io_context& context, const LockArguments& lock, JobControl& job,
+                       const sigset_t& command_mask, Done done)
+    : lock_(lock),
+      job_(job),
+      command_mask_(command_mask),
+      done_(std::move(done)),
+      alarm_(context, [this] { EnforceDeadlines(); }),
+      group_poll_(context) {}
+
+absl::Status Supervisor::Start(const Hold& hold) {
+  absl::StatusOr<Child> child =
+      Child::Start(lock_.command, CommandEnvironment(lock_.claims, hold), job_.has_terminal(),
+                   job_.TerminalForCommand(), command_mask_);
+  if (!child.ok()) return child.status();
+  hold_ = &hold;
+  child_.emplace(*std::move(child));
+  was_stopped_ = false;
+  was_told_to_end_ = false;
+  first_term_.reset();
+  job_.OnCommandStarted(child_->group());
+  EnforceDeadlines();
+  // An operator can revoke the lock at any time. The next holder gets it as soon as this client has
+  // confirmed the loss, which it does after the callback.
+  on_lost_.emplace(hold.lock.lost(), [this] { EnforceDeadlines(); });
+  return absl::OkStatus();
+}
+
+void Supervisor::Forward(int signal) {
+  SignalCommand(signal);
+  // SIGHUP does not count, because many programs only reload their settings.
+  if (signal == SIGTERM || signal == SIGINT || signal == SIGQUIT) was_told_to_end_ = true;
+  if (signal == SIGTERM && !first_term_.has_value()) first_term_ = BootClock::now();
+  EnforceDeadlines();
+}
+
+// Replies from the cluster only postpone the stop times, so it is enough to check at the alarm.
+void Supervisor::EnforceDeadlines() {
+  if (!child_.has_value()) return;
+  const BootClock::time_point now = BootClock::now();
+  const BootClock::time_point deadline = hold_->lock.safe_until();  // the epoch after a loss
+  StopTimes times = ComputeStopTimes(hold_->session.validity().last_answer, deadline);
+  if (now >= times.term && !was_stopped_) {
+    was_stopped_ = true;
+    if (!first_term_.has_value()) first_term_ = now;
+    SignalCommand(SIGTERM);
+  }
+  if (first_term_.has_value() && lock_.kill_after.count() > 0) {
+    times.kill = std::min(times.kill, *first_term_ + lock_.kill_after);
+  }
+  if (draining_.has_value() && was_stopped_) {
+    // Even if the cluster recovers, leftover processes must not keep the lock for ever.
+    times.kill = draining_->kill_at = std::min(draining_->kill_at, times.kill);
+  }
+  if (now >= times.kill) {
+    if (draining_.has_value()) draining_->was_killed = true;
+    SignalCommand(SIGKILL);
+    return;
+  }
+  alarm_.Set(was_stopped_ ? times.kill : std::min(times.term, times.kill));
+}
+
+void Supervisor::SignalCommand(int signal) {
+  const int error = child_->Signal(signal);
+  if (error == EPERM && !draining_.has_value()) {
+    WarnOfOtherUser(
+        absl::StrCat("cannot send ", sigabbrev_np(signal), " to ", lock_.command.front()));
+  }
+}
+
+void Supervisor::WarnOfOtherUser(const std::string& problem) {
+  if (std::exchange(has_warned_of_other_user_, true)) return;
+  PrintMessage(absl::StrCat(problem,
+                            ", which runs as another user and will continue without the lock. To "
+                            "let lockctl stop it, run lockctl as that user: sudo lockctl lock ",
+                            absl::StrJoin(EscapedNames(lock_.claims), " "), " -- CMD"));
+}
+
+void Supervisor::OnChildChanged() {
+  Child::ReapAll(child_);
+  if (!child_.has_value()) return;
+  const std::optional<Child::End> end = child_->end();
+  const bool is_in_danger = was_stopped_ || !hold_->lock.held();
+  if (end.has_value() && !draining_.has_value() && (end->was_interrupted || is_in_danger)) {
+    StartDraining();
+  }
+  if (end.has_value() && !MustWaitForGroup()) {
+    Finish(*end);
+    return;
+  }
+  const int stopped_by = job_.has_terminal() ? child_->TakeStop() : 0;
+  if (stopped_by != 0) job_.OnCommandStopped(stopped_by);
+}
+
+void Supervisor::StartDraining() {
+  const BootClock::time_point now = BootClock::now();
+  draining_ = Draining{.notice_at = now + kGroupNoticeDelay};
+  if (!first_term_.has_value()) first_term_ = now;  // --kill-after also follows other signals.
+  SignalCommand(SIGCONT);  // A signal from the terminal is still pending in stopped processes.
+  EnforceDeadlines();
+  PollGroup();
+}
+
+void Supervisor::PollGroup() {
+  group_poll_.expires_after(kGroupPollInterval);
+  group_poll_.async_wait([this](const boost::system::error_code& error) {
+    if (error || !draining_.has_value()) return;
+    PollGroup();
+    OnChildChanged();
+  });
+}
+
+bool Supervisor::MustWaitForGroup() {
+  if (!draining_.has_value()) return false;
+  const GroupState state = StateOfGroup(child_->group());
+  if (state == GroupState::kEmpty) return false;
+  const std::string& command = lock_.command.front();
+  if (state == GroupState::kOnlyOtherUsers && was_stopped_ && draining_->was_killed) {
+    WarnOfOtherUser(absl::StrCat("cannot kill what ", command, " has started"));
+    return false;
+  }
+  if (BootClock::now() >= draining_->notice_at) {
+    draining_->notice_at = BootClock::time_point::max();
+    PrintMessage(absl::StrCat(command, " has ended; keeping ", ShownNames(lock_.claims),
+                              " until the rest of its process group has ended too (to force that: "
+                              "kill -KILL -",
+                              child_->group(), ")"));
+  }
+  return true;
+}
+
+void Supervisor::Finish(const Child::End& end) {
+  child_.reset();
+  draining_.reset();
+  alarm_.Stop();
+  on_lost_.reset();
+  const Outcome outcome{.end = end,
+                        .was_lost = was_stopped_ || !hold_->lock.held(),
+                        .was_told_to_end = was_told_to_end_,
+                        .had_terminal = job_.OnCommandEnded()};
+  ReportEnd(end);
+  done_(outcome);
+}
+
+void Supervisor::ReportEnd(const Child::End& end) const {
+  const std::string subject =
+      absl::StrCat(ShownNames(lock_.claims), " (token ", hold_->lock.token(), ")");
+  if (!hold_->lock.held()) {
+    PrintMessage(absl::StrCat("lost ", subject,
+                              " before the command had ended: ", hold_->lock.ToStatus().message()));
+  } else if (was_stopped_) {
+    PrintMessage(
+        absl::StrCat(subject, " was in danger of being lost: the command has been stopped"));
+  } else if (end.exec_error != 0) {
+    PrintMessage(
+        absl::StrCat("cannot run ", lock_.command.front(), ": ", std::strerror(end.exec_error)));
+  }
+}
+
+}  // namespace lockd::lockctl

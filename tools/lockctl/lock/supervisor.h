@@ -1,0 +1,89 @@
+// Supervisor runs the command under a granted lock. It forwards signals, and stops the command
+// before the lock can pass to another holder (stop_times.h).
+//
+// If the command was interrupted, the supervisor does not finish until the command's process group
+// is empty. This phase is called draining.
+//
+// Threading: loop only.
+#ifndef LOCKD_TOOLS_LOCKCTL_LOCK_SUPERVISOR_H_
+#define LOCKD_TOOLS_LOCKCTL_LOCK_SUPERVISOR_H_
+
+#include <boost/asio/io_context.hpp>
+#include <boost/asio/steady_timer.hpp>
+#include <csignal>
+#include <functional>
+#include <optional>
+#include <stop_token>
+#include <string>
+
+#include <lockd/boot_clock.h>
+#include "absl/status/status.h"
+#include "tools/lockctl/lock/boot_alarm.h"
+#include "tools/lockctl/lock/child.h"
+#include "tools/lockctl/lock/hold.h"
+#include "tools/lockctl/lock/job_control.h"
+#include "tools/lockctl/lock/lock_arguments.h"
+
+namespace lockd::lockctl {
+
+class Supervisor {
+ public:
+  struct Outcome {
+    Child::End end;
+    bool was_lost = false;         // The lock was lost, or the command was stopped to prevent that.
+    bool was_told_to_end = false;  // lockctl has forwarded TERM, INT or QUIT.
+    bool had_terminal = false;
+  };
+  using Done = std::function<void(const Outcome& outcome)>;
+
+  // The command starts with the signal mask `command_mask`.
+  Supervisor(boost::asio::io_context& context, const LockArguments& lock, JobControl& job,
+             const sigset_t& command_mask, Done done);
+
+  // Starts the command. On success, `hold` must stay valid until `done` runs. Start may then be
+  // called again.
+  [[nodiscard]] absl::Status Start(const Hold& hold);
+
+  // Forwards a signal that lockctl has received. The command must be running.
+  void Forward(int signal);
+  // Must be called after each SIGCHLD, even if no command is running.
+  void OnChildChanged();
+
+ private:
+  // Sends the signals that are due, and sets the alarm for the next one.
+  void EnforceDeadlines();
+  void SignalCommand(int signal);
+  void WarnOfOtherUser(const std::string& problem);
+  void StartDraining();
+  void PollGroup();
+  // Returns true if the release of the lock has to wait for a process of the group.
+  [[nodiscard]] bool MustWaitForGroup();
+  void Finish(const Child::End& end);
+  void ReportEnd(const Child::End& end) const;
+
+  const LockArguments& lock_;
+  JobControl& job_;
+  const sigset_t command_mask_;
+  const Done done_;
+  BootAlarm alarm_;
+  boost::asio::steady_timer group_poll_;
+  bool has_warned_of_other_user_ = false;
+
+  // The remaining members describe the current run.
+  const Hold* hold_ = nullptr;
+  std::optional<Child> child_;
+  std::optional<std::stop_callback<std::function<void()>>> on_lost_;
+  bool was_stopped_ = false;  // The command has received TERM or KILL because of the lock.
+  bool was_told_to_end_ = false;
+  std::optional<BootClock::time_point> first_term_;
+  struct Draining {
+    BootClock::time_point notice_at;
+    BootClock::time_point kill_at = BootClock::time_point::max();
+    bool was_killed = false;
+  };
+  std::optional<Draining> draining_;
+};
+
+}  // namespace lockd::lockctl
+
+#endif  // LOCKD_TOOLS_LOCKCTL_LOCK_SUPERVISOR_H_
