@@ -13,16 +13,11 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
+#include "protocol/base/environment.h"
 #include "protocol/base/nearest_name.h"
 
 namespace lockd {
 namespace {
-
-// Of lockctl, of the clients, and of the commands that lockctl runs.
-constexpr absl::string_view kVariablesOfOthers[] = {
-    "LOCKD_ENDPOINTS", "LOCKD_LOCK",       "LOCKD_TOKEN",       "LOCKD_SESSION",
-    "LOCKD_ACTOR",     "LOCKD_PREVIOUS",   "LOCKD_CERTIFICATE", "LOCKD_KEY",
-    "LOCKD_AUTHORITY", "LOCKD_TOKEN_FILE", "LOCKD_TRACE_ID"};
 
 // "512", "64KiB", "16MiB", "1GiB".
 absl::StatusOr<uint64_t> ParseBytes(absl::string_view text) {
@@ -278,9 +273,9 @@ void Knobs::WarnOfStrayVariables() {
         absl::StrSplit(absl::string_view(*entry), absl::MaxSplits('=', 1));
     const auto& [name, value] = variable;
     if (!absl::StartsWith(name, "LOCKD_") || value.empty() || IsOfService(name, value)) continue;
-    const bool is_known = std::find(known.begin(), known.end(), name) != known.end() ||
-                          std::find(std::begin(kVariablesOfOthers), std::end(kVariablesOfOthers),
-                                    name) != std::end(kVariablesOfOthers);
+    const bool is_known =
+        std::find(known.begin(), known.end(), name) != known.end() ||
+        std::find(kClientVariables.begin(), kClientVariables.end(), name) != kClientVariables.end();
     if (is_known) continue;
     const std::string nearest = NearestName(SettingOf(name), Names());
     warnings_.push_back(absl::StrCat("the variable ", EscapeName(name), " sets nothing",
