@@ -4,6 +4,7 @@
 #include "protocol/base/check.h"
 #include "protocol/base/text.h"
 #include "protocol/view/json.h"
+#include "protocol/view/text_keys.h"
 
 namespace lockd {
 namespace {
@@ -34,19 +35,20 @@ const char* EventName(LockEventKind kind) {
 
 Json ToJson(const LockEvent& event) {
   const bool has_owner = event.kind != LockEventKind::kState || !event.token.is_zero();
-  return {{"index", event.index},
-          {"event", EventName(event.kind)},
-          {"lock_id", TextOrNull(!event.lock_id.empty(), EscapeName(event.lock_id))},
-          {"token", TextOrNull(!event.token.is_zero(), absl::StrCat(event.token))},
-          {"mode", TextOrNull(has_owner, std::string(ToString(event.mode)))},
-          {"session_id", TextOrNull(has_owner, absl::StrCat(event.session_id))},
-          {"owner_id", TextOrNull(has_owner, EscapeName(event.owner_id))},
-          {"value", TextOrNull(!event.value.empty(), EscapeName(event.value))},
-          {"reason",
-           TextOrNull(event.kind == LockEventKind::kEnded, std::string(ToString(event.reason)))},
-          {"permits", NumberOrNull(has_owner && event.mode == LockMode::kPermits,
-                                   static_cast<int64_t>(event.permits))},
-          {"ends_entry", event.ends_entry}};
+  return WithTextKeys({{"index", event.index},
+                       {"event", EventName(event.kind)},
+                       {"lock_id", TextOrNull(!event.lock_id.empty(), EscapeName(event.lock_id))},
+                       {"token", TextOrNull(!event.token.is_zero(), absl::StrCat(event.token))},
+                       {"mode", TextOrNull(has_owner, std::string(ToString(event.mode)))},
+                       {"session_id", TextOrNull(has_owner, absl::StrCat(event.session_id))},
+                       {"owner_id", TextOrNull(has_owner, EscapeName(event.owner_id))},
+                       {"value", TextOrNull(!event.value.empty(), EscapeName(event.value))},
+                       {"reason", TextOrNull(event.kind == LockEventKind::kEnded,
+                                             std::string(ToString(event.reason)))},
+                       {"permits", NumberOrNull(has_owner && event.mode == LockMode::kPermits,
+                                                static_cast<int64_t>(event.permits))},
+                       {"ends_entry", event.ends_entry},
+                       {"starts_over", event.starts_over}});
 }
 
 }  // namespace lockd

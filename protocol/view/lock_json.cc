@@ -8,15 +8,10 @@
 #include "protocol/base/text.h"
 #include "protocol/view/in_the_way.h"
 #include "protocol/view/json.h"
+#include "protocol/view/text_keys.h"
 
 namespace lockd {
 namespace {
-
-const char* StateOf(const HoldRecord& hold) {
-  if (hold.is_closed) return "delayed";
-  if (hold.is_revoked) return "revoked";
-  return hold.is_reserved ? "reserved" : "held";
-}
 
 Json HoldToJson(const HoldRecord& hold) {
   return {{"session_id", absl::StrCat(hold.session_id)},
@@ -72,6 +67,18 @@ HoldRecord FirstHold(const LockRecord& lock) {
           .value = {}};
 }
 
+const char* StateOf(const HoldRecord& hold) {
+  if (hold.is_closed) return "delayed";
+  if (hold.is_revoked) return "revoked";
+  return hold.is_reserved ? "reserved" : "held";
+}
+
+uint64_t PermitsListed(const LockRecord& lock) {
+  uint64_t permits = 0;
+  for (const HoldRecord& hold : lock.holders) permits += hold.permits;
+  return permits;
+}
+
 const char* StatusOf(const LockRecord& lock) {
   if (!lock.held) return "free";
   const bool is_delayed = !lock.holders.empty() && lock.holds == lock.holders.size() &&
@@ -82,8 +89,9 @@ const char* StatusOf(const LockRecord& lock) {
 
 Json ToJson(const LockRecord& lock) {
   const HoldRecord first = FirstHold(lock);
+  const uint64_t permits = PermitsListed(lock);
   Json holders = Json::array();
-  for (const HoldRecord& hold : lock.holders) holders.push_back(HoldToJson(hold));
+  for (const HoldRecord& hold : lock.holders) holders.push_back(WithTextKeys(HoldToJson(hold)));
   Json json = {{"lock_id", EscapeName(lock.lock_id)},
                {"owner_id", TextOrNull(lock.held, EscapeName(lock.owner_id))},
                {"timestamp", NumberOrNull(lock.held, lock.timestamp)},
@@ -96,9 +104,11 @@ Json ToJson(const LockRecord& lock) {
                {"applied_index", lock.applied_index},
                {"holds", lock.holds},
                {"holders", std::move(holders)},
-               {"previous", std::string(ToString(lock.previous))}};
+               {"previous", std::string(ToString(lock.previous))},
+               {"permits_in_use", NumberOrNull(permits > 0 && lock.holds == lock.holders.size(),
+                                               static_cast<int64_t>(permits))}};
   if (lock.age.is_stale) json["age_ms"] = NumberOrNull(lock.age.ms);
-  return json;
+  return WithTextKeys(std::move(json));
 }
 
 Json ToJson(const ExplainedLock& explained) {
@@ -108,19 +118,20 @@ Json ToJson(const ExplainedLock& explained) {
   for (size_t i = 0; i < lock.queue.size(); ++i) {
     const WaiterRecord& waiter = lock.queue[i];
     const bool wants_permits = waiter.mode == LockMode::kPermits;
-    queue.push_back({{"position", i + 1},
-                     {"mode", std::string(ToString(waiter.mode))},
-                     {"permits", NumberOrNull(wants_permits, static_cast<int64_t>(waiter.permits))},
-                     {"of", NumberOrNull(wants_permits, static_cast<int64_t>(waiter.of))},
-                     {"waiting_ms", waiter.waiting_ms},
-                     {"session_id", absl::StrCat(waiter.session_id)},
-                     {"owner_id", EscapeName(waiter.owner_id)},
-                     {"blocked_by", BlockerToJson(BlockerOf(lock, i))},
-                     {"is_convert", waiter.is_convert}});
+    queue.push_back(WithTextKeys(
+        {{"position", i + 1},
+         {"mode", std::string(ToString(waiter.mode))},
+         {"permits", NumberOrNull(wants_permits, static_cast<int64_t>(waiter.permits))},
+         {"of", NumberOrNull(wants_permits, static_cast<int64_t>(waiter.of))},
+         {"waiting_ms", waiter.waiting_ms},
+         {"session_id", absl::StrCat(waiter.session_id)},
+         {"owner_id", EscapeName(waiter.owner_id)},
+         {"blocked_by", WithTextKeys(BlockerToJson(BlockerOf(lock, i)))},
+         {"is_convert", waiter.is_convert}}));
   }
   json["queue"] = std::move(queue);
   Json ends = Json::array();
-  for (const EndRecord& end : lock.last_ends) ends.push_back(EndToJson(end));
+  for (const EndRecord& end : lock.last_ends) ends.push_back(WithTextKeys(EndToJson(end)));
   json["last_ends"] = std::move(ends);
   json["last_ends_after_index"] = lock.last_ends_after_index;
   return json;

@@ -29,6 +29,10 @@ struct ExplainedLock {
 [[nodiscard]] const char* StatusOf(const LockRecord& lock);
 // The oldest hold, of a held lock.
 [[nodiscard]] HoldRecord FirstHold(const LockRecord& lock);
+// Returns "held", "reserved", "delayed" or "revoked".
+[[nodiscard]] const char* StateOf(const HoldRecord& hold);
+// Returns the sum of the permits in `lock.holders`, which may not list all holds.
+[[nodiscard]] uint64_t PermitsListed(const LockRecord& lock);
 
 // Leaves so many locks, those for which most wait; none for which nobody does.
 void KeepMostContended(size_t count, std::vector<LockRecord>* locks);

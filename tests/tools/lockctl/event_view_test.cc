@@ -23,11 +23,13 @@ TEST(EventView, AnEventIsALineOfJson) {
   EXPECT_EQ(ToJson(GrantToWeb()).dump(),
             R"({"index":47,"event":"granted","lock_id":"primary","token":"7","mode":"exclusive",)"
             R"("session_id":"5","owner_id":"web-1","value":"10.0.0.1:80\\xff","reason":null,)"
-            R"("permits":null,"ends_entry":true})");
+            R"("permits":null,"ends_entry":true,"starts_over":false,)"
+            R"("lock_id_text":"primary","owner_id_text":"web-1","value_text":null})");
   EXPECT_EQ(ToJson(LockEvent{.index = 47, .lock_id = "primary", .starts_over = true}).dump(),
             R"({"index":47,"event":"state","lock_id":"primary","token":null,"mode":null,)"
             R"("session_id":null,"owner_id":null,"value":null,"reason":null,)"
-            R"("permits":null,"ends_entry":false})");
+            R"("permits":null,"ends_entry":false,"starts_over":true,)"
+            R"("lock_id_text":"primary","owner_id_text":null,"value_text":null})");
 }
 
 TEST(EventView, AnEventIsASentenceForPeople) {

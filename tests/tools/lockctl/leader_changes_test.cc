@@ -32,6 +32,17 @@ TEST(LeaderChanges, WhoSharesTheLockWithTheLeaderDoesNotLead) {
   EXPECT_TRUE(changes.IsNews(EventOf(LockEventKind::kReleased, 7)));
 }
 
+TEST(LeaderChanges, OnlyTheFirstHoldOfAStateLeads) {
+  LeaderChanges changes;
+  for (const uint64_t token : {7U, 9U}) {
+    LockEvent first = EventOf(LockEventKind::kState, token);
+    first.starts_over = true;
+    EXPECT_TRUE(changes.IsNews(first));
+    EXPECT_FALSE(changes.IsNews(EventOf(LockEventKind::kState, token + 1, 6)));
+  }
+  EXPECT_TRUE(changes.IsNews(EventOf(LockEventKind::kReleased, 9)));
+}
+
 TEST(LeaderChanges, ALeaderWithANewTokenIsTheSame) {
   LeaderChanges changes;
   EXPECT_TRUE(changes.IsNews(EventOf(LockEventKind::kState, 7)));

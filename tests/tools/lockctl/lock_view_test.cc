@@ -1,5 +1,7 @@
 // Locks with several holders, and why others wait for them.
 #include "tools/lockctl/view/lock_view.h"
+#include "protocol/base/text.h"
+#include "protocol/view/text_keys.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -131,7 +133,28 @@ TEST(LockView, OldKeysDescribeTheFirstHoldAndHoldersHasAll) {
   EXPECT_EQ(json["holders"][1].dump(),
             R"({"session_id":"108","owner_id":"holder-8","token":"8","mode":"shared",)"
             R"("permits":null,"timestamp":1700000000123,"expiration_time":1700000010123,)"
-            R"("value":"10.0.0.1:80\\x0a","state":"held"})");
+            R"("value":"10.0.0.1:80\\x0a","state":"held",)"
+            R"("owner_id_text":"holder-8","value_text":"10.0.0.1:80\n"})");
+}
+
+// The JSON writer throws on invalid UTF-8, so the two must agree on what is valid.
+TEST(TextKeys, AreNullExactlyIfTheWriterRejectsTheText) {
+  const std::string edges = "\x7f\x80\x8f\x90\x9f\xa0\xbf\xc0";
+  for (int first = 0; first < 256; ++first) {
+    for (const char second : edges) {
+      for (const char* const rest : {"", "\x80", "\x80\xbf", "\x80z"}) {
+        const std::string text = std::string{static_cast<char>(first), second} + rest;
+        const auto dump = [&text](Json::error_handler_t handler) {
+          return Json(text).dump(-1, ' ', false, handler);
+        };
+        const bool is_valid =
+            dump(Json::error_handler_t::ignore) == dump(Json::error_handler_t::replace);
+        ASSERT_EQ(WithTextKeys({{"value", EscapeName(text)}})["value_text"],
+                  is_valid ? Json(text) : Json(nullptr))
+            << EscapeName(text);
+      }
+    }
+  }
 }
 
 TEST(LockView, ALockIsDelayedWhenNobodyHasItAnyMore) {
@@ -159,7 +182,8 @@ TEST(LockView, SeveralHoldersAreATable) {
   LockRecord lock = LockWith({HoldOf(7, LockMode::kPermits, 1), HoldOf(8, LockMode::kPermits, 2)});
   lock.holds = 5;
   EXPECT_THAT(ToText(lock), AllOf(HasSubstr("holders   5\n"), HasSubstr("\n7      1 permit "),
-                                  HasSubstr("\n8      2 permits "), HasSubstr("\nand 3 more\n")));
+                                  HasSubstr("\n8      2 permits "), HasSubstr("\nand 3 more\n"),
+                                  HasSubstr("permits   more than 3 in use\n")));
   lock = LockWith({HoldOf(7, LockMode::kPermits, 1)});
   lock.holders[0].value = "v";
   EXPECT_THAT(ToText(lock), AllOf(HasSubstr("mode      1 permit\n"), HasSubstr("value     v\n"),
@@ -176,8 +200,9 @@ TEST(LockView, AnExplanationHasThoseThatWaitInOrder) {
   EXPECT_EQ(json["queue"][0].dump(),
             R"({"position":1,"mode":"exclusive","permits":null,"of":null,"waiting_ms":61234,)"
             R"("session_id":"900","owner_id":"waiter","blocked_by":{"position":null,"token":"7",)"
-            R"("mode":"shared","session_id":"107","owner_id":"holder-7"},)"
-            R"("is_convert":false})");
+            R"("mode":"shared","session_id":"107","owner_id":"holder-7",)"
+            R"("owner_id_text":"holder-7"},)"
+            R"("is_convert":false,"owner_id_text":"waiter"})");
   EXPECT_EQ(json["queue"][1]["blocked_by"]["position"], 1);
   EXPECT_THAT(ToText(explained),
               AllOf(HasSubstr("1         exclusive  61s      waiter  holder-7, token 7\n"),
@@ -195,7 +220,7 @@ TEST(LockView, AnExplanationHasTheLastEnds) {
   explained.lock.last_ends_after_index = 19;
   EXPECT_EQ(ToJson(explained)["last_ends"][1].dump(),
             R"({"index":20,"reason":"expired","token":"7","mode":"exclusive","permits":null,)"
-            R"("session_id":"3","owner_id":"web\\x0a"})");
+            R"("session_id":"3","owner_id":"web\\x0a","owner_id_text":"web\n"})");
   EXPECT_EQ(ToJson(explained)["last_ends_after_index"], 19);
   EXPECT_THAT(ToText(explained),
               ::testing::EndsWith("\nLAST ENDS  TOKEN  MODE       OWNER      LOG ENTRY\n"

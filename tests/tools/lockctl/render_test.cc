@@ -55,7 +55,8 @@ TEST(LockctlRender, AHeldLockShowsAllFieldsWithIdsAsStrings) {
             R"({"lock_id":"a\\x0a\\xff","owner_id":"host:1\\xfe","timestamp":1700000000123,)"
             R"("expiration_time":1700000010123,"status":"held","token":"9007199254740993",)"
             R"("mode":"exclusive","session_id":"17","waiters":3,"applied_index":12,)"
-            R"("holds":0,"holders":[],"previous":"released"})");
+            R"("holds":0,"holders":[],"previous":"released","permits_in_use":null,)"
+            R"("lock_id_text":null,"owner_id_text":null})");
 }
 
 TEST(LockctlRender, AStaleAnswerShowsItsAge) {
@@ -121,7 +122,8 @@ TEST(LockctlRender, AFreeLockHasTheSameKeysAndNulls) {
   EXPECT_EQ(ToJson(lock).dump(),
             R"({"lock_id":"free","owner_id":null,"timestamp":null,"expiration_time":null,)"
             R"("status":"free","token":null,"mode":null,"session_id":null,"waiters":0,)"
-            R"("applied_index":7,"holds":0,"holders":[],"previous":"released"})");
+            R"("applied_index":7,"holds":0,"holders":[],"previous":"released",)"
+            R"("permits_in_use":null,"lock_id_text":"free","owner_id_text":null})");
 }
 
 TEST(LockctlRender, NothingToListIsAnEmptyArray) {
@@ -133,8 +135,9 @@ TEST(LockctlRender, ASessionShowsItsKeys) {
   session.session_id = SessionId(5);
   const Json json = Json::parse(Listed(std::vector{session}, true));
   ASSERT_EQ(json.size(), 1u);
-  EXPECT_THAT(Keys(json[0]), ElementsAre("session_id", "owner_id", "ttl_ms", "grace_ms",
-                                         "remaining_ms", "holds", "waiters", "epoch"));
+  EXPECT_THAT(Keys(json[0]),
+              ElementsAre("session_id", "owner_id", "ttl_ms", "grace_ms", "remaining_ms", "holds",
+                          "waiters", "epoch", "owner_id_text"));
   EXPECT_EQ(json[0]["session_id"], "5");
 }
 

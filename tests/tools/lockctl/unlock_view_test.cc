@@ -96,7 +96,8 @@ TEST(UnlockView, SaysWhoseItWasAndWhenItIsFree) {
             "It is free as soon as its owner has confirmed the loss, and in 11s at the latest.\n");
   EXPECT_EQ(ToJson(unlocked).dump(),
             R"({"lock_id":"a","result":"revoked","token":"7","session_id":"107",)"
-            R"("owner_id":"web-7","free_in_ms":10050})");
+            R"("owner_id":"web-7","free_in_ms":10050,"lock_id_text":"a",)"
+            R"("owner_id_text":"web-7"})");
   unlocked.record = {.status = UnlockStatus::kFreed};
   EXPECT_THAT(ToText(unlocked), HasSubstr("free now"));
   unlocked.hold.is_closed = true;

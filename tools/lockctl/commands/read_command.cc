@@ -115,7 +115,8 @@ int ExplainCommand::Run(const Arguments& arguments) const {
 CLI::App& ListCommand::AddTo(CLI::App& lockctl, Arguments* arguments) {
   CLI::App& app = *lockctl.add_subcommand(
       "list",
-      "Lists the held locks, in order of name. Of more than 10,000 locks each is shown as soon as "
+      "Lists the held and the delayed locks, in order of name. The column STATUS tells them apart. "
+      "Of more than 10,000 locks each is shown as soon as "
       "it "
       "comes, in no order; --timeout is for a node that falls silent, not for the whole list.");
   cli::AddText(app, "PREFIX", "TEXT", "only names that begin with this",

@@ -20,6 +20,11 @@ std::string OwnersOf(const LockRecord& lock, const cli::Screen& screen) {
   return lock.holds > 1 ? absl::StrCat(first, " and ", lock.holds - 1, " more") : first;
 }
 
+std::string ListedStatus(const LockRecord& lock) {
+  const std::string state = StateOf(FirstHold(lock));
+  return lock.holds > 1 && state != "held" ? absl::StrCat("oldest ", state) : state;
+}
+
 template <typename Record>
 struct ListOf;
 
@@ -28,12 +33,17 @@ struct ListOf<LockRecord> {
   static constexpr char kEmpty[] = "no lock is held\n";
   static const std::string& Key(const LockRecord& lock) { return lock.lock_id; }
   static Table Head(const cli::Screen& screen) {
-    return Table({"LOCK", "TOKEN", "OWNER", "SESSION", "SINCE", "WAITERS"}, screen, {2, 0});
+    return Table({"LOCK", "TOKEN", "OWNER", "SESSION", "SINCE", "WAITERS", "STATUS"}, screen,
+                 {2, 0});
   }
   static std::vector<std::string> Row(const LockRecord& lock, const cli::Screen& screen) {
-    return {cli::Shown(lock.lock_id, screen), absl::StrCat(lock.token),
-            OwnersOf(lock, screen),           absl::StrCat(lock.session_id),
-            ShownTime(lock.timestamp),        absl::StrCat(lock.waiters)};
+    return {cli::Shown(lock.lock_id, screen),
+            absl::StrCat(lock.token),
+            OwnersOf(lock, screen),
+            absl::StrCat(lock.session_id),
+            ShownTime(lock.timestamp),
+            absl::StrCat(lock.waiters),
+            ListedStatus(lock)};
   }
 };
 

@@ -145,6 +145,10 @@ std::string ToText(const LockRecord& lock, const cli::Screen& screen) {
   const bool has_several = lock.holders.size() > 1;
   if (has_several) absl::StrAppend(&text, "holders   ", lock.holds, "\n");
   if (lock.held && !has_several) absl::StrAppend(&text, ShownHold(FirstHold(lock), screen));
+  if (const uint64_t permits = PermitsListed(lock); permits > 0) {
+    absl::StrAppend(&text, "permits   ", lock.holds > lock.holders.size() ? "more than " : "",
+                    permits, " in use\n");
+  }
   absl::StrAppend(&text, "waiters   ", lock.waiters, "\n");
   if (lock.previous != HoldEnd::kReleased) {
     absl::StrAppend(&text, "previous  ", ShownEnd(lock.previous), "\n");

@@ -10,6 +10,7 @@
 #include "protocol/base/text.h"
 #include "protocol/metrics.h"
 #include "protocol/view/json.h"
+#include "protocol/view/text_keys.h"
 #include "tools/lockctl/view/start_line.h"
 #include "tools/lockctl/view/table.h"
 
@@ -139,7 +140,7 @@ Json ToJson(const SessionRecord& session) {
     json["applied_index"] = session.applied_index;
     json["age_ms"] = NumberOrNull(session.age.ms);
   }
-  return json;
+  return WithTextKeys(std::move(json));
 }
 
 Json ToJson(const cli::NodeReport& report) {

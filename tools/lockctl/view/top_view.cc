@@ -12,6 +12,7 @@
 #include "absl/strings/strip.h"
 #include "protocol/base/text.h"
 #include "protocol/view/json.h"
+#include "protocol/view/text_keys.h"
 #include "tools/cli/cluster_health.h"
 #include "tools/lockctl/view/lock_view.h"
 #include "tools/lockctl/view/table.h"
@@ -96,11 +97,12 @@ absl::Status ContendedLocks::StartOver() {
 Json ToJson(const ContendedLocks& contended) {
   Json locks = Json::array();
   for (const LockRecord& lock : contended.locks()) {
-    locks.push_back({{"lock_id", EscapeName(lock.lock_id)},
-                     {"waiters", lock.waiters},
-                     {"token", TextOrNull(!lock.token.is_zero(), absl::StrCat(lock.token))},
-                     {"session_id", absl::StrCat(lock.session_id)},
-                     {"owner_id", EscapeName(lock.owner_id)}});
+    locks.push_back(
+        WithTextKeys({{"lock_id", EscapeName(lock.lock_id)},
+                      {"waiters", lock.waiters},
+                      {"token", TextOrNull(!lock.token.is_zero(), absl::StrCat(lock.token))},
+                      {"session_id", absl::StrCat(lock.session_id)},
+                      {"owner_id", EscapeName(lock.owner_id)}}));
   }
   return locks;
 }

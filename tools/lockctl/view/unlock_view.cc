@@ -9,6 +9,7 @@
 #include "protocol/base/exit_status.h"
 #include "protocol/base/text.h"
 #include "protocol/view/json.h"
+#include "protocol/view/text_keys.h"
 #include "tools/lockctl/view/lock_view.h"
 #include "tools/lockctl/view/render.h"
 
@@ -121,12 +122,13 @@ Json ToJson(const Unlocked& unlocked) {
   const HoldRecord& hold = unlocked.hold;
   const bool is_known = !hold.session_id.is_zero();
   const bool is_revoked = unlocked.record.status == UnlockStatus::kRevoked;
-  return {{"lock_id", EscapeName(unlocked.lock_id)},
-          {"result", is_revoked ? "revoked" : "freed"},
-          {"token", TextOrNull(!unlocked.token.is_zero(), absl::StrCat(unlocked.token))},
-          {"session_id", TextOrNull(is_known, absl::StrCat(hold.session_id))},
-          {"owner_id", TextOrNull(is_known, EscapeName(hold.owner_id))},
-          {"free_in_ms", unlocked.record.free_in_ms}};
+  return WithTextKeys(
+      {{"lock_id", EscapeName(unlocked.lock_id)},
+       {"result", is_revoked ? "revoked" : "freed"},
+       {"token", TextOrNull(!unlocked.token.is_zero(), absl::StrCat(unlocked.token))},
+       {"session_id", TextOrNull(is_known, absl::StrCat(hold.session_id))},
+       {"owner_id", TextOrNull(is_known, EscapeName(hold.owner_id))},
+       {"free_in_ms", unlocked.record.free_in_ms}});
 }
 
 std::string ToText(const Unlocked& unlocked, const cli::Screen& screen) {

@@ -4,6 +4,7 @@
 
 #include <CLI/CLI.hpp>
 #include <cstdint>
+#include <iostream>
 #include <nlohmann/json.hpp>
 
 #include "absl/strings/str_cat.h"
@@ -22,10 +23,12 @@ constexpr char kWatchAbout[] =
     "  lockctl watch                            all locks\n"
     "  lockctl watch orders/17                  one\n"
     "  lockctl watch --prefix orders/ --json    those whose names begin so, for programs\n\n"
-    "It begins with the locks as they are: a line with the event `state` for each one that is "
-    "held, and for NAME in any case. Every line begins with the log entry of its event. To go on "
-    "later without a gap, give --from that number. The nodes keep about 100,000 events; when what "
-    "follows --from is gone, it begins with the locks as they are.\n\n"
+    "The output begins with the current state: a line with the event `state` for each hold, and "
+    "one for NAME even if it is free. Every line begins with the log index of its event. To resume "
+    "later without a gap, pass that index to --from. The nodes keep about 100,000 events. If the "
+    "watch needs older ones, it restarts with the current state and reports that on stderr.\n\n"
+    "With --json, `starts_over` is true for the first event of such a state: discard what you knew "
+    "about the locks before it.\n\n"
     "With --json, `ends_entry` is true for the last event of a log entry: begin after such a one. "
     "While the cluster does not answer, it says so on stderr, and goes on.";
 constexpr char kObserveAbout[] =
@@ -60,7 +63,12 @@ CLI::App& WatchCommand::AddTo(CLI::App& lockctl, Arguments* arguments) {
 
 int WatchCommand::Run(const Arguments& arguments) const {
   const cli::Screen screen = cli::ScreenOf(STDOUT_FILENO);
+  bool is_resuming = watch.after_index != 0;
   return FollowEvents(arguments, watch, [&](const LockEvent& event) {
+    if (event.starts_over && is_resuming && !arguments.json) {
+      std::cerr << "lockctl: some events are no longer available; the current state follows\n";
+    }
+    is_resuming = true;
     return arguments.json ? absl::StrCat(ToJson(event).dump(), "\n") : ToText(event, screen);
   });
 }
