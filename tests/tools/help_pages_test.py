@@ -44,6 +44,8 @@ class HelpPagesTest(unittest.TestCase):
                             ("--json member pro", ["promote"]),
                             ("member add --pe", ["--peer"]),
                             ("lock nightly --gr", ["--grace"]),
+                            ("lock nightly -w", ["-w"]),
+                            ("elect primary --conf", ["--conflict-exit-code"]),
                             ("status --gr", []),
                             ("lock nightly -- --gr", [])):
             self.assertEqual(complete(line), words, line)

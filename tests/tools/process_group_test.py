@@ -153,7 +153,7 @@ class ProcessGroupTest(unittest.TestCase):
                 self.await_file("done")
 
     def test_the_group_may_clean_up_while_the_lock_is_in_danger(self) -> None:
-        holder = self.start(JOB, "--max-hold=12s", "--ttl=120s", "--grace=0s")
+        holder = self.start(JOB, "--max-hold=8s", "--kill-after=4s", "--ttl=120s", "--grace=0s")
         self.await_file("cleaning")
         self.assertTrue(eventually(lambda: state_of(self.tool) == "Z" or state_of(os.getpgid(self.tool)) == "Z"))
         (self.folder / "finish").touch()

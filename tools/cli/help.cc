@@ -59,6 +59,9 @@ std::string Cases(const CLI::App& app) {
     std::vector<std::string> words = CommandNames(command);
     const std::vector<std::string> flags = FlagNames(command);
     words.insert(words.end(), flags.begin(), flags.end());
+    for (const CLI::Option* option : command.get_options()) {
+      for (const std::string& letter : option->get_snames()) words.push_back("-" + letter);
+    }
     absl::StrAppend(&cases, "      '", path, "') found='", absl::StrJoin(words, " "), "' ;;\n");
   });
   return cases;

@@ -2,6 +2,7 @@
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
+#include <cmath>
 #include <cstdlib>
 #include <iostream>
 #include <string>
@@ -11,6 +12,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
+#include "protocol/base/environment.h"
 #include "protocol/base/text.h"
 #include "tools/cli/mistakes.h"
 
@@ -48,6 +50,16 @@ void TakeMarksAway(CLI::App& app) {
   for (CLI::App* const subcommand : app.get_subcommands([](CLI::App*) { return true; })) {
     TakeMarksAway(*subcommand);
   }
+}
+
+absl::StatusOr<int64_t> ParseDuration(const std::string& text, const DurationRange& range) {
+  double seconds = 0;
+  if (!absl::SimpleAtod(text, &seconds) || !std::isfinite(seconds)) return ParseDurationMs(text);
+  if (seconds == 0) return 0;  // Zero needs no unit.
+  if (!range.seconds_allowed) return ParseDurationMs(text);
+  // Values outside the range stay outside it, and tiny values do not become zero.
+  const double ms = seconds < 0 ? -1 : std::max(std::round(seconds * 1'000), 1.0);
+  return static_cast<int64_t>(std::min(ms, static_cast<double>(range.max_ms + 1)));
 }
 
 }  // namespace
@@ -109,7 +121,7 @@ CLI::Option* AddDuration(CLI::App& app, const std::string& name, std::chrono::mi
   const std::string allowed = range.ToString();
   return AddText(app, name, "DUR", absl::StrCat(help, " (", allowed, ")"),
                  [value, range, allowed](const std::string& text) -> std::string {
-                   const absl::StatusOr<int64_t> parsed = ParseDurationMs(text);
+                   const absl::StatusOr<int64_t> parsed = ParseDuration(text, range);
                    if (!parsed.ok()) {
                      return absl::StrCat(std::string(parsed.status().message()),
                                          "; allowed: ", allowed);
@@ -187,10 +199,10 @@ void AddClientFlags(CLI::App& app, ClientOptions* options) {
 
 std::optional<Ending> CompleteClientOptions(const CLI::App& app, ClientOptions* options) {
   options->client_name = app.get_name();
-  const char* const source = options->endpoints.empty() ? "LOCKD_ENDPOINTS" : "--endpoints";
+  const char* const source = options->endpoints.empty() ? kEnvEndpoints : "--endpoints";
   if (options->endpoints.empty()) options->endpoints = EndpointsFrom("");
   options->tls = TlsFrom(options->tls);
-  const char* const trace_id = std::getenv("LOCKD_TRACE_ID");
+  const char* const trace_id = std::getenv(kEnvTraceId);
   if (options->trace_id.empty() && trace_id != nullptr) options->trace_id = trace_id;
   for (const std::string& endpoint : options->endpoints) {
     const absl::StatusOr<HostPort> parsed = ParseHostPort(endpoint);

@@ -47,6 +47,7 @@ struct DurationRange {
   int64_t min_ms = 1;
   int64_t max_ms = 0;
   bool zero_allowed = false;
+  bool seconds_allowed = false;  // A decimal number without a unit counts as seconds.
 
   // "1s..1h", "0ms or 3s..1h"
   [[nodiscard]] std::string ToString() const;

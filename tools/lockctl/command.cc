@@ -18,7 +18,8 @@ void AddCommonFlags(CLI::App& app, Arguments* arguments, const std::string& json
   cli::AddClientFlags(app, &arguments->client);
   app.add_flag("--json", arguments->json, json_help);
   cli::AddDuration(app, "--timeout", &arguments->read.timeout, {1, kDayMs},
-                   "how long to wait for a node that answers; default 5s");
+                   "how long to wait for a node that answers; default 5s")
+      ->each([arguments](const std::string&) { arguments->has_timeout = true; });
 }
 
 void RequireSubcommand(CLI::App& app, const std::string& names) {

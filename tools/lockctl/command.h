@@ -25,6 +25,7 @@ namespace lockd::lockctl {
 struct Arguments {
   ClientOptions client;
   ReadOptions read{.timeout = std::chrono::seconds(5)};
+  bool has_timeout = false;  // whether the command line has --timeout
   bool json = false;
 };
 

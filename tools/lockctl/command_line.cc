@@ -20,6 +20,7 @@
 #include "tools/lockctl/commands/policy_command.h"
 #include "tools/lockctl/commands/read_command.h"
 #include "tools/lockctl/commands/settings_command.h"
+#include "tools/lockctl/commands/shell_line.h"
 #include "tools/lockctl/commands/top_command.h"
 #include "tools/lockctl/commands/unlock_command.h"
 #include "tools/lockctl/snapshot/snapshot_command.h"
@@ -57,7 +58,8 @@ constexpr char kStatuses[] =
     "the output could not be written. `lock` and `elect` have their own: lockctl help lock.\n\n"
     "Names: bytes that are not printable, and the backslash, are written \\xNN. At a terminal "
     "UTF-8 "
-    "is shown as it is, else all but ASCII as \\xNN; both are read.\n\n"
+    "is shown as it is, else all but ASCII as \\xNN; both are read. With --json, the keys "
+    "lock_id_text, owner_id_text and value_text have the original text.\n\n"
     "Durations: 500ms, 10s, 5m, 1h30m.";
 
 // In the order of the help.
@@ -135,13 +137,27 @@ std::optional<cli::Ending> Made(const CLI::App& app, const std::vector<std::stri
   return cli::Mistake(app, "completion is for one of these shells: bash, zsh");
 }
 
-// For `lockctl lock NAME CMD`, as flock has it: the right form. Empty: this is another mistake.
+// Returns true if a NAME follows the value of -c, and it is not the only NAME. Such a word is
+// probably an argument of a command that lacks its quotes.
+bool HasWordAfterShellLine(const CLI::App& command) {
+  const CLI::Option* const name = command.get_option("NAME");
+  const std::vector<CLI::Option*>& order = command.parse_order();
+  const auto line = std::find(order.begin(), order.end(), command.get_option("--command"));
+  return name->count() > 1 && std::find(line, order.end(), name) != order.end();
+}
+
+// If the command line has the form `lockctl lock NAME CMD`, which flock accepts, returns the same
+// line with -- before the command. Otherwise returns an empty string.
 std::string WithSeparator(const CLI::App& command, const char* const* argv,
                           const char* const* end) {
   const std::vector<std::string>& names = command.get_option("NAME")->results();
   if (names.size() < 2) return "";
+  // In `lock a b -c LINE` both words are names. In `lock a sh -c LINE` the flag belongs to sh.
+  const auto known_program = std::find_if(names.begin() + 1, names.end(), IsProgram);
+  if (known_program == names.end() && command.count("--command") > 0) return "";
+  const std::string& first_word = known_program == names.end() ? names[1] : *known_program;
   const char* const* const name = std::find(argv, end, names[0]);
-  const char* const* const program = std::find(std::min(name + 1, end), end, names[1]);
+  const char* const* const program = std::find(std::min(name + 1, end), end, first_word);
   std::vector<std::string> words(argv + 1, program);
   words.insert(words.begin(), "lockctl");
   words.emplace_back("--");
@@ -193,9 +209,13 @@ ParsedCommandLine ParseCommandLine(int argc, const char* const* argv) {
       cli::Parse(app, static_cast<int>((runs_program ? separator : end) - argv), argv, kVersion);
   if (runs_program && !program.has_value() &&
       (!ending.has_value() || ending->exit_status != kExitOk)) {
-    const std::string line = WithSeparator(*app.get_subcommand(command_name), argv, end);
+    const CLI::App& command = *app.get_subcommand(command_name);
+    const std::string line = WithSeparator(command, argv, end);
     if (!line.empty()) {
       return cli::Mistake(app, absl::StrCat("write -- before the command: ", line));
+    }
+    if (HasWordAfterShellLine(command)) {
+      return cli::Mistake(app, "-c takes one argument: put the whole command in quotes");
     }
   }
   if (ending.has_value() && !runs_program && separator != end && app.remaining_size(true) > 0) {

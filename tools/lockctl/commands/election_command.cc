@@ -22,9 +22,11 @@ constexpr char kElectAbout[] =
 CLI::App& ElectCommand::AddTo(CLI::App& lockctl, Arguments* arguments) {
   CLI::App& app = *lockctl.add_subcommand("elect", kElectAbout);
   AddValue(app, "what all who observe the election see, such as the leader's address");
-  app.add_flag("--again", lock.again,
-               "after a loss of the leadership, be a candidate again, and run the command again "
-               "when elected; default: end with status 122");
+  app.add_flag(
+      "--again", lock.again,
+      "after losing the leadership, become a candidate again and rerun the command when elected. "
+      "Unless --timeout is given, lockctl also waits for the cluster at the start; default: exit "
+      "with status 122");
   AddHeldFlags(app, arguments, "the election: a lock's name");
   return app;
 }

@@ -2,6 +2,7 @@
 
 #include <CLI/CLI.hpp>
 
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "protocol/base/text.h"
 #include "protocol/limits.h"
@@ -22,46 +23,88 @@ std::string TakeText(const std::string& text, size_t bytes_max, std::string* tak
 }  // namespace
 
 const char kHeldStatuses[] =
-    "Exit status: that of the command; 128+N when signal N killed it, or ended lockctl while it "
-    "waited;\n"
-    "122 lock lost, or in danger and the command stopped; 123 lockctl or the cluster failed;\n"
-    "124 not acquired (--try, --wait); 125 a request for several names would wait for itself; 126 "
-    "the command cannot be run; 127 it was not found; 2 usage; 4 refused: the policy does not "
-    "allow it, or the cluster is too old for such a request.";
+    "The exit status is that of the command, or one of these:\n\n"
+    "  2      usage error\n"
+    "  4      the policy denies the request, or the cluster is too old for it\n"
+    "  122    the lock was lost, or the command was stopped to prevent that\n"
+    "  123    lockctl or the cluster failed\n"
+    "  124    the lock was busy (--try, --wait); see --conflict-exit-code\n"
+    "  125    a request for several names would deadlock\n"
+    "  126    the command cannot be run\n"
+    "  127    the command was not found\n"
+    "  128+N  signal N killed the command, or ended lockctl while it waited";
 
 void HeldCommand::AddHeldFlags(CLI::App& app, Arguments* arguments, const std::string& name_help) {
   app.footer(kHeldStatuses);
   app.add_option("NAME", names, name_help)->required();
-  CLI::Option* wait = cli::AddDuration(app, "--wait", &lock.acquire.wait, {1, kYearMs, true},
-                                       "how long to wait for the lock; default: without limit");
-  app.add_flag_callback(
-         "--try", [this] { lock.acquire.wait = kTry; }, "do not wait at all")
-      ->excludes(wait);
-  cli::AddDuration(
-      app, "--ttl", &lock.session.ttl, {1'000, 3'600'000},
-      "others can get the lock this long after this machine stops answering; default 10s");
-  cli::AddDuration(app, "--grace", &lock.session.grace, {3'000, 3'600'000, true},
-                   "others can get the lock this long after lockctl has died; 0s: only after the "
-                   "TTL; default 5s");
+  cli::AddText(app, "--command,-c", "COMMAND",
+               "run this line with $SHELL -c (or /bin/sh -c), instead of a command after --",
+               [this](const std::string& text) {
+                 shell_line_ = text;
+                 return "";
+               });
+  AddWaitFlags(app);
+  AddHoldFlags(app);
+  CLI::Option* const verbose = app.add_flag(
+      "--verbose", lock.verbose,
+      "report on stderr who holds the lock while waiting; default: only at a terminal");
+  app.add_flag("--quiet,-q", lock.quiet,
+               "print nothing while waiting, or if the lock is busy; errors are still printed")
+      ->excludes(verbose);
+  cli::AddText(app, "--owner", "TEXT",
+               absl::StrCat("a human-readable name of the holder, at most ", kOwnerIdBytesMax,
+                            " bytes; default: host name and process id"),
+               [this](const std::string& text) {
+                 return TakeText(text, kOwnerIdBytesMax, &lock.session.owner_id);
+               });
+  AddCommonFlags(app, arguments, "print the grant as one line of JSON on stderr");
+}
+
+void HeldCommand::AddWaitFlags(CLI::App& app) {
+  CLI::Option* const wait = cli::AddDuration(
+      app, "--wait,-w", &lock.acquire.wait,
+      {.max_ms = kYearMs, .zero_allowed = true, .seconds_allowed = true},
+      "how long to wait for the lock; a number without a unit, such as 0.5, means seconds. Unless "
+      "--timeout is given, lockctl also keeps trying to reach the cluster for this long; default: "
+      "no limit");
+  const auto do_not_wait = [this] { lock.acquire.wait = kTry; };
+  app.add_flag_callback("--try", do_not_wait, "fail at once if the lock is busy")->excludes(wait);
+  // Callbacks run in the order in which their options were added.
+  app.add_flag_callback("-n,--nonblock,--nb", do_not_wait, "like --try, but overrides --wait");
+  cli::AddText(app, "--conflict-exit-code,-E", "N",
+               "the exit status if the lock is busy (--try, --wait); default 124 (0..255)",
+               [this](const std::string& text) -> std::string {
+                 int status = 0;
+                 if (!absl::SimpleAtoi(text, &status) || status < 0 || status > 255) {
+                   return absl::StrCat("\"", EscapeName(text),
+                                       "\" is not an exit status; allowed: 0..255");
+                 }
+                 lock.conflict_exit_status = status;
+                 return "";
+               });
+}
+
+void HeldCommand::AddHoldFlags(CLI::App& app) {
+  cli::AddDuration(app, "--ttl", &lock.session.ttl, {1'000, kSessionTimeMax.count()},
+                   "the cluster frees the lock this long after the last keep-alive. The smaller of "
+                   "--ttl and --grace decides how long an outage may last; default 10s")
+      ->each([this](const std::string&) { lock.has_ttl = true; });
+  cli::AddDuration(app, "--grace", &lock.session.grace, {3'000, kSessionTimeMax.count(), true},
+                   "the cluster frees the lock this long after the connection has closed, for "
+                   "example because lockctl has died; 0s leaves that to --ttl; default 5s")
+      ->each([this](const std::string&) { lock.has_grace = true; });
   cli::AddDuration(
       app, "--max-hold", &lock.acquire.max_hold, {1, kYearMs, true},
-      "the lock ends after this time, and the command is stopped before; default 0s: never");
+      "hold the lock for at most this long. The command gets KILL just before the "
+      "end, and TERM --kill-after before that (without that flag: a tenth of the time, "
+      "at most 5s); default 0s: no limit");
   cli::AddDuration(app, "--lock-delay", &lock.acquire.lock_delay, {1, kClosedMsMax, true},
-                   "if the lock is lost, nobody else gets it for this long, so that late writes "
-                   "arrive before; default 0s");
+                   "if the lock is lost, delay the next grant by this long, so that late writes "
+                   "arrive first; default 0s");
   cli::AddDuration(
       app, "--kill-after", &lock.kill_after, {1, kDayMs},
       "send KILL to the command's process group this long after TERM, or after another signal has "
       "ended the command; default: only when the lock is in danger");
-  app.add_flag("--verbose", lock.verbose,
-               "say on stderr who holds the lock while waiting; default: only at a terminal");
-  cli::AddText(app, "--owner", "TEXT",
-               absl::StrCat("who holds the lock, for people, at most ", kOwnerIdBytesMax,
-                            " bytes; default: host name and process"),
-               [this](const std::string& text) {
-                 return TakeText(text, kOwnerIdBytesMax, &lock.session.owner_id);
-               });
-  AddCommonFlags(app, arguments, "say which lock was granted as one line of JSON on stderr");
 }
 
 void HeldCommand::AddValue(CLI::App& app, const std::string& help) {
@@ -71,8 +114,13 @@ void HeldCommand::AddValue(CLI::App& app, const std::string& help) {
 }
 
 std::string HeldCommand::TakeProgram(const std::optional<std::vector<std::string>>& program) {
+  if (shell_line_.has_value()) {
+    if (program.has_value()) return "-c does not go with a command after --; give only one of them";
+    lock.command = ForUserShell(*shell_line_);
+  }
   if (program.has_value()) lock.command = ForProgramOrShell(*program);
-  if (lock.command.empty()) return "no command: write it after --, as in lock NAME -- CMD...";
+  if (lock.command.empty())
+    return "no command: write it after --, as in lock NAME -- CMD..., or use -c";
   return "";
 }
 

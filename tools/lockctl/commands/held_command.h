@@ -28,6 +28,12 @@ struct HeldCommand : Command {
   void AddValue(CLI::App& app, const std::string& help);
   // What to run. Returns what is wrong with it, or nothing.
   std::string TakeProgram(const std::optional<std::vector<std::string>>& program);
+
+ private:
+  void AddWaitFlags(CLI::App& app);
+  void AddHoldFlags(CLI::App& app);
+
+  std::optional<std::string> shell_line_;  // -c
 };
 
 // The exit statuses of both, for their help.

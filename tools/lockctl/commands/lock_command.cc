@@ -15,45 +15,48 @@ namespace lockd::lockctl {
 namespace {
 
 constexpr char kLockAbout[] =
-    "Acquires the lock, runs the command, releases the lock when it ends.\n\n"
-    "  lockctl lock nightly-report -- ./report.sh\n"
-    "  lockctl lock nightly-report --try -- ./report.sh       fail at once if somebody has it\n"
-    "  lockctl lock nightly-report --wait 5m -- ./report.sh   wait at most 5 minutes\n"
-    "  lockctl lock nightly-report --at-least 23h --try -- ./report.sh   once a day, on any host\n"
-    "  lockctl lock catalogue --shared -- ./read.sh           beside other readers\n"
-    "  lockctl lock licences --permits 1 --of 5 -- ./tool     at most 5 at once\n"
-    "  lockctl lock account/1 account/2 -- ./transfer.sh      both at once, or none\n"
+    "Acquires a lock, runs a command, and releases the lock when the command ends.\n\n"
+    "  lockctl lock report -- ./report.sh\n"
+    "  lockctl lock report --try -- ./report.sh        fail if the lock is busy\n"
+    "  lockctl lock report --wait 5m -- ./report.sh    wait at most 5 minutes\n"
+    "  lockctl lock report -nq -E 0 -c 'dump | gzip'   for cron: skip silently\n"
+    "  lockctl lock report --try --at-least 23h --until-done -- ./report.sh\n"
+    "                                                  one success a day, on any host\n"
+    "  lockctl lock catalogue --shared -- ./read.sh    beside other readers\n"
+    "  lockctl lock pool --permits 1 --of 5 -- ./tool  at most 5 at once\n"
+    "  lockctl lock account/1 account/2 -- ./move.sh   both locks, or neither\n"
     "  lockctl lock table/row --also intent-exclusive:table -- ./write.sh\n"
-    "  sudo lockctl lock nightly-report -- ./report.sh        sudo first, so that lockctl can stop "
-    "it\n\n"
-    "The command runs in a process group of its own, with LOCKD_LOCK, LOCKD_TOKEN (the fencing "
-    "token) and\n"
-    "LOCKD_SESSION in its environment. LOCKD_LOCKS has all names, a line each, and LOCKD_LOCK the "
-    "first one. The resource that the command changes should check the token,\n"
-    "and refuse one that is lower than any it has seen. Of shared locks and permits it refuses "
-    "only "
-    "what is lower\n"
-    "than the highest LOCKD_FENCE_FLOOR it has seen. LOCKD_PREVIOUS says how the last exclusive "
-    "holder ended, who may have left something half done: released, expired, disconnected, "
-    "revoked, max_hold or unknown. A lockctl within the command reads LOCKD_ACTOR, and warns when "
-    "it and others would wait for each other for ever. Signals are passed on to the command, and "
-    "those that\n"
-    "were ignored at the start (nohup) stay ignored. At a terminal, Ctrl-Z stops the command and "
-    "keeps the\n"
-    "lock; fg continues it.\n\n"
+    "  sudo lockctl lock report -- ./report.sh         sudo first, so that lockctl\n"
+    "                                                  can stop the command\n\n"
+    "The flags -n, -w, -s, -x, -E and -c work as in flock(1).\n\n"
+    "The command runs in its own process group, with these environment variables:\n\n"
+    "  LOCKD_TOKEN        the fencing token\n"
+    "  LOCKD_FENCE_FLOOR  the lowest token among the holders at the time of the grant\n"
+    "  LOCKD_LOCK         the first name, with \\xNN for all but printable ASCII\n"
+    "  LOCKD_LOCK_TEXT    the same without escapes; empty if the name has a NUL byte\n"
+    "  LOCKD_LOCKS        all names, escaped, one on each line\n"
+    "  LOCKD_PREVIOUS     how the last exclusive hold ended: released, expired,\n"
+    "                     disconnected, revoked, max_hold or unknown\n"
+    "  LOCKD_SESSION      the session id\n"
+    "  LOCKD_ACTOR        lets a nested lockctl warn about a deadlock\n\n"
+    "The resource that the command changes should reject a token that is lower than one it has "
+    "seen. With shared locks and permits, it should reject only tokens below the highest "
+    "LOCKD_FENCE_FLOOR it has seen.\n\n"
+    "lockctl forwards signals to the command. Signals that were ignored at the start (nohup) stay "
+    "ignored. At a terminal, Ctrl-Z stops the command and keeps the lock, and fg continues it. In "
+    "a systemd unit, set KillMode=mixed, or the command gets TERM twice.\n\n"
     "If the command was sent TERM, INT, QUIT or HUP (Ctrl-C counts), or if any signal killed it, "
     "lockctl keeps the lock until the command's process group is empty. --kill-after limits that "
     "wait. If the command exits without such a signal, the lock is released at once, even if it "
     "leaves a daemon behind.\n\n"
-    "If the cluster does not answer, the whole group is stopped before anybody else can get the "
-    "lock: "
-    "TERM after\n"
-    "half of the time between the last answer and the deadline, KILL after three quarters. If "
-    "lockctl\n"
-    "itself dies, the command and all programs in its process group are killed. Programs that have "
-    "left the\n"
-    "group live on, and a stopped lockctl (SIGSTOP) stops nothing. Only the token protects the "
-    "resource then.";
+    "If the cluster stops replying, lockctl stops the process group before another client can get "
+    "the lock. The smaller of --ttl and --grace decides how long such an outage may last: the "
+    "group gets TERM after at most half of that time, and KILL after at most three quarters. With "
+    "the defaults, TERM comes after about 2 seconds. To survive longer outages, raise both flags, "
+    "for example with --ttl 1m --grace 1m.\n\n"
+    "If lockctl itself dies, the process group is killed. Processes that have left the group keep "
+    "running, and a stopped lockctl (SIGSTOP) cannot stop anything. In these cases only the "
+    "fencing token protects the resource.";
 
 // Permits have flags of their own.
 bool IsChosenByName(const LockModeRow& row) {
@@ -113,8 +116,8 @@ std::string WhyNotTogether(const std::vector<Claim>& claims) {
 CLI::App& LockCommand::AddTo(CLI::App& lockctl, Arguments* arguments) {
   CLI::App& app = *lockctl.add_subcommand("lock", kLockAbout);
   cli::AddText(app, "--mode", "MODE",
-               absl::StrCat("who else may hold it meanwhile. shared: other readers; update: they, "
-                            "but no other update; default exclusive: nobody. All modes: ",
+               absl::StrCat("exclusive (the default) allows no other holder. shared allows other "
+                            "readers. update allows readers, but no second updater. All modes: ",
                             AllowedModes()),
                [this](const std::string& text) {
                  LockMode taken = LockMode::kExclusive;
@@ -122,18 +125,31 @@ CLI::App& LockCommand::AddTo(CLI::App& lockctl, Arguments* arguments) {
                  if (wrong.empty()) mode = taken;
                  return wrong;
                });
-  app.add_flag("--shared", is_shared, "the same as --mode shared");
+  // As in flock, the last of these two flags counts.
+  app.add_flag_callback(
+         "--shared,-s", [this] { mode_flag = LockMode::kShared; }, "the same as --mode shared")
+      ->trigger_on_parse();
+  app.add_flag_callback(
+         "--exclusive,-x,-e", [this] { mode_flag = LockMode::kExclusive; },
+         "the same as --mode exclusive")
+      ->trigger_on_parse();
   app.add_option("--also", also, "one more lock, in a mode of its own; may be given several times")
       ->type_name("MODE:NAME")
       ->allow_extra_args(false);
   cli::AddCount(app, "--permits", &permits, 1, kPermitsMax,
                 "take this many of the permits that the lock has, instead of all of it");
   cli::AddCount(app, "--of", &of, 1, kPermitsMax,
-                "how many permits the lock has; everybody who uses it says the same");
+                "the limit for this request: it is granted when its permits and those in use add "
+                "up to at most N. The lock stores no limit, so clients with a larger N can exceed "
+                "a smaller one; give all clients the same N");
   cli::AddDuration(
       app, "--at-least", &lock.acquire.at_least, {1, kAtLeastMsMax, true},
       "nobody else gets the lock before this long after the grant, even if the command "
       "ends earlier; default 0s");
+  app.add_flag("--until-done", lock.until_done,
+               "apply --at-least only if the command exits with status 0 and was not interrupted, "
+               "so that the next attempt repeats a job that failed or whose host died. All clients "
+               "of the lock need this flag. They wait by polling, in no fixed order");
   AddValue(app,
            "what all who read the lock see (lockctl get); of several locks, the last one in "
            "byte order shows it");
@@ -142,16 +158,17 @@ CLI::App& LockCommand::AddTo(CLI::App& lockctl, Arguments* arguments) {
 }
 
 std::string LockCommand::CompleteMode(Claim* pattern) const {
-  if (is_shared && mode.value_or(LockMode::kShared) != LockMode::kShared) {
-    return absl::StrCat("--shared does not go with --mode ", std::string(ToString(*mode)),
+  const std::string flag =
+      mode_flag.has_value() ? absl::StrCat("--", std::string(ToString(*mode_flag))) : "--mode";
+  if (mode_flag.has_value() && mode.has_value() && *mode != *mode_flag) {
+    return absl::StrCat(flag, " does not go with --mode ", std::string(ToString(*mode)),
                         "; write only one of them");
   }
-  pattern->mode = is_shared ? LockMode::kShared : mode.value_or(LockMode::kExclusive);
+  pattern->mode = mode_flag.value_or(mode.value_or(LockMode::kExclusive));
   if (permits == 0 && of == 0) return "";
-  if (is_shared || mode.has_value()) {
-    return absl::StrCat(permits != 0 ? "--permits" : "--of", " does not go with ",
-                        is_shared ? "--shared" : "--mode", ": permits are a mode; leave out ",
-                        is_shared ? "--shared" : "--mode");
+  if (mode_flag.has_value() || mode.has_value()) {
+    return absl::StrCat(permits != 0 ? "--permits" : "--of", " does not go with ", flag,
+                        ": permits are a mode; leave out ", flag);
   }
   if (of == 0) {
     return absl::StrCat("--permits ", permits,
@@ -167,6 +184,17 @@ std::string LockCommand::CompleteMode(Claim* pattern) const {
   pattern->mode = LockMode::kPermits;
   pattern->permits = permits;
   pattern->of = of;
+  return "";
+}
+
+std::string LockCommand::CompleteUntilDone(Claim* pattern) const {
+  if (lock.acquire.at_least.count() == 0) {
+    return "--until-done needs --at-least DUR, the time for which a finished job is not repeated";
+  }
+  if (pattern->mode != LockMode::kExclusive || !also.empty()) {
+    return "--until-done needs exclusive locks; leave out --shared, --mode, --permits and --also";
+  }
+  *pattern = {.name = {}, .mode = LockMode::kPermits, .permits = 1, .of = 1};  // See releaser.cc.
   return "";
 }
 
@@ -187,6 +215,7 @@ std::string LockCommand::AddClaims(const Claim& pattern) {
 std::string LockCommand::Complete(const std::optional<std::vector<std::string>>& program) {
   Claim pattern;
   std::string wrong = CompleteMode(&pattern);
+  if (wrong.empty() && lock.until_done) wrong = CompleteUntilDone(&pattern);
   if (wrong.empty()) wrong = AddClaims(pattern);
   return wrong.empty() ? TakeProgram(program) : wrong;
 }

@@ -20,14 +20,16 @@ struct LockCommand : HeldCommand {
 
   // As typed; Complete() makes the claims of `lock` of them.
   std::optional<LockMode> mode;
-  bool is_shared = false;
-  std::vector<std::string> also;  // MODE:NAME
+  std::optional<LockMode> mode_flag;  // the last of --shared and --exclusive
+  std::vector<std::string> also;      // MODE:NAME
   uint64_t permits = 0;
   uint64_t of = 0;
 
  private:
   // How each NAME is to be held. Returns what is wrong with the flags, or nothing.
   std::string CompleteMode(Claim* pattern) const;
+  // Checks the flags that go with --until-done, and changes the claim to the one that it needs.
+  std::string CompleteUntilDone(Claim* pattern) const;
   std::string AddClaims(const Claim& pattern);
 };
 

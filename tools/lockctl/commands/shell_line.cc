@@ -9,9 +9,7 @@
 #include "absl/strings/str_split.h"
 
 namespace lockd::lockctl {
-namespace {
 
-// As execvp() finds it.
 bool IsProgram(const std::string& word) {
   if (word.find('/') != std::string::npos) return access(word.c_str(), F_OK) == 0;
   const char* const path = std::getenv("PATH");
@@ -21,14 +19,17 @@ bool IsProgram(const std::string& word) {
   });
 }
 
-}  // namespace
-
 std::vector<std::string> ForProgramOrShell(std::vector<std::string> command) {
   const bool is_line = command.size() == 1 &&
                        command[0].find_first_of(" \t\n|&;<>()$`*?\"'") != std::string::npos &&
                        !IsProgram(command[0]);
   if (is_line) command.insert(command.begin(), {"/bin/sh", "-c"});
   return command;
+}
+
+std::vector<std::string> ForUserShell(const std::string& line) {
+  const char* const shell = std::getenv("SHELL");
+  return {shell == nullptr || *shell == '\0' ? "/bin/sh" : shell, "-c", line};
 }
 
 }  // namespace lockd::lockctl

@@ -1,7 +1,5 @@
 #include "tools/lockctl/lock/acquirer.h"
 
-#include <unistd.h>
-
 #include <algorithm>
 #include <boost/asio/bind_cancellation_slot.hpp>
 #include <string>
@@ -14,8 +12,15 @@
 #include "tools/lockctl/lock/messages.h"
 
 namespace lockd::lockctl {
+namespace {
 
 using std::chrono::milliseconds;
+
+constexpr milliseconds kRetryPauseMin{100};
+constexpr milliseconds kRetryPauseMax{2'000};
+constexpr milliseconds kHealthPollInterval{20};
+
+}  // namespace
 
 Acquirer::Acquirer(boost::asio::io_context& context, Client& client, const Arguments& arguments,
                    const LockArguments& lock, Done done)
@@ -23,19 +28,23 @@ Acquirer::Acquirer(boost::asio::io_context& context, Client& client, const Argum
       arguments_(arguments),
       lock_(lock),
       done_(std::move(done)),
-      wait_report_(context, client, lock.claims,
-                   lock.verbose || (isatty(STDERR_FILENO) == 1 && !arguments.json)) {}
+      wait_report_(context, client, lock.claims, ReportsProgress(arguments, lock)),
+      pause_(context),
+      connect_deadline_(context) {}
 
 void Acquirer::Start() {
-  if (waits_since_.has_value()) waits_since_ = BootClock::now();
+  const bool wait_covers_connecting =
+      !arguments_.has_timeout && (lock_.again || lock_.acquire.wait != kWaitWithoutLimit);
+  if (waits_since_.has_value() || wait_covers_connecting) waits_since_ = BootClock::now();
   OpenSession();
 }
 
 std::optional<int> Acquirer::Cancel(int signal) {
-  if (is_giving_up_) return kExitNotAcquired;
+  if (is_giving_up_) return lock_.conflict_exit_status;
   if (cancelled_by_ != 0 || !hold_.session) return kExitSignalBase + signal;
   cancelled_by_ = signal;
-  cancel_acquire_.emit(boost::asio::cancellation_type::all);
+  pause_.cancel();
+  if (is_request_pending_) cancel_acquire_.emit(boost::asio::cancellation_type::all);
   return std::nullopt;
 }
 
@@ -47,10 +56,14 @@ void Acquirer::OpenSession() {
 }
 
 void Acquirer::OnOpened(absl::StatusOr<Session> opened) {
+  if (has_connect_timed_out_) return;
+  connect_deadline_.cancel();
   if (waits_since_.has_value() && absl::IsUnavailable(opened.status()) && TimeLeft() != kTry) {
-    OpenSession();
+    OnUnreachable(opened.status());
     return;
   }
+  connect_error_ = absl::OkStatus();
+  has_reported_outage_ = false;
   if (!opened.ok()) {
     Fail(opened.status(), absl::IsPermissionDenied(opened.status()) ? kExitRefused : kExitFailure);
     return;
@@ -58,6 +71,30 @@ void Acquirer::OnOpened(absl::StatusOr<Session> opened) {
   hold_.session = *std::move(opened);
   if (!waits_since_.has_value()) waits_since_ = BootClock::now();
   Acquire();
+}
+
+void Acquirer::OnUnreachable(const absl::Status& status) {
+  if (!has_reported_outage_ && !lock_.quiet) {
+    PrintMessage(absl::StrCat(EscapeName(status.message()), "; trying again"));
+  }
+  has_reported_outage_ = true;
+  Reconnect(status);
+}
+
+void Acquirer::Reconnect(const absl::Status& cause) {
+  connect_error_ = cause;
+  OpenSession();
+  if (lock_.acquire.wait == kWaitWithoutLimit) return;
+  // The new attempt must not outlast the wait.
+  connect_deadline_.expires_after(TimeLeft());
+  connect_deadline_.async_wait([this](const boost::system::error_code& error) {
+    if (error || connect_error_.ok()) return;
+    has_connect_timed_out_ = true;
+    PrintMessage(absl::StrCat("cannot lock ", ShownNames(lock_.claims), " within ",
+                              FormatDurationMs(lock_.acquire.wait.count()), ": ",
+                              EscapeName(connect_error_.message())));
+    Finish(kExitFailure);
+  });
 }
 
 milliseconds Acquirer::TimeLeft() const {
@@ -71,11 +108,14 @@ void Acquirer::Acquire() {
                       .options = lock_.acquire,
                       .value = lock_.value,
                       .waited_for_by = HoldsAround()};
-  request.options.wait = TimeLeft();
+  // A request in the queue would prevent the holder from marking the job as done (releaser.cc), so
+  // --until-done polls instead of queueing.
+  request.options.wait = lock_.until_done ? kTry : TimeLeft();
+  if (lock_.until_done) request.options.at_least = milliseconds(0);
   request.on_deadlock = [this](const std::string& cycle) {
-    if (wait_report_.is_locked_around()) return;
     PrintMessage(absl::StrCat(ShownNames(lock_.claims), " may never be free: ", cycle));
   };
+  is_request_pending_ = true;
   const auto on_acquired = [this](AcquireResult result) { OnAcquired(std::move(result)); };
   hold_.session.Acquire(std::move(request),
                         boost::asio::bind_cancellation_slot(cancel_acquire_.slot(), on_acquired));
@@ -83,19 +123,28 @@ void Acquirer::Acquire() {
 }
 
 void Acquirer::OnAcquired(AcquireResult result) {
-  wait_report_.End();
+  is_request_pending_ = false;
   hold_.lock = std::move(result.lock);
+  hold_.granted_at = BootClock::now();
   if (cancelled_by_ != 0) {
     Finish(kExitSignalBase + cancelled_by_);  // The grant may have arrived just before the signal.
     return;
   }
-  if (result.status == AcquireStatus::kSessionLost && lock_.acquire.wait != kTry) {
+  const bool is_busy = result.status == AcquireStatus::kBusy;
+  if (is_busy && TimeLeft() != kTry) {
+    TryAgainLater();
+    return;
+  }
+  wait_report_.End();
+  const bool is_cut_off = result.status == AcquireStatus::kSessionLost ||
+                          (result.status == AcquireStatus::kUnavailable && TimeLeft() != kTry);
+  if (is_cut_off && lock_.acquire.wait != kTry) {
     OnSessionLost();
     return;
   }
   switch (result.status) {
     case AcquireStatus::kGranted:
-      Finish(std::nullopt);
+      FinishWhenHealthy();
       return;
     case AcquireStatus::kBusy:
     case AcquireStatus::kTimedOut:
@@ -120,19 +169,43 @@ void Acquirer::OnAcquired(AcquireResult result) {
   }
 }
 
+void Acquirer::TryAgainLater() {
+  retry_pause_ = std::clamp(2 * retry_pause_, kRetryPauseMin, kRetryPauseMax);
+  After(std::min(retry_pause_, TimeLeft()), &Acquirer::Acquire);
+}
+
+// A grant can arrive after a long silence, for example when this process has been paused. If the
+// command started before the next reply has renewed the session, it would get TERM at once.
+void Acquirer::FinishWhenHealthy() {
+  const SessionState state = hold_.session.state();
+  if (state == SessionState::kJeopardy) {
+    After(kHealthPollInterval, &Acquirer::FinishWhenHealthy);
+  } else if (state == SessionState::kLost && TimeLeft() != kTry) {
+    OnSessionLost();
+  } else {
+    Finish(std::nullopt);
+  }
+}
+
 // This machine was asleep or cut off for longer than a session lives.
 void Acquirer::OnSessionLost() {
   if (TimeLeft() == kTry) {
     GiveUp();
     return;
   }
-  PrintMessage(absl::StrCat("lost the place in the queue for ", ShownNames(lock_.claims),
-                            ": waiting again"));
+  if (!lock_.quiet) {
+    PrintMessage(absl::StrCat("lost the place in the queue for ", ShownNames(lock_.claims),
+                              ": waiting again"));
+  }
   hold_ = {};
-  OpenSession();
+  Reconnect(absl::UnavailableError("the session was lost, and the cluster has not replied since"));
 }
 
 void Acquirer::GiveUp() {
+  if (lock_.quiet) {
+    Finish(lock_.conflict_exit_status);
+    return;
+  }
   is_giving_up_ = true;
   wait_report_.Describe([this](const std::string& name, const std::string& holder) {
     const bool has_several = lock_.claims.size() > 1;
@@ -146,7 +219,7 @@ void Acquirer::GiveUp() {
       PrintMessage(has_several ? absl::StrCat("none of ", names, " was acquired: ", reason)
                                : reason);
     }
-    Finish(kExitNotAcquired);
+    Finish(lock_.conflict_exit_status);
   });
 }
 
@@ -157,7 +230,19 @@ void Acquirer::Fail(const absl::Status& status, int exit_status) {
 }
 
 void Acquirer::Finish(std::optional<int> failure) {
+  wait_report_.End();
   done_(std::exchange(hold_, {}), failure);
+}
+
+void Acquirer::After(milliseconds delay, void (Acquirer::*step)()) {
+  pause_.expires_after(delay);
+  pause_.async_wait([this, step](const boost::system::error_code& /*error*/) {
+    if (cancelled_by_ != 0) {
+      Finish(kExitSignalBase + cancelled_by_);
+    } else {
+      (this->*step)();
+    }
+  });
 }
 
 }  // namespace lockd::lockctl

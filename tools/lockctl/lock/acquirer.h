@@ -1,12 +1,16 @@
 // Acquirer opens a session and waits for the lock. If the session is lost during the wait, it opens
 // another one and queues again, until the time given by --wait is over.
 //
+// The first connection has the time given by --timeout. Without that flag, --wait and --again
+// extend it to the whole wait.
+//
 // Threading: loop only.
 #ifndef LOCKD_TOOLS_LOCKCTL_LOCK_ACQUIRER_H_
 #define LOCKD_TOOLS_LOCKCTL_LOCK_ACQUIRER_H_
 
 #include <boost/asio/cancellation_signal.hpp>
 #include <boost/asio/io_context.hpp>
+#include <boost/asio/steady_timer.hpp>
 #include <chrono>
 #include <functional>
 #include <optional>
@@ -38,15 +42,22 @@ class Acquirer {
  private:
   void OpenSession();
   void OnOpened(absl::StatusOr<Session> opened);
+  void OnUnreachable(const absl::Status& status);
+  // Opens another session. If the wait ends first, reports `cause` and finishes.
+  void Reconnect(const absl::Status& cause);
   // Returns what remains of --wait, or kTry if nothing does.
   [[nodiscard]] std::chrono::milliseconds TimeLeft() const;
   void Acquire();
   void OnAcquired(AcquireResult result);
+  void TryAgainLater();
+  void FinishWhenHealthy();
   void OnSessionLost();
   // Reports who holds the lock, and finishes without it.
   void GiveUp();
   void Fail(const absl::Status& status, int exit_status);
   void Finish(std::optional<int> failure);
+  // Runs `step` after `delay`, or finishes if Cancel has been called by then.
+  void After(std::chrono::milliseconds delay, void (Acquirer::*step)());
 
   Client& client_;
   const Arguments& arguments_;
@@ -54,9 +65,17 @@ class Acquirer {
   const Done done_;
   WaitReport wait_report_;
   boost::asio::cancellation_signal cancel_acquire_;
+  boost::asio::steady_timer pause_;
+  boost::asio::steady_timer connect_deadline_;
 
   Hold hold_;
+  // Nullopt while the first connection has a time limit of its own.
   std::optional<BootClock::time_point> waits_since_;
+  absl::Status connect_error_;  // OK unless Reconnect is in progress
+  bool has_reported_outage_ = false;
+  std::chrono::milliseconds retry_pause_{0};
+  bool has_connect_timed_out_ = false;
+  bool is_request_pending_ = false;
   int cancelled_by_ = 0;  // a signal
   bool is_giving_up_ = false;
 };

@@ -9,12 +9,13 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
+#include "protocol/base/environment.h"
 #include "protocol/limits.h"
 
 namespace lockd::lockctl {
 
 std::vector<HoldId> HoldsAround() {
-  const char* const variable = std::getenv("LOCKD_ACTOR");
+  const char* const variable = std::getenv(kEnvActor);
   std::vector<HoldId> holds;
   if (variable == nullptr) return holds;
   for (const absl::string_view each : absl::StrSplit(variable, ',')) {
@@ -27,6 +28,16 @@ std::vector<HoldId> HoldsAround() {
   }
   if (holds.size() > kWaitedForByMax) holds.erase(holds.begin(), holds.end() - kWaitedForByMax);
   return holds;
+}
+
+std::set<SessionId> SessionsAround() {
+  std::set<SessionId> sessions;
+  for (const HoldId& hold : HoldsAround()) sessions.insert(SessionId(hold.session_id));
+  // Version 0.1.0 sets only this variable.
+  const char* const nearest = std::getenv(kEnvSession);
+  uint64_t id = 0;
+  if (nearest != nullptr && absl::SimpleAtoi(nearest, &id)) sessions.insert(SessionId(id));
+  return sessions;
 }
 
 std::string ShowHolds(std::vector<HoldId> around, HoldId own) {

@@ -5,6 +5,7 @@
 #ifndef LOCKD_TOOLS_LOCKCTL_LOCK_HOLDS_AROUND_H_
 #define LOCKD_TOOLS_LOCKCTL_LOCK_HOLDS_AROUND_H_
 
+#include <set>
 #include <string>
 #include <vector>
 
@@ -14,6 +15,8 @@ namespace lockd::lockctl {
 
 // The nearest ones, as many as a request can name. What cannot be read is left out.
 [[nodiscard]] std::vector<HoldId> HoldsAround();
+// Returns the sessions of these processes.
+[[nodiscard]] std::set<SessionId> SessionsAround();
 // For the command that runs under this hold, too.
 [[nodiscard]] std::string ShowHolds(std::vector<HoldId> around, HoldId own);
 

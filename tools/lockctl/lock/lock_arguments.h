@@ -10,8 +10,12 @@
 
 #include <lockd/lock_request.h>
 #include <lockd/options.h>
+#include "protocol/base/exit_status.h"
 
 namespace lockd::lockctl {
+
+// The largest value of --ttl and --grace.
+inline constexpr std::chrono::milliseconds kSessionTimeMax = std::chrono::hours(1);
 
 struct LockArguments {
   std::vector<Claim> claims;  // Not empty, and in the order of the command line.
@@ -20,8 +24,14 @@ struct LockArguments {
   AcquireOptions acquire;                   // The mode and the permits are in `claims` instead.
   std::chrono::milliseconds kill_after{0};  // If zero, KILL is sent only to protect the lock.
   bool verbose = false;                     // Reports progress even if stderr is not a terminal.
+  bool quiet = false;                       // Reports neither progress nor that the lock is busy.
   bool again = false;                       // After a loss, acquires the lock and runs again.
-  std::vector<std::string> command;         // Not empty.
+  bool until_done = false;  // `acquire.at_least` applies only if the command succeeds.
+  int conflict_exit_status = kExitNotAcquired;
+  std::vector<std::string> command;  // Not empty.
+  // Whether the command line has --ttl and --grace.
+  bool has_ttl = false;
+  bool has_grace = false;
 };
 
 }  // namespace lockd::lockctl

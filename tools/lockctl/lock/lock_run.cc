@@ -6,7 +6,6 @@
 #include <csignal>
 #include <cstdint>
 #include <iostream>
-#include <nlohmann/json.hpp>
 #include <optional>
 #include <string>
 #include <utility>
@@ -15,7 +14,7 @@
 #include <lockd/client.h>
 #include "absl/strings/str_cat.h"
 #include "protocol/base/exit_status.h"
-#include "protocol/base/text.h"
+#include "protocol/view/text_keys.h"
 #include "tools/lockctl/lock/acquirer.h"
 #include "tools/lockctl/lock/descriptors.h"
 #include "tools/lockctl/lock/hold.h"
@@ -23,7 +22,9 @@
 #include "tools/lockctl/lock/job.h"
 #include "tools/lockctl/lock/job_control.h"
 #include "tools/lockctl/lock/messages.h"
+#include "tools/lockctl/lock/releaser.h"
 #include "tools/lockctl/lock/signals.h"
+#include "tools/lockctl/lock/stop_advice.h"
 #include "tools/lockctl/lock/supervisor.h"
 
 namespace lockd::lockctl {
@@ -54,9 +55,10 @@ class LockRun {
   void StartCommand();
   void PrintGrant() const;
   void OnCommandEnded(const Supervisor::Outcome& outcome);
-  void OnLost(bool was_told_to_end, bool was_used);
-  void Release(int exit_status, bool was_used);
-  void CloseSession();
+  void OnLost(bool was_told_to_end, Releaser::Mode mode);
+  void Release(int exit_status, Releaser::Mode mode);
+  void OnReleased(bool ok);
+  void AcquireAgain();
   void Exit(int exit_status);
 
   const Arguments& arguments_;
@@ -68,8 +70,10 @@ class LockRun {
   Hold hold_;
   Acquirer acquirer_;
   Supervisor supervisor_;
+  Releaser releaser_;
   Interrupt interrupt_;
   Phase phase_ = Phase::kAcquiring;
+  bool runs_again_ = false;  // after the release
   int exit_status_ = kExitFailure;
 };
 
@@ -84,9 +88,13 @@ LockRun::LockRun(const Arguments& arguments, const LockArguments& lock, const Ta
           context_, client_, arguments, lock,
           [this](Hold hold, std::optional<int> failure) { OnAcquired(std::move(hold), failure); }),
       supervisor_(context_, lock, job_, signals.mask_at_start,
-                  [this](const Supervisor::Outcome& outcome) { OnCommandEnded(outcome); }) {}
+                  [this](const Supervisor::Outcome& outcome) { OnCommandEnded(outcome); }),
+      releaser_(context_, client_, arguments, lock, [this](bool ok) { OnReleased(ok); }) {}
 
 int LockRun::Run() {
+  if (ReportsProgress(arguments_, lock_)) {
+    for (const std::string& notice : StartNotices(lock_)) PrintMessage(notice);
+  }
   Acquire();
   context_.run();
   return exit_status_;
@@ -108,7 +116,7 @@ void LockRun::OnSignal(int signal) {
       if (const std::optional<int> exit_status = acquirer_.Cancel(signal)) Exit(*exit_status);
       return;
     case Phase::kGranted:
-      Release(kExitSignalBase + signal, /*was_used=*/false);
+      Release(kExitSignalBase + signal, Releaser::Mode::kUnused);
       return;
     case Phase::kRunning:
       supervisor_.Forward(signal);
@@ -127,7 +135,7 @@ void LockRun::Acquire() {
 void LockRun::OnAcquired(Hold hold, std::optional<int> failure) {
   hold_ = std::move(hold);
   if (failure.has_value()) {
-    Release(*failure, /*was_used=*/false);
+    Release(*failure, Releaser::Mode::kUnused);
     return;
   }
   phase_ = Phase::kGranted;
@@ -139,14 +147,14 @@ void LockRun::StartCommand() {
   if (!hold_.lock.held()) {
     PrintMessage(absl::StrCat("lost ", ShownNames(lock_.claims), " (token ", hold_.lock.token(),
                               ") before the command was started"));
-    OnLost(/*was_told_to_end=*/false, /*was_used=*/false);
+    OnLost(/*was_told_to_end=*/false, Releaser::Mode::kUnused);
     return;
   }
   if (arguments_.json) PrintGrant();
   const absl::Status started = supervisor_.Start(hold_);
   if (!started.ok()) {
     PrintMessage(std::string(started.message()));
-    Release(kExitFailure, /*was_used=*/false);
+    Release(kExitFailure, Releaser::Mode::kUnused);
     return;
   }
   phase_ = Phase::kRunning;
@@ -154,58 +162,63 @@ void LockRun::StartCommand() {
 
 void LockRun::PrintGrant() const {
   const std::vector<std::string> names = EscapedNames(lock_.claims);
-  const nlohmann::ordered_json grant = {{"lock_id", names.front()},
-                                        {"token", absl::StrCat(hold_.lock.token())},
-                                        {"session_id", absl::StrCat(hold_.session.id())},
-                                        {"lock_ids", names}};
-  std::cerr << grant.dump() << '\n';
+  const Json grant = {{"lock_id", names.front()},
+                      {"token", absl::StrCat(hold_.lock.token())},
+                      {"session_id", absl::StrCat(hold_.session.id())},
+                      {"lock_ids", names}};
+  std::cerr << WithTextKeys(grant).dump() << '\n';
 }
 
 void LockRun::OnCommandEnded(const Supervisor::Outcome& outcome) {
-  interrupt_.OnCommandEnded(outcome.end.killed_by, outcome.had_terminal);
-  const bool was_used = outcome.end.exec_error == 0;
-  if (outcome.was_lost) {
-    OnLost(outcome.was_told_to_end, was_used);
-  } else {
-    Release(outcome.end.exit_status, was_used);
+  const Child::End& end = outcome.end;
+  interrupt_.OnCommandEnded(end.killed_by, outcome.had_terminal);
+  const Releaser::Mode mode =
+      end.exec_error != 0 ? Releaser::Mode::kUnused : Releaser::Mode::kRelease;
+  if (outcome.loss != Supervisor::Loss::kNone) {
+    OnLost(outcome.was_told_to_end,
+           outcome.loss == Supervisor::Loss::kMaxHold ? Releaser::Mode::kExpire : mode);
+    return;
   }
+  // A command that handles TERM and exits with 0 has probably not finished its work.
+  const bool is_done = lock_.until_done && end.exit_status == 0 && !end.was_interrupted;
+  Release(end.exit_status, is_done ? Releaser::Mode::kMarkDone : mode);
 }
 
-void LockRun::OnLost(bool was_told_to_end, bool was_used) {
-  if (lock_.again && !was_told_to_end && interrupt_.signal() == 0) {
-    PrintMessage(absl::StrCat("waiting for ", ShownNames(lock_.claims), " again"));
-    hold_ = {};  // The session is closed in the background.
-    Acquire();
-  } else if (lock_.acquire.lock_delay.count() > 0) {
-    // Closing the session would release the lock without the delay.
+void LockRun::OnLost(bool was_told_to_end, Releaser::Mode mode) {
+  const bool must_exit = was_told_to_end || interrupt_.signal() != 0;
+  runs_again_ = lock_.again && !must_exit;
+  if (mode == Releaser::Mode::kExpire && !must_exit) {
+    Release(kExitLockLost, mode);
+  } else if (runs_again_) {
+    AcquireAgain();
+  } else if (mode == Releaser::Mode::kExpire || lock_.acquire.lock_delay.count() > 0) {
+    // Closing the session would count as a regular release, which also skips the lock-delay.
     phase_ = Phase::kReleasing;
     Exit(kExitLockLost);
   } else {
-    Release(kExitLockLost, was_used);
+    Release(kExitLockLost, mode);
   }
 }
 
-void LockRun::Release(int exit_status, bool was_used) {
+void LockRun::Release(int exit_status, Releaser::Mode mode) {
   phase_ = Phase::kReleasing;
   exit_status_ = exit_status;
-  if (!hold_.session) {
-    Exit(exit_status);
-  } else if (!was_used && hold_.lock.held() && lock_.acquire.at_least.count() > 0) {
-    hold_.lock.ReleaseUnused([this](ReleaseStatus) { CloseSession(); });
+  releaser_.Start(std::exchange(hold_, {}), mode);
+}
+
+void LockRun::OnReleased(bool ok) {
+  if (runs_again_) {
+    AcquireAgain();
   } else {
-    CloseSession();
+    Exit(ok ? exit_status_ : kExitFailure);
   }
 }
 
-void LockRun::CloseSession() {
-  hold_.session.Close([this](const absl::Status& closed) {
-    if (!closed.ok()) {
-      PrintMessage(absl::StrCat("the cluster has not confirmed the release of ",
-                                ShownNames(lock_.claims), ": it is free after ",
-                                FormatDurationMs(lock_.session.ttl.count()), " at the latest"));
-    }
-    Exit(exit_status_);
-  });
+void LockRun::AcquireAgain() {
+  if (!lock_.quiet) PrintMessage(absl::StrCat("waiting for ", ShownNames(lock_.claims), " again"));
+  runs_again_ = false;
+  hold_ = {};  // The session is closed in the background.
+  Acquire();
 }
 
 void LockRun::Exit(int exit_status) {

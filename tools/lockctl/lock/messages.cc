@@ -1,5 +1,7 @@
 #include "tools/lockctl/lock/messages.h"
 
+#include <unistd.h>
+
 #include <algorithm>
 #include <iostream>
 
@@ -12,6 +14,10 @@ namespace lockd::lockctl {
 void PrintMessage(const std::string& message) {
   // A single write keeps the line apart from the command's own output.
   std::cerr << absl::StrCat("lockctl: ", message, "\n");
+}
+
+bool ReportsProgress(const Arguments& arguments, const LockArguments& lock) {
+  return lock.verbose || (isatty(STDERR_FILENO) == 1 && !lock.quiet && !arguments.json);
 }
 
 std::vector<std::string> EscapedNames(const std::vector<Claim>& claims) {

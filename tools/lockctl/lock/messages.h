@@ -8,11 +8,15 @@
 #include <vector>
 
 #include <lockd/lock_request.h>
+#include "tools/lockctl/command.h"
+#include "tools/lockctl/lock/lock_arguments.h"
 
 namespace lockd::lockctl {
 
 // Writes "lockctl: MESSAGE" as one line to stderr.
 void PrintMessage(const std::string& message);
+// Returns true with --verbose, and at a terminal unless --quiet or --json is given.
+[[nodiscard]] bool ReportsProgress(const Arguments& arguments, const LockArguments& lock);
 
 [[nodiscard]] std::vector<std::string> EscapedNames(const std::vector<Claim>& claims);
 // Returns "a", "a, b" or "a, b and 3 more".

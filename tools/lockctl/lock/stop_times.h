@@ -5,14 +5,15 @@
 //       ├───────────1/2────┼──────1/4──────┼──────1/4──────┤                        ┤
 //
 // The last answer is the send time of the newest transmission (keep-alive or ping) that the cluster
-// has answered. Each answer moves all of it to the right, unless the deadline is that of a maximum
-// hold, which stands.
+// has answered. Each answer moves all of it to the right. The deadline of --max-hold does not move,
+// and has stop times of its own.
 //
 // Threading: pure value.
 #ifndef LOCKD_TOOLS_LOCKCTL_LOCK_STOP_TIMES_H_
 #define LOCKD_TOOLS_LOCKCTL_LOCK_STOP_TIMES_H_
 
 #include <algorithm>
+#include <chrono>
 
 #include <lockd/boot_clock.h>
 
@@ -27,6 +28,29 @@ struct StopTimes {
                                                    BootClock::time_point deadline) {
   const BootClock::duration remains = std::max(deadline - last_answer, BootClock::duration(0));
   return {deadline - remains / 2, deadline - remains / 4};
+}
+
+// Returns how long before the end of --max-hold the command gets KILL.
+[[nodiscard]] constexpr std::chrono::milliseconds KillMargin(std::chrono::milliseconds max_hold) {
+  return std::min(max_hold / 4, std::chrono::milliseconds(250));
+}
+
+[[nodiscard]] constexpr bool FitsInMaxHold(std::chrono::milliseconds kill_after,
+                                           std::chrono::milliseconds max_hold) {
+  return kill_after + KillMargin(max_hold) < max_hold;
+}
+
+// Returns the stop times for a hold that --max-hold ends at `end`. TERM comes `kill_after` before
+// KILL. If `kill_after` is zero, the gap is a tenth of the hold, and at most 5 s. If it does not
+// fit, TERM comes after half of the hold.
+[[nodiscard]] constexpr StopTimes MaxHoldStopTimes(BootClock::time_point end,
+                                                   std::chrono::milliseconds max_hold,
+                                                   std::chrono::milliseconds kill_after) {
+  const BootClock::time_point kill = end - KillMargin(max_hold);
+  if (kill_after.count() == 0) {
+    return {kill - std::min(max_hold / 10, std::chrono::milliseconds(5'000)), kill};
+  }
+  return {FitsInMaxHold(kill_after, max_hold) ? kill - kill_after : end - max_hold / 2, kill};
 }
 
 }  // namespace lockd::lockctl

@@ -8,10 +8,11 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "protocol/base/text.h"
 #include "tools/lockctl/lock/command_environment.h"
 #include "tools/lockctl/lock/messages.h"
 #include "tools/lockctl/lock/process_group.h"
-#include "tools/lockctl/lock/stop_times.h"
+#include "tools/lockctl/lock/stop_advice.h"
 
 namespace lockd::lockctl {
 namespace {
@@ -38,7 +39,8 @@ absl::Status Supervisor::Start(const Hold& hold) {
   if (!child.ok()) return child.status();
   hold_ = &hold;
   child_.emplace(*std::move(child));
-  was_stopped_ = false;
+  max_hold_end_ = hold.granted_at + lock_.acquire.max_hold;
+  loss_ = Loss::kNone;
   was_told_to_end_ = false;
   first_term_.reset();
   job_.OnCommandStarted(child_->group());
@@ -61,17 +63,16 @@ void Supervisor::Forward(int signal) {
 void Supervisor::EnforceDeadlines() {
   if (!child_.has_value()) return;
   const BootClock::time_point now = BootClock::now();
-  const BootClock::time_point deadline = hold_->lock.safe_until();  // the epoch after a loss
-  StopTimes times = ComputeStopTimes(hold_->session.validity().last_answer, deadline);
-  if (now >= times.term && !was_stopped_) {
-    was_stopped_ = true;
+  StopTimes times = CurrentStopTimes();
+  if (now >= times.term && loss_ == Loss::kNone) {
+    loss_ = CauseOfLoss(now);
     if (!first_term_.has_value()) first_term_ = now;
     SignalCommand(SIGTERM);
   }
   if (first_term_.has_value() && lock_.kill_after.count() > 0) {
     times.kill = std::min(times.kill, *first_term_ + lock_.kill_after);
   }
-  if (draining_.has_value() && was_stopped_) {
+  if (draining_.has_value() && loss_ != Loss::kNone) {
     // Even if the cluster recovers, leftover processes must not keep the lock for ever.
     times.kill = draining_->kill_at = std::min(draining_->kill_at, times.kill);
   }
@@ -80,7 +81,31 @@ void Supervisor::EnforceDeadlines() {
     SignalCommand(SIGKILL);
     return;
   }
-  alarm_.Set(was_stopped_ ? times.kill : std::min(times.term, times.kill));
+  alarm_.Set(loss_ != Loss::kNone ? times.kill : std::min(times.term, times.kill));
+}
+
+StopTimes Supervisor::CurrentStopTimes() {
+  const SessionValidity session = hold_->session.validity();
+  const BootClock::time_point deadline = hold_->lock.safe_until();
+  if (!hold_->lock.held()) return {};  // Both are overdue.
+  const StopTimes outage = ComputeStopTimes(session.last_answer, session.safe_until);
+  if (lock_.acquire.max_hold.count() == 0) return outage;
+  // The exact end of the hold shows only once it is earlier than the session's deadline. Until
+  // then, the alarm rings before that deadline anyway.
+  if (deadline < session.safe_until) max_hold_end_ = deadline;
+  const StopTimes max_hold = MaxHoldTimes();
+  return {std::min(outage.term, max_hold.term), std::min(outage.kill, max_hold.kill)};
+}
+
+StopTimes Supervisor::MaxHoldTimes() const {
+  return MaxHoldStopTimes(max_hold_end_, lock_.acquire.max_hold, lock_.kill_after);
+}
+
+Supervisor::Loss Supervisor::CauseOfLoss(BootClock::time_point now) const {
+  if (lock_.acquire.max_hold.count() > 0 && now >= MaxHoldTimes().term) return Loss::kMaxHold;
+  const bool is_silent =
+      now - hold_->session.validity().last_answer >= OutageWindow(lock_.session) / 2;
+  return hold_->lock.held() || is_silent ? Loss::kOutage : Loss::kRevoked;
 }
 
 void Supervisor::SignalCommand(int signal) {
@@ -103,7 +128,7 @@ void Supervisor::OnChildChanged() {
   Child::ReapAll(child_);
   if (!child_.has_value()) return;
   const std::optional<Child::End> end = child_->end();
-  const bool is_in_danger = was_stopped_ || !hold_->lock.held();
+  const bool is_in_danger = loss_ != Loss::kNone || !hold_->lock.held();
   if (end.has_value() && !draining_.has_value() && (end->was_interrupted || is_in_danger)) {
     StartDraining();
   }
@@ -138,7 +163,7 @@ bool Supervisor::MustWaitForGroup() {
   const GroupState state = StateOfGroup(child_->group());
   if (state == GroupState::kEmpty) return false;
   const std::string& command = lock_.command.front();
-  if (state == GroupState::kOnlyOtherUsers && was_stopped_ && draining_->was_killed) {
+  if (state == GroupState::kOnlyOtherUsers && loss_ != Loss::kNone && draining_->was_killed) {
     WarnOfOtherUser(absl::StrCat("cannot kill what ", command, " has started"));
     return false;
   }
@@ -157,23 +182,31 @@ void Supervisor::Finish(const Child::End& end) {
   draining_.reset();
   alarm_.Stop();
   on_lost_.reset();
+  if (loss_ == Loss::kNone && !hold_->lock.held()) loss_ = CauseOfLoss(BootClock::now());
   const Outcome outcome{.end = end,
-                        .was_lost = was_stopped_ || !hold_->lock.held(),
+                        .loss = loss_,
                         .was_told_to_end = was_told_to_end_,
                         .had_terminal = job_.OnCommandEnded()};
   ReportEnd(end);
   done_(outcome);
 }
 
+std::string Supervisor::DescribeLoss() const {
+  if (loss_ == Loss::kOutage) return OutageAdvice(lock_.session);
+  if (loss_ == Loss::kRevoked) return std::string(hold_->lock.ToStatus().message());
+  return absl::StrCat("the hold is limited by --max-hold ",
+                      FormatDurationMs(lock_.acquire.max_hold.count()));
+}
+
 void Supervisor::ReportEnd(const Child::End& end) const {
   const std::string subject =
       absl::StrCat(ShownNames(lock_.claims), " (token ", hold_->lock.token(), ")");
-  if (!hold_->lock.held()) {
-    PrintMessage(absl::StrCat("lost ", subject,
-                              " before the command had ended: ", hold_->lock.ToStatus().message()));
-  } else if (was_stopped_) {
+  if (loss_ != Loss::kNone) {
     PrintMessage(
-        absl::StrCat(subject, " was in danger of being lost: the command has been stopped"));
+        hold_->lock.held()
+            ? absl::StrCat("stopped the command because ", subject,
+                           " was about to be lost: ", DescribeLoss())
+            : absl::StrCat("lost ", subject, " before the command had ended: ", DescribeLoss()));
   } else if (end.exec_error != 0) {
     PrintMessage(
         absl::StrCat("cannot run ", lock_.command.front(), ": ", std::strerror(end.exec_error)));

@@ -11,6 +11,7 @@
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <csignal>
+#include <cstdint>
 #include <functional>
 #include <optional>
 #include <stop_token>
@@ -23,14 +24,22 @@
 #include "tools/lockctl/lock/hold.h"
 #include "tools/lockctl/lock/job_control.h"
 #include "tools/lockctl/lock/lock_arguments.h"
+#include "tools/lockctl/lock/stop_times.h"
 
 namespace lockd::lockctl {
 
 class Supervisor {
  public:
+  // Why the command was stopped, or why the lock was gone when the command ended.
+  enum class Loss : uint8_t {
+    kNone,
+    kOutage,   // The cluster did not reply in time.
+    kMaxHold,  // --max-hold was about to end the hold.
+    kRevoked,  // An operator or the cluster has ended the hold or the session.
+  };
   struct Outcome {
     Child::End end;
-    bool was_lost = false;         // The lock was lost, or the command was stopped to prevent that.
+    Loss loss = Loss::kNone;
     bool was_told_to_end = false;  // lockctl has forwarded TERM, INT or QUIT.
     bool had_terminal = false;
   };
@@ -52,6 +61,11 @@ class Supervisor {
  private:
   // Sends the signals that are due, and sets the alarm for the next one.
   void EnforceDeadlines();
+  // Returns the earlier of the stop times for an outage and for --max-hold.
+  [[nodiscard]] StopTimes CurrentStopTimes();
+  [[nodiscard]] StopTimes MaxHoldTimes() const;
+  // Requires that the lock is lost or that TERM is due.
+  [[nodiscard]] Loss CauseOfLoss(BootClock::time_point now) const;
   void SignalCommand(int signal);
   void WarnOfOtherUser(const std::string& problem);
   void StartDraining();
@@ -59,6 +73,7 @@ class Supervisor {
   // Returns true if the release of the lock has to wait for a process of the group.
   [[nodiscard]] bool MustWaitForGroup();
   void Finish(const Child::End& end);
+  [[nodiscard]] std::string DescribeLoss() const;
   void ReportEnd(const Child::End& end) const;
 
   const LockArguments& lock_;
@@ -73,7 +88,8 @@ class Supervisor {
   const Hold* hold_ = nullptr;
   std::optional<Child> child_;
   std::optional<std::stop_callback<std::function<void()>>> on_lost_;
-  bool was_stopped_ = false;  // The command has received TERM or KILL because of the lock.
+  BootClock::time_point max_hold_end_;  // meaningless without --max-hold
+  Loss loss_ = Loss::kNone;
   bool was_told_to_end_ = false;
   std::optional<BootClock::time_point> first_term_;
   struct Draining {

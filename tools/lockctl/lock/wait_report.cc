@@ -2,14 +2,16 @@
 
 #include <algorithm>
 #include <cstdlib>
-#include <iostream>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "absl/time/time.h"
+#include "protocol/base/environment.h"
 #include "protocol/base/text.h"
 #include "protocol/view/in_the_way.h"
+#include "tools/lockctl/lock/holds_around.h"
+#include "tools/lockctl/lock/messages.h"
 #include "tools/lockctl/view/lock_view.h"
 
 namespace lockd::lockctl {
@@ -20,7 +22,8 @@ using std::chrono::milliseconds;
 // Most waits are shorter and need no word. Then each wait costs the leader a read now and again.
 constexpr milliseconds kFirstReport{500};
 constexpr milliseconds kNextReport{5'000};
-constexpr ReadOptions kReportRead{.timeout = milliseconds(1'000)};
+constexpr milliseconds kReportTimeout{1'000};
+constexpr uint32_t kQueueRead = 100;  // Servers return no more.
 
 std::string Environment(const char* name) {
   const char* const value = std::getenv(name);
@@ -45,8 +48,8 @@ std::vector<Claim> Ascending(std::vector<Claim> claims) {
 
 // LOCKD_LOCKS has the names, a line each. Older versions set only LOCKD_LOCK.
 std::optional<size_t> FindLockedAround(const std::vector<Claim>& claims) {
-  std::vector<std::string> around = absl::StrSplit(Environment("LOCKD_LOCKS"), '\n');
-  around.push_back(Environment("LOCKD_LOCK"));
+  std::vector<std::string> around = absl::StrSplit(Environment(kEnvLocks), '\n');
+  around.push_back(Environment(kEnvLock));
   for (size_t i = 0; i < claims.size(); ++i) {
     const std::string name = EscapeName(claims[i].name);
     if (std::find(around.begin(), around.end(), name) != around.end()) return i;
@@ -62,16 +65,18 @@ WaitReport::WaitReport(boost::asio::io_context& context, Client& client, std::ve
       claims_(Ascending(std::move(claims))),
       is_wanted_(is_wanted),
       locked_around_(FindLockedAround(claims_)),
+      sessions_around_(SessionsAround()),
       timer_(context) {}
 
 void WaitReport::Begin(SessionId session) {
-  is_waiting_ = true;
   session_ = session;
+  if (std::exchange(is_waiting_, true)) return;
+  pause_ = milliseconds(0);
   GoTo(locked_around_.value_or(0));
   if (locked_around_.has_value()) {
     Ask();
-  } else if (is_wanted_) {
-    AskIn(kFirstReport);
+  } else if (is_wanted_ || !sessions_around_.empty()) {
+    AskLater();
   }
 }
 
@@ -80,16 +85,24 @@ void WaitReport::End() {
   timer_.cancel();
 }
 
-void WaitReport::AskIn(milliseconds pause) {
-  timer_.expires_after(pause);
+void WaitReport::AskLater() {
+  pause_ = std::clamp(2 * pause_, kFirstReport, kNextReport);
+  timer_.expires_after(pause_);
   timer_.async_wait([this](const boost::system::error_code& error) {
     if (!error && is_waiting_) Ask();
   });
 }
 
 void WaitReport::Ask() {
-  client_.GetLock(claims_[at_].name, kReportRead,
+  client_.GetLock(claims_[at_].name, OptionsOfRead(),
                   [this](const absl::StatusOr<LockRecord>& lock) { OnAnswer(lock); });
+}
+
+ReadOptions WaitReport::OptionsOfRead() const {
+  // Every enclosing hold blocks an exclusive request directly, so that case needs no queue. It is
+  // also the only request that nodes of version 0.1.0 accept, and they refuse to list the queue.
+  const bool needs_queue = !sessions_around_.empty() && claims_[at_].mode != LockMode::kExclusive;
+  return {.timeout = kReportTimeout, .queue_max = needs_queue ? kQueueRead : 0};
 }
 
 std::string WaitReport::ShownName() const {
@@ -114,16 +127,17 @@ void WaitReport::OnAnswer(const absl::StatusOr<LockRecord>& lock) {
     const uint64_t others = std::max<uint64_t>(lock->waiters, 1) - 1;
     before_ = std::min(before_.value_or(others), others);
   }
-  if (is_held && (is_wanted_ || IsHeldAround(*lock))) {
-    const bool is_next = *before_ == 0 && !IsHeldAround(*lock);
+  const bool is_stuck = is_held && NestedWaitAt(*lock) != NestedWait::kNone;
+  if (is_held && (is_wanted_ || is_stuck)) {
+    const bool is_next = *before_ == 0 && !is_stuck;
     const std::string text = absl::StrCat("waiting for ", ShownName(), ", ", HolderOf(*lock),
                                           is_next ? "; this one is next" : "");
-    if (text != said_) std::cerr << "lockctl: " << text << '\n';
+    if (text != said_) PrintMessage(text);
     said_ = text;
   }
   // The one around it is not in the way: on with the name that it waits at first.
-  if (lock.ok() && at_ == locked_around_ && at_ > 0 && !IsHeldAround(*lock)) GoTo(0);
-  if (is_wanted_ || !lock.ok()) AskIn(kNextReport);
+  if (lock.ok() && at_ == locked_around_ && at_ > 0 && !is_stuck) GoTo(0);
+  if (!absl::IsPermissionDenied(lock.status()) && (is_wanted_ || !is_stuck)) AskLater();
 }
 
 void WaitReport::Describe(Description done) {
@@ -132,7 +146,7 @@ void WaitReport::Describe(Description done) {
 }
 
 void WaitReport::DescribeFrom(Description done) {
-  client_.GetLock(claims_[at_].name, kReportRead,
+  client_.GetLock(claims_[at_].name, OptionsOfRead(),
                   [this, done = std::move(done)](const absl::StatusOr<LockRecord>& lock) {
                     const bool is_in_the_way =
                         lock.ok() && (!InTheWay(*lock).empty() || lock->waiters > 0);
@@ -158,19 +172,18 @@ std::vector<const HoldRecord*> WaitReport::InTheWay(const LockRecord& lock) cons
   return HoldersInTheWay(lock, {claim.mode, claim.permits, claim.of});
 }
 
-bool WaitReport::IsHeldAround(const LockRecord& lock) const {
-  if (!locked_around_.has_value()) return false;
-  const std::string around = Environment("LOCKD_SESSION");
-  const std::vector<const HoldRecord*> holders = InTheWay(lock);
-  return std::any_of(holders.begin(), holders.end(), [&around](const HoldRecord* hold) {
-    return !hold->is_closed && around == absl::StrCat(hold->session_id);
-  });
+NestedWait WaitReport::NestedWaitAt(const LockRecord& lock) const {
+  const Claim& claim = claims_[at_];
+  return FindNestedWait(lock, session_, {claim.mode, claim.permits, claim.of}, sessions_around_);
 }
 
 std::string WaitReport::HolderOf(const LockRecord& lock) const {
-  if (IsHeldAround(lock)) {
-    return "held by the lockctl around this one, which waits for its command to end: as long as "
-           "that waits for this one, nobody gets any further";
+  const NestedWait nested = NestedWaitAt(lock);
+  if (nested != NestedWait::kNone) {
+    return absl::StrCat(
+        nested == NestedWait::kDirect ? "held by" : "queued behind a request that waits for",
+        " the lockctl around this one, which keeps the lock until its command ends; this is a "
+        "deadlock if that command waits for this lockctl, so take the lock only once");
   }
   const std::string before = ShowBefore(before_.value_or(0));
   const std::vector<const HoldRecord*> holders = InTheWay(lock);

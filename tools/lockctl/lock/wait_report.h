@@ -13,11 +13,13 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
 #include <lockd/client.h>
 #include <lockd/lock_request.h>
+#include "tools/lockctl/lock/nested_wait.h"
 
 namespace lockd::lockctl {
 
@@ -28,11 +30,9 @@ class WaitReport {
   WaitReport(boost::asio::io_context& context, Client& client, std::vector<Claim> claims,
              bool is_wanted);
 
-  // When the locks were asked for, in this session, and when the answer is there.
+  // Begin is called after each request, and End when the wait is over.
   void Begin(SessionId session);
   void End();
-  // A lockctl around this one has one of the locks: it says so itself.
-  [[nodiscard]] bool is_locked_around() const { return locked_around_.has_value(); }
 
   // For a final message: the name that was not free, and "held by web-1:4711 since ...". If it
   // cannot be found out: by another.
@@ -40,8 +40,9 @@ class WaitReport {
   void Describe(Description done);
 
  private:
-  void AskIn(std::chrono::milliseconds pause);
+  void AskLater();
   void Ask();
+  [[nodiscard]] ReadOptions OptionsOfRead() const;
   void OnAnswer(const absl::StatusOr<LockRecord>& lock);
   // Of the name that it waits at.
   [[nodiscard]] std::string ShownName() const;
@@ -50,8 +51,7 @@ class WaitReport {
   // This request has this name already, and waits for another one.
   [[nodiscard]] bool IsReserved(const LockRecord& lock) const;
   [[nodiscard]] std::vector<const HoldRecord*> InTheWay(const LockRecord& lock) const;
-  // Whether lockctl runs within a command that holds this lock.
-  [[nodiscard]] bool IsHeldAround(const LockRecord& lock) const;
+  [[nodiscard]] NestedWait NestedWaitAt(const LockRecord& lock) const;
   [[nodiscard]] std::string HolderOf(const LockRecord& lock) const;
 
   Client& client_;
@@ -59,7 +59,9 @@ class WaitReport {
   const bool is_wanted_;
   // lockctl is part of a command that runs under a lock of this name.
   const std::optional<size_t> locked_around_;
+  const std::set<SessionId> sessions_around_;
   boost::asio::steady_timer timer_;
+  std::chrono::milliseconds pause_{0};
   bool is_waiting_ = false;
   SessionId session_;
   size_t at_ = 0;  // the claim that it waits at, as far as is known

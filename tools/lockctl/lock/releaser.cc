@@ -1,0 +1,115 @@
+#include "tools/lockctl/lock/releaser.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "protocol/base/text.h"
+#include "protocol/base/time.h"
+#include "tools/lockctl/lock/messages.h"
+
+namespace lockd::lockctl {
+namespace {
+
+constexpr std::chrono::milliseconds kExpiryPollInterval{100};
+constexpr std::chrono::milliseconds kExpiryNoticeMin{5'000};
+
+}  // namespace
+
+Releaser::Releaser(boost::asio::io_context& context, Client& client, const Arguments& arguments,
+                   const LockArguments& lock, Done done)
+    : client_(client),
+      arguments_(arguments),
+      lock_(lock),
+      done_(std::move(done)),
+      timer_(context) {}
+
+void Releaser::Start(Hold hold, Mode mode) {
+  hold_ = std::move(hold);
+  if (!hold_.session) {
+    done_(true);
+  } else if (mode == Mode::kMarkDone) {
+    MarkDone();
+  } else if (mode == Mode::kExpire) {
+    AwaitExpiry();
+  } else if (mode == Mode::kUnused && hold_.lock.held() && lock_.acquire.at_least.count() > 0) {
+    hold_.lock.ReleaseUnused([this](ReleaseStatus) { CloseSession(true); });
+  } else {
+    CloseSession(true);
+  }
+}
+
+// The job holds 1 of 1 permits, which is free again however the job ends. A second permit, taken as
+// 1 of 2, stays in use for the rest of the period and keeps out all requests for 1 of 1. RunOnce
+// (run_once.h) does the same, so programs and scripts can share a job.
+void Releaser::MarkDone() {
+  const auto elapsed =
+      std::chrono::floor<std::chrono::milliseconds>(BootClock::now() - hold_.granted_at);
+  if (elapsed >= lock_.acquire.at_least) {
+    CloseSession(true);
+    return;
+  }
+  LockRequest request{.claims = lock_.claims,
+                      .options = {.wait = kTry, .at_least = lock_.acquire.at_least - elapsed}};
+  for (Claim& claim : request.claims) claim.of = 2;
+  hold_.session.Acquire(std::move(request), [this](AcquireResult result) {
+    done_mark_ = std::move(result.lock);
+    if (!result.granted()) {
+      PrintMessage(
+          absl::StrCat("the command has succeeded, but ", ShownNames(lock_.claims),
+                       " could not be marked as done, so the job may run again: ",
+                       result.status == AcquireStatus::kBusy
+                           ? "another client uses the lock without --until-done; add the flag there"
+                           : EscapeName(result.ToStatus().message())));
+    }
+    CloseSession(result.granted());
+  });
+}
+
+void Releaser::AwaitExpiry() {
+  const std::chrono::milliseconds max_hold(ServerDurationMs(lock_.acquire.max_hold.count()));
+  const BootClock::duration remaining = hold_.granted_at + max_hold - BootClock::now();
+  if (remaining >= kExpiryNoticeMin && !lock_.quiet) {
+    PrintMessage(absl::StrCat("waiting ",
+                              std::chrono::ceil<std::chrono::seconds>(remaining).count(),
+                              "s for the cluster to end the hold, so that the next holder sees "
+                              "LOCKD_PREVIOUS=max_hold"));
+  }
+  CheckExpiryIn(std::max<BootClock::duration>(remaining, kExpiryPollInterval));
+}
+
+void Releaser::CheckExpiryIn(BootClock::duration delay) {
+  timer_.expires_after(delay);
+  timer_.async_wait([this](const boost::system::error_code& error) {
+    if (error) return;
+    client_.GetLock(lock_.claims.front().name, {.timeout = arguments_.read.timeout},
+                    [this](const absl::StatusOr<LockRecord>& lock) { OnLockRead(lock); });
+  });
+}
+
+// The cluster's clock stands still during an election, so the hold may end later than calculated.
+// If the lock cannot be read, the calculation has to do.
+void Releaser::OnLockRead(const absl::StatusOr<LockRecord>& lock) {
+  const auto is_ours = [this](const HoldRecord& hold) {
+    return hold.token == hold_.lock.token() && !hold.is_closed;
+  };
+  if (lock.ok() && std::any_of(lock->holders.begin(), lock->holders.end(), is_ours)) {
+    CheckExpiryIn(kExpiryPollInterval);
+  } else {
+    CloseSession(true);
+  }
+}
+
+void Releaser::CloseSession(bool ok) {
+  hold_.session.Close([this, ok](const absl::Status& closed) {
+    if (!closed.ok()) {
+      PrintMessage(absl::StrCat("the cluster has not confirmed the release of ",
+                                ShownNames(lock_.claims), ": it is free after ",
+                                FormatDurationMs(lock_.session.ttl.count()), " at the latest"));
+    }
+    done_(ok);
+  });
+}
+
+}  // namespace lockd::lockctl
