@@ -1,0 +1,87 @@
+"""Helpers for tests that run several lockctl processes in the background."""
+import concurrent.futures
+import json
+import os
+import subprocess
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+from typing import Any
+
+from nodes import BIN, PATIENCE, Cluster, eventually
+
+# A session that survives any delay on a loaded machine.
+STEADY = ("--ttl=2m", "--grace=2m")
+# A command that prints "up", and then runs until its input is closed.
+HOLD = ("--", "sh", "-c", "echo up; exec cat")
+
+
+class Run:
+    """A lockctl process whose output goes to files."""
+
+    def __init__(self, test: unittest.TestCase, cluster: Cluster, *words: str, **variables: str) -> None:
+        self._test = test
+        self._folder = Path(tempfile.mkdtemp(dir=cluster.folder))
+        environment = {**os.environ, "LOCKD_ENDPOINTS": ",".join(cluster.endpoints), "SHELL": "",
+                       "PATH": f"{BIN}:{os.environ['PATH']}", **variables}
+        with open(self._folder / "out", "wb") as out, open(self._folder / "err", "wb") as err:
+            self.process = test.enterContext(subprocess.Popen(
+                [BIN / "lockctl", *words], env=environment, cwd=cluster.folder, stdin=subprocess.PIPE, stdout=out, stderr=err,
+                start_new_session=True))
+        test.addCleanup(self.process.kill)
+
+    @property
+    def out(self) -> str:
+        return (self._folder / "out").read_text()
+
+    @property
+    def err(self) -> str:
+        return (self._folder / "err").read_text()
+
+    def expect(self, text: str) -> "Run":
+        """Waits until stdout or stderr contains `text`."""
+        eventually(lambda: self.process.poll() is not None or text in self.out + self.err)
+        self._test.assertIn(text, self.out + self.err)
+        return self
+
+    def close_input(self) -> "Run":
+        assert self.process.stdin is not None
+        self.process.stdin.close()
+        return self
+
+    def exits(self, status: int) -> "Run":
+        self._test.assertEqual(self.process.wait(PATIENCE), status, f"{self.process.args!r}: {self.err}")
+        return self
+
+
+class LockctlTest(unittest.TestCase):
+    """Each test has a node of its own."""
+
+    def setUp(self) -> None:
+        self.cluster = Cluster(self, 1)
+
+    def start(self, *words: str, **variables: str) -> Run:
+        return Run(self, self.cluster, *words, **variables)
+
+    def hold(self, *words: str) -> Run:
+        return self.start("lock", *STEADY, *words, *HOLD).expect("up\n")
+
+    def read(self, *words: str) -> Any:
+        return json.loads(self.cluster.ask(*words, "--json"))
+
+    def await_waiters(self, count: int) -> None:
+        self.assertTrue(eventually(lambda: self.cluster.metric(0, "waiters") == count))
+
+
+def run_side_by_side(case: type[unittest.TestCase]) -> None:
+    """Runs the tests that the command line names, or all of them, each in a thread of its own."""
+    names = sys.argv[1:] or unittest.defaultTestLoader.getTestCaseNames(case)
+    results = [unittest.TestResult() for _ in names]
+    with concurrent.futures.ThreadPoolExecutor(len(names)) as pool:
+        list(pool.map(lambda name, result: case(name).run(result), names, results))
+    problems = [problem for result in results for problem in result.errors + result.failures]
+    for test, trace in problems:
+        print(f"FAIL: {test}\n{trace}", file=sys.stderr)
+    print(f"{len(names)} tests, {len(problems)} failures", file=sys.stderr)
+    sys.exit(1 if problems else 0)
