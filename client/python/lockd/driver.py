@@ -139,21 +139,18 @@ class Driver:
 
     def _loop(self) -> None:
         machine, network = self._machine, self._network
-        wake_at = NEVER
+        now, wake_at = 0.0, NEVER
         while not (self._last_drain and self._last_drain.is_done):
             self._is_asleep = True
-            timeout = None if wake_at == NEVER else min(max(wake_at - clock.now(), 0), _SLEEP_MAX)
-            readable = network.wait(0 if self._inbox else timeout)
+            readable = network.wait(0 if self._inbox else None if wake_at == NEVER else min(wake_at - now, _SLEEP_MAX))
             self._is_asleep = False
             if self.is_inherited():  # With gevent or eventlet, this loop survives a fork.
                 return
+            submitted = len(self._inbox)  # This comes first: a wait must not be counted from before its call.
             now = clock.now()
             network.receive(readable, now)
-            if self._inbox:
-                operations = [self._inbox.popleft() for _ in range(len(self._inbox))]
-                now = clock.now()  # A wait must not be counted from before its call.
-                for operation in operations:
-                    self._accept(operation, now)
+            for _ in range(submitted):
+                self._accept(self._inbox.popleft(), now)
             while self._suspects and self._suspects[0][0] <= now:
                 self._check_deadlock(self._suspects.popleft()[1], now, is_grace_over=True)
             wake_at = machine.step(now)

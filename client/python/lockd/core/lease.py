@@ -18,7 +18,7 @@ class Lease:
         left = self.deadline - now
         if left <= 0:
             self._has_ended = True
-        return 0.0 if self._has_ended else min(left, self._length)
+        return 0.0 if self._has_ended else left
 
     def renew(self, sent: float, now: float) -> None:
         """Credits the reply to a request that was sent at `sent`. A reply after the deadline has no effect."""
