@@ -1,7 +1,7 @@
 # The client in Python, as /usr/bin/python3 runs it from the sources.
 lockd_python_test(lease unit)
 lockd_python_test(core unit)
-lockd_python_test(client unit)
+lockd_python_test(client unit-extra)
 lockd_python_test(package unit $<TARGET_FILE:protobuf::protoc> ${PROJECT_VERSION})
 lockd_python_test(api e2e)
 lockd_python_test(with_block e2e)

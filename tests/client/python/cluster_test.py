@@ -57,6 +57,7 @@ class ClusterTest(unittest.TestCase):
                 later = threads.submit(client.lock, "a")
                 self.assertTrue(eventually(lambda: client.get("a").waiters))
                 self.assertRaises(lockd.TimedOut, client.lock, "a", wait=0.01)
+                self.assertRaises(lockd.Deadlock, client.lock, "a")
                 cluster.ask("unlock", "a")
                 self.assertTrue(lock.wait_until_lost(PATIENCE))
             later.result(PATIENCE).release()

@@ -126,6 +126,11 @@ class CoreTest(unittest.TestCase):
         self.assertEqual((len(self.sent(wire.CLOSE)), self.machine.step(self.now)), (1, NEVER))
         self.assertTrue(self.acquire().token)
 
+    def test_closing_without_locks_does_not_wait_for_a_cluster_that_is_down(self) -> None:
+        self.do(Release(self.acquire()))
+        self.nodes.clear()
+        self.assertTrue(self.do(Drain()).is_done)
+
     # ---- Waiting
 
     def test_a_waiter_outlives_its_session_and_removes_it(self) -> None:

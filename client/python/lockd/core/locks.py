@@ -34,6 +34,7 @@ class _Attempt:
     id = 0
     token = 0
     is_revoked = False
+    is_probe = False  # a try that precedes the real request
     releases: list[Release] | None = None  # not None once the release has started
 
     def __init__(self, acquire: Acquire) -> None:
@@ -149,6 +150,8 @@ class Locks:
         request = acquire.spec.to_request()
         request.wait_ms = -1 if acquire.wait_until == NEVER else max(0, int((acquire.wait_until - now) * 1000 + 0.999))
         attempt = _Attempt(acquire)
+        if link.is_relay and request.wait_ms and not acquire.was_queued:  # A relay does not report that a request is queued.
+            attempt.is_probe, request.wait_ms = True, 0
         mutation = self.window.add(self.session_id, wire.ACQUIRE, request, attempt, now)
         attempt.id = mutation.sequence
         self._attempts[attempt.id] = self._attempt_of[acquire] = attempt
@@ -260,12 +263,19 @@ class Locks:
             self._on_granted(attempt, reply.grant, now)
         elif result == pb.ACQUIRE_RESULT_QUEUED:
             if attempt.acquire:
-                attempt.acquire.was_queued = True
-                self._outputs.queued.append(attempt.acquire)
+                self._on_queued(attempt.acquire)
         else:
             cause = _describe_result(reply)
-            if acquire := self._forget(attempt):
+            acquire = self._forget(attempt)
+            if acquire and attempt.is_probe and not cause:
+                self._on_queued(acquire)
+                self.add(acquire)
+            elif acquire:
                 self._outputs.complete(acquire, not_granted(Unavailable, acquire, cause) if cause else busy(acquire))
+
+    def _on_queued(self, acquire: Acquire) -> None:
+        acquire.was_queued = True
+        self._outputs.queued.append(acquire)
 
     def _on_granted(self, attempt: _Attempt, grant: Any, now: float) -> None:
         if not grant.token:

@@ -185,8 +185,11 @@ class Machine:
 
     def _complete_drains(self) -> None:
         for session in self._sessions:
-            is_reachable = not session.has_ended and not (session.has_expired and self._link is None)
-            if is_reachable and (session.locks.is_empty() or not session.locks.is_settled()):
+            if session.has_ended:
+                continue
+            # Without a connection, only a release or cancellation in a live session is worth waiting for.
+            is_busy = not session.locks.is_settled()
+            if (is_busy or session.locks.is_empty()) if self._link else (is_busy and not session.has_expired):
                 return
         for drain in self._drains:
             self.outputs.complete(drain)
@@ -223,7 +226,7 @@ class Machine:
     def _on_acquire_timeout(self, acquire: Acquire, cause: str, now: float) -> None:
         session = self._session_of(acquire)
         is_served = session is not None and session.is_attached and not self._finder.links
-        is_waiting = is_served and (acquire.was_queued or (self._link is not None and self._link.is_relay))
+        is_waiting = is_served and acquire.was_queued
         # Even a short wait gets the whole timeout for its first reply: the client may have to connect first.
         timeout_at = acquire.submitted_at + self._config.timeout
         give_up_at = acquire.wait_until + _REPLY_SLACK
