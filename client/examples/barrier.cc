@@ -33,7 +33,8 @@ bool PassBarrier(lockd::BlockingClient& client, const lockd::BlockingSession& se
     if (!watch.Next(wait).ok() || !place.lock.held()) return false;
   }
   session.Release(std::move(place.lock));
-  return session.Acquire(name, {.wait = wait, .mode = lockd::LockMode::kShared}).granted();
+  return session.Acquire(name, {.wait = wait, .mode = lockd::LockMode::kShared}).status ==
+         lockd::AcquireStatus::kGranted;
 }
 
 std::atomic<int> arrived{0};

@@ -48,13 +48,13 @@ class DiskTroubleTest : public ::testing::Test {
     const AcquireResult held = session_->Acquire("held");
     ASSERT_TRUE(held.granted()) << held.ToStatus();
     disks_[node].Begin(trouble, static_cast<uint64_t>(error));
-    ASSERT_TRUE(session_->Acquire("another").granted());
+    ASSERT_EQ(session_->Acquire("another").status, AcquireStatus::kGranted);
     EXPECT_EQ(cluster_->process(node).Await(), kExitWriteFailed);
     const std::string segment = (cluster_->data_dir(node) / "wal" / "wal-").string();
     EXPECT_THAT(cluster_->ReadLog(node), HasSubstr(absl::StrCat(call, " ", segment)));
     EXPECT_THAT(cluster_->ReadLog(node), HasSubstr(reason));
 
-    ASSERT_TRUE(session_->Acquire("afterwards").granted());
+    ASSERT_EQ(session_->Acquire("afterwards").status, AcquireStatus::kGranted);
     EXPECT_TRUE(held.lock.held());
     const auto record = client_->GetLock("held");
     ASSERT_TRUE(record.ok()) << record.status();
@@ -172,7 +172,7 @@ TEST_F(DiskTroubleTest, ALeaderLowOnSpaceTakesNoNewWorkUntilSpaceIsBack) {
   // A client of ours asks again until space is back.
   auto later = std::async(std::launch::async, [&] { return session_->Acquire("later"); });
   disks_[0].End();
-  EXPECT_TRUE(later.get().granted());
+  EXPECT_EQ(later.get().status, AcquireStatus::kGranted);
   EXPECT_THAT(cluster_->ReadLog(0), HasSubstr("disk space is low: 15 MiB free"));
   EXPECT_THAT(cluster_->ReadLog(0), HasSubstr("disk space is back"));
 }
@@ -185,7 +185,7 @@ TEST_F(DiskTroubleTest, ALeaderLowOnSpaceHandsOverWhileOthersHaveSome) {
   disks_[full].Begin("free-bytes", 15u << 20);
   EXPECT_TRUE(
       Eventually([&] { return Status(full).disk_is_low && Status(full).role != "leader"; }));
-  EXPECT_TRUE(session_->Acquire("new work").granted());
+  EXPECT_EQ(session_->Acquire("new work").status, AcquireStatus::kGranted);
   EXPECT_TRUE(held.lock.held());
   EXPECT_THAT(cluster_->ReadLog(full), HasSubstr("handing leadership over to node"));
 }
@@ -196,7 +196,7 @@ TEST_F(DiskTroubleTest, ALeaderWhoseDiskStallsMakesWayAndGrantsGoOn) {
   ASSERT_TRUE(held.granted());
   disks_[leader_].Begin("sync-delay-ms", 600'000);
   // In flight while nothing becomes durable on the leader; the next leader answers.
-  ASSERT_TRUE(session_->Acquire("meanwhile").granted());
+  ASSERT_EQ(session_->Acquire("meanwhile").status, AcquireStatus::kGranted);
   EXPECT_TRUE(held.lock.held());
   const auto leads_elsewhere = [&] {
     for (size_t node = 0; node < cluster_->size(); ++node) {

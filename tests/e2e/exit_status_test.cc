@@ -94,7 +94,8 @@ TEST_F(ExitStatus, FourteenForADamagedLogWithFileAndOffset) {
     BlockingClient client(cluster_.client_options());
     const auto session = client.OpenSession();
     ASSERT_TRUE(session.ok());
-    for (int i = 0; i < 20; ++i) ASSERT_TRUE(session->Acquire(absl::StrCat("lock-", i)).granted());
+    for (int i = 0; i < 20; ++i)
+      ASSERT_EQ(session->Acquire(absl::StrCat("lock-", i)).status, AcquireStatus::kGranted);
   }
   EXPECT_EQ(cluster_.Stop(0), 0);
   ASSERT_NO_FATAL_FAILURE(cluster_.DamageLog(0));

@@ -30,7 +30,7 @@ class Hostile : public ::testing::Test {
     BlockingClient client(cluster_.client_options());
     const auto session = client.OpenSession();
     ASSERT_TRUE(session.ok()) << session.status();
-    EXPECT_TRUE(session->Acquire("afterwards").granted());
+    EXPECT_EQ(session->Acquire("afterwards").status, AcquireStatus::kGranted);
     EXPECT_EQ(cluster_.Stop(0), 0) << cluster_.ReadLog(0);
   }
   uint16_t port() const { return cluster_.client_port(0); }

@@ -201,7 +201,7 @@ TEST(HostileFlood, StrangersOnThePeerPortDoNotKeepAMemberOut) {
   BlockingClient client(cluster.client_options());
   const auto session = client.OpenSession({.operation_timeout = kPatience});
   ASSERT_TRUE(session.ok()) << session.status();
-  EXPECT_TRUE(session->Acquire("lock", {.wait = kPatience}).granted());
+  EXPECT_EQ(session->Acquire("lock", {.wait = kPatience}).status, AcquireStatus::kGranted);
 }
 
 // N-12: an impostor on the peer port knows what anybody can learn, and says what it likes. It gets

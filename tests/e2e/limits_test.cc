@@ -67,7 +67,7 @@ TEST(Limits, FiveThousandIdleConnectionsCostLittleAndHinderNobody) {
   }
   const auto session = client.OpenSession();
   ASSERT_TRUE(session.ok()) << session.status();
-  EXPECT_TRUE(session->Acquire("lock").granted());
+  EXPECT_EQ(session->Acquire("lock").status, AcquireStatus::kGranted);
   // What a status says is refreshed now and then: wait for one that has seen them all.
   const uint64_t cpu_us = status().process_cpu_us;
   EXPECT_TRUE(Eventually([&] { return status().process_cpu_us != cpu_us; }));

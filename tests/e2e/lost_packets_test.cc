@@ -87,7 +87,7 @@ class LostPackets : public ThreeMachines, public ::testing::WithParamInterface<i
     const auto end = Clock::now() + milliseconds(GetParam());
     for (size_t i = 1; i <= nodes; ++i) machines_.Cut((leader_ + i) % cluster_.size());
     if (nodes == 1) {
-      EXPECT_TRUE(session_.Acquire("during the cut").granted());
+      EXPECT_EQ(session_.Acquire("during the cut").status, AcquireStatus::kGranted);
     }
     std::this_thread::sleep_until(end);
     machines_.HealAll();
@@ -125,7 +125,7 @@ TEST_P(LostPackets, NodesThatHadAllLostEachOtherSoonElectALeader) {
   cluster_.Kill(leader_);
   cluster_.WaitForLeader();
   ExpectSoon("a leader served");
-  EXPECT_TRUE(session_.Acquire("afterwards").granted());
+  EXPECT_EQ(session_.Acquire("afterwards").status, AcquireStatus::kGranted);
   ExpectNothingIsLost();
   Start(leader_);
   cluster_.WaitUntilAlike();
@@ -140,7 +140,8 @@ class OneWayCut : public ThreeMachines {
   void ExpectLeaderToBeReplaced(Machines::Direction direction) {
     machines_.CutOneWay(leader_, direction);
     EXPECT_TRUE(Eventually([&] { return cluster_.WaitForLeader() != leader_; }));
-    EXPECT_TRUE(session_.Acquire("during the cut", {.wait = kPatience}).granted());
+    EXPECT_EQ(session_.Acquire("during the cut", {.wait = kPatience}).status,
+              AcquireStatus::kGranted);
     machines_.HealAll();
     cluster_.WaitUntilAlike();
     ExpectNothingIsLost();
@@ -180,12 +181,12 @@ class SlowNetwork : public ThreeMachines {
 
 TEST_F(SlowNetwork, ServesAndElectsWithDefaultFlags) {
   const auto since = Clock::now();
-  EXPECT_TRUE(session_.Acquire("far away").granted());
+  EXPECT_EQ(session_.Acquire("far away").status, AcquireStatus::kGranted);
   // One cable to the leader, two more to a follower, and back. Delays are rounded.
   EXPECT_GE(Clock::now() - since, 6 * (kDelay - milliseconds(1)));
   cluster_.Kill(leader_);
   cluster_.WaitForLeader();
-  EXPECT_TRUE(session_.Acquire("afterwards", {.wait = kPatience}).granted());
+  EXPECT_EQ(session_.Acquire("afterwards", {.wait = kPatience}).status, AcquireStatus::kGranted);
   ExpectNothingIsLost();
 }
 

@@ -152,7 +152,7 @@ TEST(Membership, ASessionOutlivesTheReplacementOfAllItsEndpoints) {
   (void)RunLockctl(cluster, {"member", "remove", Id(0)});
   ExpectLeavesAsRemoved(cluster, 0);
   // The old leader has sent it here. Now it has to find the way by itself.
-  EXPECT_TRUE(session->Acquire("a").granted());
+  EXPECT_EQ(session->Acquire("a").status, AcquireStatus::kGranted);
   cluster.Kill(successor);
   cluster.Start(successor);
   const AcquireResult after = session->Acquire("b");
@@ -265,7 +265,7 @@ TEST(Membership, ADamagedReplicaComesBackAsANewMemberAndItsOldDirectoryStays) {
   ASSERT_TRUE(session.ok()) << session.status();
   for (int i = 0; i < 20; ++i) {
     const std::string name = absl::StrCat("lock-", i, std::string(900, 'x'));
-    ASSERT_TRUE(session->Acquire(name).granted());
+    ASSERT_EQ(session->Acquire(name).status, AcquireStatus::kGranted);
   }
   cluster.WaitUntilAlike();
   EXPECT_EQ(cluster.Stop(damaged), 0);

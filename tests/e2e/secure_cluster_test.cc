@@ -85,7 +85,7 @@ TEST(SecureCluster, ServesWhoeverHasACertificateOfItsAuthority) {
   BlockingClient client(cluster.client_options());
   auto session = client.OpenSession({});
   ASSERT_TRUE(session.ok()) << session.status();
-  EXPECT_TRUE(session->Acquire("a", {.wait = kPatience}).granted());
+  EXPECT_EQ(session->Acquire("a", {.wait = kPatience}).status, AcquireStatus::kGranted);
 
   const testing::ProcessResult by_variables =
       testing::RunProcess("lockctl", {"get", "a", "--endpoints", cluster.endpoints()},

@@ -43,7 +43,8 @@ TEST_F(Together, ALockIsConvertedDownAndUp) {
   EXPECT_EQ(writer.lock.mode(), LockMode::kShared);
 
   std::future<ConvertResult> up = writer.lock.Convert(LockMode::kExclusive, {}, asio::use_future);
-  EXPECT_TRUE(one_.Acquire("later").granted());  // the conversion is in the queue by now
+  EXPECT_TRUE(one_.Acquire("later").status ==
+              AcquireStatus::kGranted);  // the conversion is in the queue by now
   EXPECT_EQ(two_.Convert(reader.lock, LockMode::kExclusive).status, ConvertStatus::kDeadlock);
   two_.Release(std::move(reader.lock));
   EXPECT_TRUE(up.get().converted());
@@ -78,7 +79,7 @@ TEST_F(Together, ATicketMovesTheLocks) {
   ASSERT_EQ(resumed->locks.size(), 1u);
   EXPECT_EQ(two_.Acquire("a", {.wait = kTry}).status, AcquireStatus::kBusy);
   EXPECT_EQ(resumed->session.Release(std::move(resumed->locks[0])), ReleaseStatus::kReleased);
-  EXPECT_TRUE(two_.Acquire("a", {.wait = kTry}).granted());
+  EXPECT_EQ(two_.Acquire("a", {.wait = kTry}).status, AcquireStatus::kGranted);
   EXPECT_TRUE(absl::IsFailedPrecondition(client_.ResumeSession(*ticket).status()));
 }
 

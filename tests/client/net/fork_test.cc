@@ -85,7 +85,7 @@ TEST(Fork, AChildHasLostEverythingAndTheParentNothing) {
 
   EXPECT_TRUE(result.lock.held());
   EXPECT_EQ(session->Release(std::move(result.lock)), ReleaseStatus::kReleased);
-  EXPECT_TRUE(session->Acquire("b").granted());
+  EXPECT_EQ(session->Acquire("b").status, AcquireStatus::kGranted);
 }
 
 #ifndef ABSL_HAVE_THREAD_SANITIZER  // It ends a child that starts a thread.
@@ -97,10 +97,11 @@ TEST(Fork, AChildCanHaveAClientOfItsOwn) {
   EXPECT_EQ(FirstFailureInChild([&] {
               BlockingClient own(At(node));
               absl::StatusOr<BlockingSession> opened = own.OpenSession();
-              return opened.ok() && opened->Acquire("a").granted() ? 0 : 1;
+              return opened.ok() && opened->Acquire("a").status == AcquireStatus::kGranted ? 0 : 1;
             }),
             0);
-  EXPECT_TRUE(session->Acquire("a", {.wait = std::chrono::seconds(20)}).granted());
+  EXPECT_EQ(session->Acquire("a", {.wait = std::chrono::seconds(20)}).status,
+            AcquireStatus::kGranted);
 }
 #endif
 

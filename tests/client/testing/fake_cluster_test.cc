@@ -128,7 +128,7 @@ TEST_F(FakeClusterTest, EndsOneSessionAndNoOther) {
   EXPECT_TRUE(kept.lock.held());
   cluster_.Advance(1min);
   EXPECT_TRUE(kept.lock.held());
-  EXPECT_TRUE(other.Acquire("a", {.wait = kTry}).granted());
+  EXPECT_EQ(other.Acquire("a", {.wait = kTry}).status, AcquireStatus::kGranted);
 }
 
 TEST_F(FakeClusterTest, AHolderKnowsOfItsLossBeforeTheNextOneHasTheLock) {
@@ -260,7 +260,7 @@ TEST_F(FakeClusterTest, AnswersThatComeTooLateAreNone) {
   cluster_.Advance(1min);
   EXPECT_FALSE(result.lock.held());
   cluster_.DelayAnswers(0s);
-  EXPECT_TRUE(Open().Acquire("invoice", {.wait = 5s}).granted());
+  EXPECT_EQ(Open().Acquire("invoice", {.wait = 5s}).status, AcquireStatus::kGranted);
 }
 
 TEST_F(FakeClusterTest, AHolderWithoutAClusterKnowsWhenItsTimeIsOver) {
@@ -278,7 +278,7 @@ TEST_F(FakeClusterTest, AHolderWithoutAClusterKnowsWhenItsTimeIsOver) {
   EXPECT_EQ(client_.GetLock("invoice").status().code(), absl::StatusCode::kUnavailable);
 
   cluster_.SetUnreachable(false);
-  EXPECT_TRUE(Open().Acquire("invoice", {.wait = 5s}).granted());
+  EXPECT_EQ(Open().Acquire("invoice", {.wait = 5s}).status, AcquireStatus::kGranted);
 }
 
 TEST_F(FakeClusterTest, AClientIsSoonBackAfterAShortFault) {

@@ -39,7 +39,8 @@ class Workloads : public ::testing::Test {
     BlockingClient client(cluster_.client_options());
     const absl::StatusOr<BlockingSession> session = client.OpenSession();
     EXPECT_TRUE(session.ok() && Eventually([&] {
-                  return session->Acquire("ready", {.mode = LockMode::kShared}).granted();
+                  return session->Acquire("ready", {.mode = LockMode::kShared}).status ==
+                         AcquireStatus::kGranted;
                 }));
   }
 
