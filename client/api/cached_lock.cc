@@ -7,13 +7,16 @@
 #include <stop_token>
 #include <utility>
 
-#include <lockd/lockable.h>
+#include "client/api/blocking_call.h"
 #include "client/api/lock_deadline.h"
 #include "client/api/lock_slot.h"
-#include "client/driver/session_core.h"
+#include "client/api/locking_thread.h"
+#include "client/api/session_source.h"
 #include "client/driver/validity.h"
 #include "client/net/world.h"
+#include "protocol/base/check.h"
 #include "protocol/base/mutex.h"
+#include "protocol/base/text.h"
 #include "protocol/base/time.h"
 
 namespace lockd {
@@ -28,53 +31,63 @@ int64_t QuickNowNs() {
   return int64_t{now.tv_sec} * 1'000'000'000 + now.tv_nsec;
 }
 
-AcquireResult WithoutLock(AcquireStatus status) {
-  AcquireResult result;
-  result.status = status;
-  return result;
-}
-
 }  // namespace
 
 namespace internal {
 
 // The hold, and the section that may be under way. Whoever has the section, and nobody else, uses
-// and changes the hold: a thread of the program, or the session's own thread when the lock becomes
+// and changes the hold: a thread of the program, or the callback thread when the lock becomes
 // wanted and no section is under way.
 //
 // Threading: any.
 class CachedHold {
  public:
-  CachedHold(BlockingSession session, std::string name)
-      : session_(std::move(session)), name_(std::move(name)) {}
+  CachedHold(std::shared_ptr<SessionSource> sessions, std::string name)
+      : sessions_(std::move(sessions)), name_(std::move(name)) {}
   ~CachedHold() {
     if (slot_.is_inherited()) return;  // whoever had the section will not give it back
+    LOCKD_CHECK(owner_.load(std::memory_order_relaxed) == 0, "the CachedLock for ",
+                EscapeName(name_), " was destroyed while it was locked; unlock it first");
     Take(LockDeadline(kWaitWithoutLimit));
     GiveBack();
   }
   CachedHold(const CachedHold&) = delete;
   CachedHold& operator=(const CachedHold&) = delete;
 
-  // Begins a section when nothing is in the way, which is nearly always.
+  // Begins a section if the hold is cached and free, which is the common case.
   bool BeginAtOnce() {
     uint32_t free = 0;
     if (!word_.compare_exchange_strong(free, kTaken, std::memory_order_acquire)) return false;
-    if (IsFresh()) return true;
+    if (!IsFresh()) {
+      End();
+      return false;
+    }
+    owner_.store(LockingThread::Current().id(), std::memory_order_relaxed);
+    return true;
+  }
+  // If the result is granted, a section has begun. The lock in the result is empty.
+  AcquireResult Begin(const LockDeadline& deadline) {
+    if (slot_.is_inherited()) return ResultOf(AcquireStatus::kSessionLost, kClientEnded);
+    if (deadline.is_cancelled()) return ResultOf(AcquireStatus::kCancelled);
+    LockingThread& thread = LockingThread::Current();
+    if (owner_.load(std::memory_order_relaxed) == thread.id()) return AlreadyOwned();
+    return thread.Lock(this, deadline, [&] {
+      if (!Take(deadline)) return ResultOf(deadline.missed_status());
+      AcquireResult result = MakeUsable(deadline);
+      if (result.granted()) {
+        owner_.store(thread.id(), std::memory_order_relaxed);
+      } else {
+        End();
+      }
+      return result;
+    });
+  }
+  // Ends the section. Does nothing if there is none.
+  void Unlock() {
+    if (owner_.load(std::memory_order_relaxed) == 0 || slot_.is_inherited()) return;
+    owner_.store(0, std::memory_order_relaxed);
+    LockingThread::Current().OnUnlock();
     End();
-    return false;
-  }
-  // Granted: a section has begun. The lock in the result is empty.
-  AcquireResult Begin(std::chrono::milliseconds wait) {
-    if (slot_.is_inherited()) return WithoutLock(AcquireStatus::kSessionLost);
-    const LockDeadline deadline(wait);
-    if (!Take(deadline)) return WithoutLock(deadline.missed_status());
-    AcquireResult result = MakeUsable(deadline);
-    if (!result.granted()) End();
-    return result;
-  }
-  void End() {
-    uint32_t taken = kTaken;
-    if (!word_.compare_exchange_strong(taken, 0, std::memory_order_release)) EndAndLookAround();
   }
 
   [[nodiscard]] const LockSlot& slot() const { return slot_; }
@@ -90,24 +103,34 @@ class CachedHold {
     CachedHold* hold;
   };
 
-  // Whether the hold may be used without another look at the session.
+  // Returns whether the hold may be used without reading the exact clock. It reads the hold's
+  // state, because its stop tokens are stopped later, on another thread.
   [[nodiscard]] bool IsFresh() const {
-    return QuickNowNs() < fresh_until_ns_ && !lost_.stop_requested() && !slot_.is_inherited();
+    if (QuickNowNs() >= fresh_until_ns_ || slot_.is_inherited()) return false;
+    const HoldState& hold = *slot_.get().hold_;
+    return !hold.hold_deadline.Get().is_zero() && !hold.validity->deadline.Get().is_zero() &&
+           !hold.is_wanted.load(std::memory_order_relaxed);
   }
 
   bool Take(const LockDeadline& deadline) ABSL_LOCKS_EXCLUDED(mutex_) {
-    deadline.AdvanceSimulatedTime([&] { return (word_.load() & kTaken) == 0; });
-    MutexLock lock(&mutex_);
-    ++waiting_;
-    bool is_taken = TakeNow();
-    while (!is_taken && !deadline.has_passed()) {
-      deadline.Wait(&ended_, &mutex_);
-      is_taken = TakeNow();
+    for (int added = 1;; added = 0) {
+      {
+        const MutexLock lock(&mutex_);
+        waiting_ += added;
+        const bool is_taken = (word_.fetch_or(kTaken | kLook) & kTaken) == 0;
+        if (is_taken || deadline.has_passed()) {
+          --waiting_;
+          return is_taken;
+        }
+      }
+      deadline.Await(&mutex_, &ended_, [this] { return (word_.load() & kTaken) == 0; });
     }
-    --waiting_;
-    return is_taken;
   }
-  bool TakeNow() { return (word_.fetch_or(kTaken | kLook) & kTaken) == 0; }
+
+  void End() {
+    uint32_t taken = kTaken;
+    if (!word_.compare_exchange_strong(taken, 0, std::memory_order_release)) EndAndLookAround();
+  }
 
   void EndAndLookAround() ABSL_LOCKS_EXCLUDED(mutex_) {
     for (;;) {
@@ -130,42 +153,34 @@ class CachedHold {
   // The rest is for whoever has the section.
 
   AcquireResult MakeUsable(const LockDeadline& deadline) {
-    if (!slot_.get().held() || slot_.get().is_wanted()) {
-      GiveBack();
-      AcquireResult acquired =
-          session_.Acquire(name_, {.wait = deadline.left(), .wants_notice = true});
-      if (!acquired.granted()) return acquired;
-      slot_.Exchange(std::move(acquired.lock));
-      lost_ = slot_.get().lost();
-      // If it is wanted already, this section is its only one.
-      on_wanted_.emplace(slot_.get().wanted(), OnWanted{this});
-    }
-    SessionValidityState& validity = *session_.async().owner_->core()->validity();
+    if (slot_.get().is_wanted()) GiveBack();
     for (;;) {
-      const int64_t last_answer_ns = validity.last_answer_ns.load(std::memory_order_relaxed);
-      if (Refresh()) return WithoutLock(AcquireStatus::kGranted);
-      if (!slot_.get().held()) return WithoutLock(AcquireStatus::kSessionLost);
-      if (deadline.has_passed()) return WithoutLock(deadline.missed_status());
-      AwaitAnswer(validity, last_answer_ns, deadline);
+      if (!slot_.get().held()) {
+        GiveBack();
+        AcquireResult acquired =
+            sessions_->Acquire(LockRequest::For(name_, {.wants_notice = true}), deadline);
+        if (!acquired.granted()) return acquired;
+        slot_.Exchange(std::move(acquired.lock));
+        // If it is wanted already, this section is its only one.
+        on_wanted_.emplace(slot_.get().wanted(), OnWanted{this});
+      }
+      SessionValidityState& validity = *slot_.get().hold_->validity;
+      const int64_t last_answer_ns = validity.last_answer_ns.load();
+      if (Refresh(validity)) return ResultOf(AcquireStatus::kGranted);
+      if (deadline.has_passed()) return ResultOf(deadline.missed_status());
+      deadline.Await(&validity.mutex, &validity.answered, [&] {
+        return validity.last_answer_ns.load() != last_answer_ns || !slot_.get().held();
+      });
     }
   }
 
-  // Until there is a newer answer than this one, or the session is lost, or until then.
-  static void AwaitAnswer(SessionValidityState& validity, int64_t known_ns,
-                          const LockDeadline& deadline) {
-    deadline.AdvanceSimulatedTime([&] {
-      return validity.last_answer_ns.load() != known_ns || validity.deadline.Get().is_zero();
-    });
-    validity.AwaitAnswer(known_ns, deadline.ToSteady());
-  }
-
-  // False: the session is in jeopardy, or lost.
-  bool Refresh() {
+  // Returns false if the session is in jeopardy or the hold is lost.
+  bool Refresh(const SessionValidityState& validity) {
     const int64_t quick_ns = QuickNowNs();  // before the clock that counts
-    const SessionValidity validity = session_.validity();
-    const BootClock::time_point jeopardy =
-        validity.last_answer + (validity.safe_until - validity.last_answer) / 2;
-    const int64_t left_ns = (jeopardy - BootClock::now()).count();
+    const int64_t last_answer_ns = validity.last_answer_ns.load();
+    const int64_t jeopardy_ns =
+        last_answer_ns + (validity.deadline.Get().value() - last_answer_ns) / 2;
+    const int64_t left_ns = jeopardy_ns - BootClock::Read().value();
     fresh_until_ns_ = quick_ns + std::max<int64_t>(left_ns, 0) / 10 * 9;
     return left_ns > 0 && slot_.get().held();
   }
@@ -173,17 +188,16 @@ class CachedHold {
   void GiveBack() {
     on_wanted_.reset();  // waits for it, unless this is inside of it
     fresh_until_ns_ = 0;
-    lost_ = std::stop_token();
     slot_.Exchange({});
   }
 
-  const BlockingSession session_;
+  const std::shared_ptr<SessionSource> sessions_;
   const std::string name_;
 
   std::atomic<uint32_t> word_{kLook};
-  int64_t fresh_until_ns_ = 0;  // by QuickNowNs; 0: there is no hold
+  std::atomic<uint64_t> owner_{0};  // the LockingThread in a section; 0: none
+  int64_t fresh_until_ns_ = 0;      // by QuickNowNs; 0: there is no hold
   LockSlot slot_;
-  std::stop_token lost_;
   std::optional<std::stop_callback<OnWanted>> on_wanted_;
 
   Mutex mutex_;
@@ -193,21 +207,39 @@ class CachedHold {
 
 }  // namespace internal
 
+using internal::CachedHold;
+using internal::LockDeadline;
+using internal::SessionSource;
+
+CachedLock::CachedLock(BlockingClient& client, std::string name)
+    : hold_(std::make_unique<CachedHold>(SessionSource::Of(client), std::move(name))) {}
+
+CachedLock::CachedLock(BlockingClient& client, std::string name, SessionOptions options)
+    : hold_(std::make_unique<CachedHold>(SessionSource::Of(client, std::move(options)),
+                                         std::move(name))) {}
+
 CachedLock::CachedLock(BlockingSession session, std::string name)
-    : hold_(std::make_unique<internal::CachedHold>(std::move(session), std::move(name))) {}
+    : hold_(std::make_unique<CachedHold>(SessionSource::Of(std::move(session)), std::move(name))) {}
 
 CachedLock::~CachedLock() = default;
 
 void CachedLock::lock() {
-  if (!hold_->BeginAtOnce()) internal::LockOrThrow(hold_->Begin(kWaitWithoutLimit));
+  if (hold_->BeginAtOnce()) return;
+  internal::GrantedOrThrow(hold_->Begin(LockDeadline(kWaitWithoutLimit)), {});
 }
 
-bool CachedLock::TryFor(std::chrono::milliseconds wait) {
-  return hold_->BeginAtOnce() || hold_->Begin(wait).granted();
+bool CachedLock::lock(const std::stop_token& stop) {
+  if (!stop.stop_requested() && hold_->BeginAtOnce()) return true;
+  return internal::GrantedOrThrow(hold_->Begin(LockDeadline(kWaitWithoutLimit, stop)), stop);
+}
+
+AcquireStatus CachedLock::Attempt(std::chrono::milliseconds wait, const std::stop_token& stop) {
+  if (!stop.stop_requested() && hold_->BeginAtOnce()) return AcquireStatus::kGranted;
+  return hold_->Begin(LockDeadline(wait, stop)).status;
 }
 
 void CachedLock::unlock() {
-  hold_->End();
+  hold_->Unlock();
 }
 
 bool CachedLock::held() const {

@@ -10,6 +10,8 @@
 #include "client/calls/call.h"
 #include "client/calls/client_shared.h"
 #include "client/driver/session_core.h"
+#include "client/driver/session_registry.h"
+#include "client/net/boot_timer.h"
 #include "client/net/client_tls.h"
 #include "client/net/world.h"
 #include "client/session/operations/ticket.h"
@@ -77,28 +79,28 @@ absl::Status CheckSessionOptions(const SessionOptions& options) {
 }
 
 client::SessionConfig MakeConfig(const ClientShared& shared, const SessionOptions& session) {
-  const ClientOptions& client = shared.options;
+  const ClientOptions& options = shared.options;
   client::SessionConfig config;
-  config.endpoints = client.endpoints;
+  config.endpoints = options.endpoints;
   config.greeting = shared.greeting();
   config.owner_id = session.owner_id.empty() ? internal::DefaultOwnerId() : session.owner_id;
-  config.ttl_ms = session.ttl.count();
-  config.grace_ms = session.grace.count();
-  config.operation_timeout_ms = session.operation_timeout.count();
-  config.connect_timeout_ms = client.connect_timeout.count();
-  config.backoff_ms_min = client.backoff_min.count();
-  config.backoff_ms_max = client.backoff_max.count();
-  config.has_standbys = client.standby_connections;
+  config.ttl_ms = client::Saturated(session.ttl).count();
+  config.grace_ms = client::Saturated(session.grace).count();
+  config.operation_timeout_ms = client::Saturated(session.operation_timeout).count();
+  config.connect_timeout_ms = options.connect_timeout.count();
+  config.backoff_ms_min = options.backoff_min.count();
+  config.backoff_ms_max = options.backoff_max.count();
+  config.has_standbys = options.standby_connections;
   config.pending_operations_max = session.pending_operations_max;
   return config;
 }
 
 std::shared_ptr<internal::SessionCore> NewCore(ClientShared& shared, client::SessionConfig config) {
-  std::erase_if(shared.sessions, [](const auto& core) { return core.expired(); });
-  auto core = std::make_shared<internal::SessionCore>(shared.loop, std::move(config),
-                                                      RandomBytes(kNonceBytes),
-                                                      shared.random.Next(), shared.anchor);
-  shared.sessions.push_back(core);
+  auto core = std::make_shared<internal::SessionCore>(
+      shared.loop, std::move(config), RandomBytes(kNonceBytes), shared.random.Next());
+  internal::AddWeak(shared.sessions, core);
+  asio::use_service<internal::SessionRegistry>(shared.loop.strand.get_inner_executor().context())
+      .Add(core);
   return core;
 }
 
@@ -124,8 +126,11 @@ std::string DefaultOwnerId() {
 }
 
 std::shared_ptr<ClientShared> MakeClientShared(asio::io_context& context, ClientOptions options,
-                                               std::weak_ptr<void> anchor) {
+                                               const std::shared_ptr<BackgroundLoop>& background) {
   absl::Status checked = CheckClientOptions(options);
+  options.connect_timeout = client::Saturated(options.connect_timeout);
+  options.backoff_min = client::Saturated(options.backoff_min);
+  options.backoff_max = client::Saturated(options.backoff_max);
   std::shared_ptr<const client::ClientTls> tls;
   if (checked.ok()) {
     absl::StatusOr<std::shared_ptr<const client::ClientTls>> made =
@@ -134,7 +139,7 @@ std::shared_ptr<ClientShared> MakeClientShared(asio::io_context& context, Client
     if (made.ok()) tls = *std::move(made);
   }
   return std::make_shared<ClientShared>(context, std::move(options), std::move(tls),
-                                        std::move(checked), std::move(anchor), RandomSeed());
+                                        std::move(checked), background, RandomSeed());
 }
 
 void ClientShared::CloseAll(absl::AnyInvocable<void()> done) {
@@ -146,12 +151,21 @@ void ClientShared::CloseAll(absl::AnyInvocable<void()> done) {
     ~Last() { run(); }
     absl::AnyInvocable<void()> run;
   };
+  has_ended = true;
   const auto last = std::make_shared<Last>(std::move(done));
   for (const std::weak_ptr<SessionCore>& weak : sessions) {
     const std::shared_ptr<SessionCore> core = weak.lock();
     if (core != nullptr) core->Close([last](const absl::Status&) {});
   }
-  sessions.clear();
+}
+
+void ClientShared::AbandonAll() {
+  for (const std::weak_ptr<SessionCore>& weak : std::exchange(sessions, {})) {
+    if (const std::shared_ptr<SessionCore> core = weak.lock()) core->Abandon();
+  }
+  for (const std::weak_ptr<CallCancellation>& weak : std::exchange(calls, {})) {
+    if (const std::shared_ptr<CallCancellation> call = weak.lock()) call->Request();
+  }
 }
 
 }  // namespace internal
@@ -162,22 +176,27 @@ Client::Client(asio::io_context& context, ClientOptions options)
     : Client(internal::MakeClientShared(context, std::move(options), {})) {}
 
 Client::Client(std::shared_ptr<ClientShared> shared)
-    : context_(&shared->context), shared_(std::move(shared)) {}
+    : context_(shared->loop.MakeCompletionContext()), shared_(std::move(shared)) {}
 
 Client::~Client() = default;
 Client::Client(Client&&) noexcept = default;
 Client& Client::operator=(Client&&) noexcept = default;
 
 const std::vector<std::string>& Client::endpoints() const {
-  return shared_->options.endpoints;
+  return shared()->options.endpoints;
 }
 
-void Client::StartOpen(std::shared_ptr<Shared> shared, SessionOptions options,
-                       asio::cancellation_slot slot, Completion<absl::StatusOr<Session>> done) {
+const std::shared_ptr<ClientShared>& Client::shared() const {
+  LOCKD_CHECK(shared_ != nullptr, "a call on a Client that was moved from");
+  return shared_;
+}
+
+void internal::StartOpen(std::shared_ptr<ClientShared> shared, SessionOptions options,
+                         asio::cancellation_slot slot, Completion<absl::StatusOr<Session>> done) {
   using Done = Completion<absl::StatusOr<Session>>;
   const auto cancellation = internal::CancellationBy(slot, shared->loop);
   OnLoop(std::move(shared), std::move(done),
-         [options = std::move(options), cancellation](const std::shared_ptr<Shared>& on_loop,
+         [options = std::move(options), cancellation](const std::shared_ptr<ClientShared>& on_loop,
                                                       Done open_done) {
            const absl::Status checked = CheckSessionOptions(options);
            if (!checked.ok()) {
@@ -192,13 +211,13 @@ void Client::StartOpen(std::shared_ptr<Shared> shared, SessionOptions options,
          });
 }
 
-void Client::StartResume(std::shared_ptr<Shared> shared, std::string ticket,
-                         asio::cancellation_slot slot,
-                         Completion<absl::StatusOr<ResumedSession>> done) {
+void internal::StartResume(std::shared_ptr<ClientShared> shared, std::string ticket,
+                           asio::cancellation_slot slot,
+                           Completion<absl::StatusOr<ResumedSession>> done) {
   using Done = Completion<absl::StatusOr<ResumedSession>>;
   const auto cancellation = internal::CancellationBy(slot, shared->loop);
   OnLoop(std::move(shared), std::move(done),
-         [text = std::move(ticket), cancellation](const std::shared_ptr<Shared>& on_loop,
+         [text = std::move(ticket), cancellation](const std::shared_ptr<ClientShared>& on_loop,
                                                   Done resume_done) {
            pb::SessionTicket read;
            if (!client::ReadTicketText(text, &read)) {

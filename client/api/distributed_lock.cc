@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "client/api/blocking_call.h"
 #include "client/driver/validity.h"
 
 namespace lockd {
@@ -18,13 +19,11 @@ BootClock::time_point DistributedLock::safe_until() const {
 }
 
 std::stop_token DistributedLock::lost() const {
-  if (hold_ == nullptr) {
-    std::stop_source empty;
-    empty.request_stop();
-    return empty.get_token();
-  }
-  if (!held()) hold_->lost.request_stop();
-  return hold_->lost.get_token();
+  return internal::TokenOf(hold_ == nullptr ? std::stop_source() : hold_->lost, !held());
+}
+
+std::stop_token DistributedLock::jeopardy() const {
+  return hold_ == nullptr ? lost() : hold_->validity->JeopardyToken(BootClock::Read());
 }
 
 absl::Status DistributedLock::ToStatus() const {
@@ -39,11 +38,11 @@ absl::Status DistributedLock::ToStatus() const {
 }
 
 std::stop_token DistributedLock::wanted() const {
-  return hold_ == nullptr ? std::stop_token() : hold_->wanted.get_token();
+  return hold_ == nullptr ? std::stop_token() : internal::TokenOf(hold_->wanted, is_wanted());
 }
 
 bool DistributedLock::is_wanted() const {
-  return wanted().stop_requested();
+  return hold_ != nullptr && hold_->is_wanted.load(std::memory_order_acquire);
 }
 
 HoldEnd DistributedLock::previous() const {
@@ -82,6 +81,15 @@ LockMode DistributedLock::mode() const {
   return hold_ == nullptr ? LockMode::kExclusive : hold_->mode.load(std::memory_order_acquire);
 }
 
+ReleaseStatus DistributedLock::Release() {
+  DistributedLock lock = std::move(*this);
+  if (lock.context_.background == nullptr) {
+    return lock.held() ? ReleaseStatus::kReleased : ReleaseStatus::kNotHeld;
+  }
+  return internal::ReleaseAndWait(*lock.context_.background, std::exchange(lock.hold_, nullptr),
+                                  {});
+}
+
 void DistributedLock::Reset() noexcept {
   if (hold_ != nullptr) internal::ReleaseHold(std::exchange(hold_, nullptr), false, nullptr);
 }
@@ -114,7 +122,7 @@ absl::Status ConvertResult::ToStatus() const {
   return absl::InternalError("a status of no kind");
 }
 
-absl::Status AcquireResult::ToStatus() const {
+absl::Status AcquireResult::ToStatus() const& {
   const absl::string_view text = message.empty() ? ToString(status) : absl::string_view(message);
   switch (status) {
     case AcquireStatus::kGranted:

@@ -17,14 +17,6 @@ bool CanNeverSucceed(const absl::Status& status) {
          absl::IsPermissionDenied(status);
 }
 
-// Waits for its turn. A stop closes the session, which ends the wait.
-AcquireResult WaitForTurn(const BlockingSession& session, LockRequest request,
-                          const std::stop_token& stop) {
-  const std::stop_callback when_stopped(
-      stop, [&session] { session.async().Close([](const absl::Status&) {}); });
-  return session.Acquire(std::move(request));
-}
-
 }  // namespace
 
 LeaderElection::LeaderElection(BlockingClient& client, std::string name, ElectionOptions options)
@@ -36,7 +28,7 @@ LeaderElection::LeaderElection(BlockingClient& client, std::string name, Electio
 absl::Status LeaderElection::Run(std::chrono::milliseconds pause, const Step& step,
                                  const std::stop_token& stop) {
   while (!stop.stop_requested()) {
-    const absl::StatusOr<BlockingSession> session = client_.OpenSession(options_.session);
+    const absl::StatusOr<BlockingSession> session = client_.OpenSession(options_.session, stop);
     absl::Status ended = session.status();
     if (session.ok()) {
       // Also when a step throws. Without an answer, others can lead after the TTL.
@@ -60,7 +52,7 @@ absl::Status LeaderElection::Campaign(const BlockingSession& session,
     request.value = value_;
   }
   const std::string value = request.value;
-  AcquireResult elected = WaitForTurn(session, std::move(request), stop);
+  AcquireResult elected = session.Acquire(std::move(request), stop);
   if (!elected.granted()) return elected.ToStatus();
 
   const auto term = std::make_shared<const Term>(Term{session, std::move(elected.lock)});
@@ -78,13 +70,13 @@ void LeaderElection::Begin(const std::shared_ptr<const Term>& term, const std::s
   if (value_ != value) term->session.SetValue(term->lead, value_);
 }
 
-SetValueStatus LeaderElection::Proclaim(std::string value) {
+SetValueStatus LeaderElection::Proclaim(std::string value, const std::stop_token& stop) {
   if (value.size() > kValueBytesMax) return SetValueStatus::kLimit;
   const std::scoped_lock guard(value_mutex_);
   value_ = std::move(value);
   const std::shared_ptr<const Term> now = term();
   if (now == nullptr) return SetValueStatus::kNotHeld;
-  return now->session.SetValue(now->lead, value_);
+  return now->session.SetValue(now->lead, value_, stop);
 }
 
 bool LeaderElection::leads() const {
@@ -102,8 +94,9 @@ std::shared_ptr<const LeaderElection::Term> LeaderElection::term() const {
   return term_;
 }
 
-absl::StatusOr<std::optional<HoldRecord>> LeaderElection::Leader(ReadOptions options) const {
-  const absl::StatusOr<LockRecord> lock = client_.GetLock(name_, options);
+absl::StatusOr<std::optional<HoldRecord>> LeaderElection::Leader(
+    ReadOptions options, const std::stop_token& stop) const {
+  const absl::StatusOr<LockRecord> lock = client_.GetLock(name_, options, stop);
   if (!lock.ok()) return lock.status();
   // Another hold may close the name for a time, or reserve it for a request that waits.
   const auto leader =

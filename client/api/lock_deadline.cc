@@ -1,6 +1,7 @@
 #include "client/api/lock_deadline.h"
 
 #include <algorithm>
+#include <utility>
 
 #include <lockd/options.h>
 #include <lockd/timed_lockable.h>
@@ -8,33 +9,58 @@
 
 namespace lockd::internal {
 
-LockDeadline::LockDeadline(std::chrono::milliseconds wait)
-    : until_(wait < kEndlessWait ? BootClock::now() + std::max(wait, kTry) : kNoLimit),
-      missed_status_(wait <= kTry ? AcquireStatus::kBusy : AcquireStatus::kTimedOut) {}
+using std::chrono::milliseconds;
 
-std::chrono::milliseconds LockDeadline::left() const {
-  if (until_ == kNoLimit) return kWaitWithoutLimit;
-  return std::max(std::chrono::ceil<std::chrono::milliseconds>(until_ - BootClock::now()), kTry);
+bool IsTimeSimulated() {
+  return client::World::Get() != nullptr;
 }
 
-std::chrono::steady_clock::time_point LockDeadline::ToSteady() const {
-  if (until_ == kNoLimit) return std::chrono::steady_clock::time_point::max();
-  return std::chrono::steady_clock::now() + (until_ - BootClock::now());
+LockDeadline::LockDeadline(milliseconds wait, std::stop_token stop)
+    : until_(wait < milliseconds(kEndlessWait) ? BootClock::now() + std::max(wait, kTry)
+                                               : kNoLimit),
+      is_try_(wait <= kTry),
+      stop_(std::move(stop)) {}
+
+LockDeadline LockDeadline::WithTimeForReply() const {
+  LockDeadline later = *this;
+  later.until_ = is_try_ || !has_limit() ? kNoLimit : until_ + milliseconds(500);
+  return later;
 }
 
-void LockDeadline::AdvanceSimulatedTime(const std::function<bool()>& is_over) const {
+// A timed call never becomes a try, which may wait for the whole operation timeout.
+milliseconds LockDeadline::left() const {
+  if (is_try_) return kTry;
+  if (!has_limit()) return kWaitWithoutLimit;
+  return std::max(std::chrono::ceil<milliseconds>(until_ - BootClock::now()), milliseconds(1));
+}
+
+AcquireStatus LockDeadline::missed_status() const {
+  if (is_cancelled()) return AcquireStatus::kCancelled;
+  return is_try_ ? AcquireStatus::kBusy : AcquireStatus::kTimedOut;
+}
+
+void LockDeadline::Await(Mutex* mutex, CondVar* changed, absl::FunctionRef<bool()> is_ready) const {
+  const std::stop_callback when_stopped(stop_, [&] {
+    const MutexLock lock(mutex);
+    changed->NotifyAll();
+  });
+  const auto is_over = [&] {
+    const MutexLock lock(mutex);
+    return is_ready() || is_cancelled();
+  };
   client::World* const world = client::World::Get();
   if (world != nullptr && !is_over()) world->OnWait(is_over, BootClock::ToLocal(until_));
-}
 
-void LockDeadline::Wait(CondVar* changed, Mutex* mutex) const {
-  if (client::World::Get() != nullptr) {
-    // The thread that advances the simulated time does not notify this one, so poll.
-    changed->WaitUntil(mutex, std::chrono::steady_clock::now() + std::chrono::milliseconds(1));
-  } else if (until_ == kNoLimit) {
-    changed->Wait(mutex);
-  } else {
-    changed->WaitUntil(mutex, ToSteady());
+  const MutexLock lock(mutex);
+  while (!is_ready() && !has_passed()) {
+    if (world != nullptr) {
+      // The thread that advances the simulated time does not notify this one, so poll.
+      changed->WaitUntil(mutex, std::chrono::steady_clock::now() + milliseconds(1));
+    } else if (has_limit()) {
+      changed->WaitUntil(mutex, std::chrono::steady_clock::now() + (until_ - BootClock::now()));
+    } else {
+      changed->Wait(mutex);
+    }
   }
 }
 

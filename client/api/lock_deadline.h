@@ -1,16 +1,17 @@
-// LockDeadline is the time until which one call of lock() or try_lock_for() may wait, whether for
-// the cluster or for another thread. It follows BootClock, and so the simulated time of a
-// FakeCluster.
+// LockDeadline limits how long one call of lock() or try_lock_for() may wait, whether for the
+// cluster or for another thread. It consists of a time and a stop token. The time follows
+// BootClock, and so the simulated time of a FakeCluster.
 //
 // Threading: pure value.
 #ifndef LOCKD_CLIENT_API_LOCK_DEADLINE_H_
 #define LOCKD_CLIENT_API_LOCK_DEADLINE_H_
 
 #include <chrono>
-#include <functional>
+#include <stop_token>
 
 #include <lockd/boot_clock.h>
 #include <lockd/outcomes.h>
+#include "absl/functional/function_ref.h"
 #include "protocol/base/mutex.h"
 
 namespace lockd::internal {
@@ -18,27 +19,34 @@ namespace lockd::internal {
 class LockDeadline {
  public:
   // A negative wait counts as kTry. A wait of a year or more has no limit.
-  explicit LockDeadline(std::chrono::milliseconds wait);
+  explicit LockDeadline(std::chrono::milliseconds wait, std::stop_token stop = {});
 
-  [[nodiscard]] bool has_passed() const { return BootClock::now() >= until_; }
+  // Returns the deadline for a reply of the cluster, which is 0.5 s later. For a try, it has no
+  // limit, because the operation timeout applies.
+  [[nodiscard]] LockDeadline WithTimeForReply() const;
+
+  [[nodiscard]] bool is_try() const { return is_try_; }
+  [[nodiscard]] bool has_limit() const { return until_ != kNoLimit; }
+  [[nodiscard]] bool is_cancelled() const { return stop_.stop_requested(); }
+  // Returns true if the time is over or a stop was requested.
+  [[nodiscard]] bool has_passed() const { return is_cancelled() || BootClock::now() >= until_; }
   // Returns the remaining time, as a value for AcquireOptions::wait.
   [[nodiscard]] std::chrono::milliseconds left() const;
-  // Returns the status of a call that missed this deadline: kBusy for kTry, otherwise kTimedOut.
-  [[nodiscard]] AcquireStatus missed_status() const { return missed_status_; }
-  // Returns the deadline on the clock that condition variables use.
-  [[nodiscard]] std::chrono::steady_clock::time_point ToSteady() const;
+  [[nodiscard]] const std::stop_token& stop() const { return stop_; }
+  // Returns the status of a call that missed this deadline: kCancelled, kBusy or kTimedOut.
+  [[nodiscard]] AcquireStatus missed_status() const;
 
-  // On the thread that owns a FakeCluster, advances the simulated time until `is_over` returns true
-  // or the deadline passes. Otherwise does nothing. Call it before blocking, with no mutex held.
-  void AdvanceSimulatedTime(const std::function<bool()>& is_over) const;
-  // Blocks until `changed` is notified or the deadline passes. It may return earlier.
-  void Wait(CondVar* changed, Mutex* mutex) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex);
+  // Blocks until `is_ready` returns true or the deadline passes. `is_ready` runs under `mutex`, and
+  // must have no side effects. On the thread of a FakeCluster, this advances the simulated time.
+  void Await(Mutex* mutex, CondVar* changed, absl::FunctionRef<bool()> is_ready) const
+      ABSL_LOCKS_EXCLUDED(mutex);
 
  private:
   static constexpr BootClock::time_point kNoLimit = BootClock::time_point::max();
 
   BootClock::time_point until_;
-  AcquireStatus missed_status_;
+  bool is_try_;
+  std::stop_token stop_;
 };
 
 }  // namespace lockd::internal

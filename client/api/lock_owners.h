@@ -5,25 +5,25 @@
 //
 // A grant alone does not make a thread an owner. The cluster also grants the lock while an earlier
 // owner, whose hold was lost, is still running. The new thread then keeps its hold and waits until
-// the earlier owners have unlocked. If that thread is itself the only owner, its new hold replaces
-// the lost one, so `if (!mutex.held()) mutex.lock();` needs no unlock() first.
+// the earlier owners have unlocked.
 //
-// The hold of the first owner is the one that slot() shows. It stays there until the last owner
-// unlocks, so its token and its stop tokens do not change under a reader.
+// Threads that are not owners see the hold of the first owner. That hold is kept until the last
+// owner unlocks, so a task that moves to another thread never sees the token change.
 //
 // Threading: any (locked).
 #ifndef LOCKD_CLIENT_API_LOCK_OWNERS_H_
 #define LOCKD_CLIENT_API_LOCK_OWNERS_H_
 
-#include <chrono>
 #include <cstdint>
-#include <thread>
-#include <vector>
+#include <list>
+#include <memory>
+#include <optional>
+#include <utility>
 
 #include <lockd/distributed_lock.h>
-#include "absl/functional/function_ref.h"
 #include "client/api/lock_deadline.h"
-#include "client/api/lock_slot.h"
+#include "client/api/session_source.h"
+#include "client/net/forks.h"
 #include "protocol/base/mutex.h"
 
 namespace lockd::internal {
@@ -32,37 +32,49 @@ enum class Ownership : uint8_t { kExclusive, kShared };
 
 class LockOwners {
  public:
-  using AcquireFunction = absl::FunctionRef<AcquireResult(std::chrono::milliseconds wait)>;
+  explicit LockOwners(std::shared_ptr<SessionSource> sessions) : sessions_(std::move(sessions)) {}
 
-  // Gets a hold from `acquire` and makes the calling thread an owner, both within `wait`. The lock
-  // in the result is always empty.
-  AcquireResult Lock(Ownership ownership, std::chrono::milliseconds wait, AcquireFunction acquire)
+  // Acquires `request` and makes the calling thread an owner, both before the deadline. The lock in
+  // the result is always empty.
+  AcquireResult Lock(Ownership ownership, const LockRequest& request, const LockDeadline& deadline)
       ABSL_LOCKS_EXCLUDED(mutex_);
-  // Removes one owner and releases one hold. Does nothing if there is no owner.
+  // Undoes one Lock. Does nothing if there is no owner.
   void Unlock() ABSL_LOCKS_EXCLUDED(mutex_);
 
-  [[nodiscard]] const LockSlot& slot() const { return slot_; }
+  // These describe the hold that the calling thread sees.
+  [[nodiscard]] bool held() const ABSL_LOCKS_EXCLUDED(mutex_);
+  [[nodiscard]] FencingToken token() const ABSL_LOCKS_EXCLUDED(mutex_);
+  [[nodiscard]] const DistributedLock& hold() const ABSL_LOCKS_EXCLUDED(mutex_);
 
  private:
-  enum class Admission : uint8_t { kAdmitted, kNotAdmitted, kSelfDeadlock };
+  struct Owner {
+    uint64_t thread = 0;
+    int depth = 1;                          // above 1 for nested shared locks
+    std::optional<DistributedLock> hold{};  // nullopt for the owner of first_hold_
+  };
 
-  // Waits until the calling thread can become an owner, and then takes `hold`. Gives up if the
+  // Returns the result if the calling thread is an owner and needs no new hold.
+  std::optional<AcquireResult> LockAgain(Ownership ownership) ABSL_LOCKS_EXCLUDED(mutex_);
+  // Waits until the calling thread can become an owner, and then takes `hold`. Returns false if the
   // deadline passes or `hold` is lost.
-  Admission Admit(Ownership ownership, const LockDeadline& deadline, DistributedLock* hold)
+  bool Admit(Ownership ownership, const LockDeadline& deadline, DistributedLock* hold)
       ABSL_LOCKS_EXCLUDED(mutex_);
   [[nodiscard]] bool HasRoomFor(Ownership ownership) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  [[nodiscard]] std::list<Owner>::iterator FindCaller() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  // The caller holds mutex_, except in a forked child.
+  [[nodiscard]] const DistributedLock& VisibleHold() const ABSL_NO_THREAD_SAFETY_ANALYSIS;
 
-  Mutex mutex_;
+  const std::shared_ptr<SessionSource> sessions_;
+  // A forked child must not take mutex_, which a thread of the parent may have held.
+  const client::ProcessMark process_;
+  mutable Mutex mutex_;
   CondVar unlocked_;
-  std::vector<std::thread::id> owners_ ABSL_GUARDED_BY(mutex_);
+  std::list<Owner> owners_ ABSL_GUARDED_BY(mutex_);
   Ownership ownership_ ABSL_GUARDED_BY(mutex_) = Ownership::kExclusive;
-  // Changes only under mutex_, and only while there is at most one owner.
-  LockSlot slot_;
-  // Has one hold for each owner beyond the first.
-  std::vector<DistributedLock> extra_holds_ ABSL_GUARDED_BY(mutex_);
+  DistributedLock first_hold_ ABSL_GUARDED_BY(mutex_);
   // The last thread that replaced a lost hold. If it did so with a second guard, it calls Unlock
   // once more than it owns, and that call must not release the hold of another thread.
-  std::thread::id replaced_by_ ABSL_GUARDED_BY(mutex_);
+  uint64_t replaced_by_ ABSL_GUARDED_BY(mutex_) = 0;
 };
 
 }  // namespace lockd::internal

@@ -1,4 +1,4 @@
-// LockSlot stores the current DistributedLock of a mutex type, so that one thread can call held()
+// LockSlot stores the current DistributedLock of a CachedLock, so that one thread can call held()
 // or token() while another replaces the lock.
 //
 // Threading: any (locked), except for get().

@@ -1,22 +1,26 @@
 #include <lockd/lockable.h>
 
-#include <system_error>
 #include <utility>
 
 #include "client/api/lock_owners.h"
+#include "client/api/locking_thread.h"
+#include "client/api/session_source.h"
 
 namespace lockd {
 
-DistributedLock internal::LockOrThrow(AcquireResult result) {
-  if (result.granted()) return std::move(result.lock);
-  throw std::system_error(std::make_error_code(std::errc::resource_unavailable_try_again),
-                          std::string(result.ToStatus().ToString()));
-}
+using internal::LockOwners;
+using internal::SessionSource;
+
+Lockable::Lockable(BlockingClient& client, std::string name)
+    : name_(std::move(name)), owners_(std::make_unique<LockOwners>(SessionSource::Of(client))) {}
+
+Lockable::Lockable(BlockingClient& client, std::string name, SessionOptions options)
+    : name_(std::move(name)),
+      owners_(std::make_unique<LockOwners>(SessionSource::Of(client, std::move(options)))) {}
 
 Lockable::Lockable(BlockingSession session, std::string name)
-    : session_(std::move(session)),
-      name_(std::move(name)),
-      owners_(std::make_unique<internal::LockOwners>()) {}
+    : name_(std::move(name)),
+      owners_(std::make_unique<LockOwners>(SessionSource::Of(std::move(session)))) {}
 
 Lockable::~Lockable() = default;
 
@@ -24,21 +28,29 @@ void Lockable::lock() {
   Lock(LockMode::kExclusive);
 }
 
-void Lockable::Lock(LockMode mode) {
-  internal::LockOrThrow(Acquire(kWaitWithoutLimit, mode));
+bool Lockable::lock(const std::stop_token& stop) {
+  return Lock(LockMode::kExclusive, stop);
 }
 
-bool Lockable::TryFor(std::chrono::milliseconds wait, LockMode mode) {
-  return Acquire(wait, mode).granted();
+bool Lockable::Lock(LockMode mode, const std::stop_token& stop) {
+  return internal::GrantedOrThrow(Acquire(kWaitWithoutLimit, mode, stop), stop);
 }
 
-AcquireResult Lockable::Acquire(std::chrono::milliseconds wait, LockMode mode) {
+bool Lockable::TryFor(std::chrono::milliseconds wait, LockMode mode, const std::stop_token& stop) {
+  return Attempt(wait, stop, mode) == AcquireStatus::kGranted;
+}
+
+AcquireStatus Lockable::Attempt(std::chrono::milliseconds wait, const std::stop_token& stop,
+                                LockMode mode) {
+  return Acquire(wait, mode, stop).status;
+}
+
+AcquireResult Lockable::Acquire(std::chrono::milliseconds wait, LockMode mode,
+                                const std::stop_token& stop) {
   using internal::Ownership;
   const Ownership ownership =
       mode == LockMode::kShared ? Ownership::kShared : Ownership::kExclusive;
-  return owners_->Lock(ownership, wait, [&](std::chrono::milliseconds left) {
-    return session_.Acquire(name_, {.wait = left, .mode = mode});
-  });
+  return owners_->Lock(ownership, {.claims = {{name_, mode}}}, internal::LockDeadline(wait, stop));
 }
 
 void Lockable::unlock() {
@@ -46,15 +58,15 @@ void Lockable::unlock() {
 }
 
 bool Lockable::held() const {
-  return owners_->slot().held();
+  return owners_->held();
 }
 
 FencingToken Lockable::token() const {
-  return owners_->slot().token();
+  return owners_->token();
 }
 
 const DistributedLock& Lockable::distributed_lock() const {
-  return owners_->slot().get();
+  return owners_->hold();
 }
 
 }  // namespace lockd

@@ -2,30 +2,54 @@
 
 #include <utility>
 
-#include <lockd/lockable.h>
 #include "client/api/lock_owners.h"
+#include "client/api/locking_thread.h"
+#include "client/api/session_source.h"
 
 namespace lockd {
 
+using internal::LockOwners;
+using internal::SessionSource;
+
+MultiLock::MultiLock(BlockingClient& client, std::vector<Claim> claims)
+    : claims_(std::move(claims)),
+      owners_(std::make_unique<LockOwners>(SessionSource::Of(client))) {}
+
+MultiLock::MultiLock(BlockingClient& client, std::vector<Claim> claims, SessionOptions options)
+    : claims_(std::move(claims)),
+      owners_(std::make_unique<LockOwners>(SessionSource::Of(client, std::move(options)))) {}
+
 MultiLock::MultiLock(BlockingSession session, std::vector<Claim> claims)
-    : session_(std::move(session)),
-      claims_(std::move(claims)),
-      owners_(std::make_unique<internal::LockOwners>()) {}
+    : claims_(std::move(claims)),
+      owners_(std::make_unique<LockOwners>(SessionSource::Of(std::move(session)))) {}
+
+MultiLock::MultiLock(BlockingClient& client, internal::NameList names)
+    : MultiLock(client, LockRequest::For(names).claims) {}
+
+MultiLock::MultiLock(BlockingClient& client, internal::NameList names, SessionOptions options)
+    : MultiLock(client, LockRequest::For(names).claims, std::move(options)) {}
+
+MultiLock::MultiLock(BlockingSession session, internal::NameList names)
+    : MultiLock(std::move(session), LockRequest::For(names).claims) {}
 
 MultiLock::~MultiLock() = default;
 
 void MultiLock::lock() {
-  internal::LockOrThrow(Acquire(kWaitWithoutLimit));
+  internal::GrantedOrThrow(Acquire(kWaitWithoutLimit, {}), {});
 }
 
-bool MultiLock::TryFor(std::chrono::milliseconds wait) {
-  return Acquire(wait).granted();
+bool MultiLock::lock(const std::stop_token& stop) {
+  return internal::GrantedOrThrow(Acquire(kWaitWithoutLimit, stop), stop);
 }
 
-AcquireResult MultiLock::Acquire(std::chrono::milliseconds wait) {
-  return owners_->Lock(internal::Ownership::kExclusive, wait, [&](std::chrono::milliseconds left) {
-    return session_.Acquire(LockRequest{.claims = claims_, .options = {.wait = left}});
-  });
+AcquireStatus MultiLock::Attempt(std::chrono::milliseconds wait, const std::stop_token& stop) {
+  return Acquire(wait, stop).status;
+}
+
+AcquireResult MultiLock::Acquire(std::chrono::milliseconds wait, const std::stop_token& stop) {
+  const LockRequest request{.claims = claims_};
+  return owners_->Lock(internal::Ownership::kExclusive, request,
+                       internal::LockDeadline(wait, stop));
 }
 
 void MultiLock::unlock() {
@@ -33,15 +57,15 @@ void MultiLock::unlock() {
 }
 
 bool MultiLock::held() const {
-  return owners_->slot().held();
+  return owners_->held();
 }
 
 FencingToken MultiLock::token() const {
-  return owners_->slot().token();
+  return owners_->token();
 }
 
 const DistributedLock& MultiLock::distributed_lock() const {
-  return owners_->slot().get();
+  return owners_->hold();
 }
 
 }  // namespace lockd

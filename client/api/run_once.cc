@@ -26,7 +26,7 @@ constexpr AcquireOptions kRunUntilDone{.wait = kTry, .permits = 1, .of = 1};
 bool MarkAsDone(const BlockingSession& session, const std::string& name, milliseconds rest) {
   if (rest <= milliseconds(0)) return true;
   const AcquireOptions mark{.wait = kTry, .permits = 1, .of = 2, .at_least = rest};
-  return session.Acquire(name, mark).granted();
+  return session.Acquire(name, mark).status == AcquireStatus::kGranted;
 }
 
 RunOnceResult Unavailable(const absl::Status& why) {
@@ -34,8 +34,9 @@ RunOnceResult Unavailable(const absl::Status& why) {
 }
 
 // What somebody is told who came too late. Nullopt: the name is free by now.
-std::optional<RunOnceResult> WhoCameFirst(BlockingClient& client, const std::string& name) {
-  const absl::StatusOr<LockRecord> lock = client.GetLock(name);
+std::optional<RunOnceResult> WhoCameFirst(BlockingClient& client, const std::string& name,
+                                          const std::stop_token& stop) {
+  const absl::StatusOr<LockRecord> lock = client.GetLock(name, {}, stop);
   if (!lock.ok()) return Unavailable(lock.status());
   if (lock->holders.empty()) return std::nullopt;
   const auto running = std::find_if(lock->holders.begin(), lock->holders.end(),
@@ -49,14 +50,15 @@ std::optional<RunOnceResult> WhoCameFirst(BlockingClient& client, const std::str
 }
 
 RunOnceResult RunIn(const BlockingSession& session, BlockingClient& client, const std::string& name,
-                    milliseconds period, const Job& job, bool until_done) {
+                    milliseconds period, const Job& job, bool until_done,
+                    const std::stop_token& stop) {
   const AcquireOptions options = until_done ? kRunUntilDone : RunAtMostOnce(period);
   const BootClock::time_point begin = BootClock::now();
-  AcquireResult turn = session.Acquire(name, options);
+  AcquireResult turn = session.Acquire(name, options, stop);
   while (turn.status == AcquireStatus::kBusy) {
-    std::optional<RunOnceResult> first = WhoCameFirst(client, name);
+    std::optional<RunOnceResult> first = WhoCameFirst(client, name, stop);
     if (first.has_value()) return *std::move(first);
-    turn = session.Acquire(name, options);
+    turn = session.Acquire(name, options, stop);
   }
   if (!turn.granted()) return Unavailable(turn.ToStatus());
 
@@ -75,13 +77,13 @@ RunOnceResult RunIn(const BlockingSession& session, BlockingClient& client, cons
 }  // namespace
 
 RunOnceResult RunOnce(BlockingClient& client, const std::string& name, milliseconds period,
-                      const Job& job, const RunOnceOptions& options) {
+                      const Job& job, const RunOnceOptions& options, const std::stop_token& stop) {
   if (period < milliseconds(1) || period > milliseconds(kAtLeastMsMax)) {
     return Unavailable(absl::InvalidArgumentError("a period is 1 ms to 31 days"));
   }
-  const absl::StatusOr<BlockingSession> session = client.OpenSession(options.session);
+  const absl::StatusOr<BlockingSession> session = client.OpenSession(options.session, stop);
   if (!session.ok()) return Unavailable(session.status());
-  RunOnceResult result = RunIn(*session, client, name, period, job, options.until_done);
+  RunOnceResult result = RunIn(*session, client, name, period, job, options.until_done, stop);
   session->Close().IgnoreError();  // without an answer, the session ends after its time to live
   return result;
 }

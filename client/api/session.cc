@@ -2,15 +2,16 @@
 
 #include "client/driver/session_core.h"
 #include "client/driver/validity.h"
+#include "protocol/base/check.h"
 
 namespace lockd {
 
 SessionId Session::id() const {
-  return SessionId(owner_->core()->validity()->session_id.load(std::memory_order_relaxed));
+  return SessionId(owner()->core()->validity()->session_id.load(std::memory_order_relaxed));
 }
 
 SessionState Session::state() const {
-  internal::SessionValidityState& validity = *owner_->core()->validity();
+  internal::SessionValidityState& validity = *owner()->core()->validity();
   const SessionState state = validity.state.load(std::memory_order_acquire);
   if (state != SessionState::kHealthy) return state;
   const LocalTime now = BootClock::Read();
@@ -22,7 +23,7 @@ SessionState Session::state() const {
 }
 
 SessionValidity Session::validity() const {
-  internal::SessionValidityState& validity = *owner_->core()->validity();
+  internal::SessionValidityState& validity = *owner()->core()->validity();
   SessionValidity current;
   current.last_answer =
       BootClock::ToTimePoint(LocalTime(validity.last_answer_ns.load(std::memory_order_relaxed)));
@@ -33,9 +34,17 @@ SessionValidity Session::validity() const {
 }
 
 std::stop_token Session::lost() const {
-  internal::SessionValidityState& validity = *owner_->core()->validity();
-  if (!validity.IsValid(BootClock::Read())) validity.lost.request_stop();
-  return validity.lost.get_token();
+  internal::SessionValidityState& validity = *owner()->core()->validity();
+  return internal::TokenOf(validity.lost, !validity.IsValid(BootClock::Read()));
+}
+
+std::stop_token Session::jeopardy() const {
+  return owner()->core()->validity()->JeopardyToken(BootClock::Read());
+}
+
+const std::shared_ptr<internal::SessionOwner>& Session::owner() const {
+  LOCKD_CHECK(owner_ != nullptr, "a call on a session that is empty or was moved from");
+  return owner_;
 }
 
 }  // namespace lockd

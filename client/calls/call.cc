@@ -2,6 +2,7 @@
 
 #include <vector>
 
+#include "client/net/boot_timer.h"
 #include "protocol/lock.pb.h"
 
 namespace lockd::internal {
@@ -30,7 +31,7 @@ NodeReaderOptions ReaderOptionsOf(ClientShared& shared, const ReadOptions& optio
   reader.endpoints =
       endpoint.empty() ? shared.options.endpoints : std::vector<std::string>{endpoint};
   reader.greeting = shared.greeting();
-  reader.timeout = options.timeout;
+  reader.timeout = client::Saturated(options.timeout);
   reader.attempt_timeout = shared.options.connect_timeout;
   reader.backoff_min = shared.options.backoff_min;
   reader.backoff_max = shared.options.backoff_max;

@@ -35,6 +35,7 @@
 #include "client/calls/client_shared.h"
 #include "client/calls/node_reader.h"
 #include "client/calls/survey.h"
+#include "client/driver/session_registry.h"
 #include "client/net/loop.h"
 
 namespace lockd::pb {
@@ -72,24 +73,28 @@ class CallCancellation {
 template <Asks asks = Asks::kCluster, typename Result, typename Start>
 void OnLoop(std::shared_ptr<ClientShared> shared, Completion<Result> done, Start start) {
   const client::Loop loop = shared->loop;
-  boost::asio::post(loop.strand, [shared = std::move(shared), done = std::move(done),
-                                  start = std::move(start)]() mutable {
-    if (!shared->options_status.ok()) {
-      done(shared->options_status);
-    } else if constexpr (asks == Asks::kNode) {
-      start(std::move(shared), std::move(done));
-    } else {
-      ClientShared& asked = *shared;
-      WhenSurveyed(asked, [shared = std::move(shared), done = std::move(done),
-                           start = std::move(start)](const absl::Status& status) mutable {
-        if (status.ok()) {
+  loop.Post(
+      [shared = std::move(shared), done = std::move(done), start = std::move(start)]() mutable {
+        if (!shared->options_status.ok()) {
+          done(shared->options_status);
+        } else if (shared->has_ended) {
+          done(absl::UnavailableError(kClientEnded));
+        } else if constexpr (asks == Asks::kNode) {
           start(std::move(shared), std::move(done));
         } else {
-          done(status);
+          ClientShared& asked = *shared;
+          WhenSurveyed(asked, [shared = std::move(shared), done = std::move(done),
+                               start = std::move(start)](const absl::Status& status) mutable {
+            if (shared->has_ended) {
+              done(absl::UnavailableError(kClientEnded));
+            } else if (status.ok()) {
+              start(std::move(shared), std::move(done));
+            } else {
+              done(status);
+            }
+          });
         }
       });
-    }
-  });
 }
 
 // `endpoint` not empty: of the node at this very address.
@@ -177,6 +182,7 @@ void CallStarter<Call, Result, Args...>::Start(std::shared_ptr<ClientShared> sha
       std::move(shared), std::move(done),
       [cancellation = std::move(cancellation), ... args = std::move(args)](
           std::shared_ptr<ClientShared> on_loop, Completion<Result> on_done) mutable {
+        AddWeak(on_loop->calls, cancellation);
         const client::Strand strand = on_loop->loop.strand;
         boost::asio::co_spawn(strand,
                               RunCall<Call, Result>(std::move(on_loop), std::move(cancellation),

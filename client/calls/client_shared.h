@@ -21,34 +21,36 @@
 
 namespace lockd::internal {
 
+class CallCancellation;
+
 struct ClientShared {
   ClientShared(boost::asio::io_context& the_context, ClientOptions the_options,
                std::shared_ptr<const client::ClientTls> tls, absl::Status checked,
-               std::weak_ptr<void> the_anchor, uint64_t seed)
-      : context(the_context),
-        loop(the_context, std::move(tls)),
+               const std::shared_ptr<BackgroundLoop>& background, uint64_t seed)
+      : loop(the_context, std::move(tls), background),
         options(std::move(the_options)),
         options_status(std::move(checked)),
-        anchor(std::move(the_anchor)),
         random(seed) {}
 
   // Ends all sessions that were opened here; `done` (on the loop) when all are closed or have given
   // up.
   void CloseAll(absl::AnyInvocable<void()> done);
+  // After CloseAll, completes all remaining operations without waiting for the cluster.
+  void AbandonAll();
 
   [[nodiscard]] client::Greeting greeting() const {
     return {options.client_name, loop.tls ? loop.tls->token() : "", options.trace_id};
   }
 
   // -- constant --
-  boost::asio::io_context& context;
   const client::Loop loop;
   const ClientOptions options;
   const absl::Status options_status;  // every call fails with it
-  const std::weak_ptr<void> anchor;   // what the io_context lives in, if it is ours
 
   // -- loop --
   Random random;
+  bool has_ended = false;  // set by CloseAll; later calls fail
+  std::vector<std::weak_ptr<CallCancellation>> calls;
   std::vector<std::weak_ptr<SessionCore>> sessions;
   std::weak_ptr<client::Survey> survey;  // the last one
   // The newest state that a read of the leader has shown.
@@ -61,7 +63,8 @@ struct ClientShared {
 
 // Checks the options; draws the seed.
 std::shared_ptr<ClientShared> MakeClientShared(boost::asio::io_context& context,
-                                               ClientOptions options, std::weak_ptr<void> anchor);
+                                               ClientOptions options,
+                                               const std::shared_ptr<BackgroundLoop>& background);
 
 }  // namespace lockd::internal
 

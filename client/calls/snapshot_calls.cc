@@ -1,5 +1,8 @@
 // The calls that take a snapshot on a node, and read it.
+#include <boost/asio/async_result.hpp>
 #include <boost/asio/awaitable.hpp>
+#include <boost/asio/use_awaitable.hpp>
+#include <exception>
 #include <string>
 #include <utility>
 
@@ -48,7 +51,7 @@ struct TakeSnapshotCall : NodeCall {
     }
     NodeReaderOptions to_node =
         ReaderOptionsOf(call.shared(), {.timeout = options.take_timeout}, endpoint);
-    to_node.attempt_timeout = options.take_timeout;  // one answer may take all of it
+    to_node.attempt_timeout = to_node.timeout;  // one answer may take all of it
     NodeReader& reader = call.NewReader(std::move(to_node));
     pb::TakeSnapshotReply reply;
     const absl::Status status = co_await reader.Read(Opcode::kTakeSnapshot, request, &reply);
@@ -58,6 +61,38 @@ struct TakeSnapshotCall : NodeCall {
 };
 template struct CallStarter<TakeSnapshotCall, absl::StatusOr<SnapshotRecord>, std::string,
                             SnapshotOptions>;
+
+namespace {
+
+absl::Status CallSink(Client::SnapshotSink& sink, absl::string_view content) {
+  try {
+    return sink(content);
+  } catch (const std::exception& error) {
+    return absl::UnknownError(absl::StrCat("the sink threw an exception: ", error.what()));
+  } catch (...) {
+    return absl::UnknownError("the sink threw an exception");
+  }
+}
+
+// A BlockingClient runs the sink on its callback thread, so that a slow disk delays no keep-alive.
+asio::awaitable<absl::Status> FeedSink(const client::Loop& loop, Client::SnapshotSink& sink,
+                                       absl::string_view content) {
+  if (loop.background == nullptr) co_return CallSink(sink, content);
+  const auto start = [&](auto resume) {
+    PostCallback(*loop.background, [loop, anchor = loop.anchor.lock(), &sink, content,
+                                    resume = std::move(resume)]() mutable {
+      loop.Post([status = CallSink(sink, content), resume = std::move(resume)]() mutable {
+        resume(std::move(status));
+      });
+    });
+  };
+  absl::Status status =
+      co_await asio::async_initiate<const asio::use_awaitable_t<>&, void(absl::Status)>(
+          start, asio::use_awaitable);
+  co_return status;
+}
+
+}  // namespace
 
 struct ReadSnapshotCall : NodeCall {
   static asio::awaitable<absl::Status> Run(CallContext& call, std::string endpoint,
@@ -75,7 +110,7 @@ struct ReadSnapshotCall : NodeCall {
       reader.RenewDeadline();
       absl::Status status = co_await reader.Read(Opcode::kReadSnapshot, request, &reply);
       if (status.ok()) status = CheckPiece(reply, snapshot.bytes - offset);
-      if (status.ok()) status = sink(reply.content());
+      if (status.ok()) status = co_await FeedSink(call.shared().loop, sink, reply.content());
       if (!status.ok()) co_return status;
       offset += reply.content().size();
       checksum = ExtendCrc32c(checksum, reply.content());

@@ -6,6 +6,8 @@
 
 #include <lockd/client.h>
 #include "absl/strings/str_cat.h"
+#include "client/net/boot_timer.h"
+#include "protocol/base/check.h"
 #include "protocol/base/text.h"
 #include "protocol/lock.pb.h"
 
@@ -42,7 +44,7 @@ asio::awaitable<absl::StatusOr<LockEvent>> WatchCore::Next(
 asio::awaitable<absl::Status> WatchCore::Learn(milliseconds wait,
                                                std::shared_ptr<CallCancellation> cancellation) {
   const Clock::time_point until =
-      wait == kWaitWithoutLimit ? Clock::time_point::max() : Clock::now() + wait;
+      wait == kWaitWithoutLimit ? Clock::time_point::max() : Clock::now() + client::Saturated(wait);
   bool has_asked = false;
   while (!progress_.has_event()) {
     if (is_stopped_) co_return absl::CancelledError("the watch has ended");
@@ -52,8 +54,8 @@ asio::awaitable<absl::Status> WatchCore::Learn(milliseconds wait,
     } else {
       const auto left = std::max(until - Clock::now(), Clock::duration::zero());
       if (has_asked && left == Clock::duration::zero()) {
-        co_return absl::DeadlineExceededError(
-            absl::StrCat("nothing has happened within ", FormatDurationMs(wait.count())));
+        co_return absl::DeadlineExceededError(absl::StrCat(
+            "nothing has happened within ", FormatDurationMs(client::Saturated(wait).count())));
       }
       has_asked = true;
       status =
@@ -145,7 +147,7 @@ void WatchCore::Stop() {
 // ---- Handles
 
 WatchOwner::WatchOwner(std::shared_ptr<ClientShared> shared, WatchOptions options)
-    : anchor_(shared->anchor.lock()),
+    : context_(shared->loop.MakeCompletionContext()),
       shared_(std::move(shared)),
       core_(std::make_shared<WatchCore>(shared_, std::move(options))) {}
 
@@ -153,14 +155,14 @@ WatchOwner::~WatchOwner() {
   if (IsInherited()) {
     client::NeverDestroy(core_);
     client::NeverDestroy(shared_);
-    client::NeverDestroy(anchor_);
+    client::NeverDestroy(context_.io);
     return;
   }
   asio::post(shared_->loop.strand, [core = core_] { core->Stop(); });
 }
 
-asio::io_context& ContextOf(const WatchOwner& watch) {
-  return watch.shared()->context;
+const CompletionContext& ContextOf(const WatchOwner& watch) {
+  return watch.context();
 }
 
 namespace {
@@ -191,7 +193,12 @@ void NextEvent(const WatchOwner& watch, milliseconds wait, asio::cancellation_sl
 namespace lockd {
 
 Watch Client::Watch(WatchOptions options) const {
-  return lockd::Watch(std::make_shared<internal::WatchOwner>(shared_, std::move(options)));
+  return lockd::Watch(std::make_shared<internal::WatchOwner>(shared(), std::move(options)));
+}
+
+const std::shared_ptr<internal::WatchOwner>& Watch::owner() const {
+  LOCKD_CHECK(owner_ != nullptr, "a call on a watch that is empty or was moved from");
+  return owner_;
 }
 
 }  // namespace lockd

@@ -75,11 +75,12 @@ class WatchOwner {
 
   [[nodiscard]] const std::shared_ptr<ClientShared>& shared() const { return shared_; }
   [[nodiscard]] const std::shared_ptr<WatchCore>& core() const { return core_; }
+  [[nodiscard]] const CompletionContext& context() const { return context_; }
   [[nodiscard]] bool IsInherited() const { return process_.IsInherited(); }
 
  private:
   const client::ProcessMark process_;
-  const std::shared_ptr<void> anchor_;  // what the io_context lives in, if it is ours; goes last
+  const CompletionContext context_;  // may own the io_context, so it is destroyed after the others
   const std::shared_ptr<ClientShared> shared_;
   const std::shared_ptr<WatchCore> core_;
 };

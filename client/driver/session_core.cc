@@ -24,9 +24,8 @@ constexpr int kFlushRoundsMax = 16;
 }  // namespace
 
 SessionCore::SessionCore(const client::Loop& loop, client::SessionConfig config, std::string nonce,
-                         uint64_t seed, std::weak_ptr<void> anchor)
+                         uint64_t seed)
     : loop_(loop),
-      anchor_(std::move(anchor)),
       fsm_(std::move(config), std::move(nonce), seed, BootClock::Read()),
       validity_(std::make_shared<SessionValidityState>()),
       timer_(loop.strand) {
@@ -145,6 +144,25 @@ void SessionCore::Close(Completion<absl::Status> done) {
     asio::post(loop_.strand, [self = shared_from_this()] { self->CompleteClose(true); });
   }
   ScheduleFlush();
+}
+
+void SessionCore::Abandon() {
+  fsm_.Close(BootClock::Read());
+  if (!fsm_.is_over()) fsm_.OnTime(fsm_.lease().deadline());  // ends the wait for the reply
+  Flush();
+}
+
+void SessionCore::OnShutdown() {
+  if (validity_->process.IsInherited()) return;
+  validity_->Lose();
+  ReportEnd();
+  open_done_ = nullptr;
+  resume_done_ = nullptr;
+  close_done_.clear();
+  acquires_.clear();
+  releases_.clear();
+  values_.clear();
+  conversions_.clear();
 }
 
 // ---- The connection
@@ -270,6 +288,9 @@ void SessionCore::Flush() {
   if (connection_ != nullptr) connection_->Send(std::move(to_send_));
   to_send_.clear();
   if (standbys_ != nullptr) next_wakeup = std::min(next_wakeup, TendStandbys());
+  if (validity_->state == SessionState::kHealthy && !is_in_jeopardy_) {
+    next_wakeup = std::min(next_wakeup, fsm_.lease().jeopardy());
+  }
   ArmTimer(next_wakeup);
 }
 
@@ -352,9 +373,9 @@ void SessionCore::MakeLocks(const SessionActions& actions) {
 
 DistributedLock SessionCore::MakeLock(std::unique_ptr<client::Asked> asked,
                                       const client::AcquireDone& granted) {
-  auto hold = std::make_shared<HoldState>(Owner(), validity_, std::move(asked), granted);
+  const auto hold = std::make_shared<HoldState>(Owner(), validity_, std::move(asked), granted);
   holds_[granted.operation] = hold;
-  return DistributedLock(std::move(hold));
+  return {hold->session->context(), hold};
 }
 
 // Before the session is renewed: the answer that renews it may be the one that names them, and they
@@ -376,7 +397,9 @@ void SessionCore::ShowEndsAndWishes(const SessionActions& actions) {
   }
   for (const OperationId wanted : actions.wanted) {
     const std::shared_ptr<HoldState> hold = FindHold(wanted);
-    if (hold != nullptr) hold->wanted.request_stop();
+    if (hold == nullptr || !hold->wanted.stop_possible()) continue;
+    hold->is_wanted.store(true, std::memory_order_release);
+    loop_.RequestStop(hold->wanted);
   }
 }
 
@@ -385,9 +408,30 @@ void SessionCore::TellOfLoss(const SessionActions& actions) {
   for (const client::HoldLost& lost : actions.lost) {
     auto found = holds_.extract(lost.hold);
     const std::shared_ptr<HoldState> hold = found.empty() ? nullptr : found.mapped().lock();
-    if (hold != nullptr) hold->lost.request_stop();
+    if (hold != nullptr) loop_.RequestStop(hold->lost);
   }
-  if (actions.session_lost) validity_->lost.request_stop();
+  const SessionState state = validity_->state.load(std::memory_order_relaxed);
+  if (state != SessionState::kOpening && state != SessionState::kHealthy) ReportEnd();
+}
+
+void SessionCore::ReportEnd() {
+  if (std::exchange(is_end_reported_, true)) return;
+  for (const auto& [operation, weak] : std::exchange(holds_, {})) {
+    if (const std::shared_ptr<HoldState> hold = weak.lock()) loop_.RequestStop(hold->lost);
+  }
+  SetJeopardy(true);
+  loop_.RequestStop(validity_->lost);
+}
+
+void SessionCore::SetJeopardy(bool is_in_jeopardy) {
+  if (std::exchange(is_in_jeopardy_, is_in_jeopardy) == is_in_jeopardy) return;
+  std::stop_source source(std::nostopstate);
+  {
+    const MutexLock lock(&validity_->mutex);
+    if (!is_in_jeopardy) validity_->jeopardy = std::stop_source();
+    source = validity_->jeopardy;
+  }
+  if (is_in_jeopardy) loop_.RequestStop(std::move(source));
 }
 
 void SessionCore::Publish(const SessionActions& actions) {
@@ -398,6 +442,7 @@ void SessionCore::Publish(const SessionActions& actions) {
       return;
     case SessionState::kHealthy:
     case SessionState::kJeopardy:
+      SetJeopardy(state == SessionState::kJeopardy);
       if (actions.opened.has_value()) {
         validity_->OnAnswer(fsm_.lease().last_answer());
         validity_->deadline.Open(fsm_.lease().deadline());
@@ -475,7 +520,8 @@ void SessionCore::CompleteAcquire(client::AcquireDone& acquired) {
   result.status = acquired.status;
   result.message = std::move(acquired.message);
   result.retry_after = std::chrono::milliseconds(acquired.retry_after_ms);
-  result.lock = std::move(pending.lock);
+  result.lock = result.granted() ? std::move(pending.lock)
+                                 : DistributedLock(loop_.MakeCompletionContext(), {});
   pending.done(std::move(result));
 }
 

@@ -41,9 +41,8 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
  public:
   using OpenCompletion = Completion<absl::StatusOr<Session>>;
 
-  // `anchor`, if not null, is what the io_context lives in: every handle keeps it alive.
   SessionCore(const client::Loop& loop, client::SessionConfig config, std::string nonce,
-              uint64_t seed, std::weak_ptr<void> anchor);
+              uint64_t seed);
   ~SessionCore();
 
   void Open(OpenCompletion done);
@@ -66,12 +65,15 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
   void Release(client::OperationId hold, bool is_unused, Completion<ReleaseStatus> done);
   void SetValue(client::OperationId hold, std::string value, Completion<SetValueStatus> done);
   void Close(Completion<absl::Status> done);
+  // Closes the session without waiting for a reply, and completes every pending operation.
+  void Abandon();
+  // Called when the io_context shuts down. Destroys the pending handlers without calling them.
+  void OnShutdown();
   // The last handle has gone.
   void OnUnowned() { ScheduleFlush(); }
 
   [[nodiscard]] const client::Loop& loop() const { return loop_; }
   [[nodiscard]] const std::shared_ptr<SessionValidityState>& validity() const { return validity_; }
-  [[nodiscard]] std::shared_ptr<void> anchor() const { return anchor_.lock(); }
 
  private:
   struct PendingAcquire {
@@ -97,6 +99,8 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
   void Publish(const client::SessionActions& actions);
   void ShowEndsAndWishes(const client::SessionActions& actions);
   void TellOfLoss(const client::SessionActions& actions);
+  void ReportEnd();
+  void SetJeopardy(bool is_in_jeopardy);
   void Started(client::OperationId operation, const std::shared_ptr<Cancellation>& cancellation);
   [[nodiscard]] std::shared_ptr<HoldState> FindHold(client::OperationId hold) const;
   void MakeLocks(const client::SessionActions& actions);
@@ -112,7 +116,6 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
   void ArmTimer(LocalTime at);
 
   const client::Loop loop_;
-  const std::weak_ptr<void> anchor_;
   client::SessionFsm fsm_;
   const std::shared_ptr<SessionValidityState> validity_;
 
@@ -131,6 +134,8 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
   bool flush_scheduled_ = false;
   bool is_flushing_ = false;
   bool flush_again_ = false;
+  bool is_in_jeopardy_ = false;
+  bool is_end_reported_ = false;
 
   std::weak_ptr<SessionOwner> owner_;
   OpenCompletion open_done_;
@@ -148,17 +153,22 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
 class SessionOwner {
  public:
   explicit SessionOwner(std::shared_ptr<SessionCore> core)
-      : anchor_(core->anchor()), core_(std::move(core)) {}
+      : context_(core->loop().MakeCompletionContext()), core_(std::move(core)) {}
   ~SessionOwner();
   SessionOwner(const SessionOwner&) = delete;
   SessionOwner& operator=(const SessionOwner&) = delete;
 
   [[nodiscard]] const std::shared_ptr<SessionCore>& core() const { return core_; }
+  [[nodiscard]] const CompletionContext& context() const { return context_; }
 
  private:
-  const std::shared_ptr<void> anchor_;  // goes last
+  const CompletionContext context_;  // may own the io_context, so it is destroyed last
   const std::shared_ptr<SessionCore> core_;
 };
+
+// As AcquireLocks, but request.on_deadlock runs on the loop even with a BlockingClient.
+void AcquireOnLoop(const SessionOwner& session, LockRequest request,
+                   boost::asio::cancellation_slot slot, Completion<AcquireResult> done);
 
 }  // namespace lockd::internal
 

@@ -14,18 +14,14 @@ namespace asio = boost::asio;
 SessionOwner::~SessionOwner() {
   if (core_->validity()->process.IsInherited()) {
     client::NeverDestroy(core_);
-    client::NeverDestroy(anchor_);
+    client::NeverDestroy(context_.io);
     return;
   }
   asio::post(core_->loop().strand, [core = core_] { core->OnUnowned(); });
 }
 
-asio::io_context& ContextOf(const SessionOwner& session) {
-  return session.core()->loop().strand.get_inner_executor().context();
-}
-
-asio::io_context& ContextOf(const HoldState& hold) {
-  return ContextOf(*hold.session);
+const CompletionContext& ContextOf(const SessionOwner& session) {
+  return session.context();
 }
 
 namespace {
@@ -55,13 +51,12 @@ void AcquireAsked(const SessionOwner& session, client::Asked&& asked,
     done(std::move(lost));
     return;
   }
-  asio::dispatch(core->loop().strand,
-                 [core, asked = std::make_unique<client::Asked>(std::move(asked)),
-                  on_deadlock = std::move(on_deadlock), cancellation = CancellationBy(slot, core),
-                  done = std::move(done)]() mutable {
-                   core->Acquire(std::move(asked), std::move(on_deadlock), cancellation,
-                                 std::move(done));
-                 });
+  core->loop().Dispatch([core, asked = std::make_unique<client::Asked>(std::move(asked)),
+                         on_deadlock = std::move(on_deadlock),
+                         cancellation = CancellationBy(slot, core),
+                         done = std::move(done)]() mutable {
+    core->Acquire(std::move(asked), std::move(on_deadlock), cancellation, std::move(done));
+  });
 }
 
 }  // namespace
@@ -73,6 +68,17 @@ void AcquireLock(const SessionOwner& session, std::string name, AcquireOptions o
 
 void AcquireLocks(const SessionOwner& session, LockRequest request, asio::cancellation_slot slot,
                   Completion<AcquireResult> done) {
+  BackgroundLoop* const background = session.context().background;
+  if (request.on_deadlock && background != nullptr) {
+    request.on_deadlock = [background, callback = request.on_deadlock](const std::string& cycle) {
+      PostCallback(*background, [callback, cycle] { callback(cycle); });
+    };
+  }
+  AcquireOnLoop(session, std::move(request), slot, std::move(done));
+}
+
+void AcquireOnLoop(const SessionOwner& session, LockRequest request, asio::cancellation_slot slot,
+                   Completion<AcquireResult> done) {
   SessionCore::OnDeadlock on_deadlock = request.on_deadlock;
   AcquireAsked(session, client::AskedOf(std::move(request)), std::move(on_deadlock), slot,
                std::move(done));
@@ -86,10 +92,10 @@ void ReleaseHold(const std::shared_ptr<HoldState>& hold, bool is_unused,
     if (done) done(ReleaseStatus::kSessionLost);
     return;
   }
-  asio::dispatch(core->loop().strand,
-                 [core, operation = hold->operation, is_unused, done = std::move(done)]() mutable {
-                   core->Release(operation, is_unused, std::move(done));
-                 });
+  core->loop().Dispatch(
+      [core, operation = hold->operation, is_unused, done = std::move(done)]() mutable {
+        core->Release(operation, is_unused, std::move(done));
+      });
 }
 
 void SetHoldValue(const HoldState& hold, std::string value, asio::cancellation_slot slot,
@@ -100,8 +106,8 @@ void SetHoldValue(const HoldState& hold, std::string value, asio::cancellation_s
     return;
   }
   done = UntilCancelled(slot, core->loop(), SetValueStatus::kCancelled, std::move(done));
-  asio::dispatch(core->loop().strand, [core, operation = hold.operation, value = std::move(value),
-                                       done = std::move(done)]() mutable {
+  core->loop().Dispatch([core, operation = hold.operation, value = std::move(value),
+                         done = std::move(done)]() mutable {
     core->SetValue(operation, std::move(value), std::move(done));
   });
 }
@@ -113,11 +119,11 @@ void ConvertHold(const HoldState& hold, LockMode mode, ConvertOptions options,
     done({.status = ConvertStatus::kSessionLost, .message = {}});
     return;
   }
-  asio::dispatch(core->loop().strand,
-                 [core, operation = hold.operation, mode, options,
-                  cancellation = CancellationBy(slot, core), done = std::move(done)]() mutable {
-                   core->Convert(operation, mode, options, cancellation, std::move(done));
-                 });
+  core->loop().Dispatch([core, operation = hold.operation, mode, options,
+                         cancellation = CancellationBy(slot, core),
+                         done = std::move(done)]() mutable {
+    core->Convert(operation, mode, options, cancellation, std::move(done));
+  });
 }
 
 void WriteTicket(SessionOwner& session, Completion<absl::StatusOr<std::string>> done) {
@@ -125,10 +131,9 @@ void WriteTicket(SessionOwner& session, Completion<absl::StatusOr<std::string>> 
     done(absl::FailedPreconditionError("the session belongs to the parent of this process"));
     return;
   }
-  asio::dispatch(session.core()->loop().strand,
-                 [core = session.core(), done = std::move(done)]() mutable {
-                   core->WriteTicket(std::move(done));
-                 });
+  session.core()->loop().Dispatch([core = session.core(), done = std::move(done)]() mutable {
+    core->WriteTicket(std::move(done));
+  });
 }
 
 void CloseSession(SessionOwner& session, asio::cancellation_slot slot,
@@ -140,8 +145,7 @@ void CloseSession(SessionOwner& session, asio::cancellation_slot slot,
   done = UntilCancelled(slot, session.core()->loop(),
                         absl::CancelledError("the call was cancelled; the close goes on"),
                         std::move(done));
-  asio::dispatch(
-      session.core()->loop().strand,
+  session.core()->loop().Dispatch(
       [core = session.core(), done = std::move(done)]() mutable { core->Close(std::move(done)); });
 }
 

@@ -10,7 +10,6 @@
 #define LOCKD_CLIENT_DRIVER_VALIDITY_H_
 
 #include <atomic>
-#include <chrono>
 #include <cstdint>
 #include <memory>
 #include <stop_token>
@@ -25,6 +24,13 @@
 #include "protocol/base/time.h"
 
 namespace lockd::internal {
+
+// Returns the token of `source`, which is stopped first if `is_due`. The source is copied, because
+// a stop callback may destroy the original.
+inline std::stop_token TokenOf(std::stop_source source, bool is_due) {
+  if (is_due) source.request_stop();
+  return source.get_token();
+}
 
 class SharedDeadline {
  public:
@@ -78,18 +84,10 @@ struct SessionValidityState {
     deadline.Lose();
     WakeWaiting();
   }
-  // Blocks until there is a newer answer than this one, or the session is lost, or until then.
-  void AwaitAnswer(int64_t known_ns, std::chrono::steady_clock::time_point until)
-      ABSL_LOCKS_EXCLUDED(mutex) {
+  std::stop_token JeopardyToken(LocalTime now) ABSL_LOCKS_EXCLUDED(mutex) {
+    if (!IsValid(now)) return TokenOf(std::stop_source(), true);
     const MutexLock lock(&mutex);
-    while (last_answer_ns.load() == known_ns && !deadline.Get().is_zero() &&
-           std::chrono::steady_clock::now() < until) {
-      if (until == std::chrono::steady_clock::time_point::max()) {
-        answered.Wait(&mutex);
-      } else {
-        answered.WaitUntil(&mutex, until);
-      }
-    }
+    return jeopardy.get_token();
   }
   // The mutex comes between a look at the values and the wait for them to change.
   void WakeWaiting() ABSL_LOCKS_EXCLUDED(mutex) {
@@ -106,6 +104,7 @@ struct SessionValidityState {
   std::stop_source lost;
   Mutex mutex;
   CondVar answered;
+  std::stop_source jeopardy ABSL_GUARDED_BY(mutex);  // replaced after each recovery
 };
 
 class SessionOwner;
@@ -122,7 +121,7 @@ struct HoldState {
         hold_deadline(granted.hold_deadline) {
     Show(asked->last_mode(), granted.grant);
     if (asked->options.wants_notice) wanted = std::stop_source();
-    if (granted.is_wanted) wanted.request_stop();
+    is_wanted = granted.is_wanted && wanted.request_stop();
   }
 
   bool IsHeld(LocalTime now) { return validity->IsValid(now) && hold_deadline.IsBefore(now); }
@@ -147,6 +146,7 @@ struct HoldState {
   std::atomic<bool> is_revoked{false};  // by an operator; set before hold_deadline is lost
   std::stop_source lost;
   std::stop_source wanted{std::nostopstate};
+  std::atomic<bool> is_wanted{false};  // set before `wanted` is stopped
 };
 
 }  // namespace lockd::internal

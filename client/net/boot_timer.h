@@ -4,15 +4,24 @@
 #ifndef LOCKD_CLIENT_NET_BOOT_TIMER_H_
 #define LOCKD_CLIENT_NET_BOOT_TIMER_H_
 
+#include <algorithm>
 #include <boost/asio/basic_waitable_timer.hpp>
 #include <boost/asio/execution/context.hpp>
 #include <boost/asio/query.hpp>
 #include <chrono>
+#include <cstdint>
 
 #include <lockd/boot_clock.h>
 #include "client/net/world.h"
+#include "protocol/limits.h"
 
 namespace lockd::client {
+
+// Clamps a duration of the program to between zero and about 30 years, so that adding it to a time
+// cannot overflow.
+[[nodiscard]] constexpr std::chrono::milliseconds Saturated(std::chrono::milliseconds duration) {
+  return std::chrono::milliseconds(std::clamp<int64_t>(duration.count(), 0, kDurationMsMax));
+}
 
 // Asio measures waits by a clock that NTP may slew, and that stands still while the machine sleeps;
 // a look at the boot clock every second finds out.

@@ -7,12 +7,17 @@
 #ifndef LOCKD_CLIENT_NET_LOOP_H_
 #define LOCKD_CLIENT_NET_LOOP_H_
 
+#include <boost/asio/dispatch.hpp>
 #include <boost/asio/io_context.hpp>
+#include <boost/asio/post.hpp>
 #include <cstdint>
 #include <memory>
+#include <stop_token>
 #include <string>
 #include <utility>
 
+#include <lockd/completion.h>
+#include "client/net/background_loop.h"
 #include "client/net/client_tls.h"
 #include "client/net/pacer.h"
 #include "client/net/world.h"
@@ -22,14 +27,43 @@
 namespace lockd::client {
 
 struct Loop {
-  explicit Loop(boost::asio::io_context& context, std::shared_ptr<const ClientTls> with_tls = {})
+  explicit Loop(boost::asio::io_context& context, std::shared_ptr<const ClientTls> with_tls = {},
+                const std::shared_ptr<internal::BackgroundLoop>& owner = {})
       : strand(context.get_executor()),
+        background(owner.get()),
+        anchor(owner),
         names(std::make_shared<net::Names>()),
         tls(std::move(with_tls)) {
     if (World* world = World::Get(); world != nullptr) world->Enter(context);
   }
 
+  // These run `handler` on the strand, even if the BlockingClient has been destroyed. The caller
+  // must hold a handle of the client.
+  template <typename Handler>
+  void Dispatch(Handler handler) const {
+    boost::asio::dispatch(strand, std::move(handler));
+    if (background != nullptr) background->RunIfStopped();
+  }
+  template <typename Handler>
+  void Post(Handler handler) const {
+    boost::asio::post(strand, std::move(handler));
+    if (background != nullptr) background->RunIfStopped();
+  }
+  // Stops a token that the program may have callbacks on.
+  void RequestStop(std::stop_source source) const {
+    if (background != nullptr) return background->callbacks().RequestStop(std::move(source));
+    source.request_stop();
+  }
+  // The result keeps a BackgroundLoop alive, so the io_context must not store it for long.
+  [[nodiscard]] internal::CompletionContext MakeCompletionContext() const {
+    return {.io = {anchor.lock(), &strand.get_inner_executor().context()},
+            .background = background};
+  }
+
   Strand strand;
+  // Both are null if the io_context belongs to the program.
+  internal::BackgroundLoop* background;
+  std::weak_ptr<internal::BackgroundLoop> anchor;
   std::shared_ptr<net::Names> names;
   std::shared_ptr<const ClientTls> tls;  // null: plain TCP
   // Of sessions. Several a round, for a busy loop's round is long; but so is one handshake.

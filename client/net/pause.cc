@@ -4,11 +4,13 @@
 #include <mutex>
 
 #include <lockd/boot_clock.h>
+#include "client/net/boot_timer.h"
 #include "client/net/world.h"
 
 namespace lockd::client {
 
 void PauseFor(std::chrono::milliseconds pause, const std::stop_token& stop) {
+  pause = Saturated(pause);
   std::mutex mutex;
   std::condition_variable_any never;
   std::unique_lock<std::mutex> guard(mutex);

@@ -22,6 +22,10 @@
 #include "absl/strings/string_view.h"
 #include "protocol/base/time.h"
 
+namespace lockd::internal {
+class BackgroundLoop;
+}
+
 namespace lockd::client {
 
 using Strand = boost::asio::strand<boost::asio::io_context::executor_type>;
@@ -56,6 +60,8 @@ class World {
 
   // A client has come to live in this io_context.
   virtual void Enter(boost::asio::io_context& context) = 0;
+  // A BlockingClient has started this loop, which also runs callbacks on a separate thread.
+  virtual void EnterBackground(const std::shared_ptr<internal::BackgroundLoop>& loop) = 0;
   // A timer in this io_context is set to that time. Never taken back.
   virtual void OnTimerSet(boost::asio::execution_context& context, LocalTime at) = 0;
   [[nodiscard]] virtual std::unique_ptr<Wire> Dial(const std::string& address, const Strand& loop,

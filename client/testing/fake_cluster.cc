@@ -7,6 +7,7 @@
 #include <lockd/client.h>
 #include <lockd/session.h>
 #include "absl/status/statusor.h"
+#include "client/net/boot_timer.h"
 #include "client/testing/fake_world.h"
 #include "protocol/base/check.h"
 #include "protocol/base/local_clock.h"
@@ -156,7 +157,8 @@ void FakeCluster::Advance(milliseconds time) {
 }
 
 bool FakeCluster::AdvanceUntil(const std::function<bool()>& condition, milliseconds time_max) {
-  return impl_->world->AdvanceUntil(condition, AddMs(World::Now(), time_max.count()));
+  return impl_->world->AdvanceUntil(condition,
+                                    AddMs(World::Now(), client::Saturated(time_max).count()));
 }
 
 void FakeCluster::Drive(boost::asio::io_context& context) {
@@ -183,7 +185,7 @@ void FakeCluster::EndSession(SessionId session) {
 }
 
 void FakeCluster::DelayAnswers(milliseconds delay) {
-  impl_->world->SetDelay(delay.count());
+  impl_->world->SetDelay(client::Saturated(delay).count());
 }
 
 void FakeCluster::SetUnreachable(bool is_unreachable) {

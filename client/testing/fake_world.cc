@@ -6,7 +6,9 @@
 #include <utility>
 
 #include <lockd/boot_clock.h>
+#include "client/net/background_loop.h"
 #include "client/net/boot_timer.h"
+#include "client/net/callback_thread.h"
 #include "protocol/base/check.h"
 #include "protocol/base/local_clock.h"
 
@@ -23,7 +25,7 @@ namespace {
 // Nothing in lockd waits for longer than an hour by itself.
 constexpr int64_t kWaitMsMax = 24 * 3'600'000;
 // Of real time, for a thread of the program to run what is ready.
-constexpr int kPatienceSeconds = 30;
+constexpr std::chrono::seconds kDrainTimeMax{30};
 
 // Tells when its io_context ends.
 class Farewell final : public asio::execution_context::service {
@@ -53,9 +55,9 @@ class Signal {
     const MutexLock lock(&mutex_);
     return is_set_;
   }
-  // False: not within a second.
+  // Returns false if the signal is not set within a few milliseconds.
   [[nodiscard]] bool Await() ABSL_LOCKS_EXCLUDED(mutex_) {
-    const auto end = std::chrono::steady_clock::now() + std::chrono::seconds(1);
+    const auto end = std::chrono::steady_clock::now() + std::chrono::milliseconds(5);
     const MutexLock lock(&mutex_);
     while (!is_set_ && std::chrono::steady_clock::now() < end) changed_.WaitUntil(&mutex_, end);
     return is_set_;
@@ -69,10 +71,11 @@ class Signal {
 
 // Until a thread of the program has done what is to be done in this io_context.
 void AwaitThread(asio::io_context& context, Signal& done) {
-  for (int seconds = 0; !done.Await(); ++seconds) {
+  const auto end = std::chrono::steady_clock::now() + kDrainTimeMax;
+  while (!done.Await()) {
     if (context.stopped()) return;
     LOCKD_CHECK(
-        seconds < kPatienceSeconds,
+        std::chrono::steady_clock::now() < end,
         "no thread runs the io_context of a lockd::Client: start one before time passes, or "
         "let the FakeCluster run it (Drive)");
   }
@@ -110,6 +113,12 @@ void FakeWorld::Enter(asio::io_context& context) {
   asio::use_service<Farewell>(context).Add([weak = weak_from_this(), &context] {
     if (const std::shared_ptr<FakeWorld> world = weak.lock()) world->Leave(&context);
   });
+}
+
+void FakeWorld::EnterBackground(const std::shared_ptr<internal::BackgroundLoop>& loop) {
+  Enter(loop->context());
+  const MutexLock lock(&mutex_);
+  places_.at(&loop->context()).background = loop;
 }
 
 void FakeWorld::Leave(asio::io_context* context) {
@@ -173,7 +182,11 @@ void FakeWorld::OnHungUp(ConnectionId connection) {
 }
 
 void FakeWorld::OnWait(const std::function<bool()>& is_over, LocalTime end) {
-  if (std::this_thread::get_id() != thread_) return;  // another one lets time pass
+  if (std::this_thread::get_id() != thread_) {
+    // The test's thread advances the time. It must not wait for a callback that waits for it.
+    client::CallbackThread::Park([&] { return is_over() || Now() >= end; });
+    return;
+  }
   LOCKD_CHECK(AdvanceUntil(is_over, std::min(end, AddMs(Now(), kWaitMsMax))) || Now() >= end,
               "a call has waited for a day of the FakeCluster's time: does it wait for something "
               "that its own thread has to do?");
@@ -288,13 +301,30 @@ void FakeWorld::Settle() {
   CheckThread();
   for (;;) {
     std::vector<asio::io_context*> contexts;
+    // The references keep a callback from destroying an io_context while it is drained.
+    std::vector<std::shared_ptr<internal::BackgroundLoop>> backgrounds;
     uint64_t events = 0;
     {
       const MutexLock lock(&mutex_);
       events = events_;
-      for (const auto& [context, place] : places_) contexts.push_back(context);
+      for (const auto& [context, place] : places_) {
+        if (place.background.has_value()) {
+          std::shared_ptr<internal::BackgroundLoop> loop = place.background->lock();
+          if (loop == nullptr) continue;
+          backgrounds.push_back(std::move(loop));
+        }
+        contexts.push_back(context);
+      }
     }
+    const auto count_callbacks = [&backgrounds] {
+      uint64_t count = 0;
+      for (const auto& loop : backgrounds) count += loop->callbacks().activity();
+      return count;
+    };
+    const uint64_t callbacks = count_callbacks();
     for (asio::io_context* context : contexts) Drain(*context);
+    for (const auto& loop : backgrounds) loop->callbacks().Settle();
+    if (count_callbacks() != callbacks) continue;
     const MutexLock lock(&mutex_);
     if (events_ == events) return;
   }

@@ -19,6 +19,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <thread>
@@ -37,6 +38,7 @@ class FakeWorld final : public client::World, public std::enable_shared_from_thi
 
   // -- for clients --
   void Enter(boost::asio::io_context& context) override;
+  void EnterBackground(const std::shared_ptr<internal::BackgroundLoop>& loop) override;
   void OnTimerSet(boost::asio::execution_context& context, LocalTime at) override;
   std::unique_ptr<client::Wire> Dial(const std::string& address, const client::Strand& loop,
                                      std::weak_ptr<client::WireListener> listener) override;
@@ -75,6 +77,7 @@ class FakeWorld final : public client::World, public std::enable_shared_from_thi
   // An io_context in which clients live.
   struct Place {
     bool is_driven = false;
+    std::optional<std::weak_ptr<internal::BackgroundLoop>> background;  // of a BlockingClient
     std::set<LocalTime> timers;  // when they run out; some are not in use any more
   };
   // Where the answers for a connection go.

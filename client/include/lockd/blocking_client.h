@@ -1,25 +1,37 @@
-// BlockingClient: the client for programs without an event loop. Everything, keep-alives included,
-// runs on one background thread of its own. So the program may compute or block for any time.
+// BlockingClient is the client for programs without an event loop. A background thread does the I/O
+// and sends the keep-alives, so the program may compute or block for any length of time.
 //
 //   lockd::BlockingClient client({.endpoints = {"node-a:7420"}});
 //   absl::StatusOr<lockd::BlockingSession> session = client.OpenSession({.ttl = 10s});
-//   lockd::AcquireResult result = session->Acquire("resource1", {.wait = 5s});
+//   lockd::AcquireResult result = session->Acquire("resource1", 5s);
+//   if (!result) return result.ToStatus();
 //   ...
-//   session->Release(std::move(result.lock));
+//   result.lock.Release();
 //
-// The asynchronous functions can be used as well (`session->async()`, with callbacks or
-// asio::use_future). Their completions run on the background thread; do not block it.
+// The mutex types (lockable.h) need less code, and open their sessions themselves.
 //
-// The destructor closes the sessions that are still open, waits at most one second for the answers,
-// and joins the thread. Locks and sessions that outlive the client are lost. They are still safe to
-// use and to destroy.
+// Cancellation. Every call that waits takes a std::stop_token. A stop request has the effect that
+// session.h and client.h describe for the cancellation of the asynchronous call. In particular, a
+// cancelled Acquire returns kCancelled and leaves nothing held or queued.
 //
-// Threading: any, except the background thread: it would wait for itself.
+// Callbacks. Stop callbacks on lost(), wanted() and jeopardy(), and the completion handlers of
+// async(), run in order on a separate callback thread. They may block, make blocking calls and
+// destroy the client; keep-alives continue. If a callback delays a stop request for more than about
+// 0.1 s, another thread delivers that request. An exception from a completion handler is reported
+// on stderr. An exception from a stop callback ends the process, as the C++ standard specifies.
+//
+// Destruction. The destructor closes the open sessions, waits at most one second for the replies,
+// and waits for the remaining callbacks. Locks, sessions and mutexes may outlive the client. They
+// are lost then, and their calls fail at once.
+//
+// Threading: any.
 #ifndef LOCKD_CLIENT_INCLUDE_LOCKD_BLOCKING_CLIENT_H_
 #define LOCKD_CLIENT_INCLUDE_LOCKD_BLOCKING_CLIENT_H_
 
 #include <chrono>
+#include <concepts>
 #include <memory>
+#include <stop_token>
 #include <string>
 #include <utility>
 #include <vector>
@@ -32,71 +44,101 @@
 #include <lockd/options.h>
 #include <lockd/records.h>
 #include <lockd/session.h>
+#include <lockd/time_to_wait.h>
 #include <lockd/watch.h>
 
 namespace lockd {
 
 namespace internal {
-class BackgroundLoop;
+class SessionSource;
 }
 
 class BlockingSession {
  public:
-  BlockingSession() = default;  // no session: only assignment and destruction are allowed
+  // Creates an empty handle, like one that was moved from. Any call on it aborts the process.
+  BlockingSession() = default;
 
-  // Blocks for at most `options.wait` and 0.5 s for the answer; with kTry, for at most the
+  // Blocks for at most `options.wait`, plus 0.5 s for the reply. With kTry, blocks for at most the
   // operation timeout.
-  [[nodiscard]] AcquireResult Acquire(std::string name, AcquireOptions options = {}) const;
-  // Several names, or one with a value.
-  [[nodiscard]] AcquireResult Acquire(LockRequest request) const;
-  // These block for at most the operation timeout.
-  ReleaseStatus Release(DistributedLock lock) const;
-  SetValueStatus SetValue(const DistributedLock& lock, std::string value) const;
-  // Blocks as an acquire does. If no leader answers, it blocks until the session is lost.
-  ConvertResult Convert(const DistributedLock& lock, LockMode mode,
-                        ConvertOptions options = {}) const;
-  absl::Status Close() const;
-  // Session::WriteTicket: for BlockingClient::ResumeSession in another process.
+  [[nodiscard]] AcquireResult Acquire(std::string name, AcquireOptions options = {},
+                                      const std::stop_token& stop = {}) const;
+  // Takes a string view, or several names as a list or a std::vector<std::string>. The options
+  // apply to every name: Acquire({"a", "b"}, {.mode = LockMode::kShared}).
+  template <internal::OtherNames Names = internal::NameList>
+  [[nodiscard]] AcquireResult Acquire(const Names& names, AcquireOptions options = {},
+                                      const std::stop_token& stop = {}) const {
+    return Acquire(LockRequest::For(names, options), stop);
+  }
+  // Short forms with default options: Acquire("a", 1.5s), Acquire("a", stop).
+  template <typename Names = internal::NameList, typename Rep, typename Period>
+  [[nodiscard]] AcquireResult Acquire(const Names& names, std::chrono::duration<Rep, Period> wait,
+                                      const std::stop_token& stop = {}) const {
+    return Acquire(names, AcquireOptions{.wait = lockd::TimeToWait(wait)}, stop);
+  }
+  template <typename Names = internal::NameList, std::same_as<std::stop_token> StopToken>
+  [[nodiscard]] AcquireResult Acquire(const Names& names, const StopToken& stop) const
+      requires(std::is_convertible_v<const Names&, std::string> || internal::OtherNames<Names>) {
+    return Acquire(names, AcquireOptions(), stop);
+  }
+  // The general form, for a value, deadlock detection, or names with different modes.
+  [[nodiscard]] AcquireResult Acquire(LockRequest request, const std::stop_token& stop = {}) const;
+
+  // These block for at most the operation timeout. A stop request ends only the wait: the result is
+  // kUnavailable, kCancelled or CANCELLED, and the request continues in the background.
+  ReleaseStatus Release(DistributedLock lock, const std::stop_token& stop = {}) const;
+  SetValueStatus SetValue(const DistributedLock& lock, std::string value,
+                          const std::stop_token& stop = {}) const;
+  absl::Status Close(const std::stop_token& stop = {}) const;
+
+  // See DistributedLock::Convert. If no leader replies, this blocks until the session is lost, even
+  // after a stop request, because the mode of the lock is unknown until then.
+  ConvertResult Convert(const DistributedLock& lock, LockMode mode, ConvertOptions options = {},
+                        const std::stop_token& stop = {}) const;
+  // See Session::WriteTicket. It does not wait for the cluster.
   [[nodiscard]] absl::StatusOr<std::string> WriteTicket() const;
 
   [[nodiscard]] SessionId id() const { return session_.id(); }
   [[nodiscard]] SessionState state() const { return session_.state(); }
   [[nodiscard]] SessionValidity validity() const { return session_.validity(); }
   [[nodiscard]] std::stop_token lost() const { return session_.lost(); }
+  [[nodiscard]] std::stop_token jeopardy() const { return session_.jeopardy(); }
   [[nodiscard]] const Session& async() const { return session_; }
 
  private:
   friend class BlockingClient;
-  BlockingSession(std::shared_ptr<internal::BackgroundLoop> loop, Session session)
-      : loop_(std::move(loop)), session_(std::move(session)) {}
-  // Declared first, because it must be destroyed last.
-  std::shared_ptr<internal::BackgroundLoop> loop_;
+  friend class internal::SessionSource;
+  explicit BlockingSession(Session session) : session_(std::move(session)) {}
   Session session_;
 };
 
-// As ResumedSession.
+// The result of BlockingClient::ResumeSession.
 struct BlockingResumedSession {
   BlockingSession session;
   std::vector<DistributedLock> locks;
 };
 
-// What happens to locks (watch.h).
+// A stream of lock events. See watch.h.
 class BlockingWatch {
  public:
-  BlockingWatch() = default;  // no watch: only assignment and destruction are allowed
+  // Creates an empty handle, like one that was moved from. Next aborts the process.
+  BlockingWatch() = default;
 
-  // Blocks until something happens. DeadlineExceeded: nothing has within `wait`; call it again.
-  [[nodiscard]] absl::StatusOr<LockEvent> Next(
-      std::chrono::milliseconds wait = kWaitWithoutLimit) const;
+  // Blocks until the next event. Returns DeadlineExceeded if there is none within `wait`, and
+  // Cancelled after a stop request. The watch remains usable in both cases.
+  [[nodiscard]] absl::StatusOr<LockEvent> Next(std::chrono::milliseconds wait = kWaitWithoutLimit,
+                                               const std::stop_token& stop = {}) const;
+  template <std::same_as<std::stop_token> StopToken>
+  [[nodiscard]] absl::StatusOr<LockEvent> Next(const StopToken& stop) const {
+    return Next(kWaitWithoutLimit, stop);
+  }
   [[nodiscard]] const Watch& async() const { return watch_; }
 
  private:
   friend class BlockingClient;
-  // Declared first, because it must be destroyed last.
-  std::shared_ptr<internal::BackgroundLoop> loop_;
   Watch watch_;
 };
 
+// Each function is the blocking form of the function of Client with the same name.
 class BlockingClient {
  public:
   explicit BlockingClient(ClientOptions options = {});
@@ -104,28 +146,42 @@ class BlockingClient {
   BlockingClient(const BlockingClient&) = delete;
   BlockingClient& operator=(const BlockingClient&) = delete;
 
-  [[nodiscard]] absl::StatusOr<BlockingSession> OpenSession(SessionOptions options = {});
-  [[nodiscard]] absl::StatusOr<BlockingResumedSession> ResumeSession(std::string ticket);
-  [[nodiscard]] absl::StatusOr<LockRecord> GetLock(std::string name, ReadOptions options = {});
+  [[nodiscard]] absl::StatusOr<BlockingSession> OpenSession(SessionOptions options = {},
+                                                            const std::stop_token& stop = {});
+  [[nodiscard]] absl::StatusOr<BlockingResumedSession> ResumeSession(
+      std::string ticket, const std::stop_token& stop = {});
+  [[nodiscard]] absl::StatusOr<LockRecord> GetLock(std::string name, ReadOptions options = {},
+                                                   const std::stop_token& stop = {});
+  template <internal::StringView Name>
+  [[nodiscard]] absl::StatusOr<LockRecord> GetLock(const Name& name, ReadOptions options = {},
+                                                   const std::stop_token& stop = {}) {
+    return GetLock(std::string(name), options, stop);
+  }
   [[nodiscard]] absl::StatusOr<std::vector<LockRecord>> ListLocks(std::string prefix,
-                                                                  ReadOptions options = {});
-  [[nodiscard]] absl::StatusOr<std::vector<SessionRecord>> ListSessions(ReadOptions options = {});
-  [[nodiscard]] absl::StatusOr<NodeStatus> GetStatus(std::string endpoint,
-                                                     ReadOptions options = {});
+                                                                  ReadOptions options = {},
+                                                                  const std::stop_token& stop = {});
+  [[nodiscard]] absl::StatusOr<std::vector<SessionRecord>> ListSessions(
+      ReadOptions options = {}, const std::stop_token& stop = {});
+  [[nodiscard]] absl::StatusOr<NodeStatus> GetStatus(std::string endpoint, ReadOptions options = {},
+                                                     const std::stop_token& stop = {});
   [[nodiscard]] BlockingWatch Watch(WatchOptions options) const;
-  // For operators, who end what is somebody else's; see Client.
-  [[nodiscard]] absl::StatusOr<UnlockRecord> Unlock(std::string name, UnlockOptions options = {});
+  [[nodiscard]] absl::StatusOr<UnlockRecord> Unlock(std::string name, UnlockOptions options = {},
+                                                    const std::stop_token& stop = {});
   [[nodiscard]] absl::StatusOr<EndSessionRecord> EndSession(SessionId session,
-                                                            EndSessionOptions options = {});
+                                                            EndSessionOptions options = {},
+                                                            const std::stop_token& stop = {});
 
   [[nodiscard]] const std::vector<std::string>& endpoints() const;
-  // For asynchronous calls beside the blocking ones.
+  // Returns the asynchronous interface of this client.
   [[nodiscard]] Client& async();
 
  private:
-  std::shared_ptr<internal::BackgroundLoop> loop_;
+  friend class internal::SessionSource;
+
+  std::shared_ptr<internal::BackgroundLoop> loop_;  // first, because the others live in it
   std::shared_ptr<internal::ClientShared> shared_;
   std::unique_ptr<Client> client_;
+  std::shared_ptr<internal::SessionSource> mutex_sessions_;
 };
 
 }  // namespace lockd

@@ -1,34 +1,33 @@
-// CachedLock: an exclusive lock that this process keeps while nobody else wants it. Until then
-// locking and unlocking are as cheap as with a mutex, and cost no network.
+// CachedLock is an exclusive lock that this process keeps until another client asks for it. While
+// it is cached, locking and unlocking cost about as much as with a mutex, and use no network.
 //
-//   lockd::CachedLock resource(session, "resource1");     // one for all threads
+//   lockd::CachedLock resource(client, "resource1");      // one object for all threads
 //   std::unique_lock guard(resource);
 //   storage.Write(data, resource.token());
 //
-// From the lock() on, this is a *section*. Threads exclude each other as with a mutex, and other
-// processes as with any lock. As soon as somebody else wants the lock, the section that is under
-// way is the last one: at its end the lock is given back, and later sections wait in line at the
-// server. So nobody waits for longer than one section.
+// The time from lock() to unlock() is called a section. If another client requests the lock, it is
+// released at the end of the current section, or at once if there is none. Later sections wait in
+// the cluster's queue. That release takes a round trip, so the first try_lock() of another client
+// can fail although this process is idle. Use try_lock_for() there.
 //
-// Use it where one process does most of the work on a resource. Where several take turns all the
-// time, each section costs the network as that of a Lockable does.
+// Use CachedLock if one process does most of the work on a resource. If several processes alternate
+// all the time, each section costs as much as with a Lockable.
 //
-// All sections between two losses of the lock have the same token. So the resource cannot tell a
-// late write of one section from those of the next: before unlock(), wait until each write is
-// answered.
+// All sections of one cached hold have the same fencing token, so the resource cannot tell a late
+// write of one section from the writes of the next. Wait for every write to finish before unlock().
 //
-// When the session is in jeopardy (outcomes.h), no section begins until the cluster has answered.
-// As with Lockable, a loss in the middle of a section is not reported, so the resource must check
-// the token, and only lock() throws, std::system_error. Needs a cluster at feature level 2.
+// While the session is in jeopardy, no section begins. Sessions, loss and errors otherwise work as
+// lockable.h describes. Needs a cluster at feature level 2.
 //
-// Threading: any. The thread that locks is the one that unlocks. Not for the background thread of
-// the BlockingClient. No thread may use it any more when it is destroyed.
+// Threading: any. The thread that locks must also unlock.
 #ifndef LOCKD_CLIENT_INCLUDE_LOCKD_CACHED_LOCK_H_
 #define LOCKD_CLIENT_INCLUDE_LOCKD_CACHED_LOCK_H_
 
 #include <chrono>
 #include <memory>
+#include <stop_token>
 #include <string>
+#include <utility>
 
 #include <lockd/blocking_client.h>
 #include <lockd/distributed_lock.h>
@@ -42,13 +41,21 @@ class CachedHold;
 
 class CachedLock : public internal::TimedLockable<CachedLock> {
  public:
+  // These work as the constructors of Lockable.
+  CachedLock(BlockingClient& client, std::string name);
+  CachedLock(BlockingClient& client, std::string name, SessionOptions options);
   CachedLock(BlockingSession session, std::string name);
-  ~CachedLock();  // gives the lock back
+  template <typename Source, internal::StringView Name, typename... Options>
+  CachedLock(Source&& source, const Name& name, Options... options)
+      : CachedLock(std::forward<Source>(source), std::string(name), std::move(options)...) {}
+  // Releases the cached hold. Aborts the process if a section is in progress.
+  ~CachedLock();
   CachedLock(const CachedLock&) = delete;
   CachedLock& operator=(const CachedLock&) = delete;
 
   // try_lock(), try_lock_for() and try_lock_until() are inherited.
   void lock();
+  [[nodiscard]] bool lock(const std::stop_token& stop);
   void unlock();
 
   // Any thread may call these. Between sections they describe the cached hold, if there is one.
@@ -60,7 +67,7 @@ class CachedLock : public internal::TimedLockable<CachedLock> {
  private:
   friend class internal::TimedLockable<CachedLock>;
 
-  bool TryFor(std::chrono::milliseconds wait);
+  AcquireStatus Attempt(std::chrono::milliseconds wait, const std::stop_token& stop);
 
   const std::unique_ptr<internal::CachedHold> hold_;
 };

@@ -22,9 +22,10 @@
 // with several endpoints may take up to 0.5 s to notice its cancellation.
 //
 // The io_context must outlive the client and everything that comes from it. Any number of threads
-// may run it.
+// may run it. It also sends the keep-alives, so its handlers and the stop callbacks of locks must
+// not block. If they may block, use BlockingClient::async(), which has a thread for callbacks.
 //
-// Threading: any; completions run on the handler's executor, by default the io_context.
+// Threading: any. Handlers run on their own executor, by default on the io_context.
 #ifndef LOCKD_CLIENT_INCLUDE_LOCKD_CLIENT_H_
 #define LOCKD_CLIENT_INCLUDE_LOCKD_CLIENT_H_
 
@@ -53,6 +54,12 @@ namespace lockd {
 
 namespace internal {
 struct ClientShared;
+
+void StartOpen(std::shared_ptr<ClientShared> shared, SessionOptions options,
+               boost::asio::cancellation_slot slot, Completion<absl::StatusOr<Session>> done);
+void StartResume(std::shared_ptr<ClientShared> shared, std::string ticket,
+                 boost::asio::cancellation_slot slot,
+                 Completion<absl::StatusOr<ResumedSession>> done);
 
 // Starts a read or an admin call. The library defines the calls, and instantiates this template for
 // each of them.
@@ -97,7 +104,8 @@ class Client {
   // that the cluster has opened ends by its TTL. It holds nothing.
   template <typename CompletionToken>
   auto OpenSession(SessionOptions options, CompletionToken&& token) {
-    return Initiate<absl::StatusOr<Session>>(&Client::StartOpen, token, std::move(options));
+    return Initiate<absl::StatusOr<Session>>(
+        &internal::StartOpen, std::forward<CompletionToken>(token), std::move(options));
   }
 
   // void(absl::StatusOr<ResumedSession>): goes on with a session of another process, and with its
@@ -109,14 +117,15 @@ class Client {
   // node: the ticket may be used up by then, and giving up would lose the locks.
   template <typename CompletionToken>
   auto ResumeSession(std::string ticket, CompletionToken&& token) {
-    return Initiate<absl::StatusOr<ResumedSession>>(&Client::StartResume, token, std::move(ticket));
+    return Initiate<absl::StatusOr<ResumedSession>>(
+        &internal::StartResume, std::forward<CompletionToken>(token), std::move(ticket));
   }
 
   // void(absl::StatusOr<LockRecord>). A name that was never used is a free lock.
   template <typename CompletionToken>
   auto GetLock(std::string name, ReadOptions options, CompletionToken&& token) {
-    return InitiateCall<internal::GetLockCall, absl::StatusOr<LockRecord>>(token, std::move(name),
-                                                                           options);
+    return InitiateCall<internal::GetLockCall, absl::StatusOr<LockRecord>>(
+        std::forward<CompletionToken>(token), std::move(name), options);
   }
 
   // void(absl::StatusOr<std::vector<LockRecord>>): the held locks whose names begin with this
@@ -125,21 +134,21 @@ class Client {
   template <typename CompletionToken>
   auto ListLocks(std::string prefix, ReadOptions options, CompletionToken&& token) {
     return InitiateCall<internal::ListLocksCall, absl::StatusOr<std::vector<LockRecord>>>(
-        token, std::move(prefix), options);
+        std::forward<CompletionToken>(token), std::move(prefix), options);
   }
 
   // void(absl::StatusOr<std::vector<SessionRecord>>), in order of id.
   template <typename CompletionToken>
   auto ListSessions(ReadOptions options, CompletionToken&& token) {
     return InitiateCall<internal::ListSessionsCall, absl::StatusOr<std::vector<SessionRecord>>>(
-        token, options);
+        std::forward<CompletionToken>(token), options);
   }
 
   // void(absl::StatusOr<NodeStatus>): the status of the node at this address.
   template <typename CompletionToken>
   auto GetStatus(std::string endpoint, ReadOptions options, CompletionToken&& token) {
     return InitiateCall<internal::GetStatusCall, absl::StatusOr<NodeStatus>>(
-        token, std::move(endpoint), options);
+        std::forward<CompletionToken>(token), std::move(endpoint), options);
   }
 
   // What happens to a lock, or to all whose names begin with a prefix (watch.h).
@@ -151,8 +160,8 @@ class Client {
   // feature level 2.
   template <typename CompletionToken>
   auto Unlock(std::string name, UnlockOptions options, CompletionToken&& token) {
-    return InitiateCall<internal::UnlockCall, absl::StatusOr<UnlockRecord>>(token, std::move(name),
-                                                                            std::move(options));
+    return InitiateCall<internal::UnlockCall, absl::StatusOr<UnlockRecord>>(
+        std::forward<CompletionToken>(token), std::move(name), std::move(options));
   }
 
   // void(absl::StatusOr<EndSessionRecord>): ends a session that is somebody else's, with all that
@@ -160,7 +169,7 @@ class Client {
   template <typename CompletionToken>
   auto EndSession(SessionId session, EndSessionOptions options, CompletionToken&& token) {
     return InitiateCall<internal::EndSessionCall, absl::StatusOr<EndSessionRecord>>(
-        token, session, std::move(options));
+        std::forward<CompletionToken>(token), session, std::move(options));
   }
 
   // void(absl::StatusOr<TransferRecord>): moves the leadership to this node; zero: to the node that
@@ -168,7 +177,8 @@ class Client {
   // leadership twice.
   template <typename CompletionToken>
   auto TransferLeadership(NodeId to, ReadOptions options, CompletionToken&& token) {
-    return InitiateCall<internal::TransferCall, absl::StatusOr<TransferRecord>>(token, to, options);
+    return InitiateCall<internal::TransferCall, absl::StatusOr<TransferRecord>>(
+        std::forward<CompletionToken>(token), to, options);
   }
 
   // void(absl::StatusOr<FeatureLevelRecord>): raises the cluster's feature level now, if every
@@ -176,14 +186,14 @@ class Client {
   template <typename CompletionToken>
   auto RaiseFeatureLevel(ReadOptions options, CompletionToken&& token) {
     return InitiateCall<internal::RaiseFeatureLevelCall, absl::StatusOr<FeatureLevelRecord>>(
-        token, options);
+        std::forward<CompletionToken>(token), options);
   }
 
   // void(absl::StatusOr<std::vector<Setting>>): the limits that belong to the cluster.
   template <typename CompletionToken>
   auto GetSettings(ReadOptions options, CompletionToken&& token) {
-    return InitiateCall<internal::GetSettingsCall, absl::StatusOr<std::vector<Setting>>>(token,
-                                                                                         options);
+    return InitiateCall<internal::GetSettingsCall, absl::StatusOr<std::vector<Setting>>>(
+        std::forward<CompletionToken>(token), options);
   }
 
   // void(absl::StatusOr<std::vector<Setting>>): changes these settings together and leaves the
@@ -193,20 +203,22 @@ class Client {
   template <typename CompletionToken>
   auto ChangeSettings(std::vector<Setting> changes, ReadOptions options, CompletionToken&& token) {
     return InitiateCall<internal::ChangeSettingsCall, absl::StatusOr<std::vector<Setting>>>(
-        token, std::move(changes), options);
+        std::forward<CompletionToken>(token), std::move(changes), options);
   }
 
   // void(absl::StatusOr<Policy>): who may do what, as the leader has it.
   template <typename CompletionToken>
   auto GetPolicy(ReadOptions options, CompletionToken&& token) {
-    return InitiateCall<internal::GetPolicyCall, absl::StatusOr<Policy>>(token, options);
+    return InitiateCall<internal::GetPolicyCall, absl::StatusOr<Policy>>(
+        std::forward<CompletionToken>(token), options);
   }
 
   // void(absl::Status): replaces the policy; an empty one removes it. InvalidArgument: nothing was
   // changed, for example because this client could not set the next one.
   template <typename CompletionToken>
   auto SetPolicy(Policy policy, ReadOptions options, CompletionToken&& token) {
-    return InitiateCall<internal::SetPolicyCall, absl::Status>(token, std::move(policy), options);
+    return InitiateCall<internal::SetPolicyCall, absl::Status>(std::forward<CompletionToken>(token),
+                                                               std::move(policy), options);
   }
 
   // void(absl::StatusOr<ChangeMembersRecord>): adds, removes or promotes a member of the cluster,
@@ -218,7 +230,7 @@ class Client {
   template <typename CompletionToken>
   auto ChangeMembers(MemberChange change, ReadOptions options, CompletionToken&& token) {
     return InitiateCall<internal::ChangeMembersCall, absl::StatusOr<ChangeMembersRecord>>(
-        token, std::move(change), options);
+        std::forward<CompletionToken>(token), std::move(change), options);
   }
 
   // void(absl::StatusOr<SnapshotRecord>): makes the node at this address, leader or not, take a
@@ -229,11 +241,11 @@ class Client {
   template <typename CompletionToken>
   auto TakeSnapshot(std::string endpoint, SnapshotOptions options, CompletionToken&& token) {
     return InitiateCall<internal::TakeSnapshotCall, absl::StatusOr<SnapshotRecord>>(
-        token, std::move(endpoint), options);
+        std::forward<CompletionToken>(token), std::move(endpoint), options);
   }
 
-  // Gets the next bytes of a snapshot's content, on a thread of the io_context. If it returns an
-  // error, the call ends with that error.
+  // Receives the next bytes of a snapshot's content, where completion handlers run by default. If
+  // it returns an error or throws, the call ends with an error.
   using SnapshotSink = absl::AnyInvocable<absl::Status(absl::string_view content)>;
   // void(absl::Status): reads the whole content of a snapshot that this node has taken, piece by
   // piece. The timeout applies to each piece. If the connection breaks, the client dials again. OK:
@@ -243,7 +255,8 @@ class Client {
   auto ReadSnapshot(std::string endpoint, SnapshotRecord snapshot, SnapshotSink sink,
                     ReadOptions options, CompletionToken&& token) {
     return InitiateCall<internal::ReadSnapshotCall, absl::Status>(
-        token, std::move(endpoint), std::move(snapshot), std::move(sink), options);
+        std::forward<CompletionToken>(token), std::move(endpoint), std::move(snapshot),
+        std::move(sink), options);
   }
 
   [[nodiscard]] const std::vector<std::string>& endpoints() const;
@@ -253,33 +266,28 @@ class Client {
   template <typename Result, typename Start, typename CompletionToken, typename... Args>
   auto Initiate(Start start, CompletionToken&& token, Args... args) {
     return boost::asio::async_initiate<CompletionToken, void(Result)>(
-        [](auto handler, Start start_function, std::shared_ptr<Shared> shared,
-           boost::asio::io_context* context, Args... arguments) {
+        [](auto handler, Start start_function, const internal::CompletionContext& context,
+           std::shared_ptr<internal::ClientShared> shared, Args... arguments) {
           const boost::asio::cancellation_slot slot =
               boost::asio::get_associated_cancellation_slot(handler);
           start_function(std::move(shared), std::move(arguments)..., slot,
-                         internal::MakeCompletion<Result>(std::move(handler), *context));
+                         internal::MakeCompletion<Result>(std::move(handler), context));
         },
-        token, start, shared_, context_, std::move(args)...);
+        token, start, context_, shared(), std::move(args)...);
   }
   // Internal: Initiate for the reads and the admin calls.
   template <typename Call, typename Result, typename CompletionToken, typename... Args>
-  auto InitiateCall(CompletionToken& token, Args... args) {
-    return Initiate<Result>(&internal::CallStarter<Call, Result, Args...>::Start, token,
-                            std::move(args)...);
+  auto InitiateCall(CompletionToken&& token, Args... args) {
+    return Initiate<Result>(&internal::CallStarter<Call, Result, Args...>::Start,
+                            std::forward<CompletionToken>(token), std::move(args)...);
   }
 
  private:
-  using Shared = internal::ClientShared;
-  using Slot = boost::asio::cancellation_slot;
+  // Aborts the process if the client was moved from.
+  [[nodiscard]] const std::shared_ptr<internal::ClientShared>& shared() const;
 
-  static void StartOpen(std::shared_ptr<Shared> shared, SessionOptions options, Slot slot,
-                        internal::Completion<absl::StatusOr<Session>> done);
-  static void StartResume(std::shared_ptr<Shared> shared, std::string ticket, Slot slot,
-                          internal::Completion<absl::StatusOr<ResumedSession>> done);
-
-  boost::asio::io_context* context_;
-  std::shared_ptr<Shared> shared_;
+  internal::CompletionContext context_;
+  std::shared_ptr<internal::ClientShared> shared_;
 };
 
 }  // namespace lockd

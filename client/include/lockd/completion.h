@@ -1,6 +1,6 @@
-// Makes a function of any completion token, to be called with the result.
+// Converts an Asio completion handler into a function that the library calls with the result.
 //
-// Internal: for the templates in the public headers.
+// Internal: used by the templates in the public headers.
 //
 // Threading: any.
 #ifndef LOCKD_CLIENT_INCLUDE_LOCKD_COMPLETION_H_
@@ -13,37 +13,77 @@
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/post.hpp>
 #include <boost/asio/prefer.hpp>
+#include <memory>
+#include <type_traits>
 #include <utility>
 
 #include "absl/functional/any_invocable.h"
 
 namespace lockd::internal {
 
+class BackgroundLoop;
+
 template <typename Result>
 using Completion = absl::AnyInvocable<void(Result)>;
 
-// The completion runs the handler on the handler's own executor, inline where that is allowed.
-// Until then it keeps the executor busy.
+// Determines where a handler runs if it has no executor of its own.
+struct CompletionContext {
+  // Keeps the io_context of a BlockingClient alive. It does not own the program's io_context.
+  std::shared_ptr<boost::asio::io_context> io;
+  // Set for a BlockingClient, whose handlers run on its callback thread instead of on `io`.
+  BackgroundLoop* background = nullptr;
+};
+
+void PostCallback(BackgroundLoop& background, absl::AnyInvocable<void()> callback);
+
+// Returns the loop whose callback thread stands in for `executor`, or null.
+template <typename Executor>
+BackgroundLoop* CallbackLoopFor(const Executor& executor, const CompletionContext& context) {
+  if constexpr (std::is_convertible_v<boost::asio::io_context::executor_type, Executor>) {
+    if (context.background != nullptr && executor == Executor(context.io->get_executor())) {
+      return context.background;
+    }
+  }
+  return nullptr;
+}
+
+// The completion runs the handler on the handler's executor, inline if that executor allows it.
+// Until then it counts as outstanding work of the executor.
 template <typename Result, typename Handler>
-Completion<Result> MakeCompletion(Handler handler, boost::asio::io_context& context) {
+Completion<Result> MakeCompletion(Handler handler, const CompletionContext& context) {
   namespace asio = boost::asio;
-  auto executor = asio::prefer(asio::get_associated_executor(handler, context.get_executor()),
-                               asio::execution::outstanding_work.tracked);
-  return [handler = std::move(handler), executor = std::move(executor)](Result result) mutable {
-    asio::dispatch(executor, [handler = std::move(handler), result = std::move(result)]() mutable {
+  const auto executor = asio::get_associated_executor(handler, context.io->get_executor());
+  return [handler = std::move(handler), background = CallbackLoopFor(executor, context),
+          tracked = asio::prefer(executor, asio::execution::outstanding_work.tracked)](
+             Result result) mutable {
+    auto call = [handler = std::move(handler), result = std::move(result)]() mutable {
       asio::get_associated_cancellation_slot(handler).clear();
       std::move(handler)(std::move(result));
-    });
+    };
+    if (background != nullptr) return PostCallback(*background, std::move(call));
+    asio::dispatch(tracked, std::move(call));
   };
 }
 
-// Completes with `result`, but never inside the initiating call.
+// Completes with `result`, but never inside the initiating call. If `context` is empty, the default
+// is Asio's system executor.
 template <typename Result, typename Handler>
-void PostResult(Handler handler, Result result) {
-  auto executor = boost::asio::get_associated_executor(handler);
-  boost::asio::post(executor, [handler = std::move(handler), result = std::move(result)]() mutable {
-    std::move(handler)(std::move(result));
-  });
+void PostResult(Handler handler, Result result, const CompletionContext& context) {
+  namespace asio = boost::asio;
+  const auto bind = [&]() -> absl::AnyInvocable<void()> {
+    return [handler = std::move(handler), result = std::move(result)]() mutable {
+      std::move(handler)(std::move(result));
+    };
+  };
+  if (context.io == nullptr) {
+    const auto executor = asio::get_associated_executor(handler);
+    asio::post(executor, bind());
+    return;
+  }
+  const auto executor = asio::get_associated_executor(handler, context.io->get_executor());
+  BackgroundLoop* const background = CallbackLoopFor(executor, context);
+  if (background != nullptr) return PostCallback(*background, bind());
+  asio::post(executor, bind());
 }
 
 }  // namespace lockd::internal

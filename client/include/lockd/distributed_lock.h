@@ -1,28 +1,27 @@
-// DistributedLock: one hold, from its grant to its release. It is of one lock, or of several that
-// were asked for together (lock_request.h).
+// A DistributedLock is one hold, from its grant to its release. It covers one name, or several that
+// were requested together (lock_request.h).
 //
-//   lockd::AcquireResult result = co_await session.Acquire("resource1", {.wait = 5s},
-//                                                          asio::use_awaitable);
-//   if (!result.granted()) ...                        // result.status says why
+//   lockd::AcquireResult result = co_await session.Acquire("resource1", 5s, asio::use_awaitable);
+//   if (!result) ...                                  // result.status gives the reason
 //   storage.Write(data, result.lock.token());         // the resource checks it, see fence_gate.h
 //   co_await result.lock.Release(asio::use_awaitable);
 //
 // A hold ends in one of three ways:
 //
 //   Release
-//   the destructor     hands the release to the session, and returns at once
-//   loss               the session is lost, the maximum hold time is over, or an operator has
-//                      unlocked it
+//   the destructor     starts the release in the background, and returns at once
+//   loss               the session ends, the maximum hold time passes, or an operator unlocks it
 //
 // held(), safe_until() and lost() check the clock at every call. After the deadline they report the
-// loss without network or another thread, and the lock is never reported as held again. The server
-// grants it to nobody else before that deadline. Any time may pass between a check and the next
-// action. So if something must not be done twice, the resource has to check the token.
+// loss without the network or another thread, and the lock never counts as held again. The server
+// does not grant it to another client before that deadline. Any amount of time may pass between a
+// check and the next action, so a resource that needs strict exclusion must check the token.
 //
 // The io_context of the Client must outlive all locks.
 //
 // Threading: any thread may call the const functions. Only one thread at a time may move, release
-// or destroy a lock.
+// or destroy a lock. Handlers run as session.h describes, even after the lock was released. For a
+// default-constructed lock, which has no client, the default is Asio's system executor.
 #ifndef LOCKD_CLIENT_INCLUDE_LOCKD_DISTRIBUTED_LOCK_H_
 #define LOCKD_CLIENT_INCLUDE_LOCKD_DISTRIBUTED_LOCK_H_
 
@@ -50,21 +49,25 @@
 
 namespace lockd {
 
+class BlockingSession;
+
 struct ConvertResult {
   ConvertStatus status = ConvertStatus::kUnavailable;
-  std::string message;                       // for people; may be empty
-  std::chrono::milliseconds retry_after{0};  // kLimit
+  std::string message;                       // human-readable; may be empty
+  std::chrono::milliseconds retry_after{0};  // set with kLimit
 
   [[nodiscard]] bool converted() const { return status == ConvertStatus::kConverted; }
-  // OK when converted, else the canonical error, as AcquireResult::ToStatus. Aborted: the session
-  // is lost, or another holder upgrades too. FailedPrecondition: the hold has ended.
+  explicit operator bool() const { return converted(); }
+  // Returns OK if converted, and otherwise an error as AcquireResult::ToStatus does. Aborted means
+  // that the session is lost or another holder also upgrades; FailedPrecondition, that the hold has
+  // ended.
   [[nodiscard]] absl::Status ToStatus() const;
 };
 
 namespace internal {
+class CachedHold;
 struct HoldState;
-boost::asio::io_context& ContextOf(const HoldState& hold);
-// Hands the release to the session. `done` is null for "nobody waits".
+// Hands the release to the session. `done` may be null.
 void ReleaseHold(const std::shared_ptr<HoldState>& hold, bool is_unused,
                  Completion<ReleaseStatus> done);
 void SetHoldValue(const HoldState& hold, std::string value, boost::asio::cancellation_slot slot,
@@ -76,11 +79,14 @@ void ConvertHold(const HoldState& hold, LockMode mode, ConvertOptions options,
 class DistributedLock {
  public:
   DistributedLock() = default;  // holds nothing
-  explicit DistributedLock(std::shared_ptr<internal::HoldState> hold) : hold_(std::move(hold)) {}
-  DistributedLock(DistributedLock&&) noexcept = default;
+  // Internal. `hold` may be null.
+  DistributedLock(internal::CompletionContext context, std::shared_ptr<internal::HoldState> hold)
+      : context_(std::move(context)), hold_(std::move(hold)) {}
+  DistributedLock(DistributedLock&& other) noexcept { *this = std::move(other); }
   DistributedLock& operator=(DistributedLock&& other) noexcept {
     if (this != &other) {
       Reset();
+      context_ = other.context_;
       hold_ = std::move(other.hold_);
     }
     return *this;
@@ -89,105 +95,110 @@ class DistributedLock {
   DistributedLock& operator=(const DistributedLock&) = delete;
   ~DistributedLock() { Reset(); }
 
-  // Whether the lock is certainly held at this moment.
+  // Returns whether the lock is certainly held at this moment.
   [[nodiscard]] bool held() const;
   explicit operator bool() const { return held(); }
-  // Until when the lock is certainly held. Each renewal of the session moves this on. The clock's
-  // epoch once the lock is lost.
+  // Returns the time until which the lock is certainly held, or the clock's epoch if it is lost.
+  // Each renewal of the session extends it.
   [[nodiscard]] BootClock::time_point safe_until() const;
-  // A stop is requested when the lock is lost, not when it is released. This call checks the clock.
-  // For a stop token from an earlier call the session's thread requests the stop. After a pause of
-  // the process that may be a moment later than held() returns false.
+  // Returns a token that is stopped when the lock is lost, but not when it is released. This call
+  // checks the clock. A token from an earlier call is stopped by a thread of the client, which may
+  // happen shortly after held() starts to return false.
   [[nodiscard]] std::stop_token lost() const;
-  // OK while the lock is held. Otherwise why it is not: "unlocked by an operator", ...
+  // Returns Session::jeopardy() of the lock's session. For an empty lock, the token is stopped.
+  [[nodiscard]] std::stop_token jeopardy() const;
+  // Returns OK while the lock is held, and otherwise the reason, such as "unlocked by an operator".
   [[nodiscard]] absl::Status ToStatus() const;
 
-  // With AcquireOptions::wants_notice: a stop is requested when somebody else waits for the lock,
-  // or has tried to get it in vain. The lock stays held. Without that option it never happens.
+  // With AcquireOptions::wants_notice, the token is stopped when this lock blocks another request.
+  // The lock stays held. Without that option, the token is never stopped.
   [[nodiscard]] std::stop_token wanted() const;
   [[nodiscard]] bool is_wanted() const;
 
-  // The token of the grant, or of the last conversion that drew a new one; zero for an empty lock.
-  // It may be sent after a loss too: a resource that checks tokens rejects it if it is too old.
+  // Returns the fencing token of the grant or of the last upgrade, or zero for an empty lock. It is
+  // safe to send after a loss, because a resource that checks tokens rejects an outdated one.
+  // Tokens exceed 2^53: pass them as strings to JavaScript, Lua, jq and awk, which round numbers.
   [[nodiscard]] FencingToken token() const;
-  // The smallest token among the holds of the lock when this one was granted; of several locks,
-  // among those of them all. Send it too where several can hold the lock (fence_gate.h).
+  // Returns the smallest token among the holds on these names at the time of the grant. Send it
+  // with the token if the lock can have several holders (fence_gate.h).
   [[nodiscard]] FencingToken fence_floor() const;
-  // How the last exclusive hold before this one has ended: whether there may be something to clean
-  // up. Of several names, the end that was latest.
+  // Returns how the previous exclusive hold ended, which shows whether there may be something to
+  // clean up. With several names, this is the most recent end.
   [[nodiscard]] HoldEnd previous() const;
-  // For the requests that the holder waits for (LockRequest::waited_for_by). A conversion gives the
-  // hold another one.
+  // Returns the id for LockRequest::waited_for_by. A conversion changes it.
   [[nodiscard]] HoldId id() const;
-  // The name; of several, the first in byte order.
+  // Returns the name, or the first of several in byte order.
   [[nodiscard]] const std::string& name() const;
-  // All of them, in byte order.
+  // Returns all names in byte order.
   [[nodiscard]] std::vector<std::string> names() const;
-  // How it is held; of several names, the last one.
+  // Returns the mode; with several names, that of the last one.
   [[nodiscard]] LockMode mode() const;
 
-  // Asynchronous: void(ConvertResult). Changes the mode without giving the lock up, for example
-  // from kUpdate to kExclusive. Only for a hold of one name, and not for permits.
+  // void(ConvertResult). Changes the mode without releasing the lock, for example from kUpdate to
+  // kExclusive. The hold must have one name, and no permits.
   //
-  // Down, to a mode that lets in all whom the old one let in, it does not wait: mode() is the new
-  // one as soon as the request is sent. Up, to any other, it waits for the other holders, and goes
-  // before all who wait for the lock. mode(), token() and fence_floor() change when it is done.
-  // Between kIntentExclusive and a mode that reads, mode() is kIntentShared meanwhile.
+  // A downgrade does not wait: mode() changes when the request is sent. An upgrade waits for the
+  // other holders, ahead of the queue; mode(), token() and fence_floor() change when it completes.
+  // During a conversion between kIntentExclusive and a reading mode, mode() is kIntentShared.
   //
-  // Of two who have kShared and want kExclusive, each would wait for the other: the second one gets
-  // kDeadlock. Whoever may have to write takes kUpdate from the start.
+  // If two holders upgrade from kShared to kExclusive, the second gets kDeadlock. A reader that may
+  // have to write should acquire kUpdate instead.
   //
-  // One that is cancelled, or whose time is over, completes when it is certain that the lock is as
-  // it was, or with kConverted if it was too late; without a connection this may take until the
-  // session is lost.
+  // After a cancellation or timeout, the call completes when the outcome is certain: the lock is
+  // unchanged, or the result is kConverted. Without a connection, this may take until the session
+  // is lost.
   template <typename CompletionToken>
   auto Convert(LockMode mode, ConvertOptions options, CompletionToken&& token) const {
     return boost::asio::async_initiate<CompletionToken, void(ConvertResult)>(
-        [](auto handler, const std::shared_ptr<internal::HoldState>& hold, LockMode new_mode,
+        [](auto handler, const internal::CompletionContext& context,
+           const std::shared_ptr<internal::HoldState>& hold, LockMode new_mode,
            ConvertOptions convert_options) {
           if (hold == nullptr) {
             internal::PostResult(std::move(handler),
-                                 ConvertResult{.status = ConvertStatus::kNoHold, .message = {}});
+                                 ConvertResult{.status = ConvertStatus::kNoHold, .message = {}},
+                                 context);
             return;
           }
           const boost::asio::cancellation_slot slot =
               boost::asio::get_associated_cancellation_slot(handler);
-          boost::asio::io_context& context = internal::ContextOf(*hold);
           internal::ConvertHold(
               *hold, new_mode, convert_options, slot,
               internal::MakeCompletion<ConvertResult>(std::move(handler), context));
         },
-        token, hold_, mode, options);
+        token, context_, hold_, mode, options);
   }
 
-  // Asynchronous: void(SetValueStatus). Replaces what readers of the lock see as its value
-  // (LockRequest::value). Several changes take effect in the order of the calls. A cancellation
-  // does not take the change back.
+  // void(SetValueStatus). Replaces the value that readers of the lock see (LockRequest::value).
+  // Changes take effect in the order of the calls. A cancellation does not undo the change.
   template <typename CompletionToken>
   auto SetValue(std::string value, CompletionToken&& token) const {
     return boost::asio::async_initiate<CompletionToken, void(SetValueStatus)>(
-        [](auto handler, const std::shared_ptr<internal::HoldState>& hold, std::string new_value) {
+        [](auto handler, const internal::CompletionContext& context,
+           const std::shared_ptr<internal::HoldState>& hold, std::string new_value) {
           if (hold == nullptr) {
-            internal::PostResult(std::move(handler), SetValueStatus::kNotHeld);
+            internal::PostResult(std::move(handler), SetValueStatus::kNotHeld, context);
             return;
           }
-          boost::asio::io_context& context = internal::ContextOf(*hold);
           const boost::asio::cancellation_slot slot =
               boost::asio::get_associated_cancellation_slot(handler);
           internal::Completion<SetValueStatus> done =
               internal::MakeCompletion<SetValueStatus>(std::move(handler), context);
           internal::SetHoldValue(*hold, std::move(new_value), slot, std::move(done));
         },
-        token, hold_, std::move(value));
+        token, context_, hold_, std::move(value));
   }
 
-  // Asynchronous: void(ReleaseStatus). From the call on, held() is false and the object is empty.
-  // It cannot be cancelled.
+  // Releases the lock and leaves this object empty. A lock of a BlockingClient waits for the reply,
+  // as BlockingSession::Release does. A lock of an asynchronous Client does not wait: the release
+  // continues in the background, and the result is kReleased if the lock was still held.
+  ReleaseStatus Release();
+  // void(ReleaseStatus). From the call on, held() is false and the object is empty. The call cannot
+  // be cancelled.
   template <typename CompletionToken>
   auto Release(CompletionToken&& token) {
     return StartRelease(false, std::forward<CompletionToken>(token));
   }
-  // The same when nothing was done under the lock: AcquireOptions::at_least does not count then.
+  // The same, if no work was done under the lock. AcquireOptions::at_least then does not apply.
   template <typename CompletionToken>
   auto ReleaseUnused(CompletionToken&& token) {
     return StartRelease(true, std::forward<CompletionToken>(token));
@@ -196,35 +207,52 @@ class DistributedLock {
   void Reset() noexcept;
 
  private:
+  friend class BlockingSession;
+  friend class internal::CachedHold;
+
   template <typename CompletionToken>
   auto StartRelease(bool is_unused, CompletionToken&& token) {
     return boost::asio::async_initiate<CompletionToken, void(ReleaseStatus)>(
-        [](auto handler, const std::shared_ptr<internal::HoldState>& hold, bool unused) {
+        [](auto handler, const internal::CompletionContext& context,
+           const std::shared_ptr<internal::HoldState>& hold, bool unused) {
           if (hold == nullptr) {
-            internal::PostResult(std::move(handler), ReleaseStatus::kNotHeld);
+            internal::PostResult(std::move(handler), ReleaseStatus::kNotHeld, context);
             return;
           }
-          boost::asio::io_context& context = internal::ContextOf(*hold);
           internal::ReleaseHold(
               hold, unused, internal::MakeCompletion<ReleaseStatus>(std::move(handler), context));
         },
-        token, std::exchange(hold_, nullptr), is_unused);
+        token, context_, std::exchange(hold_, nullptr), is_unused);
   }
 
+  internal::CompletionContext context_;  // remains after a release or a move
   std::shared_ptr<internal::HoldState> hold_;
 };
 
+#define LOCKD_DROPS_THE_LOCK \
+  deprecated("the lock is released at the end of this expression; store the result in a variable")
+
+// The result owns the lock, so keep it for as long as the lock is needed. Testing a temporary, as
+// in `if (session.Acquire("a").granted())`, causes a compiler warning. To only find out whether a
+// lock was available, compare `status`.
 struct AcquireResult {
   AcquireStatus status = AcquireStatus::kUnavailable;
-  DistributedLock lock;                      // kGranted
-  std::string message;                       // for people; empty when granted
-  std::chrono::milliseconds retry_after{0};  // kLimit
+  DistributedLock lock;                      // set with kGranted
+  std::string message;                       // human-readable; empty if granted
+  std::chrono::milliseconds retry_after{0};  // set with kLimit
 
-  [[nodiscard]] bool granted() const { return status == AcquireStatus::kGranted; }
-  // OK when granted, else the canonical error: AlreadyExists (busy), DeadlineExceeded (timed out),
-  // Cancelled, Unavailable, Aborted (session lost), ResourceExhausted, InvalidArgument.
-  [[nodiscard]] absl::Status ToStatus() const;
+  [[nodiscard]] bool granted() const& { return status == AcquireStatus::kGranted; }
+  [[nodiscard, LOCKD_DROPS_THE_LOCK]] bool granted() const&& { return granted(); }
+  explicit operator bool() const& { return granted(); }
+  [[LOCKD_DROPS_THE_LOCK]] explicit operator bool() const&& { return granted(); }
+  // Returns OK if granted, and otherwise AlreadyExists (busy), DeadlineExceeded (timed out),
+  // Cancelled, Unavailable, Aborted (session lost, deadlock), ResourceExhausted, PermissionDenied
+  // or InvalidArgument.
+  [[nodiscard]] absl::Status ToStatus() const&;
+  [[nodiscard, LOCKD_DROPS_THE_LOCK]] absl::Status ToStatus() const&& { return ToStatus(); }
 };
+
+#undef LOCKD_DROPS_THE_LOCK
 
 }  // namespace lockd
 

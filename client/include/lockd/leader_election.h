@@ -82,10 +82,11 @@ class LeaderElection {
   [[nodiscard]] bool leads() const;
   // Replaces the value, now and for later terms. kNotHeld: this process does not lead now, and has
   // the value when it is elected.
-  SetValueStatus Proclaim(std::string value);
+  SetValueStatus Proclaim(std::string value, const std::stop_token& stop = {});
 
   // Who leads now, as the cluster knows it. Nullopt: nobody.
-  [[nodiscard]] absl::StatusOr<std::optional<HoldRecord>> Leader(ReadOptions options = {}) const;
+  [[nodiscard]] absl::StatusOr<std::optional<HoldRecord>> Leader(
+      ReadOptions options = {}, const std::stop_token& stop = {}) const;
 
  private:
   // From the election to the resignation or loss. Each has a session of its own, so that the loss

@@ -1,30 +1,34 @@
-// LockRequest: several locks in one request. All are granted at the same moment, or none.
+// LockRequest asks for several locks at once. The cluster grants all of them together, or none.
 //
-//   lockd::LockRequest transfer{.claims = {{"account/1"}, {"account/2"}}};
-//   lockd::AcquireResult both = session->Acquire(std::move(transfer));
+//   lockd::AcquireResult both = session->Acquire({"account/1", "account/2"}, {.wait = 5s});
 //
-// The result is one DistributedLock with one token. It ends as a whole: no name of it can be
-// released alone.
+//   lockd::LockRequest request = lockd::LockRequest::For("leader", {.wait = 5s});
+//   request.value = "10.0.0.1:8080";
+//   lockd::AcquireResult elected = session->Acquire(std::move(request));
 //
-// Requests for several names never wait for each other in a circle, whatever the order in which
-// they name them. While a request waits for one name, it may keep others of its names reserved:
-// nobody else gets those, and nobody can use them yet.
+// The result is one DistributedLock with one token. Its names cannot be released separately.
 //
-// A request with one name is an ordinary acquire, and the way to give it a value.
+// Requests for several names never deadlock with each other, in whatever order they list the names.
+// While a request waits for one name, the cluster may reserve its other names for it.
 //
-// With g++ 12, name the request before a co_await, as above. It destroys an aggregate with strings
-// twice if the aggregate is made inside the expression.
+// With g++ 12, store the request in a variable before a co_await. That compiler destroys an
+// aggregate with strings twice if the aggregate is created inside the expression.
 //
-// Several names, and a value, need a cluster at feature level 2, as lock_mode.h says of the modes.
+// Several names, and a value, need a cluster at feature level 2 (lock_mode.h).
 //
 // Threading: pure value.
 #ifndef LOCKD_CLIENT_INCLUDE_LOCKD_LOCK_REQUEST_H_
 #define LOCKD_CLIENT_INCLUDE_LOCKD_LOCK_REQUEST_H_
 
+#include <chrono>
 #include <compare>
+#include <concepts>
+#include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <initializer_list>
 #include <string>
+#include <type_traits>
 #include <vector>
 
 #include <lockd/lock_mode.h>
@@ -32,16 +36,47 @@
 
 namespace lockd {
 
-// One name, and how it is to be held.
+namespace internal {
+
+template <typename T>
+concept StringLike = requires(const T& text) {
+  { text.substr(0).data() } -> std::convertible_to<const char*>;
+  text.size();
+};
+// std::string_view or absl::string_view.
+template <typename T>
+concept StringView = StringLike<T> && !std::is_convertible_v<const T&, std::string>;
+
+// Refers to a name of any string type for the duration of a call.
+struct NameRef {
+  template <StringLike T>
+  NameRef(const T& name)  // NOLINT(google-explicit-constructor)
+      : data(name.data()), size(name.size()) {}
+  template <std::convertible_to<const char*> T>
+  NameRef(const T& name)  // NOLINT(google-explicit-constructor)
+      : data(name), is_pointer(std::is_pointer_v<T>) {}
+  template <size_t size_with_nul>
+  NameRef(const char (&name)[size_with_nul])  // NOLINT(google-explicit-constructor)
+      : data(name) {}
+
+  const char* data;
+  size_t size = std::string::npos;  // npos: up to the terminating NUL
+  bool is_pointer = false;
+};
+using NameList = std::initializer_list<NameRef>;
+
+}  // namespace internal
+
+// One name, and the mode in which to hold it.
 struct Claim {
   std::string name;  // 1 to 1,024 bytes
   LockMode mode = LockMode::kExclusive;
-  // `permits` of a semaphore that has `of`. With these, the mode is kPermits by itself.
+  // Requests `permits` of a semaphore that has `of` permits. Setting them implies kPermits.
   uint64_t permits = 0;
   uint64_t of = 0;
 };
 
-// Names a hold to the cluster, from any process: DistributedLock::id().
+// Identifies a hold within the cluster. See DistributedLock::id().
 struct HoldId {
   uint64_t session_id = 0;
   uint64_t acquire_id = 0;
@@ -50,23 +85,44 @@ struct HoldId {
 };
 
 struct LockRequest {
-  // In any order, each name once. At most 128, and 32,768 bytes of names together.
+  // Returns a request for these names. All options apply to every name, including the mode and the
+  // permits: For({"a", "b"}, {.mode = LockMode::kShared}).
+  [[nodiscard]] static LockRequest For(internal::NameList names,
+                                       const AcquireOptions& options = {});
+  [[nodiscard]] static LockRequest For(const std::vector<std::string>& names,
+                                       const AcquireOptions& options = {});
+  [[nodiscard]] static LockRequest For(internal::NameRef name, const AcquireOptions& options = {});
+  // Returns a request in which each name has its own mode:
+  // For({{"source", LockMode::kShared}, {"target"}}, 5s).
+  [[nodiscard]] static LockRequest For(std::vector<Claim> claims, std::chrono::milliseconds wait);
+
+  // In any order, each name once. At most 128 names, with at most 32,768 bytes together.
   std::vector<Claim> claims;
-  // For all names together. Its `mode`, `permits` and `of` are not used.
+  // Applies to the whole request. Its `mode`, `permits` and `of` are IGNORED, because each claim
+  // has its own. For() avoids this mistake.
   AcquireOptions options{};
-  // Shown to everybody who reads the lock (GetLock), for example the address of an elected leader.
-  // At most 4,096 bytes. Of several names, the last one in byte order shows it.
+  // Visible to every client that reads the lock (GetLock), for example the address of an elected
+  // leader. At most 4,096 bytes. With several names, it belongs to the last one in byte order.
   // DistributedLock::SetValue replaces it.
   std::string value{};
-  // Locks whose holders go on only when this request is done, such as those that the caller holds
-  // itself. So the cluster can see that the request would wait for itself, over any number of
-  // processes, and refuse it (kDeadlock). At most 64.
+  // Holds that will not be released until this request completes, such as the caller's own. With
+  // them the cluster can detect a wait cycle across processes and fail the request with kDeadlock.
+  // At most 64.
   std::vector<HoldId> waited_for_by{};
-  // With this it is no refusal. The circle is told here, once, and the request waits.
-  std::function<void(const std::string& circle)> on_deadlock{};
-  // As ClientOptions::trace_id, for this request alone. Nodes of version 0.1.0 refuse it.
+  // If set, a deadlock does not fail the request. The callback receives the cycle once, and the
+  // request keeps waiting. BlockingSession::Acquire runs it in the calling thread.
+  std::function<void(const std::string& cycle)> on_deadlock{};
+  // As ClientOptions::trace_id, for this request only. Nodes of version 0.1.0 reject it.
   std::string trace_id{};
 };
+
+namespace internal {
+// What Acquire accepts in place of a std::string: a string view, or a list or vector of names.
+template <typename T>
+concept OtherNames = !std::is_convertible_v<const T&, std::string> && requires(const T& names) {
+  LockRequest::For(names);
+};
+}  // namespace internal
 
 }  // namespace lockd
 

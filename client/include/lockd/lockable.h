@@ -1,24 +1,37 @@
 // Lockable and SharedLockable give one named lock the interface of std::timed_mutex and
 // std::shared_timed_mutex, for use with std::unique_lock, std::scoped_lock and std::shared_lock.
 //
-//   lockd::Lockable resource(session, "resource1");
-//   std::scoped_lock guard(resource);
-//   storage.Write(data, resource.token());
+//   lockd::BlockingClient client({.endpoints = {"node-a:7420"}});
+//   lockd::Lockable invoices(client, "invoices");
+//   std::unique_lock guard(invoices);
+//   storage.Write(data, invoices.token());
 //
-//   lockd::SharedLockable table(session, "table1");
-//   std::shared_lock guard(table);                    // other readers may hold it too
+//   lockd::SharedLockable table(client, "table1");
+//   std::shared_lock reading(table);                  // other readers may hold it too
 //
 // To lock several names at once, see multi_lock.h.
 //
-// A guard is not interrupted if the lock is lost. Check held(), and let the resource check the
-// token. After a loss, other threads cannot lock the same object until its owners have unlocked it.
-// The only owner may lock it again to replace the lost hold; one of several owners gets an error.
+// Sessions. A mutex that is made from a client opens a session when it needs one. If the session is
+// lost, a waiting call continues in a new session until its own limit, at the end of the queue. A
+// mutex that is made from a session cannot be locked after that session has ended.
 //
-// These types are not recursive: a thread that locks one again while it holds it waits for itself.
+// Loss. A guard is not interrupted if the lock is lost. Check held(), and let the resource check
+// the token. A lost hold stays lost, and other threads cannot lock the object until its owners have
+// unlocked it. If the mutex was made from a session, its only owner may call lock() again to
+// replace a lost hold.
 //
-// lock() throws std::system_error if it cannot acquire the lock, for example because the session is
-// lost or a limit is reached. The standard requires this; nothing else in lockd throws. The
-// try_lock functions return false instead.
+// Errors. If lock() cannot acquire the lock, it throws std::system_error, as the standard requires.
+// The try_lock functions return false instead.
+//
+//   std::errc                        cause
+//   connection_aborted               the given session has ended, or the client was destroyed
+//   host_unreachable                 the first session could not be opened within the operation
+//                                    timeout; once one was open, lock() waits out any outage
+//   invalid_argument                 the name or an option is invalid
+//   operation_canceled               an operator cancelled the request
+//   permission_denied                the cluster's policy forbids it
+//   resource_deadlock_would_occur    the calling thread already owns the mutex
+//   resource_unavailable_try_again   a limit or quota is reached
 //
 // Threading: any. Threads may share one object, as they share a standard mutex. Each call that
 // locks sends a request to the cluster, which serves threads and processes in order of arrival.
@@ -27,7 +40,9 @@
 
 #include <chrono>
 #include <memory>
+#include <stop_token>
 #include <string>
+#include <utility>
 
 #include <lockd/blocking_client.h>
 #include <lockd/distributed_lock.h>
@@ -39,25 +54,35 @@ namespace lockd {
 
 namespace internal {
 class LockOwners;
-// What lock() does with a result: throws std::system_error if it is not granted.
-DistributedLock LockOrThrow(AcquireResult result);
-}  // namespace internal
+}
 
 class Lockable : public internal::TimedLockable<Lockable> {
  public:
+  // Uses a session with default options, which all such mutexes of the client share.
+  Lockable(BlockingClient& client, std::string name);
+  // Uses a session of its own, with these options.
+  Lockable(BlockingClient& client, std::string name, SessionOptions options);
   Lockable(BlockingSession session, std::string name);
-  ~Lockable();
+  // The same three with a string view as the name.
+  template <typename Source, internal::StringView Name, typename... Options>
+  Lockable(Source&& source, const Name& name, Options... options)
+      : Lockable(std::forward<Source>(source), std::string(name), std::move(options)...) {}
+  ~Lockable();  // releases the lock if it is held
   Lockable(const Lockable&) = delete;
   Lockable& operator=(const Lockable&) = delete;
 
   // try_lock(), try_lock_for() and try_lock_until() are inherited.
   void lock();
-  // Does not wait for the server. A later lock() of this session comes after it. To be sure that
-  // others can have the lock, call BlockingSession::Release with a DistributedLock.
+  // Returns false, with nothing held, if a stop is requested before the lock is acquired.
+  //
+  //   if (!invoices.lock(stop)) return;
+  //   std::unique_lock guard(invoices, std::adopt_lock);
+  [[nodiscard]] bool lock(const std::stop_token& stop);
+  // Does not wait for the server. A later lock() in the same session is ordered after it.
   void unlock();
 
-  // Any thread may call these. They describe the hold of the current owners, and return false and
-  // zero if the object is not locked. Readers that overlap see the same hold.
+  // In a thread that owns the mutex, these describe that thread's own hold. In any other thread
+  // they describe the hold of the first owner, or return false and zero if there is no owner.
   [[nodiscard]] bool held() const;
   [[nodiscard]] FencingToken token() const;
   // Returns the same hold, for example for lost(). If threads share the object, only an owner may
@@ -65,34 +90,43 @@ class Lockable : public internal::TimedLockable<Lockable> {
   [[nodiscard]] const DistributedLock& distributed_lock() const;
 
  protected:
-  void Lock(LockMode mode);
-  bool TryFor(std::chrono::milliseconds wait, LockMode mode = LockMode::kExclusive);
+  bool Lock(LockMode mode, const std::stop_token& stop = {});
+  bool TryFor(std::chrono::milliseconds wait, LockMode mode = LockMode::kExclusive,
+              const std::stop_token& stop = {});
+  AcquireStatus Attempt(std::chrono::milliseconds wait, const std::stop_token& stop,
+                        LockMode mode = LockMode::kExclusive);
 
  private:
   friend class internal::TimedLockable<Lockable>;
 
-  AcquireResult Acquire(std::chrono::milliseconds wait, LockMode mode);
+  AcquireResult Acquire(std::chrono::milliseconds wait, LockMode mode, const std::stop_token& stop);
 
-  const BlockingSession session_;
   const std::string name_;
   const std::unique_ptr<internal::LockOwners> owners_;
 };
 
-// The lock of readers and writers: lock() is exclusive, and lock_shared() lets other readers in.
-// Needs a cluster at feature level 2 (lock_mode.h).
+// A read-write lock: lock() is exclusive, and lock_shared() admits other readers. A reader may call
+// lock_shared() again, but not lock(). Needs a cluster at feature level 2 (lock_mode.h).
 class SharedLockable : public Lockable {
  public:
   using Lockable::Lockable;
 
   void lock_shared() { Lock(LockMode::kShared); }
+  [[nodiscard]] bool lock_shared(const std::stop_token& stop) {
+    return Lock(LockMode::kShared, stop);
+  }
   [[nodiscard]] bool try_lock_shared() { return TryFor(kTry, LockMode::kShared); }
   template <typename Rep, typename Period>
-  [[nodiscard]] bool try_lock_shared_for(std::chrono::duration<Rep, Period> wait) {
-    return TryFor(internal::TimeToWait(wait), LockMode::kShared);
+  [[nodiscard]] bool try_lock_shared_for(std::chrono::duration<Rep, Period> wait,
+                                         const std::stop_token& stop = {}) {
+    return TryFor(lockd::TimeToWait(wait), LockMode::kShared, stop);
   }
   template <typename Clock, typename Duration>
-  [[nodiscard]] bool try_lock_shared_until(std::chrono::time_point<Clock, Duration> until) {
-    return try_lock_shared_for(internal::TimeToWait(until));
+  [[nodiscard]] bool try_lock_shared_until(std::chrono::time_point<Clock, Duration> until,
+                                           const std::stop_token& stop = {}) {
+    return internal::TryUntil(until, [&](std::chrono::milliseconds wait) {
+      return Attempt(wait, stop, LockMode::kShared);
+    });
   }
   void unlock_shared() { unlock(); }
 };

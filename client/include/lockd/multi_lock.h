@@ -1,16 +1,16 @@
-// MultiLock: several named locks that are locked and unlocked as one, for std::unique_lock.
+// MultiLock locks and unlocks several names as one, for use with std::unique_lock.
 //
-//   lockd::MultiLock accounts(session, {{"account/1"}, {"account/2"}});
+//   lockd::MultiLock accounts(client, {"account/1", "account/2"});
 //   std::unique_lock guard(accounts);
 //   storage.Transfer(..., accounts.token());
 //
-// std::scoped_lock over several Lockables is no substitute. It takes one lock after the other, and
-// when one is not free it gives all back and begins again with that one. Each step is a request to
-// the cluster. Two programs that do this may give back and begin again for a long time, and others
-// get a lock between the steps. MultiLock sends one request, which waits in line for all its names.
+//   lockd::MultiLock copy(client, {{"source", lockd::LockMode::kShared}, {"target"}});
 //
-// As with Lockable, a loss in the middle is not reported, so the resource must check the token, and
-// only lock() throws, std::system_error. Needs a cluster at feature level 2 (lock_request.h).
+// Prefer it to std::scoped_lock over several Lockables. That takes one lock after the other, and
+// releases them all and starts again if one is busy. It makes progress, but each step is a request
+// to the cluster, and it keeps no place in a queue. MultiLock sends one request for all its names.
+//
+// Sessions, loss and errors work as lockable.h describes. Needs a cluster at feature level 2.
 //
 // Threading: any. Threads may share one object. It has one owner at a time, as std::timed_mutex
 // has, even if its claims are all shared.
@@ -19,6 +19,8 @@
 
 #include <chrono>
 #include <memory>
+#include <stop_token>
+#include <utility>
 #include <vector>
 
 #include <lockd/blocking_client.h>
@@ -34,14 +36,21 @@ class LockOwners;
 
 class MultiLock : public internal::TimedLockable<MultiLock> {
  public:
-  // In any order, each name once.
+  // The claims may be in any order. Each name may occur once.
+  MultiLock(BlockingClient& client, std::vector<Claim> claims);
+  MultiLock(BlockingClient& client, std::vector<Claim> claims, SessionOptions options);
   MultiLock(BlockingSession session, std::vector<Claim> claims);
+  // The same three with a list of names, which are all locked exclusively.
+  MultiLock(BlockingClient& client, internal::NameList names);
+  MultiLock(BlockingClient& client, internal::NameList names, SessionOptions options);
+  MultiLock(BlockingSession session, internal::NameList names);
   ~MultiLock();
   MultiLock(const MultiLock&) = delete;
   MultiLock& operator=(const MultiLock&) = delete;
 
   // These work as those of Lockable. try_lock(), try_lock_for() and try_lock_until() are inherited.
   void lock();
+  [[nodiscard]] bool lock(const std::stop_token& stop);
   void unlock();
   [[nodiscard]] bool held() const;
   [[nodiscard]] FencingToken token() const;  // one for all names
@@ -50,10 +59,9 @@ class MultiLock : public internal::TimedLockable<MultiLock> {
  private:
   friend class internal::TimedLockable<MultiLock>;
 
-  bool TryFor(std::chrono::milliseconds wait);
-  AcquireResult Acquire(std::chrono::milliseconds wait);
+  AcquireStatus Attempt(std::chrono::milliseconds wait, const std::stop_token& stop);
+  AcquireResult Acquire(std::chrono::milliseconds wait, const std::stop_token& stop);
 
-  const BlockingSession session_;
   const std::vector<Claim> claims_;
   const std::unique_ptr<internal::LockOwners> owners_;
 };

@@ -8,10 +8,14 @@
 #define LOCKD_CLIENT_INCLUDE_LOCKD_OUTCOMES_H_
 
 #include <cstdint>
+#include <iosfwd>
+#include <string_view>
+#include <type_traits>
 
 #include "absl/strings/string_view.h"
 
 #include <lockd/base/hold_end.h>
+#include <lockd/base/lock_mode.h>
 
 namespace lockd {
 
@@ -79,6 +83,21 @@ enum class SessionState : uint8_t {
 [[nodiscard]] absl::string_view ToString(SetValueStatus status);
 [[nodiscard]] absl::string_view ToString(ConvertStatus status);
 [[nodiscard]] absl::string_view ToString(SessionState state);
+
+namespace internal {
+template <typename T>
+concept NamedEnum = std::is_enum_v<T> && requires(T value) {
+  lockd::ToString(value);
+};
+}  // namespace internal
+
+// Prints ToString(value) for these enums, LockMode and HoldEnd. As a template, it gives way to an
+// operator that the program defines.
+template <typename Char, typename Traits, internal::NamedEnum Enum>
+std::basic_ostream<Char, Traits>& operator<<(std::basic_ostream<Char, Traits>& out, Enum value) {
+  const absl::string_view name = lockd::ToString(value);
+  return out << std::string_view(name.data(), name.size());
+}
 
 }  // namespace lockd
 

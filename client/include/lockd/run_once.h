@@ -31,6 +31,7 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <stop_token>
 #include <string>
 
 #include <lockd/blocking_client.h>
@@ -63,11 +64,13 @@ struct RunOnceResult {
 
 // Runs the job unless it has run in this period or runs now; never waits for another one.
 // `period`: 1 ms to 31 days. A job that takes long is to end when a stop is requested of
-// `lock.lost()`, because others may begin then.
+// `lock.lost()`, because others may begin then. If `stop` is requested before the job starts, the
+// result is kUnavailable. A stop does not interrupt the job.
 [[nodiscard]] RunOnceResult RunOnce(BlockingClient& client, const std::string& name,
                                     std::chrono::milliseconds period,
                                     const std::function<bool(const DistributedLock& lock)>& job,
-                                    const RunOnceOptions& options = {});
+                                    const RunOnceOptions& options = {},
+                                    const std::stop_token& stop = {});
 
 }  // namespace lockd
 

@@ -1,36 +1,34 @@
-// Session: the cluster's record of this process. Every lock belongs to a session, and ends with it.
+// A Session is the cluster's record of this process. Every lock belongs to a session, and ends with
+// it.
 //
 //   const lockd::SessionOptions options{.ttl = 10s};
 //   absl::StatusOr<lockd::Session> session =
 //       co_await client.OpenSession(options, asio::use_awaitable);
-//   lockd::AcquireResult result = co_await session->Acquire("resource1", {}, asio::use_awaitable);
+//   lockd::AcquireResult result = co_await session->Acquire("resource1", 5s, asio::use_awaitable);
 //
-// The session keeps itself alive, finds the leader, reconnects, and repeats requests that were not
-// answered. If it cannot reach the cluster, it is first in jeopardy. At its deadline it is lost,
-// with all its locks. A lost session stays lost: open another one.
+// The session sends keep-alives, finds the leader, reconnects, and repeats unanswered requests. If
+// it cannot reach the cluster, it is first in jeopardy. At its deadline it is lost, with all its
+// locks. A lost session stays lost, so open a new one.
 //
-// An exclusive lock has one holder. Readers, semaphores and other modes are in AcquireOptions, and
-// several names at once in lock_request.h.
+// Locks are not re-entrant: two acquires of one name in the same session exclude each other.
 //
-// Two acquires of the same lock in one session exclude each other as those of two sessions do: a
-// hold owns the lock, not the session.
+// The session stays open while a copy of this handle or one of its locks exists, and is then closed
+// in the background. The io_context of the Client must outlive the session and its locks.
 //
-// The session stays open as long as a copy of this handle or one of its locks exists. Then it is
-// closed in the background. Close() completes when that is done. The io_context of the Client must
-// outlive the session and its locks.
+// With g++ 12, store SessionOptions and a LockRequest in variables before a co_await, as above.
+// That compiler destroys an aggregate with strings twice if it is created inside the expression.
 //
-// With g++ 12, name the SessionOptions, and a LockRequest, before the co_await, as above. It
-// destroys an aggregate with strings twice if the aggregate is made inside the expression.
-//
-// Every asynchronous function takes any completion token of Asio. A cancellation, of any type:
+// Every asynchronous function takes any Asio completion token. Cancellation, of any type, has this
+// effect:
 //
 //   Acquire                  completes with kCancelled, and leaves nothing held
-//   Convert                  leaves the lock as it was, unless it is too late (distributed_lock.h)
-//   Close, SetValue          ends only the wait. The session goes on with the request
-//   Release, ReleaseUnused   is ignored. They complete within the operation timeout
-//   WriteTicket              is ignored. It waits for nothing
+//   Convert                  leaves the lock unchanged, unless it is too late (distributed_lock.h)
+//   Close, SetValue          ends only the wait; the request continues
+//   Release, ReleaseUnused   none; they complete within the operation timeout
+//   WriteTicket              none; it does not wait
 //
-// Threading: any; completions run on the handler's executor, by default the Client's io_context.
+// Threading: any. Handlers run on their own executor, by default on the Client's io_context or on
+// the callback thread of the BlockingClient.
 #ifndef LOCKD_CLIENT_INCLUDE_LOCKD_SESSION_H_
 #define LOCKD_CLIENT_INCLUDE_LOCKD_SESSION_H_
 
@@ -38,6 +36,7 @@
 #include <boost/asio/async_result.hpp>
 #include <boost/asio/cancellation_signal.hpp>
 #include <boost/asio/io_context.hpp>
+#include <chrono>
 #include <memory>
 #include <stop_token>
 #include <string>
@@ -55,13 +54,13 @@
 #include <lockd/lock_request.h>
 #include <lockd/options.h>
 #include <lockd/outcomes.h>
+#include <lockd/time_to_wait.h>
 
 namespace lockd {
 
 namespace internal {
-class CachedHold;
 class SessionOwner;
-boost::asio::io_context& ContextOf(const SessionOwner& session);
+const CompletionContext& ContextOf(const SessionOwner& session);
 void AcquireLock(const SessionOwner& session, std::string name, AcquireOptions options,
                  boost::asio::cancellation_slot slot, Completion<AcquireResult> done);
 void AcquireLocks(const SessionOwner& session, LockRequest request,
@@ -71,7 +70,7 @@ void CloseSession(SessionOwner& session, boost::asio::cancellation_slot slot,
 void WriteTicket(SessionOwner& session, Completion<absl::StatusOr<std::string>> done);
 }  // namespace internal
 
-// For a watchdog that has to act before the deadline.
+// The times that a watchdog needs to act before the deadline.
 struct SessionValidity {
   BootClock::time_point last_answer;  // when the newest answered keep-alive or ping was sent
   BootClock::time_point safe_until;   // the deadline; the clock's epoch once the session is lost
@@ -79,91 +78,114 @@ struct SessionValidity {
 
 class Session {
  public:
-  Session() = default;  // no session: only assignment and destruction are allowed
+  // Creates an empty handle, like one that was moved from. It converts to false, and any other call
+  // aborts the process.
+  Session() = default;
   explicit Session(std::shared_ptr<internal::SessionOwner> owner) : owner_(std::move(owner)) {}
 
-  // void(AcquireResult). Waiters get the lock in the order in which they asked for it. Those whose
-  // modes are compatible get it together.
+  // void(AcquireResult). The cluster grants a lock in order of arrival. Waiters with compatible
+  // modes get it together.
   template <typename CompletionToken>
   auto Acquire(std::string name, AcquireOptions options, CompletionToken&& token) const {
     return boost::asio::async_initiate<CompletionToken, void(AcquireResult)>(
-        [](auto handler, const std::shared_ptr<internal::SessionOwner>& owner,
+        [](auto handler, const std::shared_ptr<internal::SessionOwner>& session,
            std::string lock_name, AcquireOptions acquire_options) {
           const boost::asio::cancellation_slot slot =
               boost::asio::get_associated_cancellation_slot(handler);
           internal::Completion<AcquireResult> done = internal::MakeCompletion<AcquireResult>(
-              std::move(handler), internal::ContextOf(*owner));
-          internal::AcquireLock(*owner, std::move(lock_name), acquire_options, slot,
+              std::move(handler), internal::ContextOf(*session));
+          internal::AcquireLock(*session, std::move(lock_name), acquire_options, slot,
                                 std::move(done));
         },
-        token, owner_, std::move(name), options);
+        token, owner(), std::move(name), options);
   }
-
-  // void(AcquireResult): several names, or one with a value (lock_request.h).
+  // Takes a string view, or several names as a list or a std::vector<std::string>. The options
+  // apply to every name.
+  template <internal::OtherNames Names = internal::NameList, typename CompletionToken>
+  auto Acquire(const Names& names, AcquireOptions options, CompletionToken&& token) const {
+    return Acquire(LockRequest::For(names, options), std::forward<CompletionToken>(token));
+  }
+  // Takes only a timeout, of any duration type.
+  template <typename Names = internal::NameList, typename Rep, typename Period,
+            typename CompletionToken>
+  auto Acquire(const Names& names, std::chrono::duration<Rep, Period> wait,
+               CompletionToken&& token) const {
+    return Acquire(names, AcquireOptions{.wait = lockd::TimeToWait(wait)},
+                   std::forward<CompletionToken>(token));
+  }
+  // The general form, for a value, deadlock detection, or names with different modes.
   template <typename CompletionToken>
   auto Acquire(LockRequest request, CompletionToken&& token) const {
     return boost::asio::async_initiate<CompletionToken, void(AcquireResult)>(
-        [](auto handler, const std::shared_ptr<internal::SessionOwner>& owner,
+        [](auto handler, const std::shared_ptr<internal::SessionOwner>& session,
            LockRequest lock_request) {
           const boost::asio::cancellation_slot slot =
               boost::asio::get_associated_cancellation_slot(handler);
           internal::Completion<AcquireResult> done = internal::MakeCompletion<AcquireResult>(
-              std::move(handler), internal::ContextOf(*owner));
-          internal::AcquireLocks(*owner, std::move(lock_request), slot, std::move(done));
+              std::move(handler), internal::ContextOf(*session));
+          internal::AcquireLocks(*session, std::move(lock_request), slot, std::move(done));
         },
-        token, owner_, std::move(request));
+        token, owner(), std::move(request));
   }
 
-  // void(absl::Status): ends the session and releases its locks. DeadlineExceeded: no answer came
-  // in time. The locks are lost for this process, and free for others after the TTL at the latest.
-  // Cancelled: the same, and the close goes on in the background.
+  // void(absl::Status). Ends the session and releases its locks. The result is DeadlineExceeded if
+  // no reply arrived in time. The locks are then lost to this process, and become free after the
+  // TTL at the latest. After Cancelled, the close continues in the background.
   template <typename CompletionToken>
   auto Close(CompletionToken&& token) const {
     return boost::asio::async_initiate<CompletionToken, void(absl::Status)>(
-        [](auto handler, const std::shared_ptr<internal::SessionOwner>& owner) {
-          boost::asio::io_context& context = internal::ContextOf(*owner);
+        [](auto handler, const std::shared_ptr<internal::SessionOwner>& session) {
           const boost::asio::cancellation_slot slot =
               boost::asio::get_associated_cancellation_slot(handler);
-          internal::CloseSession(
-              *owner, slot, internal::MakeCompletion<absl::Status>(std::move(handler), context));
+          internal::CloseSession(*session, slot,
+                                 internal::MakeCompletion<absl::Status>(
+                                     std::move(handler), internal::ContextOf(*session)));
         },
-        token, owner_);
+        token, owner());
   }
 
-  // void(absl::StatusOr<std::string>): writes a ticket, with which another process goes on with the
-  // session and its locks: Client::ResumeSession. It is the session's last act in this process:
-  // here the session and its locks are lost from then on, what was pending ends with kSessionLost,
-  // and nothing more is sent. The other process has to come before the time to live is over, or the
-  // disconnect grace if there is one.
+  // void(absl::StatusOr<std::string>). Returns a ticket with which another process takes over the
+  // session and its locks (Client::ResumeSession). In this process the session and its locks are
+  // lost from then on, and pending calls complete with kSessionLost. The other process must resume
+  // within the TTL, or within the disconnect grace if there is one.
   //
-  // A ticket is a secret: whoever has it can take the session. It is text without spaces, and works
-  // once. FailedPrecondition: the session is not open, or a lock is being converted; nothing has
-  // changed. Needs a cluster at feature level 2.
+  // The locks keep their fencing tokens, so a resource cannot tell a late write of this process
+  // from a write of the next. Wait for all writes to finish before calling this.
+  //
+  // A ticket is a secret that gives access to the session. It is text without spaces, and works
+  // once. The result is FailedPrecondition, and nothing changes, if the session is not open or a
+  // lock is being converted. Needs a cluster at feature level 2.
   template <typename CompletionToken>
   auto WriteTicket(CompletionToken&& token) const {
     return boost::asio::async_initiate<CompletionToken, void(absl::StatusOr<std::string>)>(
-        [](auto handler, const std::shared_ptr<internal::SessionOwner>& owner) {
-          boost::asio::io_context& context = internal::ContextOf(*owner);
-          internal::WriteTicket(*owner, internal::MakeCompletion<absl::StatusOr<std::string>>(
-                                            std::move(handler), context));
+        [](auto handler, const std::shared_ptr<internal::SessionOwner>& session) {
+          internal::WriteTicket(*session, internal::MakeCompletion<absl::StatusOr<std::string>>(
+                                              std::move(handler), internal::ContextOf(*session)));
         },
-        token, owner_);
+        token, owner());
   }
 
   [[nodiscard]] SessionId id() const;
   // Checks the clock at every call, as DistributedLock::held() does.
   [[nodiscard]] SessionState state() const;
   [[nodiscard]] SessionValidity validity() const;
-  // A stop is requested when the session is lost.
+  // Returns a token that is stopped when the session is lost or closed.
   [[nodiscard]] std::stop_token lost() const;
+  // Returns a token that is stopped when the session enters jeopardy or ends. If the session
+  // recovers, later calls return a new token for the next jeopardy.
+  [[nodiscard]] std::stop_token jeopardy() const;
   [[nodiscard]] explicit operator bool() const { return owner_ != nullptr; }
 
  private:
-  friend class internal::CachedHold;  // waits for the end of a jeopardy
+  friend class BlockingSession;
+
+  // Aborts the process if the handle is empty.
+  [[nodiscard]] const std::shared_ptr<internal::SessionOwner>& owner() const;
+
   std::shared_ptr<internal::SessionOwner> owner_;
 };
 
-// A session that another process has had, and the locks that it still holds.
+// A session that was taken over from another process, and the locks that it still holds.
 struct ResumedSession {
   Session session;
   std::vector<DistributedLock> locks;

@@ -6,45 +6,56 @@
 #define LOCKD_CLIENT_INCLUDE_LOCKD_TIMED_LOCKABLE_H_
 
 #include <chrono>
+#include <stop_token>
+#include <type_traits>
 
 #include <lockd/options.h>
+#include <lockd/outcomes.h>
+#include <lockd/time_to_wait.h>
 
 namespace lockd::internal {
 
-// Any duration converts to this type without overflow.
-using RoughDuration = std::chrono::duration<double>;
-// A wait of at least this length has no limit.
-inline constexpr std::chrono::hours kEndlessWait{24 * 365};
+// Returns true while a FakeCluster exists.
+bool IsTimeSimulated();
 
-// Converts a timeout or a deadline into the time to wait from now, rounded up. Returns kTry if the
-// deadline has passed.
-template <typename Rep, typename Period>
-std::chrono::milliseconds TimeToWait(std::chrono::duration<Rep, Period> wait) {
-  if (RoughDuration(wait) >= kEndlessWait) return kWaitWithoutLimit;
-  if (wait <= wait.zero()) return kTry;
-  return std::chrono::ceil<std::chrono::milliseconds>(wait);
-}
-template <typename Clock, typename Duration>
-std::chrono::milliseconds TimeToWait(std::chrono::time_point<Clock, Duration> until) {
-  const auto now = Clock::now();
-  const RoughDuration wait =
-      RoughDuration(until.time_since_epoch()) - RoughDuration(now.time_since_epoch());
-  return std::chrono::abs(wait) >= kEndlessWait ? TimeToWait(wait) : TimeToWait(until - now);
+// Calls `attempt` with the time to wait, and again if it times out before `until` has come on its
+// own clock. Returns whether the lock was granted.
+template <typename Clock, typename Duration, typename Attempt>
+bool TryUntil(std::chrono::time_point<Clock, Duration> until, const Attempt& attempt) {
+  // The real clocks do not follow simulated time, and a test should not have to wait for them.
+  constexpr bool kIsRealClock = std::is_same_v<Clock, std::chrono::steady_clock> ||
+                                std::is_same_v<Clock, std::chrono::system_clock>;
+  std::chrono::milliseconds wait = lockd::TimeToWait(until);
+  for (;;) {
+    const AcquireStatus status = attempt(wait);
+    if (status != AcquireStatus::kTimedOut && status != AcquireStatus::kUnavailable) {
+      return status == AcquireStatus::kGranted;
+    }
+    if (wait == kWaitWithoutLimit || (kIsRealClock && IsTimeSimulated())) return false;
+    wait = lockd::TimeToWait(until);
+    if (wait == kTry) return false;
+  }
 }
 
-// Derived provides `bool TryFor(std::chrono::milliseconds wait)`.
+// Derived provides `AcquireStatus Attempt(std::chrono::milliseconds, const std::stop_token&)`.
 template <typename Derived>
 class TimedLockable {
  public:
-  // These return false if the lock was not acquired in time, or cannot be acquired at all.
+  // These return false if the lock was not acquired in time, if it cannot be acquired at all, or if
+  // a stop was requested first. They do not throw.
   [[nodiscard]] bool try_lock() { return try_lock_for(kTry); }
   template <typename Rep, typename Period>
-  [[nodiscard]] bool try_lock_for(std::chrono::duration<Rep, Period> wait) {
-    return static_cast<Derived*>(this)->TryFor(TimeToWait(wait));
+  [[nodiscard]] bool try_lock_for(std::chrono::duration<Rep, Period> wait,
+                                  const std::stop_token& stop = {}) {
+    return static_cast<Derived*>(this)->Attempt(lockd::TimeToWait(wait), stop) ==
+           AcquireStatus::kGranted;
   }
   template <typename Clock, typename Duration>
-  [[nodiscard]] bool try_lock_until(std::chrono::time_point<Clock, Duration> until) {
-    return try_lock_for(TimeToWait(until));
+  [[nodiscard]] bool try_lock_until(std::chrono::time_point<Clock, Duration> until,
+                                    const std::stop_token& stop = {}) {
+    return internal::TryUntil(until, [&](std::chrono::milliseconds wait) {
+      return static_cast<Derived*>(this)->Attempt(wait, stop);
+    });
   }
 };
 

@@ -55,14 +55,17 @@ struct WatchOptions {
 
 namespace internal {
 class WatchOwner;
-boost::asio::io_context& ContextOf(const WatchOwner& watch);
+const CompletionContext& ContextOf(const WatchOwner& watch);
 void NextEvent(const WatchOwner& watch, std::chrono::milliseconds wait,
                boost::asio::cancellation_slot slot, Completion<absl::StatusOr<LockEvent>> done);
 }  // namespace internal
 
+class BlockingWatch;
+
 class Watch {
  public:
-  Watch() = default;  // no watch: only assignment and destruction are allowed
+  // Creates an empty handle, like one that was moved from. Next aborts the process.
+  Watch() = default;
   // Internal: Client::Watch makes one.
   explicit Watch(std::shared_ptr<internal::WatchOwner> owner) : owner_(std::move(owner)) {}
 
@@ -72,15 +75,15 @@ class Watch {
   template <typename CompletionToken>
   auto Next(std::chrono::milliseconds wait, CompletionToken&& token) const {
     return boost::asio::async_initiate<CompletionToken, void(absl::StatusOr<LockEvent>)>(
-        [](auto handler, const std::shared_ptr<internal::WatchOwner>& owner,
+        [](auto handler, const std::shared_ptr<internal::WatchOwner>& watch,
            std::chrono::milliseconds wait_max) {
           const boost::asio::cancellation_slot slot =
               boost::asio::get_associated_cancellation_slot(handler);
-          internal::NextEvent(*owner, wait_max, slot,
+          internal::NextEvent(*watch, wait_max, slot,
                               internal::MakeCompletion<absl::StatusOr<LockEvent>>(
-                                  std::move(handler), internal::ContextOf(*owner)));
+                                  std::move(handler), internal::ContextOf(*watch)));
         },
-        token, owner_, wait);
+        token, owner(), wait);
   }
   template <typename CompletionToken>
   auto Next(CompletionToken&& token) const {
@@ -88,6 +91,11 @@ class Watch {
   }
 
  private:
+  friend class BlockingWatch;
+
+  // Aborts the process if the handle is empty.
+  [[nodiscard]] const std::shared_ptr<internal::WatchOwner>& owner() const;
+
   std::shared_ptr<internal::WatchOwner> owner_;
 };
 

@@ -3,6 +3,8 @@
 
 #include <gtest/gtest.h>
 
+#include <boost/asio/bind_executor.hpp>
+#include <boost/asio/system_executor.hpp>
 #include <future>
 #include <stop_token>
 
@@ -56,7 +58,10 @@ TEST(RunWhileHeld, TakesNoStepAfterTheDeadlineWhenNobodyHasToldItOfTheLoss) {
   absl::StatusOr<BlockingSession> session = client.OpenSession({.ttl = 1s});
   ASSERT_TRUE(session.ok()) << session.status();
   const AcquireResult elected = session->Acquire("leader");
-  client.async().GetLock("a", {}, [&](const absl::StatusOr<LockRecord>&) { ended.wait(); });
+  // The system executor runs the handler inline, so it blocks the I/O thread.
+  const auto block = [&](const absl::StatusOr<LockRecord>&) { ended.wait(); };
+  client.async().GetLock("a", {},
+                         boost::asio::bind_executor(boost::asio::system_executor(), block));
   std::promise<void> nothing;
   const std::future<void> never = nothing.get_future();
   int steps = 0;

@@ -45,6 +45,9 @@ class WatchedWorld final : public client::World {
 
  private:
   void Enter(boost::asio::io_context& context) override { inner_.Enter(context); }
+  void EnterBackground(const std::shared_ptr<internal::BackgroundLoop>& loop) override {
+    inner_.EnterBackground(loop);
+  }
   void OnTimerSet(boost::asio::execution_context& context, LocalTime at) override {
     inner_.OnTimerSet(context, at);
   }
@@ -103,7 +106,7 @@ TEST_F(StandbysTest, CarryTheSessionThroughFailoversWithoutADial) {
     ASSERT_EQ(world_.Open().size(), 3u);
     const size_t dials = world_.dials();
     cluster_.KillLeader();
-    EXPECT_TRUE(Try(std::to_string(round)).granted());
+    EXPECT_EQ(Try(std::to_string(round)).status, AcquireStatus::kGranted);
     EXPECT_EQ(world_.dials(), dials);
     cluster_.RestartNodes();
     cluster_.Advance(15s);
@@ -116,7 +119,7 @@ TEST_F(StandbysTest, CostNoLockWhenOnlyTheConnectionBreaks) {
   Open(true, {.grace = 3s});
   WatchedWorld::Break(world_.Open().front());
   const BootClock::time_point before = BootClock::now();
-  EXPECT_TRUE(Try("next").granted());
+  EXPECT_EQ(Try("next").status, AcquireStatus::kGranted);
   EXPECT_LE(BootClock::now() - before, 400ms);
   cluster_.Advance(15s);
   EXPECT_TRUE(held_.lock.held());

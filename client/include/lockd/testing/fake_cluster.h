@@ -17,7 +17,8 @@
 //   - the test's own thread waits in a call of lockd: for an answer, or between two steps of a
 //     leader. Then time jumps to the end of the wait: an acquire that waits 5 s in vain returns at
 //     once, and 5 s have passed. Other threads wait until the test lets time pass.
-// Timers of the program itself go by real time.
+// Timers of the program itself go by real time. Advance also waits for the callbacks of a
+// BlockingClient, unless they are waiting in a call of lockd or take more than 3 s of real time.
 //
 // **A lockd::Client** with an io_context of the program: either a thread of the program runs it,
 // or the cluster does, see Drive. A completion of a client does not call the cluster: the client

@@ -1,0 +1,91 @@
+#include "client/api/blocking_call.h"
+
+#include "absl/cleanup/cleanup.h"
+#include "client/net/world.h"
+
+namespace lockd::internal {
+
+void CallWaiter::Finish() {
+  const MutexLock lock(&mutex_);
+  is_finished_ = true;
+  changed_.NotifyOne();
+}
+
+void CallWaiter::Interrupt(std::function<void()> task) {
+  const MutexLock lock(&mutex_);
+  task_ = std::move(task);
+  changed_.NotifyOne();
+}
+
+bool CallWaiter::Wait(BackgroundLoop& loop, boost::asio::cancellation_signal& signal,
+                      const std::stop_token& stop, OnStop on_stop) {
+  const auto wake = [this] {
+    const MutexLock lock(&mutex_);
+    changed_.NotifyOne();
+  };
+  const auto cancel = [&signal] { signal.emit(boost::asio::cancellation_type::terminal); };
+  const std::stop_token ended = loop.ended();
+  const std::stop_callback when_stopped(stop, wake);
+  const std::stop_callback when_ended(ended, wake);
+
+  for (bool is_cancelled = false;;) {
+    WaitUntil([&]() ABSL_NO_THREAD_SAFETY_ANALYSIS {
+      return is_finished_ || task_ || ended.stop_requested() ||
+             (stop.stop_requested() && !is_cancelled);
+    });
+    std::function<void()> task;
+    bool is_finished = false;
+    {
+      const MutexLock lock(&mutex_);
+      task = std::exchange(task_, nullptr);
+      is_finished = is_finished_;
+    }
+    if (task) {
+      absl::Cleanup if_it_throws = cancel;
+      task();
+      std::move(if_it_throws).Cancel();
+    } else if (is_finished || ended.stop_requested()) {
+      // A loss that happened before the call completed is visible in its token after the call.
+      loop.callbacks().AwaitStops();
+      return is_finished;
+    } else if (on_stop == OnStop::kLeave) {
+      return false;
+    } else {
+      is_cancelled = true;
+      cancel();
+    }
+  }
+}
+
+void CallWaiter::WaitUntil(const std::function<bool()>& is_over) {
+  if (client::World* world = client::World::Get(); world != nullptr) {
+    const auto is_over_locked = [&] {
+      const MutexLock lock(&mutex_);
+      return is_over();
+    };
+    world->OnWait(is_over_locked, kNeverLocal);
+  }
+  const MutexLock lock(&mutex_);
+  while (!is_over()) changed_.Wait(&mutex_);
+}
+
+ReleaseStatus ReleaseAndWait(BackgroundLoop& loop, const std::shared_ptr<HoldState>& hold,
+                             const std::stop_token& stop) {
+  if (hold == nullptr) return ReleaseStatus::kNotHeld;
+  bool has_started = false;
+  const std::optional<ReleaseStatus> status =
+      BlockingCall<ReleaseStatus>(loop, OnStop::kLeave).Run(stop, [&](auto, auto done) {
+        has_started = true;
+        ReleaseHold(hold, false, std::move(done));
+      });
+  if (status.has_value()) return *status;
+  if (!has_started) ReleaseHold(hold, false, nullptr);  // it may belong to another client
+  return has_started && stop.stop_requested() ? ReleaseStatus::kUnavailable
+                                              : ReleaseStatus::kSessionLost;
+}
+
+AcquireResult ResultOf(AcquireStatus status, std::string message) {
+  return {.status = status, .lock = {}, .message = std::move(message)};
+}
+
+}  // namespace lockd::internal

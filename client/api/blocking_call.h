@@ -1,0 +1,108 @@
+// BlockingCall lets a thread wait for one asynchronous operation of a BlockingClient.
+//
+//   std::optional<absl::Status> status = BlockingCall<absl::Status>(loop).Run(
+//       stop, [&](auto slot, auto done) { CloseSession(session, slot, std::move(done)); });
+//
+// The operation completes on the I/O thread, so a busy callback thread does not delay it.
+//
+// Threading: one thread calls Run. Any thread may complete the operation.
+#ifndef LOCKD_CLIENT_API_BLOCKING_CALL_H_
+#define LOCKD_CLIENT_API_BLOCKING_CALL_H_
+
+#include <boost/asio/cancellation_signal.hpp>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <stop_token>
+#include <string>
+#include <utility>
+
+#include <lockd/completion.h>
+#include <lockd/distributed_lock.h>
+#include "client/net/background_loop.h"
+#include "protocol/base/mutex.h"
+
+namespace lockd::internal {
+
+// What a stop request does to a call.
+enum class OnStop : uint8_t {
+  kCancel,  // cancels the operation, and waits for its result
+  kLeave,   // returns without a result, and the operation continues
+};
+
+// The part of a call that does not depend on the result type.
+class CallWaiter {
+ public:
+  void Finish() ABSL_LOCKS_EXCLUDED(mutex_);
+  // Makes the waiting thread run `task` before it returns. At most one task may be pending.
+  void Interrupt(std::function<void()> task) ABSL_LOCKS_EXCLUDED(mutex_);
+  // Returns true if Finish was called, or false if the loop ended or the caller left.
+  bool Wait(BackgroundLoop& loop, boost::asio::cancellation_signal& signal,
+            const std::stop_token& stop, OnStop on_stop) ABSL_LOCKS_EXCLUDED(mutex_);
+
+ private:
+  void WaitUntil(const std::function<bool()>& is_over) ABSL_LOCKS_EXCLUDED(mutex_);
+
+  Mutex mutex_;
+  CondVar changed_;
+  bool is_finished_ ABSL_GUARDED_BY(mutex_) = false;
+  std::function<void()> task_ ABSL_GUARDED_BY(mutex_);
+};
+
+template <typename Result>
+class BlockingCall {
+ public:
+  explicit BlockingCall(BackgroundLoop& loop, OnStop on_stop = OnStop::kCancel)
+      : loop_(loop), on_stop_(on_stop) {}
+
+  // Calls start(cancellation_slot, Completion<Result>) and returns the result. Returns nullopt if
+  // the client has ended, or after a stop request with OnStop::kLeave.
+  template <typename Start>
+  std::optional<Result> Run(const std::stop_token& stop, const Start& start) {
+    if (loop_.IsInherited() || loop_.ended().stop_requested()) return std::nullopt;
+    loop_.CheckMayBlock("a blocking call");
+    boost::asio::cancellation_signal signal;
+    const bool may_cancel = stop.stop_possible() || may_be_interrupted_;
+    start(may_cancel ? signal.slot() : boost::asio::cancellation_slot(),
+          Completion<Result>([state = state_](Result result) {
+            state->result = std::move(result);
+            state->waiter.Finish();
+          }));
+    if (!state_->waiter.Wait(loop_, signal, stop, on_stop_)) return std::nullopt;
+    return std::move(state_->result);
+  }
+
+  // Returns a function that makes the waiting thread call `callback`. Call this before Run.
+  std::function<void(const std::string&)> InWaitingThread(
+      std::function<void(const std::string&)> callback) {
+    may_be_interrupted_ = true;
+    callback_ = std::move(callback);
+    return [state = state_, this](const std::string& text) {
+      state->waiter.Interrupt([this, text] { callback_(text); });
+    };
+  }
+
+ private:
+  struct State {
+    CallWaiter waiter;
+    std::optional<Result> result;  // written before waiter.Finish()
+  };
+
+  BackgroundLoop& loop_;
+  const OnStop on_stop_;
+  const std::shared_ptr<State> state_ = std::make_shared<State>();
+  bool may_be_interrupted_ = false;
+  std::function<void(const std::string&)> callback_;
+};
+
+// Releases `hold`, which may be null, and waits for the reply.
+ReleaseStatus ReleaseAndWait(BackgroundLoop& loop, const std::shared_ptr<HoldState>& hold,
+                             const std::stop_token& stop);
+
+// Returns a result without a lock.
+[[nodiscard]] AcquireResult ResultOf(AcquireStatus status, std::string message = {});
+
+}  // namespace lockd::internal
+
+#endif  // LOCKD_CLIENT_API_BLOCKING_CALL_H_

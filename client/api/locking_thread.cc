@@ -1,0 +1,95 @@
+#include "client/api/locking_thread.h"
+
+#include <algorithm>
+#include <atomic>
+#include <condition_variable>
+#include <mutex>
+#include <string>
+#include <system_error>
+#include <utility>
+
+#include "client/api/blocking_call.h"
+#include "protocol/base/random.h"
+
+namespace lockd::internal {
+namespace {
+
+std::errc ErrorCodeOf(AcquireStatus status) {
+  switch (status) {
+    case AcquireStatus::kBusy:
+      return std::errc::device_or_resource_busy;
+    case AcquireStatus::kTimedOut:
+      return std::errc::timed_out;
+    case AcquireStatus::kCancelled:
+      return std::errc::operation_canceled;
+    case AcquireStatus::kUnavailable:
+      return std::errc::host_unreachable;
+    case AcquireStatus::kSessionLost:
+      return std::errc::connection_aborted;
+    case AcquireStatus::kInvalid:
+      return std::errc::invalid_argument;
+    case AcquireStatus::kDeadlock:
+      return std::errc::resource_deadlock_would_occur;
+    case AcquireStatus::kDenied:
+      return std::errc::permission_denied;
+    case AcquireStatus::kLimit:
+    case AcquireStatus::kGranted:
+      break;
+  }
+  return std::errc::resource_unavailable_try_again;
+}
+
+}  // namespace
+
+uint64_t LockingThread::NextId() {
+  static std::atomic<uint64_t> last{0};
+  return ++last;
+}
+
+AcquireResult LockingThread::Lock(const void* mutex, const LockDeadline& deadline,
+                                  absl::FunctionRef<AcquireResult()> lock) {
+  const bool is_retry = std::exchange(busy_mutex_, nullptr) == mutex && has_unlocked_;
+  if (!deadline.has_limit()) {
+    retries_ = is_retry ? std::min(retries_ + 1, 7) : 0;
+    if (is_retry) Pause(deadline.stop());
+  }
+  if (!deadline.is_try()) return lock();
+
+  const auto start = std::chrono::steady_clock::now();
+  AcquireResult result = lock();
+  if (result.status == AcquireStatus::kBusy) {
+    busy_mutex_ = mutex;
+    round_trip_ = std::chrono::steady_clock::now() - start;
+    has_unlocked_ = false;
+  }
+  return result;
+}
+
+// The range doubles with each retry, so that it adapts to the number of competing processes. The
+// pause is in real time even with a FakeCluster, where nothing else might advance the clock.
+void LockingThread::Pause(const std::stop_token& stop) const {
+  using namespace std::chrono_literals;
+  using std::chrono::nanoseconds;
+  const nanoseconds range =
+      std::min<nanoseconds>(std::max<nanoseconds>(round_trip_, 250us) * (2 << retries_), 10s);
+  Random random(static_cast<uint64_t>(std::chrono::steady_clock::now().time_since_epoch().count()));
+  const nanoseconds pause(random.Next() % static_cast<uint64_t>(range.count()));
+
+  std::mutex mutex;
+  std::unique_lock guard(mutex);
+  std::condition_variable_any().wait_for(guard, stop, pause, [] { return false; });
+}
+
+AcquireResult AlreadyOwned() {
+  return ResultOf(AcquireStatus::kDeadlock,
+                  "this thread already owns the mutex; unlock it before locking it again");
+}
+
+bool GrantedOrThrow(const AcquireResult& result, const std::stop_token& stop) {
+  if (result.granted()) return true;
+  if (result.status == AcquireStatus::kCancelled && stop.stop_requested()) return false;
+  throw std::system_error(std::make_error_code(ErrorCodeOf(result.status)),
+                          result.ToStatus().ToString());
+}
+
+}  // namespace lockd::internal

@@ -1,0 +1,58 @@
+// LockingThread is the per-thread state of the mutex types: an identity, and the backoff that lets
+// std::lock and std::scoped_lock make progress.
+//
+// std::lock(a, b) locks a and tries b. If b is busy, it unlocks a, locks b and tries a. Every step
+// takes a round trip, so two processes with opposite orders stay in step, and both fail for ever.
+// A thread that follows this pattern therefore pauses for a random time before it locks again. It
+// holds nothing during the pause, and other uses of try_lock() are not delayed.
+//
+// Threading: each thread uses its own instance.
+#ifndef LOCKD_CLIENT_API_LOCKING_THREAD_H_
+#define LOCKD_CLIENT_API_LOCKING_THREAD_H_
+
+#include <chrono>
+#include <cstdint>
+#include <stop_token>
+
+#include <lockd/distributed_lock.h>
+#include "absl/functional/function_ref.h"
+#include "client/api/lock_deadline.h"
+
+namespace lockd::internal {
+
+class LockingThread {
+ public:
+  static LockingThread& Current() {
+    static thread_local constinit LockingThread current;
+    return current;
+  }
+
+  // Returns a number other than zero. Unlike a std::thread::id, it is never reused.
+  uint64_t id() { return id_ != 0 ? id_ : id_ = NextId(); }
+
+  // Calls `lock`, which locks `mutex`, after a pause if one is due.
+  AcquireResult Lock(const void* mutex, const LockDeadline& deadline,
+                     absl::FunctionRef<AcquireResult()> lock);
+  void OnUnlock() { has_unlocked_ = true; }
+
+ private:
+  static uint64_t NextId();
+  void Pause(const std::stop_token& stop) const;
+
+  uint64_t id_ = 0;
+  const void* busy_mutex_ = nullptr;  // set if the last call was a failed try_lock()
+  std::chrono::nanoseconds round_trip_{0};
+  bool has_unlocked_ = false;  // since that call
+  int retries_ = 0;
+};
+
+// Returns the result for a thread that locks a mutex that it already owns.
+[[nodiscard]] AcquireResult AlreadyOwned();
+
+// Returns true if the lock was granted, or false if `stop` cancelled the call. Otherwise throws the
+// std::system_error that lockable.h lists.
+bool GrantedOrThrow(const AcquireResult& result, const std::stop_token& stop);
+
+}  // namespace lockd::internal
+
+#endif  // LOCKD_CLIENT_API_LOCKING_THREAD_H_

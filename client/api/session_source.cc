@@ -1,0 +1,110 @@
+#include "client/api/session_source.h"
+
+#include <string>
+#include <utility>
+
+#include "client/api/blocking_call.h"
+#include "client/net/background_loop.h"
+#include "protocol/base/check.h"
+
+namespace lockd::internal {
+namespace {
+
+AcquireStatus StatusOfFailedOpen(const absl::Status& status) {
+  if (absl::IsCancelled(status)) return AcquireStatus::kCancelled;
+  if (absl::IsAborted(status)) return AcquireStatus::kSessionLost;
+  if (absl::IsUnavailable(status)) return AcquireStatus::kUnavailable;
+  if (absl::IsPermissionDenied(status)) return AcquireStatus::kDenied;
+  return AcquireStatus::kInvalid;
+}
+
+}  // namespace
+
+std::shared_ptr<SessionSource> SessionSource::Of(BlockingSession session) {
+  LOCKD_CHECK(static_cast<bool>(session.async()),
+              "a mutex was made from a session that is empty or was moved from");
+  auto source = std::make_shared<SessionSource>();
+  source->given_ = std::move(session);
+  return source;
+}
+
+std::shared_ptr<SessionSource> SessionSource::Of(BlockingClient& client, SessionOptions options) {
+  auto source = std::make_shared<SessionSource>();
+  source->loop_ = client.loop_;
+  source->shared_ = client.shared_;
+  source->options_ = std::move(options);
+  return source;
+}
+
+AcquireResult SessionSource::Acquire(LockRequest request, const LockDeadline& deadline) {
+  // A try is also repeated once, because the session may have been lost unnoticed.
+  for (bool is_retry = false;; is_retry = true) {
+    const absl::StatusOr<BlockingSession> session = GetSession(deadline);
+    if (!session.ok()) {
+      return ResultOf(StatusOfFailedOpen(session.status()),
+                      std::string(session.status().message()));
+    }
+    request.options.wait = deadline.left();
+    AcquireResult result = session->Acquire(request, deadline.stop());
+    if (result.status != AcquireStatus::kSessionLost || !reopens()) return result;
+    if (deadline.has_passed() && (is_retry || !deadline.is_try())) {
+      return ResultOf(deadline.missed_status(), std::move(result.message));
+    }
+  }
+}
+
+absl::StatusOr<BlockingSession> SessionSource::GetSession(const LockDeadline& deadline) {
+  if (!reopens()) return given_;
+  if (loop_->IsInherited()) return absl::AbortedError(kClientEnded);
+  const LockDeadline limit = deadline.WithTimeForReply();
+  const std::stop_callback when_ended(loop_->ended(), [this] {
+    const MutexLock lock(&mutex_);
+    opened_.NotifyAll();
+  });
+  for (bool has_waited = false;; has_waited = true) {
+    bool must_open = false;
+    uint64_t attempts = 0;
+    {
+      const MutexLock lock(&mutex_);
+      if (loop_->is_stopping()) return absl::AbortedError(kClientEnded);
+      if (HasLiveSession()) return BlockingSession(session_);
+      if (limit.is_cancelled()) return absl::CancelledError("a stop was requested");
+      if (limit.has_passed()) return absl::UnavailableError("no session could be opened in time");
+      if (has_waited && !last_open_.ok() && !IsWorthRetrying(deadline)) return last_open_;
+      must_open = !std::exchange(is_opening_, true);
+      attempts = attempts_;
+    }
+    loop_->CheckMayBlock("a blocking call");
+    if (must_open) {
+      StartOpen(shared_, options_, {}, [weak = weak_from_this()](absl::StatusOr<Session> opened) {
+        if (const auto self = weak.lock()) self->OnOpened(std::move(opened));
+      });
+    }
+    limit.Await(&mutex_, &opened_, [&]() ABSL_NO_THREAD_SAFETY_ANALYSIS {
+      return attempts_ != attempts || loop_->is_stopping();
+    });
+  }
+}
+
+bool SessionSource::HasLiveSession() const {
+  if (!session_) return false;
+  const SessionState state = session_.state();
+  return state == SessionState::kHealthy || state == SessionState::kJeopardy;
+}
+
+// If the cluster was never reached, the endpoints may be wrong, and lock() must not wait for ever.
+bool SessionSource::IsWorthRetrying(const LockDeadline& deadline) const {
+  return absl::IsUnavailable(last_open_) && !deadline.is_try() &&
+         (deadline.has_limit() || static_cast<bool>(session_));
+}
+
+void SessionSource::OnOpened(absl::StatusOr<Session> opened) {
+  const MutexLock lock(&mutex_);
+  last_open_ = opened.status();
+  if (opened.ok()) std::swap(session_, *opened);
+  is_opening_ = false;
+  ++attempts_;
+  opened_.NotifyAll();
+}
+
+}  // namespace lockd::internal

@@ -1,0 +1,57 @@
+// SessionSource provides the session for the mutex types. It either wraps a session of the program,
+// or opens sessions on a client: the first when it is needed, and a new one after each loss.
+//
+// Threading: any (locked).
+#ifndef LOCKD_CLIENT_API_SESSION_SOURCE_H_
+#define LOCKD_CLIENT_API_SESSION_SOURCE_H_
+
+#include <cstdint>
+#include <memory>
+
+#include <lockd/blocking_client.h>
+#include "absl/status/statusor.h"
+#include "client/api/lock_deadline.h"
+#include "protocol/base/mutex.h"
+
+namespace lockd::internal {
+
+class SessionSource : public std::enable_shared_from_this<SessionSource> {
+ public:
+  static std::shared_ptr<SessionSource> Of(BlockingSession session);
+  static std::shared_ptr<SessionSource> Of(BlockingClient& client, SessionOptions options);
+  // Returns the source that the client's mutexes share by default.
+  static std::shared_ptr<SessionSource> Of(BlockingClient& client) {
+    return client.mutex_sessions_;
+  }
+
+  // Waits for the lock until the deadline, in as many sessions as that takes.
+  AcquireResult Acquire(LockRequest request, const LockDeadline& deadline);
+
+  [[nodiscard]] bool reopens() const { return loop_ != nullptr; }
+
+ private:
+  // Returns a session that has not ended, if reopens() is true.
+  absl::StatusOr<BlockingSession> GetSession(const LockDeadline& deadline)
+      ABSL_LOCKS_EXCLUDED(mutex_);
+  [[nodiscard]] bool HasLiveSession() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  [[nodiscard]] bool IsWorthRetrying(const LockDeadline& deadline) const
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void OnOpened(absl::StatusOr<Session> opened) ABSL_LOCKS_EXCLUDED(mutex_);
+
+  // Constant after Of(). Either given_ is set, or the three members before it are.
+  std::shared_ptr<BackgroundLoop> loop_;
+  std::shared_ptr<ClientShared> shared_;
+  SessionOptions options_;
+  BlockingSession given_;
+
+  Mutex mutex_;
+  CondVar opened_;
+  Session session_ ABSL_GUARDED_BY(mutex_);  // the last one that was opened
+  bool is_opening_ ABSL_GUARDED_BY(mutex_) = false;
+  uint64_t attempts_ ABSL_GUARDED_BY(mutex_) = 0;   // counts finished opens
+  absl::Status last_open_ ABSL_GUARDED_BY(mutex_);  // the result of the last of them
+};
+
+}  // namespace lockd::internal
+
+#endif  // LOCKD_CLIENT_API_SESSION_SOURCE_H_

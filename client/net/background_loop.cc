@@ -1,0 +1,76 @@
+#include "client/net/background_loop.h"
+
+#include <boost/asio/post.hpp>
+#include <chrono>
+#include <utility>
+
+#include <lockd/completion.h>
+#include "client/net/boot_timer.h"
+#include "client/net/world.h"
+#include "protocol/base/check.h"
+
+namespace lockd::internal {
+
+namespace asio = boost::asio;
+
+void PostCallback(BackgroundLoop& background, absl::AnyInvocable<void()> callback) {
+  background.callbacks().Post(std::move(callback));
+}
+
+std::shared_ptr<BackgroundLoop> BackgroundLoop::Start() {
+  auto loop = std::make_shared<BackgroundLoop>();
+  if (client::World* world = client::World::Get(); world != nullptr) world->EnterBackground(loop);
+  return loop;
+}
+
+BackgroundLoop::BackgroundLoop()
+    : callbacks_(std::make_shared<client::CallbackThread>()),
+      work_(asio::make_work_guard(context_)),
+      thread_([this] { context_.run(); }) {}
+
+BackgroundLoop::~BackgroundLoop() {
+  LOCKD_CHECK(!thread_.joinable(), "destroyed before Stop");
+}
+
+void BackgroundLoop::Stop(const std::function<void(std::function<void()> done)>& close,
+                          const std::function<void()>& abandon) {
+  constexpr std::chrono::seconds kCloseTimeMax{1};
+  CheckMayBlock("destroying a BlockingClient");
+  is_stopping_ = true;
+  client::BootTimer timer(context_);
+  asio::post(context_, [&] {
+    timer.expires_after(kCloseTimeMax);
+    timer.async_wait([this](const boost::system::error_code& error) {
+      if (!error) context_.stop();
+    });
+    close([this] { context_.stop(); });
+  });
+  if (client::World* world = client::World::Get(); world != nullptr) {
+    world->OnWait([this] { return context_.stopped(); }, kNeverLocal);
+  }
+  thread_.join();
+  timer.cancel();
+
+  asio::post(context_, abandon);
+  is_stopped_ = true;
+  RunIfStopped();
+  ended_.request_stop();
+  callbacks_->Finish();
+}
+
+void BackgroundLoop::RunIfStopped() {
+  if (!is_stopped_ || context_.get_executor().running_in_this_thread()) return;
+  const MutexLock lock(&poll_mutex_);
+  do {
+    context_.restart();
+  } while (context_.poll() > 0);
+  context_.stop();
+}
+
+void BackgroundLoop::CheckMayBlock(const char* action) {
+  LOCKD_CHECK(!context_.get_executor().running_in_this_thread(), action,
+              " on the client's I/O thread would deadlock; do not bind this handler to an executor "
+              "that runs it inline");
+}
+
+}  // namespace lockd::internal

@@ -1,0 +1,180 @@
+#include "client/net/callback_thread.h"
+
+#include <algorithm>
+#include <chrono>
+#include <cstdio>
+#include <exception>
+#include <thread>
+#include <utility>
+
+#include "client/net/world.h"
+
+namespace lockd::client {
+namespace {
+
+using RealClock = std::chrono::steady_clock;
+
+constexpr std::chrono::milliseconds kStopDelayMax{50};
+constexpr std::chrono::seconds kSettleTimeMax{3};
+// request_stop() sets the flag before it runs the callbacks, and nothing signals that moment.
+constexpr std::chrono::milliseconds kPollInterval{1};
+
+// The object that the calling thread works for, or null.
+thread_local CallbackThread* current_callbacks = nullptr;
+
+void RunAndReport(CallbackThread::Callback callback) {
+  try {
+    callback();
+  } catch (const std::exception& error) {
+    std::fprintf(stderr, "lockd: ignoring an exception from a callback: %s\n", error.what());
+  } catch (...) {
+    std::fprintf(stderr, "lockd: ignoring an exception from a callback\n");
+  }
+}
+
+}  // namespace
+
+void CallbackThread::Post(Callback callback) {
+  // A forked child has no callback thread, and the mutex may be locked for ever.
+  if (process_.IsInherited()) return RunAndReport(std::move(callback));
+  const MutexLock lock(&mutex_);
+  queue_.push_back(std::move(callback));
+  if (!std::exchange(has_worker_, true)) Spawn(&CallbackThread::Work);
+  posted_.NotifyOne();
+}
+
+void CallbackThread::RequestStop(std::stop_source source) {
+  if (!source.stop_possible() || source.stop_requested()) return;
+  {
+    const MutexLock lock(&mutex_);
+    stops_.push_back(source);
+    if (!std::exchange(has_standby_, true)) Spawn(&CallbackThread::StandBy);
+  }
+  Post([source = std::move(source)]() mutable { source.request_stop(); });
+}
+
+void CallbackThread::AwaitStops() {
+  const MutexLock lock(&mutex_);
+  const uint64_t target = stops_delivered_ + stops_.size();
+  while (HasPendingStops() && stops_delivered_ < target) {
+    changed_.WaitUntil(&mutex_, RealClock::now() + kPollInterval);
+  }
+}
+
+void CallbackThread::Finish() {
+  AwaitStops();
+  const bool may_wait = current_callbacks != this;
+  if (World* world = World::Get(); world != nullptr && may_wait && !IsIdle()) {
+    world->OnWait([this] { return IsIdle(); }, kNeverLocal);
+  }
+  const MutexLock lock(&mutex_);
+  is_finishing_ = true;
+  posted_.NotifyOne();
+  changed_.NotifyAll();
+  while (may_wait && threads_ > 0) changed_.Wait(&mutex_);
+}
+
+// The threads are detached, because a callback may destroy the client that would join them.
+void CallbackThread::Spawn(void (CallbackThread::*body)()) {
+  ++threads_;
+  std::thread([self = shared_from_this(), body] {
+    current_callbacks = self.get();
+    (*self.*body)();
+    const MutexLock lock(&self->mutex_);
+    --self->threads_;
+    self->changed_.NotifyAll();
+  }).detach();
+}
+
+void CallbackThread::Work() {
+  const MutexLock lock(&mutex_);
+  for (;;) {
+    while (queue_.empty() && !is_finishing_) posted_.Wait(&mutex_);
+    if (queue_.empty()) break;
+    Callback callback = std::move(queue_.front());
+    queue_.pop_front();
+    is_worker_busy_ = true;
+    Run(std::move(callback));
+    is_worker_busy_ = false;
+  }
+  has_worker_ = false;
+}
+
+void CallbackThread::StandBy() {
+  const MutexLock lock(&mutex_);
+  for (bool is_stuck = false; !is_stuck;) {
+    const bool was_pending = HasPendingStops();
+    const uint64_t delivered = stops_delivered_;
+    const RealClock::time_point until = RealClock::now() + kStopDelayMax;
+    while (RealClock::now() < until && parked_.empty() && (!is_finishing_ || HasPendingStops())) {
+      changed_.WaitUntil(&mutex_, until);
+    }
+    if (!HasPendingStops()) {
+      has_standby_ = false;
+      return;
+    }
+    is_stuck = was_pending && stops_delivered_ == delivered;
+  }
+  Spawn(&CallbackThread::StandBy);  // the next callback may block this thread too
+  while (HasPendingStops()) Run([source = stops_.front()]() mutable { source.request_stop(); });
+}
+
+void CallbackThread::Run(Callback callback) {
+  ++running_;
+  mutex_.Unlock();
+  RunAndReport(std::move(callback));
+  mutex_.Lock();
+  if (--running_ == 0) is_left_running_ = false;
+  ++activity_;
+  changed_.NotifyAll();
+}
+
+bool CallbackThread::HasPendingStops() {
+  while (!stops_.empty() && stops_.front().stop_requested()) {
+    stops_.pop_front();
+    ++stops_delivered_;
+  }
+  return !stops_.empty();
+}
+
+bool CallbackThread::IsIdle() {
+  const MutexLock lock(&mutex_);
+  return queue_.empty() && running_ == 0;
+}
+
+// ---- Simulated time
+
+void CallbackThread::Park(const std::function<bool()>& is_over) {
+  CallbackThread* const self = current_callbacks;
+  if (self == nullptr) return;
+  const MutexLock lock(&self->mutex_);
+  self->parked_.push_back(&is_over);
+  ++self->activity_;
+  self->changed_.NotifyAll();
+  while (!is_over()) self->changed_.WaitUntil(&self->mutex_, RealClock::now() + kPollInterval);
+  std::erase(self->parked_, &is_over);
+}
+
+void CallbackThread::Settle() {
+  const RealClock::time_point until = RealClock::now() + kSettleTimeMax;
+  const MutexLock lock(&mutex_);
+  while (!IsSettled()) {
+    if (running_ > 0 && RealClock::now() >= until) is_left_running_ = true;
+    changed_.NotifyAll();
+    changed_.WaitUntil(&mutex_, RealClock::now() + kPollInterval);
+  }
+}
+
+bool CallbackThread::IsSettled() {
+  if (HasPendingStops()) return false;
+  if (is_left_running_) return true;
+  return (queue_.empty() || is_worker_busy_) && running_ == parked_.size() &&
+         std::none_of(parked_.begin(), parked_.end(), [](auto* is_over) { return (*is_over)(); });
+}
+
+uint64_t CallbackThread::activity() {
+  const MutexLock lock(&mutex_);
+  return activity_;
+}
+
+}  // namespace lockd::client
