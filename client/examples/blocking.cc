@@ -1,63 +1,54 @@
-// The blocking client: take a lock, do some work while it is certain, give it back.
+// Uses the blocking client in two ways: through a mutex, and through an explicit session.
 //
 //   blocking [--endpoints host:port,...] [--lock NAME] [--wait MS]
 //
-// Exit status: 0 done, 1 not done (the reason is on stderr).
-#include <chrono>
-#include <cstdio>
+// The exit status is 0 on success. Otherwise it is 1, and the reason is on stderr.
+#include <iostream>
 #include <mutex>
-#include <string>
-#include <utility>
+#include <system_error>
 
 #include "client/examples/arguments.h"
 
 #include <lockd/blocking_client.h>
 #include <lockd/lockable.h>
 
+namespace {
+
+// The mutex opens its own session, and a new one if that is lost.
+absl::Status UseAMutex(lockd::BlockingClient& client, const examples::Arguments& arguments) {
+  lockd::Lockable mutex(client, arguments.lock);
+  try {
+    const std::unique_lock guard(mutex);
+    std::cout << arguments.lock << " is locked, token " << mutex.token() << '\n';
+  } catch (const std::system_error& error) {
+    return absl::UnavailableError(error.what());
+  }
+  return absl::OkStatus();
+}
+
+// A session gives access to all options, and returns errors as values.
+absl::Status UseASession(lockd::BlockingClient& client, const examples::Arguments& arguments) {
+  const absl::StatusOr<lockd::BlockingSession> session =
+      client.OpenSession({.owner_id = "blocking-example"});
+  if (!session.ok()) return session.status();
+  lockd::AcquireResult result = session->Acquire(arguments.lock, arguments.wait);
+  if (!result) return result.ToStatus();
+  std::cout << arguments.lock << " is locked again, token " << result.lock.token() << '\n';
+
+  // Check the lock before each step. held() does not use the network.
+  int steps = 0;
+  while (steps < 3 && result.lock.held()) ++steps;
+  std::cout << steps << " steps done, " << result.lock.Release() << '\n';
+  return session->Close();
+}
+
+}  // namespace
+
 int main(int argc, char** argv) {
   const examples::Arguments arguments(argc, argv);
-
   lockd::BlockingClient client({.endpoints = arguments.endpoints});
-  absl::StatusOr<lockd::BlockingSession> session =
-      client.OpenSession({.owner_id = "blocking-example"});
-  if (!session.ok()) {
-    std::fprintf(stderr, "blocking: %s\n", std::string(session.status().message()).c_str());
-    return 1;
-  }
-  std::printf("session %llu is open\n", static_cast<unsigned long long>(session->id().value()));
-
-  // One hold as an object.
-  lockd::AcquireResult result = session->Acquire(arguments.lock, {.wait = arguments.wait});
-  if (!result.granted()) {
-    std::fprintf(stderr, "blocking: %s\n", result.ToStatus().ToString().c_str());
-    return 1;
-  }
-  std::printf("%s is ours, token %llu\n", arguments.lock.c_str(),
-              static_cast<unsigned long long>(result.lock.token().value()));
-
-  // Work in pieces, and look at the lock before each: held() needs no network and is never wrong
-  // after the deadline.
-  int pieces = 0;
-  while (pieces < 3 && result.lock.held()) ++pieces;
-  std::printf("%d pieces of work done\n", pieces);
-  if (session->Release(std::move(result.lock)) != lockd::ReleaseStatus::kReleased) {
-    std::fprintf(stderr, "blocking: the release was not confirmed\n");
-    return 1;
-  }
-  std::printf("%s is released\n", arguments.lock.c_str());
-
-  // The same lock as a mutex.
-  lockd::Lockable mutex(*session, arguments.lock);
-  {
-    const std::unique_lock<lockd::Lockable> guard(mutex, std::chrono::seconds(5));
-    if (!guard.owns_lock()) {
-      std::fprintf(stderr, "blocking: no lock within 5 s\n");
-      return 1;
-    }
-    std::printf("%s is ours again, token %llu\n", arguments.lock.c_str(),
-                static_cast<unsigned long long>(mutex.token().value()));
-  }
-  const absl::Status closed = session->Close();
-  std::printf("session is closed: %s\n", closed.ok() ? "ok" : "not confirmed");
-  return closed.ok() ? 0 : 1;
+  absl::Status status = UseAMutex(client, arguments);
+  if (status.ok()) status = UseASession(client, arguments);
+  if (!status.ok()) std::cerr << "blocking: " << status << '\n';
+  return status.ok() ? 0 : 1;
 }

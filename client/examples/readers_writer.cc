@@ -25,13 +25,9 @@ int Fail(const std::string& what) {
 int main(int argc, char** argv) {
   const examples::Arguments arguments(argc, argv);
   lockd::BlockingClient client({.endpoints = arguments.endpoints});
-  const absl::StatusOr<lockd::BlockingSession> session =
-      client.OpenSession({.owner_id = "readers-writer-example"});
-  if (!session.ok()) return Fail(std::string(session.status().message()));
-
-  lockd::SharedLockable reader(*session, arguments.lock);
-  lockd::SharedLockable other_reader(*session, arguments.lock);
-  lockd::SharedLockable writer(*session, arguments.lock);
+  lockd::SharedLockable reader(client, arguments.lock);
+  lockd::SharedLockable other_reader(client, arguments.lock);
+  lockd::SharedLockable writer(client, arguments.lock);
   {
     const std::shared_lock reading(reader, arguments.wait);
     const std::shared_lock also_reading(other_reader, arguments.wait);

@@ -20,8 +20,7 @@ namespace {
 // last unlock() of a turn go to the cluster.
 class ReentrantLock {
  public:
-  ReentrantLock(lockd::BlockingSession session, std::string name)
-      : lock_(std::move(session), std::move(name)) {}
+  ReentrantLock(lockd::BlockingClient& client, std::string name) : lock_(client, std::move(name)) {}
 
   void lock() {
     std::unique_lock<std::recursive_mutex> turn(mutex_);
@@ -69,13 +68,7 @@ class Accounts {
 int main(int argc, char** argv) {
   const examples::Arguments arguments(argc, argv);
   lockd::BlockingClient client({.endpoints = arguments.endpoints});
-  const absl::StatusOr<lockd::BlockingSession> session =
-      client.OpenSession({.owner_id = "reentrant-example"});
-  if (!session.ok()) {
-    std::fprintf(stderr, "reentrant_lock: %s\n", std::string(session.status().message()).c_str());
-    return 1;
-  }
-  ReentrantLock lock(*session, arguments.lock);
+  ReentrantLock lock(client, arguments.lock);
   Accounts accounts(&lock);
   std::vector<std::jthread> threads;
   threads.reserve(4);

@@ -21,7 +21,7 @@ using lockd::LockMode;
 // These names and their parents in one request: all or none.
 lockd::AcquireResult Lock(const lockd::BlockingSession& session,
                           const std::vector<lockd::Claim>& claims, std::chrono::milliseconds wait) {
-  return session.Acquire({.claims = lockd::WithParents(claims), .options = {.wait = wait}});
+  return session.Acquire(lockd::LockRequest::For(lockd::WithParents(claims), wait));
 }
 
 int Fail(const std::string& what) {
