@@ -184,6 +184,10 @@ void FakeWorld::OnHungUp(ConnectionId connection) {
 void FakeWorld::OnWait(const std::function<bool()>& is_over, LocalTime end) {
   if (std::this_thread::get_id() != thread_) {
     // The test's thread advances the time. It must not wait for a callback that waits for it.
+    {
+      const MutexLock lock(&mutex_);
+      wait_ends_.insert(end);
+    }
     client::CallbackThread::Park([&] { return is_over() || Now() >= end; });
     return;
   }
@@ -341,13 +345,14 @@ bool FakeWorld::AdvanceUntil(const std::function<bool()>& condition, LocalTime e
 bool FakeWorld::Step(LocalTime end) {
   const MutexLock lock(&mutex_);
   const uint64_t events = events_;
-  LocalTime timer = kNeverLocal;
+  LocalTime timer = wait_ends_.empty() ? kNeverLocal : *wait_ends_.begin();
   for (const auto& [context, place] : places_) {
     if (!place.timers.empty()) timer = std::min(timer, *place.timers.begin());
   }
   const bool has_late = !late_.empty() && !is_unreachable_;
   const LocalTime answer = has_late ? late_.front().due : kNeverLocal;
   SetTime(std::max(Now(), std::min({end, nodes_.wakeup(), timer, answer})));
+  wait_ends_.erase(wait_ends_.begin(), wait_ends_.upper_bound(Now()));
   SettleNodes();
   return events_ != events || timer <= Now();
 }

@@ -118,6 +118,7 @@ class FakeWorld final : public client::World, public std::enable_shared_from_thi
   Nodes nodes_ ABSL_GUARDED_BY(mutex_);
   std::map<boost::asio::io_context*, Place> places_ ABSL_GUARDED_BY(mutex_);
   std::map<node::ConnectionId, Client> clients_ ABSL_GUARDED_BY(mutex_);
+  std::set<LocalTime> wait_ends_ ABSL_GUARDED_BY(mutex_);  // of other threads than the test's
   std::deque<LateAnswer> late_ ABSL_GUARDED_BY(mutex_);
   std::vector<Unsent> unsent_ ABSL_GUARDED_BY(mutex_);
   int64_t delay_ms_ ABSL_GUARDED_BY(mutex_) = 0;
