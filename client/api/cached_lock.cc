@@ -154,17 +154,19 @@ class CachedHold {
 
   AcquireResult MakeUsable(const LockDeadline& deadline) {
     if (slot_.get().is_wanted()) GiveBack();
+    ClusterId cluster;
     for (;;) {
       if (!slot_.get().held()) {
         GiveBack();
         AcquireResult acquired =
-            sessions_->Acquire(LockRequest::For(name_, {.wants_notice = true}), deadline);
+            sessions_->Acquire(LockRequest::For(name_, {.wants_notice = true}), deadline, &cluster);
         if (!acquired.granted()) return acquired;
         slot_.Exchange(std::move(acquired.lock));
         // If it is wanted already, this section is its only one.
         on_wanted_.emplace(slot_.get().wanted(), OnWanted{this});
       }
       SessionValidityState& validity = *slot_.get().hold_->validity;
+      cluster = validity.cluster_id;
       const int64_t last_answer_ns = validity.last_answer_ns.load();
       if (Refresh(validity)) return ResultOf(AcquireStatus::kGranted);
       if (deadline.has_passed()) return ResultOf(deadline.missed_status());

@@ -204,7 +204,8 @@ void internal::StartOpen(std::shared_ptr<ClientShared> shared, SessionOptions op
              return;
            }
            client::SessionConfig config = MakeConfig(*on_loop, options);
-           config.cluster_id = *on_loop->loop.cluster_id;
+           config.cluster_id =
+               options.cluster_id.is_zero() ? *on_loop->loop.cluster_id : options.cluster_id;
            const auto core = NewCore(*on_loop, std::move(config));
            core->Open(Keeping(cancellation, std::move(open_done)));
            cancellation->Attach(core);

@@ -14,8 +14,9 @@ AcquireResult LockOwners::Lock(Ownership ownership, const LockRequest& request,
   if (deadline.is_cancelled()) return ResultOf(AcquireStatus::kCancelled);
   if (std::optional<AcquireResult> again = LockAgain(ownership)) return *std::move(again);
   return LockingThread::Current().Lock(this, deadline, [&] {
+    ClusterId cluster;
     for (;;) {
-      AcquireResult result = sessions_->Acquire(request, deadline);
+      AcquireResult result = sessions_->Acquire(request, deadline, &cluster);
       if (!result.granted()) return result;
       if (Admit(ownership, deadline, &result.lock)) return ResultOf(AcquireStatus::kGranted);
       if (deadline.has_passed()) return ResultOf(deadline.missed_status());

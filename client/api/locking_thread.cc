@@ -73,7 +73,7 @@ void LockingThread::Pause(const std::stop_token& stop) const {
   const nanoseconds range =
       std::min<nanoseconds>(std::max<nanoseconds>(round_trip_, 250us) * (2 << retries_), 10s);
   Random random(static_cast<uint64_t>(std::chrono::steady_clock::now().time_since_epoch().count()));
-  const nanoseconds pause(random.Next() % static_cast<uint64_t>(range.count()));
+  const nanoseconds pause(random.Below(static_cast<uint64_t>(range.count())));
 
   std::mutex mutex;
   std::unique_lock guard(mutex);

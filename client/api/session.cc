@@ -10,6 +10,10 @@ SessionId Session::id() const {
   return SessionId(owner()->core()->validity()->session_id.load(std::memory_order_relaxed));
 }
 
+ClusterId Session::cluster_id() const {
+  return owner()->core()->validity()->cluster_id;
+}
+
 SessionState Session::state() const {
   internal::SessionValidityState& validity = *owner()->core()->validity();
   const SessionState state = validity.state.load(std::memory_order_acquire);

@@ -3,6 +3,7 @@
 #include <string>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
 #include "client/api/blocking_call.h"
 #include "client/net/background_loop.h"
 #include "protocol/base/check.h"
@@ -36,13 +37,21 @@ std::shared_ptr<SessionSource> SessionSource::Of(BlockingClient& client, Session
   return source;
 }
 
-AcquireResult SessionSource::Acquire(LockRequest request, const LockDeadline& deadline) {
+AcquireResult SessionSource::Acquire(LockRequest request, const LockDeadline& deadline,
+                                     ClusterId* cluster) {
   // A try is also repeated once, because the session may have been lost unnoticed.
   for (bool is_retry = false;; is_retry = true) {
-    const absl::StatusOr<BlockingSession> session = GetSession(deadline);
+    const absl::StatusOr<BlockingSession> session = GetSession(deadline, *cluster);
     if (!session.ok()) {
       return ResultOf(StatusOfFailedOpen(session.status()),
                       std::string(session.status().message()));
+    }
+    if (cluster->is_zero()) *cluster = session->cluster_id();
+    if (*cluster != session->cluster_id()) {  // a later call has opened this session
+      return ResultOf(
+          AcquireStatus::kSessionLost,
+          absl::StrCat("the wait began in cluster ", *cluster,
+                       ", but the endpoints now lead to cluster ", session->cluster_id()));
     }
     request.options.wait = deadline.left();
     AcquireResult result = session->Acquire(request, deadline.stop());
@@ -53,7 +62,8 @@ AcquireResult SessionSource::Acquire(LockRequest request, const LockDeadline& de
   }
 }
 
-absl::StatusOr<BlockingSession> SessionSource::GetSession(const LockDeadline& deadline) {
+absl::StatusOr<BlockingSession> SessionSource::GetSession(const LockDeadline& deadline,
+                                                          ClusterId cluster) {
   if (!reopens()) return given_;
   if (loop_->IsInherited()) return absl::AbortedError(kClientEnded);
   const LockDeadline limit = deadline.WithTimeForReply();
@@ -76,9 +86,12 @@ absl::StatusOr<BlockingSession> SessionSource::GetSession(const LockDeadline& de
     }
     loop_->CheckMayBlock("a blocking call");
     if (must_open) {
-      StartOpen(shared_, options_, {}, [weak = weak_from_this()](absl::StatusOr<Session> opened) {
-        if (const auto self = weak.lock()) self->OnOpened(std::move(opened));
-      });
+      SessionOptions options = options_;
+      if (!cluster.is_zero()) options.cluster_id = cluster;
+      StartOpen(shared_, std::move(options), {},
+                [weak = weak_from_this()](absl::StatusOr<Session> opened) {
+                  if (const auto self = weak.lock()) self->OnOpened(std::move(opened));
+                });
     }
     limit.Await(&mutex_, &opened_, [&]() ABSL_NO_THREAD_SAFETY_ANALYSIS {
       return attempts_ != attempts || loop_->is_stopping();

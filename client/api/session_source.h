@@ -24,14 +24,15 @@ class SessionSource : public std::enable_shared_from_this<SessionSource> {
     return client.mutex_sessions_;
   }
 
-  // Waits for the lock until the deadline, in as many sessions as that takes.
-  AcquireResult Acquire(LockRequest request, const LockDeadline& deadline);
+  // Waits for the lock until the deadline, in as many sessions as that takes. They all belong
+  // to `cluster`. If that is zero, the first session sets it.
+  AcquireResult Acquire(LockRequest request, const LockDeadline& deadline, ClusterId* cluster);
 
   [[nodiscard]] bool reopens() const { return loop_ != nullptr; }
 
  private:
-  // Returns a session that has not ended, if reopens() is true.
-  absl::StatusOr<BlockingSession> GetSession(const LockDeadline& deadline)
+  // Returns a session that has not ended, if reopens() is true. A new one opens in `cluster`.
+  absl::StatusOr<BlockingSession> GetSession(const LockDeadline& deadline, ClusterId cluster)
       ABSL_LOCKS_EXCLUDED(mutex_);
   [[nodiscard]] bool HasLiveSession() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   [[nodiscard]] bool IsWorthRetrying(const LockDeadline& deadline) const

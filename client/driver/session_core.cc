@@ -444,6 +444,7 @@ void SessionCore::Publish(const SessionActions& actions) {
     case SessionState::kJeopardy:
       SetJeopardy(state == SessionState::kJeopardy);
       if (actions.opened.has_value()) {
+        validity_->cluster_id = fsm_.attachment().cluster_id;
         validity_->OnAnswer(fsm_.lease().last_answer());
         validity_->deadline.Open(fsm_.lease().deadline());
       } else if (!validity_->deadline.Renew(fsm_.lease().deadline())) {

@@ -101,6 +101,7 @@ struct SessionValidityState {
   std::atomic<int64_t> last_answer_ns{0};
   std::atomic<SessionState> state{SessionState::kOpening};
   std::atomic<uint64_t> session_id{0};
+  ClusterId cluster_id;  // set before the first handle is made
   std::stop_source lost;
   Mutex mutex;
   CondVar answered;

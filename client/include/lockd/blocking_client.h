@@ -98,6 +98,7 @@ class BlockingSession {
   [[nodiscard]] absl::StatusOr<std::string> WriteTicket() const;
 
   [[nodiscard]] SessionId id() const { return session_.id(); }
+  [[nodiscard]] ClusterId cluster_id() const { return session_.cluster_id(); }
   [[nodiscard]] SessionState state() const { return session_.state(); }
   [[nodiscard]] SessionValidity validity() const { return session_.validity(); }
   [[nodiscard]] std::stop_token lost() const { return session_.lost(); }
@@ -127,6 +128,11 @@ class BlockingWatch {
   // Cancelled after a stop request. The watch remains usable in both cases.
   [[nodiscard]] absl::StatusOr<LockEvent> Next(std::chrono::milliseconds wait = kWaitWithoutLimit,
                                                const std::stop_token& stop = {}) const;
+  template <typename Rep, typename Period>
+  [[nodiscard]] absl::StatusOr<LockEvent> Next(std::chrono::duration<Rep, Period> wait,
+                                               const std::stop_token& stop = {}) const {
+    return Next(lockd::TimeToWait(wait), stop);
+  }
   template <std::same_as<std::stop_token> StopToken>
   [[nodiscard]] absl::StatusOr<LockEvent> Next(const StopToken& stop) const {
     return Next(kWaitWithoutLimit, stop);

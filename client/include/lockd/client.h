@@ -1,5 +1,5 @@
-// Client: asynchronous access to a cluster of lockd nodes. It opens sessions, reads what the
-// cluster holds, and has the calls for operators.
+// Client gives asynchronous access to a lockd cluster: it opens sessions, reads the state of locks,
+// and makes admin calls.
 //
 //   asio::io_context context;
 //   lockd::Client client(context, {.endpoints = {"node-a:7420", "node-b:7420", "node-c:7420"}});
@@ -8,18 +8,18 @@
 //
 // Programs without an event loop use BlockingClient (blocking_client.h).
 //
-// Reads need no session. By default the leader answers, and the answer contains everything that was
-// acknowledged before the call. If an answer is older than one that this client has seen before,
-// the client asks again.
+// Reads need no session. By default they are linearizable: the leader replies, and the reply
+// includes everything that was acknowledged before the call. If a reply is older than an earlier
+// one, the client repeats the read.
 //
-// The client asks the endpoints for the leader. The leader itself need not be among them. A session
-// learns the addresses of all members, and outlives the replacement of the endpoints. New sessions
-// and reads begin at the endpoints, so one of these has to be a member then (README.md).
+// The client finds the leader through its endpoints, which need not include the leader. A session
+// learns the addresses of all members, so it survives the replacement of the endpoints. New
+// sessions and reads start at the endpoints, so one of them must still be a member (README.md).
 //
-// Every call supports cancellation of any type, and then ends with Cancelled, unless it was done
-// before. A cancelled call that changes something may have taken effect, as one that ends with
-// Unavailable. OpenSession and ResumeSession promise more, see there. The first call of a client
-// with several endpoints may take up to 0.5 s to notice its cancellation.
+// Every call supports cancellation of any type, and then completes with Cancelled unless it has
+// already finished. An admin call that completes with Cancelled or Unavailable may have taken
+// effect. The first call of a client with several endpoints may take 0.5 s to notice a
+// cancellation. Any call fails with FailedPrecondition if the endpoints belong to several clusters.
 //
 // The io_context must outlive the client and everything that comes from it. Any number of threads
 // may run it. It also sends the keep-alives, so its handlers and the stop callbacks of locks must
@@ -95,26 +95,24 @@ class Client {
   Client(Client&&) noexcept;
   Client& operator=(Client&&) noexcept;
 
-  // void(absl::StatusOr<Session>). Unavailable: no leader answered within the operation timeout.
-  // InvalidArgument: an option is out of its range. FailedPrecondition, as of every call that asks
-  // the cluster: the endpoints belong to several clusters.
+  // void(absl::StatusOr<Session>). Fails with Unavailable if no leader replies within the operation
+  // timeout, and with InvalidArgument if an option is out of range.
   //
-  // Cancelled: if the request may have reached a node, the client waits for the answer in the
-  // background, and closes the session. Without an answer within the operation timeout, a session
-  // that the cluster has opened ends by its TTL. It holds nothing.
+  // After a cancellation, the client closes the session in the background if the cluster has opened
+  // it. If no reply arrives within the operation timeout, that empty session expires by its TTL.
   template <typename CompletionToken>
   auto OpenSession(SessionOptions options, CompletionToken&& token) {
     return Initiate<absl::StatusOr<Session>>(
         &internal::StartOpen, std::forward<CompletionToken>(token), std::move(options));
   }
 
-  // void(absl::StatusOr<ResumedSession>): goes on with a session of another process, and with its
-  // locks, by the ticket that Session::WriteTicket has written there. FailedPrecondition: the
-  // ticket was used before. NotFound: the session has ended. InvalidArgument: this is no ticket, or
-  // the cluster is below feature level 2. Unavailable: no leader answered while the session lived.
+  // void(absl::StatusOr<ResumedSession>). Takes over a session and its locks, with a ticket from
+  // Session::WriteTicket. Fails with FailedPrecondition if the ticket was already used, NotFound if
+  // the session has ended, InvalidArgument if the ticket is malformed or the cluster is below
+  // feature level 2, and Unavailable if no leader replies within the TTL.
   //
-  // Cancelled: the ticket is unused. A cancellation is ignored once the call has connected to a
-  // node: the ticket may be used up by then, and giving up would lose the locks.
+  // After Cancelled, the ticket is unused. Once the call has connected to a node, it ignores
+  // cancellation, because giving up could lose the locks.
   template <typename CompletionToken>
   auto ResumeSession(std::string ticket, CompletionToken&& token) {
     return Initiate<absl::StatusOr<ResumedSession>>(
@@ -128,116 +126,114 @@ class Client {
         std::forward<CompletionToken>(token), std::move(name), options);
   }
 
-  // void(absl::StatusOr<std::vector<LockRecord>>): the held locks whose names begin with this
-  // prefix, in order of name. They are read in pages. A lock that was held the whole time is in the
-  // list; one that was acquired or released meanwhile may be missing.
+  // void(absl::StatusOr<std::vector<LockRecord>>). Lists the held locks with this prefix, in order
+  // of name. The list is read in pages, so a lock that is acquired or released during the call may
+  // be missing.
   template <typename CompletionToken>
   auto ListLocks(std::string prefix, ReadOptions options, CompletionToken&& token) {
     return InitiateCall<internal::ListLocksCall, absl::StatusOr<std::vector<LockRecord>>>(
         std::forward<CompletionToken>(token), std::move(prefix), options);
   }
 
-  // void(absl::StatusOr<std::vector<SessionRecord>>), in order of id.
+  // void(absl::StatusOr<std::vector<SessionRecord>>). Lists all sessions in order of id.
   template <typename CompletionToken>
   auto ListSessions(ReadOptions options, CompletionToken&& token) {
     return InitiateCall<internal::ListSessionsCall, absl::StatusOr<std::vector<SessionRecord>>>(
         std::forward<CompletionToken>(token), options);
   }
 
-  // void(absl::StatusOr<NodeStatus>): the status of the node at this address.
+  // void(absl::StatusOr<NodeStatus>). Returns the status of the node at this address.
   template <typename CompletionToken>
   auto GetStatus(std::string endpoint, ReadOptions options, CompletionToken&& token) {
     return InitiateCall<internal::GetStatusCall, absl::StatusOr<NodeStatus>>(
         std::forward<CompletionToken>(token), std::move(endpoint), options);
   }
 
-  // What happens to a lock, or to all whose names begin with a prefix (watch.h).
+  // Returns a stream of the events of one lock, or of all locks with a prefix (watch.h).
   [[nodiscard]] lockd::Watch Watch(WatchOptions options) const;
 
-  // void(absl::StatusOr<UnlockRecord>): ends a hold that is somebody else's, or opens a lock that
-  // is closed for a time. The owner learns it and confirms it, and then the next one gets the lock.
-  // This takes no longer than the time to live of the owner's session. The cluster must be at
-  // feature level 2.
+  // void(absl::StatusOr<UnlockRecord>). Ends the hold of another client, or frees a delayed name.
+  // The next waiter gets the lock when the holder has confirmed the loss, or after the TTL of the
+  // holder's session at the latest. Needs a cluster at feature level 2.
   template <typename CompletionToken>
   auto Unlock(std::string name, UnlockOptions options, CompletionToken&& token) {
     return InitiateCall<internal::UnlockCall, absl::StatusOr<UnlockRecord>>(
         std::forward<CompletionToken>(token), std::move(name), std::move(options));
   }
 
-  // void(absl::StatusOr<EndSessionRecord>): ends a session that is somebody else's, with all that
-  // it holds: it is not renewed any more. As Unlock in all else.
+  // void(absl::StatusOr<EndSessionRecord>). Ends the session of another client with all its locks,
+  // in the same way as Unlock.
   template <typename CompletionToken>
   auto EndSession(SessionId session, EndSessionOptions options, CompletionToken&& token) {
     return InitiateCall<internal::EndSessionCall, absl::StatusOr<EndSessionRecord>>(
         std::forward<CompletionToken>(token), session, std::move(options));
   }
 
-  // void(absl::StatusOr<TransferRecord>): moves the leadership to this node; zero: to the node that
-  // has most of the log. If the answer is lost, the client asks again. With zero this may move the
-  // leadership twice.
+  // void(absl::StatusOr<TransferRecord>). Transfers the leadership to node `to`, or to the most up-
+  // to-date node if `to` is zero. If the reply is lost, the client repeats the request, which with
+  // zero may transfer the leadership twice.
   template <typename CompletionToken>
   auto TransferLeadership(NodeId to, ReadOptions options, CompletionToken&& token) {
     return InitiateCall<internal::TransferCall, absl::StatusOr<TransferRecord>>(
         std::forward<CompletionToken>(token), to, options);
   }
 
-  // void(absl::StatusOr<FeatureLevelRecord>): raises the cluster's feature level now, if every
-  // member can follow. Older versions of lockd can no longer take part afterwards.
+  // void(absl::StatusOr<FeatureLevelRecord>). Raises the cluster's feature level now, if every
+  // member supports it. Older versions of lockd cannot join afterwards.
   template <typename CompletionToken>
   auto RaiseFeatureLevel(ReadOptions options, CompletionToken&& token) {
     return InitiateCall<internal::RaiseFeatureLevelCall, absl::StatusOr<FeatureLevelRecord>>(
         std::forward<CompletionToken>(token), options);
   }
 
-  // void(absl::StatusOr<std::vector<Setting>>): the limits that belong to the cluster.
+  // void(absl::StatusOr<std::vector<Setting>>). Returns the cluster-wide limits.
   template <typename CompletionToken>
   auto GetSettings(ReadOptions options, CompletionToken&& token) {
     return InitiateCall<internal::GetSettingsCall, absl::StatusOr<std::vector<Setting>>>(
         std::forward<CompletionToken>(token), options);
   }
 
-  // void(absl::StatusOr<std::vector<Setting>>): changes these settings together and leaves the
-  // others as they are. Completes with all of them, after the change. InvalidArgument: nothing was
-  // changed; the message says which value is allowed. If the answer is lost, the client asks again.
-  // This may undo what another operator has done to the same settings in between.
+  // void(absl::StatusOr<std::vector<Setting>>). Changes these settings atomically, and returns all
+  // settings. After InvalidArgument nothing has changed, and the message gives the allowed values.
+  // If the reply is lost, the client repeats the request, which may undo another operator's
+  // concurrent change of the same settings.
   template <typename CompletionToken>
   auto ChangeSettings(std::vector<Setting> changes, ReadOptions options, CompletionToken&& token) {
     return InitiateCall<internal::ChangeSettingsCall, absl::StatusOr<std::vector<Setting>>>(
         std::forward<CompletionToken>(token), std::move(changes), options);
   }
 
-  // void(absl::StatusOr<Policy>): who may do what, as the leader has it.
+  // void(absl::StatusOr<Policy>). Returns the access policy (ACL) from the leader.
   template <typename CompletionToken>
   auto GetPolicy(ReadOptions options, CompletionToken&& token) {
     return InitiateCall<internal::GetPolicyCall, absl::StatusOr<Policy>>(
         std::forward<CompletionToken>(token), options);
   }
 
-  // void(absl::Status): replaces the policy; an empty one removes it. InvalidArgument: nothing was
-  // changed, for example because this client could not set the next one.
+  // void(absl::Status). Replaces the policy, or removes it if `policy` is empty. After
+  // InvalidArgument nothing has changed. One cause is a policy that would keep this client from
+  // setting the next one.
   template <typename CompletionToken>
   auto SetPolicy(Policy policy, ReadOptions options, CompletionToken&& token) {
     return InitiateCall<internal::SetPolicyCall, absl::Status>(std::forward<CompletionToken>(token),
                                                                std::move(policy), options);
   }
 
-  // void(absl::StatusOr<ChangeMembersRecord>): adds, removes or promotes a member of the cluster,
-  // or says where it is now. The leader answers when the change is committed. If the answer is
-  // lost, the client asks again: an add then finds the member by its peer address, and completes
-  // with kDone and its id; a removal that was done before completes with kNoSuchMember.
-  // Unavailable: the change may have been made or not. Ask for the same again, or look at the
-  // members.
+  // void(absl::StatusOr<ChangeMembersRecord>). Adds, removes or promotes a member, or updates its
+  // address, and completes when the change is committed. If the reply is lost, the client repeats
+  // the request: an add then completes with kDone and the same id, and a removal with
+  // kNoSuchMember. After Unavailable, repeat the call or list the members.
   template <typename CompletionToken>
   auto ChangeMembers(MemberChange change, ReadOptions options, CompletionToken&& token) {
     return InitiateCall<internal::ChangeMembersCall, absl::StatusOr<ChangeMembersRecord>>(
         std::forward<CompletionToken>(token), std::move(change), options);
   }
 
-  // void(absl::StatusOr<SnapshotRecord>): makes the node at this address, leader or not, take a
-  // snapshot. On completion the snapshot is verified and on that node's disk. It contains
-  // everything that was done before the call; for this the client asks the leader first. With
-  // `stale` it contains what the node had applied. ResourceExhausted: the node cannot write it now.
-  // Unavailable: the node does not answer, has no state yet or is behind, or no leader is found.
+  // void(absl::StatusOr<SnapshotRecord>). Makes the node at this address take a snapshot, and
+  // completes when it is verified and on that node's disk. The snapshot includes everything that
+  // was committed before the call, unless `stale` is set. Fails with ResourceExhausted if the node
+  // cannot write it now, and with Unavailable if the node does not reply or is behind, or if there
+  // is no leader.
   template <typename CompletionToken>
   auto TakeSnapshot(std::string endpoint, SnapshotOptions options, CompletionToken&& token) {
     return InitiateCall<internal::TakeSnapshotCall, absl::StatusOr<SnapshotRecord>>(
@@ -247,10 +243,10 @@ class Client {
   // Receives the next bytes of a snapshot's content, where completion handlers run by default. If
   // it returns an error or throws, the call ends with an error.
   using SnapshotSink = absl::AnyInvocable<absl::Status(absl::string_view content)>;
-  // void(absl::Status): reads the whole content of a snapshot that this node has taken, piece by
-  // piece. The timeout applies to each piece. If the connection breaks, the client dials again. OK:
-  // the content is complete and its checksum is right. NotFound: the node no longer has the
-  // snapshot. DataLoss: the node cannot read it, or has sent something else.
+  // void(absl::Status). Passes the content of a snapshot on this node to `sink`, in chunks. The
+  // timeout applies to each chunk, and the client reconnects if necessary. Returns OK if the
+  // content is complete and its checksum matches, NotFound if the node no longer has the snapshot,
+  // and DataLoss if the node cannot read it or the checksum differs.
   template <typename CompletionToken>
   auto ReadSnapshot(std::string endpoint, SnapshotRecord snapshot, SnapshotSink sink,
                     ReadOptions options, CompletionToken&& token) {

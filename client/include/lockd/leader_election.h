@@ -1,4 +1,4 @@
-// LeaderElection: of all processes that want to lead, one does, and everybody can read which.
+// LeaderElection elects one leader among several candidates, and lets any client look it up.
 //
 //   lockd::BlockingClient client({.endpoints = {"node-a:7420", "node-b:7420", "node-c:7420"}});
 //   lockd::LeaderElection election(client, "db/primary", {.value = "10.0.0.1:5432"});
@@ -15,13 +15,15 @@
 //   absl::StatusOr<std::optional<lockd::HoldRecord>> leader = election.Leader();
 //   if (leader.ok() && leader->has_value()) Connect((*leader)->value);
 //
-// An election is a lock with this name, and the leader is who holds it. `lockctl elect` and
-// `lockctl observe` take part in the same one. Candidates are elected in the order in which they
-// came.
+// An election is a lock with this name, and the leader is its holder. `lockctl elect` and `lockctl
+// observe` take part in the same election. Candidates are elected in order of arrival.
 //
-// A leader that was paused takes no step after its deadline: Run looks at the lock right before
-// each (run_while_held.h). If the pause came within a step, only the resource can refuse what the
-// step writes after it: send the token with every write (fence_gate.h).
+// Run checks the lock before each step (run_while_held.h), so a paused leader starts no step after
+// its deadline. A pause within a step can only be caught by the resource, so send the fencing token
+// with every write (fence_gate.h).
+//
+// Each campaign opens a new session at the client's endpoints, so an election continues in a
+// cluster that was restored from a backup. To prevent that, set SessionOptions::cluster_id.
 //
 // A value needs a cluster at feature level 2 (lock_mode.h). The client must outlive the election.
 //
@@ -45,52 +47,57 @@
 #include <lockd/options.h>
 #include <lockd/outcomes.h>
 #include <lockd/records.h>
+#include <lockd/time_to_wait.h>
 
 namespace lockd {
 
 struct ElectionOptions {
-  // What others read of the leader (HoldRecord::value), such as its address. At most 4,096 bytes.
+  // Published as HoldRecord::value while leading, such as an address. At most 4,096 bytes.
   std::string value{};
   SessionOptions session{};
-  // Pause before the next campaign after a loss, or while the cluster cannot be reached.
+  // The pause before the next campaign after a loss, or while the cluster is unreachable.
   std::chrono::milliseconds retry_pause{1'000};
-  // Called before this pause, with the reason. For logs, or to end a process that must not go on
-  // after a loss.
+  // Called with the reason before that pause, for example to log it or to end the process.
   std::function<void(const absl::Status& why)> on_retry{};
 };
 
 class LeaderElection {
  public:
-  // Part of the work of the leader. `over`: a stop is requested when the leadership is lost, or
-  // when the candidate is to stop. A step that takes long is to end then. false: resigns.
+  // One step of the leader's work. `over` is stopped if the leadership is lost or Run is stopped; a
+  // long step should then return. Returning false resigns.
   using Step = std::function<bool(const DistributedLock& lead, const std::stop_token& over)>;
 
   LeaderElection(BlockingClient& client, std::string name, ElectionOptions options = {});
   LeaderElection(const LeaderElection&) = delete;
   LeaderElection& operator=(const LeaderElection&) = delete;
 
-  // Waits until this process is elected, and then calls `step` again and again, each time `pause`
-  // after the end of the last one. After a loss, also of the whole session, it is a candidate
-  // again. OK: a step has returned false, or `stop` was requested; somebody else can lead now.
-  // InvalidArgument and FailedPrecondition: this can never succeed, and the message says why.
-  // An exception of a step makes it resign, and goes on to the caller. When the cluster does not
-  // answer, a stop takes up to the operation timeout.
+  // Waits until this process is elected, and then calls `step` repeatedly, with `pause` between the
+  // calls. After a loss of the lock or the session, it campaigns again.
+  //
+  // Returns OK, after resigning, if a step returns false or `stop` is requested. Returns
+  // InvalidArgument, FailedPrecondition or PermissionDenied if the campaign can never succeed. If a
+  // step throws, Run resigns and the exception propagates. If the cluster does not reply, resigning
+  // takes up to the operation timeout.
   absl::Status Run(std::chrono::milliseconds pause, const Step& step,
                    const std::stop_token& stop = {});
+  template <typename Rep, typename Period>
+  absl::Status Run(std::chrono::duration<Rep, Period> pause, const Step& step,
+                   const std::stop_token& stop = {}) {
+    return Run(lockd::TimeToWait(pause), step, stop);
+  }
 
-  // Whether this process certainly leads at this moment. Needs no network.
+  // Returns whether this process certainly leads at this moment. It does not use the network.
   [[nodiscard]] bool leads() const;
-  // Replaces the value, now and for later terms. kNotHeld: this process does not lead now, and has
-  // the value when it is elected.
+  // Replaces the value for this term and later ones. Returns kNotHeld if this process does not
+  // lead; the value then applies from its next election.
   SetValueStatus Proclaim(std::string value, const std::stop_token& stop = {});
 
-  // Who leads now, as the cluster knows it. Nullopt: nobody.
+  // Returns the hold of the current leader, or nullopt if there is no leader.
   [[nodiscard]] absl::StatusOr<std::optional<HoldRecord>> Leader(
       ReadOptions options = {}, const std::stop_token& stop = {}) const;
 
  private:
-  // From the election to the resignation or loss. Each has a session of its own, so that the loss
-  // of the session is not a case of its own.
+  // Lasts from the election to the resignation or loss. Each term has its own session.
   struct Term {
     BlockingSession session;
     DistributedLock lead;
@@ -111,7 +118,7 @@ class LeaderElection {
   std::mutex value_mutex_;
   std::string value_;
   mutable std::mutex term_mutex_;
-  std::shared_ptr<const Term> term_;  // null: not elected
+  std::shared_ptr<const Term> term_;  // null while not elected
 };
 
 }  // namespace lockd

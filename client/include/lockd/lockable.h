@@ -12,8 +12,9 @@
 // To lock several names at once, see multi_lock.h.
 //
 // Sessions. A mutex that is made from a client opens a session when it needs one. If the session is
-// lost, a waiting call continues in a new session until its own limit, at the end of the queue. A
-// mutex that is made from a session cannot be locked after that session has ended.
+// lost, a waiting call continues in a new session until its own limit, at the end of the queue, but
+// never in another cluster. A mutex that is made from a session cannot be locked after that session
+// has ended.
 //
 // Loss. A guard is not interrupted if the lock is lost. Check held(), and let the resource check
 // the token. A lost hold stays lost, and other threads cannot lock the object until its owners have
@@ -24,7 +25,8 @@
 // The try_lock functions return false instead.
 //
 //   std::errc                        cause
-//   connection_aborted               the given session has ended, or the client was destroyed
+//   connection_aborted               the given session has ended, the client was destroyed, or
+//                                    the endpoints now lead to another cluster
 //   host_unreachable                 the first session could not be opened within the operation
 //                                    timeout; once one was open, lock() waits out any outage
 //   invalid_argument                 the name or an option is invalid

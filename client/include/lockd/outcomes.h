@@ -1,7 +1,7 @@
 // The results of a session's operations. Expected outcomes are values, not errors.
 //
-// No result is "unknown". If a connection breaks before the answer, the session finds out by itself
-// what has happened.
+// No result is "unknown". If a connection breaks before the reply, the session determines the
+// outcome after it reconnects.
 //
 // Threading: pure value.
 #ifndef LOCKD_CLIENT_INCLUDE_LOCKD_OUTCOMES_H_
@@ -21,21 +21,21 @@ namespace lockd {
 
 enum class AcquireStatus : uint8_t {
   kGranted,
-  kBusy,         // it was a try, and somebody holds the lock
+  kBusy,         // the wait was kTry, and the lock is held
   kTimedOut,     // the wait is over; nothing is held
   kCancelled,    // by the caller; nothing is held
-  kUnavailable,  // no leader answered in time; the session makes sure that nothing stays held
+  kUnavailable,  // no leader replied in time; the session releases a late grant
   kSessionLost,  // the session is lost or closed
   kLimit,        // a limit named in the message is reached; try again later
-  kInvalid,      // can never succeed; the message says why
-  kDeadlock,     // it would wait for itself; the message says over whom. Nothing is held
-  kDenied,       // by the cluster's policy; the message names principal and lock
+  kInvalid,      // the request can never succeed; see the message
+  kDeadlock,     // the request would wait for itself; the message lists the cycle
+  kDenied,       // the policy forbids it; the message names the principal and the lock
 };
 
 enum class ReleaseStatus : uint8_t {
   kReleased,
   kNotHeld,      // the hold had ended before: released, lost, or its maximum hold time was over
-  kUnavailable,  // no answer in time; the session keeps trying to release it
+  kUnavailable,  // no reply in time; the session keeps trying to release it
   kSessionLost,  // the session is lost or closed, and the hold with it
 };
 
@@ -44,26 +44,25 @@ enum class SetValueStatus : uint8_t {
   kDone,
   kNotHeld,  // the hold had ended before; nothing was changed
   kLimit,    // the value has more than 4,096 bytes, or all values together are too long
-  // No answer in time; the session keeps trying. Or the cluster is below feature level 2, and the
-  // value stays as it was.
+  // No reply arrived in time, and the session keeps trying. Or the cluster is below feature level
+  // 2, and the value is unchanged.
   kUnavailable,
   kSessionLost,  // the session is lost or closed, and the hold with it
-  kCancelled,    // the caller waits no longer; the session keeps trying
+  kCancelled,    // the caller stopped waiting; the session keeps trying
 };
 
-// The result of a conversion: DistributedLock::Convert. Whatever is not kConverted leaves the lock
-// as it was.
+// The result of DistributedLock::Convert. Any result except kConverted leaves the lock unchanged.
 enum class ConvertStatus : uint8_t {
   kConverted,
-  kBusy,      // it was a try, and other holders are in the way
+  kBusy,      // the wait was kTry, and other holders block the conversion
   kTimedOut,  // the wait is over
   kCancelled,
-  kDeadlock,     // another holder waits to be converted too: release the lock, and begin again
+  kDeadlock,     // another holder also waits to upgrade; release the lock and start again
   kNoHold,       // the hold had ended before, or ended meanwhile
-  kUnavailable,  // no leader answered in time
+  kUnavailable,  // no leader replied in time
   kSessionLost,  // the session is lost or closed, and the hold with it
   kLimit,        // a limit named in the message is reached; try again later
-  kInvalid,      // can never succeed; the message says why
+  kInvalid,      // the request can never succeed; see the message
   kDenied,       // by the cluster's policy
 };
 
@@ -73,11 +72,11 @@ enum class SessionState : uint8_t {
   kJeopardy,  // half of the time between the last answer and the deadline has passed
   kClosing,
   kClosed,
-  kLost,        // the deadline has passed, or the server said that the session is over
+  kLost,        // the deadline has passed, or the server has ended the session
   kOpenFailed,  // it never opened
 };
 
-// "granted", "busy", "timed out", ...: for logs.
+// These return a human-readable name, such as "granted", "busy" or "timed out".
 [[nodiscard]] absl::string_view ToString(AcquireStatus status);
 [[nodiscard]] absl::string_view ToString(ReleaseStatus status);
 [[nodiscard]] absl::string_view ToString(SetValueStatus status);

@@ -1,30 +1,30 @@
-// RunOnce: a job that cron starts on many machines, and that one of them does.
+// RunOnce runs a job on only one of the machines on which cron starts it.
 //
 //   lockd::BlockingClient client({.endpoints = {"node-a:7420", "node-b:7420", "node-c:7420"}});
 //   const lockd::RunOnceResult result =
 //       lockd::RunOnce(client, "nightly-report", 23h, [](const lockd::DistributedLock& lock) {
-//         return WriteReport(lock.token());                         // false: it has failed
+//         return WriteReport(lock.token());                         // false means failure
 //       });
 //   std::cout << result.message << '\n';  // "done", "already done", "runs now at host-b:4711", ...
 //
-// After a run, nobody runs the job again until `period` has passed since its beginning. Take a
-// little less than the time between two starts, such as 23h for a daily job: clocks differ, and a
-// start that comes a moment too early is told "already done".
+// After a run, the job does not run again until `period` has passed since its start. Choose a
+// period slightly shorter than the schedule, such as 23h for a daily job. Clocks differ, and a
+// start that is a moment too early gets kAlreadyDone.
 //
-// A run is cut off when its machine dies, or loses the cluster for longer than the time to live of
-// the session. Nobody knows how much of the job is done then. So you decide what happens after a
-// run that was cut off or has failed:
+// A run is cut off if its machine dies, or cannot reach the cluster for longer than the session's
+// TTL. It is then unknown how much of the job was done. RunOnceOptions::until_done decides what
+// happens after a run that was cut off or has failed:
 //
-//   RunOnceOptions::until_done   in the rest of the period              so the job runs
-//   false (the default)          all others are told "already done"     at most once
-//   true                         the next one that comes runs it again  until it is done
+//   until_done            for the rest of the period             the job runs
+//   false (the default)   every caller gets kAlreadyDone         at most once
+//   true                  the next caller runs the job again     until it succeeds
 //
-// With `until_done`, let cron start it more often than it is to run, such as every 10 minutes.
+// With `until_done`, schedule the program more often than the job, such as every 10 minutes.
 //
-// `lockctl lock NAME --try --at-least 23h -- COMMAND` is the same from a shell, without
-// `until_done`. Needs a cluster at feature level 2 (lock_mode.h).
+// `lockctl lock NAME --try --at-least 23h -- COMMAND` does the same from a shell. Needs a cluster
+// at feature level 2 (lock_mode.h).
 //
-// Threading: any; the job runs in the calling thread.
+// Threading: any. The job runs in the calling thread.
 #ifndef LOCKD_CLIENT_INCLUDE_LOCKD_RUN_ONCE_H_
 #define LOCKD_CLIENT_INCLUDE_LOCKD_RUN_ONCE_H_
 
@@ -46,26 +46,26 @@ struct RunOnceOptions {
 };
 
 enum class RunOnceStatus : uint8_t {
-  // The job has run here ...
+  // The job ran in this process:
   kDone,
-  kFailed,  // and returned false
-  kCutOff,  // and the lock was lost before its end; with `until_done` it may run again
-  // ... or it has not:
+  kFailed,  // the job returned false
+  kCutOff,  // the lock was lost before the job ended; with `until_done` it may run again
+  // The job did not run in this process:
   kAlreadyDone,
   kRunsElsewhere,  // at `owner_id`
-  kUnavailable,    // the cluster could not be asked, or refused the request; `message` says why
+  kUnavailable,    // the request failed or was cancelled; see `message`
 };
 
 struct RunOnceResult {
   RunOnceStatus status = RunOnceStatus::kUnavailable;
-  std::string owner_id{};  // kRunsElsewhere
-  std::string message{};   // for people
+  std::string owner_id{};  // set with kRunsElsewhere
+  std::string message{};   // human-readable
 };
 
-// Runs the job unless it has run in this period or runs now; never waits for another one.
-// `period`: 1 ms to 31 days. A job that takes long is to end when a stop is requested of
-// `lock.lost()`, because others may begin then. If `stop` is requested before the job starts, the
-// result is kUnavailable. A stop does not interrupt the job.
+// Runs the job, unless it has run in this period or is running now. Never waits for another run.
+// `period` must be between 1 ms and 31 days. A long job should return when `lock.lost()` is
+// stopped, because another run may then start. If `stop` is requested before the job starts, the
+// result is kUnavailable. A stop request does not interrupt the job.
 [[nodiscard]] RunOnceResult RunOnce(BlockingClient& client, const std::string& name,
                                     std::chrono::milliseconds period,
                                     const std::function<bool(const DistributedLock& lock)>& job,

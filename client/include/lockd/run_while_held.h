@@ -1,20 +1,19 @@
-// RunWhileHeld: work that only the holder of a lock may do, in steps.
+// RunWhileHeld repeats a step of work for as long as a lock is held.
 //
 //   lockd::AcquireResult result = session->Acquire("compaction");
 //   lockd::RunWhileHeld(result.lock, 1s, [&](const std::stop_token& over) {
 //     storage.Compact(next, result.lock.token());
-//     return true;                                                    // false: enough
+//     return true;                                                    // false ends the loop
 //   });
 //
-// A process can be paused at any moment and go on when somebody else has the lock. Its own timers
-// may then run before anything has told it of the loss. So this looks at the lock right before each
-// step, not only when it is told. What a step writes after a pause, only the resource can refuse:
-// send the token.
+// A paused process may resume after another client has acquired the lock, and its timers may fire
+// before it is notified of the loss. So this function checks held() right before each step. A pause
+// within a step can only be caught by the resource, so send the fencing token with every write.
 //
-// The leader of an election works in the same way, see leader_election.h. With coroutines, look at
-// `lock.held()` after each wait, see examples/leader.cc.
+// LeaderElection (leader_election.h) works in the same way. With coroutines, check `lock.held()`
+// after each wait, as examples/leader.cc does.
 //
-// Threading: any; the steps run in the calling thread.
+// Threading: any. The steps run in the calling thread.
 #ifndef LOCKD_CLIENT_INCLUDE_LOCKD_RUN_WHILE_HELD_H_
 #define LOCKD_CLIENT_INCLUDE_LOCKD_RUN_WHILE_HELD_H_
 
@@ -23,16 +22,22 @@
 #include <stop_token>
 
 #include <lockd/distributed_lock.h>
+#include <lockd/time_to_wait.h>
 
 namespace lockd {
 
-// Calls `step` at once, and again each time `pause` has passed after its end. Returns false when
-// the lock is lost, and true when `step` has returned false or `stop` is requested; a pause ends
-// then, too. A step that takes long is to end when a stop is requested of its argument, which both
-// of them do. The lock is not released.
+// Calls `step` at once, and again `pause` after each call returns. Returns false if the lock is
+// lost, and true if `step` returns false or `stop` is requested. A loss or a stop request ends a
+// pause and stops the token `over`, which a long step should check. The lock is not released.
 bool RunWhileHeld(const DistributedLock& lock, std::chrono::milliseconds pause,
                   const std::function<bool(const std::stop_token& over)>& step,
                   const std::stop_token& stop = {});
+template <typename Rep, typename Period>
+bool RunWhileHeld(const DistributedLock& lock, std::chrono::duration<Rep, Period> pause,
+                  const std::function<bool(const std::stop_token& over)>& step,
+                  const std::stop_token& stop = {}) {
+  return lockd::RunWhileHeld(lock, lockd::TimeToWait(pause), step, stop);
+}
 
 }  // namespace lockd
 

@@ -166,6 +166,8 @@ class Session {
   }
 
   [[nodiscard]] SessionId id() const;
+  // Returns the cluster in which the session was opened, even after it has ended.
+  [[nodiscard]] ClusterId cluster_id() const;
   // Checks the clock at every call, as DistributedLock::held() does.
   [[nodiscard]] SessionState state() const;
   [[nodiscard]] SessionValidity validity() const;

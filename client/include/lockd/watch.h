@@ -1,4 +1,4 @@
-// Watch: what happens to locks, one event after the other.
+// A Watch is a stream of the events of one lock, or of all locks with a prefix.
 //
 //   lockd::Watch watch = client.Watch({.prefix = "orders/"});
 //   for (;;) {
@@ -6,23 +6,22 @@
 //     ...
 //   }
 //
-// It begins with the locks as they are, an event for each held one, and goes on with what happens
-// to them. The events come in the order of the cluster's log, each once, from any node: when a node
-// fails, the watch goes on at another one.
+// The stream starts with the current state, as one event for each held lock, and continues with the
+// changes. Each event arrives once, in the order of the cluster's log. If a node fails, the watch
+// resumes at another node.
 //
-// The nodes keep the last 100,000 events or so. A watch that is further behind than all of them, or
-// that begins `after_index` at such an entry, has a gap: it starts over with the locks as they are.
+// The nodes keep about the last 100,000 events. If a watch falls further behind, or `after_index`
+// is older than that, the stream starts again with the current state.
 //
 // A watch stays with the cluster that it reached first. If a new cluster replaces that one, Next
 // fails with Unavailable, and the program needs a new watch.
 //
-// To go on in another process, keep the index of an event with `ends_entry`, and begin after it.
+// To resume in another process, store the index of an event with `ends_entry`, and pass it as
+// `after_index`.
 //
-// It needs nodes of a version that knows watches, and no session. BlockingClient has the same for
-// programs without an event loop.
+// A watch needs no session. Programs without an event loop use BlockingClient::Watch.
 //
-// Threading: any, but one Next at a time; completions run on the handler's executor, by default the
-// Client's io_context.
+// Threading: any, but only one Next at a time. Handlers run as session.h describes.
 #ifndef LOCKD_CLIENT_INCLUDE_LOCKD_WATCH_H_
 #define LOCKD_CLIENT_INCLUDE_LOCKD_WATCH_H_
 
@@ -41,15 +40,16 @@
 #include <lockd/completion.h>
 #include <lockd/options.h>
 #include <lockd/records.h>
+#include <lockd/time_to_wait.h>
 
 namespace lockd {
 
 struct WatchOptions {
-  std::string name{};    // this lock; empty: all locks whose names begin with `prefix`
-  std::string prefix{};  // empty: all locks
-  // Only what has happened after this log entry; 0: the locks as they are, and what happens then.
+  std::string name{};    // the lock to watch; if empty, `prefix` applies
+  std::string prefix{};  // if empty too, all locks are watched
+  // If not zero, the stream starts after this log entry instead of with the current state.
   uint64_t after_index = 0;
-  // How long no node may answer until Next fails.
+  // Next fails if no node replies for this long.
   std::chrono::milliseconds timeout{5'000};
 };
 
@@ -66,12 +66,12 @@ class Watch {
  public:
   // Creates an empty handle, like one that was moved from. Next aborts the process.
   Watch() = default;
-  // Internal: Client::Watch makes one.
+  // Internal: used by Client::Watch.
   explicit Watch(std::shared_ptr<internal::WatchOwner> owner) : owner_(std::move(owner)) {}
 
-  // void(absl::StatusOr<LockEvent>). No event is lost by an error: the next call goes on where this
-  // one was. DeadlineExceeded: nothing has happened for this long. Unavailable: no node answers, or
-  // none leads. Cancelled: the operation, of any cancellation type, or the watch is destroyed.
+  // void(absl::StatusOr<LockEvent>). The errors are DeadlineExceeded if there is no event within
+  // `wait`, Unavailable if no node replies or none leads, and Cancelled if the call is cancelled or
+  // the watch is destroyed. No event is lost by an error: the next call resumes the stream.
   template <typename CompletionToken>
   auto Next(std::chrono::milliseconds wait, CompletionToken&& token) const {
     return boost::asio::async_initiate<CompletionToken, void(absl::StatusOr<LockEvent>)>(
@@ -84,6 +84,10 @@ class Watch {
                                   std::move(handler), internal::ContextOf(*watch)));
         },
         token, owner(), wait);
+  }
+  template <typename Rep, typename Period, typename CompletionToken>
+  auto Next(std::chrono::duration<Rep, Period> wait, CompletionToken&& token) const {
+    return Next(lockd::TimeToWait(wait), std::forward<CompletionToken>(token));
   }
   template <typename CompletionToken>
   auto Next(CompletionToken&& token) const {

@@ -3,6 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <atomic>
 #include <boost/asio/use_future.hpp>
 #include <future>
 #include <limits>
@@ -207,10 +208,29 @@ TEST(TimeToWait, Saturates) {
 }
 
 TEST_F(BlockingCalls, APauseWithoutLimitLastsUntilTheLoss) {
-  const AcquireResult held = session_.Acquire("a", {.max_hold = 1min});
-  int steps = 0;
-  const auto step = [&](const std::stop_token&) { return ++steps < 10; };
-  EXPECT_FALSE(RunWhileHeld(held.lock, kWaitWithoutLimit, step));
+  const auto count_steps = [&](auto pause) {
+    int steps = 0;
+    const AcquireResult held = session_.Acquire("a", {.max_hold = 10s});
+    EXPECT_FALSE(RunWhileHeld(held.lock, pause, [&](const auto&) { return ++steps < 10; }));
+    return steps;
+  };
+  EXPECT_EQ(count_steps(kWaitWithoutLimit), 1);
+  EXPECT_EQ(count_steps(std::chrono::seconds::max()), 1);
+}
+
+TEST_F(BlockingCalls, ALeaderWithoutALimitOnItsPauseTakesOneStep) {
+  LeaderElection election(*client_, "a");
+  std::atomic<int> steps{0};
+  const auto step = [&](const DistributedLock&, const std::stop_token&) { return ++steps < 10; };
+  const auto run = [&](const std::stop_token& stop) {
+    return election.Run(std::chrono::hours::max(), step, stop);
+  };
+  const auto has_paused = [&] {
+    if (steps == 0) return false;
+    cluster_.Advance(10s);
+    return true;
+  };
+  EXPECT_TRUE(Stopped(run, has_paused).ok());
   EXPECT_EQ(steps, 1);
 }
 
@@ -225,7 +245,7 @@ TEST_F(BlockingCalls, TheLargestTimeoutsDoNotExpire) {
     EXPECT_TRUE(absl::IsInvalidArgument(client.OpenSession({.ttl = huge}).status()));
     const BlockingSession session = client.OpenSession({.operation_timeout = huge}).value();
     const BlockingWatch watch = client.Watch({.name = "a", .timeout = huge});
-    EXPECT_TRUE(watch.Next(huge).ok());
+    EXPECT_TRUE(watch.Next(std::chrono::hours::max()).ok());
     const AcquireResult held = session.Acquire("a", {.wait = huge, .max_hold = huge});
     EXPECT_TRUE(held.lock.held()) << held.ToStatus();
     EXPECT_TRUE(watch.Next(huge).ok());
@@ -234,6 +254,17 @@ TEST_F(BlockingCalls, TheLargestTimeoutsDoNotExpire) {
     const BootClock::time_point end = BootClock::now() + 1s;
     EXPECT_TRUE(cluster_.AdvanceUntil([&] { return BootClock::now() > end; }, huge));
   }
+}
+
+// ---- Clusters
+
+TEST_F(BlockingCalls, ASessionOpensOnlyInTheRequestedCluster) {
+  const ClusterId cluster = client_->GetStatus(client_->endpoints()[0])->cluster_id;
+  ASSERT_TRUE(session_.Close().ok());
+  EXPECT_EQ(session_.cluster_id(), cluster);
+  EXPECT_TRUE(client_->OpenSession({.cluster_id = cluster}).ok());
+  const ClusterId other(cluster.value() + 1);
+  EXPECT_TRUE(absl::IsUnavailable(client_->OpenSession({.cluster_id = other}).status()));
 }
 
 // ---- Handles without a client
@@ -271,7 +302,7 @@ TEST_F(BlockingCalls, DestroyingTheClientCompletesPendingCalls) {
   const AcquireResult held = rival_.Acquire("a");
   const BlockingWatch watch = client_->Watch({.name = "b"});
   ASSERT_TRUE(watch.Next().ok());
-  auto event = watch.async().Next(boost::asio::use_future);
+  auto event = watch.async().Next(std::chrono::hours::max(), boost::asio::use_future);
   auto waiter = std::async(std::launch::async, [&] { return session_.Acquire("a").status; });
   Await([&] { return CountWaiters("a") == 1; });
   client_.reset();
