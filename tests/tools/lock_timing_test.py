@@ -3,7 +3,7 @@ import signal
 import time
 
 from lockctl_runs import STEADY, LockctlTest, run_side_by_side
-from nodes import eventually
+from nodes import Cluster, eventually
 
 # The next holder's command, which prints how the last hold has ended.
 PREVIOUS = ("--", "sh", "-c", "echo previous=$LOCKD_PREVIOUS")
@@ -40,7 +40,7 @@ class LockTimingTest(LockctlTest):
         cancelled.exits(143)
         self.cluster.start(0)
         for run in patient:
-            self.assertEqual(run.exits(0).err.count("trying again"), 1)
+            run.exits(0).expect("trying again")
 
     def test_a_waiter_outlives_its_session(self) -> None:
         holder = self.hold("a")
@@ -55,6 +55,18 @@ class LockTimingTest(LockctlTest):
         holder.close_input().exits(0)
         for waiter in waiters:
             waiter.expect("ran")
+
+    def test_a_waiter_stays_with_its_cluster(self) -> None:
+        other = Cluster(self, 1)
+        other.stop(0)
+        self.hold("a")
+        waiter = self.start("lock", "a", *SHORT, "--timeout=1s", "--", "echo", "ran")
+        candidate = self.start("elect", "a", "--again", *SHORT, "--", "echo", "elected")
+        self.await_waiters(2)
+        self.cluster.stop(0)
+        other.start(0, f"--client-listen={self.cluster.endpoints[0]}")
+        candidate.expect("elected")
+        self.assertEqual(waiter.expect("belongs to cluster").out, "")
 
     def test_a_waiter_without_a_session_stops_at_its_own_limit(self) -> None:
         self.hold("a")

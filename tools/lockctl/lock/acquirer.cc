@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "protocol/base/exit_status.h"
 #include "protocol/base/text.h"
+#include "tools/lockctl/call.h"
 #include "tools/lockctl/lock/holds_around.h"
 #include "tools/lockctl/lock/messages.h"
 
@@ -51,6 +52,7 @@ std::optional<int> Acquirer::Cancel(int signal) {
 void Acquirer::OpenSession() {
   SessionOptions options = lock_.session;
   options.operation_timeout = arguments_.read.timeout;
+  options.cluster_id = cluster_id_;
   client_.OpenSession(options,
                       [this](absl::StatusOr<Session> opened) { OnOpened(std::move(opened)); });
 }
@@ -63,21 +65,22 @@ void Acquirer::OnOpened(absl::StatusOr<Session> opened) {
     return;
   }
   connect_error_ = absl::OkStatus();
-  has_reported_outage_ = false;
   if (!opened.ok()) {
     Fail(opened.status(), absl::IsPermissionDenied(opened.status()) ? kExitRefused : kExitFailure);
     return;
   }
   hold_.session = *std::move(opened);
+  // In another cluster the lock would be free while its holder still runs. Like LeaderElection,
+  // --again follows the endpoints instead, so that an election survives a restore from a backup.
+  if (!lock_.again) cluster_id_ = hold_.session.cluster_id();
   if (!waits_since_.has_value()) waits_since_ = BootClock::now();
   Acquire();
 }
 
 void Acquirer::OnUnreachable(const absl::Status& status) {
-  if (!has_reported_outage_ && !lock_.quiet) {
+  if (!lock_.quiet && !IsSameFailure(status, connect_error_)) {
     PrintMessage(absl::StrCat(EscapeName(status.message()), "; trying again"));
   }
-  has_reported_outage_ = true;
   Reconnect(status);
 }
 

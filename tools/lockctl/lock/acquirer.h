@@ -69,10 +69,10 @@ class Acquirer {
   boost::asio::steady_timer connect_deadline_;
 
   Hold hold_;
+  ClusterId cluster_id_;  // If not zero, later sessions must be in this cluster.
   // Nullopt while the first connection has a time limit of its own.
   std::optional<BootClock::time_point> waits_since_;
   absl::Status connect_error_;  // OK unless Reconnect is in progress
-  bool has_reported_outage_ = false;
   std::chrono::milliseconds retry_pause_{0};
   bool has_connect_timed_out_ = false;
   bool is_request_pending_ = false;

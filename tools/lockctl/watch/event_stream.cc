@@ -12,12 +12,10 @@
 #include <csignal>
 #include <cstring>
 #include <iostream>
-#include <set>
 #include <string>
 #include <utility>
 
 #include <lockd/client.h>
-#include "absl/strings/str_split.h"
 #include "protocol/base/exit_status.h"
 #include "protocol/base/output.h"
 #include "protocol/base/text.h"
@@ -43,12 +41,6 @@ bool IsWritable() {
 bool IsReaderGone() {
   pollfd output{.fd = STDOUT_FILENO, .events = 0, .revents = 0};
   return poll(&output, 1, 0) == 1 && (output.revents & POLLERR) != 0;
-}
-
-// Returns the words of an error message. A message lists the nodes in the order of the attempts, so
-// two messages with the same words describe the same failure.
-std::set<std::string> WordsOf(const absl::Status& status) {
-  return absl::StrSplit(status.message(), absl::ByAnyChar(" ,;:"), absl::SkipEmpty());
 }
 
 class EventStream {
@@ -125,7 +117,7 @@ class EventStream {
       context_.stop();
       return;
     }
-    if (is_down && (outage_.ok() || WordsOf(status) != WordsOf(outage_))) {
+    if (is_down && !IsSameFailure(status, outage_)) {
       std::cerr << "lockctl: " << EscapeName(status.message()) << "; asking again\n";
     }
     has_answer_ = true;
