@@ -1,0 +1,18 @@
+# See README.md. The suite tests behaviour over real time, so it runs once, against the build without sanitizers.
+if(LOCKD_SANITIZE)
+  return()
+endif()
+
+lockd_program(conformance_cpp_blocking SOURCES adapters/cpp_blocking.cc DEPS lockd_client)
+target_compile_options(conformance_cpp_blocking PRIVATE -O0 -g0)
+
+add_test(NAME conformance/clients WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}
+  COMMAND ./run.py --partial lockctl
+    "cpp='$<TARGET_FILE:conformance_cpp_blocking>'"
+    python=adapters/python_blocking.py
+    asyncio=adapters/python_asyncio.py
+    lockctl=adapters/lockctl.py)
+set_tests_properties(conformance/clients PROPERTIES LABELS e2e-slow TIMEOUT 600
+  ENVIRONMENT "PYTHONDONTWRITEBYTECODE=1;LOCKD_BIN=$<TARGET_FILE_DIR:lockd>")
+
+lockd_python_test(broken_adapters e2e-slow)

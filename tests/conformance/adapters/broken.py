@@ -1,0 +1,205 @@
+#!/usr/bin/python3
+"""usage: broken.py FAULT
+
+The adapter for the blocking Python client, with one deliberate fault. broken_adapters_test.py shows that the suite
+catches each of them.
+"""
+import contextlib
+import itertools
+import os
+import socket
+import ssl
+import sys
+import threading
+import time
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any
+
+import lockd
+from python_blocking import serve
+
+
+class Client:
+    """Behaves like lockd.Client. Each subclass overrides what it gets wrong."""
+
+    def __init__(self, **options: Any) -> None:
+        self.options = options
+        self.real = lockd.Client(**options)
+
+    def lock(self, **arguments: Any) -> Any:
+        return self.real.lock(**arguments)
+
+    def close(self) -> None:
+        self.real.close()
+
+
+class Guard:
+    """Behaves like the lock that it wraps."""
+
+    def __init__(self, real: Any) -> None:
+        self.real = real
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self.real, name)
+
+    def __enter__(self) -> None:
+        self.real.__enter__()
+
+    def __exit__(self, *exception: Any) -> None:
+        self.real.__exit__(*exception)
+
+
+class GrantsLocally(Client):
+    _tokens = itertools.count(1)
+
+    def lock(self, **arguments: Any) -> Any:
+        guard: Any = Guard(contextlib.nullcontext())
+        guard.token, guard.held, guard.on_lost = next(self._tokens), True, lambda callback: None
+        return guard
+
+
+class IgnoresMode(Client):
+    def lock(self, name: Any, wait: float | None, **mode: Any) -> Any:  # type: ignore[override]
+        return self.real.lock(name, wait=wait)
+
+
+class TakesOnePermit(Client):
+    def lock(self, **arguments: Any) -> Any:
+        return self.real.lock(**arguments | {"permits": min(arguments.get("permits", 0), 1)})
+
+
+class LocksFirstNameOnly(Client):
+    def lock(self, **arguments: Any) -> Any:
+        name = arguments["name"]
+        return self.real.lock(**arguments | {"name": name[0] if isinstance(name, list) else name})
+
+
+class ReusesToken(Client):
+    _token = 0
+
+    def lock(self, **arguments: Any) -> Any:
+        guard: Any = Guard(self.real.lock(**arguments))
+        guard.token = self._token = self._token or guard.real.token
+        return guard
+
+
+class HidesLoss(Client):
+    def lock(self, **arguments: Any) -> Any:
+        guard: Any = Guard(self.real.lock(**arguments))
+        guard.held = True
+        return guard
+
+
+class LeavesLostBlockSilently(Client):
+    class SilentGuard(Guard):
+        def __exit__(self, *exception: Any) -> None:
+            with contextlib.suppress(lockd.LockLost):
+                self.real.__exit__(*exception)
+
+    def lock(self, **arguments: Any) -> Any:
+        return self.SilentGuard(self.real.lock(**arguments))
+
+
+class ReportsFalseLoss(Client):
+    """Treats a lock as lost as soon as any node is down."""
+
+    class AnxiousGuard(Guard):
+        endpoints: list[str]
+
+        @property
+        def held(self) -> bool:
+            try:
+                for endpoint in self.endpoints:
+                    host, port = endpoint.split(":")
+                    socket.create_connection((host, int(port))).close()
+            except OSError:
+                return False
+            return bool(self.real.held)
+
+    def lock(self, **arguments: Any) -> Any:
+        guard = self.AnxiousGuard(self.real.lock(**arguments))
+        guard.endpoints = self.options["endpoints"].split(",")
+        return guard
+
+
+class LeaksCancelledWait(Client):
+    """Waits in another thread, which continues after an interrupt."""
+
+    def lock(self, **arguments: Any) -> Any:
+        return ThreadPoolExecutor().submit(self.real.lock, **arguments).result()
+
+
+class LeaksTimedOutWait(Client):
+    """Applies the limit only to its own thread, and leaves the request in the queue."""
+
+    def lock(self, **arguments: Any) -> Any:
+        try:
+            return ThreadPoolExecutor().submit(self.real.lock, **arguments | {"wait": None}).result(arguments["wait"])
+        except TimeoutError:
+            raise lockd.TimedOut("the wait is over") from None
+
+
+class GivesUpWithSession(Client):
+    """Ends a wait if the cluster is unreachable for about a TTL."""
+
+    def lock(self, **arguments: Any) -> Any:
+        waiting = ThreadPoolExecutor().submit(self.real.lock, **arguments)
+        with lockd.Client(**self.options) as observer:
+            while not waiting.done():
+                observer.get("any")  # Raises Unavailable.
+                time.sleep(1)
+        return waiting.result()
+
+
+class RestartsLimit(Client):
+    """Waits 60 % longer, much like a client that restarts its limit when the scenario ends its session."""
+
+    def lock(self, **arguments: Any) -> Any:
+        with contextlib.suppress(lockd.TimedOut):
+            return self.real.lock(**arguments)
+        return self.real.lock(**arguments | {"wait": arguments["wait"] * 0.6})
+
+
+class SkipsClusterProbe(Client):
+    def __init__(self, **options: Any) -> None:
+        super().__init__(**options | {"endpoints": options["endpoints"].split(",")[0]})
+
+
+class IgnoresClusterId(Client):
+    """Retries with new clients, each of which accepts the cluster that it reaches first."""
+
+    def lock(self, **arguments: Any) -> Any:
+        while True:
+            with contextlib.suppress(lockd.LockdError):
+                return self.real.lock(**arguments | {"wait": 2})
+            threading.Thread(target=self.real.close, daemon=True).start()
+            self.real = lockd.Client(**self.options)
+
+
+class TrustsAnyNode(Client):
+    def __init__(self, **options: Any) -> None:
+        options["tls"].check_hostname = False
+        options["tls"].verify_mode = ssl.CERT_NONE
+        super().__init__(**options)
+
+
+class HidesDenial(Client):
+    def lock(self, **arguments: Any) -> Any:
+        try:
+            return self.real.lock(**arguments)
+        except lockd.Denied:
+            raise lockd.TimedOut("the lock is busy") from None
+
+
+class Crashes(Client):
+    def lock(self, **arguments: Any) -> Any:
+        os._exit(1)
+
+
+FAULTS: dict[str, Callable[..., Client]] = {fault.__name__: fault for fault in Client.__subclasses__()}
+
+if __name__ == "__main__":
+    if len(sys.argv) != 2 or sys.argv[1] not in FAULTS:
+        sys.exit(f"usage: broken.py FAULT, where FAULT is one of {', '.join(FAULTS)}")
+    serve(FAULTS[sys.argv[1]])

@@ -1,0 +1,229 @@
+// The conformance adapter for the mutex types of the blocking C++ client. Each request is a thread
+// that locks a mutex made from a BlockingClient. ../README.md describes the line protocol.
+#include <algorithm>
+#include <chrono>
+#include <condition_variable>
+#include <cstdint>
+#include <cstdlib>
+#include <deque>
+#include <iostream>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <stop_token>
+#include <string>
+#include <system_error>
+#include <thread>
+#include <type_traits>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include <lockd/blocking_client.h>
+#include <lockd/lockable.h>
+#include <lockd/multi_lock.h>
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
+#include "protocol/base/check.h"
+
+namespace lockd::conformance {
+namespace {
+
+using std::chrono::milliseconds;
+using Fields = std::vector<std::string>;
+// A SharedLockable is always locked in shared mode.
+using AnyMutex = std::variant<Lockable, SharedLockable, MultiLock>;
+
+void Emit(std::string line) {
+  static std::mutex output_mutex;
+  std::replace(line.begin(), line.end(), '\n', ' ');
+  const std::scoped_lock guard(output_mutex);
+  std::cout << line << '\n' << std::flush;
+}
+
+uint32_t ParseNumber(const std::string& field) {
+  uint32_t number = 0;
+  LOCKD_CHECK(absl::SimpleAtoi(field, &number), "not a number: ", field);
+  return number;
+}
+
+std::string ParsePath(const std::string& field) {
+  return field == "-" ? "" : field;
+}
+
+std::vector<Claim> ParseClaims(const Fields& names, const std::string& mode) {
+  Claim claim;
+  if (mode == "shared") {
+    claim.mode = LockMode::kShared;
+  } else if (mode == "update") {
+    claim.mode = LockMode::kUpdate;
+  } else if (mode != "exclusive") {
+    const Fields parts = absl::StrSplit(mode, ':');
+    LOCKD_CHECK(parts.size() == 3 && parts[0] == "permits", "unknown mode: ", mode);
+    claim.permits = ParseNumber(parts[1]);
+    claim.of = ParseNumber(parts[2]);
+  }
+  std::vector<Claim> claims;
+  for (const std::string& name : names) {
+    claim.name = name;
+    claims.push_back(claim);
+  }
+  return claims;
+}
+
+const char* ReasonOf(const std::error_code& code) {
+  if (code == std::errc::permission_denied) return "denied";
+  if (code == std::errc::host_unreachable) return "unavailable";
+  return "error";
+}
+
+// One attempt to lock, and the guarded code, in a thread of its own.
+class Request {
+ public:
+  Request(std::string id, AnyMutex& mutex, milliseconds wait)
+      : id_(std::move(id)), wait_(wait), thread_([this, &mutex](const std::stop_token& stop) {
+          std::visit([&](auto& typed) { Run(typed, stop); }, mutex);
+        }) {}
+
+  void Cancel() { thread_.request_stop(); }
+
+  // Passes "check" or "release" to the guarded code.
+  void Post(std::string verb) {
+    const std::scoped_lock guard(verbs_mutex_);
+    verbs_.push_back(std::move(verb));
+    has_verb_.notify_one();
+  }
+
+ private:
+  template <typename Mutex>
+  void Run(Mutex& mutex, const std::stop_token& stop) {
+    try {
+      if (!Lock(mutex, stop)) {
+        Emit(absl::StrCat("failed ", id_, stop.stop_requested() ? " cancelled" : " unspecified"));
+        return;
+      }
+    } catch (const std::system_error& error) {
+      Emit(absl::StrCat("failed ", id_, " ", ReasonOf(error.code()), " ", error.what()));
+      return;
+    }
+    Emit(absl::StrCat("granted ", id_, " ", mutex.token().value()));
+    {
+      const std::stop_callback on_lost(mutex.distributed_lock().lost(),
+                                       [this] { Emit("lost " + id_); });
+      while (NextVerb() == "check") Emit("checked " + id_ + (mutex.held() ? " held" : " lost"));
+    }
+    const bool was_held = mutex.held();
+    if constexpr (std::is_same_v<Mutex, SharedLockable>) {
+      mutex.unlock_shared();
+    } else {
+      mutex.unlock();
+    }
+    Emit("released " + id_ + (was_held ? " ok" : " lost"));
+  }
+
+  template <typename Mutex>
+  bool Lock(Mutex& mutex, const std::stop_token& stop) const {
+    return wait_ == kWaitWithoutLimit ? mutex.lock(stop) : mutex.try_lock_for(wait_, stop);
+  }
+
+  bool Lock(SharedLockable& mutex, const std::stop_token& stop) const {
+    return wait_ == kWaitWithoutLimit ? mutex.lock_shared(stop)
+                                      : mutex.try_lock_shared_for(wait_, stop);
+  }
+
+  std::string NextVerb() {
+    std::unique_lock guard(verbs_mutex_);
+    has_verb_.wait(guard, [this] { return !verbs_.empty(); });
+    std::string verb = std::move(verbs_.front());
+    verbs_.pop_front();
+    return verb;
+  }
+
+  const std::string id_;
+  const milliseconds wait_;
+  std::mutex verbs_mutex_;
+  std::condition_variable has_verb_;
+  std::deque<std::string> verbs_;
+  std::jthread thread_;  // Declared last, because it uses the other members.
+};
+
+// A client with its mutexes and requests. Requests for the same lock share one mutex. The mutexes
+// live as long as the client, so that closing their sessions cannot hide a leak.
+class OpenClient {
+ public:
+  // `fields` are those of the command "open".
+  explicit OpenClient(const Fields& fields)
+      : session_options_{.owner_id = fields[1],
+                         .ttl = milliseconds(ParseNumber(fields[3])),
+                         .operation_timeout = milliseconds(ParseNumber(fields[4]))},
+        client_({.endpoints = EndpointsFrom(fields[2]),
+                 .tls = {.authority = ParsePath(fields[5]),
+                         .certificate = ParsePath(fields[6]),
+                         .key = ParsePath(fields[7]),
+                         .token_file = ParsePath(fields[8])}}) {}
+
+  // `fields` are those of the command "acquire".
+  Request& Start(const Fields& fields) {
+    const milliseconds wait =
+        fields[5] == "-" ? kWaitWithoutLimit : milliseconds(ParseNumber(fields[5]));
+    return requests_.emplace_back(fields[1], FindMutex(fields[3], fields[4]), wait);
+  }
+
+ private:
+  AnyMutex& FindMutex(const std::string& name_list, const std::string& mode) {
+    std::optional<AnyMutex>& mutex = mutexes_[absl::StrCat(name_list, " ", mode)];
+    if (mutex.has_value()) return *mutex;
+    const Fields names = absl::StrSplit(name_list, ',');
+    if (names.size() == 1 && mode == "exclusive") {
+      return mutex.emplace(std::in_place_type<Lockable>, client_, names[0], session_options_);
+    }
+    if (names.size() == 1 && mode == "shared") {
+      return mutex.emplace(std::in_place_type<SharedLockable>, client_, names[0], session_options_);
+    }
+    return mutex.emplace(std::in_place_type<MultiLock>, client_, ParseClaims(names, mode),
+                         session_options_);
+  }
+
+  const SessionOptions session_options_;
+  BlockingClient client_;
+  std::map<std::string, std::optional<AnyMutex>> mutexes_;
+  std::deque<Request> requests_;
+};
+
+[[noreturn]] void Serve() {
+  std::map<std::string, std::unique_ptr<OpenClient>> clients;
+  std::map<std::string, Request*> requests;  // The runner does not name those of closed clients.
+  std::cin.tie(nullptr);                     // Reading must not flush the output of other threads.
+  Emit("ready");
+  for (std::string line; std::getline(std::cin, line);) {
+    const Fields fields = absl::StrSplit(line, ' ');
+    LOCKD_CHECK(fields.size() >= 2, "unknown command: ", line);
+    const std::string& verb = fields[0];
+    const std::string& id = fields[1];
+    if (verb == "open" && fields.size() == 9) {
+      clients[id] = std::make_unique<OpenClient>(fields);
+    } else if (verb == "acquire" && fields.size() == 7) {
+      requests[id] = &clients.at(fields[2])->Start(fields);
+    } else if (verb == "cancel") {
+      requests.at(id)->Cancel();
+    } else if (verb == "check" || verb == "release") {
+      requests.at(id)->Post(verb);
+    } else {
+      LOCKD_CHECK(verb == "close", "unknown command: ", line);
+      std::thread([id, client = std::move(clients.at(id))]() mutable {
+        client.reset();
+        Emit("closed " + id);
+      }).detach();
+    }
+  }
+  std::_Exit(0);  // The destructors would wait for guarded code that is never told to end.
+}
+
+}  // namespace
+}  // namespace lockd::conformance
+
+int main() {
+  lockd::conformance::Serve();
+}

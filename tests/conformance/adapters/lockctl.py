@@ -1,0 +1,100 @@
+#!/usr/bin/python3
+"""The adapter for `lockctl lock`. Each request is one process, and the guarded code is its command."""
+import contextlib
+import os
+import queue
+import signal
+import subprocess
+import threading
+
+from line_protocol import Acquire, Command, Open, emit, read_commands
+
+# The command prints its token and then echoes its input, which shows whether it still runs. It ignores TERM, so
+# lockctl has to kill it before the next grant.
+_COMMAND = ["sh", "-c", 'trap "" TERM; echo "$LOCKD_TOKEN"; exec cat']
+_LOCK_LOST = 122
+_REASONS = {4: "denied", 123: "unavailable", 124: "timeout",
+            128 + signal.SIGINT: "cancelled", -signal.SIGINT: "cancelled"}
+
+
+def command_line(client: Open, request: Acquire) -> list[str]:
+    flags = {"endpoints": client.endpoints, "ttl": f"{client.ttl_ms}ms", "timeout": f"{client.timeout_ms}ms",
+             "grace": "0s", "owner": client.id, "authority": client.ca, "certificate": client.certificate,
+             "key": client.key, "token-file": client.token_file}
+    flags |= {"permits": str(request.permits), "of": str(request.of)} if request.permits else {"mode": request.mode}
+    words = [f"--{flag}={value}" for flag, value in flags.items() if value]
+    if request.wait_ms is not None:
+        words.append(f"--wait={request.wait_ms}ms" if request.wait_ms else "--try")
+    return [os.path.join(os.environ["LOCKD_BIN"], "lockctl"), "lock", *request.names, *words, "--", *_COMMAND]
+
+
+class Request:
+    def __init__(self, client: Open, request: Acquire) -> None:
+        self._id = request.id
+        self.commands: queue.SimpleQueue[str] = queue.SimpleQueue()
+        self._echoes: queue.SimpleQueue[bool] = queue.SimpleQueue()
+        self._has_process = threading.Event()
+        threading.Thread(target=self._run, args=(command_line(client, request),), daemon=True).start()
+
+    def cancel(self) -> None:
+        self._has_process.wait()
+        self._process.send_signal(signal.SIGINT)
+
+    def _run(self, command: list[str]) -> None:
+        self._process: subprocess.Popen[bytes] = subprocess.Popen(
+            command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, bufsize=0)
+        self._has_process.set()
+        process = self._process
+        assert process.stdin and process.stdout and process.stderr
+        with process:
+            token = process.stdout.readline().decode()
+            if not token:
+                message = process.stderr.read().decode(errors="replace")
+                status = process.wait()
+                emit("failed", self._id, _REASONS.get(status, "error"), f"status {status}:", message)
+                return
+            emit("granted", self._id, token)
+            reader = threading.Thread(target=self._read_echoes, daemon=True)
+            reader.start()
+            is_running = True
+            while self.commands.get() == "check":
+                with contextlib.suppress(BrokenPipeError):
+                    process.stdin.write(b"\n")
+                is_running = is_running and self._echoes.get()
+                emit("checked", self._id, "held" if is_running else "lost")
+            process.stdin.close()
+            reader.join()
+            emit("released", self._id, "lost" if process.wait() == _LOCK_LOST else "ok")
+
+    def _read_echoes(self) -> None:
+        assert self._process.stdout
+        while self._process.stdout.read(1):
+            self._echoes.put(True)
+        self._echoes.put(False)
+        if self._process.wait() == _LOCK_LOST:
+            emit("lost", self._id)
+
+
+def main() -> None:
+    # A shell starts background jobs with SIGINT ignored, and lockctl would inherit that.
+    signal.signal(signal.SIGINT, signal.default_int_handler)
+    clients: dict[str, Open] = {}
+    requests: dict[str, Request] = {}
+    emit("ready", "pause")  # A stopped lockctl cannot stop its command.
+    for command in read_commands():
+        match command:
+            case Open():
+                clients[command.id] = command
+            case Acquire():
+                requests[command.id] = Request(clients[command.client], command)
+            case Command("cancel"):
+                requests[command.id].cancel()
+            case Command("close"):
+                del clients[command.id]
+                emit("closed", command.id)
+            case Command(verb):
+                requests[command.id].commands.put(verb)
+
+
+if __name__ == "__main__":
+    main()

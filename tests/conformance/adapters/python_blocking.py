@@ -1,0 +1,125 @@
+#!/usr/bin/python3
+"""The adapter for lockd.Client. Each request is a thread with a `with` block. KeyboardInterrupt cancels a wait."""
+import queue
+import signal
+import threading
+from collections.abc import Callable
+from types import FrameType
+from typing import Any
+
+import lockd
+from line_protocol import Acquire, Command, Open, emit, read_commands
+from python_api import client_arguments, emit_failure, lock_arguments
+
+
+class Request:
+    def __init__(self, client: Any, command: Acquire) -> None:
+        self.commands: queue.SimpleQueue[str] = queue.SimpleQueue()
+        self._client = client
+        self._command = command
+        self._is_waiting = False
+        self._is_cancelled = False
+        self._has_result = threading.Event()
+
+    def run(self) -> None:
+        """Acquires the lock and runs the block, in the calling thread."""
+        if lock := self._acquire():
+            self._guard(lock)
+
+    def run_interruptibly(self) -> None:
+        """Acquires the lock in the main thread, which alone receives signals, and runs the block in a new thread."""
+        signal.signal(signal.SIGINT, self._on_interrupt)
+        lock = self._acquire()
+        signal.signal(signal.SIGINT, lambda number, frame: None)
+        if lock:
+            threading.Thread(target=self._guard, args=(lock,), daemon=True).start()
+
+    def interrupt(self) -> None:
+        """Sends SIGINT until it has hit the library or the wait has ended."""
+        self._is_cancelled = True
+        while True:
+            signal.pthread_kill(threading.main_thread().ident or 0, signal.SIGINT)
+            if self._has_result.wait(0.02):
+                return
+
+    def _on_interrupt(self, number: int, frame: FrameType | None) -> None:
+        # In the adapter's own code, the exception could drop a lock that the library has already returned.
+        if self._is_cancelled and self._is_waiting and frame and frame.f_code.co_filename != __file__:
+            self._is_waiting = False
+            raise KeyboardInterrupt
+
+    def _acquire(self) -> Any:
+        arguments = lock_arguments(self._command)
+        try:
+            self._is_waiting = True
+            try:
+                return self._client.lock(**arguments)
+            finally:
+                self._is_waiting = False
+        except KeyboardInterrupt:
+            emit("failed", self._command.id, "cancelled")
+        except Exception as error:
+            emit_failure(self._command, error)
+        finally:
+            self._has_result.set()
+        return None
+
+    def _guard(self, lock: Any) -> None:
+        request_id = self._command.id
+        has_started = False
+        try:
+            with lock:
+                has_started = True
+                emit("granted", request_id, lock.token)
+                lock.on_lost(lambda: emit("lost", request_id))
+                while self.commands.get() == "check":
+                    emit("checked", request_id, "held" if lock.held else "lost")
+            emit("released", request_id, "ok")
+        except lockd.LockLost as error:
+            if has_started:
+                emit("released", request_id, "lost")
+            else:
+                emit_failure(self._command, error)
+
+
+def close(client: Any, client_id: str) -> None:
+    client.close()
+    emit("closed", client_id)
+
+
+def serve(make_client: Callable[..., Any]) -> None:
+    """Runs the adapter with this replacement for the class lockd.Client."""
+    for_main_thread: queue.SimpleQueue[Request | None] = queue.SimpleQueue()
+
+    def dispatch() -> None:
+        clients: dict[str, Any] = {}
+        requests: dict[str, Request] = {}
+        try:
+            for command in read_commands():
+                match command:
+                    case Open():
+                        clients[command.id] = make_client(**client_arguments(command))
+                    case Acquire():
+                        request = requests[command.id] = Request(clients[command.client], command)
+                        if command.is_cancellable:
+                            for_main_thread.put(request)
+                        else:
+                            threading.Thread(target=request.run, daemon=True).start()
+                    case Command("cancel"):
+                        threading.Thread(target=requests[command.id].interrupt, daemon=True).start()
+                    case Command("close"):
+                        threading.Thread(target=close, args=(clients.pop(command.id), command.id), daemon=True).start()
+                    case Command(verb):
+                        requests[command.id].commands.put(verb)
+        finally:
+            for_main_thread.put(None)
+
+    signal.signal(signal.SIGINT, lambda number, frame: None)
+    emit("ready")
+    threading.Thread(target=dispatch, daemon=True).start()
+    while request := for_main_thread.get():
+        request.run_interruptibly()
+
+
+if __name__ == "__main__":
+    serve(lockd.Client)

@@ -1,0 +1,84 @@
+#!/usr/bin/python3
+"""Runs the conformance scenarios against client adapters. README.md describes both.
+
+    LOCKD_BIN=build/release/bin tests/conformance/run.py python=tests/conformance/adapters/python_blocking.py
+
+The exit status is 0 if every scenario that applies has passed, 1 if not, and 2 for a usage error.
+"""
+import argparse
+import fnmatch
+import os
+import shlex
+import signal
+import sys
+import unittest
+from collections import Counter
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+
+
+def parse_arguments() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("adapters", nargs="+", metavar="NAME=COMMAND", help="an adapter and its command line")
+    parser.add_argument("--scenario", action="append", metavar="PATTERN", help="run only these, such as 'exclusion_*'")
+    parser.add_argument("--partial", action="append", default=[], metavar="NAME",
+                        help="allow this adapter to declare unsupported features")
+    parser.add_argument("--verbose", action="store_true", help="also list the scenarios that passed")
+    arguments = parser.parse_args()
+    arguments.commands = {}
+    for adapter in arguments.adapters:
+        name, _, command = adapter.partition("=")
+        if not name or not command.strip() or name in arguments.commands:
+            parser.error(f"expected NAME=COMMAND with a unique name, got {adapter!r}")
+        arguments.commands[name] = shlex.split(command)
+    if not os.path.isfile(os.path.join(os.environ.get("LOCKD_BIN", ""), "lockd")):
+        parser.error("set LOCKD_BIN to the folder that contains lockd and lockctl, such as build/release/bin")
+    return arguments
+
+
+def main() -> int:
+    arguments = parse_arguments()
+    # Nodes run in other folders, and the Python adapters use the client of this checkout.
+    os.environ["LOCKD_BIN"] = os.path.abspath(os.environ["LOCKD_BIN"])
+    os.environ["PYTHONPATH"] = str(ROOT / "client/python")
+    sys.path += [str(ROOT / "client/python"), str(ROOT / "tests/client/python")]
+    from runner.suite import Job, Status, Suite
+    from runner.verdicts import Violation
+    from scenarios import SCENARIOS
+
+    patterns = arguments.scenario or ["*"]
+    for pattern in patterns:
+        if not fnmatch.filter(SCENARIOS, pattern):
+            print(f"no scenario matches {pattern!r}; the scenarios are: {', '.join(SCENARIOS)}", file=sys.stderr)
+            return 2
+    names = list(arguments.commands)
+    jobs = [Job(scenario, names, names) for scenario in SCENARIOS.values()
+            if any(fnmatch.fnmatch(scenario.name, pattern) for pattern in patterns)]
+
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    scope = unittest.TestCase()
+    try:
+        suite = Suite(scope, arguments.commands)
+        for name, adapter in suite.adapters.items():
+            if adapter.unsupported and name not in arguments.partial:
+                print(f"{name} lacks {', '.join(sorted(adapter.unsupported))}; the adapter of a library must support "
+                      f"everything. For other adapters, pass --partial {name}", file=sys.stderr)
+                return 1
+        results = suite.run(jobs)
+    except (OSError, Violation) as error:
+        print(f"cannot run the suite: {error}", file=sys.stderr)
+        return 1
+    finally:
+        scope.doCleanups()
+
+    for result in results:
+        if arguments.verbose or result.status is not Status.PASSED:
+            print(result)
+    counts = Counter(result.status for result in results)
+    print(", ".join(f"{counts[status]} {status.value.lower()}" for status in Status))
+    return 1 if counts[Status.FAILED] or counts[Status.INCONCLUSIVE] else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,1 @@
+"""Drives adapters, runs clusters and judges the results."""

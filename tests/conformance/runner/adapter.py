@@ -1,0 +1,90 @@
+"""The runner's end of the line protocol."""
+import contextlib
+import itertools
+import os
+import queue
+import signal
+import subprocess
+import threading
+from collections.abc import Callable, Sequence
+
+from .verdicts import TIMEOUT, Rule, Violation
+
+FEATURES = frozenset({"cancel", "pause", "tls"})
+
+# Receives the event and the fields after the id, on the adapter's reader thread.
+Listener = Callable[[str, list[str]], None]
+
+_ids = itertools.count(1)
+
+
+class Adapter:
+    """A running adapter process. Any thread may use it."""
+
+    def __init__(self, name: str, command: Sequence[str]) -> None:
+        self.name = name
+        self.command = command
+        self._listeners: dict[str, Listener] = {}
+        self._write_mutex = threading.Lock()
+        self._failure = ""
+        self._greeting: queue.SimpleQueue[list[str]] = queue.SimpleQueue()
+        self._process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=1,
+                                         text=True, errors="replace", start_new_session=True)
+        self._reader = threading.Thread(target=self._read, daemon=True)
+        self._reader.start()
+        try:
+            greeting = self._greeting.get(timeout=TIMEOUT)
+        except queue.Empty:
+            greeting = []
+        self.unsupported = frozenset(greeting[1:])
+        if greeting[:1] != ["ready"] or not self.unsupported <= FEATURES:
+            self.stop()
+            raise Violation(Rule.PROTOCOL, f"the first line of {name} is {' '.join(greeting)!r}; expected 'ready', "
+                                           f"followed by any of {', '.join(sorted(FEATURES))}")
+
+    def register(self, letter: str, listener: Listener) -> str:
+        """Returns a new id. The listener receives its events, and the event "broken" if the adapter fails."""
+        new_id = f"{letter}{next(_ids)}"
+        self._listeners[new_id] = listener
+        if self._failure:
+            listener("broken", [self._failure])
+        return new_id
+
+    def send(self, *fields: object) -> None:
+        assert self._process.stdin
+        # If the process has exited, the reader thread reports that.
+        with self._write_mutex, contextlib.suppress(BrokenPipeError):
+            self._process.stdin.write(" ".join(map(str, fields)) + "\n")
+
+    def pause(self) -> None:
+        """Stops the adapter's process group."""
+        os.killpg(self._process.pid, signal.SIGSTOP)
+        os.waitid(os.P_PID, self._process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
+
+    def resume(self) -> None:
+        os.killpg(self._process.pid, signal.SIGCONT)
+
+    def stop(self) -> None:
+        """Kills the adapter's process group."""
+        assert self._process.stdin
+        os.killpg(self._process.pid, signal.SIGKILL)
+        self._process.wait()
+        with contextlib.suppress(BrokenPipeError):
+            self._process.stdin.close()
+
+    def _read(self) -> None:
+        assert self._process.stdout
+        with self._process.stdout as lines:
+            self._greeting.put(lines.readline().split())
+            for line in lines:
+                fields = line.split()
+                if len(fields) < 2 or fields[1] not in self._listeners:
+                    self._fail(f"the adapter wrote {line!r}, which names no known id")
+                else:
+                    self._listeners[fields[1]](fields[0], fields[2:])
+        self._fail("the adapter has exited")
+
+    def _fail(self, message: str) -> None:
+        self._failure = message
+        for listener in list(self._listeners.values()):
+            listener("broken", [message])

@@ -1,0 +1,151 @@
+"""The clusters that scenarios run on, and their faults."""
+import http.client
+import json
+import signal
+import ssl
+import threading
+import time
+import unittest
+from typing import Any
+
+import nodes
+
+from .proxy import Proxy
+from .verdicts import poll
+
+_HEALTH_INTERVAL = 0.5
+# About twenty nodes run at once. These settings halve the CPU time of an idle node.
+_NODE_FLAGS = ("--segment-bytes=1MiB", "--heartbeat=100ms", "--election-timeout-min=400ms",
+               "--election-timeout-max=800ms")
+
+
+class Cluster(nodes.Cluster):
+    """A cluster that records its outages. `scope.doCleanups()` stops it.
+
+    It reads the state of the nodes over HTTP, which costs much less CPU time than starting lockctl.
+    """
+
+    reconnect_time = 4.0  # seconds that a client may need to notice a fault and find the leader
+
+    def __init__(self, scope: unittest.TestCase, size: int = 1, *flags: str) -> None:
+        self.scope = scope
+        self._down: set[int] = set()
+        self._http_tls: ssl.SSLContext | None = None
+        super().__init__(scope, size, *_NODE_FLAGS, *flags)
+        self._healthy_at = [time.monotonic()]
+        stopped = threading.Event()
+        monitor = threading.Thread(target=self._monitor, args=(stopped,), daemon=True)
+        monitor.start()
+        scope.addCleanup(monitor.join)
+        scope.addCleanup(stopped.set)
+
+    def leader(self) -> int:
+        """Waits until all nodes that are up follow one of them, and returns it."""
+        def agreed_leader() -> list[int]:
+            leaders = {self._leader_of(node) for node in self._up()}
+            return [node for node in self._up() if leaders == {node}]
+
+        found = poll(agreed_leader)
+        if not found:
+            raise RuntimeError(f"the cluster has no leader; the log of its first node:\n{self.log(0)}")
+        return found[0]
+
+    def explain(self, name: str) -> dict[str, Any]:
+        """Returns the holders and the queue of a name. With several nodes, the result can be slightly stale."""
+        found = poll(lambda: self._read(self._up()[0], f"/explain/{name}", self._http_tls))
+        if not found:
+            raise RuntimeError(f"the cluster does not show the lock {name}")
+        return found
+
+    def longest_outage(self, since: float) -> float:
+        """Returns the longest time in which no node was serving, or this process did not run."""
+        times = [since, *(moment for moment in self._healthy_at if moment > since), time.monotonic()]
+        return max(0.0, max(later - earlier for earlier, later in zip(times, times[1:])) - _HEALTH_INTERVAL)
+
+    def kill(self, node: int) -> None:
+        self._down.add(node)
+        self.nodes[node].kill()
+
+    def freeze(self, node: int) -> None:
+        self._down.add(node)
+        self.nodes[node].send_signal(signal.SIGSTOP)
+
+    def restart(self, node: int) -> None:
+        self._down.add(node)
+        self.stop(node)
+        self.start(node)
+        self._down.remove(node)
+
+    def addresses(self, first: int = 0) -> list[str]:
+        """Returns the endpoints for clients, starting with that of the given node."""
+        return self.endpoints[first:] + self.endpoints[:first]
+
+    def _up(self) -> list[int]:
+        return [node for node in range(len(self.endpoints)) if node not in self._down]
+
+    def _leader_of(self, node: int) -> int | None:
+        health = self._read(node, "/health")
+        return int(health["leader_id"]) - 1 if health else None
+
+    def _monitor(self, stopped: threading.Event) -> None:
+        while not stopped.wait(_HEALTH_INTERVAL):
+            if any(self._leader_of(node) in self._up() for node in self._up()):
+                self._healthy_at.append(time.monotonic())
+
+    def _read(self, node: int, path: str, tls: ssl.SSLContext | None = None) -> dict[str, Any] | None:
+        # Cluster.get would wait for a minute if the node is frozen during the request.
+        site = (http.client.HTTPSConnection(self.sites[node], timeout=2, context=tls) if tls
+                else http.client.HTTPConnection(self.sites[node], timeout=2))
+        try:
+            site.request("GET", path)
+            response = site.getresponse()
+            return json.load(response) if response.status == 200 else None
+        except (OSError, http.client.HTTPException):
+            return None
+        finally:
+            site.close()
+
+
+class TunnelledNode(Cluster):
+    """One node that advertises an unused address, so that a client cannot bypass the proxy in front of it."""
+
+    def __init__(self, scope: unittest.TestCase) -> None:
+        super().__init__(scope, 1, f"--client-advertise={nodes.free_address(scope)}")
+
+
+class PolicyNode(Cluster, nodes.SecureCluster):
+    """One node with TLS and the policy of the manual: `billing-*` may lock the names below `billing/`."""
+
+    def __init__(self, scope: unittest.TestCase) -> None:
+        super().__init__(scope)
+        self.set_policy()
+        self._http_tls = self.tls("admin")
+
+
+class DistantCluster(Cluster):
+    """Three nodes, 300 ms away. They advertise their proxies, so redirects are delayed too."""
+
+    reconnect_time = 8.0
+
+    def __init__(self, scope: unittest.TestCase) -> None:
+        self._proxies: dict[int, Proxy] = {}
+        super().__init__(scope, 3)
+
+    def start(self, node: int, *flags: str) -> None:
+        if node not in self._proxies:
+            self._proxies[node] = start_proxy(self.scope, self.endpoints[node], round_trip=0.3)
+        super().start(node, f"--client-advertise={self._proxies[node].address}", *flags)
+
+    def addresses(self, first: int = 0) -> list[str]:
+        addresses = [proxy.address for proxy in self._proxies.values()]
+        return addresses[first:] + addresses[:first]
+
+
+class DistantTlsCluster(DistantCluster, nodes.SecureCluster):
+    """The same with TLS. Use few clients: on a busy machine, many handshakes exceed their connect timeouts."""
+
+
+def start_proxy(scope: unittest.TestCase, target: str, round_trip: float) -> Proxy:
+    proxy = Proxy(nodes.free_address(scope), target, round_trip)
+    scope.addCleanup(proxy.close)
+    return proxy

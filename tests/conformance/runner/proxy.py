@@ -1,0 +1,50 @@
+"""TCP proxies on loopback that delay, hold back or break connections."""
+import atexit
+import functools
+import json
+import subprocess
+import sys
+import threading
+from pathlib import Path
+
+_mutex = threading.Lock()
+
+
+@functools.cache
+def _server() -> "subprocess.Popen[str]":
+    """Starts the process that runs all proxies. In the runner, they would wait for the GIL behind many threads."""
+    server = subprocess.Popen([sys.executable, Path(__file__).with_name("proxy_server.py")], stdin=subprocess.PIPE,
+                              stdout=subprocess.PIPE, text=True, bufsize=1, start_new_session=True)
+    atexit.register(server.communicate)
+    return server
+
+
+class Proxy:
+    """Forwards connections from `address` to `target`, with a round trip in seconds. Any thread may use it."""
+
+    def __init__(self, address: str, target: str, round_trip: float) -> None:
+        self.address = address
+        self._call("start", target, round_trip)
+
+    def cut(self) -> None:
+        """Holds back all data, as a network does that drops packets. Connections stay open."""
+        self._call("cut")
+
+    def restore(self) -> None:
+        """Delivers the data that was held back, and resumes forwarding."""
+        self._call("restore")
+
+    def reconnect(self, target: str) -> None:
+        """Closes the current connections, and forwards new ones to `target`."""
+        self._call("reconnect", target)
+
+    def close(self) -> None:
+        self._call("close")
+
+    def _call(self, method: str, *arguments: object) -> None:
+        with _mutex:
+            server = _server()
+            assert server.stdin and server.stdout
+            print(json.dumps([self.address, method, *arguments]), file=server.stdin)
+            if not server.stdout.readline():
+                raise RuntimeError(f"the proxy server exited during '{method}' of {self.address}")

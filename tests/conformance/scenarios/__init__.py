@@ -1,0 +1,6 @@
+"""What every client owes its user. Scenarios start in the order of these imports, so the slow ones come first."""
+from runner.scenario import SCENARIOS
+
+from . import survival, waits, other_clusters, security, losses, exclusion
+
+__all__ = ["SCENARIOS", "survival", "waits", "other_clusters", "security", "losses", "exclusion"]

@@ -1,0 +1,79 @@
+"""Two clusters would grant the same lock twice, so a client must not move from one to the other."""
+import time
+import unittest
+
+from runner.clients import Request
+from runner.clusters import Cluster, TunnelledNode
+from runner.scenario import SHORT_CALL_TIMEOUT, SHORT_TTL, Run, scenario
+from runner.verdicts import Inconclusive, Rule, Violation, poll, sleep_until
+
+
+def start_other_cluster(run: Run) -> Cluster:
+    return run.group.together(lambda: Cluster(run.group.scope))
+
+
+def expect_not_granted_by(other: Cluster, request: Request) -> None:
+    if other.explain(request.lock.names[0])["holders"]:
+        raise Violation(Rule.WRONG_CLUSTER, f"{request} was granted by the other cluster")
+
+
+@scenario(cluster=TunnelledNode)
+def endpoint_moves_to_other_cluster(run: Run) -> None:
+    """If the address of a waiter starts to lead to another cluster, even its next session does not lock there."""
+    other = start_other_cluster(run)
+    proxy = run.proxy()
+    lock = run.new_lock()
+    blocker = run.rival().acquire(lock)
+    [waiter] = run.queue_all(run.client([proxy.address], SHORT_TTL, SHORT_CALL_TIMEOUT), [lock])
+    proxy.reconnect(other.endpoints[0])
+    deadline = time.monotonic() + SHORT_TTL + 2 * SHORT_CALL_TIMEOUT
+    poll(lambda: waiter.result or not run.entries(waiter, "queue"))
+    sleep_until(deadline)
+    expect_not_granted_by(other, waiter)
+
+    # The client may report the other cluster as an error, or wait for its own cluster to return.
+    proxy.reconnect(run.cluster.endpoints[0])
+    blocker.release()
+    if waiter.await_result() == "granted":
+        expect_not_granted_by(other, waiter)
+        waiter.expect_granted()
+        waiter.release()
+    else:
+        waiter.expect_failed("unavailable", "error")
+
+
+class MisdirectingCluster(Cluster):
+    """Two nodes that advertise the address of another cluster."""
+
+    def __init__(self, scope: unittest.TestCase) -> None:
+        self.other = Cluster(scope)
+        super().__init__(scope, 2, f"--client-advertise={self.other.endpoints[0]}")
+
+
+@scenario(cluster=MisdirectingCluster, own_cluster=True)
+def redirect_to_other_cluster(run: Run) -> None:
+    """A client does not lock in another cluster to which a follower redirects it."""
+    assert isinstance(run.cluster, MisdirectingCluster)
+    follower = 1 - run.cluster.leader()
+    client = run.client([run.cluster.endpoints[follower]], timeout=SHORT_CALL_TIMEOUT)
+    request = client.request(run.new_lock(), wait=0)
+    if request.await_result() == "granted":
+        expect_not_granted_by(run.cluster.other, request)
+        run.expect_recorded(request)
+        raise Inconclusive("the follower became the leader")
+    request.expect_failed("unavailable", "error")
+
+
+@scenario()
+def endpoints_of_two_clusters(run: Run) -> None:
+    """A client refuses a list of endpoints that belong to two clusters."""
+    endpoints = run.cluster.endpoints + start_other_cluster(run).endpoints
+    # A client does not wait for a slow endpoint, so on a busy machine it can miss the second cluster now and then.
+    for _ in range(8):
+        request = run.client(endpoints, timeout=SHORT_CALL_TIMEOUT).request(run.new_lock(), wait=0)
+        if request.await_result() != "granted":
+            request.expect_failed("unavailable", "error")
+            return
+        request.release()
+        time.sleep(0.5)
+    raise Violation(Rule.WRONG_CLUSTER, f"{request} and seven before it were granted despite two clusters", 1.0)

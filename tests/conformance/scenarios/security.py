@@ -1,0 +1,65 @@
+"""Clients authenticate with TLS, verify the node, and report the denials of the policy."""
+import subprocess
+import tempfile
+
+import nodes
+from runner.clusters import DistantTlsCluster, PolicyNode
+from runner.locks import Lock
+from runner.scenario import SHORT_CALL_TIMEOUT, Run, scenario
+
+
+@scenario(cluster=DistantTlsCluster, own_cluster=True, needs=["tls"])
+def distant_tls(run: Run) -> None:
+    """TLS works at a round trip of 300 ms, where a session takes four round trips to open."""
+    hold = run.client().acquire(run.new_lock(), wait=0)
+    run.expect_recorded(hold)
+    hold.release()
+    run.expect_gone(hold)
+
+
+@scenario(cluster=PolicyNode, needs=["tls"])
+def tls_identities(run: Run) -> None:
+    """A client certificate and an access token both work."""
+    for principal in ("billing-2", "billing-cron"):
+        lock = run.new_lock()
+        hold = run.client(identity=run.cluster.identity(principal)).acquire(lock)
+        run.hand_over([hold], run.queue_all(run.rival(), [lock]))
+
+
+@scenario(cluster=PolicyNode, needs=["tls"])
+def denials(run: Run) -> None:
+    """A denial ends even an unlimited wait, locks nothing, and does not affect the client's other locks."""
+    client = run.client()
+    bystander = client.acquire(run.new_lock())
+    allowed = run.new_lock()
+    client.request(Lock(("shop/1",))).expect_failed("denied")
+    partly_allowed = client.request(Lock((*allowed.names, "shop/1")))
+    partly_allowed.expect_failed("denied")
+    run.expect_gone(partly_allowed)
+    for principal in ("shop", "anonymous"):
+        run.client(identity=run.cluster.identity(principal)).request(allowed).expect_failed("denied")
+    client.acquire(allowed, wait=0).release()
+    run.expect_recorded(bystander)
+    bystander.release()
+
+
+def create_ca(run: Run) -> str:
+    """Returns the certificate file of a CA that no node uses."""
+    folder = run.scope.enterContext(tempfile.TemporaryDirectory())
+    subprocess.run([nodes.BIN / "lockd", "certificates", folder], check=True, capture_output=True)
+    return f"{folder}/authority.crt"
+
+
+@scenario(cluster=PolicyNode, needs=["tls"])
+def untrusted_node(run: Run) -> None:
+    """A client gets no lock from a node whose certificate is from another CA."""
+    identity = run.cluster.identity("billing-1") | {"LOCKD_AUTHORITY": create_ca(run)}
+    client = run.client(timeout=SHORT_CALL_TIMEOUT, identity=identity)
+    client.request(run.new_lock(), wait=0).expect_failed("unavailable", "error")
+
+
+@scenario(needs=["tls"])
+def no_fallback_to_plain_tcp(run: Run) -> None:
+    """A client that is configured for TLS gets no lock from a node without it."""
+    client = run.client(timeout=SHORT_CALL_TIMEOUT, identity={"LOCKD_AUTHORITY": create_ca(run)})
+    client.request(run.new_lock(), wait=0).expect_failed("unavailable", "error")
