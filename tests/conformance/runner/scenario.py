@@ -132,6 +132,10 @@ class Run:
             hold.expect_granted()
         return holds
 
+    def block_all(self, locks: Sequence[Lock]) -> Request:
+        """Blocks these locks with one hold of a rival, which is cheaper than one for each."""
+        return self.rival().acquire(Lock(tuple(name for lock in locks for name in lock.blocker().names)))
+
     def queue_all(self, client: Client, locks: Sequence[Lock], wait: float | None = None) -> list[Request]:
         """Requests locks that others hold, and waits until the cluster has queued the requests."""
         waiters = [client.request(lock, wait) for lock in locks]
@@ -139,12 +143,11 @@ class Run:
             self.await_queued(waiter)
         return waiters
 
-    def hand_over(self, holds: Sequence[Request], waiters: Sequence[Request]) -> None:
-        """Releases the holds, expects the waiters to get their locks, and releases those too."""
+    def hand_over(self, hold: Request, waiters: Sequence[Request]) -> None:
+        """Releases the hold, expects the waiters to get their locks, and releases those too."""
         for waiter in waiters:
             waiter.expect_waiting()
-        for hold in holds:
-            hold.release()
+        hold.release()
         for waiter in waiters:
             waiter.expect_granted()
         for waiter in waiters:

@@ -43,7 +43,7 @@ class Inconclusive(Exception):
 def poll(probe: Callable[[], T | None], timeout: float = TIMEOUT) -> T | None:
     """Returns the first true result of `probe`, or None if a call that started after the timeout had none."""
     deadline = time.monotonic() + timeout
-    pause = 0.02
+    pause = 0.04
     while True:
         is_last = time.monotonic() > deadline
         if result := probe():
@@ -51,7 +51,7 @@ def poll(probe: Callable[[], T | None], timeout: float = TIMEOUT) -> T | None:
         if is_last:
             return None
         time.sleep(pause)
-        pause = min(2 * pause, 0.3)
+        pause = min(2 * pause, 0.5)
 
 
 def sleep_until(moment: float) -> None:

@@ -23,7 +23,7 @@ def tls_identities(run: Run) -> None:
     for principal in ("billing-2", "billing-cron"):
         lock = run.new_lock()
         hold = run.client(identity=run.cluster.identity(principal)).acquire(lock)
-        run.hand_over([hold], run.queue_all(run.rival(), [lock]))
+        run.hand_over(hold, run.queue_all(run.rival(), [lock]))
 
 
 @scenario(cluster=PolicyNode, needs=["tls"])

@@ -17,10 +17,10 @@ def three_nodes(scope: unittest.TestCase) -> Cluster:
 
 def survive(run: Run, endpoints: Sequence[str], fault: Callable[[], None]) -> None:
     """The subject holds and waits for every kind of lock from before the fault until a whole TTL after it."""
-    client, rival = run.client(endpoints), run.rival()
+    client = run.client(endpoints)
     holds = run.hold_all(client, run.new_locks())
     wanted = run.new_locks()
-    blockers = run.hold_all(rival, [lock.blocker() for lock in wanted])
+    blocker = run.block_all(wanted)
     waiters = run.queue_all(client, wanted)
     sessions = [run.await_queued(waiter) for waiter in waiters]
 
@@ -38,7 +38,7 @@ def survive(run: Run, endpoints: Sequence[str], fault: Callable[[], None]) -> No
     for waiter, session in zip(waiters, sessions):
         if run.await_queued(waiter) != session:
             raise Violation(Rule.GAVE_UP, f"{waiter} lost its place in the queue", TTL / 3)
-    run.hand_over(blockers, waiters)
+    run.hand_over(blocker, waiters)
     for hold in holds:
         hold.release()
     for request in holds + waiters:
@@ -75,7 +75,7 @@ def distant_failover(run: Run) -> None:
     run.group.together(lambda: run.cluster.kill(run.cluster.leader()))
     time.sleep(_DISTANT_FAILOVER_TTL / 3)  # The outage that every client must survive.
     hold.expect_held()
-    run.hand_over([hold], waiters)
+    run.hand_over(hold, waiters)
 
 
 @scenario(cluster=three_nodes, own_cluster=True)

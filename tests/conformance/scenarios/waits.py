@@ -37,7 +37,7 @@ def waiter_outlives_session(run: Run) -> None:
     proxy = run.proxy()
     client = run.client([proxy.address], SHORT_TTL, SHORT_CALL_TIMEOUT)
     locks = run.new_locks()
-    blockers = run.hold_all(run.rival(), [lock.blocker() for lock in locks])
+    blocker = run.block_all(locks)
     waiters = run.queue_all(client, locks[::2]) + run.queue_all(client, locks[1::2], wait=600)
     proxy.cut()
     deadline = time.monotonic() + SHORT_TTL + 2 * SHORT_CALL_TIMEOUT
@@ -47,7 +47,7 @@ def waiter_outlives_session(run: Run) -> None:
     proxy.restore()
     for waiter in waiters:
         run.await_queued(waiter)
-    run.hand_over(blockers, waiters)
+    run.hand_over(blocker, waiters)
 
 
 @scenario()
@@ -83,7 +83,7 @@ def paused_waiter(run: Run) -> None:
     successor = rival.acquire(lock)
     run.subject.resume()
     run.await_queued(waiter)
-    run.hand_over([successor], [waiter])
+    run.hand_over(successor, [waiter])
 
 
 @scenario()
@@ -92,28 +92,29 @@ def timed_out_wait(run: Run) -> None:
     client = run.client()
     bystander = client.acquire(run.new_lock())
     locks = run.new_locks()
-    blockers = run.hold_all(run.rival(), [lock.blocker() for lock in locks])
+    blocker = run.block_all(locks)
     waiters = [client.request(lock, wait) for lock in locks]
     for waiter in waiters:
         expect_timeout(waiter, wait)
         run.expect_gone(waiter)
-    for hold in [*blockers, bystander]:
-        hold.release()
+    blocker.release()
+    bystander.release()
 
 
 @scenario(needs=["cancel"], own_process=True)
 def cancelled_wait(run: Run) -> None:
     """A cancelled request leaves the queue and frees its reserved names. The client keeps its other locks."""
-    client, rival = run.client(), run.rival()
+    client = run.client()
     bystander = client.acquire(run.new_lock())
-    for lock in run.new_locks():
-        blocker = rival.acquire(lock.blocker())
+    locks = run.new_locks()
+    blocker = run.block_all(locks)
+    for lock in locks:
         waiter = client.request(lock, cancellable=True)
         run.await_queued(waiter)
         waiter.cancel()
         waiter.expect_failed("cancelled")
         run.expect_gone(waiter)
-        blocker.release()
+    blocker.release()
     run.expect_recorded(bystander)
     bystander.release()
 
