@@ -27,6 +27,7 @@ namespace lockd::internal {
 
 // Returns the token of `source`, which is stopped first if `is_due`. The source is copied, because
 // a stop callback may destroy the original.
+// NOLINTNEXTLINE(performance-unnecessary-value-param)
 inline std::stop_token TokenOf(std::stop_source source, bool is_due) {
   if (is_due) source.request_stop();
   return source.get_token();

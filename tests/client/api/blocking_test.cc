@@ -5,6 +5,7 @@
 #include <boost/asio/use_future.hpp>
 #include <future>
 #include <mutex>
+#include <stdexcept>
 #include <string>
 #include <thread>
 #include <vector>
@@ -172,6 +173,24 @@ TEST(Blocking, LocksAndSessionsMayOutliveTheClient) {
   absl::StatusOr<LockRecord> record = next.GetLock("a");
   ASSERT_TRUE(record.ok()) << record.status();
   EXPECT_FALSE(record->held);
+}
+
+TEST(Blocking, ASnapshotSinkMayBlockAndThrow) {
+  LoopbackNode node;
+  BlockingClient client(At(node));
+  const SnapshotRecord snapshot =
+      client.async().TakeSnapshot(node.address(), {.timeout = 60s}, asio::use_future).get().value();
+  const auto read = [&](Client::SnapshotSink sink) {
+    return client.async()
+        .ReadSnapshot(node.address(), snapshot, std::move(sink), {.timeout = 60s}, asio::use_future)
+        .get();
+  };
+  const absl::Status blocked =
+      read([&](absl::string_view) { return client.GetLock("a", {.timeout = 60s}).status(); });
+  EXPECT_TRUE(blocked.ok()) << blocked;
+  const absl::Status thrown =
+      read([](absl::string_view) -> absl::Status { throw std::runtime_error("disk full"); });
+  EXPECT_EQ(thrown.message(), "the sink threw an exception: disk full");
 }
 
 // L-23

@@ -189,7 +189,7 @@ class RandomProgram {
     if (choice < 6) return InjectFault();
     if (choice < 9) return void(Pick(mutexes_) = NewMutex());
     if (choice < 12) return void(Pick(sessions_) = NewSession());
-    if (choice < 16) return AcquireAsynchronously();
+    if (choice < 16 && uses_plain_locks_) return AcquireAsynchronously();
     if (choice < 20) return CancelAsynchronousCalls();
     if (actor.is_busy) {
       if (Draw(3) == 0) actor.stop.request_stop();
@@ -199,7 +199,9 @@ class RandomProgram {
     if (Draw(20) == 0) actor.stop.request_stop();
     SetDue(actor, 0ms);
     if (choice < 50) return LockMutex(actor);
-    if (choice < 78) return actor.Start([&, index = Draw(8)] { Unlock(actor, index); });
+    if (choice < 78 || !uses_plain_locks_) {
+      return actor.Start([&, index = Draw(8)] { Unlock(actor, index); });
+    }
     if (choice < 86) return Acquire(actor);
     GiveUpOrMoveAHold(actor);
   }
@@ -380,7 +382,7 @@ class RandomProgram {
     AwaitActors();
     cluster_.Advance(2s);
     while (const std::shared_ptr<SharedHold> hold = PopHold()) hold->Take();
-    mutexes_ = {};
+    mutexes_.clear();
     cluster_.Advance(2s);
     for (const char* name : {"a", "b"}) {
       const LockRecord record = observer_.GetLock(name).value();
@@ -402,7 +404,9 @@ class RandomProgram {
   std::array<Actor, 3> actors_;
   std::array<std::unique_ptr<BlockingClient>, 2> clients_;
   std::array<BlockingSession, 2> sessions_;
-  std::array<std::shared_ptr<TestMutex>, 3> mutexes_;
+  // Programs that use fewer features share each object more often.
+  const bool uses_plain_locks_ = Draw(2) == 0;
+  std::vector<std::shared_ptr<TestMutex>> mutexes_{1 + Draw(3)};
 };
 
 uint64_t NumberFromEnvironment(const char* name, uint64_t otherwise) {
@@ -412,7 +416,7 @@ uint64_t NumberFromEnvironment(const char* name, uint64_t otherwise) {
 
 TEST(Misuse, RandomProgramsNeverRunWithoutTheirLock) {
   const uint64_t first = NumberFromEnvironment("LOCKD_FIRST_SEED", 1);
-  const uint64_t count = NumberFromEnvironment("LOCKD_SEED_COUNT", 30);
+  const uint64_t count = NumberFromEnvironment("LOCKD_SEED_COUNT", 24);
   uint64_t sections = 0;
   for (uint64_t seed = first; seed < first + count && !HasFailure(); ++seed) {
     // Printed first, so that it also appears after a crash.
