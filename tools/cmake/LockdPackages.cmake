@@ -13,6 +13,7 @@ install(FILES ${package_files}/lockd.conf ${package_files}/backup.conf DESTINATI
 install(PROGRAMS ${package_files}/lockd-restore-drill DESTINATION /usr/bin COMPONENT service EXCLUDE_FROM_ALL)
 install(FILES ${package_files}/grafana-dashboard.json ${package_files}/prometheus-alerts.yml DESTINATION /usr/share/lockd
   COMPONENT service EXCLUDE_FROM_ALL)
+install(DIRECTORY ${package_files}/examples DESTINATION /usr/share/lockd COMPONENT service EXCLUDE_FROM_ALL)
 # Where zsh of Debian looks for what packages bring.
 lockd_build_first(service lockctl_completion)
 install(FILES ${PROJECT_BINARY_DIR}/made/completion.zsh DESTINATION /usr/share/zsh/vendor-completions RENAME _lockctl
