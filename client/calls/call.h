@@ -191,6 +191,21 @@ void CallStarter<Call, Result, Args...>::Start(std::shared_ptr<ClientShared> sha
       });
 }
 
+// BlockingClient starts these calls. If its source shares a translation unit with this header but
+// not with the call's definition, the compiler must not instantiate them implicitly.
+extern template struct CallStarter<GetLockCall, absl::StatusOr<LockRecord>, std::string,
+                                   ReadOptions>;
+extern template struct CallStarter<ListLocksCall, absl::StatusOr<std::vector<LockRecord>>,
+                                   std::string, ReadOptions>;
+extern template struct CallStarter<ListSessionsCall, absl::StatusOr<std::vector<SessionRecord>>,
+                                   ReadOptions>;
+extern template struct CallStarter<GetStatusCall, absl::StatusOr<NodeStatus>, std::string,
+                                   ReadOptions>;
+extern template struct CallStarter<UnlockCall, absl::StatusOr<UnlockRecord>, std::string,
+                                   UnlockOptions>;
+extern template struct CallStarter<EndSessionCall, absl::StatusOr<EndSessionRecord>, SessionId,
+                                   EndSessionOptions>;
+
 }  // namespace lockd::internal
 
 #endif  // LOCKD_CLIENT_CALLS_CALL_H_
