@@ -78,7 +78,7 @@ if(LOCKD_SANITIZE)
     target_compile_options(lockd_options INTERFACE -fno-sanitize=function)
   endif()
   if(NOT LOCKD_SANITIZE_POINTERS)
-    # These checks precede every member access and prevent inlining. They double the time to build and to run.
+    # These checks precede every member access and prevent inlining. They add half to the time to build and to run.
     target_compile_options(lockd_options INTERFACE -fno-sanitize=null,alignment,vptr,pointer-overflow,object-size)
   endif()
   target_link_options(lockd_options INTERFACE -fsanitize=${sanitizers})
