@@ -6,9 +6,11 @@ import threading
 from collections.abc import Callable
 from typing import Any
 
+from environment import remove_lockd_variables
 from lockd import lock_pb2 as pb
 from lockd.core import wire
 
+remove_lockd_variables()
 _REQUESTS = {wire.HELLO: pb.ClientHello, wire.OPEN: pb.OpenSessionRequest, wire.ATTACH: pb.AttachSessionRequest,
              wire.KEEP_ALIVE: pb.KeepAliveRequest, wire.CLOSE: pb.CloseSessionRequest, wire.PING: pb.PingRequest,
              wire.ACQUIRE: pb.AcquireRequest, wire.RELEASE: pb.ReleaseRequest, wire.CANCEL: pb.CancelRequest,

@@ -14,7 +14,9 @@ from collections.abc import Callable
 from pathlib import Path
 
 import lockd
+from environment import remove_lockd_variables
 
+remove_lockd_variables()
 BIN = Path(os.environ["LOCKD_BIN"])
 PATIENCE = 60.0
 
