@@ -144,7 +144,7 @@ class LockFlagsTest(LockctlTest):
 
     def test_a_flag_that_another_one_limits_is_noted_at_the_start(self) -> None:
         for flags, note in (("--ttl=60s", "add --grace 1m"), ("--grace=60s", "add --ttl 1m"),
-                            ("--max-hold=1m --kill-after=1m", "TERM after half"),
+                            ("--max-hold=1m --kill-after=1m", "TERM only just before the end"),
                             ("", None), ("--ttl=60s --grace=5s", None), ("--ttl=5s", None), ("--grace=0s", None)):
             with self.subTest(flags):
                 run = self.start("lock", "a", "--verbose", *flags.split(), "--", "true")

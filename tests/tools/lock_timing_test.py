@@ -95,6 +95,9 @@ class LockTimingTest(LockctlTest):
         holder.exits(122).expect("cleaned").expect("--max-hold 8s")
         self.assertTrue(eventually(lambda: self.read("sessions") == []))
 
+    def test_a_kill_after_that_does_not_fit_does_not_shorten_the_hold(self) -> None:
+        self.start("lock", "a", *STEADY, "--max-hold=14s", "--kill-after=20s", "--", "sleep", "8").exits(0)
+
     def test_max_hold_kills_a_command_that_ignores_term(self) -> None:
         script = "trap '' TERM; echo up; exec sleep 300"
         holder = self.start("lock", "a", *STEADY, "--max-hold=3s", "--", "sh", "-c", script).expect("up\n")

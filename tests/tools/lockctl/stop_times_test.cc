@@ -38,21 +38,24 @@ TEST(StopTimes, ADeadlineThatStandsIsNotOverrun) {
 
 TEST(StopTimes, MaxHoldLeavesTheCommandKillAfterToCleanUp) {
   const std::chrono::milliseconds margin(250);
-  const auto term = [](int64_t kill_after) {
-    return MaxHoldStopTimes(At(20), seconds(20), seconds(kill_after)).term;
-  };
-  EXPECT_EQ(MaxHoldStopTimes(At(20), seconds(20), seconds(3)).kill, At(20) - margin);
-  EXPECT_EQ(term(3), At(17) - margin);
-  EXPECT_EQ(term(0), At(18) - margin);
-  EXPECT_EQ(term(20), At(10));
-  EXPECT_EQ(MaxHoldStopTimes(At(3'600), seconds(3'600), seconds(0)).term, At(3'595) - margin);
+  const StopTimes times = MaxHoldStopTimes(At(10), At(20), seconds(20), seconds(3));
+  EXPECT_EQ(times.kill, At(20) - margin);
+  EXPECT_EQ(times.term, At(17) - margin);
+}
+
+TEST(StopTimes, MaxHoldStopsTheCommandLateIfKillAfterIsAbsentOrDoesNotFit) {
+  for (const seconds kill_after : {seconds(0), seconds(3'600), seconds(4'000)}) {
+    const StopTimes times = MaxHoldStopTimes(At(3'596), At(3'600), seconds(3'600), kill_after);
+    EXPECT_EQ(times.term, At(3'598));
+    EXPECT_EQ(times.kill, At(3'599));
+  }
 }
 
 TEST(StopTimes, MaxHoldSignalsComeInOrderAndWithinTheHold) {
   for (std::chrono::milliseconds hold(1); hold < seconds(5'000); hold *= 2) {
     for (const int64_t kill_after : {0, 1, 100, 1'000, 3'600'000}) {
       const StopTimes times =
-          MaxHoldStopTimes(At(0) + hold, hold, std::chrono::milliseconds(kill_after));
+          MaxHoldStopTimes(At(0), At(0) + hold, hold, std::chrono::milliseconds(kill_after));
       EXPECT_GT(times.term, At(0));
       EXPECT_LE(times.term, times.kill);
       EXPECT_LE(times.kill, At(0) + hold);

@@ -96,8 +96,8 @@ void HeldCommand::AddHoldFlags(CLI::App& app) {
   cli::AddDuration(
       app, "--max-hold", &lock.acquire.max_hold, {1, kYearMs, true},
       "hold the lock for at most this long. The command gets KILL just before the "
-      "end, and TERM --kill-after before that (without that flag: a tenth of the time, "
-      "at most 5s); default 0s: no limit");
+      "end, and TERM --kill-after before that. If that flag is absent or does not fit, TERM "
+      "also comes just before the end; default 0s: no limit");
   cli::AddDuration(app, "--lock-delay", &lock.acquire.lock_delay, {1, kClosedMsMax, true},
                    "if the lock is lost, delay the next grant by this long, so that late writes "
                    "arrive first; default 0s");

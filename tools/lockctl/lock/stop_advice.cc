@@ -51,7 +51,7 @@ std::vector<std::string> StartNotices(const LockArguments& lock) {
   if (max_hold.count() > 0 && !FitsInMaxHold(lock.kill_after, max_hold)) {
     notices.push_back(absl::StrCat("note: ", FlagWithValue("--kill-after", lock.kill_after),
                                    " does not fit into ", FlagWithValue("--max-hold", max_hold),
-                                   ", so the command gets TERM after half of that time"));
+                                   ", so the command gets TERM only just before the end"));
   }
   return notices;
 }

@@ -30,7 +30,7 @@ struct StopTimes {
   return {deadline - remains / 2, deadline - remains / 4};
 }
 
-// Returns how long before the end of --max-hold the command gets KILL.
+// Returns how long before the end of --max-hold the command gets KILL, if --kill-after fits.
 [[nodiscard]] constexpr std::chrono::milliseconds KillMargin(std::chrono::milliseconds max_hold) {
   return std::min(max_hold / 4, std::chrono::milliseconds(250));
 }
@@ -41,16 +41,17 @@ struct StopTimes {
 }
 
 // Returns the stop times for a hold that --max-hold ends at `end`. TERM comes `kill_after` before
-// KILL. If `kill_after` is zero, the gap is a tenth of the hold, and at most 5 s. If it does not
-// fit, TERM comes after half of the hold.
-[[nodiscard]] constexpr StopTimes MaxHoldStopTimes(BootClock::time_point end,
+// KILL. If `kill_after` is zero or does not fit, the command may use nearly the whole hold: each
+// answer moves both signals closer to the end.
+[[nodiscard]] constexpr StopTimes MaxHoldStopTimes(BootClock::time_point last_answer,
+                                                   BootClock::time_point end,
                                                    std::chrono::milliseconds max_hold,
                                                    std::chrono::milliseconds kill_after) {
-  const BootClock::time_point kill = end - KillMargin(max_hold);
-  if (kill_after.count() == 0) {
-    return {kill - std::min(max_hold / 10, std::chrono::milliseconds(5'000)), kill};
+  if (kill_after.count() == 0 || !FitsInMaxHold(kill_after, max_hold)) {
+    return ComputeStopTimes(last_answer, end);
   }
-  return {FitsInMaxHold(kill_after, max_hold) ? kill - kill_after : end - max_hold / 2, kill};
+  const BootClock::time_point kill = end - KillMargin(max_hold);
+  return {kill - kill_after, kill};
 }
 
 }  // namespace lockd::lockctl

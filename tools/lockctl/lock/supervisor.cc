@@ -98,7 +98,10 @@ StopTimes Supervisor::CurrentStopTimes() {
 }
 
 StopTimes Supervisor::MaxHoldTimes() const {
-  return MaxHoldStopTimes(max_hold_end_, lock_.acquire.max_hold, lock_.kill_after);
+  // If the last answer is older than this, the outage stops the command first, and is the cause.
+  const BootClock::time_point oldest = max_hold_end_ - OutageWindow(lock_.session);
+  const BootClock::time_point last_answer = std::max(hold_->session.validity().last_answer, oldest);
+  return MaxHoldStopTimes(last_answer, max_hold_end_, lock_.acquire.max_hold, lock_.kill_after);
 }
 
 Supervisor::Loss Supervisor::CauseOfLoss(BootClock::time_point now) const {
