@@ -10,8 +10,9 @@ from .base import current_lock
 from .client import Client, Election, Watch
 from .errors import Deadlock, Denied, LockdError, LockLost, Refused, TimedOut, Unavailable
 from .identity import tls_context
-from .lock import Lock, RLock
+from .lock import Lock
 from .records import Event, Holder, LockInfo
+from .rlock import RLock
 
 __all__ = [
     "AsyncClient", "AsyncElection", "AsyncLock", "AsyncRLock", "AsyncWatch", "Client", "Deadlock", "Denied", "Election",

@@ -6,7 +6,7 @@ from typing import Any, ParamSpec, TypeVar
 
 from . import arguments, clock
 from .arguments import Duration, Name, Names, Value
-from .async_lock import AsyncLock, AsyncRLock, current_task, perform
+from .async_lock import AsyncLock, AsyncRLock, current_task, perform, wait_for_callbacks
 from .base import CURRENT_LOCK, BaseClient
 from .core import reads
 from .driver import Close
@@ -70,7 +70,13 @@ class AsyncClient(BaseClient):
     async def close(self) -> None:
         """Releases all locks and cancels all requests. A lock stays held until another task's block has ended."""
         if not self._driver.is_inherited():
-            await perform(self._driver, Close(current_task()))
+            close = Close(current_task())
+            try:
+                await wait_for_callbacks(self._driver)
+            except BaseException:  # A cancelled close() still closes.
+                self._driver.submit(close)
+                raise
+            await perform(self._driver, close)
 
     aclose = close  # for contextlib.aclosing
 

@@ -7,15 +7,15 @@ from collections.abc import Callable, Coroutine, Generator
 from types import TracebackType
 from typing import Any, NoReturn
 
-from . import arguments, clock
+from . import arguments, callbacks, clock
 from .arguments import Duration, Value
-from .base import BaseLock, BaseRLock, Nesting
+from .base import BaseLock, BaseRLock
 from .core.operations import Operation, Release, SetValue
-from .driver import Driver
+from .driver import Driver, Flush
 from .errors import LockLost
 from .holds import Block, Hold, Owner
 
-_CALLBACK_TASKS: set["asyncio.Future[Any]"] = set()  # An event loop keeps only weak references to its tasks.
+_CALLBACK_TASKS: dict["asyncio.Future[Any]", Driver] = {}  # An event loop keeps only weak references to its tasks.
 
 
 def current_task() -> Owner:
@@ -24,6 +24,11 @@ def current_task() -> Owner:
     except RuntimeError:  # No event loop runs in this thread.
         task = None
     return weakref.ref(task or threading.current_thread())
+
+
+def _has_ended(owner: Owner) -> bool:
+    task = owner()
+    return not isinstance(task, asyncio.Task) or task.done()
 
 
 def _future() -> tuple["asyncio.Future[None]", Callable[[], object]]:
@@ -43,6 +48,20 @@ async def perform(driver: Driver, operation: Operation) -> None:
     future, operation.notify = _future()
     driver.submit(operation)
     await future
+
+
+async def wait_for_callbacks(driver: Driver) -> None:
+    """Waits a limited time for the callbacks of all losses up to now. In such a callback, it returns at once."""
+    if asyncio.current_task() in _CALLBACK_TASKS:
+        return
+    deadline = clock.now() + callbacks.WAIT_MAX
+    await perform(driver, Flush())
+    while callbacks.are_running(driver) and clock.now() < deadline:
+        await asyncio.sleep(callbacks.POLL_INTERVAL)
+    await asyncio.sleep(0)  # The callback threads have only scheduled the callbacks in the event loop.
+    loop = asyncio.get_running_loop()
+    if tasks := [task for task, source in _CALLBACK_TASKS.copy().items() if source is driver and task.get_loop() is loop]:
+        await asyncio.wait(tasks, timeout=deadline - clock.now())
 
 
 class AsyncLock(BaseLock):
@@ -79,8 +98,20 @@ class AsyncLock(BaseLock):
 
     def _may_take_over(self, hold: Hold, owner: Owner) -> bool:
         # While the task that has awaited the lock is running, it may be working under it.
-        task = self._acquired_by()
-        return hold is self._latest and (owner == self._acquired_by or not isinstance(task, asyncio.Task) or task.done())
+        return hold is self._latest and (owner == self._acquired_by or _has_ended(self._acquired_by))
+
+    def _hold(self) -> Hold | None:
+        # asyncio.wait_for and asyncio.gather acquire in a helper task. Once that has ended, its hold replaces the one
+        # that the caller has already released.
+        own = super()._hold()
+        if own and own.is_given_up and not own.block:
+            for hold in (self._explicit, self._latest):
+                if hold and hold.token and not hold.is_given_up:
+                    block = hold.block
+                    if _has_ended(block.owner if block else self._acquired_by):
+                        self._set_own(current_task(), hold)
+                        return hold
+        return own
 
     def __await__(self) -> Generator[Any, None, "AsyncLock"]:
         return self.acquire().__await__()
@@ -92,13 +123,13 @@ class AsyncLock(BaseLock):
         """
         if not callable(callback):
             raise TypeError(f"callback must be a function without arguments, not {callback!r}")
-        loop = asyncio.get_running_loop()
+        loop, driver = asyncio.get_running_loop(), self._driver
 
         def run() -> None:
             if inspect.isawaitable(result := callback()):
                 task = asyncio.ensure_future(result)
-                _CALLBACK_TASKS.add(task)
-                task.add_done_callback(_CALLBACK_TASKS.discard)
+                _CALLBACK_TASKS[task] = driver
+                task.add_done_callback(_CALLBACK_TASKS.pop)
 
         self._add_on_lost(lambda: loop.is_closed() or loop.call_soon_threadsafe(run))
 
@@ -179,21 +210,33 @@ class AsyncLock(BaseLock):
         raise TypeError("lock() is not a decorator: use @client.locked(name)")
 
 
+class _Nesting:
+    """The blocks of a re-entrant lock that one task has entered."""
+
+    def __init__(self, lock: AsyncLock) -> None:
+        self.lock = lock
+        self.depth = 1
+
+
 class AsyncRLock(BaseRLock):
     """A re-entrant lock, as returned by `AsyncClient.rlock`. The outermost block of a task acquires and releases it."""
 
     async def __aenter__(self) -> AsyncLock:
-        owner = current_task()
-        lock: AsyncLock | None = self._reenter(owner)
-        if lock is None:
-            lock = await AsyncLock(self._client, self._spec).__aenter__()
-            nesting = Nesting(self._key(owner), lock)
-            self._nestings[nesting.key] = nesting
-        return lock
+        key = self._key(current_task())
+        nesting: _Nesting | None = self._nestings.get(key)
+        if nesting:
+            self._check_enclosing(nesting.lock)
+            nesting.depth += 1
+        else:
+            nesting = self._nestings[key] = _Nesting(await AsyncLock(self._client, self._spec).__aenter__())
+        return nesting.lock
 
     async def __aexit__(self, *exception: Any) -> None:
-        nesting = self._nesting(current_task())
+        key = self._key(current_task())
+        nesting: _Nesting | None = self._nestings.get(key)
+        if nesting is None:
+            raise RuntimeError(f"re-entrant lock '{self._spec.name}' must be left by the task that entered it")
         nesting.depth -= 1
         if not nesting.depth:
-            del self._nestings[nesting.key]
+            del self._nestings[key]
             await nesting.lock.__aexit__(*exception)

@@ -31,7 +31,7 @@ class BaseClient:
         identity = find_identity(tls, token_file)
         config = Config(parse_endpoints(endpoints), arguments.seconds("ttl", ttl, 1, 3600),
                         arguments.seconds("timeout", timeout, 0.1, 86400), arguments.owner_bytes(owner), identity.token)
-        self._nestings: dict[tuple[Owner, object], Nesting] = {}
+        self._nestings: dict[object, Any] = {}  # the open blocks of re-entrant locks
         self._driver = Driver(config, identity.tls)
         self._driver.start()
 
@@ -243,38 +243,19 @@ def _call_when_lost(hold: Hold, callback: Callback) -> None:
         callback()
 
 
-class Nesting:
-    """The blocks of a re-entrant lock that one thread or task has entered."""
-
-    def __init__(self, key: tuple[Owner, object], lock: Any) -> None:
-        self.key, self.lock = key, lock
-        self.depth = 1
-
-
 class BaseRLock:
     """All re-entrant locks of one client with the same names and modes share their nestings."""
 
     def __init__(self, client: BaseClient, spec: Spec) -> None:
         self._client, self._nestings, self._spec = client, client._nestings, spec
 
-    def _key(self, owner: Owner) -> tuple[Owner, object]:
-        return owner, (self._spec.claims, self._spec.permits, self._spec.of)
+    def _key(self, scope: object) -> object:
+        """Returns the key for this lock's open block in a stack frame or a task."""
+        return scope, self._spec.claims, self._spec.permits, self._spec.of
 
-    def _reenter(self, owner: Owner) -> Any:
-        """Returns the lock of the enclosing block, or None if this is the outermost block."""
-        nesting = self._nestings.get(self._key(owner))
-        if nesting is None:
-            return None
-        if not nesting.lock.held:
+    def _check_enclosing(self, lock: BaseLock) -> None:
+        if not lock.held:
             raise LockLost(f"lock '{self._spec.name}' of the enclosing block is no longer held")
-        nesting.depth += 1
-        return nesting.lock
-
-    def _nesting(self, owner: Owner) -> Nesting:
-        nesting = self._nestings.get(self._key(owner))
-        if nesting is None:
-            raise RuntimeError(f"re-entrant lock '{self._spec.name}' must be left by the thread or task that entered it")
-        return nesting
 
 
 CURRENT_LOCK: contextvars.ContextVar[BaseLock] = contextvars.ContextVar("lockd.current_lock")

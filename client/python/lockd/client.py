@@ -1,6 +1,7 @@
 """The blocking front end."""
 import functools
 import inspect
+import weakref
 from collections.abc import Callable, Generator
 from typing import ParamSpec, TypeVar
 
@@ -11,8 +12,9 @@ from .core import reads
 from .driver import Close
 from .errors import LockLost
 from .holds import Hold
-from .lock import Lock, RLock, current_thread
+from .lock import Lock, current_thread
 from .records import Event, Holder, LockInfo
+from .rlock import RLock
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -37,6 +39,7 @@ class Client(BaseClient):
         """
         lock = Lock(self, arguments.lock_spec(name, wait, shared, permits, of, value, at_least, lock_delay))
         hold = lock._explicit = lock._latest = Hold(lock._spec, current_thread())
+        hold.lock = weakref.ref(lock)
         try:
             self._driver.wait(hold)
             hold.raise_failure()
@@ -104,10 +107,13 @@ class Client(BaseClient):
         """Releases all locks and cancels all requests. If the cluster is unavailable, it gives up after 5 seconds.
 
         If another thread is inside a `with` block, its lock counts as lost at once, but is released only when that
-        block ends.
+        block ends. Running `on_lost` callbacks first get up to 10 seconds to return.
         """
         if not self._driver.is_inherited():
-            self._driver.wait(Close(current_thread()))
+            try:
+                self._driver.wait_for_callbacks()
+            finally:
+                self._driver.wait(Close(current_thread()))
 
     def __enter__(self) -> "Client":
         return self

@@ -10,17 +10,19 @@ import ssl
 import sys
 import threading
 from collections import deque
+from collections.abc import Callable
 
-from . import callbacks, clock
+from . import callbacks, clock, deadlocks
 from .core.machine import Machine
 from .core.operations import NEVER, Acquire, Call, Config, Drain, Failure, Operation, Release
 from .errors import Deadlock, TimedOut, Unavailable
 from .holds import INDEX, Hold, Owner
 from .network import Network
 
-# Seconds for which a request may wait for a lock that its own thread acquired outside a `with` block. The thread may
-# have passed that lock to another thread, which is about to release it.
+# A thread or task may have passed its lock to another one, which is about to release it. If it requests that lock again,
+# it gets these seconds before a warning (a thread) or Deadlock (a task).
 _HAND_OFF_GRACE = 2.0
+_FIRST_SLEEP = 0.02
 _SLEEP_MAX = 1.0  # The timeout of a selector does not count while the machine sleeps.
 _CLOSED = Failure(Unavailable, "the client was closed")
 _EXITING = Failure(SystemExit, "the interpreter is exiting")  # ends a daemon thread without a traceback
@@ -34,7 +36,18 @@ class Close(Drain):
 
 
 class _Exit(Drain):
-    """Releases all locks that no daemon thread is using. Later exit handlers can still use the client."""
+    """Releases all locks, except those with an open block and those of running daemon threads."""
+
+
+class Flush(Operation):
+    """Completes when the callbacks of all losses up to now have been started."""
+
+
+class _Stuck(Operation):
+    """Reports that these holds cannot end while the request's thread is waiting."""
+
+    def __init__(self, request: Hold, holds: set[Hold]) -> None:
+        self.request, self.holds = request, holds
 
 
 class _Abandon(Operation):
@@ -44,6 +57,7 @@ class _Abandon(Operation):
 class Driver:
     def __init__(self, config: Config, tls: ssl.SSLContext | None) -> None:
         self._process = os.getpid()
+        self._ttl = config.ttl
         self._machine = Machine(config, os.urandom(32))
         self._network = Network(self._machine, config.endpoints, tls)
         self._inbox: deque[Operation] = deque()
@@ -55,6 +69,7 @@ class Driver:
         self._pending: set[Operation] = set()
         self._holds: set[Hold] = set()
         self._suspects: deque[tuple[float, Hold]] = deque()  # requests that may be waiting for their own thread
+        self._revoked: deque[tuple[float, Hold]] = deque()  # each with a time by which all its promises have run out
         self._is_closed = self._is_abandoned = self._is_exiting = False
         self._last_drain: Drain | None = None
 
@@ -103,8 +118,12 @@ class Driver:
             try:
                 self.submit(operation)
                 # Without a timeout, signal handlers would not run on Windows, or if another thread got the signal.
-                while not gate.acquire(True, _SLEEP_MAX):
-                    pass
+                timeout = _FIRST_SLEEP
+                while not gate.acquire(True, timeout):
+                    if isinstance(operation, Hold) and (blockers := operation.blockers):
+                        if stuck := deadlocks.stuck_holds(blockers):
+                            self.submit(_Stuck(operation, stuck))
+                    timeout = min(2 * timeout, _SLEEP_MAX)
             except BaseException:
                 if not self.is_inherited():
                     self._network.wake()
@@ -113,6 +132,12 @@ class Driver:
             self.submit(operation)
         else:
             raise Unavailable("the client cannot be used in a finalizer")
+
+    def wait_for_callbacks(self) -> None:
+        """Waits a limited time for the callbacks of all losses up to now."""
+        if self.can_wait() and not sys.is_finalizing():
+            self.wait(Flush())
+            callbacks.join(self, clock.now() + callbacks.WAIT_MAX)
 
     def _reject_inbox(self, failure: Failure) -> None:
         while True:
@@ -153,19 +178,30 @@ class Driver:
                 self._accept(self._inbox.popleft(), now)
             while self._suspects and self._suspects[0][0] <= now:
                 self._check_deadlock(self._suspects.popleft()[1], now, is_grace_over=True)
+            while self._revoked and self._revoked[0][0] <= now:
+                if not (hold := self._revoked.popleft()[1]).block:  # The application may never release it.
+                    machine.submit(Release(hold), now)
             wake_at = machine.step(now)
             if not network.execute(now):
                 wake_at = now
             if self._report(now):
                 wake_at = now
-            if self._suspects:
-                wake_at = min(wake_at, self._suspects[0][0])
+            for timers in (self._suspects, self._revoked):
+                if timers:
+                    wake_at = min(wake_at, timers[0][0])
 
     def _accept(self, operation: Operation, now: float) -> None:
         if isinstance(operation, _Abandon):
             self._is_abandoned = True
             return
+        if isinstance(operation, _Stuck):
+            if INDEX.own_blockers(self._machine.cluster_id, operation.request, among=operation.holds):
+                self._fail_as_deadlock(operation.request)
+            return
         self._pending.add(operation)
+        if isinstance(operation, Flush):
+            self._machine.outputs.complete(operation)
+            return
         if isinstance(operation, (Hold, Call)):
             if self._is_closed:
                 self._machine.outputs.complete(operation, _CLOSED)
@@ -184,16 +220,15 @@ class Driver:
         self._fail_waiters(_CLOSED, now)
         in_use = []
         for hold in list(self._holds):
-            was_held = not hold.loss and not hold.is_release_started
-            if was_held:  # This comes first: a block that starts now either sees the loss, or is seen below.
+            # This comes first: a block that starts now either sees the loss, or is seen below.
+            if not hold.loss and not hold.is_release_started:
                 hold.loss = "its client was closed"
             block = hold.block
             if block is None or block.owner == close.caller or hold.is_release_started:
                 self._machine.submit(Release(hold), now)
             else:
-                in_use.append((hold, was_held))
-        callbacks.report_losses([hold for hold, was_held in in_use if was_held], lambda hold: None)
-        for hold, _ in in_use:
+                in_use.append(hold)
+        for hold in in_use:
             self._wake_observers(hold)
         if not in_use and not self._last_drain:
             self._last_drain = close
@@ -203,10 +238,11 @@ class Driver:
         self._fail_waiters(_EXITING, now)
         running = set(threading.enumerate())
         for hold in list(self._holds):
-            block = hold.block
-            thread = block.thread if block else hold.thread
+            thread = hold.thread
             # The green threads of eventlet are not listed, and are not instances of Thread.
-            if not (thread.daemon and (thread in running or not isinstance(thread, threading.Thread))):
+            is_in_use = thread.daemon and (thread in running or not isinstance(thread, threading.Thread))
+            # A finalizer can still run code in an open block. The claim keeps a daemon thread from starting one now.
+            if not is_in_use and hold.claim(None):
                 if not hold.is_release_started:
                     hold.loss = hold.loss or "it was released because the interpreter is exiting"
                 self._machine.submit(Release(hold), now)
@@ -223,6 +259,15 @@ class Driver:
         has_input = False
         while outputs.queued:
             has_input |= self._check_deadlock(outputs.queued.pop(), now, is_grace_over=False)
+        if outputs.lost:  # This precedes the completions, so that close() knows which callbacks to wait for.
+            lost = [hold for hold in outputs.lost if isinstance(hold, Hold)]
+            outputs.lost = []
+            callbacks.report_losses(lost, self)
+            for hold in lost:
+                self._wake_observers(hold)
+                # A release would confirm an operator's unlock, and hand the lock on before `remaining` is over.
+                if hold.lease:
+                    self._revoked.append((now + self._ttl, hold))
         completed, outputs.completed = outputs.completed, []
         for operation in completed:
             if isinstance(operation, Hold):
@@ -230,13 +275,6 @@ class Driver:
             if operation is not self._last_drain:  # Its caller also waits for the sockets to be closed.
                 self._pending.discard(operation)
                 self._notify(operation)
-        if outputs.lost:
-            lost = [hold for hold in outputs.lost if isinstance(hold, Hold)]
-            outputs.lost = []
-            # The release confirms an operator's unlock. It follows the callbacks, which may stop the work first.
-            callbacks.report_losses(lost, lambda hold: self.submit(Release(hold)))
-            for hold in lost:
-                self._wake_observers(hold)
         while outputs.released:
             if isinstance(ended := outputs.released.pop(), Hold):
                 self._holds.remove(ended)
@@ -251,6 +289,7 @@ class Driver:
         return has_input
 
     def _on_acquire_done(self, hold: Hold, cluster_id: int) -> None:
+        hold.blockers = ()
         if not hold.failure:
             self._holds.add(hold)
             INDEX.add(cluster_id, hold)
@@ -259,20 +298,31 @@ class Driver:
                                              "use rlock() to nest it")
 
     def _check_deadlock(self, request: Acquire, now: float, is_grace_over: bool) -> bool:
-        """Fails a request that would wait forever for its own thread or task. Returns whether it did."""
+        """Handles a request that may wait forever for its own thread or task. Returns whether it has failed it."""
         if request.is_done or request.spec.wait != NEVER or not isinstance(request, Hold):
             return False
         blockers = INDEX.own_blockers(self._machine.cluster_id, request)
         if not blockers:
             return False
-        if not is_grace_over and not any(hold.block for hold in blockers):
+        if _kind_of(request.owner) == "thread":
+            request.blockers = blockers  # The waiting thread examines them, because that needs its stack.
+        elif is_grace_over or any(hold.block for hold in blockers):
+            self._fail_as_deadlock(request)
+            return True
+        if is_grace_over:
+            self._machine.outputs.warnings.append(
+                f"still waiting for lock '{request.spec.name}', which this thread acquired earlier ({request.thread.name}). "
+                "Unless another thread releases it, the request waits forever. Release it first, or nest `with` blocks of "
+                "rlock(). If the wait is intended, as in a thread pool, pass wait= to avoid this warning")
+        else:
             self._suspects.append((now + _HAND_OFF_GRACE, request))
-            return False
+        return False
+
+    def _fail_as_deadlock(self, request: Hold) -> None:
         kind = _kind_of(request.owner)
         self._machine.fail(request, Failure(Deadlock, (
             f"lock '{request.spec.name}' is already held by this {kind}, so the request would wait forever. Use rlock() "
             f"to nest it, or pass wait= if another {kind} will release it")))
-        return True
 
     def _notify(self, operation: Operation) -> None:
         notify, operation.notify = operation.notify, None
@@ -303,7 +353,7 @@ class Driver:
         self._end = end
         self._inbox.extendleft(self._pending)
         self._reject_inbox(end)
-        callbacks.report_losses(lost, lambda hold: None)
+        callbacks.report_losses(lost, self)
 
 
 def _kind_of(owner: Owner) -> str:
@@ -313,16 +363,35 @@ def _kind_of(owner: Owner) -> str:
 _DRIVERS: set[Driver] = set()
 
 
-@atexit.register
-def _release_at_exit() -> None:
-    """Runs after all threads except daemon threads have ended. All clients work side by side."""
+class _ExitHandler:
+    """Releases locks after all other exit handlers, which may still work under them.
+
+    Handlers that were registered before this module was imported run after this one. But `atexit` drops its handlers
+    only when all have run, and before the interpreter stops the drivers' threads. So the finalizer does the work.
+    """
+    _was_called = False  # atexit._clear() drops the handlers without an exit.
+
+    def __call__(self) -> None:
+        self._was_called = True
+
+    def __del__(self) -> None:
+        if self._was_called and not sys.is_finalizing():
+            _perform_in_all_drivers(Flush)
+            callbacks.join(None, clock.now() + callbacks.WAIT_MAX)
+            _perform_in_all_drivers(_Exit)
+
+
+def _perform_in_all_drivers(make: Callable[[], Operation]) -> None:
     gates = []
     for driver in list(_DRIVERS):
         if not driver.is_inherited():
-            gate, operation = threading.Lock(), _Exit()
+            gate, operation = threading.Lock(), make()
             gate.acquire()
             operation.notify = gate.release
             driver.submit(operation)
             gates.append(gate)
     for gate in gates:
         gate.acquire(timeout=10)
+
+
+atexit.register(_ExitHandler())

@@ -6,7 +6,8 @@ anywhere. Each decision between threads is a single atomic operation on a list o
 import os
 import threading
 import weakref
-from collections.abc import Callable
+from collections.abc import Callable, Collection, Sequence
+from types import FrameType
 from typing import Any
 
 from . import lock_pb2 as pb
@@ -20,9 +21,9 @@ class Block:
     """One execution of a `with` statement."""
     hold: "Hold | None" = None
 
-    def __init__(self, owner: Owner) -> None:
+    def __init__(self, owner: Owner, frames: Sequence[FrameType] = ()) -> None:
         self.owner = owner
-        self.thread = threading.current_thread()
+        self.frames = frames  # of the `with` statements that have entered it; only for the blocking front end
 
 
 class Hold(Acquire):
@@ -30,6 +31,8 @@ class Hold(Acquire):
     is_given_up = False  # release() was called, or the block has ended
     is_release_started = False
     is_loss_reported = False
+    lock: Callable[[], object] | None = None  # a weak reference to the Lock that `Client.lock` has returned
+    blockers: Sequence["Hold"] = ()  # While the request waits, these holds of the same thread may be blocking it.
 
     def __init__(self, spec: Spec, owner: Owner) -> None:
         super().__init__(spec)
@@ -80,12 +83,14 @@ class HoldIndex:
                 if not holds:
                     del self._holds[cluster_id, name]
 
-    def own_blockers(self, cluster_id: int, request: Hold) -> list[Hold]:
-        """Returns the holds of the same thread or task that a busy request has to wait for."""
-        spec = request.spec
+    def own_blockers(self, cluster_id: int, request: Hold, among: Collection[Hold] | None = None) -> list[Hold]:
+        """Returns the holds of the same thread or task that a busy request has to wait for. `among` limits the search."""
+        spec, blockers = request.spec, []
         for name, mode in spec.claims:
             with self._mutex:
                 holds = list(self._holds.get((cluster_id, name), ()))
+            if among is not None:
+                holds = [hold for hold in holds if hold in among]
             own = [hold for hold in holds if hold.is_used_by(request.owner) and not hold.is_release_started and not hold.loss]
             modes = {dict(hold.spec.claims)[name] for hold in own}
             if modes == {mode} == {pb.LOCK_MODE_PERMITS}:
@@ -96,8 +101,8 @@ class HoldIndex:
             else:
                 is_blocked = any({held, mode} != {pb.LOCK_MODE_SHARED, pb.LOCK_MODE_UPDATE} for held in modes)
             if is_blocked:
-                return own
-        return []
+                blockers += own
+        return blockers
 
 
 INDEX = HoldIndex()

@@ -1,14 +1,15 @@
 """The locks of the blocking front end."""
 import inspect
+import sys
 import threading
 import weakref
 from collections.abc import Callable
 from types import TracebackType
-from typing import Any, NoReturn
+from typing import NoReturn
 
-from . import arguments, clock
+from . import arguments, clock, stacks
 from .arguments import Duration, Value
-from .base import BaseLock, BaseRLock, Nesting
+from .base import BaseLock
 from .core.operations import Release, SetValue
 from .errors import LockLost
 from .holds import Block, Hold, Owner
@@ -86,7 +87,7 @@ class Lock(BaseLock):
         """Raises LockLost if the grant from `Client.lock` was lost, and otherwise the errors of `Client.lock`."""
         block = None
         try:
-            block = Block(current_thread())
+            block = Block(current_thread(), stacks.entering_frames(sys._getframe()))
             hold = self._choose_hold(block)
             if not hold.is_done:
                 self._driver.wait(hold)
@@ -146,34 +147,3 @@ class Lock(BaseLock):
         if hold := self._discard_unclaimed():
             self._driver.wait(Release(hold))
         raise TypeError(message)
-
-
-class RLock(BaseRLock):
-    """A re-entrant lock, as returned by `Client.rlock`. The outermost `with` block of a thread acquires and releases it."""
-
-    def __enter__(self) -> Lock:
-        owner = current_thread()
-        lock: Lock | None = self._reenter(owner)
-        if lock is None:
-            lock = Lock(self._client, self._spec)
-            nesting = Nesting(self._key(owner), lock)
-            lock.__enter__()  # No call follows it, so KeyboardInterrupt cannot be raised before the return.
-            self._nestings[nesting.key] = nesting
-        return lock
-
-    def __exit__(self, *exception: Any) -> None:
-        try:
-            nesting = self._nesting(current_thread())
-        except RuntimeError:
-            raise
-        except BaseException:  # KeyboardInterrupt must not skip the release.
-            self.__exit__(*exception)
-            raise
-        nesting.depth -= 1
-        if not nesting.depth:
-            del self._nestings[nesting.key]
-            try:
-                nesting.lock.__exit__(*exception)
-            except BaseException as error:
-                nesting.lock.__exit__(type(error), error, None)  # does nothing unless the first call was interrupted
-                raise

@@ -4,6 +4,7 @@ import copy
 import json
 import sys
 import threading
+import time
 import unittest
 import uuid
 from collections.abc import Iterator
@@ -127,13 +128,46 @@ class LossTest(WithClients):
                     with self.rival.lock("a", wait=PATIENCE) as second:
                         self.assertEqual(second.previous, "revoked")
 
-    def test_an_unlock_is_confirmed_after_the_callbacks_and_spares_other_locks(self) -> None:
+    def test_an_unlock_is_confirmed_only_by_the_release_and_spares_other_locks(self) -> None:
+        for in_block in (True, False):
+            lock, called = self.client.lock("a"), threading.Event()
+            with self.client.lock("b") as other, self.assertRaises(lockd.LockLost), contextlib.ExitStack() as stack:
+                stack.enter_context(lock) if in_block else stack.callback(lock.release)
+                lock.on_lost(called.set)
+                self.cluster.ask("unlock", "a")
+                self.assertTrue(called.wait(PATIENCE))
+                self.assertRaises(lockd.TimedOut, self.rival.lock, "a", wait=0.2)
+                self.assertEqual((lock.held, other.held), (False, True))
+            self.rival.lock("a", wait=0).release()
+
+    def test_close_waits_for_callbacks_before_it_releases(self) -> None:
         seen = []
-        with self.client.lock("b") as other, self.assertRaises(lockd.LockLost), self.client.lock("a") as lock:
-            lock.on_lost(lambda: seen.append(self.tokens()))
-            self.cluster.ask("unlock", "a")
-            self.rival.lock("a", wait=PATIENCE / 2).release()
-            self.assertEqual((seen, lock.held, other.held), ([[lock.token]], False, True))
+        lock, other = self.client.lock("a"), self.client.lock("b")
+        lock.on_lost(lambda: (time.sleep(0.3), seen.append(other.held)))
+        self.cluster.ask("unlock", "a")
+        self.assertTrue(lock.wait_until_lost(PATIENCE))
+        self.client.close()
+        self.assertEqual(seen, [True])
+
+    def test_close_stops_waiting_for_a_callback_that_hangs(self) -> None:
+        may_return = threading.Event()
+        self.addCleanup(may_return.set)
+        lock = self.client.lock("a")
+        lock.on_lost(may_return.wait)
+        self.cluster.ask("unlock", "a")
+        self.assertTrue(lock.wait_until_lost(PATIENCE))
+        with mock.patch("lockd.callbacks.WAIT_MAX", 0.05):
+            self.threads.submit(self.client.close).result(PATIENCE)
+        self.assertEqual(self.tokens(), [])
+
+    def test_callbacks_that_close_the_client_do_not_wait_for_each_other(self) -> None:
+        all_have_closed = threading.Barrier(3)
+        locks = [self.client.lock(name) for name in "ab"]
+        for lock in locks:
+            lock.on_lost(lambda: (self.client.close(), all_have_closed.wait(PATIENCE)))
+        with mock.patch("lockd.callbacks.WAIT_MAX", 2 * PATIENCE):
+            self.cluster.ask("session", "end", str(self.client.get("a").holders[0].session_id), "--now")
+            all_have_closed.wait(PATIENCE)
 
     def test_callbacks_that_exit_or_hang_do_not_harm_other_locks(self) -> None:
         may_return, called = threading.Event(), threading.Semaphore(0)
@@ -149,8 +183,12 @@ class LossTest(WithClients):
         self.client.lock("a", wait=PATIENCE).release()
 
     def test_close_keeps_the_lock_of_a_running_block_of_another_thread(self) -> None:
+        called = threading.Event()
         with self.assertRaisesRegex(lockd.LockLost, "closed"), self.client.lock("a") as lock:
+            lock.on_lost(called.set)
             self.threads.submit(self.client.close).result(PATIENCE)
+            lock.on_lost(called.set)
+            self.assertFalse(called.wait(0.1), "close() has called on_lost")
             self.assertEqual((lock.held, self.tokens()), (False, [lock.token]))
         self.assertTrue(eventually(lambda: "client" not in [
             session["owner_id"] for session in json.loads(self.cluster.ask("sessions", "--json"))]))
@@ -178,8 +216,7 @@ class SelfDeadlockTest(WithClients):
 
     def test_a_lock_outside_a_block_may_be_released_by_another_thread(self) -> None:
         lock = self.client.lock("a")
-        with mock.patch("lockd.driver._HAND_OFF_GRACE", 0.01):
-            self.assertRaises(lockd.Deadlock, self.client.lock, "a")
+        self.assertRaises(lockd.Deadlock, self.client.lock, "a")  # There is no other thread yet.
         self.assertTrue(eventually(lambda: not self.rival.get("a").waiters))
         with mock.patch("lockd.driver._HAND_OFF_GRACE", PATIENCE):
             self.threads.submit(lambda: eventually(lambda: self.rival.get("a").waiters) and lock.release())

@@ -44,6 +44,64 @@ class AsyncioTest(unittest.IsolatedAsyncioTestCase):
         async with await self.client.lock("a") as lock:
             self.assertEqual(await self.tokens(), [lock.token])
 
+    async def test_a_task_that_has_used_a_lock_can_acquire_it_through_a_helper_task(self) -> None:
+        lock = self.client.lock("a")
+        async with lock:
+            pass
+        for acquire in (lambda: asyncio.wait_for(lock, PATIENCE), lambda: asyncio.gather(lock), lambda: asyncio.shield(lock)):
+            await acquire()
+            self.assertEqual((lock.held, await self.tokens()), (True, [token := lock.token]))
+            await lock.release()
+            self.assertEqual((lock.held, lock.token, await self.tokens()), (False, token, []))
+        async with contextlib.AsyncExitStack() as stack:
+            await asyncio.wait_for(stack.enter_async_context(lock), PATIENCE)
+            self.assertEqual((lock.held, await self.tokens()), (True, [lock.token]))
+        self.assertEqual(await self.tokens(), [])
+
+    async def test_a_second_release_does_not_end_the_hold_of_a_running_task(self) -> None:
+        lock = self.client.lock("a")
+        async with lock:
+            pass
+        is_granted, may_release = asyncio.Event(), asyncio.Event()
+
+        async def hold() -> bool:
+            await lock
+            is_granted.set()
+            await may_release.wait()
+            was_held = lock.held
+            await lock.release()
+            return was_held
+
+        holder = asyncio.create_task(hold())
+        await is_granted.wait()
+        await lock.release()
+        may_release.set()
+        self.assertTrue(await holder)
+
+    async def test_an_unlock_is_not_confirmed_inside_the_block(self) -> None:
+        with self.assertRaises(lockd.LockLost):
+            async with self.client.lock("a") as lock:
+                self.cluster.ask("unlock", "a")
+                self.assertTrue(await lock.wait_until_lost(PATIENCE))
+                with self.assertRaises(lockd.TimedOut):
+                    await self.rival.lock("a", wait=0.2)
+        self.assertEqual(await self.tokens(), [])
+
+    async def test_close_waits_for_callbacks(self) -> None:
+        seen = []
+
+        async def on_lost() -> None:
+            await asyncio.sleep(0.2)
+            seen.append("cleaned up")
+            await self.client.close()
+
+        lock = await self.client.lock("a")
+        lock.on_lost(on_lost)
+        self.cluster.ask("unlock", "a")
+        self.assertTrue(await lock.wait_until_lost(PATIENCE))
+        await self.client.close()
+        self.assertEqual(seen, ["cleaned up"])
+
     async def test_a_block_of_another_task_does_not_take_over_an_awaited_lock(self) -> None:
         lock = await self.client.lock("a", wait=0)
         with self.assertRaises(lockd.TimedOut):

@@ -16,7 +16,7 @@ from unittest import mock
 import lockd
 from interrupts import interrupt_at
 from lockd import clock
-from nodes import PATIENCE, eventually, shared_cluster
+from nodes import BIN, PATIENCE, eventually, shared_cluster
 
 
 class ProcessTest(unittest.TestCase):
@@ -62,11 +62,15 @@ class ProcessTest(unittest.TestCase):
             self.assertGreater(point, 20)
 
     def test_a_dropped_lock_warns_and_stays_held_although_its_client_is_dropped(self) -> None:
+        threads = set(threading.enumerate())
         with self.assertWarnsRegex(ResourceWarning, "'dropped' was dropped"):
-            lockd.Client(self.cluster.endpoints).lock("dropped")
+            lockd.Client(self.cluster.endpoints, ttl=5).lock("dropped")
+        [driver] = [thread for thread in set(threading.enumerate()) - threads if thread.name == "lockd"]
         gc.collect()
         self.assertRaises(lockd.TimedOut, self.client.lock, "dropped", wait=0.05)
         self.cluster.ask("unlock", "dropped")
+        driver.join(PATIENCE)
+        self.assertFalse(driver.is_alive(), "the client waits for a release that cannot come")
 
     def test_a_dropped_client_that_holds_nothing_ends(self) -> None:
         def in_use() -> set[object]:
@@ -81,7 +85,7 @@ class ProcessTest(unittest.TestCase):
                 self.assertRaises(lockd.TimedOut, lockd.Client(self.cluster.endpoints).lock, "busy", wait=0)
             self.assertTrue(eventually(lambda: in_use() <= before), in_use() - before)
 
-    def test_exit_releases_all_locks_except_those_of_daemon_threads(self) -> None:
+    def test_exit_releases_all_locks_except_those_of_open_blocks_and_daemon_threads(self) -> None:
         output = self.run_script("""
             def stay_inside():
                 with client.lock("exit/daemon"):
@@ -109,7 +113,43 @@ class ProcessTest(unittest.TestCase):
             atexit.register(lambda: parent and print(client.lock("exit/late handler").release()))
             """))
         self.assertEqual(output.split(), ["4", "None"])
-        self.assertEqual([(each.name, each.waiters) for each in self.client.list("exit/")], [("exit/daemon", 0)])
+        self.assertEqual([(each.name, each.waiters) for each in self.client.list("exit/")],
+                         [("exit/daemon", 0), ("exit/generator", 0)])
+
+    def test_exit_handlers_run_under_their_locks(self) -> None:
+        output = self.run_script("""
+            stack.enter_context(block := client.lock("handler/block"))
+            plain = client.lock("handler/plain")
+            """, before_import=textwrap.dedent("""
+            import atexit, contextlib
+            stack = contextlib.ExitStack()
+
+            @atexit.register
+            def clean_up():
+                with stack:
+                    print(block.held, plain.held, len(client.list("handler/")))
+            """))
+        self.assertEqual((output, self.client.list("handler/")), ("True True 2\n", []))
+
+    def test_exit_waits_for_callbacks(self) -> None:
+        for first_step in ("None", "client.close()"):
+            output = self.run_script(f"""
+                import subprocess
+                lock = client.lock("callback")
+                lock.on_lost(lambda: ({first_step}, time.sleep(0.3), print("cleaned up")))
+                subprocess.run(["{BIN}/lockctl", "unlock", "callback"], stdout=subprocess.DEVNULL, check=True)
+                lock.wait_until_lost()
+                """)
+            self.assertEqual((output, self.client.get("callback").status), ("cleaned up\n", "free"))
+
+    def test_a_script_without_threads_cannot_wait_for_its_own_lock(self) -> None:
+        self.assertEqual(self.run_script("""
+            first = client.lock("twice")
+            try:
+                client.lock("twice")
+            except lockd.Deadlock:
+                print("deadlock")
+            """), "deadlock\n")
 
     def test_green_threads(self) -> None:
         for library, patch in (("eventlet", "import eventlet; eventlet.monkey_patch()"),

@@ -118,7 +118,7 @@ class Outputs:
         self.close: list[int] = []
         self.completed: list[Operation] = []
         self.queued: list[Acquire] = []  # These requests have started to wait behind another hold.
-        self.lost: list[Acquire] = []  # The driver reports each loss, and then submits a Release to confirm it.
+        self.lost: list[Acquire] = []  # A revoked hold stays known until a Release confirms the loss.
         self.released: list[Acquire] = []
         self.warnings: list[str] = []
 
