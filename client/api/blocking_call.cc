@@ -1,5 +1,7 @@
 #include "client/api/blocking_call.h"
 
+#include <chrono>
+
 #include "absl/cleanup/cleanup.h"
 #include "client/net/world.h"
 
@@ -19,6 +21,7 @@ void CallWaiter::Interrupt(std::function<void()> task) {
 
 bool CallWaiter::Wait(BackgroundLoop& loop, boost::asio::cancellation_signal& signal,
                       const std::stop_token& stop, OnStop on_stop) {
+  constexpr std::chrono::milliseconds kCallbackWait{500};
   const auto wake = [this] {
     const MutexLock lock(&mutex_);
     changed_.NotifyOne();
@@ -47,6 +50,7 @@ bool CallWaiter::Wait(BackgroundLoop& loop, boost::asio::cancellation_signal& si
     } else if (is_finished || ended.stop_requested()) {
       // A loss that happened before the call completed is visible in its token after the call.
       loop.callbacks().AwaitStops();
+      loop.callbacks().AwaitCallbacks(kCallbackWait, stop);
       return is_finished;
     } else if (on_stop == OnStop::kLeave) {
       return false;

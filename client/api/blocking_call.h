@@ -3,7 +3,8 @@
 //   std::optional<absl::Status> status = BlockingCall<absl::Status>(loop).Run(
 //       stop, [&](auto slot, auto done) { CloseSession(session, slot, std::move(done)); });
 //
-// The operation completes on the I/O thread, so a busy callback thread does not delay it.
+// The operation completes on the I/O thread, so a callback that blocks cannot prevent that. The
+// call then waits for earlier callbacks, for a limited time.
 //
 // Threading: one thread calls Run. Any thread may complete the operation.
 #ifndef LOCKD_CLIENT_API_BLOCKING_CALL_H_

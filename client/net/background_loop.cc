@@ -17,6 +17,14 @@ void PostCallback(BackgroundLoop& background, absl::AnyInvocable<void()> callbac
   background.callbacks().Post(std::move(callback));
 }
 
+bool DiscardsHandler(const CompletionContext& context, bool uses_callback_thread) {
+  BackgroundLoop* const loop = context.background;
+  if (loop == nullptr || !loop->is_stopped()) return false;
+  // A handler that is bound to an inline executor runs inside the io_context.
+  return loop->context().get_executor().running_in_this_thread() ||
+         (uses_callback_thread && loop->callbacks().IsCurrent());
+}
+
 std::shared_ptr<BackgroundLoop> BackgroundLoop::Start() {
   auto loop = std::make_shared<BackgroundLoop>();
   if (client::World* world = client::World::Get(); world != nullptr) world->EnterBackground(loop);

@@ -44,6 +44,8 @@ class BackgroundLoop {
   [[nodiscard]] bool IsInherited() const { return process_.IsInherited(); }
   // Returns true once Stop has been called.
   [[nodiscard]] bool is_stopping() const { return is_stopping_; }
+  // Returns true once the I/O thread has ended.
+  [[nodiscard]] bool is_stopped() const { return is_stopped_; }
   // Returns a token that is stopped when no further operation will complete.
   [[nodiscard]] std::stop_token ended() const { return ended_.get_token(); }
 

@@ -39,6 +39,7 @@ void CallbackThread::Post(Callback callback) {
   if (process_.IsInherited()) return RunAndReport(std::move(callback));
   const MutexLock lock(&mutex_);
   queue_.push_back(std::move(callback));
+  ++callbacks_posted_;
   if (!std::exchange(has_worker_, true)) Spawn(&CallbackThread::Work);
   posted_.NotifyOne();
 }
@@ -61,9 +62,31 @@ void CallbackThread::AwaitStops() {
   }
 }
 
+void CallbackThread::AwaitCallbacks(std::chrono::milliseconds limit, const std::stop_token& stop) {
+  if (IsCurrent() || process_.IsInherited()) return;
+  const std::stop_callback when_stopped(stop, [this] {
+    const MutexLock lock(&mutex_);
+    changed_.NotifyAll();
+  });
+  const RealClock::time_point start = RealClock::now();
+  const MutexLock lock(&mutex_);
+  const uint64_t target = callbacks_posted_;
+  // A parked callback waits for simulated time, which may be the caller's to advance.
+  while (callbacks_finished_ < target && parked_.empty() && !stop.stop_requested()) {
+    const RealClock::time_point until =
+        (is_worker_busy_ ? std::min(start, worker_busy_since_) : start) + limit;
+    if (RealClock::now() >= until) return;
+    changed_.WaitUntil(&mutex_, until);
+  }
+}
+
+bool CallbackThread::IsCurrent() const {
+  return current_callbacks == this;
+}
+
 void CallbackThread::Finish() {
   AwaitStops();
-  const bool may_wait = current_callbacks != this;
+  const bool may_wait = !IsCurrent();
   if (World* world = World::Get(); world != nullptr && may_wait && !IsIdle()) {
     world->OnWait([this] { return IsIdle(); }, kNeverLocal);
   }
@@ -94,8 +117,10 @@ void CallbackThread::Work() {
     Callback callback = std::move(queue_.front());
     queue_.pop_front();
     is_worker_busy_ = true;
+    worker_busy_since_ = RealClock::now();
     Run(std::move(callback));
     is_worker_busy_ = false;
+    ++callbacks_finished_;
   }
   has_worker_ = false;
 }

@@ -9,6 +9,7 @@
 #ifndef LOCKD_CLIENT_NET_CALLBACK_THREAD_H_
 #define LOCKD_CLIENT_NET_CALLBACK_THREAD_H_
 
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
@@ -32,6 +33,12 @@ class CallbackThread : public std::enable_shared_from_this<CallbackThread> {
   // Blocks until the tokens of all earlier RequestStop calls are stopped. Their callbacks may still
   // be running.
   void AwaitStops() ABSL_LOCKS_EXCLUDED(mutex_);
+  // Blocks until all earlier callbacks have returned, or until a stop is requested. Gives up when
+  // this call or the running callback has lasted for `limit`. Does nothing in a callback.
+  void AwaitCallbacks(std::chrono::milliseconds limit, const std::stop_token& stop)
+      ABSL_LOCKS_EXCLUDED(mutex_);
+  // Returns whether the caller is one of this object's callbacks.
+  [[nodiscard]] bool IsCurrent() const;
   // Waits for all callbacks, unless it is called from one. A later Post starts a temporary thread.
   void Finish() ABSL_LOCKS_EXCLUDED(mutex_);
 
@@ -63,6 +70,9 @@ class CallbackThread : public std::enable_shared_from_this<CallbackThread> {
   std::deque<Callback> queue_ ABSL_GUARDED_BY(mutex_);
   std::deque<std::stop_source> stops_ ABSL_GUARDED_BY(mutex_);
   uint64_t stops_delivered_ ABSL_GUARDED_BY(mutex_) = 0;
+  uint64_t callbacks_posted_ ABSL_GUARDED_BY(mutex_) = 0;
+  uint64_t callbacks_finished_ ABSL_GUARDED_BY(mutex_) = 0;
+  std::chrono::steady_clock::time_point worker_busy_since_ ABSL_GUARDED_BY(mutex_);
   size_t threads_ ABSL_GUARDED_BY(mutex_) = 0;
   size_t running_ ABSL_GUARDED_BY(mutex_) = 0;  // callbacks in progress
   bool has_worker_ ABSL_GUARDED_BY(mutex_) = false;

@@ -36,6 +36,11 @@ struct CompletionContext {
 
 void PostCallback(BackgroundLoop& background, absl::AnyInvocable<void()> callback);
 
+// Returns true if the BlockingClient has ended and one of its own handlers is starting this call.
+// The call fails at once, so a handler that retries would never stop. Its handler is therefore
+// destroyed without being called. `uses_callback_thread` is where the new handler would run.
+bool DiscardsHandler(const CompletionContext& context, bool uses_callback_thread);
+
 // Returns the loop whose callback thread stands in for `executor`, or null.
 template <typename Executor>
 BackgroundLoop* CallbackLoopFor(const Executor& executor, const CompletionContext& context) {
@@ -53,12 +58,14 @@ template <typename Result, typename Handler>
 Completion<Result> MakeCompletion(Handler handler, const CompletionContext& context) {
   namespace asio = boost::asio;
   const auto executor = asio::get_associated_executor(handler, context.io->get_executor());
-  return [handler = std::move(handler), background = CallbackLoopFor(executor, context),
+  BackgroundLoop* const background = CallbackLoopFor(executor, context);
+  return [handler = std::move(handler), background,
+          is_discarded = DiscardsHandler(context, background != nullptr),
           tracked = asio::prefer(executor, asio::execution::outstanding_work.tracked)](
              Result result) mutable {
-    auto call = [handler = std::move(handler), result = std::move(result)]() mutable {
+    auto call = [handler = std::move(handler), result = std::move(result), is_discarded]() mutable {
       asio::get_associated_cancellation_slot(handler).clear();
-      std::move(handler)(std::move(result));
+      if (!is_discarded) std::move(handler)(std::move(result));
     };
     if (background != nullptr) return PostCallback(*background, std::move(call));
     asio::dispatch(tracked, std::move(call));
@@ -70,20 +77,20 @@ Completion<Result> MakeCompletion(Handler handler, const CompletionContext& cont
 template <typename Result, typename Handler>
 void PostResult(Handler handler, Result result, const CompletionContext& context) {
   namespace asio = boost::asio;
-  const auto bind = [&]() -> absl::AnyInvocable<void()> {
-    return [handler = std::move(handler), result = std::move(result)]() mutable {
-      std::move(handler)(std::move(result));
+  const auto bind = [&](bool is_discarded) -> absl::AnyInvocable<void()> {
+    return [handler = std::move(handler), result = std::move(result), is_discarded]() mutable {
+      if (!is_discarded) std::move(handler)(std::move(result));
     };
   };
   if (context.io == nullptr) {
     const auto executor = asio::get_associated_executor(handler);
-    asio::post(executor, bind());
+    asio::post(executor, bind(false));
     return;
   }
   const auto executor = asio::get_associated_executor(handler, context.io->get_executor());
   BackgroundLoop* const background = CallbackLoopFor(executor, context);
-  if (background != nullptr) return PostCallback(*background, bind());
-  asio::post(executor, bind());
+  if (background != nullptr) return PostCallback(*background, bind(DiscardsHandler(context, true)));
+  asio::post(executor, bind(false));
 }
 
 }  // namespace lockd::internal

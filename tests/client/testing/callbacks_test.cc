@@ -5,6 +5,7 @@
 #include <boost/asio/bind_executor.hpp>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/system_executor.hpp>
+#include <functional>
 #include <future>
 #include <memory>
 #include <optional>
@@ -114,6 +115,90 @@ TEST_F(Callbacks, AHandlerMayDestroyTheClient) {
   Await([&] { return is_destroyed.load(); });
   EXPECT_FALSE(held.lock.held());
   EXPECT_TRUE(IsUnused("a"));
+}
+
+TEST_F(Callbacks, DestroyingTheClientEndsHandlersThatRetry) {
+  constexpr int kRetriesMax = 100;  // ends a failing test
+  Client& client = client_->async();
+  const BlockingWatch watch = client_->Watch({.name = "b"});
+  ASSERT_TRUE(watch.Next().ok());
+  const BlockingWatch inline_watch = client_->Watch({.name = "b"});
+  ASSERT_TRUE(inline_watch.Next().ok());
+  DistributedLock empty = session_.Acquire("a").lock;
+  empty.Release();
+
+  using Handler = std::function<void()>;
+  const auto ignoring_result = [](const Handler& next) { return [next](const auto&) { next(); }; };
+  const std::vector<std::function<void(const Handler&)>> calls = {
+      [&](const Handler& next) { client.OpenSession({}, ignoring_result(next)); },
+      [&](const Handler& next) { watch.async().Next(ignoring_result(next)); },
+      [&](const Handler& next) { session_.async().Acquire("a", {}, ignoring_result(next)); },
+      [&](const Handler& next) { empty.Release(ignoring_result(next)); },
+  };
+  std::vector<int> counts(calls.size());
+  const std::function<void(size_t)> retry = [&](size_t i) {
+    if (++counts[i] < kRetriesMax) calls[i]([&, i] { retry(i); });
+  };
+  // This call is still pending when the I/O thread ends.
+  watch.async().Next([&](const auto&) {
+    for (size_t i = 0; i < calls.size(); ++i) retry(i);
+  });
+  int inline_count = 0;
+  const Handler retry_inline = [&] {
+    if (++inline_count == kRetriesMax) return;
+    inline_watch.async().Next(
+        boost::asio::bind_executor(boost::asio::system_executor(), ignoring_result(retry_inline)));
+  };
+  retry_inline();
+  cluster_.Advance({});
+
+  client_.reset();
+  EXPECT_EQ(counts, std::vector(calls.size(), 1));
+  EXPECT_EQ(inline_count, 2);
+}
+
+// The calls run in a second thread, because on the test's thread FakeCluster waits for handlers.
+TEST_F(Callbacks, CloseWaitsForTheHandlersOfPendingCalls) {
+  const AcquireResult held = rival_.Acquire("a");
+  std::atomic<bool> has_finished{false};
+  auto closer = std::async(std::launch::async, [&] {
+    std::promise<void> has_returned;
+    auto handler = [&, returned = has_returned.get_future()](const AcquireResult&) {
+      has_finished = returned.wait_for(50ms) == std::future_status::timeout;
+    };
+    session_.async().Acquire("a", {}, std::move(handler));
+    session_.Close().IgnoreError();
+    has_returned.set_value();
+    return has_finished.load();
+  });
+  EXPECT_TRUE(Get(closer));
+  cluster_.Advance({});
+}
+
+// Waiting for a handler is limited in real time, so this test checks that either the handler has
+// finished or the limit has passed.
+TEST_F(Callbacks, ABlockingCallWaitsForEarlierHandlersButNotForEver) {
+  for (const std::chrono::milliseconds handler_time : {50ms, 60'000ms}) {
+    std::promise<void> has_returned;
+    std::promise<void> has_finished;
+    const std::future<void> finished = has_finished.get_future();
+    auto caller = std::async(std::launch::async, [&] {
+      const auto start = std::chrono::steady_clock::now();
+      session_.async().Acquire("a", {},
+                               [handler_time, returned = has_returned.get_future(),
+                                done = std::move(has_finished)](const AcquireResult&) mutable {
+                                 returned.wait_for(handler_time);
+                                 done.set_value();
+                               });
+      EXPECT_EQ(session_.Acquire("b").status, AcquireStatus::kGranted);
+      const bool is_finished = finished.wait_for(0s) == std::future_status::ready;
+      EXPECT_TRUE(is_finished || std::chrono::steady_clock::now() - start >= 500ms);
+      EXPECT_FALSE(is_finished && handler_time > 1s);
+      has_returned.set_value();
+    });
+    Get(caller);
+    cluster_.Advance({});
+  }
 }
 
 TEST_F(Callbacks, TheTokensAreStoppedWhenTheSessionIsClosedOrTheClientDestroyed) {
