@@ -10,6 +10,10 @@
 // Threads that are not owners see the hold of the first owner. That hold is kept until the last
 // owner unlocks, so a task that moves to another thread never sees the token change.
 //
+// A task that changes threads makes the same calls as two threads that share the object. There are
+// two cases in which the difference matters, and both follow a lost hold: see FindLostOwner and
+// IsSurplusUnlock.
+//
 // Threading: any (locked).
 #ifndef LOCKD_CLIENT_API_LOCK_OWNERS_H_
 #define LOCKD_CLIENT_API_LOCK_OWNERS_H_
@@ -51,10 +55,21 @@ class LockOwners {
     uint64_t thread = 0;
     int depth = 1;                          // above 1 for nested shared locks
     std::optional<DistributedLock> hold{};  // nullopt for the owner of first_hold_
+    mutable bool has_seen_loss = false;     // held() has returned false in this thread
+  };
+  // The last replacement of a lost hold.
+  struct Replacement {
+    uint64_t thread = 0;
+    bool is_nested_reader = false;  // a reader locked again without having checked held()
   };
 
   // Returns the result if the calling thread is an owner and needs no new hold.
   std::optional<AcquireResult> LockAgain(Ownership ownership) ABSL_LOCKS_EXCLUDED(mutex_);
+  // Returns the token of a lost hold whose owner may be the calling task on another thread, or zero
+  // if there is none. That owner may never unlock, so the wait for it needs a limit.
+  FencingToken FindLostOwner() ABSL_LOCKS_EXCLUDED(mutex_);
+  // Returns whether an Unlock by a thread that is not an owner must be ignored.
+  bool IsSurplusUnlock(uint64_t thread) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   // Waits until the calling thread can become an owner, and then takes `hold`. Returns false if the
   // deadline passes or `hold` is lost.
   bool Admit(Ownership ownership, const LockDeadline& deadline, DistributedLock* hold)
@@ -72,9 +87,9 @@ class LockOwners {
   std::list<Owner> owners_ ABSL_GUARDED_BY(mutex_);
   Ownership ownership_ ABSL_GUARDED_BY(mutex_) = Ownership::kExclusive;
   DistributedLock first_hold_ ABSL_GUARDED_BY(mutex_);
-  // The last thread that replaced a lost hold. If it did so with a second guard, it calls Unlock
-  // once more than it owns, and that call must not release the hold of another thread.
-  uint64_t replaced_by_ ABSL_GUARDED_BY(mutex_) = 0;
+  Replacement replacement_ ABSL_GUARDED_BY(mutex_);
+  // Set once a thread has tried to lock while another thread held the lock.
+  bool is_shared_by_threads_ ABSL_GUARDED_BY(mutex_) = false;
 };
 
 }  // namespace lockd::internal

@@ -71,11 +71,12 @@ class MutexThreads : public ::testing::Test {
     return result.granted();
   }
 
-  // Ends the hold as an operator would. The session stays open.
+  // Ends the hold as an operator would. The session stays open. The mutex's own held() is not
+  // called, because the mutex takes note of that.
   template <typename Mutex>
   void Revoke(const Mutex& mutex) {
     ASSERT_TRUE(client_.Unlock("a", {.token = mutex.token()}).ok());
-    ASSERT_TRUE(cluster_.AdvanceUntil([&] { return !mutex.held(); }));
+    ASSERT_TRUE(cluster_.AdvanceUntil([&] { return !mutex.distributed_lock().held(); }));
   }
 
   void AwaitWaiters(size_t count) {
@@ -175,6 +176,66 @@ TEST_F(MutexThreads, TheGuardOfAReplacedHoldDoesNotUnlockForAnotherThread) {
   outer.unlock();
   EXPECT_TRUE(mutex.held());
   EXPECT_FALSE(IsFree());
+}
+
+TEST_F(MutexThreads, ASecondGuardDoesNotUnlockForAnotherThreadOfASharedObject) {
+  Lockable mutex(session_, "a");
+  std::unique_lock outer(mutex);
+  std::jthread([&] { EXPECT_FALSE(mutex.try_lock()); }).join();
+  Revoke(mutex);
+  ASSERT_FALSE(mutex.held());
+  { const std::unique_lock inner(mutex); }
+  const WriterThread<Lockable> writer(mutex);
+  writer.AwaitEntry();
+  outer.unlock();
+  EXPECT_TRUE(mutex.held());
+  EXPECT_FALSE(IsFree());
+}
+
+TEST_F(MutexThreads, ATaskMayUnlockOnTheThreadWhereItOnceReplacedAHold) {
+  SharedLockable mutex(session_, "a");
+  for (const bool is_shared : {false, true}) {
+    const auto lock = [&] { is_shared ? mutex.lock_shared() : mutex.lock(); };
+    lock();
+    Revoke(mutex);
+    if (!mutex.held()) lock();
+    mutex.unlock();
+
+    std::jthread(lock).join();
+    EXPECT_TRUE(mutex.held());
+    mutex.unlock();
+    ASSERT_TRUE(IsFree());
+  }
+}
+
+TEST_F(MutexThreads, ATaskThatReplacesALostHoldOnAnotherThreadGetsAnError) {
+  Lockable mutex(session_, "a");
+  std::jthread([&] { mutex.lock(); }).join();
+  Revoke(mutex);
+  try {
+    mutex.lock();
+    ADD_FAILURE() << "lock() returned while another thread owned the mutex";
+  } catch (const std::system_error& error) {
+    EXPECT_EQ(error.code(), std::errc::resource_deadlock_would_occur);
+  }
+  EXPECT_TRUE(IsFree());
+
+  mutex.unlock();
+  const std::unique_lock guard(mutex);
+  EXPECT_TRUE(mutex.held());
+}
+
+TEST_F(MutexThreads, AThreadThatWaitedBeforeTheLossWaitsForTheOwnerWithoutLimit) {
+  Lockable mutex(session_, "a");
+  std::unique_lock guard(mutex);
+  const WriterThread<Lockable> second(mutex);
+  AwaitWaiters(1);
+  Revoke(mutex);
+  cluster_.Advance(1min);
+  EXPECT_FALSE(second.has_entered());
+  guard.unlock();
+  second.AwaitEntry();
+  EXPECT_TRUE(mutex.held());
 }
 
 TEST_F(MutexThreads, OneOfSeveralOwnersCannotReplaceALostHold) {
