@@ -20,6 +20,8 @@ using internal::kClientEnded;
 namespace {
 
 constexpr char kStoppedBefore[] = "a stop was requested before the call";
+// Longer than for other calls, because programs destroy the state of their handlers after Close.
+constexpr std::chrono::seconds kCallbackWaitAfterClose{5};
 
 template <typename Owner>
 BackgroundLoop& LoopOf(const std::shared_ptr<Owner>& owner) {
@@ -93,8 +95,8 @@ Client& BlockingClient::async() {
   return *client_;
 }
 
-absl::StatusOr<BlockingSession> BlockingClient::OpenSession(SessionOptions options,
-                                                            const std::stop_token& stop) {
+absl::StatusOr<BlockingSession> BlockingClient::OpenSessionOrStop(SessionOptions options,
+                                                                  const std::stop_token& stop) {
   absl::StatusOr<Session> opened = WaitForValue<Session>(*loop_, stop, [&](auto slot, auto done) {
     internal::StartOpen(shared_, std::move(options), slot, std::move(done));
   });
@@ -102,8 +104,8 @@ absl::StatusOr<BlockingSession> BlockingClient::OpenSession(SessionOptions optio
   return BlockingSession(*std::move(opened));
 }
 
-absl::StatusOr<BlockingResumedSession> BlockingClient::ResumeSession(std::string ticket,
-                                                                     const std::stop_token& stop) {
+absl::StatusOr<BlockingResumedSession> BlockingClient::ResumeSessionOrStop(
+    std::string ticket, const std::stop_token& stop) {
   absl::StatusOr<ResumedSession> resumed =
       WaitForValue<ResumedSession>(*loop_, stop, [&](auto slot, auto done) {
         internal::StartResume(shared_, std::move(ticket), slot, std::move(done));
@@ -113,26 +115,26 @@ absl::StatusOr<BlockingResumedSession> BlockingClient::ResumeSession(std::string
                                 .locks = std::move(resumed->locks)};
 }
 
-absl::StatusOr<LockRecord> BlockingClient::GetLock(std::string name, ReadOptions options,
-                                                   const std::stop_token& stop) {
+absl::StatusOr<LockRecord> BlockingClient::GetLockOrStop(std::string name, ReadOptions options,
+                                                         const std::stop_token& stop) {
   return WaitForCall<internal::GetLockCall, LockRecord>(shared_, stop, std::move(name), options);
 }
 
-absl::StatusOr<std::vector<LockRecord>> BlockingClient::ListLocks(std::string prefix,
-                                                                  ReadOptions options,
-                                                                  const std::stop_token& stop) {
+absl::StatusOr<std::vector<LockRecord>> BlockingClient::ListLocksOrStop(
+    std::string prefix, ReadOptions options, const std::stop_token& stop) {
   return WaitForCall<internal::ListLocksCall, std::vector<LockRecord>>(shared_, stop,
                                                                        std::move(prefix), options);
 }
 
-absl::StatusOr<std::vector<SessionRecord>> BlockingClient::ListSessions(
+absl::StatusOr<std::vector<SessionRecord>> BlockingClient::ListSessionsOrStop(
     ReadOptions options, const std::stop_token& stop) {
   return WaitForCall<internal::ListSessionsCall, std::vector<SessionRecord>>(shared_, stop,
                                                                              options);
 }
 
-absl::StatusOr<NodeStatus> BlockingClient::GetStatus(std::string endpoint, ReadOptions options,
-                                                     const std::stop_token& stop) {
+absl::StatusOr<NodeStatus> BlockingClient::GetStatusOrStop(std::string endpoint,
+                                                           ReadOptions options,
+                                                           const std::stop_token& stop) {
   return WaitForCall<internal::GetStatusCall, NodeStatus>(shared_, stop, std::move(endpoint),
                                                           options);
 }
@@ -143,23 +145,23 @@ BlockingWatch BlockingClient::Watch(WatchOptions options) const {
   return watch;
 }
 
-absl::StatusOr<UnlockRecord> BlockingClient::Unlock(std::string name, UnlockOptions options,
-                                                    const std::stop_token& stop) {
+absl::StatusOr<UnlockRecord> BlockingClient::UnlockOrStop(std::string name, UnlockOptions options,
+                                                          const std::stop_token& stop) {
   return WaitForCall<internal::UnlockCall, UnlockRecord>(shared_, stop, std::move(name),
                                                          std::move(options));
 }
 
-absl::StatusOr<EndSessionRecord> BlockingClient::EndSession(SessionId session,
-                                                            EndSessionOptions options,
-                                                            const std::stop_token& stop) {
+absl::StatusOr<EndSessionRecord> BlockingClient::EndSessionOrStop(SessionId session,
+                                                                  EndSessionOptions options,
+                                                                  const std::stop_token& stop) {
   return WaitForCall<internal::EndSessionCall, EndSessionRecord>(shared_, stop, session,
                                                                  std::move(options));
 }
 
 // ---- BlockingWatch
 
-absl::StatusOr<LockEvent> BlockingWatch::Next(std::chrono::milliseconds wait,
-                                              const std::stop_token& stop) const {
+absl::StatusOr<LockEvent> BlockingWatch::NextOrStop(std::chrono::milliseconds wait,
+                                                    const std::stop_token& stop) const {
   return WaitForValue<LockEvent>(LoopOf(watch_.owner()), stop, [&](auto slot, auto done) {
     internal::NextEvent(*watch_.owner(), wait, slot, std::move(done));
   });
@@ -183,13 +185,14 @@ AcquireResult BlockingSession::Acquire(LockRequest request, const std::stop_toke
   });
 }
 
-ReleaseStatus BlockingSession::Release(DistributedLock lock, const std::stop_token& stop) const {
+ReleaseStatus BlockingSession::ReleaseOrStop(DistributedLock lock,
+                                             const std::stop_token& stop) const {
   return internal::ReleaseAndWait(LoopOf(session_.owner()), std::exchange(lock.hold_, nullptr),
                                   stop);
 }
 
-SetValueStatus BlockingSession::SetValue(const DistributedLock& lock, std::string value,
-                                         const std::stop_token& stop) const {
+SetValueStatus BlockingSession::SetValueOrStop(const DistributedLock& lock, std::string value,
+                                               const std::stop_token& stop) const {
   BlockingCall<SetValueStatus> call(LoopOf(session_.owner()));
   if (lock.hold_ == nullptr) return SetValueStatus::kNotHeld;
   const auto start = [&](auto slot, auto done) {
@@ -198,8 +201,9 @@ SetValueStatus BlockingSession::SetValue(const DistributedLock& lock, std::strin
   return call.Run(stop, start).value_or(SetValueStatus::kSessionLost);
 }
 
-ConvertResult BlockingSession::Convert(const DistributedLock& lock, LockMode mode,
-                                       ConvertOptions options, const std::stop_token& stop) const {
+ConvertResult BlockingSession::ConvertOrStop(const DistributedLock& lock, LockMode mode,
+                                             ConvertOptions options,
+                                             const std::stop_token& stop) const {
   BlockingCall<ConvertResult> call(LoopOf(session_.owner()));
   if (lock.hold_ == nullptr) return {.status = ConvertStatus::kNoHold, .message = {}};
   if (stop.stop_requested()) {
@@ -218,13 +222,14 @@ absl::StatusOr<std::string> BlockingSession::WriteTicket() const {
   });
 }
 
-absl::Status BlockingSession::Close(const std::stop_token& stop) const {
+absl::Status BlockingSession::CloseOrStop(const std::stop_token& stop) const {
   const auto start = [&](auto slot, auto done) {
     internal::CloseSession(*session_.owner(), slot, std::move(done));
   };
-  return BlockingCall<absl::Status>(LoopOf(session_.owner()))
-      .Run(stop, start)
-      .value_or(absl::OkStatus());
+  BackgroundLoop& loop = LoopOf(session_.owner());
+  const std::optional<absl::Status> status = BlockingCall<absl::Status>(loop).Run(stop, start);
+  loop.callbacks().AwaitCallbacks(kCallbackWaitAfterClose, stop);
+  return status.value_or(absl::OkStatus());
 }
 
 }  // namespace lockd

@@ -230,7 +230,7 @@ void CachedLock::lock() {
   internal::GrantedOrThrow(hold_->Begin(LockDeadline(kWaitWithoutLimit)), {});
 }
 
-bool CachedLock::lock(const std::stop_token& stop) {
+bool CachedLock::lock_or_stop(const std::stop_token& stop) {
   if (!stop.stop_requested() && hold_->BeginAtOnce()) return true;
   return internal::GrantedOrThrow(hold_->Begin(LockDeadline(kWaitWithoutLimit, stop)), stop);
 }

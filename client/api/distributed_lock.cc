@@ -122,7 +122,7 @@ absl::Status ConvertResult::ToStatus() const {
   return absl::InternalError("a status of no kind");
 }
 
-absl::Status AcquireResult::ToStatus() const& {
+absl::Status AcquireResult::ToStatus() const {
   const absl::string_view text = message.empty() ? ToString(status) : absl::string_view(message);
   switch (status) {
     case AcquireStatus::kGranted:

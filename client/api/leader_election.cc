@@ -28,7 +28,8 @@ LeaderElection::LeaderElection(BlockingClient& client, std::string name, Electio
 absl::Status LeaderElection::Run(std::chrono::milliseconds pause, const Step& step,
                                  const std::stop_token& stop) {
   while (!stop.stop_requested()) {
-    const absl::StatusOr<BlockingSession> session = client_.OpenSession(options_.session, stop);
+    const absl::StatusOr<BlockingSession> session =
+        client_.OpenSessionOrStop(options_.session, stop);
     absl::Status ended = session.status();
     if (session.ok()) {
       // Also when a step throws. Without an answer, others can lead after the TTL.
@@ -70,13 +71,13 @@ void LeaderElection::Begin(const std::shared_ptr<const Term>& term, const std::s
   if (value_ != value) term->session.SetValue(term->lead, value_);
 }
 
-SetValueStatus LeaderElection::Proclaim(std::string value, const std::stop_token& stop) {
+SetValueStatus LeaderElection::ProclaimOrStop(std::string value, const std::stop_token& stop) {
   if (value.size() > kValueBytesMax) return SetValueStatus::kLimit;
   const std::scoped_lock guard(value_mutex_);
   value_ = std::move(value);
   const std::shared_ptr<const Term> now = term();
   if (now == nullptr) return SetValueStatus::kNotHeld;
-  return now->session.SetValue(now->lead, value_, stop);
+  return now->session.SetValueOrStop(now->lead, value_, stop);
 }
 
 bool LeaderElection::leads() const {
@@ -94,9 +95,9 @@ std::shared_ptr<const LeaderElection::Term> LeaderElection::term() const {
   return term_;
 }
 
-absl::StatusOr<std::optional<HoldRecord>> LeaderElection::Leader(
+absl::StatusOr<std::optional<HoldRecord>> LeaderElection::LeaderOrStop(
     ReadOptions options, const std::stop_token& stop) const {
-  const absl::StatusOr<LockRecord> lock = client_.GetLock(name_, options, stop);
+  const absl::StatusOr<LockRecord> lock = client_.GetLockOrStop(name_, options, stop);
   if (!lock.ok()) return lock.status();
   // Another hold may close the name for a time, or reserve it for a request that waits.
   const auto leader =

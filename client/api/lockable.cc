@@ -28,16 +28,20 @@ void Lockable::lock() {
   Lock(LockMode::kExclusive);
 }
 
-bool Lockable::lock(const std::stop_token& stop) {
-  return Lock(LockMode::kExclusive, stop);
+bool Lockable::lock_or_stop(const std::stop_token& stop) {
+  return LockOrStop(LockMode::kExclusive, stop);
 }
 
-bool Lockable::Lock(LockMode mode, const std::stop_token& stop) {
+void Lockable::Lock(LockMode mode) {
+  LockOrStop(mode, {});
+}
+
+bool Lockable::LockOrStop(LockMode mode, const std::stop_token& stop) {
   return internal::GrantedOrThrow(Acquire(kWaitWithoutLimit, mode, stop), stop);
 }
 
-bool Lockable::TryFor(std::chrono::milliseconds wait, LockMode mode, const std::stop_token& stop) {
-  return Attempt(wait, stop, mode) == AcquireStatus::kGranted;
+bool Lockable::TryFor(std::chrono::milliseconds wait, LockMode mode) {
+  return Attempt(wait, {}, mode) == AcquireStatus::kGranted;
 }
 
 AcquireStatus Lockable::Attempt(std::chrono::milliseconds wait, const std::stop_token& stop,

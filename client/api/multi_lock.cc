@@ -38,7 +38,7 @@ void MultiLock::lock() {
   internal::GrantedOrThrow(Acquire(kWaitWithoutLimit, {}), {});
 }
 
-bool MultiLock::lock(const std::stop_token& stop) {
+bool MultiLock::lock_or_stop(const std::stop_token& stop) {
   return internal::GrantedOrThrow(Acquire(kWaitWithoutLimit, stop), stop);
 }
 

@@ -36,7 +36,7 @@ RunOnceResult Unavailable(const absl::Status& why) {
 // What somebody is told who came too late. Nullopt: the name is free by now.
 std::optional<RunOnceResult> WhoCameFirst(BlockingClient& client, const std::string& name,
                                           const std::stop_token& stop) {
-  const absl::StatusOr<LockRecord> lock = client.GetLock(name, {}, stop);
+  const absl::StatusOr<LockRecord> lock = client.GetLockOrStop(name, {}, stop);
   if (!lock.ok()) return Unavailable(lock.status());
   if (lock->holders.empty()) return std::nullopt;
   const auto running = std::find_if(lock->holders.begin(), lock->holders.end(),
@@ -77,11 +77,17 @@ RunOnceResult RunIn(const BlockingSession& session, BlockingClient& client, cons
 }  // namespace
 
 RunOnceResult RunOnce(BlockingClient& client, const std::string& name, milliseconds period,
-                      const Job& job, const RunOnceOptions& options, const std::stop_token& stop) {
+                      const Job& job, const RunOnceOptions& options) {
+  return RunOnceOrStop(client, name, period, job, options, {});
+}
+
+RunOnceResult RunOnceOrStop(BlockingClient& client, const std::string& name, milliseconds period,
+                            const Job& job, const RunOnceOptions& options,
+                            const std::stop_token& stop) {
   if (period < milliseconds(1) || period > milliseconds(kAtLeastMsMax)) {
     return Unavailable(absl::InvalidArgumentError("a period is 1 ms to 31 days"));
   }
-  const absl::StatusOr<BlockingSession> session = client.OpenSession(options.session, stop);
+  const absl::StatusOr<BlockingSession> session = client.OpenSessionOrStop(options.session, stop);
   if (!session.ok()) return Unavailable(session.status());
   RunOnceResult result = RunIn(*session, client, name, period, job, options.until_done, stop);
   session->Close().IgnoreError();  // without an answer, the session ends after its time to live

@@ -10,9 +10,10 @@
 //
 // The mutex types (lockable.h) need less code, and open their sessions themselves.
 //
-// Cancellation. Every call that waits takes a std::stop_token. A stop request has the effect that
-// session.h and client.h describe for the cancellation of the asynchronous call. In particular, a
-// cancelled Acquire returns kCancelled and leaves nothing held or queued.
+// Cancellation. Acquire takes a std::stop_token as its last argument. Every other call that waits
+// has a second form for that, such as CloseOrStop. A stop request has the effect that session.h and
+// client.h describe for the cancellation of the asynchronous call. In particular, a cancelled
+// Acquire returns kCancelled and leaves nothing held or queued.
 //
 // Callbacks. Stop callbacks on lost(), wanted() and jeopardy(), and the completion handlers of
 // async(), run in order on a separate callback thread. They may block, make blocking calls and
@@ -20,9 +21,14 @@
 // 0.1 s, another thread delivers that request. An exception from a completion handler is reported
 // on stderr. An exception from a stop callback ends the process, as the C++ standard specifies.
 //
+// Outside a callback, a blocking call returns only after the callbacks of earlier results have
+// finished. Because a callback may block, this wait ends after 0.5 s, or after 5 s for Close. The
+// time counts from the start of the running callback if that was earlier.
+//
 // Destruction. The destructor closes the open sessions, waits at most one second for the replies,
-// and waits for the remaining callbacks. Locks, sessions and mutexes may outlive the client. They
-// are lost then, and their calls fail at once.
+// and waits for the remaining callbacks. If one of them starts another asynchronous call, that
+// call's handler is destroyed without being called, so retry loops end. Locks, sessions and mutexes
+// may outlive the client. They are lost then, and their calls fail at once.
 //
 // Threading: any.
 #ifndef LOCKD_CLIENT_INCLUDE_LOCKD_BLOCKING_CLIENT_H_
@@ -60,40 +66,59 @@ class BlockingSession {
 
   // Blocks for at most `options.wait`, plus 0.5 s for the reply. With kTry, blocks for at most the
   // operation timeout.
-  [[nodiscard]] AcquireResult Acquire(std::string name, AcquireOptions options = {},
-                                      const std::stop_token& stop = {}) const;
+  [[nodiscard]] AcquireResult Acquire(std::string name, AcquireOptions options = {}) const {
+    return Acquire(std::move(name), options, std::stop_token());
+  }
+  [[nodiscard]] AcquireResult Acquire(std::string name, AcquireOptions options,
+                                      const std::stop_token& stop) const;
   // Takes a string view, or several names as a list or a std::vector<std::string>. The options
   // apply to every name: Acquire({"a", "b"}, {.mode = LockMode::kShared}).
-  template <internal::OtherNames Names = internal::NameList>
+  template <internal::OtherNames Names = internal::AcquireList>
   [[nodiscard]] AcquireResult Acquire(const Names& names, AcquireOptions options = {},
                                       const std::stop_token& stop = {}) const {
     return Acquire(LockRequest::For(names, options), stop);
   }
+  // Rejects a list of two plain pointers (lock_request.h).
+  void Acquire(internal::WrapEachPointerInAStringView, AcquireOptions = {},
+               const std::stop_token& = {}) const = delete;
   // Short forms with default options: Acquire("a", 1.5s), Acquire("a", stop).
-  template <typename Names = internal::NameList, typename Rep, typename Period>
+  template <typename Names = internal::AcquireList, typename Rep, typename Period>
   [[nodiscard]] AcquireResult Acquire(const Names& names, std::chrono::duration<Rep, Period> wait,
                                       const std::stop_token& stop = {}) const {
     return Acquire(names, AcquireOptions{.wait = lockd::TimeToWait(wait)}, stop);
   }
-  template <typename Names = internal::NameList, std::same_as<std::stop_token> StopToken>
+  template <typename Names = internal::AcquireList, std::same_as<std::stop_token> StopToken>
   [[nodiscard]] AcquireResult Acquire(const Names& names, const StopToken& stop) const
       requires(std::is_convertible_v<const Names&, std::string> || internal::OtherNames<Names>) {
     return Acquire(names, AcquireOptions(), stop);
   }
   // The general form, for a value, deadlock detection, or names with different modes.
-  [[nodiscard]] AcquireResult Acquire(LockRequest request, const std::stop_token& stop = {}) const;
+  [[nodiscard]] AcquireResult Acquire(LockRequest request) const {
+    return Acquire(std::move(request), std::stop_token());
+  }
+  [[nodiscard]] AcquireResult Acquire(LockRequest request, const std::stop_token& stop) const;
 
-  // These block for at most the operation timeout. A stop request ends only the wait: the result is
-  // kUnavailable, kCancelled or CANCELLED, and the request continues in the background.
-  ReleaseStatus Release(DistributedLock lock, const std::stop_token& stop = {}) const;
-  SetValueStatus SetValue(const DistributedLock& lock, std::string value,
-                          const std::stop_token& stop = {}) const;
-  absl::Status Close(const std::stop_token& stop = {}) const;
+  // These block for at most the operation timeout.
+  ReleaseStatus Release(DistributedLock lock) const { return ReleaseOrStop(std::move(lock), {}); }
+  SetValueStatus SetValue(const DistributedLock& lock, std::string value) const {
+    return SetValueOrStop(lock, std::move(value), {});
+  }
+  absl::Status Close() const { return CloseOrStop({}); }
+  // A stop request ends only the wait: the result is kUnavailable, kCancelled or CANCELLED, and the
+  // request continues in the background.
+  ReleaseStatus ReleaseOrStop(DistributedLock lock, const std::stop_token& stop) const;
+  SetValueStatus SetValueOrStop(const DistributedLock& lock, std::string value,
+                                const std::stop_token& stop) const;
+  absl::Status CloseOrStop(const std::stop_token& stop) const;
 
-  // See DistributedLock::Convert. If no leader replies, this blocks until the session is lost, even
+  // See DistributedLock::Convert. If no leader replies, these block until the session is lost, even
   // after a stop request, because the mode of the lock is unknown until then.
-  ConvertResult Convert(const DistributedLock& lock, LockMode mode, ConvertOptions options = {},
-                        const std::stop_token& stop = {}) const;
+  ConvertResult Convert(const DistributedLock& lock, LockMode mode,
+                        ConvertOptions options = {}) const {
+    return ConvertOrStop(lock, mode, options, {});
+  }
+  ConvertResult ConvertOrStop(const DistributedLock& lock, LockMode mode, ConvertOptions options,
+                              const std::stop_token& stop) const;
   // See Session::WriteTicket. It does not wait for the cluster.
   [[nodiscard]] absl::StatusOr<std::string> WriteTicket() const;
 
@@ -126,16 +151,14 @@ class BlockingWatch {
 
   // Blocks until the next event. Returns DeadlineExceeded if there is none within `wait`, and
   // Cancelled after a stop request. The watch remains usable in both cases.
-  [[nodiscard]] absl::StatusOr<LockEvent> Next(std::chrono::milliseconds wait = kWaitWithoutLimit,
-                                               const std::stop_token& stop = {}) const;
-  template <typename Rep, typename Period>
-  [[nodiscard]] absl::StatusOr<LockEvent> Next(std::chrono::duration<Rep, Period> wait,
-                                               const std::stop_token& stop = {}) const {
-    return Next(lockd::TimeToWait(wait), stop);
+  [[nodiscard]] absl::StatusOr<LockEvent> Next(
+      std::chrono::milliseconds wait = kWaitWithoutLimit) const {
+    return NextOrStop(wait, {});
   }
-  template <std::same_as<std::stop_token> StopToken>
-  [[nodiscard]] absl::StatusOr<LockEvent> Next(const StopToken& stop) const {
-    return Next(kWaitWithoutLimit, stop);
+  [[nodiscard]] absl::StatusOr<LockEvent> NextOrStop(std::chrono::milliseconds wait,
+                                                     const std::stop_token& stop) const;
+  [[nodiscard]] absl::StatusOr<LockEvent> NextOrStop(const std::stop_token& stop) const {
+    return NextOrStop(kWaitWithoutLimit, stop);
   }
   [[nodiscard]] const Watch& async() const { return watch_; }
 
@@ -152,30 +175,54 @@ class BlockingClient {
   BlockingClient(const BlockingClient&) = delete;
   BlockingClient& operator=(const BlockingClient&) = delete;
 
-  [[nodiscard]] absl::StatusOr<BlockingSession> OpenSession(SessionOptions options = {},
-                                                            const std::stop_token& stop = {});
-  [[nodiscard]] absl::StatusOr<BlockingResumedSession> ResumeSession(
-      std::string ticket, const std::stop_token& stop = {});
-  [[nodiscard]] absl::StatusOr<LockRecord> GetLock(std::string name, ReadOptions options = {},
-                                                   const std::stop_token& stop = {});
-  template <internal::StringView Name>
-  [[nodiscard]] absl::StatusOr<LockRecord> GetLock(const Name& name, ReadOptions options = {},
-                                                   const std::stop_token& stop = {}) {
-    return GetLock(std::string(name), options, stop);
+  [[nodiscard]] absl::StatusOr<BlockingSession> OpenSession(SessionOptions options = {}) {
+    return OpenSessionOrStop(std::move(options), {});
+  }
+  [[nodiscard]] absl::StatusOr<BlockingResumedSession> ResumeSession(std::string ticket) {
+    return ResumeSessionOrStop(std::move(ticket), {});
+  }
+  [[nodiscard]] absl::StatusOr<LockRecord> GetLock(std::string name, ReadOptions options = {}) {
+    return GetLockOrStop(std::move(name), options, {});
   }
   [[nodiscard]] absl::StatusOr<std::vector<LockRecord>> ListLocks(std::string prefix,
-                                                                  ReadOptions options = {},
-                                                                  const std::stop_token& stop = {});
-  [[nodiscard]] absl::StatusOr<std::vector<SessionRecord>> ListSessions(
-      ReadOptions options = {}, const std::stop_token& stop = {});
-  [[nodiscard]] absl::StatusOr<NodeStatus> GetStatus(std::string endpoint, ReadOptions options = {},
-                                                     const std::stop_token& stop = {});
+                                                                  ReadOptions options = {}) {
+    return ListLocksOrStop(std::move(prefix), options, {});
+  }
+  [[nodiscard]] absl::StatusOr<std::vector<SessionRecord>> ListSessions(ReadOptions options = {}) {
+    return ListSessionsOrStop(options, {});
+  }
+  [[nodiscard]] absl::StatusOr<NodeStatus> GetStatus(std::string endpoint,
+                                                     ReadOptions options = {}) {
+    return GetStatusOrStop(std::move(endpoint), options, {});
+  }
   [[nodiscard]] BlockingWatch Watch(WatchOptions options) const;
-  [[nodiscard]] absl::StatusOr<UnlockRecord> Unlock(std::string name, UnlockOptions options = {},
-                                                    const std::stop_token& stop = {});
+  [[nodiscard]] absl::StatusOr<UnlockRecord> Unlock(std::string name, UnlockOptions options = {}) {
+    return UnlockOrStop(std::move(name), std::move(options), {});
+  }
   [[nodiscard]] absl::StatusOr<EndSessionRecord> EndSession(SessionId session,
-                                                            EndSessionOptions options = {},
-                                                            const std::stop_token& stop = {});
+                                                            EndSessionOptions options = {}) {
+    return EndSessionOrStop(session, std::move(options), {});
+  }
+
+  // The same calls with a stop token.
+  [[nodiscard]] absl::StatusOr<BlockingSession> OpenSessionOrStop(SessionOptions options,
+                                                                  const std::stop_token& stop);
+  [[nodiscard]] absl::StatusOr<BlockingResumedSession> ResumeSessionOrStop(
+      std::string ticket, const std::stop_token& stop);
+  [[nodiscard]] absl::StatusOr<LockRecord> GetLockOrStop(std::string name, ReadOptions options,
+                                                         const std::stop_token& stop);
+  [[nodiscard]] absl::StatusOr<std::vector<LockRecord>> ListLocksOrStop(
+      std::string prefix, ReadOptions options, const std::stop_token& stop);
+  [[nodiscard]] absl::StatusOr<std::vector<SessionRecord>> ListSessionsOrStop(
+      ReadOptions options, const std::stop_token& stop);
+  [[nodiscard]] absl::StatusOr<NodeStatus> GetStatusOrStop(std::string endpoint,
+                                                           ReadOptions options,
+                                                           const std::stop_token& stop);
+  [[nodiscard]] absl::StatusOr<UnlockRecord> UnlockOrStop(std::string name, UnlockOptions options,
+                                                          const std::stop_token& stop);
+  [[nodiscard]] absl::StatusOr<EndSessionRecord> EndSessionOrStop(SessionId session,
+                                                                  EndSessionOptions options,
+                                                                  const std::stop_token& stop);
 
   [[nodiscard]] const std::vector<std::string>& endpoints() const;
   // Returns the asynchronous interface of this client.

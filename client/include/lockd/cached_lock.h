@@ -53,9 +53,10 @@ class CachedLock : public internal::TimedLockable<CachedLock> {
   CachedLock(const CachedLock&) = delete;
   CachedLock& operator=(const CachedLock&) = delete;
 
-  // try_lock(), try_lock_for() and try_lock_until() are inherited.
+  // try_lock_for() and try_lock_until() are inherited.
   void lock();
-  [[nodiscard]] bool lock(const std::stop_token& stop);
+  [[nodiscard]] bool lock_or_stop(const std::stop_token& stop);
+  [[nodiscard]] bool try_lock() { return try_lock_for(kTry); }
   void unlock();
 
   // Any thread may call these. Between sections they describe the cached hold, if there is one.

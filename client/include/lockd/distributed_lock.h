@@ -234,7 +234,8 @@ class DistributedLock {
 
 // The result owns the lock, so keep it for as long as the lock is needed. Testing a temporary, as
 // in `if (session.Acquire("a").granted())`, causes a compiler warning. To only find out whether a
-// lock was available, compare `status`.
+// lock was available, compare `status`. The warning needs two overloads of granted(), so pass a
+// lambda to an algorithm instead of &AcquireResult::granted.
 struct AcquireResult {
   AcquireStatus status = AcquireStatus::kUnavailable;
   DistributedLock lock;                      // set with kGranted
@@ -248,8 +249,7 @@ struct AcquireResult {
   // Returns OK if granted, and otherwise AlreadyExists (busy), DeadlineExceeded (timed out),
   // Cancelled, Unavailable, Aborted (session lost, deadlock), ResourceExhausted, PermissionDenied
   // or InvalidArgument.
-  [[nodiscard]] absl::Status ToStatus() const&;
-  [[nodiscard, LOCKD_DROPS_THE_LOCK]] absl::Status ToStatus() const&& { return ToStatus(); }
+  [[nodiscard]] absl::Status ToStatus() const;
 };
 
 #undef LOCKD_DROPS_THE_LOCK

@@ -38,6 +38,7 @@
 #include <optional>
 #include <stop_token>
 #include <string>
+#include <utility>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -77,24 +78,23 @@ class LeaderElection {
   // Returns OK, after resigning, if a step returns false or `stop` is requested. Returns
   // InvalidArgument, FailedPrecondition or PermissionDenied if the campaign can never succeed. If a
   // step throws, Run resigns and the exception propagates. If the cluster does not reply, resigning
-  // takes up to the operation timeout.
+  // takes up to the operation timeout. For a pause of another duration type, see time_to_wait.h.
   absl::Status Run(std::chrono::milliseconds pause, const Step& step,
                    const std::stop_token& stop = {});
-  template <typename Rep, typename Period>
-  absl::Status Run(std::chrono::duration<Rep, Period> pause, const Step& step,
-                   const std::stop_token& stop = {}) {
-    return Run(lockd::TimeToWait(pause), step, stop);
-  }
 
   // Returns whether this process certainly leads at this moment. It does not use the network.
   [[nodiscard]] bool leads() const;
   // Replaces the value for this term and later ones. Returns kNotHeld if this process does not
   // lead; the value then applies from its next election.
-  SetValueStatus Proclaim(std::string value, const std::stop_token& stop = {});
+  SetValueStatus Proclaim(std::string value) { return ProclaimOrStop(std::move(value), {}); }
+  SetValueStatus ProclaimOrStop(std::string value, const std::stop_token& stop);
 
   // Returns the hold of the current leader, or nullopt if there is no leader.
-  [[nodiscard]] absl::StatusOr<std::optional<HoldRecord>> Leader(
-      ReadOptions options = {}, const std::stop_token& stop = {}) const;
+  [[nodiscard]] absl::StatusOr<std::optional<HoldRecord>> Leader(ReadOptions options = {}) const {
+    return LeaderOrStop(options, {});
+  }
+  [[nodiscard]] absl::StatusOr<std::optional<HoldRecord>> LeaderOrStop(
+      ReadOptions options, const std::stop_token& stop) const;
 
  private:
   // Lasts from the election to the resignation or loss. Each term has its own session.

@@ -8,6 +8,10 @@
 //
 // The result is one DistributedLock with one token. Its names cannot be released separately.
 //
+// A list in Acquire takes literals, character arrays, strings and string views, but no plain
+// pointers. Two pointers could be two names, or the ends of one as in std::string(first, last), so
+// Acquire({p, q}) does not compile. Write LockRequest::For({p, q}) or std::string(p, q) instead.
+//
 // Requests for several names never deadlock with each other, in whatever order they list the names.
 // While a request waits for one name, the cluster may reserve its other names for it.
 //
@@ -23,11 +27,11 @@
 #include <chrono>
 #include <compare>
 #include <concepts>
-#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <initializer_list>
 #include <string>
+#include <string_view>
 #include <type_traits>
 #include <vector>
 
@@ -51,19 +55,36 @@ concept StringView = StringLike<T> && !std::is_convertible_v<const T&, std::stri
 struct NameRef {
   template <StringLike T>
   NameRef(const T& name)  // NOLINT(google-explicit-constructor)
-      : data(name.data()), size(name.size()) {}
+      : text(name.data(), name.size()) {}
   template <std::convertible_to<const char*> T>
   NameRef(const T& name)  // NOLINT(google-explicit-constructor)
-      : data(name), is_pointer(std::is_pointer_v<T>) {}
-  template <size_t size_with_nul>
-  NameRef(const char (&name)[size_with_nul])  // NOLINT(google-explicit-constructor)
-      : data(name) {}
+      : text(static_cast<const char*>(name)) {}
 
-  const char* data;
-  size_t size = std::string::npos;  // npos: up to the terminating NUL
-  bool is_pointer = false;
+  std::string_view text;
 };
 using NameList = std::initializer_list<NameRef>;
+
+template <typename T>
+concept NameContainer = requires(const T& names) {
+  NameRef(*names.begin());
+};
+
+template <typename T>
+concept NonPointerName = !std::is_pointer_v<T> && std::is_convertible_v<const T&, NameRef>;
+
+// An element of a list in Acquire.
+struct ListedName : NameRef {
+  template <NonPointerName T>
+  ListedName(const T& name) : NameRef(name) {}  // NOLINT(google-explicit-constructor)
+};
+using AcquireList = std::initializer_list<ListedName>;
+
+// Matches the lists that would otherwise convert to std::string(first, last), and so makes the call
+// ambiguous. The compiler's error message shows this name.
+struct WrapEachPointerInAStringView {
+  template <std::convertible_to<const char*> Pointer>
+  WrapEachPointerInAStringView(Pointer /*first*/, Pointer /*second*/) {}
+};
 
 }  // namespace internal
 
@@ -87,10 +108,15 @@ struct HoldId {
 struct LockRequest {
   // Returns a request for these names. All options apply to every name, including the mode and the
   // permits: For({"a", "b"}, {.mode = LockMode::kShared}).
-  [[nodiscard]] static LockRequest For(internal::NameList names,
-                                       const AcquireOptions& options = {});
-  [[nodiscard]] static LockRequest For(const std::vector<std::string>& names,
-                                       const AcquireOptions& options = {});
+  template <internal::NameContainer Names = internal::NameList>
+  [[nodiscard]] static LockRequest For(const Names& names, const AcquireOptions& options = {}) {
+    LockRequest request{.claims = {}, .options = options};
+    for (const auto& name : names) {
+      request.claims.push_back(
+          {std::string(internal::NameRef(name).text), options.mode, options.permits, options.of});
+    }
+    return request;
+  }
   [[nodiscard]] static LockRequest For(internal::NameRef name, const AcquireOptions& options = {});
   // Returns a request in which each name has its own mode:
   // For({{"source", LockMode::kShared}, {"target"}}, 5s).

@@ -21,6 +21,11 @@
 // unlocked it. If the mutex was made from a session, its only owner may call lock() again to
 // replace a lost hold.
 //
+// Tasks. A task that has the object to itself may lock it on one thread and unlock it on another.
+// To replace a lost hold from another thread, it must call unlock() first, because the mutex cannot
+// tell it from a second thread. If the mutex was made from a session, a lock() that starts after
+// the loss waits 10 s for the owner to unlock, and then throws.
+//
 // Errors. If lock() cannot acquire the lock, it throws std::system_error, as the standard requires.
 // The try_lock functions return false instead.
 //
@@ -32,7 +37,8 @@
 //   invalid_argument                 the name or an option is invalid
 //   operation_canceled               an operator cancelled the request
 //   permission_denied                the cluster's policy forbids it
-//   resource_deadlock_would_occur    the calling thread already owns the mutex
+//   resource_deadlock_would_occur    the calling thread already owns the mutex, or the owner of a
+//                                    lost hold did not unlock it (see Tasks)
 //   resource_unavailable_try_again   a limit or quota is reached
 //
 // Threading: any. Threads may share one object, as they share a standard mutex. Each call that
@@ -41,6 +47,7 @@
 #define LOCKD_CLIENT_INCLUDE_LOCKD_LOCKABLE_H_
 
 #include <chrono>
+#include <concepts>
 #include <memory>
 #include <stop_token>
 #include <string>
@@ -73,13 +80,14 @@ class Lockable : public internal::TimedLockable<Lockable> {
   Lockable(const Lockable&) = delete;
   Lockable& operator=(const Lockable&) = delete;
 
-  // try_lock(), try_lock_for() and try_lock_until() are inherited.
+  // try_lock_for() and try_lock_until() are inherited.
   void lock();
   // Returns false, with nothing held, if a stop is requested before the lock is acquired.
   //
-  //   if (!invoices.lock(stop)) return;
+  //   if (!invoices.lock_or_stop(stop)) return;
   //   std::unique_lock guard(invoices, std::adopt_lock);
-  [[nodiscard]] bool lock(const std::stop_token& stop);
+  [[nodiscard]] bool lock_or_stop(const std::stop_token& stop);
+  [[nodiscard]] bool try_lock() { return try_lock_for(kTry); }
   // Does not wait for the server. A later lock() in the same session is ordered after it.
   void unlock();
 
@@ -92,9 +100,9 @@ class Lockable : public internal::TimedLockable<Lockable> {
   [[nodiscard]] const DistributedLock& distributed_lock() const;
 
  protected:
-  bool Lock(LockMode mode, const std::stop_token& stop = {});
-  bool TryFor(std::chrono::milliseconds wait, LockMode mode = LockMode::kExclusive,
-              const std::stop_token& stop = {});
+  void Lock(LockMode mode);
+  bool LockOrStop(LockMode mode, const std::stop_token& stop);
+  bool TryFor(std::chrono::milliseconds wait, LockMode mode);
   AcquireStatus Attempt(std::chrono::milliseconds wait, const std::stop_token& stop,
                         LockMode mode = LockMode::kExclusive);
 
@@ -114,18 +122,26 @@ class SharedLockable : public Lockable {
   using Lockable::Lockable;
 
   void lock_shared() { Lock(LockMode::kShared); }
-  [[nodiscard]] bool lock_shared(const std::stop_token& stop) {
-    return Lock(LockMode::kShared, stop);
+  [[nodiscard]] bool lock_shared_or_stop(const std::stop_token& stop) {
+    return LockOrStop(LockMode::kShared, stop);
   }
   [[nodiscard]] bool try_lock_shared() { return TryFor(kTry, LockMode::kShared); }
   template <typename Rep, typename Period>
-  [[nodiscard]] bool try_lock_shared_for(std::chrono::duration<Rep, Period> wait,
-                                         const std::stop_token& stop = {}) {
-    return TryFor(lockd::TimeToWait(wait), LockMode::kShared, stop);
+  [[nodiscard]] bool try_lock_shared_for(std::chrono::duration<Rep, Period> wait) {
+    return try_lock_shared_for(wait, std::stop_token());
   }
   template <typename Clock, typename Duration>
+  [[nodiscard]] bool try_lock_shared_until(std::chrono::time_point<Clock, Duration> until) {
+    return try_lock_shared_until(until, std::stop_token());
+  }
+  template <typename Rep, typename Period, std::same_as<std::stop_token> StopToken>
+  [[nodiscard]] bool try_lock_shared_for(std::chrono::duration<Rep, Period> wait,
+                                         const StopToken& stop) {
+    return Attempt(lockd::TimeToWait(wait), stop, LockMode::kShared) == AcquireStatus::kGranted;
+  }
+  template <typename Clock, typename Duration, std::same_as<std::stop_token> StopToken>
   [[nodiscard]] bool try_lock_shared_until(std::chrono::time_point<Clock, Duration> until,
-                                           const std::stop_token& stop = {}) {
+                                           const StopToken& stop) {
     return internal::TryUntil(until, [&](std::chrono::milliseconds wait) {
       return Attempt(wait, stop, LockMode::kShared);
     });

@@ -40,7 +40,7 @@ class MultiLock : public internal::TimedLockable<MultiLock> {
   MultiLock(BlockingClient& client, std::vector<Claim> claims);
   MultiLock(BlockingClient& client, std::vector<Claim> claims, SessionOptions options);
   MultiLock(BlockingSession session, std::vector<Claim> claims);
-  // The same three with a list of names, which are all locked exclusively.
+  // The same three with a list of names of any string type, which are all locked exclusively.
   MultiLock(BlockingClient& client, internal::NameList names);
   MultiLock(BlockingClient& client, internal::NameList names, SessionOptions options);
   MultiLock(BlockingSession session, internal::NameList names);
@@ -48,9 +48,10 @@ class MultiLock : public internal::TimedLockable<MultiLock> {
   MultiLock(const MultiLock&) = delete;
   MultiLock& operator=(const MultiLock&) = delete;
 
-  // These work as those of Lockable. try_lock(), try_lock_for() and try_lock_until() are inherited.
+  // These work as those of Lockable. try_lock_for() and try_lock_until() are inherited.
   void lock();
-  [[nodiscard]] bool lock(const std::stop_token& stop);
+  [[nodiscard]] bool lock_or_stop(const std::stop_token& stop);
+  [[nodiscard]] bool try_lock() { return try_lock_for(kTry); }
   void unlock();
   [[nodiscard]] bool held() const;
   [[nodiscard]] FencingToken token() const;  // one for all names

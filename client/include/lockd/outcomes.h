@@ -88,14 +88,20 @@ template <typename T>
 concept NamedEnum = std::is_enum_v<T> && requires(T value) {
   lockd::ToString(value);
 };
+
+struct EnumName {
+  template <NamedEnum Enum>
+  EnumName(Enum value) : text(lockd::ToString(value)) {}  // NOLINT(google-explicit-constructor)
+  absl::string_view text;
+};
 }  // namespace internal
 
-// Prints ToString(value) for these enums, LockMode and HoldEnd. As a template, it gives way to an
-// operator that the program defines.
-template <typename Char, typename Traits, internal::NamedEnum Enum>
-std::basic_ostream<Char, Traits>& operator<<(std::basic_ostream<Char, Traits>& out, Enum value) {
-  const absl::string_view name = lockd::ToString(value);
-  return out << std::string_view(name.data(), name.size());
+// Prints ToString(value) for these enums, LockMode and HoldEnd. The argument needs a conversion, so
+// an operator of the program is a better match, even a template for all enums.
+template <typename Traits>
+std::basic_ostream<char, Traits>& operator<<(std::basic_ostream<char, Traits>& out,
+                                             internal::EnumName name) {
+  return out << std::string_view(name.text.data(), name.text.size());
 }
 
 }  // namespace lockd

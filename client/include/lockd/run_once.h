@@ -64,13 +64,17 @@ struct RunOnceResult {
 
 // Runs the job, unless it has run in this period or is running now. Never waits for another run.
 // `period` must be between 1 ms and 31 days. A long job should return when `lock.lost()` is
-// stopped, because another run may then start. If `stop` is requested before the job starts, the
-// result is kUnavailable. A stop request does not interrupt the job.
+// stopped, because another run may then start.
 [[nodiscard]] RunOnceResult RunOnce(BlockingClient& client, const std::string& name,
                                     std::chrono::milliseconds period,
                                     const std::function<bool(const DistributedLock& lock)>& job,
-                                    const RunOnceOptions& options = {},
-                                    const std::stop_token& stop = {});
+                                    const RunOnceOptions& options = {});
+// If `stop` is requested before the job starts, the result is kUnavailable. A stop request does not
+// interrupt the job.
+[[nodiscard]] RunOnceResult RunOnceOrStop(
+    BlockingClient& client, const std::string& name, std::chrono::milliseconds period,
+    const std::function<bool(const DistributedLock& lock)>& job, const RunOnceOptions& options,
+    const std::stop_token& stop);
 
 }  // namespace lockd
 

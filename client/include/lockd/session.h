@@ -101,12 +101,16 @@ class Session {
   }
   // Takes a string view, or several names as a list or a std::vector<std::string>. The options
   // apply to every name.
-  template <internal::OtherNames Names = internal::NameList, typename CompletionToken>
+  template <internal::OtherNames Names = internal::AcquireList, typename CompletionToken>
   auto Acquire(const Names& names, AcquireOptions options, CompletionToken&& token) const {
     return Acquire(LockRequest::For(names, options), std::forward<CompletionToken>(token));
   }
+  // Rejects a list of two plain pointers (lock_request.h).
+  template <typename CompletionToken>
+  void Acquire(internal::WrapEachPointerInAStringView, AcquireOptions,
+               CompletionToken&&) const = delete;
   // Takes only a timeout, of any duration type.
-  template <typename Names = internal::NameList, typename Rep, typename Period,
+  template <typename Names = internal::AcquireList, typename Rep, typename Period,
             typename CompletionToken>
   auto Acquire(const Names& names, std::chrono::duration<Rep, Period> wait,
                CompletionToken&& token) const {

@@ -1,11 +1,12 @@
 // TimedLockable is the base class that gives Lockable, SharedLockable, MultiLock and CachedLock
-// their try_lock functions. Programs do not use it directly.
+// their timed try_lock functions. Programs do not use it directly.
 //
 // Threading: any.
 #ifndef LOCKD_CLIENT_INCLUDE_LOCKD_TIMED_LOCKABLE_H_
 #define LOCKD_CLIENT_INCLUDE_LOCKD_TIMED_LOCKABLE_H_
 
 #include <chrono>
+#include <concepts>
 #include <stop_token>
 #include <type_traits>
 
@@ -43,16 +44,23 @@ class TimedLockable {
  public:
   // These return false if the lock was not acquired in time, if it cannot be acquired at all, or if
   // a stop was requested first. They do not throw.
-  [[nodiscard]] bool try_lock() { return try_lock_for(kTry); }
   template <typename Rep, typename Period>
-  [[nodiscard]] bool try_lock_for(std::chrono::duration<Rep, Period> wait,
-                                  const std::stop_token& stop = {}) {
+  [[nodiscard]] bool try_lock_for(std::chrono::duration<Rep, Period> wait) {
+    return try_lock_for(wait, std::stop_token());
+  }
+  template <typename Clock, typename Duration>
+  [[nodiscard]] bool try_lock_until(std::chrono::time_point<Clock, Duration> until) {
+    return try_lock_until(until, std::stop_token());
+  }
+  // The third template parameter keeps &try_lock_for<Rep, Period> unambiguous.
+  template <typename Rep, typename Period, std::same_as<std::stop_token> StopToken>
+  [[nodiscard]] bool try_lock_for(std::chrono::duration<Rep, Period> wait, const StopToken& stop) {
     return static_cast<Derived*>(this)->Attempt(lockd::TimeToWait(wait), stop) ==
            AcquireStatus::kGranted;
   }
-  template <typename Clock, typename Duration>
+  template <typename Clock, typename Duration, std::same_as<std::stop_token> StopToken>
   [[nodiscard]] bool try_lock_until(std::chrono::time_point<Clock, Duration> until,
-                                    const std::stop_token& stop = {}) {
+                                    const StopToken& stop) {
     return internal::TryUntil(until, [&](std::chrono::milliseconds wait) {
       return static_cast<Derived*>(this)->Attempt(wait, stop);
     });

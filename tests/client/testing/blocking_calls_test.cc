@@ -49,8 +49,8 @@ class BlockingCalls : public BlockingFixture {
 // ---- Argument forms
 
 TEST_F(BlockingCalls, AListLocksEveryName) {
-  const char* const first = "a";
-  const char* const second = "b";
+  const char first[] = "a";
+  const char second[] = "b";
   const std::string text = "a";
   const std::vector<std::string> names = {"b", "a"};
   EXPECT_THAT(session_.Acquire({"a", "b"}).lock.names(), ElementsAre("a", "b"));
@@ -68,7 +68,8 @@ TEST_F(BlockingCalls, AListLocksEveryName) {
 
 TEST_F(BlockingCalls, TheReleasedBracedFormsKeepTheirMeaning) {
   const std::string_view text = "abc";
-  EXPECT_THAT(session_.Acquire({text.begin(), text.begin() + 2}).lock.names(), ElementsAre("ab"));
+  const std::string copy(text);
+  EXPECT_THAT(session_.Acquire({copy.begin(), copy.begin() + 2}).lock.names(), ElementsAre("ab"));
   EXPECT_THAT(session_.Acquire({text.data(), 2}).lock.names(), ElementsAre("ab"));
   EXPECT_THAT(session_.Acquire({"a"}, {}).lock.names(), ElementsAre("a"));
   EXPECT_THAT(session_.Acquire("a", {5s}).lock.names(), ElementsAre("a"));
@@ -96,7 +97,7 @@ TEST_F(BlockingCalls, TheModeAndThePermitsApplyToEveryNameOfAList) {
 TEST_F(BlockingCalls, TakeStringViewsAndAnyDuration) {
   AcquireResult result = session_.Acquire(std::string_view("ab").substr(0, 1), 5s);
   ASSERT_TRUE(result);
-  EXPECT_TRUE(client_->GetLock(absl::string_view("a"))->held);
+  EXPECT_TRUE(client_->GetLock("a")->held);
   const BootClock::time_point start = BootClock::now();
   const AcquireResult late = session_.Acquire("a", 1.5s);
   EXPECT_FALSE(late);
@@ -145,7 +146,7 @@ TEST_F(BlockingCalls, AStopEndsAConversion) {
   const AcquireResult mine = session_.Acquire("a", {.mode = LockMode::kShared});
   const AcquireResult other = rival_.Acquire("a", {.mode = LockMode::kShared});
   const auto convert = [&](const std::stop_token& stop) {
-    return session_.Convert(mine.lock, LockMode::kExclusive, {}, stop).status;
+    return session_.ConvertOrStop(mine.lock, LockMode::kExclusive, {}, stop).status;
   };
   EXPECT_EQ(Stopped(convert, [&] { return CountWaiters("a") == 1; }), ConvertStatus::kCancelled);
   EXPECT_EQ(mine.lock.mode(), LockMode::kShared);
@@ -159,26 +160,29 @@ TEST_F(BlockingCalls, AStopEndsEveryOtherCallWhileTheClusterIsSilent) {
   const LeaderElection election(*client_, "a");
   cluster_.SetUnreachable(true);
   const std::vector<std::function<absl::Status(Stop)>> calls = {
-      [&](Stop stop) { return client_->OpenSession({}, stop).status(); },
-      [&](Stop stop) { return client_->GetLock("a", {}, stop).status(); },
-      [&](Stop stop) { return client_->ListLocks("", {}, stop).status(); },
-      [&](Stop stop) { return client_->ListSessions({}, stop).status(); },
-      [&](Stop stop) { return client_->GetStatus(client_->endpoints()[0], {}, stop).status(); },
-      [&](Stop stop) { return client_->Unlock("b", {}, stop).status(); },
-      [&](Stop stop) { return client_->EndSession(SessionId(999), {}, stop).status(); },
-      [&](Stop stop) { return watch.Next(stop).status(); },
-      [&](Stop stop) { return election.Leader({}, stop).status(); },
+      [&](Stop stop) { return client_->OpenSessionOrStop({}, stop).status(); },
+      [&](Stop stop) { return client_->GetLockOrStop("a", {}, stop).status(); },
+      [&](Stop stop) { return client_->ListLocksOrStop("", {}, stop).status(); },
+      [&](Stop stop) { return client_->ListSessionsOrStop({}, stop).status(); },
+      [&](Stop stop) {
+        return client_->GetStatusOrStop(client_->endpoints()[0], {}, stop).status();
+      },
+      [&](Stop stop) { return client_->UnlockOrStop("b", {}, stop).status(); },
+      [&](Stop stop) { return client_->EndSessionOrStop(SessionId(999), {}, stop).status(); },
+      [&](Stop stop) { return watch.NextOrStop(stop).status(); },
+      [&](Stop stop) { return election.LeaderOrStop({}, stop).status(); },
   };
   for (size_t i = 0; i < calls.size(); ++i) EXPECT_TRUE(absl::IsCancelled(Stopped(calls[i]))) << i;
 
   const auto job = [](const DistributedLock&) { return true; };
-  EXPECT_EQ(Stopped([&](Stop stop) { return RunOnce(*client_, "job", 1h, job, {}, stop).status; }),
-            RunOnceStatus::kUnavailable);
-  EXPECT_EQ(Stopped([&](Stop stop) { return session_.SetValue(held.lock, "v", stop); }),
+  EXPECT_EQ(
+      Stopped([&](Stop stop) { return RunOnceOrStop(*client_, "job", 1h, job, {}, stop).status; }),
+      RunOnceStatus::kUnavailable);
+  EXPECT_EQ(Stopped([&](Stop stop) { return session_.SetValueOrStop(held.lock, "v", stop); }),
             SetValueStatus::kCancelled);
-  EXPECT_EQ(Stopped([&](Stop stop) { return session_.Release(std::move(held.lock), stop); }),
+  EXPECT_EQ(Stopped([&](Stop stop) { return session_.ReleaseOrStop(std::move(held.lock), stop); }),
             ReleaseStatus::kUnavailable);
-  EXPECT_TRUE(absl::IsCancelled(Stopped([&](Stop stop) { return session_.Close(stop); })));
+  EXPECT_TRUE(absl::IsCancelled(Stopped([&](Stop stop) { return session_.CloseOrStop(stop); })));
   cluster_.SetUnreachable(false);
   EXPECT_TRUE(IsUnused("a"));
 }
@@ -215,7 +219,7 @@ TEST_F(BlockingCalls, APauseWithoutLimitLastsUntilTheLoss) {
     return steps;
   };
   EXPECT_EQ(count_steps(kWaitWithoutLimit), 1);
-  EXPECT_EQ(count_steps(std::chrono::seconds::max()), 1);
+  EXPECT_EQ(count_steps(TimeToWait(std::chrono::seconds::max())), 1);
 }
 
 TEST_F(BlockingCalls, ALeaderWithoutALimitOnItsPauseTakesOneStep) {
@@ -223,7 +227,7 @@ TEST_F(BlockingCalls, ALeaderWithoutALimitOnItsPauseTakesOneStep) {
   std::atomic<int> steps{0};
   const auto step = [&](const DistributedLock&, const std::stop_token&) { return ++steps < 10; };
   const auto run = [&](const std::stop_token& stop) {
-    return election.Run(std::chrono::hours::max(), step, stop);
+    return election.Run(kWaitWithoutLimit, step, stop);
   };
   const auto has_paused = [&] {
     if (steps == 0) return false;
@@ -245,7 +249,7 @@ TEST_F(BlockingCalls, TheLargestTimeoutsDoNotExpire) {
     EXPECT_TRUE(absl::IsInvalidArgument(client.OpenSession({.ttl = huge}).status()));
     const BlockingSession session = client.OpenSession({.operation_timeout = huge}).value();
     const BlockingWatch watch = client.Watch({.name = "a", .timeout = huge});
-    EXPECT_TRUE(watch.Next(std::chrono::hours::max()).ok());
+    EXPECT_TRUE(watch.Next(TimeToWait(std::chrono::hours::max())).ok());
     const AcquireResult held = session.Acquire("a", {.wait = huge, .max_hold = huge});
     EXPECT_TRUE(held.lock.held()) << held.ToStatus();
     EXPECT_TRUE(watch.Next(huge).ok());

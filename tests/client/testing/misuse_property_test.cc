@@ -63,9 +63,10 @@ struct TestMutex {
   bool Lock(bool is_shared, std::optional<AnyDuration> wait, const std::stop_token& stop) {
     if (is_shared) {
       auto& shared = std::get<SharedLockable>(mutex);
-      return wait ? shared.try_lock_shared_for(*wait, stop) : shared.lock_shared(stop);
+      return wait ? shared.try_lock_shared_for(*wait, stop) : shared.lock_shared_or_stop(stop);
     }
-    return Visit([&](auto& any) { return wait ? any.try_lock_for(*wait, stop) : any.lock(stop); });
+    return Visit(
+        [&](auto& any) { return wait ? any.try_lock_for(*wait, stop) : any.lock_or_stop(stop); });
   }
   const DistributedLock* hold() {
     return Visit([](auto& any) { return &any.distributed_lock(); });
@@ -311,7 +312,7 @@ class RandomProgram {
       if (hold == nullptr) return;
       DistributedLock lock = hold->Take();
       if (how == 0) {
-        session.Release(std::move(lock), stop);
+        session.ReleaseOrStop(std::move(lock), stop);
       } else if (how == 1) {
         lock.Release();
         lock.Release();

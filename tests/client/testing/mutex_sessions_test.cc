@@ -115,7 +115,8 @@ TYPED_TEST(MutexSessions, AStopEndsTheWaitForTheClusterOrForAnotherThread) {
   auto mutex = this->Make(*this->client_);
   const auto expect_stop_ends_wait = [&](const std::function<bool()>& is_waiting) {
     std::stop_source stop;
-    auto waiter = std::async(std::launch::async, [&] { return mutex.lock(stop.get_token()); });
+    auto waiter =
+        std::async(std::launch::async, [&] { return mutex.lock_or_stop(stop.get_token()); });
     this->Await(is_waiting);
     stop.request_stop();
     EXPECT_FALSE(this->Get(waiter));

@@ -125,11 +125,11 @@ class Request {
 
   template <typename Mutex>
   bool Lock(Mutex& mutex, const std::stop_token& stop) const {
-    return wait_ == kWaitWithoutLimit ? mutex.lock(stop) : mutex.try_lock_for(wait_, stop);
+    return wait_ == kWaitWithoutLimit ? mutex.lock_or_stop(stop) : mutex.try_lock_for(wait_, stop);
   }
 
   bool Lock(SharedLockable& mutex, const std::stop_token& stop) const {
-    return wait_ == kWaitWithoutLimit ? mutex.lock_shared(stop)
+    return wait_ == kWaitWithoutLimit ? mutex.lock_shared_or_stop(stop)
                                       : mutex.try_lock_shared_for(wait_, stop);
   }
 
