@@ -5,8 +5,10 @@
 #include <lockd/blocking_client.h>
 
 void WorkWithoutTheLock(const lockd::BlockingSession& session, void (&work)()) {
+  // NOLINTBEGIN(clang-diagnostic-deprecated-declarations): the warnings are the point.
   if (session.Acquire("a").granted()) work();
   if (session.Acquire("a")) work();
+  // NOLINTEND(clang-diagnostic-deprecated-declarations)
 }
 
 // This is correct, and must not cause a warning.
