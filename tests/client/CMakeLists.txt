@@ -7,6 +7,7 @@ lockd_test(client_test LABEL unit
 
 # The client and real nodes, without sockets and real time: the session machine, and the test kit for users.
 lockd_test(client_cluster_test LABEL scenario EXTRA
+  SEARCHES "FakeClusterTest.KeepsALockForAsLongAsItsClientLives:SessionCluster.ALeaderThatFallsSilentPutsNoHold*"
   SOURCES session/session_cluster_test.cc session/session_scenario_test.cc
           testing/cancellation_test.cc testing/fake_cluster_test.cc testing/mutex_threads_test.cc testing/standbys_test.cc
           testing/blocking_calls_test.cc testing/callbacks_test.cc testing/misuse_property_test.cc testing/mutex_sessions_test.cc
