@@ -189,13 +189,17 @@ TEST(WatchOfThreeNodes, GoesOnWhenAnyOfThemDies) {
   Cluster cluster(3);
   cluster.StartAllAlike();
   const Lockctl lockctl(cluster);
+  // A watch reports only later events. The state of this lock shows that the watch has started.
+  const Process holder = lockctl.Hold("f/held");
   Process watch = lockctl.Start({"watch", "--prefix", "f/", "--json"});
+  ASSERT_FALSE(FirstEvent(watch, "state", "f/held").empty());
   uint64_t last_index = 0;
   for (size_t node = 0; node < cluster.size(); ++node) {
     const std::string name = "f/" + std::to_string(node);
     cluster.Kill(node);
     EXPECT_EQ(lockctl.Run({"lock", name, "--", "true"}).exit_status, 0);
     const Json released = FirstEvent(watch, "released", name);
+    ASSERT_FALSE(released.empty());
     EXPECT_GT(released["index"], last_index);
     last_index = released["index"];
     cluster.Start(node);
