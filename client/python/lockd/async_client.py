@@ -4,10 +4,10 @@ import inspect
 from collections.abc import AsyncGenerator, Awaitable, Callable, Coroutine
 from typing import Any, ParamSpec, TypeVar
 
-from . import arguments, clock
+from . import arguments
 from .arguments import Duration, Name, Names, Value
 from .async_lock import AsyncLock, AsyncRLock, current_task, perform, wait_for_callbacks
-from .base import CURRENT_LOCK, BaseClient
+from .base import CURRENT_LOCK, BaseClient, BaseWatch
 from .core import reads
 from .driver import Close
 from .errors import LockLost
@@ -97,26 +97,16 @@ class AsyncClient(BaseClient):
             call.raise_failure()
 
 
-class AsyncWatch:
+class AsyncWatch(BaseWatch):
     """An iterator over lock events. After Unavailable or a cancellation, it can continue without missing an event."""
 
     def __init__(self, client: AsyncClient, cursor: reads.WatchCursor) -> None:
-        self._client, self._cursor = client, cursor
-        self._is_closed = False
+        super().__init__(cursor)
+        self._client = client
 
     async def next(self, timeout: Duration | None = None) -> Event | None:
         """Returns the next event, or None after `timeout` or `close`."""
-        deadline = clock.now() + arguments.time_limit("timeout", timeout)
-        await self.__aenter__()
-        while not self._cursor.events and not self._is_closed:
-            await self._client._read(self._cursor.poll(deadline - clock.now()))
-            if clock.now() >= deadline:
-                break
-        return self._cursor.events.popleft() if self._cursor.events and not self._is_closed else None
-
-    def close(self) -> None:
-        """Ends the iteration within a second."""
-        self._is_closed = True
+        return await self._client._read(self._read_next(timeout))
 
     def __aiter__(self) -> "AsyncWatch":
         return self

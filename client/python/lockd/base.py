@@ -8,7 +8,7 @@ from typing import Any
 from . import arguments, clock, records
 from .arguments import Duration, Name
 from .core.operations import Config, Release, Spec
-from .core.reads import WatchCursor
+from .core.reads import Read, WatchCursor
 from .driver import Driver
 from .endpoints import parse_endpoints
 from .errors import LockLost
@@ -52,6 +52,26 @@ class BaseClient:
         return WatchCursor(arguments.name_bytes(name), b"")
 
 
+class BaseWatch:
+    def __init__(self, cursor: WatchCursor) -> None:
+        self._cursor = cursor
+        self._is_closed = False
+
+    def close(self) -> None:
+        """Ends the iteration within a second. Any thread may call it."""
+        self._is_closed = True
+
+    def _read_next(self, timeout: Duration | None) -> Read[records.Event | None]:
+        deadline = clock.now() + arguments.time_limit("timeout", timeout)
+        if not self._cursor.is_started:
+            yield from self._cursor.start()
+        while not self._cursor.events and not self._is_closed:
+            yield from self._cursor.poll(deadline - clock.now())
+            if clock.now() >= deadline:
+                break
+        return self._cursor.events.popleft() if self._cursor.events and not self._is_closed else None
+
+
 class BaseLock:
     """Keeps track of which hold belongs to which thread or task.
 
@@ -65,7 +85,7 @@ class BaseLock:
         self._client, self._driver, self._spec = client, client._driver, spec
         self._own: dict[Owner, Hold] = {}
         self._own_max = 16
-        self._in_block: set[Hold] = set()
+        self._in_block: dict[Hold, object] = {}  # The values keep `Block.frames` alive.
         self._on_lost: list[Callback] = []  # for all future holds
 
     @staticmethod
@@ -187,7 +207,7 @@ class BaseLock:
     def _start_block(self, block: Block, hold: Hold) -> bool:
         """Returns whether the lock is held, so that the block may run."""
         self._set_own(block.owner, hold)
-        self._in_block.add(hold)
+        self._in_block[hold] = block.frames
         if hold is not self._explicit:
             self._adopt(hold)
         return self._remaining(hold) > 0
@@ -209,7 +229,7 @@ class BaseLock:
 
     def _end_block(self, hold: Hold) -> None:
         hold.end_block()
-        self._in_block.discard(hold)
+        self._in_block.pop(hold, None)
 
     # ---- Releases
 

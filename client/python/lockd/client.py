@@ -1,13 +1,14 @@
 """The blocking front end."""
 import functools
 import inspect
+import sys
 import weakref
 from collections.abc import Callable, Generator
 from typing import ParamSpec, TypeVar
 
-from . import arguments, clock
+from . import arguments, stacks
 from .arguments import Duration, Name, Names, Value
-from .base import CURRENT_LOCK, BaseClient
+from .base import CURRENT_LOCK, BaseClient, BaseWatch
 from .core import reads
 from .driver import Close
 from .errors import LockLost
@@ -38,6 +39,9 @@ class Client(BaseClient):
         Raises TimedOut, Unavailable or Refused.
         """
         lock = Lock(self, arguments.lock_spec(name, wait, shared, permits, of, value, at_least, lock_delay))
+        if stacks.is_entered_next(sys._getframe().f_back):
+            # `__enter__` acquires the lock. A KeyboardInterrupt before its first statement then finds nothing held.
+            return lock
         hold = lock._explicit = lock._latest = Hold(lock._spec, current_thread())
         hold.lock = weakref.ref(lock)
         try:
@@ -132,25 +136,16 @@ class Client(BaseClient):
             call.raise_failure()
 
 
-class Watch:
+class Watch(BaseWatch):
     """An iterator over lock events, for one thread. After Unavailable, it can continue without missing an event."""
 
     def __init__(self, client: Client, cursor: reads.WatchCursor) -> None:
-        self._client, self._cursor = client, cursor
-        self._is_closed = False
+        super().__init__(cursor)
+        self._client = client
 
     def next(self, timeout: Duration | None = None) -> Event | None:
         """Returns the next event, or None after `timeout` or `close`."""
-        deadline = clock.now() + arguments.time_limit("timeout", timeout)
-        while not self._cursor.events and not self._is_closed:
-            self._client._read(self._cursor.poll(deadline - clock.now()))
-            if clock.now() >= deadline:
-                break
-        return self._cursor.events.popleft() if self._cursor.events and not self._is_closed else None
-
-    def close(self) -> None:
-        """Ends the iteration within a second. Any thread may call it."""
-        self._is_closed = True
+        return self._client._read(self._read_next(timeout))
 
     def __iter__(self) -> "Watch":
         return self

@@ -17,13 +17,23 @@ Owner = weakref.ref[Any]  # refers to a thread, or to an asyncio task
 Callback = Callable[[], object]
 
 
+class Frames(list[FrameType]):
+    """A list that supports weak references."""
+
+
 class Block:
     """One execution of a `with` statement."""
     hold: "Hold | None" = None
 
-    def __init__(self, owner: Owner, frames: Sequence[FrameType] = ()) -> None:
+    def __init__(self, owner: Owner, frames: Frames | None = None) -> None:
         self.owner = owner
-        self.frames = frames  # of the `with` statements that have entered it; only for the blocking front end
+        # The Lock owns the frames. Their variables refer to it, so a strong reference would keep a dropped Lock alive.
+        self._frames = weakref.ref(frames) if frames else None
+
+    @property
+    def frames(self) -> Sequence[FrameType]:
+        """The frames of the `with` statements that have entered the block. Only the blocking front end has them."""
+        return (self._frames() if self._frames else None) or ()
 
 
 class Hold(Acquire):

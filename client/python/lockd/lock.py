@@ -12,7 +12,7 @@ from .arguments import Duration, Value
 from .base import BaseLock
 from .core.operations import Release, SetValue
 from .errors import LockLost
-from .holds import Block, Hold, Owner
+from .holds import Block, Frames, Hold, Owner
 
 
 def current_thread() -> Owner:
@@ -87,7 +87,8 @@ class Lock(BaseLock):
         """Raises LockLost if the grant from `Client.lock` was lost, and otherwise the errors of `Client.lock`."""
         block = None
         try:
-            block = Block(current_thread(), stacks.entering_frames(sys._getframe()))
+            frames = Frames(stacks.entering_frames(sys._getframe()))
+            block = Block(current_thread(), frames)
             hold = self._choose_hold(block)
             if not hold.is_done:
                 self._driver.wait(hold)

@@ -9,6 +9,7 @@ import sys
 from types import FrameType
 
 _ENTERING = frozenset({"__enter__", "enter_context", "_enter_context", "enterContext"})
+_CACHE = dis.opmap.get("CACHE")
 _BEFORE_WITH = dis.opmap.get("BEFORE_WITH")  # up to Python 3.13
 _LOAD_SPECIAL = dis.opmap.get("LOAD_SPECIAL")  # Later versions load `__enter__` with it, and then call that.
 
@@ -39,6 +40,17 @@ def entering_frames(frame: FrameType | None, with_calls: bool = False) -> list[F
             break
         frame, callee = frame.f_back, code.co_name
     return frames
+
+
+def is_entered_next(caller: FrameType | None) -> bool:
+    """Returns whether `caller` passes the result of the running function directly to a `with` statement.
+
+    In doubt, returns False. Python 3.11 moves past a call's cache entries only if no C function is in between.
+    """
+    if caller is None:
+        return False
+    code, offset = caller.f_code.co_code, caller.f_lasti
+    return code[offset] == _CACHE and code[offset + 2] == _BEFORE_WITH
 
 
 def _is_at_with(frame: FrameType) -> bool:

@@ -35,3 +35,19 @@ def interrupt_at(point: int, program: Callable[[], object]) -> bool:
         return True
     finally:
         sys.setprofile(None)
+
+
+def interrupt_before(method: str, program: Callable[[], object]) -> None:
+    """Runs `program`, and interrupts it before the first statement of one of the entry points."""
+    def watch(frame: FrameType, event: str, _: object) -> None:
+        if event == "call" and frame.f_code.co_name == method and frame.f_code.co_filename.startswith(_PACKAGE):
+            raise KeyboardInterrupt
+
+    try:
+        sys.setprofile(watch)
+        program()
+    except KeyboardInterrupt:
+        return
+    finally:
+        sys.setprofile(None)
+    raise AssertionError(f"the program has not called {method}")

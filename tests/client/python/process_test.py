@@ -1,4 +1,6 @@
 """Interrupts, interpreter exit, dropped objects, green threads and other platforms. Runs against a real node."""
+import contextlib
+import functools
 import gc
 import itertools
 import os
@@ -14,7 +16,7 @@ from pathlib import Path
 from unittest import mock
 
 import lockd
-from interrupts import interrupt_at
+from interrupts import interrupt_at, interrupt_before
 from lockd import clock
 from nodes import BIN, PATIENCE, eventually, shared_cluster
 
@@ -47,11 +49,15 @@ class ProcessTest(unittest.TestCase):
                     pass
             return run
 
+        def direct() -> None:
+            with self.client.lock("i"):
+                pass
+
         reused = self.client.lock("i")
         reused.release()
         programs = {"block": block(lambda: self.client.lock("i")), "reused": block(lambda: reused),
                     "release": lambda: self.client.lock("i").release(), "rlock": block(lambda: self.client.rlock("i")),
-                    "decorator": self.client.locked("i")(lambda: None)}
+                    "decorator": self.client.locked("i")(lambda: None), "direct": direct}
         for name, program in programs.items():
             for point in itertools.count():
                 with self.subTest(name, point=point):
@@ -60,6 +66,40 @@ class ProcessTest(unittest.TestCase):
                 if not was_interrupted:
                     break
             self.assertGreater(point, 20)
+
+    @unittest.skipUnless(sys.version_info[:2] == (3, 11), "needs the frame layout of Python 3.11")
+    def test_an_interrupt_between_lock_and_its_with_statement_leaves_nothing_held(self) -> None:
+        def program() -> None:
+            with self.client.lock("between", wait=PATIENCE):
+                self.fail("the block has started")
+
+        interrupt_before("__enter__", program)
+        self.assertEqual(self.client.get("between").status, "free")
+
+    def test_a_lock_that_a_c_function_requests_for_a_with_statement_is_held_at_once(self) -> None:
+        locks: list[lockd.Lock] = []
+
+        def keep(lock: lockd.Lock) -> contextlib.nullcontext[None]:
+            locks.append(lock)
+            return contextlib.nullcontext()
+
+        with keep(*map(self.client.lock, ["through C"])):
+            self.assertTrue(locks[0].held)
+        with next(map(keep, map(self.client.lock, ["also through C"]))):
+            self.assertTrue(locks[1].held)
+        for lock in locks:
+            lock.release()
+
+    def test_a_lock_that_an_interrupt_keeps_from_being_released_warns(self) -> None:
+        def program(name: str) -> None:
+            lock = self.client.lock(name)
+            with lock:
+                pass
+
+        for method in ("__enter__", "__exit__"):
+            with self.subTest(method), self.assertWarnsRegex(ResourceWarning, f"'{method}' was dropped"):
+                interrupt_before(method, functools.partial(program, method))
+                gc.collect()
 
     def test_a_dropped_lock_warns_and_stays_held_although_its_client_is_dropped(self) -> None:
         threads = set(threading.enumerate())
