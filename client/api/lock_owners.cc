@@ -14,6 +14,18 @@ constexpr std::chrono::seconds kLostOwnerWait{10};
 constexpr char kLostOwnerRemains[] =
     "another thread lost its hold and has not unlocked the mutex within 10 s; to replace a lost "
     "hold from a different thread, call unlock() before lock()";
+constexpr char kDoubtfulOwnerRemains[] =
+    "another thread has not unlocked the mutex within 10 s, and a thread whose lost hold was "
+    "replaced cannot unlock for it; if a task changes threads, call unlock() before the lock() "
+    "that replaces a lost hold";
+
+// Returns the calling thread's element of `owners`, or the end.
+template <typename Owners>
+auto FindCaller(Owners& owners) {
+  const uint64_t thread = LockingThread::Current().id();
+  return std::find_if(owners.begin(), owners.end(),
+                      [thread](const auto& owner) { return owner.thread == thread; });
+}
 
 }  // namespace
 
@@ -22,20 +34,24 @@ AcquireResult LockOwners::Lock(Ownership ownership, const LockRequest& request,
   if (process_.IsInherited()) return ResultOf(AcquireStatus::kSessionLost, kClientEnded);
   if (deadline.is_cancelled()) return ResultOf(AcquireStatus::kCancelled);
   if (std::optional<AcquireResult> again = LockAgain(ownership)) return *std::move(again);
-  const FencingToken lost = deadline.has_limit() ? FencingToken() : FindLostOwner();
+  if (!deadline.has_limit() && !AwaitDoubtfulHold(deadline.stop())) {
+    if (deadline.is_cancelled()) return ResultOf(AcquireStatus::kCancelled);
+    return ResultOf(AcquireStatus::kDeadlock, kDoubtfulOwnerRemains);
+  }
+  const LostHold lost = FindLostHold();
   return LockingThread::Current().Lock(this, deadline, [&] {
     ClusterId cluster;
     for (;;) {
       AcquireResult result = sessions_->Acquire(request, deadline, &cluster);
       if (!result.granted()) return result;
-      if (!lost.is_zero()) {
+      if (!lost.token.is_zero() && !deadline.has_limit()) {
         const LockDeadline limit(kLostOwnerWait, deadline.stop());
-        if (Admit(ownership, limit, &result.lock)) return ResultOf(AcquireStatus::kGranted);
-        if (limit.has_passed() && !limit.is_cancelled() && FindLostOwner() == lost) {
+        if (Admit(ownership, limit, lost, &result.lock)) return ResultOf(AcquireStatus::kGranted);
+        if (limit.has_passed() && !limit.is_cancelled() && FindLostHold().token == lost.token) {
           return ResultOf(AcquireStatus::kDeadlock, kLostOwnerRemains);
         }
       }
-      if (Admit(ownership, deadline, &result.lock)) return ResultOf(AcquireStatus::kGranted);
+      if (Admit(ownership, deadline, lost, &result.lock)) return ResultOf(AcquireStatus::kGranted);
       if (deadline.has_passed()) return ResultOf(deadline.missed_status());
     }
   });
@@ -43,7 +59,7 @@ AcquireResult LockOwners::Lock(Ownership ownership, const LockRequest& request,
 
 std::optional<AcquireResult> LockOwners::LockAgain(Ownership ownership) {
   const MutexLock guard(&mutex_);
-  const auto self = FindCaller();
+  const auto self = FindCaller(owners_);
   if (self == owners_.end()) {
     if (first_hold_.held()) is_shared_by_threads_ = true;
     return std::nullopt;
@@ -60,33 +76,54 @@ std::optional<AcquireResult> LockOwners::LockAgain(Ownership ownership) {
   return AlreadyOwned();
 }
 
-FencingToken LockOwners::FindLostOwner() {
+LockOwners::LostHold LockOwners::FindLostHold() {
   const MutexLock guard(&mutex_);
-  const bool is_replaceable = !sessions_->reopens() && owners_.size() == 1 && !first_hold_.held();
-  return is_replaceable ? first_hold_.token() : FencingToken();
+  if (sessions_->reopens() || owners_.size() != 1 || first_hold_.held()) return {};
+  // A task runs `if (!mutex.held()) mutex.lock();`. A second thread has no reason to check first.
+  const bool has_checked = aware_of_loss_.contains(LockingThread::Current().id());
+  return {.token = first_hold_.token(),
+          .may_replace = !is_shared_by_threads_ && owners_.front().depth == 1 &&
+                         (has_checked || IsUsedByTask())};
 }
 
-bool LockOwners::Admit(Ownership ownership, const LockDeadline& deadline, DistributedLock* hold) {
-  const uint64_t thread = LockingThread::Current().id();
+bool LockOwners::AwaitDoubtfulHold(const std::stop_token& stop) {
+  const auto has_ended = [this]() ABSL_NO_THREAD_SAFETY_ANALYSIS {
+    return doubtful_hold_.is_zero() || doubtful_hold_ != first_hold_.token() || !first_hold_.held();
+  };
+  for (const LockDeadline limit(kLostOwnerWait, stop);;) {
+    {
+      const MutexLock guard(&mutex_);
+      if (has_ended()) return true;
+    }
+    if (limit.has_passed()) return false;
+    limit.Await(&mutex_, &unlocked_, has_ended);
+  }
+}
+
+bool LockOwners::Admit(Ownership ownership, const LockDeadline& deadline, const LostHold& lost,
+                       DistributedLock* hold) {
+  LockingThread& thread = LockingThread::Current();
   for (;;) {
     {
-      std::list<Owner> replaced;  // destroyed after the guard
+      std::optional<DistributedLock> replaced;  // released after the guard
       const MutexLock guard(&mutex_);
       if (!hold->held()) return false;
-      if (const auto self = FindCaller(); self != owners_.end()) {
-        replacement_ = {
-            .thread = thread,
-            .is_nested_reader = ownership == Ownership::kShared && !self->has_seen_loss};
-        replaced.swap(owners_);
+      if (FindCaller(owners_) != owners_.end() ||
+          (lost.may_replace && first_hold_.token() == lost.token)) {
+        replaced.swap(owners_.front().hold);
+        ReplaceOwner();
       }
       if (owners_.empty()) {
         ownership_ = ownership;
         std::swap(first_hold_, *hold);
-        owners_.push_back({.thread = thread});
+        aware_of_loss_.clear();
+        owners_.push_back({.thread = thread.id(), .lifetime = thread.lifetime()});
         return true;
       }
       if (HasRoomFor(ownership)) {
-        owners_.push_back({.thread = thread, .hold = std::move(*hold)});
+        is_shared_by_threads_ = true;
+        owners_.push_back(
+            {.thread = thread.id(), .lifetime = thread.lifetime(), .hold = std::move(*hold)});
         return true;
       }
     }
@@ -97,6 +134,22 @@ bool LockOwners::Admit(Ownership ownership, const LockDeadline& deadline, Distri
   }
 }
 
+void LockOwners::ReplaceOwner() {
+  Owner& owner = owners_.front();
+  for (const Owner& earlier : replaced_) {
+    if (earlier.thread == owner.thread) owner.depth += earlier.depth;
+  }
+  replaced_.remove_if([&](const Owner& earlier) {
+    return earlier.thread == owner.thread || earlier.lifetime.expired();
+  });
+  replaced_.splice(replaced_.end(), owners_);
+}
+
+bool LockOwners::IsUsedByTask() const {
+  if (owners_.empty() || is_shared_by_threads_) return false;
+  return has_changed_threads_ || owners_.front().lifetime.expired();
+}
+
 bool LockOwners::HasRoomFor(Ownership ownership) const {
   if (owners_.empty()) return true;
   return ownership == Ownership::kShared && ownership_ == Ownership::kShared && first_hold_.held();
@@ -104,16 +157,16 @@ bool LockOwners::HasRoomFor(Ownership ownership) const {
 
 void LockOwners::Unlock() {
   if (process_.IsInherited()) return;
-  LockingThread& thread = LockingThread::Current();
-  thread.OnUnlock();
+  LockingThread::Current().OnUnlock();
   // Declared before the guard, so that the holds are released without the mutex.
   std::list<Owner> left;
   DistributedLock released;
   const MutexLock guard(&mutex_);
-  auto self = FindCaller();
+  auto self = FindCaller(owners_);
   if (self == owners_.end()) {
-    if (IsSurplusUnlock(thread.id()) || owners_.empty()) return;
+    if (IsSurplusUnlock() || owners_.empty()) return;
     self = owners_.begin();  // a task may lock on one thread and unlock on another
+    has_changed_threads_ = true;
   }
   if (--self->depth > 0) return;
   left.splice(left.end(), owners_, self);
@@ -121,22 +174,24 @@ void LockOwners::Unlock() {
   unlocked_.NotifyAll();
 }
 
-// A thread that replaced a lost hold with a second guard unlocks once more than it owns, and that
-// call must not release the hold of another thread. But if it used a plain lock(), the same call
-// comes from a task that has since locked on another thread. A task is assumed, unless threads are
-// known to share the object or the replacement looked like a nested guard.
-bool LockOwners::IsSurplusUnlock(uint64_t thread) {
-  if (replacement_.thread != thread) return false;
-  return std::exchange(replacement_, {}).is_nested_reader || is_shared_by_threads_;
+bool LockOwners::IsSurplusUnlock() {
+  const auto self = FindCaller(replaced_);
+  if (self == replaced_.end() || IsUsedByTask()) return false;
+  if (--self->depth == 0) replaced_.erase(self);
+  if (!is_shared_by_threads_) doubtful_hold_ = first_hold_.token();
+  return true;
 }
 
 bool LockOwners::held() const {
   if (process_.IsInherited()) return false;
   const MutexLock guard(&mutex_);
-  if (VisibleHold().held()) return true;
-  const uint64_t thread = LockingThread::Current().id();
-  for (const Owner& owner : owners_) {
-    if (owner.thread == thread) owner.has_seen_loss = true;
+  const DistributedLock& visible = VisibleHold();
+  if (visible.held()) return true;
+  if (owners_.empty() || is_shared_by_threads_) return false;
+  if (&visible == &no_hold_) {
+    doubtful_hold_ = first_hold_.token();
+  } else {
+    aware_of_loss_.insert(LockingThread::Current().id());
   }
   return false;
 }
@@ -153,18 +208,12 @@ const DistributedLock& LockOwners::hold() const {
   return VisibleHold();
 }
 
-std::list<LockOwners::Owner>::iterator LockOwners::FindCaller() {
-  const uint64_t thread = LockingThread::Current().id();
-  return std::find_if(owners_.begin(), owners_.end(),
-                      [thread](const Owner& owner) { return owner.thread == thread; });
-}
-
 const DistributedLock& LockOwners::VisibleHold() const {
-  const uint64_t thread = LockingThread::Current().id();
-  for (const Owner& owner : owners_) {
-    if (owner.thread == thread && owner.hold.has_value()) return *owner.hold;
+  if (const auto self = FindCaller(owners_); self != owners_.end()) {
+    return self->hold.has_value() ? *self->hold : first_hold_;
   }
-  return first_hold_;
+  const bool was_replaced = FindCaller(replaced_) != replaced_.end();
+  return was_replaced && !owners_.empty() && !IsUsedByTask() ? no_hold_ : first_hold_;
 }
 
 }  // namespace lockd::internal

@@ -10,9 +10,10 @@
 // Threads that are not owners see the hold of the first owner. That hold is kept until the last
 // owner unlocks, so a task that moves to another thread never sees the token change.
 //
-// A task that changes threads makes the same calls as two threads that share the object. There are
-// two cases in which the difference matters, and both follow a lost hold: see FindLostOwner and
-// IsSurplusUnlock.
+// With a session of the program, lock() may replace a lost hold. The thread that owned the lost
+// hold may still be inside a guard, or it may have been running a task that has moved on. Both make
+// the same calls. Unless the object is known to belong to a task (IsUsedByTask), a guard is
+// assumed: that thread sees no hold of another thread, and its next unlock() releases none.
 //
 // Threading: any (locked).
 #ifndef LOCKD_CLIENT_API_LOCK_OWNERS_H_
@@ -22,6 +23,7 @@
 #include <list>
 #include <memory>
 #include <optional>
+#include <set>
 #include <utility>
 
 #include <lockd/distributed_lock.h>
@@ -53,29 +55,32 @@ class LockOwners {
  private:
   struct Owner {
     uint64_t thread = 0;
+    std::weak_ptr<const void> lifetime;     // of the thread
     int depth = 1;                          // above 1 for nested shared locks
     std::optional<DistributedLock> hold{};  // nullopt for the owner of first_hold_
-    mutable bool has_seen_loss = false;     // held() has returned false in this thread
   };
-  // The last replacement of a lost hold.
-  struct Replacement {
-    uint64_t thread = 0;
-    bool is_nested_reader = false;  // a reader locked again without having checked held()
+  // A lost hold whose owner may be the calling task on another thread, and so may never unlock.
+  struct LostHold {
+    FencingToken token{};  // zero if there is none
+    bool may_replace = false;
   };
 
   // Returns the result if the calling thread is an owner and needs no new hold.
   std::optional<AcquireResult> LockAgain(Ownership ownership) ABSL_LOCKS_EXCLUDED(mutex_);
-  // Returns the token of a lost hold whose owner may be the calling task on another thread, or zero
-  // if there is none. That owner may never unlock, so the wait for it needs a limit.
-  FencingToken FindLostOwner() ABSL_LOCKS_EXCLUDED(mutex_);
-  // Returns whether an Unlock by a thread that is not an owner must be ignored.
-  bool IsSurplusUnlock(uint64_t thread) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  LostHold FindLostHold() ABSL_LOCKS_EXCLUDED(mutex_);
+  // Waits a limited time for the end of doubtful_hold_. Returns false if it remains.
+  bool AwaitDoubtfulHold(const std::stop_token& stop) ABSL_LOCKS_EXCLUDED(mutex_);
   // Waits until the calling thread can become an owner, and then takes `hold`. Returns false if the
   // deadline passes or `hold` is lost.
-  bool Admit(Ownership ownership, const LockDeadline& deadline, DistributedLock* hold)
-      ABSL_LOCKS_EXCLUDED(mutex_);
+  bool Admit(Ownership ownership, const LockDeadline& deadline, const LostHold& lost,
+             DistributedLock* hold) ABSL_LOCKS_EXCLUDED(mutex_);
+  // Moves the only owner to replaced_.
+  void ReplaceOwner() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  // Returns whether an Unlock by a thread that is not an owner must be ignored.
+  bool IsSurplusUnlock() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  // Returns whether the object has owners, and is known to belong to one task that changes threads.
+  [[nodiscard]] bool IsUsedByTask() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   [[nodiscard]] bool HasRoomFor(Ownership ownership) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
-  [[nodiscard]] std::list<Owner>::iterator FindCaller() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   // The caller holds mutex_, except in a forked child.
   [[nodiscard]] const DistributedLock& VisibleHold() const ABSL_NO_THREAD_SAFETY_ANALYSIS;
 
@@ -87,9 +92,18 @@ class LockOwners {
   std::list<Owner> owners_ ABSL_GUARDED_BY(mutex_);
   Ownership ownership_ ABSL_GUARDED_BY(mutex_) = Ownership::kExclusive;
   DistributedLock first_hold_ ABSL_GUARDED_BY(mutex_);
-  Replacement replacement_ ABSL_GUARDED_BY(mutex_);
+  const DistributedLock no_hold_{};
+  // The threads that have had a lost hold replaced. `depth` counts the unlocks that may still come.
+  std::list<Owner> replaced_ ABSL_GUARDED_BY(mutex_);
+  // The threads in which held() has reported the loss of first_hold_.
+  mutable std::set<uint64_t> aware_of_loss_ ABSL_GUARDED_BY(mutex_);
+  // A hold that was hidden from a thread in replaced_. If that thread was running a task after all,
+  // the task believes that it has no lock, and will not unlock.
+  mutable FencingToken doubtful_hold_ ABSL_GUARDED_BY(mutex_);
   // Set once a thread has tried to lock while another thread held the lock.
   bool is_shared_by_threads_ ABSL_GUARDED_BY(mutex_) = false;
+  // Set once a hold has been unlocked on another thread than it was locked on.
+  bool has_changed_threads_ ABSL_GUARDED_BY(mutex_) = false;
 };
 
 }  // namespace lockd::internal

@@ -46,6 +46,13 @@ uint64_t LockingThread::NextId() {
   return ++last;
 }
 
+std::weak_ptr<const void> LockingThread::lifetime() {
+  if (has_ended_) return {};
+  static thread_local const std::shared_ptr<LockingThread> until_exit(
+      this, [](LockingThread* thread) { thread->has_ended_ = true; });
+  return until_exit;
+}
+
 AcquireResult LockingThread::Lock(const void* mutex, const LockDeadline& deadline,
                                   absl::FunctionRef<AcquireResult()> lock) {
   const bool is_retry = std::exchange(busy_mutex_, nullptr) == mutex && has_unlocked_;

@@ -12,6 +12,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <memory>
 #include <stop_token>
 
 #include <lockd/distributed_lock.h>
@@ -29,6 +30,8 @@ class LockingThread {
 
   // Returns a number other than zero. Unlike a std::thread::id, it is never reused.
   uint64_t id() { return id_ != 0 ? id_ : id_ = NextId(); }
+  // Returns a pointer that expires when the thread ends.
+  std::weak_ptr<const void> lifetime();
 
   // Calls `lock`, which locks `mutex`, after a pause if one is due.
   AcquireResult Lock(const void* mutex, const LockDeadline& deadline,
@@ -40,6 +43,7 @@ class LockingThread {
   void Pause(const std::stop_token& stop) const;
 
   uint64_t id_ = 0;
+  bool has_ended_ = false;            // destructors of static objects may still lock a mutex
   const void* busy_mutex_ = nullptr;  // set if the last call was a failed try_lock()
   std::chrono::nanoseconds round_trip_{0};
   bool has_unlocked_ = false;  // since that call

@@ -18,13 +18,18 @@
 //
 // Loss. A guard is not interrupted if the lock is lost. Check held(), and let the resource check
 // the token. A lost hold stays lost, and other threads cannot lock the object until its owners have
-// unlocked it. If the mutex was made from a session, its only owner may call lock() again to
-// replace a lost hold.
+// unlocked it. The exception is a mutex that was made from a session: its only owner may replace a
+// lost hold with `if (!mutex.held()) mutex.lock();`. From then on, the thread that owned the lost
+// hold sees no hold of another thread, and its next unlock() does not release one. So a guard that
+// remains from before the loss is harmless.
 //
 // Tasks. A task that has the object to itself may lock it on one thread and unlock it on another.
-// To replace a lost hold from another thread, it must call unlock() first, because the mutex cannot
-// tell it from a second thread. If the mutex was made from a session, a lock() that starts after
-// the loss waits 10 s for the owner to unlock, and then throws.
+// It may also replace a lost hold on another thread, as above. A lock() there without the check of
+// held() looks like a second thread: it waits 10 s for the owner to unlock, and then throws. A task
+// that returns to the thread of the lost hold looks like a remaining guard: its unlock() is
+// ignored, and its next lock() throws after 10 s. Neither happens if the thread that locked last
+// has ended, or if the object was ever unlocked for another thread. A task avoids both if it
+// replaces every lost hold with unlock() and then lock().
 //
 // Errors. If lock() cannot acquire the lock, it throws std::system_error, as the standard requires.
 // The try_lock functions return false instead.
@@ -37,8 +42,8 @@
 //   invalid_argument                 the name or an option is invalid
 //   operation_canceled               an operator cancelled the request
 //   permission_denied                the cluster's policy forbids it
-//   resource_deadlock_would_occur    the calling thread already owns the mutex, or the owner of a
-//                                    lost hold did not unlock it (see Tasks)
+//   resource_deadlock_would_occur    the calling thread already owns the mutex, or an owner did not
+//                                    unlock it after a loss (see Tasks)
 //   resource_unavailable_try_again   a limit or quota is reached
 //
 // Threading: any. Threads may share one object, as they share a standard mutex. Each call that
@@ -96,7 +101,7 @@ class Lockable : public internal::TimedLockable<Lockable> {
   [[nodiscard]] bool held() const;
   [[nodiscard]] FencingToken token() const;
   // Returns the same hold, for example for lost(). If threads share the object, only an owner may
-  // use the result, and only until it unlocks.
+  // use the result, and only until it unlocks or its lost hold is replaced.
   [[nodiscard]] const DistributedLock& distributed_lock() const;
 
  protected:

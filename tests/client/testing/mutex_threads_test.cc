@@ -25,7 +25,8 @@ using namespace std::chrono_literals;
 template <typename Guard>
 class GuardThread {
  public:
-  explicit GuardThread(typename Guard::mutex_type& mutex)
+  template <typename Mutex>
+  explicit GuardThread(Mutex& mutex)
       : thread_([this, &mutex] {
           const Guard guard(mutex);
           has_entered_ = true;
@@ -51,6 +52,25 @@ class GuardThread {
 using ReaderThread = GuardThread<std::shared_lock<SharedLockable>>;
 template <typename Mutex>
 using WriterThread = GuardThread<std::unique_lock<Mutex>>;
+
+// Steps of a task, for a GuardThread that stays alive as the thread of a pool does.
+struct NeverUnlocks {
+  explicit NeverUnlocks(Lockable& mutex) { mutex.lock(); }
+};
+struct ChecksAndLocks {
+  explicit ChecksAndLocks(Lockable& mutex) {
+    if (!mutex.held()) mutex.lock();
+  }
+};
+
+std::error_code ErrorOfLock(Lockable& mutex) {
+  try {
+    mutex.lock();
+  } catch (const std::system_error& error) {
+    return error.code();
+  }
+  return {};
+}
 
 class MutexThreads : public ::testing::Test {
  protected:
@@ -208,19 +228,85 @@ TEST_F(MutexThreads, ATaskMayUnlockOnTheThreadWhereItOnceReplacedAHold) {
   }
 }
 
-TEST_F(MutexThreads, ATaskThatReplacesALostHoldOnAnotherThreadGetsAnError) {
+TEST_F(MutexThreads, AnOuterGuardDoesNotUnlockForAnotherThreadWithoutEarlierContention) {
+  Lockable mutex(session_, "a");
+  std::unique_lock outer(mutex);
+  Revoke(mutex);
+  std::unique_lock middle(mutex);
+  Revoke(mutex);
+  ASSERT_FALSE(mutex.held());
+  { const std::unique_lock inner(mutex); }
+
+  WriterThread<Lockable> writer(mutex);
+  writer.AwaitEntry();
+  EXPECT_FALSE(mutex.held());
+  middle.unlock();
+  outer.unlock();
+  EXPECT_FALSE(IsFree());
+  writer.Leave();
+  EXPECT_TRUE(IsFree());
+}
+
+TEST_F(MutexThreads, ATaskReplacesALostHoldOnAnotherThread) {
+  Lockable mutex(session_, "a");
+  mutex.lock();
+  Revoke(mutex);
+  std::jthread([&] {
+    if (!mutex.held()) mutex.lock();
+    EXPECT_TRUE(mutex.held());
+  }).join();
+  EXPECT_TRUE(mutex.held());
+  mutex.unlock();
+  EXPECT_TRUE(IsFree());
+}
+
+TEST_F(MutexThreads, ATaskReplacesTheLostHoldOfAnEndedThreadWithoutChecking) {
   Lockable mutex(session_, "a");
   std::jthread([&] { mutex.lock(); }).join();
   Revoke(mutex);
-  try {
-    mutex.lock();
-    ADD_FAILURE() << "lock() returned while another thread owned the mutex";
-  } catch (const std::system_error& error) {
-    EXPECT_EQ(error.code(), std::errc::resource_deadlock_would_occur);
-  }
+  mutex.lock();
+  EXPECT_TRUE(mutex.held());
+  mutex.unlock();
+  EXPECT_TRUE(IsFree());
+}
+
+TEST_F(MutexThreads, AKnownTaskMovesFreelyBetweenRunningThreads) {
+  Lockable mutex(session_, "a");
+  mutex.lock();
+  std::jthread([&] { mutex.unlock(); }).join();
+
+  mutex.lock();
+  Revoke(mutex);
+  const GuardThread<NeverUnlocks> pool_thread(mutex);
+  pool_thread.AwaitEntry();
+  EXPECT_TRUE(mutex.held());
+  mutex.unlock();
+  EXPECT_TRUE(IsFree());
+}
+
+TEST_F(MutexThreads, AGuardWhoseHoldAnotherThreadReplacedSeesTheLossAndReleasesNothing) {
+  Lockable mutex(session_, "a");
+  std::unique_lock guard(mutex);
+  Revoke(mutex);
+  const GuardThread<ChecksAndLocks> other(mutex);
+  other.AwaitEntry();
+  EXPECT_FALSE(mutex.held());
+  EXPECT_TRUE(mutex.token().is_zero());
+  guard.unlock();
+  EXPECT_FALSE(IsFree());
+  // If this was one task after all, it must not wait for itself for ever.
+  EXPECT_EQ(ErrorOfLock(mutex), std::errc::resource_deadlock_would_occur);
+}
+
+TEST_F(MutexThreads, ASecondThreadGetsAnErrorIfTheOwnerOfALostHoldRemains) {
+  Lockable mutex(session_, "a");
+  WriterThread<Lockable> owner(mutex);
+  owner.AwaitEntry();
+  Revoke(mutex);
+  EXPECT_EQ(ErrorOfLock(mutex), std::errc::resource_deadlock_would_occur);
   EXPECT_TRUE(IsFree());
 
-  mutex.unlock();
+  owner.Leave();
   const std::unique_lock guard(mutex);
   EXPECT_TRUE(mutex.held());
 }
