@@ -66,6 +66,7 @@ class BlockingSession {
 
   // Blocks for at most `options.wait`, plus 0.5 s for the reply. With kTry, blocks for at most the
   // operation timeout.
+  template <typename = void>  // so that the overload for PointerPair is preferred
   [[nodiscard]] AcquireResult Acquire(std::string name, AcquireOptions options = {}) const {
     return Acquire(std::move(name), options, std::stop_token());
   }
@@ -78,9 +79,12 @@ class BlockingSession {
                                       const std::stop_token& stop = {}) const {
     return Acquire(LockRequest::For(names, options), stop);
   }
-  // Rejects a list of two plain pointers (lock_request.h).
-  void Acquire(internal::WrapEachPointerInAStringView, AcquireOptions = {},
-               const std::stop_token& = {}) const = delete;
+  // Takes two plain pointers as the ends of one name (lock_request.h).
+  [[nodiscard, LOCKD_INTERNAL_POINTER_PAIR]] AcquireResult Acquire(
+      internal::PointerPair name, AcquireOptions options = {}) const {
+    return Acquire(std::string(name.first, name.last), options);
+  }
+  void Acquire(internal::PointerPair, AcquireOptions, const std::stop_token&) const = delete;
   // Short forms with default options: Acquire("a", 1.5s), Acquire("a", stop).
   template <typename Names = internal::AcquireList, typename Rep, typename Period>
   [[nodiscard]] AcquireResult Acquire(const Names& names, std::chrono::duration<Rep, Period> wait,

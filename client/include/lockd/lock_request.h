@@ -9,8 +9,8 @@
 // The result is one DistributedLock with one token. Its names cannot be released separately.
 //
 // A list in Acquire takes literals, character arrays, strings and string views, but no plain
-// pointers. Two pointers could be two names, or the ends of one as in std::string(first, last), so
-// Acquire({p, q}) does not compile. Write LockRequest::For({p, q}) or std::string(p, q) instead.
+// pointers. Acquire({p, q}) takes two pointers as the ends of ONE name, and the compiler warns
+// about it. Write LockRequest::For({p, q}) for two names, or std::string(p, q) for one.
 //
 // Requests for several names never deadlock with each other, in whatever order they list the names.
 // While a request waits for one name, the cluster may reserve its other names for it.
@@ -79,12 +79,19 @@ struct ListedName : NameRef {
 };
 using AcquireList = std::initializer_list<ListedName>;
 
-// Matches the lists that would otherwise convert to std::string(first, last), and so makes the call
-// ambiguous. The compiler's error message shows this name.
-struct WrapEachPointerInAStringView {
+// Matches the lists that would otherwise convert to std::string(first, last) without a warning.
+struct PointerPair {
   template <std::convertible_to<const char*> Pointer>
-  WrapEachPointerInAStringView(Pointer /*first*/, Pointer /*second*/) {}
+  PointerPair(Pointer from, Pointer to) : first(from), last(to) {}
+
+  const char* first;
+  const char* last;
 };
+
+#define LOCKD_INTERNAL_POINTER_PAIR                                                           \
+  deprecated(                                                                                 \
+      "two pointers are the ends of ONE name; write LockRequest::For({a, b}) for two names, " \
+      "or std::string(first, last) for one")
 
 }  // namespace internal
 

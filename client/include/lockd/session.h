@@ -37,6 +37,7 @@
 #include <boost/asio/cancellation_signal.hpp>
 #include <boost/asio/io_context.hpp>
 #include <chrono>
+#include <concepts>
 #include <memory>
 #include <stop_token>
 #include <string>
@@ -85,8 +86,8 @@ class Session {
 
   // void(AcquireResult). The cluster grants a lock in order of arrival. Waiters with compatible
   // modes get it together.
-  template <typename CompletionToken>
-  auto Acquire(std::string name, AcquireOptions options, CompletionToken&& token) const {
+  template <typename CompletionToken, std::convertible_to<std::string> Name = std::string>
+  auto Acquire(Name&& name, AcquireOptions options, CompletionToken&& token) const {
     return boost::asio::async_initiate<CompletionToken, void(AcquireResult)>(
         [](auto handler, const std::shared_ptr<internal::SessionOwner>& session,
            std::string lock_name, AcquireOptions acquire_options) {
@@ -97,7 +98,7 @@ class Session {
           internal::AcquireLock(*session, std::move(lock_name), acquire_options, slot,
                                 std::move(done));
         },
-        token, owner(), std::move(name), options);
+        token, owner(), std::string(std::forward<Name>(name)), options);
   }
   // Takes a string view, or several names as a list or a std::vector<std::string>. The options
   // apply to every name.
@@ -105,10 +106,13 @@ class Session {
   auto Acquire(const Names& names, AcquireOptions options, CompletionToken&& token) const {
     return Acquire(LockRequest::For(names, options), std::forward<CompletionToken>(token));
   }
-  // Rejects a list of two plain pointers (lock_request.h).
+  // Takes two plain pointers as the ends of one name (lock_request.h).
   template <typename CompletionToken>
-  void Acquire(internal::WrapEachPointerInAStringView, AcquireOptions,
-               CompletionToken&&) const = delete;
+  [[LOCKD_INTERNAL_POINTER_PAIR]] auto Acquire(internal::PointerPair name, AcquireOptions options,
+                                               CompletionToken&& token) const {
+    return Acquire(std::string(name.first, name.last), options,
+                   std::forward<CompletionToken>(token));
+  }
   // Takes only a timeout, of any duration type.
   template <typename Names = internal::AcquireList, typename Rep, typename Period,
             typename CompletionToken>

@@ -81,6 +81,9 @@ static_assert(IsMember<void(), SharedLockable>(&SharedLockable::lock_shared));
 static_assert(IsMember<bool(std::chrono::milliseconds), SharedLockable>(
     &SharedLockable::try_lock_shared_for<int64_t, std::milli>));
 
+#ifdef __clang__
+static_assert(IsMember<bool() const, AcquireResult>(&AcquireResult::granted));
+#endif
 static_assert(IsMember<absl::Status() const, AcquireResult>(&AcquireResult::ToStatus));
 static_assert(IsMember<absl::Status() const, BlockingSession>(&BlockingSession::Close));
 static_assert(
@@ -130,6 +133,9 @@ TEST_F(ReleasedApi, FunctionsCanBeCalledThroughTheirAddresses) {
   const AcquireResult held = (session_.*by_name)("a", {});
   EXPECT_TRUE((session_.*by_request)({.claims = {{"b"}}}).ToStatus().ok());
 
+  bool (AcquireResult::*const granted)() const = &AcquireResult::granted;
+  EXPECT_TRUE((held.*granted)());
+
   const auto step = [](const std::stop_token&) { return false; };
   EXPECT_TRUE(
       std::async(kHere, RunWhileHeld, std::cref(held.lock), 10ms, step, std::stop_token()).get());
@@ -138,19 +144,30 @@ TEST_F(ReleasedApi, FunctionsCanBeCalledThroughTheirAddresses) {
 
 // ---- Lists of names
 
-template <typename First, typename Second>
-concept AcquiresList = requires(BlockingSession session, const First& first, const Second& second) {
-  session.Acquire({first, second});
-};
-template <typename First, typename Second>
-concept AcquiresListLater = requires(Session session, const First& first, const Second& second,
-                                     void (*handler)(AcquireResult)) {
-  session.Acquire({first, second}, {}, handler);
-};
-static_assert(!AcquiresList<const char*, const char*> && !AcquiresList<char*, char*>);
-static_assert(!AcquiresList<char[4], const char*> && !AcquiresList<const char*, char[4]>);
-static_assert(!AcquiresListLater<const char*, const char*>);
-static_assert(AcquiresList<char[4], char[2]> && AcquiresListLater<char[4], char[2]>);
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wdeprecated-declarations"
+TEST_F(ReleasedApi, TwoPointersAreTheEndsOfOneName) {
+  std::string text = "abcdef";
+  char* const first = text.data();
+  const std::string_view view = text;
+  EXPECT_THAT(session_.Acquire({first, first + 1}).lock.names(), ElementsAre("a"));
+  EXPECT_THAT(session_.Acquire({view.begin(), view.end()}, {}).lock.names(), ElementsAre("abcdef"));
+
+  std::promise<AcquireResult> promise;
+  std::future<AcquireResult> result = promise.get_future();
+  session_.async().Acquire({first, first + 2}, {},
+                           [promise = std::move(promise)](AcquireResult granted) mutable {
+                             promise.set_value(std::move(granted));
+                           });
+  EXPECT_THAT(Get(result).lock.names(), ElementsAre("ab"));
+}
+#pragma GCC diagnostic pop
+
+TEST_F(ReleasedApi, OtherArgumentsOfAStringAreOneNameWithoutAWarning) {
+  const std::string text = "abc";
+  EXPECT_THAT(session_.Acquire({text.begin(), text.end()}).lock.names(), ElementsAre("abc"));
+  EXPECT_THAT(session_.Acquire({text.data(), 2}).lock.names(), ElementsAre("ab"));
+}
 
 // A linker stores "table" as the tail of "old_table".
 TEST_F(ReleasedApi, NamesThatOverlapInMemoryRemainTwoNames) {
