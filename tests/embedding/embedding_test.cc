@@ -96,21 +96,24 @@ class Embedding : public ::testing::Test {
   Cluster cluster_;
 };
 
-TEST_F(Embedding, FetchedFromAGitUrl) {
-  MakeRepository();
-  Configure(program_, {"-DHOW=fetched", "-DLOCKD_URL=file://" + repository_});
-  Build("header_only_asio");
-  RunsAgainstTheNode(build_ + "/header_only_asio");
-}
-
-// As a submodule is.
-TEST_F(Embedding, SubdirectoryAsASharedLibrary) {
+TEST_F(Embedding, AnUnusedSubdirectoryIsNotBuilt) {
   MakeRepository();
   RunScript("git clone -q \"$0\" \"$1\"", repository_, program_ + "/lockd");
   Configure(program_, {"-DHOW=subdirectory", "-DONLY_WITHOUT_LOCKD=ON"});
   EXPECT_THAT(Build(), ::testing::Not(HasSubstr("protocol/base"))) << "built, and not used";
-  Configure(program_, {"-DONLY_WITHOUT_LOCKD=OFF", "-DBUILD_SHARED_LIBS=ON"});
+}
+
+// Both ways use the same folders, so the library is compiled only once.
+TEST_F(Embedding, FetchedAsAStaticLibraryAndAsASharedSubdirectory) {
+  MakeRepository();
+  Configure(program_, {"-DHOW=fetched", "-DLOCKD_URL=file://" + repository_});
+  Build("header_only_asio");
+  RunsAgainstTheNode(build_ + "/header_only_asio");
+
+  Configure(program_, {"-DHOW=subdirectory", "-DBUILD_SHARED_LIBS=ON"});
   BuildAndRunAll();
+  EXPECT_THAT(RunOrFail("/usr/bin/ldd", {build_ + "/header_only_asio"}),
+              HasSubstr("liblockd_client.so"));
 }
 
 TEST_F(Embedding, FindPackage) {

@@ -6,7 +6,7 @@ lockd_test(tools_test LABEL unit EXTRA
   DEPS lockd_lockbench lockd_lockctl lockd_mem_file_system)
 
 # Against real nodes.
-lockd_test(tools_e2e_test LABEL e2e
+lockd_test(tools_e2e_test LABEL e2e EXTRA
   SOURCES lockbench/workloads_test.cc lockctl/guest_test.cc shown_e2e_test.cc tools_e2e_test.cc
   DEPS lockd_e2e absl::str_format
   SLOW "Guest.AScripts*:Outage.*:ShownOutput.ALongList*:Tools.ACommandIsStopped*:Tools.LockbenchExitStatuses:Tools.LockbenchPrints*:Workloads.*")

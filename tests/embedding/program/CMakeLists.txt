@@ -7,7 +7,8 @@ set(CMAKE_CXX_FLAGS "${CMAKE_CXX_FLAGS} -Wall -Wextra -Wpedantic -Wconversion -W
 
 if(HOW STREQUAL "fetched")
   include(FetchContent)
-  FetchContent_Declare(lockd GIT_REPOSITORY ${LOCKD_URL} GIT_TAG main)
+  FetchContent_Declare(lockd GIT_REPOSITORY ${LOCKD_URL} GIT_TAG main
+    SOURCE_DIR ${PROJECT_SOURCE_DIR}/lockd BINARY_DIR ${PROJECT_BINARY_DIR}/lockd)
   FetchContent_MakeAvailable(lockd)
 elseif(HOW STREQUAL "subdirectory")
   add_subdirectory(lockd)
