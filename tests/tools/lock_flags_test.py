@@ -4,6 +4,7 @@ import json
 import re
 import shlex
 import shutil
+import signal
 import subprocess
 from pathlib import Path
 
@@ -84,6 +85,16 @@ class LockFlagsTest(LockctlTest):
         self.await_waiters(1)
         self.assertIn("may run again", job.close_input().exits(123).err)
         other.exits(0)
+
+    def test_a_waiter_that_gets_two_signals_leaves_the_queue(self) -> None:
+        self.hold("a")
+        waiter = self.start("lock", "a", *STEADY, "--", "true")
+        self.await_waiters(1)
+        # While the waiter is stopped, the signals pile up, so that it reads them together.
+        for number in (signal.SIGSTOP, signal.SIGTERM, signal.SIGUSR2, signal.SIGCONT):
+            waiter.process.send_signal(number)
+        self.assertIn(waiter.process.wait(), (128 + signal.SIGTERM, 128 + signal.SIGUSR2))
+        self.await_waiters(0)
 
     def assert_nested_wait_is_reported(self, outer: str, between: str, inner: str) -> None:
         nested = self.start("lock", "a", *STEADY, *outer.split(), "-c", f"echo up; read line; lockctl lock {inner} -- true")

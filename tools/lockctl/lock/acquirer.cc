@@ -42,7 +42,7 @@ void Acquirer::Start() {
 
 std::optional<int> Acquirer::Cancel(int signal) {
   if (is_giving_up_) return lock_.conflict_exit_status;
-  if (cancelled_by_ != 0 || !hold_.session) return kExitSignalBase + signal;
+  if (!hold_.session) return kExitSignalBase + signal;
   cancelled_by_ = signal;
   pause_.cancel();
   if (is_request_pending_) cancel_acquire_.emit(boost::asio::cancellation_type::all);

@@ -38,6 +38,7 @@ class Acquirer {
   // Gives up because of a signal. Returns an exit status if lockctl should exit at once. Otherwise
   // `done` runs when the request has been withdrawn.
   [[nodiscard]] std::optional<int> Cancel(int signal);
+  [[nodiscard]] bool is_cancelling() const { return cancelled_by_ != 0; }
 
  private:
   void OpenSession();

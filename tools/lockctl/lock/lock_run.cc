@@ -3,6 +3,8 @@
 #include <unistd.h>
 
 #include <boost/asio/io_context.hpp>
+#include <boost/asio/steady_timer.hpp>
+#include <chrono>
 #include <csignal>
 #include <cstdint>
 #include <iostream>
@@ -29,6 +31,10 @@
 
 namespace lockd::lockctl {
 namespace {
+
+// Signals often come in pairs: `timeout` sends one to its child and one to its process group. If the
+// second one ended lockctl at once, a request could stay in the queue and be granted afterwards.
+constexpr std::chrono::milliseconds kLastWait{500};
 
 // LockRun moves through the phases of one run, and routes each signal to the current phase.
 //
@@ -59,6 +65,8 @@ class LockRun {
   void Release(int exit_status, Releaser::Mode mode);
   void OnReleased(bool ok);
   void AcquireAgain();
+  // Stops waiting for the cluster to confirm a cancellation or a release, after kLastWait.
+  void ExitSoon(int exit_status);
   void Exit(int exit_status);
 
   const Arguments& arguments_;
@@ -72,6 +80,7 @@ class LockRun {
   Supervisor supervisor_;
   Releaser releaser_;
   Interrupt interrupt_;
+  std::optional<boost::asio::steady_timer> exit_timer_;
   Phase phase_ = Phase::kAcquiring;
   bool runs_again_ = false;  // after the release
   int exit_status_ = kExitFailure;
@@ -113,7 +122,11 @@ void LockRun::OnSignal(int signal) {
   if (phase_ != Phase::kRunning && !EndsByDefault(signal)) return;
   switch (phase_) {
     case Phase::kAcquiring:
-      if (const std::optional<int> exit_status = acquirer_.Cancel(signal)) Exit(*exit_status);
+      if (acquirer_.is_cancelling()) {
+        ExitSoon(kExitSignalBase + signal);
+      } else if (const std::optional<int> exit_status = acquirer_.Cancel(signal)) {
+        Exit(*exit_status);
+      }
       return;
     case Phase::kGranted:
       Release(kExitSignalBase + signal, Releaser::Mode::kUnused);
@@ -122,7 +135,7 @@ void LockRun::OnSignal(int signal) {
       supervisor_.Forward(signal);
       return;
     case Phase::kReleasing:
-      Exit(exit_status_);  // Stops waiting for the cluster.
+      ExitSoon(exit_status_);
       return;
   }
 }
@@ -219,6 +232,14 @@ void LockRun::AcquireAgain() {
   runs_again_ = false;
   hold_ = {};  // The session is closed in the background.
   Acquire();
+}
+
+void LockRun::ExitSoon(int exit_status) {
+  runs_again_ = false;
+  if (exit_timer_.has_value()) return;
+  exit_timer_.emplace(context_, kLastWait);
+  exit_timer_->async_wait(
+      [this, exit_status](const boost::system::error_code& /*error*/) { Exit(exit_status); });
 }
 
 void LockRun::Exit(int exit_status) {
