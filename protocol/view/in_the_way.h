@@ -1,5 +1,5 @@
 // What a request for a lock waits for: holders that it cannot share the lock with, or earlier
-// requests that it may not pass. server/state/README.md has the rules. A request that converts a
+// requests that it may not pass. docs/internals/state.md has the rules. A request that converts a
 // hold does not wait for that one.
 //
 // Threading: pure value. Results point into the record.

@@ -1,6 +1,16 @@
 // What has happened to locks, in a form that costs an append: apply writes it, and a node keeps the
 // bytes of each entry as they are, for those who watch.
 //
+// Replaying the changes in order reproduces the holds and queues that reads return, except for
+// reserved and delayed holds. A name gets a change when:
+//
+//   - a request joins its queue (kQueued), or leaves it without a grant (kLeft) because the request
+//     has ended or has reserved the name and moved on;
+//   - it is granted, which also removes the request from its queue. A request for several names
+//     produces one change per name, in order;
+//   - its hold is converted, is released or ends otherwise;
+//   - its hold gets a new value, if it is the hold's last name.
+//
 // Threading: pure value.
 #ifndef LOCKD_SERVER_STATE_LOCK_CHANGES_H_
 #define LOCKD_SERVER_STATE_LOCK_CHANGES_H_

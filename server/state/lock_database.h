@@ -4,7 +4,7 @@
 // Apply is the only way to change the state. It is deterministic: the same entries in the same
 // order give the same results, events and digest on every replica, regardless of hash seeds, clocks
 // and builds. It cannot fail, because every replica refuses an invalid command in the same way.
-// Each entry goes through these steps (server/state/README.md has the complete rules):
+// Each entry goes through these steps (docs/internals/state.md has the complete rules):
 //
 //   1. The time advances to that of the entry. From now on, everything whose deadline has come is
 //      dead, whether or not it has been cleaned up.
@@ -67,6 +67,23 @@ class LockDatabase {
   void set_records_changes(bool records) { records_changes_ = records; }
 
   // -- reads: of the state as applied, any replica, any time --
+  // GetLock returns the holds of a name, oldest first. Dead holds appear as held, because they
+  // still block the name. Reserved and delayed holds appear in those states, and a reserved one has
+  // no token. A name without holds is free, and all fields except `previous` are empty. In each
+  // hold:
+  //
+  //   value            appears at the last of the hold's names
+  //   owner_id         of a delayed hold, appears for as long as its session is remembered
+  //   granted_wall     is the wall time of the entry that granted or reserved the name
+  //   expiration_wall  is the last applied wall time plus the cluster time that remains until the
+  //                    earlier of the hold's and its session's deadline, or until a delay ends
+  //
+  // GetQueue returns a waiting conversion first, then the waiters by position. `waiting_ms` is the
+  // time spent in this queue, or 0 for a request that joined it below feature level 2.
+  //
+  // ListSessions, SessionIsLive and SessionGraceMs see only live sessions. A session's `holds`
+  // counts its held and reserved names. SessionHasEnded sees dead and ended sessions until they are
+  // forgotten.
   [[nodiscard]] ClusterTime time() const { return tables_.time; }
   [[nodiscard]] LockView GetLock(absl::string_view name) const;
   // A page of held locks with this prefix, each with its oldest hold, without values: at most

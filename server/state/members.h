@@ -1,6 +1,10 @@
 // The cluster's members as a table, and what ChangeMembers does to it. Raft's core decides which
 // changes are safe (consensus/raft); what is checked here is that the records fit.
 //
+// ChangeMembers (types.h) is refused with kInvalid if the cluster is not bootstrapped, a list is
+// not ascending, a learner is also in another list, `voters` is empty or equal to `outgoing`, a
+// listed node is neither known nor added, an id is reused, or there would be more than 64 members.
+//
 // Threading: pure value.
 #ifndef LOCKD_SERVER_STATE_MEMBERS_H_
 #define LOCKD_SERVER_STATE_MEMBERS_H_

@@ -52,7 +52,7 @@ struct Settings {
   // All outcomes that a session has not acknowledged follow its attach at once, some 70 bytes each:
   // these must fit into what may wait for one connection (4 MiB by default).
   uint64_t waiters_per_session_max = 32'768;
-  uint64_t cleanup_holds_max = 1'024;  // K of "at most K holds per entry" cleaned up; README.md
+  uint64_t cleanup_holds_max = 1'024;  // K of "at most K holds per entry" cleaned up
   friend bool operator==(const Settings&, const Settings&) = default;
 };
 

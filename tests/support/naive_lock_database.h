@@ -1,10 +1,10 @@
 // NaiveLockDatabase: the oracle of server/state. The same rules as LockDatabase, written down from
-// state/README.md alone, with ordered maps, full scans and no index, no slab and no incremental
-// count: slow and easy to believe. It shares only types.h, with the table of modes, and
+// docs/internals/state.md alone, with ordered maps, full scans and no index, no slab and no
+// incremental count: slow and easy to believe. It shares only types.h, with the table of modes, and
 // ValidateCommand with what it checks.
 //
 // Same inputs, same results, events and reads; a difference is a bug in one of the two, or in the
-// README.
+// rules.
 #ifndef LOCKD_TESTS_SUPPORT_NAIVE_LOCK_DATABASE_H_
 #define LOCKD_TESTS_SUPPORT_NAIVE_LOCK_DATABASE_H_
 

@@ -1,10 +1,10 @@
 // FeatureLevels: raises the cluster's feature level when all members can follow, and keeps the log
 // from those that cannot.
 //
-// The feature level says what every member has to understand of the log (server/node/README.md,
-// "Versions"). It is part of the replicated state and only goes up. A cluster is founded at the
-// highest level that all its founders understand. Afterwards the leader proposes the next level
-// (SetFeatureLevel) when
+// The feature level says what every member has to understand of the log
+// (docs/internals/architecture.md, "Versions"). It is part of the replicated state and only goes
+// up. A cluster is founded at the highest level that all its founders understand. Afterwards the
+// leader proposes the next level (SetFeatureLevel) when
 //
 //   - each member names this level in its hello, and is in touch now;
 //   - each has named it for 24 hours, or an operator asks for the level.

@@ -1,8 +1,8 @@
 // ContentionNotices: marks a hold as wanted when it blocks another request, if the hold asked for
 // that with `wants_notice`. A client that caches a lock uses the notice to release it.
 //
-// A hold is marked at most once. See "Wanted" in server/state/README.md for the rules. The state of
-// this class follows from the tables, so snapshots do not contain it.
+// A hold is marked at most once. See "Contention notices" in docs/internals/state.md for the rules.
+// The state of this class follows from the tables, so snapshots do not contain it.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_STATE_APPLY_CONTENTION_NOTICES_H_

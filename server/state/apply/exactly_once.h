@@ -1,7 +1,7 @@
 // The exactly-once rules for mutations: Acquire, Release, SetValue, Cancel and Reconcile.
 //
 // A session remembers the reply to each mutation until the client acknowledges it. A retry gets the
-// remembered reply and is not executed again. See "Exactly once" in server/state/README.md.
+// remembered reply and is not executed again. See "Exactly once" in docs/internals/state.md.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_STATE_APPLY_EXACTLY_ONCE_H_

@@ -6,7 +6,7 @@
 //
 // The work of one entry is bounded. Grants that exceed the budget form a backlog, which the next
 // entry serves first. The backlog follows from the tables, so snapshots do not contain it. See "Who
-// gets a lock" in server/state/README.md for the rules.
+// gets a lock" in docs/internals/state.md for the rules.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_STATE_APPLY_GRANTER_H_

@@ -1,7 +1,7 @@
 // Checks of the replicated limits and of the policy's quotas.
 //
 // Each function returns the first limit that the addition would exceed, or LimitKind::kNone. See
-// "Limits" in server/state/README.md for what the limits count.
+// "Limits" in docs/internals/state.md for what the limits count.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_STATE_APPLY_LIMIT_CHECKS_H_

@@ -4,7 +4,7 @@
 //
 // An ended session loses its holds and waiters, which can take several entries. If it has replies
 // or outcomes that a client may still ask for, it is then kept as settled for a minute. See
-// "Sessions" in server/state/README.md for the rules.
+// "Sessions" in docs/internals/state.md for the rules.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_STATE_APPLY_SESSION_LIFECYCLE_H_

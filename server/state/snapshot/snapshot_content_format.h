@@ -17,7 +17,8 @@
 // kSnapshotVersion changes with any of this; a loader refuses what it does not know. A writer
 // writes the oldest version that can say what there is, so that a state has one content, and an
 // older build can read it for as long as nothing was logged that it could not apply either.
-// server/state/README.md has the fields one by one.
+// Each version has a golden file in tests/testdata/golden. A loader also refuses a version that is
+// newer than the content needs.
 //
 //   version 1   all members are voters, and no higher node id was ever given
 //   version 2   members have roles; the highest node id that was given
@@ -25,6 +26,35 @@
 //               hold ended, and sessions which acquires an operator has ended; there are ends of
 //               holds, and a policy once one was set; sessions and HoldSpecs may have a tail
 //               (fields.h)
+//
+// All integers are little-endian. A number, time or duration has 8 bytes (two's complement; "never"
+// is the largest value), and an enum or flag has 1. A string is a u16 length and the bytes, and a
+// list is a u16 count and the elements. Members are sorted by node id, replies and outcomes by
+// sequence, and waiters by position. The payloads follow; [2] and [3] mark the version that added a
+// field. types.h defines the values of the enums.
+//
+//    1 cluster   time, wall time, last number drawn, cluster id, u32 feature level, the nine
+//                Settings in order, [2] highest node id ever given
+//   10 policy    [3] lists of rules (who, verbs, names), quotas (who, sessions, locks, waiters) and
+//                access tokens (principal, hash); policy version; list of used file hashes
+//    2 member    node id, peer address, client address, incarnation, [2] enum role
+//    3 session   id, 16-byte nonce, owner id, ttl, grace, epoch, deadline, grace deadline,
+//                acknowledged_through, flag ended, enum end reason (while live: kClosed, or
+//                kRevoked if revoked), kept until (0 while live), flag settled (the end is
+//                complete), [3] list of revoked acquires, [3] principal unless anonymous
+//    4 reply     sequence, enum ReplyKind, then for an acquire a result; for a release or set-value
+//                an enum; for a cancel an enum and a result; for a reconcile cancelled, released
+//    5 outcome   acquire id, result
+//    9 hold end  [3] name, enum HoldEnd, time; in the order of recording. A first record with an
+//                empty name stands for the newest one that was evicted for lack of room
+//    6 lock      name, session, acquire id, token, time and wall time of the grant, spec
+//    7 waiter    session, acquire id, position, deadline, [3] time of joining this queue, spec
+//    8 end       counts of sessions, outcomes, locks and waiters; digest (high half, low half)
+//
+//   result       enum kind, enum limit, token, enum mode, fence floor, time of the grant, hold
+//                deadline, waiters before, [3] enum previous, [3] flag wanted
+//   spec         maximum hold time, enum mode, and then the fields of HoldExtras in order, unless
+//                all of them are zero or empty
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_STATE_SNAPSHOT_SNAPSHOT_CONTENT_FORMAT_H_
