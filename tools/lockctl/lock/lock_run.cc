@@ -32,8 +32,8 @@
 namespace lockd::lockctl {
 namespace {
 
-// Signals often come in pairs: `timeout` sends one to its child and one to its process group. If the
-// second one ended lockctl at once, a request could stay in the queue and be granted afterwards.
+// Signals often come in pairs: `timeout` sends one to its child and one to its process group. If
+// the second one ended lockctl at once, a request could stay in the queue and be granted later.
 constexpr std::chrono::milliseconds kLastWait{500};
 
 // LockRun moves through the phases of one run, and routes each signal to the current phase.

@@ -22,7 +22,7 @@ using std::chrono::milliseconds;
 // Most waits are shorter and need no word. Then each wait costs the leader a read now and again.
 constexpr milliseconds kFirstReport{500};
 constexpr milliseconds kNextReport{5'000};
-constexpr milliseconds kReportTimeout{1'000};
+constexpr milliseconds kReportTimeout{3'000};  // enough for a TLS connection to a distant node
 constexpr uint32_t kQueueRead = 100;  // Servers return no more.
 
 std::string Environment(const char* name) {
