@@ -1,4 +1,4 @@
-// Frame kinds and protocol versions. README.md in this folder describes every frame byte by byte.
+// Frame kinds and protocol versions. docs/reference/protocol.md describes every frame.
 //
 // Threading: pure value.
 #ifndef LOCKD_PROTOCOL_OPCODE_H_
@@ -22,13 +22,14 @@ inline constexpr uint64_t kClientMagic = 0x314c43444b434f4cu;
 inline constexpr uint64_t kPeerMagic = 0x315250444b434f4cu;
 
 // Bits of ClientHello.features and ServerHello.features. A simple client gets the answer to each of
-// its requests from the node that it asks, and nothing else (protocol/simple_client.md).
+// its requests from the node that it asks, and nothing else (docs/reference/protocol.md).
 inline constexpr uint64_t kClientFeatureSimple = 1;
 // It learns from answers which of its holds are wanted or revoked (HoldMarks).
 inline constexpr uint64_t kClientFeatureMarks = 2;
 // It knows ERROR_CODE_PERMISSION_DENIED.
 inline constexpr uint64_t kClientFeatureDenials = 4;
-// This hello parks the connection, until an ordinary one follows (protocol/README.md, "Standby").
+// This hello parks the connection, until an ordinary one follows (docs/reference/protocol.md,
+// "Standby").
 inline constexpr uint64_t kClientFeatureStandby = 8;
 
 // Bits of PeerHello.features: what a node understands beyond its version.

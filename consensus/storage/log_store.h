@@ -1,6 +1,6 @@
 // LogStore: the durable log of one node: entries, hard state, and whose log it is.
 //
-// Format, recovery table and rationale: consensus/README.md. Order of use:
+// Format, recovery table and rationale: docs/internals/storage.md. Order of use:
 //
 //   directory = DataDirectory::Open(...)      // the lock, first
 //   opened = LogStore::Open(&file_system, {...})        // recovers

@@ -1,5 +1,6 @@
 // What a start finds in the directory of the log: a decision between "here is the log" and a
-// refusal that names file, offset and what to do. The table of all cases is in consensus/README.md.
+// refusal that names file, offset and what to do. The table of all cases is in
+// docs/internals/storage.md.
 //
 // Threading: WAL only.
 #ifndef LOCKD_CONSENSUS_STORAGE_RECOVERY_H_

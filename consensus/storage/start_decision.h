@@ -1,5 +1,5 @@
 // What a start does with the log and the snapshots that it finds: a table over what was found.
-// consensus/README.md has it in words.
+// docs/internals/storage.md has it in words.
 //
 // The log was recovered, or there is none; each snapshot file was read in full. What remains is
 // whether they fit together. A row of the table says which values of which facts it is for; every

@@ -1,5 +1,5 @@
-// The layout of a log segment, and why it is so. consensus/README.md has the whole story and an
-// example in hex; wal_writer and wal_reader share nothing but this header.
+// The layout of a log segment, and why it is so. docs/internals/storage.md has the whole story and
+// an example in hex; wal_writer and wal_reader share nothing but this header.
 //
 //   segment := head (512 bytes), batch, its copy, batch, its copy, ..., blank space up to
 //              segment_bytes

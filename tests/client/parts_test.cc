@@ -64,8 +64,9 @@ TEST(Lease, AMaximumHoldEndsHereBeforeTheServerFreesIt) {
   }
 }
 
-// The rule of protocol/README.md for the end of a maximum hold, as other clients compute it: s +
-// hold_deadline_ms - max(T, granted_time_ms), for any renewal sent at s and answered with T.
+// The rule of docs/reference/protocol.md for the end of a maximum hold, as other clients compute
+// it: s + hold_deadline_ms - max(T, granted_time_ms), for any renewal sent at s and answered with
+// T.
 TEST(ProtocolPage, TheRuleForAMaximumHoldIsSafeWithAnyReference) {
   constexpr int64_t kGranted = 10'000'000;
   for (const int64_t hold_ms : {1, 300, 60'000, 3'600'000}) {

@@ -1,6 +1,5 @@
-// protocol/README.md is a promise to authors of other clients: its example frames are parsed here,
-// made again by the encoder that ships, and read back by the decoder that ships. LOCKD_REWRITE=1
-// writes the bytes into the README anew.
+// Checks docs/reference/protocol.md and the test vectors in protocol/example_frames.txt against the
+// encoder and the decoder. LOCKD_REWRITE=1 regenerates the bytes of the test vectors.
 #include <google/protobuf/descriptor.h>
 #include <google/protobuf/message.h>
 #include <google/protobuf/text_format.h>
@@ -31,18 +30,19 @@
 namespace lockd {
 namespace {
 
-constexpr char kReadme[] = "protocol/README.md";
+constexpr char kPage[] = "docs/reference/protocol.md";
+constexpr char kExamples[] = "protocol/example_frames.txt";
 
 struct Example {
   std::string title;  // the block's first line, for messages
   FrameHeader header;
   std::unique_ptr<google::protobuf::Message> message;
-  std::string hex;    // as it stands in the README
+  std::string hex;    // as it stands in the file
   std::string bytes;  // of `hex`
 };
 
-std::string ReadReadme() {
-  std::ifstream file(kReadme, std::ios::binary);
+std::string ReadDocument(const char* path) {
+  std::ifstream file(path, std::ios::binary);
   std::stringstream text;
   text << file.rdbuf();
   return text.str();
@@ -138,7 +138,7 @@ std::string ToHex(absl::string_view bytes) {
 
 class Readme : public ::testing::Test {
  protected:
-  Readme() : text_(ReadReadme()), examples_(ParseExamples(text_)) {}
+  Readme() : text_(ReadDocument(kExamples)), examples_(ParseExamples(text_)) {}
 
   std::string text_;
   std::vector<Example> examples_;
@@ -153,7 +153,7 @@ TEST_F(Readme, HexExamplesAreExactlyWhatTheEncoderMakes) {
       text_.replace(at, example.hex.size(), hex);
       from = at + hex.size();
     }
-    std::ofstream(kReadme, std::ios::binary) << text_;
+    std::ofstream(kExamples, std::ios::binary) << text_;
     examples_ = ParseExamples(text_);
   }
   ASSERT_FALSE(examples_.empty());
@@ -203,17 +203,26 @@ TEST_F(Readme, HelloExamplesFitBeforeTheHelloAndCarryTheMagicNumbers) {
   }
 }
 
+TEST_F(Readme, ExamplesOnThePageAreExactlyWhatTheEncoderMakes) {
+  const std::vector<Example> examples = ParseExamples(ReadDocument(kPage));
+  ASSERT_FALSE(examples.empty());
+  for (const Example& example : examples) {
+    EXPECT_EQ(example.hex, ToHex(Encode(example))) << example.title;
+  }
+}
+
 TEST_F(Readme, TablesNameEveryOpcodeAndEveryErrorCode) {
+  const std::string page = ReadDocument(kPage);
   for (const Opcode opcode : KnownOpcodes()) {
     const std::string row =
         absl::StrCat("| ", static_cast<int>(opcode), " | ", OpcodeName(opcode), " |");
-    EXPECT_NE(text_.find(row), std::string::npos) << row;
+    EXPECT_NE(page.find(row), std::string::npos) << row;
   }
   const auto* codes = pb::ErrorCode_descriptor();
   for (int i = 1; i < codes->value_count(); ++i) {
     absl::string_view name = codes->value(i)->name();
     ASSERT_TRUE(absl::ConsumePrefix(&name, "ERROR_CODE_"));
-    EXPECT_NE(text_.find(absl::StrCat("`", name, "`")), std::string::npos) << name;
+    EXPECT_NE(page.find(absl::StrCat("`", name, "`")), std::string::npos) << name;
   }
 }
 

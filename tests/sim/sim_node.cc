@@ -98,8 +98,8 @@ bool SimNode::AcceptRecovered(const storage::OpenedStorage& opened) {
       return true;
     case DiskShadow::Verdict::kLostLastWrite:
       // Damage to both copies of the last batch cannot be told from a write that was under way; an
-      // operator who knows of the damage does not start such a node (consensus/README.md). Damage
-      // in one place costs nothing.
+      // operator who knows of the damage does not start such a node (docs/internals/storage.md).
+      // Damage in one place costs nothing.
       LOCKD_CHECK(damages_ > 1, "DurableNeverLost: node ", options_.node_id,
                   " lost its last acknowledged write: ", difference);
       return false;

@@ -1,4 +1,4 @@
-// SimSimpleClient: one client process that does what protocol/simple_client.md says, and nothing
+// SimSimpleClient: one client process that does what docs/reference/protocol.md says, and nothing
 // else: one request at a time, at whichever node answers. It has no code in common with the C++
 // client, but for frames.
 //

@@ -142,7 +142,7 @@ struct Swarm {
            has(Fault::kAcceptUnanswered);
   }
 
-  // Clients that any node serves (protocol/simple_client.md); only some runs have them.
+  // Clients that any node serves (docs/reference/protocol.md); only some runs have them.
   size_t simple_clients = 0;
   int64_t simple_ttl_ms = 0;
 

@@ -24,7 +24,7 @@ int Main(int argc, char** argv) {
       "  wal_dump lockd-data                        all records and blocks\n"
       "  wal_dump --verify lockd-data               one line for each file\n"
       "  wal_dump --json lockd-data/wal/wal-000000000001\n\n"
-      "The format is described in consensus/README.md.");
+      "The format is described in docs/internals/storage.md.");
   app.set_version_flag("--version", std::string("wal_dump " LOCKD_VERSION));
   std::string path;
   lockd::wal_dump::DumpOptions options;

@@ -1,5 +1,5 @@
 """A whole client of lockd: a session, and locks with fencing tokens. Any node of the cluster is enough.
-protocol/simple_client.md explains each step. Make the messages with `protoc --python_out=. protocol/lock.proto`."""
+docs/reference/protocol.md explains each step. Make the messages with `protoc --python_out=. protocol/lock.proto`."""
 import os
 import socket
 import struct

@@ -1,5 +1,5 @@
-// StandbyPlan: where a session keeps parked connections (protocol/README.md, "Standby"), and which
-// of them it takes when it has lost its node. There is one place for each endpoint:
+// StandbyPlan: where a session keeps parked connections (docs/reference/protocol.md, "Standby"),
+// and which of them it takes when it has lost its node. There is one place for each endpoint:
 //
 //            due             its turn             answer            taken
 //   absent ───────► queued ──────────► dialling ─────────► parked ─────────► absent

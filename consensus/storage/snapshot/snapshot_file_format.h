@@ -1,5 +1,6 @@
-// The layout of a snapshot file, and why it is so. consensus/README.md has the whole story and an
-// example in hex; snapshot_file_writer and snapshot_file_reader share no more than this header.
+// The layout of a snapshot file, and why it is so. docs/internals/storage.md has the whole story
+// and an example in hex; snapshot_file_writer and snapshot_file_reader share no more than this
+// header.
 //
 //   file  := head (512 bytes), block, block, ..., footer (32 bytes)
 //   block := block header (16 bytes), content (64 KiB; the last one of a file may be shorter)

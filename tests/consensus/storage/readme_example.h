@@ -1,4 +1,4 @@
-// Examples in hex that stand in consensus/README.md.
+// Examples in hex that stand in docs/internals/storage.md.
 //
 // Threading: one thread.
 #ifndef LOCKD_TESTS_CONSENSUS_STORAGE_README_EXAMPLE_H_
@@ -11,7 +11,7 @@ namespace lockd::storage {
 
 // The block of the page after the line `marker`, without its fences.
 inline std::string ExampleInReadme(const std::string& marker) {
-  std::ifstream readme("consensus/README.md");
+  std::ifstream readme("docs/internals/storage.md");
   std::string line;
   while (std::getline(readme, line) && line != marker) {
   }

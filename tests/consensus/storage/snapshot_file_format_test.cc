@@ -1,5 +1,5 @@
-// The bytes of a snapshot file are those of the example in consensus/README.md; and no change to
-// any of them goes unnoticed.
+// The bytes of a snapshot file are those of the example in docs/internals/storage.md; and no change
+// to any of them goes unnoticed.
 #include "consensus/storage/snapshot/snapshot_file_format.h"
 
 #include "consensus/storage/snapshot/snapshot_survey.h"

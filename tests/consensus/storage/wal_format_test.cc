@@ -1,5 +1,5 @@
-// The bytes on disk are those of the example in consensus/README.md, so that a change of the format
-// cannot go unnoticed, nor the page be wrong.
+// The bytes on disk are those of the example in docs/internals/storage.md, so that a change of the
+// format cannot go unnoticed, nor the page be wrong.
 #include "consensus/storage/wal_format.h"
 
 #include "tests/consensus/storage/log_fixture.h"

@@ -1,4 +1,4 @@
-"""The life cycle of one session: open, attach, renew, close (protocol/README.md, section 4)."""
+"""The life cycle of one session: open, attach, renew, close (docs/reference/protocol.md, "Sessions")."""
 from typing import Any
 
 from .. import lock_pb2 as pb

@@ -1,4 +1,4 @@
-"""Sequence numbers, which make the mutations of a session take effect exactly once (protocol/README.md, section 5)."""
+"""Sequence numbers, which make the mutations of a session take effect exactly once (docs/reference/protocol.md)."""
 from typing import Any, NamedTuple
 
 SIZE = 1024

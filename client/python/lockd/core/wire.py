@@ -1,4 +1,4 @@
-"""Frames of the client protocol, as protocol/README.md describes them."""
+"""Frames of the client protocol, as docs/reference/protocol.md describes them."""
 import struct
 from collections.abc import Iterator
 from typing import Any

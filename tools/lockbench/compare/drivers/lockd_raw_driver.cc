@@ -1,5 +1,5 @@
-// lockd through bare frames (protocol/README.md), with a session for each connection: the limit of
-// the server. Unlike the library it repeats nothing and follows no new leader.
+// lockd through bare frames (docs/reference/protocol.md), with a session for each connection: the
+// limit of the server. Unlike the library it repeats nothing and follows no new leader.
 #include <bitset>
 #include <cstring>
 #include <memory>
