@@ -41,11 +41,12 @@ struct Selection {
 
   // What the arguments mean that verbs with a selection share.
   static constexpr absl::string_view kHelp =
-      "Messages are chosen by sender, receiver, type (pre-vote, pre-vote-reply, vote, vote-reply, "
-      "append, append-reply, heartbeat, heartbeat-reply, snapshot-chunk, snapshot-reply, "
-      "timeout-now) and term; of those that match, `at` picks positions in the order given, "
-      "`reversed` turns the order round, `skip` then leaves out the first ones, and `count` "
-      "limits.";
+      "IDS is a list such as 1..3 or 1,2,5. If it is optional, it defaults to all members that "
+      "the verb can act on. FILTER is [A->B] [from=N] [to=N] [type=TYPE] [term=T] [skip=K] "
+      "[count=K] [at=(P,...)] [reversed], and defaults to all messages. Among the matches, `at` "
+      "picks positions, and then `reversed`, `skip` and `count` apply in that order. TYPE is "
+      "pre-vote, vote, append or heartbeat (each also with -reply), snapshot-chunk, "
+      "snapshot-reply or timeout-now.";
   static Selection Take(datadriven::Arguments& args);
 
   // Positions in `messages`, in the order asked for.

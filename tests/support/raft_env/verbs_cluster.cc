@@ -127,22 +127,19 @@ absl::Status SetLog(RaftEnv& env, datadriven::Arguments& args) {
 const Verb kAddNodes = {
     "add-nodes",
     "IDS [voters=IDS | joining] [election=MIN..MAX] [heartbeat=TICKS] [seed=N] [append-bytes=N] "
-    "[inflight-appends=N] [inflight-bytes=N] [uncommitted-bytes=N] [tail-bytes=N] "
-    "[apply-bytes=N] [read-bytes=N] [write-stall=TICKS]",
-    "Makes members with empty disks and starts them. IDS is 1..3 or 1,2,5. The voters are the "
-    "members added, unless said otherwise; members that are joining know of none. Election "
-    "timeouts are drawn from (MIN, MAX]: with the default 10..11 every timeout is 11 ticks, so "
-    "that the script alone decides who is first. The other arguments are the fields of "
-    "raft::Options; heartbeat=3, else the core's defaults.",
+    "[inflight-appends=N] [inflight-bytes=N] [uncommitted-bytes=N] [tail-bytes=N] [apply-bytes=N] "
+    "[read-bytes=N] [write-stall=TICKS]",
+    "Starts members with empty disks. By default they are the voters; `joining` members know no "
+    "voters. Election timeouts lie in (MIN, MAX], by default always 11 ticks, so that the script "
+    "decides who campaigns first. The other arguments set raft::Options (heartbeat defaults to "
+    "3).",
     AddNodes};
 
 const Verb kSetLog = {
     "set-log", "(input lines: ID: TERM... [term=T] [vote=N] [commit=I] [base=(TERM,INDEX)])",
-    "Gives members the logs that a figure shows and starts them anew on these. Each input line "
-    "lists the terms of one member's entries, `3: 1 1 4 4`, and its hard state: term (default: "
-    "that of the last entry), vote (nobody), commit (0). Entry I of term T holds the command "
-    "xI.T. With base= the log begins after that entry, as if a snapshot had replaced what was "
-    "before; there is such a snapshot then.",
+    "Restarts members with the given logs. Each line lists the entries' terms, as in `3: 1 1 4 "
+    "4`. By default, the member has the last entry's term, no vote and commit index 0. Entry I of "
+    "term T holds the command xI.T. `base` starts the log after a snapshot.",
     SetLog};
 
 }  // namespace lockd::raft_env

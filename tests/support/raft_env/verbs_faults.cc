@@ -78,30 +78,26 @@ absl::Status Heal(RaftEnv& env, datadriven::Arguments& args) {
 
 const Verb kCrash = {
     "crash", "[IDS...] [writes-kept=K] [entries-kept=K]",
-    "Power off at these members (default: all that are up). Writes that were not completed are "
-    "lost, but for the first `writes-kept` of them, and of the next one its hard state and first "
-    "`entries-kept` entries: a disk may have stored what it did not live to report. What was in "
-    "flight stays in flight.",
+    "Cuts the power. Queued writes are lost, except the first `writes-kept`. With `entries-kept`, "
+    "the next write keeps its hard state and that many entries. Messages stay in flight.",
     Crash};
 
-const Verb kRestart = {
-    "restart", "[IDS...]",
-    "Starts members that are down (default: all of them) on what their disks hold. Their state "
-    "machines are empty and apply the log again.",
-    Restart};
+const Verb kRestart = {"restart", "[IDS...]",
+                       "Starts crashed members from their disks. They apply their logs again.",
+                       Restart};
 
 const Verb kCut = {
     "cut", "LINK...",
-    "Cuts links: A->B in one direction, A-B in both. A message is lost when its link is cut "
-    "while it is sent or while it is delivered.",
+    "Cuts links: A->B in one direction, A-B in both. A message is lost if its link is cut on "
+    "sending or delivery.",
     Cut};
 
 const Verb kPartition = {
     "partition", "IDS...",
-    "Cuts the cluster into these groups, and those not named into one more; all other links are "
-    "healed.",
+    "Splits the cluster into these groups and one for the remaining members. Heals all other "
+    "links.",
     Partition};
 
-const Verb kHeal = {"heal", "[LINK...]", "Heals these links, by default all.", Heal};
+const Verb kHeal = {"heal", "[LINK...]", "Restores these links, by default all.", Heal};
 
 }  // namespace lockd::raft_env

@@ -254,65 +254,49 @@ absl::Status Inject(RaftEnv& env, datadriven::Arguments& args) {
 }  // namespace
 
 const Verb kCampaign = {
-    "campaign", "ID",
-    "The member campaigns as if its election timeout had passed: it becomes a pre-candidate. "
-    "What it wants to send and write is taken by `ready` or `stabilize`.",
-    Campaign};
+    "campaign", "ID", "Expires the member's election timeout, which starts a pre-vote.", Campaign};
 
-const Verb kElect = {
-    "elect", "ID [votes-only]",
-    "Set-up in one line: `campaign ID`, `stabilize` (which see for votes-only), and the member "
-    "must lead afterwards.",
-    Elect};
+const Verb kElect = {"elect", "ID [votes-only]",
+                     "Runs `campaign` and `stabilize`, and requires that the member wins.", Elect};
 
 const Verb kTick = {
     "tick", "[IDS...] [count=K] [at-once]",
-    "K ticks pass at each of these members (default: all that are up), one by one, or at-once, "
-    "as after a pause of the process.",
-    Tick};
+    "Advances time by K ticks. `at-once` delivers them together, as after a process pause.", Tick};
 
 const Verb kSuspect = {
     "suspect", "ID",
-    "The member's owner has evidence that the leader died (its connections are refused): the "
-    "leader's lease ends here, and the member campaigns within a heartbeat interval unless it "
-    "hears the leader again.",
+    "Reports that the leader seems dead. The member campaigns within a heartbeat interval unless "
+    "the leader contacts it.",
     Suspect};
 
-const Verb kTransfer = {
-    "transfer", "ID [to=N]",
-    "Asks this member to hand its leadership to another one, or (without `to`) to the voter that "
-    "has the most of its log, and prints to whom it does, or why not.",
-    TransferTo};
+const Verb kTransfer = {"transfer", "ID [to=N]",
+                        "Transfers leadership to N, by default the most up-to-date voter.",
+                        TransferTo};
 
 const Verb kPropose = {
     "propose", "ID PAYLOAD... [size=BYTES] [time=MS]",
-    "Proposes one command per payload at this member and prints where it stands, or why not. "
-    "Shorter payloads are filled up to `size` with dots. The cluster time is that of the last "
-    "entry unless given.",
+    "Proposes one command per payload, padded to `size`. `time` defaults to the last entry's "
+    "cluster time.",
     Propose};
 
 const Verb kChange = {
     "change", "ID [voters=IDS [outgoing=IDS] [learners=IDS] | leave]",
-    "Proposes the next configuration at this member, joint if there are outgoing voters, or "
-    "(leave) the one that its joint configuration is on the way to. Prints where it stands, or "
-    "why not.",
+    "Proposes a configuration, which is joint if it has outgoing voters. `leave` completes a "
+    "joint change.",
     ChangeMembers};
 
 const Verb kRead = {
     "read", "ID CONTEXT",
-    "Asks this member for a linearizable read. The answer is shown by the `ready` or `stabilize` "
-    "that takes it: the index from which the read may be served, or that it cannot be answered.",
-    Read};
+    "Requests a linearizable read. A later `ready` or `stabilize` prints the result.", Read};
 
 const Verb kInject = {
     "inject",
     "A->B TYPE term=T [campaign=T] [last=(TERM,INDEX)] [prev=(TERM,INDEX)] [commit=I] "
     "[entries=(TERM,...)] [round=R] [granted] [accepted] [prev=I] [match=I] [hint=(TERM,INDEX)] "
     "[transfer]",
-    "Delivers a message of the script's own making at once, as if A had sent it. Needed are: for "
-    "vote and pre-vote `campaign` and `last`; for their replies `campaign`; for append `prev` "
-    "(its entries, given by their terms, follow it and hold the commands that set-log would give "
-    "them); for append-reply `prev` (an index) and, unless accepted, `hint`.",
+    "Delivers a forged message. Vote and pre-vote requests need `campaign` and `last`, and their "
+    "replies need `campaign`. An append needs `prev`, and `entries` lists the terms of the "
+    "entries after it. An append-reply needs `prev=I` and, unless accepted, `hint`.",
     Inject};
 
 }  // namespace lockd::raft_env

@@ -235,51 +235,36 @@ const Verb kExpect = {
     "expect",
     "[IDS...] [role=ROLE] [term=T] [leader=N] [vote=N] [commit=I] [applied=I] [durable=I] "
     "[last=I] [base=I] [targets=(N,...)] [uncommitted-bytes=N] [committed-in-term=yes|no]",
-    "Ends the script when one of these members (default: all that are up) is in another state. "
-    "For what a scenario is about: unlike printed output, recording does not accept a difference "
-    "here. `vote`: 0 is nobody; `base`: the entry before the log's first; `targets`: who needs a "
-    "snapshot of this leader.",
+    "Fails the script if a member's state differs. `vote=0` means no vote, `base` is the index "
+    "before the first entry, and `targets` are the followers that need a snapshot.",
     Expect};
 
-const Verb kPrintState = {
-    "print-state", "[IDS...]",
-    "One line for each member (default: all): role, term, leader (0: unknown), the vote, last "
-    "and last durable index, commit and applied index (and how far entries were handed out, when "
-    "they wait for `apply`), and a leader's uncommitted bytes.",
-    PrintState};
+const Verb kPrintState = {"print-state", "[IDS...]",
+                          "Prints each member's role, term, leader, vote and indexes.", PrintState};
 
 const Verb kPrintLog = {
     "print-log", "[IDS...] [entries]",
-    "Draws the logs of these members (default: all): the terms of their entries below the "
-    "indexes, `|` after the commit index, `~` after the last durable entry when more are waiting "
-    "to be written, dots where the log is compacted. Entries that `ready` has not taken yet are "
-    "missing. With `entries`: each entry in a line.",
+    "Draws each log's terms. `|` follows the commit index, `~` follows the last durable entry, "
+    "and dots mark compaction. Entries appear only after `ready`. `entries` lists them "
+    "individually.",
     PrintLog};
 
 const Verb kPrintCore = {
     "print-core", "[IDS...]",
-    "What the cores of these members (default: all that are up) say of themselves; a leader also "
-    "what it believes about each follower: probe, replicate or snapshot, match, next, what is in "
-    "flight.",
-    PrintCore};
+    "Prints each core's internal state, including a leader's replication progress.", PrintCore};
 
-const Verb kPrintMessages = {
-    "print-messages",
-    "[A->B] [from=N] [to=N] [type=TYPE] [term=T] [skip=K] [count=K] [at=(P,...)] [reversed]",
-    "Lists messages in flight and held, numbered as `at` counts them.", PrintMessages};
+const Verb kPrintMessages = {"print-messages", "[FILTER]",
+                             "Lists messages in flight and held, numbered for `at`.",
+                             PrintMessages};
 
-const Verb kPrintDisk = {
-    "print-disk", "[IDS...]",
-    "What these members (default: all) have on disk with the newest snapshot, the writes that "
-    "wait, and the messages that wait for them.",
-    PrintDisk};
+const Verb kPrintDisk = {"print-disk", "[IDS...]",
+                         "Prints disk contents, queued writes and the messages that wait for them.",
+                         PrintDisk};
 
 const Verb kOutput = {
     "output", "quiet | brief | full",
-    "Sets how much the verbs that follow show; every verb also takes one of the three words for "
-    "itself. quiet: nothing but what was asked for. brief: also, with a star, changes of role, "
-    "term, leader and commit index, and answered reads. full (the default): also every message "
-    "delivered or lost, every write, and every entry applied.",
+    "Sets the verbosity. `quiet` prints only requested output. `brief` adds state changes and "
+    "read results. `full`, the default, adds messages, writes and applied entries.",
     Output};
 
 }  // namespace lockd::raft_env

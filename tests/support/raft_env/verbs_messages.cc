@@ -69,34 +69,18 @@ absl::Status Release(RaftEnv& env, datadriven::Arguments& args) {
 }  // namespace
 
 const Verb kDeliver = {
-    "deliver",
-    "[A->B] [from=N] [to=N] [type=TYPE] [term=T] [skip=K] [count=K] [at=(P,...)] [reversed] "
-    "[twice]",
-    "Hands messages in flight to their receivers, by default all of them in the order of "
-    "sending; twice: each of them two times. A message over a cut link, or to a member that is "
-    "down, is lost. What the receivers want to do about it is taken by `ready` or `stabilize`.",
+    "deliver", "[FILTER] [twice]",
+    "Delivers messages in flight, in the order of sending. `twice` delivers each one twice. "
+    "Messages to crashed members are lost.",
     Deliver};
 
-const Verb kDrop = {
-    "drop",
-    "[A->B] [from=N] [to=N] [type=TYPE] [term=T] [skip=K] [count=K] [at=(P,...)] [reversed]",
-    "Loses messages in flight, by default all of them.", Drop};
+const Verb kDrop = {"drop", "[FILTER]", "Discards messages in flight.", Drop};
 
-const Verb kDuplicate = {
-    "duplicate",
-    "[A->B] [from=N] [to=N] [type=TYPE] [term=T] [skip=K] [count=K] [at=(P,...)] [reversed]",
-    "Puts a copy of messages in flight behind all others.", Duplicate};
+const Verb kDuplicate = {"duplicate", "[FILTER]", "Queues copies of messages behind all others.",
+                         Duplicate};
 
-const Verb kHold = {
-    "hold",
-    "[A->B] [from=N] [to=N] [type=TYPE] [term=T] [skip=K] [count=K] [at=(P,...)] [reversed]",
-    "Delays messages in flight: lays them aside, where neither `deliver` nor `stabilize` finds "
-    "them.",
-    Hold};
+const Verb kHold = {"hold", "[FILTER]", "Hides messages from `deliver` and `stabilize`.", Hold};
 
-const Verb kRelease = {
-    "release",
-    "[A->B] [from=N] [to=N] [type=TYPE] [term=T] [skip=K] [count=K] [at=(P,...)] [reversed]",
-    "Puts messages that are held back in flight, behind all others.", Release};
+const Verb kRelease = {"release", "[FILTER]", "Queues held messages behind all others.", Release};
 
 }  // namespace lockd::raft_env

@@ -94,38 +94,31 @@ absl::Status Run(RaftEnv& env, datadriven::Arguments& args) {
 
 const Verb kReady = {
     "ready", "[IDS...] [no-write]",
-    "Takes one Ready of each member (default: all that are up) and starts what it asks for: "
-    "messages are in flight, the write waits for `persist`, disk reads wait too, committed "
-    "entries are applied (unless `apply ID stall`), reads are answered. no-write: what is to be "
-    "written stays in the core and grows (group commit).",
+    "Takes each member's pending output: sends messages, queues disk operations, applies entries "
+    "and completes reads. `no-write` leaves the writes in the core (group commit).",
     TakeReady};
 
 const Verb kPersist = {
     "persist", "ID [all | count=K | stall | resume]",
-    "Completes the oldest waiting write of this member (or K of them, or all), and then, when no "
-    "write is left, its waiting disk reads. The messages that waited for a write leave, the core "
-    "learns of the completion. `stall`: from now on `stabilize`, `elect` and `run` leave this "
-    "member's disk alone, until `resume`.",
+    "Completes the oldest queued write, or several, and sends the messages that waited. Disk "
+    "reads complete after the last write. `stall` makes `stabilize`, `elect` and `run` skip this "
+    "disk until `resume`.",
     Persist};
 
 const Verb kApply = {
     "apply", "ID [stall | resume | count=K]",
-    "`stall`: from now on committed entries of this member wait; `apply ID count=K` applies the "
-    "next K of them, `resume` all, and ends the stall.",
+    "`stall` stops applying committed entries, `count` applies K of them, and `resume` applies "
+    "all and ends the stall.",
     Apply};
 
 const Verb kStabilize = {
     "stabilize", "[IDS...] [votes-only]",
-    "Lets these members (default: all) work until nothing is left to do, without a tick: in "
-    "rounds, each takes its Ready, completes its writes and reads (unless `persist ID stall`), "
-    "then all messages in flight to these members are delivered. Messages to others stay in "
-    "flight, and so do appends and heartbeats with votes-only.",
+    "Repeats `ready`, `persist` and `deliver` for these members until they are idle. No time "
+    "passes. `votes-only` leaves appends and heartbeats in flight.",
     Stabilize};
 
 const Verb kRun = {
     "run", "[IDS...] ticks=K",
-    "Time goes on: K times, a tick at each of these members (default: all that are up), in "
-    "order, then `stabilize` over them. Every line shown begins with the number of its tick.",
-    Run};
+    "Repeats `tick` and `stabilize` K times. Output lines start with the tick number.", Run};
 
 }  // namespace lockd::raft_env

@@ -66,30 +66,22 @@ absl::Status Restore(RaftEnv& env, datadriven::Arguments& args) {
 
 }  // namespace
 
-const Verb kSnapshot = {
-    "snapshot", "ID",
-    "All that this member has applied is in a durable snapshot, which takes the place of an "
-    "older one. The log stays.",
-    TakeSnapshot};
+const Verb kSnapshot = {"snapshot", "ID",
+                        "Saves the applied state as a durable snapshot, and keeps the log.",
+                        TakeSnapshot};
 
 const Verb kCompact = {
     "compact", "ID [to=I]",
-    "The log of this member forgets its entries up to I, by default all that its snapshot "
-    "covers. Its disk is told with the next write.",
+    "Discards the log up to index I, by default up to the snapshot. The next write persists this.",
     Compact};
 
 const Verb kSendChunk = {
     "send-chunk", "A->B [offset=O] [bytes=K]",
-    "A's owner wants to send B a piece of A's snapshot: K bytes from O on, by default all of its "
-    "100. It is sent with A's next Ready if A leads and B needs a snapshot. B keeps pieces that "
-    "continue what it has, and answers how far that is; one of a snapshot that it does not need "
-    "is answered with `installed`.",
+    "Queues K bytes of A's 100-byte snapshot, by default all. A's next `ready` sends them if B "
+    "needs a snapshot. B accepts only the next contiguous chunk, and replies with its progress.",
     SendChunk};
 
-const Verb kRestore = {
-    "restore", "ID",
-    "The snapshot that this member has received whole is durable and loaded, and takes the place "
-    "of its state if the core agrees. The answer to the leader leaves when the core lets it.",
-    Restore};
+const Verb kRestore = {"restore", "ID",
+                       "Installs a completely received snapshot, if the core accepts it.", Restore};
 
 }  // namespace lockd::raft_env
