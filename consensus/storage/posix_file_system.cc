@@ -101,6 +101,7 @@ class PosixFile : public File {
     return done;
   }
 
+  // Plain system calls are faster than io_uring for one small write and its sync, and use less CPU.
   absl::Status Sync() override {
     if (::fdatasync(descriptor_) != 0) return ErrnoStatus(errno, "fdatasync", path_);
     return absl::OkStatus();

@@ -14,6 +14,8 @@
 //   costs nothing, wherever it is; and above all damage to the last batch of the log, which nothing
 //   follows, is not mistaken for a write that a crash cut off. Both are kept for good: the copy of
 //   the last batch must outlive a later write that a crash cuts off.
+// - A write starts only after the previous one is synced. Overlapping syncs would raise throughput,
+//   but recovery relies on only the last write being torn.
 // - Batches begin at sector boundaries: a power cut in the middle of a write can garble the sectors
 //   of that write only, never a batch that has been acknowledged.
 // - Each use of a file as a segment is a life with a number of its own, never used again in this

@@ -1,4 +1,5 @@
-# See README.md. The suite tests behaviour over real time, so it runs once, against the build without sanitizers.
+# See docs/internals/conformance.md.
+# The suite tests behaviour over real time, so it runs once, against the build without sanitizers.
 if(LOCKD_SANITIZE)
   return()
 endif()

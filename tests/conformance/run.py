@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Runs the conformance scenarios against client adapters. README.md describes both.
+"""Runs the conformance scenarios against client adapters. docs/internals/conformance.md describes both.
 
     LOCKD_BIN=build/release/bin tests/conformance/run.py python=tests/conformance/adapters/python_blocking.py
 

@@ -1,5 +1,6 @@
 // The conformance adapter for the mutex types of the blocking C++ client. Each request is a thread
-// that locks a mutex made from a BlockingClient. ../README.md describes the line protocol.
+// that locks a mutex made from a BlockingClient.
+// docs/internals/conformance.md describes the line protocol.
 #include <algorithm>
 #include <chrono>
 #include <condition_variable>

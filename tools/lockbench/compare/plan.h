@@ -18,7 +18,7 @@ enum class Kind : uint8_t { kCeiling, kLockd, kLockdRaw, kRedis, kEtcd, kZooKeep
 inline constexpr std::array<absl::string_view, 6> kKindNames = {"ceiling", "lockd", "lockd-raw",
                                                                 "redis",   "etcd",  "zookeeper"};
 
-// README.md describes them.
+// docs/internals/benchmarking.md describes them.
 enum class Workload : uint8_t {
   kUncontended,
   kConnections,
