@@ -7,8 +7,7 @@ from runner.clusters import Cluster, DistantCluster, TunnelledNode
 from runner.scenario import TTL, Run, scenario
 from runner.verdicts import Rule, Violation, sleep_until
 
-# The C++ client starts with connect timeouts for a nearby cluster, and needs up to 8 s to reconnect at 300 ms.
-_DISTANT_FAILOVER_TTL = 60.0
+_DISTANT_FAILOVER_TTL = 10.0  # the default of all clients
 
 
 def three_nodes(scope: unittest.TestCase) -> Cluster:
@@ -73,7 +72,7 @@ def distant_failover(run: Run) -> None:
     hold = run.client(ttl=_DISTANT_FAILOVER_TTL).acquire(lock)
     waiters = run.queue_all(run.client(ttl=_DISTANT_FAILOVER_TTL), [lock])
     run.group.together(lambda: run.cluster.kill(run.cluster.leader()))
-    time.sleep(_DISTANT_FAILOVER_TTL / 3)  # The outage that every client must survive.
+    time.sleep(_DISTANT_FAILOVER_TTL + 1)
     hold.expect_held()
     run.hand_over(hold, waiters)
 
