@@ -2,7 +2,6 @@
 #include <gtest/gtest.h>
 
 #include <boost/asio/io_context.hpp>
-#include <boost/asio/post.hpp>
 #include <cstddef>
 #include <memory>
 #include <optional>
@@ -12,58 +11,12 @@
 
 #include <lockd/client.h>
 #include <lockd/testing/fake_cluster.h>
-#include "client/net/world.h"
+#include "tests/client/testing/watched_world.h"
 
 namespace lockd {
 namespace {
 
 using namespace std::chrono_literals;
-
-// Stands between the clients and their world, and sees their connections.
-class WatchedWorld final : public client::World {
- public:
-  struct Dialled {
-    std::weak_ptr<client::WireListener> listener;  // gone with the connection
-    client::Strand loop;
-  };
-
-  WatchedWorld() { Set(this); }
-  ~WatchedWorld() { Set(&inner_); }
-  WatchedWorld(const WatchedWorld&) = delete;
-  WatchedWorld& operator=(const WatchedWorld&) = delete;
-
-  [[nodiscard]] size_t dials() const { return dialled_.size(); }
-  // Oldest first.
-  [[nodiscard]] std::vector<Dialled> Open() const {
-    std::vector<Dialled> open = dialled_;
-    std::erase_if(open, [](const Dialled& one) { return one.listener.expired(); });
-    return open;
-  }
-  static void Break(const Dialled& one) {
-    boost::asio::post(one.loop, [to = one.listener.lock()] { to->OnWireClosed("broken"); });
-  }
-
- private:
-  void Enter(boost::asio::io_context& context) override { inner_.Enter(context); }
-  void EnterBackground(const std::shared_ptr<internal::BackgroundLoop>& loop) override {
-    inner_.EnterBackground(loop);
-  }
-  void OnTimerSet(boost::asio::execution_context& context, LocalTime at) override {
-    inner_.OnTimerSet(context, at);
-  }
-  std::unique_ptr<client::Wire> Dial(const std::string& address, const client::Strand& loop,
-                                     std::weak_ptr<client::WireListener> listener) override {
-    dialled_.push_back({listener, loop});
-    return inner_.Dial(address, loop, std::move(listener));
-  }
-  void OnWait(const std::function<bool()>& is_over, LocalTime end) override {
-    inner_.OnWait(is_over, end);
-  }
-  uint64_t DrawSeed() override { return inner_.DrawSeed(); }
-
-  World& inner_ = *Get();
-  std::vector<Dialled> dialled_;
-};
 
 class StandbysTest : public ::testing::Test {
  protected:
