@@ -109,12 +109,8 @@ void SessionFsm::Close(LocalTime now) {
     return;
   }
   close_deadline_ = AddMs(now, context_.config.operation_timeout_ms);
-  if (link_.is_attached()) {
-    operations_.EndAllButGrantsOnTheWay();
-    close_waits_ = true;
-  } else {
-    operations_.EndAll();
-  }
+  operations_.EndAllButGrantsOnTheWay();
+  close_waits_ = true;
 }
 
 SessionState SessionFsm::state(LocalTime now) const {
@@ -272,7 +268,8 @@ bool SessionFsm::OnLinkReply(LocalTime now, const FrameView& frame) {
   if (!link_.OnReply(now, frame, &news)) return false;
   if (!link_.is_attached()) return true;
   if (was_attached) return context_.life != Life::kLive || operations_.OnMarks(news.marks());
-  if (std::exchange(close_waits_, false)) operations_.EndAll();  // the link has asked for the end
+  // A closing session must not reconcile: that would release its ended holds as unused.
+  close_waits_ = context_.life == Life::kClosing;
   operations_.OnNewLink(link_.in_flight_max());
   const bool is_new = frame.header.opcode == Opcode::kOpenSession;
   if (is_new || context_.life != Life::kLive) return true;

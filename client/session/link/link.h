@@ -84,7 +84,7 @@ class Link {
   void Retry(LocalTime now, int64_t at_least_ms = 0);  // drops it and dials after a while
   void Redirect(LocalTime now, absl::string_view address);
 
-  // Asks for the end of the session. Asked again by itself after each attach while it closes.
+  // Requests the end of the session. The caller repeats this after a reconnect.
   void SendClose(LocalTime now);
 
   [[nodiscard]] LinkId id() const { return id_; }  // the last one dialled

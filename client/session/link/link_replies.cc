@@ -153,7 +153,6 @@ void Link::OnAttached(LocalTime now, LocalTime sent_at, ConnectionEpoch epoch) {
   ScheduleKeepAlive(sent_at);
   pinged_at_ = sent_at;
   busy_until_ = was_standby_ ? now + patience_.standby_busy_ns : LocalTime();
-  if (context_.life == Life::kClosing) SendClose(now);
 }
 
 bool Link::OnMembers(const FrameView& frame) {

@@ -83,7 +83,6 @@ void Holds::ReleaseUndelivered(Operation& acquire, const pb::Grant& grant) {
   StartRelease(acquire, {.hold = HoldingOf(grant, acquire.acquire_id),
                          .target = acquire.acquire_id,
                          .is_unused = true,
-                         .is_undelivered = true,
                          .needs_id = std::get<Acquiring>(acquire.state).is_revoked});
 }
 

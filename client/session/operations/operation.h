@@ -64,9 +64,8 @@ struct Releasing {
   Holding hold{};     // a conversion in flight can still change its token
   Sequence target{};  // the acquire id that the request names
   bool caller_waits = false;
-  bool is_unused = false;       // no work was done under the lock, so `at_least` does not apply
-  bool is_undelivered = false;  // the caller never saw the grant; implies `is_unused`
-  bool needs_id = false;        // the request must name `target`, even for a plain lock
+  bool is_unused = false;  // no work was done under the lock, so `at_least` does not apply
+  bool needs_id = false;   // the request must name `target`, even for a plain lock
 };
 
 struct Converting {

@@ -81,7 +81,7 @@ void Operations::EndAllButGrantsOnTheWay() {
   for (Operation& operation : table_.slots()) {
     const bool delays_names = operation.asked.options.at_least.count() > 0;
     const auto* const release = operation.as<Releasing>();
-    if (delays_names && release != nullptr && release->is_undelivered) continue;
+    if (delays_names && release != nullptr && release->is_unused) continue;
     if (delays_names && operation.awaits_outcome()) {
       acquires_.Abandon(operation, AcquireStatus::kSessionLost, context_.end_message);
     } else {

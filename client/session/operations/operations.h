@@ -85,7 +85,8 @@ class Operations {
   void EndAll();
   // Completes all operations for their callers, but keeps acquires with `at_least` that may have
   // been granted. Closing a session releases its holds as used, so such a grant would delay its
-  // names although no work was done. It is released as unused first.
+  // names although no work was done. It is released as unused first. Unused releases that are in
+  // progress continue for the same reason.
   void EndAllButGrantsOnTheWay();
 
   // -- Sending --

@@ -88,16 +88,47 @@ TEST(SessionModes, ACloseFirstGivesBackWhatIsGrantedMeanwhile) {
   harness.Take<pb::CloseSessionRequest>();
 }
 
-TEST(SessionModes, ACloseDoesNotWaitForThatOnAnotherNode) {
-  SessionHarness harness;
-  harness.Open();
-  harness.Acquire({.claims = {{"a"}}, .options = {.at_least = std::chrono::hours(1)}});
-  harness.Take<pb::AcquireRequest>();
-  harness.Close();
-  harness.Disconnect();
-  harness.AttachReply(harness.Redial(), 2);
-  harness.Take<pb::CloseSessionRequest>();
-  EXPECT_TRUE(harness.NothingSent());
+TEST(SessionModes, ACloseSettlesAPendingGrantAfterAReconnect) {
+  for (const bool closes_while_detached : {false, true}) {
+    SessionHarness harness;
+    harness.Open();
+    const AcquireOptions daily{.wait = std::chrono::seconds(1), .at_least = std::chrono::hours(23)};
+    harness.AcquireAndGrant({.claims = {{"used"}}, .options = daily}, 41);
+    const OperationId acquire = harness.Acquire({.claims = {{"a"}}, .options = daily});
+    if (!closes_while_detached) harness.Close();
+    harness.Disconnect();
+    harness.Advance(1'500);
+    harness.Close();
+    EXPECT_NE(harness.Done(acquire).status, AcquireStatus::kGranted);
+
+    // No reconcile request is sent, because it would release "used" as unused.
+    harness.AttachReply(harness.Redial(), 2);
+    harness.Grant(harness.Take<pb::AcquireRequest>(), 42);
+    harness.CancelReply(harness.Take<pb::CancelRequest>(), 42);
+    const auto release = harness.Take<pb::ReleaseRequest>();
+    EXPECT_TRUE(release.message.is_unused());
+    EXPECT_EQ(release.message.acquire_id(), 2u);
+    EXPECT_TRUE(harness.NothingSent());
+    harness.ReleaseReply(release);
+    harness.Take<pb::CloseSessionRequest>();
+  }
+}
+
+TEST(SessionModes, ACloseDoesNotOvertakeAnUnusedRelease) {
+  for (const bool is_detached : {false, true}) {
+    SessionHarness harness;
+    harness.Open();
+    const OperationId hold = harness.AcquireAndGrant(
+        {.claims = {{"a"}}, .options = {.at_least = std::chrono::hours(1)}}, 42);
+    if (is_detached) harness.Disconnect();
+    harness.fsm().Release(harness.now(), hold, /*is_unused=*/true);
+    harness.Close();
+    if (is_detached) harness.AttachReply(harness.Redial(), 2);
+    const auto release = harness.Take<pb::ReleaseRequest>();
+    EXPECT_TRUE(release.message.is_unused());
+    harness.ReleaseReply(release);
+    harness.Take<pb::CloseSessionRequest>();
+  }
 }
 
 TEST(SessionModes, ARequestThatNoServerTakesIsNotSent) {
