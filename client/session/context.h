@@ -69,6 +69,8 @@ struct SessionContext {
   SessionActions actions;                  // of this turn
   Troubles troubles;                       // since the session was attached last
   uint64_t feature_level = 0;  // the cluster's, which only goes up, as last heard; 0: not yet
+  // The shortest time that a request took on the last connection with a reply; 0 before the first.
+  int64_t round_trip_ns = 0;
 
   // The newest stamp that was accepted.
   uint64_t seen_term = 0;

@@ -50,7 +50,7 @@ struct SessionConfig {
   // How long a call that needs no waiting (open, try, release, close) may go without an answer.
   int64_t operation_timeout_ms = 5'000;
   // How much longer than its own wait a timed acquire waits for the server to say that the time is
-  // up.
+  // up. The measured round trip is added.
   int64_t answer_slack_ms = 500;
   int64_t connect_timeout_ms = 2'000;  // from dialing to attached
   int64_t backoff_ms_min = 20;

@@ -13,6 +13,8 @@ namespace lockd::client {
 namespace {
 
 constexpr int kGiveUpsMax = 6;  // doublings: beyond all that is waited for here
+// A longer time comes from a slow node or a paused process, and not from the network.
+constexpr int64_t kRoundTripNsMax = 600 * kNanosPerMilli;
 constexpr int64_t kMembersAgeNs = 60'000 * kNanosPerMilli;
 
 }  // namespace
@@ -110,12 +112,13 @@ LocalTime Link::WaitingSince(const Stake& stake) const {
 LocalTime Link::SilentAt(const Stake& stake) const {
   const LocalTime since = WaitingSince(stake);
   if (since == kNeverLocal) return kNeverLocal;
-  const LocalTime at = std::max(
-      busy_until_, since + std::min(patience_.silence_ns << give_ups_, patience_.silence_ns_max));
+  const int64_t silence_ns = std::min(patience_.silence_ns << give_ups_, patience_.silence_ns_max);
+  const LocalTime at = std::max(busy_until_, since + silence_ns + context_.round_trip_ns);
   // What arrives proves that the node lives, not that it serves.
   LocalTime oldest = stake.oldest_sent_at;
   if (!controls_.empty()) oldest = std::min(oldest, controls_.front().sent_at);
-  return oldest == kNeverLocal ? at : std::min(at, oldest + patience_.answer_ns);
+  if (oldest == kNeverLocal) return at;
+  return std::min(at, oldest + patience_.answer_ns + context_.round_trip_ns);
 }
 
 // ---- The connection
@@ -145,15 +148,30 @@ void Link::BeginDial(LocalTime now, LinkId link, absl::string_view leader) {
     server_address_ = std::string(leader);
     finder_.OnDialledInstead(leader);
   }
-  connect_deadline_ =
-      now + (context_.life == Life::kOpening
-                 ? patience_.open_ns
-                 : std::min(patience_.connect_ns << give_ups_, patience_.connect_ns_max));
+  const int64_t first_ns =
+      context_.life == Life::kOpening ? patience_.open_ns : patience_.connect_ns;
+  const int64_t timeout_ns = std::min(first_ns << give_ups_, patience_.connect_ns_max);
+  connect_deadline_ = now + timeout_ns + context_.round_trip_ns;
+  step_began_at_ = now;
+}
+
+// The duration of the last step counts too, because a new session has no measurement yet.
+void Link::BeginNextStep(LocalTime now, int round_trips) {
+  const int64_t step_ns = std::min(now - std::exchange(step_began_at_, now), kRoundTripNsMax);
+  if (connect_deadline_ == kNeverLocal) return;
+  connect_deadline_ += round_trips * std::max(step_ns, context_.round_trip_ns);
+}
+
+// The minimum leaves out the time that the node needs to commit a request.
+void Link::MeasureRoundTrip(LocalTime now, LocalTime sent_at) {
+  fastest_step_ns_ = std::min({fastest_step_ns_, now - sent_at, kRoundTripNsMax});
+  context_.round_trip_ns = fastest_step_ns_;
 }
 
 void Link::OnConnected(LocalTime now, LinkId link) {
   if (link != id_ || state_ != State::kDialing) return;
   state_ = State::kGreeting;
+  BeginNextStep(now, 3);  // a proxy's own connect, TLS and the hello
   heard_at_ = now;
   context_.encoder->Hello(context_.actions.send, context_.config.greeting, cluster_id_);
 }
@@ -229,7 +247,7 @@ void Link::GiveUp(LocalTime now) {
     silent_address_ = server_address_;
     const auto node = node_at_.find(server_address_);
     silent_node_ = node == node_at_.end() ? NodeId{0} : node->second;
-    silent_until_ = now + patience_.silence_ns;
+    silent_until_ = now + patience_.silence_ns + 2 * context_.round_trip_ns;
   }
   Retry(now);
 }

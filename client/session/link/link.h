@@ -108,6 +108,9 @@ class Link {
 
   // link.cc
   void StartDial(LocalTime now);
+  // Ends a step of the handshake, and allows time for the round trips of the next one.
+  void BeginNextStep(LocalTime now, int round_trips);
+  void MeasureRoundTrip(LocalTime now, LocalTime sent_at);
   void GiveUp(LocalTime now);
   void NoteNode(const std::string& address, NodeId node);
   // Was given up for its silence a moment ago. The others may not know yet, and would send this
@@ -156,6 +159,8 @@ class Link {
 
   LocalTime dial_at_;                         // kNone: when to dial
   LocalTime connect_deadline_ = kNeverLocal;  // dialing to opening: when to give up
+  LocalTime step_began_at_;                   // of the current step of the handshake
+  int64_t fastest_step_ns_ = 0;               // the hello or the fastest request on this connection
   LocalTime keep_alive_at_ = kNeverLocal;     // attached: when the next one is due
   LocalTime pinged_at_;                       // the last ping, or the attach, was sent
   LocalTime heard_at_;                        // last frame from it

@@ -48,6 +48,8 @@ bool Link::OnHello(LocalTime now, const FrameView& frame) {
     return true;
   }
   state_ = State::kOpening;
+  fastest_step_ns_ = now - step_began_at_;
+  BeginNextStep(now, 1);
   if (!was_standby_) SendOpenOrAttach(now);
   return true;
 }
@@ -60,6 +62,7 @@ bool Link::OnReply(LocalTime now, const FrameView& frame, pb::AttachSessionReply
   if (found == controls_.end() || found->opcode != frame.header.opcode) return false;
   const Control control = *found;
   controls_.erase(found);
+  MeasureRoundTrip(now, control.sent_at);
 
   if ((frame.header.flags & kFlagError) != 0) {
     pb::Error error;

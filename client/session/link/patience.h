@@ -14,6 +14,8 @@
 // silence: clients that leave an overloaded leader all at once, again and again, would keep it
 // overloaded.
 //
+// These times leave out the network. Link adds the round trips that it has measured.
+//
 // Threading: pure value.
 #ifndef LOCKD_CLIENT_SESSION_LINK_PATIENCE_H_
 #define LOCKD_CLIENT_SESSION_LINK_PATIENCE_H_

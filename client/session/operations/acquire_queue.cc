@@ -11,10 +11,11 @@ void AcquireQueue::Push(LocalTime now, Operation& operation) {
   operation.progress()->called_at = now;
   std::chrono::milliseconds& wait = operation.asked.options.wait;
   if (wait == kTry) {
-    table_.SetTimer(operation, AddMs(now, config_.operation_timeout_ms));
+    table_.SetTimer(operation, AddMs(now, context_.config.operation_timeout_ms));
   } else if (wait != kWaitWithoutLimit) {
     wait = std::min(wait, std::chrono::milliseconds(kDurationMsMax));
-    table_.SetTimer(operation, AddMs(now, wait.count() + config_.answer_slack_ms));
+    table_.SetTimer(operation, AddMs(now + context_.round_trip_ns,
+                                     wait.count() + context_.config.answer_slack_ms));
   }
   entries_.push_back(operation.id);
   ++size_;
@@ -45,7 +46,7 @@ void AcquireQueue::PopToSend(LocalTime now) {
 }
 
 std::string AcquireQueue::FullMessage() const {
-  return absl::StrCat("the limit pending_operations_max (", config_.pending_operations_max,
+  return absl::StrCat("the limit pending_operations_max (", context_.config.pending_operations_max,
                       ") is reached");
 }
 

@@ -9,6 +9,7 @@
 #include <deque>
 #include <string>
 
+#include "client/session/context.h"
 #include "client/session/operations/operation.h"
 #include "client/session/operations/operation_table.h"
 #include "client/session/types.h"
@@ -19,8 +20,8 @@ namespace lockd::client {
 class AcquireQueue {
  public:
   // The arguments must outlive the queue.
-  AcquireQueue(const SessionConfig& config, OperationTable& table)
-      : config_(config), table_(table) {}
+  AcquireQueue(const SessionContext& context, OperationTable& table)
+      : context_(context), table_(table) {}
 
   // Appends an acquire or a conversion, and starts the timer for its wait.
   void Push(LocalTime now, Operation& operation);
@@ -41,12 +42,12 @@ class AcquireQueue {
   [[nodiscard]] bool has_entries() const { return !entries_.empty(); }
   // The number of unsent operations.
   [[nodiscard]] size_t size() const { return size_; }
-  [[nodiscard]] bool is_full() const { return size_ >= config_.pending_operations_max; }
+  [[nodiscard]] bool is_full() const { return size_ >= context_.config.pending_operations_max; }
   // The error message for a call that finds the queue full.
   [[nodiscard]] std::string FullMessage() const;
 
  private:
-  const SessionConfig& config_;
+  const SessionContext& context_;
   OperationTable& table_;
   std::deque<OperationId> entries_;
   size_t size_ = 0;

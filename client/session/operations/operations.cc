@@ -11,7 +11,7 @@ namespace lockd::client {
 Operations::Operations(SessionContext& context, Sequence used)
     : context_(context),
       window_(used),
-      queue_(context.config, table_),
+      queue_(context, table_),
       sender_(context, table_, window_, reconciler_),
       conversions_(context, table_, queue_, sender_),
       holds_(context, table_, sender_, reconciler_, conversions_),

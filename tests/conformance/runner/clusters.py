@@ -142,7 +142,7 @@ class DistantCluster(Cluster):
 
 
 class DistantTlsCluster(DistantCluster, nodes.SecureCluster):
-    """The same with TLS. Use few clients: on a busy machine, many handshakes exceed their connect timeouts."""
+    """The same with TLS."""
 
 
 def start_proxy(scope: unittest.TestCase, target: str, round_trip: float) -> Proxy:
