@@ -10,7 +10,7 @@ from fake_node import HANG_UP, REPLIES, SILENT, hello, parse_request, reply_fram
 from lockd import lock_pb2 as pb
 from lockd.core import window, wire
 from lockd.core.machine import Machine
-from lockd.core.operations import NEVER, Acquire, Config, Drain, Operation, Release, SetValue, Spec
+from lockd.core.operations import NEVER, Acquire, Call, Config, Drain, Operation, Release, SetValue, Spec
 from lockd.endpoints import parse_endpoints
 
 TTL = 10
@@ -227,7 +227,31 @@ class CoreTest(unittest.TestCase):
         self.assert_fails(change, lockd.Refused, "too old")
         self.assertEqual((len(self.sent(wire.SET_VALUE)), hold.loss, link in self.links), (1, "", False))
 
+    def test_closing_settles_a_grant_after_a_reconnect(self) -> None:
+        self.nodes["a"][wire.ACQUIRE] = HANG_UP
+        waiter = self.acquire(11, wait=1, at_least_ms=3_600_000)
+        self.assert_fails(waiter, lockd.Unavailable, "unavailable")
+        self.nodes.clear()
+        drain = self.do(Drain(), 0.5)
+        self.nodes["a"] = {}
+        self.run_for(1)
+        self.assertTrue(drain.is_done)
+        self.assertEqual([opcode for _, opcode, _ in self.requests[-2:]], [wire.RELEASE, wire.CLOSE])
+        self.assertTrue(self.sent(wire.RELEASE)[0].is_unused)
+
     # ---- Finding the leader
+
+    def test_a_watch_leaves_a_leader_that_is_stopped_or_cut_off(self) -> None:
+        cut_off = {wire.HELLO: HANG_UP, wire.WATCH: pb.WatchReply(), wire.STATUS: pb.StatusReply(leader_id=0)}
+        for fault in (cut_off, dict.fromkeys([*REPLIES, wire.WATCH], SILENT)):
+            self.start("a,b")
+            self.nodes = {"a": {wire.WATCH: pb.WatchReply()}, "b": {wire.HELLO: hello(leader="a")}}
+            self.do(Call(wire.WATCH, pb.WatchRequest(), "watch"), 1)
+            self.assertEqual(list(self.links.values()), ["a"])
+            self.nodes = {"a": fault, "b": {wire.WATCH: pb.WatchReply()}}
+            for _ in range(2):
+                self.do(Call(wire.WATCH, pb.WatchRequest(), "watch"), 0.9)
+            self.assertEqual(list(self.links.values()), ["b"])
 
     def test_a_frozen_leader_is_left_within_one_and_a_half_seconds(self) -> None:
         self.start("a,b,c")
@@ -241,6 +265,7 @@ class CoreTest(unittest.TestCase):
         self.round_trip = 0.6
         hold = self.acquire(6 * TTL, wait=0)
         self.assertEqual((hold.failure, hold.loss, self.sent(wire.ATTACH)), (None, "", []))
+        self.assertEqual(len(self.sent(wire.HELLO)), 1)
 
     def test_an_endpoint_that_comes_up_in_another_cluster_is_skipped(self) -> None:
         refusal = pb.Reason(code=pb.ERROR_CODE_WRONG_CLUSTER, message=b"wrong cluster")

@@ -14,7 +14,8 @@ remove_lockd_variables()
 _REQUESTS = {wire.HELLO: pb.ClientHello, wire.OPEN: pb.OpenSessionRequest, wire.ATTACH: pb.AttachSessionRequest,
              wire.KEEP_ALIVE: pb.KeepAliveRequest, wire.CLOSE: pb.CloseSessionRequest, wire.PING: pb.PingRequest,
              wire.ACQUIRE: pb.AcquireRequest, wire.RELEASE: pb.ReleaseRequest, wire.CANCEL: pb.CancelRequest,
-             wire.SET_VALUE: pb.SetValueRequest, wire.GET: pb.GetLockRequest, wire.WATCH: pb.WatchRequest}
+             wire.SET_VALUE: pb.SetValueRequest, wire.GET: pb.GetLockRequest, wire.WATCH: pb.WatchRequest,
+             wire.STATUS: pb.StatusRequest}
 SILENT = object()
 HANG_UP = object()
 
@@ -29,7 +30,7 @@ REPLIES = {wire.HELLO: hello(), wire.OPEN: pb.OpenSessionReply(session_id=17), w
            wire.KEEP_ALIVE: pb.KeepAliveReply(), wire.CLOSE: pb.CloseSessionReply(), wire.PING: pb.PingReply(),
            wire.ACQUIRE: pb.AcquireReply(result=pb.ACQUIRE_RESULT_GRANTED, grant=pb.Grant(token=42)),
            wire.RELEASE: pb.ReleaseReply(result=pb.RELEASE_RESULT_RELEASED),
-           wire.CANCEL: pb.CancelReply(result=pb.CANCEL_RESULT_CANCELLED)}
+           wire.CANCEL: pb.CancelReply(result=pb.CANCEL_RESULT_CANCELLED), wire.STATUS: pb.StatusReply(leader_id=1)}
 
 
 def parse_request(frame: bytes) -> tuple[int, int, Any]:

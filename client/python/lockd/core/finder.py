@@ -15,6 +15,7 @@ _BACKOFF_MIN, _BACKOFF_MAX = 0.02, 0.5
 _PROBE_GRACE = 0.3  # seconds that the other endpoints have after the first reply to the cluster id probe
 _RELAY_AFTER = 1.0  # seconds for which followers must name an unreachable leader before one of them is used as a relay
 _HINTS_MAX = 8
+_ROUND_TRIP_MAX = 0.6  # A longer time comes from a slow node or a paused process, and not from the network.
 
 
 class LeaderFinder:
@@ -113,6 +114,7 @@ class LeaderFinder:
             self.on_failure(link, "the cluster has not formed yet", now)
         else:
             link.hello, link.heard_at = message, now
+            link.round_trip = min((now - link.dialed_at) / 2, _ROUND_TRIP_MAX)
             if self.cluster_id:
                 self._evaluate(link, now)
             else:

@@ -6,7 +6,7 @@ from ..endpoints import Endpoint
 from . import wire
 from .operations import NEVER, Outputs
 
-LONG_POLL = 1.0  # seconds for which a node may hold back the reply to a watch request
+LONG_POLL = 0.75  # seconds for which a node may hold back the reply to a watch request
 
 Handler = Callable[[Any, Any, float], None]  # takes the context of the request, the reply or pb.Error, and the time
 
@@ -26,6 +26,8 @@ class Link:
         self.is_relay = is_relay  # The node forwards requests to the leader, and sends no pushes.
         self.dialed_at = self.heard_at = now
         self.hello: Any = None
+        self.round_trip = 0.0  # an estimate, from the time that the hello took
+        self.checked_at = -NEVER  # when the node was last asked whether it knows a leader
         self.decoder = wire.Decoder()
         self.pending: dict[int, Pending] = {}
         self._outputs = outputs

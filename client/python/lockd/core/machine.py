@@ -10,7 +10,7 @@ from .. import lock_pb2 as pb
 from ..errors import LockLost, Refused, Unavailable
 from . import wire
 from .finder import LeaderFinder
-from .link import Link
+from .link import LONG_POLL, Link
 from .locks import busy, not_granted, refusal
 from .operations import NEVER, Acquire, Call, Config, Drain, Failure, Operation, Outputs, Release, SetValue
 from .session import Session
@@ -271,7 +271,7 @@ class Machine:
         link, finder = self._link, self._finder
         suspect_at = -NEVER
         if link:
-            timeout = min(max(self._config.ttl / 6, 0.25), 0.5) * self._slowdown
+            timeout = min(max(self._config.ttl / 6, 0.25), 0.5) * self._slowdown + link.round_trip
             suspect_at = link.silent_since() + timeout
             for session in self._sessions:
                 suspect_at = min(suspect_at, session.renewal_sent_at + 4 * timeout)
@@ -346,3 +346,15 @@ class Machine:
             call.reply = reply
             self._calls.discard(call)
             self.outputs.complete(call)
+            if call.opcode == wire.WATCH and not reply.events:
+                self._check_node(now)
+
+    def _check_node(self, now: float) -> None:
+        """Asks whether the node knows a leader. A node that is cut off still answers watches, but has no events."""
+        if (link := self._link) and now >= link.checked_at + LONG_POLL / 2:
+            link.checked_at = now
+            link.send(wire.STATUS, b"", now, self._on_status, link)
+
+    def _on_status(self, link: Link, reply: Any, now: float) -> None:
+        if isinstance(reply, pb.StatusReply) and not reply.leader_id:
+            self.disconnected(link.id, "the node knows no leader", now)
