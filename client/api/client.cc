@@ -205,7 +205,7 @@ void internal::StartOpen(std::shared_ptr<ClientShared> shared, SessionOptions op
            }
            client::SessionConfig config = MakeConfig(*on_loop, options);
            config.cluster_id =
-               options.cluster_id.is_zero() ? *on_loop->loop.cluster_id : options.cluster_id;
+               options.cluster_id.is_zero() ? on_loop->loop.cluster->id() : options.cluster_id;
            const auto core = NewCore(*on_loop, std::move(config));
            core->Open(Keeping(cancellation, std::move(open_done)));
            cancellation->Attach(core);

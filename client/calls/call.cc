@@ -1,5 +1,6 @@
 #include "client/calls/call.h"
 
+#include <utility>
 #include <vector>
 
 #include "client/net/boot_timer.h"
@@ -12,7 +13,7 @@ using client::NodeReader;
 using client::NodeReaderOptions;
 
 void WhenSurveyed(ClientShared& shared, client::Survey::Done then) {
-  if (shared.options.endpoints.size() < 2 || !shared.loop.cluster_id->is_zero()) {
+  if (shared.options.endpoints.size() < 2 || !shared.loop.cluster->needs_probe()) {
     then(absl::OkStatus());
     return;
   }
@@ -37,7 +38,7 @@ NodeReaderOptions ReaderOptionsOf(ClientShared& shared, const ReadOptions& optio
   reader.backoff_max = shared.options.backoff_max;
   reader.any_node = options.stale || !endpoint.empty();
   reader.once = !endpoint.empty();
-  if (endpoint.empty()) *reader.cluster_id = *shared.loop.cluster_id;
+  if (endpoint.empty()) *reader.cluster_id = shared.loop.cluster->id();
   reader.seed = shared.random.Next();
   return reader;
 }
@@ -107,8 +108,13 @@ Async<uint64_t> ReadCommittedIndex(ClientShared& shared, NodeReader& reader) {
   co_return reply.stamp().applied_index();
 }
 
-bool Accept(ClientShared& shared, const ReadOptions& options, const pb::Stamp& stamp) {
+bool Accept(ClientShared& shared, const NodeReader& reader, const ReadOptions& options,
+            const pb::Stamp& stamp) {
   if (options.stale) return true;
+  // Positions in the logs of two clusters cannot be compared.
+  if (std::exchange(shared.seen_cluster_id, reader.cluster_id()) != reader.cluster_id()) {
+    shared.seen_term = shared.seen_applied_index = 0;
+  }
   if (stamp.term() < shared.seen_term || stamp.applied_index() < shared.seen_applied_index) {
     return false;
   }

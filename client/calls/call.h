@@ -108,7 +108,8 @@ void OnLoop(std::shared_ptr<ClientShared> shared, Completion<Result> done, Start
     const std::shared_ptr<ClusterId>& cluster_id);
 
 // Whether the answer of a leader may follow what earlier ones have shown.
-[[nodiscard]] bool Accept(ClientShared& shared, const ReadOptions& options, const pb::Stamp& stamp);
+[[nodiscard]] bool Accept(ClientShared& shared, const client::NodeReader& reader,
+                          const ReadOptions& options, const pb::Stamp& stamp);
 
 // Repeats a read until the reply is at least as new as every earlier reply to this client.
 template <typename Reply>
@@ -118,7 +119,7 @@ boost::asio::awaitable<absl::Status> ReadMonotonic(ClientShared& shared, client:
                                                    Reply* reply) {
   for (;;) {
     const absl::Status status = co_await reader.Read(opcode, request, reply);
-    if (!status.ok() || Accept(shared, options, reply->stamp())) co_return status;
+    if (!status.ok() || Accept(shared, reader, options, reply->stamp())) co_return status;
     reader.Reject();
   }
 }

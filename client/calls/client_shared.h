@@ -54,6 +54,7 @@ struct ClientShared {
   std::vector<std::weak_ptr<SessionCore>> sessions;
   std::weak_ptr<client::Survey> survey;  // the last one
   // The newest state that a read of the leader has shown.
+  ClusterId seen_cluster_id;
   uint64_t seen_term = 0;
   uint64_t seen_applied_index = 0;
 };

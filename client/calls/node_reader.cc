@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <boost/asio/as_tuple.hpp>
 #include <boost/asio/use_awaitable.hpp>
+#include <optional>
 #include <utility>
 
 #include "absl/strings/match.h"
@@ -46,8 +47,8 @@ asio::awaitable<absl::Status> NodeReader::Read(Opcode opcode, const MessageLite&
   const std::shared_ptr<NodeReader> keep_alive = shared_from_this();
   refusal_ = absl::OkStatus();
   troubles_.Clear();
+  timeouts_ = 0;
   while (!is_cancelled_ && BootClock::now() < deadline_) {
-    attempt_deadline_ = std::min(deadline_, BootClock::now() + options_.attempt_timeout);
     const Attempt attempt = co_await TryOnce(opcode, request, reply);
     if (attempt == Attempt::kAnswered) {
       finder_.OnAttached();
@@ -66,6 +67,18 @@ asio::awaitable<absl::Status> NodeReader::Read(Opcode opcode, const MessageLite&
   co_return refusal_.ok() ? Unreached() : refusal_;
 }
 
+void NodeReader::BeginStep() {
+  constexpr std::chrono::milliseconds kPromptTimeout{500};
+  constexpr int kDoublingsMax = 6;
+  BootClock::duration timeout = options_.attempt_timeout;
+  const std::optional<BootClock::duration> handshake = loop_.cluster->handshake();
+  if (options_.expects_prompt_reply && handshake.has_value()) {
+    const int factor = 1 << std::min(timeouts_, kDoublingsMax);
+    timeout = std::min<BootClock::duration>(timeout, kPromptTimeout * factor + *handshake);
+  }
+  attempt_deadline_ = std::min(deadline_, BootClock::now() + timeout);
+}
+
 void NodeReader::Cancel() {
   is_cancelled_ = true;
   Close();
@@ -78,7 +91,7 @@ absl::Status NodeReader::Unreached() {
     troubles_.NoteSilence(options_.endpoints.front(), kNoAnswer);
     return absl::UnavailableError(troubles_.ToString());
   }
-  *loop_.cluster_id = ClusterId();  // it may have been made anew
+  loop_.cluster->OnUnreachable();
   return absl::UnavailableError(troubles_.Because(
       absl::StrCat(options_.any_node ? "no node answered within " : "no leader was reached within ",
                    FormatDurationMs(options_.timeout.count()))));
@@ -98,6 +111,7 @@ asio::awaitable<NodeReader::Attempt> NodeReader::TryOnce(Opcode opcode, const Me
   connection_->Send(std::move(bytes));
   asked_ = opcode;
   const BootClock::time_point asked_at = BootClock::now();
+  BeginStep();
   attempt_deadline_ += news_wait_;
   FrameView frame;
   const bool is_received = co_await Receive(&frame);
@@ -146,6 +160,8 @@ asio::awaitable<bool> NodeReader::Connect() {
   decoder_ = FrameDecoder(kHelloFrameBytesMax);
   is_connected_ = is_greeted_ = false;
   connection_ = std::make_shared<Connection>(loop_, this);
+  const BootClock::time_point dialled_at = BootClock::now();
+  BeginStep();
   connection_->Dial(address_);
   FrameView frame;
   const bool is_received = co_await Receive(&frame);
@@ -161,6 +177,11 @@ asio::awaitable<bool> NodeReader::Connect() {
   }
   const ClusterId found(hello.cluster_id());
   ClusterId& wanted = *options_.cluster_id;
+  if (!options_.once) {
+    loop_.cluster->OnReply(address_, found);
+    loop_.cluster->set_handshake(BootClock::now() - dialled_at);
+    if (wanted.is_zero()) wanted = loop_.cluster->id();
+  }
   if (wanted.is_zero()) wanted = found;
   if (!found.is_zero() && found != wanted) co_return Fail(WrongCluster(found, wanted));
   is_greeted_ = true;
@@ -189,6 +210,7 @@ asio::awaitable<bool> NodeReader::Receive(FrameView* frame) {
     }
     if (connection_ == nullptr) co_return false;
     if (BootClock::now() >= attempt_deadline_) {
+      ++timeouts_;
       refusal_ = absl::OkStatus();
       troubles_.NoteSilence(address_, !is_connected_ ? kNoAnswer
                                       : is_greeted_  ? kSlowNode
@@ -229,6 +251,7 @@ void NodeReader::Close() {
 
 void NodeReader::OnConnected(Connection& connection) {
   is_connected_ = true;
+  BeginStep();
   std::string bytes;
   RequestEncoder().Hello(bytes, options_.greeting, options_.cluster_id->value());
   connection.Send(std::move(bytes));

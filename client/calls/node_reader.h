@@ -57,6 +57,8 @@ struct NodeReaderOptions {
   bool any_node = false;
   // Stop at the first failure instead of trying until the timeout.
   bool once = false;
+  // The node replies without delay, so silence for 500 ms plus the network's time ends an attempt.
+  bool expects_prompt_reply = false;
   // The cluster to talk to. If it is zero, the first hello that names a cluster sets it. The
   // readers of one call share it.
   std::shared_ptr<ClusterId> cluster_id = std::make_shared<ClusterId>();
@@ -85,6 +87,7 @@ class NodeReader final : public std::enable_shared_from_this<NodeReader>,
   // The last answer is not good enough (it goes backwards): close, and try another node next time.
   void Reject() { Close(); }
   [[nodiscard]] const std::string& address() const { return address_; }
+  [[nodiscard]] ClusterId cluster_id() const { return *options_.cluster_id; }
 
  private:
   enum class Attempt : uint8_t { kAnswered, kFinal, kFailed, kRedirected };
@@ -92,6 +95,8 @@ class NodeReader final : public std::enable_shared_from_this<NodeReader>,
   boost::asio::awaitable<Attempt> TryOnce(Opcode opcode,
                                           const google::protobuf::MessageLite& request,
                                           google::protobuf::MessageLite* reply);
+  // Starts the timeout for the next step of an attempt: the dial, the hello or the request.
+  void BeginStep();
   // False: troubles_ say why.
   boost::asio::awaitable<bool> Connect();
   boost::asio::awaitable<bool> Receive(FrameView* frame);
@@ -111,6 +116,7 @@ class NodeReader final : public std::enable_shared_from_this<NodeReader>,
   const Loop loop_;
   std::chrono::milliseconds news_wait_{0};
   bool is_cancelled_ = false;
+  int timeouts_ = 0;  // steps that have timed out in this Read
   LeaderFinder finder_;
   BootClock::time_point deadline_;
   BootClock::time_point attempt_deadline_;

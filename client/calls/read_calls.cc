@@ -58,7 +58,7 @@ asio::awaitable<absl::Status> ReadPages(CallContext& call, typename List::Reques
     if (!status.ok()) co_return status;
     // A cursor means something to the node that gave it only: with another one, from the start.
     const bool is_same_node = request.cursor() == 0 || reader.address() == page_from;
-    if (!is_same_node || !Accept(call.shared(), options, reply.stamp())) {
+    if (!is_same_node || !Accept(call.shared(), reader, options, reply.stamp())) {
       reader.Reject();
       ++fresh_starts;
       if (request.cursor() != 0) status = taker->StartOver();

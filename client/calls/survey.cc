@@ -1,5 +1,6 @@
 #include "client/calls/survey.h"
 
+#include <algorithm>
 #include <map>
 #include <utility>
 
@@ -50,6 +51,7 @@ class Survey::Visit final : public Connection::Listener {
     std::string hello;
     RequestEncoder().Hello(hello, {.client_name = client_name_}, 0);
     connection.Send(std::move(hello));
+    survey_.OnConnected();
   }
   // The survey may end with either, and this visit with it.
   void OnBytes(Connection& connection, absl::string_view bytes) override {
@@ -81,17 +83,27 @@ Survey::Survey(const Loop& loop) : loop_(loop), timer_(loop.strand) {}
 Survey::~Survey() = default;
 
 void Survey::Start(const std::vector<std::string>& endpoints, const std::string& client_name) {
+  endpoints_ = endpoints;
   pending_ = endpoints.size();
   visits_.reserve(endpoints.size());
   for (const std::string& endpoint : endpoints) {
     visits_.push_back(std::make_unique<Visit>(*this, endpoint, client_name));
   }
-  FinishAfter(kPatienceMax);
+  FinishAfter(kConnectTimeout + loop_.cluster->handshake().value_or(BootClock::duration::zero()));
+}
+
+void Survey::OnConnected() {
+  if (!answers_.empty() || loop_.cluster->handshake().has_value()) return;
+  FinishAfter(started_at_ + kHelloTimeout - BootClock::now());
 }
 
 void Survey::OnAnswer(const SurveyAnswer& answer) {
   answers_.push_back(answer);
-  if (answers_.size() == 1) FinishAfter(kPatience);
+  if (answers_.size() == 1) {
+    const BootClock::duration handshake = BootClock::now() - started_at_;
+    loop_.cluster->set_handshake(handshake);
+    FinishAfter(std::max<BootClock::duration>(kPatience, handshake / 2));
+  }
   OnVisited();
 }
 
@@ -99,7 +111,7 @@ void Survey::OnVisited() {
   if (--pending_ == 0) FinishAfter(std::chrono::milliseconds(0));
 }
 
-void Survey::FinishAfter(std::chrono::milliseconds patience) {
+void Survey::FinishAfter(BootClock::duration patience) {
   timer_.expires_after(patience);
   timer_.async_wait([self = shared_from_this()](const boost::system::error_code& error) {
     if (!error) self->Finish();
@@ -108,15 +120,17 @@ void Survey::FinishAfter(std::chrono::milliseconds patience) {
 
 void Survey::Finish() {
   if (std::exchange(is_over_, true)) return;
-  const size_t asked = visits_.size();
   visits_.clear();
   const absl::Status status = CheckOneCluster(answers_);
   if (status.ok()) {
-    std::erase_if(answers_, [](const SurveyAnswer& one) { return one.cluster_id.is_zero(); });
-    ClusterId& last = *loop_.last_cluster_id;
-    const bool is_believed = last.is_zero() || 2 * answers_.size() > asked;
-    if (!answers_.empty() && is_believed) last = answers_.front().cluster_id;
-    *loop_.cluster_id = last;
+    std::vector<std::string> members;
+    ClusterId found;
+    for (const SurveyAnswer& answer : answers_) {
+      if (answer.cluster_id.is_zero()) continue;
+      members.push_back(answer.endpoint);
+      found = answer.cluster_id;
+    }
+    loop_.cluster->OnProbe(endpoints_, members, found);
   }
   for (Done& done : std::exchange(waiting_, {})) done(status);
 }

@@ -4,8 +4,9 @@
 // the same locks as the cluster of the others. A client whose endpoints belong to several clusters
 // is refused, whatever it wants.
 //
-// Endpoints that do not answer are not waited for: once one has answered, the others have kPatience
-// left, which is enough for a node on a busy machine, and all together kPatienceMax.
+// Silent endpoints delay the client only briefly. After the first reply, the others have kPatience
+// left, or half the time of that reply if that is longer. The wait for the first reply allows for a
+// round trip of 500 ms, unless the client has already measured its distance.
 //
 // Threading: loop only.
 #ifndef LOCKD_CLIENT_CALLS_SURVEY_H_
@@ -18,6 +19,7 @@
 #include <string>
 #include <vector>
 
+#include <lockd/boot_clock.h>
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
 #include "client/net/boot_timer.h"
@@ -41,7 +43,9 @@ class Survey final : public std::enable_shared_from_this<Survey> {
   using Done = absl::AnyInvocable<void(const absl::Status&)>;
 
   static constexpr std::chrono::milliseconds kPatience{200};
-  static constexpr std::chrono::milliseconds kPatienceMax{500};
+  // From the start to the first accepted connection, and to the first hello.
+  static constexpr std::chrono::milliseconds kConnectTimeout{750};
+  static constexpr std::chrono::milliseconds kHelloTimeout{1'750};
 
   explicit Survey(const Loop& loop);
   ~Survey();
@@ -57,13 +61,16 @@ class Survey final : public std::enable_shared_from_this<Survey> {
  private:
   class Visit;  // one endpoint
 
+  void OnConnected();
   void OnAnswer(const SurveyAnswer& answer);
   void OnVisited();
-  void FinishAfter(std::chrono::milliseconds patience);
+  void FinishAfter(BootClock::duration patience);
   void Finish();
 
   const Loop loop_;
+  const BootClock::time_point started_at_ = BootClock::now();
   BootTimer timer_;
+  std::vector<std::string> endpoints_;
   std::vector<std::unique_ptr<Visit>> visits_;
   size_t pending_ = 0;
   bool is_over_ = false;

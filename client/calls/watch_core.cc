@@ -23,7 +23,8 @@ WatchCore::WatchCore(std::shared_ptr<ClientShared> shared, WatchOptions options)
     : shared_(std::move(shared)),
       options_(std::move(options)),
       progress_(options_, shared_->options.endpoints.size()),
-      confirmed_at_(Clock::now()) {}
+      confirmed_at_(Clock::now()),
+      progress_at_(confirmed_at_) {}
 
 asio::awaitable<absl::StatusOr<LockEvent>> WatchCore::Next(
     milliseconds wait, std::shared_ptr<CallCancellation> cancellation) {
@@ -70,7 +71,9 @@ std::shared_ptr<NodeReader> WatchCore::Ready(std::shared_ptr<NodeReader>* reader
                                              CallCancellation& cancellation) {
   if (*reader == nullptr) {
     const ReadOptions options{.stale = any_node, .timeout = options_.timeout};
-    *reader = MakeReader(shared_->loop, ReaderOptionsOf(*shared_, options), cluster_id_);
+    client::NodeReaderOptions of_reader = ReaderOptionsOf(*shared_, options);
+    of_reader.expects_prompt_reply = !progress_.needs_state();
+    *reader = MakeReader(shared_->loop, std::move(of_reader), cluster_id_);
   }
   (*reader)->RenewDeadline();
   cancellation.Attach(*reader);
@@ -86,7 +89,7 @@ asio::awaitable<absl::Status> WatchCore::ReadState(std::shared_ptr<CallCancellat
     const pb::GetLockRequest request = progress_.LockRequest();
     pb::GetLockReply reply;
     status = co_await leader->Read(Opcode::kGetLock, request, &reply);
-    const bool is_accepted = status.ok() && Accept(*shared_, {}, reply.stamp());
+    const bool is_accepted = status.ok() && Accept(*shared_, *leader, {}, reply.stamp());
     if (is_accepted) progress_.OnLock(reply);
     if (!is_accepted) leader->Reject();
   } else {
@@ -102,7 +105,7 @@ asio::awaitable<absl::Status> WatchCore::ReadPage(std::shared_ptr<NodeReader> le
   const absl::Status status = co_await leader->Read(Opcode::kListLocks, request, &reply);
   if (!status.ok()) co_return status;
   const bool is_same_node = request.cursor() == 0 || leader->address() == page_from_;
-  if (is_same_node && Accept(*shared_, {}, reply.stamp())) {
+  if (is_same_node && Accept(*shared_, *leader, {}, reply.stamp())) {
     page_from_ = leader->address();
     progress_.OnPage(reply);
   } else {
@@ -120,11 +123,32 @@ asio::awaitable<absl::Status> WatchCore::Poll(milliseconds wait,
   pb::WatchReply reply;
   const absl::Status status = co_await node->Read(Opcode::kWatch, request, &reply);
   if (!status.ok()) co_return status;
-  if (!progress_.OnEvents(reply)) node->Reject();
+  const bool is_current = progress_.OnEvents(reply);
+  if (!is_current) node->Reject();
+  const uint64_t applied_index = reply.stamp().applied_index();
+  if (std::exchange(applied_index_, applied_index) != applied_index) progress_at_ = Clock::now();
   const bool is_quiet = reply.events().empty() && !reply.is_gone();
-  if (!is_quiet || Clock::now() - confirmed_at_ < kNewsWait) co_return absl::OkStatus();
+  if (!is_quiet) co_return absl::OkStatus();
+  // Half the wait, so that every full poll without a new entry is followed by a check.
+  const bool has_stalled = Clock::now() - progress_at_ >= kNewsWait / 2;
+  if (is_current && has_stalled) {
+    const absl::Status checked = co_await CheckNode(node);
+    if (!checked.ok()) co_return checked;
+  }
+  if (Clock::now() - confirmed_at_ < kConfirmInterval) co_return absl::OkStatus();
   const absl::Status confirmed = co_await Confirm(cancellation);
   co_return confirmed;
+}
+
+asio::awaitable<absl::Status> WatchCore::CheckNode(std::shared_ptr<NodeReader> node) {
+  node->set_news_wait(milliseconds(0));
+  node->RenewDeadline();
+  const pb::StatusRequest request;
+  pb::StatusReply reply;
+  const absl::Status status = co_await node->Read(Opcode::kStatus, request, &reply);
+  progress_at_ = Clock::now();
+  if (status.ok() && reply.leader_id() == 0) node->Reject();
+  co_return status;
 }
 
 asio::awaitable<absl::Status> WatchCore::Confirm(std::shared_ptr<CallCancellation> cancellation) {

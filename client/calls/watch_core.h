@@ -7,6 +7,7 @@
 
 #include <boost/asio/awaitable.hpp>
 #include <chrono>
+#include <cstdint>
 #include <memory>
 #include <string>
 
@@ -24,9 +25,11 @@ namespace lockd::internal {
 
 class WatchCore {
  public:
-  // How long a node may wait for news before it answers that there is none. A node that has
-  // vanished without closing its connections is left this long after, at the latest.
-  static constexpr std::chrono::milliseconds kNewsWait{10'000};
+  // How long a node may hold back its reply while there is no event. It is short, so that a node
+  // that is stopped or cut off from the cluster is left within 2 s.
+  static constexpr std::chrono::milliseconds kNewsWait{750};
+  // How often a quiet watch compares its node with the leader.
+  static constexpr std::chrono::milliseconds kConfirmInterval{10'000};
 
   WatchCore(std::shared_ptr<ClientShared> shared, WatchOptions options);
 
@@ -46,6 +49,8 @@ class WatchCore {
   boost::asio::awaitable<absl::Status> ReadPage(std::shared_ptr<client::NodeReader> leader);
   boost::asio::awaitable<absl::Status> Poll(std::chrono::milliseconds wait,
                                             std::shared_ptr<CallCancellation> cancellation);
+  // Leaves the node if it knows no leader, because it then learns of no events.
+  boost::asio::awaitable<absl::Status> CheckNode(std::shared_ptr<client::NodeReader> node);
   // Asks the leader how far the log is, now and then while nothing happens.
   boost::asio::awaitable<absl::Status> Confirm(std::shared_ptr<CallCancellation> cancellation);
   // The one to ask, ready for the next question. `*reader` keeps its connection in between.
@@ -61,6 +66,8 @@ class WatchCore {
   std::shared_ptr<client::NodeReader> leader_;  // while the state is read
   std::string page_from_;                       // the node that gave the last page
   Clock::time_point confirmed_at_;              // when the leader was last asked how far the log is
+  Clock::time_point progress_at_;  // when the node last showed a new entry, or was last checked
+  uint64_t applied_index_ = 0;     // in the last reply of the node
   bool is_busy_ = false;
   bool is_stopped_ = false;
 };

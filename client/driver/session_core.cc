@@ -236,6 +236,7 @@ void SessionCore::OnBytes(client::Connection&, absl::string_view bytes) {
   fsm_.OnBytes(BootClock::Read(), link_, bytes);
   if (fsm_.is_attached() && std::exchange(is_searching_, false)) {
     *loop_.leader = {.address = fsm_.server_address(), .finds = loop_.leader->finds + 1};
+    loop_.cluster->OnReply(fsm_.server_address(), fsm_.attachment().cluster_id);
     EndDial();
   }
   Flush();
@@ -469,10 +470,20 @@ void SessionCore::CompleteOpen(client::OpenDone& opened) {
   OpenCompletion done = std::exchange(open_done_, nullptr);
   switch (opened.status) {
     case client::OpenStatus::kOpened:
+      // If no cluster was known at the start, a concurrent call may have selected another one. The
+      // session then gets no owner, and is closed.
+      if (const ClusterId known = loop_.cluster->id(); fsm_.config().cluster_id.is_zero() &&
+                                                       !known.is_zero() &&
+                                                       known != validity_->cluster_id) {
+        done(absl::FailedPreconditionError(absl::StrCat(
+            "the endpoints lead to cluster ", known, " and to cluster ", validity_->cluster_id,
+            ", each of which would grant the same lock; give endpoints of one cluster only")));
+        return;
+      }
       done(Session(Owner()));
       return;
     case client::OpenStatus::kUnavailable:
-      *loop_.cluster_id = ClusterId();  // it may have been made anew
+      loop_.cluster->OnUnreachable();
       done(absl::UnavailableError(opened.message));
       return;
     case client::OpenStatus::kDenied:

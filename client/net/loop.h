@@ -19,9 +19,9 @@
 #include <lockd/completion.h>
 #include "client/net/background_loop.h"
 #include "client/net/client_tls.h"
+#include "client/net/known_cluster.h"
 #include "client/net/pacer.h"
 #include "client/net/world.h"
-#include "protocol/base/ids.h"
 #include "protocol/net/names.h"
 
 namespace lockd::client {
@@ -74,10 +74,7 @@ struct Loop {
     uint64_t finds = 0;
   };
   std::shared_ptr<Leader> leader = std::make_shared<Leader>();
-  // That the endpoints belong to; zero: not known, or in doubt since none of them was reached.
-  std::shared_ptr<ClusterId> cluster_id = std::make_shared<ClusterId>();
-  // The last one that was known. Only most of the endpoints together make this another one.
-  std::shared_ptr<ClusterId> last_cluster_id = std::make_shared<ClusterId>();
+  std::shared_ptr<KnownCluster> cluster = std::make_shared<KnownCluster>();
 };
 
 }  // namespace lockd::client

@@ -4,6 +4,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <array>
 #include <boost/asio/as_tuple.hpp>
 #include <boost/asio/awaitable.hpp>
@@ -56,8 +57,11 @@ class WatchServer {
   }
 
   uint64_t cluster_id = 1;
+  bool is_down = false;        // If set, the node closes new connections.
+  bool is_cut_off = false;     // If set, the node knows no leader, and has no events.
   std::string leader_address;  // If set, the node is a follower, and its hello names this leader.
   std::vector<uint64_t> wanted_cluster_ids;  // from the hellos of the clients
+  int refused = 0;                           // connections
   int requests = 0;                          // not counting hellos
   std::deque<pb::WatchReply> events;
   pb::GetLockReply lock;
@@ -71,6 +75,10 @@ class WatchServer {
     for (;;) {
       auto [error, socket] = co_await acceptor_.async_accept(asio::as_tuple(asio::deferred));
       if (error) co_return;
+      if (is_down) {
+        ++refused;
+        continue;
+      }
       sockets_.push_back(std::make_shared<tcp::socket>(std::move(socket)));
       asio::co_spawn(context_, Serve(sockets_.back()), asio::detached);
     }
@@ -120,10 +128,20 @@ class WatchServer {
         return true;
       case Opcode::kWatch:
         EXPECT_TRUE(watched.emplace_back().ParseFromArray(frame.payload.data(), size));
+        if (is_cut_off) {
+          AppendFrame(*answers, header, pb::WatchReply());
+          return true;
+        }
         if (events.empty()) return false;
         AppendFrame(*answers, header, events.front());
         events.pop_front();
         return true;
+      case Opcode::kStatus: {
+        pb::StatusReply status;
+        status.set_leader_id(is_cut_off ? 0 : 1);
+        AppendFrame(*answers, header, status);
+        return true;
+      }
       case Opcode::kUnlock:
         EXPECT_TRUE(unlocked.emplace_back().ParseFromArray(frame.payload.data(), size));
         if (!unlock.has_value()) return false;
@@ -213,6 +231,24 @@ TEST(Watch, GoesOnAtAnotherNodeWhenItsOwnDies) {
   first.on_unanswered = [&first] { first.Die(); };
   EXPECT_EQ(NextOf(context, watch), "6");
   EXPECT_EQ(second.watched.back().after_index(), 5u);
+}
+
+TEST(Watch, LeavesANodeThatIsStoppedOrCutOff) {
+  for (const bool is_cut_off : {false, true}) {
+    asio::io_context context;
+    WatchServer one(context);
+    WatchServer two(context);
+    Client client(context, {.endpoints = {one.address(), two.address()}});
+    const Watch watch = client.Watch({.name = "a", .after_index = 4});
+    one.events = two.events = {GrantAt(5)};
+    EXPECT_EQ(NextOf(context, watch), "5");
+    WatchServer& first = one.events.empty() ? one : two;
+    WatchServer& second = one.events.empty() ? two : one;
+    second.events = {GrantAt(6)};
+    first.is_cut_off = is_cut_off;
+    EXPECT_EQ(NextOf(context, watch, 8s), "6");
+    EXPECT_LT(first.watched.back().wait_ms(), 1'000u);
+  }
 }
 
 TEST(Watch, TellsThatNothingHasHappened) {
@@ -434,6 +470,79 @@ TEST(Watch, StaysWithItsClusterWhenTheEndpointLeadsToAnother) {
   EXPECT_TRUE(node.watched.empty());
   // A new watch has no position yet, and uses the cluster that it finds.
   EXPECT_EQ(NextOf(context, client.Watch({.name = "a"})), "7");
+}
+
+// Three endpoints. At the first call, all are down.
+class LateEndpoints : public ::testing::Test {
+ protected:
+  LateEndpoints() {
+    Lead({0, 0, 0});
+    EXPECT_EQ(Read(), "UNAVAILABLE");
+  }
+
+  // Sets the cluster of each endpoint; 0 means that it is down.
+  void Lead(const std::array<uint64_t, 3>& clusters) {
+    for (size_t i = 0; i < nodes_.size(); ++i) {
+      nodes_[i].is_down = clusters[i] == 0;
+      nodes_[i].cluster_id = clusters[i];
+      // A restored cluster can have a shorter log.
+      nodes_[i].lock = LockAt(40 - clusters[i], clusters[i]);
+    }
+  }
+  // Returns the id of the cluster that has replied, or the name of the error.
+  std::string Read() {
+    const auto is_down = [](const WatchServer& node) { return node.is_down; };
+    const std::chrono::milliseconds timeout = std::ranges::all_of(nodes_, is_down) ? 20ms : 400ms;
+    return NextOf(context_, client_.Watch({.name = "a", .timeout = timeout}));
+  }
+  // Repeats a read that is expected to succeed, because a busy machine can miss the timeout.
+  std::string ReadUntilReply() {
+    std::string reply = Read();
+    for (int i = 0; i < 50 && reply == "UNAVAILABLE"; ++i) reply = Read();
+    return reply;
+  }
+  void FailOneCall() {
+    Lead({0, 0, 0});
+    EXPECT_EQ(Read(), "UNAVAILABLE");
+  }
+
+  asio::io_context context_;
+  std::array<WatchServer, 3> nodes_{WatchServer(context_), WatchServer(context_),
+                                    WatchServer(context_)};
+  Client client_{context_,
+                 {.endpoints = {nodes_[0].address(), nodes_[1].address(), nodes_[2].address()},
+                  .backoff_min = 1ms}};
+};
+
+TEST_F(LateEndpoints, CannotMoveTheClientToAnotherCluster) {
+  Lead({1, 0, 0});
+  EXPECT_EQ(ReadUntilReply(), "1");
+  FailOneCall();
+  Lead({0, 2, 2});
+  EXPECT_EQ(Read(), "UNAVAILABLE");
+  EXPECT_EQ(nodes_[1].requests + nodes_[2].requests, 0);
+}
+
+TEST_F(LateEndpoints, TheFirstReplySelectsTheClusterIfTheProbeHasFoundNone) {
+  std::optional<absl::Status> status;
+  client_.GetLock("a", {.timeout = 30s},
+                  [&](const absl::StatusOr<LockRecord>& lock) { status = lock.status(); });
+  // The first three connections belong to the probe.
+  const auto count = [this] { return nodes_[0].refused + nodes_[1].refused + nodes_[2].refused; };
+  for (const int before = count(); count() < before + 5;) context_.run_one();
+  Lead({1, 0, 0});
+  while (!status.has_value()) context_.run_one();
+  EXPECT_TRUE(status->ok()) << *status;
+  Lead({0, 2, 0});
+  EXPECT_EQ(Read(), "UNAVAILABLE");
+}
+
+TEST_F(LateEndpoints, TheClientFollowsARestoreAtTheSameAddresses) {
+  Lead({1, 0, 0});
+  EXPECT_EQ(ReadUntilReply(), "1");
+  FailOneCall();
+  Lead({2, 2, 0});
+  EXPECT_EQ(ReadUntilReply(), "2");
 }
 
 }  // namespace

@@ -1,0 +1,66 @@
+// KnownCluster keeps a client with several endpoints in one cluster.
+//
+// The first probe (calls/survey.h) or the first reply selects the cluster. After a call has failed
+// to reach it, the client probes again, because a restore from a backup creates a new cluster id.
+// The client moves to another cluster only if that one has replaced the old one: most endpoints
+// report the new id, and one of them used to report the old id. Endpoints that were down until now
+// prove nothing, because their cluster may run beside the old one.
+//
+// A client with one endpoint never probes. Its id stays zero, and each call uses the cluster that
+// it finds.
+//
+// Threading: loop only.
+#ifndef LOCKD_CLIENT_NET_KNOWN_CLUSTER_H_
+#define LOCKD_CLIENT_NET_KNOWN_CLUSTER_H_
+
+#include <algorithm>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include <lockd/boot_clock.h>
+#include "protocol/base/ids.h"
+
+namespace lockd::client {
+
+class KnownCluster {
+ public:
+  // Returns zero if no cluster has been selected.
+  [[nodiscard]] ClusterId id() const { return id_; }
+  [[nodiscard]] bool needs_probe() const { return id_.is_zero() || is_in_doubt_; }
+
+  // Records a probe of `endpoints`, of which `members` have reported the cluster `found`.
+  void OnProbe(const std::vector<std::string>& endpoints, const std::vector<std::string>& members,
+               ClusterId found) {
+    is_in_doubt_ = false;
+    for (const std::string& endpoint : endpoints) last_seen_.try_emplace(endpoint);
+    const bool was_member = std::any_of(members.begin(), members.end(),
+                                        [this](const auto& one) { return last_seen_[one] == id_; });
+    const bool is_majority = 2 * members.size() > endpoints.size();
+    if (members.size() == endpoints.size() || (is_majority && was_member)) id_ = found;
+    for (const std::string& member : members) OnReply(member, found);
+  }
+  // Records that the node at `address` belongs to the cluster `found`.
+  void OnReply(const std::string& address, ClusterId found) {
+    if (last_seen_.empty()) return;
+    if (id_.is_zero()) id_ = found;
+    const auto endpoint = last_seen_.find(address);
+    if (found == id_ && endpoint != last_seen_.end()) endpoint->second = found;
+  }
+  void OnUnreachable() { is_in_doubt_ = true; }
+
+  // The time from the last successful dial to its hello, which is at least one round trip.
+  [[nodiscard]] std::optional<BootClock::duration> handshake() const { return handshake_; }
+  void set_handshake(BootClock::duration handshake) { handshake_ = handshake; }
+
+ private:
+  ClusterId id_;
+  bool is_in_doubt_ = false;
+  std::map<std::string, ClusterId> last_seen_;  // for each endpoint, the last id_ that it reported
+  std::optional<BootClock::duration> handshake_;
+};
+
+}  // namespace lockd::client
+
+#endif  // LOCKD_CLIENT_NET_KNOWN_CLUSTER_H_
