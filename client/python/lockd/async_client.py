@@ -4,7 +4,7 @@ import inspect
 from collections.abc import AsyncGenerator, Awaitable, Callable, Coroutine
 from typing import Any, ParamSpec, TypeVar
 
-from . import arguments
+from . import arguments, lazy
 from .arguments import Duration, Name, Names, Value
 from .async_lock import AsyncLock, AsyncRLock, current_task, perform, wait_for_callbacks
 from .base import CURRENT_LOCK, BaseClient, BaseWatch
@@ -46,9 +46,11 @@ class AsyncClient(BaseClient):
                 async with guard as lock:
                     before = CURRENT_LOCK.set(lock)
                     try:
-                        return await function(*args, **kwargs)
+                        result = await function(*args, **kwargs)
                     finally:
                         CURRENT_LOCK.reset(before)
+                lazy.check_result(function, result, is_blocking=False)
+                return result
 
             return call
 

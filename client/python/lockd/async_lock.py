@@ -1,6 +1,8 @@
 """The locks of the asyncio front end."""
 import asyncio
+import contextvars
 import inspect
+import sys
 import threading
 import weakref
 from collections.abc import Callable, Coroutine, Generator
@@ -9,13 +11,14 @@ from typing import Any, NoReturn
 
 from . import arguments, callbacks, clock
 from .arguments import Duration, Value
-from .base import BaseLock, BaseRLock
-from .core.operations import Operation, Release, SetValue
+from .base import BaseClient, BaseLock, BaseRLock
+from .core.operations import Operation, Release, SetValue, Spec
 from .driver import Driver, Flush
 from .errors import LockLost
 from .holds import Block, Hold, Owner
 
 _CALLBACK_TASKS: dict["asyncio.Future[Any]", Driver] = {}  # An event loop keeps only weak references to its tasks.
+_TASK_CHAIN: contextvars.ContextVar[tuple[Owner, ...]] = contextvars.ContextVar("lockd.task_chain", default=())
 
 
 def current_task() -> Owner:
@@ -29,6 +32,15 @@ def current_task() -> Owner:
 def _has_ended(owner: Owner) -> bool:
     task = owner()
     return not isinstance(task, asyncio.Task) or task.done()
+
+
+def _record_task() -> tuple[Owner, ...]:
+    """Makes the current task known to the tasks that it starts. Returns its known, running ancestors and then itself."""
+    chain, task = _TASK_CHAIN.get(), current_task()
+    if task not in chain[-1:]:
+        chain = tuple(each for each in (*chain, task) if not _has_ended(each))
+        _TASK_CHAIN.set(chain)
+    return chain
 
 
 def _future() -> tuple["asyncio.Future[None]", Callable[[], object]]:
@@ -75,8 +87,13 @@ class AsyncLock(BaseLock):
     _owner = staticmethod(current_task)
     _acquired_by: Owner  # the task that has last called `acquire`
 
+    def __init__(self, client: BaseClient, spec: Spec) -> None:
+        super().__init__(client, spec)
+        _record_task()
+
     def acquire(self) -> Coroutine[Any, Any, "AsyncLock"]:
         """Acquires the lock until `release`. `await lock` does the same. If it is cancelled, nothing stays held."""
+        _record_task()
         return self._acquire(current_task())  # asyncio.wait_for runs the coroutine in another task than the caller's.
 
     async def _acquire(self, caller: Owner) -> "AsyncLock":
@@ -84,6 +101,7 @@ class AsyncLock(BaseLock):
             raise RuntimeError(f"lock '{self.name}' is already in use: call lock() for each acquisition, or share the "
                                "object through `async with`")
         hold = self._explicit = Hold(self._spec, current_task())
+        hold.tasks = _record_task()
         self._acquired_by = caller
         try:
             await perform(self._driver, hold)
@@ -171,6 +189,7 @@ class AsyncLock(BaseLock):
         block = Block(current_task())
         try:
             hold = self._choose_hold(block)
+            hold.tasks = _record_task()
             if not hold.is_done:
                 await perform(self._driver, hold)
                 hold.raise_failure()
@@ -213,30 +232,56 @@ class AsyncLock(BaseLock):
 class _Nesting:
     """The blocks of a re-entrant lock that one task has entered."""
 
-    def __init__(self, lock: AsyncLock) -> None:
-        self.lock = lock
-        self.depth = 1
+    def __init__(self, key: object, lock: AsyncLock) -> None:
+        self.key, self.lock = key, lock
+        self.depth = 0
+
+
+class _Entry:
+    """One block of a re-entrant lock. `scopes` are the frame and the task that have entered it."""
+
+    def __init__(self, nesting: _Nesting, scopes: tuple[object, ...]) -> None:
+        self.nesting, self.scopes = nesting, scopes
 
 
 class AsyncRLock(BaseRLock):
-    """A re-entrant lock, as returned by `AsyncClient.rlock`. The outermost block of a task acquires and releases it."""
+    """A re-entrant lock, as returned by `AsyncClient.rlock`. A task's blocks share a grant until the last one ends."""
+
+    def __init__(self, client: BaseClient, spec: Spec) -> None:
+        super().__init__(client, spec)
+        self._entries: dict[object, list[_Entry]] = {}  # by scope, oldest first
 
     async def __aenter__(self) -> AsyncLock:
-        key = self._key(current_task())
+        task = current_task()
+        scopes, key = (sys._getframe().f_back or task, task), self._key(task)
         nesting: _Nesting | None = self._nestings.get(key)
         if nesting:
             self._check_enclosing(nesting.lock)
-            nesting.depth += 1
         else:
-            nesting = self._nestings[key] = _Nesting(await AsyncLock(self._client, self._spec).__aenter__())
+            nesting = self._nestings[key] = _Nesting(key, await AsyncLock(self._client, self._spec).__aenter__())
+        nesting.depth += 1
+        entry = _Entry(nesting, scopes)
+        for scope in scopes:
+            self._entries.setdefault(scope, []).append(entry)
         return nesting.lock
 
     async def __aexit__(self, *exception: Any) -> None:
-        key = self._key(current_task())
-        nesting: _Nesting | None = self._nestings.get(key)
-        if nesting is None:
-            raise RuntimeError(f"re-entrant lock '{self._spec.name}' must be left by the task that entered it")
+        entry = self._ending_entry(sys._getframe().f_back)
+        for scope in entry.scopes:
+            self._entries[scope].remove(entry)
+            if not self._entries[scope]:
+                del self._entries[scope]
+        nesting = entry.nesting
         nesting.depth -= 1
         if not nesting.depth:
-            del self._nestings[key]
+            del self._nestings[nesting.key]
             await nesting.lock.__aexit__(*exception)
+
+    def _ending_entry(self, frame: object) -> _Entry:
+        # The event loop closes an abandoned generator in a new task, so the frame comes first.
+        if entries := self._entries.get(frame) or self._entries.get(current_task()):
+            return entries[-1]
+        entries = [entry for each in list(self._entries.values()) for entry in each]
+        if len({entry.nesting for entry in entries}) != 1:
+            raise RuntimeError(f"re-entrant lock '{self._spec.name}' must be left by the task that entered it")
+        return entries[-1]

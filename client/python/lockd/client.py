@@ -6,7 +6,7 @@ import weakref
 from collections.abc import Callable, Generator
 from typing import ParamSpec, TypeVar
 
-from . import arguments, stacks
+from . import arguments, lazy, stacks
 from .arguments import Duration, Name, Names, Value
 from .base import CURRENT_LOCK, BaseClient, BaseWatch
 from .core import reads
@@ -64,11 +64,10 @@ class Client(BaseClient):
         spec = arguments.lock_spec(name, wait, shared, permits, of, value, at_least, lock_delay)
 
         def decorate(function: Callable[P, T]) -> Callable[P, T]:
-            advice = f"locked() cannot protect {function!r}, whose code runs after the call has returned. Use "
             if inspect.iscoroutinefunction(function):
-                raise TypeError(advice + "lockd.AsyncClient")
+                raise lazy.error(function, "lockd.AsyncClient")
             if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
-                raise TypeError(advice + "a `with` block inside the generator")
+                raise lazy.error(function, "a `with` block inside the generator")
 
             @functools.wraps(function)
             def call(*args: P.args, **kwargs: P.kwargs) -> T:
@@ -79,11 +78,7 @@ class Client(BaseClient):
                         result = function(*args, **kwargs)
                     finally:
                         CURRENT_LOCK.reset(before)
-                if inspect.iscoroutine(result):  # Another decorator has hidden the kind of the function.
-                    result.close()
-                    raise TypeError(advice + "lockd.AsyncClient")
-                if inspect.isgenerator(result) or inspect.isasyncgen(result):
-                    raise TypeError(advice + "a `with` block inside the generator")
+                lazy.check_result(function, result, is_blocking=True)
                 return result
 
             return call

@@ -303,6 +303,7 @@ class Driver:
             return False
         blockers = INDEX.own_blockers(self._machine.cluster_id, request)
         if not blockers:
+            self._check_ancestors(request, now, is_grace_over)
             return False
         if _kind_of(request.owner) == "thread":
             request.blockers = blockers  # The waiting thread examines them, because that needs its stack.
@@ -317,6 +318,18 @@ class Driver:
         else:
             self._suspects.append((now + _HAND_OFF_GRACE, request))
         return False
+
+    def _check_ancestors(self, request: Hold, now: float, is_grace_over: bool) -> None:
+        """Warns if a task waits for the task that has started it. That is a deadlock only if the wait is mutual."""
+        if not request.tasks or not INDEX.own_blockers(self._machine.cluster_id, request, with_ancestors=True):
+            return
+        if is_grace_over:
+            self._machine.outputs.warnings.append(
+                f"still waiting for lock '{request.spec.name}', which was acquired for this task or for a task that "
+                "started it. If that task waits for this request, it waits forever: rlock() does not extend to tasks of "
+                "gather(), wait_for() or create_task(). If the wait is intended, pass wait= to avoid this warning")
+        else:
+            self._suspects.append((now + _HAND_OFF_GRACE, request))
 
     def _fail_as_deadlock(self, request: Hold) -> None:
         kind = _kind_of(request.owner)

@@ -43,6 +43,7 @@ class Hold(Acquire):
     is_loss_reported = False
     lock: Callable[[], object] | None = None  # a weak reference to the Lock that `Client.lock` has returned
     blockers: Sequence["Hold"] = ()  # While the request waits, these holds of the same thread may be blocking it.
+    tasks: Sequence[Owner] = ()  # With asyncio: the known ancestors of the acquiring task, and then that task.
 
     def __init__(self, spec: Spec, owner: Owner) -> None:
         super().__init__(spec)
@@ -69,6 +70,15 @@ class Hold(Acquire):
         block = self.block
         return (block.owner if block else self.owner) == owner
 
+    def is_used_by_any(self, tasks: Sequence[Owner]) -> bool:
+        """Returns whether one of `tasks` uses the hold, or has started a helper task that acquired it and has ended."""
+        if any(map(self.is_used_by, tasks)):
+            return True
+        if self.block or len(self.tasks) < 2 or self.tasks[-2] not in tasks:
+            return False
+        helper = self.tasks[-1]()
+        return helper is None or bool(helper.done())
+
 
 class HoldIndex:
     """The holds of all clients in this process, by cluster and name. Only driver threads use it."""
@@ -93,7 +103,8 @@ class HoldIndex:
                 if not holds:
                     del self._holds[cluster_id, name]
 
-    def own_blockers(self, cluster_id: int, request: Hold, among: Collection[Hold] | None = None) -> list[Hold]:
+    def own_blockers(self, cluster_id: int, request: Hold, among: Collection[Hold] | None = None,
+                     with_ancestors: bool = False) -> list[Hold]:
         """Returns the holds of the same thread or task that a busy request has to wait for. `among` limits the search."""
         spec, blockers = request.spec, []
         for name, mode in spec.claims:
@@ -101,7 +112,8 @@ class HoldIndex:
                 holds = list(self._holds.get((cluster_id, name), ()))
             if among is not None:
                 holds = [hold for hold in holds if hold in among]
-            own = [hold for hold in holds if hold.is_used_by(request.owner) and not hold.is_release_started and not hold.loss]
+            own = [hold for hold in holds if not hold.is_release_started and not hold.loss
+                   and (hold.is_used_by_any(request.tasks) if with_ancestors else hold.is_used_by(request.owner))]
             modes = {dict(hold.spec.claims)[name] for hold in own}
             if modes == {mode} == {pb.LOCK_MODE_PERMITS}:
                 is_blocked = sum(hold.spec.permits for hold in own) + spec.permits > spec.of

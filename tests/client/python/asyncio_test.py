@@ -1,9 +1,11 @@
 """The asyncio front end, against a real node."""
 import asyncio
 import contextlib
+import functools
 import time
 import unittest
 from collections.abc import AsyncIterator
+from unittest import mock
 
 import lockd
 from nodes import PATIENCE, shared_cluster
@@ -213,6 +215,79 @@ class AsyncioTest(unittest.IsolatedAsyncioTestCase):
             with self.assertRaisesRegex(TypeError, "AsyncClient"):
                 await blocking.lock("a")
             self.assertEqual(blocking.get("a").status, "free")
+
+    async def test_decorators_reject_results_whose_code_runs_later(self) -> None:
+        def generate():
+            yield 1
+
+        async def generate_later():
+            yield 1
+
+        class Awaitable:
+            def __await__(self):
+                yield
+
+        lazy = [contextlib.contextmanager(generate), contextlib.asynccontextmanager(generate_later),
+                functools.partial(contextlib.contextmanager(generate)), lambda: generate(), lambda: generate_later(),
+                lambda: asyncio.sleep(0), lambda: map(print, [1]), lambda: filter(print, [1])]
+        with lockd.Client(self.cluster.endpoints) as blocking:
+            for function in (*lazy, Awaitable):
+                with self.subTest(function), self.assertRaisesRegex(TypeError, "cannot protect"):
+                    blocking.locked("a")(function)()
+            eager = functools.wraps(generate)(lambda: list(generate()))
+            self.assertEqual(blocking.locked("a")(eager)(), [1])
+        for function in lazy:
+            async def produce():
+                return function()
+
+            with self.subTest(function), self.assertRaisesRegex(TypeError, "cannot protect"):
+                await self.client.locked("a")(produce)()
+        self.assertEqual(await self.tokens(), [])
+
+    async def test_an_abandoned_generator_releases_its_own_reentrant_block(self) -> None:
+        rlock = self.client.rlock("a", shared=True)
+
+        async def rows():
+            async with rlock:
+                yield 1
+
+        async def consume() -> None:
+            async for _ in rows():
+                break
+
+        async def expect_tokens(tokens: list[int]) -> None:
+            async with asyncio.timeout(PATIENCE):
+                while await self.tokens() != tokens:
+                    await asyncio.sleep(0.005)
+
+        await consume()
+        async with rlock as lock:  # The generator is closed while this block shares its grant.
+            await asyncio.create_task(consume())
+            await expect_tokens([lock.token])
+            self.assertTrue(lock.held)
+        await expect_tokens([])
+
+    async def test_waiting_for_oneself_through_another_task_logs_a_warning(self) -> None:
+        async def enter() -> None:
+            async with self.client.rlock("a"):
+                pass
+
+        async def expect_warning(request):
+            with mock.patch("lockd.driver._HAND_OFF_GRACE", 0.01), self.assertLogs("lockd", "WARNING") as logs:
+                task = asyncio.ensure_future(request)
+                async with asyncio.timeout(PATIENCE):
+                    while not logs.output:
+                        await asyncio.sleep(0.005)
+            self.assertRegex(logs.output[0], "lock 'a'.*task")
+            return task
+
+        async with self.client.rlock("a"):
+            child = await expect_warning(enter())
+        await child
+        first = await asyncio.ensure_future(self.client.lock("a"))  # as asyncio.wait_for does in Python 3.11
+        second = await expect_warning(self.client.lock("a"))
+        await first.release()
+        await (await second).release()
 
     async def test_list_and_watch(self) -> None:
         async with self.client.lock("w/1", value="old") as lock, self.rival.watch(prefix="w/") as watch:

@@ -1,0 +1,25 @@
+"""Keeps `locked` from returning an object whose code would run after the lock has been released."""
+import contextlib
+import inspect
+
+_LAZY_TYPES = (map, filter, contextlib._GeneratorContextManager, contextlib._AsyncGeneratorContextManager)
+
+
+def error(function: object, advice: str = "a `with` block inside that code") -> TypeError:
+    return TypeError(f"locked() cannot protect {function!r}, whose code runs after the call has returned. Use {advice}")
+
+
+def check_result(function: object, result: object, is_blocking: bool) -> None:
+    """Raises TypeError if `result` is lazy.
+
+    Only the result shows this. A decorator may hide a generator function, but it may also run the generator to its end.
+    """
+    if inspect.iscoroutine(result):
+        result.close()
+        raise error(function, "lockd.AsyncClient" if is_blocking else "`await` on the coroutine that it returns")
+    if is_blocking and inspect.isawaitable(result):
+        raise error(function, "lockd.AsyncClient")
+    if inspect.isgenerator(result) or inspect.isasyncgen(result):
+        raise error(function, "a `with` block inside the generator")
+    if isinstance(result, _LAZY_TYPES):
+        raise error(function)
