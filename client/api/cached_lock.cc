@@ -6,12 +6,14 @@
 #include <optional>
 #include <stop_token>
 #include <utility>
+#include <vector>
 
 #include "client/api/blocking_call.h"
 #include "client/api/lock_deadline.h"
 #include "client/api/lock_slot.h"
 #include "client/api/locking_thread.h"
 #include "client/api/session_source.h"
+#include "client/api/thread_claims.h"
 #include "client/driver/validity.h"
 #include "client/net/world.h"
 #include "protocol/base/check.h"
@@ -84,7 +86,11 @@ class CachedHold {
   }
   // Ends the section. Does nothing if there is none.
   void Unlock() {
-    if (owner_.load(std::memory_order_relaxed) == 0 || slot_.is_inherited()) return;
+    const uint64_t owner = owner_.load(std::memory_order_relaxed);
+    if (owner == 0 || slot_.is_inherited()) return;
+    LOCKD_CHECK(
+        owner == LockingThread::Current().id(), "the CachedLock for ", EscapeName(name_),
+        " was unlocked by a thread that does not own it; unlock it on the thread that locked it");
     owner_.store(0, std::memory_order_relaxed);
     LockingThread::Current().OnUnlock();
     End();
@@ -162,6 +168,8 @@ class CachedHold {
             sessions_->Acquire(LockRequest::For(name_, {.wants_notice = true}), deadline, &cluster);
         if (!acquired.granted()) return acquired;
         slot_.Exchange(std::move(acquired.lock));
+        claims_.emplace(sessions_->scope(), std::vector<Claim>{{name_}}, slot_.get().lost(),
+                        &owner_);
         // If it is wanted already, this section is its only one.
         on_wanted_.emplace(slot_.get().wanted(), OnWanted{this});
       }
@@ -190,6 +198,7 @@ class CachedHold {
   void GiveBack() {
     on_wanted_.reset();  // waits for it, unless this is inside of it
     fresh_until_ns_ = 0;
+    claims_.reset();
     slot_.Exchange({});
   }
 
@@ -200,6 +209,7 @@ class CachedHold {
   std::atomic<uint64_t> owner_{0};  // the LockingThread in a section; 0: none
   int64_t fresh_until_ns_ = 0;      // by QuickNowNs; 0: there is no hold
   LockSlot slot_;
+  std::optional<ThreadClaims> claims_;
   std::optional<std::stop_callback<OnWanted>> on_wanted_;
 
   Mutex mutex_;

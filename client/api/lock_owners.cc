@@ -6,6 +6,7 @@
 
 #include "client/api/blocking_call.h"
 #include "client/api/locking_thread.h"
+#include "protocol/base/check.h"
 
 namespace lockd::internal {
 namespace {
@@ -46,12 +47,14 @@ AcquireResult LockOwners::Lock(Ownership ownership, const LockRequest& request,
       if (!result.granted()) return result;
       if (!lost.token.is_zero() && !deadline.has_limit()) {
         const LockDeadline limit(kLostOwnerWait, deadline.stop());
-        if (Admit(ownership, limit, lost, &result.lock)) return ResultOf(AcquireStatus::kGranted);
+        if (Admit(ownership, request, limit, lost, &result.lock))
+          return ResultOf(AcquireStatus::kGranted);
         if (limit.has_passed() && !limit.is_cancelled() && FindLostHold().token == lost.token) {
           return ResultOf(AcquireStatus::kDeadlock, kLostOwnerRemains);
         }
       }
-      if (Admit(ownership, deadline, lost, &result.lock)) return ResultOf(AcquireStatus::kGranted);
+      if (Admit(ownership, request, deadline, lost, &result.lock))
+        return ResultOf(AcquireStatus::kGranted);
       if (deadline.has_passed()) return ResultOf(deadline.missed_status());
     }
   });
@@ -100,9 +103,10 @@ bool LockOwners::AwaitDoubtfulHold(const std::stop_token& stop) {
   }
 }
 
-bool LockOwners::Admit(Ownership ownership, const LockDeadline& deadline, const LostHold& lost,
-                       DistributedLock* hold) {
+bool LockOwners::Admit(Ownership ownership, const LockRequest& request,
+                       const LockDeadline& deadline, const LostHold& lost, DistributedLock* hold) {
   LockingThread& thread = LockingThread::Current();
+  auto claims = std::make_unique<ThreadClaims>(sessions_->scope(), request.claims, hold->lost());
   for (;;) {
     {
       std::optional<DistributedLock> replaced;  // released after the guard
@@ -113,17 +117,21 @@ bool LockOwners::Admit(Ownership ownership, const LockDeadline& deadline, const 
         replaced.swap(owners_.front().hold);
         ReplaceOwner();
       }
+      if (has_changed_threads_) claims.reset();
       if (owners_.empty()) {
         ownership_ = ownership;
         std::swap(first_hold_, *hold);
         aware_of_loss_.clear();
-        owners_.push_back({.thread = thread.id(), .lifetime = thread.lifetime()});
+        owners_.push_back(
+            {.thread = thread.id(), .lifetime = thread.lifetime(), .claims = std::move(claims)});
         return true;
       }
       if (HasRoomFor(ownership)) {
         is_shared_by_threads_ = true;
-        owners_.push_back(
-            {.thread = thread.id(), .lifetime = thread.lifetime(), .hold = std::move(*hold)});
+        owners_.push_back({.thread = thread.id(),
+                           .lifetime = thread.lifetime(),
+                           .hold = std::move(*hold),
+                           .claims = std::move(claims)});
         return true;
       }
     }
@@ -136,6 +144,7 @@ bool LockOwners::Admit(Ownership ownership, const LockDeadline& deadline, const 
 
 void LockOwners::ReplaceOwner() {
   Owner& owner = owners_.front();
+  owner.claims.reset();
   for (const Owner& earlier : replaced_) {
     if (earlier.thread == owner.thread) owner.depth += earlier.depth;
   }
@@ -165,6 +174,9 @@ void LockOwners::Unlock() {
   auto self = FindCaller(owners_);
   if (self == owners_.end()) {
     if (IsSurplusUnlock() || owners_.empty()) return;
+    LOCKD_CHECK(owners_.size() == 1,
+                "a SharedLockable with several readers was unlocked by a thread that is not one of "
+                "them; unlock it on the thread that locked it");
     self = owners_.begin();  // a task may lock on one thread and unlock on another
     has_changed_threads_ = true;
   }

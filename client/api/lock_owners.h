@@ -29,6 +29,7 @@
 #include <lockd/distributed_lock.h>
 #include "client/api/lock_deadline.h"
 #include "client/api/session_source.h"
+#include "client/api/thread_claims.h"
 #include "client/net/forks.h"
 #include "protocol/base/mutex.h"
 
@@ -44,7 +45,8 @@ class LockOwners {
   // the result is always empty.
   AcquireResult Lock(Ownership ownership, const LockRequest& request, const LockDeadline& deadline)
       ABSL_LOCKS_EXCLUDED(mutex_);
-  // Undoes one Lock. Does nothing if there is no owner.
+  // Undoes one Lock. Does nothing if there is no owner. Aborts if there are several, and the
+  // calling thread is not one of them.
   void Unlock() ABSL_LOCKS_EXCLUDED(mutex_);
 
   // These describe the hold that the calling thread sees.
@@ -55,9 +57,10 @@ class LockOwners {
  private:
   struct Owner {
     uint64_t thread = 0;
-    std::weak_ptr<const void> lifetime;     // of the thread
-    int depth = 1;                          // above 1 for nested shared locks
-    std::optional<DistributedLock> hold{};  // nullopt for the owner of first_hold_
+    std::weak_ptr<const void> lifetime;      // of the thread
+    int depth = 1;                           // above 1 for nested shared locks
+    std::optional<DistributedLock> hold{};   // nullopt for the owner of first_hold_
+    std::unique_ptr<ThreadClaims> claims{};  // null if the owner is known to change threads
   };
   // A lost hold whose owner may be the calling task on another thread, and so may never unlock.
   struct LostHold {
@@ -72,8 +75,8 @@ class LockOwners {
   bool AwaitDoubtfulHold(const std::stop_token& stop) ABSL_LOCKS_EXCLUDED(mutex_);
   // Waits until the calling thread can become an owner, and then takes `hold`. Returns false if the
   // deadline passes or `hold` is lost.
-  bool Admit(Ownership ownership, const LockDeadline& deadline, const LostHold& lost,
-             DistributedLock* hold) ABSL_LOCKS_EXCLUDED(mutex_);
+  bool Admit(Ownership ownership, const LockRequest& request, const LockDeadline& deadline,
+             const LostHold& lost, DistributedLock* hold) ABSL_LOCKS_EXCLUDED(mutex_);
   // Moves the only owner to replaced_.
   void ReplaceOwner() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   // Returns whether an Unlock by a thread that is not an owner must be ignored.

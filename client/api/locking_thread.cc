@@ -14,6 +14,9 @@
 namespace lockd::internal {
 namespace {
 
+// A program may try a mutex, unlock the conflicting one and then lock it. Only std::lock persists.
+constexpr int kFutileRetriesMax = 5;
+
 std::errc ErrorCodeOf(AcquireStatus status) {
   switch (status) {
     case AcquireStatus::kBusy:
@@ -56,7 +59,14 @@ std::weak_ptr<const void> LockingThread::lifetime() {
 AcquireResult LockingThread::Lock(const void* mutex, const LockDeadline& deadline,
                                   absl::FunctionRef<AcquireResult()> lock) {
   const bool is_retry = std::exchange(busy_mutex_, nullptr) == mutex && has_unlocked_;
+  const bool is_futile = std::exchange(was_blocked_by_own_mutex_, false) && is_retry;
   if (!deadline.has_limit()) {
+    futile_retries_ = is_futile ? futile_retries_ + 1 : 0;
+    if (futile_retries_ == kFutileRetriesMax) {
+      return ResultOf(AcquireStatus::kDeadlock,
+                      "std::lock or std::scoped_lock was given two mutexes for the same name; pass "
+                      "only one of them");
+    }
     retries_ = is_retry ? std::min(retries_ + 1, 7) : 0;
     if (is_retry) Pause(deadline.stop());
   }

@@ -37,6 +37,8 @@ class LockingThread {
   AcquireResult Lock(const void* mutex, const LockDeadline& deadline,
                      absl::FunctionRef<AcquireResult()> lock);
   void OnUnlock() { has_unlocked_ = true; }
+  // Records that the running try_lock() has failed because of another mutex of this thread.
+  void OnBlockedByOwnMutex() { was_blocked_by_own_mutex_ = true; }
 
  private:
   static uint64_t NextId();
@@ -48,6 +50,8 @@ class LockingThread {
   std::chrono::nanoseconds round_trip_{0};
   bool has_unlocked_ = false;  // since that call
   int retries_ = 0;
+  bool was_blocked_by_own_mutex_ = false;  // in the last call
+  int futile_retries_ = 0;                 // consecutive retries after such a call
 };
 
 // Returns the result for a thread that locks a mutex that it already owns.

@@ -1,15 +1,21 @@
 #include "client/api/session_source.h"
 
+#include <chrono>
 #include <string>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "client/api/blocking_call.h"
+#include "client/api/locking_thread.h"
 #include "client/net/background_loop.h"
 #include "protocol/base/check.h"
+#include "protocol/base/text.h"
 
 namespace lockd::internal {
 namespace {
+
+// The other mutex may belong to a task that has moved to another thread, and will unlock it there.
+constexpr std::chrono::seconds kOwnMutexWait{10};
 
 AcquireStatus StatusOfFailedOpen(const absl::Status& status) {
   if (absl::IsCancelled(status)) return AcquireStatus::kCancelled;
@@ -37,8 +43,36 @@ std::shared_ptr<SessionSource> SessionSource::Of(BlockingClient& client, Session
   return source;
 }
 
-AcquireResult SessionSource::Acquire(LockRequest request, const LockDeadline& deadline,
+MutexScope SessionSource::scope() const {
+  if (reopens()) return {0, reinterpret_cast<uintptr_t>(shared_.get())};
+  return {given_.cluster_id().value(), given_.id().value()};
+}
+
+AcquireResult SessionSource::Acquire(const LockRequest& request, const LockDeadline& deadline,
                                      ClusterId* cluster) {
+  const auto find_conflict = [&] { return ThreadClaims::FindConflict(scope(), request.claims); };
+  if (!deadline.has_limit() && find_conflict() != nullptr) {
+    AcquireResult result =
+        AcquireInAnySession(request, LockDeadline(kOwnMutexWait, deadline.stop()), cluster);
+    if (result.status != AcquireStatus::kTimedOut && result.status != AcquireStatus::kUnavailable)
+      return result;
+    if (const Claim* const conflict = find_conflict()) {
+      return ResultOf(
+          AcquireStatus::kDeadlock,
+          absl::StrCat("this thread has locked ", EscapeName(conflict->name),
+                       " through another mutex object, which was not unlocked within 10 s; unlock "
+                       "that first, or use try_lock_for() if another thread will"));
+    }
+  }
+  AcquireResult result = AcquireInAnySession(request, deadline, cluster);
+  if (result.status == AcquireStatus::kBusy && find_conflict() != nullptr) {
+    LockingThread::Current().OnBlockedByOwnMutex();
+  }
+  return result;
+}
+
+AcquireResult SessionSource::AcquireInAnySession(LockRequest request, const LockDeadline& deadline,
+                                                 ClusterId* cluster) {
   // A try is also repeated once, because the session may have been lost unnoticed.
   for (bool is_retry = false;; is_retry = true) {
     const absl::StatusOr<BlockingSession> session = GetSession(deadline, *cluster);

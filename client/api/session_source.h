@@ -11,6 +11,7 @@
 #include <lockd/blocking_client.h>
 #include "absl/status/statusor.h"
 #include "client/api/lock_deadline.h"
+#include "client/api/thread_claims.h"
 #include "protocol/base/mutex.h"
 
 namespace lockd::internal {
@@ -25,12 +26,17 @@ class SessionSource : public std::enable_shared_from_this<SessionSource> {
   }
 
   // Waits for the lock until the deadline, in as many sessions as that takes. They all belong
-  // to `cluster`. If that is zero, the first session sets it.
-  AcquireResult Acquire(LockRequest request, const LockDeadline& deadline, ClusterId* cluster);
+  // to `cluster`. If that is zero, the first session sets it. A call without a limit returns
+  // kDeadlock if another mutex of the calling thread blocks it for 10 s.
+  AcquireResult Acquire(const LockRequest& request, const LockDeadline& deadline,
+                        ClusterId* cluster);
 
   [[nodiscard]] bool reopens() const { return loop_ != nullptr; }
+  [[nodiscard]] MutexScope scope() const;
 
  private:
+  AcquireResult AcquireInAnySession(LockRequest request, const LockDeadline& deadline,
+                                    ClusterId* cluster);
   // Returns a session that has not ended, if reopens() is true. A new one opens in `cluster`.
   absl::StatusOr<BlockingSession> GetSession(const LockDeadline& deadline, ClusterId cluster)
       ABSL_LOCKS_EXCLUDED(mutex_);

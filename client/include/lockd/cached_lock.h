@@ -19,7 +19,7 @@
 // While the session is in jeopardy, no section begins. Sessions, loss and errors otherwise work as
 // lockable.h describes. Needs a cluster at feature level 2.
 //
-// Threading: any. The thread that locks must also unlock.
+// Threading: any. The thread that locks must also unlock, or the process aborts.
 #ifndef LOCKD_CLIENT_INCLUDE_LOCKD_CACHED_LOCK_H_
 #define LOCKD_CLIENT_INCLUDE_LOCKD_CACHED_LOCK_H_
 

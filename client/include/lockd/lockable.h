@@ -31,6 +31,10 @@
 // has ended, or if the object was ever unlocked for another thread. A task avoids both if it
 // replaces every lost hold with unlock() and then lock().
 //
+// Two objects. If a thread waits for a name that it has locked through another mutex of the same
+// client or session, lock() throws after 10 s. That does not happen if the other mutex was ever
+// unlocked for another thread. std::scoped_lock also throws if two of its mutexes conflict.
+//
 // Errors. If lock() cannot acquire the lock, it throws std::system_error, as the standard requires.
 // The try_lock functions return false instead.
 //
@@ -43,7 +47,7 @@
 //   operation_canceled               an operator cancelled the request
 //   permission_denied                the cluster's policy forbids it
 //   resource_deadlock_would_occur    the calling thread already owns the mutex, or an owner did not
-//                                    unlock it after a loss (see Tasks)
+//                                    unlock it after a loss (see Tasks and Two objects)
 //   resource_unavailable_try_again   a limit or quota is reached
 //
 // Threading: any. Threads may share one object, as they share a standard mutex. Each call that

@@ -9,6 +9,7 @@
 #include <thread>
 #include <type_traits>
 #include <utility>
+#include <vector>
 
 #include <lockd/blocking_client.h>
 #include <lockd/cached_lock.h>
@@ -424,6 +425,89 @@ TYPED_TEST(EveryMutex, ThreadsExcludeEachOtherWhileAnotherReadsTheAccessors) {
     const std::jthread other(work);
   }
   EXPECT_EQ(count, 2 * kRounds);
+}
+
+class TwoMutexes : public ::testing::Test {
+ protected:
+  template <typename Function>
+  static void ExpectDeadlock(const Function& function) {
+    try {
+      function();
+      ADD_FAILURE() << "the mutex was locked";
+    } catch (const std::system_error& error) {
+      EXPECT_EQ(error.code(), std::errc::resource_deadlock_would_occur) << error.what();
+    }
+  }
+  template <typename First, typename Second>
+  static void ExpectConflict(First& first, Second& second) {
+    {
+      const std::unique_lock guard(first);
+      EXPECT_FALSE(second.try_lock());
+      EXPECT_FALSE(second.try_lock_for(11s));
+      ExpectDeadlock([&] { second.lock(); });
+      EXPECT_TRUE(first.held());
+    }
+    ExpectDeadlock([&] { const std::scoped_lock both(first, second); });
+    const std::unique_lock guard(second);
+    EXPECT_TRUE(second.held());
+  }
+
+  testing::FakeCluster cluster_;
+  BlockingClient client_{cluster_.client_options()};
+};
+
+TEST_F(TwoMutexes, AThreadThatWaitsForItsOtherMutexGetsAnException) {
+  Lockable plain(client_, "x");
+  SharedLockable shared(client_, "x", SessionOptions{});
+  MultiLock multi(client_, std::vector<Claim>{{"w"}, {"x"}});
+  CachedLock cached(client_, "x");
+  ExpectConflict(plain, shared);
+  ExpectConflict(shared, multi);
+  ExpectConflict(multi, cached);
+  ExpectConflict(cached, plain);
+}
+
+TEST_F(TwoMutexes, CompatibleModesDoNotConflict) {
+  SharedLockable first(client_, "x");
+  SharedLockable second(client_, "x");
+  const std::shared_lock one(first);
+  const std::shared_lock other(second);
+  EXPECT_TRUE(first.held() && second.held());
+  Lockable writer(client_, "x");
+  ExpectDeadlock([&] { writer.lock(); });
+}
+
+TEST_F(TwoMutexes, ATaskMayUnlockTheFirstOnAnotherThread) {
+  Lockable first(client_, "x");
+  Lockable second(client_, "x");
+  std::atomic<bool> is_done{false};
+  const std::jthread pool([&] {
+    first.lock();
+    EXPECT_EQ(ErrorOfLock(second), std::error_code());
+    is_done = true;
+  });
+  while (client_.GetLock("x")->waiters == 0) std::this_thread::yield();
+  cluster_.Advance(2s);
+  EXPECT_FALSE(is_done);
+  first.unlock();
+  while (!is_done) cluster_.Advance(1ms);
+  EXPECT_TRUE(second.held());
+}
+
+TEST_F(TwoMutexes, AnotherThreadCannotUnlockACachedLock) {
+  GTEST_FLAG_SET(death_test_style, "threadsafe");
+  CachedLock mutex(client_, "x");
+  const std::unique_lock guard(mutex);
+  EXPECT_DEATH(std::thread([&] { mutex.unlock(); }).join(), "does not own it");
+}
+
+TEST_F(TwoMutexes, AnotherThreadCannotUnlockForOneOfSeveralReaders) {
+  GTEST_FLAG_SET(death_test_style, "threadsafe");
+  SharedLockable mutex(client_, "x");
+  const std::shared_lock guard(mutex);
+  const ReaderThread reader(mutex);
+  while (!reader.has_entered()) cluster_.Advance(1ms);
+  EXPECT_DEATH(std::thread([&] { mutex.unlock_shared(); }).join(), "not one of them");
 }
 
 }  // namespace
