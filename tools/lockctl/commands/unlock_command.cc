@@ -25,7 +25,8 @@ constexpr char kUnlockAbout[] =
     "  lockctl unlock nightly-report --reason 'hangs since Monday'\n"
     "  lockctl unlock catalogue --token 4711    one of several holders (lockctl get)\n\n"
     "The holder learns that it has lost the lock, and confirms it; `lockctl lock` kills its "
-    "command. If the holder does not answer, the lock is free after the time to live of its "
+    "command. The C++ library confirms at once, even if the program is still working. If the "
+    "holder does not answer, the lock is free after the time to live of its "
     "session. It also opens a lock that is delayed (lock --at-least, --lock-delay). The leader "
     "logs who has unlocked what, and why.";
 constexpr char kUnlockStatuses[] =
