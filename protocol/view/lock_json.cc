@@ -23,7 +23,8 @@ Json HoldToJson(const HoldRecord& hold) {
           {"timestamp", hold.timestamp},
           {"expiration_time", hold.expiration_time},
           {"value", TextOrNull(!hold.value.empty(), EscapeName(hold.value))},
-          {"state", StateOf(hold)}};
+          {"state", StateOf(hold)},
+          {"of", NumberOrNull(hold.of != 0, static_cast<int64_t>(hold.of))}};
 }
 
 Json BlockerToJson(const Blocker& blocker) {

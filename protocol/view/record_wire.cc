@@ -130,7 +130,8 @@ std::vector<HoldRecord> HoldersOf(const pb::LockRecord& lock) {
                        .value = hold.value(),
                        .is_reserved = hold.token() == 0,
                        .is_closed = hold.is_closed(),
-                       .is_revoked = hold.is_revoked()});
+                       .is_revoked = hold.is_revoked(),
+                       .of = hold.of()});
   }
   if (holders.empty() && lock.status() == pb::LOCK_STATUS_HELD) {
     // A server that knows no others.

@@ -41,6 +41,8 @@ struct HoldRecord {
   // An operator has ended it. Others get the lock when its owner has confirmed that, and at
   // `expiration_time` at the latest.
   bool is_revoked = false;
+  // The limit that the holder gave with `permits`. Zero if the node is too old to report it.
+  uint64_t of = 0;
 };
 
 // A request that waits for a lock.

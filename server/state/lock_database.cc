@@ -35,6 +35,7 @@ HoldView ViewOf(const Tables& tables, const HoldRecord& hold) {
   if (hold.state() != HoldState::kReserved) view.token = hold.token;
   view.mode = hold.spec.mode;
   view.permits = hold.spec.more->permits;
+  view.of = hold.spec.more->of;
   view.granted_wall = hold.granted_wall;
   ClusterTime end = kNeverCluster;
   const SessionSlot slot = tables.sessions.Find(hold.session);

@@ -488,6 +488,7 @@ struct HoldView {
   FencingToken token;    // zero while it is only reserved
   LockMode mode = LockMode::kExclusive;
   uint64_t permits = 0;
+  uint64_t of = 0;
   WallTime granted_wall;     // schema field `timestamp`
   WallTime expiration_wall;  // schema field `expiration_time`: when the hold ends unless its
                              // session is renewed; of a closed one: when the name opens

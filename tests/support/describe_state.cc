@@ -305,7 +305,7 @@ std::string Text(const EndSessionResult& r) {
 
 std::string Text(const HoldView& h) {
   return StrCat(Name(h.state), " by s", h.session.value(), " ", EscapeName(h.owner_id), " token ",
-                h.token.value(), " ", Name(h.mode), " ", h.permits, " since ",
+                h.token.value(), " ", Name(h.mode), " ", h.permits, " of ", h.of, " since ",
                 h.granted_wall.value(), " until ", h.expiration_wall.value(), " value ",
                 EscapeName(h.value), h.is_revoked ? " revoked" : "");
 }

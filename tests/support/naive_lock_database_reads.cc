@@ -19,6 +19,7 @@ HoldView NaiveLockDatabase::ViewOf(const std::string& name, const Request& reque
   view.owner_id = OwnerOf(request.session);
   view.mode = claim.mode;
   view.permits = claim.permits;
+  view.of = claim.of;
   view.granted_wall = request.taken.at(static_cast<size_t>(&claim - request.claims.data())).since;
   if (&claim == &request.claims.back()) view.value = request.value;
   ClusterTime end;

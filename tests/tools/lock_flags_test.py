@@ -142,6 +142,8 @@ class LockFlagsTest(LockctlTest):
         for permits, of in ((1, 2), (1, 2), (2, 5)):
             self.hold("pool", f"--permits={permits}", f"--of={of}")
         self.assertEqual(self.read("get", "pool")["permits_in_use"], 4)
+        self.assertEqual([holder["of"] for holder in self.read("get", "pool")["holders"]], [2, 2, 5])
+        self.assertIn("1 of 2 permits", self.cluster.ask("get", "pool"))
         self.assertIn("permits   4 in use\n", self.cluster.ask("get", "pool"))
         self.assertIsNone(self.read("list")[0]["permits_in_use"], "a list has only the oldest hold")
 

@@ -131,6 +131,7 @@ void FillHold(const state::HoldView& view, pb::HoldRecord* record) {
   record->set_token(view.token.value());
   record->set_mode(WireOf(view.mode));
   record->set_permits(view.permits);
+  record->set_of(view.of);
   record->set_timestamp(view.granted_wall.value());
   record->set_expiration_time(view.expiration_wall.value());
   record->set_is_closed(view.state == state::HoldState::kClosed);

@@ -133,7 +133,7 @@ TEST(LockView, OldKeysDescribeTheFirstHoldAndHoldersHasAll) {
   EXPECT_EQ(json["holders"][1].dump(),
             R"({"session_id":"108","owner_id":"holder-8","token":"8","mode":"shared",)"
             R"("permits":null,"timestamp":1700000000123,"expiration_time":1700000010123,)"
-            R"("value":"10.0.0.1:80\\x0a","state":"held",)"
+            R"("value":"10.0.0.1:80\\x0a","state":"held","of":null,)"
             R"("owner_id_text":"holder-8","value_text":"10.0.0.1:80\n"})");
 }
 

@@ -51,7 +51,7 @@ std::string ShownHold(const HoldRecord& hold, const cli::Screen& screen) {
   std::string text =
       absl::StrCat("owner     ", cli::Shown(hold.owner_id, screen),                           //
                    "\ntoken     ", hold.token.is_zero() ? "none" : absl::StrCat(hold.token),  //
-                   "\nmode      ", ShownMode(hold.mode, hold.permits),                        //
+                   "\nmode      ", ShownMode(hold.mode, hold.permits, hold.of),               //
                    "\nsession   ", hold.session_id,                                           //
                    "\nsince     ", ShownTime(hold.timestamp),                                 //
                    "\nexpires   ", ShownTime(hold.expiration_time),
@@ -71,7 +71,7 @@ std::string ShownHolders(const LockRecord& lock, const cli::Screen& screen) {
               has_values ? std::vector<size_t>{5, 2} : std::vector<size_t>{2});
   for (const HoldRecord& hold : lock.holders) {
     std::vector<std::string> row = {hold.token.is_zero() ? "none" : absl::StrCat(hold.token),
-                                    ShownMode(hold.mode, hold.permits),
+                                    ShownMode(hold.mode, hold.permits, hold.of),
                                     cli::Shown(hold.owner_id, screen),
                                     absl::StrCat(hold.session_id), ShownTime(hold.timestamp)};
     if (!hold.value.empty()) row.push_back(cli::Shown(hold.value, screen));
