@@ -21,6 +21,7 @@ class Holder:
     permits: int
     value: bytes
     since: datetime
+    of: int = 0  # the limit that the holder gave with `permits`; 0 from nodes up to version 0.2.0
 
 
 @dataclass(frozen=True)
@@ -67,7 +68,7 @@ def lock_info(record: Any, name: bytes) -> LockInfo:
     holders = tuple(
         Holder(decode(hold.owner_id), hold.session_id, hold.token, _MODES.get(hold.mode, "unknown"),
                getattr(hold, "permits", 0), getattr(hold, "value", b""),
-               datetime.fromtimestamp(hold.timestamp / 1000, timezone.utc))
+               datetime.fromtimestamp(hold.timestamp / 1000, timezone.utc), getattr(hold, "of", 0))
         for hold in live if hold.token)  # A hold without a token is a reservation for a request with several names.
     status = "held" if live else "delayed" if holds else "free"
     return LockInfo(decode(name), status, holders, record.waiters, hold_end(record.previous))

@@ -21,8 +21,12 @@ std::string OwnersOf(const LockRecord& lock, const cli::Screen& screen) {
 }
 
 std::string ListedStatus(const LockRecord& lock) {
-  const std::string state = StateOf(FirstHold(lock));
-  return lock.holds > 1 && state != "held" ? absl::StrCat("oldest ", state) : state;
+  const HoldRecord first = FirstHold(lock);
+  const std::string state = StateOf(first);
+  if (state != "held") return lock.holds > 1 ? absl::StrCat("oldest ", state) : state;
+  if (first.mode != LockMode::kPermits) return "held";
+  return absl::StrCat("held (", lock.holds > 1 ? "oldest: " : "",
+                      ShownMode(first.mode, first.permits, first.of), ")");
 }
 
 template <typename Record>
