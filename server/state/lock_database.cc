@@ -55,13 +55,14 @@ HoldView ViewOf(const Tables& tables, const HoldRecord& hold) {
   return view;
 }
 
-// Returns a view with only the oldest hold of the lock, and without values.
-LockView ViewOf(const Tables& tables, LockSlot lock) {
+// Returns a view of the hold's lock with only this hold, and without its value.
+LockView LockViewOf(const Tables& tables, const HoldRecord& hold) {
+  const LockSlot lock = hold.lock;
   const LockRecord& record = tables.locks[lock];
   LockView view;
   view.name = std::string(record.name.view());
   view.held = true;
-  static_cast<HoldView&>(view) = ViewOf(tables, tables.locks.hold(record.first_hold));
+  static_cast<HoldView&>(view) = ViewOf(tables, hold);
   view.holds = tables.locks.HoldsOf(lock);
   view.waiters = record.waiter_count;
   view.previous = tables.hold_ends.Find(view.name, tables.time).end;
@@ -215,8 +216,8 @@ LockView LockDatabase::GetLock(absl::string_view name) const {
     free.previous = tables_.hold_ends.Find(name, tables_.time).end;
     return free;
   }
-  LockView view = ViewOf(tables_, lock);
   const HoldRecord& first = tables_.locks.hold(tables_.locks[lock].first_hold);
+  LockView view = LockViewOf(tables_, first);
   view.value = first.spec.more->value;
   for (HoldSlot id = first.next; id != kNoRecord && view.others.size() + 1 < kHoldsShownMax;
        id = tables_.locks.hold(id).next) {
@@ -239,7 +240,27 @@ uint64_t LockDatabase::ListLocks(absl::string_view prefix, uint64_t cursor, size
     const LockSlot lock(static_cast<uint32_t>(cursor));
     if (!slab.IsLive(lock) || !absl::StartsWith(slab[lock].name.view(), prefix)) continue;
     if (rights != nullptr && !rights->Allow(Verb::kRead, slab[lock].name.view())) continue;
-    locks->push_back(ViewOf(tables_, lock));
+    locks->push_back(LockViewOf(tables_, tables_.locks.hold(slab[lock].first_hold)));
+    ++count;
+  }
+  return cursor < slab.end_index() ? cursor : 0;
+}
+
+uint64_t LockDatabase::ListHolds(absl::string_view prefix, bool is_whole_name, uint64_t cursor,
+                                 size_t count_max, std::vector<LockView>* holds,
+                                 const Rights& rights, size_t* scan_budget) const {
+  // The cursor walks the slab and not a lock's chain, so it stays valid when holds end.
+  const Slab<HoldRecord>& slab = tables_.locks.hold_slab();
+  for (size_t count = 0; cursor < slab.end_index() && count<count_max&& * scan_budget> 0;
+       ++cursor) {
+    --*scan_budget;
+    const HoldSlot hold(static_cast<uint32_t>(cursor));
+    if (!slab.IsLive(hold)) continue;
+    const absl::string_view name = tables_.locks[slab[hold].lock].name.view();
+    const bool matches = is_whole_name ? name == prefix : absl::StartsWith(name, prefix);
+    if (!matches || !rights.Allow(Verb::kRead, name)) continue;
+    holds->push_back(LockViewOf(tables_, slab[hold]));
+    holds->back().value = slab[hold].spec.more->value;
     ++count;
   }
   return cursor < slab.end_index() ? cursor : 0;

@@ -96,6 +96,11 @@ class LockDatabase {
   uint64_t ListLocks(absl::string_view prefix, uint64_t cursor, size_t count_max,
                      std::vector<LockView>* locks, const Rights* rights = nullptr,
                      size_t* scan_budget = nullptr) const;
+  // Like ListLocks, but returns one view for each hold, with its value. The holds of a lock are
+  // neither adjacent nor ordered. If `is_whole_name`, `prefix` is the name of one lock.
+  uint64_t ListHolds(absl::string_view prefix, bool is_whole_name, uint64_t cursor,
+                     size_t count_max, std::vector<LockView>* holds, const Rights& rights,
+                     size_t* scan_budget) const;
   // The first of those that wait for this lock, in order.
   [[nodiscard]] std::vector<WaiterView> GetQueue(absl::string_view name, size_t count_max) const;
   uint64_t ListSessions(uint64_t cursor, size_t count_max, std::vector<SessionView>* sessions,

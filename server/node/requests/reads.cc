@@ -34,6 +34,11 @@ constexpr size_t kListWorkPerPage = 32;
 constexpr size_t kListWorkPerRecordBuilt = 8;
 static_assert(kPiece * kRecordBytesMax + 1024 < kClientFrameBytesMax);
 
+// A page of holds grows by one record at a time, because each has a value.
+constexpr size_t kHoldPageBytes = kClientFrameBytesMax - kRecordBytesMax - kValueBytesMax - 1024;
+constexpr size_t kRecordHeaderBytes = 4;  // tag and length
+constexpr size_t kBytesPerListWork = 128;
+
 // One lock: all waiters and ends that are asked for fit beside the oldest hold, whatever its value.
 constexpr size_t kQueueMax = 100;
 constexpr size_t kWaiterBytesMax = kOwnerIdBytesMax + 128;
@@ -59,6 +64,7 @@ std::string Fault(const Reads::Query& query) {
     if (bytes > kLockNameBytesMax) {
       return absl::StrCat("prefix has ", bytes, " bytes, allowed are 0..", kLockNameBytesMax);
     }
+    if (list->whole_name() && !list->each_hold()) return "whole_name requires each_hold";
   }
   return {};
 }
@@ -179,7 +185,11 @@ void Reads::Answer(const Read& read, int64_t age_ms) {
   if (const auto* get = std::get_if<pb::GetLockRequest>(&read.query)) {
     AnswerGetLock(read.request, *get, age_ms);
   } else if (const auto* list = std::get_if<pb::ListLocksRequest>(&read.query)) {
-    AnswerListLocks(read.request, *list, age_ms);
+    if (list->each_hold()) {
+      AnswerListHolds(read.request, *list, age_ms);
+    } else {
+      AnswerListLocks(read.request, *list, age_ms);
+    }
   } else if (const auto* sessions = std::get_if<pb::ListSessionsRequest>(&read.query)) {
     AnswerListSessions(read.request, *sessions, age_ms);
   } else if (std::holds_alternative<pb::GetPolicyRequest>(read.query)) {
@@ -243,6 +253,34 @@ void Reads::AnswerListLocks(const RequestRef& request, const pb::ListLocksReques
   } while (cursor != 0 && count < count_max && scan_budget > 0 &&
            reply.ByteSizeLong() < kPageBytes);
   list_work_ += kScannedPerPageMax - scan_budget + count * kListWorkPerRecordBuilt;
+  reply.set_next_cursor(cursor);
+  connections_.Reply(request, reply);
+}
+
+void Reads::AnswerListHolds(const RequestRef& request, const pb::ListLocksRequest& query,
+                            int64_t age_ms) {
+  pb::ListLocksReply reply;
+  FillStamp(context_, reply.mutable_stamp());
+  reply.set_age_ms(age_ms);
+  const size_t count_max = PageCount(query.count_max());
+  uint64_t cursor = query.cursor();
+  size_t count = 0;
+  size_t bytes = 0;
+  size_t scan_budget = kScannedPerPageMax;
+  const Rights& rights = connections_.CallerOf(request.connection).rights();
+  std::vector<state::LockView> next;
+  do {
+    next.clear();
+    cursor = context_.database->ListHolds(query.prefix(), query.whole_name(), cursor, 1, &next,
+                                          rights, &scan_budget);
+    if (next.empty()) break;
+    pb::LockRecord* const record = reply.add_locks();
+    FillLock(next.front(), kHoldBytesMax + kValueBytesMax, record);
+    bytes += kRecordHeaderBytes + record->ByteSizeLong();
+    ++count;
+  } while (cursor != 0 && count < count_max && bytes < kHoldPageBytes);
+  list_work_ += kScannedPerPageMax - scan_budget + count * kListWorkPerRecordBuilt +
+                bytes / kBytesPerListWork;
   reply.set_next_cursor(cursor);
   connections_.Reply(request, reply);
 }

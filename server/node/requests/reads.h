@@ -69,6 +69,8 @@ class Reads {
   void AnswerGetLock(const RequestRef& request, const pb::GetLockRequest& query, int64_t age_ms);
   void AnswerListLocks(const RequestRef& request, const pb::ListLocksRequest& query,
                        int64_t age_ms);
+  void AnswerListHolds(const RequestRef& request, const pb::ListLocksRequest& query,
+                       int64_t age_ms);
   void AnswerListSessions(const RequestRef& request, const pb::ListSessionsRequest& query,
                           int64_t age_ms);
   void AnswerGetSettings(const RequestRef& request);

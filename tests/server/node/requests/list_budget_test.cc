@@ -77,19 +77,22 @@ TEST_F(ListBudget, APageExaminesABoundedNumberOfLocks) {
   constexpr uint64_t kLockCount = 100'000;
   AcquireLocks(kLockCount);
   TestClient reader = As("reader");
-  pb::ListLocksRequest request;
-  std::multiset<std::string> names;
-  do {
-    const auto page = reader.Call<pb::ListLocksReply>(Opcode::kListLocks, request);
-    const uint64_t end = page.next_cursor() == 0 ? kLockCount : page.next_cursor();
-    ASSERT_GT(end, request.cursor());
-    EXPECT_LE(end - request.cursor(), kScannedPerPageMax);
-    for (const pb::LockRecord& lock : page.locks()) names.insert(lock.lock_id());
-    request.set_cursor(page.next_cursor());
-  } while (request.cursor() != 0);
   std::multiset<std::string> readable;
   for (int team = 1; team <= 10; ++team) readable.insert(absl::StrCat("team", team, "/a"));
-  EXPECT_EQ(names, readable);
+  for (const bool each_hold : {false, true}) {
+    pb::ListLocksRequest request;
+    request.set_each_hold(each_hold);
+    std::multiset<std::string> names;
+    do {
+      const auto page = reader.Call<pb::ListLocksReply>(Opcode::kListLocks, request);
+      const uint64_t end = page.next_cursor() == 0 ? kLockCount : page.next_cursor();
+      ASSERT_GT(end, request.cursor());
+      EXPECT_LE(end - request.cursor(), kScannedPerPageMax);
+      for (const pb::LockRecord& lock : page.locks()) names.insert(lock.lock_id());
+      request.set_cursor(page.next_cursor());
+    } while (request.cursor() != 0);
+    EXPECT_EQ(names, readable);
+  }
 }
 
 TEST_F(ListBudget, PipelinedListsOfLocksAreSpreadOverIterations) {

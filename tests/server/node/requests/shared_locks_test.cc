@@ -2,6 +2,7 @@
 // values and queues; and what clients of before see of it.
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -353,6 +354,46 @@ TEST_F(SharedLocks, WhatIsShownOfALockFitsIntoAFrame) {
   EXPECT_EQ(page.locks(0).holds_size(), 1);
   EXPECT_EQ(page.locks(0).hold_count(), static_cast<uint64_t>(kHolders));
   EXPECT_LT(page.ByteSizeLong(), kLockNameBytesMax + 2 * kOwnerIdBytesMax + 256);
+}
+
+TEST_F(SharedLocks, PagesListEachHoldOnceWhileHoldsEnd) {
+  Start();
+  TestClient client(*env_, 1);
+  pb::OpenSessionRequest open;
+  open.set_nonce(std::string(kNonceBytes, 'n'));
+  open.set_ttl_ms(60'000);
+  open.set_owner_id(std::string(kOwnerIdBytesMax, 'o'));
+  Session session;
+  session.id = client.Call<pb::OpenSessionReply>(Opcode::kOpenSession, open).session_id();
+  const std::string name(kLockNameBytesMax - 1, 'a');
+  ASSERT_EQ(client.Acquire(session, name + "b", 0).result(), pb::ACQUIRE_RESULT_GRANTED);
+  std::set<uint64_t> unlisted;
+  for (int i = 0; i < 120; ++i) {
+    pb::AcquireRequest request = PermitsOf(session, name, 1, 200);
+    request.set_value(std::string(kValueBytesMax, 'v'));
+    unlisted.insert(Acquire(client, request).grant().token());
+  }
+
+  pb::ListLocksRequest request;
+  request.set_prefix(name);
+  request.set_each_hold(true);
+  request.set_whole_name(true);
+  do {
+    const auto page = client.Call<pb::ListLocksReply>(Opcode::kListLocks, request);
+    EXPECT_LE(kFrameHeaderBytes + page.ByteSizeLong(), kClientFrameBytesMax);
+    for (const pb::LockRecord& lock : page.locks()) {
+      ASSERT_EQ(lock.holds_size(), 1);
+      const pb::HoldRecord& hold = lock.holds(0);
+      EXPECT_EQ(hold.value().size(), kValueBytesMax);
+      EXPECT_EQ(hold.of(), 200u);
+      EXPECT_EQ(unlisted.erase(hold.token()), 1u);
+      client.Call<pb::ReleaseReply>(Opcode::kRelease,
+                                    TestClient::ReleaseOf(session, name, hold.token()));
+    }
+    request.set_cursor(page.next_cursor());
+  } while (request.cursor() != 0);
+  EXPECT_TRUE(unlisted.empty());
+  EXPECT_EQ(client.Get(name).hold_count(), 0u);
 }
 
 // ---- Limits, levels, relays
