@@ -85,7 +85,7 @@ std::shared_ptr<NodeReader> WatchCore::Ready(std::shared_ptr<NodeReader>* reader
 asio::awaitable<absl::Status> WatchCore::ReadState(std::shared_ptr<CallCancellation> cancellation) {
   const std::shared_ptr<NodeReader> leader = Ready(&leader_, false, *cancellation);
   absl::Status status;
-  if (progress_.is_of_one_lock()) {
+  if (progress_.needs_lock_record()) {
     const pb::GetLockRequest request = progress_.LockRequest();
     pb::GetLockReply reply;
     status = co_await leader->Read(Opcode::kGetLock, request, &reply);
@@ -103,6 +103,7 @@ asio::awaitable<absl::Status> WatchCore::ReadPage(std::shared_ptr<NodeReader> le
   const pb::ListLocksRequest request = progress_.PageRequest();
   pb::ListLocksReply reply;
   const absl::Status status = co_await leader->Read(Opcode::kListLocks, request, &reply);
+  if (absl::IsInvalidArgument(status) && progress_.OnPageRefused()) co_return absl::OkStatus();
   if (!status.ok()) co_return status;
   const bool is_same_node = request.cursor() == 0 || leader->address() == page_from_;
   if (is_same_node && Accept(*shared_, *leader, {}, reply.stamp())) {

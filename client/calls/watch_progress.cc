@@ -12,14 +12,6 @@ namespace {
 
 constexpr uint32_t kPageLocksMax = 1'000;  // nodes give no more
 
-// The oldest hold that its owner can use. Null: nobody has the lock.
-const HoldRecord* UsableHold(const LockRecord& lock) {
-  const auto hold =
-      std::find_if(lock.holders.begin(), lock.holders.end(),
-                   [](const HoldRecord& one) { return !one.is_closed && !one.is_reserved; });
-  return hold == lock.holders.end() ? nullptr : &*hold;
-}
-
 }  // namespace
 
 WatchProgress::WatchProgress(WatchOptions options, size_t nodes)
@@ -45,13 +37,20 @@ pb::GetLockRequest WatchProgress::LockRequest() const {
 
 void WatchProgress::OnLock(const pb::GetLockReply& reply) {
   after_index_ = reply.stamp().applied_index();
-  AddState(ToRecord(reply, false));
+  const LockRecord lock = ToRecord(reply, false);
+  if (can_list_holds_ && lock.holds > lock.holders.size()) {
+    is_paging_ = true;
+    return;
+  }
+  CollectHolds(lock);
   EndState();
 }
 
 pb::ListLocksRequest WatchProgress::PageRequest() const {
   pb::ListLocksRequest request;
-  request.set_prefix(options_.prefix);
+  request.set_prefix(is_paging_ ? options_.name : options_.prefix);
+  request.set_whole_name(is_paging_);
+  request.set_each_hold(can_list_holds_);
   request.set_cursor(cursor_);
   request.set_count_max(kPageLocksMax);
   return request;
@@ -60,35 +59,54 @@ pb::ListLocksRequest WatchProgress::PageRequest() const {
 void WatchProgress::OnPage(const pb::ListLocksReply& reply) {
   if (cursor_ == 0) after_index_ = reply.stamp().applied_index();
   for (const pb::LockRecord& lock : reply.locks()) {
-    const LockRecord record = ToRecord(lock, reply.stamp(), Age());
-    if (UsableHold(record) != nullptr) AddState(record);
+    CollectHolds(ToRecord(lock, reply.stamp(), Age()));
   }
   cursor_ = reply.next_cursor();
-  if (cursor_ != 0) return;
-  // After a gap even this is news.
-  if (has_gap_ && !is_state_begun_) AddState(LockRecord());
-  EndState();
+  // Pages are unordered, but observers of an election take the first hold of a lock as its leader.
+  if (is_paging_ && cursor_ != 0) return;
+  std::stable_sort(collected_.begin(), collected_.end(),
+                   [](const LockEvent& a, const LockEvent& b) { return a.token < b.token; });
+  EmitCollected();
+  if (cursor_ == 0) EndState();
 }
 
-void WatchProgress::AddState(const LockRecord& lock) {
-  LockEvent event{.index = after_index_, .lock_id = lock.lock_id};
-  const HoldRecord* const hold = UsableHold(lock);
-  if (hold != nullptr) {
-    event.token = hold->token;
-    event.mode = hold->mode;
-    event.permits = hold->permits;
-    event.session_id = hold->session_id;
-    event.owner_id = hold->owner_id;
-    event.value = hold->value;
-    event.timestamp = hold->timestamp;
+bool WatchProgress::OnPageRefused() {
+  if (!std::exchange(can_list_holds_, false)) return false;
+  StartOver();
+  return true;
+}
+
+void WatchProgress::CollectHolds(const LockRecord& lock) {
+  for (const HoldRecord& hold : lock.holders) {
+    if (hold.is_closed || hold.is_reserved) continue;
+    collected_.push_back({.index = after_index_,
+                          .lock_id = lock.lock_id,
+                          .token = hold.token,
+                          .mode = hold.mode,
+                          .permits = hold.permits,
+                          .session_id = hold.session_id,
+                          .owner_id = hold.owner_id,
+                          .value = hold.value,
+                          .timestamp = hold.timestamp});
   }
-  event.starts_over = !std::exchange(is_state_begun_, true);
-  events_.push_back(std::move(event));
+}
+
+void WatchProgress::EmitCollected() {
+  for (LockEvent& event : std::exchange(collected_, {})) {
+    event.starts_over = !std::exchange(is_state_begun_, true);
+    events_.push_back(std::move(event));
+  }
 }
 
 void WatchProgress::EndState() {
+  EmitCollected();
+  // An event without a token reports that the lock is free or, after a gap, that no lock is held.
+  if (!is_state_begun_ && (has_gap_ || !options_.name.empty())) {
+    events_.push_back({.index = after_index_, .lock_id = options_.name, .starts_over = true});
+  }
   if (!events_.empty()) events_.back().ends_entry = true;
-  needs_state_ = has_gap_ = is_state_begun_ = false;
+  needs_state_ = has_gap_ = is_state_begun_ = is_paging_ = false;
+  can_list_holds_ = true;
   after_events_ = 0;
   cursor_ = 0;
   nodes_without_ = 0;
@@ -98,7 +116,8 @@ void WatchProgress::StartOver() {
   // What has been told of it may be out of date.
   has_gap_ = has_gap_ || is_state_begun_ || !needs_state_;
   needs_state_ = true;
-  is_state_begun_ = false;
+  is_state_begun_ = is_paging_ = false;
+  collected_.clear();
   cursor_ = 0;
 }
 

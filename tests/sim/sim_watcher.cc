@@ -120,7 +120,7 @@ void SimWatcher::Ask() {
   };
   if (!progress_->needs_state()) {
     send(Opcode::kWatch, progress_->EventsRequest(std::chrono::milliseconds(random_.Below(500))));
-  } else if (progress_->is_of_one_lock()) {
+  } else if (progress_->needs_lock_record()) {
     send(Opcode::kGetLock, progress_->LockRequest());
   } else {
     send(Opcode::kListLocks, progress_->PageRequest());

@@ -143,7 +143,10 @@ class LockFlagsTest(LockctlTest):
             self.hold("pool", f"--permits={permits}", f"--of={of}")
         self.assertEqual(self.read("get", "pool")["permits_in_use"], 4)
         self.assertEqual([holder["of"] for holder in self.read("get", "pool")["holders"]], [2, 2, 5])
-        self.assertIn("1 of 2 permits", self.cluster.ask("get", "pool"))
+        for view in ("get", "explain"):
+            self.assertRegex(self.cluster.ask(view, "pool"), "1 of 2 permits.*\n.*1 of 2 permits.*\n.*2 of 5 permits")
+        self.assertIn("held (oldest: 1 of 2 permits)\n", self.cluster.ask("list"))
+        self.assertEqual(self.read("list")[0]["holders"][0]["of"], 2)
         self.assertIn("permits   4 in use\n", self.cluster.ask("get", "pool"))
         self.assertIsNone(self.read("list")[0]["permits_in_use"], "a list has only the oldest hold")
 
@@ -167,6 +170,16 @@ class LockFlagsTest(LockctlTest):
                 else:
                     self.assertIn(note, run.err)
         self.assertNotIn("note:", self.start("lock", "b", "--ttl=60s", "--", "true").exits(0).err)
+
+    def test_watch_starts_with_every_hold(self) -> None:
+        self.cluster.ask("lock", "pool", "--permits=1", "--of=3", "--at-least=1h", "--", "true")
+        for value in ("first", "second"):
+            self.hold("pool", "--permits=1", "--of=3", f"--value={value}")
+        for target in ("pool", "--prefix=po"):
+            with self.subTest(target):
+                lines = self.start("watch", target, "--json").expect('"value_text":"second"}\n').out.splitlines()
+                self.assertEqual([(each["event"], each["value"], each["starts_over"]) for each in map(json.loads, lines)],
+                                 [("state", "first", True), ("state", "second", False)])
 
     def test_watch_marks_a_restart_of_the_stream(self) -> None:
         self.hold("a")

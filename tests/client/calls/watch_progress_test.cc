@@ -104,6 +104,78 @@ TEST(WatchProgress, AHoldThatNobodyUsesIsNoState) {
   EXPECT_THAT(TakeAll(&watch), ElementsAre("state b@40 over."));
 }
 
+// Returns a record of "a" that lists `tokens`, out of `hold_count` holds.
+pb::GetLockReply LockWith(const std::vector<uint64_t>& tokens, uint64_t hold_count) {
+  pb::GetLockReply reply;
+  reply.mutable_stamp()->set_applied_index(40);
+  for (const uint64_t token : tokens) HoldIn(reply.mutable_lock(), "a", token);
+  reply.mutable_lock()->set_hold_count(hold_count);
+  return reply;
+}
+
+pb::ListLocksReply HoldsOf(const std::vector<uint64_t>& tokens, uint64_t next_cursor) {
+  pb::ListLocksReply reply = PageOf(41, {}, next_cursor);
+  for (const uint64_t token : tokens) HoldIn(reply.add_locks(), "a", token);
+  return reply;
+}
+
+std::vector<uint64_t> TakeTokens(WatchProgress* watch) {
+  std::vector<uint64_t> tokens;
+  while (watch->has_event()) tokens.push_back(watch->Take().token.value());
+  return tokens;
+}
+
+TEST(WatchProgress, TheStateOfALockHasEveryUsableHold) {
+  WatchProgress watch({.name = "a"}, 1);
+  pb::GetLockReply reply = LockWith({5, 0, 9, 7}, 4);
+  reply.mutable_lock()->mutable_holds(0)->set_is_closed(true);
+  watch.OnLock(reply);
+  EXPECT_THAT(TakeTokens(&watch), ElementsAre(9, 7));
+  EXPECT_FALSE(watch.needs_state());
+}
+
+TEST(WatchProgress, PagesThroughALockWithMoreHoldsThanItsRecordLists) {
+  WatchProgress watch({.name = "a"}, 1);
+  watch.OnLock(LockWith({5}, 3));
+  ASSERT_TRUE(watch.needs_state() && !watch.needs_lock_record());
+  EXPECT_EQ(watch.PageRequest().prefix(), "a");
+  EXPECT_TRUE(watch.PageRequest().each_hold() && watch.PageRequest().whole_name());
+  watch.OnPage(HoldsOf({9, 7}, 2));
+  watch.OnPage(HoldsOf({5}, 0));
+  EXPECT_THAT(TakeTokens(&watch), ElementsAre(5, 7, 9));
+  EXPECT_EQ(watch.EventsRequest(1ms).after_index(), 41u);
+}
+
+TEST(WatchProgress, DropsCollectedHoldsWhenThePagingRestarts) {
+  WatchProgress watch({.name = "a"}, 1);
+  watch.OnLock(LockWith({5}, 3));
+  watch.OnPage(HoldsOf({9}, 2));
+  watch.StartOver();
+  ASSERT_TRUE(watch.needs_lock_record());
+  watch.OnLock(LockWith({5}, 3));
+  watch.OnPage(HoldsOf({}, 0));
+  EXPECT_THAT(TakeTokens(&watch), ElementsAre(0)) << "the lock has become free";
+}
+
+TEST(WatchProgress, UsesOlderRequestsIfANodeCannotListHolds) {
+  WatchProgress one({.name = "a"}, 1);
+  one.OnLock(LockWith({5, 7}, 3));
+  ASSERT_TRUE(one.OnPageRefused());
+  ASSERT_TRUE(one.needs_lock_record());
+  one.OnLock(LockWith({5, 7}, 3));
+  EXPECT_THAT(TakeTokens(&one), ElementsAre(5, 7));
+
+  WatchProgress all({.prefix = "a"}, 1);
+  EXPECT_TRUE(all.PageRequest().each_hold());
+  ASSERT_TRUE(all.OnPageRefused());
+  EXPECT_FALSE(all.PageRequest().each_hold() || all.PageRequest().whole_name());
+  EXPECT_FALSE(all.OnPageRefused()) << "the request is invalid for another reason";
+  all.OnPage(PageOf(40, {}));
+  EXPECT_FALSE(all.has_event());
+  all.StartOver();
+  EXPECT_TRUE(all.PageRequest().each_hold()) << "the node may have been upgraded";
+}
+
 TEST(WatchProgress, AListThatIsReadAnewSaysSo) {
   WatchProgress watch({.prefix = ""}, 1);
   watch.OnPage(PageOf(40, {"a"}, 9));

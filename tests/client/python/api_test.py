@@ -69,6 +69,18 @@ class FeaturesTest(WithClients):
             watch.close()
             self.assertEqual(list(watch), [])
 
+    def test_watch_starts_with_more_holds_than_one_reply_can_list(self) -> None:
+        with contextlib.ExitStack() as stack:
+            locks = [stack.enter_context(self.client.lock("many/a", of=30, value=b"v" * 4096)) for _ in range(30)]
+            other = stack.enter_context(self.client.lock("many/ab"))
+            holders = self.rival.get("many/a").holders
+            self.assertLess(len(holders), 30)
+            self.assertEqual((holders[0].permits, holders[0].of), (1, 30))
+            for watch, expected in ((self.rival.watch("many/a"), locks), (self.rival.watch(prefix="many/"), [*locks, other])):
+                with contextlib.closing(watch):
+                    self.assertEqual([(each.kind, each.token) for each in iter(lambda: watch.next(timeout=0), None)],
+                                     [("state", lock.token) for lock in expected])
+
     def test_a_leader_campaigns_again_after_a_loss(self) -> None:
         terms: list[str] = []
 

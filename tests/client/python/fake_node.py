@@ -15,7 +15,7 @@ _REQUESTS = {wire.HELLO: pb.ClientHello, wire.OPEN: pb.OpenSessionRequest, wire.
              wire.KEEP_ALIVE: pb.KeepAliveRequest, wire.CLOSE: pb.CloseSessionRequest, wire.PING: pb.PingRequest,
              wire.ACQUIRE: pb.AcquireRequest, wire.RELEASE: pb.ReleaseRequest, wire.CANCEL: pb.CancelRequest,
              wire.SET_VALUE: pb.SetValueRequest, wire.GET: pb.GetLockRequest, wire.WATCH: pb.WatchRequest,
-             wire.STATUS: pb.StatusRequest}
+             wire.STATUS: pb.StatusRequest, wire.LIST: pb.ListLocksRequest}
 SILENT = object()
 HANG_UP = object()
 

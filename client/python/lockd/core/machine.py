@@ -337,6 +337,8 @@ class Machine:
                 pending.handler(pending.context, error, now)
 
     def _on_call_reply(self, call: Call, reply: Any, now: float) -> None:
+        if call.is_optional and isinstance(reply, pb.Error) and reply.code == pb.ERROR_CODE_INVALID_ARGUMENT:
+            reply = None
         if isinstance(reply, pb.Error):
             kind = refusal(reply)
             if reply.code == pb.ERROR_CODE_RESOURCE_EXHAUSTED:

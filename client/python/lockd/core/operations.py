@@ -100,8 +100,9 @@ class Call(Operation):
     """A read. It needs no session, and is repeated after a failover."""
     reply: Any = None
 
-    def __init__(self, opcode: int, request: Any, subject: str) -> None:
+    def __init__(self, opcode: int, request: Any, subject: str, is_optional: bool = False) -> None:
         self.opcode, self.request = opcode, request
+        self.is_optional = is_optional  # If an older node refuses the request, the reply is None and the call does not fail.
         self.subject = subject  # the start of an error message
 
 

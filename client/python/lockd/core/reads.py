@@ -14,8 +14,8 @@ T = TypeVar("T")
 Read = Generator[Call, None, T]
 
 
-def _call(opcode: int, request: Any, subject: str) -> Read[Any]:
-    call = Call(opcode, request, subject)
+def _call(opcode: int, request: Any, subject: str, is_optional: bool = False) -> Read[Any]:
+    call = Call(opcode, request, subject, is_optional)
     yield call
     return call.reply
 
@@ -24,15 +24,29 @@ def _get(name: bytes) -> Read[Any]:
     return _call(wire.GET, pb.GetLockRequest(name=name), f"lock '{wire.text(name)}' was not read")
 
 
+def _pages(prefix: bytes, each_hold: bool = False, whole_name: bool = False) -> Read[list[Any]]:
+    """Returns all pages of a list, or no page if the node is too old for `each_hold`."""
+    pages: list[Any] = []
+    while not pages or pages[-1].next_cursor:
+        request = pb.ListLocksRequest(prefix=prefix, cursor=pages[-1].next_cursor if pages else 0, count_max=1000,
+                                      each_hold=each_hold, whole_name=whole_name)
+        page = yield from _call(wire.LIST, request, f"the locks with prefix '{wire.text(prefix)}' were not listed", each_hold)
+        if page is None:
+            return []
+        if pages and page.stamp.term != pages[0].stamp.term:
+            pages.clear()  # A cursor is valid only at the leader that returned it.
+        else:
+            pages.append(page)
+    return pages
+
+
 def _list(prefix: bytes) -> Read[list[Any]]:
-    found: list[Any] = []
-    cursor = 0
-    while True:
-        request = pb.ListLocksRequest(prefix=prefix, cursor=cursor, count_max=1000)
-        page = yield from _call(wire.LIST, request, f"the locks with prefix '{wire.text(prefix)}' were not listed")
-        found += page.locks
-        if not (cursor := page.next_cursor):
-            return sorted({record.lock_id: record for record in found}.values(), key=lambda record: bytes(record.lock_id))
+    found = {record.lock_id: record for page in (yield from _pages(prefix)) for record in page.locks}
+    return [found[name] for name in sorted(found)]
+
+
+def _holders(record: Any) -> tuple[Holder, ...]:
+    return records.lock_info(record, record.lock_id).holders
 
 
 def get(name: bytes) -> Read[LockInfo]:
@@ -64,13 +78,20 @@ class WatchCursor:
         """Reads the current position and the holds that exist."""
         index = (yield from self._watch(0, 0, 0)).through_index
         names = [self._name] if self._name else [record.lock_id for record in (yield from _list(self._prefix))]
-        state, state_index = [], {}
+        holders, state_index, truncated = {}, {}, set()
         for name in names:
             reply = yield from _get(name)
-            state_index[name] = reply.stamp.applied_index
-            lock = records.lock_info(reply.lock, name)
-            state += [Event("state", state_index[name], lock.name, each.owner, each.session_id, each.token, each.mode,
-                            each.value) for each in lock.holders]
+            holders[name], state_index[name] = list(_holders(reply.lock)), reply.stamp.applied_index
+            if reply.lock.hold_count > len(reply.lock.holds):
+                truncated.add(name)
+        if truncated and (pages := (yield from _pages(self._name or self._prefix, each_hold=True, whole_name=bool(self._name)))):
+            for name in truncated:
+                holders[name], state_index[name] = [], pages[0].stamp.applied_index
+            listed = [record for page in pages for record in page.locks if record.lock_id in truncated]
+            for record in sorted(listed, key=lambda each: int(each.token)):
+                holders[record.lock_id] += _holders(record)
+        state = [Event("state", state_index[name], records.decode(name), each.owner, each.session_id, each.token, each.mode,
+                       each.value) for name in names for each in holders[name]]
         self.events += [Event("restart", index), *state] if self.is_started else state
         self._index, self._event_count, self.is_started = index, 0, True
         self._state_index, self._state_index_max = state_index, max(state_index.values(), default=0)
