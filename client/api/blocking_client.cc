@@ -210,7 +210,7 @@ ConvertResult BlockingSession::ConvertOrStop(const DistributedLock& lock, LockMo
     return {.status = ConvertStatus::kCancelled, .message = kStoppedBefore};
   }
   const auto start = [&](auto slot, auto done) {
-    internal::ConvertHold(*lock.hold_, mode, options, slot, std::move(done));
+    internal::ConvertHold(*lock.hold_, mode, std::move(options), slot, std::move(done));
   };
   return call.Run(stop, start)
       .value_or(ConvertResult{.status = ConvertStatus::kSessionLost, .message = kClientEnded});

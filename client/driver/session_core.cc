@@ -92,7 +92,7 @@ void SessionCore::Acquire(std::unique_ptr<client::Asked> asked, OnDeadlock on_de
 void SessionCore::Convert(OperationId hold, LockMode mode, ConvertOptions options,
                           const std::shared_ptr<Cancellation>& cancellation,
                           Completion<ConvertResult> done) {
-  const OperationId operation = fsm_.Convert(BootClock::Read(), hold, mode, options.wait);
+  const OperationId operation = fsm_.Convert(BootClock::Read(), hold, mode, std::move(options));
   conversions_[operation] = std::move(done);
   Started(operation, cancellation);
 }

@@ -119,10 +119,10 @@ void ConvertHold(const HoldState& hold, LockMode mode, ConvertOptions options,
     done({.status = ConvertStatus::kSessionLost, .message = {}});
     return;
   }
-  core->loop().Dispatch([core, operation = hold.operation, mode, options,
+  core->loop().Dispatch([core, operation = hold.operation, mode, options = std::move(options),
                          cancellation = CancellationBy(slot, core),
                          done = std::move(done)]() mutable {
-    core->Convert(operation, mode, options, cancellation, std::move(done));
+    core->Convert(operation, mode, std::move(options), cancellation, std::move(done));
   });
 }
 

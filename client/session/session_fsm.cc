@@ -168,9 +168,9 @@ OperationId SessionFsm::SetValue(LocalTime now, OperationId hold, std::string va
 }
 
 OperationId SessionFsm::Convert(LocalTime now, OperationId hold, LockMode mode,
-                                std::chrono::milliseconds wait) {
+                                ConvertOptions options) {
   Advance(now);
-  return operations_.Convert(now, hold, mode, wait);
+  return operations_.Convert(now, hold, mode, std::move(options));
 }
 
 void SessionFsm::Cancel(LocalTime now, OperationId acquire) {

@@ -85,8 +85,7 @@ class SessionFsm {
   OperationId SetValue(LocalTime now, OperationId hold, std::string value);
   // Gives a hold another mode. One that lets in more others counts from its sending, any other from
   // its answer.
-  OperationId Convert(LocalTime now, OperationId hold, LockMode mode,
-                      std::chrono::milliseconds wait);
+  OperationId Convert(LocalTime now, OperationId hold, LockMode mode, ConvertOptions options);
   // Completes the acquire with kCancelled unless it has completed already. A conversion completes
   // when it is certain what has become of it.
   void Cancel(LocalTime now, OperationId acquire);

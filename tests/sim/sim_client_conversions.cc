@@ -15,8 +15,8 @@ bool SimClient::MaybeConvert(Task& task) {
   if (!is_possible || !random_.Chance(1, 2)) return false;
   const LockMode mode = kModes[random_.Below(kModes.size())];
   const auto wait_ms = static_cast<int64_t>(random_.Chance(1, 4) ? 0 : random_.Between(1, 2'000));
-  task.conversion =
-      fsm_->Convert(clock_.Now(), task.operation, mode, std::chrono::milliseconds(wait_ms));
+  task.conversion = fsm_->Convert(clock_.Now(), task.operation, mode,
+                                  {.wait = std::chrono::milliseconds(wait_ms)});
   Trace(absl::StrCat("converts ", task.claims[0].name, " to ", ToString(mode), " as ",
                      task.conversion));
   MaybeCancel(task.conversion);

@@ -119,7 +119,7 @@ class BlockingSession {
   // after a stop request, because the mode of the lock is unknown until then.
   ConvertResult Convert(const DistributedLock& lock, LockMode mode,
                         ConvertOptions options = {}) const {
-    return ConvertOrStop(lock, mode, options, {});
+    return ConvertOrStop(lock, mode, std::move(options), {});
   }
   ConvertResult ConvertOrStop(const DistributedLock& lock, LockMode mode, ConvertOptions options,
                               const std::stop_token& stop) const;

@@ -142,7 +142,8 @@ class DistributedLock {
   // During a conversion between kIntentExclusive and a reading mode, mode() is kIntentShared.
   //
   // If two holders upgrade from kShared to kExclusive, the second gets kDeadlock. A reader that may
-  // have to write should acquire kUpdate instead.
+  // have to write should acquire kUpdate instead. A cycle through other locks is detected only if
+  // the caller lists its holds in ConvertOptions::waited_for_by.
   //
   // After a cancellation or timeout, the call completes when the outcome is certain: the lock is
   // unchanged, or the result is kConverted. Without a connection, this may take until the session
@@ -162,10 +163,10 @@ class DistributedLock {
           const boost::asio::cancellation_slot slot =
               boost::asio::get_associated_cancellation_slot(handler);
           internal::ConvertHold(
-              *hold, new_mode, convert_options, slot,
+              *hold, new_mode, std::move(convert_options), slot,
               internal::MakeCompletion<ConvertResult>(std::move(handler), context));
         },
-        token, context_, hold_, mode, options);
+        token, context_, hold_, mode, std::move(options));
   }
 
   // void(SetValueStatus). Replaces the value that readers of the lock see (LockRequest::value).

@@ -104,14 +104,6 @@ struct Claim {
   uint64_t of = 0;
 };
 
-// Identifies a hold within the cluster. See DistributedLock::id().
-struct HoldId {
-  uint64_t session_id = 0;
-  uint64_t acquire_id = 0;
-  friend bool operator==(const HoldId&, const HoldId&) = default;
-  friend auto operator<=>(const HoldId&, const HoldId&) = default;
-};
-
 struct LockRequest {
   // Returns a request for these names. All options apply to every name, including the mode and the
   // permits: For({"a", "b"}, {.mode = LockMode::kShared}).
@@ -140,7 +132,12 @@ struct LockRequest {
   std::string value{};
   // Holds that will not be released until this request completes, such as the caller's own. With
   // them the cluster can detect a wait cycle across processes and fail the request with kDeadlock.
-  // At most 64.
+  // At most 64. A cycle is not detected, and its requests wait until their `wait` is over, if
+  //   - a request or an upgrade (ConvertOptions) in it does not list the hold that it keeps,
+  //   - a listed hold was converted after its id() was taken,
+  //   - it passes through a hold of permits, or through a hold with `wants_notice`, or
+  //   - the search would examine more than 1,000 holds and requests, or the searches of one log
+  //     entry more than 10,000 together.
   std::vector<HoldId> waited_for_by{};
   // If set, a deadlock does not fail the request. The callback receives the cycle once, and the
   // request keeps waiting. BlockingSession::Acquire runs it in the calling thread.

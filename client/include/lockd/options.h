@@ -9,6 +9,7 @@
 #endif
 
 #include <chrono>
+#include <compare>
 #include <cstddef>
 #include <cstdint>
 #include <string>
@@ -92,8 +93,19 @@ struct AcquireOptions {
   bool wants_notice = false;
 };
 
+// Identifies a hold within the cluster. See DistributedLock::id().
+struct HoldId {
+  uint64_t session_id = 0;
+  uint64_t acquire_id = 0;
+  friend bool operator==(const HoldId&, const HoldId&) = default;
+  friend auto operator<=>(const HoldId&, const HoldId&) = default;
+};
+
 struct ConvertOptions {
   std::chrono::milliseconds wait = kWaitWithoutLimit;  // or kTry, as in AcquireOptions
+  // Other holds that will not be released until the conversion completes, as in
+  // LockRequest::waited_for_by. The converted hold counts without being listed.
+  std::vector<HoldId> waited_for_by{};
 };
 
 struct ReadOptions {

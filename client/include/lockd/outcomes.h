@@ -57,7 +57,7 @@ enum class ConvertStatus : uint8_t {
   kBusy,      // the wait was kTry, and other holders block the conversion
   kTimedOut,  // the wait is over
   kCancelled,
-  kDeadlock,     // another holder also waits to upgrade; release the lock and start again
+  kDeadlock,     // a second upgrade, or a wait cycle; release the lock and start again
   kNoHold,       // the hold had ended before, or ended meanwhile
   kUnavailable,  // no leader replied in time
   kSessionLost,  // the session is lost or closed, and the hold with it

@@ -88,11 +88,8 @@ Asked AskedOf(LockRequest request) {
   Asked asked{
       .name = {}, .options = request.options, .also = {}, .value = std::move(request.value)};
   if (claims.empty()) return asked;  // its empty name is refused
-  std::vector<HoldId>& holds = request.waited_for_by;
-  std::sort(holds.begin(), holds.end());
-  holds.erase(std::unique(holds.begin(), holds.end()), holds.end());
-  asked.may_deadlock = request.on_deadlock != nullptr && !holds.empty();
-  asked.waited_for_by = std::move(holds);
+  asked.waited_for_by = SortedHolds(std::move(request.waited_for_by));
+  asked.may_deadlock = request.on_deadlock != nullptr && !asked.waited_for_by.empty();
   asked.trace_id = request.trace_id.substr(0, kTraceIdBytesMax);
   Claim& first = claims.front();
   asked.name = std::move(first.name);
@@ -102,6 +99,18 @@ Asked AskedOf(LockRequest request) {
   claims.erase(claims.begin());
   asked.also = std::move(claims);
   return asked;
+}
+
+std::vector<HoldId> SortedHolds(std::vector<HoldId> holds) {
+  std::sort(holds.begin(), holds.end());
+  holds.erase(std::unique(holds.begin(), holds.end()), holds.end());
+  return holds;
+}
+
+std::string WhyInvalidHolds(const std::vector<HoldId>& waited_for_by) {
+  if (waited_for_by.size() <= kWaitedForByMax) return "";
+  return absl::StrCat("at most ", kWaitedForByMax, " holds can wait for a request, not ",
+                      waited_for_by.size());
 }
 
 LockMode ModeBetween(LockMode from, LockMode to) {
@@ -128,10 +137,7 @@ std::string WhyInvalid(const Asked& asked) {
     why = WhyInvalidMode(asked.options.mode, asked.options.permits, asked.options.of);
   }
   if (why.empty() && !asked.also.empty()) why = WhyInvalidTogether(asked);
-  if (why.empty() && asked.waited_for_by.size() > kWaitedForByMax) {
-    why = absl::StrCat("at most ", kWaitedForByMax, " holds can wait for a request, not ",
-                       asked.waited_for_by.size());
-  }
+  if (why.empty()) why = WhyInvalidHolds(asked.waited_for_by);
   if (why.empty() && asked.value.size() > kValueBytesMax) {
     why = absl::StrCat("a value has at most ", kValueBytesMax, " bytes, not ", asked.value.size());
   }

@@ -38,6 +38,10 @@ struct Asked {
 
 [[nodiscard]] Asked AskedOf(std::string name, const AcquireOptions& options);
 [[nodiscard]] Asked AskedOf(LockRequest request);
+// Returns the holds in ascending order and without duplicates, as `waited_for_by` requires.
+[[nodiscard]] std::vector<HoldId> SortedHolds(std::vector<HoldId> holds);
+// Returns why a server would refuse this list, or an empty string if it is valid.
+[[nodiscard]] std::string WhyInvalidHolds(const std::vector<HoldId>& waited_for_by);
 
 // What a hold is certainly held in while it is converted: the server may have changed it already,
 // or not yet.

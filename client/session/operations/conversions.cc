@@ -4,13 +4,14 @@
 #include <string>
 #include <utility>
 #include <variant>
+#include <vector>
 
 #include "protocol/lock.pb.h"
 
 namespace lockd::client {
 
 OperationId Conversions::Start(LocalTime now, OperationId hold, LockMode mode,
-                               std::chrono::milliseconds wait) {
+                               ConvertOptions options) {
   Operation& conversion = table_.Add();
   const OperationId id = conversion.id;
   const auto complete = [&](ConvertStatus status, std::string message, int64_t retry_after_ms = 0) {
@@ -22,14 +23,17 @@ OperationId Conversions::Start(LocalTime now, OperationId hold, LockMode mode,
   };
   Operation* const held = table_.Find(hold);
   Holding* const holding = held == nullptr ? nullptr : held->as<Holding>();
+  std::vector<HoldId> waited_for_by = SortedHolds(std::move(options.waited_for_by));
   if (context_.life != Life::kLive) {
     complete(ConvertStatus::kSessionLost, context_.end_message);
   } else if (holding == nullptr) {
     complete(ConvertStatus::kNoHold, "");
   } else if (const std::string why = WhyNotConvertible(held->asked, mode); !why.empty()) {
     complete(ConvertStatus::kInvalid, why);
-  } else if (wait.count() < 0) {
+  } else if (options.wait.count() < 0) {
     complete(ConvertStatus::kInvalid, "a negative duration");
+  } else if (const std::string fault = WhyInvalidHolds(waited_for_by); !fault.empty()) {
+    complete(ConvertStatus::kInvalid, fault);
   } else if (!holding->conversion.is_zero()) {
     complete(ConvertStatus::kInvalid, "the last conversion is still under way");
   } else if (held->asked.options.mode == mode) {
@@ -39,7 +43,9 @@ OperationId Conversions::Start(LocalTime now, OperationId hold, LockMode mode,
   } else {
     holding->conversion = id;
     table_.SetState(conversion, Converting{.hold = hold});
-    conversion.asked = {.name = held->asked.name, .options = {.wait = wait, .mode = mode}};
+    conversion.asked = {.name = held->asked.name,
+                        .options = {.wait = options.wait, .mode = mode},
+                        .waited_for_by = std::move(waited_for_by)};
     queue_.Push(now, conversion);
   }
   return id;

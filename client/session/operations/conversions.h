@@ -41,7 +41,7 @@ class Conversions {
       : context_(context), table_(table), queue_(queue), sender_(sender) {}
 
   // Queues a conversion, or completes it at once if it is invalid or changes nothing.
-  OperationId Start(LocalTime now, OperationId hold, LockMode mode, std::chrono::milliseconds wait);
+  OperationId Start(LocalTime now, OperationId hold, LockMode mode, ConvertOptions options);
   // Called before the request is first sent. From then on the server may admit holders that the old
   // mode excluded, so the caller is notified of the mode that it can still rely on.
   void OnSending(Operation& conversion);

@@ -63,9 +63,8 @@ class Operations {
   OperationId SetValue(LocalTime now, OperationId hold, std::string value) {
     return value_changes_.Start(now, hold, std::move(value));
   }
-  OperationId Convert(LocalTime now, OperationId hold, LockMode mode,
-                      std::chrono::milliseconds wait) {
-    return conversions_.Start(now, hold, mode, wait);
+  OperationId Convert(LocalTime now, OperationId hold, LockMode mode, ConvertOptions options) {
+    return conversions_.Start(now, hold, mode, std::move(options));
   }
   [[nodiscard]] bool IsHeld(OperationId hold, LocalTime now) const {
     return holds_.IsHeld(hold, now);

@@ -43,6 +43,26 @@ TEST(SessionConvert, UpCountsFromItsAnswer) {
   EXPECT_TRUE(harness.fsm().IsIdle());
 }
 
+TEST(SessionConvert, AnUpgradeListsTheHoldsThatWaitForIt) {
+  SessionHarness harness;
+  harness.Open();
+  const OperationId hold = harness.AcquireAndGrant(In(LockMode::kShared), 42);
+  std::vector<HoldId> too_many;
+  for (uint64_t i = 1; i <= 65; ++i) too_many.push_back({7, i});
+  EXPECT_EQ(harness.Converted(harness.Convert(hold, LockMode::kExclusive, 250, too_many)),
+            ConvertStatus::kInvalid);
+
+  const OperationId conversion =
+      harness.Convert(hold, LockMode::kExclusive, 250, {{7, 9}, {7, 8}, {7, 9}});
+  const auto request = harness.Take<pb::AcquireRequest>();
+  ASSERT_EQ(request.message.waited_for_by_size(), 2);
+  EXPECT_EQ(request.message.waited_for_by(0).acquire_id(), 8u);
+  EXPECT_EQ(request.message.waited_for_by(1).acquire_id(), 9u);
+  harness.AcquireReply(request, pb::ACQUIRE_RESULT_DEADLOCK);
+  EXPECT_EQ(harness.Converted(conversion), ConvertStatus::kDeadlock);
+  EXPECT_TRUE(harness.IsHeld(hold));
+}
+
 // Others may be let in as soon as the server has it.
 TEST(SessionConvert, DownCountsFromItsSending) {
   SessionHarness harness;

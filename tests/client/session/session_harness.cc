@@ -347,8 +347,11 @@ bool SessionHarness::Release(OperationId hold) {
   return is_releasing;
 }
 
-OperationId SessionHarness::Convert(OperationId hold, LockMode mode, int64_t wait_ms) {
-  const OperationId id = fsm_.Convert(now_, hold, mode, OptionsOfMs(wait_ms, 0).wait);
+OperationId SessionHarness::Convert(OperationId hold, LockMode mode, int64_t wait_ms,
+                                    std::vector<HoldId> waited_for_by) {
+  const OperationId id = fsm_.Convert(
+      now_, hold, mode,
+      {.wait = OptionsOfMs(wait_ms, 0).wait, .waited_for_by = std::move(waited_for_by)});
   Turn();
   return id;
 }

@@ -161,7 +161,8 @@ class SessionHarness {
   OperationId AcquireAndGrant(const LockRequest& request, uint64_t token);
   OperationId SetValue(OperationId hold, const std::string& value);
   bool Release(OperationId hold);
-  OperationId Convert(OperationId hold, LockMode mode, int64_t wait_ms = kWaitForever);
+  OperationId Convert(OperationId hold, LockMode mode, int64_t wait_ms = kWaitForever,
+                      std::vector<HoldId> waited_for_by = {});
   void Cancel(OperationId acquire);
   void Close();
 

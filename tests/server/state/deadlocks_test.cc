@@ -52,6 +52,18 @@ class Deadlocks : public ::testing::Test {
     cycle_ = std::move(result.cycle);
     return Driver::AcquireOf(result).kind;
   }
+  // Converts `hold`, which is a hold of "a", to exclusive mode.
+  AcquireOutcomeKind Upgrade(Client& client, AcquireName hold,
+                             std::vector<AcquireName> waited_for_by) {
+    state::Acquire acquire = Driver::AcquireCommand(client.NextHead(), "a", kWaitForever);
+    HoldExtras more;
+    more.converts = hold.acquire;
+    more.waited_for_by = std::move(waited_for_by);
+    acquire.spec.more.Set(std::move(more));
+    CommandResult result = d_.Do(acquire);
+    cycle_ = std::move(result.cycle);
+    return Driver::AcquireOf(result).kind;
+  }
   CycleStep Step(const Client& client, std::string name) {
     const std::string owner = client.id == ann_.id   ? "owner-1"
                               : client.id == ben_.id ? "owner-2"
@@ -140,6 +152,65 @@ TEST_F(Deadlocks, ItIsFoundAtTheNextNameToo) {
   EXPECT_EQ(done[1].result.kind, kGranted);
 }
 
+TEST_F(Deadlocks, AnUpgradeCanCloseACycle) {
+  const AcquireName b = Hold(ann_, "b");
+  const AcquireName anns = Hold(ann_, "a", kShared);
+  EXPECT_EQ(Wait(ben_, {{"b"}}, {Hold(ben_, "a", kShared)}), kQueued);
+  EXPECT_EQ(Upgrade(ann_, anns, {b}), kDeadlock);
+  EXPECT_THAT(cycle_, ElementsAre(Step(ann_, "a"), Step(ben_, "b")));
+  EXPECT_EQ(d_.db().GetLock("a").holds, 2U);
+}
+
+TEST_F(Deadlocks, ACycleCanPassThroughAWaitingUpgrade) {
+  const AcquireName b = Hold(ann_, "b");
+  const AcquireName bens = Hold(ben_, "a", kShared);
+  EXPECT_EQ(Upgrade(ann_, Hold(ann_, "a", kShared), {b}), kQueued);
+  EXPECT_EQ(Wait(ben_, {{"b"}}, {bens}), kDeadlock);
+  EXPECT_THAT(cycle_, ElementsAre(Step(ben_, "b"), Step(ann_, "a")));
+}
+
+// The tests from here to the search bounds pin the limits that lockd/lock_request.h and
+// client/README.md list.
+
+TEST_F(Deadlocks, ACycleIsMissedIfARequestOmitsItsHold) {
+  const AcquireName a = Hold(ann_, "a");
+  Hold(ben_, "b");
+  EXPECT_EQ(Wait(ben_, {{"a"}}, {}), kQueued);
+  EXPECT_EQ(Wait(ann_, {{"b"}}, {a}), kQueued);
+}
+
+TEST_F(Deadlocks, ACycleIsMissedIfAnUpgradeOmitsItsOtherHold) {
+  Hold(ann_, "b");
+  const AcquireName anns = Hold(ann_, "a", kShared);
+  EXPECT_EQ(Wait(ben_, {{"b"}}, {Hold(ben_, "a", kShared)}), kQueued);
+  EXPECT_EQ(Upgrade(ann_, anns, {}), kQueued);
+}
+
+TEST_F(Deadlocks, AnIdFromBeforeAConversionNamesNoHold) {
+  const AcquireName old_id = Hold(ann_, "a", kShared);
+  ASSERT_EQ(Upgrade(ann_, old_id, {}), kGranted);
+  const AcquireName new_id{ann_.id, ann_.last};
+  EXPECT_EQ(Wait(ben_, {{"a"}}, {Hold(ben_, "b")}), kQueued);
+  EXPECT_EQ(Wait(ann_, {{"b"}}, {old_id}), kQueued);
+  EXPECT_EQ(Wait(ann_, {{"b"}}, {new_id}), kDeadlock);
+}
+
+TEST_F(Deadlocks, ACycleThroughAHoldThatWantsNoticeIsMissed) {
+  state::Acquire acquire = Driver::AcquireCommand(ann_.NextHead(), "a", 0);
+  HoldExtras more;
+  more.wants_notice = true;
+  acquire.spec.more.Set(std::move(more));
+  ASSERT_EQ(Driver::AcquireOf(d_.Do(acquire)).kind, kGranted);
+  const AcquireName a{ann_.id, ann_.last};
+  EXPECT_EQ(Wait(ben_, {{"a"}}, {Hold(ben_, "b")}), kQueued);
+  EXPECT_EQ(Wait(ann_, {{"b"}}, {a}), kQueued);
+}
+
+TEST_F(Deadlocks, AWriterThatWaitsForItsOwnPermitIsMissed) {
+  ASSERT_EQ(d_.Ask(ann_, {{"a", kPermits, 1, 2}}).kind, kGranted);
+  EXPECT_EQ(Wait(ann_, {{"a"}}, {{ann_.id, ann_.last}}), kQueued);
+}
+
 TEST_F(Deadlocks, NobodyWaitsForACertainPermit) {
   const AcquireName b = Hold(ann_, "b");
   EXPECT_EQ(d_.Ask(ben_, {{"a", kPermits, 2, 2}}).kind, kGranted);
@@ -155,6 +226,23 @@ TEST_F(Deadlocks, ASearchEndsAtItsBound) {
   const AcquireName last = Hold(cat_, "a", kShared);
   EXPECT_EQ(Wait(cat_, {{"b"}}, {last}), kQueued);
   EXPECT_EQ(Wait(ann_, {{"a"}}, {b}), kQueued) << "not found, so not refused";
+}
+
+TEST_F(Deadlocks, TheSearchesOfAnEntryShareABound) {
+  // Each search examines 601 holds. The last one is Ann's, so every request closes a cycle.
+  for (int i = 0; i < 600; ++i) Hold(ben_, "a", kShared);
+  HoldExtras more;
+  more.waited_for_by = {Hold(ann_, "a", kShared)};
+  BatchBuilder batch;
+  for (int i = 0; i < 17; ++i) {
+    state::Acquire acquire = Driver::AcquireCommand(ann_.NextHead(), "a", kWaitForever);
+    acquire.spec.more.Set(more);
+    batch.Add(acquire);
+  }
+  const ApplyResult entry =
+      d_.db().Apply(d_.now(), batch.Take(WallTime(1'000'000 + d_.now().value())));
+  EXPECT_EQ(Driver::AcquireOf(entry.results.at(15)).kind, kDeadlock);
+  EXPECT_EQ(Driver::AcquireOf(entry.results.at(16)).kind, kQueued);
 }
 
 TEST_F(Deadlocks, WhoLooksForRequestsCanStop) {
