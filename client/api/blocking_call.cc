@@ -3,7 +3,7 @@
 #include <chrono>
 
 #include "absl/cleanup/cleanup.h"
-#include "client/net/world.h"
+#include "client/net/environment.h"
 
 namespace lockd::internal {
 
@@ -62,12 +62,12 @@ bool CallWaiter::Wait(BackgroundLoop& loop, boost::asio::cancellation_signal& si
 }
 
 void CallWaiter::WaitUntil(const std::function<bool()>& is_over) {
-  if (client::World* world = client::World::Get(); world != nullptr) {
+  if (client::Environment* environment = client::Environment::Get(); environment != nullptr) {
     const auto is_over_locked = [&] {
       const MutexLock lock(&mutex_);
       return is_over();
     };
-    world->OnWait(is_over_locked, kNeverLocal);
+    environment->OnWait(is_over_locked, kNeverLocal);
   }
   const MutexLock lock(&mutex_);
   while (!is_over()) changed_.Wait(&mutex_);

@@ -1,12 +1,12 @@
 #include <lockd/boot_clock.h>
 
-#include "client/net/world.h"
+#include "client/net/environment.h"
 #include "protocol/base/local_clock.h"
 
 namespace lockd {
 
 LocalTime BootClock::Read() noexcept {
-  const LocalTime of_a_test = client::World::Now();
+  const LocalTime of_a_test = client::Environment::Now();
   return of_a_test.is_zero() ? LocalClock::Now() : of_a_test;
 }
 

@@ -15,7 +15,7 @@
 #include "client/api/session_source.h"
 #include "client/api/thread_claims.h"
 #include "client/driver/validity.h"
-#include "client/net/world.h"
+#include "client/net/environment.h"
 #include "protocol/base/check.h"
 #include "protocol/base/mutex.h"
 #include "protocol/base/text.h"
@@ -26,7 +26,7 @@ namespace {
 
 // One reading of a clock, where BootClock takes three. NTP may slew this one by 8.3 %.
 int64_t QuickNowNs() {
-  const LocalTime of_a_test = client::World::Now();
+  const LocalTime of_a_test = client::Environment::Now();
   if (!of_a_test.is_zero()) return of_a_test.value();
   timespec now{};
   clock_gettime(CLOCK_BOOTTIME, &now);

@@ -13,7 +13,7 @@
 #include "client/driver/session_registry.h"
 #include "client/net/boot_timer.h"
 #include "client/net/client_tls.h"
-#include "client/net/world.h"
+#include "client/net/environment.h"
 #include "client/session/operations/ticket.h"
 #include "protocol/base/bytes.h"
 #include "protocol/base/check.h"
@@ -38,7 +38,9 @@ std::string RandomBytes(size_t count) {
 }
 
 uint64_t RandomSeed() {
-  if (client::World* world = client::World::Get(); world != nullptr) return world->DrawSeed();
+  if (client::Environment* world = client::Environment::Get(); world != nullptr) {
+    return world->DrawSeed();
+  }
   return LoadLittle<uint64_t>(RandomBytes(sizeof(uint64_t)).data());
 }
 

@@ -5,14 +5,14 @@
 
 #include <lockd/options.h>
 #include <lockd/timed_lockable.h>
-#include "client/net/world.h"
+#include "client/net/environment.h"
 
 namespace lockd::internal {
 
 using std::chrono::milliseconds;
 
 bool IsTimeSimulated() {
-  return client::World::Get() != nullptr;
+  return client::Environment::Get() != nullptr;
 }
 
 LockDeadline::LockDeadline(milliseconds wait, std::stop_token stop)
@@ -48,12 +48,13 @@ void LockDeadline::Await(Mutex* mutex, CondVar* changed, absl::FunctionRef<bool(
     const MutexLock lock(mutex);
     return is_ready() || is_cancelled();
   };
-  client::World* const world = client::World::Get();
-  if (world != nullptr && !is_over()) world->OnWait(is_over, BootClock::ToLocal(until_));
+  client::Environment* const environment = client::Environment::Get();
+  if (environment != nullptr && !is_over())
+    environment->OnWait(is_over, BootClock::ToLocal(until_));
 
   const MutexLock lock(mutex);
   while (!is_ready() && !has_passed()) {
-    if (world != nullptr) {
+    if (environment != nullptr) {
       // The thread that advances the simulated time does not notify this one, so poll.
       changed->WaitUntil(mutex, std::chrono::steady_clock::now() + milliseconds(1));
     } else if (has_limit()) {

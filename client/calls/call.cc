@@ -12,14 +12,14 @@ namespace asio = boost::asio;
 using client::NodeReader;
 using client::NodeReaderOptions;
 
-void WhenSurveyed(ClientShared& shared, client::Survey::Done then) {
+void WhenSurveyed(ClientShared& shared, client::ClusterIdProbe::Done then) {
   if (shared.options.endpoints.size() < 2 || !shared.loop.cluster->needs_probe()) {
     then(absl::OkStatus());
     return;
   }
-  std::shared_ptr<client::Survey> survey = shared.survey.lock();
+  std::shared_ptr<client::ClusterIdProbe> survey = shared.survey.lock();
   if (survey == nullptr || survey->is_over()) {
-    survey = std::make_shared<client::Survey>(shared.loop);
+    survey = std::make_shared<client::ClusterIdProbe>(shared.loop);
     shared.survey = survey;
     survey->Start(shared.options.endpoints, shared.options.client_name);
   }

@@ -33,8 +33,8 @@
 #include <lockd/options.h>
 #include "absl/status/statusor.h"
 #include "client/calls/client_shared.h"
+#include "client/calls/cluster_id_probe.h"
 #include "client/calls/node_reader.h"
-#include "client/calls/survey.h"
 #include "client/driver/session_registry.h"
 #include "client/net/loop.h"
 
@@ -48,7 +48,7 @@ namespace lockd::internal {
 enum class Asks : uint8_t { kCluster, kNode };
 
 // Before the first call of a client: do its endpoints belong to one cluster? Then, or at once.
-void WhenSurveyed(ClientShared& shared, client::Survey::Done then);
+void WhenSurveyed(ClientShared& shared, client::ClusterIdProbe::Done then);
 
 // Lets whoever has started a call give it up, which then ends with Cancelled.
 class CallCancellation {

@@ -26,8 +26,8 @@
 #include "client/net/boot_timer.h"
 #include "client/net/connection.h"
 #include "client/net/loop.h"
+#include "client/session/link/endpoint_errors.h"
 #include "client/session/link/leader_finder.h"
-#include "client/session/link/troubles.h"
 #include "client/session/types.h"
 #include "protocol/base/ids.h"
 #include "protocol/frame_decoder.h"
@@ -126,7 +126,7 @@ class NodeReader final : public std::enable_shared_from_this<NodeReader>,
   std::string address_;
   std::string hint_;
   absl::Status refusal_;       // the last answer, if a node was reached and would not do it
-  Troubles troubles_;          // else
+  EndpointErrors troubles_;    // else
   bool is_connected_ = false;  // in this attempt
   bool is_greeted_ = false;
   bool is_leader_ = false;  // the node that greeted

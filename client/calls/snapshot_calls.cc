@@ -23,7 +23,7 @@ using client::NodeReaderOptions;
 namespace {
 
 // What is wrong with a piece, from which the rest of the content is so long.
-absl::Status CheckPiece(const pb::ReadSnapshotReply& reply, uint64_t rest) {
+absl::Status CheckChunk(const pb::ReadSnapshotReply& reply, uint64_t rest) {
   if (absl::Status status = ToStatus(reply); !status.ok()) return status;
   if (reply.content().empty() || reply.content().size() > rest) {
     return absl::DataLossError(absl::StrCat("the node gave ", reply.content().size(), " of the ",
@@ -109,7 +109,7 @@ struct ReadSnapshotCall : NodeCall {
       pb::ReadSnapshotReply reply;
       reader.RenewDeadline();
       absl::Status status = co_await reader.Read(Opcode::kReadSnapshot, request, &reply);
-      if (status.ok()) status = CheckPiece(reply, snapshot.bytes - offset);
+      if (status.ok()) status = CheckChunk(reply, snapshot.bytes - offset);
       if (status.ok()) status = co_await FeedSink(call.shared().loop, sink, reply.content());
       if (!status.ok()) co_return status;
       offset += reply.content().size();

@@ -60,7 +60,7 @@ asio::awaitable<absl::Status> WatchCore::Learn(milliseconds wait,
       }
       has_asked = true;
       status =
-          co_await Poll(std::min(std::chrono::ceil<milliseconds>(left), kNewsWait), cancellation);
+          co_await Poll(std::min(std::chrono::ceil<milliseconds>(left), kPollWait), cancellation);
     }
     if (!status.ok()) co_return status;
   }
@@ -131,7 +131,7 @@ asio::awaitable<absl::Status> WatchCore::Poll(milliseconds wait,
   const bool is_quiet = reply.events().empty() && !reply.is_gone();
   if (!is_quiet) co_return absl::OkStatus();
   // Half the wait, so that every full poll without a new entry is followed by a check.
-  const bool has_stalled = Clock::now() - progress_at_ >= kNewsWait / 2;
+  const bool has_stalled = Clock::now() - progress_at_ >= kPollWait / 2;
   if (is_current && has_stalled) {
     const absl::Status checked = co_await CheckNode(node);
     if (!checked.ok()) co_return checked;

@@ -27,7 +27,7 @@ class WatchCore {
  public:
   // How long a node may hold back its reply while there is no event. It is short, so that a node
   // that is stopped or cut off from the cluster is left within 2 s.
-  static constexpr std::chrono::milliseconds kNewsWait{750};
+  static constexpr std::chrono::milliseconds kPollWait{750};
   // How often a quiet watch compares its node with the leader.
   static constexpr std::chrono::milliseconds kConfirmInterval{10'000};
 

@@ -79,7 +79,7 @@ void SessionCore::WriteTicket(Completion<absl::StatusOr<std::string>> done) {
                             done = std::move(done)]() mutable { done(std::move(written)); });
 }
 
-void SessionCore::Acquire(std::unique_ptr<client::Asked> asked, OnDeadlock on_deadlock,
+void SessionCore::Acquire(std::unique_ptr<client::AcquireSpec> asked, OnDeadlock on_deadlock,
                           const std::shared_ptr<Cancellation>& cancellation,
                           Completion<AcquireResult> done) {
   const OperationId operation = fsm_.Acquire(BootClock::Read(), *asked);
@@ -366,13 +366,13 @@ void SessionCore::MakeLocks(const SessionActions& actions) {
       pending->second.lock = MakeLock(std::move(pending->second.asked), acquired);
       continue;
     }
-    const client::Asked* const asked = fsm_.FindAsked(acquired.operation);
+    const client::AcquireSpec* const asked = fsm_.FindAsked(acquired.operation);
     if (!resume_done_ || asked == nullptr) continue;
-    resumed_.push_back(MakeLock(std::make_unique<client::Asked>(*asked), acquired));
+    resumed_.push_back(MakeLock(std::make_unique<client::AcquireSpec>(*asked), acquired));
   }
 }
 
-DistributedLock SessionCore::MakeLock(std::unique_ptr<client::Asked> asked,
+DistributedLock SessionCore::MakeLock(std::unique_ptr<client::AcquireSpec> asked,
                                       const client::AcquireDone& granted) {
   const auto hold = std::make_shared<HoldState>(Owner(), validity_, std::move(asked), granted);
   holds_[granted.operation] = hold;

@@ -31,7 +31,7 @@
 #include "client/net/boot_timer.h"
 #include "client/net/connection.h"
 #include "client/net/loop.h"
-#include "client/session/operations/asked.h"
+#include "client/session/operations/acquire_spec.h"
 #include "client/session/session_fsm.h"
 
 namespace lockd::internal {
@@ -57,7 +57,7 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
     bool requested = false;
   };
   using OnDeadlock = std::function<void(const std::string& circle)>;
-  void Acquire(std::unique_ptr<client::Asked> asked, OnDeadlock on_deadlock,
+  void Acquire(std::unique_ptr<client::AcquireSpec> asked, OnDeadlock on_deadlock,
                const std::shared_ptr<Cancellation>& cancellation, Completion<AcquireResult> done);
   void Convert(client::OperationId hold, LockMode mode, ConvertOptions options,
                const std::shared_ptr<Cancellation>& cancellation, Completion<ConvertResult> done);
@@ -78,7 +78,7 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
  private:
   struct PendingAcquire {
     Completion<AcquireResult> done;
-    std::unique_ptr<client::Asked> asked;  // large, and on its way to the hold
+    std::unique_ptr<client::AcquireSpec> asked;  // large, and on its way to the hold
     OnDeadlock on_deadlock;
     DistributedLock lock{};  // from the grant until `done` is called
   };
@@ -104,7 +104,7 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
   void Started(client::OperationId operation, const std::shared_ptr<Cancellation>& cancellation);
   [[nodiscard]] std::shared_ptr<HoldState> FindHold(client::OperationId hold) const;
   void MakeLocks(const client::SessionActions& actions);
-  DistributedLock MakeLock(std::unique_ptr<client::Asked> asked,
+  DistributedLock MakeLock(std::unique_ptr<client::AcquireSpec> asked,
                            const client::AcquireDone& granted);
   void LoseRevoked(const client::SessionActions& actions);
   void CompleteOpen(client::OpenDone& opened);
@@ -121,10 +121,10 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
 
   std::shared_ptr<client::Connection> connection_;  // of link_
   client::LinkId link_;
-  client::Pacer::Start dial_;   // of link_, until it is attached or closed
-  uint64_t finds_ = 0;          // Loop::Leader::finds when link_ was asked for
-  bool is_searching_ = false;   // it has dialled, and not found the leader yet
-  bool was_connected_ = false;  // ever; until then the cluster knows nothing of this session
+  client::DialQueue::Start dial_;  // of link_, until it is attached or closed
+  uint64_t finds_ = 0;             // Loop::Leader::finds when link_ was asked for
+  bool is_searching_ = false;      // it has dialled, and not found the leader yet
+  bool was_connected_ = false;     // ever; until then the cluster knows nothing of this session
   // Null: not wanted, or the session is over.
   std::unique_ptr<client::Standbys> standbys_;
   bool awaits_standby_ = false;  // link_ waits for news, and not for its turn

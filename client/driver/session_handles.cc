@@ -40,9 +40,9 @@ std::shared_ptr<SessionCore::Cancellation> CancellationBy(
   return cancellation;
 }
 
-void AcquireAsked(const SessionOwner& session, client::Asked&& asked,
-                  SessionCore::OnDeadlock on_deadlock, asio::cancellation_slot slot,
-                  Completion<AcquireResult> done) {
+void AcquireWithSpec(const SessionOwner& session, client::AcquireSpec&& spec,
+                     SessionCore::OnDeadlock on_deadlock, asio::cancellation_slot slot,
+                     Completion<AcquireResult> done) {
   const std::shared_ptr<SessionCore>& core = session.core();
   if (core->validity()->process.IsInherited()) {
     AcquireResult lost;
@@ -51,11 +51,11 @@ void AcquireAsked(const SessionOwner& session, client::Asked&& asked,
     done(std::move(lost));
     return;
   }
-  core->loop().Dispatch([core, asked = std::make_unique<client::Asked>(std::move(asked)),
+  core->loop().Dispatch([core, spec = std::make_unique<client::AcquireSpec>(std::move(spec)),
                          on_deadlock = std::move(on_deadlock),
                          cancellation = CancellationBy(slot, core),
                          done = std::move(done)]() mutable {
-    core->Acquire(std::move(asked), std::move(on_deadlock), cancellation, std::move(done));
+    core->Acquire(std::move(spec), std::move(on_deadlock), cancellation, std::move(done));
   });
 }
 
@@ -63,7 +63,8 @@ void AcquireAsked(const SessionOwner& session, client::Asked&& asked,
 
 void AcquireLock(const SessionOwner& session, std::string name, AcquireOptions options,
                  asio::cancellation_slot slot, Completion<AcquireResult> done) {
-  AcquireAsked(session, client::AskedOf(std::move(name), options), {}, slot, std::move(done));
+  AcquireWithSpec(session, client::MakeAcquireSpec(std::move(name), options), {}, slot,
+                  std::move(done));
 }
 
 void AcquireLocks(const SessionOwner& session, LockRequest request, asio::cancellation_slot slot,
@@ -80,8 +81,8 @@ void AcquireLocks(const SessionOwner& session, LockRequest request, asio::cancel
 void AcquireOnLoop(const SessionOwner& session, LockRequest request, asio::cancellation_slot slot,
                    Completion<AcquireResult> done) {
   SessionCore::OnDeadlock on_deadlock = request.on_deadlock;
-  AcquireAsked(session, client::AskedOf(std::move(request)), std::move(on_deadlock), slot,
-               std::move(done));
+  AcquireWithSpec(session, client::MakeAcquireSpec(std::move(request)), std::move(on_deadlock),
+                  slot, std::move(done));
 }
 
 void ReleaseHold(const std::shared_ptr<HoldState>& hold, bool is_unused,

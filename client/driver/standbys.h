@@ -15,8 +15,8 @@
 
 #include "absl/strings/string_view.h"
 #include "client/net/connection.h"
+#include "client/net/dial_queue.h"
 #include "client/net/loop.h"
-#include "client/net/pacer.h"
 #include "client/session/link/standby_plan.h"
 #include "client/session/session_fsm.h"
 
@@ -41,7 +41,7 @@ class Standbys final : public Connection::Listener {
 
  private:
   struct Place {
-    Pacer::Start dial;  // until the node has answered
+    DialQueue::Start dial;  // until the node has answered
     std::shared_ptr<Connection> connection;
   };
 

@@ -17,7 +17,7 @@
 
 #include <lockd/outcomes.h>
 #include "client/net/forks.h"
-#include "client/session/operations/asked.h"
+#include "client/session/operations/acquire_spec.h"
 #include "client/session/types.h"
 #include "protocol/base/ids.h"
 #include "protocol/base/mutex.h"
@@ -114,7 +114,7 @@ class SessionOwner;
 // One hold, shared by its DistributedLock and, weakly, by the session.
 struct HoldState {
   HoldState(std::shared_ptr<SessionOwner> owner, std::shared_ptr<SessionValidityState> state,
-            std::unique_ptr<const client::Asked> what, const client::AcquireDone& granted)
+            std::unique_ptr<const client::AcquireSpec> what, const client::AcquireDone& granted)
       : session(std::move(owner)),
         validity(std::move(state)),
         asked(std::move(what)),
@@ -137,7 +137,8 @@ struct HoldState {
 
   const std::shared_ptr<SessionOwner> session;
   const std::shared_ptr<SessionValidityState> validity;
-  const std::unique_ptr<const client::Asked> asked;  // but for value and mode, which may change
+  const std::unique_ptr<const client::AcquireSpec>
+      asked;  // but for value and mode, which may change
   const client::OperationId operation;
   const HoldEnd previous;
   std::atomic<LockMode> mode{LockMode::kExclusive};

@@ -38,7 +38,7 @@ bool PassBarrier(lockd::BlockingClient& client, const lockd::BlockingSession& se
 }
 
 std::atomic<int> arrived{0};
-std::atomic<int> mistakes{0};
+std::atomic<int> errors{0};
 
 void TakePart(lockd::BlockingClient& client, const examples::Arguments& arguments, int party) {
   const absl::StatusOr<lockd::BlockingSession> session =
@@ -47,7 +47,7 @@ void TakePart(lockd::BlockingClient& client, const examples::Arguments& argument
     ++arrived;
     const std::string name = arguments.lock + "/round-" + std::to_string(round);
     const bool has_passed = session.ok() && PassBarrier(client, *session, name, arguments.wait);
-    if (!has_passed || arrived < round * static_cast<int>(kParties)) ++mistakes;
+    if (!has_passed || arrived < round * static_cast<int>(kParties)) ++errors;
     std::printf("party %d begins round %d\n", party, round);
   }
 }
@@ -63,6 +63,6 @@ int main(int argc, char** argv) {
     parties.emplace_back([&, i] { TakePart(client, arguments, i); });
   }
   for (std::jthread& party : parties) party.join();
-  std::printf("nobody was too early: %s\n", mistakes == 0 ? "yes" : "no");
-  return mistakes == 0 ? 0 : 1;
+  std::printf("nobody was too early: %s\n", errors == 0 ? "yes" : "no");
+  return errors == 0 ? 0 : 1;
 }

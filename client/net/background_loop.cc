@@ -6,7 +6,7 @@
 
 #include <lockd/completion.h>
 #include "client/net/boot_timer.h"
-#include "client/net/world.h"
+#include "client/net/environment.h"
 #include "protocol/base/check.h"
 
 namespace lockd::internal {
@@ -27,7 +27,8 @@ bool DiscardsHandler(const CompletionContext& context, bool uses_callback_thread
 
 std::shared_ptr<BackgroundLoop> BackgroundLoop::Start() {
   auto loop = std::make_shared<BackgroundLoop>();
-  if (client::World* world = client::World::Get(); world != nullptr) world->EnterBackground(loop);
+  if (client::Environment* environment = client::Environment::Get(); environment != nullptr)
+    environment->EnterBackground(loop);
   return loop;
 }
 
@@ -53,8 +54,8 @@ void BackgroundLoop::Stop(const std::function<void(std::function<void()> done)>&
     });
     close([this] { context_.stop(); });
   });
-  if (client::World* world = client::World::Get(); world != nullptr) {
-    world->OnWait([this] { return context_.stopped(); }, kNeverLocal);
+  if (client::Environment* environment = client::Environment::Get(); environment != nullptr) {
+    environment->OnWait([this] { return context_.stopped(); }, kNeverLocal);
   }
   thread_.join();
   timer.cancel();

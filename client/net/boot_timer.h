@@ -12,7 +12,7 @@
 #include <cstdint>
 
 #include <lockd/boot_clock.h>
-#include "client/net/world.h"
+#include "client/net/environment.h"
 #include "protocol/limits.h"
 
 namespace lockd::client {
@@ -42,9 +42,9 @@ class BootTimer : public boost::asio::basic_waitable_timer<BootClock, BootWaitTr
 
   void expires_at(BootClock::time_point at) {
     Base::expires_at(at);
-    if (World* world = World::Get(); world != nullptr) [[unlikely]] {
-      world->OnTimerSet(boost::asio::query(get_executor(), boost::asio::execution::context),
-                        LocalTime(at.time_since_epoch().count()));
+    if (Environment* environment = Environment::Get(); environment != nullptr) [[unlikely]] {
+      environment->OnTimerSet(boost::asio::query(get_executor(), boost::asio::execution::context),
+                              LocalTime(at.time_since_epoch().count()));
     }
   }
   void expires_after(BootClock::duration wait) { expires_at(BootClock::now() + wait); }

@@ -7,7 +7,7 @@
 #include <thread>
 #include <utility>
 
-#include "client/net/world.h"
+#include "client/net/environment.h"
 
 namespace lockd::client {
 namespace {
@@ -87,8 +87,9 @@ bool CallbackThread::IsCurrent() const {
 void CallbackThread::Finish() {
   AwaitStops();
   const bool may_wait = !IsCurrent();
-  if (World* world = World::Get(); world != nullptr && may_wait && !IsIdle()) {
-    world->OnWait([this] { return IsIdle(); }, kNeverLocal);
+  if (Environment* environment = Environment::Get();
+      environment != nullptr && may_wait && !IsIdle()) {
+    environment->OnWait([this] { return IsIdle(); }, kNeverLocal);
   }
   const MutexLock lock(&mutex_);
   is_finishing_ = true;

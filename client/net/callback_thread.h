@@ -42,7 +42,7 @@ class CallbackThread : public std::enable_shared_from_this<CallbackThread> {
   // Waits for all callbacks, unless it is called from one. A later Post starts a temporary thread.
   void Finish() ABSL_LOCKS_EXCLUDED(mutex_);
 
-  // The remaining functions are for simulated time (world.h).
+  // The remaining functions are for simulated time (environment.h).
 
   // In a callback, blocks until `is_over` returns true. Elsewhere, does nothing.
   static void Park(const std::function<bool()>& is_over);

@@ -42,7 +42,7 @@ std::string Explain(const error_code& error) {
 // ---- Until an address has answered
 
 void Connection::Dial(const std::string& address) {
-  if (World* world = World::Get(); world != nullptr) {
+  if (Environment* world = Environment::Get(); world != nullptr) {
     wire_ = world->Dial(address, loop_.strand, weak_from_this());
     return;
   }

@@ -33,8 +33,8 @@
 #include <vector>
 
 #include "absl/strings/string_view.h"
+#include "client/net/environment.h"
 #include "client/net/loop.h"
-#include "client/net/world.h"
 #include "protocol/net/dialer.h"
 #include "protocol/tls/tls_codec.h"
 

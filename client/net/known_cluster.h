@@ -1,10 +1,10 @@
 // KnownCluster keeps a client with several endpoints in one cluster.
 //
-// The first probe (calls/survey.h) or the first reply selects the cluster. After a call has failed
-// to reach it, the client probes again, because a restore from a backup creates a new cluster id.
-// The client moves to another cluster only if that one has replaced the old one: most endpoints
-// report the new id, and one of them used to report the old id. Endpoints that were down until now
-// prove nothing, because their cluster may run beside the old one.
+// The first probe (calls/cluster_id_probe.h) or the first reply selects the cluster. After a call
+// has failed to reach it, the client probes again, because a restore from a backup creates a new
+// cluster id. The client moves to another cluster only if that one has replaced the old one: most
+// endpoints report the new id, and one of them used to report the old id. Endpoints that were down
+// until now prove nothing, because their cluster may run beside the old one.
 //
 // A client with one endpoint never probes. Its id stays zero, and each call uses the cluster that
 // it finds.

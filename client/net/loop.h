@@ -19,9 +19,9 @@
 #include <lockd/completion.h>
 #include "client/net/background_loop.h"
 #include "client/net/client_tls.h"
+#include "client/net/dial_queue.h"
+#include "client/net/environment.h"
 #include "client/net/known_cluster.h"
-#include "client/net/pacer.h"
-#include "client/net/world.h"
 #include "protocol/net/names.h"
 
 namespace lockd::client {
@@ -34,7 +34,8 @@ struct Loop {
         anchor(owner),
         names(std::make_shared<net::Names>()),
         tls(std::move(with_tls)) {
-    if (World* world = World::Get(); world != nullptr) world->Enter(context);
+    if (Environment* environment = Environment::Get(); environment != nullptr)
+      environment->Enter(context);
   }
 
   // These run `handler` on the strand, even if the BlockingClient has been destroyed. The caller
@@ -67,7 +68,7 @@ struct Loop {
   std::shared_ptr<net::Names> names;
   std::shared_ptr<const ClientTls> tls;  // null: plain TCP
   // Of sessions. Several a round, for a busy loop's round is long; but so is one handshake.
-  std::shared_ptr<Pacer> dials = std::make_shared<Pacer>(strand, tls == nullptr ? 8 : 1);
+  std::shared_ptr<DialQueue> dials = std::make_shared<DialQueue>(strand, tls == nullptr ? 8 : 1);
   // Where a session was last opened or attached, and how often that has happened.
   struct Leader {
     std::string address;

@@ -5,7 +5,7 @@
 
 #include <lockd/boot_clock.h>
 #include "client/net/boot_timer.h"
-#include "client/net/world.h"
+#include "client/net/environment.h"
 
 namespace lockd::client {
 
@@ -17,12 +17,12 @@ void PauseFor(std::chrono::milliseconds pause, const std::stop_token& stop) {
   const auto wait = [&](std::chrono::milliseconds time) {
     never.wait_for(guard, stop, time, [] { return false; });
   };
-  World* const world = World::Get();
-  if (world == nullptr) return wait(pause);
+  Environment* const environment = Environment::Get();
+  if (environment == nullptr) return wait(pause);
 
   const BootClock::time_point end = BootClock::now() + pause;
   const auto is_over = [&] { return stop.stop_requested() || BootClock::now() >= end; };
-  world->OnWait(is_over, BootClock::ToLocal(end));
+  environment->OnWait(is_over, BootClock::ToLocal(end));
   // Another thread lets time pass, and does not tell this one.
   while (!is_over()) wait(std::chrono::milliseconds(1));
 }

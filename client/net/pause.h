@@ -10,7 +10,7 @@
 namespace lockd::client {
 
 // Returns after this time, or as soon as the stop is requested. In a test the time is that of the
-// world (world.h).
+// world (environment.h).
 void PauseFor(std::chrono::milliseconds pause, const std::stop_token& stop);
 
 }  // namespace lockd::client

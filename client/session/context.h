@@ -19,7 +19,7 @@
 
 #include "absl/strings/string_view.h"
 #include "client/session/lease.h"
-#include "client/session/link/troubles.h"
+#include "client/session/link/endpoint_errors.h"
 #include "client/session/types.h"
 #include "protocol/base/ids.h"
 #include "protocol/base/time.h"
@@ -67,7 +67,7 @@ struct SessionContext {
   Lease lease;
   std::vector<Sequence> acknowledgements;  // outcomes that the server may forget; any request tells
   SessionActions actions;                  // of this turn
-  Troubles troubles;                       // since the session was attached last
+  EndpointErrors troubles;                 // since the session was attached last
   uint64_t feature_level = 0;  // the cluster's, which only goes up, as last heard; 0: not yet
   // The shortest time that a request took on the last connection with a reply; 0 before the first.
   int64_t round_trip_ns = 0;

@@ -109,7 +109,7 @@ void RequestEncoder::Status(std::string& to, uint32_t request_id) {
 }
 
 // Fields that are zero or empty take no bytes. So released servers understand a plain request.
-void FillAsked(const Asked& asked, pb::AcquireRequest* wire) {
+void FillAsked(const AcquireSpec& asked, pb::AcquireRequest* wire) {
   const AcquireOptions& options = asked.options;
   wire->set_name(asked.name);
   wire->set_mode(WireOf(options.mode));
@@ -140,7 +140,7 @@ void FillAsked(const Asked& asked, pb::AcquireRequest* wire) {
   }
 }
 
-void RequestEncoder::Acquire(std::string& to, const MutationHead& head, const Asked& asked,
+void RequestEncoder::Acquire(std::string& to, const MutationHead& head, const AcquireSpec& asked,
                              std::chrono::milliseconds wait, Sequence converts) {
   Fill(head, acquire_.mutable_mutation());
   FillAsked(asked, &acquire_);

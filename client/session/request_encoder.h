@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "absl/strings/string_view.h"
-#include "client/session/operations/asked.h"
+#include "client/session/operations/acquire_spec.h"
 #include "client/session/types.h"
 #include "protocol/base/ids.h"
 #include "protocol/lock.pb.h"
@@ -27,7 +27,7 @@ struct MutationHead {
 };
 
 // What it asks for, without wait and mutation.
-void FillAsked(const Asked& asked, pb::AcquireRequest* wire);
+void FillAsked(const AcquireSpec& asked, pb::AcquireRequest* wire);
 
 class RequestEncoder {
  public:
@@ -47,7 +47,7 @@ class RequestEncoder {
 
   // `wait`: what is left of that in `asked`. `converts`: the acquire whose hold gets this mode;
   // zero: it makes a hold of its own.
-  void Acquire(std::string& to, const MutationHead& head, const Asked& asked,
+  void Acquire(std::string& to, const MutationHead& head, const AcquireSpec& asked,
                std::chrono::milliseconds wait, Sequence converts = {});
   void Release(std::string& to, const MutationHead& head, absl::string_view name,
                FencingToken token);

@@ -157,7 +157,7 @@ LocalTime SessionFsm::NextWakeup() const {
 
 // ---- What callers ask for
 
-OperationId SessionFsm::Acquire(LocalTime now, const Asked& asked) {
+OperationId SessionFsm::Acquire(LocalTime now, const AcquireSpec& asked) {
   Advance(now);
   return operations_.Acquire(now, asked);
 }

@@ -43,7 +43,7 @@
 #include "client/session/context.h"
 #include "client/session/lease.h"
 #include "client/session/link/link.h"
-#include "client/session/operations/asked.h"
+#include "client/session/operations/acquire_spec.h"
 #include "client/session/operations/operations.h"
 #include "client/session/types.h"
 #include "protocol/base/ids.h"
@@ -71,15 +71,15 @@ class SessionFsm {
   // Right after the constructor: instead of opening a session, takes over that of the ticket. When
   // it is open, each of its holds completes as an acquire does; FindAsked says what it is.
   void TakeOver(LocalTime now, const pb::SessionTicket& ticket);
-  [[nodiscard]] const Asked* FindAsked(OperationId hold) const {
-    return operations_.FindAsked(hold);
+  [[nodiscard]] const AcquireSpec* FindAsked(OperationId hold) const {
+    return operations_.FindSpec(hold);
   }
 
   // -- operations --
   // Each completes once, in some later TakeActions (also when refused at once).
-  OperationId Acquire(LocalTime now, const Asked& asked);
+  OperationId Acquire(LocalTime now, const AcquireSpec& asked);
   OperationId Acquire(LocalTime now, absl::string_view name, const AcquireOptions& options) {
-    return Acquire(now, AskedOf(std::string(name), options));
+    return Acquire(now, MakeAcquireSpec(std::string(name), options));
   }
   // Replaces what others see as the value of this hold.
   OperationId SetValue(LocalTime now, OperationId hold, std::string value);

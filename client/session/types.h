@@ -25,7 +25,7 @@ using OperationId = StrongInt<struct OperationIdTag>;
 inline constexpr char kUnlockedByOperator[] = "unlocked by an operator";
 
 // What the server has granted. It stays whole from the reply to the caller's lock, as what the
-// caller asked for (asked.h) does from the call to the request.
+// caller asked for (acquire_spec.h) does from the call to the request.
 struct Grant {
   FencingToken token;
   FencingToken fence_floor;

@@ -8,30 +8,30 @@
 #include <lockd/session.h>
 #include "absl/status/statusor.h"
 #include "client/net/boot_timer.h"
-#include "client/testing/fake_world.h"
+#include "client/testing/fake_environment.h"
 #include "protocol/base/check.h"
 #include "protocol/base/local_clock.h"
 
 namespace lockd::testing {
 
-using client::World;
+using client::Environment;
 using std::chrono::milliseconds;
 
 namespace {
 
 // Nothing keeps a lock from the next one for longer than an hour.
-constexpr int64_t kPatienceMs = 2 * 3'600'000;
+constexpr int64_t kTimeoutMs = 2 * 3'600'000;
 
 }  // namespace
 
 // Somebody else who uses the cluster, with a client like any other. Delays and lost connections do
 // not concern it.
-class FakeCluster::Stranger {
+class FakeCluster::OtherClient {
  public:
-  Stranger(FakeWorld& world, ClientOptions options)
-      : world_(world), client_(context_, std::move(options)) {
-    world_.Drive(context_);
-    world_.Exempt(context_);
+  OtherClient(FakeEnvironment& environment, ClientOptions options)
+      : environment_(environment), client_(context_, std::move(options)) {
+    environment_.Drive(context_);
+    environment_.Exempt(context_);
     SessionOptions of_session{.owner_id = "somebody else", .ttl = std::chrono::hours(1)};
     absl::StatusOr<Session> opened = Await<absl::StatusOr<Session>>(
         [&](auto done) { client_.OpenSession(std::move(of_session), std::move(done)); });
@@ -43,13 +43,14 @@ class FakeCluster::Stranger {
     if (locks_.contains(name)) return;
     std::optional<AcquireResult> result;
     session_.Acquire(name, {}, [&](AcquireResult acquired) { result = std::move(acquired); });
-    world_.Settle();
+    environment_.Settle();
     // A holder may be on its way to a new leader, or the name closed for a time (at_least,
     // lock_delay); and then somebody else may be next.
     for (int64_t pause_ms = 10; !result.has_value(); pause_ms *= 2) {
-      LOCKD_CHECK(pause_ms < kPatienceMs, "TakeLock: ", name, " has not become free within hours");
-      while (!result.has_value() && EndHoldersOf(name)) world_.Settle();
-      world_.AdvanceUntil([&] { return result.has_value(); }, AddMs(World::Now(), pause_ms));
+      LOCKD_CHECK(pause_ms < kTimeoutMs, "TakeLock: ", name, " has not become free within hours");
+      while (!result.has_value() && EndHoldersOf(name)) environment_.Settle();
+      environment_.AdvanceUntil([&] { return result.has_value(); },
+                                AddMs(Environment::Now(), pause_ms));
     }
     LOCKD_CHECK(result->granted(), result->ToStatus().ToString());
     locks_[name] = std::move(result->lock);
@@ -61,7 +62,7 @@ class FakeCluster::Stranger {
     if (result.granted()) {
       Await<ReleaseStatus>([&](auto done) { result.lock.ReleaseUnused(std::move(done)); });
     }
-    world_.Settle();
+    environment_.Settle();
   }
 
   void GiveBack(const std::string& name) {
@@ -72,7 +73,7 @@ class FakeCluster::Stranger {
 
  private:
   void Await(const std::function<bool()>& condition) {
-    LOCKD_CHECK(world_.AdvanceUntil(condition, AddMs(World::Now(), kPatienceMs)),
+    LOCKD_CHECK(environment_.AdvanceUntil(condition, AddMs(Environment::Now(), kTimeoutMs)),
                 "the FakeCluster does not answer: are enough of its nodes alive?");
   }
   template <typename Result, typename Start>
@@ -91,12 +92,12 @@ class FakeCluster::Stranger {
     bool has_ended = false;
     for (const HoldRecord& hold : record->holders) {
       if (hold.is_closed || hold.session_id == session_.id()) continue;
-      has_ended |= world_.EndSession(hold.session_id);
+      has_ended |= environment_.EndSession(hold.session_id);
     }
     return has_ended;
   }
 
-  FakeWorld& world_;
+  FakeEnvironment& environment_;
   boost::asio::io_context context_;
   Client client_;
   Session session_;
@@ -105,17 +106,17 @@ class FakeCluster::Stranger {
 
 class FakeCluster::Impl {
  public:
-  explicit Impl(size_t nodes) : world(std::make_shared<FakeWorld>(nodes)) {
+  explicit Impl(size_t nodes) : environment(std::make_shared<FakeEnvironment>(nodes)) {
     LOCKD_CHECK(nodes > 0, "a cluster has at least one node");
-    LOCKD_CHECK(World::Get() == nullptr, "there is another FakeCluster");
-    World::SetTime(LocalClock::Now());
-    World::Set(world.get());
+    LOCKD_CHECK(Environment::Get() == nullptr, "there is another FakeCluster");
+    Environment::SetTime(LocalClock::Now());
+    Environment::Set(environment.get());
     AwaitLeader();
   }
   ~Impl() {
-    stranger.reset();
-    World::Set(nullptr);
-    World::SetTime(LocalTime(0));
+    other_client_state.reset();
+    Environment::Set(nullptr);
+    Environment::SetTime(LocalTime(0));
   }
   Impl(const Impl&) = delete;
   Impl& operator=(const Impl&) = delete;
@@ -123,25 +124,25 @@ class FakeCluster::Impl {
   std::string AwaitLeader() {
     std::string leader;
     const auto has_leader = [&] {
-      leader = world->WithNodes([](Nodes& nodes) { return nodes.leader(); });
+      leader = environment->WithNodes([](Nodes& nodes) { return nodes.leader(); });
       return !leader.empty();
     };
-    LOCKD_CHECK(world->AdvanceUntil(has_leader, AddMs(World::Now(), kPatienceMs)),
+    LOCKD_CHECK(environment->AdvanceUntil(has_leader, AddMs(Environment::Now(), kTimeoutMs)),
                 "the FakeCluster has no leader: are enough of its nodes alive?");
     return leader;
   }
 
   ClientOptions client_options() {
-    return {.endpoints = world->WithNodes([](Nodes& nodes) { return nodes.addresses(); })};
+    return {.endpoints = environment->WithNodes([](Nodes& nodes) { return nodes.addresses(); })};
   }
 
-  Stranger& somebody_else() {
-    if (!stranger.has_value()) stranger.emplace(*world, client_options());
-    return *stranger;
+  OtherClient& other_client() {
+    if (!other_client_state.has_value()) other_client_state.emplace(*environment, client_options());
+    return *other_client_state;
   }
 
-  const std::shared_ptr<FakeWorld> world;
-  std::optional<Stranger> stranger;
+  const std::shared_ptr<FakeEnvironment> environment;
+  std::optional<OtherClient> other_client_state;
 };
 
 FakeCluster::FakeCluster(size_t nodes) : impl_(std::make_unique<Impl>(nodes)) {}
@@ -157,53 +158,53 @@ void FakeCluster::Advance(milliseconds time) {
 }
 
 bool FakeCluster::AdvanceUntil(const std::function<bool()>& condition, milliseconds time_max) {
-  return impl_->world->AdvanceUntil(condition,
-                                    AddMs(World::Now(), client::Saturated(time_max).count()));
+  return impl_->environment->AdvanceUntil(
+      condition, AddMs(Environment::Now(), client::Saturated(time_max).count()));
 }
 
 void FakeCluster::Drive(boost::asio::io_context& context) {
-  impl_->world->Drive(context);
+  impl_->environment->Drive(context);
 }
 
 void FakeCluster::TakeLock(const std::string& name) {
-  impl_->somebody_else().Take(name);
+  impl_->other_client().Take(name);
 }
 
 void FakeCluster::GiveBack(const std::string& name) {
-  impl_->somebody_else().GiveBack(name);
+  impl_->other_client().GiveBack(name);
 }
 
 void FakeCluster::WantLock(const std::string& name) {
-  impl_->somebody_else().Try(name);
+  impl_->other_client().Try(name);
 }
 
 void FakeCluster::EndSession(SessionId session) {
   // A client that is on the way to a new leader has to arrive first. One that cannot be reached has
   // to notice by itself.
-  AdvanceUntil([&] { return impl_->world->EndSession(session); });
-  impl_->world->Settle();
+  AdvanceUntil([&] { return impl_->environment->EndSession(session); });
+  impl_->environment->Settle();
 }
 
 void FakeCluster::DelayAnswers(milliseconds delay) {
-  impl_->world->SetDelay(client::Saturated(delay).count());
+  impl_->environment->SetDelay(client::Saturated(delay).count());
 }
 
 void FakeCluster::SetUnreachable(bool is_unreachable) {
-  impl_->world->SetUnreachable(is_unreachable);
-  impl_->world->Settle();
+  impl_->environment->SetUnreachable(is_unreachable);
+  impl_->environment->Settle();
 }
 
 void FakeCluster::KillLeader() {
   const std::string leader = impl_->AwaitLeader();
-  impl_->world->WithNodes([&](Nodes& nodes) {
+  impl_->environment->WithNodes([&](Nodes& nodes) {
     nodes.Kill(leader);
     return true;
   });
-  impl_->world->Settle();
+  impl_->environment->Settle();
 }
 
 void FakeCluster::RestartNodes() {
-  impl_->world->WithNodes([](Nodes& nodes) {
+  impl_->environment->WithNodes([](Nodes& nodes) {
     nodes.RestartDead();
     return true;
   });

@@ -73,7 +73,7 @@ void Nodes::Start(Machine& machine) {
     if (entry.kind == raft::EntryKind::kConfiguration) log.configurations.push_back(entry);
   }
   machine.node = std::make_unique<node::Node>(machine.options, std::move(log), now_);
-  machine.has_news = true;
+  machine.has_input = true;
 }
 
 void Nodes::RestartDead() {
@@ -125,7 +125,7 @@ std::optional<ConnectionId> Nodes::Connect(const std::string& address) {
     clients_.emplace(connection,
                      Client{.machine = &machine, .decoder = FrameDecoder(kHelloFrameBytesMax)});
     machine.node->OnClientConnected(connection);
-    machine.has_news = true;
+    machine.has_input = true;
     return connection;
   }
   return std::nullopt;
@@ -136,7 +136,7 @@ void Nodes::Send(ConnectionId connection, absl::string_view bytes) {
   if (place == clients_.end()) return;
   Client& client = place->second;
   node::Node& node = *client.machine->node;
-  client.machine->has_news = true;
+  client.machine->has_input = true;
   client.decoder.Feed(bytes);
   for (;;) {
     client.decoder.set_frame_bytes_max(node.ClientFrameBytesMax(connection));
@@ -154,7 +154,7 @@ void Nodes::Disconnect(ConnectionId connection) {
   const auto place = clients_.find(connection);
   if (place == clients_.end()) return;
   place->second.machine->node->OnClientClosed(connection);
-  place->second.machine->has_news = true;
+  place->second.machine->has_input = true;
   clients_.erase(place);
 }
 
@@ -187,7 +187,7 @@ std::optional<ConnectionId> Nodes::EndSession(SessionId session) {
     const auto client = clients_.find(connection);
     if (client == clients_.end()) continue;
     client->second.machine->node->OnClientFrame(connection, frame);
-    client->second.machine->has_news = true;
+    client->second.machine->has_input = true;
     Settle(now_);
     if (HasEnded(session)) return connection;
   }
@@ -207,7 +207,7 @@ void Nodes::Settle(LocalTime now) {
   for (bool is_busy = true; is_busy;) {
     is_busy = false;
     for (Machine& machine : machines_) {
-      if (machine.node == nullptr || (!machine.has_news && machine.wakeup > now_)) continue;
+      if (machine.node == nullptr || (!machine.has_input && machine.wakeup > now_)) continue;
       Turn(machine);
       is_busy = true;
     }
@@ -216,7 +216,7 @@ void Nodes::Settle(LocalTime now) {
 }
 
 void Nodes::Turn(Machine& machine) {
-  machine.has_news = false;
+  machine.has_input = false;
   machine.node->OnTime(now_, WallTime(now_.value() / kNanosPerMilli + wall_offset_ms_));
   CarryOut(machine, machine.node->TakeActions());
 }
@@ -232,7 +232,7 @@ void Nodes::CarryOut(Machine& machine, node::NodeActions actions) {
   for (const node::PeerOutput& output : actions.peers) Send(output);
   for (const node::PeerDial& dial : actions.dials) Dial(machine, dial);
   for (const node::DiskJob& job : actions.disk) {
-    machine.has_news = true;
+    machine.has_input = true;
     if (const auto* write = std::get_if<storage::LogWrite>(&job)) {
       Write(machine, *write);
       machine.node->OnWriteDone({write->id});
@@ -242,7 +242,7 @@ void Nodes::CarryOut(Machine& machine, node::NodeActions actions) {
     }
   }
   for (const storage::SnapshotJob& job : actions.snapshot_jobs) {
-    machine.has_news = true;
+    machine.has_input = true;
     machine.node->OnSnapshotJobDone(
         {.id = storage::IdOf(job),
          .status = absl::UnimplementedError("the nodes of a test have no disk for snapshots")});
@@ -272,7 +272,7 @@ std::vector<raft::Entry> Nodes::Read(const Machine& machine, const storage::LogR
 // ---- Between nodes
 
 void Nodes::Dial(Machine& from, const node::PeerDial& dial) {
-  from.has_news = true;
+  from.has_input = true;
   const auto to = std::find_if(machines_.begin(), machines_.end(), [&](const Machine& machine) {
     return machine.options.peer_address == dial.address && machine.node != nullptr;
   });
@@ -285,7 +285,7 @@ void Nodes::Dial(Machine& from, const node::PeerDial& dial) {
   links_.emplace(near, Link{&from, far, FrameDecoder(kHelloFrameBytesMax)});
   links_.emplace(far, Link{&*to, near, FrameDecoder(kHelloFrameBytesMax)});
   to->node->OnPeerAccepted(far);
-  to->has_news = true;
+  to->has_input = true;
   from.node->OnPeerDialed(dial.peer, near);
 }
 
@@ -302,7 +302,7 @@ bool Nodes::Deliver() {
     const auto link = links_.find(delivery.to);
     if (link == links_.end()) continue;
     Machine& machine = *link->second.machine;
-    machine.has_news = true;
+    machine.has_input = true;
     if (!delivery.bytes.empty()) Feed(link->second, delivery.to, delivery.bytes);
     if (!delivery.is_last) continue;
     machine.node->OnPeerClosed(delivery.to);

@@ -69,7 +69,7 @@ class Nodes {
     node::NodeOptions options;
     std::unique_ptr<node::Node> node;  // null: dead
     LocalTime wakeup = kNeverLocal;
-    bool has_news = false;
+    bool has_input = false;
     raft::HardState hard_state;
     std::vector<raft::Entry> log;
   };

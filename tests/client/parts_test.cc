@@ -10,7 +10,7 @@
 #include "client/driver/validity.h"
 #include "client/session/lease.h"
 #include "client/session/link/leader_finder.h"
-#include "client/session/link/patience.h"
+#include "client/session/link/session_timeouts.h"
 #include "client/session/operations/operation_table.h"
 #include "client/session/operations/request_window.h"
 
@@ -88,7 +88,7 @@ SessionConfig WithTimes(int64_t ttl_ms, int64_t grace_ms) {
   return config;
 }
 
-TEST(Patience, FollowsFromTheSessionsTimes) {
+TEST(SessionTimeouts, FollowsFromTheSessionsTimes) {
   struct Row {
     int64_t ttl_ms, grace_ms;
     int64_t keep_alive_ms, grace_ping_ms, quiet_ping_ms;
@@ -105,7 +105,7 @@ TEST(Patience, FollowsFromTheSessionsTimes) {
   };
   for (const Row& row : rows) {
     SCOPED_TRACE(testing::Message() << row.ttl_ms << " " << row.grace_ms);
-    const Patience patience(WithTimes(row.ttl_ms, row.grace_ms));
+    const SessionTimeouts patience(WithTimes(row.ttl_ms, row.grace_ms));
     EXPECT_EQ(patience.keep_alive_ns / kMs, row.keep_alive_ms);
     EXPECT_EQ(patience.grace_ping_ns, row.grace_ping_ms * kMs);
     EXPECT_EQ(patience.quiet_ping_ns, row.quiet_ping_ms * kMs);
@@ -120,10 +120,10 @@ TEST(Patience, FollowsFromTheSessionsTimes) {
 
 // A leader dies right after an answer: the next ping, its silence, and a dial that leads to the
 // dead node once more have to fit into the time before lockctl stops its command.
-TEST(Patience, LeavesTimeForTheNextLeaderBeforeHalfOfTheWindow) {
+TEST(SessionTimeouts, LeavesTimeForTheNextLeaderBeforeHalfOfTheWindow) {
   for (const int64_t ttl_ms : {3'000, 10'000, 60'000, 3'600'000}) {
     for (const int64_t grace_ms : {0, 3'000, 30'000, 3'600'000}) {
-      const Patience patience(WithTimes(ttl_ms, grace_ms));
+      const SessionTimeouts patience(WithTimes(ttl_ms, grace_ms));
       const int64_t window_ms = grace_ms > 0 ? std::min(ttl_ms, grace_ms) : ttl_ms;
       const int64_t dead_dial_ns = std::min(2 * patience.connect_ns, patience.connect_ns_max);
       EXPECT_LT(patience.quiet_ping_ns + patience.silence_ns + dead_dial_ns,
@@ -133,16 +133,16 @@ TEST(Patience, LeavesTimeForTheNextLeaderBeforeHalfOfTheWindow) {
   }
 }
 
-TEST(Patience, WaitsNoLongerForAQuietLeaderWhenTheSessionIsLong) {
-  const Patience patience(WithTimes(3'600'000, 0));
+TEST(SessionTimeouts, WaitsNoLongerForAQuietLeaderWhenTheSessionIsLong) {
+  const SessionTimeouts patience(WithTimes(3'600'000, 0));
   EXPECT_EQ(patience.quiet_ping_ns, 500 * kMs);
   EXPECT_EQ(patience.silence_ns, 500 * kMs);
 }
 
-TEST(Patience, ATimeWithoutEndIsNoOverflow) {
+TEST(SessionTimeouts, ATimeWithoutEndIsNoOverflow) {
   SessionConfig config = WithTimes(10'000, 0);
   config.connect_timeout_ms = std::numeric_limits<int64_t>::max();
-  const Patience patience(config);
+  const SessionTimeouts patience(config);
   EXPECT_EQ(patience.open_ns, 3'333 * kMs);
   EXPECT_GT(patience.connect_ns_max, patience.connect_ns);
 }
@@ -293,11 +293,11 @@ TEST(OperationTable, ARemovedOperationIsNotFoundAfterItsSlotIsReused) {
 TEST(OperationTable, AReusedSlotKeepsTheMemoryOfTheLockName) {
   OperationTable table;
   Operation& first = table.Add();
-  first.asked.name = std::string(100, 'a');
+  first.spec.name = std::string(100, 'a');
   table.Remove(first);
   const Operation& second = table.Add();
-  EXPECT_EQ(second.asked.name, "");
-  EXPECT_GE(second.asked.name.capacity(), 100u);
+  EXPECT_EQ(second.spec.name, "");
+  EXPECT_GE(second.spec.name.capacity(), 100u);
 }
 
 }  // namespace

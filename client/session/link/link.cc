@@ -23,7 +23,7 @@ Link::Link(SessionContext& context, std::string nonce, uint64_t seed, LocalTime 
            const UsedNumbers& used)
     : context_(context),
       nonce_(std::move(nonce)),
-      patience_(context.config),
+      timeouts_(context.config),
       random_(seed),
       finder_(context.config.endpoints, context.config.backoff_ms_min,
               context.config.backoff_ms_max, random_.Next()),
@@ -92,11 +92,11 @@ LocalTime Link::NextWakeup(const Stake& stake) const {
 // a hold or a place in a queue to lose, they find out whether a node that has nothing to say lives.
 LocalTime Link::PingAt(const Stake& stake) const {
   LocalTime at = kNeverLocal;
-  if (patience_.grace_ping_ns > 0) at = pinged_at_ + patience_.grace_ping_ns;
+  if (timeouts_.grace_ping_ns > 0) at = pinged_at_ + timeouts_.grace_ping_ns;
   if (stake.can_be_lost) {
     const LocalTime since = WaitingSince(stake);
     const LocalTime quiet_since = since == kNeverLocal ? heard_at_ : since;
-    const LocalTime quiet_at = std::max(pinged_at_, quiet_since) + patience_.quiet_ping_ns;
+    const LocalTime quiet_at = std::max(pinged_at_, quiet_since) + timeouts_.quiet_ping_ns;
     at = std::min(at, std::max(quiet_at, busy_until_));
   }
   return at;
@@ -112,13 +112,13 @@ LocalTime Link::WaitingSince(const Stake& stake) const {
 LocalTime Link::SilentAt(const Stake& stake) const {
   const LocalTime since = WaitingSince(stake);
   if (since == kNeverLocal) return kNeverLocal;
-  const int64_t silence_ns = std::min(patience_.silence_ns << give_ups_, patience_.silence_ns_max);
+  const int64_t silence_ns = std::min(timeouts_.silence_ns << give_ups_, timeouts_.silence_ns_max);
   const LocalTime at = std::max(busy_until_, since + silence_ns + context_.round_trip_ns);
   // What arrives proves that the node lives, not that it serves.
   LocalTime oldest = stake.oldest_sent_at;
   if (!controls_.empty()) oldest = std::min(oldest, controls_.front().sent_at);
   if (oldest == kNeverLocal) return at;
-  return std::min(at, oldest + patience_.answer_ns + context_.round_trip_ns);
+  return std::min(at, oldest + timeouts_.answer_ns + context_.round_trip_ns);
 }
 
 // ---- The connection
@@ -149,8 +149,8 @@ void Link::BeginDial(LocalTime now, LinkId link, absl::string_view leader) {
     finder_.OnDialledInstead(leader);
   }
   const int64_t first_ns =
-      context_.life == Life::kOpening ? patience_.open_ns : patience_.connect_ns;
-  const int64_t timeout_ns = std::min(first_ns << give_ups_, patience_.connect_ns_max);
+      context_.life == Life::kOpening ? timeouts_.open_ns : timeouts_.connect_ns;
+  const int64_t timeout_ns = std::min(first_ns << give_ups_, timeouts_.connect_ns_max);
   connect_deadline_ = now + timeout_ns + context_.round_trip_ns;
   step_began_at_ = now;
 }
@@ -179,7 +179,7 @@ void Link::OnConnected(LocalTime now, LinkId link) {
 void Link::OnStandbyTaken(LocalTime now, LinkId link, absl::string_view address) {
   if (link != id_ || state_ != State::kDialing) return;
   BeginDial(now, link, address);
-  connect_deadline_ = std::max(connect_deadline_, now + patience_.standby_busy_ns);
+  connect_deadline_ = std::max(connect_deadline_, now + timeouts_.standby_busy_ns);
   was_standby_ = true;
   OnConnected(now, link);
   // Its cluster is known, and the node has said that it leads: no need to wait for its hello.
@@ -247,7 +247,7 @@ void Link::GiveUp(LocalTime now) {
     silent_address_ = server_address_;
     const auto node = node_at_.find(server_address_);
     silent_node_ = node == node_at_.end() ? NodeId{0} : node->second;
-    silent_until_ = now + patience_.silence_ns + 2 * context_.round_trip_ns;
+    silent_until_ = now + timeouts_.silence_ns + 2 * context_.round_trip_ns;
   }
   Retry(now);
 }
@@ -313,7 +313,7 @@ void Link::SendOpenOrAttach(LocalTime now) {
 // Every third of the TTL, a little earlier by chance: sessions that were opened together drift
 // apart.
 void Link::ScheduleKeepAlive(LocalTime sent_at) {
-  const int64_t every_ns = patience_.keep_alive_ns;
+  const int64_t every_ns = timeouts_.keep_alive_ns;
   const int64_t jitter_ns =
       static_cast<int64_t>(random_.Below(static_cast<uint64_t>(every_ns / 10 + 1)));
   keep_alive_at_ = sent_at + (every_ns - jitter_ns);

@@ -24,7 +24,7 @@
 #include "absl/strings/string_view.h"
 #include "client/session/context.h"
 #include "client/session/link/leader_finder.h"
-#include "client/session/link/patience.h"
+#include "client/session/link/session_timeouts.h"
 #include "client/session/types.h"
 #include "protocol/base/ids.h"
 #include "protocol/base/random.h"
@@ -67,9 +67,9 @@ class Link {
   // -- frames --
   void OnReason(const FrameView& frame);
   bool OnHello(LocalTime now, const FrameView& frame);
-  // To what the link has asked. `news` is what the reply says of the operations: all of the reply
+  // To what the link has asked. `update` is what the reply says of the operations: all of the reply
   // that attaches an open session, and the marks of a keep-alive's.
-  bool OnReply(LocalTime now, const FrameView& frame, pb::AttachSessionReply* news);
+  bool OnReply(LocalTime now, const FrameView& frame, pb::AttachSessionReply* update);
   // To whatever was asked: this node does not lead, or cannot say.
   void OnLeaderError(LocalTime now, const pb::Error& error);
   // To whatever was asked: the session was attached elsewhere since. True: by another client, which
@@ -142,7 +142,7 @@ class Link {
   SessionContext& context_;
   const std::string nonce_;
   std::string nonce_before_;  // of another process, whose session is not taken over yet
-  const Patience patience_;
+  const SessionTimeouts timeouts_;
   Random random_;
   LeaderFinder finder_;
 
@@ -164,7 +164,7 @@ class Link {
   LocalTime keep_alive_at_ = kNeverLocal;     // attached: when the next one is due
   LocalTime pinged_at_;                       // the last ping, or the attach, was sent
   LocalTime heard_at_;                        // last frame from it
-  LocalTime busy_until_{};                    // attached through a standby: see Patience
+  LocalTime busy_until_{};                    // attached through a standby: see SessionTimeouts
   std::string silent_address_;                // of the last node that it was attached to in vain
   NodeId silent_node_;                        // which one that was; zero: not known
   LocalTime silent_until_;                    // not dialled before then, if there is another one

@@ -54,7 +54,7 @@ bool Link::OnHello(LocalTime now, const FrameView& frame) {
   return true;
 }
 
-bool Link::OnReply(LocalTime now, const FrameView& frame, pb::AttachSessionReply* news) {
+bool Link::OnReply(LocalTime now, const FrameView& frame, pb::AttachSessionReply* update) {
   if (frame.header.opcode == Opcode::kStatus) return OnMembers(frame);
   const auto found = std::find_if(controls_.begin(), controls_.end(), [&](const Control& control) {
     return control.request_id == frame.header.request_id;
@@ -74,7 +74,7 @@ bool Link::OnReply(LocalTime now, const FrameView& frame, pb::AttachSessionReply
       return Parse(frame, &reply) && OnOpenReply(now, control, reply);
     }
     case Opcode::kAttachSession:
-      return Parse(frame, news) && OnAttachReply(now, control, *news);
+      return Parse(frame, update) && OnAttachReply(now, control, *update);
     case Opcode::kKeepAlive: {
       pb::KeepAliveReply reply;
       if (!Parse(frame, &reply) || !context_.AcceptStamp(reply.stamp())) return false;
@@ -82,7 +82,7 @@ bool Link::OnReply(LocalTime now, const FrameView& frame, pb::AttachSessionReply
       if (reply.transmission() != control.transmission) return false;
       give_ups_ = 0;
       context_.lease.CreditRenewal(control.sent_at, ClusterTime(reply.stamp().cluster_time_ms()));
-      news->mutable_marks()->Swap(reply.mutable_marks());
+      update->mutable_marks()->Swap(reply.mutable_marks());
       return true;
     }
     case Opcode::kPing: {
@@ -155,7 +155,7 @@ void Link::OnAttached(LocalTime now, LocalTime sent_at, ConnectionEpoch epoch) {
   context_.troubles.Clear();
   ScheduleKeepAlive(sent_at);
   pinged_at_ = sent_at;
-  busy_until_ = was_standby_ ? now + patience_.standby_busy_ns : LocalTime();
+  busy_until_ = was_standby_ ? now + timeouts_.standby_busy_ns : LocalTime();
 }
 
 bool Link::OnMembers(const FrameView& frame) {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "client/session/link/patience.h"
+#include "client/session/link/session_timeouts.h"
 #include "client/session/replies.h"
 #include "client/session/request_encoder.h"
 #include "protocol/lock.pb.h"
@@ -11,8 +11,8 @@
 namespace lockd::client {
 
 StandbyPlan::StandbyPlan(const SessionConfig& config, uint64_t seed)
-    : news_ns_(Patience(config).standby_news_ns),
-      connect_ns_(Patience(config).connect_ns_max),
+    : notice_ns_(SessionTimeouts(config).standby_notice_ns),
+      connect_ns_(SessionTimeouts(config).connect_ns_max),
       random_(seed) {
   places_.reserve(config.endpoints.size());
   for (const std::string& endpoint : config.endpoints) places_.push_back({.address = endpoint});
@@ -27,7 +27,7 @@ void StandbyPlan::OnAttached(Attachment attachment) {
 
 void StandbyPlan::OnDetached(LocalTime now) {
   is_attached_ = false;
-  wait_until_ = now + news_ns_;
+  wait_until_ = now + notice_ns_;
   // That node is probably down, and the next seconds belong to the sessions that come back.
   for (Place& place : places_) {
     if (place.state == State::kAbsent && IsAtOwnNode(place)) Vacate(now, place, kPauseMs);
@@ -52,7 +52,7 @@ std::optional<size_t> StandbyPlan::Take(LocalTime now, absl::string_view leader)
       best = i;
       break;
     }
-    if (places_[i].news > (best ? places_[*best].news : 0)) best = i;
+    if (places_[i].leader_notice > (best ? places_[*best].leader_notice : 0)) best = i;
   }
   if (best) Vacate(now, places_[*best], kPauseMs);
   return best;
@@ -60,7 +60,9 @@ std::optional<size_t> StandbyPlan::Take(LocalTime now, absl::string_view leader)
 
 bool StandbyPlan::IsWorthWaiting(LocalTime now) const {
   const auto is_parked = [](const Place& place) { return place.state == State::kParked; };
-  const auto leads = [](const Place& place) { return CanBeTaken(place) && place.news != 0; };
+  const auto leads = [](const Place& place) {
+    return CanBeTaken(place) && place.leader_notice != 0;
+  };
   return now < wait_until_ && std::any_of(places_.begin(), places_.end(), is_parked) &&
          std::none_of(places_.begin(), places_.end(), leads);
 }
@@ -102,7 +104,7 @@ bool StandbyPlan::OnFrame(LocalTime now, Place& place, const FrameView& frame) {
   }
   place.state = State::kParked;
   place.node = NodeId{hello.node_id()};
-  place.news = hello.leader().node_id() == hello.node_id() ? ++last_news_ : 0;
+  place.leader_notice = hello.leader().node_id() == hello.node_id() ? ++last_notice_ : 0;
   return true;
 }
 
@@ -110,7 +112,7 @@ void StandbyPlan::Vacate(LocalTime now, Place& place, int64_t pause_ms) {
   const auto jitter_ms = static_cast<int64_t>(random_.Below(static_cast<uint64_t>(pause_ms)));
   place.state = State::kAbsent;
   place.due = AddMs(now, pause_ms + jitter_ms);
-  place.news = 0;
+  place.leader_notice = 0;
   place.decoder = FrameDecoder(kHelloFrameBytesMax);
 }
 

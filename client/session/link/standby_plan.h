@@ -72,9 +72,9 @@ class StandbyPlan {
   struct Place {
     std::string address;
     State state = State::kAbsent;
-    LocalTime due{};    // absent: when to dial; dialling: when to give up
-    NodeId node{};      // that answered here last; zero: none yet
-    uint64_t news = 0;  // number of the news that its node leads; zero: none came
+    LocalTime due{};             // absent: when to dial; dialling: when to give up
+    NodeId node{};               // that answered here last; zero: none yet
+    uint64_t leader_notice = 0;  // number of the news that its node leads; zero: none came
     FrameDecoder decoder{kHelloFrameBytesMax};
   };
 
@@ -84,14 +84,14 @@ class StandbyPlan {
   bool OnFrame(LocalTime now, Place& place, const FrameView& frame);
   void Vacate(LocalTime now, Place& place, int64_t pause_ms);
 
-  const int64_t news_ns_;
+  const int64_t notice_ns_;
   const int64_t connect_ns_;
   Random random_;
   std::vector<Place> places_;
   Attachment attachment_{};  // the last one
   bool is_attached_ = false;
   LocalTime wait_until_{};  // for news, once for each time that it is detached
-  uint64_t last_news_ = 0;
+  uint64_t last_notice_ = 0;
 };
 
 }  // namespace lockd::client

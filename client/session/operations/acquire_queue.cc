@@ -9,7 +9,7 @@ namespace lockd::client {
 
 void AcquireQueue::Push(LocalTime now, Operation& operation) {
   operation.progress()->called_at = now;
-  std::chrono::milliseconds& wait = operation.asked.options.wait;
+  std::chrono::milliseconds& wait = operation.spec.options.wait;
   if (wait == kTry) {
     table_.SetTimer(operation, AddMs(now, context_.config.operation_timeout_ms));
   } else if (wait != kWaitWithoutLimit) {
@@ -38,7 +38,7 @@ void AcquireQueue::PopToSend(LocalTime now) {
   progress.stage = AcquireProgress::Stage::kUnanswered;
   progress.first_sent_at = now;
   // From here on, the server counts the wait.
-  progress.server_wait = operation.asked.options.wait;
+  progress.server_wait = operation.spec.options.wait;
   if (progress.server_wait != kWaitWithoutLimit) {
     const std::chrono::milliseconds waited((now - progress.called_at) / kNanosPerMilli);
     progress.server_wait = std::max(progress.server_wait - waited, kTry);

@@ -86,19 +86,19 @@ bool IsValidFinalResult(const Operation& operation, const Result& result) {
 
 // ---- Starting and sending
 
-OperationId Acquires::Start(LocalTime now, const Asked& asked) {
+OperationId Acquires::Start(LocalTime now, const AcquireSpec& spec) {
   Operation& operation = table_.Add();
   const OperationId id = operation.id;
   if (context_.life != Life::kOpening && context_.life != Life::kLive) {
     Report(id, AcquireStatus::kSessionLost, context_.end_message);
-  } else if (const std::string why = WhyInvalid(asked); !why.empty()) {
+  } else if (const std::string why = WhyInvalid(spec); !why.empty()) {
     Report(id, AcquireStatus::kInvalid, why);
   } else if (queue_.is_full()) {
     Report(id, AcquireStatus::kLimit, queue_.FullMessage(), context_.config.operation_timeout_ms);
   } else {
     table_.SetState(operation, Acquiring());
-    operation.asked = asked;
-    std::chrono::milliseconds& max_hold = operation.asked.options.max_hold;
+    operation.spec = spec;
+    std::chrono::milliseconds& max_hold = operation.spec.options.max_hold;
     max_hold = std::min(max_hold, std::chrono::milliseconds(kDurationMsMax));
     queue_.Push(now, operation);
     return id;
@@ -114,7 +114,7 @@ void Acquires::SendQueued(LocalTime now) {
       queue_.PopRemoved();
       continue;
     }
-    if (!sender_.MaySendAcquire(now) || WaitsForFeatureLevel(operation->asked)) return;
+    if (!sender_.MaySendAcquire(now) || WaitsForFeatureLevel(operation->spec)) return;
     queue_.PopToSend(now);
     Request& request = window_.Add(RequestKind::kAcquire, operation->id);
     table_.SetAcquireId(*operation, request.sequence);
@@ -125,11 +125,11 @@ void Acquires::SendQueued(LocalTime now) {
 
 // A deadlock warning is optional, and a server below feature level 2 would refuse the whole request
 // because of it. Such a request waits until the level is known, and drops the option if necessary.
-bool Acquires::WaitsForFeatureLevel(Asked& asked) const {
-  if (!asked.may_deadlock || context_.feature_level >= kModesFeatureLevel) return false;
+bool Acquires::WaitsForFeatureLevel(AcquireSpec& spec) const {
+  if (!spec.may_deadlock || context_.feature_level >= kModesFeatureLevel) return false;
   if (context_.feature_level == 0) return true;
-  asked.waited_for_by.clear();
-  asked.may_deadlock = false;
+  spec.waited_for_by.clear();
+  spec.may_deadlock = false;
   return false;
 }
 
@@ -194,7 +194,7 @@ void Acquires::OnFinalResult(LocalTime now, Operation& operation, const Result& 
       return;
     case pb::ACQUIRE_RESULT_BUSY: {
       // If the wait was used up before the request could be sent, it was sent as a try.
-      const bool is_try = operation.asked.options.wait == kTry;
+      const bool is_try = operation.spec.options.wait == kTry;
       Fail(operation, is_try ? AcquireStatus::kBusy : AcquireStatus::kTimedOut, "");
       return;
     }
@@ -226,7 +226,7 @@ void Acquires::OnGranted(LocalTime now, Operation& operation, const pb::Grant& g
     conversions_.OnGranted(operation, grant);
     return;
   }
-  if (!operation.asked.is_plain()) {
+  if (!operation.spec.is_plain()) {
     context_.feature_level = std::max(context_.feature_level, kModesFeatureLevel);
   }
   if (acquiring->progress.is_abandoned) {
@@ -315,7 +315,7 @@ void Acquires::OnRejected(Request& request, const pb::Error& error) {
     Fail(*operation, AcquireStatus::kDenied, error.message());
     return;
   }
-  const bool is_plain = operation->as<Acquiring>() != nullptr && operation->asked.is_plain();
+  const bool is_plain = operation->as<Acquiring>() != nullptr && operation->spec.is_plain();
   const bool is_too_new = !is_plain && context_.feature_level < kModesFeatureLevel;
   Fail(*operation, AcquireStatus::kInvalid,
        absl::StrCat(error.message(), is_too_new ? kTooNew : ""));

@@ -18,7 +18,7 @@
 #include "absl/strings/string_view.h"
 #include "client/session/context.h"
 #include "client/session/operations/acquire_queue.h"
-#include "client/session/operations/asked.h"
+#include "client/session/operations/acquire_spec.h"
 #include "client/session/operations/conversions.h"
 #include "client/session/operations/holds.h"
 #include "client/session/operations/operation_table.h"
@@ -52,7 +52,7 @@ class Acquires {
         holds_(holds) {}
 
   // Queues an acquire, or completes it at once if it cannot succeed.
-  OperationId Start(LocalTime now, const Asked& asked);
+  OperationId Start(LocalTime now, const AcquireSpec& spec);
   // Sends queued requests in the order of their calls, as far as the sender allows.
   void SendQueued(LocalTime now);
 
@@ -76,7 +76,7 @@ class Acquires {
   }
 
  private:
-  [[nodiscard]] bool WaitsForFeatureLevel(Asked& asked) const;
+  [[nodiscard]] bool WaitsForFeatureLevel(AcquireSpec& spec) const;
   void Report(OperationId acquire, AcquireStatus status, absl::string_view message,
               int64_t retry_after_ms = 0);
   // Ends the operation without a grant.

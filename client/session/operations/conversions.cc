@@ -28,7 +28,7 @@ OperationId Conversions::Start(LocalTime now, OperationId hold, LockMode mode,
     complete(ConvertStatus::kSessionLost, context_.end_message);
   } else if (holding == nullptr) {
     complete(ConvertStatus::kNoHold, "");
-  } else if (const std::string why = WhyNotConvertible(held->asked, mode); !why.empty()) {
+  } else if (const std::string why = WhyNotConvertible(held->spec, mode); !why.empty()) {
     complete(ConvertStatus::kInvalid, why);
   } else if (options.wait.count() < 0) {
     complete(ConvertStatus::kInvalid, "a negative duration");
@@ -36,16 +36,16 @@ OperationId Conversions::Start(LocalTime now, OperationId hold, LockMode mode,
     complete(ConvertStatus::kInvalid, fault);
   } else if (!holding->conversion.is_zero()) {
     complete(ConvertStatus::kInvalid, "the last conversion is still under way");
-  } else if (held->asked.options.mode == mode) {
+  } else if (held->spec.options.mode == mode) {
     complete(ConvertStatus::kConverted, "");
   } else if (queue_.is_full()) {
     complete(ConvertStatus::kLimit, queue_.FullMessage(), context_.config.operation_timeout_ms);
   } else {
     holding->conversion = id;
     table_.SetState(conversion, Converting{.hold = hold});
-    conversion.asked = {.name = held->asked.name,
-                        .options = {.wait = options.wait, .mode = mode},
-                        .waited_for_by = std::move(waited_for_by)};
+    conversion.spec = {.name = held->spec.name,
+                       .options = {.wait = options.wait, .mode = mode},
+                       .waited_for_by = std::move(waited_for_by)};
     queue_.Push(now, conversion);
   }
   return id;
@@ -56,8 +56,8 @@ void Conversions::OnSending(Operation& conversion) {
   Operation* const held = table_.Find(converting.hold);
   if (held == nullptr) return;
   converting.target = held->acquire_id;
-  const LockMode old_mode = held->asked.options.mode;
-  const LockMode mode = ModeBetween(old_mode, conversion.asked.options.mode);
+  const LockMode old_mode = held->spec.options.mode;
+  const LockMode mode = ModeBetween(old_mode, conversion.spec.options.mode);
   if (mode == old_mode) return;
   context_.actions.changed.push_back(
       {.hold = held->id, .mode = mode, .grant = held->hold()->grant});
@@ -68,7 +68,7 @@ void Conversions::OnGranted(Operation& conversion, const pb::Grant& grant) {
     const Sequence acquire_id = conversion.acquire_id;
     table_.SetAcquireId(conversion, Sequence(0));
     table_.SetAcquireId(*held, acquire_id);
-    held->asked.options.mode = conversion.asked.options.mode;
+    held->spec.options.mode = conversion.spec.options.mode;
     Holding& hold = *held->hold();
     hold.grant.acquire = acquire_id;
     hold.grant.token = FencingToken(grant.token());
@@ -87,7 +87,7 @@ void Conversions::Finish(Operation& conversion, ConvertStatus status, absl::stri
     // This replaces the intermediate mode that OnSending() may have reported.
     if (const auto* const hold = held->as<Holding>()) {
       context_.actions.changed.push_back(
-          {.hold = held->id, .mode = held->asked.options.mode, .grant = hold->grant});
+          {.hold = held->id, .mode = held->spec.options.mode, .grant = hold->grant});
     }
   }
   if (status == ConvertStatus::kCancelled && converting.if_cancelled.has_value()) {

@@ -36,7 +36,7 @@ Holding HoldingOf(const pb::Grant& grant, Sequence acquire_id) {
 }
 
 void WriteHold(const Operation& operation, const Holding& hold, pb::TicketHold* written) {
-  FillAsked(operation.asked, written->mutable_request());
+  FillAsked(operation.spec, written->mutable_request());
   written->mutable_request()->clear_value();  // the server has it
   written->mutable_request()->mutable_mutation()->set_sequence(operation.acquire_id.value());
   pb::Grant& grant = *written->mutable_grant();
@@ -60,7 +60,7 @@ void Holds::Begin(LocalTime now, Operation& acquire, const pb::Grant& grant) {
     const LocalTime sent_at = acquiring.progress.first_sent_at;
     hold.deadline = context_.lease.HoldDeadline(sent_at, hold.granted_at, hold.ends_at);
   }
-  const std::chrono::milliseconds max_hold = acquire.asked.options.max_hold;
+  const std::chrono::milliseconds max_hold = acquire.spec.options.max_hold;
   if (max_hold.count() > 0) {
     // Whatever times the server reports, the grant happened before now.
     hold.deadline = std::min(hold.deadline, AddMs(now, max_hold.count()));
@@ -150,7 +150,7 @@ void Holds::OnTimeout(Operation& operation) {
   // No release is sent: the server ends the hold by itself, a little later.
   context_.actions.lost.push_back({operation.id});
   conversions_.OnHoldEnded(*hold);
-  const AcquireOptions& options = operation.asked.options;
+  const AcquireOptions& options = operation.spec.options;
   if (options.at_least.count() != 0 || options.lock_delay.count() != 0) {
     reconciler_.AddEnding(operation.acquire_id);
   }
@@ -220,7 +220,7 @@ void Holds::ReadFrom(const pb::SessionTicket& ticket) {
   for (const pb::TicketHold& written : ticket.holds()) {
     const Sequence acquire_id(written.request().mutation().sequence());
     Operation& operation = table_.Add();
-    operation.asked = AskedOf(written.request());
+    operation.spec = MakeAcquireSpec(written.request());
     table_.SetAcquireId(operation, acquire_id);
     table_.SetState(operation, HoldingOf(written.grant(), acquire_id));
   }

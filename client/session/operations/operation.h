@@ -19,7 +19,7 @@
 #include <string>
 #include <variant>
 
-#include "client/session/operations/asked.h"
+#include "client/session/operations/acquire_spec.h"
 #include "client/session/types.h"
 #include "protocol/base/ids.h"
 #include "protocol/base/time.h"
@@ -130,7 +130,7 @@ struct Operation {
 
   // The request, for every state but SettingValue. It is not part of the variant, so that the next
   // operation in this slot reuses the memory of the lock name.
-  Asked asked;
+  AcquireSpec spec;
 };
 
 // Records that another request waits for this acquire or hold. A holder is notified once.

@@ -26,7 +26,7 @@ void OperationTable::Remove(Operation& operation) {
   SetState(operation, std::monostate());
   free_slots_.push_back(static_cast<uint32_t>(operation.id.value() & kSlotMask));
   operation.id = OperationId(0);
-  operation.asked = Asked{};
+  operation.spec = AcquireSpec{};
 }
 
 void OperationTable::SetAcquireId(Operation& operation, Sequence acquire_id) {

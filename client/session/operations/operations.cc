@@ -26,9 +26,9 @@ void Operations::Cancel(OperationId acquire) {
   acquires_.Abandon(*operation, AcquireStatus::kCancelled, "");
 }
 
-const Asked* Operations::FindAsked(OperationId hold) const {
+const AcquireSpec* Operations::FindSpec(OperationId hold) const {
   const Operation* const operation = table_.Find(hold);
-  return operation == nullptr ? nullptr : &operation->asked;
+  return operation == nullptr ? nullptr : &operation->spec;
 }
 
 bool Operations::WriteTo(pb::SessionTicket* ticket) const {
@@ -79,7 +79,7 @@ void Operations::EndAll() {
 
 void Operations::EndAllButGrantsOnTheWay() {
   for (Operation& operation : table_.slots()) {
-    const bool delays_names = operation.asked.options.at_least.count() > 0;
+    const bool delays_names = operation.spec.options.at_least.count() > 0;
     const auto* const release = operation.as<Releasing>();
     if (delays_names && release != nullptr && release->is_unused) continue;
     if (delays_names && operation.awaits_outcome()) {
@@ -108,7 +108,7 @@ void Operations::SendDue(LocalTime now) {
 Stake Operations::stake() const {
   const Operation* const next = queue_.front();
   const bool needs_level =
-      value_changes_.has_deferred() || (next != nullptr && next->asked.may_deadlock);
+      value_changes_.has_deferred() || (next != nullptr && next->spec.may_deadlock);
   Stake stake{.can_be_lost = table_.size() > queue_.size(),
               .unanswered_since = window_.in_flight_since(),
               .needs_feature_level = needs_level && context_.feature_level == 0};

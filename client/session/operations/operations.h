@@ -26,8 +26,8 @@
 
 #include "client/session/context.h"
 #include "client/session/operations/acquire_queue.h"
+#include "client/session/operations/acquire_spec.h"
 #include "client/session/operations/acquires.h"
-#include "client/session/operations/asked.h"
 #include "client/session/operations/conversions.h"
 #include "client/session/operations/holds.h"
 #include "client/session/operations/operation_table.h"
@@ -55,7 +55,7 @@ class Operations {
   Operations& operator=(const Operations&) = delete;
 
   // -- Calls; see SessionFsm. --
-  OperationId Acquire(LocalTime now, const Asked& asked) { return acquires_.Start(now, asked); }
+  OperationId Acquire(LocalTime now, const AcquireSpec& spec) { return acquires_.Start(now, spec); }
   void Cancel(OperationId acquire);
   bool Release(LocalTime now, OperationId hold, bool is_unused) {
     return holds_.Release(now, hold, is_unused);
@@ -70,7 +70,7 @@ class Operations {
     return holds_.IsHeld(hold, now);
   }
   [[nodiscard]] LocalTime SafeUntil(OperationId hold) const { return holds_.SafeUntil(hold); }
-  [[nodiscard]] const Asked* FindAsked(OperationId hold) const;
+  [[nodiscard]] const AcquireSpec* FindSpec(OperationId hold) const;
 
   // -- Session tickets; see Holds. ReadFrom() must be the first call. --
   [[nodiscard]] bool WriteTo(pb::SessionTicket* ticket) const;

@@ -22,15 +22,15 @@ void Encode(RequestKind kind, const Operation& operation, const MutationHead& he
       const AcquireProgress* const progress = operation.progress();
       LOCKD_CHECK(progress != nullptr, "acquire ", head.sequence, " is sent after its outcome");
       const auto* const conversion = operation.as<Converting>();
-      encoder.Acquire(to, head, operation.asked, progress->server_wait,
+      encoder.Acquire(to, head, operation.spec, progress->server_wait,
                       conversion != nullptr ? conversion->target : Sequence(0));
       return;
     }
     case RequestKind::kRelease: {
       const auto& release = std::get<Releasing>(operation.state);
       // Servers below feature level 2 understand only a release by name and token.
-      if (operation.asked.is_plain() && !release.needs_id) {
-        encoder.Release(to, head, operation.asked.name, release.hold.grant.token);
+      if (operation.spec.is_plain() && !release.needs_id) {
+        encoder.Release(to, head, operation.spec.name, release.hold.grant.token);
       } else {
         encoder.Release(to, head, release.target, release.is_unused);
       }

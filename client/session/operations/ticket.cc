@@ -64,9 +64,9 @@ bool ReadTicketText(absl::string_view text, pb::SessionTicket* ticket) {
          IsSane(*ticket);
 }
 
-Asked AskedOf(const pb::AcquireRequest& wire) {
-  Asked asked{.name = wire.name()};
-  AcquireOptions& options = asked.options;
+AcquireSpec MakeAcquireSpec(const pb::AcquireRequest& wire) {
+  AcquireSpec spec{.name = wire.name()};
+  AcquireOptions& options = spec.options;
   options.max_hold = std::chrono::milliseconds(wire.max_hold_ms());
   options.mode = FromWire(wire.mode());
   options.permits = wire.permits();
@@ -75,12 +75,12 @@ Asked AskedOf(const pb::AcquireRequest& wire) {
   options.lock_delay = std::chrono::milliseconds(wire.lock_delay_ms());
   options.wants_notice = wire.wants_notice();
   for (const pb::Claim& claim : wire.also()) {
-    asked.also.push_back({.name = claim.name(),
-                          .mode = FromWire(claim.mode()),
-                          .permits = claim.permits(),
-                          .of = claim.of()});
+    spec.also.push_back({.name = claim.name(),
+                         .mode = FromWire(claim.mode()),
+                         .permits = claim.permits(),
+                         .of = claim.of()});
   }
-  return asked;
+  return spec;
 }
 
 }  // namespace lockd::client

@@ -9,7 +9,7 @@
 #include <string>
 
 #include "absl/strings/string_view.h"
-#include "client/session/operations/asked.h"
+#include "client/session/operations/acquire_spec.h"
 
 namespace lockd::pb {
 class AcquireRequest;
@@ -24,7 +24,7 @@ namespace lockd::client {
 
 // What a request on the wire asks for, as it was asked; the reverse of FillAsked
 // (request_encoder.h).
-[[nodiscard]] Asked AskedOf(const pb::AcquireRequest& wire);
+[[nodiscard]] AcquireSpec MakeAcquireSpec(const pb::AcquireRequest& wire);
 
 }  // namespace lockd::client
 

@@ -92,11 +92,11 @@ TEST_F(Modes, ARequestThatWouldWaitForItselfIsRefused) {
   EXPECT_EQ(refused.message, "it waits for itself: me waits for a");
   EXPECT_TRUE(held.lock.held());
 
-  std::string circle;
+  std::string cycle;
   again.options.wait = 50ms;
-  again.on_deadlock = [&circle](const std::string& told) { circle = told; };
+  again.on_deadlock = [&cycle](const std::string& told) { cycle = told; };
   EXPECT_EQ(session_.Acquire(again).status, AcquireStatus::kTimedOut);
-  EXPECT_EQ(circle, refused.message);
+  EXPECT_EQ(cycle, refused.message);
 }
 
 TEST_F(Modes, ASemaphoreGivesAsManyPermitsAsThereAre) {

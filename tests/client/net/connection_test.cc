@@ -105,11 +105,11 @@ TEST(Status, IsFreedByTheThreadThatHasItLast) {
   is_dropped.store(true, std::memory_order_relaxed);
 }
 
-TEST(Pacer, BeginsInOrderWhatIsStillWantedAndLetsOthersInBetween) {
+TEST(DialQueue, BeginsInOrderWhatIsStillWantedAndLetsOthersInBetween) {
   boost::asio::io_context context;
   const client::Loop loop(context);
   std::string order;
-  std::vector<client::Pacer::Start> starts;
+  std::vector<client::DialQueue::Start> starts;
   for (char name = 'a'; name <= 'k'; ++name) {
     starts.push_back(loop.dials->Add(
         [&, name] {

@@ -17,14 +17,14 @@ from unittest import mock
 import lockd
 from lockd.core.locks import Locks
 from lockd.identity import find_identity
-from nodes import PATIENCE, eventually, shared_cluster
+from nodes import TIMEOUT, eventually, shared_cluster
 
 
 class WithClients(unittest.TestCase):
     def setUp(self) -> None:
         self.cluster = shared_cluster()
         self.threads = self.enterContext(ThreadPoolExecutor(4))
-        self.client, self.rival = (self.enterContext(lockd.Client(self.cluster.endpoints, ttl=PATIENCE, owner=owner))
+        self.client, self.rival = (self.enterContext(lockd.Client(self.cluster.endpoints, ttl=TIMEOUT, owner=owner))
                                    for owner in ("client", "rival"))
 
     def tokens(self, name: Any = "a") -> list[int]:
@@ -90,7 +90,7 @@ class FeaturesTest(WithClients):
             self.assertEqual((leader.token, leader.value), (lock.token, b"me"))
             if len(terms) == 1:
                 self.cluster.ask("unlock", "leader")
-                self.assertTrue(lock.wait_until_lost(PATIENCE))
+                self.assertTrue(lock.wait_until_lost(TIMEOUT))
             return "done"
 
         with contextlib.closing(self.rival.election("leader").observe()) as leaders:
@@ -127,7 +127,7 @@ class FeaturesTest(WithClients):
             self.assertEqual(self.tokens(), [outer.token])
             self.assertRaises(lockd.TimedOut, self.threads.submit(self.client.rlock("a", wait=0).__enter__).result)
             self.cluster.ask("unlock", "a")
-            self.assertTrue(outer.wait_until_lost(PATIENCE))
+            self.assertTrue(outer.wait_until_lost(TIMEOUT))
             self.assertRaises(lockd.LockLost, self.client.rlock("a").__enter__)
 
 
@@ -137,7 +137,7 @@ class LossTest(WithClients):
             with mock.patch.object(Locks, "on_marks", Locks.on_marks if is_pushed else lambda *_: None):
                 with self.assertRaisesRegex(lockd.LockLost, "operator"), self.client.lock("a"):
                     self.cluster.ask("unlock", "a", "--now")
-                    with self.rival.lock("a", wait=PATIENCE) as second:
+                    with self.rival.lock("a", wait=TIMEOUT) as second:
                         self.assertEqual(second.previous, "revoked")
 
     def test_an_unlock_is_confirmed_only_by_the_release_and_spares_other_locks(self) -> None:
@@ -147,7 +147,7 @@ class LossTest(WithClients):
                 stack.enter_context(lock) if in_block else stack.callback(lock.release)
                 lock.on_lost(called.set)
                 self.cluster.ask("unlock", "a")
-                self.assertTrue(called.wait(PATIENCE))
+                self.assertTrue(called.wait(TIMEOUT))
                 self.assertRaises(lockd.TimedOut, self.rival.lock, "a", wait=0.2)
                 self.assertEqual((lock.held, other.held), (False, True))
             self.rival.lock("a", wait=0).release()
@@ -157,7 +157,7 @@ class LossTest(WithClients):
         lock, other = self.client.lock("a"), self.client.lock("b")
         lock.on_lost(lambda: (time.sleep(0.3), seen.append(other.held)))
         self.cluster.ask("unlock", "a")
-        self.assertTrue(lock.wait_until_lost(PATIENCE))
+        self.assertTrue(lock.wait_until_lost(TIMEOUT))
         self.client.close()
         self.assertEqual(seen, [True])
 
@@ -167,19 +167,19 @@ class LossTest(WithClients):
         lock = self.client.lock("a")
         lock.on_lost(may_return.wait)
         self.cluster.ask("unlock", "a")
-        self.assertTrue(lock.wait_until_lost(PATIENCE))
+        self.assertTrue(lock.wait_until_lost(TIMEOUT))
         with mock.patch("lockd.callbacks.WAIT_MAX", 0.05):
-            self.threads.submit(self.client.close).result(PATIENCE)
+            self.threads.submit(self.client.close).result(TIMEOUT)
         self.assertEqual(self.tokens(), [])
 
     def test_callbacks_that_close_the_client_do_not_wait_for_each_other(self) -> None:
         all_have_closed = threading.Barrier(3)
         locks = [self.client.lock(name) for name in "ab"]
         for lock in locks:
-            lock.on_lost(lambda: (self.client.close(), all_have_closed.wait(PATIENCE)))
-        with mock.patch("lockd.callbacks.WAIT_MAX", 2 * PATIENCE):
+            lock.on_lost(lambda: (self.client.close(), all_have_closed.wait(TIMEOUT)))
+        with mock.patch("lockd.callbacks.WAIT_MAX", 2 * TIMEOUT):
             self.cluster.ask("session", "end", str(self.client.get("a").holders[0].session_id), "--now")
-            all_have_closed.wait(PATIENCE)
+            all_have_closed.wait(TIMEOUT)
 
     def test_callbacks_that_exit_or_hang_do_not_harm_other_locks(self) -> None:
         may_return, called = threading.Event(), threading.Semaphore(0)
@@ -190,15 +190,15 @@ class LossTest(WithClients):
                 lock.on_lost(callback)
         with self.assertLogs("lockd", "ERROR") as logs:
             self.cluster.ask("session", "end", str(self.client.get("a").holders[0].session_id), "--now")
-            self.assertTrue(called.acquire(timeout=PATIENCE) and called.acquire(timeout=PATIENCE))
+            self.assertTrue(called.acquire(timeout=TIMEOUT) and called.acquire(timeout=TIMEOUT))
         self.assertIn("SystemExit", logs.output[0])
-        self.client.lock("a", wait=PATIENCE).release()
+        self.client.lock("a", wait=TIMEOUT).release()
 
     def test_close_keeps_the_lock_of_a_running_block_of_another_thread(self) -> None:
         called = threading.Event()
         with self.assertRaisesRegex(lockd.LockLost, "closed"), self.client.lock("a") as lock:
             lock.on_lost(called.set)
-            self.threads.submit(self.client.close).result(PATIENCE)
+            self.threads.submit(self.client.close).result(TIMEOUT)
             lock.on_lost(called.set)
             self.assertFalse(called.wait(0.1), "close() has called on_lost")
             self.assertEqual((lock.held, self.tokens()), (False, [lock.token]))
@@ -224,13 +224,13 @@ class SelfDeadlockTest(WithClients):
             writer = self.threads.submit(lambda: self.rival.lock("a").release())
             self.assertTrue(eventually(lambda: self.client.get("a").waiters))
             self.assertRaises(lockd.Deadlock, self.client.lock, "a", shared=True)
-        writer.result(PATIENCE)
+        writer.result(TIMEOUT)
 
     def test_a_lock_outside_a_block_may_be_released_by_another_thread(self) -> None:
         lock = self.client.lock("a")
         self.assertRaises(lockd.Deadlock, self.client.lock, "a")  # There is no other thread yet.
         self.assertTrue(eventually(lambda: not self.rival.get("a").waiters))
-        with mock.patch("lockd.driver._HAND_OFF_GRACE", PATIENCE):
+        with mock.patch("lockd.driver._HAND_OFF_GRACE", TIMEOUT):
             self.threads.submit(lambda: eventually(lambda: self.rival.get("a").waiters) and lock.release())
             self.client.lock("a").release()
 

@@ -8,26 +8,26 @@ from collections.abc import AsyncIterator
 from unittest import mock
 
 import lockd
-from nodes import PATIENCE, shared_cluster
+from nodes import TIMEOUT, shared_cluster
 
 
 class AsyncioTest(unittest.IsolatedAsyncioTestCase):
     async def asyncSetUp(self) -> None:
         asyncio.get_running_loop().set_debug(False)
         self.cluster = shared_cluster()
-        self.client, self.rival = [await self.enterAsyncContext(lockd.AsyncClient(self.cluster.endpoints, ttl=PATIENCE))
+        self.client, self.rival = [await self.enterAsyncContext(lockd.AsyncClient(self.cluster.endpoints, ttl=TIMEOUT))
                                    for _ in range(2)]
 
     async def tokens(self, name: str = "a") -> list[int]:
         return [holder.token for holder in (await self.client.get(name)).holders]
 
     async def wait_for_waiters(self, count: int) -> None:
-        async with asyncio.timeout(PATIENCE):
+        async with asyncio.timeout(TIMEOUT):
             while (await self.client.get("a")).waiters != count:
                 await asyncio.sleep(0.005)
 
     async def test_a_block_holds_the_lock(self) -> None:
-        async with self.client.lock("a", wait=PATIENCE) as lock:
+        async with self.client.lock("a", wait=TIMEOUT) as lock:
             self.assertEqual((lock.held, await self.tokens()), (True, [lock.token]))
             with self.assertRaises(lockd.TimedOut):
                 await self.rival.lock("a", wait=0)
@@ -37,7 +37,7 @@ class AsyncioTest(unittest.IsolatedAsyncioTestCase):
         lock = self.client.lock("a")
         self.assertFalse(lock.held)
         for _ in range(2):
-            await asyncio.wait_for(lock.acquire(), PATIENCE)
+            await asyncio.wait_for(lock.acquire(), TIMEOUT)
             self.assertEqual(await self.tokens(), [lock.token])
             with self.assertRaisesRegex(RuntimeError, "already in use"):
                 await lock
@@ -50,13 +50,13 @@ class AsyncioTest(unittest.IsolatedAsyncioTestCase):
         lock = self.client.lock("a")
         async with lock:
             pass
-        for acquire in (lambda: asyncio.wait_for(lock, PATIENCE), lambda: asyncio.gather(lock), lambda: asyncio.shield(lock)):
+        for acquire in (lambda: asyncio.wait_for(lock, TIMEOUT), lambda: asyncio.gather(lock), lambda: asyncio.shield(lock)):
             await acquire()
             self.assertEqual((lock.held, await self.tokens()), (True, [token := lock.token]))
             await lock.release()
             self.assertEqual((lock.held, lock.token, await self.tokens()), (False, token, []))
         async with contextlib.AsyncExitStack() as stack:
-            await asyncio.wait_for(stack.enter_async_context(lock), PATIENCE)
+            await asyncio.wait_for(stack.enter_async_context(lock), TIMEOUT)
             self.assertEqual((lock.held, await self.tokens()), (True, [lock.token]))
         self.assertEqual(await self.tokens(), [])
 
@@ -84,7 +84,7 @@ class AsyncioTest(unittest.IsolatedAsyncioTestCase):
         with self.assertRaises(lockd.LockLost):
             async with self.client.lock("a") as lock:
                 self.cluster.ask("unlock", "a")
-                self.assertTrue(await lock.wait_until_lost(PATIENCE))
+                self.assertTrue(await lock.wait_until_lost(TIMEOUT))
                 with self.assertRaises(lockd.TimedOut):
                     await self.rival.lock("a", wait=0.2)
         self.assertEqual(await self.tokens(), [])
@@ -100,7 +100,7 @@ class AsyncioTest(unittest.IsolatedAsyncioTestCase):
         lock = await self.client.lock("a")
         lock.on_lost(on_lost)
         self.cluster.ask("unlock", "a")
-        self.assertTrue(await lock.wait_until_lost(PATIENCE))
+        self.assertTrue(await lock.wait_until_lost(TIMEOUT))
         await self.client.close()
         self.assertEqual(seen, ["cleaned up"])
 
@@ -136,7 +136,7 @@ class AsyncioTest(unittest.IsolatedAsyncioTestCase):
             while not observer.get("a").holders:  # The event loop does not run, so the task cannot see its grant.
                 time.sleep(0.005)
         waiter.cancel()
-        async with self.rival.lock("a", wait=PATIENCE):
+        async with self.rival.lock("a", wait=TIMEOUT):
             self.assertTrue(waiter.cancelled())
 
     async def test_a_cancelled_block_releases_the_lock(self) -> None:
@@ -156,7 +156,7 @@ class AsyncioTest(unittest.IsolatedAsyncioTestCase):
 
         async with self.rival.lock("a"):
             await asyncio.to_thread(abandon_a_waiter)
-        async with self.rival.lock("a", wait=PATIENCE) as lock:
+        async with self.rival.lock("a", wait=TIMEOUT) as lock:
             self.assertEqual(await self.tokens(), [lock.token])
 
     async def test_a_loss_calls_back_in_the_loop_and_raises(self) -> None:
@@ -170,8 +170,8 @@ class AsyncioTest(unittest.IsolatedAsyncioTestCase):
                 lock.on_lost(on_lost)
                 self.assertFalse(await lock.wait_until_lost(0))
                 self.cluster.ask("unlock", "a")
-                self.assertTrue(await lock.wait_until_lost(PATIENCE))
-                await asyncio.wait_for(called.wait(), PATIENCE)
+                self.assertTrue(await lock.wait_until_lost(TIMEOUT))
+                await asyncio.wait_for(called.wait(), TIMEOUT)
 
     async def test_close_keeps_the_lock_of_a_running_block_of_another_task(self) -> None:
         with self.assertRaisesRegex(lockd.LockLost, "closed"):
@@ -256,7 +256,7 @@ class AsyncioTest(unittest.IsolatedAsyncioTestCase):
                 break
 
         async def expect_tokens(tokens: list[int]) -> None:
-            async with asyncio.timeout(PATIENCE):
+            async with asyncio.timeout(TIMEOUT):
                 while await self.tokens() != tokens:
                     await asyncio.sleep(0.005)
 
@@ -275,7 +275,7 @@ class AsyncioTest(unittest.IsolatedAsyncioTestCase):
         async def expect_warning(request):
             with mock.patch("lockd.driver._HAND_OFF_GRACE", 0.01), self.assertLogs("lockd", "WARNING") as logs:
                 task = asyncio.ensure_future(request)
-                async with asyncio.timeout(PATIENCE):
+                async with asyncio.timeout(TIMEOUT):
                     while not logs.output:
                         await asyncio.sleep(0.005)
             self.assertRegex(logs.output[0], "lock 'a'.*task")

@@ -16,7 +16,7 @@ from lockd.core.machine import Machine
 from lockd.core.wire import ACQUIRE, ATTACH, CLOSE, GET, HELLO, KEEP_ALIVE, LIST, OPEN, PING, RELEASE, WATCH
 from lockd.endpoints import Endpoint
 
-PATIENCE = 30.0
+TIMEOUT = 30.0
 
 
 class ClientTest(unittest.TestCase):
@@ -75,7 +75,7 @@ class ClientTest(unittest.TestCase):
             with self.client(ttl=1).lock("a") as lock:
                 lock.on_lost(told.set)
                 self.fall_silent()
-                self.assertTrue(told.wait(PATIENCE))
+                self.assertTrue(told.wait(TIMEOUT))
                 self.assertFalse(lock.held)
                 late = threading.Event()
                 lock.on_lost(late.set)
@@ -86,7 +86,7 @@ class ClientTest(unittest.TestCase):
         with self.assertRaises(KeyError), self.client(ttl=1).lock("a") as lock:
             lock.on_lost(told.set)
             self.fall_silent()
-            self.assertTrue(told.wait(PATIENCE))
+            self.assertTrue(told.wait(TIMEOUT))
             raise KeyError
 
     def test_a_session_that_an_operator_ends_is_lost_at_once(self) -> None:
@@ -96,7 +96,7 @@ class ClientTest(unittest.TestCase):
             with client.lock("a") as lock:
                 self.answer(KEEP_ALIVE, pb.Error(code=pb.ERROR_CODE_SESSION_ENDED, message=b"ended by root"))
                 lock.on_lost(told.release)
-                self.assertTrue(told.acquire(timeout=PATIENCE))
+                self.assertTrue(told.acquire(timeout=TIMEOUT))
         client.close()
         self.assertFalse(told.acquire(blocking=False), "told twice")
 
@@ -112,7 +112,7 @@ class ClientTest(unittest.TestCase):
             told.set()
 
         lost.on_lost(end_all)
-        self.assertTrue(told.wait(PATIENCE))
+        self.assertTrue(told.wait(TIMEOUT))
         self.assertEqual([request.name for request in self.node.asked(RELEASE)][:2], [b"b", b"a"])
         self.assertEqual(len(self.node.asked(CLOSE)), 1)
 
@@ -128,7 +128,7 @@ class ClientTest(unittest.TestCase):
 
         lost.on_lost(release_other)
         self.fall_silent()
-        self.assertRegex(said.get(timeout=PATIENCE), "^lock 'b' is lost: its session was not renewed")
+        self.assertRegex(said.get(timeout=TIMEOUT), "^lock 'b' is lost: its session was not renewed")
 
     def test_says_that_its_client_was_closed(self) -> None:
         client = self.client()
@@ -193,7 +193,7 @@ class ClientTest(unittest.TestCase):
 
         self.node.script = script
         client = self.client()
-        threading.Thread(target=lambda: (waits.wait(PATIENCE), client.close()), daemon=True).start()
+        threading.Thread(target=lambda: (waits.wait(TIMEOUT), client.close()), daemon=True).start()
         with self.assertRaisesRegex(lockd.Unavailable, "the client was closed"):
             client.lock("a")
         with self.assertRaisesRegex(lockd.Unavailable, "closed"):
@@ -259,22 +259,22 @@ class NamesTest(unittest.TestCase):
 
     def test_a_lock_is_renewed_while_the_name_server_hangs(self) -> None:
         renewed = threading.Event()
-        with lockd.Client(self.names, ttl=3) as client, client.lock("a", wait=PATIENCE) as lock:
-            self.assertEqual({self.looked_up.get(timeout=PATIENCE) for _ in self.names}, set(self.nodes))
+        with lockd.Client(self.names, ttl=3) as client, client.lock("a", wait=TIMEOUT) as lock:
+            self.assertEqual({self.looked_up.get(timeout=TIMEOUT) for _ in self.names}, set(self.nodes))
             self.answers.clear()
             first, second = sorted(self.nodes.values(), key=lambda node: not node.asked(OPEN))
             second.script = lambda opcode, _: renewed.set() if opcode == KEEP_ALIVE else None
             first.script = lambda opcode, _: HANG_UP
-            self.assertTrue(renewed.wait(PATIENCE))
+            self.assertTrue(renewed.wait(TIMEOUT))
             self.assertTrue(lock.held)
 
     def test_another_node_is_asked_while_the_name_server_hangs(self) -> None:
         self.answers.clear()
         with lockd.Client([self.names[0], self.nodes["b.test"].endpoint], ttl=3) as client:
-            client.lock("a", wait=PATIENCE).release()
+            client.lock("a", wait=TIMEOUT).release()
 
     def test_a_name_that_cannot_be_looked_up_is_passed_over(self) -> None:
-        with lockd.Client(["odd", *self.names]) as client, client.lock("a", wait=PATIENCE) as lock:
+        with lockd.Client(["odd", *self.names]) as client, client.lock("a", wait=TIMEOUT) as lock:
             self.assertTrue(lock.held)
 
 
@@ -296,12 +296,12 @@ class AddressesTest(unittest.TestCase):
 
         def wait_for_answer(_: float) -> bool:
             answers.set()
-            return wait(PATIENCE)
+            return wait(TIMEOUT)
 
         with mock.patch("socket.getaddrinfo", look_up), mock.patch.object(node._is_idle, "wait", wait_for_answer):
             for place in (before, after):
                 answers.clear()
-                with node.connect(PATIENCE) as connection:
+                with node.connect(TIMEOUT) as connection:
                     self.assertEqual(connection.getpeername(), place.getsockname())
 
 

@@ -10,7 +10,7 @@ from unittest import mock
 
 import lockd
 from lockd.addresses import Addresses
-from nodes import PATIENCE, Cluster, SecureCluster, eventually
+from nodes import TIMEOUT, Cluster, SecureCluster, eventually
 
 TTL = 6.0
 
@@ -23,15 +23,15 @@ class ClusterTest(unittest.TestCase):
         nodes = cluster.endpoints[leader:] + cluster.endpoints[:leader]
         with (lockd.Client(nodes, ttl=TTL) as client, lockd.Client(nodes, ttl=TTL) as other,
               ThreadPoolExecutor() as threads):
-            with client.lock("a", wait=PATIENCE) as lock:
-                later = threads.submit(other.lock, "a", wait=PATIENCE)
+            with client.lock("a", wait=TIMEOUT) as lock:
+                later = threads.submit(other.lock, "a", wait=TIMEOUT)
                 self.assertTrue(eventually(lambda: cluster.waiters("a") == 1))
                 cluster.nodes[leader].send_signal(harm)
                 harmed = time.monotonic()
                 # Renewed by a request that was sent after the harm was done.
                 self.assertTrue(eventually(lambda: lock.remaining > TTL - (time.monotonic() - harmed) + 0.1))
                 self.assertFalse(later.done())
-            with later.result(PATIENCE) as next_lock:
+            with later.result(TIMEOUT) as next_lock:
                 self.assertGreater(next_lock.token, lock.token)
 
     def test_keeps_its_lock_when_the_leader_dies(self) -> None:
@@ -53,14 +53,14 @@ class ClusterTest(unittest.TestCase):
         self.enterContext(mock.patch.object(Addresses, "connect", connect_unless_leader))
         threads = self.enterContext(ThreadPoolExecutor())
         with lockd.Client(cluster.endpoints[1 - leader], ttl=TTL) as client:
-            with self.assertRaises(lockd.LockLost), client.lock("a", wait=PATIENCE) as lock:
+            with self.assertRaises(lockd.LockLost), client.lock("a", wait=TIMEOUT) as lock:
                 later = threads.submit(client.lock, "a")
                 self.assertTrue(eventually(lambda: client.get("a").waiters))
                 self.assertRaises(lockd.TimedOut, client.lock, "a", wait=0.01)
                 self.assertRaises(lockd.Deadlock, client.lock, "a")
                 cluster.ask("unlock", "a")
-                self.assertTrue(lock.wait_until_lost(PATIENCE))
-            later.result(PATIENCE).release()
+                self.assertTrue(lock.wait_until_lost(TIMEOUT))
+            later.result(TIMEOUT).release()
 
     def test_locks_of_all_kinds(self) -> None:
         cluster = Cluster(self, 1, "--segment-bytes=1MiB")
@@ -78,7 +78,7 @@ class ClusterTest(unittest.TestCase):
     def test_speaks_tls(self) -> None:
         cluster = SecureCluster(self, 1, "--segment-bytes=1MiB")
         with lockd.Client(cluster.endpoints, tls=cluster.tls("billing-1")) as client:
-            with client.lock("a", wait=PATIENCE) as lock:
+            with client.lock("a", wait=TIMEOUT) as lock:
                 self.assertTrue(lock.held)
         with lockd.Client(cluster.endpoints, tls=ssl.create_default_context(), timeout=1) as client:
             with self.assertRaisesRegex(lockd.Unavailable, f"{cluster.endpoints[0]}: .*certificate"):

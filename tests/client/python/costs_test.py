@@ -7,7 +7,7 @@ from typing import Any
 
 import lockd
 from lockd.core.operations import Acquire, Release, Spec
-from nodes import PATIENCE, shared_cluster
+from nodes import TIMEOUT, shared_cluster
 
 
 class CostsTest(unittest.TestCase):
@@ -27,7 +27,7 @@ class CostsTest(unittest.TestCase):
         asyncio.run(self.compare_costs())
 
     async def compare_costs(self) -> None:
-        async with lockd.AsyncClient(self.cluster.endpoints, ttl=3600, timeout=PATIENCE) as client:
+        async with lockd.AsyncClient(self.cluster.endpoints, ttl=3600, timeout=TIMEOUT) as client:
             held: list[lockd.AsyncLock] = []
             costs = []
             for count in (99, 9_999):

@@ -33,7 +33,7 @@ import lockd
 from interrupts import interrupt_at
 from lockd import lock_pb2 as pb
 from lockd.core import wire
-from nodes import BIN, PATIENCE, eventually, shared_cluster
+from nodes import BIN, TIMEOUT, eventually, shared_cluster
 from raw_connection import RawConnection
 
 FIRST_SEED = int(sys.argv[1]) if len(sys.argv) > 1 else 0
@@ -138,7 +138,7 @@ class Run:
         self.visits = 0
 
     def new_client(self) -> Any:
-        return self.client_class(self.proxy.endpoint, ttl=3600, timeout=PATIENCE)
+        return self.client_class(self.proxy.endpoint, ttl=3600, timeout=TIMEOUT)
 
     def arguments(self, step: Step) -> dict[str, Any]:
         return {"name": [self.prefix + name for name in step.names], "shared": step.shared, "wait": step.wait}
@@ -231,7 +231,7 @@ class BlockingRun(Run):
         workers = [threading.Thread(target=self.work, args=(steps,), daemon=True) for steps in self.programs]
         for worker in workers:
             worker.start()
-        deadline = time.monotonic() + PATIENCE
+        deadline = time.monotonic() + TIMEOUT
         for worker in workers:
             worker.join(deadline - time.monotonic())
         if any(worker.is_alive() for worker in workers):
@@ -316,7 +316,7 @@ class AsyncRun(Run):
 
     async def main(self) -> list[str]:
         done, hanging = await asyncio.wait([asyncio.create_task(self.perform(steps, None)) for steps in self.programs],
-                                           timeout=PATIENCE)
+                                           timeout=TIMEOUT)
         for task in hanging:
             task.print_stack()
             self.violations.append("a worker hangs")

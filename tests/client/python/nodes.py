@@ -18,11 +18,11 @@ from environment import remove_lockd_variables
 
 remove_lockd_variables()
 BIN = Path(os.environ["LOCKD_BIN"])
-PATIENCE = 60.0
+TIMEOUT = 60.0
 
 
 def eventually(is_so: Callable[[], object]) -> bool:
-    end = time.monotonic() + PATIENCE
+    end = time.monotonic() + TIMEOUT
     while not is_so():
         if time.monotonic() > end:
             return False
@@ -76,7 +76,7 @@ class Cluster:
 
     def stop(self, node: int) -> None:
         self.nodes[node].terminate()
-        self._test.assertEqual(self.nodes[node].wait(PATIENCE), 0, self.log(node))
+        self._test.assertEqual(self.nodes[node].wait(TIMEOUT), 0, self.log(node))
 
     def log(self, node: int) -> str:
         return (self.folder / f"log{node}").read_text()
@@ -89,7 +89,7 @@ class Cluster:
     def lockctl(self, *words: str, who: str = "admin") -> subprocess.CompletedProcess[str]:
         environment = {**os.environ, "LOCKD_ENDPOINTS": ",".join(self.endpoints), **self.identity(who)}
         return subprocess.run([BIN / "lockctl", "--timeout=30s", *words], env=environment, cwd=self.folder,
-                              capture_output=True, text=True, check=False, timeout=2 * PATIENCE)
+                              capture_output=True, text=True, check=False, timeout=2 * TIMEOUT)
 
     def ask(self, *words: str, who: str = "admin") -> str:
         done = self.lockctl(*words, who=who)
@@ -113,8 +113,8 @@ class Cluster:
         return int(json.loads(self.ask("get", name, "--json"))["waiters"])
 
     def get(self, node: int, path: str, tls: ssl.SSLContext | None = None, authorization: str = "") -> tuple[int, str]:
-        site = (http.client.HTTPSConnection(self.sites[node], context=tls, timeout=PATIENCE) if tls
-                else http.client.HTTPConnection(self.sites[node], timeout=PATIENCE))
+        site = (http.client.HTTPSConnection(self.sites[node], context=tls, timeout=TIMEOUT) if tls
+                else http.client.HTTPConnection(self.sites[node], timeout=TIMEOUT))
         try:
             site.request("GET", path, headers={"Authorization": authorization} if authorization else {})
             response = site.getresponse()
@@ -156,7 +156,7 @@ class SecureCluster(Cluster):
 
     def client(self, who: str, node: int = 0) -> lockd.Client:
         """Talks to this node first."""
-        return self._test.enterContext(lockd.Client(self.endpoints[node:] + self.endpoints[:node], ttl=PATIENCE,
+        return self._test.enterContext(lockd.Client(self.endpoints[node:] + self.endpoints[:node], ttl=TIMEOUT,
                                                     tls=self.tls(who), token_file=self.identity(who).get("LOCKD_TOKEN_FILE")))
 
     def set_policy(self, more: str = "") -> None:

@@ -10,14 +10,14 @@ from multiprocessing.pool import ThreadPool
 from unittest import mock
 
 import lockd
-from nodes import PATIENCE, eventually, shared_cluster
+from nodes import TIMEOUT, eventually, shared_cluster
 
 
 class PoolTest(unittest.TestCase):
     def setUp(self) -> None:
         executor = self.enterContext(ThreadPoolExecutor(1))
         pool = self.enterContext(ThreadPool(1))
-        self.client = self.enterContext(lockd.Client(shared_cluster().endpoints, ttl=PATIENCE))
+        self.client = self.enterContext(lockd.Client(shared_cluster().endpoints, ttl=TIMEOUT))
         # Each starts a job, and returns a function that waits for its result. The second pool calls all jobs from one frame.
         self.starters = (lambda job, *arguments: executor.submit(job, *arguments).result,
                          lambda job, *arguments: pool.apply_async(job, arguments).get)
@@ -48,11 +48,11 @@ class PoolTest(unittest.TestCase):
         for start in self.starters:
             for make in (self.client.lock, self.client.rlock):
                 first, second = dependency(make), dependency(make)
-                start(next, first)(PATIENCE)
+                start(next, first)(TIMEOUT)
                 result = start(next, second)
                 self.assert_waits_with_a_warning(result)
                 first.close()
-                self.assertEqual([result(PATIENCE).token], self.tokens())
+                self.assertEqual([result(TIMEOUT).token], self.tokens())
                 second.close()
 
     def test_a_job_waits_for_the_context_manager_that_an_earlier_job_has_entered(self) -> None:
@@ -65,20 +65,20 @@ class PoolTest(unittest.TestCase):
         for start in self.starters:
             for make in (lambda: dependency(self.client.lock), lambda: dependency(self.client.rlock), lambda: reused):
                 first, second = make(), make()
-                start(first.__enter__)(PATIENCE)
+                start(first.__enter__)(TIMEOUT)
                 result = start(second.__enter__)
                 self.assert_waits_with_a_warning(result)
                 first.__exit__(None, None, None)
-                self.assertEqual([result(PATIENCE).token], self.tokens())
+                self.assertEqual([result(TIMEOUT).token], self.tokens())
                 second.__exit__(None, None, None)
 
     def test_a_job_waits_for_the_lock_that_an_earlier_job_has_returned(self) -> None:
         for start in self.starters:
-            first = start(self.client.lock, "a")(PATIENCE)
+            first = start(self.client.lock, "a")(TIMEOUT)
             result = start(self.client.lock, "a")
             self.assert_waits_with_a_warning(result)
             first.release()
-            result(PATIENCE).release()
+            result(TIMEOUT).release()
 
     def test_a_function_waits_for_the_lock_that_it_has_passed_on(self) -> None:
         passed = queue.SimpleQueue()
@@ -89,10 +89,10 @@ class PoolTest(unittest.TestCase):
             return self.client.lock("a")
 
         result = self.starters[0](produce)
-        first = passed.get(timeout=PATIENCE)
+        first = passed.get(timeout=TIMEOUT)
         self.assert_waits_with_a_warning(result)
         first.release()
-        result(PATIENCE).release()
+        result(TIMEOUT).release()
 
     def test_a_job_cannot_wait_for_a_lock_that_only_it_can_release(self) -> None:
         @contextlib.contextmanager
@@ -113,7 +113,7 @@ class PoolTest(unittest.TestCase):
 
         for start in self.starters:
             for job in (plain, wrapped):
-                self.assertRaises(lockd.Deadlock, start(job), PATIENCE)
+                self.assertRaises(lockd.Deadlock, start(job), TIMEOUT)
 
     def test_tasks_of_one_event_loop_neither_share_a_blocking_lock_nor_hang(self) -> None:
         async def task(make):
@@ -124,7 +124,7 @@ class PoolTest(unittest.TestCase):
             return [type(result) for result in await asyncio.gather(task(make), task(make), return_exceptions=True)]
 
         for make in (self.client.lock, self.client.rlock):
-            self.assertEqual(self.starters[0](asyncio.run, both(make))(PATIENCE), [type(None), lockd.Deadlock])
+            self.assertEqual(self.starters[0](asyncio.run, both(make))(TIMEOUT), [type(None), lockd.Deadlock])
 
     def test_a_reentrant_lock_nests_through_wrappers(self) -> None:
         @contextlib.contextmanager
@@ -159,7 +159,7 @@ class PoolTest(unittest.TestCase):
                     yield inner
 
         generator = steps()
-        self.assertIs(self.starters[0](next, generator)(PATIENCE), next(generator))
+        self.assertIs(self.starters[0](next, generator)(TIMEOUT), next(generator))
         del generator  # The client must not keep it alive.
         self.assertTrue(eventually(lambda: not self.tokens()))
 

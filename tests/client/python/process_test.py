@@ -18,20 +18,20 @@ from unittest import mock
 import lockd
 from interrupts import interrupt_at, interrupt_before
 from lockd import clock
-from nodes import BIN, PATIENCE, eventually, shared_cluster
+from nodes import BIN, TIMEOUT, eventually, shared_cluster
 
 
 class ProcessTest(unittest.TestCase):
     def setUp(self) -> None:
         self.cluster = shared_cluster()
-        self.client = self.enterContext(lockd.Client(self.cluster.endpoints, ttl=PATIENCE))
+        self.client = self.enterContext(lockd.Client(self.cluster.endpoints, ttl=TIMEOUT))
 
     def run_script(self, script: str, before_import: str = "") -> str:
         source = f"{before_import}\nimport lockd, threading, time\nclient = lockd.Client(ttl=3600)\n{textwrap.dedent(script)}"
         return self.run_python("-c", source)
 
     def run_python(self, *arguments: str | Path) -> str:
-        done = subprocess.run([sys.executable, *arguments], capture_output=True, text=True, timeout=PATIENCE, check=False,
+        done = subprocess.run([sys.executable, *arguments], capture_output=True, text=True, timeout=TIMEOUT, check=False,
                               env={**os.environ, "LOCKD_ENDPOINTS": self.cluster.endpoints[0], "EVENTLET_NO_GREENDNS": "yes"})
         self.assertEqual((done.returncode, done.stderr), (0, ""))
         return done.stdout
@@ -62,7 +62,7 @@ class ProcessTest(unittest.TestCase):
             for point in itertools.count():
                 with self.subTest(name, point=point):
                     was_interrupted = interrupt_at(point, program)
-                    self.client.lock("i", wait=PATIENCE / 10).release()
+                    self.client.lock("i", wait=TIMEOUT / 10).release()
                 if not was_interrupted:
                     break
             self.assertGreater(point, 20)
@@ -70,7 +70,7 @@ class ProcessTest(unittest.TestCase):
     @unittest.skipUnless(sys.version_info[:2] == (3, 11), "needs the frame layout of Python 3.11")
     def test_an_interrupt_between_lock_and_its_with_statement_leaves_nothing_held(self) -> None:
         def program() -> None:
-            with self.client.lock("between", wait=PATIENCE):
+            with self.client.lock("between", wait=TIMEOUT):
                 self.fail("the block has started")
 
         interrupt_before("__enter__", program)
@@ -109,7 +109,7 @@ class ProcessTest(unittest.TestCase):
         gc.collect()
         self.assertRaises(lockd.TimedOut, self.client.lock, "dropped", wait=0.05)
         self.cluster.ask("unlock", "dropped")
-        driver.join(PATIENCE)
+        driver.join(TIMEOUT)
         self.assertFalse(driver.is_alive(), "the client waits for a release that cannot come")
 
     def test_a_dropped_client_that_holds_nothing_ends(self) -> None:

@@ -6,12 +6,12 @@ from unittest import mock
 import lockd
 from fake_node import SILENT, FakeNode
 from lockd.core.wire import HELLO
-from nodes import PATIENCE, Cluster, eventually, free_address
+from nodes import TIMEOUT, Cluster, eventually, free_address
 
 
 class TwoClustersTest(unittest.TestCase):
     def test_refuses_endpoints_of_two_clusters(self) -> None:
-        self.enterContext(mock.patch("lockd.core.finder._PROBE_GRACE", PATIENCE))  # for a loaded machine
+        self.enterContext(mock.patch("lockd.core.finder._PROBE_GRACE", TIMEOUT))  # for a loaded machine
         clusters = [Cluster(self, 1, "--segment-bytes=1MiB"), Cluster(self, 1, "--segment-bytes=1MiB")]
         a, b = (cluster.endpoints[0] for cluster in clusters)
         for endpoints in (f"{a},{b}", f"{b},{a}"):
@@ -32,7 +32,7 @@ class TwoClustersTest(unittest.TestCase):
         silent, node = FakeNode(lambda opcode, request: SILENT), FakeNode()
         self.addCleanup(silent.close)
         self.addCleanup(node.close)
-        self.enterContext(mock.patch("lockd.core.finder._DIAL_TIMEOUT", 10 * PATIENCE))
+        self.enterContext(mock.patch("lockd.core.finder._DIAL_TIMEOUT", 10 * TIMEOUT))
         with lockd.Client([silent.endpoint, free_address(self), node.endpoint], ttl=3600) as client:
             for _ in range(2):
                 client.lock("a", wait=0).release()

@@ -7,14 +7,14 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 
 import lockd
-from nodes import PATIENCE, eventually, shared_cluster
+from nodes import TIMEOUT, eventually, shared_cluster
 
 
 class WithBlockTest(unittest.TestCase):
     def setUp(self) -> None:
         self.cluster = shared_cluster()
         self.threads = self.enterContext(ThreadPoolExecutor(4))
-        self.client = self.enterContext(lockd.Client(self.cluster.endpoints, ttl=PATIENCE))
+        self.client = self.enterContext(lockd.Client(self.cluster.endpoints, ttl=TIMEOUT))
 
     def tokens(self) -> list[int]:
         """Returns the fencing tokens of the holders of lock "a", according to the cluster."""
@@ -116,7 +116,7 @@ class WithBlockTest(unittest.TestCase):
             lock.release()  # This must not affect the thread that holds the lock now.
             return lock.token
 
-        self.assertEqual(len(set(self.threads.map(work, range(12), timeout=PATIENCE))), 12)
+        self.assertEqual(len(set(self.threads.map(work, range(12), timeout=TIMEOUT))), 12)
 
     def test_a_reader_keeps_the_lock_when_another_thread_leaves(self) -> None:
         lock = self.client.lock("a", shared=True)
@@ -126,19 +126,19 @@ class WithBlockTest(unittest.TestCase):
                 return len(self.tokens())
 
         with lock:
-            self.assertEqual(self.threads.submit(read).result(PATIENCE), 2)
+            self.assertEqual(self.threads.submit(read).result(TIMEOUT), 2)
             self.assert_protected(lock)
 
     def test_a_release_by_another_thread_takes_effect_when_the_block_ends(self) -> None:
         with self.client.lock("a") as lock:
-            self.threads.submit(lock.release).result(PATIENCE)
+            self.threads.submit(lock.release).result(TIMEOUT)
             self.assertEqual((lock.held, self.tokens()), (False, [lock.token]))
         self.assertEqual(self.tokens(), [])
 
     def test_a_block_may_end_in_another_thread(self) -> None:
         lock = self.client.lock("a")
         for _ in range(2):
-            self.threads.submit(lock.__enter__).result(PATIENCE)
+            self.threads.submit(lock.__enter__).result(TIMEOUT)
             self.assert_protected(lock)
             lock.__exit__(None, None, None)
             self.assertEqual(self.tokens(), [])

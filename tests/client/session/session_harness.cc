@@ -323,7 +323,7 @@ OperationId SessionHarness::AcquireAndGrant(absl::string_view name, uint64_t tok
 }
 
 OperationId SessionHarness::Acquire(const LockRequest& request) {
-  const OperationId id = fsm_.Acquire(now_, AskedOf(request));
+  const OperationId id = fsm_.Acquire(now_, MakeAcquireSpec(request));
   Turn();
   return id;
 }

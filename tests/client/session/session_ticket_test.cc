@@ -202,15 +202,15 @@ TEST(SessionTicket, KeepsAllThatWasAskedFor) {
       .options = {.at_least = std::chrono::seconds(1), .lock_delay = std::chrono::seconds(2)}};
   harness.AcquireAndGrant(request, 42);
   const pb::SessionTicket ticket = TicketOf(harness);
-  const Asked asked = AskedOf(ticket.holds(0).request());
-  EXPECT_EQ(asked.name, "a");
-  EXPECT_EQ(asked.options.mode, LockMode::kPermits);
-  EXPECT_EQ(asked.options.of, 3u);
-  EXPECT_EQ(asked.options.at_least, std::chrono::seconds(1));
-  EXPECT_EQ(asked.options.lock_delay, std::chrono::seconds(2));
-  ASSERT_EQ(asked.also.size(), 1u);
-  EXPECT_EQ(asked.also[0].name, "b");
-  EXPECT_EQ(asked.also[0].mode, LockMode::kShared);
+  const AcquireSpec spec = MakeAcquireSpec(ticket.holds(0).request());
+  EXPECT_EQ(spec.name, "a");
+  EXPECT_EQ(spec.options.mode, LockMode::kPermits);
+  EXPECT_EQ(spec.options.of, 3u);
+  EXPECT_EQ(spec.options.at_least, std::chrono::seconds(1));
+  EXPECT_EQ(spec.options.lock_delay, std::chrono::seconds(2));
+  ASSERT_EQ(spec.also.size(), 1u);
+  EXPECT_EQ(spec.also[0].name, "b");
+  EXPECT_EQ(spec.also[0].mode, LockMode::kShared);
 }
 
 }  // namespace

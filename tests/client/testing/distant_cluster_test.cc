@@ -9,7 +9,7 @@
 
 #include <lockd/client.h>
 #include <lockd/testing/fake_cluster.h>
-#include "tests/client/testing/watched_world.h"
+#include "tests/client/testing/watched_environment.h"
 
 namespace lockd {
 namespace {
@@ -36,7 +36,7 @@ class DistantCluster : public ::testing::Test {
 
   testing::FakeCluster cluster_{3};
   boost::asio::io_context context_;
-  WatchedWorld world_;
+  WatchedEnvironment environment_;
   Client client_{context_, cluster_.client_options()};
 };
 
@@ -44,9 +44,9 @@ class DistantCluster : public ::testing::Test {
 TEST_F(DistantCluster, IsProbedOnlyOnce) {
   cluster_.DelayAnswers(1'500ms);
   EXPECT_EQ(Read(), absl::OkStatus());
-  const size_t dials = world_.dials();
+  const size_t dials = environment_.dials();
   EXPECT_EQ(Read(), absl::OkStatus());
-  EXPECT_EQ(world_.dials(), dials + 1);
+  EXPECT_EQ(environment_.dials(), dials + 1);
 }
 
 TEST_F(DistantCluster, AQuietWatchKeepsItsConnection) {
@@ -54,9 +54,9 @@ TEST_F(DistantCluster, AQuietWatchKeepsItsConnection) {
   const Watch watch = client_.Watch({.name = "a"});
   EXPECT_EQ(Next(watch, 5s), absl::OkStatus());
   EXPECT_TRUE(absl::IsDeadlineExceeded(Next(watch, 0s)));
-  const size_t dials = world_.dials();
+  const size_t dials = environment_.dials();
   EXPECT_TRUE(absl::IsDeadlineExceeded(Next(watch, 5s)));
-  EXPECT_EQ(world_.dials(), dials);
+  EXPECT_EQ(environment_.dials(), dials);
 }
 
 TEST_F(DistantCluster, ANearbyWatchLeavesASilentNodeSoon) {
@@ -64,9 +64,9 @@ TEST_F(DistantCluster, ANearbyWatchLeavesASilentNodeSoon) {
   EXPECT_EQ(Next(watch, 5s), absl::OkStatus());
   watch.Next([](const absl::StatusOr<LockEvent>&) {});
   cluster_.Advance(1ms);
-  const size_t dials = world_.dials();
+  const size_t dials = environment_.dials();
   cluster_.SetUnreachable(true);
-  EXPECT_TRUE(cluster_.AdvanceUntil([&] { return world_.dials() > dials; }, 1'500ms));
+  EXPECT_TRUE(cluster_.AdvanceUntil([&] { return environment_.dials() > dials; }, 1'500ms));
   cluster_.Advance(20s);  // until the call has failed
 }
 

@@ -11,7 +11,7 @@
 
 #include <lockd/client.h>
 #include <lockd/testing/fake_cluster.h>
-#include "tests/client/testing/watched_world.h"
+#include "tests/client/testing/watched_environment.h"
 
 namespace lockd {
 namespace {
@@ -42,7 +42,7 @@ class StandbysTest : public ::testing::Test {
 
   testing::FakeCluster cluster_{3};
   boost::asio::io_context context_;
-  WatchedWorld world_;  // it has strands of the context
+  WatchedEnvironment environment_;  // it has strands of the context
   std::optional<Client> client_;
   absl::StatusOr<Session> session_;
   AcquireResult held_;
@@ -50,49 +50,49 @@ class StandbysTest : public ::testing::Test {
 
 TEST_F(StandbysTest, AreOffByDefault) {
   Open(ClientOptions().standby_connections);
-  EXPECT_EQ(world_.Open().size(), 1u);
+  EXPECT_EQ(environment_.Open().size(), 1u);
 }
 
 TEST_F(StandbysTest, CarryTheSessionThroughFailoversWithoutADial) {
   Open(true);
   for (int round = 0; round < 4; ++round) {
-    ASSERT_EQ(world_.Open().size(), 3u);
-    const size_t dials = world_.dials();
+    ASSERT_EQ(environment_.Open().size(), 3u);
+    const size_t dials = environment_.dials();
     cluster_.KillLeader();
     EXPECT_EQ(Try(std::to_string(round)).status, AcquireStatus::kGranted);
-    EXPECT_EQ(world_.dials(), dials);
+    EXPECT_EQ(environment_.dials(), dials);
     cluster_.RestartNodes();
     cluster_.Advance(15s);
-    EXPECT_EQ(world_.dials(), dials + 1);
+    EXPECT_EQ(environment_.dials(), dials + 1);
     EXPECT_TRUE(held_.lock.held());
   }
 }
 
 TEST_F(StandbysTest, CostNoLockWhenOnlyTheConnectionBreaks) {
   Open(true, {.grace = 3s});
-  WatchedWorld::Break(world_.Open().front());
+  WatchedEnvironment::Break(environment_.Open().front());
   const BootClock::time_point before = BootClock::now();
   EXPECT_EQ(Try("next").status, AcquireStatus::kGranted);
   EXPECT_LE(BootClock::now() - before, 400ms);
   cluster_.Advance(15s);
   EXPECT_TRUE(held_.lock.held());
-  EXPECT_EQ(world_.Open().size(), 3u);
+  EXPECT_EQ(environment_.Open().size(), 3u);
 }
 
 TEST_F(StandbysTest, AreDialledAgainAfterAPause) {
   Open(true);
-  WatchedWorld::Break(world_.Open().back());
+  WatchedEnvironment::Break(environment_.Open().back());
   cluster_.Advance(4s);
-  EXPECT_EQ(world_.Open().size(), 2u);
+  EXPECT_EQ(environment_.Open().size(), 2u);
   cluster_.Advance(7s);
-  EXPECT_EQ(world_.Open().size(), 3u);
+  EXPECT_EQ(environment_.Open().size(), 3u);
 }
 
 TEST_F(StandbysTest, EndWithTheSessionAlthoughItsHandlesLive) {
   Open(true);
   cluster_.EndSession(session_->id());
   cluster_.Advance(1ms);
-  EXPECT_TRUE(world_.Open().empty());
+  EXPECT_TRUE(environment_.Open().empty());
   context_.restart();
   context_.poll();
   EXPECT_TRUE(context_.stopped());  // for want of work

@@ -89,7 +89,7 @@ class FakeCluster {
   void RestartNodes();
 
  private:
-  class Stranger;
+  class OtherClient;
   class Impl;
   std::unique_ptr<Impl> impl_;
 };

@@ -1,4 +1,4 @@
-// FakeWorld: the world of clients in a test: a clock that stands still, and nodes in the same
+// FakeEnvironment: the world of clients in a test: a clock that stands still, and nodes in the same
 // process. The thread of the test moves time, from one event to the next:
 //
 //   time ──► nodes take their turns, timers of clients run out
@@ -9,8 +9,8 @@
 // sends is answered within the call.
 //
 // Threading: any for what clients call; the rest is for the thread that made it.
-#ifndef LOCKD_CLIENT_TESTING_FAKE_WORLD_H_
-#define LOCKD_CLIENT_TESTING_FAKE_WORLD_H_
+#ifndef LOCKD_CLIENT_TESTING_FAKE_ENVIRONMENT_H_
+#define LOCKD_CLIENT_TESTING_FAKE_ENVIRONMENT_H_
 
 #include <boost/asio/io_context.hpp>
 #include <cstddef>
@@ -25,16 +25,17 @@
 #include <thread>
 #include <vector>
 
-#include "client/net/world.h"
+#include "client/net/environment.h"
 #include "client/testing/nodes.h"
 #include "protocol/base/mutex.h"
 #include "protocol/base/time.h"
 
 namespace lockd::testing {
 
-class FakeWorld final : public client::World, public std::enable_shared_from_this<FakeWorld> {
+class FakeEnvironment final : public client::Environment,
+                              public std::enable_shared_from_this<FakeEnvironment> {
  public:
-  explicit FakeWorld(size_t nodes);
+  explicit FakeEnvironment(size_t nodes);
 
   // -- for clients --
   void Enter(boost::asio::io_context& context) override;
@@ -131,4 +132,4 @@ class FakeWorld final : public client::World, public std::enable_shared_from_thi
 
 }  // namespace lockd::testing
 
-#endif  // LOCKD_CLIENT_TESTING_FAKE_WORLD_H_
+#endif  // LOCKD_CLIENT_TESTING_FAKE_ENVIRONMENT_H_

@@ -1,5 +1,5 @@
 // Endpoints of several clusters are refused.
-#include "client/calls/survey.h"
+#include "client/calls/cluster_id_probe.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -12,16 +12,16 @@ namespace {
 
 using ::testing::HasSubstr;
 
-SurveyAnswer Node(uint64_t node_id, uint64_t cluster_id) {
+ProbeReply Node(uint64_t node_id, uint64_t cluster_id) {
   return {"node-" + std::to_string(node_id) + ":1", NodeId(node_id), ClusterId(cluster_id)};
 }
 
-TEST(Survey, NodesOfOneClusterAndThoseOfNoneYetAreFine) {
+TEST(ClusterIdProbe, NodesOfOneClusterAndThoseOfNoneYetAreFine) {
   EXPECT_TRUE(CheckOneCluster({}).ok());
   EXPECT_TRUE(CheckOneCluster({Node(1, 7), Node(2, 7), Node(3, 0)}).ok());
 }
 
-TEST(Survey, SeveralClustersAreRefusedAndNamed) {
+TEST(ClusterIdProbe, SeveralClustersAreRefusedAndNamed) {
   const absl::Status status = CheckOneCluster({Node(1, 7), Node(2, 8), Node(3, 7), Node(4, 0)});
   EXPECT_TRUE(absl::IsFailedPrecondition(status)) << status;
   const std::string message(status.message());

@@ -1,8 +1,8 @@
-// WatchedWorld records the connections that the clients of a FakeCluster make.
+// WatchedEnvironment records the connections that the clients of a FakeCluster make.
 //
 // Threading: the thread that drives the clients.
-#ifndef LOCKD_TESTS_CLIENT_TESTING_WATCHED_WORLD_H_
-#define LOCKD_TESTS_CLIENT_TESTING_WATCHED_WORLD_H_
+#ifndef LOCKD_TESTS_CLIENT_TESTING_WATCHED_ENVIRONMENT_H_
+#define LOCKD_TESTS_CLIENT_TESTING_WATCHED_ENVIRONMENT_H_
 
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/post.hpp>
@@ -13,21 +13,21 @@
 #include <utility>
 #include <vector>
 
-#include "client/net/world.h"
+#include "client/net/environment.h"
 
 namespace lockd {
 
-class WatchedWorld final : public client::World {
+class WatchedEnvironment final : public client::Environment {
  public:
   struct Dialled {
     std::weak_ptr<client::WireListener> listener;  // gone with the connection
     client::Strand loop;
   };
 
-  WatchedWorld() { Set(this); }
-  ~WatchedWorld() { Set(&inner_); }
-  WatchedWorld(const WatchedWorld&) = delete;
-  WatchedWorld& operator=(const WatchedWorld&) = delete;
+  WatchedEnvironment() { Set(this); }
+  ~WatchedEnvironment() { Set(&inner_); }
+  WatchedEnvironment(const WatchedEnvironment&) = delete;
+  WatchedEnvironment& operator=(const WatchedEnvironment&) = delete;
 
   [[nodiscard]] size_t dials() const { return dialled_.size(); }
   // Oldest first.
@@ -58,10 +58,10 @@ class WatchedWorld final : public client::World {
   }
   uint64_t DrawSeed() override { return inner_.DrawSeed(); }
 
-  World& inner_ = *Get();
+  Environment& inner_ = *Get();
   std::vector<Dialled> dialled_;
 };
 
 }  // namespace lockd
 
-#endif  // LOCKD_TESTS_CLIENT_TESTING_WATCHED_WORLD_H_
+#endif  // LOCKD_TESTS_CLIENT_TESTING_WATCHED_ENVIRONMENT_H_

@@ -1,5 +1,5 @@
-// World: what a client has from outside, when a test has taken the place of the real thing: the
-// time, and the nodes. There is one for the whole process or, in all programs but tests, none.
+// Environment: what a client has from outside, when a test has taken the place of the real thing:
+// the time, and the nodes. There is one for the whole process or, in all programs but tests, none.
 //
 //   BootClock, BootTimer     time stands still until the world moves it
 //   Connection               leads to a node within the process
@@ -8,8 +8,8 @@
 // client/testing has the world in which a test meets a whole cluster.
 //
 // Threading: any.
-#ifndef LOCKD_CLIENT_NET_WORLD_H_
-#define LOCKD_CLIENT_NET_WORLD_H_
+#ifndef LOCKD_CLIENT_NET_ENVIRONMENT_H_
+#define LOCKD_CLIENT_NET_ENVIRONMENT_H_
 
 #include <boost/asio/execution_context.hpp>
 #include <boost/asio/io_context.hpp>
@@ -48,11 +48,11 @@ class WireListener {
   ~WireListener() = default;
 };
 
-class World {
+class Environment {
  public:
   // Null: the real one.
-  [[nodiscard]] static World* Get();
-  static void Set(World* world);
+  [[nodiscard]] static Environment* Get();
+  static void Set(Environment* environment);
 
   // What clocks show; zero: what they show without a world.
   [[nodiscard]] static LocalTime Now();
@@ -71,9 +71,9 @@ class World {
   [[nodiscard]] virtual uint64_t DrawSeed() = 0;
 
  protected:
-  ~World() = default;
+  ~Environment() = default;
 };
 
 }  // namespace lockd::client
 
-#endif  // LOCKD_CLIENT_NET_WORLD_H_
+#endif  // LOCKD_CLIENT_NET_ENVIRONMENT_H_

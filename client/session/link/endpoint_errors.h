@@ -1,4 +1,5 @@
-// Troubles: why the cluster cannot be reached, for people. It keeps what each address said last:
+// EndpointErrors: why the cluster cannot be reached, for people. It keeps what each address said
+// last:
 //
 //   no leader was reached within 5s: 10.0.0.1:7420, 10.0.0.2:7420: connection refused (is lockd
 //   running there?); 10.0.0.3:7420: the cluster has not formed yet: ...
@@ -6,8 +7,8 @@
 // Each reason says what to do about it. Sessions and reads fail with the same words.
 //
 // Threading: pure value.
-#ifndef LOCKD_CLIENT_SESSION_LINK_TROUBLES_H_
-#define LOCKD_CLIENT_SESSION_LINK_TROUBLES_H_
+#ifndef LOCKD_CLIENT_SESSION_LINK_ENDPOINT_ERRORS_H_
+#define LOCKD_CLIENT_SESSION_LINK_ENDPOINT_ERRORS_H_
 
 #include <cstddef>
 #include <cstdint>
@@ -30,7 +31,7 @@ inline constexpr char kNotLockd[] = "this is not lockd's port for clients";
 inline constexpr char kOtherCluster[] = "belongs to another cluster";
 [[nodiscard]] std::string OtherVersion(uint32_t protocol_version);
 
-class Troubles {
+class EndpointErrors {
  public:
   void Note(absl::string_view address, absl::string_view what);
   // Says less than anything that this address has said before, and does not replace it.
@@ -38,7 +39,7 @@ class Troubles {
   // It does not lead, and named who does.
   void NoteLeaderElsewhere(absl::string_view address, absl::string_view leader_address);
   // The cluster has been reached.
-  void Clear() { troubles_.clear(); }
+  void Clear() { errors_.clear(); }
 
   // Addresses with the same trouble stand together. Empty: nothing was noted.
   [[nodiscard]] std::string ToString() const;
@@ -50,9 +51,9 @@ class Troubles {
   static constexpr size_t kAddressesMax = 16;
   static constexpr size_t kReasonBytesMax = 400;
 
-  std::vector<std::pair<std::string, std::string>> troubles_;  // address and reason; oldest first
+  std::vector<std::pair<std::string, std::string>> errors_;  // address and reason; oldest first
 };
 
 }  // namespace lockd::client
 
-#endif  // LOCKD_CLIENT_SESSION_LINK_TROUBLES_H_
+#endif  // LOCKD_CLIENT_SESSION_LINK_ENDPOINT_ERRORS_H_

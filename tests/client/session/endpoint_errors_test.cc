@@ -1,5 +1,5 @@
 // What a session says when it cannot reach the cluster.
-#include "client/session/link/troubles.h"
+#include "client/session/link/endpoint_errors.h"
 
 #include "tests/client/session/session_harness.h"
 
@@ -8,31 +8,31 @@ namespace {
 
 using ::testing::StartsWith;
 
-TEST(Troubles, AddressesWithTheSameTroubleStandTogether) {
-  Troubles troubles;
-  troubles.Note("a:1", "refused");
-  troubles.Note("b:1", "silent");
-  troubles.Note("c:1", "refused");
-  EXPECT_EQ(troubles.Because("nobody"), "nobody: a:1, c:1: refused; b:1: silent");
+TEST(EndpointErrors, AddressesWithTheSameTroubleStandTogether) {
+  EndpointErrors errors;
+  errors.Note("a:1", "refused");
+  errors.Note("b:1", "silent");
+  errors.Note("c:1", "refused");
+  EXPECT_EQ(errors.Because("nobody"), "nobody: a:1, c:1: refused; b:1: silent");
 }
 
-TEST(Troubles, TheLastWordOfAnAddressCountsAndSilenceIsNone) {
-  Troubles troubles;
-  troubles.NoteSilence("a:1", "silent");
-  troubles.Note("a:1", "refused");
-  troubles.Note("a:1", "forming");
-  troubles.NoteSilence("a:1", "silent");
-  EXPECT_EQ(troubles.ToString(), "a:1: forming");
-  troubles.Clear();
-  EXPECT_EQ(troubles.Because("nobody"), "nobody");
+TEST(EndpointErrors, TheLastWordOfAnAddressCountsAndSilenceIsNone) {
+  EndpointErrors errors;
+  errors.NoteSilence("a:1", "silent");
+  errors.Note("a:1", "refused");
+  errors.Note("a:1", "forming");
+  errors.NoteSilence("a:1", "silent");
+  EXPECT_EQ(errors.ToString(), "a:1: forming");
+  errors.Clear();
+  EXPECT_EQ(errors.Because("nobody"), "nobody");
 }
 
-TEST(Troubles, WhatServersSayIsBounded) {
-  Troubles troubles;
+TEST(EndpointErrors, WhatServersSayIsBounded) {
+  EndpointErrors errors;
   for (int i = 0; i < 1'000; ++i) {
-    troubles.Note(std::to_string(i), std::string(10'000, 'x') + std::to_string(i));
+    errors.Note(std::to_string(i), std::string(10'000, 'x') + std::to_string(i));
   }
-  EXPECT_LT(troubles.ToString().size(), 10'000u);
+  EXPECT_LT(errors.ToString().size(), 10'000u);
 }
 
 // The message of an open that fails after these things have happened to its only endpoint.
@@ -50,7 +50,7 @@ std::string WhyNotOpened(Happens happens) {
   return message.substr(std::min(kBegin.size(), message.size()));
 }
 
-TEST(Troubles, AnOpenSaysWhatTheEndpointSaid) {
+TEST(EndpointErrors, AnOpenSaysWhatTheEndpointSaid) {
   EXPECT_EQ(WhyNotOpened([](SessionHarness&) {}), kNoAnswer);
   EXPECT_EQ(WhyNotOpened([](SessionHarness& harness) { harness.Connect(); }), kSilentProcess);
   EXPECT_EQ(WhyNotOpened([](SessionHarness& harness) {
@@ -73,7 +73,7 @@ TEST(Troubles, AnOpenSaysWhatTheEndpointSaid) {
             "says the server");
 }
 
-TEST(Troubles, NobodyIsBlamedForADialThatNeverBegan) {
+TEST(EndpointErrors, NobodyIsBlamedForADialThatNeverBegan) {
   SessionHarness harness;
   harness.fsm().PutOffDial(harness.dialed()->link);
   harness.Advance(SessionHarness::Config().operation_timeout_ms);
@@ -81,7 +81,7 @@ TEST(Troubles, NobodyIsBlamedForADialThatNeverBegan) {
   EXPECT_EQ(harness.opened()->message, "no leader was reached within 5s");
 }
 
-TEST(Troubles, ALeaderThatIsNamedAndNotReachedIsSaid) {
+TEST(EndpointErrors, ALeaderThatIsNamedAndNotReachedIsSaid) {
   SessionHarness harness;
   harness.Connect();
   harness.Hello(1, 2, "node-b:1");
@@ -94,7 +94,7 @@ TEST(Troubles, ALeaderThatIsNamedAndNotReachedIsSaid) {
             "node-b:1: refused");
 }
 
-TEST(Troubles, AnAcquireOfAnOpenSessionSaysThemToo) {
+TEST(EndpointErrors, AnAcquireOfAnOpenSessionSaysThemToo) {
   SessionHarness harness;
   harness.Open();
   harness.Disconnect();

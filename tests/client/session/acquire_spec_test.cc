@@ -1,6 +1,6 @@
 // What an acquire asks for: how it is put in order, what is refused before it is sent, and its
 // bytes on the wire.
-#include "client/session/operations/asked.h"
+#include "client/session/operations/acquire_spec.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -40,34 +40,34 @@ Message Decode(const std::string& bytes) {
   return message;
 }
 
-TEST(Asked, NamesStandInByteOrder) {
-  const Asked asked = AskedOf(
+TEST(AcquireSpec, NamesStandInByteOrder) {
+  const AcquireSpec spec = MakeAcquireSpec(
       LockRequest{.claims = {{"b"}, {"\xff", LockMode::kShared}, {"a", LockMode::kUpdate}}});
-  EXPECT_EQ(asked.name, "a");
-  EXPECT_EQ(asked.options.mode, LockMode::kUpdate);
-  ASSERT_EQ(asked.also.size(), 2u);
-  EXPECT_EQ(asked.also[0].name, "b");
-  EXPECT_EQ(asked.also[1].name, "\xff");
-  EXPECT_EQ(asked.last_mode(), LockMode::kShared);
+  EXPECT_EQ(spec.name, "a");
+  EXPECT_EQ(spec.options.mode, LockMode::kUpdate);
+  ASSERT_EQ(spec.also.size(), 2u);
+  EXPECT_EQ(spec.also[0].name, "b");
+  EXPECT_EQ(spec.also[1].name, "\xff");
+  EXPECT_EQ(spec.last_mode(), LockMode::kShared);
 }
 
-TEST(Asked, PermitsNeedNoMode) {
-  EXPECT_EQ(AskedOf("a", {.permits = 1, .of = 3}).options.mode, LockMode::kPermits);
-  EXPECT_EQ(AskedOf(Everything()).also.front().mode, LockMode::kPermits);
+TEST(AcquireSpec, PermitsNeedNoMode) {
+  EXPECT_EQ(MakeAcquireSpec("a", {.permits = 1, .of = 3}).options.mode, LockMode::kPermits);
+  EXPECT_EQ(MakeAcquireSpec(Everything()).also.front().mode, LockMode::kPermits);
 }
 
-TEST(Asked, OnlyAnExclusiveLockWithNothingElseIsPlain) {
-  EXPECT_TRUE(AskedOf("a", {.wait = 5s, .max_hold = 1min}).is_plain());
-  EXPECT_TRUE(AskedOf(LockRequest{.claims = {{"a"}}}).is_plain());
-  EXPECT_FALSE(AskedOf("a", {.mode = LockMode::kShared}).is_plain());
-  EXPECT_FALSE(AskedOf("a", {.permits = 1, .of = 1}).is_plain());
-  EXPECT_FALSE(AskedOf("a", {.at_least = 1ms}).is_plain());
-  EXPECT_FALSE(AskedOf("a", {.lock_delay = 1ms}).is_plain());
-  EXPECT_FALSE(AskedOf(LockRequest{.claims = {{"a"}, {"b"}}}).is_plain());
-  EXPECT_FALSE(AskedOf(LockRequest{.claims = {{"a"}}, .value = "v"}).is_plain());
+TEST(AcquireSpec, OnlyAnExclusiveLockWithNothingElseIsPlain) {
+  EXPECT_TRUE(MakeAcquireSpec("a", {.wait = 5s, .max_hold = 1min}).is_plain());
+  EXPECT_TRUE(MakeAcquireSpec(LockRequest{.claims = {{"a"}}}).is_plain());
+  EXPECT_FALSE(MakeAcquireSpec("a", {.mode = LockMode::kShared}).is_plain());
+  EXPECT_FALSE(MakeAcquireSpec("a", {.permits = 1, .of = 1}).is_plain());
+  EXPECT_FALSE(MakeAcquireSpec("a", {.at_least = 1ms}).is_plain());
+  EXPECT_FALSE(MakeAcquireSpec("a", {.lock_delay = 1ms}).is_plain());
+  EXPECT_FALSE(MakeAcquireSpec(LockRequest{.claims = {{"a"}, {"b"}}}).is_plain());
+  EXPECT_FALSE(MakeAcquireSpec(LockRequest{.claims = {{"a"}}, .value = "v"}).is_plain());
 }
 
-TEST(Asked, WhatNoServerTakesIsRefusedWithItsReason) {
+TEST(AcquireSpec, WhatNoServerTakesIsRefusedWithItsReason) {
   const auto named = [](size_t count, size_t bytes) {
     LockRequest request;
     request.claims.reserve(count);
@@ -78,44 +78,50 @@ TEST(Asked, WhatNoServerTakesIsRefusedWithItsReason) {
     }
     return request;
   };
-  EXPECT_THAT(WhyInvalid(AskedOf(Everything())), IsEmpty());
-  EXPECT_THAT(WhyInvalid(AskedOf(named(kNamesMax, kNamesBytesMax / kNamesMax))), IsEmpty());
+  EXPECT_THAT(WhyInvalid(MakeAcquireSpec(Everything())), IsEmpty());
+  EXPECT_THAT(WhyInvalid(MakeAcquireSpec(named(kNamesMax, kNamesBytesMax / kNamesMax))), IsEmpty());
   const std::string longest(kValueBytesMax, 'v');
-  EXPECT_THAT(WhyInvalid(AskedOf(LockRequest{.claims = {{"a"}}, .value = longest})), IsEmpty());
-  EXPECT_THAT(WhyInvalid(AskedOf("a", {.permits = kPermitsMax, .of = kPermitsMax})), IsEmpty());
+  EXPECT_THAT(WhyInvalid(MakeAcquireSpec(LockRequest{.claims = {{"a"}}, .value = longest})),
+              IsEmpty());
+  EXPECT_THAT(WhyInvalid(MakeAcquireSpec("a", {.permits = kPermitsMax, .of = kPermitsMax})),
+              IsEmpty());
 
-  const std::pair<Asked, const char*> refused[] = {
-      {AskedOf(LockRequest{}), "a lock name has 1..1024 bytes, not 0"},
-      {AskedOf(LockRequest{.claims = {{"a"}, {std::string(1'025, 'x')}}}), "bytes, not 1025"},
-      {AskedOf(LockRequest{.claims = {{"a"}, {"b\n"}, {"b\n"}}}), "not b\\x0a twice"},
-      {AskedOf(named(kNamesMax + 1, 4)), "at most 128 names, not 129"},
-      {AskedOf(named(33, 1'000)), "at most 32768 bytes, not 33000"},
-      {AskedOf(LockRequest{.claims = {{"a"}}, .value = longest + "v"}), "4096 bytes, not 4097"},
-      {AskedOf("a", {.permits = 1}), "not 1 of 0"},
-      {AskedOf("a", {.of = 3}), "not 0 of 3"},
-      {AskedOf("a", {.permits = 4, .of = 3}), "not 4 of 3"},
-      {AskedOf("a", {.permits = 1, .of = kPermitsMax + 1}), "at most 1000000000"},
-      {AskedOf("a", {.mode = LockMode::kPermits}), "not 0 of 0"},
-      {AskedOf("a", {.mode = LockMode::kShared, .permits = 1, .of = 3}), "with the mode shared"},
-      {AskedOf(LockRequest{.claims = {{"a"}, {.name = "b", .permits = 2, .of = 1}}}), "not 2 of 1"},
-      {AskedOf("a", {.wait = -1ms}), "negative"},
-      {AskedOf("a", {.lock_delay = -1ms}), "negative"},
-      {AskedOf("a", {.at_least = 32 * 24h}), "at_least is at most"},
-      {AskedOf("a", {.mode = static_cast<LockMode>(9)}), "no lock mode 9"},
-      {AskedOf("a", {.lock_delay = 2h}), "at most 1h"},
+  const std::pair<AcquireSpec, const char*> refused[] = {
+      {MakeAcquireSpec(LockRequest{}), "a lock name has 1..1024 bytes, not 0"},
+      {MakeAcquireSpec(LockRequest{.claims = {{"a"}, {std::string(1'025, 'x')}}}),
+       "bytes, not 1025"},
+      {MakeAcquireSpec(LockRequest{.claims = {{"a"}, {"b\n"}, {"b\n"}}}), "not b\\x0a twice"},
+      {MakeAcquireSpec(named(kNamesMax + 1, 4)), "at most 128 names, not 129"},
+      {MakeAcquireSpec(named(33, 1'000)), "at most 32768 bytes, not 33000"},
+      {MakeAcquireSpec(LockRequest{.claims = {{"a"}}, .value = longest + "v"}),
+       "4096 bytes, not 4097"},
+      {MakeAcquireSpec("a", {.permits = 1}), "not 1 of 0"},
+      {MakeAcquireSpec("a", {.of = 3}), "not 0 of 3"},
+      {MakeAcquireSpec("a", {.permits = 4, .of = 3}), "not 4 of 3"},
+      {MakeAcquireSpec("a", {.permits = 1, .of = kPermitsMax + 1}), "at most 1000000000"},
+      {MakeAcquireSpec("a", {.mode = LockMode::kPermits}), "not 0 of 0"},
+      {MakeAcquireSpec("a", {.mode = LockMode::kShared, .permits = 1, .of = 3}),
+       "with the mode shared"},
+      {MakeAcquireSpec(LockRequest{.claims = {{"a"}, {.name = "b", .permits = 2, .of = 1}}}),
+       "not 2 of 1"},
+      {MakeAcquireSpec("a", {.wait = -1ms}), "negative"},
+      {MakeAcquireSpec("a", {.lock_delay = -1ms}), "negative"},
+      {MakeAcquireSpec("a", {.at_least = 32 * 24h}), "at_least is at most"},
+      {MakeAcquireSpec("a", {.mode = static_cast<LockMode>(9)}), "no lock mode 9"},
+      {MakeAcquireSpec("a", {.lock_delay = 2h}), "at most 1h"},
   };
-  for (const auto& [asked, why] : refused) EXPECT_THAT(WhyInvalid(asked), HasSubstr(why));
+  for (const auto& [spec, why] : refused) EXPECT_THAT(WhyInvalid(spec), HasSubstr(why));
 }
 
 // Released servers refuse fields that they do not know.
 TEST(RequestEncoder, APlainRequestHasTheBytesOfTheFirstRelease) {
   RequestEncoder encoder;
   std::string used;  // what was encoded before leaves no trace
-  encoder.Acquire(used, kHead, AskedOf(Everything()), 5s);
+  encoder.Acquire(used, kHead, MakeAcquireSpec(Everything()), 5s);
   encoder.Release(used, kHead, Sequence(1), true);
 
   std::string bytes;
-  encoder.Acquire(bytes, kHead, AskedOf("a", {.max_hold = 1min}), 250ms);
+  encoder.Acquire(bytes, kHead, MakeAcquireSpec("a", {.max_hold = 1min}), 250ms);
   encoder.Release(bytes, kHead, "a", FencingToken(9));
 
   pb::Mutation head;
@@ -144,7 +150,7 @@ TEST(RequestEncoder, APlainRequestHasTheBytesOfTheFirstRelease) {
 TEST(RequestEncoder, SendsAllThatWasAskedFor) {
   RequestEncoder encoder;
   std::string bytes;
-  encoder.Acquire(bytes, kHead, AskedOf(Everything()), kWaitWithoutLimit);
+  encoder.Acquire(bytes, kHead, MakeAcquireSpec(Everything()), kWaitWithoutLimit);
   const auto request = Decode<pb::AcquireRequest>(bytes);
   EXPECT_EQ(request.name(), "a");
   EXPECT_EQ(request.mode(), pb::LOCK_MODE_EXCLUSIVE);
@@ -174,7 +180,7 @@ TEST(RequestEncoder, EachModeHasItsNumber) {
   RequestEncoder encoder;
   for (const auto& [mode, wire] : modes) {
     std::string bytes;
-    encoder.Acquire(bytes, kHead, AskedOf("a", {.mode = mode}), kTry);
+    encoder.Acquire(bytes, kHead, MakeAcquireSpec("a", {.mode = mode}), kTry);
     EXPECT_EQ(Decode<pb::AcquireRequest>(bytes).mode(), wire) << ToString(mode);
   }
 }

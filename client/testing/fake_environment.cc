@@ -1,4 +1,4 @@
-#include "client/testing/fake_world.h"
+#include "client/testing/fake_environment.h"
 
 #include <algorithm>
 #include <boost/asio/post.hpp>
@@ -88,45 +88,47 @@ WallTime WallNow() {
 
 }  // namespace
 
-class FakeWorld::FakeWire final : public Wire {
+class FakeEnvironment::FakeWire final : public Wire {
  public:
-  FakeWire(std::shared_ptr<FakeWorld> world, ConnectionId connection)
-      : world_(std::move(world)), connection_(connection) {}
-  ~FakeWire() override { world_->OnHungUp(connection_); }
+  FakeWire(std::shared_ptr<FakeEnvironment> environment, ConnectionId connection)
+      : environment_(std::move(environment)), connection_(connection) {}
+  ~FakeWire() override { environment_->OnHungUp(connection_); }
   FakeWire(const FakeWire&) = delete;
   FakeWire& operator=(const FakeWire&) = delete;
 
-  void Send(std::string bytes) override { world_->OnSent(connection_, std::move(bytes)); }
+  void Send(std::string bytes) override { environment_->OnSent(connection_, std::move(bytes)); }
 
  private:
-  const std::shared_ptr<FakeWorld> world_;
+  const std::shared_ptr<FakeEnvironment> environment_;
   const ConnectionId connection_;
 };
 
-FakeWorld::FakeWorld(size_t nodes) : nodes_(nodes, LocalClock::Now(), WallNow()) {}
+FakeEnvironment::FakeEnvironment(size_t nodes) : nodes_(nodes, LocalClock::Now(), WallNow()) {}
 
 // ---- For clients
 
-void FakeWorld::Enter(asio::io_context& context) {
+void FakeEnvironment::Enter(asio::io_context& context) {
   const MutexLock lock(&mutex_);
   if (!places_.try_emplace(&context).second) return;
   asio::use_service<Farewell>(context).Add([weak = weak_from_this(), &context] {
-    if (const std::shared_ptr<FakeWorld> world = weak.lock()) world->Leave(&context);
+    if (const std::shared_ptr<FakeEnvironment> environment = weak.lock()) {
+      environment->Leave(&context);
+    }
   });
 }
 
-void FakeWorld::EnterBackground(const std::shared_ptr<internal::BackgroundLoop>& loop) {
+void FakeEnvironment::EnterBackground(const std::shared_ptr<internal::BackgroundLoop>& loop) {
   Enter(loop->context());
   const MutexLock lock(&mutex_);
   places_.at(&loop->context()).background = loop;
 }
 
-void FakeWorld::Leave(asio::io_context* context) {
+void FakeEnvironment::Leave(asio::io_context* context) {
   const MutexLock lock(&mutex_);
   places_.erase(context);
 }
 
-void FakeWorld::OnTimerSet(asio::execution_context& context, LocalTime at) {
+void FakeEnvironment::OnTimerSet(asio::execution_context& context, LocalTime at) {
   const MutexLock lock(&mutex_);
   const auto place = places_.find(static_cast<asio::io_context*>(&context));
   if (place == places_.end()) return;
@@ -134,8 +136,8 @@ void FakeWorld::OnTimerSet(asio::execution_context& context, LocalTime at) {
   if (at <= Now()) ++events_;
 }
 
-std::unique_ptr<Wire> FakeWorld::Dial(const std::string& address, const Strand& loop,
-                                      std::weak_ptr<WireListener> listener) {
+std::unique_ptr<Wire> FakeEnvironment::Dial(const std::string& address, const Strand& loop,
+                                            std::weak_ptr<WireListener> listener) {
   constexpr ConnectionId kNone{0};
   const MutexLock lock(&mutex_);
   const Client client{.loop = loop,
@@ -155,7 +157,7 @@ std::unique_ptr<Wire> FakeWorld::Dial(const std::string& address, const Strand& 
   return std::make_unique<FakeWire>(shared_from_this(), *connection);
 }
 
-void FakeWorld::OnSent(ConnectionId connection, std::string bytes) {
+void FakeEnvironment::OnSent(ConnectionId connection, std::string bytes) {
   const MutexLock lock(&mutex_);
   const auto client = clients_.find(connection);
   if (client == clients_.end()) return;
@@ -167,7 +169,7 @@ void FakeWorld::OnSent(ConnectionId connection, std::string bytes) {
   SettleNodes();
 }
 
-void FakeWorld::OnHungUp(ConnectionId connection) {
+void FakeEnvironment::OnHungUp(ConnectionId connection) {
   const MutexLock lock(&mutex_);
   const auto client = clients_.find(connection);
   if (client == clients_.end()) return;
@@ -181,7 +183,7 @@ void FakeWorld::OnHungUp(ConnectionId connection) {
   }
 }
 
-void FakeWorld::OnWait(const std::function<bool()>& is_over, LocalTime end) {
+void FakeEnvironment::OnWait(const std::function<bool()>& is_over, LocalTime end) {
   if (std::this_thread::get_id() != thread_) {
     // The test's thread advances the time. It must not wait for a callback that waits for it.
     {
@@ -196,14 +198,14 @@ void FakeWorld::OnWait(const std::function<bool()>& is_over, LocalTime end) {
               "that its own thread has to do?");
 }
 
-uint64_t FakeWorld::DrawSeed() {
+uint64_t FakeEnvironment::DrawSeed() {
   const MutexLock lock(&mutex_);
   return ++seed_;
 }
 
 // ---- From nodes to clients
 
-void FakeWorld::SettleNodes() {
+void FakeEnvironment::SettleNodes() {
   nodes_.Settle(Now());
   for (Nodes::Answer& answer : nodes_.TakeAnswers()) {
     const auto client = clients_.find(answer.connection);
@@ -224,7 +226,7 @@ void FakeWorld::SettleNodes() {
   }
 }
 
-void FakeWorld::PassOn(Nodes::Answer answer) {
+void FakeEnvironment::PassOn(Nodes::Answer answer) {
   const auto client = clients_.find(answer.connection);
   if (client == clients_.end()) return;
   if (!answer.bytes.empty()) {
@@ -236,7 +238,7 @@ void FakeWorld::PassOn(Nodes::Answer answer) {
   clients_.erase(client);
 }
 
-void FakeWorld::Tell(const Client& client, std::function<void(WireListener&)> what) {
+void FakeEnvironment::Tell(const Client& client, std::function<void(WireListener&)> what) {
   ++events_;
   asio::post(client.loop, [listener = client.listener, what = std::move(what)] {
     if (const std::shared_ptr<WireListener> to = listener.lock()) what(*to);
@@ -245,12 +247,12 @@ void FakeWorld::Tell(const Client& client, std::function<void(WireListener&)> wh
 
 // ---- Faults
 
-void FakeWorld::SetDelay(int64_t ms) {
+void FakeEnvironment::SetDelay(int64_t ms) {
   const MutexLock lock(&mutex_);
   delay_ms_ = ms;
 }
 
-void FakeWorld::SetUnreachable(bool is_unreachable) {
+void FakeEnvironment::SetUnreachable(bool is_unreachable) {
   const MutexLock lock(&mutex_);
   is_unreachable_ = is_unreachable;
   if (is_unreachable) return;
@@ -264,12 +266,12 @@ void FakeWorld::SetUnreachable(bool is_unreachable) {
   SettleNodes();
 }
 
-void FakeWorld::Exempt(asio::io_context& context) {
+void FakeEnvironment::Exempt(asio::io_context& context) {
   const MutexLock lock(&mutex_);
   exempt_ = &context;
 }
 
-bool FakeWorld::EndSession(SessionId session) {
+bool FakeEnvironment::EndSession(SessionId session) {
   {
     const MutexLock lock(&mutex_);
     if (is_unreachable_) return nodes_.HasEnded(session);
@@ -285,7 +287,7 @@ bool FakeWorld::EndSession(SessionId session) {
   return nodes_.HasEnded(session);
 }
 
-void FakeWorld::PassOnLate(ConnectionId connection) {
+void FakeEnvironment::PassOnLate(ConnectionId connection) {
   for (LateAnswer& late : late_) {
     if (late.answer.connection == connection) PassOn(std::move(late.answer));
   }
@@ -295,13 +297,13 @@ void FakeWorld::PassOnLate(ConnectionId connection) {
 
 // ---- Time
 
-void FakeWorld::Drive(asio::io_context& context) {
+void FakeEnvironment::Drive(asio::io_context& context) {
   Enter(context);
   const MutexLock lock(&mutex_);
   places_.at(&context).is_driven = true;
 }
 
-void FakeWorld::Settle() {
+void FakeEnvironment::Settle() {
   CheckThread();
   for (;;) {
     std::vector<asio::io_context*> contexts;
@@ -334,15 +336,15 @@ void FakeWorld::Settle() {
   }
 }
 
-bool FakeWorld::AdvanceUntil(const std::function<bool()>& condition, LocalTime end) {
-  for (bool has_news = true;; has_news = Step(end)) {
-    if (has_news) Settle();
+bool FakeEnvironment::AdvanceUntil(const std::function<bool()>& condition, LocalTime end) {
+  for (bool has_input = true;; has_input = Step(end)) {
+    if (has_input) Settle();
     if (condition()) return true;
     if (Now() >= end) return false;
   }
 }
 
-bool FakeWorld::Step(LocalTime end) {
+bool FakeEnvironment::Step(LocalTime end) {
   const MutexLock lock(&mutex_);
   const uint64_t events = events_;
   LocalTime timer = wait_ends_.empty() ? kNeverLocal : *wait_ends_.begin();
@@ -359,7 +361,7 @@ bool FakeWorld::Step(LocalTime end) {
 
 // What is ready in an io_context runs in its own thread, by a handler that runs all others. When it
 // has to look at its timers, too, this handler is that of a timer which has run out first.
-void FakeWorld::Drain(asio::io_context& context) {
+void FakeEnvironment::Drain(asio::io_context& context) {
   bool is_driven = false;
   bool has_due_timers = false;
   {
@@ -399,7 +401,7 @@ void FakeWorld::Drain(asio::io_context& context) {
   }
 }
 
-void FakeWorld::CheckThread() {
+void FakeEnvironment::CheckThread() {
   LOCKD_CHECK(std::this_thread::get_id() == thread_,
               "a FakeCluster is for the thread that has made it");
   const MutexLock lock(&mutex_);

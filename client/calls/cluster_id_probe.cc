@@ -1,4 +1,4 @@
-#include "client/calls/survey.h"
+#include "client/calls/cluster_id_probe.h"
 
 #include <algorithm>
 #include <map>
@@ -13,9 +13,9 @@
 
 namespace lockd::client {
 
-absl::Status CheckOneCluster(const std::vector<SurveyAnswer>& answers) {
+absl::Status CheckOneCluster(const std::vector<ProbeReply>& answers) {
   std::map<ClusterId, std::string> nodes;
-  for (const SurveyAnswer& answer : answers) {
+  for (const ProbeReply& answer : answers) {
     if (answer.cluster_id.is_zero()) continue;
     std::string& names = nodes[answer.cluster_id];
     absl::StrAppend(&names, names.empty() ? "" : ", ", answer.endpoint, " (node ", answer.node_id,
@@ -33,13 +33,13 @@ absl::Status CheckOneCluster(const std::vector<SurveyAnswer>& answers) {
                    "started without --peers?)"));
 }
 
-class Survey::Visit final : public Connection::Listener {
+class ClusterIdProbe::Visit final : public Connection::Listener {
  public:
-  Visit(Survey& survey, std::string endpoint, const std::string& client_name)
-      : survey_(survey),
+  Visit(ClusterIdProbe& probe, std::string endpoint, const std::string& client_name)
+      : probe_(probe),
         endpoint_(std::move(endpoint)),
         client_name_(client_name),
-        connection_(std::make_shared<Connection>(survey.loop_, this)) {
+        connection_(std::make_shared<Connection>(probe.loop_, this)) {
     connection_->Dial(endpoint_);
   }
   ~Visit() { connection_->Close(); }
@@ -51,7 +51,7 @@ class Survey::Visit final : public Connection::Listener {
     std::string hello;
     RequestEncoder().Hello(hello, {.client_name = client_name_}, 0);
     connection.Send(std::move(hello));
-    survey_.OnConnected();
+    probe_.OnConnected();
   }
   // The survey may end with either, and this visit with it.
   void OnBytes(Connection& connection, absl::string_view bytes) override {
@@ -64,25 +64,26 @@ class Survey::Visit final : public Connection::Listener {
     if (result == FrameDecoder::Result::kFrame && frame.header.opcode == Opcode::kHello &&
         hello.ParseFromArray(frame.payload.data(), static_cast<int>(frame.payload.size())) &&
         hello.magic() == kClientMagic) {
-      survey_.OnAnswer({endpoint_, NodeId(hello.node_id()), ClusterId(hello.cluster_id())});
+      probe_.OnReply({endpoint_, NodeId(hello.node_id()), ClusterId(hello.cluster_id())});
     } else {
-      survey_.OnVisited();
+      probe_.OnVisited();
     }
   }
-  void OnClosed(Connection&) override { survey_.OnVisited(); }
+  void OnClosed(Connection&) override { probe_.OnVisited(); }
 
-  Survey& survey_;
+  ClusterIdProbe& probe_;
   const std::string endpoint_;
   const std::string client_name_;
   const std::shared_ptr<Connection> connection_;
   FrameDecoder decoder_{kHelloFrameBytesMax};
 };
 
-Survey::Survey(const Loop& loop) : loop_(loop), timer_(loop.strand) {}
+ClusterIdProbe::ClusterIdProbe(const Loop& loop) : loop_(loop), timer_(loop.strand) {}
 
-Survey::~Survey() = default;
+ClusterIdProbe::~ClusterIdProbe() = default;
 
-void Survey::Start(const std::vector<std::string>& endpoints, const std::string& client_name) {
+void ClusterIdProbe::Start(const std::vector<std::string>& endpoints,
+                           const std::string& client_name) {
   endpoints_ = endpoints;
   pending_ = endpoints.size();
   visits_.reserve(endpoints.size());
@@ -92,40 +93,40 @@ void Survey::Start(const std::vector<std::string>& endpoints, const std::string&
   FinishAfter(kConnectTimeout + loop_.cluster->handshake().value_or(BootClock::duration::zero()));
 }
 
-void Survey::OnConnected() {
+void ClusterIdProbe::OnConnected() {
   if (!answers_.empty() || loop_.cluster->handshake().has_value()) return;
   FinishAfter(started_at_ + kHelloTimeout - BootClock::now());
 }
 
-void Survey::OnAnswer(const SurveyAnswer& answer) {
+void ClusterIdProbe::OnReply(const ProbeReply& answer) {
   answers_.push_back(answer);
   if (answers_.size() == 1) {
     const BootClock::duration handshake = BootClock::now() - started_at_;
     loop_.cluster->set_handshake(handshake);
-    FinishAfter(std::max<BootClock::duration>(kPatience, handshake / 2));
+    FinishAfter(std::max<BootClock::duration>(kStragglerTimeout, handshake / 2));
   }
   OnVisited();
 }
 
-void Survey::OnVisited() {
+void ClusterIdProbe::OnVisited() {
   if (--pending_ == 0) FinishAfter(std::chrono::milliseconds(0));
 }
 
-void Survey::FinishAfter(BootClock::duration patience) {
-  timer_.expires_after(patience);
+void ClusterIdProbe::FinishAfter(BootClock::duration timeout) {
+  timer_.expires_after(timeout);
   timer_.async_wait([self = shared_from_this()](const boost::system::error_code& error) {
     if (!error) self->Finish();
   });
 }
 
-void Survey::Finish() {
+void ClusterIdProbe::Finish() {
   if (std::exchange(is_over_, true)) return;
   visits_.clear();
   const absl::Status status = CheckOneCluster(answers_);
   if (status.ok()) {
     std::vector<std::string> members;
     ClusterId found;
-    for (const SurveyAnswer& answer : answers_) {
+    for (const ProbeReply& answer : answers_) {
       if (answer.cluster_id.is_zero()) continue;
       members.push_back(answer.endpoint);
       found = answer.cluster_id;

@@ -1,4 +1,4 @@
-#include "client/session/operations/asked.h"
+#include "client/session/operations/acquire_spec.h"
 
 #include <algorithm>
 #include <utility>
@@ -45,13 +45,13 @@ std::string WhyInvalidTimes(const AcquireOptions& options) {
   return absl::StrCat("lock_delay is at most ", FormatDurationMs(kClosedMsMax));
 }
 
-std::string WhyInvalidTogether(const Asked& asked) {
-  if (asked.also.size() >= kNamesMax) {
-    return absl::StrCat("a request has at most ", kNamesMax, " names, not ", asked.also.size() + 1);
+std::string WhyInvalidTogether(const AcquireSpec& spec) {
+  if (spec.also.size() >= kNamesMax) {
+    return absl::StrCat("a request has at most ", kNamesMax, " names, not ", spec.also.size() + 1);
   }
-  size_t bytes = asked.name.size();
-  const std::string* before = &asked.name;
-  for (const Claim& claim : asked.also) {
+  size_t bytes = spec.name.size();
+  const std::string* before = &spec.name;
+  for (const Claim& claim : spec.also) {
     std::string why = WhyInvalidName(claim.name);
     if (why.empty()) why = WhyInvalidMode(claim.mode, claim.permits, claim.of);
     if (!why.empty()) return why;
@@ -68,37 +68,37 @@ std::string WhyInvalidTogether(const Asked& asked) {
 
 }  // namespace
 
-bool Asked::is_plain() const {
+bool AcquireSpec::is_plain() const {
   return options.mode == LockMode::kExclusive && also.empty() && value.empty() &&
          options.at_least.count() == 0 && options.lock_delay.count() == 0 &&
          !options.wants_notice && waited_for_by.empty();
 }
 
-Asked AskedOf(std::string name, const AcquireOptions& options) {
-  Asked asked{.name = std::move(name), .options = options};
-  asked.options.mode = ModeOf(options.mode, options.permits, options.of);
-  return asked;
+AcquireSpec MakeAcquireSpec(std::string name, const AcquireOptions& options) {
+  AcquireSpec spec{.name = std::move(name), .options = options};
+  spec.options.mode = ModeOf(options.mode, options.permits, options.of);
+  return spec;
 }
 
-Asked AskedOf(LockRequest request) {
+AcquireSpec MakeAcquireSpec(LockRequest request) {
   std::vector<Claim>& claims = request.claims;
   for (Claim& claim : claims) claim.mode = ModeOf(claim.mode, claim.permits, claim.of);
   std::sort(claims.begin(), claims.end(),
             [](const Claim& a, const Claim& b) { return a.name < b.name; });
-  Asked asked{
+  AcquireSpec spec{
       .name = {}, .options = request.options, .also = {}, .value = std::move(request.value)};
-  if (claims.empty()) return asked;  // its empty name is refused
-  asked.waited_for_by = SortedHolds(std::move(request.waited_for_by));
-  asked.may_deadlock = request.on_deadlock != nullptr && !asked.waited_for_by.empty();
-  asked.trace_id = request.trace_id.substr(0, kTraceIdBytesMax);
+  if (claims.empty()) return spec;  // its empty name is refused
+  spec.waited_for_by = SortedHolds(std::move(request.waited_for_by));
+  spec.may_deadlock = request.on_deadlock != nullptr && !spec.waited_for_by.empty();
+  spec.trace_id = request.trace_id.substr(0, kTraceIdBytesMax);
   Claim& first = claims.front();
-  asked.name = std::move(first.name);
-  asked.options.mode = first.mode;
-  asked.options.permits = first.permits;
-  asked.options.of = first.of;
+  spec.name = std::move(first.name);
+  spec.options.mode = first.mode;
+  spec.options.permits = first.permits;
+  spec.options.of = first.of;
   claims.erase(claims.begin());
-  asked.also = std::move(claims);
-  return asked;
+  spec.also = std::move(claims);
+  return spec;
 }
 
 std::vector<HoldId> SortedHolds(std::vector<HoldId> holds) {
@@ -119,7 +119,7 @@ LockMode ModeBetween(LockMode from, LockMode to) {
   return LockMode::kIntentShared;  // one of them is kIntentExclusive, the other one reads
 }
 
-std::string WhyNotConvertible(const Asked& held, LockMode to) {
+std::string WhyNotConvertible(const AcquireSpec& held, LockMode to) {
   if (FindLockMode(to) == nullptr) {
     return absl::StrCat("there is no lock mode ", static_cast<int>(to));
   }
@@ -130,16 +130,16 @@ std::string WhyNotConvertible(const Asked& held, LockMode to) {
   return "";
 }
 
-std::string WhyInvalid(const Asked& asked) {
-  std::string why = WhyInvalidName(asked.name);
-  if (why.empty()) why = WhyInvalidTimes(asked.options);
+std::string WhyInvalid(const AcquireSpec& spec) {
+  std::string why = WhyInvalidName(spec.name);
+  if (why.empty()) why = WhyInvalidTimes(spec.options);
   if (why.empty()) {
-    why = WhyInvalidMode(asked.options.mode, asked.options.permits, asked.options.of);
+    why = WhyInvalidMode(spec.options.mode, spec.options.permits, spec.options.of);
   }
-  if (why.empty() && !asked.also.empty()) why = WhyInvalidTogether(asked);
-  if (why.empty()) why = WhyInvalidHolds(asked.waited_for_by);
-  if (why.empty() && asked.value.size() > kValueBytesMax) {
-    why = absl::StrCat("a value has at most ", kValueBytesMax, " bytes, not ", asked.value.size());
+  if (why.empty() && !spec.also.empty()) why = WhyInvalidTogether(spec);
+  if (why.empty()) why = WhyInvalidHolds(spec.waited_for_by);
+  if (why.empty() && spec.value.size() > kValueBytesMax) {
+    why = absl::StrCat("a value has at most ", kValueBytesMax, " bytes, not ", spec.value.size());
   }
   return why;
 }

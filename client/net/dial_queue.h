@@ -1,11 +1,11 @@
-// Pacer: begins costly things a few at a time, behind all else that the loop has to do.
+// DialQueue: begins costly things a few at a time, behind all else that the loop has to do.
 //
 // After a failover all sessions of a client want to dial. If thousands did so at once, each would
 // wait for the loop longer than it waits for a node, give up, and dial again: none would get in.
 //
 // Threading: loop only.
-#ifndef LOCKD_CLIENT_NET_PACER_H_
-#define LOCKD_CLIENT_NET_PACER_H_
+#ifndef LOCKD_CLIENT_NET_DIAL_QUEUE_H_
+#define LOCKD_CLIENT_NET_DIAL_QUEUE_H_
 
 #include <boost/asio/post.hpp>
 #include <cstddef>
@@ -17,21 +17,21 @@
 #include <utility>
 #include <vector>
 
-#include "client/net/world.h"
+#include "client/net/environment.h"
 
 namespace lockd::client {
 
-class Pacer : public std::enable_shared_from_this<Pacer> {
+class DialQueue : public std::enable_shared_from_this<DialQueue> {
  public:
-  Pacer(Strand strand, int starts_a_round)
-      : strand_(std::move(strand)), starts_a_round_(starts_a_round) {}
+  DialQueue(Strand strand, int starts_per_round)
+      : strand_(std::move(strand)), starts_per_round_(starts_per_round) {}
 
   // It is begun only if its owner still has it then.
   using Start = std::shared_ptr<std::function<void()>>;
-  // `goes_on`: the next step of what has had its turn, so it comes before all others.
-  [[nodiscard]] Start Add(std::function<void()> begin, bool goes_on = false) {
+  // `is_continuation`: the next step of what has had its turn, so it comes before all others.
+  [[nodiscard]] Start Add(std::function<void()> begin, bool is_continuation = false) {
     Start start = std::make_shared<std::function<void()>>(std::move(begin));
-    waiting_.emplace(goes_on ? waiting_.begin() : waiting_.end(), start);
+    waiting_.emplace(is_continuation ? waiting_.begin() : waiting_.end(), start);
     Schedule();
     return start;
   }
@@ -92,7 +92,7 @@ class Pacer : public std::enable_shared_from_this<Pacer> {
     return next;
   }
   void BeginNext() {
-    for (int begun = 0; begun < starts_a_round_ && taken_.size() < kTakenMax; ++begun) {
+    for (int begun = 0; begun < starts_per_round_ && taken_.size() < kTakenMax; ++begun) {
       if (const Start next = TakeNext()) (*next)();
     }
     is_scheduled_ = false;
@@ -100,7 +100,7 @@ class Pacer : public std::enable_shared_from_this<Pacer> {
   }
 
   const Strand strand_;
-  const int starts_a_round_;
+  const int starts_per_round_;
   Queue waiting_;
   std::vector<Start::weak_type> taken_;
   std::map<std::string, Spares> spares_;
@@ -109,4 +109,4 @@ class Pacer : public std::enable_shared_from_this<Pacer> {
 
 }  // namespace lockd::client
 
-#endif  // LOCKD_CLIENT_NET_PACER_H_
+#endif  // LOCKD_CLIENT_NET_DIAL_QUEUE_H_

@@ -1,16 +1,17 @@
-// Survey: which cluster each endpoint belongs to, asked before a new client does anything else.
+// ClusterIdProbe: which cluster each endpoint belongs to, asked before a new client does anything
+// else.
 //
 // A node that was first started without --peers founds a cluster of its own, and that one grants
 // the same locks as the cluster of the others. A client whose endpoints belong to several clusters
 // is refused, whatever it wants.
 //
-// Silent endpoints delay the client only briefly. After the first reply, the others have kPatience
-// left, or half the time of that reply if that is longer. The wait for the first reply allows for a
-// round trip of 500 ms, unless the client has already measured its distance.
+// Silent endpoints delay the client only briefly. After the first reply, the others have
+// kStragglerTimeout left, or half the time of that reply if that is longer. The wait for the first
+// reply allows for a round trip of 500 ms, unless the client has already measured its distance.
 //
 // Threading: loop only.
-#ifndef LOCKD_CLIENT_CALLS_SURVEY_H_
-#define LOCKD_CLIENT_CALLS_SURVEY_H_
+#ifndef LOCKD_CLIENT_CALLS_CLUSTER_ID_PROBE_H_
+#define LOCKD_CLIENT_CALLS_CLUSTER_ID_PROBE_H_
 
 #include <chrono>
 #include <cstddef>
@@ -29,28 +30,28 @@
 namespace lockd::client {
 
 // What an endpoint said in its hello. A node whose cluster has not formed belongs to none yet.
-struct SurveyAnswer {
+struct ProbeReply {
   std::string endpoint;
   NodeId node_id;
   ClusterId cluster_id;
 };
 
 // FailedPrecondition: they belong to several clusters. The message names who belongs to which.
-[[nodiscard]] absl::Status CheckOneCluster(const std::vector<SurveyAnswer>& answers);
+[[nodiscard]] absl::Status CheckOneCluster(const std::vector<ProbeReply>& answers);
 
-class Survey final : public std::enable_shared_from_this<Survey> {
+class ClusterIdProbe final : public std::enable_shared_from_this<ClusterIdProbe> {
  public:
   using Done = absl::AnyInvocable<void(const absl::Status&)>;
 
-  static constexpr std::chrono::milliseconds kPatience{200};
+  static constexpr std::chrono::milliseconds kStragglerTimeout{200};
   // From the start to the first accepted connection, and to the first hello.
   static constexpr std::chrono::milliseconds kConnectTimeout{750};
   static constexpr std::chrono::milliseconds kHelloTimeout{1'750};
 
-  explicit Survey(const Loop& loop);
-  ~Survey();
-  Survey(const Survey&) = delete;
-  Survey& operator=(const Survey&) = delete;
+  explicit ClusterIdProbe(const Loop& loop);
+  ~ClusterIdProbe();
+  ClusterIdProbe(const ClusterIdProbe&) = delete;
+  ClusterIdProbe& operator=(const ClusterIdProbe&) = delete;
 
   // Lives by itself until all is known. Then loop.cluster has the cluster's id.
   void Start(const std::vector<std::string>& endpoints, const std::string& client_name);
@@ -62,9 +63,9 @@ class Survey final : public std::enable_shared_from_this<Survey> {
   class Visit;  // one endpoint
 
   void OnConnected();
-  void OnAnswer(const SurveyAnswer& answer);
+  void OnReply(const ProbeReply& answer);
   void OnVisited();
-  void FinishAfter(BootClock::duration patience);
+  void FinishAfter(BootClock::duration timeout);
   void Finish();
 
   const Loop loop_;
@@ -74,10 +75,10 @@ class Survey final : public std::enable_shared_from_this<Survey> {
   std::vector<std::unique_ptr<Visit>> visits_;
   size_t pending_ = 0;
   bool is_over_ = false;
-  std::vector<SurveyAnswer> answers_;
+  std::vector<ProbeReply> answers_;
   std::vector<Done> waiting_;
 };
 
 }  // namespace lockd::client
 
-#endif  // LOCKD_CLIENT_CALLS_SURVEY_H_
+#endif  // LOCKD_CLIENT_CALLS_CLUSTER_ID_PROBE_H_

@@ -1,4 +1,4 @@
-#include "client/session/link/patience.h"
+#include "client/session/link/session_timeouts.h"
 
 #include <algorithm>
 
@@ -7,24 +7,24 @@
 
 namespace lockd::client {
 
-Patience::Patience(const SessionConfig& config) {
+SessionTimeouts::SessionTimeouts(const SessionConfig& config) {
   // Above that a duration is as good as for ever.
   const int64_t ttl_ms = std::min(config.ttl_ms, kDurationMsMax);
   const int64_t grace_ms = std::min(config.grace_ms, kDurationMsMax);
   const int64_t connect_ms_max = std::min(config.connect_timeout_ms, kDurationMsMax);
   const int64_t window_ms = grace_ms > 0 ? std::min(ttl_ms, grace_ms) : ttl_ms;
-  const int64_t patience_ms = std::clamp<int64_t>(ttl_ms / 4, 250, 2'000);
+  const int64_t base_timeout_ms = std::clamp<int64_t>(ttl_ms / 4, 250, 2'000);
 
   keep_alive_ns = ttl_ms * kNanosPerMilli / 3;
   grace_ping_ns = grace_ms / 10 * kNanosPerMilli;
   quiet_ping_ns = std::clamp<int64_t>(window_ms / 10, 100, 500) * kNanosPerMilli;
   silence_ns = std::clamp<int64_t>(window_ms / 6, 250, 500) * kNanosPerMilli;
-  silence_ns_max = patience_ms * kNanosPerMilli;
-  answer_ns = 3 * patience_ms * kNanosPerMilli;
+  silence_ns_max = base_timeout_ms * kNanosPerMilli;
+  answer_ns = 3 * base_timeout_ms * kNanosPerMilli;
   open_ns = std::min(std::max<int64_t>(ttl_ms / 3, 300), connect_ms_max) * kNanosPerMilli;
   connect_ns = std::clamp<int64_t>(window_ms / 20, 100, 250) * kNanosPerMilli;
   connect_ns_max = connect_ms_max * kNanosPerMilli;
-  standby_news_ns = std::min<int64_t>(window_ms / 10, 2'000) * kNanosPerMilli;
+  standby_notice_ns = std::min<int64_t>(window_ms / 10, 2'000) * kNanosPerMilli;
   standby_busy_ns = std::min(window_ms / 10, connect_ms_max) * kNanosPerMilli;
 }
 

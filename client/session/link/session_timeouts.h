@@ -1,4 +1,4 @@
-// Patience: how long a session waits for a node, from its configuration alone.
+// SessionTimeouts: how long a session waits for a node, from its configuration alone.
 //
 // The session is lost one *window* after the last answer: its TTL, or the disconnect grace if that
 // is shorter. lockctl stops its command after half of it. By then a dead leader must have been
@@ -17,8 +17,8 @@
 // These times leave out the network. Link adds the round trips that it has measured.
 //
 // Threading: pure value.
-#ifndef LOCKD_CLIENT_SESSION_LINK_PATIENCE_H_
-#define LOCKD_CLIENT_SESSION_LINK_PATIENCE_H_
+#ifndef LOCKD_CLIENT_SESSION_LINK_SESSION_TIMEOUTS_H_
+#define LOCKD_CLIENT_SESSION_LINK_SESSION_TIMEOUTS_H_
 
 #include <cstdint>
 
@@ -26,8 +26,8 @@
 
 namespace lockd::client {
 
-struct Patience {
-  explicit Patience(const SessionConfig& config);
+struct SessionTimeouts {
+  explicit SessionTimeouts(const SessionConfig& config);
 
   // Between keep-alives, which renew the session.
   int64_t keep_alive_ns;
@@ -49,7 +49,7 @@ struct Patience {
   int64_t connect_ns_max;
 
   // With standby connections: for one of their nodes to say that it leads, before any is dialled.
-  int64_t standby_news_ns;
+  int64_t standby_notice_ns;
   // That node has all clients to serve at once, and leaving it would cost a handshake. It gets so
   // long to attach the session. For as long again it is neither pinged for being quiet nor given
   // up.
@@ -58,4 +58,4 @@ struct Patience {
 
 }  // namespace lockd::client
 
-#endif  // LOCKD_CLIENT_SESSION_LINK_PATIENCE_H_
+#endif  // LOCKD_CLIENT_SESSION_LINK_SESSION_TIMEOUTS_H_

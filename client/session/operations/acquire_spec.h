@@ -1,10 +1,10 @@
-// Asked: what an acquire asks for, from the call to the request on the wire and to the caller's
-// lock. A plain one has everything in place: only requests with several names or a value allocate
-// more than the name.
+// AcquireSpec: what an acquire asks for, from the call to the request on the wire and to the
+// caller's lock. A plain one has everything in place: only requests with several names or a value
+// allocate more than the name.
 //
 // Threading: pure value.
-#ifndef LOCKD_CLIENT_SESSION_OPERATIONS_ASKED_H_
-#define LOCKD_CLIENT_SESSION_OPERATIONS_ASKED_H_
+#ifndef LOCKD_CLIENT_SESSION_OPERATIONS_ACQUIRE_SPEC_H_
+#define LOCKD_CLIENT_SESSION_OPERATIONS_ACQUIRE_SPEC_H_
 
 #include <cstdint>
 #include <string>
@@ -20,7 +20,7 @@ namespace lockd::client {
 // the connection on a change of a value.
 inline constexpr uint64_t kModesFeatureLevel = 2;
 
-struct Asked {
+struct AcquireSpec {
   std::string name;           // the first one, in byte order
   AcquireOptions options{};   // `mode`, `permits` and `of` are those of `name`
   std::vector<Claim> also{};  // the others, ascending
@@ -36,8 +36,8 @@ struct Asked {
   }
 };
 
-[[nodiscard]] Asked AskedOf(std::string name, const AcquireOptions& options);
-[[nodiscard]] Asked AskedOf(LockRequest request);
+[[nodiscard]] AcquireSpec MakeAcquireSpec(std::string name, const AcquireOptions& options);
+[[nodiscard]] AcquireSpec MakeAcquireSpec(LockRequest request);
 // Returns the holds in ascending order and without duplicates, as `waited_for_by` requires.
 [[nodiscard]] std::vector<HoldId> SortedHolds(std::vector<HoldId> holds);
 // Returns why a server would refuse this list, or an empty string if it is valid.
@@ -47,11 +47,11 @@ struct Asked {
 // or not yet.
 [[nodiscard]] LockMode ModeBetween(LockMode from, LockMode to);
 // Why a hold that was asked for so cannot get this mode, for people; empty: it can.
-[[nodiscard]] std::string WhyNotConvertible(const Asked& held, LockMode to);
+[[nodiscard]] std::string WhyNotConvertible(const AcquireSpec& held, LockMode to);
 
 // Why no server would ever grant it, for people; empty: one might.
-[[nodiscard]] std::string WhyInvalid(const Asked& asked);
+[[nodiscard]] std::string WhyInvalid(const AcquireSpec& spec);
 
 }  // namespace lockd::client
 
-#endif  // LOCKD_CLIENT_SESSION_OPERATIONS_ASKED_H_
+#endif  // LOCKD_CLIENT_SESSION_OPERATIONS_ACQUIRE_SPEC_H_

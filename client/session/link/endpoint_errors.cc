@@ -1,0 +1,49 @@
+#include "client/session/link/endpoint_errors.h"
+
+#include <algorithm>
+
+#include "absl/strings/str_cat.h"
+
+namespace lockd::client {
+
+std::string OtherVersion(uint32_t protocol_version) {
+  return absl::StrCat("speaks protocol version ", protocol_version,
+                      " only (this client is too old, or too new)");
+}
+
+void EndpointErrors::Note(absl::string_view address, absl::string_view what) {
+  std::erase_if(errors_, [&](const auto& entry) { return entry.first == address; });
+  if (errors_.size() == kAddressesMax) errors_.erase(errors_.begin());
+  errors_.emplace_back(std::string(address), std::string(what.substr(0, kReasonBytesMax)));
+}
+
+void EndpointErrors::NoteSilence(absl::string_view address, absl::string_view what) {
+  const bool has_spoken = std::any_of(errors_.begin(), errors_.end(),
+                                      [&](const auto& other) { return other.first == address; });
+  if (!has_spoken) Note(address, what);
+}
+
+void EndpointErrors::NoteLeaderElsewhere(absl::string_view address,
+                                         absl::string_view leader_address) {
+  Note(address, absl::StrCat("says that the leader is at ", leader_address));
+}
+
+std::string EndpointErrors::ToString() const {
+  std::string text;
+  for (auto entry = errors_.begin(); entry != errors_.end(); ++entry) {
+    const auto is_same = [&](const auto& other) { return other.second == entry->second; };
+    if (std::any_of(errors_.begin(), entry, is_same)) continue;  // stands there already
+    absl::StrAppend(&text, text.empty() ? "" : "; ", entry->first);
+    for (auto other = entry + 1; other != errors_.end(); ++other) {
+      if (is_same(*other)) absl::StrAppend(&text, ", ", other->first);
+    }
+    absl::StrAppend(&text, ": ", entry->second);
+  }
+  return text;
+}
+
+std::string EndpointErrors::Because(absl::string_view what) const {
+  return absl::StrCat(what, errors_.empty() ? "" : ": ", ToString());
+}
+
+}  // namespace lockd::client
