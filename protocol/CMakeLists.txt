@@ -28,7 +28,7 @@ lockd_library(lockd_records SOURCES view/from_wire.cc view/record_wire.cc DEPS l
 if(LOCKD_BUILD_PROGRAMS)
   # The records as JSON, for lockctl and the HTTP port.
   lockd_library(lockd_view
-    SOURCES view/event_json.cc view/in_the_way.cc view/lock_json.cc view/node_json.cc view/text_keys.cc
+    SOURCES view/event_json.cc view/blockers.cc view/lock_json.cc view/node_json.cc view/text_keys.cc
     DEPS lockd_records nlohmann_json::nlohmann_json)
 endif()
 

@@ -62,7 +62,7 @@ net::RunnerOptions MakeRunnerOptions(const Config& config, const DescriptorBudge
   options.client_limits.connections_max = descriptors.client_connections;
   options.client_limits.lingering_max = descriptors.client_lingering;
   options.client_limits.connection.output_bytes_max = config.output_bytes_max;
-  const node::LinkPatience patience = node::LinkPatienceFor(config.election_ms_max);
+  const node::LinkTimeouts patience = node::LinkTimeoutsFor(config.election_ms_max);
   options.peer_limits.connection.silence_ms_max = patience.silence_ms;
   options.peer_limits.dial_ms_max = patience.dial_ms;
   options.peer_limits.lingering_max = descriptors.peer_links;
@@ -236,7 +236,8 @@ absl::Status Server::ListenForHttp(size_t connections_max) {
     runner_->inner_client().Ask(
         asker, opcode, request, [this, asker, opcode, done](absl::StatusOr<std::string> reply) {
           const bool has_insight = opcode == Opcode::kStatus;
-          done({std::move(reply), has_insight ? runner_->node().insight(asker) : node::Insight()});
+          done({std::move(reply),
+                has_insight ? runner_->node().insight(asker) : node::Diagnostics()});
         });
   };
   http_port_ = std::make_unique<http::HttpPort>(io_, ask, options);

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "consensus/raft/judge.h"
+#include "consensus/raft/message_validation.h"
 #include "protocol/base/check.h"
 #include "protocol/base/reach.h"
 
@@ -16,7 +16,7 @@ Raft::Raft(const Options& options, RecoveredLog recovered)
 void Raft::Step(Message message) {
   if (message.to != id() || message.from == id()) return;
   core_.HeardTerm(message.from, message.term);
-  if (std::optional<Objection> objection = ObjectionTo(*this, message)) {
+  if (std::optional<Objection> objection = FindViolation(*this, message)) {
     const bool is_to_sender = objection->to == message.from;
     core_.Hand(*std::move(objection));
     if (is_to_sender) return;

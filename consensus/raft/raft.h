@@ -97,9 +97,9 @@ class Raft {
 
   // -- inputs --
   // A message from another node. Those from oneself and for others are ignored. What cannot be true
-  // is dropped, and an objection to its sender is in the next Ready (judge.h). Whether the sender
-  // is a member is not asked: of two members, one may not know yet that the other is one (thesis
-  // 4.1). To keep strangers out is the owner's business.
+  // is dropped, and an objection to its sender is in the next Ready (message_validation.h). Whether
+  // the sender is a member is not asked: of two members, one may not know yet that the other is one
+  // (thesis 4.1). To keep strangers out is the owner's business.
   void Step(Message message);
   // What another member says of its term in any other way, so that a far higher one need not wait
   // for the messages of a majority (term_limit.h).

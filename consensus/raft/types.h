@@ -247,7 +247,8 @@ struct ReceivedChunkReply {
   friend bool operator==(const ReceivedChunkReply&, const ReceivedChunkReply&) = default;
 };
 
-// What another member said and this one does not believe (judge.h). The message was dropped.
+// What another member said and this one does not believe (message_validation.h). The message was
+// dropped.
 struct Objection {
   NodeId to;        // who said it
   std::string why;  // for people

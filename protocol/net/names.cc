@@ -70,7 +70,7 @@ class Waiting final : public Names::Query {
  public:
   explicit Waiting(const asio::any_io_executor& executor) : end_(executor), timer_(executor) {}
 
-  void Start(int end_fd, std::chrono::milliseconds patience, std::function<void()> done) {
+  void Start(int end_fd, std::chrono::milliseconds timeout, std::function<void()> done) {
     done_ = std::move(done);
     const auto self = std::static_pointer_cast<Waiting>(shared_from_this());
     const auto finish = [self](const error_code& error) {
@@ -82,7 +82,7 @@ class Waiting final : public Names::Query {
     if (fd >= 0) end_.assign(fd, error);
     if (fd >= 0 && error) close(fd);
     if (end_.is_open()) end_.async_wait(asio::posix::stream_descriptor::wait_read, finish);
-    timer_.expires_after(end_.is_open() ? patience : std::chrono::milliseconds(0));
+    timer_.expires_after(end_.is_open() ? timeout : std::chrono::milliseconds(0));
     timer_.async_wait(finish);
   }
 
@@ -178,7 +178,7 @@ std::shared_ptr<Names::Query> Names::Find(const asio::any_io_executor& executor,
   const auto known = hosts_.find(host);
   const bool is_known = known != hosts_.end() && !known->second.known.empty();
   auto query = std::make_shared<Waiting>(executor);
-  query->Start(job->end_fd, is_known ? kPatienceWithKnown : patience_,
+  query->Start(job->end_fd, is_known ? kTimeoutIfCached : timeout_,
                [self = shared_from_this(), host, job, on_found = std::move(on_found)] {
                  Addresses addresses;
                  const error_code error = self->TakeResult(host, job, &addresses);

@@ -38,13 +38,14 @@ class Names : public std::enable_shared_from_this<Names> {
 
   // How long a look-up is waited for: a little shorter than a client waits for a node, so that it
   // is told why. With addresses from before, much shorter.
-  static constexpr std::chrono::milliseconds kPatience{1'800};
-  static constexpr std::chrono::milliseconds kPatienceWithKnown{100};
+  static constexpr std::chrono::milliseconds kLookupTimeout{1'800};
+  static constexpr std::chrono::milliseconds kTimeoutIfCached{100};
 
   static boost::system::error_code LookUpInSystem(const std::string& host, Addresses* found);
 
-  explicit Names(LookUp look_up = LookUpInSystem, std::chrono::milliseconds patience = kPatience)
-      : look_up_(std::move(look_up)), patience_(patience) {}
+  explicit Names(LookUp look_up = LookUpInSystem,
+                 std::chrono::milliseconds timeout = kLookupTimeout)
+      : look_up_(std::move(look_up)), timeout_(timeout) {}
 
   // Calls `on_found` once, on `executor`, unless the query is cancelled before.
   std::shared_ptr<Query> Find(const boost::asio::any_io_executor& executor, const std::string& host,
@@ -69,7 +70,7 @@ class Names : public std::enable_shared_from_this<Names> {
                                        Addresses* addresses);
 
   const LookUp look_up_;
-  const std::chrono::milliseconds patience_;
+  const std::chrono::milliseconds timeout_;
   std::map<std::string, Host> hosts_;
 };
 

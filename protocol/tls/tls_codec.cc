@@ -122,7 +122,7 @@ std::string TlsCodec::TakeOutput() {
 
 // ---- Whom to believe
 
-std::string TlsCodec::Judge(X509* certificate) const {
+std::string TlsCodec::ValidateCertificate(X509* certificate) const {
   const TlsPeer peer = ReadPeer(certificate);
   if (rules_.wants_node && !peer.is_node()) {
     return absl::StrCat("has the certificate of a client (", EscapeName(peer.common_name),
@@ -153,7 +153,7 @@ int TlsCodec::OnCertificate(int is_valid, X509_STORE_CTX* verification) {
   const auto* const connection = static_cast<SSL*>(
       X509_STORE_CTX_get_ex_data(verification, SSL_get_ex_data_X509_STORE_CTX_idx()));
   auto* const self = static_cast<TlsCodec*>(SSL_get_app_data(connection));
-  self->refusal_ = self->Judge(X509_STORE_CTX_get_current_cert(verification));
+  self->refusal_ = self->ValidateCertificate(X509_STORE_CTX_get_current_cert(verification));
   if (self->refusal_.empty()) return 1;
   X509_STORE_CTX_set_error(verification, X509_V_ERR_APPLICATION_VERIFICATION);
   return 0;

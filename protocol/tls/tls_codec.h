@@ -79,7 +79,7 @@ class TlsCodec {
   // What OpenSSL says, in other words.
   absl::Status ExplainFailure(int error);
   // Why this certificate is not acceptable; empty: it is.
-  [[nodiscard]] std::string Judge(x509_st* certificate) const;
+  [[nodiscard]] std::string ValidateCertificate(x509_st* certificate) const;
 
   static const bio_method_st* Memory();
   static int ReadInput(bio_st* bio, char* to, int size);

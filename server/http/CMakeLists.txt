@@ -14,6 +14,6 @@ file(CONFIGURE OUTPUT ${embedded_page} @ONLY
   CONTENT "#include \"server/http/page_files.h\"\nnamespace lockd::http {\n${embedded}}  // namespace lockd::http\n")
 
 lockd_library(lockd_http
-  SOURCES channel.cc connection.cc http_port.cc metrics_text.cc page_files.cc questions.cc router.cc site.cc
+  SOURCES channel.cc connection.cc http_port.cc metrics_text.cc page_files.cc node_querier.cc router.cc site.cc
   DEPS lockd_net lockd_view absl::str_format)
 target_sources(lockd_http PRIVATE ${embedded_page})

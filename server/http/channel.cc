@@ -15,7 +15,7 @@ namespace {
 namespace asio = boost::asio;
 using Transferred = std::tuple<boost::system::error_code, size_t>;
 
-constexpr std::chrono::seconds kLingerPatience{1};
+constexpr std::chrono::seconds kLingerTimeout{1};
 constexpr auto kNoThrow = asio::as_tuple(asio::use_awaitable);
 
 }  // namespace
@@ -47,7 +47,7 @@ asio::awaitable<bool> Channel::Write(std::string plaintext) {
 
 // A socket that is closed while it has something to be read takes back what was sent last.
 asio::awaitable<void> Channel::Close() {
-  SetPatience(kLingerPatience);
+  SetTimeout(kLingerTimeout);
   bool is_open = true;
   if (codec_ != nullptr) {
     codec_->Finish();

@@ -25,7 +25,7 @@ class Channel {
       : stream_(std::move(socket)), context_(std::move(context)) {}
 
   // For all that follows, together.
-  void SetPatience(std::chrono::milliseconds patience) { stream_.expires_after(patience); }
+  void SetTimeout(std::chrono::milliseconds timeout) { stream_.expires_after(timeout); }
   // Appends what comes next, which may be nothing. False, of both: the connection is of no more
   // use.
   [[nodiscard]] boost::asio::awaitable<bool> Read(std::string* plaintext);

@@ -84,7 +84,7 @@ asio::awaitable<void> ServeConnection(asio::ip::tcp::socket socket,
   while (goes_on) {
     Parser parser;
     beast::error_code error;
-    channel.SetPatience(bounds.patience);
+    channel.SetTimeout(bounds.patience);
     const bool is_open =
         co_await ReadHead(&channel, &unread, &parser, bounds.request_bytes_max, &error);
     if (!is_open) co_return;
@@ -106,7 +106,7 @@ asio::awaitable<void> ServeConnection(asio::ip::tcp::socket socket,
     // What follows a request with a body is not looked at.
     const bool keeps_alive = !error && site != nullptr && request.keep_alive() && parser.is_done();
     const bool has_body = request.method() != beast::http::verb::head;
-    channel.SetPatience(bounds.patience);
+    channel.SetTimeout(bounds.patience);
     const bool is_sent =
         co_await channel.Write(BytesOf(std::move(response), has_body, keeps_alive));
     goes_on = is_sent && keeps_alive;

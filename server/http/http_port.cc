@@ -8,8 +8,9 @@ namespace lockd::http {
 
 namespace asio = boost::asio;
 
-HttpPort::HttpPort(asio::io_context* loop, Questions::Ask ask, const HttpPortOptions& options)
-    : options_(options), questions_(&io_, loop, std::move(ask), options.answer_patience) {}
+HttpPort::HttpPort(asio::io_context* loop, NodeQuerier::QueryFunction ask,
+                   const HttpPortOptions& options)
+    : options_(options), querier_(&io_, loop, std::move(ask), options.reply_timeout) {}
 
 HttpPort::~HttpPort() {
   Stop();

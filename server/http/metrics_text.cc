@@ -56,17 +56,17 @@ void AddHistogram(const LatencyRow& row, const LatencyHistogram& histogram, std:
                   Seconds(histogram.sum_us()), "\n", name, "_count ", count, "\n");
 }
 
-void AddFollowers(const node::Insight& insight, std::string* text) {
-  if (insight.followers.empty()) return;
+void AddFollowers(const node::Diagnostics& diagnostics, std::string* text) {
+  if (diagnostics.followers.empty()) return;
   AddHead("lockd_follower_lag_entries", "gauge",
           "log entries that another member does not have yet; the leader knows", text);
-  for (const node::FollowerLag& follower : insight.followers) {
+  for (const node::FollowerLag& follower : diagnostics.followers) {
     absl::StrAppend(text, "lockd_follower_lag_entries{node_id=\"", follower.node_id, "\"} ",
                     follower.entries, "\n");
   }
   AddHead("lockd_follower_connected", "gauge",
           "whether another member has answered the leader lately; the leader knows", text);
-  for (const node::FollowerLag& follower : insight.followers) {
+  for (const node::FollowerLag& follower : diagnostics.followers) {
     absl::StrAppend(text, "lockd_follower_connected{node_id=\"", follower.node_id, "\"} ",
                     follower.is_connected ? 1 : 0, "\n");
   }
@@ -85,7 +85,7 @@ std::string PrometheusName(const Metric& metric) {
   return absl::StrCat("lockd_", name, unit, metric.kind == MetricKind::kCounter ? "_total" : "");
 }
 
-std::string MetricsText(const pb::StatusReply& status, const node::Insight& insight) {
+std::string MetricsText(const pb::StatusReply& status, const node::Diagnostics& diagnostics) {
   std::string text;
   AddHead("lockd_info", "gauge", "always 1; who this node is", &text);
   absl::StrAppend(&text, "lockd_info{node_id=\"", status.node_id(), "\",cluster_name=\"",
@@ -104,9 +104,9 @@ std::string MetricsText(const pb::StatusReply& status, const node::Insight& insi
     AddHead(shown, metric->kind == MetricKind::kCounter ? "counter" : "gauge", metric->help, &text);
     absl::StrAppend(&text, shown, " ", Shown(metric->unit, value), "\n");
   });
-  AddFollowers(insight, &text);
+  AddFollowers(diagnostics, &text);
   for (size_t row = 0; row < kLatencyCount; ++row) {
-    AddHistogram(kLatencies[row], insight.latencies.Of(static_cast<Latency>(row)), &text);
+    AddHistogram(kLatencies[row], diagnostics.latencies.Of(static_cast<Latency>(row)), &text);
   }
   return text;
 }

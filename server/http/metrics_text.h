@@ -11,14 +11,15 @@
 
 #include "protocol/lock.pb.h"
 #include "protocol/metrics.h"
-#include "server/node/insight.h"
+#include "server/node/diagnostics.h"
 
 namespace lockd::http {
 
 // "process_cpu_us", a counter -> "lockd_process_cpu_seconds_total"
 [[nodiscard]] std::string PrometheusName(const Metric& metric);
 
-[[nodiscard]] std::string MetricsText(const pb::StatusReply& status, const node::Insight& insight);
+[[nodiscard]] std::string MetricsText(const pb::StatusReply& status,
+                                      const node::Diagnostics& diagnostics);
 
 }  // namespace lockd::http
 

@@ -24,9 +24,9 @@ namespace {
 
 namespace asio = boost::asio;
 
-constexpr uint32_t kLocksPerQuestion = 100;
+constexpr uint32_t kLocksPerQuery = 100;
 // If few locks match, the node examines 16,384 for each question. This limit covers 16 million.
-constexpr int kQuestionsMax = 1'000;
+constexpr int kQueriesMax = 1'000;
 constexpr size_t kContendedShown = 20;
 constexpr size_t kAskersKeptMax = 64;
 constexpr uint32_t kQueueShown = 100;  // nodes show no more
@@ -42,7 +42,7 @@ Response Failure(const absl::Status& status) {
 }
 
 template <typename Reply>
-absl::StatusOr<Reply> Parsed(const Answer& answer) {
+absl::StatusOr<Reply> Parsed(const QueryResult& answer) {
   if (!answer.reply.ok()) return answer.reply.status();
   Reply reply;
   if (!reply.ParseFromString(*answer.reply)) return absl::InternalError("a malformed reply");
@@ -56,9 +56,9 @@ Response HealthResponse(bool is_serving, NodeId leader_id, const std::string& re
                       is_serving ? 200 : 503);
 }
 
-Json FollowersToJson(const node::Insight& insight) {
+Json FollowersToJson(const node::Diagnostics& diagnostics) {
   Json followers = Json::array();
-  for (const node::FollowerLag& follower : insight.followers) {
+  for (const node::FollowerLag& follower : diagnostics.followers) {
     followers.push_back({{"node_id", absl::StrCat(follower.node_id)},
                          {"lag_entries", follower.entries},
                          {"connected", follower.is_connected}});
@@ -75,9 +75,10 @@ uint64_t PolicyVersionIn(const pb::StatusReply& status) {
 }
 
 // The newest first.
-Json LostToJson(const node::Insight& insight) {
+Json LostToJson(const node::Diagnostics& diagnostics) {
   Json lost = Json::array();
-  for (auto event = insight.last_lost.rbegin(); event != insight.last_lost.rend(); ++event) {
+  for (auto event = diagnostics.last_lost.rbegin(); event != diagnostics.last_lost.rend();
+       ++event) {
     if (const auto record = ToRecord(*event)) lost.push_back(ToJson(*record));
   }
   return lost;
@@ -127,7 +128,7 @@ asio::awaitable<Response> Site::Show(Asker asker, Route route) {
 }
 
 asio::awaitable<Response> Site::Health(Asker asker) {
-  const Answer answer = co_await questions_.Put(*asker, Opcode::kStatus, "");
+  const QueryResult answer = co_await querier_.Query(*asker, Opcode::kStatus, "");
   const absl::StatusOr<pb::StatusReply> status = Parsed<pb::StatusReply>(answer);
   if (!status.ok()) {
     co_return HealthResponse(false, NodeId{0}, std::string(status.status().message()));
@@ -140,31 +141,31 @@ asio::awaitable<Response> Site::Health(Asker asker) {
 
 // A node that refuses to answer is alive: it loads its state, or stops.
 asio::awaitable<Response> Site::Live(Asker asker) {
-  const Answer answer = co_await questions_.Put(*asker, Opcode::kStatus, "");
+  const QueryResult answer = co_await querier_.Query(*asker, Opcode::kStatus, "");
   if (absl::IsDeadlineExceeded(answer.reply.status())) co_return Failure(answer.reply.status());
   co_return Response{.body = "alive\n"};
 }
 
 asio::awaitable<Response> Site::Metrics(Asker asker) {
-  const Answer answer = co_await questions_.Put(*asker, Opcode::kStatus, "");
+  const QueryResult answer = co_await querier_.Query(*asker, Opcode::kStatus, "");
   const absl::StatusOr<pb::StatusReply> status = Parsed<pb::StatusReply>(answer);
   if (!status.ok()) co_return Failure(status.status());
   co_return Response{.content_type = "text/plain; version=0.0.4; charset=utf-8",
-                     .body = MetricsText(*status, answer.insight)};
+                     .body = MetricsText(*status, answer.diagnostics)};
 }
 
 asio::awaitable<absl::StatusOr<Site::LockPage>> Site::ReadLocks(Asker asker, std::string prefix,
                                                                 uint64_t cursor, size_t count_max) {
   LockPage page{.locks = {}, .next_cursor = cursor};
-  int questions = 0;
+  int queries = 0;
   do {
     pb::ListLocksRequest request;
     request.set_prefix(prefix);
     request.set_cursor(page.next_cursor);
-    request.set_count_max(kLocksPerQuestion);
+    request.set_count_max(kLocksPerQuery);
     request.set_stale(true);
-    const Answer answer =
-        co_await questions_.Put(*asker, Opcode::kListLocks, request.SerializeAsString());
+    const QueryResult answer =
+        co_await querier_.Query(*asker, Opcode::kListLocks, request.SerializeAsString());
     const absl::StatusOr<pb::ListLocksReply> reply = Parsed<pb::ListLocksReply>(answer);
     if (!reply.ok()) co_return reply.status();
     const Age age = AgeOf(/*is_stale=*/true, reply->age_ms());
@@ -172,7 +173,7 @@ asio::awaitable<absl::StatusOr<Site::LockPage>> Site::ReadLocks(Asker asker, std
       page.locks.push_back(ToRecord(lock, reply->stamp(), age));
     }
     page.next_cursor = reply->next_cursor();
-  } while (page.next_cursor != 0 && page.locks.size() < count_max && ++questions < kQuestionsMax);
+  } while (page.next_cursor != 0 && page.locks.size() < count_max && ++queries < kQueriesMax);
   co_return page;
 }
 
@@ -197,8 +198,8 @@ asio::awaitable<Response> Site::Explain(Asker asker, std::string name) {
   request.set_queue_max(kQueueShown);
   request.set_ends_max(kEndsShown);
   request.set_stale(true);
-  const Answer answer =
-      co_await questions_.Put(*asker, Opcode::kGetLock, request.SerializeAsString());
+  const QueryResult answer =
+      co_await querier_.Query(*asker, Opcode::kGetLock, request.SerializeAsString());
   const absl::StatusOr<pb::GetLockReply> reply = Parsed<pb::GetLockReply>(answer);
   if (!reply.ok()) co_return Failure(reply.status());
   co_return JsonResponse(ToJson(ExplainedLock{ToRecord(*reply, /*is_stale=*/true)}));
@@ -222,7 +223,7 @@ asio::awaitable<absl::StatusOr<std::vector<LockRecord>>> Site::LookForContended(
 }
 
 asio::awaitable<Response> Site::Overview(Asker asker) {
-  const Answer answer = co_await questions_.Put(*asker, Opcode::kStatus, "");
+  const QueryResult answer = co_await querier_.Query(*asker, Opcode::kStatus, "");
   const absl::StatusOr<pb::StatusReply> status = Parsed<pb::StatusReply>(answer);
   if (!status.ok()) co_return Failure(status.status());
   const absl::StatusOr<NodeStatus> node = ToRecord(*status);
@@ -236,9 +237,9 @@ asio::awaitable<Response> Site::Overview(Asker asker) {
     for (const LockRecord& lock : *locks) contended.push_back(ToJson(lock));
   }
   co_return JsonResponse({{"node", ToJson(*node)},
-                          {"followers", FollowersToJson(answer.insight)},
+                          {"followers", FollowersToJson(answer.diagnostics)},
                           {"contended", std::move(contended)},
-                          {"lost", LostToJson(answer.insight)}});
+                          {"lost", LostToJson(answer.diagnostics)}});
 }
 
 }  // namespace lockd::http

@@ -18,7 +18,7 @@
 
 #include "absl/status/statusor.h"
 #include "protocol/view/records.h"
-#include "server/http/questions.h"
+#include "server/http/node_querier.h"
 #include "server/http/response.h"
 #include "server/http/router.h"
 
@@ -40,9 +40,9 @@ struct Visit {
 
 class Site {
  public:
-  // `questions` outlives this.
-  explicit Site(Questions* questions, const SiteOptions& options = {})
-      : questions_(*questions), options_(options) {}
+  // `querier` outlives this.
+  explicit Site(NodeQuerier* querier, const SiteOptions& options = {})
+      : querier_(*querier), options_(options) {}
 
   // Whatever is asked, and whatever is wrong with it.
   [[nodiscard]] boost::asio::awaitable<Response> Respond(Visit visit);
@@ -75,7 +75,7 @@ class Site {
   boost::asio::awaitable<absl::StatusOr<std::vector<LockRecord>>> LookForContended(
       Asker asker, uint64_t policy_version);
 
-  Questions& questions_;
+  NodeQuerier& querier_;
   const SiteOptions options_;
   std::map<std::string, Contended> contended_;  // by policy and asker
 };

@@ -24,12 +24,12 @@ LogWriter::~LogWriter() {
   thread_.join();
 }
 
-void LogWriter::Write(absl::string_view line, bool is_rare) {
+void LogWriter::Write(absl::string_view line, bool is_priority) {
   const MutexLock lock(&mutex_);
   // After the first one that was dropped, all are, so that the gap is in one place. A line that
   // comes alone is taken whatever its length.
   const size_t bytes = waiting_.empty() ? 0 : waiting_.size() + line.size();
-  if (is_rare ? bytes > 2 * bytes_max_ : dropped_ > 0 || bytes > bytes_max_) {
+  if (is_priority ? bytes > 2 * bytes_max_ : dropped_ > 0 || bytes > bytes_max_) {
     ++dropped_;
     ++lines_lost_;
     return;
@@ -38,8 +38,8 @@ void LogWriter::Write(absl::string_view line, bool is_rare) {
   changed_.NotifyAll();
 }
 
-bool LogWriter::Flush(std::chrono::milliseconds patience) {
-  const auto until = std::chrono::steady_clock::now() + patience;
+bool LogWriter::Flush(std::chrono::milliseconds timeout) {
+  const auto until = std::chrono::steady_clock::now() + timeout;
   const MutexLock lock(&mutex_);
   while (is_writing_ || !waiting_.empty()) {
     if (std::chrono::steady_clock::now() >= until) return false;

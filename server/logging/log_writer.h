@@ -36,9 +36,9 @@ class LogWriter {
   LogWriter& operator=(const LogWriter&) = delete;
 
   // Rare lines have as much room again, so that no flood of others displaces them.
-  void Write(absl::string_view line, bool is_rare = false);
+  void Write(absl::string_view line, bool is_priority = false);
   // Until everything is written, but no longer than this. False: it is not.
-  bool Flush(std::chrono::milliseconds patience);
+  bool Flush(std::chrono::milliseconds timeout);
   // Since the beginning.
   [[nodiscard]] uint64_t lines_lost() const { return lines_lost_; }
 

@@ -42,7 +42,7 @@ class Handshakes::Attempt : public std::enable_shared_from_this<Attempt> {
         owner_(owner),
         socket_(std::move(socket)),
         timer_(socket_.get_executor()),
-        patience_(is_client ? owner->limits_.dial_patience : owner->limits_.patience),
+        timeout_(is_client ? owner->limits_.dial_timeout : owner->limits_.timeout),
         on_done_(std::move(on_done)) {
     ++*owner_->open_sockets_;
   }
@@ -114,7 +114,7 @@ class Handshakes::Attempt : public std::enable_shared_from_this<Attempt> {
 
   void BeginWaiting() {
     is_waiting_ = true;
-    timer_.expires_after(patience_);
+    timer_.expires_after(timeout_);
     timer_.async_wait([self = shared_from_this()](const error_code& error) {
       if (error || !self->is_waiting_) return;
       self->End(absl::DeadlineExceededError("does not finish the TLS handshake"));
@@ -123,7 +123,7 @@ class Handshakes::Attempt : public std::enable_shared_from_this<Attempt> {
   // What is left of the patience is for the next time.
   void EndWaiting() {
     if (!std::exchange(is_waiting_, false)) return;
-    patience_ = timer_.expiry() - std::chrono::steady_clock::now();
+    timeout_ = timer_.expiry() - std::chrono::steady_clock::now();
     timer_.cancel();
   }
 
@@ -242,7 +242,7 @@ class Handshakes::Attempt : public std::enable_shared_from_this<Attempt> {
   tcp::socket socket_;
   const asio::any_io_executor loop_ = socket_.get_executor();
   asio::steady_timer timer_;
-  std::chrono::steady_clock::duration patience_;  // left, from the next BeginWaiting on
+  std::chrono::steady_clock::duration timeout_;  // left, from the next BeginWaiting on
   OnDone on_done_;
   bool is_waiting_ = false;               // for the other side; else a worker has it
   std::string address_;                   // of the other side, for people

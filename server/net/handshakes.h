@@ -42,9 +42,9 @@
 namespace lockd::net {
 
 struct HandshakeLimits {
-  size_t under_way_max = 64;                       // together with the other open sockets
-  std::chrono::milliseconds patience{5'000};       // with whoever connects
-  std::chrono::milliseconds dial_patience{5'000};  // with whom this node has dialled
+  size_t under_way_max = 64;                      // together with the other open sockets
+  std::chrono::milliseconds timeout{5'000};       // with whoever connects
+  std::chrono::milliseconds dial_timeout{5'000};  // with whom this node has dialled
   size_t threads = 1;
   // Of the threads, added to that of the process: a crowd of newcomers does not slow down those
   // who are served.

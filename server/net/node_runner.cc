@@ -120,7 +120,7 @@ void NodeRunner::Start(std::unique_ptr<node::Node> node, storage::FileSystem* fi
       [this](const absl::StatusOr<uint64_t>& free_bytes) { OnDiskMeasured(free_bytes); });
   const auto on_input = [this] { ScheduleTurn(); };
   if (options_.fast_write.count() > 0) {
-    stand_in_ = std::make_unique<StandIn>(io_, options_.stand_in_after, on_input);
+    stand_in_ = std::make_unique<FallbackThread>(io_, options_.stand_in_after, on_input);
   }
   clients_ = std::make_unique<ClientConnections>(options_.client_limits, node_.get(), &read_buffer_,
                                                  on_input);
@@ -142,8 +142,8 @@ void NodeRunner::StartTls() {
   client_handshakes_ = std::make_unique<Handshakes>(
       identity_.get(),
       HandshakeLimits{.under_way_max = options_.client_limits.connections_max,
-                      .patience = options_.handshake_patience,
-                      .dial_patience = options_.handshake_patience,
+                      .timeout = options_.handshake_patience,
+                      .dial_timeout = options_.handshake_patience,
                       .threads = threads,
                       .niceness = 5},
       clients_->open_sockets(), callbacks_.on_note);
@@ -152,8 +152,8 @@ void NodeRunner::StartTls() {
   peer_handshakes_ =
       std::make_unique<Handshakes>(identity_.get(),
                                    HandshakeLimits{.under_way_max = options_.peer_handshakes_max,
-                                                   .patience = options_.handshake_patience,
-                                                   .dial_patience = silence},
+                                                   .timeout = options_.handshake_patience,
+                                                   .dial_timeout = silence},
                                    std::make_shared<size_t>(0), callbacks_.on_note);
   clients_->Secure(client_handshakes_.get());
   relays_->Secure(client_handshakes_.get());

@@ -7,7 +7,8 @@
 // clients, with one send for each connection. So all that arrives together becomes one batch.
 //
 // A write to a fast disk is the last thing of its turn, and the loop's own thread makes it
-// (stand_in.h). Only a leader with many commands leaves it to the WAL thread: it has more to read.
+// (fallback_thread.h). Only a leader with many commands leaves it to the WAL thread: it has more to
+// read.
 //
 // After a failover, or when many wait for one entry, a turn answers thousands of clients. It sends
 // to some of them; the rest follow in order, a few at a time, between other work.
@@ -36,12 +37,12 @@
 #include "protocol/base/time.h"
 #include "server/net/client_connections.h"
 #include "server/net/disk_watch.h"
+#include "server/net/fallback_thread.h"
 #include "server/net/handshakes.h"
 #include "server/net/inner_client.h"
 #include "server/net/listener.h"
 #include "server/net/peer_transport.h"
 #include "server/net/relay_connections.h"
-#include "server/net/stand_in.h"
 #include "server/net/storage_executor.h"
 #include "server/net/tls_identity.h"
 #include "server/node/node.h"
@@ -59,8 +60,8 @@ struct RunnerOptions {
   std::string data_directory;     // whose free space is watched
   size_t sends_at_once_max = 64;  // to clients; more wait for the next round of the loop
   int64_t stop_ms_max = 1'000;    // how long the node may take to hand over when it is to stop
-  // The loop makes a write itself if the last one took less than this. Zero: never. StandIn says
-  // what that asks of the io_context.
+  // The loop makes a write itself if the last one took less than this. Zero: never. FallbackThread
+  // says what that asks of the io_context.
   std::chrono::microseconds fast_write{0};
   std::chrono::milliseconds stand_in_after{5};
 };
@@ -158,7 +159,7 @@ class NodeRunner {
   std::unique_ptr<Handshakes> peer_handshakes_;
   std::unique_ptr<node::Node> node_;
   std::unique_ptr<StorageExecutor> executor_;
-  std::unique_ptr<StandIn> stand_in_;  // null: the loop makes no write
+  std::unique_ptr<FallbackThread> stand_in_;  // null: the loop makes no write
   std::unique_ptr<DiskWatch> disk_watch_;
   std::unique_ptr<ClientConnections> clients_;
   std::unique_ptr<InnerClient> inner_client_;

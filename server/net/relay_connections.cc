@@ -49,7 +49,7 @@ void RelayConnections::Dial(RelayId id, const std::string& address) {
   if (handshakes_ != nullptr) rules.cluster_name = handshakes_->settings().cluster_name;
   ++*open_sockets_;  // until the connection counts itself
   relay.dialer =
-      std::make_shared<NodeDialer>(io_, names_, kDialPatience, handshakes_, std::move(rules));
+      std::make_shared<NodeDialer>(io_, names_, kDialTimeout, handshakes_, std::move(rules));
   relay.dialer->Start(*parsed, {}, [this, id](const error_code& error, SecuredSocket socket) {
     OnDialled(id, error, std::move(socket));
   });

@@ -60,7 +60,7 @@ class RelayConnections final : public FrameConnectionHandler {
   // Closes it, and tells the node.
   void Lose(node::RelayId id);
 
-  static constexpr std::chrono::milliseconds kDialPatience{1'000};
+  static constexpr std::chrono::milliseconds kDialTimeout{1'000};
 
   boost::asio::io_context* const io_;
   const ClientLimits limits_;

@@ -56,30 +56,30 @@ void TlsIdentity::LookLater() {
   });
 }
 
-void TlsIdentity::Look(bool is_asked) {
-  asio::post(reader_, [this, io = io_, settings = settings_, known = texts_, is_asked,
+void TlsIdentity::Look(bool is_requested) {
+  asio::post(reader_, [this, io = io_, settings = settings_, known = texts_, is_requested,
                        alive = std::weak_ptr<bool>(is_alive_)] {
-    asio::post(*io, [this, reading = Read(settings, known), is_asked, alive]() mutable {
-      if (alive.lock() != nullptr) OnRead(std::move(reading), is_asked);
+    asio::post(*io, [this, reading = Read(settings, known), is_requested, alive]() mutable {
+      if (alive.lock() != nullptr) OnRead(std::move(reading), is_requested);
     });
   });
 }
 
-void TlsIdentity::OnRead(Reading reading, bool is_asked) {
-  if (!is_asked) LookLater();
+void TlsIdentity::OnRead(Reading reading, bool is_requested) {
+  if (!is_requested) LookLater();
   if (!reading.status.ok()) {
-    const std::string trouble(reading.status.message());
-    const bool is_known = trouble == trouble_;
-    if (is_asked || (is_known && !is_told_)) {
-      on_note_({true, absl::StrCat("the certificates stay as they were: ", trouble)});
+    const std::string error_text(reading.status.message());
+    const bool is_known = error_text == last_error_;
+    if (is_requested || (is_known && !is_told_)) {
+      on_note_({true, absl::StrCat("the certificates stay as they were: ", error_text)});
       is_told_ = true;
     } else if (!is_known) {
       is_told_ = false;
     }
-    trouble_ = trouble;
+    last_error_ = error_text;
     return;
   }
-  trouble_.clear();
+  last_error_.clear();
   if (reading.context == nullptr) return;
   Use(std::move(reading.context));
   texts_ = std::move(reading.texts);

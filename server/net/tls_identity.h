@@ -70,8 +70,8 @@ class TlsIdentity {
   };
 
   static Reading Read(const TlsSettings& settings, const tls::TlsTexts& known);
-  void Look(bool is_asked);
-  void OnRead(Reading reading, bool is_asked);
+  void Look(bool is_requested);
+  void OnRead(Reading reading, bool is_requested);
   void LookLater();
   void Use(std::shared_ptr<tls::TlsContext> context) {
     const MutexLock lock(&mutex_);
@@ -87,9 +87,9 @@ class TlsIdentity {
 
   mutable Mutex mutex_;
   std::shared_ptr<tls::TlsContext> context_ ABSL_GUARDED_BY(mutex_);
-  tls::TlsTexts texts_;   // of context_
-  std::string trouble_;   // with the last reading
-  bool is_told_ = false;  // ... and everybody knows
+  tls::TlsTexts texts_;     // of context_
+  std::string last_error_;  // with the last reading
+  bool is_told_ = false;    // ... and everybody knows
 };
 
 }  // namespace lockd::net

@@ -44,10 +44,10 @@ void LeaderWatch::OnTime(LocalTime now) {
   }
   if (!since_) since_ = now;
   const int64_t without_ms = MsBetween(*since_, now);
-  if (without_ms < patience_ms_) return;
-  std::vector<NodeId> missing = SilentVoters(now, patience_ms_ / 2);
+  if (without_ms < warn_after_ms_) return;
+  std::vector<NodeId> missing = SilentVoters(now, warn_after_ms_ / 2);
   if (told_at_) {
-    const int64_t pause_ms = missing == told_missing_ ? kAgainMs : kAgainWithNewsMs;
+    const int64_t pause_ms = missing == told_missing_ ? kAgainMs : kAgainIfChangedMs;
     if (MsBetween(*told_at_, now) < pause_ms) return;
   }
   std::string why = "a majority is there, but has not elected anybody";

@@ -30,7 +30,7 @@ class LeaderWatch {
   // Which must outlive this.
   explicit LeaderWatch(NodeContext& context)
       : context_(context),
-        patience_ms_(std::max<int64_t>(2'000, 4 * context.options.election_ms_max)) {}
+        warn_after_ms_(std::max<int64_t>(2'000, 4 * context.options.election_ms_max)) {}
 
   // A message of Raft came from this node.
   void OnHeard(NodeId node, LocalTime now) { heard_at_[node] = now; }
@@ -41,7 +41,7 @@ class LeaderWatch {
 
  private:
   static constexpr int64_t kAgainMs = 60'000;
-  static constexpr int64_t kAgainWithNewsMs = 10'000;  // others are missing than before
+  static constexpr int64_t kAgainIfChangedMs = 10'000;  // others are missing than before
 
   // Of which nothing was heard for so long; ascending.
   [[nodiscard]] std::vector<NodeId> SilentVoters(LocalTime now, int64_t ms) const;
@@ -51,7 +51,7 @@ class LeaderWatch {
   [[nodiscard]] std::string Name(const std::vector<NodeId>& nodes) const;
 
   NodeContext& context_;
-  const int64_t patience_ms_;
+  const int64_t warn_after_ms_;
   std::map<NodeId, LocalTime> heard_at_;
   std::optional<LocalTime> since_;    // there is no leader
   std::optional<LocalTime> told_at_;  // that there is none

@@ -104,7 +104,7 @@ MetricValues& Node::metrics() {
   return impl_->context.metrics;
 }
 
-Insight Node::insight(const Credentials& asker) const {
+Diagnostics Node::insight(const Credentials& asker) const {
   return impl_->insight(asker);
 }
 

@@ -37,7 +37,7 @@
 #include "protocol/frame.h"
 #include "protocol/metrics.h"
 #include "server/node/access/credentials.h"
-#include "server/node/insight.h"
+#include "server/node/diagnostics.h"
 #include "server/node/types.h"
 #include "server/state/lock_database.h"
 #include "server/state/types.h"
@@ -113,7 +113,7 @@ class Node {
   // What the driver measures goes in here and is shown with the node's own.
   [[nodiscard]] MetricValues& metrics();
   // With the locks that the asker may read.
-  [[nodiscard]] Insight insight(const Credentials& asker) const;
+  [[nodiscard]] Diagnostics insight(const Credentials& asker) const;
 
   // -- for checks (simulator, tests) and the driver's health line --
   // The others that it keeps a link to, ascending.

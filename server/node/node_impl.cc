@@ -402,8 +402,8 @@ LocalTime Node::Impl::NextChore() const {
   return participates() ? std::min(next, snapshots_.NextSendingWakeup()) : next;
 }
 
-Insight Node::Impl::insight(const Credentials& asker) const {
-  Insight insight{.latencies = context.latencies, .followers = {}, .last_lost = {}};
+Diagnostics Node::Impl::insight(const Credentials& asker) const {
+  Diagnostics insight{.latencies = context.latencies, .followers = {}, .last_lost = {}};
   const Caller caller = connections.CallerWith(asker);
   for (const pb::LockEvent& event : last_ends_.lost()) {
     if (caller.rights().Allow(Verb::kRead, event.lock_id())) insight.last_lost.push_back(event);

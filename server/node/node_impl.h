@@ -20,13 +20,13 @@
 #include "server/node/access/gate.h"
 #include "server/node/access/policy_changes.h"
 #include "server/node/apply_queue.h"
-#include "server/node/chores.h"
 #include "server/node/context.h"
+#include "server/node/diagnostics.h"
 #include "server/node/group_commit.h"
 #include "server/node/history/change_history.h"
 #include "server/node/history/last_ends.h"
 #include "server/node/history/lock_tally.h"
-#include "server/node/insight.h"
+#include "server/node/housekeeping.h"
 #include "server/node/leader_watch.h"
 #include "server/node/log_writer.h"
 #include "server/node/members/feature_levels.h"
@@ -75,7 +75,7 @@ class Node::Impl {
   void OnTime(LocalTime now, WallTime wall_now);
   void OnStop();
   void TakeActions(NodeActions* actions);
-  [[nodiscard]] Insight insight(const Credentials& asker) const;
+  [[nodiscard]] Diagnostics insight(const Credentials& asker) const;
   [[nodiscard]] int64_t suppressed_ms() const { return proposer_.suppressed_ms(); }
 
   // Node passes some inputs directly to these parts.
@@ -120,7 +120,7 @@ class Node::Impl {
   void FailClientRequests();
 
   const Timing timing_{context.options};
-  Chores chores_;
+  Housekeeping chores_;
   OwnJobIds job_ids_;
   Membership membership_{context};
   Startup startup_{context, timing_, membership_, job_ids_};

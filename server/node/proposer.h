@@ -58,7 +58,7 @@ class Proposer {
   // Requires that `context.now` is up to date.
   void BeginTurn(WallTime wall_now);
   // Makes Propose() look for candidates of the second kind. A busy leader looks for them only in
-  // iterations with housekeeping (chores.h), or as soon afterwards as it can propose.
+  // iterations with housekeeping (housekeeping.h), or as soon afterwards as it can propose.
   void ScheduleMemberCheck() { is_member_check_due_ = true; }
   // Proposes one entry, if this node leads and one is due. `has_housekeeping` is true in an
   // iteration that does housekeeping.

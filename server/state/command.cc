@@ -68,7 +68,7 @@ struct ReleaseExtras {
 };
 template <typename IO, typename T>
 void ReleaseTail(IO& io, T& release) {
-  Rare<ReleaseExtras> extras;
+  Sparse<ReleaseExtras> extras;
   if (std::is_const_v<T> && (!release.acquire.is_zero() || release.is_unused)) {
     extras.Set({release.acquire, release.is_unused});
   }

@@ -21,7 +21,7 @@
 
 #include "absl/strings/string_view.h"
 #include "protocol/base/sip_hash.h"
-#include "server/state/containers/rare.h"
+#include "server/state/containers/sparse.h"
 #include "server/state/types.h"
 
 namespace lockd::state {
@@ -81,7 +81,7 @@ class Hasher {
     for (const T& item : list) each(item);
   }
   template <typename T, typename Fields>
-  void Tail(const Rare<T>& value, Fields fields) {
+  void Tail(const Sparse<T>& value, Fields fields) {
     if (value) fields(*value);
   }
 

@@ -25,7 +25,7 @@
 #include "protocol/base/check.h"
 #include "protocol/base/lock_mode.h"
 #include "protocol/base/strong_int.h"
-#include "server/state/containers/rare.h"
+#include "server/state/containers/sparse.h"
 
 namespace lockd::state {
 
@@ -79,7 +79,7 @@ class BasicFieldWriter {
   }
   // At the end of a payload: all fields of the value, or nothing if it is the default.
   template <typename T, typename Fields>
-  void Tail(const Rare<T>& value, Fields fields) {
+  void Tail(const Sparse<T>& value, Fields fields) {
     if (value) fields(*value);
   }
 
@@ -150,9 +150,9 @@ class FieldReader {
     for (size_t i = 0; i < count && reader_.ok(); ++i) each(list.emplace_back());
   }
   template <typename T, typename Fields>
-  void Tail(Rare<T>& value, Fields fields) {
+  void Tail(Sparse<T>& value, Fields fields) {
     if (reader_.AtEnd()) {
-      value = Rare<T>();
+      value = Sparse<T>();
       return;
     }
     T read{};

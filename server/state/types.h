@@ -20,7 +20,7 @@
 #include "protocol/base/policy.h"
 #include "protocol/base/time.h"
 #include "protocol/limits.h"
-#include "server/state/containers/rare.h"
+#include "server/state/containers/sparse.h"
 #include "server/state/lock_modes.h"
 
 namespace lockd::state {
@@ -139,7 +139,7 @@ struct HoldExtras {
 struct HoldSpec {
   int64_t max_hold_ms = 0;  // 0: none
   LockMode mode = LockMode::kExclusive;
-  Rare<HoldExtras> more{};
+  Sparse<HoldExtras> more{};
   friend bool operator==(const HoldSpec&, const HoldSpec&) = default;
 };
 
@@ -150,7 +150,7 @@ struct OpenSession {
   int64_t ttl_ms = 0;
   int64_t grace_ms = 0;  // 0: no disconnect grace
   std::string owner_id;
-  Rare<std::string> principal{};  // who opens it; empty: anonymous, or below feature level 2
+  Sparse<std::string> principal{};  // who opens it; empty: anonymous, or below feature level 2
 };
 struct AttachSession {
   SessionId session;

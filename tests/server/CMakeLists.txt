@@ -6,7 +6,7 @@ lockd_test(server_test LABEL unit EXTRA
 
 lockd_test(net_test LABEL unit EXTRA
   SOURCES net/client_connections_test.cc net/disk_watch_test.cc net/frame_connection_test.cc net/handshakes_test.cc
-    net/listener_test.cc net/node_runner_test.cc net/peer_transport_test.cc net/stand_in_test.cc
+    net/listener_test.cc net/node_runner_test.cc net/peer_transport_test.cc net/fallback_thread_test.cc
     net/storage_executor_test.cc http/http_port_test.cc http/metrics_text_test.cc http/router_test.cc http/site_test.cc
   DEPS lockd_certificates lockd_http nlohmann_json::nlohmann_json
   SLOW "*Idle*:*MissingFolder*")

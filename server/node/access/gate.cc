@@ -107,8 +107,8 @@ bool Gate::Record(const FrameView& frame, RequestRef* request,
     if (unmet) links_.ReplyNotServing(*request);
     return !unmet;
   }
-  links_.journal().OnAsked(request, wire, WhoAsks(*request, trace_id),
-                           {.is_allowed = !unmet, .is_traced = !trace_id.empty()});
+  links_.journal().OnRequestReceived(request, wire, WhoAsks(*request, trace_id),
+                                     {.is_allowed = !unmet, .is_traced = !trace_id.empty()});
   if (unmet) Deny(*request, *unmet, trace_id);
   return !unmet;
 }

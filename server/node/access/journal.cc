@@ -21,15 +21,15 @@ bool IsRoutine(Opcode opcode, const google::protobuf::Message& wire) {
 
 }  // namespace
 
-void Journal::OnAsked(RequestRef* request, const google::protobuf::Message& wire, Fields who,
-                      Asked asked) {
+void Journal::OnRequestReceived(RequestRef* request, const google::protobuf::Message& wire,
+                                Fields who, RequestFlags flags) {
   if (IsRoutine(request->opcode, wire)) return;
   Line line{.fields = std::move(who),
-            .is_audited = asked.is_allowed && IsAudited(request->opcode) &&
+            .is_audited = flags.is_allowed && IsAudited(request->opcode) &&
                           context_.options.audit != AuditLevel::kOff,
-            .is_traced = asked.is_traced && MayTraceOneMore()};
+            .is_traced = flags.is_traced && MayTraceOneMore()};
   if (!line.is_audited && !line.is_traced) return;
-  if (asked.is_allowed) AddMessageFields(wire, &line.fields);  // else the error says it
+  if (flags.is_allowed) AddMessageFields(wire, &line.fields);  // else the error says it
   request->journal_line = last_line_ = NextRequestId(last_line_);
   unanswered_[last_line_] = std::move(line);
 }

@@ -36,12 +36,13 @@ class Journal {
            opcode != Opcode::kGetPolicy;
   }
 
-  struct Asked {
+  struct RequestFlags {
     bool is_allowed = true;
     bool is_traced = false;
   };
   // Marks the request if it is to leave a line.
-  void OnAsked(RequestRef* request, const google::protobuf::Message& wire, Fields who, Asked asked);
+  void OnRequestReceived(RequestRef* request, const google::protobuf::Message& wire, Fields who,
+                         RequestFlags flags);
   // Of a marked request, also if its client has gone.
   void OnAnswer(const RequestRef& request, const google::protobuf::Message& reply);
   void OnError(const RequestRef& request, pb::ErrorCode code, absl::string_view message);

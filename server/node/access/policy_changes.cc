@@ -21,7 +21,7 @@ void PolicyChanges::On(const RequestRef& request, const pb::SetPolicyRequest& wi
   state::SetPolicy command{PolicyOf(wire.policy())};
   // What else is wrong, Submit says.
   if (context_.is_serving && Validate(command.policy).ok()) {
-    if (const std::string why = Objection(request.connection, command.policy); !why.empty()) {
+    if (const std::string why = WhyRefused(request.connection, command.policy); !why.empty()) {
       links_.ReplyError(request, pb::ERROR_CODE_INVALID_ARGUMENT, why);
       return;
     }
@@ -30,7 +30,7 @@ void PolicyChanges::On(const RequestRef& request, const pb::SetPolicyRequest& wi
   commands_.Submit(request, std::move(command), bytes, Admission::kWindDown);
 }
 
-std::string PolicyChanges::Objection(ConnectionId author, const Policy& policy) const {
+std::string PolicyChanges::WhyRefused(ConnectionId author, const Policy& policy) const {
   if (policy.is_none()) return "";
   if (const NodeId open = peer_links_.FirstWithout(kPeerFeatureOnlyTls); !open.is_zero()) {
     return absl::StrCat("a policy needs TLS on all nodes, and node ", open,
@@ -64,11 +64,12 @@ void PolicyChanges::OfferOverride(LocalTime now) {
   const bool is_first = offer_at_ == LocalTime{};
   if (database.IsOverrideUsed(own.file_hash)) {
     has_override_ = false;
-    const bool is_news = !is_first && database.policy()->policy == own.policy;
-    context_.outbox.Warn(is_news ? "--policy-override is the cluster's policy now; leave the flag "
-                                   "out from the next start on"
-                                 : "--policy-override is ignored: this file was used before. To "
-                                   "use it again, change a comment in it");
+    const bool is_own_change = !is_first && database.policy()->policy == own.policy;
+    context_.outbox.Warn(is_own_change
+                             ? "--policy-override is the cluster's policy now; leave the flag "
+                               "out from the next start on"
+                             : "--policy-override is ignored: this file was used before. To "
+                               "use it again, change a comment in it");
     return;
   }
   if (now < offer_at_) return;

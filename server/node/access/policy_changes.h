@@ -43,7 +43,7 @@ class PolicyChanges {
 
  private:
   // Why this client may not set this policy, which is valid; empty: it may.
-  [[nodiscard]] std::string Objection(ConnectionId author, const Policy& policy) const;
+  [[nodiscard]] std::string WhyRefused(ConnectionId author, const Policy& policy) const;
   void OfferOverride(LocalTime now);
   void AuditOverrides();
 

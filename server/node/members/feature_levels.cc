@@ -34,8 +34,9 @@ void FeatureLevels::OnTime(LocalTime now) {
   Remember(now);
   WithholdFromOlder();
   WarnOfOlder();
-  const Outlook outlook = context_.is_serving ? Judge() : Outlook{};
-  is_due_ = outlook.level != 0 && outlook.held_back_by.empty() && outlook.remaining_ns <= 0;
+  const NextLevelStatus next_status = context_.is_serving ? CheckNextLevel() : NextLevelStatus{};
+  is_due_ =
+      next_status.level != 0 && next_status.held_back_by.empty() && next_status.remaining_ns <= 0;
 }
 
 // What the core has for its followers leaves in this very turn.
@@ -72,11 +73,11 @@ uint32_t FeatureLevels::LevelOf(NodeId member) const {
 
 // ---- The next level
 
-FeatureLevels::Outlook FeatureLevels::Judge() const {
-  Outlook outlook;
+FeatureLevels::NextLevelStatus FeatureLevels::CheckNextLevel() const {
+  NextLevelStatus next_status;
   const uint32_t next = context_.database->feature_level() + 1;
-  if (next > state::kFeatureLevelMax) return outlook;
-  outlook.level = next;
+  if (next > state::kFeatureLevelMax) return next_status;
+  next_status.level = next;
   std::vector<std::string> obstacles;
   for (const state::Member& member : context_.database->members()) {
     std::string obstacle = Obstacle(member.node_id, next);
@@ -88,11 +89,12 @@ FeatureLevels::Outlook FeatureLevels::Judge() const {
     const auto named = named_.find(member.node_id);
     const bool is_known = named != named_.end() && named->second.level >= next;
     const int64_t named_ns = is_known ? now_ - named->second.since : 0;
-    outlook.remaining_ns = std::max(
-        outlook.remaining_ns, context_.options.feature_level_wait_ms * kNanosPerMilli - named_ns);
+    next_status.remaining_ns =
+        std::max(next_status.remaining_ns,
+                 context_.options.feature_level_wait_ms * kNanosPerMilli - named_ns);
   }
-  outlook.held_back_by = absl::StrJoin(obstacles, "; ");
-  return outlook;
+  next_status.held_back_by = absl::StrJoin(obstacles, "; ");
+  return next_status;
 }
 
 std::string FeatureLevels::Obstacle(NodeId member, uint32_t level) const {
@@ -109,12 +111,16 @@ std::optional<state::SetFeatureLevel> FeatureLevels::Next() {
   // A member may stand in the log that the state does not know yet.
   const raft::Raft& raft = *context_.raft;
   if (raft.applied_index() < raft.configuration_index()) return std::nullopt;
-  const Outlook outlook = Judge();
-  if (outlook.level == 0 || !outlook.held_back_by.empty()) AnswerWaiting(outlook.held_back_by);
-  const bool is_wanted = !waiting_.empty() || outlook.remaining_ns <= 0;
-  if (outlook.level == 0 || !outlook.held_back_by.empty() || !is_wanted) return std::nullopt;
+  const NextLevelStatus next_status = CheckNextLevel();
+  if (next_status.level == 0 || !next_status.held_back_by.empty()) {
+    AnswerWaiting(next_status.held_back_by);
+  }
+  const bool is_wanted = !waiting_.empty() || next_status.remaining_ns <= 0;
+  if (next_status.level == 0 || !next_status.held_back_by.empty() || !is_wanted) {
+    return std::nullopt;
+  }
   LOCKD_REACH(kFeatureLevelRaised);
-  proposed_ = outlook.level;
+  proposed_ = next_status.level;
   context_.outbox.Note(absl::StrCat("raising the cluster's feature level to ", proposed_,
                                     ": older versions of lockd can no longer take part"));
   return state::SetFeatureLevel{proposed_};
@@ -172,15 +178,15 @@ std::vector<std::string> FeatureLevels::Notices() const {
   std::vector<std::string> notices;
   if (!context_.is_serving) return notices;
   for (const NodeId member : older_) notices.push_back(TooOld(member));
-  const Outlook outlook = Judge();
-  if (outlook.level == 0) return notices;
-  if (outlook.held_back_by.empty()) {
-    notices.push_back(absl::StrCat("feature level ", outlook.level, " follows in at most ",
-                                   outlook.remaining_ns / kNanosPerHour + 1,
+  const NextLevelStatus next_status = CheckNextLevel();
+  if (next_status.level == 0) return notices;
+  if (next_status.held_back_by.empty()) {
+    notices.push_back(absl::StrCat("feature level ", next_status.level, " follows in at most ",
+                                   next_status.remaining_ns / kNanosPerHour + 1,
                                    " h, or now with `lockctl raise-feature-level`"));
   } else {
-    notices.push_back(
-        absl::StrCat("feature level ", outlook.level, " has to wait: ", outlook.held_back_by));
+    notices.push_back(absl::StrCat("feature level ", next_status.level,
+                                   " has to wait: ", next_status.held_back_by));
   }
   return notices;
 }

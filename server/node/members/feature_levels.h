@@ -72,7 +72,7 @@ class FeatureLevels {
     LocalTime since;
   };
   // About the next level.
-  struct Outlook {
+  struct NextLevelStatus {
     uint32_t level = 0;        // 0: this program knows none above the present one
     std::string held_back_by;  // empty: by nobody
     int64_t remaining_ns = 0;  // of the time that all must have been able to
@@ -80,7 +80,7 @@ class FeatureLevels {
 
   // By its last hello, or this node's own; 0: none was heard.
   [[nodiscard]] uint32_t LevelOf(NodeId member) const;
-  [[nodiscard]] Outlook Judge() const;
+  [[nodiscard]] NextLevelStatus CheckNextLevel() const;
   // Why this member holds back the next level; empty: it does not.
   [[nodiscard]] std::string Obstacle(NodeId member, uint32_t level) const;
   void Remember(LocalTime now);

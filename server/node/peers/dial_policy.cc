@@ -7,7 +7,7 @@
 
 namespace lockd::node {
 
-LinkPatience LinkPatienceFor(int64_t election_ms_max) {
+LinkTimeouts LinkTimeoutsFor(int64_t election_ms_max) {
   // An election bears a round trip up to its shortest timeout: at most 3/4 of the longest.
   const int64_t dial_ms_max = std::clamp<int64_t>(election_ms_max * 3 / 4, 300, 1'000);
   return {.dial_ms = std::clamp<int64_t>(election_ms_max, 200, dial_ms_max),
@@ -34,9 +34,9 @@ void DialPolicy::OnBroken(NodeId peer, bool was_greeted) {
   found->second.elsewhere = !was_greeted;
 }
 
-void DialPolicy::OnNews(NodeId peer) {
+void DialPolicy::OnPeerUpdate(NodeId peer) {
   const auto found = targets_.find(peer);
-  if (found != targets_.end()) found->second.has_news = true;
+  if (found != targets_.end()) found->second.has_update = true;
 }
 
 std::vector<PeerDial> DialPolicy::TakeDue(const std::vector<state::Member>& peers, LocalTime now) {
@@ -60,7 +60,7 @@ std::vector<PeerDial> DialPolicy::TakeDue(const std::vector<state::Member>& peer
     target.state = State::kDialling;
     target.tried_at = now;
     target.due = kNeverLocal;
-    target.has_news = false;
+    target.has_update = false;
     due.push_back({.peer = peer, .address = target.address, .elsewhere = target.elsewhere});
   }
   return due;
@@ -78,8 +78,8 @@ void DialPolicy::SetRest(Target& target, LocalTime now) {
     // Since the dial began: whoever has waited for an answer need not wait again.
     target.due = target.tried_at + jittered * kNanosPerMilli;
   }
-  if (target.state == State::kUp) target.has_news = false;
-  if (!target.has_news) return;
+  if (target.state == State::kUp) target.has_update = false;
+  if (!target.has_update) return;
   // Two nodes that keep dropping each other's links would otherwise never rest. What a dial has
   // sent before the news may have been lost, and the kernel sends it again only after a second.
   const int64_t after_ms = target.state == State::kDialling ? kAnswerMs : kRestMsMin;

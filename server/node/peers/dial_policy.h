@@ -27,7 +27,7 @@
 namespace lockd::node {
 
 // How long a node waits for another one before it takes the connection for dead.
-struct LinkPatience {
+struct LinkTimeouts {
   // For an address to answer. One packet is sent in this time: it is what a node may go on being
   // missed for when an outage is over.
   int64_t dial_ms = 0;
@@ -36,7 +36,7 @@ struct LinkPatience {
   // would stay silent for as long again, and a new one works at once.
   int64_t silence_ms = 0;
 };
-[[nodiscard]] LinkPatience LinkPatienceFor(int64_t election_ms_max);
+[[nodiscard]] LinkTimeouts LinkTimeoutsFor(int64_t election_ms_max);
 
 class DialPolicy {
  public:
@@ -54,7 +54,7 @@ class DialPolicy {
   // `was_greeted`: it was this node that had answered.
   void OnBroken(NodeId peer, bool was_greeted);
   // Its process lives, or it dropped the link that it had dialled.
-  void OnNews(NodeId peer);
+  void OnPeerUpdate(NodeId peer);
 
   // Last in each turn: which of `peers` are to be dialled now. All others are forgotten.
   [[nodiscard]] std::vector<PeerDial> TakeDue(const std::vector<state::Member>& peers,
@@ -72,7 +72,7 @@ class DialPolicy {
     LocalTime tried_at{};       // the last dial began
     int64_t rest_ms = 0;        // grows from dial to dial
     bool elsewhere = false;     // the last connection was to something else than this node
-    bool has_news = false;      // since the last dial
+    bool has_update = false;    // since the last dial
     Ended ended = Ended::kNot;  // since the last turn
   };
 

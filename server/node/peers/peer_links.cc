@@ -195,7 +195,7 @@ void PeerLinks::OnHello(PeerLinkId id, Link& link, const FrameView& frame) {
   // Else it may refuse this node as before, at every attempt.
   if (formation_.ListensTo(claim.node_id)) warned_.erase(claim.node_id);
   if (!is_first) return;
-  if (!link.is_dialed) dial_policy_.OnNews(link.peer);
+  if (!link.is_dialed) dial_policy_.OnPeerUpdate(link.peer);
   if (link.is_dialed && !link.dialed.is_zero()) formation_.addresses().OnReached(link.dialed);
   CloseOlder(id, link, /*greeted_too=*/true);
   for (const PeerLinkId other : move.others) {
@@ -438,7 +438,7 @@ void PeerLinks::Forget(PeerLinkId id) {
   links_.erase(place);
   if (link.is_dialed && !link.is_greeted) formation_.addresses().OnMissed(link.dialed);
   if (!link.is_dialed) {
-    if (link.is_greeted) dial_policy_.OnNews(link.peer);
+    if (link.is_greeted) dial_policy_.OnPeerUpdate(link.peer);
     return;
   }
   // Another one has taken its place, or has not.

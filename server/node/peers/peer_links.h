@@ -53,7 +53,7 @@ class PeerLinks {
       : options_(options),
         formation_(formation),
         outbox_(outbox),
-        silence_ms_(LinkPatienceFor(options.election_ms_max).silence_ms),
+        silence_ms_(LinkTimeoutsFor(options.election_ms_max).silence_ms),
         dial_policy_(options.seed),
         frame_deadlines_(options.peer_frame_timeout_ms) {}
 

@@ -70,7 +70,7 @@ struct Session {
   SessionId id;
   Nonce nonce{};
   std::string owner_id;
-  Rare<std::string> principal;  // as in OpenSession
+  Sparse<std::string> principal;  // as in OpenSession
   int64_t ttl_ms = 0;
   int64_t grace_ms = 0;
   ConnectionEpoch epoch;

@@ -36,7 +36,7 @@ class NamesTest : public testing::Test {
     while (answered_ < server_->answers.size()) Answer("");
   }
 
-  std::shared_ptr<Names> MakeNames(milliseconds patience) {
+  std::shared_ptr<Names> MakeNames(milliseconds timeout) {
     return std::make_shared<Names>(
         [server = server_](const std::string&, Names::Addresses* found) {
           const std::string address = server->waits.at(server->asked++).get();
@@ -44,7 +44,7 @@ class NamesTest : public testing::Test {
           found->push_back(asio::ip::make_address(address));
           return error_code();
         },
-        patience);
+        timeout);
   }
   void Answer(const std::string& address) { server_->answers.at(answered_++).set_value(address); }
 

@@ -36,7 +36,7 @@ TEST(PolicyFile, AMistakeIsRefusedWithItsLine) {
   const std::string token = "[[token]]\nwho = 'a'\nsha256 = '" + std::string(64, 'f') + "'\n";
   std::string deep;
   for (int i = 0; i < 100'000; ++i) deep += "a.";
-  const std::vector<std::pair<std::string, std::string>> mistakes = {
+  const std::vector<std::pair<std::string, std::string>> errors = {
       {"", "p: has no [[rule]]"},
       {rule + "names = [b]", "p:4: this is not TOML"},
       {rule + "[[ ", "p:4: this is not TOML"},
@@ -54,7 +54,7 @@ TEST(PolicyFile, AMistakeIsRefusedWithItsLine) {
       {rule + token + token, "p: the token of a is listed twice"},
       {deep + "a = 1", "p: is no policy"},
   };
-  for (const auto& [text, why] : mistakes) {
+  for (const auto& [text, why] : errors) {
     EXPECT_THAT(std::string(ParsePolicy("p", text).status().message()), ::testing::StartsWith(why));
   }
 }

@@ -48,11 +48,11 @@ TEST(MetricsText, EscapesLabels) {
 }
 
 TEST(MetricsText, CountsInEachBucketOfAHistogramWhatIsBelowItToo) {
-  node::Insight insight;
-  insight.latencies.Record(Latency::kSync, 50'000);
-  insight.latencies.Record(Latency::kSync, 100'000);
-  insight.latencies.Record(Latency::kSync, 7'200'000'000'000);
-  const std::string text = MetricsText(SomeStatus(), insight);
+  node::Diagnostics diagnostics;
+  diagnostics.latencies.Record(Latency::kSync, 50'000);
+  diagnostics.latencies.Record(Latency::kSync, 100'000);
+  diagnostics.latencies.Record(Latency::kSync, 7'200'000'000'000);
+  const std::string text = MetricsText(SomeStatus(), diagnostics);
   EXPECT_THAT(text, HasSubstr("\n# TYPE lockd_sync_seconds histogram\n"
                               "lockd_sync_seconds_bucket{le=\"0.000064\"} 1\n"
                               "lockd_sync_seconds_bucket{le=\"0.000128\"} 2\n"));
@@ -63,9 +63,9 @@ TEST(MetricsText, CountsInEachBucketOfAHistogramWhatIsBelowItToo) {
 
 TEST(MetricsText, ALeaderTellsHowFarTheOthersAre) {
   EXPECT_THAT(MetricsText(SomeStatus(), {}), Not(HasSubstr("lockd_follower")));
-  node::Insight insight;
-  insight.followers = {{NodeId{1}, 0, true}, {NodeId{3}, 40, false}};
-  const std::string text = MetricsText(SomeStatus(), insight);
+  node::Diagnostics diagnostics;
+  diagnostics.followers = {{NodeId{1}, 0, true}, {NodeId{3}, 40, false}};
+  const std::string text = MetricsText(SomeStatus(), diagnostics);
   EXPECT_THAT(text, HasSubstr("\nlockd_follower_lag_entries{node_id=\"1\"} 0\n"
                               "lockd_follower_lag_entries{node_id=\"3\"} 40\n"));
   EXPECT_THAT(text, HasSubstr("\nlockd_follower_connected{node_id=\"3\"} 0\n"));

@@ -29,16 +29,16 @@ using Json = nlohmann::json;
 class SiteTest : public ::testing::Test {
  protected:
   Response Get(const std::string& target, SiteOptions options = {}) {
-    Questions questions(
+    NodeQuerier querier(
         &io_, &io_,
         [this](const node::Credentials&, Opcode opcode, const std::string& request,
-               const std::function<void(Answer)>& done) {
+               const std::function<void(QueryResult)>& done) {
           if (is_silent_) return;
           ++asked_;
           done(AnswerTo(opcode, request));
         },
         std::chrono::milliseconds(is_silent_ ? 1 : 60'000));
-    Site site(&questions, options);
+    Site site(&querier, options);
     std::optional<Response> response;
     boost::asio::co_spawn(io_, site.Respond({"GET", target}),
                           [&response](const std::exception_ptr& error, Response got) {
@@ -50,9 +50,9 @@ class SiteTest : public ::testing::Test {
     return response.value_or(Response{.status = 0, .body = "no response"});
   }
 
-  Answer AnswerTo(Opcode opcode, const std::string& request) {
-    if (!refusal_.ok()) return {.reply = refusal_, .insight = {}};
-    if (opcode == Opcode::kStatus) return {.reply = status_.SerializeAsString(), .insight = {}};
+  QueryResult AnswerTo(Opcode opcode, const std::string& request) {
+    if (!refusal_.ok()) return {.reply = refusal_, .diagnostics = {}};
+    if (opcode == Opcode::kStatus) return {.reply = status_.SerializeAsString(), .diagnostics = {}};
     pb::ListLocksRequest wanted;
     EXPECT_TRUE(wanted.ParseFromString(request));
     EXPECT_TRUE(wanted.stale());
@@ -65,7 +65,7 @@ class SiteTest : public ::testing::Test {
       lock->set_status(pb::LOCK_STATUS_HELD);
     }
     reply.set_next_cursor(at < names_.size() ? at : 0);
-    return {.reply = reply.SerializeAsString(), .insight = {}};
+    return {.reply = reply.SerializeAsString(), .diagnostics = {}};
   }
 
   void HaveLocks(int count) {

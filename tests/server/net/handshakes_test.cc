@@ -84,7 +84,7 @@ TEST_F(HandshakesTest, InACrowdTheNewestGoesFirstAndAllGetTheirTurn) {
 
 TEST_F(HandshakesTest, TimeInTheQueueDoesNotCount) {
   using std::chrono::milliseconds;
-  Open({.patience = milliseconds(0), .dial_patience = milliseconds(0), .threads = 0});
+  Open({.timeout = milliseconds(0), .dial_timeout = milliseconds(0), .threads = 0});
   Dial(&first_);
   io_.poll();
   EXPECT_TRUE(first_.ok()) << first_;

@@ -24,7 +24,7 @@ namespace asio = boost::asio;
 using asio::ip::tcp;
 using boost::system::error_code;
 
-constexpr std::chrono::seconds kLinkPatience{20};
+constexpr std::chrono::seconds kLinkTimeout{20};
 
 class Transport : public testing::Test {
  protected:
@@ -54,14 +54,14 @@ class Transport : public testing::Test {
     wakeup_ = actions.next_wakeup;
   }
   void RunUntil(const std::function<bool()>& condition) {
-    const auto end = std::chrono::steady_clock::now() + kLinkPatience;
+    const auto end = std::chrono::steady_clock::now() + kLinkTimeout;
     while (!condition()) {
       ASSERT_LT(std::chrono::steady_clock::now(), end);
       Turn();
       io_.restart();
       io_.run_one_for(std::clamp(std::chrono::nanoseconds(wakeup_ - NodeRunner::Now()),
                                  std::chrono::nanoseconds(0),
-                                 std::chrono::nanoseconds(kLinkPatience)));
+                                 std::chrono::nanoseconds(kLinkTimeout)));
     }
   }
   // The peer's end of the next link that the node dials.

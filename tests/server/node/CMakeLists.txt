@@ -4,7 +4,7 @@ lockd_library(lockd_node_env SOURCES node_env.cc node_env_relays.cc snapshots/sn
 
 lockd_test(node_test LABEL unit SEARCHES Time.WithALongHeartbeatAYearIsFewTurns
   SOURCES
-    chores_test.cc
+    housekeeping_test.cc
     cluster_clock_test.cc
     peers/dial_policy_test.cc
     peers/digest_watch_test.cc
@@ -24,7 +24,7 @@ lockd_test(node_test LABEL unit SEARCHES Time.WithALongHeartbeatAYearIsFewTurns
     node_forming_test.cc
     node_lease_test.cc
     node_locks_test.cc
-    node_lone_founder_test.cc
+    node_lone_initial_member_test.cc
     node_moves_test.cc
     node_snapshot_test.cc
     node_time_test.cc

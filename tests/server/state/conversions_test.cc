@@ -406,11 +406,11 @@ class Converters {
     const std::string whole = WriteSnapshot(db);
     db.BeginSnapshot();
     std::string content;
-    std::string piece;
+    std::string chunk;
     bool is_last = false;
     for (int step = 0; step < 15 && !is_last; ++step) {
-      is_last = db.NextSnapshotPiece(300, &piece);
-      content += piece;
+      is_last = db.NextSnapshotPiece(300, &chunk);
+      content += chunk;
       Step();
     }
     if (!is_last) content += FinishSnapshot(db);

@@ -103,7 +103,7 @@ TEST_F(Dialling, BeginsAgainWhenThereIsNewsOfThePeer) {
     dialled_at = NextDial();
   }
   policy_.OnFailed(kPeer);
-  policy_.OnNews(kPeer);
+  policy_.OnPeerUpdate(kPeer);
   // Not at once: two nodes that drop each other's links are news to each other all the time.
   EXPECT_FALSE(IsDialled(dialled_at + 19));
   EXPECT_TRUE(IsDialled(dialled_at + 20));
@@ -112,12 +112,12 @@ TEST_F(Dialling, BeginsAgainWhenThereIsNewsOfThePeer) {
 // An outage is over: the peer's dial got through, and this node's was lost on the way.
 TEST_F(Dialling, BeginsAgainWhenThePeerIsThereAndHasNotAnswered) {
   ASSERT_TRUE(IsDialled(1'000));
-  policy_.OnNews(kPeer);
+  policy_.OnPeerUpdate(kPeer);
   EXPECT_FALSE(IsDialled(1'010));  // an answer may be on its way
   EXPECT_EQ(NextDial(), 1'100);
   EXPECT_FALSE(IsDialled(1'900));
   // The end of the first dial is not told any more; this one's is.
-  policy_.OnNews(kPeer);
+  policy_.OnPeerUpdate(kPeer);
   policy_.OnConnected(kPeer);
   EXPECT_FALSE(IsDialled(2'000));
   policy_.OnBroken(kPeer, true);
@@ -127,7 +127,7 @@ TEST_F(Dialling, BeginsAgainWhenThePeerIsThereAndHasNotAnswered) {
 TEST_F(Dialling, IgnoresNewsOfAPeerThatItHasALinkWith) {
   ASSERT_TRUE(IsDialled(1'000));
   policy_.OnConnected(kPeer);
-  policy_.OnNews(kPeer);
+  policy_.OnPeerUpdate(kPeer);
   policy_.OnFailed(kPeer);  // of an older dial
   EXPECT_FALSE(IsDialled(2'000));
 }
@@ -161,7 +161,7 @@ TEST_F(Dialling, FollowsThePeers) {
   EXPECT_FALSE(IsDialled(9'000));
 }
 
-TEST(Patience, FollowsTheElectionTimeoutWithinBounds) {
+TEST(LinkTimeouts, FollowsTheElectionTimeoutWithinBounds) {
   struct Row {
     int64_t election_ms_max;
     int64_t dial_ms;
@@ -170,9 +170,9 @@ TEST(Patience, FollowsTheElectionTimeoutWithinBounds) {
   for (const Row& row :
        {Row{20, 200, 1'000}, Row{300, 300, 1'000}, Row{600, 450, 1'200}, Row{1'000, 750, 2'000},
         Row{5'000, 1'000, 10'000}, Row{600'000, 1'000, 60'000}}) {
-    const LinkPatience patience = LinkPatienceFor(row.election_ms_max);
-    EXPECT_EQ(patience.dial_ms, row.dial_ms);
-    EXPECT_EQ(patience.silence_ms, row.silence_ms);
+    const LinkTimeouts timeouts = LinkTimeoutsFor(row.election_ms_max);
+    EXPECT_EQ(timeouts.dial_ms, row.dial_ms);
+    EXPECT_EQ(timeouts.silence_ms, row.silence_ms);
   }
 }
 

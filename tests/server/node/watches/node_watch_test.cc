@@ -163,7 +163,7 @@ TEST(NodeHistory, ARestartResetsTheCountersButKeepsTheLostHolds) {
   env.Start(1);
   env.AwaitLeader();
   EXPECT_THAT(LockCountersOf(env), ElementsAre(0, 0, 0));
-  const Insight insight = env.node(1).insight({});
+  const Diagnostics insight = env.node(1).insight({});
   ASSERT_EQ(insight.last_lost.size(), 1u);
   EXPECT_EQ(insight.last_lost[0].lock_id(), "lost");
 }

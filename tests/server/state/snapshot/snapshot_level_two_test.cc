@@ -161,11 +161,11 @@ TEST(SnapshotOfLevelTwo, AChangeAtAnyMomentDoesNotShow) {
       LevelTwo world;
       world.db().BeginSnapshot();
       std::string written;
-      std::string piece;
+      std::string chunk;
       while (written.size() < moment) {
         ASSERT_FALSE(
-            world.db().NextSnapshotPiece(std::min<size_t>(64, moment - written.size()), &piece));
-        written += piece;
+            world.db().NextSnapshotPiece(std::min<size_t>(64, moment - written.size()), &chunk));
+        written += chunk;
       }
       change.make(world);
       written += FinishSnapshot(world.db());

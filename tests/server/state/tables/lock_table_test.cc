@@ -94,7 +94,7 @@ TEST(SeveralHolds, AreRefusedOutOfOrder) {
 // Between two pieces one of them ends, at each place of the walk, and another one begins.
 TEST(SeveralHolds, AreInASnapshotAsTheyWereWhenItBegan) {
   constexpr size_t kPieceBytes = 50;
-  const auto write = [](size_t pieces_before, uint64_t ended) {
+  const auto write = [](size_t chunks_before, uint64_t ended) {
     SeveralHolds world;
     const SessionTable sessions(&world.digest);
     const HoldEnds ends(&world.digest, HashKey{});
@@ -103,15 +103,15 @@ TEST(SeveralHolds, AreInASnapshotAsTheyWereWhenItBegan) {
     SnapshotWriter writer(cluster, {}, {}, world.digest.value(), &sessions, &ends, &world.locks);
     world.locks.set_snapshot(&writer);
     std::string content;
-    std::string piece;
+    std::string chunk;
     bool is_last = false;
-    for (size_t pieces = 0; !is_last; ++pieces) {
-      if (pieces == pieces_before) {
+    for (size_t chunks = 0; !is_last; ++chunks) {
+      if (chunks == chunks_before) {
         world.EndA(ended);
         world.HoldA(10);
       }
-      is_last = writer.NextPiece(kPieceBytes, &piece);
-      content += piece;
+      is_last = writer.NextPiece(kPieceBytes, &chunk);
+      content += chunk;
     }
     return content;
   };
@@ -122,9 +122,9 @@ TEST(SeveralHolds, AreInASnapshotAsTheyWereWhenItBegan) {
   constexpr auto kHold = RecordKind::kLock;
   EXPECT_THAT(kinds, ElementsAre(kHold, kHold, kHold, kHold, RecordKind::kWaiter,
                                  RecordKind::kWaiter, kHold, RecordKind::kEnd));
-  for (size_t pieces = 0; pieces < expected.size() / kPieceBytes; ++pieces) {
+  for (size_t chunks = 0; chunks < expected.size() / kPieceBytes; ++chunks) {
     for (const uint64_t ended : {1U, 3U, 4U, 6U}) {
-      EXPECT_EQ(write(pieces, ended), expected) << ended << " ends before piece " << pieces;
+      EXPECT_EQ(write(chunks, ended), expected) << ended << " ends before piece " << chunks;
     }
   }
 }

@@ -1,4 +1,4 @@
-// StandIn: lets the loop's own thread wait for the disk, without the risk of a frozen node.
+// FallbackThread: lets the loop's own thread wait for the disk, without the risk of a frozen node.
 //
 // To hand a write to another thread and its completion back costs about as much as a fast disk
 // takes for it. So the loop's thread makes such writes itself. But any write may hang, and the node
@@ -10,8 +10,8 @@
 // One thread at a time runs handlers, so "loop only" still holds.
 //
 // Threading: loop only.
-#ifndef LOCKD_SERVER_NET_STAND_IN_H_
-#define LOCKD_SERVER_NET_STAND_IN_H_
+#ifndef LOCKD_SERVER_NET_FALLBACK_THREAD_H_
+#define LOCKD_SERVER_NET_FALLBACK_THREAD_H_
 
 #include <boost/asio/io_context.hpp>
 #include <chrono>
@@ -25,16 +25,16 @@
 
 namespace lockd::net {
 
-class StandIn {
+class FallbackThread {
  public:
   // One thread runs `io`, which outlives this. Its concurrency hint must not be 1: Asio would keep
-  // what a handler posts from other threads until that handler returns. `on_stepping_in` runs on
+  // what a handler posts from other threads until that handler returns. `on_takeover` runs on
   // the loop.
-  StandIn(boost::asio::io_context* io, std::chrono::steady_clock::duration patience,
-          std::function<void()> on_stepping_in);
-  ~StandIn();
-  StandIn(const StandIn&) = delete;
-  StandIn& operator=(const StandIn&) = delete;
+  FallbackThread(boost::asio::io_context* io, std::chrono::steady_clock::duration timeout,
+                 std::function<void()> on_takeover);
+  ~FallbackThread();
+  FallbackThread(const FallbackThread&) = delete;
+  FallbackThread& operator=(const FallbackThread&) = delete;
 
   // Calls `blocking`, which touches nothing of the loop. Other handlers may run meanwhile, but they
   // do not call this.
@@ -57,8 +57,8 @@ class StandIn {
 
   // Constant after construction.
   boost::asio::io_context* const io_;
-  const std::chrono::steady_clock::duration patience_;
-  const std::function<void()> on_stepping_in_;
+  const std::chrono::steady_clock::duration timeout_;
+  const std::function<void()> on_takeover_;
 
   Mutex mutex_;
   CondVar changed_;
@@ -70,4 +70,4 @@ class StandIn {
 
 }  // namespace lockd::net
 
-#endif  // LOCKD_SERVER_NET_STAND_IN_H_
+#endif  // LOCKD_SERVER_NET_FALLBACK_THREAD_H_

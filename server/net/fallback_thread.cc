@@ -1,4 +1,4 @@
-#include "server/net/stand_in.h"
+#include "server/net/fallback_thread.h"
 
 #include <boost/asio/post.hpp>
 #include <utility>
@@ -9,14 +9,14 @@ namespace lockd::net {
 
 using std::chrono::steady_clock;
 
-StandIn::StandIn(boost::asio::io_context* io, steady_clock::duration patience,
-                 std::function<void()> on_stepping_in)
+FallbackThread::FallbackThread(boost::asio::io_context* io, steady_clock::duration timeout,
+                               std::function<void()> on_takeover)
     : io_(io),
-      patience_(patience),
-      on_stepping_in_(std::move(on_stepping_in)),
+      timeout_(timeout),
+      on_takeover_(std::move(on_takeover)),
       thread_([this] { Watch(); }) {}
 
-StandIn::~StandIn() {
+FallbackThread::~FallbackThread() {
   {
     const MutexLock lock(&mutex_);
     state_ = State::kEnding;
@@ -25,12 +25,12 @@ StandIn::~StandIn() {
   thread_.join();
 }
 
-void StandIn::Cover(absl::FunctionRef<void()> blocking) {
+void FallbackThread::Cover(absl::FunctionRef<void()> blocking) {
   State before{};
   {
     const MutexLock lock(&mutex_);
     before = std::exchange(state_, State::kCovering);
-    until_ = steady_clock::now() + patience_;
+    until_ = steady_clock::now() + timeout_;
   }
   LOCKD_CHECK(before == State::kAsleep || before == State::kWatching, "both threads are away");
   if (before == State::kAsleep) changed_.NotifyAll();
@@ -45,9 +45,9 @@ void StandIn::Cover(absl::FunctionRef<void()> blocking) {
   while (state_ == State::kReturning) changed_.Wait(&mutex_);
 }
 
-void StandIn::Watch() {
+void FallbackThread::Watch() {
   while (AwaitLoop()) {
-    on_stepping_in_();
+    on_takeover_();
     while (io_->run_one() > 0 && KeepsRunning()) {
     }
     const MutexLock lock(&mutex_);
@@ -56,7 +56,7 @@ void StandIn::Watch() {
   }
 }
 
-bool StandIn::AwaitLoop() {
+bool FallbackThread::AwaitLoop() {
   const MutexLock lock(&mutex_);
   while (state_ != State::kEnding) {
     if (state_ == State::kAsleep) {
@@ -73,7 +73,7 @@ bool StandIn::AwaitLoop() {
   return false;
 }
 
-bool StandIn::KeepsRunning() {
+bool FallbackThread::KeepsRunning() {
   const MutexLock lock(&mutex_);
   return state_ == State::kRunning;
 }

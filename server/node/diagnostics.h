@@ -1,8 +1,8 @@
 // What a node can say about itself beside its status, for those who look after it.
 //
 // Threading: pure value.
-#ifndef LOCKD_SERVER_NODE_INSIGHT_H_
-#define LOCKD_SERVER_NODE_INSIGHT_H_
+#ifndef LOCKD_SERVER_NODE_DIAGNOSTICS_H_
+#define LOCKD_SERVER_NODE_DIAGNOSTICS_H_
 
 #include <cstdint>
 #include <vector>
@@ -19,7 +19,7 @@ struct FollowerLag {
   bool is_connected = true;  // it has answered within an election timeout
 };
 
-struct Insight {
+struct Diagnostics {
   LatencyValues latencies;
   std::vector<FollowerLag> followers;    // of a leader: the other members; ascending
   std::vector<pb::LockEvent> last_lost;  // holds that ended without a release, the newest last
@@ -27,4 +27,4 @@ struct Insight {
 
 }  // namespace lockd::node
 
-#endif  // LOCKD_SERVER_NODE_INSIGHT_H_
+#endif  // LOCKD_SERVER_NODE_DIAGNOSTICS_H_

@@ -15,8 +15,8 @@
 // always safe: it may be lost on its way as well.
 //
 // Threading: pure value.
-#ifndef LOCKD_CONSENSUS_RAFT_JUDGE_H_
-#define LOCKD_CONSENSUS_RAFT_JUDGE_H_
+#ifndef LOCKD_CONSENSUS_RAFT_MESSAGE_VALIDATION_H_
+#define LOCKD_CONSENSUS_RAFT_MESSAGE_VALIDATION_H_
 
 #include <optional>
 
@@ -28,8 +28,8 @@ class Raft;
 
 // nullopt: it may be true. The objection is nearly always to the message's sender. It is to the
 // leader that this member has followed when that one cannot be the leader, and the sender may be.
-[[nodiscard]] std::optional<Objection> ObjectionTo(const Raft& raft, const Message& message);
+[[nodiscard]] std::optional<Objection> FindViolation(const Raft& raft, const Message& message);
 
 }  // namespace lockd::raft
 
-#endif  // LOCKD_CONSENSUS_RAFT_JUDGE_H_
+#endif  // LOCKD_CONSENSUS_RAFT_MESSAGE_VALIDATION_H_

@@ -1,4 +1,4 @@
-#include "server/http/questions.h"
+#include "server/http/node_querier.h"
 
 #include <boost/asio/as_tuple.hpp>
 #include <boost/asio/post.hpp>
@@ -14,18 +14,18 @@ namespace lockd::http {
 
 namespace asio = boost::asio;
 
-struct Questions::Waiting {
+struct NodeQuerier::Waiting {
   asio::steady_timer timer;  // fires when patience is over, or the answer is there
-  std::optional<Answer> answer{};
+  std::optional<QueryResult> answer{};
 };
 
-asio::awaitable<Answer> Questions::Put(node::Credentials asker, Opcode opcode,
-                                       std::string request) {
-  Waiting waiting{.timer = asio::steady_timer(*here_, patience_)};
+asio::awaitable<QueryResult> NodeQuerier::Query(node::Credentials asker, Opcode opcode,
+                                                std::string request) {
+  Waiting waiting{.timer = asio::steady_timer(*here_, timeout_)};
   const uint64_t id = ++last_id_;
   waiting_.emplace(id, &waiting);
   asio::post(*loop_, [this, id, opcode, who = std::move(asker), asked = std::move(request)] {
-    ask_(who, opcode, asked, [this, id](Answer answer) {
+    ask_(who, opcode, asked, [this, id](QueryResult answer) {
       asio::post(*here_,
                  [this, id, told = std::move(answer)]() mutable { Deliver(id, std::move(told)); });
     });
@@ -33,12 +33,12 @@ asio::awaitable<Answer> Questions::Put(node::Credentials asker, Opcode opcode,
   (void)co_await waiting.timer.async_wait(asio::as_tuple(asio::use_awaitable));
   waiting_.erase(id);
   if (waiting.answer) co_return *std::move(waiting.answer);
-  co_return Answer{.reply = absl::DeadlineExceededError(
-                       absl::StrCat("the node has not answered within ", patience_.count(), " ms")),
-                   .insight = {}};
+  co_return QueryResult{.reply = absl::DeadlineExceededError(absl::StrCat(
+                            "the node has not answered within ", timeout_.count(), " ms")),
+                        .diagnostics = {}};
 }
 
-void Questions::Deliver(uint64_t id, Answer answer) {
+void NodeQuerier::Deliver(uint64_t id, QueryResult answer) {
   const auto waiting = waiting_.find(id);
   if (waiting == waiting_.end()) return;  // too late
   waiting->second->answer = std::move(answer);

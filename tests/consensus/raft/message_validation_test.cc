@@ -1,6 +1,6 @@
 // What a member does not believe, and that it stays as it was then.
 
-#include "consensus/raft/judge.h"
+#include "consensus/raft/message_validation.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -26,7 +26,7 @@ SnapshotId SnapshotOf(uint64_t term, uint64_t index, int64_t time_ms = 0) {
   return {.base = {Index{index}, Term{term}, ClusterTime{time_ms}}, .bytes = 1, .checksum = 0};
 }
 
-void ExpectObjections(Member& member, const std::vector<Said>& rows) {
+void ExpectViolations(Member& member, const std::vector<Said>& rows) {
   const std::string before = Describe(member.raft);
   for (const Said& row : rows) {
     SCOPED_TRACE(row.why);
@@ -55,9 +55,9 @@ Member FollowerOf1() {
   return member;
 }
 
-TEST(Judge, AFollowerDoesNotBelieveWhatNoLeaderSays) {
+TEST(MessageValidation, AFollowerDoesNotBelieveWhatNoLeaderSays) {
   Member member = FollowerOf1();
-  ExpectObjections(
+  ExpectViolations(
       member,
       {
           // Another one leads.
@@ -82,13 +82,13 @@ TEST(Judge, AFollowerDoesNotBelieveWhatNoLeaderSays) {
       });
 }
 
-TEST(Judge, ALeaderDoesNotBelieveAnswersToWhatItNeverSent) {
+TEST(MessageValidation, ALeaderDoesNotBelieveAnswersToWhatItNeverSent) {
   Member member(1, {1, 1});
   member.Lead();
   member.Receive(2, 2, MakeAccepted(2, 3));
   member.Take();
   ASSERT_EQ(member.raft.commit_index(), Index{3});
-  ExpectObjections(
+  ExpectViolations(
       member,
       {
           {2, 2, MakeAccepted(2, 4), "entry 4 is acknowledged, and was never sent"},
@@ -102,7 +102,7 @@ TEST(Judge, ALeaderDoesNotBelieveAnswersToWhatItNeverSent) {
 }
 
 // It could lead, crash, forget its vote, and be elected in the same term again.
-TEST(Judge, ACandidateDoesNotBelieveVotesBeforeItsOwnIsDurable) {
+TEST(MessageValidation, ACandidateDoesNotBelieveVotesBeforeItsOwnIsDurable) {
   Member member(1, {1});
   member.raft.Campaign();
   member.Take();
@@ -116,7 +116,7 @@ TEST(Judge, ACandidateDoesNotBelieveVotesBeforeItsOwnIsDurable) {
   EXPECT_TRUE(member.raft.is_leader());
 }
 
-TEST(Judge, BelievesWhatComesLateOrTwice) {
+TEST(MessageValidation, BelievesWhatComesLateOrTwice) {
   Member member = FollowerOf1();
   const std::vector<Entry> entries = {MakeEntry(2, 4, "a", 5)};
   for (int i = 0; i < 2; ++i) {
@@ -133,7 +133,7 @@ TEST(Judge, BelievesWhatComesLateOrTwice) {
 
 // The false one was quicker. A majority has voted for the true one, so it gets its followers all
 // the same.
-TEST(Judge, OfTwoLeadersTheOneWithItsVoteIsTheTrueOne) {
+TEST(MessageValidation, OfTwoLeadersTheOneWithItsVoteIsTheTrueOne) {
   Member member(2, {1});
   member.Receive(1, 2, VoteRequest{false, Term{2}, Index{1}, Term{1}});
   member.Receive(3, 2, Heartbeat{});
@@ -148,7 +148,7 @@ TEST(Judge, OfTwoLeadersTheOneWithItsVoteIsTheTrueOne) {
   EXPECT_EQ(member.raft.leader_id(), NodeId{1});
 }
 
-TEST(Judge, ObjectsToEachMemberOnceInAReady) {
+TEST(MessageValidation, ObjectsToEachMemberOnceInAReady) {
   Member member = FollowerOf1();
   for (int i = 0; i < 100; ++i) member.Receive(3, 2, Heartbeat{});
   member.Receive(1, 2, Heartbeat{Index{9}});

@@ -1,4 +1,4 @@
-#include "protocol/view/in_the_way.h"
+#include "protocol/view/blockers.h"
 
 #include <algorithm>
 
@@ -16,7 +16,7 @@ void RemoveOwnHold(SessionId session, std::vector<const HoldRecord*>* holders) {
 
 }  // namespace
 
-std::vector<const HoldRecord*> HoldersInTheWay(const LockRecord& lock, const Wanted& wanted) {
+std::vector<const HoldRecord*> BlockingHolders(const LockRecord& lock, const Wanted& wanted) {
   uint64_t permits = wanted.permits;
   for (const HoldRecord& holder : lock.holders) permits += holder.permits;
   const bool has_permits = wanted.mode != LockMode::kPermits || permits <= wanted.of;
@@ -30,7 +30,7 @@ std::vector<const HoldRecord*> HoldersInTheWay(const LockRecord& lock, const Wan
 Blocker BlockerOf(const LockRecord& lock, size_t place) {
   const WaiterRecord& waiter = lock.queue.at(place);
   std::vector<const HoldRecord*> holders =
-      HoldersInTheWay(lock, {waiter.mode, waiter.permits, waiter.of});
+      BlockingHolders(lock, {waiter.mode, waiter.permits, waiter.of});
   if (waiter.is_convert) RemoveOwnHold(waiter.session_id, &holders);
   if (!holders.empty()) return {.holder = holders.front()};
   for (size_t i = 0; i < place; ++i) {

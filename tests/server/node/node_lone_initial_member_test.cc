@@ -9,7 +9,7 @@
 namespace lockd::node {
 namespace {
 
-class LoneFounder : public testing::Test {
+class LoneInitialMember : public testing::Test {
  protected:
   void ForgetPeers(int id) {
     peers = env.options(id).bootstrap_members;
@@ -23,9 +23,10 @@ class LoneFounder : public testing::Test {
 };
 
 // The last id and the first one: ids below the highest look as if they had been used.
-class LoneFounderOfThree : public LoneFounder, public testing::WithParamInterface<int> {};
+class LoneInitialMemberOfThree : public LoneInitialMember,
+                                 public testing::WithParamInterface<int> {};
 
-TEST_P(LoneFounderOfThree, IsToldFromAClusterThatRemovedTheOthers) {
+TEST_P(LoneInitialMemberOfThree, IsToldFromAClusterThatRemovedTheOthers) {
   const int lone = GetParam();
   ForgetPeers(lone);
   env.Start(lone);
@@ -49,9 +50,9 @@ TEST_P(LoneFounderOfThree, IsToldFromAClusterThatRemovedTheOthers) {
   ASSERT_NE(leader, 0);
   EXPECT_EQ(env.node(leader).database().members().size(), 3u);
 }
-INSTANTIATE_TEST_SUITE_P(Ids, LoneFounderOfThree, testing::Values(1, 3));
+INSTANTIATE_TEST_SUITE_P(Ids, LoneInitialMemberOfThree, testing::Values(1, 3));
 
-TEST_F(LoneFounder, WithAnEmptiedDiskIsNamedByBothClusters) {
+TEST_F(LoneInitialMember, WithAnEmptiedDiskIsNamedByBothClusters) {
   env.StartAll();
   env.AwaitLeader();
   env.RunFor(200);

@@ -1,11 +1,11 @@
-// Rare<T>: a T that is nearly always T{}. It then costs a pointer and no memory of its own.
+// Sparse<T>: a T that is nearly always T{}. It then costs a pointer and no memory of its own.
 //
 // Copies are deep. A Rare that holds T{} does not exist: `Set` drops it, so that equal values have
 // one form.
 //
 // Threading: pure value.
-#ifndef LOCKD_SERVER_STATE_CONTAINERS_RARE_H_
-#define LOCKD_SERVER_STATE_CONTAINERS_RARE_H_
+#ifndef LOCKD_SERVER_STATE_CONTAINERS_SPARSE_H_
+#define LOCKD_SERVER_STATE_CONTAINERS_SPARSE_H_
 
 #include <memory>
 #include <utility>
@@ -13,21 +13,21 @@
 namespace lockd::state {
 
 template <typename T>
-class Rare {
+class Sparse {
  public:
-  Rare() = default;
+  Sparse() = default;
   // NOLINTNEXTLINE(google-explicit-constructor): so that designated initialisers take a T.
-  Rare(T value) { Set(std::move(value)); }
-  Rare(const Rare& other)
+  Sparse(T value) { Set(std::move(value)); }
+  Sparse(const Sparse& other)
       : value_(other.value_ == nullptr ? nullptr : std::make_unique<T>(*other.value_)) {}
-  Rare(Rare&&) noexcept = default;
-  Rare& operator=(const Rare& other) {
+  Sparse(Sparse&&) noexcept = default;
+  Sparse& operator=(const Sparse& other) {
     const bool are_both_default = value_ == nullptr && other.value_ == nullptr;
-    if (this != &other && !are_both_default) *this = Rare(other);
+    if (this != &other && !are_both_default) *this = Sparse(other);
     return *this;
   }
-  Rare& operator=(Rare&&) noexcept = default;
-  ~Rare() = default;
+  Sparse& operator=(Sparse&&) noexcept = default;
+  ~Sparse() = default;
 
   // Whether it is anything but T{}.
   [[nodiscard]] explicit operator bool() const { return value_ != nullptr; }
@@ -42,7 +42,9 @@ class Rare {
     }
   }
 
-  friend bool operator==(const Rare& a, const Rare& b) { return a.value_ == b.value_ || *a == *b; }
+  friend bool operator==(const Sparse& a, const Sparse& b) {
+    return a.value_ == b.value_ || *a == *b;
+  }
 
  private:
   // No function-local one: each look at it would cost a check whether it is there yet.
@@ -53,4 +55,4 @@ class Rare {
 
 }  // namespace lockd::state
 
-#endif  // LOCKD_SERVER_STATE_CONTAINERS_RARE_H_
+#endif  // LOCKD_SERVER_STATE_CONTAINERS_SPARSE_H_

@@ -1,4 +1,4 @@
-#include "consensus/raft/judge.h"
+#include "consensus/raft/message_validation.h"
 
 #include <string>
 #include <utility>
@@ -131,7 +131,7 @@ std::optional<Objection> AgainstSecondLeader(const Raft& raft, NodeId from) {
 
 }  // namespace
 
-std::optional<Objection> ObjectionTo(const Raft& raft, const Message& message) {
+std::optional<Objection> FindViolation(const Raft& raft, const Message& message) {
   const auto to_sender = [&message](std::string why) -> std::optional<Objection> {
     if (why.empty()) return std::nullopt;
     return Objection{.to = message.from, .why = std::move(why)};

@@ -3,8 +3,8 @@
 // hold does not wait for that one.
 //
 // Threading: pure value. Results point into the record.
-#ifndef LOCKD_PROTOCOL_VIEW_IN_THE_WAY_H_
-#define LOCKD_PROTOCOL_VIEW_IN_THE_WAY_H_
+#ifndef LOCKD_PROTOCOL_VIEW_BLOCKERS_H_
+#define LOCKD_PROTOCOL_VIEW_BLOCKERS_H_
 
 #include <cstddef>
 #include <cstdint>
@@ -22,7 +22,7 @@ struct Wanted {
 };
 
 // The holders in the way, the oldest first. For permits that are not there: all who have some.
-[[nodiscard]] std::vector<const HoldRecord*> HoldersInTheWay(const LockRecord& lock,
+[[nodiscard]] std::vector<const HoldRecord*> BlockingHolders(const LockRecord& lock,
                                                              const Wanted& wanted);
 
 // At most one of them.
@@ -38,4 +38,4 @@ struct Blocker {
 
 }  // namespace lockd
 
-#endif  // LOCKD_PROTOCOL_VIEW_IN_THE_WAY_H_
+#endif  // LOCKD_PROTOCOL_VIEW_BLOCKERS_H_

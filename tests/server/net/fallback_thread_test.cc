@@ -1,4 +1,4 @@
-#include "server/net/stand_in.h"
+#include "server/net/fallback_thread.h"
 
 #include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/post.hpp>
@@ -13,10 +13,10 @@ namespace {
 
 using boost::asio::post;
 
-TEST(StandIn, RunsTheLoopWhileItsThreadIsAwayAndGivesItBack) {
+TEST(FallbackThread, RunsTheLoopWhileItsThreadIsAwayAndGivesItBack) {
   boost::asio::io_context io;
   int steps_in = 0;
-  StandIn stand_in(&io, std::chrono::milliseconds(1), [&] { ++steps_in; });
+  FallbackThread fallback(&io, std::chrono::milliseconds(1), [&] { ++steps_in; });
   const std::thread::id own = std::this_thread::get_id();
   for (int round = 1; round <= 20; ++round) {
     std::thread::id meanwhile;
@@ -27,7 +27,7 @@ TEST(StandIn, RunsTheLoopWhileItsThreadIsAwayAndGivesItBack) {
         meanwhile = std::this_thread::get_id();
         has_run.set_value();
       });
-      stand_in.Cover([&] { has_run.get_future().wait(); });
+      fallback.Cover([&] { has_run.get_future().wait(); });
       post(io, [&] { afterwards = std::this_thread::get_id(); });
     });
     io.restart();
@@ -38,37 +38,37 @@ TEST(StandIn, RunsTheLoopWhileItsThreadIsAwayAndGivesItBack) {
   }
 }
 
-TEST(StandIn, StaysOutOfWhatEndsInTime) {
+TEST(FallbackThread, StaysOutOfWhatEndsInTime) {
   boost::asio::io_context io;
-  StandIn stand_in(&io, std::chrono::hours(1), [] { ADD_FAILURE(); });
+  FallbackThread fallback(&io, std::chrono::hours(1), [] { ADD_FAILURE(); });
   int calls = 0;
-  for (int i = 0; i < 100; ++i) post(io, [&] { stand_in.Cover([&] { ++calls; }); });
+  for (int i = 0; i < 100; ++i) post(io, [&] { fallback.Cover([&] { ++calls; }); });
   io.run();
   EXPECT_EQ(calls, 100);
 }
 
-TEST(StandIn, CanStopTheLoop) {
+TEST(FallbackThread, CanStopTheLoop) {
   boost::asio::io_context io;
   const auto work = boost::asio::make_work_guard(io);
   std::promise<void> has_stopped;
-  StandIn stand_in(&io, std::chrono::milliseconds(1), [&] {
+  FallbackThread fallback(&io, std::chrono::milliseconds(1), [&] {
     io.stop();
     has_stopped.set_value();
   });
-  post(io, [&] { stand_in.Cover([&] { has_stopped.get_future().wait(); }); });
+  post(io, [&] { fallback.Cover([&] { has_stopped.get_future().wait(); }); });
   EXPECT_EQ(io.run(), 1U);
 }
 
 // Many end just when the stand-in steps in.
-TEST(StandIn, TwoThreadsNeverRunHandlersAtOnce) {
+TEST(FallbackThread, TwoThreadsNeverRunHandlersAtOnce) {
   boost::asio::io_context io;
-  const auto patience = std::chrono::microseconds(50);
+  const auto timeout = std::chrono::microseconds(50);
   int handlers = 0;  // ThreadSanitizer watches it
-  StandIn stand_in(&io, patience, [&] { ++handlers; });
+  FallbackThread fallback(&io, timeout, [&] { ++handlers; });
   std::function<void(int)> go_on = [&](int left) {
     post(io, [&] { ++handlers; });
-    const auto until = std::chrono::steady_clock::now() + patience * (left % 5);
-    stand_in.Cover([until] {
+    const auto until = std::chrono::steady_clock::now() + timeout * (left % 5);
+    fallback.Cover([until] {
       while (std::chrono::steady_clock::now() < until) std::this_thread::yield();
     });
     ++handlers;

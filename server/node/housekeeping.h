@@ -1,13 +1,13 @@
-// Chores: which turns do all that is not about the log and its commands. They look after links,
-// members, digests, versions and time-outs, and nearly always find nothing to do.
+// Housekeeping: which turns do all that is not about the log and its commands. They look after
+// links, members, digests, versions and time-outs, and nearly always find nothing to do.
 //
 // A node that wakes for one message finds the processor's caches cold, and pays for each function
 // that it touches. So a turn with only the usual inputs of a busy node leaves the chores out. They
 // are then done within kDelayMsMax: no promise of the node rests on how soon.
 //
 // Threading: pure value.
-#ifndef LOCKD_SERVER_NODE_CHORES_H_
-#define LOCKD_SERVER_NODE_CHORES_H_
+#ifndef LOCKD_SERVER_NODE_HOUSEKEEPING_H_
+#define LOCKD_SERVER_NODE_HOUSEKEEPING_H_
 
 #include <algorithm>
 #include <cstdint>
@@ -17,7 +17,7 @@
 
 namespace lockd::node {
 
-class Chores {
+class Housekeeping {
  public:
   static constexpr int64_t kDelayMsMax = 10;
 
@@ -58,4 +58,4 @@ class Chores {
 
 }  // namespace lockd::node
 
-#endif  // LOCKD_SERVER_NODE_CHORES_H_
+#endif  // LOCKD_SERVER_NODE_HOUSEKEEPING_H_
