@@ -11,7 +11,7 @@ import tempfile
 import unittest
 from pathlib import Path
 
-from nodes import BIN, PATIENCE, Cluster
+from nodes import BIN, TIMEOUT, Cluster
 
 CYCLES = 50  # kCounted of costs_test.cc
 # For one acquire and its release, without sockets and disk: on the leader, on each follower.
@@ -70,10 +70,10 @@ class Budgets(unittest.TestCase):
             self.assertIn("attached", tracer.stderr.readline() if tracer.stderr else "")
             tracers.append(tracer)
         load = subprocess.run([BIN / "lockbench", "--endpoints", ",".join(cluster.endpoints), "--in-flight", "1",
-                               "--seconds", "3", "--json"], check=True, capture_output=True, timeout=PATIENCE)
+                               "--seconds", "3", "--json"], check=True, capture_output=True, timeout=TIMEOUT)
         for tracer in tracers:
             tracer.send_signal(signal.SIGINT)
-            tracer.wait(PATIENCE)
+            tracer.wait(TIMEOUT)
         self.assertEqual(json.loads(load.stdout)["errors"], 0)
         leader = cluster.leader()
         for node in cluster.nodes:

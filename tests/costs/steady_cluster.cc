@@ -141,7 +141,7 @@ void SteadyCluster::OnAnswer(Client& client, const FrameView& frame) {
 }
 
 void SteadyCluster::Call(Machine& machine, absl::FunctionRef<void(Node&)> call) {
-  machine.has_news = true;
+  machine.has_input = true;
   if (!is_counting_) {
     call(*machine.node);
   } else if (&machine == &machines_[leader_]) {
@@ -162,7 +162,7 @@ void SteadyCluster::Settle() {
       });
     }
     for (size_t machine = 0; machine < machines_.size(); ++machine) {
-      if (!machines_[machine].has_news && machines_[machine].actions.next_wakeup > now_) continue;
+      if (!machines_[machine].has_input && machines_[machine].actions.next_wakeup > now_) continue;
       Turn(machine);
       is_busy = true;
     }
@@ -177,7 +177,7 @@ void SteadyCluster::Turn(size_t index) {
     node.OnTime(now_, WallTime(1'800'000'000'000));
     node.TakeActions(&actions);
   });
-  machine.has_news = false;
+  machine.has_input = false;
   const bool has_applied = machine.node->raft().applied_index() != applied;
   if (is_counting_ && has_applied && !actions.disk.empty()) ++delayed_writes_;
 

@@ -43,7 +43,7 @@ class SteadyCluster {
   struct Machine {
     std::unique_ptr<node::Node> node;
     node::NodeActions actions;
-    bool has_news = true;
+    bool has_input = true;
   };
   struct Hold {
     std::string name;

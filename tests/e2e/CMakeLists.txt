@@ -60,7 +60,7 @@ endif()
 
 lockd_python_test(policy e2e-extra)
 lockd_python_test(audit e2e-extra)
-lockd_python_test(strangers e2e-extra)
+lockd_python_test(unauthenticated_peers e2e-extra)
 lockd_python_test(renewal e2e-slow)
 lockd_python_test(repair e2e-extra)
 lockd_python_test(late_certificate e2e-extra)

@@ -6,7 +6,7 @@ import tempfile
 import unittest
 from pathlib import Path
 
-from nodes import BIN, PATIENCE, eventually, free_address
+from nodes import BIN, TIMEOUT, eventually, free_address
 
 UNIT = Path(__file__).parents[2] / "tools/package/lockd.service"
 # Lets `openssl ca` issue a certificate with a chosen period of validity.
@@ -85,33 +85,33 @@ class LateCertificateTest(unittest.TestCase):
             self.repair(file)
             self.await_log(node, "clients at")
             node.terminate()
-            self.assertEqual(node.wait(PATIENCE), 0, self.log())
+            self.assertEqual(node.wait(TIMEOUT), 0, self.log())
 
     def test_a_service_manager_gets_a_status_that_the_unit_restarts(self) -> None:
         manager = self.enterContext(socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM))
         manager.bind(str(self.folder / "notify"))
         for file, content, cause in self.faults():
             self.damage(file, content)
-            self.assertEqual(self.start({"NOTIFY_SOCKET": manager.getsockname()}).wait(PATIENCE), 18, self.log())
+            self.assertEqual(self.start({"NOTIFY_SOCKET": manager.getsockname()}).wait(TIMEOUT), 18, self.log())
             self.assertIn(cause, self.log())
             self.repair(file)
         self.assertNotIn("18", UNIT.read_text().split("RestartPreventExitStatus=")[1].splitlines()[0].split())
         self.command.append("--heartbeat=1ms")
-        self.assertEqual(self.start({"NOTIFY_SOCKET": manager.getsockname()}).wait(PATIENCE), 2, self.log())
+        self.assertEqual(self.start({"NOTIFY_SOCKET": manager.getsockname()}).wait(TIMEOUT), 2, self.log())
 
     def test_a_typo_at_a_terminal_fails_without_retrying(self) -> None:
         screen, terminal = os.openpty()
         self.addCleanup(os.close, screen)
         self.addCleanup(os.close, terminal)
         self.damage("node.crt", None)
-        self.assertEqual(self.start(terminal=terminal).wait(PATIENCE), 2)
+        self.assertEqual(self.start(terminal=terminal).wait(TIMEOUT), 2)
         shown = os.read(screen, 4096).decode()
         self.assertIn("node.crt: No such file", shown)
         self.assertNotIn("retrying", shown)
 
     def test_a_typo_in_a_script_is_logged_once_and_ends_with_status_2(self) -> None:
         self.damage("node.crt", None)
-        self.assertEqual(self.start().wait(PATIENCE), 2)
+        self.assertEqual(self.start().wait(TIMEOUT), 2)
         self.assertEqual(self.log().count("retrying"), 1, self.log())
         self.assertIn("node.crt: No such file", self.log().splitlines()[-1])
 
@@ -120,7 +120,7 @@ class LateCertificateTest(unittest.TestCase):
         node = self.start()
         self.await_log(node, "retrying")
         node.terminate()
-        self.assertEqual(node.wait(PATIENCE), 0, self.log())
+        self.assertEqual(node.wait(TIMEOUT), 0, self.log())
 
 
 unittest.main()

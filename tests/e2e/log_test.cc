@@ -30,9 +30,9 @@ TEST(NodeLog, StandsInNobodysWay) {
   cluster.WaitForLeader();
   std::string log;
   EXPECT_TRUE(Eventually([&] {
-    std::string piece(65'536, '\0');
-    const ssize_t size = read(pipe, piece.data(), piece.size());
-    if (size > 0) log.append(piece, 0, static_cast<size_t>(size));
+    std::string chunk(65'536, '\0');
+    const ssize_t size = read(pipe, chunk.data(), chunk.size());
+    if (size > 0) log.append(chunk, 0, static_cast<size_t>(size));
     return log.find("serving as leader") != std::string::npos;
   }));
   EXPECT_EQ(cluster.Stop(0), 0);

@@ -9,7 +9,7 @@ import threading
 import unittest
 from pathlib import Path
 
-from nodes import BIN, PATIENCE, eventually
+from nodes import BIN, TIMEOUT, eventually
 
 CLONE_NEWNS, CLONE_NEWNET = 0x00020000, 0x40000000
 UNIT = Path(__file__).parents[2] / "tools/package/lockd.service"
@@ -61,7 +61,7 @@ class OwnMachine(unittest.TestCase):
         node = self.start(*flags)
         eventually(lambda: "clients at" in self.log() or node.poll() is not None)
         node.terminate()
-        self.assertEqual(node.wait(PATIENCE), 0, self.log())
+        self.assertEqual(node.wait(TIMEOUT), 0, self.log())
         return self.log()
 
 
@@ -90,7 +90,7 @@ class ListenNameTest(OwnMachine):
         threading.Thread(target=serve, daemon=True).start()
 
     def test_the_service_comes_up_when_the_name_server_does(self) -> None:
-        status = self.start(NAMED).wait(PATIENCE)
+        status = self.start(NAMED).wait(TIMEOUT)
         self.assertEqual(status, 13, self.log())
         self.assertIn("node.test:7420: no name server answers", self.log())
         self.assertNotIn(str(status), UNIT.read_text().split("RestartPreventExitStatus=")[1].splitlines()[0].split())
@@ -99,11 +99,11 @@ class ListenNameTest(OwnMachine):
 
     def test_a_name_that_does_not_exist_is_a_bad_flag(self) -> None:
         self.start_name_server(is_known=False)
-        self.assertEqual(self.start(NAMED).wait(PATIENCE), 2, self.log())
+        self.assertEqual(self.start(NAMED).wait(TIMEOUT), 2, self.log())
 
     def test_a_name_that_does_not_exist_yet_is_retried_or_restarted(self) -> None:
         self.start_name_server(is_known=False)
-        self.assertEqual(self.start(NAMED, as_service=True).wait(PATIENCE), 18, self.log())
+        self.assertEqual(self.start(NAMED, as_service=True).wait(TIMEOUT), 18, self.log())
         node = self.start(NAMED)
         self.await_log(node, "node.test:7420: there is no such host; retrying")
         self.is_known = True
@@ -112,10 +112,10 @@ class ListenNameTest(OwnMachine):
     def test_a_stop_does_not_wait_for_the_name_server(self) -> None:
         with self.silent_name_server() as server:
             node = self.start(NAMED)
-            server.settimeout(PATIENCE)
+            server.settimeout(TIMEOUT)
             server.recv(512)
             node.terminate()
-            self.assertEqual(node.wait(PATIENCE), 0, self.log())
+            self.assertEqual(node.wait(TIMEOUT), 0, self.log())
         self.assertIn("while looking up node.test", self.log())
 
 
@@ -129,12 +129,12 @@ class LateAddressTest(OwnMachine):
             run("ip", "address", "add", f"10.0.0.{number}/32", "dev", "lo")
             self.await_log(node, f" at 10.0.0.{number}:7425")
             node.terminate()
-            self.assertEqual(node.wait(PATIENCE), 0, self.log())
+            self.assertEqual(node.wait(TIMEOUT), 0, self.log())
 
     def test_a_service_manager_is_asked_for_a_restart(self) -> None:
         ipv6 = ["--http-listen=[fd00::1]:7425", "--http-listen=[fe80::1%eth9]:7425"]
         for flag in [f"{name}=10.0.0.1:7425" for name in self.FLAGS] + ipv6:
-            self.assertEqual(self.start(flag, as_service=True).wait(PATIENCE), 18, self.log())
+            self.assertEqual(self.start(flag, as_service=True).wait(TIMEOUT), 18, self.log())
             self.assertIn("no network interface has this address", self.log())
 
 
@@ -162,7 +162,7 @@ class MountPointTest(OwnMachine):
         self.start_and_stop("--segment-bytes=1MiB")
         files = sorted(data.iterdir())
         new_member = ("--segment-bytes=1MiB", "--node-id=2", "--join=127.0.0.1:7431")
-        self.assertEqual(self.start(*new_member, "--rejoin").wait(PATIENCE), 12, self.log())
+        self.assertEqual(self.start(*new_member, "--rejoin").wait(TIMEOUT), 12, self.log())
         self.assertIn("also within it if it is a mount point, and start without --rejoin", self.log())
         self.assertEqual(sorted(data.iterdir()), files)
 

@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import lockd
-from nodes import BIN, PATIENCE, Cluster, SecureCluster, eventually
+from nodes import BIN, TIMEOUT, Cluster, SecureCluster, eventually
 
 
 def only_for(who: str) -> str:
@@ -73,13 +73,13 @@ class PolicyTest(unittest.TestCase):
         cluster.set_policy('[[quota]]\nwho = ["billing-cron"]\nlocks = 1\n')
         leader = cluster.leader()
         client = cluster.client("billing-cron", (leader + 1) % 3)
-        with client.lock("billing/a", wait=PATIENCE):
+        with client.lock("billing/a", wait=TIMEOUT):
             cluster.nodes[leader].kill()
             with self.assertRaisesRegex(lockd.Denied, 'billing-cron may not lock "secret"'):
-                client.lock("secret", wait=PATIENCE)
+                client.lock("secret", wait=TIMEOUT)
             with self.assertRaisesRegex(lockd.Unavailable, "quota.locks"):
-                client.lock("billing/b", wait=PATIENCE)
-        client.lock("billing/b", wait=PATIENCE)
+                client.lock("billing/b", wait=TIMEOUT)
+        client.lock("billing/b", wait=TIMEOUT)
 
     def test_a_locked_out_operator_comes_back_once_for_each_file(self) -> None:
         cluster = SecureCluster(self, 3)

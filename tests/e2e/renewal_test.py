@@ -5,7 +5,7 @@ import subprocess
 import time
 import unittest
 
-from nodes import BIN, PATIENCE, SecureCluster, eventually
+from nodes import BIN, TIMEOUT, SecureCluster, eventually
 
 LOOK_PAUSE = 10  # seconds between a node's own looks at the files
 
@@ -13,7 +13,7 @@ LOOK_PAUSE = 10  # seconds between a node's own looks at the files
 class RenewalTest(unittest.TestCase):
     def setUp(self) -> None:
         self.cluster = SecureCluster(self, 1)
-        self.held = self.cluster.client("shop").lock("kept", wait=PATIENCE)
+        self.held = self.cluster.client("shop").lock("kept", wait=TIMEOUT)
 
     def tearDown(self) -> None:
         self.assertTrue(self.held.held)

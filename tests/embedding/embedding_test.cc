@@ -18,13 +18,13 @@ using testing::Process;
 using testing::Words;
 
 // Compiling takes its time on a busy machine.
-constexpr std::chrono::minutes kBuildPatience{20};
+constexpr std::chrono::minutes kBuildTimeout{20};
 
 // The output of a program that must succeed.
 std::string RunOrFail(const std::string& program, const Words& arguments,
                       const Words& environment = {}) {
   Process process = Process::Start(program, arguments, {.environment = environment});
-  EXPECT_EQ(process.Await(kBuildPatience), 0) << process.output() << process.error();
+  EXPECT_EQ(process.Await(kBuildTimeout), 0) << process.output() << process.error();
   return process.output();
 }
 

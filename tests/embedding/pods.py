@@ -17,7 +17,7 @@ import yaml  # type: ignore[import]
 IMAGE, MANIFEST = sys.argv[1:]
 VOLUMES = Path("/run/volumes")
 HOSTS, NODES = VOLUMES / "hosts", VOLUMES / "lockd-nodes"
-PATIENCE = 120.0
+TIMEOUT = 120.0
 # The image with a volume, the hosts file and the config map lockd-nodes.
 CONTAINER = """
 mount --bind "$1" "$0/var/lib/lockd"
@@ -34,10 +34,10 @@ def run(*words: str) -> str:
 
 
 def eventually(what: str, is_so: Callable[[], bool]) -> None:
-    end = time.monotonic() + PATIENCE
+    end = time.monotonic() + TIMEOUT
     while not is_so():
         if time.monotonic() > end:
-            sys.exit(f"not after {PATIENCE} s: {what}")
+            sys.exit(f"not after {TIMEOUT} s: {what}")
         time.sleep(0.2)
 
 
@@ -92,7 +92,7 @@ class Pod:
     def end(self) -> int:
         assert self.process
         self.process.terminate()
-        return self.process.wait(PATIENCE)
+        return self.process.wait(TIMEOUT)
 
 
 def lockctl(pod: Pod, *words: str) -> Any:
@@ -152,7 +152,7 @@ def main() -> None:
     lost.end()
     lost.new_volume()
     lost.start()
-    assert lost.process and lost.process.wait(PATIENCE) == 17
+    assert lost.process and lost.process.wait(TIMEOUT) == 17
     lockctl(pods[0], "member", "remove", "3")
     add(lost, pods[0])
 

@@ -345,7 +345,7 @@ void SimClient::BeginAcquire(size_t number) {
   options.wants_notice = options_.swarm.converts_holds && random_.Chance(1, 2);
   MaybeCacheOrCampaign(number, &options);
   task.has_maximum = options.max_hold.count() != 0;
-  client::Asked asked = client::AskedOf(task.lock, options);
+  client::AcquireSpec asked = client::MakeAcquireSpec(task.lock, options);
   asked.value = task.value;
   task.operation = fsm_->Acquire(clock_.Now(), asked);
   Trace(absl::StrCat("acquires ", task.lock, " as ", task.operation, " wait ", wait_ms));
@@ -394,7 +394,7 @@ void SimClient::BeginClaim(size_t number) {
   task.claims = request.claims;
   task.value = request.value;
   task.has_maximum = request.options.max_hold.count() != 0;
-  task.operation = fsm_->Acquire(clock_.Now(), client::AskedOf(std::move(request)));
+  task.operation = fsm_->Acquire(clock_.Now(), client::MakeAcquireSpec(std::move(request)));
   Trace(absl::StrCat("claims ", task.claims.size(), " locks as ", task.operation));
   MaybeCancel(task.operation);
   ScheduleTurn();

@@ -35,7 +35,7 @@ void SimClient::BeginNested(size_t number) {
   ++counts_.acquires;
   task.is_busy = true;
   task.claims = request.claims;
-  task.operation = fsm_->Acquire(clock_.Now(), client::AskedOf(std::move(request)));
+  task.operation = fsm_->Acquire(clock_.Now(), client::MakeAcquireSpec(std::move(request)));
   Trace(absl::StrCat("asks for ", task.claims[0].name, is_inner ? " within " : "",
                      is_inner ? outer.claims[0].name : "", " as ", task.operation));
   MaybeCancel(task.operation);

@@ -55,8 +55,8 @@ void SimClient::OnInherited(const client::AcquireDone& done) {
     Task& task = tasks_[number];
     if (!task.is_awaited || task.last_token != done.grant.token) continue;
     // One whose maximum is over by now is gone already.
-    const client::Asked* const asked = fsm_->FindAsked(done.operation);
-    LOCKD_CHECK(asked == nullptr || !task.claims.empty() || asked->name == task.lock,
+    const client::AcquireSpec* const spec = fsm_->FindAsked(done.operation);
+    LOCKD_CHECK(spec == nullptr || !task.claims.empty() || spec->name == task.lock,
                 "TicketsAreTrue: client ", options_.host, " gets another lock than ", task.lock);
     task.is_awaited = false;
     task.operation = done.operation;

@@ -129,7 +129,7 @@ void SimNode::Start() {
   MakeNode(*std::move(opened));
   network_->SetUp(options_.host, true);
   network_->SetPeerSilence(
-      options_.host, node::LinkPatienceFor(options_.swarm.election_ms_max).silence_ms * kMillis);
+      options_.host, node::LinkTimeoutsFor(options_.swarm.election_ms_max).silence_ms * kMillis);
   StartFileJobs();
   MeasureDisk();
 }

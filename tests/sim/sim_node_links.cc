@@ -11,7 +11,7 @@
 namespace lockd::sim {
 
 void SimNode::Dial(const node::PeerDial& dial) {
-  const node::LinkPatience patience = node::LinkPatienceFor(options_.swarm.election_ms_max);
+  const node::LinkTimeouts timeouts = node::LinkTimeoutsFor(options_.swarm.election_ms_max);
   // The newer dial takes the place of an older one that nobody has answered.
   const auto unanswered =
       std::find_if(connections_.begin(), connections_.end(), [&dial](const auto& entry) {
@@ -20,7 +20,7 @@ void SimNode::Dial(const node::PeerDial& dial) {
       });
   if (unanswered != connections_.end()) Drop(unanswered->first);
   const LinkId link =
-      network_->Dial(options_.host, HostOf(dial.address), true, patience.dial_ms * kMillis);
+      network_->Dial(options_.host, HostOf(dial.address), true, timeouts.dial_ms * kMillis);
   Connection& connection = connections_[link];
   connection.is_peer = true;
   connection.dialled_peer = dial.peer;

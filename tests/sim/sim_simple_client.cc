@@ -120,10 +120,10 @@ std::vector<FencingToken> SimSimpleClient::BelievedHolds(const std::string& lock
   return {token_};
 }
 
-void SimSimpleClient::OnRenewed(const Asked& asked) {
+void SimSimpleClient::OnRenewed(const SentRequest& sent_request) {
   const int64_t ttl_ms = options_.swarm.simple_ttl_ms;
-  safe_until_ = std::max(safe_until_, asked.local + ttl_ms * kNanosPerMilli);
-  options_.listener->OnLease(session_, asked.at, ttl_ms);
+  safe_until_ = std::max(safe_until_, sent_request.local + ttl_ms * kNanosPerMilli);
+  options_.listener->OnLease(session_, sent_request.at, ttl_ms);
 }
 
 void SimSimpleClient::LoseSession(const std::string& why) {
@@ -161,7 +161,7 @@ void SimSimpleClient::Connect() {
     return;
   }
   node_ = node_ % options_.nodes + 1;
-  link_ = network_->Dial(options_.host, HostId(node_), false, Patience());
+  link_ = network_->Dial(options_.host, HostId(node_), false, ReplyTimeout());
 }
 
 void SimSimpleClient::Disconnect() {
@@ -170,7 +170,7 @@ void SimSimpleClient::Disconnect() {
   is_attached_ = false;
   decoder_ = FrameDecoder(kClientFrameBytesMax);
   next_request_id_ = 0;
-  asked_.clear();
+  sent_requests_.clear();
 }
 
 void SimSimpleClient::Retry(const std::string& why) {
@@ -182,13 +182,13 @@ void SimSimpleClient::Retry(const std::string& why) {
 void SimSimpleClient::Ask(Opcode opcode, const google::protobuf::MessageLite& request,
                           bool may_wait) {
   const uint32_t id = next_request_id_++;
-  asked_[id] = {.opcode = opcode, .at = scheduler_->now(), .local = clock_.Now()};
+  sent_requests_[id] = {.opcode = opcode, .at = scheduler_->now(), .local = clock_.Now()};
   std::string bytes;
   AppendFrame(bytes, {.opcode = opcode, .flags = 0, .group = {}, .request_id = id}, request);
   network_->Send(link_, options_.host, std::move(bytes));
   if (may_wait) return;
-  OnConnection(Patience(), [this, id] {
-    if (asked_.contains(id)) Retry("it owes an answer");
+  OnConnection(ReplyTimeout(), [this, id] {
+    if (sent_requests_.contains(id)) Retry("it owes an answer");
   });
 }
 
@@ -241,17 +241,17 @@ void SimSimpleClient::OnFrame(const FrameView& frame) {
     Retry(reason.message());
     return;
   }
-  const auto found = asked_.find(frame.header.request_id);
-  LOCKD_CHECK(found != asked_.end() && found->second.opcode == frame.header.opcode &&
+  const auto found = sent_requests_.find(frame.header.request_id);
+  LOCKD_CHECK(found != sent_requests_.end() && found->second.opcode == frame.header.opcode &&
                   (frame.header.flags & kFlagReply) != 0,
               "AnswersOnly: simple client ", options_.host, " has not asked for this ",
               OpcodeName(frame.header.opcode));
-  const Asked asked = found->second;
-  asked_.erase(found);
+  const SentRequest sent_request = found->second;
+  sent_requests_.erase(found);
   if ((frame.header.flags & kFlagError) != 0) {
     OnError(Understand<pb::Error>(frame));
   } else {
-    OnReply(asked, frame);
+    OnReply(sent_request, frame);
   }
 }
 
@@ -268,8 +268,8 @@ void SimSimpleClient::OnError(const pb::Error& error) {
   }
 }
 
-void SimSimpleClient::OnReply(const Asked& asked, const FrameView& frame) {
-  switch (asked.opcode) {
+void SimSimpleClient::OnReply(const SentRequest& sent_request, const FrameView& frame) {
+  switch (sent_request.opcode) {
     case Opcode::kHello:
       OnHello(Understand<pb::ServerHello>(frame));
       break;
@@ -277,16 +277,16 @@ void SimSimpleClient::OnReply(const Asked& asked, const FrameView& frame) {
       session_ = SessionId(Understand<pb::OpenSessionReply>(frame).session_id());
       safe_until_ = LocalTime(0);
       Trace(absl::StrCat("has session ", session_, " at node ", node_));
-      OnRenewed(asked);
+      OnRenewed(sent_request);
       OnAttached();
       Think();
       break;
     case Opcode::kAttachSession:
-      OnRenewed(asked);
+      OnRenewed(sent_request);
       OnAttached();
       break;
     case Opcode::kKeepAlive:
-      OnRenewed(asked);
+      OnRenewed(sent_request);
       break;
     case Opcode::kAcquire:
       OnAcquired(Understand<pb::AcquireReply>(frame));
@@ -326,7 +326,7 @@ void SimSimpleClient::OnAttached() {
 }
 
 void SimSimpleClient::KeepAliveSoon() {
-  OnConnection(Patience() + DrawUpTo(Patience()), [this] {
+  OnConnection(ReplyTimeout() + DrawUpTo(ReplyTimeout()), [this] {
     pb::KeepAliveRequest request;
     request.set_session_id(session_.value());
     Ask(Opcode::kKeepAlive, request);

@@ -69,7 +69,7 @@ class SimSimpleClient : public ClientProcess {
 
  private:
   enum class Step : uint8_t { kThinking, kAcquiring, kHolding, kReleasing, kClosing };
-  struct Asked {
+  struct SentRequest {
     Opcode opcode = Opcode::kHello;
     Time at = 0;
     LocalTime local;  // the same by its own clock
@@ -78,14 +78,14 @@ class SimSimpleClient : public ClientProcess {
   // Runs `action` unless the session is another one by then, or the connection.
   void InSession(Time delay, std::function<void()> action);
   void OnConnection(Time delay, std::function<void()> action);
-  [[nodiscard]] Time Patience() const { return options_.swarm.simple_ttl_ms * kMillis / 6; }
+  [[nodiscard]] Time ReplyTimeout() const { return options_.swarm.simple_ttl_ms * kMillis / 6; }
   [[nodiscard]] Time DrawUpTo(Time longest);
 
   // -- sessions --
   void OpenSession();
   void LoseSession(const std::string& why);
   void EndSession();
-  void OnRenewed(const Asked& asked);
+  void OnRenewed(const SentRequest& sent_request);
 
   // -- connections --
   void Connect();
@@ -95,7 +95,7 @@ class SimSimpleClient : public ClientProcess {
   void Ask(Opcode opcode, const google::protobuf::MessageLite& request, bool may_wait = false);
   void OnFrame(const FrameView& frame);
   void OnError(const pb::Error& error);
-  void OnReply(const Asked& asked, const FrameView& frame);
+  void OnReply(const SentRequest& sent_request, const FrameView& frame);
   void OnHello(const pb::ServerHello& hello);
   void OnAttached();
   void KeepAliveSoon();
@@ -134,7 +134,7 @@ class SimSimpleClient : public ClientProcess {
   bool is_attached_ = false;
   FrameDecoder decoder_{kClientFrameBytesMax};
   uint32_t next_request_id_ = 0;
-  std::map<uint32_t, Asked> asked_;  // unanswered, by request id
+  std::map<uint32_t, SentRequest> sent_requests_;  // unanswered, by request id
 
   Step step_ = Step::kThinking;
   std::string lock_;

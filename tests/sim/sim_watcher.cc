@@ -142,7 +142,7 @@ bool SimWatcher::OnFrame(const FrameView& frame) {
   const uint64_t after_index = progress_->EventsRequest({}).after_index();
   if (opcode != Opcode::kWatch) ledger_.Begins(name_, prefix_, after_index);
   TakeEvents();
-  const std::string broken = ledger_.GoesOnAfter(after_index);
+  const std::string broken = ledger_.ResumesAfter(after_index);
   LOCKD_CHECK(broken.empty(), broken);
   return true;
 }

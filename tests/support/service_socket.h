@@ -37,11 +37,11 @@ class ServiceSocket {
   // The next message. Empty: none came within the patience of a test.
   [[nodiscard]] std::string Next() const {
     pollfd readable{.fd = fd_, .events = POLLIN, .revents = 0};
-    return poll(&readable, 1, kPatienceMs) == 1 ? Receive() : "";
+    return poll(&readable, 1, kTimeoutMs) == 1 ? Receive() : "";
   }
   // Reads on to one that contains `text`. False: there was none.
   [[nodiscard]] bool Await(const std::string& text) const {
-    const auto end = std::chrono::steady_clock::now() + std::chrono::milliseconds(kPatienceMs);
+    const auto end = std::chrono::steady_clock::now() + std::chrono::milliseconds(kTimeoutMs);
     while (std::chrono::steady_clock::now() < end) {
       if (Next().find(text) != std::string::npos) return true;
     }
@@ -55,7 +55,7 @@ class ServiceSocket {
   }
 
  private:
-  static constexpr int kPatienceMs = 60'000;
+  static constexpr int kTimeoutMs = 60'000;
   const int fd_;
 };
 

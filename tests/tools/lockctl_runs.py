@@ -9,7 +9,7 @@ import unittest
 from pathlib import Path
 from typing import Any
 
-from nodes import BIN, PATIENCE, Cluster, eventually
+from nodes import BIN, TIMEOUT, Cluster, eventually
 
 # A session that survives any delay on a loaded machine.
 STEADY = ("--ttl=2m", "--grace=2m")
@@ -51,7 +51,7 @@ class Run:
         return self
 
     def exits(self, status: int) -> "Run":
-        self._test.assertEqual(self.process.wait(PATIENCE), status, f"{self.process.args!r}: {self.err}")
+        self._test.assertEqual(self.process.wait(TIMEOUT), status, f"{self.process.args!r}: {self.err}")
         return self
 
 

@@ -9,7 +9,7 @@ import sys
 import unittest
 from pathlib import Path
 
-from nodes import BIN, PATIENCE, Cluster, eventually
+from nodes import BIN, TIMEOUT, Cluster, eventually
 
 PR_SET_CHILD_SUBREAPER = 36
 CTRL_C = b"\x03"
@@ -85,7 +85,7 @@ class ProcessGroupTest(unittest.TestCase):
         self.assertIn(f"kill -KILL -{os.getpgid(self.tool)})", self.errors())
         self.assertEqual(self.status(), "held")
         (self.folder / "finish").touch()
-        self.assertEqual(holder.wait(PATIENCE), exit_status, self.errors())
+        self.assertEqual(holder.wait(TIMEOUT), exit_status, self.errors())
         self.assertTrue((self.folder / "done").exists())
         self.assertEqual(self.status(), "free")
 
@@ -125,7 +125,7 @@ class ProcessGroupTest(unittest.TestCase):
             with self.subTest(number):
                 holder = self.start(JOB, "--ttl=120s", "--grace=0s", "--kill-after=300ms")
                 holder.send_signal(number)
-                self.assertEqual(holder.wait(PATIENCE), 128 + number)
+                self.assertEqual(holder.wait(TIMEOUT), 128 + number)
                 self.assertEqual(state_of(self.tool), "Z")
 
     def test_the_group_dies_if_lockctl_is_killed_while_it_waits(self) -> None:
@@ -147,7 +147,7 @@ class ProcessGroupTest(unittest.TestCase):
         for at_terminal in (False, True):
             with self.subTest(at_terminal=at_terminal):
                 holder = self.start(f"{RUN_TOOL} & until [ -e pid ]; do sleep 0.02; done", at_terminal=at_terminal)
-                self.assertEqual(holder.wait(PATIENCE), 0)
+                self.assertEqual(holder.wait(TIMEOUT), 0)
                 self.assertEqual((self.status(), self.errors()), ("free", ""))
                 (self.folder / "finish").touch()
                 self.await_file("done")
@@ -157,7 +157,7 @@ class ProcessGroupTest(unittest.TestCase):
         self.await_file("cleaning")
         self.assertTrue(eventually(lambda: state_of(self.tool) == "Z" or state_of(os.getpgid(self.tool)) == "Z"))
         (self.folder / "finish").touch()
-        self.assertEqual(holder.wait(PATIENCE), 122)
+        self.assertEqual(holder.wait(TIMEOUT), 122)
         self.assertTrue((self.folder / "done").exists())
 
     def test_the_group_is_killed_if_the_lock_is_lost_during_the_wait(self) -> None:
@@ -165,7 +165,7 @@ class ProcessGroupTest(unittest.TestCase):
         holder.terminate()
         eventually(lambda: "keeping a until" in self.errors() or holder.poll() is not None)
         self.cluster.lockctl("unlock", "a")
-        self.assertEqual(holder.wait(PATIENCE), 122)
+        self.assertEqual(holder.wait(TIMEOUT), 122)
         self.assertEqual(state_of(self.tool), "Z")
 
 

@@ -7,8 +7,8 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "client/calls/cluster_id_probe.h"
 #include "client/calls/node_reader.h"
-#include "client/calls/survey.h"
 
 namespace lockd::cli {
 namespace {
@@ -130,7 +130,7 @@ void CollectStatus(Client& client, ReadOptions options,
 }
 
 absl::Status CheckOneCluster(const std::vector<NodeReport>& reports) {
-  std::vector<client::SurveyAnswer> nodes;
+  std::vector<client::ProbeReply> nodes;
   for (const NodeReport& report : reports) {
     if (report.is_misdirected) return report.status.status();
     if (!report.status.ok()) continue;

@@ -10,7 +10,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
-#include "tools/cli/mistakes.h"
+#include "tools/cli/usage_errors.h"
 
 namespace lockd::cli {
 namespace {

@@ -107,7 +107,7 @@ FOLDERS = {
             "protocol/",
             "server/net/listener.h",
             "server/node/access/credentials.h",
-            "server/node/insight.h",
+            "server/node/diagnostics.h",
         ),
         ("absl", "asio", "protobuf", "posix"),
     ),

@@ -11,7 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "tools/cli/help.h"
-#include "tools/cli/mistakes.h"
+#include "tools/cli/usage_errors.h"
 #include "tools/lockctl/commands/election_command.h"
 #include "tools/lockctl/commands/health_command.h"
 #include "tools/lockctl/commands/leader_command.h"

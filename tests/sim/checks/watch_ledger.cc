@@ -76,7 +76,7 @@ std::string WatchLedger::Delivered(const LockEvent& event) {
   return absl::StrCat("EntriesEndWhole: ", next->text, " follows the last event of its entry");
 }
 
-std::string WatchLedger::GoesOnAfter(uint64_t index) {
+std::string WatchLedger::ResumesAfter(uint64_t index) {
   const Change* const due = Due();
   if (due == nullptr || due->index > index) return "";
   return absl::StrCat("WatchesMissNothing: a watch goes on after entry ", index, " without ",

@@ -28,7 +28,7 @@ class WatchLedger {
   void Begins(std::string name, std::string prefix, uint64_t after_index);
   // Not for events of kind kState.
   [[nodiscard]] std::string Delivered(const LockEvent& event);
-  [[nodiscard]] std::string GoesOnAfter(uint64_t index);
+  [[nodiscard]] std::string ResumesAfter(uint64_t index);
 
  private:
   struct Change {

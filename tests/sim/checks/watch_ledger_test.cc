@@ -39,7 +39,7 @@ TEST_F(WatchLedgerTest, TheChangesOfWatchedLocksInOrderPass) {
   EXPECT_THAT(Deliver(3, "a/1"), Holds());
   EXPECT_THAT(Deliver(3, "a/2", true), Holds());
   EXPECT_THAT(Deliver(5, "a/1", true), Holds());
-  EXPECT_THAT(ledger_.GoesOnAfter(9), Holds());
+  EXPECT_THAT(ledger_.ResumesAfter(9), Holds());
 }
 
 TEST_F(WatchLedgerTest, AnEventOutOfOrderTrips) {
@@ -57,8 +57,8 @@ TEST_F(WatchLedgerTest, AnEndInTheMiddleOfAnEntryTrips) {
 }
 
 TEST_F(WatchLedgerTest, GoingOnPastAnEventTrips) {
-  EXPECT_THAT(ledger_.GoesOnAfter(2), Holds());
-  EXPECT_THAT(ledger_.GoesOnAfter(3), Trips("WatchesMissNothing"));
+  EXPECT_THAT(ledger_.ResumesAfter(2), Holds());
+  EXPECT_THAT(ledger_.ResumesAfter(3), Trips("WatchesMissNothing"));
 }
 
 }  // namespace

@@ -7,7 +7,7 @@
 #include <lockd/lockable.h>
 #include <lockd/multi_lock.h>
 #include "protocol/base/check.h"
-#include "protocol/view/in_the_way.h"
+#include "protocol/view/blockers.h"
 
 namespace lockd::sim {
 

@@ -146,9 +146,9 @@ TEST(KeyLedger, AReaderWaitsOnlyForWritersAndARequestForItsLastKey) {
   ledger.Release(kFirst, kWriter, At(1s));
   ledger.Release(kFirst, kReader, At(2s));
   ledger.Release(kSecond, kWriter, At(3s));
-  EXPECT_EQ(ledger.LastReleaseInTheWay(kFirst, kReader), At(1s));
-  EXPECT_EQ(ledger.LastReleaseInTheWay(kFirst, kWriter), At(2s));
-  EXPECT_EQ(ledger.LastReleaseInTheWay(kBoth, kReader), At(3s));
+  EXPECT_EQ(ledger.LastConflictingRelease(kFirst, kReader), At(1s));
+  EXPECT_EQ(ledger.LastConflictingRelease(kFirst, kWriter), At(2s));
+  EXPECT_EQ(ledger.LastConflictingRelease(kBoth, kReader), At(3s));
 }
 
 TEST(KeyLedger, PassesOverKeysThatItDoesNotFollow) {
@@ -156,7 +156,7 @@ TEST(KeyLedger, PassesOverKeysThatItDoesNotFollow) {
   EXPECT_TRUE(ledger.Grant(kSecond, kWriter, FencingToken(6)));
   EXPECT_TRUE(ledger.Grant(kSecond, kWriter, FencingToken(5)));
   ledger.Release(kSecond, kWriter, At(1s));
-  EXPECT_EQ(ledger.LastReleaseInTheWay(kSecond, kWriter), At(0s));
+  EXPECT_EQ(ledger.LastConflictingRelease(kSecond, kWriter), At(0s));
 }
 
 // ---- Meter

@@ -14,22 +14,22 @@ LockEvent EventOf(LockEventKind kind, uint64_t token, uint64_t session = 5) {
 
 TEST(LeaderChanges, TellsWhoLeadsAndWhenNobodyDoes) {
   LeaderChanges changes;
-  EXPECT_TRUE(changes.IsNews(EventOf(LockEventKind::kState, 0)));
-  EXPECT_FALSE(changes.IsNews(EventOf(LockEventKind::kQueued, 0)));
-  EXPECT_TRUE(changes.IsNews(EventOf(LockEventKind::kGranted, 7)));
-  EXPECT_TRUE(changes.IsNews(EventOf(LockEventKind::kValue, 7)));
-  EXPECT_TRUE(changes.IsNews(EventOf(LockEventKind::kReleased, 7)));
-  EXPECT_TRUE(changes.IsNews(EventOf(LockEventKind::kGranted, 9)));
-  EXPECT_TRUE(changes.IsNews(EventOf(LockEventKind::kEnded, 9)));
+  EXPECT_TRUE(changes.IsChange(EventOf(LockEventKind::kState, 0)));
+  EXPECT_FALSE(changes.IsChange(EventOf(LockEventKind::kQueued, 0)));
+  EXPECT_TRUE(changes.IsChange(EventOf(LockEventKind::kGranted, 7)));
+  EXPECT_TRUE(changes.IsChange(EventOf(LockEventKind::kValue, 7)));
+  EXPECT_TRUE(changes.IsChange(EventOf(LockEventKind::kReleased, 7)));
+  EXPECT_TRUE(changes.IsChange(EventOf(LockEventKind::kGranted, 9)));
+  EXPECT_TRUE(changes.IsChange(EventOf(LockEventKind::kEnded, 9)));
 }
 
 TEST(LeaderChanges, WhoSharesTheLockWithTheLeaderDoesNotLead) {
   LeaderChanges changes;
-  EXPECT_TRUE(changes.IsNews(EventOf(LockEventKind::kState, 7)));
-  EXPECT_FALSE(changes.IsNews(EventOf(LockEventKind::kGranted, 8, 6)));
-  EXPECT_FALSE(changes.IsNews(EventOf(LockEventKind::kValue, 8, 6)));
-  EXPECT_FALSE(changes.IsNews(EventOf(LockEventKind::kReleased, 8, 6)));
-  EXPECT_TRUE(changes.IsNews(EventOf(LockEventKind::kReleased, 7)));
+  EXPECT_TRUE(changes.IsChange(EventOf(LockEventKind::kState, 7)));
+  EXPECT_FALSE(changes.IsChange(EventOf(LockEventKind::kGranted, 8, 6)));
+  EXPECT_FALSE(changes.IsChange(EventOf(LockEventKind::kValue, 8, 6)));
+  EXPECT_FALSE(changes.IsChange(EventOf(LockEventKind::kReleased, 8, 6)));
+  EXPECT_TRUE(changes.IsChange(EventOf(LockEventKind::kReleased, 7)));
 }
 
 TEST(LeaderChanges, OnlyTheFirstHoldOfAStateLeads) {
@@ -37,17 +37,17 @@ TEST(LeaderChanges, OnlyTheFirstHoldOfAStateLeads) {
   for (const uint64_t token : {7U, 9U}) {
     LockEvent first = EventOf(LockEventKind::kState, token);
     first.starts_over = true;
-    EXPECT_TRUE(changes.IsNews(first));
-    EXPECT_FALSE(changes.IsNews(EventOf(LockEventKind::kState, token + 1, 6)));
+    EXPECT_TRUE(changes.IsChange(first));
+    EXPECT_FALSE(changes.IsChange(EventOf(LockEventKind::kState, token + 1, 6)));
   }
-  EXPECT_TRUE(changes.IsNews(EventOf(LockEventKind::kReleased, 9)));
+  EXPECT_TRUE(changes.IsChange(EventOf(LockEventKind::kReleased, 9)));
 }
 
 TEST(LeaderChanges, ALeaderWithANewTokenIsTheSame) {
   LeaderChanges changes;
-  EXPECT_TRUE(changes.IsNews(EventOf(LockEventKind::kState, 7)));
-  EXPECT_FALSE(changes.IsNews(EventOf(LockEventKind::kConverted, 8)));
-  EXPECT_TRUE(changes.IsNews(EventOf(LockEventKind::kReleased, 8)));
+  EXPECT_TRUE(changes.IsChange(EventOf(LockEventKind::kState, 7)));
+  EXPECT_FALSE(changes.IsChange(EventOf(LockEventKind::kConverted, 8)));
+  EXPECT_TRUE(changes.IsChange(EventOf(LockEventKind::kReleased, 8)));
 }
 
 }  // namespace

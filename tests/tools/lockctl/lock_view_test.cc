@@ -12,7 +12,7 @@
 #include <utility>
 #include <vector>
 
-#include "protocol/view/in_the_way.h"
+#include "protocol/view/blockers.h"
 #include "tools/lockctl/view/lock_list.h"
 
 namespace lockd::lockctl {
@@ -75,7 +75,7 @@ std::vector<std::string> Blockers(const LockRecord& lock) {
   return blockers;
 }
 
-TEST(InTheWay, IsAHolderOrAnEarlierWaiterThatDoesNotShare) {
+TEST(Blockers, IsAHolderOrAnEarlierWaiterThatDoesNotShare) {
   const LockRecord lock =
       LockWith({HoldOf(7, LockMode::kShared), HoldOf(8, LockMode::kUpdate)},
                {WaiterOf(LockMode::kUpdate), WaiterOf(LockMode::kExclusive),
@@ -83,14 +83,14 @@ TEST(InTheWay, IsAHolderOrAnEarlierWaiterThatDoesNotShare) {
   EXPECT_THAT(Blockers(lock), ElementsAre("token 8", "token 7", "position 2", "token 7"));
 }
 
-TEST(InTheWay, PermitsAreGivenInTheOrderOfTheRequests) {
+TEST(Blockers, PermitsAreGivenInTheOrderOfTheRequests) {
   const LockRecord lock =
       LockWith({HoldOf(7, LockMode::kPermits, 2)},
                {WaiterOf(LockMode::kPermits, 2, 3), WaiterOf(LockMode::kPermits, 1, 3)});
   EXPECT_THAT(Blockers(lock), ElementsAre("token 7", "position 1"));
 }
 
-TEST(InTheWay, AConversionWaitsForOthersOnly) {
+TEST(Blockers, AConversionWaitsForOthersOnly) {
   WaiterRecord convert = WaiterOf(LockMode::kExclusive);
   convert.session_id = SessionId(107);
   convert.is_convert = true;
@@ -99,7 +99,7 @@ TEST(InTheWay, AConversionWaitsForOthersOnly) {
               ElementsAre("token 8", "token 7"));
 }
 
-TEST(InTheWay, NothingIsWhenTheRequestIsAboutToBeGranted) {
+TEST(Blockers, NothingIsWhenTheRequestIsAboutToBeGranted) {
   EXPECT_THAT(Blockers(LockWith({}, {WaiterOf(LockMode::kExclusive)})), ElementsAre(""));
   EXPECT_THAT(Blockers(LockWith({HoldOf(7, LockMode::kShared)}, {WaiterOf(LockMode::kShared)})),
               ElementsAre(""));

@@ -60,11 +60,11 @@ absl::Status Folder::SaveReports(const Results& results) const {
 }
 
 absl::Status Folder::Save(const std::string& name, const std::string& content) const {
-  const std::filesystem::path draft = path_ / (name + ".new");
-  const Descriptor file(open(draft.c_str(), O_CREAT | O_WRONLY | O_TRUNC | O_CLOEXEC, 0644));
+  const std::filesystem::path temporary = path_ / (name + ".new");
+  const Descriptor file(open(temporary.c_str(), O_CREAT | O_WRONLY | O_TRUNC | O_CLOEXEC, 0644));
   errno = file.is_open() ? ENOSPC : errno;  // a short write sets none
   if (!file.is_open() || write(file.fd(), content.data(), content.size()) != std::ssize(content) ||
-      fsync(file.fd()) != 0 || std::rename(draft.c_str(), (path_ / name).c_str()) != 0) {
+      fsync(file.fd()) != 0 || std::rename(temporary.c_str(), (path_ / name).c_str()) != 0) {
     return SystemError(absl::StrCat("cannot write ", (path_ / name).string()));
   }
   return absl::OkStatus();

@@ -110,7 +110,7 @@ void CycleLoad::EnterInLedger(uint32_t client, const DistributedLock& lock, Cloc
   if (!ledger_->Grant(KeysOf(client), cycle.mode, lock.token()) && lock.held()) {
     meter_.SawTwoOwners(now);
   }
-  const Clock::time_point released = ledger_->LastReleaseInTheWay(KeysOf(client), cycle.mode);
+  const Clock::time_point released = ledger_->LastConflictingRelease(KeysOf(client), cycle.mode);
   if (released > cycle.sent) meter_.HandedOver(now - released);
 }
 

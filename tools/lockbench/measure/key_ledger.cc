@@ -6,7 +6,7 @@ namespace lockd::lockbench {
 
 KeyLedger::KeyLedger(uint64_t keys) : keys_(std::min(keys, kKeysMax)) {}
 
-KeyLedger::Last KeyLedger::InTheWay(Keys keys, LockMode mode) const {
+KeyLedger::Last KeyLedger::LastConflicting(Keys keys, LockMode mode) const {
   Last newest{};
   for (const uint64_t key : keys) {
     if (key >= keys_.size()) continue;
@@ -18,7 +18,7 @@ KeyLedger::Last KeyLedger::InTheWay(Keys keys, LockMode mode) const {
 }
 
 bool KeyLedger::Grant(Keys keys, LockMode mode, FencingToken token) {
-  const bool is_in_order = InTheWay(keys, mode).token < token;
+  const bool is_in_order = LastConflicting(keys, mode).token < token;
   for (const uint64_t key : keys) {
     if (key >= keys_.size()) continue;
     Key& state = keys_[key];
@@ -29,7 +29,7 @@ bool KeyLedger::Grant(Keys keys, LockMode mode, FencingToken token) {
 }
 
 bool KeyLedger::IsOvertaken(Keys keys, LockMode mode, FencingToken token) const {
-  return InTheWay(keys, mode).token > token;
+  return LastConflicting(keys, mode).token > token;
 }
 
 void KeyLedger::Release(Keys keys, LockMode mode, Time now) {
@@ -40,8 +40,8 @@ void KeyLedger::Release(Keys keys, LockMode mode, Time now) {
   }
 }
 
-KeyLedger::Time KeyLedger::LastReleaseInTheWay(Keys keys, LockMode mode) const {
-  return InTheWay(keys, mode).release;
+KeyLedger::Time KeyLedger::LastConflictingRelease(Keys keys, LockMode mode) const {
+  return LastConflicting(keys, mode).release;
 }
 
 }  // namespace lockd::lockbench

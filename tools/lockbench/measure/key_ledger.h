@@ -35,7 +35,7 @@ class KeyLedger {
   [[nodiscard]] bool IsOvertaken(Keys keys, LockMode mode, FencingToken token) const;
   void Release(Keys keys, LockMode mode, Time now);
   // Of holds that exclude this mode. The clock's epoch: there was none.
-  [[nodiscard]] Time LastReleaseInTheWay(Keys keys, LockMode mode) const;
+  [[nodiscard]] Time LastConflictingRelease(Keys keys, LockMode mode) const;
 
  private:
   struct Last {
@@ -47,7 +47,7 @@ class KeyLedger {
     Last of_writers;
   };
 
-  [[nodiscard]] Last InTheWay(Keys keys, LockMode mode) const;
+  [[nodiscard]] Last LastConflicting(Keys keys, LockMode mode) const;
 
   std::vector<Key> keys_;
 };

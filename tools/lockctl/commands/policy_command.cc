@@ -87,7 +87,7 @@ int ShowPolicy(const Arguments& arguments, const Policy& policy, const std::stri
   return kExitOk;
 }
 
-int ReportMistake(absl::string_view message) {
+int ReportPolicyError(absl::string_view message) {
   std::cerr << "lockctl: " << message << '\n';
   return kExitUsage;
 }
@@ -142,7 +142,7 @@ int MakeToken(const Arguments& arguments, const std::string& principal, const st
   const std::string secret = tls::DrawToken();
   const Policy addition{.tokens = {{principal, tls::Sha256(secret)}}};
   const absl::Status valid = Validate(addition.tokens.front());
-  if (!valid.ok()) return ReportMistake(valid.message());
+  if (!valid.ok()) return ReportPolicyError(valid.message());
   const int fd = open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
   const std::string line = secret + "\n";
   const bool is_written =
@@ -151,7 +151,7 @@ int MakeToken(const Arguments& arguments, const std::string& principal, const st
   if (fd >= 0) close(fd);
   if (is_written) return ShowPolicy(arguments, addition, "\n" + FormatPolicy(addition));
   if (fd >= 0) unlink(path.c_str());
-  return ReportMistake(
+  return ReportPolicyError(
       absl::StrCat("the token cannot be written to a new file ", path, ": ", std::strerror(error)));
 }
 
@@ -212,7 +212,7 @@ int PolicyCommand::Run(const Arguments& arguments) const {
   const absl::StatusOr<Policy> policy = file.empty() ? FetchPolicy(arguments) : LoadPolicy(file);
   if (!policy.ok()) {
     return file.empty() ? Report(arguments, policy.status())
-                        : ReportMistake(policy.status().message());
+                        : ReportPolicyError(policy.status().message());
   }
   if (action == Action::kSet) return ReplacePolicy(arguments, *policy);
   if (action == Action::kCheck) return CheckPolicy(arguments, *policy, *this);

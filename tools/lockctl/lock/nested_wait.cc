@@ -12,7 +12,7 @@ NestedWait FindNestedWait(const LockRecord& lock, SessionId session, const Wante
   for (const HoldRecord& hold : lock.holders) {
     if (!hold.is_closed && enclosing.contains(hold.session_id)) lasting.holders.push_back(hold);
   }
-  if (!HoldersInTheWay(lasting, wanted).empty()) return NestedWait::kDirect;
+  if (!BlockingHolders(lasting, wanted).empty()) return NestedWait::kDirect;
 
   std::vector<LockMode> stuck_modes;  // of the earlier requests that cannot be granted
   const auto is_behind_stuck_request = [&stuck_modes](LockMode mode) {
@@ -27,7 +27,7 @@ NestedWait FindNestedWait(const LockRecord& lock, SessionId session, const Wante
       break;
     }
     if (is_behind_stuck_request(waiter.mode) ||
-        !HoldersInTheWay(lasting, {waiter.mode, waiter.permits, waiter.of}).empty()) {
+        !BlockingHolders(lasting, {waiter.mode, waiter.permits, waiter.of}).empty()) {
       stuck_modes.push_back(waiter.mode);
     }
   }

@@ -11,7 +11,7 @@
 #include <cstdint>
 #include <set>
 
-#include "protocol/view/in_the_way.h"
+#include "protocol/view/blockers.h"
 #include "protocol/view/records.h"
 
 namespace lockd::lockctl {

@@ -9,7 +9,7 @@
 #include "absl/time/time.h"
 #include "protocol/base/environment.h"
 #include "protocol/base/text.h"
-#include "protocol/view/in_the_way.h"
+#include "protocol/view/blockers.h"
 #include "tools/lockctl/lock/holds_around.h"
 #include "tools/lockctl/lock/messages.h"
 #include "tools/lockctl/view/lock_view.h"
@@ -23,7 +23,7 @@ using std::chrono::milliseconds;
 constexpr milliseconds kFirstReport{500};
 constexpr milliseconds kNextReport{5'000};
 constexpr milliseconds kReportTimeout{3'000};  // enough for a TLS connection to a distant node
-constexpr uint32_t kQueueRead = 100;  // Servers return no more.
+constexpr uint32_t kQueueRead = 100;           // Servers return no more.
 
 std::string Environment(const char* name) {
   const char* const value = std::getenv(name);
@@ -148,16 +148,16 @@ void WaitReport::Describe(Description done) {
 void WaitReport::DescribeFrom(Description done) {
   client_.GetLock(claims_[at_].name, OptionsOfRead(),
                   [this, done = std::move(done)](const absl::StatusOr<LockRecord>& lock) {
-                    const bool is_in_the_way =
-                        lock.ok() && (!InTheWay(*lock).empty() || lock->waiters > 0);
-                    if (lock.ok() && !is_in_the_way && at_ + 1 < claims_.size()) {
+                    const bool is_blocked =
+                        lock.ok() && (!BlockersOf(*lock).empty() || lock->waiters > 0);
+                    if (lock.ok() && !is_blocked && at_ + 1 < claims_.size()) {
                       GoTo(at_ + 1);
                       DescribeFrom(done);
                       return;
                     }
-                    if (is_in_the_way)
+                    if (is_blocked)
                       before_ = std::min(before_.value_or(lock->waiters), lock->waiters);
-                    done(ShownName(), is_in_the_way ? HolderOf(*lock) : "held by another");
+                    done(ShownName(), is_blocked ? HolderOf(*lock) : "held by another");
                   });
 }
 
@@ -167,9 +167,9 @@ bool WaitReport::IsReserved(const LockRecord& lock) const {
   });
 }
 
-std::vector<const HoldRecord*> WaitReport::InTheWay(const LockRecord& lock) const {
+std::vector<const HoldRecord*> WaitReport::BlockersOf(const LockRecord& lock) const {
   const Claim& claim = claims_[at_];
-  return HoldersInTheWay(lock, {claim.mode, claim.permits, claim.of});
+  return BlockingHolders(lock, {claim.mode, claim.permits, claim.of});
 }
 
 NestedWait WaitReport::NestedWaitAt(const LockRecord& lock) const {
@@ -186,7 +186,7 @@ std::string WaitReport::HolderOf(const LockRecord& lock) const {
         "deadlock if that command waits for this lockctl, so take the lock only once");
   }
   const std::string before = ShowBefore(before_.value_or(0));
-  const std::vector<const HoldRecord*> holders = InTheWay(lock);
+  const std::vector<const HoldRecord*> holders = BlockersOf(lock);
   if (holders.empty()) return absl::StrCat("wanted by others who came first", before);
   const HoldRecord& first = *holders.front();
   const std::string owner = ShownOwner(first.owner_id, first.session_id);

@@ -50,7 +50,7 @@ class WaitReport {
   void DescribeFrom(Description done);  // the first name that is not free
   // This request has this name already, and waits for another one.
   [[nodiscard]] bool IsReserved(const LockRecord& lock) const;
-  [[nodiscard]] std::vector<const HoldRecord*> InTheWay(const LockRecord& lock) const;
+  [[nodiscard]] std::vector<const HoldRecord*> BlockersOf(const LockRecord& lock) const;
   [[nodiscard]] NestedWait NestedWaitAt(const LockRecord& lock) const;
   [[nodiscard]] std::string HolderOf(const LockRecord& lock) const;
 

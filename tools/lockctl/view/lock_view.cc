@@ -8,7 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "protocol/base/text.h"
-#include "protocol/view/in_the_way.h"
+#include "protocol/view/blockers.h"
 #include "protocol/view/json.h"
 #include "tools/lockctl/view/render.h"
 #include "tools/lockctl/view/table.h"

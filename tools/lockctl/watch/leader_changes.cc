@@ -4,7 +4,7 @@
 
 namespace lockd::lockctl {
 
-bool LeaderChanges::IsNews(const LockEvent& event) {
+bool LeaderChanges::IsChange(const LockEvent& event) {
   switch (event.kind) {
     case LockEventKind::kState:
       if (!event.starts_over && !token_.is_zero()) return false;  // shares the lock with the leader

@@ -12,7 +12,7 @@ namespace lockd::lockctl {
 class LeaderChanges {
  public:
   // Whether there is another leader, or none, or the leader has another value.
-  [[nodiscard]] bool IsNews(const LockEvent& event);
+  [[nodiscard]] bool IsChange(const LockEvent& event);
 
  private:
   FencingToken token_;  // zero: nobody leads

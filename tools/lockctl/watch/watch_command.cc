@@ -89,7 +89,7 @@ int ObserveCommand::Run(const Arguments& arguments) const {
   const cli::Screen screen = cli::ScreenOf(STDOUT_FILENO);
   LeaderChanges leader;
   return FollowEvents(arguments, {.name = name}, [&](const LockEvent& event) -> std::string {
-    if (!leader.IsNews(event)) return "";
+    if (!leader.IsChange(event)) return "";
     return arguments.json ? absl::StrCat(ToJson(event).dump(), "\n") : ToLeaderText(event, screen);
   });
 }

@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 import lockd
 from lockd import lock_pb2 as pb
 from lockd.core.wire import OPEN
-from nodes import BIN, PATIENCE, SecureCluster, eventually
+from nodes import BIN, TIMEOUT, SecureCluster, eventually
 from raw_connection import RawConnection
 
 SET_POLICY = 74
@@ -19,7 +19,7 @@ SET_POLICY = 74
 
 def dial(address: str) -> socket.socket:
     host, port = address.split(":")
-    return socket.create_connection((host, int(port)), PATIENCE)
+    return socket.create_connection((host, int(port)), TIMEOUT)
 
 
 def openssl(cluster: SecureCluster, words: str) -> None:
@@ -40,7 +40,7 @@ class WithGoodClient(unittest.TestCase):
     def setUp(self) -> None:
         self.cluster = SecureCluster(self, 1, *self.FLAGS)
         self.cluster.set_policy()
-        self.held = self.cluster.client("billing-1").lock("billing/kept", wait=PATIENCE)
+        self.held = self.cluster.client("billing-1").lock("billing/kept", wait=TIMEOUT)
 
     def tearDown(self) -> None:
         self.cluster.ask("lock", "billing/next", "--", "true", who="billing-2")
@@ -52,7 +52,7 @@ class WithGoodClient(unittest.TestCase):
         return RawConnection(dial(address or self.cluster.endpoints[0]), tls)
 
 
-class StrangersTest(WithGoodClient):
+class UnauthenticatedPeersTest(WithGoodClient):
     def test_half_finished_handshakes_are_ended(self) -> None:
         strangers = [self.enterContext(dial(self.cluster.endpoints[0])) for _ in range(200)]
         for stranger in strangers:
@@ -148,7 +148,7 @@ class FailedLoginsTest(unittest.TestCase):
         cluster.set_policy()
         leader = cluster.leader()
         good = self.enterContext(lockd.Client(cluster.endpoints, ttl=5, tls=cluster.tls("billing-1")))
-        held = good.lock("billing/kept", wait=PATIENCE)
+        held = good.lock("billing/kept", wait=TIMEOUT)
         term, entries = cluster.metric(leader, "term"), cluster.metric(leader, "last_index")
 
         tls = cluster.tls("anonymous")

@@ -2,8 +2,8 @@
 // form.
 //
 // Threading: pure value.
-#ifndef LOCKD_TOOLS_CLI_MISTAKES_H_
-#define LOCKD_TOOLS_CLI_MISTAKES_H_
+#ifndef LOCKD_TOOLS_CLI_USAGE_ERRORS_H_
+#define LOCKD_TOOLS_CLI_USAGE_ERRORS_H_
 
 #include <string>
 #include <vector>
@@ -37,4 +37,4 @@ inline constexpr char kLiteral = '\1';
 
 }  // namespace lockd::cli
 
-#endif  // LOCKD_TOOLS_CLI_MISTAKES_H_
+#endif  // LOCKD_TOOLS_CLI_USAGE_ERRORS_H_

@@ -1,4 +1,4 @@
-#include "tools/cli/mistakes.h"
+#include "tools/cli/usage_errors.h"
 
 #include <CLI/CLI.hpp>
 
