@@ -14,7 +14,7 @@
 //
 // The client finds the leader through its endpoints, which need not include the leader. A session
 // learns the addresses of all members, so it survives the replacement of the endpoints. New
-// sessions and reads start at the endpoints, so one of them must still be a member (README.md).
+// sessions and reads start at the endpoints, so one of them must still be a member.
 //
 // Every call supports cancellation of any type, and then completes with Cancelled unless it has
 // already finished. An admin call that completes with Cancelled or Unavailable may have taken

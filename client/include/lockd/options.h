@@ -46,7 +46,7 @@ struct ClientOptions {
   // If set, nodes log each request and reply of this client with this id. At most 64 bytes.
   std::string trace_id{};
   // Each session keeps an idle connection to every other endpoint, so that a failover needs no TLS
-  // handshake. Each follower then has as many connections as the leader (README.md).
+  // handshake. Each follower then has as many connections as the leader.
   bool standby_connections = false;
 };
 

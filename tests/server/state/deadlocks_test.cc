@@ -170,7 +170,7 @@ TEST_F(Deadlocks, ACycleCanPassThroughAWaitingUpgrade) {
 }
 
 // The tests from here to the search bounds pin the limits that lockd/lock_request.h and
-// client/README.md list.
+// docs/reference/cpp-api.md list.
 
 TEST_F(Deadlocks, ACycleIsMissedIfARequestOmitsItsHold) {
   const AcquireName a = Hold(ann_, "a");
