@@ -16,7 +16,7 @@ tests:
         alertname: LockdNoLeader
         exp_alerts:
           - exp_labels: {severity: critical, job: lockd}
-            exp_annotations: {summary: "lockd: no node leads, so nobody gets a lock"}
+            exp_annotations: {summary: "lockd: the cluster has no leader and cannot grant locks"}
       - {eval_time: 4m, alertname: LockdNoLeader, exp_alerts: []}
 
   - name: one node is down and another leads
@@ -41,17 +41,17 @@ tests:
         alertname: LockdNoLeader
         exp_alerts:
           - exp_labels: {severity: critical, job: lockd}
-            exp_annotations: {summary: "lockd: no node leads, so nobody gets a lock"}
+            exp_annotations: {summary: "lockd: the cluster has no leader and cannot grant locks"}
       - eval_time: 4m
         alertname: LockdNoLeader
         exp_alerts:
           - exp_labels: {severity: critical, job: lockd}
-            exp_annotations: {summary: "lockd: no node leads, so nobody gets a lock"}
+            exp_annotations: {summary: "lockd: the cluster has no leader and cannot grant locks"}
       - eval_time: 10m
         alertname: LockdNoLeader
         exp_alerts:
           - exp_labels: {severity: critical, job: lockd}
-            exp_annotations: {summary: "lockd: no node leads, so nobody gets a lock"}
+            exp_annotations: {summary: "lockd: the cluster has no leader and cannot grant locks"}
 
   - name: the last sample of a dead leader does not count
     interval: 1m
@@ -63,7 +63,7 @@ tests:
         alertname: LockdNoLeader
         exp_alerts:
           - exp_labels: {severity: critical, job: lockd}
-            exp_annotations: {summary: "lockd: no node leads, so nobody gets a lock"}
+            exp_annotations: {summary: "lockd: the cluster has no leader and cannot grant locks"}
 
   - name: no node has ever been reachable
     interval: 1m
@@ -75,7 +75,7 @@ tests:
         alertname: LockdNoLeader
         exp_alerts:
           - exp_labels: {severity: critical, job: lockd}
-            exp_annotations: {summary: "lockd: no node leads, so nobody gets a lock"}
+            exp_annotations: {summary: "lockd: the cluster has no leader and cannot grant locks"}
 
   - name: service discovery drops one of two clusters
     interval: 1m
@@ -90,12 +90,12 @@ tests:
         alertname: LockdNoLeader
         exp_alerts:
           - exp_labels: {severity: critical, job: lockd}
-            exp_annotations: {summary: "lockd: no node leads, so nobody gets a lock"}
+            exp_annotations: {summary: "lockd: the cluster has no leader and cannot grant locks"}
       - eval_time: 1h
         alertname: LockdNoLeader
         exp_alerts:
           - exp_labels: {severity: critical, job: lockd}
-            exp_annotations: {summary: "lockd: no node leads, so nobody gets a lock"}
+            exp_annotations: {summary: "lockd: the cluster has no leader and cannot grant locks"}
 
   - name: service discovery drops the only cluster for more than a day
     interval: 1m
@@ -107,12 +107,12 @@ tests:
         alertname: LockdNoLeader
         exp_alerts:
           - exp_labels: {severity: critical, job: lockd}
-            exp_annotations: {summary: "lockd: no node leads, so nobody gets a lock"}
+            exp_annotations: {summary: "lockd: the cluster has no leader and cannot grant locks"}
       - eval_time: 25h
         alertname: LockdNoLeader
         exp_alerts:
           - exp_labels: {severity: critical}
-            exp_annotations: {summary: "lockd: no node leads, so nobody gets a lock"}
+            exp_annotations: {summary: "lockd: the cluster has no leader and cannot grant locks"}
 
   - name: a healthy cluster under another job name
     interval: 1m
@@ -135,7 +135,7 @@ tests:
         alertname: LockdNodeDown
         exp_alerts:
           - exp_labels: {severity: warning, job: lockd, instance: a}
-            exp_annotations: {summary: "a does not answer"}
+            exp_annotations: {summary: "a is unreachable"}
 
   - name: a follower is disconnected
     interval: 1m
@@ -148,7 +148,7 @@ tests:
         alertname: LockdFollowerGone
         exp_alerts:
           - exp_labels: {severity: warning, job: lockd, instance: a, node_id: "2"}
-            exp_annotations: {summary: "lockd: the leader hears nothing of node 2"}
+            exp_annotations: {summary: "lockd: the leader has lost contact with node 2"}
 
   - name: a follower lags
     interval: 1m
@@ -191,7 +191,7 @@ tests:
         alertname: LockdSlowDisk
         exp_alerts:
           - exp_labels: {severity: warning, job: lockd, instance: a}
-            exp_annotations: {summary: "a: one write in a hundred takes 300ms"}
+            exp_annotations: {summary: "a: the p99 disk sync time is 300ms"}
 
   - name: a disk is nearly full
     interval: 1m
@@ -203,7 +203,7 @@ tests:
         alertname: LockdDiskLow
         exp_alerts:
           - exp_labels: {severity: critical, job: lockd, instance: a}
-            exp_annotations: {summary: "a has so little disk space that it takes no new locks as the leader"}
+            exp_annotations: {summary: "a is low on disk space and refuses new locks while it is the leader"}
 
   - name: the replicas differ
     interval: 1m
@@ -215,7 +215,7 @@ tests:
         alertname: LockdStatesDiffer
         exp_alerts:
           - exp_labels: {severity: critical, job: lockd, instance: a}
-            exp_annotations: {summary: "a has found that the nodes do not have the same state"}
+            exp_annotations: {summary: "a has detected that the replicas have different states"}
       - {eval_time: 70m, alertname: LockdStatesDiffer, exp_alerts: []}
 
   - name: audit lines are dropped
@@ -228,5 +228,5 @@ tests:
         alertname: LockdAuditLinesDropped
         exp_alerts:
           - exp_labels: {severity: warning, job: lockd, instance: a}
-            exp_annotations: {summary: "a cannot write all lines of its audit log"}
+            exp_annotations: {summary: "a is dropping audit log lines"}
       - {eval_time: 70m, alertname: LockdAuditLinesDropped, exp_alerts: []}

@@ -11,7 +11,12 @@ make_packages "$build"
 cp -r "$build"/packages/*.deb "$source_root/tests/embedding/program" "$system/tmp/"
 
 install=(apt-get install -y -q --no-install-recommends)
+# Minimal systems can configure dpkg to skip /usr/share/doc. The last matching filter wins.
+echo 'path-include=/usr/share/doc/lockd*' >"$system/etc/dpkg/dpkg.cfg.d/zz-lockd-manual"
 inside sh -c "${install[*]} /tmp/lockd_*.deb"
+for file in docs/operations/troubleshooting.md README.md CHANGELOG.md protocol/lock.proto protocol/example_frames.txt; do
+  inside test -s "/usr/share/doc/lockd/$file"
+done
 # With the libraries that the package asks for, before the next one brings more.
 inside sh -c 'lockd --version && lockctl --version && lockbench --version && wal_dump --version'
 inside sh -c "${install[*]} g++ pkg-config /tmp/lockd-client-dev_*.deb"

@@ -155,8 +155,17 @@ TEST(Install, EachComponentHasItsOwn) {
     Install(LOCKD_BUILD_DIR, prefix, {"--component", component});
     return FilesIn(prefix);
   };
-  EXPECT_THAT(files("server"), ::testing::AllOf(HasSubstr("bin/lockd\n"), HasSubstr("/lockd.8\n"),
-                                                ::testing::Not(HasSubstr("lockctl"))));
+  const std::string server = files("server");
+  for (const char* file :
+       {"bin/lockd\n", "/lockd.8\n", "share/doc/lockd/README.md\n",
+        "share/doc/lockd/CHANGELOG.md\n", "share/doc/lockd/docs/operations/troubleshooting.md\n",
+        "share/doc/lockd/docs/reference/protocol.md\n", "share/doc/lockd/protocol/lock.proto\n",
+        "share/doc/lockd/protocol/example_frames.txt\n"}) {
+    EXPECT_THAT(server, HasSubstr(file));
+  }
+  for (const char* file : {"/lockctl\n", "/lockctl.1\n", "/_lockctl\n"}) {
+    EXPECT_THAT(server, ::testing::Not(HasSubstr(file)));
+  }
   const std::string tools = files("tools");
   for (const char* file : {"bin/lockctl\n", "bin/lockbench\n", "bin/wal_dump\n", "/lockctl.1\n",
                            "/bash-completion/completions/lockctl\n", "/_lockctl\n"}) {

@@ -1,6 +1,7 @@
 # What `cmake --install` puts where, by component:
 #
 #   server   bin/                lockd
+#            share/doc/lockd/    the manual
 #   tools    bin/                lockctl, lockbench, wal_dump
 #            share/              completion of lockctl for bash and zsh; both: man pages
 #   client   lib/                liblockd_client.a, or .so with BUILD_SHARED_LIBS
@@ -77,6 +78,13 @@ if(LOCKD_BUILD_PROGRAMS)
   lockd_build_first(server lockd lockd_man_page)
   install(TARGETS lockd COMPONENT server)
   lockd_make_man_page(server lockd 8 --help "one node of a distributed lock service")
+  # The manual keeps the layout of the source tree, so that its relative links work. Log messages refer to it.
+  set(manual_dir ${CMAKE_INSTALL_DATAROOTDIR}/doc/lockd)
+  install(DIRECTORY ${PROJECT_SOURCE_DIR}/docs DESTINATION ${manual_dir} COMPONENT server)
+  install(FILES ${PROJECT_SOURCE_DIR}/README.md ${PROJECT_SOURCE_DIR}/CHANGELOG.md DESTINATION ${manual_dir}
+    COMPONENT server)
+  install(FILES ${PROJECT_SOURCE_DIR}/protocol/lock.proto ${PROJECT_SOURCE_DIR}/protocol/example_frames.txt
+    DESTINATION ${manual_dir}/protocol COMPONENT server)
   lockd_build_first(tools lockctl lockbench wal_dump
     lockctl_man_page lockbench_man_page wal_dump_man_page lockctl_completion)
   install(TARGETS lockctl lockbench wal_dump COMPONENT tools)

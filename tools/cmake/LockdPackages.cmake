@@ -1,6 +1,6 @@
 # Debian packages: `cpack -G DEB` in the build folder makes
 #
-#   lockd              the programs, systemd units for the node and its backups, sample configurations
+#   lockd              the programs, the manual, systemd units for the node and its backups, sample configurations
 #   lockd-client-dev   the client library
 #   python3-lockd      the client in Python
 #
@@ -52,7 +52,7 @@ set(CPACK_DEB_COMPONENT_INSTALL ON)
 set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
 set(CPACK_DEBIAN_LOCKD_PACKAGE_NAME lockd)
 set(CPACK_DEBIAN_LOCKD_PACKAGE_SECTION admin)
-set(CPACK_DEBIAN_LOCKD_DESCRIPTION "One node of a replicated lock service, and lockctl, the command line for it.")
+set(CPACK_DEBIAN_LOCKD_DESCRIPTION "The lockd server, the lockctl command-line client, and the manual.")
 set(CPACK_DEBIAN_LOCKD_PACKAGE_SHLIBDEPS ON)
 set(CPACK_DEBIAN_LOCKD_PACKAGE_DEPENDS adduser)
 set(CPACK_DEBIAN_LOCKD_PACKAGE_CONTROL_EXTRA
@@ -62,14 +62,14 @@ file(CONFIGURE OUTPUT ${PROJECT_BINARY_DIR}/conffiles CONTENT "/etc/lockd/backup
 
 set(CPACK_DEBIAN_CLIENT_PACKAGE_NAME lockd-client-dev)
 set(CPACK_DEBIAN_CLIENT_PACKAGE_SECTION libdevel)
-set(CPACK_DEBIAN_CLIENT_DESCRIPTION "The C++ client, for find_package(lockd) and pkg-config.")
+set(CPACK_DEBIAN_CLIENT_DESCRIPTION "C++ client library and headers, for find_package(lockd) and pkg-config.")
 set(CPACK_DEBIAN_CLIENT_PACKAGE_DEPENDS
   "libboost${Boost_VERSION_MAJOR}.${Boost_VERSION_MINOR}-dev, libabsl-dev, libprotobuf-dev, libisal-dev, libssl-dev")
 
 set(CPACK_DEBIAN_PYTHON_PACKAGE_NAME python3-lockd)
 set(CPACK_DEBIAN_PYTHON_PACKAGE_SECTION python)
 set(CPACK_DEBIAN_PYTHON_PACKAGE_ARCHITECTURE all)
-set(CPACK_DEBIAN_PYTHON_DESCRIPTION "The client in Python.")
+set(CPACK_DEBIAN_PYTHON_DESCRIPTION "Python client library for lockd.")
 set(CPACK_DEBIAN_PYTHON_PACKAGE_DEPENDS "python3 (>= 3.11), python3-protobuf")
 set(CPACK_DEBIAN_PYTHON_PACKAGE_CONTROL_EXTRA
   "${PROJECT_SOURCE_DIR}/client/python/debian/postinst;${PROJECT_SOURCE_DIR}/client/python/debian/prerm")

@@ -1,5 +1,5 @@
-# Alert rules for lockd. What to do about each: docs/monitoring.md.
-# The scrape job is expected to be one cluster, with a name that begins with "lockd".
+# Alert rules for lockd. docs/operations/monitoring.md links each alert to its remedy.
+# Use one scrape job per cluster, with a name that starts with "lockd".
 groups:
   - name: lockd
     rules:
@@ -16,19 +16,19 @@ groups:
         for: 15s
         labels: {severity: critical}
         annotations:
-          summary: '{{ or $labels.job "lockd" }}: no node leads, so nobody gets a lock'
+          summary: '{{ or $labels.job "lockd" }}: the cluster has no leader and cannot grant locks'
       - alert: LockdNodeDown
         expr: up{job=~"lockd.*"} == 0
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} does not answer"
+          summary: "{{ $labels.instance }} is unreachable"
       - alert: LockdFollowerGone
         expr: lockd_follower_connected == 0
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.job }}: the leader hears nothing of node {{ $labels.node_id }}"
+          summary: "{{ $labels.job }}: the leader has lost contact with node {{ $labels.node_id }}"
       - alert: LockdFollowerBehind
         expr: lockd_follower_lag_entries > 10000
         for: 5m
@@ -45,19 +45,19 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }}: one write in a hundred takes {{ $value | humanizeDuration }}"
+          summary: "{{ $labels.instance }}: the p99 disk sync time is {{ $value | humanizeDuration }}"
       - alert: LockdDiskLow
         expr: lockd_disk_is_low == 1
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} has so little disk space that it takes no new locks as the leader"
+          summary: "{{ $labels.instance }} is low on disk space and refuses new locks while it is the leader"
       - alert: LockdStatesDiffer
         expr: increase(lockd_digest_alarms_total[1h]) > 0
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} has found that the nodes do not have the same state"
+          summary: "{{ $labels.instance }} has detected that the replicas have different states"
       - alert: LockdAuditLinesDropped
         expr: increase(lockd_audit_lines_dropped_total[1h]) > 0
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} cannot write all lines of its audit log"
+          summary: "{{ $labels.instance }} is dropping audit log lines"

@@ -1,11 +1,11 @@
-# A cluster of three lockd nodes. docs/kubernetes.md says how to start, restart and repair it.
+# A cluster of three lockd nodes. See "Kubernetes" in docs/operations/deployment.md.
 apiVersion: v1
 kind: Service
 metadata:
   name: lockd
   labels: {app.kubernetes.io/name: lockd}
 spec:
-  # Gives each node a name, lockd-0.lockd to lockd-2.lockd. Also before it is ready: the first start needs all of them.
+  # Publishes the names lockd-0.lockd to lockd-2.lockd even before the pods are ready, because bootstrap needs all nodes.
   clusterIP: None
   publishNotReadyAddresses: true
   selector: {app.kubernetes.io/name: lockd}
@@ -31,11 +31,11 @@ metadata:
 spec:
   serviceName: lockd
   replicas: 3
-  # A node is ready only when a majority is there, so none waits for the one before. Updates go one by one all the same,
-  # but wait only for the nodes that they have restarted: before one begins, all three must be ready.
+  # Pods start in parallel, because a node becomes ready only with a majority. Updates still restart one pod at a time,
+  # but wait only for the pods that they restarted. Check that all three are ready before you start an update.
   podManagementPolicy: Parallel
   updateStrategy: {type: RollingUpdate}
-  minReadySeconds: 10 # time to get the newest log entries
+  minReadySeconds: 10 # lets the node catch up with the log
   selector:
     matchLabels: {app.kubernetes.io/name: lockd}
   template:
@@ -43,13 +43,13 @@ spec:
       labels: {app.kubernetes.io/name: lockd}
     spec:
       automountServiceAccountToken: false
-      enableServiceLinks: false # a service lockd-x would add variables that begin with LOCKD_
+      enableServiceLinks: false # a Service named lockd-x would inject LOCKD_ variables
       securityContext:
         runAsNonRoot: true
         runAsUser: 7420
         runAsGroup: 7420
         fsGroup: 7420
-        fsGroupChangePolicy: OnRootMismatch # leaves the files of lockd to their owner alone
+        fsGroupChangePolicy: OnRootMismatch # keeps the data files private to their owner
         seccompProfile: {type: RuntimeDefault}
       topologySpreadConstraints:
         - topologyKey: kubernetes.io/hostname
@@ -63,8 +63,8 @@ spec:
           command:
             - /bin/sh
             - -euc
-            # lockd-0 is node 1, unless the config map lockd-nodes gives it another number, as after a loss of its data.
-            # A directory belongs to one number for ever.
+            # lockd-0 is node 1, unless the ConfigMap lockd-nodes assigns it another id, for example after data loss.
+            # Each node id has its own data directory.
             - |
               set -a
               LOCKD_NODE_ID=$((${POD_NAME##*-} + 1))
@@ -80,7 +80,7 @@ spec:
           ports:
             - {name: clients, containerPort: 7420}
             - {name: peers, containerPort: 7421}
-          # Does it lead, or follow a leader, and is it at most 10,000 log entries behind? Updates wait for that.
+          # The node is ready if it leads, or follows a leader and lags by at most 10,000 log entries.
           readinessProbe:
             exec:
               command:
@@ -93,18 +93,18 @@ spec:
                       sed 's/.*"applied_index":\([0-9]*\).*/\1/'
                   }
                   lockctl health --endpoint "$node" --timeout 1s
-                  newest=$(applied) # the leader answers, and with --stale this node
+                  newest=$(applied) # reads from the leader; --stale reads from this node
                   [ "$(($(applied --stale) + 10000))" -ge "$newest" ]
             periodSeconds: 5
             timeoutSeconds: 4
-          # Does it answer at all? A node without a leader must not be restarted: that brings no majority back.
+          # Checks only that the node responds. Restarting a node that has no leader would not restore the majority.
           livenessProbe:
             exec: {command: [lockctl, status, --endpoints, "127.0.0.1:7420", --timeout, 5s]}
             initialDelaySeconds: 30
             periodSeconds: 10
             timeoutSeconds: 6
             failureThreshold: 6
-          resources: # without a limit for the processor, which would delay heartbeats
+          resources: # no CPU limit, because throttling would delay heartbeats
             requests: {cpu: 500m, memory: 512Mi}
           securityContext:
             allowPrivilegeEscalation: false
