@@ -112,7 +112,7 @@ TEST(SecureCluster, ServesWhoeverHasACertificateOfItsAuthority) {
 // The first lines of the document, as they stand there; only folder and ports are the test's own.
 TEST(SecureCluster, TheThreeCommandsOfTheDocumentMakeOne) {
   const TempDirectory directory;
-  std::ifstream document("docs/security.md");
+  std::ifstream document("docs/operations/security.md");
   std::vector<testing::Words> commands;
   bool is_code = false;
   for (std::string line; commands.size() < 3 && std::getline(document, line);) {

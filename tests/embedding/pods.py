@@ -1,4 +1,4 @@
-"""Runs the pods of the Kubernetes manifest, as docs/kubernetes.md promises that they run.
+"""Runs the pods of the Kubernetes manifest, as docs/operations/deployment.md describes them.
 
 Each has a network of its own, a new address at each start, its names from a hosts file, a root that nobody can write,
 and a volume. Arguments: the folder with the image, the manifest. The environment is that of the image. Needs root, a

@@ -161,7 +161,7 @@ class SecureCluster(Cluster):
 
     def set_policy(self, more: str = "") -> None:
         """The one that the manual shows, and a token for billing-cron."""
-        manual = (Path(__file__).parents[3] / "docs/policy.md").read_text()
+        manual = (Path(__file__).parents[3] / "docs/operations/security.md").read_text()
         token = self.ask("policy", "token", "billing-cron", "billing-cron.token")
         (self.folder / "policy.toml").write_text(more + manual.split("```toml\n")[1].split("```")[0] + token)
         self.ask("policy", "set", "policy.toml")
