@@ -1,5 +1,5 @@
 // How our programs leave. Scripts and service managers depend on these numbers.
-// docs/operating.md has the table for operators.
+// docs/reference/exit-statuses.md has the table for operators.
 //
 // Threading: pure value.
 #ifndef LOCKD_PROTOCOL_BASE_EXIT_STATUS_H_

@@ -1,4 +1,4 @@
-// Policy: who may do what in a cluster. docs/policy.md explains it to operators.
+// Policy: who may do what in a cluster. docs/operations/security.md explains it to operators.
 //
 // Rules only allow. What no rule allows is denied. A policy without rules stands for no policy:
 // everybody may do everything.

@@ -1,4 +1,5 @@
-// A policy as people write it: TOML with [[rule]], [[quota]] and [[token]] (docs/policy.md).
+// A policy as people write it: TOML with [[rule]], [[quota]] and [[token]]
+// (docs/operations/security.md).
 //
 // Only programs that read a file of their own user parse it: lockctl, and lockd for
 // --policy-override. The wire and the log carry what it means.

@@ -16,10 +16,10 @@ std::string TextOf(const DigestWatch::Alarm& alarm) {
       absl::StrJoin(alarm.values, ", ", [](std::string* out, const auto& each) {
         absl::StrAppend(out, "node ", each.first, " has ", state::ToText(each.second));
       });
-  return absl::StrCat("ALARM: the states of the nodes differ after entry ", alarm.index, ": ",
-                      values,
-                      "; no majority of the voters agrees, so nobody knows which one is right, and "
-                      "no node stops. What to do: docs/operating.md, \"Digest alarms\"");
+  return absl::StrCat(
+      "ALARM: the states of the nodes differ after entry ", alarm.index, ": ", values,
+      "; no majority of the voters agrees, so nobody knows which one is right, and "
+      "no node stops. What to do: docs/operations/troubleshooting.md, \"Replicas disagree\"");
 }
 
 }  // namespace

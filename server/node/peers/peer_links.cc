@@ -398,7 +398,7 @@ void PeerLinks::OnObjection(const raft::Objection& objection) {
                    others == 0 ? std::string()
                                : absl::StrCat(" (and ", others, " times since the last alarm)"),
                    objection.is_impossible ? "; its connection is closed" : "",
-                   ". What to do: docs/operating.md, \"A node that is not believed\""),
+                   ". What to do: docs/operations/troubleshooting.md, \"A peer is rejected\""),
       {{"peer", absl::StrCat(objection.to)}, {"reason", objection.why}});
 }
 
