@@ -208,9 +208,8 @@ void FaultInjector::LoopRestarts(SimNode& node, uint64_t times) {
   After(Pick(60 * kMillis, 400 * kMillis), [this, &node, times] { LoopRestarts(node, times - 1); });
 }
 
-// As an operator is told to (docs/operations/upgrades.md): one after the other, the leader last,
-// and none before the one before has caught up. What else happens to the nodes meanwhile he does
-// not see.
+// Follows docs/operations/upgrades.md: restarts one node at a time, the leader last, and waits for
+// each to catch up. Other faults that hit the nodes meanwhile are ignored.
 bool FaultInjector::ChangeVersion() {
   const bool goes_back = !was_taken_back_ && upgraded_ != nullptr && random_.Chance(1, 6);
   const Version& from = goes_back ? kThisVersion : kVersionBefore;

@@ -3,7 +3,7 @@
 // Each restore begins an era. Tokens tell eras apart, because all of a new one are above all that
 // were ever granted. What was granted after the backup is forgotten, and its owner may go on
 // believing in it until its lease is over: that is the loss that docs/operations/backups.md tells
-// of ("Restore"), and the only one.
+// of ("Restoring"), and the only one.
 //
 //   MayMeet        two clients may believe in these two holds of one lock at the same time: they
 //                  are of different eras, and the newer one began without the older hold
