@@ -25,7 +25,7 @@ import redis  # type: ignore[import]
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 import lockd  # noqa: E402
 
-GOALS = {1: 0.6, 16: 0.9}  # by number of threads: the least share of redis-py's rate
+THREADS = (1, 16)
 TTL = 10
 MakeLock = Callable[[str], Any]
 
@@ -106,14 +106,14 @@ def main() -> None:
     with contextlib.ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory(dir=options.folder)))
         clients = [start_lockd(stack, folder, options.programs, options.nodes), start_redis(stack, folder)]
-        print("threads  lockd cycles/s  redis cycles/s  ratio  goal  lockd CPU us/cycle  redis CPU us/cycle")
-        for threads, goal in GOALS.items():
+        print("threads  lockd cycles/s  redis cycles/s  ratio  lockd CPU us/cycle  redis CPU us/cycle")
+        for threads in THREADS:
             for client in clients:
                 measure(client, threads, 0.1)  # opens connections and loads scripts
             rounds = [[measure(client, threads, options.seconds) for client in clients] for _ in range(options.rounds)]
             ours, theirs = map(median, zip(*rounds))
             print(f"{threads:7}  {ours.cycles_per_s:14.0f}  {theirs.cycles_per_s:14.0f}  "
-                  f"{ours.cycles_per_s / theirs.cycles_per_s:5.2f}  {goal:4}  {ours.cpu_us:18.0f}  {theirs.cpu_us:18.0f}")
+                  f"{ours.cycles_per_s / theirs.cycles_per_s:5.2f}  {ours.cpu_us:18.0f}  {theirs.cpu_us:18.0f}")
 
 
 if __name__ == "__main__":
