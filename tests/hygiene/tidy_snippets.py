@@ -88,6 +88,7 @@ SNIPPETS = {
         ("good", {"client/a.cc": "// See b.h, server/b.h and <unistd.h>.\n", "server/b.h": ""}),
         ("good", {"client/README.md": "[b](../server/b.h), `<lockd/c.h>`\n", "server/b.h": "", PUBLIC + "c.h": ""}),
         ("good", {"client/a.cc": 'Open("gone.h");\n'}),
+        ("good", {"README.md": "Run `./job.sh`:\n```sh file=job.sh\n```\n"}),
         ("bad", {"client/a.cc": "int a;  // See gone.h.\n"}),
         ("bad", {"client/a.cc": "// See client/b.h.\n", "server/b.h": ""}),
         ("bad", {"README.md": "#include <lockd/gone.h>\n"}),

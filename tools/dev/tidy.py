@@ -278,10 +278,12 @@ def named_files(tree: Tree) -> Findings:
     for file in tree.files.values():
         if not file.path.endswith((".h", ".cc", ".proto", ".md")):
             continue
+        # A page may contain a script itself; see tests/docs/pages.py.
+        listed = re.findall(r"(?m)^```\w+ file=(\S+)", "\n".join(file.lines))
         for number, line in enumerate(file.lines, 1):
             text = line[len(file.code()[number - 1].rstrip()) :] if file.is_cpp else line
             for name in named.findall(text):
-                if source_of(re.sub(r"^[./]+", "", name)) not in known:
+                if name.removeprefix("./") not in listed and source_of(re.sub(r"^[./]+", "", name)) not in known:
                     yield file.path, number, f"there is no file {name}"
 
 
