@@ -1,0 +1,1 @@
+lockd_python_test(manual e2e-extra)
