@@ -24,7 +24,7 @@
 namespace lockd {
 namespace {
 
-// One reading of a clock, where BootClock takes three. NTP may slew this one by 8.3 %.
+// Reads one clock, whereas BootClock reads three. NTP may slew this clock by up to 8.3 %.
 int64_t QuickNowNs() {
   const LocalTime of_a_test = client::Environment::Now();
   if (!of_a_test.is_zero()) return of_a_test.value();
@@ -37,9 +37,9 @@ int64_t QuickNowNs() {
 
 namespace internal {
 
-// The hold, and the section that may be under way. Whoever has the section, and nobody else, uses
-// and changes the hold: a thread of the program, or the callback thread when the lock becomes
-// wanted and no section is under way.
+// The state of a CachedLock: the cached hold, and the section in progress, if any. Only the thread
+// that has set kTaken may use or change the hold. That is a thread of the program, or the callback
+// thread if another client requests the lock between sections.
 //
 // Threading: any.
 class CachedHold {
@@ -47,7 +47,7 @@ class CachedHold {
   CachedHold(std::shared_ptr<SessionSource> sessions, std::string name)
       : sessions_(std::move(sessions)), name_(std::move(name)) {}
   ~CachedHold() {
-    if (slot_.is_inherited()) return;  // whoever had the section will not give it back
+    if (slot_.is_inherited()) return;  // the thread in the section was not forked
     LOCKD_CHECK(owner_.load(std::memory_order_relaxed) == 0, "the CachedLock for ",
                 EscapeName(name_), " was destroyed while it was locked; unlock it first");
     Take(LockDeadline(kWaitWithoutLimit));
@@ -99,10 +99,10 @@ class CachedHold {
   [[nodiscard]] const LockSlot& slot() const { return slot_; }
 
  private:
-  // The bits of word_. With any of the last two, a section begins or ends the long way.
-  static constexpr uint32_t kTaken = 1;   // a section is under way
-  static constexpr uint32_t kWanted = 2;  // it is the last one of this hold
-  static constexpr uint32_t kLook = 4;    // a thread waits for its end, or there is no hold
+  // The bits of word_. If kWanted or kLook is set, sections begin and end on the slow path.
+  static constexpr uint32_t kTaken = 1;   // a section is in progress
+  static constexpr uint32_t kWanted = 2;  // release the hold when the section ends
+  static constexpr uint32_t kLook = 4;    // a thread is waiting, or there is no hold
 
   struct OnWanted {
     void operator()() const noexcept { hold->EndIfIdle(); }
@@ -144,19 +144,19 @@ class CachedHold {
       if ((seen & kWanted) != 0) GiveBack();
       MutexLock lock(&mutex_);
       const bool is_quiet = waiting_ == 0 && fresh_until_ns_ != 0;
-      // It fails when the lock has become wanted just now.
+      // The exchange fails if another thread has just set kWanted.
       if (!word_.compare_exchange_strong(seen, is_quiet ? 0 : kLook)) continue;
       ended_.NotifyOne();
       return;
     }
   }
 
-  // Somebody else wants the lock. If a section is under way, its end gives the lock back.
+  // Another client wants the lock. Releases it now, or at the end of the current section.
   void EndIfIdle() {
     if ((word_.fetch_or(kTaken | kWanted) & kTaken) == 0) EndAndLookAround();
   }
 
-  // The rest is for whoever has the section.
+  // Only the thread that has set kTaken may call the remaining functions.
 
   AcquireResult MakeUsable(const LockDeadline& deadline) {
     if (slot_.get().is_wanted()) GiveBack();
@@ -170,7 +170,7 @@ class CachedHold {
         slot_.Exchange(std::move(acquired.lock));
         claims_.emplace(sessions_->scope(), std::vector<Claim>{{name_}}, slot_.get().lost(),
                         &owner_);
-        // If it is wanted already, this section is its only one.
+        // If another client already wants the lock, the hold ends with this section.
         on_wanted_.emplace(slot_.get().wanted(), OnWanted{this});
       }
       SessionValidityState& validity = *slot_.get().hold_->validity;
@@ -186,7 +186,7 @@ class CachedHold {
 
   // Returns false if the session is in jeopardy or the hold is lost.
   bool Refresh(const SessionValidityState& validity) {
-    const int64_t quick_ns = QuickNowNs();  // before the clock that counts
+    const int64_t quick_ns = QuickNowNs();  // must be read before BootClock
     const int64_t last_answer_ns = validity.last_answer_ns.load();
     const int64_t jeopardy_ns =
         last_answer_ns + (validity.deadline.Get().value() - last_answer_ns) / 2;
@@ -196,7 +196,7 @@ class CachedHold {
   }
 
   void GiveBack() {
-    on_wanted_.reset();  // waits for it, unless this is inside of it
+    on_wanted_.reset();  // waits for the callback, unless called from it
     fresh_until_ns_ = 0;
     claims_.reset();
     slot_.Exchange({});
@@ -206,8 +206,8 @@ class CachedHold {
   const std::string name_;
 
   std::atomic<uint32_t> word_{kLook};
-  std::atomic<uint64_t> owner_{0};  // the LockingThread in a section; 0: none
-  int64_t fresh_until_ns_ = 0;      // by QuickNowNs; 0: there is no hold
+  std::atomic<uint64_t> owner_{0};  // the LockingThread in a section, or 0
+  int64_t fresh_until_ns_ = 0;      // on the clock of QuickNowNs; 0 without a hold
   LockSlot slot_;
   std::optional<ThreadClaims> claims_;
   std::optional<std::stop_callback<OnWanted>> on_wanted_;

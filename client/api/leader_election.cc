@@ -32,7 +32,7 @@ absl::Status LeaderElection::Run(std::chrono::milliseconds pause, const Step& st
         client_.OpenSessionOrStop(options_.session, stop);
     absl::Status ended = session.status();
     if (session.ok()) {
-      // Also when a step throws. Without an answer, others can lead after the TTL.
+      // This also runs if a step throws. If the close fails, the session expires after its TTL.
       const absl::Cleanup resign = [&session] { session->Close().IgnoreError(); };
       ended = Campaign(*session, pause, step, stop);
     }
@@ -64,7 +64,7 @@ absl::Status LeaderElection::Campaign(const BlockingSession& session,
   return has_resigned ? absl::OkStatus() : absl::AbortedError("the leadership was lost");
 }
 
-// `value`: what the request had. Another one may have been proclaimed while it waited.
+// `value` is the value in the request. Proclaim may have replaced it while the request waited.
 void LeaderElection::Begin(const std::shared_ptr<const Term>& term, const std::string& value) {
   const std::scoped_lock guard(value_mutex_);
   set_term(term);
@@ -99,7 +99,7 @@ absl::StatusOr<std::optional<HoldRecord>> LeaderElection::LeaderOrStop(
     ReadOptions options, const std::stop_token& stop) const {
   const absl::StatusOr<LockRecord> lock = client_.GetLockOrStop(name_, options, stop);
   if (!lock.ok()) return lock.status();
-  // Another hold may close the name for a time, or reserve it for a request that waits.
+  // Skip entries that only delay the name, or reserve it for a waiting request.
   const auto leader =
       std::find_if(lock->holders.begin(), lock->holders.end(),
                    [](const HoldRecord& hold) { return !hold.is_closed && !hold.is_reserved; });

@@ -9,7 +9,7 @@
 namespace lockd {
 namespace {
 
-// Each mode stands before all that keep out more.
+// Every mode precedes the modes that are stronger than it.
 constexpr std::array kWeakestFirst = {
     LockMode::kIntentShared, LockMode::kIntentExclusive,       LockMode::kShared,
     LockMode::kUpdate,       LockMode::kSharedIntentExclusive, LockMode::kExclusive};

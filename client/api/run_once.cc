@@ -13,14 +13,14 @@ namespace {
 using std::chrono::milliseconds;
 using Job = std::function<bool(const DistributedLock& lock)>;
 
-// At most once: the job's own hold closes the name for the period, however it ends.
+// The job's own hold delays the name for the whole period, however the job ends.
 AcquireOptions RunAtMostOnce(milliseconds period) {
   return {.wait = kTry, .at_least = period};
 }
 
-// Until it is done: the job holds one permit of one, which is free again however it ends. When the
-// job is done, a second permit beside it closes the name for the rest of the period: with that one
-// in use, one of one is too many.
+// With `until_done`, the job holds one permit of one, which becomes free however the job ends.
+// After a success, MarkAsDone takes a second permit with `at_least`. That permit counts as used for
+// the rest of the period, so no request for one of one can be granted.
 constexpr AcquireOptions kRunUntilDone{.wait = kTry, .permits = 1, .of = 1};
 
 bool MarkAsDone(const BlockingSession& session, const std::string& name, milliseconds rest) {
@@ -33,7 +33,7 @@ RunOnceResult Unavailable(const absl::Status& why) {
   return {.status = RunOnceStatus::kUnavailable, .message = std::string(why.message())};
 }
 
-// What somebody is told who came too late. Nullopt: the name is free by now.
+// Returns the result for a caller that found the lock busy, or nullopt if the lock is free by now.
 std::optional<RunOnceResult> WhoCameFirst(BlockingClient& client, const std::string& name,
                                           const std::stop_token& stop) {
   const absl::StatusOr<LockRecord> lock = client.GetLockOrStop(name, {}, stop);
@@ -64,7 +64,7 @@ RunOnceResult RunIn(const BlockingSession& session, BlockingClient& client, cons
 
   if (!job(turn.lock)) return {.status = RunOnceStatus::kFailed, .message = "the job has failed"};
   const auto taken = std::chrono::duration_cast<milliseconds>(BootClock::now() - begin);
-  // After a loss somebody else may be at work already, and is not to be told that it is done.
+  // After a loss, another process may already be running the job, so it is not marked as done.
   const bool is_marked =
       turn.lock.held() && (!until_done || MarkAsDone(session, name, period - taken));
   if (!is_marked || !turn.lock.held()) {
@@ -90,7 +90,7 @@ RunOnceResult RunOnceOrStop(BlockingClient& client, const std::string& name, mil
   const absl::StatusOr<BlockingSession> session = client.OpenSessionOrStop(options.session, stop);
   if (!session.ok()) return Unavailable(session.status());
   RunOnceResult result = RunIn(*session, client, name, period, job, options.until_done, stop);
-  session->Close().IgnoreError();  // without an answer, the session ends after its time to live
+  session->Close().IgnoreError();  // if this fails, the session expires after its TTL
   return result;
 }
 

@@ -53,7 +53,7 @@ class ClusterIdProbe::Visit final : public Connection::Listener {
     connection.Send(std::move(hello));
     probe_.OnConnected();
   }
-  // The survey may end with either, and this visit with it.
+  // Both calls on probe_ may end the probe, which destroys this object.
   void OnBytes(Connection& connection, absl::string_view bytes) override {
     decoder_.Feed(bytes);
     FrameView frame;

@@ -1,9 +1,8 @@
-// ClusterIdProbe: which cluster each endpoint belongs to, asked before a new client does anything
-// else.
+// ClusterIdProbe asks every endpoint for its cluster id before a new client sends any request.
 //
-// A node that was first started without --peers founds a cluster of its own, and that one grants
-// the same locks as the cluster of the others. A client whose endpoints belong to several clusters
-// is refused, whatever it wants.
+// A node that was first started without --peers bootstraps a cluster of its own, which grants the
+// same locks as the cluster of the other nodes. If the endpoints belong to several clusters, the
+// client's calls therefore fail.
 //
 // Silent endpoints delay the client only briefly. After the first reply, the others have
 // kStragglerTimeout left, or half the time of that reply if that is longer. The wait for the first
@@ -29,14 +28,14 @@
 
 namespace lockd::client {
 
-// What an endpoint said in its hello. A node whose cluster has not formed belongs to none yet.
+// The content of an endpoint's hello. `cluster_id` is zero if its cluster has not formed yet.
 struct ProbeReply {
   std::string endpoint;
   NodeId node_id;
   ClusterId cluster_id;
 };
 
-// FailedPrecondition: they belong to several clusters. The message names who belongs to which.
+// Returns FailedPrecondition, with the endpoints of each cluster, if there are several clusters.
 [[nodiscard]] absl::Status CheckOneCluster(const std::vector<ProbeReply>& answers);
 
 class ClusterIdProbe final : public std::enable_shared_from_this<ClusterIdProbe> {
@@ -44,7 +43,8 @@ class ClusterIdProbe final : public std::enable_shared_from_this<ClusterIdProbe>
   using Done = absl::AnyInvocable<void(const absl::Status&)>;
 
   static constexpr std::chrono::milliseconds kStragglerTimeout{200};
-  // From the start to the first accepted connection, and to the first hello.
+  // The limits from the start of the probe to the first accepted connection, and to the first
+  // hello.
   static constexpr std::chrono::milliseconds kConnectTimeout{750};
   static constexpr std::chrono::milliseconds kHelloTimeout{1'750};
 
@@ -53,14 +53,15 @@ class ClusterIdProbe final : public std::enable_shared_from_this<ClusterIdProbe>
   ClusterIdProbe(const ClusterIdProbe&) = delete;
   ClusterIdProbe& operator=(const ClusterIdProbe&) = delete;
 
-  // Lives by itself until all is known. Then loop.cluster has the cluster's id.
+  // Starts the probe, which keeps itself alive until it ends. It records the result in
+  // loop.cluster.
   void Start(const std::vector<std::string>& endpoints, const std::string& client_name);
   [[nodiscard]] bool is_over() const { return is_over_; }
-  // Calls `done` at the end. Not once it is over.
+  // Calls `done` when the probe ends. Requires !is_over().
   void Await(Done done) { waiting_.push_back(std::move(done)); }
 
  private:
-  class Visit;  // one endpoint
+  class Visit;  // the connection to one endpoint
 
   void OnConnected();
   void OnReply(const ProbeReply& answer);

@@ -1,7 +1,7 @@
-// ReadLockPages, ReadSessionPages: the held locks or the sessions of the cluster, page by page, for
-// a list that is too long to keep.
+// ReadLockPages and ReadSessionPages stream the held locks or the sessions of the cluster page by
+// page, for lists that are too long to keep in memory.
 //
-// Threading: as those of Client; the pages come on the loop.
+// Threading: as for the calls of Client. The pages are delivered on the loop.
 #ifndef LOCKD_CLIENT_CALLS_LOCK_PAGES_H_
 #define LOCKD_CLIENT_CALLS_LOCK_PAGES_H_
 
@@ -18,20 +18,21 @@
 
 namespace lockd {
 
-// Takes the pages of a list. An error that it returns ends the call.
+// Receives the pages of a list. If a function returns an error, the call fails with it.
 template <typename Record>
 class PageTaker {
  public:
   virtual ~PageTaker() = default;
-  // In no order. The next page is asked for when this returns, however long it takes.
+  // Records arrive in no particular order. The next page is requested when this returns, and the
+  // time spent here does not count towards the timeout.
   virtual absl::Status Add(std::vector<Record> page) = 0;
-  // Another node answers now, which has its own pages: the list begins again, and what has been
-  // added is void.
+  // Must discard all records so far. Pages are specific to a node, so the list restarts when the
+  // client changes nodes.
   virtual absl::Status StartOver() = 0;
 };
 
 namespace internal {
-// All of a list.
+// Collects the whole list in memory.
 template <typename Record>
 class PageCollector final : public PageTaker<Record> {
  public:
@@ -51,8 +52,8 @@ struct LockPagesCall;
 struct SessionPagesCall;
 }  // namespace internal
 
-// void(absl::Status): OK when the taker, which must live until then, has all. The timeout is for
-// each page. Otherwise as Client::ListLocks.
+// void(absl::Status). Completes with OK when `taker`, which must outlive the call, has received
+// every page. The timeout applies to each page. Otherwise it works as Client::ListLocks.
 template <typename CompletionToken>
 auto ReadLockPages(Client& client, std::string prefix, PageTaker<LockRecord>* taker,
                    ReadOptions options, CompletionToken&& token) {

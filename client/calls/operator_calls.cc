@@ -1,4 +1,4 @@
-// The calls about the cluster itself: its leader, feature level, settings, policy and members.
+// The calls that administer the cluster: its leader, feature level, settings, policy and members.
 #include <boost/asio/awaitable.hpp>
 #include <vector>
 
@@ -17,7 +17,8 @@ using client::NodeReader;
 
 namespace {
 
-// A node of before kUpdate refuses it as no action at all; the others came with the request.
+// A node that predates kUpdate rejects it as an invalid action. The other actions are as old as the
+// request itself.
 bool IsUnknownAction(const MemberChange& change, const absl::Status& status) {
   return change.action == MemberAction::kUpdate && absl::IsInvalidArgument(status) &&
          absl::StartsWith(status.message(), "action ");
@@ -91,7 +92,7 @@ template struct CallStarter<GetPolicyCall, absl::StatusOr<Policy>, ReadOptions>;
 
 struct SetPolicyCall : ClusterCall {
   static asio::awaitable<absl::Status> Run(CallContext& call, Policy policy, ReadOptions options) {
-    absl::Status status = Validate(policy);  // one that is too long would not fit into a frame
+    absl::Status status = Validate(policy);  // an oversized policy would not fit into a frame
     if (!status.ok()) co_return status;
     pb::SetPolicyRequest request;
     FillPolicy(policy, request.mutable_policy());

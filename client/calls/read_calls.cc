@@ -1,4 +1,4 @@
-// The calls that read what the cluster holds, and how a node is.
+// The calls that read locks, sessions and the status of a node.
 #include <algorithm>
 #include <boost/asio/awaitable.hpp>
 #include <string>
@@ -39,8 +39,9 @@ struct SessionList {
   static SessionId Key(const Record& session) { return session.session_id; }
 };
 
-constexpr uint32_t kPageRecordsMax = 1'000;  // nodes give no more
-// A list that begins again and again, because the leaders change, ends at last by its timeout.
+constexpr uint32_t kPageRecordsMax = 1'000;  // the nodes' own limit
+// After this many restarts the deadline is no longer renewed, so that a list eventually times out
+// if the leader keeps changing.
 constexpr int kFreshStartsMax = 10;
 
 template <typename List>
@@ -56,7 +57,7 @@ asio::awaitable<absl::Status> ReadPages(CallContext& call, typename List::Reques
   for (;;) {
     absl::Status status = co_await reader.Read(List::kOpcode, request, &reply);
     if (!status.ok()) co_return status;
-    // A cursor means something to the node that gave it only: with another one, from the start.
+    // A cursor is valid only at the node that returned it. At another node, the list restarts.
     const bool is_same_node = request.cursor() == 0 || reader.address() == page_from;
     if (!is_same_node || !Accept(call.shared(), reader, options, reply.stamp())) {
       reader.Reject();
@@ -75,7 +76,7 @@ asio::awaitable<absl::Status> ReadPages(CallContext& call, typename List::Reques
     status = taker->Add(std::move(records));
     if (!status.ok() || reply.next_cursor() == 0) co_return status;
     request.set_cursor(reply.next_cursor());
-    // The timeout is for a silent cluster, not for a long list, nor for a taker that is slow.
+    // The timeout applies to each page, so that neither a long list nor a slow taker exceeds it.
     if (fresh_starts < kFreshStartsMax) reader.RenewDeadline();
   }
 }

@@ -1,4 +1,4 @@
-// The calls that take a snapshot on a node, and read it.
+// The calls that take a snapshot on a node and download it.
 #include <boost/asio/async_result.hpp>
 #include <boost/asio/awaitable.hpp>
 #include <boost/asio/use_awaitable.hpp>
@@ -22,7 +22,7 @@ using client::NodeReaderOptions;
 
 namespace {
 
-// What is wrong with a piece, from which the rest of the content is so long.
+// Validates a chunk of a snapshot of which `rest` bytes remain to be read.
 absl::Status CheckChunk(const pb::ReadSnapshotReply& reply, uint64_t rest) {
   if (absl::Status status = ToStatus(reply); !status.ok()) return status;
   if (reply.content().empty() || reply.content().size() > rest) {
@@ -39,7 +39,7 @@ struct TakeSnapshotCall : NodeCall {
                                    SnapshotOptions options) {
     pb::TakeSnapshotRequest request;
     if (!options.stale) {
-      // Ask the leader that this node knows.
+      // Read the commit index from this node's leader. The snapshot must include that entry.
       NodeReaderOptions to_leader =
           ReaderOptionsOf(call.shared(), {.timeout = options.timeout}, endpoint);
       to_leader.any_node = false;
@@ -51,7 +51,7 @@ struct TakeSnapshotCall : NodeCall {
     }
     NodeReaderOptions to_node =
         ReaderOptionsOf(call.shared(), {.timeout = options.take_timeout}, endpoint);
-    to_node.attempt_timeout = to_node.timeout;  // one answer may take all of it
+    to_node.attempt_timeout = to_node.timeout;  // the reply may take the whole timeout
     NodeReader& reader = call.NewReader(std::move(to_node));
     pb::TakeSnapshotReply reply;
     const absl::Status status = co_await reader.Read(Opcode::kTakeSnapshot, request, &reply);
@@ -100,7 +100,7 @@ struct ReadSnapshotCall : NodeCall {
                                            ReadOptions options) {
     NodeReaderOptions to_node = ReaderOptionsOf(call.shared(), options, endpoint);
     *to_node.cluster_id = snapshot.cluster_id;
-    to_node.once = false;  // it may be begun at any place, again and again
+    to_node.once = false;  // reading a chunk is idempotent, so it can be retried
     NodeReader& reader = call.NewReader(std::move(to_node));
     uint64_t offset = 0;
     uint32_t checksum = 0;

@@ -1,4 +1,4 @@
-// The calls with which operators end what is somebody else's.
+// The calls with which operators end the holds and sessions of other clients.
 #include <string>
 #include <utility>
 
@@ -15,7 +15,8 @@ using client::NodeReader;
 
 namespace {
 
-// Of the only hold that this lock has. Zero: it has several, or none that has one.
+// Returns the token of the lock's only hold. Returns zero if there is not exactly one hold, or if
+// it has no token.
 FencingToken OnlyToken(const pb::LockRecord& lock) {
   const bool has_one = lock.holds_size() == 1 && lock.hold_count() <= 1;
   return FencingToken(has_one ? lock.holds(0).token() : 0);
@@ -28,8 +29,8 @@ struct UnlockCall : ClusterCall {
     NodeReader& reader =
         call.NewReader(ReaderOptionsOf(call.shared(), {.timeout = options.timeout}));
     if (options.token.is_zero()) {
-      // If an answer is lost, the same is asked again. With a token this cannot end the hold of the
-      // next one.
+      // The request is repeated if its reply is lost. The token makes it idempotent: the repetition
+      // cannot end the hold of the next holder.
       pb::GetLockRequest which;
       which.set_name(name);
       pb::GetLockReply lock;

@@ -37,7 +37,7 @@ asio::awaitable<absl::StatusOr<LockEvent>> WatchCore::Next(
   is_busy_ = false;
   cancellation->Detach();
   if (status.ok()) co_return progress_.Take();
-  // After the end of a wait the connection is as good as before.
+  // If only the wait has ended, the connections are intact and are kept.
   if (!absl::IsDeadlineExceeded(status)) node_ = leader_ = nullptr;
   co_return status;
 }
@@ -80,7 +80,7 @@ std::shared_ptr<NodeReader> WatchCore::Ready(std::shared_ptr<NodeReader>* reader
   return *reader;
 }
 
-// ---- What it asks
+// ---- Requests
 
 asio::awaitable<absl::Status> WatchCore::ReadState(std::shared_ptr<CallCancellation> cancellation) {
   const std::shared_ptr<NodeReader> leader = Ready(&leader_, false, *cancellation);

@@ -1,7 +1,7 @@
-// WatchCore: a watch on sockets. It asks whatever WatchProgress needs while somebody waits for the
-// next event, and nothing in between.
+// WatchCore performs the I/O of a watch. It sends the requests that WatchProgress needs, but only
+// while a call of Next is waiting for an event.
 //
-// Threading: loop only, but for WatchOwner.
+// Threading: loop only, except for WatchOwner.
 #ifndef LOCKD_CLIENT_CALLS_WATCH_CORE_H_
 #define LOCKD_CLIENT_CALLS_WATCH_CORE_H_
 
@@ -33,16 +33,16 @@ class WatchCore {
 
   WatchCore(std::shared_ptr<ClientShared> shared, WatchOptions options);
 
-  // One at a time.
+  // Fails with FailedPrecondition if another call is in progress.
   boost::asio::awaitable<absl::StatusOr<LockEvent>> Next(
       std::chrono::milliseconds wait, std::shared_ptr<CallCancellation> cancellation);
-  // The last handle has gone.
+  // Called when the last handle is destroyed. Cancels the request in flight.
   void Stop();
 
  private:
   using Clock = BootClock;
 
-  // Until there is an event.
+  // Sends requests until an event is available, or `wait` is over.
   boost::asio::awaitable<absl::Status> Learn(std::chrono::milliseconds wait,
                                              std::shared_ptr<CallCancellation> cancellation);
   boost::asio::awaitable<absl::Status> ReadState(std::shared_ptr<CallCancellation> cancellation);
@@ -51,9 +51,10 @@ class WatchCore {
                                             std::shared_ptr<CallCancellation> cancellation);
   // Leaves the node if it knows no leader, because it then learns of no events.
   boost::asio::awaitable<absl::Status> CheckNode(std::shared_ptr<client::NodeReader> node);
-  // Asks the leader how far the log is, now and then while nothing happens.
+  // Reads the leader's commit index, so that a quiet watch notices if its node has fallen behind.
   boost::asio::awaitable<absl::Status> Confirm(std::shared_ptr<CallCancellation> cancellation);
-  // The one to ask, ready for the next question. `*reader` keeps its connection in between.
+  // Returns `*reader` with a new deadline, and creates it if it is null. A reader keeps its
+  // connection between requests.
   std::shared_ptr<client::NodeReader> Ready(std::shared_ptr<client::NodeReader>* reader,
                                             bool any_node, CallCancellation& cancellation);
 
@@ -62,17 +63,17 @@ class WatchCore {
   // All readers of the watch use this cluster, because progress_ is a position in its log.
   const std::shared_ptr<ClusterId> cluster_id_ = std::make_shared<ClusterId>();
   client::WatchProgress progress_;
-  std::shared_ptr<client::NodeReader> node_;    // gives the events
-  std::shared_ptr<client::NodeReader> leader_;  // while the state is read
-  std::string page_from_;                       // the node that gave the last page
-  Clock::time_point confirmed_at_;              // when the leader was last asked how far the log is
+  std::shared_ptr<client::NodeReader> node_;    // the source of the events
+  std::shared_ptr<client::NodeReader> leader_;  // set only while the leader is being read
+  std::string page_from_;                       // the node that returned the last page
+  Clock::time_point confirmed_at_;              // when Confirm last succeeded
   Clock::time_point progress_at_;  // when the node last showed a new entry, or was last checked
   uint64_t applied_index_ = 0;     // in the last reply of the node
   bool is_busy_ = false;
   bool is_stopped_ = false;
 };
 
-// What handles hold. Threading: any.
+// The state that the handles of a watch share. Threading: any.
 class WatchOwner {
  public:
   WatchOwner(std::shared_ptr<ClientShared> shared, WatchOptions options);

@@ -10,7 +10,7 @@
 namespace lockd::client {
 namespace {
 
-constexpr uint32_t kPageLocksMax = 1'000;  // nodes give no more
+constexpr uint32_t kPageLocksMax = 1'000;  // the nodes' own limit
 
 }  // namespace
 
@@ -27,7 +27,7 @@ LockEvent WatchProgress::Take() {
   return event;
 }
 
-// ---- The locks as they are
+// ---- The current state
 
 pb::GetLockRequest WatchProgress::LockRequest() const {
   pb::GetLockRequest request;
@@ -113,7 +113,7 @@ void WatchProgress::EndState() {
 }
 
 void WatchProgress::StartOver() {
-  // What has been told of it may be out of date.
+  // If the caller has already received events, it must learn that they may be out of date.
   has_gap_ = has_gap_ || is_state_begun_ || !needs_state_;
   needs_state_ = true;
   is_state_begun_ = is_paging_ = false;
@@ -121,7 +121,7 @@ void WatchProgress::StartOver() {
   cursor_ = 0;
 }
 
-// ---- What has happened since
+// ---- The events after the state
 
 pb::WatchRequest WatchProgress::EventsRequest(std::chrono::milliseconds wait) const {
   pb::WatchRequest request;
@@ -159,7 +159,7 @@ bool WatchProgress::OnEvents(const pb::WatchReply& reply) {
 
 void WatchProgress::OnCommitted(uint64_t index) {
   committed_index_ = index;
-  // This log has never been there: it is another one.
+  // The position is beyond the end of this log, so it must come from another log.
   if (index < after_index_) StartOver();
 }
 

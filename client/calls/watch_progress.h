@@ -1,9 +1,9 @@
-// WatchProgress: what a watch has seen, and what it has to ask next. Whoever does the asking gives
-// it the answers.
+// WatchProgress tracks the position of a watch, builds its next request, and turns the replies into
+// events. The caller performs the I/O.
 //
-//   the locks as they are ──► what has happened since, answer by answer
+//   read the current state ──► poll for the events since then
 //          ▲                              │
-//          └──── no node has it any more ─┘
+//          └─ no node retains the events ─┘
 //
 // The state has one event for each hold. It is read in pages of holds, except for a single lock
 // whose holds all fit into its record. Changes during the paging follow as events, which may repeat
@@ -28,19 +28,19 @@ namespace lockd::client {
 
 class WatchProgress {
  public:
-  // `nodes`: how many there are to ask.
+  // `nodes` is the number of nodes to try before events count as no longer available.
   WatchProgress(WatchOptions options, size_t nodes);
 
   [[nodiscard]] bool has_event() const { return !events_.empty(); }
   [[nodiscard]] LockEvent Take();
 
-  // ---- The locks as they are: to be read first, or again.
+  // ---- The current state, which is read at the start and after a gap
   [[nodiscard]] bool needs_state() const { return needs_state_; }
   // Returns true if the state is read with LockRequest, and false if it is read with PageRequest.
   [[nodiscard]] bool needs_lock_record() const { return !options_.name.empty() && !is_paging_; }
   [[nodiscard]] pb::GetLockRequest LockRequest() const;
   void OnLock(const pb::GetLockReply& reply);
-  // Pages mean something to the node that gave the first one. With another node, from the start.
+  // A cursor is valid only at the node that returned it. If the node changes, call StartOver.
   [[nodiscard]] pb::ListLocksRequest PageRequest() const;
   void OnPage(const pb::ListLocksReply& reply);
   // Handles an InvalidArgument for PageRequest. Nodes up to version 0.2.0 cannot list each hold, so
@@ -49,12 +49,12 @@ class WatchProgress {
   [[nodiscard]] bool OnPageRefused();
   void StartOver();
 
-  // ---- What has happened since.
+  // ---- The events after the state
   [[nodiscard]] pb::WatchRequest EventsRequest(std::chrono::milliseconds wait) const;
-  // False: another node may know more than this one.
+  // Returns false if the caller should try another node, which may have events that this one lacks.
   [[nodiscard]] bool OnEvents(const pb::WatchReply& reply);
-  // The log has come so far, says the leader. A node that is cut off from the others hears of
-  // nothing, and would be watched in vain: it has to get there within its next answer.
+  // Records the leader's commit index. The node must reach it by its next reply. Otherwise it may
+  // be cut off from the cluster and never see an event, so OnEvents returns false.
   void OnCommitted(uint64_t index);
 
  private:
@@ -68,16 +68,16 @@ class WatchProgress {
   std::vector<LockEvent> collected_;  // state events that are not in events_ yet
 
   bool needs_state_;
-  bool has_gap_ = false;         // before this state
-  bool is_state_begun_ = false;  // an event has told that it starts over
+  bool has_gap_ = false;         // events were missed before this state
+  bool is_state_begun_ = false;  // an event with `starts_over` has been emitted
   uint64_t cursor_ = 0;          // of the next page
   bool is_paging_ = false;       // the watched lock has more holds than its record lists
   bool can_list_holds_ = true;   // false until the end of this state if a node has refused that
 
   uint64_t after_index_;
-  uint32_t after_events_ = 0;  // and so many of the entry behind it
+  uint32_t after_events_ = 0;  // the events of the next entry that were already received
   uint64_t committed_index_ = 0;
-  size_t nodes_without_ = 0;  // that have answered in a row, and do not have what follows any more
+  size_t nodes_without_ = 0;  // consecutive nodes that no longer had the next events
 };
 
 }  // namespace lockd::client

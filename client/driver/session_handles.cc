@@ -1,4 +1,4 @@
-// What the public handles do with their SessionCore, from any thread.
+// The entry points through which the public handles reach their SessionCore from any thread.
 #include <boost/asio/dispatch.hpp>
 #include <boost/asio/post.hpp>
 #include <memory>
@@ -26,7 +26,7 @@ const CompletionContext& ContextOf(const SessionOwner& session) {
 
 namespace {
 
-// Null when nobody can cancel.
+// Returns null if the slot is not connected, so that the call cannot be cancelled.
 std::shared_ptr<SessionCore::Cancellation> CancellationBy(
     asio::cancellation_slot slot, const std::shared_ptr<SessionCore>& core) {
   if (!slot.is_connected()) return nullptr;

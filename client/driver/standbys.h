@@ -1,6 +1,6 @@
-// Standbys: the parked connections of one session. It carries out what StandbyPlan decides, and has
-// no timer: its owner calls Follow after each event of the session, and at the time that it
-// returns.
+// Standbys owns the standby connections of one session, and executes the decisions of StandbyPlan.
+// It has no timer. Its owner calls Follow after each event of the session, and again at the time
+// that Follow returns.
 //
 // Threading: loop only.
 #ifndef LOCKD_CLIENT_DRIVER_STANDBYS_H_
@@ -24,7 +24,7 @@ namespace lockd::client {
 
 class Standbys final : public Connection::Listener {
  public:
-  // `loop` outlives it. `on_change` asks for a call of Follow, later.
+  // `loop` must outlive this object. `on_change` must schedule a later call of Follow.
   Standbys(const Loop& loop, const SessionConfig& config, uint64_t seed,
            std::function<void()> on_change);
   ~Standbys();
@@ -32,16 +32,18 @@ class Standbys final : public Connection::Listener {
   Standbys& operator=(const Standbys&) = delete;
 
   [[nodiscard]] LocalTime Follow(LocalTime now, const SessionFsm& session);
-  // As in StandbyPlan. Null: there is none. The caller gives it another listener at once.
+  // Returns the connection that StandbyPlan::Take selects, or null. The caller must set a new
+  // listener on it immediately.
   [[nodiscard]] std::shared_ptr<Connection> Take(LocalTime now, absl::string_view leader,
                                                  std::string* address);
   [[nodiscard]] bool IsWorthWaiting(LocalTime now) const { return plan_.IsWorthWaiting(now); }
-  // The last call. Unlike the destructor, it lets the dials of other sessions go on.
+  // This must be the last call. Unlike the destructor, it starts the queued dials of other
+  // sessions.
   void CloseAll();
 
  private:
   struct Place {
-    DialQueue::Start dial;  // until the node has answered
+    DialQueue::Start dial;  // set until the node has replied
     std::shared_ptr<Connection> connection;
   };
 

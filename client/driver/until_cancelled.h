@@ -1,7 +1,7 @@
-// UntilCancelled: for an operation that cannot be taken back. A cancellation ends the caller's wait
-// with `cancelled`, and the operation goes on.
+// UntilCancelled wraps the completion of an operation that cannot be undone. On cancellation, the
+// caller receives `cancelled` and the operation continues.
 //
-// Threading: any; the completion that it returns is called on the loop.
+// Threading: any. The returned completion must be called on the loop.
 #ifndef LOCKD_CLIENT_DRIVER_UNTIL_CANCELLED_H_
 #define LOCKD_CLIENT_DRIVER_UNTIL_CANCELLED_H_
 

@@ -1,5 +1,5 @@
-// A barrier: nobody goes on before all have arrived. Here each party is a thread; usually they are
-// on different machines.
+// A barrier: no party continues until all have arrived. Here each party is a thread. In practice,
+// they usually run on different machines.
 //
 //   barrier [--endpoints host:port,...] [--lock NAME] [--wait MS]
 #include <atomic>
@@ -20,9 +20,10 @@ namespace {
 constexpr uint64_t kParties = 3;
 constexpr int kRounds = 2;
 
-// There are as many places as parties. When all places are taken, all are here. Whoever sees that
-// leaves its place and waits at the exit, as a reader, until the last one has left: the others know
-// from somebody who waits there that all have been here. Each round needs a name of its own.
+// Each party takes one permit of a semaphore, so all have arrived when all permits are taken. A
+// party that sees this releases its permit and requests a shared lock, which waits for the
+// remaining permits. That waiter shows the other parties that the barrier was complete. Each round
+// needs a name of its own.
 bool PassBarrier(lockd::BlockingClient& client, const lockd::BlockingSession& session,
                  const std::string& name, std::chrono::milliseconds wait) {
   lockd::AcquireResult place = session.Acquire(name, {.wait = wait, .permits = 1, .of = kParties});

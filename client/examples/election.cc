@@ -1,5 +1,5 @@
-// An election: each candidate offers its address, one of them leads, and everybody reads where.
-// leader.cc shows what a leader does without LeaderElection, also in a coroutine.
+// A leader election: each candidate offers its address, and any client can read that of the leader.
+// leader.cc shows how to lead without LeaderElection, including in a coroutine.
 //
 //   election [--endpoints host:port,...] [--lock NAME]
 #include <chrono>
@@ -14,7 +14,7 @@
 
 namespace {
 
-// What a program does that wants to talk to the leader. It need not be a candidate.
+// Looks up the leader. The caller need not be a candidate.
 std::string FindLeader(const lockd::LeaderElection& election) {
   const absl::StatusOr<std::optional<lockd::HoldRecord>> leader = election.Leader();
   if (!leader.ok()) return std::string(leader.status().message());
@@ -33,8 +33,8 @@ int main(int argc, char** argv) {
   const auto step = [&](const lockd::DistributedLock& lead, const std::stop_token& /*over*/) {
     std::cout << "step " << ++steps << ", token " << lead.token() << ": " << FindLeader(election)
               << '\n';
-    if (steps == 1) election.Proclaim("10.0.0.1:8081");  // it goes on leading from another port
-    return steps < 3;                                    // then it resigns
+    if (steps == 1) election.Proclaim("10.0.0.1:8081");  // publishes a new port
+    return steps < 3;                                    // false resigns
   };
   const absl::Status ended = election.Run(std::chrono::milliseconds(10), step);
   std::cout << FindLeader(election) << '\n';

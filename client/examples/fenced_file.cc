@@ -1,5 +1,5 @@
-// A fenced file: the token of the last write is in the file, and a write with an older one is
-// refused. So a holder that was paused while its lock went to another cannot damage the file.
+// A fenced file: it stores the token of the last write, and rejects writes with a smaller token. A
+// holder that was paused, and has lost its lock meanwhile, therefore cannot damage the file.
 //
 //   fenced_file [--endpoints host:port,...] [--lock NAME] [--wait MS]
 #include <fcntl.h>
@@ -27,8 +27,8 @@ class FencedFile {
  public:
   explicit FencedFile(std::string path) : path_(std::move(path)) {}
 
-  // The check and the write are one step: flock keeps other processes of this machine out, and the
-  // new file takes the place of the old one as a whole.
+  // The check and the write are atomic: flock excludes other processes on this machine, and rename
+  // replaces the whole file.
   [[nodiscard]] bool Write(const std::string& text, lockd::FencingToken token) const {
     const int turn = open((path_ + ".turn").c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     if (turn < 0) return false;
@@ -76,11 +76,11 @@ int WriteAsTwoHolders(const examples::Arguments& arguments, const FencedFile& fi
       arguments.lock, {.wait = arguments.wait, .max_hold = std::chrono::milliseconds(200)});
   if (!first.granted()) return Fail(first.ToStatus().ToString());
   if (!file.Write("by the first", first.lock.token())) return Fail("the first write was refused");
-  // Here the first holder is paused. Its time passes, and another one gets the lock.
+  // Suppose that the first holder is paused here. Its max_hold ends, and the lock is granted again.
   const lockd::AcquireResult second = session->Acquire(arguments.lock, {.wait = arguments.wait});
   if (!second.granted()) return Fail(second.ToStatus().ToString());
   if (!file.Write("by the second", second.lock.token())) return Fail("the second was refused");
-  // The first one goes on, and knows of nothing.
+  // The first holder resumes, unaware that it has lost the lock.
   if (file.Write("too late", first.lock.token())) return Fail("a late write got through");
   std::cout << "the late write was refused, the file says \"" << file.Read() << "\"\n";
   return 0;

@@ -1,5 +1,5 @@
-// A fenced HTTP service: each PUT carries the token of its lock in a header, and the service
-// refuses one that is older than what it has seen.
+// A fenced HTTP service: each PUT carries its fencing token in a header, and the service rejects a
+// token that is smaller than one that it has already seen.
 //
 //   fenced_http [--endpoints host:port,...] [--lock NAME] [--wait MS]
 #include <boost/asio/io_context.hpp>
@@ -27,7 +27,7 @@ using boost::system::error_code;
 
 constexpr char kTokenHeader[] = "Fencing-Token";
 
-// Keeps one text. It serves one request after the other, so a check and its write are one step.
+// Stores one text. It serves one request at a time, so the check and the write are atomic.
 class Service {
  public:
   Service() {
@@ -71,7 +71,7 @@ class Service {
   std::jthread thread_;
 };
 
-// What a holder of the lock does. The answer's status; 0: none.
+// Writes on behalf of a lock holder. Returns the HTTP status, or 0 if there was no response.
 unsigned Put(const tcp::endpoint& service, const std::string& text, lockd::FencingToken token) {
   boost::asio::io_context context;
   tcp::socket socket(context);
@@ -102,10 +102,10 @@ int main(int argc, char** argv) {
       arguments.lock, {.wait = arguments.wait, .max_hold = std::chrono::milliseconds(200)});
   if (!first.granted()) return 1;
   if (Put(service.address(), "by the first", first.lock.token()) != 200) return 1;
-  // Here the first holder is paused. Its time passes, and another one gets the lock.
+  // Suppose that the first holder is paused here. Its max_hold ends, and the lock is granted again.
   const lockd::AcquireResult second = session->Acquire(arguments.lock, {.wait = arguments.wait});
   if (!second.granted()) return 1;
   if (Put(service.address(), "by the second", second.lock.token()) != 200) return 1;
-  // The first one goes on, and knows of nothing.
+  // The first holder resumes, unaware that it has lost the lock.
   return Put(service.address(), "too late", first.lock.token()) == 412 ? 0 : 1;
 }

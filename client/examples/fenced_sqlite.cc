@@ -1,5 +1,5 @@
-// A fenced row: the token of the last write is a column of it, and an UPDATE with an older one
-// finds no row. It is the same in every SQL database; this one is SQLite, in memory.
+// A fenced row: a column stores the token of the last write, and an UPDATE with a smaller token
+// matches no row. This works in any SQL database. The example uses SQLite in memory.
 //
 //   fenced_sqlite [--endpoints host:port,...] [--lock NAME] [--wait MS]
 #include <sqlite3.h>
@@ -28,7 +28,7 @@ class Database {
   Database& operator=(const Database&) = delete;
   ~Database() { sqlite3_close(database_); }
 
-  // The check and the write are one statement. Tokens are below 2^63, as SQL's integers are.
+  // One statement both checks and writes. Tokens are below 2^63, so they fit into an SQL integer.
   bool SetBalance(int64_t balance, lockd::FencingToken token) {
     sqlite3_stmt* update = nullptr;
     sqlite3_prepare_v2(database_,
@@ -72,11 +72,11 @@ int main(int argc, char** argv) {
       arguments.lock, {.wait = arguments.wait, .max_hold = std::chrono::milliseconds(200)});
   if (!first.granted()) return Fail(first.ToStatus().ToString());
   if (!database.SetBalance(90, first.lock.token())) return Fail("the first write was refused");
-  // Here the first holder is paused. Its time passes, and another one gets the lock.
+  // Suppose that the first holder is paused here. Its max_hold ends, and the lock is granted again.
   const lockd::AcquireResult second = session->Acquire(arguments.lock, {.wait = arguments.wait});
   if (!second.granted()) return Fail(second.ToStatus().ToString());
   if (!database.SetBalance(50, second.lock.token())) return Fail("the second was refused");
-  // The first one goes on, and knows of nothing.
+  // The first holder resumes, unaware that it has lost the lock.
   if (database.SetBalance(80, first.lock.token())) return Fail("a late write got through");
   std::cout << "the late write was refused, the balance is " << database.balance() << '\n';
   return 0;

@@ -1,5 +1,5 @@
-// A latch: somebody waits until all parts of a work are done. Here each part is a thread; usually
-// they are on different machines, and may have ended long before somebody waits for them.
+// A countdown latch: a process waits until all parts of a job are done. Here each part is a thread.
+// In practice, they usually run on different machines, and may exit long before the wait begins.
 //
 //   latch [--endpoints host:port,...] [--lock NAME] [--wait MS]
 #include <chrono>
@@ -23,7 +23,8 @@ int Fail(const std::string& what) {
   return 1;
 }
 
-// A part that is done takes one permit, which stays taken for an hour, although nobody holds it.
+// A finished part takes one permit. With at_least, it counts as taken for an hour despite the
+// release.
 void CountDown(const lockd::BlockingSession& session, const std::string& latch) {
   lockd::AcquireResult done = session.Acquire(
       latch, {.wait = lockd::kTry, .permits = 1, .of = kParts, .at_least = std::chrono::hours(1)});
@@ -31,7 +32,7 @@ void CountDown(const lockd::BlockingSession& session, const std::string& latch) 
   session.Release(std::move(done.lock));
 }
 
-// Looks again whenever something has happened to the latch.
+// Reads the latch again after each of its events, until all permits are taken.
 bool AwaitAll(lockd::BlockingClient& client, const std::string& latch,
               std::chrono::milliseconds wait) {
   const lockd::BlockingWatch watch = client.Watch({.name = latch});

@@ -1,5 +1,5 @@
-// How to test a program that uses lockd: a whole cluster within the test, and no real time passes.
-// Copy this, and link lockd::testing and GoogleTest.
+// Shows how to test a program that uses lockd. The cluster runs inside the test, in simulated time.
+// Copy this file, and link lockd::testing and GoogleTest.
 #include <gtest/gtest.h>
 
 #include <chrono>
@@ -14,13 +14,13 @@ namespace {
 
 using namespace std::chrono_literals;
 
-// ---- The program: sends invoices, each once, whoever runs it.
+// ---- The program under test. Only the instance that holds the lock sends invoices.
 
 class Sender {
  public:
   explicit Sender(const lockd::ClientOptions& options) : client_(options) {}
 
-  // Empty: this one sends. Otherwise why not.
+  // Acquires the lock. Returns an empty string on success, and otherwise the error.
   std::string Start() {
     absl::StatusOr<lockd::BlockingSession> session = client_.OpenSession({.ttl = 10s});
     if (!session.ok()) return "no cluster";
@@ -58,7 +58,7 @@ TEST(Sender, GivesUpWhileAnotherOneSends) {
   lockd::testing::FakeCluster cluster;
   cluster.TakeLock("invoices");
   Sender sender(cluster.client_options());
-  EXPECT_EQ(sender.Start(), "another one sends");  // after 30 s, which take no time
+  EXPECT_EQ(sender.Start(), "another one sends");  // after 30 s of simulated time
 }
 
 TEST(Sender, SendsThroughAShortFaultOfTheNetworkAndNotThroughALongOne) {

@@ -1,4 +1,4 @@
-// Once a day: cron starts this on every machine, and one of them does the job.
+// A daily job: cron starts this program on every machine, and only one of them runs the job.
 //
 //   0 3 * * *  once_a_day [--endpoints host:port,...] [--lock NAME]
 #include <chrono>
@@ -13,9 +13,9 @@ int main(int argc, char** argv) {
   lockd::BlockingClient client({.endpoints = arguments.endpoints});
   const auto job = [](const lockd::DistributedLock& lock) {
     std::cout << "the report of today, token " << lock.token() << '\n';
-    return true;  // false: it has failed
+    return true;  // false reports a failure
   };
-  // An hour less than a day: tomorrow's start may come a moment earlier than today's.
+  // The period is less than a day, because tomorrow's start may be slightly earlier than today's.
   const lockd::RunOnceResult result =
       lockd::RunOnce(client, arguments.lock + "/report", std::chrono::hours(23), job);
   std::cout << result.message << '\n';

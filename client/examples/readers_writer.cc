@@ -1,8 +1,8 @@
-// Readers and a writer: readers hold the lock together, and a writer holds it alone.
+// A read-write lock: readers hold it together, and a writer holds it alone.
 //
 //   readers_writer [--endpoints host:port,...] [--lock NAME] [--wait MS]
 //
-// One program plays all of them here; usually each is a program of its own.
+// Here one program plays all roles. In practice, each is usually a separate program.
 #include <cstdio>
 #include <mutex>
 #include <shared_mutex>
@@ -38,7 +38,7 @@ int main(int argc, char** argv) {
   }
   const std::unique_lock writing(writer, arguments.wait);
   if (!writing.owns_lock()) return Fail("no lock in time");
-  // As with every lock, the token goes with each write.
+  // As with any lock, send the fencing token with each write.
   std::printf("the writer is alone, token %llu\n",
               static_cast<unsigned long long>(writer.token().value()));
   return reader.try_lock_shared() ? Fail("a reader got in beside the writer") : 0;

@@ -1,5 +1,5 @@
-// A re-entrant lock: who has it can lock it again, as with std::recursive_mutex. So functions that
-// lock can call each other.
+// A re-entrant lock: its owner can lock it again, as with std::recursive_mutex. Functions that take
+// the lock can therefore call each other.
 //
 //   reentrant_lock [--endpoints host:port,...] [--lock NAME]
 #include <cstdio>
@@ -16,15 +16,15 @@
 
 namespace {
 
-// One for all threads of the process. They take turns at the mutex, and the first lock() and the
-// last unlock() of a turn go to the cluster.
+// All threads of the process share one object. The local mutex admits one thread at a time, and
+// only its outermost lock() and unlock() reach the cluster.
 class ReentrantLock {
  public:
   ReentrantLock(lockd::BlockingClient& client, std::string name) : lock_(client, std::move(name)) {}
 
   void lock() {
     std::unique_lock<std::recursive_mutex> turn(mutex_);
-    if (depth_ == 0) lock_.lock();  // when it throws, the turn is over
+    if (depth_ == 0) lock_.lock();  // if this throws, `turn` unlocks the mutex
     ++depth_;
     turn.release();
   }

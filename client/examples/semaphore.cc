@@ -24,7 +24,7 @@ std::atomic<int> in_use{0};
 std::atomic<int> most_in_use{0};
 std::atomic<int> served{0};
 
-// Its use here: it looks who else has one.
+// Stands in for real work. It reports how many connections are in use.
 void UseAConnection(lockd::BlockingClient& client, const std::string& pool, int worker) {
   const int now = ++in_use;
   int most = most_in_use;
@@ -39,7 +39,7 @@ void UseAConnection(lockd::BlockingClient& client, const std::string& pool, int 
 
 void Work(lockd::BlockingClient& client, const lockd::BlockingSession& session,
           const examples::Arguments& arguments, int worker) {
-  // One of the permits. Who needs two connections at once asks for `.permits = 2`.
+  // A worker that needs two connections at once would request `.permits = 2`.
   lockd::AcquireResult result =
       session.Acquire(arguments.lock, {.wait = arguments.wait, .permits = 1, .of = kConnections});
   if (!result.granted()) {

@@ -1,6 +1,6 @@
-// Locks that form a tree: a table and its rows. Who writes a row holds the table with an intent, so
-// that writers of different rows do not wait for each other, and who wants the whole table waits
-// for them all.
+// Hierarchical locks for a table and its rows. The writer of a row holds an intent lock on the
+// table. Writers of different rows do not wait for each other, and a request for the whole table
+// waits for all of them.
 //
 //   tree [--endpoints host:port,...] [--lock NAME] [--wait MS]
 #include <chrono>
@@ -18,7 +18,7 @@ namespace {
 
 using lockd::LockMode;
 
-// These names and their parents in one request: all or none.
+// Acquires the names and their parents atomically, in one request.
 lockd::AcquireResult Lock(const lockd::BlockingSession& session,
                           const std::vector<lockd::Claim>& claims, std::chrono::milliseconds wait) {
   return session.Acquire(lockd::LockRequest::For(lockd::WithParents(claims), wait));

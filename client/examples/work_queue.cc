@@ -1,6 +1,6 @@
-// A work queue: several workers share a list of jobs. No two do the same one at a time, and what a
-// worker leaves undone when it dies, another one does. Here each worker is a thread; usually they
-// are on different machines.
+// A work queue: several workers share a list of jobs. Only one worker runs a job at a time, and if
+// it dies, another one takes the job over. Here each worker is a thread. In practice, they usually
+// run on different machines.
 //
 //   work_queue [--endpoints host:port,...] [--lock NAME] [--wait MS]
 #include <array>
@@ -21,8 +21,8 @@ namespace {
 
 constexpr size_t kJobs = 6;
 
-// Usually a table of the database in which the results are. It knows what is done; lockd only says
-// who does the rest.
+// Records which jobs are done. In practice, this is a table in the database that holds the results.
+// lockd only decides which worker runs a job.
 class JobTable {
  public:
   bool IsDone(size_t job) {
@@ -55,17 +55,17 @@ void Work(lockd::BlockingClient& client, const examples::Arguments& arguments, J
   const absl::StatusOr<lockd::BlockingSession> session =
       client.OpenSession({.owner_id = "worker-" + std::to_string(worker)});
   if (!session.ok()) return;
-  // First the jobs that nobody does. Then it waits for those who do the others, because they may
-  // die.
+  // The first pass takes the jobs that are free. The second waits for the others, because their
+  // workers may die.
   for (const std::chrono::milliseconds wait : {lockd::kTry, arguments.wait}) {
     for (size_t job = 0; job < kJobs; ++job) {
       if (table.IsDone(job)) continue;
       const lockd::AcquireResult mine =
           session->Acquire(arguments.lock + "/job-" + std::to_string(job), {.wait = wait});
-      // Another look: somebody may have done it just before.
+      // Check again, because the previous holder may have just finished the job.
       if (!mine.granted() || table.IsDone(job)) continue;
       std::printf("worker %d has job %zu\n", worker, job);
-      if (dies) return;  // its session ends, and the lock with it
+      if (dies) return;  // ends the session, which releases the lock
       table.Finish(job, mine.lock.token());
     }
   }

@@ -1,4 +1,4 @@
-// BootTimer: an Asio timer that goes by the BootClock.
+// BootTimer is an Asio timer that follows BootClock.
 //
 // Threading: as Asio's timers.
 #ifndef LOCKD_CLIENT_NET_BOOT_TIMER_H_
@@ -23,8 +23,8 @@ namespace lockd::client {
   return std::chrono::milliseconds(std::clamp<int64_t>(duration.count(), 0, kDurationMsMax));
 }
 
-// Asio measures waits by a clock that NTP may slew, and that stands still while the machine sleeps;
-// a look at the boot clock every second finds out.
+// Asio measures waits with a clock that NTP may slew, and that stops while the machine sleeps.
+// Waking up once a second to read BootClock limits the error.
 struct BootWaitTraits {
   static BootClock::duration to_wait_duration(const BootClock::duration& wait) {
     constexpr BootClock::duration kMost = std::chrono::seconds(1);

@@ -1,9 +1,9 @@
-// ClientTls: how a client speaks TLS: with what certificate, and whom it believes.
+// ClientTls is the TLS configuration of a client: its certificate, its CA and its access token.
 //
-// A node's certificate must be for the host that the user has typed. Other nodes are learned from
-// the cluster, often as bare addresses. The word of a node that was checked is good, but the
-// certificate must still name somebody: the host as the cluster gave it, or one of those that the
-// user has typed. Whoever can show the latter could answer there, too.
+// For a configured endpoint, the node's certificate must match that host. The client learns other
+// nodes from the cluster, often as IP addresses. The certificate of such a node must match either
+// the host that the cluster reported, or any configured host. The second case is safe, because a
+// server with such a certificate would also be trusted at that endpoint.
 //
 // Threading: any.
 #ifndef LOCKD_CLIENT_NET_CLIENT_TLS_H_
@@ -24,14 +24,14 @@ namespace lockd::client {
 
 class ClientTls {
  public:
-  // Null: the options name no files, and the client speaks plain TCP.
+  // Returns null if the options name no TLS files. The client then uses plain TCP.
   static absl::StatusOr<std::shared_ptr<const ClientTls>> Make(const ClientOptions& options);
 
-  // For a connection to this host.
+  // Returns the codec for a new connection to `host`.
   [[nodiscard]] std::unique_ptr<tls::TlsCodec> Connect(const std::string& host) const;
-  // Whom its certificate may be for.
+  // Returns the names of which the certificate of `host` must match one.
   [[nodiscard]] std::vector<std::string> NamesFor(const std::string& host) const;
-  // Empty: it has none.
+  // Returns the access token, or an empty string if there is none.
   [[nodiscard]] const std::string& token() const { return token_; }
 
  private:
@@ -46,7 +46,7 @@ class ClientTls {
   const std::string token_;
 };
 
-// Why a connection by TLS has failed, with what to do about it.
+// Returns the error message for a failed TLS connection.
 [[nodiscard]] std::string ExplainTls(const absl::Status& failure);
 
 }  // namespace lockd::client

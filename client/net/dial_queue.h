@@ -1,7 +1,8 @@
-// DialQueue: begins costly things a few at a time, behind all else that the loop has to do.
+// DialQueue starts dials a few at a time, and lets the loop's other work run in between.
 //
-// After a failover all sessions of a client want to dial. If thousands did so at once, each would
-// wait for the loop longer than it waits for a node, give up, and dial again: none would get in.
+// After a failover, all sessions of a client reconnect. If thousands dialled at once, the loop
+// would be so busy that every dial would time out and be repeated, and no session would get
+// through.
 //
 // Threading: loop only.
 #ifndef LOCKD_CLIENT_NET_DIAL_QUEUE_H_
@@ -26,9 +27,10 @@ class DialQueue : public std::enable_shared_from_this<DialQueue> {
   DialQueue(Strand strand, int starts_per_round)
       : strand_(std::move(strand)), starts_per_round_(starts_per_round) {}
 
-  // It is begun only if its owner still has it then.
+  // A queued dial. The queue keeps only a weak reference, so dropping this pointer cancels the
+  // dial.
   using Start = std::shared_ptr<std::function<void()>>;
-  // `is_continuation`: the next step of what has had its turn, so it comes before all others.
+  // Queues `begin`. A continuation, the next step of a dial that has already started, goes first.
   [[nodiscard]] Start Add(std::function<void()> begin, bool is_continuation = false) {
     Start start = std::make_shared<std::function<void()>>(std::move(begin));
     waiting_.emplace(is_continuation ? waiting_.begin() : waiting_.end(), start);
@@ -36,8 +38,8 @@ class DialQueue : public std::enable_shared_from_this<DialQueue> {
     return start;
   }
 
-  // A dial that nobody waits for. It comes after all others, and only kSparesMax to one address are
-  // under way at a time: from its beginning until its owner lets go of it and calls Schedule.
+  // A spare is a dial that no caller waits for, so it starts after all others. At most kSparesMax
+  // spares to one address are in progress, each until its owner drops the Start and calls Schedule.
   static constexpr size_t kSparesMax = 8;
   [[nodiscard]] Start AddSpare(const std::string& address, std::function<void()> begin) {
     Start start = std::make_shared<std::function<void()>>(std::move(begin));
@@ -46,9 +48,9 @@ class DialQueue : public std::enable_shared_from_this<DialQueue> {
     return start;
   }
 
-  // A standby that is taken costs this loop so little that only the node's answers can set the
-  // pace. Nothing begins while kTakenMax are unanswered: each until its owner lets go of `start`
-  // and calls Schedule.
+  // Taking a standby costs this loop almost nothing, so the node's replies must limit the rate. No
+  // dial starts while kTakenMax taken standbys await a reply. Each counts until its owner drops
+  // `start` and calls Schedule.
   static constexpr size_t kTakenMax = 256;
   void OnStandbyTaken(const Start& start) { taken_.emplace_back(start); }
 
@@ -67,7 +69,7 @@ class DialQueue : public std::enable_shared_from_this<DialQueue> {
     std::vector<Start::weak_type> begun;
   };
 
-  // Null: nobody has any of them any more.
+  // Pops the first dial that has not been cancelled. Returns null if there is none.
   static Start TakeFirst(Queue& queue) {
     Start first;
     for (; first == nullptr && !queue.empty(); queue.pop_front()) first = queue.front().lock();

@@ -1,11 +1,11 @@
-// Environment: what a client has from outside, when a test has taken the place of the real thing:
-// the time, and the nodes. There is one for the whole process or, in all programs but tests, none.
+// Environment lets a test replace the clock and the network of all clients in the process. Outside
+// tests, none is installed. If one is, it has these effects:
 //
-//   BootClock, BootTimer     time stands still until the world moves it
-//   Connection               leads to a node within the process
-//   BlockingClient, PauseFor let the world know that a thread waits
+//   BootClock, BootTimer       time advances only through SetTime
+//   Connection                 leads to a node inside the process
+//   BlockingClient, PauseFor   report to the environment that a thread is waiting
 //
-// client/testing has the world in which a test meets a whole cluster.
+// FakeEnvironment in client/testing implements it with a whole cluster.
 //
 // Threading: any.
 #ifndef LOCKD_CLIENT_NET_ENVIRONMENT_H_
@@ -30,14 +30,15 @@ namespace lockd::client {
 
 using Strand = boost::asio::strand<boost::asio::io_context::executor_type>;
 
-// A connection within the process, as its client has it. Its end closes it.
+// The client's end of an in-process connection. Destroying it closes the connection.
 class Wire {
  public:
   virtual ~Wire() = default;
   virtual void Send(std::string bytes) = 0;
 };
 
-// Whom the world tells what comes, on the strand of the client and never within a call of it.
+// Receives the events of a Wire. They run on the client's strand, never inside a call of the
+// client.
 class WireListener {
  public:
   virtual void OnWireConnected() = 0;
@@ -50,23 +51,24 @@ class WireListener {
 
 class Environment {
  public:
-  // Null: the real one.
+  // Returns null unless a test has installed an environment.
   [[nodiscard]] static Environment* Get();
   static void Set(Environment* environment);
 
-  // What clocks show; zero: what they show without a world.
+  // Returns the simulated time, or zero if the real clocks apply.
   [[nodiscard]] static LocalTime Now();
   static void SetTime(LocalTime now);
 
-  // A client has come to live in this io_context.
+  // Called when a client is created on this io_context.
   virtual void Enter(boost::asio::io_context& context) = 0;
   // A BlockingClient has started this loop, which also runs callbacks on a separate thread.
   virtual void EnterBackground(const std::shared_ptr<internal::BackgroundLoop>& loop) = 0;
-  // A timer in this io_context is set to that time. Never taken back.
+  // Called when a timer of this io_context is set. Cancellations are not reported.
   virtual void OnTimerSet(boost::asio::execution_context& context, LocalTime at) = 0;
   [[nodiscard]] virtual std::unique_ptr<Wire> Dial(const std::string& address, const Strand& loop,
                                                    std::weak_ptr<WireListener> listener) = 0;
-  // The calling thread can do nothing before `is_over` is true, or it is `end`. May return earlier.
+  // Called before a thread blocks until `is_over` returns true or the time is `end`. It may return
+  // before either is the case.
   virtual void OnWait(const std::function<bool()>& is_over, LocalTime end) = 0;
   [[nodiscard]] virtual uint64_t DrawSeed() = 0;
 

@@ -19,10 +19,10 @@ namespace {
 
 using Tcp = boost::asio::ip::tcp;
 
-// How many forks made this process out of the first one that asked.
+// The number of forks between the process that first called WatchForks and this one.
 std::atomic<uint32_t> fork_count{0};
 
-// By its inode: the number may belong to another file by the time of the fork.
+// The inode identifies the socket, because its descriptor may have been reused before the fork.
 struct OpenedSocket {
   int number;
   ino_t inode;
@@ -33,8 +33,8 @@ ino_t InodeOf(int file) {
   return fstat(file, &found) == 0 ? found.st_ino : 0;
 }
 
-// Locked during a fork, so that the child finds it whole. It is never destroyed: threads may still
-// run while the process exits.
+// The mutex is held during a fork, so that the child sees a consistent state. The registry is never
+// destroyed, because threads may still run while the process exits.
 struct Registry {
   std::mutex mutex;
   std::vector<OpenedSocket> sockets;
@@ -46,8 +46,8 @@ Registry& TheRegistry() {
   return *registry;
 }
 
-// Only calls that are allowed between fork and exec. The numbers stay in use, since their owners
-// will close them; what they stand for becomes a socket that leads nowhere.
+// Runs in the child after a fork, and may make only async-signal-safe calls. The owners of the
+// descriptors will close them later, so each stays open and now refers to an unconnected socket.
 void InChild() {
   fork_count.fetch_add(1, std::memory_order_relaxed);
   Registry& registry = TheRegistry();

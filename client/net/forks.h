@@ -1,9 +1,9 @@
-// What a fork leaves to the child: nothing. The child has the memory of a client, but not its
-// threads, and its sockets are the parent's: whoever used them would disturb the parent, and as
-// long as any process has them the server does not see that the parent has died.
+// Support for fork(). A child inherits the memory and the sockets of a client, but not its threads.
+// Using those sockets would corrupt the parent's connections. Even keeping them open would hide the
+// parent's death from the server.
 //
-// So every session has the mark of its process. In a child it is lost, and what was made by
-// OpenSocket is not a connection any more.
+// Every session therefore has a ProcessMark, and counts as lost in a child. The child's copies of
+// the sockets from OpenSocket are replaced with unconnected ones.
 //
 // Threading: any.
 #ifndef LOCKD_CLIENT_NET_FORKS_H_
@@ -15,23 +15,24 @@
 
 namespace lockd::client {
 
-// Of the process in which it is made.
+// Identifies the process in which it was constructed.
 class ProcessMark {
  public:
   ProcessMark();
 
-  // This process was forked from that one.
+  // Returns true if the calling process is a fork of that process.
   [[nodiscard]] bool IsInherited() const;
 
  private:
   const uint32_t forks_;
 };
 
-// Closed in programs that this one starts, and in forked children. When it cannot be opened,
-// `socket` stays closed, and connecting it says why.
+// Opens a socket that neither executed programs nor forked children keep open. On failure, `socket`
+// stays closed, and the attempt to connect reports the error.
 void OpenSocket(const boost::asio::ip::tcp& protocol, boost::asio::ip::tcp::socket* socket);
 
-// In a child: keeps for ever what cannot be destroyed without the parent's threads.
+// Deliberately leaks an object in a forked child, where its destructor would need the parent's
+// threads.
 void NeverDestroy(std::shared_ptr<void> object);
 
 }  // namespace lockd::client

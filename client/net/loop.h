@@ -1,7 +1,7 @@
-// Loop: where everything of one client happens, one thing at a time, however many threads run the
-// io_context. Sockets and timers of a client are made with its strand, so that their completions
-// run there. Whatever makes connections takes the whole loop and keeps a copy: all of them share
-// what is known of host names and of the cluster.
+// Loop is the strand of one client, together with the state that its connections share, such as
+// resolved host names and the cluster id. All sockets and timers of the client use the strand, so
+// their handlers never run concurrently, however many threads run the io_context. Objects that open
+// connections keep a copy of the Loop.
 //
 // Threading: any.
 #ifndef LOCKD_CLIENT_NET_LOOP_H_
@@ -66,10 +66,11 @@ struct Loop {
   internal::BackgroundLoop* background;
   std::weak_ptr<internal::BackgroundLoop> anchor;
   std::shared_ptr<net::Names> names;
-  std::shared_ptr<const ClientTls> tls;  // null: plain TCP
-  // Of sessions. Several a round, for a busy loop's round is long; but so is one handshake.
+  std::shared_ptr<const ClientTls> tls;  // null for plain TCP
+  // The dials of sessions. Several start in each iteration, because an iteration of a busy loop is
+  // long. With TLS only one does, because the handshake is expensive.
   std::shared_ptr<DialQueue> dials = std::make_shared<DialQueue>(strand, tls == nullptr ? 8 : 1);
-  // Where a session was last opened or attached, and how often that has happened.
+  // The address at which a session was last opened or attached, and a count of those events.
   struct Leader {
     std::string address;
     uint64_t finds = 0;

@@ -23,7 +23,7 @@ void PauseFor(std::chrono::milliseconds pause, const std::stop_token& stop) {
   const BootClock::time_point end = BootClock::now() + pause;
   const auto is_over = [&] { return stop.stop_requested() || BootClock::now() >= end; };
   environment->OnWait(is_over, BootClock::ToLocal(end));
-  // Another thread lets time pass, and does not tell this one.
+  // The thread that advances the simulated time does not notify this one, so poll.
   while (!is_over()) wait(std::chrono::milliseconds(1));
 }
 

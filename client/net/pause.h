@@ -1,4 +1,4 @@
-// PauseFor: the calling thread does nothing for a while.
+// PauseFor is a sleep that a stop token can interrupt.
 //
 // Threading: any.
 #ifndef LOCKD_CLIENT_NET_PAUSE_H_
@@ -9,8 +9,7 @@
 
 namespace lockd::client {
 
-// Returns after this time, or as soon as the stop is requested. In a test the time is that of the
-// world (environment.h).
+// Blocks for `pause`, or until a stop is requested. With an Environment, it uses simulated time.
 void PauseFor(std::chrono::milliseconds pause, const std::stop_token& stop);
 
 }  // namespace lockd::client

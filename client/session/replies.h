@@ -1,5 +1,4 @@
-// What the readers of a server's frames have in common. Nothing that a server sends is believed
-// before it has been looked at.
+// Helpers for parsing and validating the frames from a server, which are untrusted input.
 //
 // Threading: pure value.
 #ifndef LOCKD_CLIENT_SESSION_REPLIES_H_

@@ -19,13 +19,13 @@ using std::chrono::milliseconds;
 
 namespace {
 
-// Nothing keeps a lock from the next one for longer than an hour.
+// Twice the longest TTL or lock-delay, each of which can block a lock for an hour.
 constexpr int64_t kTimeoutMs = 2 * 3'600'000;
 
 }  // namespace
 
-// Somebody else who uses the cluster, with a client like any other. Delays and lost connections do
-// not concern it.
+// The competing client behind TakeLock and WantLock. It is an ordinary client, except that
+// DelayAnswers and SetUnreachable do not affect it.
 class FakeCluster::OtherClient {
  public:
   OtherClient(FakeEnvironment& environment, ClientOptions options)
@@ -44,8 +44,8 @@ class FakeCluster::OtherClient {
     std::optional<AcquireResult> result;
     session_.Acquire(name, {}, [&](AcquireResult acquired) { result = std::move(acquired); });
     environment_.Settle();
-    // A holder may be on its way to a new leader, or the name closed for a time (at_least,
-    // lock_delay); and then somebody else may be next.
+    // A holder may still be reconnecting to a new leader, or the name may be delayed (at_least,
+    // lock_delay). After that, an earlier waiter may get the lock, so the loop repeats.
     for (int64_t pause_ms = 10; !result.has_value(); pause_ms *= 2) {
       LOCKD_CHECK(pause_ms < kTimeoutMs, "TakeLock: ", name, " has not become free within hours");
       while (!result.has_value() && EndHoldersOf(name)) environment_.Settle();
@@ -84,7 +84,7 @@ class FakeCluster::OtherClient {
     return *std::move(result);
   }
 
-  // False: there are none.
+  // Ends the sessions of the other holders. Returns false if none was ended.
   bool EndHoldersOf(const std::string& name) {
     const auto record = Await<absl::StatusOr<LockRecord>>(
         [&](auto done) { client_.GetLock(name, {}, std::move(done)); });
@@ -179,8 +179,8 @@ void FakeCluster::WantLock(const std::string& name) {
 }
 
 void FakeCluster::EndSession(SessionId session) {
-  // A client that is on the way to a new leader has to arrive first. One that cannot be reached has
-  // to notice by itself.
+  // A client that is looking for a new leader must attach first. If the cluster is unreachable, the
+  // session must expire instead.
   AdvanceUntil([&] { return impl_->environment->EndSession(session); });
   impl_->environment->Settle();
 }

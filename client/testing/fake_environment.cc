@@ -22,12 +22,12 @@ using node::ConnectionId;
 
 namespace {
 
-// Nothing in lockd waits for longer than an hour by itself.
+// This is far beyond lockd's own timeouts, so a longer wait means that the test is stuck.
 constexpr int64_t kWaitMsMax = 24 * 3'600'000;
-// Of real time, for a thread of the program to run what is ready.
+// The real time that a thread of the program has to run its ready handlers.
 constexpr std::chrono::seconds kDrainTimeMax{30};
 
-// Tells when its io_context ends.
+// Runs callbacks when its io_context shuts down.
 class Farewell final : public asio::execution_context::service {
  public:
   // NOLINTNEXTLINE(readability-identifier-naming): Asio looks for this name.
@@ -69,7 +69,7 @@ class Signal {
   bool is_set_ ABSL_GUARDED_BY(mutex_) = false;
 };
 
-// Until a thread of the program has done what is to be done in this io_context.
+// Blocks until the program's thread has run the ready handlers of this io_context and set `done`.
 void AwaitThread(asio::io_context& context, Signal& done) {
   const auto end = std::chrono::steady_clock::now() + kDrainTimeMax;
   while (!done.Await()) {
@@ -210,7 +210,7 @@ void FakeEnvironment::SettleNodes() {
   for (Nodes::Answer& answer : nodes_.TakeAnswers()) {
     const auto client = clients_.find(answer.connection);
     if (client == clients_.end()) continue;
-    // None overtakes another.
+    // Replies stay in order: while one is delayed, the later ones queue behind it.
     const bool is_late = delay_ms_ > 0 || is_unreachable_ || is_held_back_ || !late_.empty();
     if (!is_late || client->second.is_exempt) {
       PassOn(std::move(answer));
@@ -359,8 +359,9 @@ bool FakeEnvironment::Step(LocalTime end) {
   return events_ != events || timer <= Now();
 }
 
-// What is ready in an io_context runs in its own thread, by a handler that runs all others. When it
-// has to look at its timers, too, this handler is that of a timer which has run out first.
+// Runs the ready handlers of an io_context in its own thread, by posting a handler that polls it.
+// If timers are due, that handler waits on an expired timer instead, which makes Asio check all
+// timers.
 void FakeEnvironment::Drain(asio::io_context& context) {
   bool is_driven = false;
   bool has_due_timers = false;
@@ -378,7 +379,7 @@ void FakeEnvironment::Drain(asio::io_context& context) {
     return;
   }
   const auto drained = std::make_shared<Signal>();
-  // Set when the handler has gone: it has run, or the io_context has ended.
+  // The signal is set when the handler is destroyed: after it has run, or with the io_context.
   std::shared_ptr<void> end(nullptr, [drained](void*) { drained->Set(); });
   auto run_all = [&context, end = std::move(end)] {
     while (context.poll() > 0) {

@@ -1,14 +1,14 @@
-// FakeEnvironment: the world of clients in a test: a clock that stands still, and nodes in the same
-// process. The thread of the test moves time, from one event to the next:
+// FakeEnvironment provides the simulated clock and the in-process nodes of a FakeCluster. The
+// test's thread advances the time from one event to the next:
 //
-//   time ──► nodes take their turns, timers of clients run out
-//        ──► all io_contexts with clients run until nothing is left to do     (Settle)
+//   time ──► the nodes run, and the timers of clients expire
+//        ──► every io_context with a client runs until it is idle     (Settle)
 //        ──► time
 //
-// Between calls of the test, clients and nodes go on with all that needs no time: what a client
-// sends is answered within the call.
+// Between the test's calls, clients and nodes still do all work that takes no time. A node handles
+// a request inside the call that sends it.
 //
-// Threading: any for what clients call; the rest is for the thread that made it.
+// Threading: any for the calls of clients. The others belong to the thread that created it.
 #ifndef LOCKD_CLIENT_TESTING_FAKE_ENVIRONMENT_H_
 #define LOCKD_CLIENT_TESTING_FAKE_ENVIRONMENT_H_
 
@@ -47,23 +47,24 @@ class FakeEnvironment final : public client::Environment,
   uint64_t DrawSeed() override;
 
   // -- time --
-  // Everything happens that needs no time.
+  // Runs nodes and clients until they are idle, without advancing the time.
   void Settle();
-  // Lets time pass until then, or until it is true. False: it never was.
+  // Advances the time until `condition` returns true, but not beyond `end`. Returns false if the
+  // condition was never true.
   bool AdvanceUntil(const std::function<bool()>& condition, LocalTime end);
-  // No thread runs this io_context: the two above do.
+  // Makes Settle and AdvanceUntil run this io_context, which has no thread of its own.
   void Drive(boost::asio::io_context& context);
 
   // -- faults --
   void SetDelay(int64_t ms);
   void SetUnreachable(bool is_unreachable);
-  // Clients in this io_context have neither delays nor lost connections.
+  // Exempts the clients of this io_context from SetDelay and SetUnreachable.
   void Exempt(boost::asio::io_context& context);
-  // The cluster ends this session, and its client knows it before anybody else gets one of its
-  // locks. False: it lives on, since its client cannot be told now.
+  // Ends the session, and notifies its client before any other client is granted one of its locks.
+  // Returns false if the session is still alive, because its client cannot be notified now.
   bool EndSession(SessionId session);
 
-  // What `action` returns, to which the nodes are given.
+  // Calls `action` with the nodes, lets them settle, and returns its result.
   template <typename Action>
   auto WithNodes(Action action) ABSL_LOCKS_EXCLUDED(mutex_) {
     const MutexLock lock(&mutex_);
@@ -75,13 +76,13 @@ class FakeEnvironment final : public client::Environment,
  private:
   class FakeWire;
 
-  // An io_context in which clients live.
+  // An io_context that has clients.
   struct Place {
     bool is_driven = false;
     std::optional<std::weak_ptr<internal::BackgroundLoop>> background;  // of a BlockingClient
-    std::set<LocalTime> timers;  // when they run out; some are not in use any more
+    std::set<LocalTime> timers;  // expiry times, including those of cancelled timers
   };
-  // Where the answers for a connection go.
+  // The client's end of a connection.
   struct Client {
     client::Strand loop;
     std::weak_ptr<client::WireListener> listener;
@@ -91,22 +92,22 @@ class FakeEnvironment final : public client::Environment,
     LocalTime due;
     Nodes::Answer answer;
   };
-  // What clients have sent while nothing came through.
+  // Data that a client sent while the cluster was unreachable.
   struct Unsent {
     node::ConnectionId connection;
-    std::string bytes;  // empty: the connection was closed
+    std::string bytes;  // empty if the client closed the connection
   };
 
   void OnSent(node::ConnectionId connection, std::string bytes);
   void OnHungUp(node::ConnectionId connection);
   void Leave(boost::asio::io_context* context);
 
-  // To the next event, at most to `end`. True: clients have something to do.
+  // Advances the time to the next event, but not beyond `end`. Returns true if clients have work.
   bool Step(LocalTime end);
   void Drain(boost::asio::io_context& context);
   void SettleNodes() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void PassOn(Nodes::Answer answer) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
-  // All that is late for this one.
+  // Delivers the delayed replies of this connection now.
   void PassOnLate(node::ConnectionId connection) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void Tell(const Client& client, std::function<void(client::WireListener&)> what)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
@@ -119,14 +120,14 @@ class FakeEnvironment final : public client::Environment,
   Nodes nodes_ ABSL_GUARDED_BY(mutex_);
   std::map<boost::asio::io_context*, Place> places_ ABSL_GUARDED_BY(mutex_);
   std::map<node::ConnectionId, Client> clients_ ABSL_GUARDED_BY(mutex_);
-  std::set<LocalTime> wait_ends_ ABSL_GUARDED_BY(mutex_);  // of other threads than the test's
+  std::set<LocalTime> wait_ends_ ABSL_GUARDED_BY(mutex_);  // the deadlines of other threads
   std::deque<LateAnswer> late_ ABSL_GUARDED_BY(mutex_);
   std::vector<Unsent> unsent_ ABSL_GUARDED_BY(mutex_);
   int64_t delay_ms_ ABSL_GUARDED_BY(mutex_) = 0;
   bool is_unreachable_ ABSL_GUARDED_BY(mutex_) = false;
-  bool is_held_back_ ABSL_GUARDED_BY(mutex_) = false;  // answers wait until one client is told
+  bool is_held_back_ ABSL_GUARDED_BY(mutex_) = false;  // replies are held back during EndSession
   uint64_t seed_ ABSL_GUARDED_BY(mutex_) = 0;
-  // Goes up with everything that may give a client something to do.
+  // Counts the events that may give a client work.
   uint64_t events_ ABSL_GUARDED_BY(mutex_) = 0;
 };
 

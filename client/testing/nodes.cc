@@ -18,7 +18,7 @@ using node::PeerLinkId;
 
 namespace {
 
-// Ports of this machine at which nobody listens: a client that outlives its cluster is refused.
+// These loopback ports are normally unused, so a client that outlives its cluster is refused.
 std::string ClientAddress(uint64_t id) {
   return absl::StrCat("127.0.0.1:", id);
 }
@@ -62,7 +62,7 @@ std::vector<std::string> Nodes::addresses() const {
   return addresses;
 }
 
-// ---- Life and death
+// ---- Starting and killing
 
 void Nodes::Start(Machine& machine) {
   raft::RecoveredLog log;
@@ -169,8 +169,9 @@ bool Nodes::HasEnded(SessionId session) const {
   });
 }
 
-// The leader gets the request that ends a session as if the session's own client had sent it. Which
-// client that is shows when the session ends. The others do not know the reply, and ignore it.
+// Injects a CloseSession request, as if the session's own client had sent it. The connection of
+// that client is unknown, so each is tried until the session ends. The other clients ignore the
+// reply, because they do not know its request id.
 std::optional<ConnectionId> Nodes::EndSession(SessionId session) {
   constexpr uint32_t kUnknownRequest = UINT32_MAX;
   if (HasEnded(session)) return std::nullopt;
@@ -194,7 +195,7 @@ std::optional<ConnectionId> Nodes::EndSession(SessionId session) {
   return std::nullopt;
 }
 
-// ---- Turns
+// ---- Running the nodes
 
 LocalTime Nodes::wakeup() const {
   LocalTime first = kNeverLocal;

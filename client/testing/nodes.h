@@ -1,10 +1,11 @@
-// Nodes: the nodes of one cluster, as they ship (server/node), without sockets, disks and clocks.
-// Bytes go in and come out; a log is a vector in memory and outlives the death of its node.
+// Nodes runs the production nodes (server/node) of one cluster without sockets, disks or clocks.
+// The caller passes bytes in and out. Each log is a vector in memory, and survives a crash of its
+// node.
 //
 //   nodes.Send(connection, bytes);
-//   nodes.Settle(now);                    // all that needs no time happens
+//   nodes.Settle(now);                    // runs the nodes until they are idle
 //   for (answer : nodes.TakeAnswers()) ...
-//   nodes.wakeup()                        // when something happens by itself
+//   nodes.wakeup()                        // the time of the next timer
 //
 // Threading: pure value.
 #ifndef LOCKD_CLIENT_TESTING_NODES_H_
@@ -30,19 +31,19 @@ namespace lockd::testing {
 
 class Nodes {
  public:
-  // What a node says to a client.
+  // Bytes that a node sends to a client.
   struct Answer {
     node::ConnectionId connection;
     std::string bytes;
-    bool is_last = false;  // then it closes the connection
+    bool is_last = false;  // the node closes the connection after them
   };
 
   Nodes(size_t count, LocalTime now, WallTime wall_now);
 
-  // host:port of each node's client port.
+  // Returns the client address of each node, as host:port.
   [[nodiscard]] std::vector<std::string> addresses() const;
 
-  // Nullopt: nobody listens there.
+  // Returns nullopt if no running node has this address.
   std::optional<node::ConnectionId> Connect(const std::string& address);
   void Send(node::ConnectionId connection, absl::string_view bytes);
   void Disconnect(node::ConnectionId connection);
@@ -51,23 +52,23 @@ class Nodes {
   void Settle(LocalTime now);
   [[nodiscard]] LocalTime wakeup() const;
 
-  // The address of the leader that answers requests; empty: none.
+  // Returns the address of the leader that serves requests, or an empty string if there is none.
   [[nodiscard]] std::string leader() const;
-  // Its process dies, as all its connections do.
+  // Crashes the node and closes all its connections.
   void Kill(const std::string& address);
-  // Those that have died start again, with their logs.
+  // Restarts the killed nodes from their logs.
   void RestartDead();
 
-  // As the leader has it. False while there is none.
+  // Returns whether the leader considers the session ended. Returns false if there is no leader.
   [[nodiscard]] bool HasEnded(SessionId session) const;
-  // The leader ends this session, now, and says so on the connection of its client: this one.
-  // Nullopt: the client is not connected to the leader, or the session has ended before.
+  // Makes the leader end the session now. Returns the connection on which it notifies the client,
+  // or nullopt if the client is not connected to the leader or the session had already ended.
   std::optional<node::ConnectionId> EndSession(SessionId session);
 
  private:
   struct Machine {
     node::NodeOptions options;
-    std::unique_ptr<node::Node> node;  // null: dead
+    std::unique_ptr<node::Node> node;  // null while the node is down
     LocalTime wakeup = kNeverLocal;
     bool has_input = false;
     raft::HardState hard_state;
@@ -76,7 +77,7 @@ class Nodes {
   struct Client {
     Machine* machine;
     FrameDecoder decoder;
-    bool is_session = false;  // it has opened or attached one
+    bool is_session = false;  // the client has opened or attached a session
   };
   // One end of a link between nodes.
   struct Link {
@@ -95,7 +96,7 @@ class Nodes {
   void CarryOut(Machine& machine, node::NodeActions actions);
   void Dial(Machine& from, const node::PeerDial& dial);
   void Send(const node::PeerOutput& output);
-  // True: there was something.
+  // Delivers the pending data between nodes. Returns false if there was none.
   bool Deliver();
   void Feed(Link& link, node::PeerLinkId id, const std::string& bytes);
   void BreakLinks(const Machine& dead);
@@ -104,7 +105,7 @@ class Nodes {
 
   const int64_t wall_offset_ms_;
   LocalTime now_;
-  std::deque<Machine> machines_;  // never move
+  std::deque<Machine> machines_;  // a deque, because pointers to them are stored
   std::map<node::ConnectionId, Client> clients_;
   std::map<node::PeerLinkId, Link> links_;
   std::deque<Delivery> deliveries_;

@@ -1,13 +1,13 @@
-// OtherProcess: a second process of a test, for what only the end or a pause of a process shows.
+// OtherProcess is a second process, for tests that need to kill or pause a client.
 //
 //   OtherProcess other([](const std::string& address) { ... });
 //   LoopbackNode node;
 //   const pid_t child = other.Start(node.address());
 //
-// It is forked at once, so this comes before anything that starts a thread: sanitizers do not work
-// in a child of a process that had threads.
+// The constructor forks, so call it before any thread is started. Sanitizers do not work in the
+// child of a multi-threaded process.
 //
-// Threading: that of the test.
+// Threading: the test's thread only.
 #ifndef LOCKD_TESTS_CLIENT_OTHER_PROCESS_H_
 #define LOCKD_TESTS_CLIENT_OTHER_PROCESS_H_
 
@@ -20,22 +20,22 @@ namespace lockd {
 
 class OtherProcess {
  public:
-  // What it does once it is started. A return ends it with status 100, and so does a minute's time
-  // with SIGALRM.
+  // The child runs this after Start. It exits with status 100 if the function returns, and gets
+  // SIGALRM after one minute.
   using Main = std::function<void(const std::string& address)>;
 
   explicit OtherProcess(const Main& main);
-  // One that was never started ends with this.
+  // Ends the child if it was never started.
   ~OtherProcess();
   OtherProcess(const OtherProcess&) = delete;
   OtherProcess& operator=(const OtherProcess&) = delete;
 
-  // Once. The caller waits for its end.
+  // Call this at most once. The caller must reap the child.
   [[nodiscard]] pid_t Start(const std::string& address);
 
  private:
   pid_t child_;
-  int start_;  // the end of a pipe that gives the address; -1: started
+  int start_;  // the pipe that passes the address to the child; -1 after Start
 };
 
 }  // namespace lockd

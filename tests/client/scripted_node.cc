@@ -208,7 +208,7 @@ struct ScriptedNode::Impl {
   uint64_t last_acquire = 0;
   std::string nonce;  // of the session that was opened last
   bool grants_wanted = false;
-  std::optional<bool> grant_mark;  // whether it says "revoked"
+  std::optional<bool> grant_mark;  // true for "revoked", false for "wanted"
   bool is_silent = false;
   Mutex mutex;
   CondVar released;

@@ -1,10 +1,10 @@
-// ScriptedNode: a node on a port of this machine that grants every lock, and otherwise does what
-// the test says. It keeps no state but counts.
+// ScriptedNode is a fake node on a loopback port. It grants every lock, and the test controls the
+// rest of its behaviour. It counts requests, but has no lock table.
 //
 //   ScriptedNode node;
 //   lockd::BlockingClient client({.endpoints = {node.address()}});
 //   ...
-//   node.Mark(false);     // somebody else wants the newest hold
+//   node.Mark(false);     // another client wants the newest hold
 //   node.AwaitReleases(1);
 //
 // Threading: any; it runs in a thread of its own.
@@ -24,13 +24,13 @@ class ScriptedNode {
 
   [[nodiscard]] const std::string& address() const { return address_; }
 
-  // Tells the client that the hold that it was granted last is revoked, or wanted.
+  // Notifies the client that its newest hold is revoked or, with false, wanted.
   void Mark(bool is_revoked);
-  // Whether the next grants say that the hold is wanted already.
+  // Sets whether later grants report that the hold is already wanted.
   void GrantWanted(bool is_wanted);
-  // After each grant it tells in the same write that the hold is revoked, or wanted.
+  // Appends a mark to each later grant, in the same write: revoked or, with false, wanted.
   void MarkGrants(bool is_revoked);
-  // Whether it reads and answers nothing for now.
+  // While this is set, the node neither reads nor replies.
   void SetSilent(bool is_silent);
 
   struct Counts {
@@ -38,7 +38,7 @@ class ScriptedNode {
     uint64_t releases = 0;
   };
   [[nodiscard]] Counts counts() const;
-  // Blocks until so many releases have come.
+  // Blocks until this many releases have arrived.
   void AwaitReleases(uint64_t releases);
 
  private:

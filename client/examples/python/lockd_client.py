@@ -1,5 +1,5 @@
-"""A whole client of lockd: a session, and locks with fencing tokens. Any node of the cluster is enough.
-docs/reference/protocol.md explains each step. Make the messages with `protoc --python_out=. protocol/lock.proto`."""
+"""A minimal lockd client with a session, locks and fencing tokens. It can connect to any node of the cluster.
+docs/reference/protocol.md explains each step. Generate the messages: `protoc --python_out=. protocol/lock.proto`."""
 import os
 import socket
 import struct
@@ -19,17 +19,17 @@ def crc32c(data: bytes) -> int:
     return crc ^ 0xFFFFFFFF
 
 
-def now() -> float:  # goes on while the machine sleeps, and nobody slews it
+def now() -> float:  # This clock counts while the machine sleeps, and NTP does not slew it.
     asleep = time.clock_gettime(time.CLOCK_BOOTTIME) - time.clock_gettime(time.CLOCK_MONOTONIC)
     return time.clock_gettime(time.CLOCK_MONOTONIC_RAW) + asleep
 
 
 class Lost(Exception):
-    """The session is over, and its locks are lost; or the cluster refuses the request for good."""
+    """The session has ended and its locks are lost, or the cluster has permanently rejected the request."""
 
 
 class Session:
-    """For one thread. Call renew() at least every third of `ttl_s`, also while you hold nothing."""
+    """Not thread-safe. Call renew() at least every third of `ttl_s`, even while no lock is held."""
 
     def __init__(self, endpoints: list[tuple[str, int]], owner: bytes = b"", ttl_s: float = 10) -> None:
         self.endpoints, self.owner, self.ttl_s = endpoints, owner, ttl_s
@@ -38,15 +38,15 @@ class Session:
         self.safe_until = now() + 30.0  # for the first connection
         self.renew()
 
-    def held(self) -> bool:  # ask before each step that a lock protects
+    def held(self) -> bool:  # Call this before each step that a lock protects.
         return now() < self.safe_until
 
     def renew(self) -> None:
         self.call(KEEP_ALIVE, pb.KeepAliveRequest(), pb.KeepAliveReply)
 
     def acquire(self, name: bytes, wait_ms: int = -1) -> int | None:
-        """Returns the fencing token, or None if the lock was not granted within `wait_ms`. -1: without limit."""
-        self.renew()  # so that a grant has its time before it
+        """Returns the fencing token, or None if the lock was not granted within `wait_ms` (-1 for no limit)."""
+        self.renew()  # An immediate grant then starts with a full lease.
         request = pb.AcquireRequest(name=name, mode=pb.LOCK_MODE_EXCLUSIVE, wait_ms=wait_ms)
         return self.call(ACQUIRE, request, pb.AcquireReply).grant.token or None
 
@@ -54,7 +54,7 @@ class Session:
         self.call(RELEASE, pb.ReleaseRequest(name=name, token=token), pb.ReleaseReply)
 
     def call(self, opcode: int, request: Any, reply: Any) -> Any:
-        """Repeats a request, here or at the next node, until it is answered. It takes effect once."""
+        """Repeats a request, trying each node in turn, until it gets a reply. The request takes effect only once."""
         if opcode != KEEP_ALIVE:
             request.mutation.sequence, request.mutation.acknowledged_through = self.sequence + 1, self.sequence
             self.sequence += 1
@@ -89,7 +89,7 @@ class Session:
             try:
                 request_id, flags, payload = self.receive()
             except TimeoutError:
-                if opcode != ACQUIRE or renewal:  # the node owes an answer that needs no waiting
+                if opcode != ACQUIRE or renewal:  # Only an acquire may wait for long.
                     raise
                 sent, renewal = now(), self.send(KEEP_ALIVE, pb.KeepAliveRequest(session_id=self.id))
                 continue

@@ -1,14 +1,14 @@
-// WithParents: locks whose names form a tree, such as a table and its rows.
+// WithParents locks names that form a tree, such as a table and its rows.
 //
 //   lockd::LockRequest row{.claims = lockd::WithParents({{"shop/orders/42"}})};
 //
-// asks for `shop/orders/42` as kExclusive, and for `shop` and `shop/orders` as kIntentExclusive.
+// This requests `shop/orders/42` as kExclusive, and `shop` and `shop/orders` as kIntentExclusive.
 // Writers of different rows do not wait for each other. A request for `shop/orders` waits for all
 // of them, and its hold covers every name below it.
 //
-// The cluster knows nothing of trees. So every program has to lock these names through this
-// function, with the same separator. The parents count for the limits of a request
-// (lock_request.h), and a policy has to allow them.
+// The cluster treats all names as unrelated, so every program must lock the tree through this
+// function, with the same separator. The parents count towards the limits of a request
+// (lock_request.h), and the access policy must allow them.
 //
 // Threading: pure value.
 #ifndef LOCKD_CLIENT_INCLUDE_LOCKD_LOCK_TREE_H_
@@ -20,14 +20,15 @@
 
 namespace lockd {
 
-// These claims and their parents, in byte order of the names.
+// Returns the claims together with their parents, sorted by name in byte order.
 //
-// The parents of a name are its prefixes that end before a separator, except the empty one. They
-// get kIntentShared for a claim that only reads (kShared, kIntentShared), else kIntentExclusive.
+// The parents of a name are its non-empty prefixes that end before a separator. A parent gets
+// kIntentShared if the claim only reads (kShared, kIntentShared), and kIntentExclusive otherwise.
 //
-// Claims on the same name become one, in the weakest mode that keeps out all that any of them keeps
-// out: kShared and kIntentExclusive become kSharedIntentExclusive. Permits merge with nothing. A
-// semaphore that is named twice, or is a parent, stays twice, and Acquire ends with kInvalid.
+// Claims on the same name are merged into the weakest mode that conflicts with everything that any
+// of them conflicts with. For example, kShared and kIntentExclusive become kSharedIntentExclusive.
+// Permits are never merged: if a semaphore is listed twice, or is also a parent, its name appears
+// twice in the result, and Acquire fails with kInvalid.
 [[nodiscard]] std::vector<Claim> WithParents(const std::vector<Claim>& claims,
                                              char separator = '/');
 

@@ -1,15 +1,15 @@
-"""The network addresses behind the name of a node."""
+"""Resolves the host name of a node, and connects to it."""
 import socket
 import threading
 from typing import Any
 
 from .endpoints import Endpoint
 
-_REFRESH_TIMEOUT = 0.1  # seconds for a look-up, where the addresses of the one before can be tried instead
+_REFRESH_TIMEOUT = 0.1  # seconds to wait for a look-up if the result of an earlier one is available
 
 
 class Addresses:
-    """Each look-up has a thread of its own: locks are renewed while a name server hangs."""
+    """Each look-up runs in its own thread, so that a hanging name server does not stop the renewal of locks."""
 
     def __init__(self, endpoint: Endpoint) -> None:
         self._endpoint = endpoint
@@ -30,9 +30,9 @@ class Addresses:
             self._is_idle.set()
 
     def connect(self, timeout: float) -> socket.socket:
-        """To where the node is at present, or was at the last look-up if the name server takes long.
+        """Connects to the node's current addresses, or to the cached ones if the name server is slow.
 
-        A node that has moved does not answer at its old addresses, and each of them takes the whole patience."""
+        Fresh addresses are preferred, because each old address of a node that has moved would use up the whole timeout."""
         self.look_up()
         is_resolved = self._is_idle.wait(min(timeout, _REFRESH_TIMEOUT) if self._known else timeout)
         if not is_resolved and not self._known:
@@ -48,7 +48,7 @@ class Addresses:
     def _look_up(self) -> None:
         try:
             self._known = socket.getaddrinfo(self._endpoint.host, self._endpoint.port, type=socket.SOCK_STREAM)
-        except Exception as error:  # also UnicodeError, which is no OSError
+        except Exception as error:  # includes UnicodeError, which is not an OSError
             self._last_error = getattr(error, "strerror", None) or str(error)
         self._is_idle.set()
 

@@ -18,7 +18,7 @@ class Endpoint(NamedTuple):
 
 
 def parse_endpoints(given: str | Iterable[str] | None) -> list[Endpoint]:
-    """None: those in LOCKD_ENDPOINTS, else the node on this machine."""
+    """Parses a list of addresses. None means LOCKD_ENDPOINTS or, if that is not set, the node on this machine."""
     if given is None:
         given = os.environ.get("LOCKD_ENDPOINTS") or f"127.0.0.1:{DEFAULT_PORT}"
     texts = given.split(",") if isinstance(given, str) else list(given) if isinstance(given, Iterable) else None
@@ -38,7 +38,7 @@ def _parse(text: str) -> Endpoint:
         if match["ipv6"]:
             ipaddress.IPv6Address(match["ipv6"])
         else:
-            match["host"].encode("idna")  # as for the look-up: no part may be empty or too long
+            match["host"].encode("idna")  # The look-up also does this. It rejects empty and overlong labels.
     except ValueError:
         raise ValueError(f"{text!r} is not the address of a node, such as node-a:7420 or [::1]:7420") from None
     return Endpoint(match["ipv6"] or match["host"], port)

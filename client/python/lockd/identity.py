@@ -1,4 +1,4 @@
-"""Who a client is: TLS, its certificate, its token. The variables of the environment are those of lockctl."""
+"""The credentials of a client: its TLS context and access token. The environment variables are those of lockctl."""
 import codecs
 import os
 import ssl
@@ -15,7 +15,7 @@ class Identity(NamedTuple):
 
 
 def tls_context(authority: File, certificate: File | None = None, key: File | None = None) -> ssl.SSLContext:
-    """For `Client(tls=...)`, from the files that `lockd certificates` makes. No other authority is believed."""
+    """Returns a context for `Client(tls=...)` from the files of `lockd certificates`. It trusts only the CA `authority`."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.minimum_version = ssl.TLSVersion.TLSv1_3
     context.hostname_checks_common_name = False

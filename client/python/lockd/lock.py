@@ -130,7 +130,7 @@ class Lock(BaseLock):
             self._driver.wait(started[0])
             self._finish_release(hold, started[1])
 
-    # The lock is already held when Python evaluates these mistakes, so they release it before they raise.
+    # The lock is already held when Python evaluates these misuses, so they release it before they raise.
 
     def __call__(self, function: NoReturn) -> NoReturn:
         self._reject("lock() is not a decorator: use @client.locked(name)")

@@ -32,7 +32,7 @@ std::string EndpointErrors::ToString() const {
   std::string text;
   for (auto entry = errors_.begin(); entry != errors_.end(); ++entry) {
     const auto is_same = [&](const auto& other) { return other.second == entry->second; };
-    if (std::any_of(errors_.begin(), entry, is_same)) continue;  // stands there already
+    if (std::any_of(errors_.begin(), entry, is_same)) continue;  // already listed
     absl::StrAppend(&text, text.empty() ? "" : "; ", entry->first);
     for (auto other = entry + 1; other != errors_.end(); ++other) {
       if (is_same(*other)) absl::StrAppend(&text, ", ", other->first);

@@ -1,10 +1,10 @@
-// EndpointErrors: why the cluster cannot be reached, for people. It keeps what each address said
-// last:
+// EndpointErrors keeps the last error of each address, and builds a message that explains why the
+// cluster is unreachable:
 //
 //   no leader was reached within 5s: 10.0.0.1:7420, 10.0.0.2:7420: connection refused (is lockd
 //   running there?); 10.0.0.3:7420: the cluster has not formed yet: ...
 //
-// Each reason says what to do about it. Sessions and reads fail with the same words.
+// Sessions and reads both use this class, so they report a failure in the same words.
 //
 // Threading: pure value.
 #ifndef LOCKD_CLIENT_SESSION_LINK_ENDPOINT_ERRORS_H_
@@ -20,7 +20,7 @@
 
 namespace lockd::client {
 
-// Reasons that an address gives by its silence, and frames that no lockd sends to clients.
+// Errors that the client detects itself: timeouts, and unexpected frames.
 inline constexpr char kNoAnswer[] = "no answer (is the machine up, and is this the right address?)";
 inline constexpr char kSilentProcess[] =
     "accepts the connection but says nothing (it hangs, or is not lockd)";
@@ -34,24 +34,24 @@ inline constexpr char kOtherCluster[] = "belongs to another cluster";
 class EndpointErrors {
  public:
   void Note(absl::string_view address, absl::string_view what);
-  // Says less than anything that this address has said before, and does not replace it.
+  // Records a timeout, unless the address already has an error, which is more informative.
   void NoteSilence(absl::string_view address, absl::string_view what);
-  // It does not lead, and named who does.
+  // Records that the node is a follower, and which leader it named.
   void NoteLeaderElsewhere(absl::string_view address, absl::string_view leader_address);
-  // The cluster has been reached.
+  // Call this when the cluster has been reached.
   void Clear() { errors_.clear(); }
 
-  // Addresses with the same trouble stand together. Empty: nothing was noted.
+  // Lists the errors, and groups addresses with the same one. Returns "" if there are none.
   [[nodiscard]] std::string ToString() const;
-  // "WHAT: ADDRESS: reason; ...", or `what` alone.
+  // Returns "WHAT: ADDRESS: error; ...", or only `what` if there are no errors.
   [[nodiscard]] std::string Because(absl::string_view what) const;
 
  private:
-  // Servers can name any number of others, and say anything.
+  // These bound the memory, because a server can send any number of addresses, and any text.
   static constexpr size_t kAddressesMax = 16;
   static constexpr size_t kReasonBytesMax = 400;
 
-  std::vector<std::pair<std::string, std::string>> errors_;  // address and reason; oldest first
+  std::vector<std::pair<std::string, std::string>> errors_;  // address and error; oldest first
 };
 
 }  // namespace lockd::client

@@ -12,7 +12,7 @@
 namespace lockd::client {
 namespace {
 
-constexpr int kGiveUpsMax = 6;  // doublings: beyond all that is waited for here
+constexpr int kGiveUpsMax = 6;  // enough doublings for every timeout to reach its maximum
 // A longer time comes from a slow node or a paused process, and not from the network.
 constexpr int64_t kRoundTripNsMax = 600 * kNanosPerMilli;
 constexpr int64_t kMembersAgeNs = 60'000 * kNanosPerMilli;
@@ -50,7 +50,7 @@ void Link::WriteTo(pb::SessionTicket* ticket) const {
 
 // ---- Time
 
-// What is due, and whether the link is still worth keeping.
+// Sends the requests that are due, and leaves the node if it has timed out.
 void Link::OnTime(LocalTime now, const Stake& stake) {
   switch (state_) {
     case State::kNone:
@@ -88,8 +88,8 @@ LocalTime Link::NextWakeup(const Stake& stake) const {
   LOCKD_UNREACHABLE("link state");
 }
 
-// Pings cost the cluster no log. They keep a disconnect grace from running out; and while there is
-// a hold or a place in a queue to lose, they find out whether a node that has nothing to say lives.
+// Pings write nothing to the log. They keep the disconnect grace from running out. While the
+// session holds or waits for a lock, they also detect the failure of an idle node.
 LocalTime Link::PingAt(const Stake& stake) const {
   LocalTime at = kNeverLocal;
   if (timeouts_.grace_ping_ns > 0) at = pinged_at_ + timeouts_.grace_ping_ns;
@@ -102,7 +102,8 @@ LocalTime Link::PingAt(const Stake& stake) const {
   return at;
 }
 
-// Since when the node has been silent although it owes an answer; kNeverLocal: it owes none.
+// Returns since when the node has sent nothing although a reply is outstanding, or kNeverLocal if
+// none is.
 LocalTime Link::WaitingSince(const Stake& stake) const {
   LocalTime since = stake.unanswered_since;
   if (!controls_.empty()) since = std::min(since, controls_.front().sent_at);
@@ -114,7 +115,7 @@ LocalTime Link::SilentAt(const Stake& stake) const {
   if (since == kNeverLocal) return kNeverLocal;
   const int64_t silence_ns = std::min(timeouts_.silence_ns << give_ups_, timeouts_.silence_ns_max);
   const LocalTime at = std::max(busy_until_, since + silence_ns + context_.round_trip_ns);
-  // What arrives proves that the node lives, not that it serves.
+  // Other frames prove only that the node is alive, so the oldest request has a limit of its own.
   LocalTime oldest = stake.oldest_sent_at;
   if (!controls_.empty()) oldest = std::min(oldest, controls_.front().sent_at);
   if (oldest == kNeverLocal) return at;
@@ -129,7 +130,7 @@ void Link::StartDial(LocalTime now) {
   is_closed_ = false;
   was_standby_ = false;
   server_address_ = finder_.Next();
-  // It may have two addresses: a host name, and the number that it advertises.
+  // The silent node may be listed twice: by a host name, and by the address that it advertises.
   for (int i = 0; i < 2 && WasJustSilent(now, server_address_); ++i) {
     server_address_ = finder_.Next();
   }
@@ -182,7 +183,7 @@ void Link::OnStandbyTaken(LocalTime now, LinkId link, absl::string_view address)
   connect_deadline_ = std::max(connect_deadline_, now + timeouts_.standby_busy_ns);
   was_standby_ = true;
   OnConnected(now, link);
-  // Its cluster is known, and the node has said that it leads: no need to wait for its hello.
+  // The cluster id is known and the node has announced that it leads, so do not wait for its hello.
   SendOpenOrAttach(now);
 }
 
@@ -202,7 +203,7 @@ bool Link::NextFrame(LocalTime now, FrameView* frame) {
   if (state_ == State::kNone || state_ == State::kDialing) return false;
   const FrameDecoder::Result result = decoder_.Next(frame);
   if (result == FrameDecoder::Result::kNeedMore) return false;
-  // Whole frames count, not bytes: behind a damaged length field nothing is ever heard again.
+  // Only complete frames count. After a corrupt length field, bytes arrive but no frame ever does.
   heard_at_ = now;
   if (result == FrameDecoder::Result::kFrame) return true;
   context_.troubles.Note(server_address_, is_greeting() ? kNotLockd : decoder_.status().message());
@@ -215,7 +216,7 @@ void Link::Drop() {
   state_ = State::kNone;
   dial_at_ = kNeverLocal;
   if (context_.actions.dial.has_value()) {
-    context_.actions.dial.reset();  // dialled in this very turn: nobody knows of it yet
+    context_.actions.dial.reset();  // the driver has not seen this dial yet
   } else if (!is_closed_) {
     context_.actions.close.push_back(id_);
   }
@@ -233,13 +234,13 @@ void Link::Retry(LocalTime now, int64_t at_least_ms) {
 
 void Link::NoteSilence() {
   if (state_ == State::kNone) return;
-  if (state_ == State::kDialing && connect_deadline_ == kNeverLocal) return;  // it was put off
+  if (state_ == State::kDialing && connect_deadline_ == kNeverLocal) return;  // still queued
   context_.troubles.NoteSilence(server_address_, state_ == State::kDialing    ? kNoAnswer
                                                  : state_ == State::kGreeting ? kSilentProcess
                                                                               : kSlowNode);
 }
 
-// Nothing came in time.
+// Leaves a node that has timed out.
 void Link::GiveUp(LocalTime now) {
   NoteSilence();
   if (give_ups_ < kGiveUpsMax) ++give_ups_;
@@ -280,9 +281,9 @@ void Link::Redirect(LocalTime now, absl::string_view address) {
   }
 }
 
-// ---- What the link asks for
+// ---- The link's own requests
 
-// Never zero, and never a mutation's id, which has bit 30 set.
+// Returns an id that is neither zero nor that of a mutation, which has bit 30 set.
 uint32_t Link::NextControlId() {
   last_control_id_ = last_control_id_ % 0x3fffffffu + 1;
   return last_control_id_;
@@ -310,8 +311,8 @@ void Link::SendOpenOrAttach(LocalTime now) {
   }
 }
 
-// Every third of the TTL, a little earlier by chance: sessions that were opened together drift
-// apart.
+// A keep-alive is due after a third of the TTL, minus a random jitter, so that sessions that were
+// opened together do not stay synchronised.
 void Link::ScheduleKeepAlive(LocalTime sent_at) {
   const int64_t every_ns = timeouts_.keep_alive_ns;
   const int64_t jitter_ns =
@@ -328,7 +329,7 @@ void Link::SendKeepAlive(LocalTime now) {
   if (now >= ask_for_members_at_) AskForMembers(now);
 }
 
-// So that the session finds the cluster again when its endpoints have been replaced.
+// With the member list, the session can find the cluster even after all its endpoints are replaced.
 void Link::AskForMembers(LocalTime now) {
   members_request_id_ = NextControlId();
   ask_for_members_at_ = now + kMembersAgeNs;

@@ -1,5 +1,6 @@
-// Link: keeps a session attached to the leader. Finds it, opens the session there or comes back to
-// it, renews the lease, and leaves a node that is silent, does not lead or misbehaves.
+// Link keeps a session attached to the leader. It finds the leader, opens or reattaches the
+// session, and renews the lease. It disconnects from a node that is silent, is not the leader, or
+// violates the protocol.
 //
 //            dial        hello       OpenSession       reply
 //   backing off ──► dialing ──► greeting ──► opening or attaching ──► attached
@@ -7,9 +8,9 @@
 //        └─────────────┴────────────┴─────────────────┴───────────────────┘
 //          closed, refused, silent, or "go to the leader" (then without back-off)
 //
-// Of the operations it knows only what they have at stake (context.h). The session machine gives it
-// each frame that is not theirs; a frame function that returns false says that no correct leader
-// sends this, and the machine then calls Retry.
+// Its only knowledge of the operations is their Stake (context.h). SessionFsm passes it every frame
+// that does not belong to an operation. If a frame handler returns false, no correct leader would
+// have sent the frame, and SessionFsm calls Retry.
 //
 // Threading: pure value.
 #ifndef LOCKD_CLIENT_SESSION_LINK_LINK_H_
@@ -43,57 +44,58 @@ namespace lockd::client {
 
 class Link {
  public:
-  // `context` outlives it.
+  // `context` must outlive the link.
   Link(SessionContext& context, std::string nonce, uint64_t seed, LocalTime now,
        const UsedNumbers& used);
 
-  // Before it does anything: the session of another process, which this one attaches to and takes.
+  // Makes the link take over the session of another process. This must be the first call.
   void TakeOver(const pb::SessionTicket& ticket);
   void WriteTo(pb::SessionTicket* ticket) const;
 
   void OnTime(LocalTime now, const Stake& stake);
   [[nodiscard]] LocalTime NextWakeup(const Stake& stake) const;
 
-  // -- the connection; events of any but the current one are ignored --
+  // -- The connection. Events of earlier connections are ignored. --
   void PutOffDial(LinkId link);
   void BeginDial(LocalTime now, LinkId link, absl::string_view leader);
   void OnConnected(LocalTime now, LinkId link);
   void OnStandbyTaken(LocalTime now, LinkId link, absl::string_view address);
   void OnDisconnected(LocalTime now, LinkId link, absl::string_view why);
   void OnBytes(LinkId link, absl::string_view bytes);
-  // The next whole frame that came. False: there is none now, or no link any more.
+  // Extracts the next complete frame. Returns false if there is none, or the connection is closed.
   bool NextFrame(LocalTime now, FrameView* frame);
 
   // -- frames --
   void OnReason(const FrameView& frame);
   bool OnHello(LocalTime now, const FrameView& frame);
-  // To what the link has asked. `update` is what the reply says of the operations: all of the reply
-  // that attaches an open session, and the marks of a keep-alive's.
+  // Handles the reply to one of the link's own requests. Stores in `update` what concerns the
+  // operations: the whole reply to an attach, or the marks in the reply to a keep-alive.
   bool OnReply(LocalTime now, const FrameView& frame, pb::AttachSessionReply* update);
-  // To whatever was asked: this node does not lead, or cannot say.
+  // Handles NOT_LEADER or UNAVAILABLE in the reply to any request.
   void OnLeaderError(LocalTime now, const pb::Error& error);
-  // To whatever was asked: the session was attached elsewhere since. True: by another client, which
-  // has it now; this one has lost it. False: perhaps by this one.
+  // Handles STALE_EPOCH: the session has since been attached on another connection. Returns true,
+  // and ends the session here, if another client did that. Returns false if the cause may be a
+  // delayed attach of this client.
   bool OnStaleEpoch();
 
-  // Notes what the node has not done yet, as the reason why the cluster is not reached.
+  // Records the step that the node has not completed as the error of its address.
   void NoteSilence();
 
   // -- leaving this node --
   void Drop();
-  void Retry(LocalTime now, int64_t at_least_ms = 0);  // drops it and dials after a while
+  void Retry(LocalTime now, int64_t at_least_ms = 0);  // disconnects, and dials after a backoff
   void Redirect(LocalTime now, absl::string_view address);
 
   // Requests the end of the session. The caller repeats this after a reconnect.
   void SendClose(LocalTime now);
 
-  [[nodiscard]] LinkId id() const { return id_; }  // the last one dialled
+  [[nodiscard]] LinkId id() const { return id_; }  // of the latest connection
   [[nodiscard]] bool is_greeting() const { return state_ == State::kGreeting; }
   [[nodiscard]] bool is_attached() const { return state_ == State::kAttached; }
-  // Where it leads to; empty without one.
+  // Returns the address of the current node, or an empty string if there is none.
   [[nodiscard]] const std::string& server_address() const { return server_address_; }
-  [[nodiscard]] Attachment attachment() const;  // while it is attached
-  // Mutations that the node takes at a time, less some places.
+  [[nodiscard]] Attachment attachment() const;  // requires is_attached()
+  // The node's limit on requests in flight, minus a reserve for the link's own requests.
   [[nodiscard]] size_t in_flight_max() const { return in_flight_max_; }
 
  private:
@@ -113,12 +115,12 @@ class Link {
   void MeasureRoundTrip(LocalTime now, LocalTime sent_at);
   void GiveUp(LocalTime now);
   void NoteNode(const std::string& address, NodeId node);
-  // Was given up for its silence a moment ago. The others may not know yet, and would send this
-  // client back there, to wait once more.
+  // Returns true if the link has just left this node because it was silent. The other nodes may not
+  // have noticed its failure yet, and following their redirect would cost another timeout.
   [[nodiscard]] bool WasJustSilent(LocalTime now, absl::string_view address) const {
     return now < silent_until_ && IsSilentNode(address);
   }
-  // The one that was silent last, perhaps under another of its addresses.
+  // Returns true if `address` is any address of the node that was silent last.
   [[nodiscard]] bool IsSilentNode(absl::string_view address) const;
   uint32_t NextControlId();
   uint32_t NewControl(LocalTime now, Opcode opcode, uint64_t transmission);
@@ -141,42 +143,42 @@ class Link {
 
   SessionContext& context_;
   const std::string nonce_;
-  std::string nonce_before_;  // of another process, whose session is not taken over yet
+  std::string nonce_before_;  // from a ticket; empty once the takeover is complete
   const SessionTimeouts timeouts_;
   Random random_;
   LeaderFinder finder_;
 
   State state_ = State::kNone;
   LinkId id_;
-  bool is_closed_ = false;  // by the other side
+  bool is_closed_ = false;  // by the node
   bool was_standby_ = false;
   std::string server_address_;
   FrameDecoder decoder_;
-  uint64_t cluster_id_;  // zero: that of the first hello; other clusters are not talked to
+  uint64_t cluster_id_;  // the only cluster to use; if zero, the first hello sets it
   ConnectionEpoch epoch_;
-  uint64_t attaches_sent_ = 0;  // and opens
+  uint64_t attaches_sent_ = 0;  // includes opens
   size_t in_flight_max_ = 0;
 
   LocalTime dial_at_;                         // kNone: when to dial
-  LocalTime connect_deadline_ = kNeverLocal;  // dialing to opening: when to give up
+  LocalTime connect_deadline_ = kNeverLocal;  // the deadline for the whole handshake
   LocalTime step_began_at_;                   // of the current step of the handshake
   int64_t fastest_step_ns_ = 0;               // the hello or the fastest request on this connection
-  LocalTime keep_alive_at_ = kNeverLocal;     // attached: when the next one is due
-  LocalTime pinged_at_;                       // the last ping, or the attach, was sent
-  LocalTime heard_at_;                        // last frame from it
-  LocalTime busy_until_{};                    // attached through a standby: see SessionTimeouts
-  std::string silent_address_;                // of the last node that it was attached to in vain
-  NodeId silent_node_;                        // which one that was; zero: not known
-  LocalTime silent_until_;                    // not dialled before then, if there is another one
-  std::map<std::string, NodeId> node_at_;     // which node has an address, as far as it was said
-  int give_ups_ = 0;  // links given up for silence since the last answered keep-alive
+  LocalTime keep_alive_at_ = kNeverLocal;     // kAttached: when the next keep-alive is due
+  LocalTime pinged_at_;                       // when the last ping or the attach was sent
+  LocalTime heard_at_;                        // when the last frame arrived
+  LocalTime busy_until_{};                    // see SessionTimeouts::standby_busy_ns
+  std::string silent_address_;                // of the last node that fell silent while attached
+  NodeId silent_node_;                        // the id of that node, or zero if unknown
+  LocalTime silent_until_;                    // until then, other nodes are dialled first
+  std::map<std::string, NodeId> node_at_;     // the node id of each address, where known
+  int give_ups_ = 0;  // connections that timed out since the last answered keep-alive
 
   uint64_t next_transmission_;
   uint32_t last_control_id_;
   std::deque<Control> controls_;  // unanswered, oldest first
 
-  // The question who the members are is no control: nothing depends on its answer.
-  uint32_t members_request_id_ = 0;  // zero: nothing was asked on this link
+  // The request for the member list is not in controls_, because no timeout applies to it.
+  uint32_t members_request_id_ = 0;  // zero if no such request is in flight
   LocalTime ask_for_members_at_{};
 };
 

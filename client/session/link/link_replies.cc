@@ -1,4 +1,4 @@
-// What the link learns from the frames of a node.
+// The part of Link that handles the frames from a node.
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
@@ -27,7 +27,7 @@ bool Link::OnHello(LocalTime now, const FrameView& frame) {
     context_.troubles.Note(server_address_, kNotLockd);
     return false;
   }
-  // Sent while the connection was still parked. The answer follows.
+  // This hello was sent while the connection was still parked. The reply to ours follows it.
   if (was_standby_ && (hello.features() & kClientFeatureStandby) != 0) return true;
   if (hello.version() < kProtocolVersionMin || hello.version() > kProtocolVersionMax) {
     context_.troubles.Note(server_address_, OtherVersion(hello.version()));
@@ -78,7 +78,7 @@ bool Link::OnReply(LocalTime now, const FrameView& frame, pb::AttachSessionReply
     case Opcode::kKeepAlive: {
       pb::KeepAliveReply reply;
       if (!Parse(frame, &reply) || !context_.AcceptStamp(reply.stamp())) return false;
-      // A reply credits its own transmission and no other.
+      // The lease counts from the send time, so the reply must belong to exactly this request.
       if (reply.transmission() != control.transmission) return false;
       give_ups_ = 0;
       context_.lease.CreditRenewal(control.sent_at, ClusterTime(reply.stamp().cluster_time_ms()));
@@ -109,8 +109,8 @@ bool Link::OnOpenReply(LocalTime now, const Control& control, const pb::OpenSess
   if (!IsId(reply.session_id()) || !IsId(reply.epoch()) || !context_.AcceptStamp(reply.stamp())) {
     return false;
   }
-  // An answer that took as long as the session lives opens nothing; the next try finds what is
-  // there.
+  // If the reply took a whole TTL, the session may already have expired. The link reconnects and
+  // repeats the open.
   if (now >= AddMs(control.sent_at, context_.config.ttl_ms)) return false;
   context_.session_id = SessionId(reply.session_id());
   OnOpened();
@@ -129,7 +129,7 @@ void Link::OnOpened() {
 bool Link::OnAttachReply(LocalTime now, const Control& control,
                          const pb::AttachSessionReply& reply) {
   if (!IsId(reply.epoch()) || !context_.AcceptStamp(reply.stamp())) return false;
-  if (reply.epoch() <= epoch_.value()) return false;  // each attach raises it
+  if (reply.epoch() <= epoch_.value()) return false;  // every attach increases the epoch
   if (context_.life == Life::kOpening) {
     if (now >= AddMs(control.sent_at, context_.config.ttl_ms)) return false;
     OnOpened();
@@ -137,8 +137,9 @@ bool Link::OnAttachReply(LocalTime now, const Control& control,
   context_.lease.CreditRenewal(control.sent_at, ClusterTime(reply.stamp().cluster_time_ms()));
   context_.lease.CreditPing(control.sent_at);
   OnAttached(now, control.sent_at, ConnectionEpoch(reply.epoch()));
-  // It may have had to move because the members change. After a standby that can wait for the next
-  // keep-alive: this node is one of the endpoints, and busy with everybody who comes back.
+  // A membership change may have caused the reconnect. After a standby, the request waits for the
+  // next keep-alive, because this node is one of the endpoints, and is busy with reconnecting
+  // clients.
   if (was_standby_) {
     ask_for_members_at_ = now;
   } else {
@@ -150,7 +151,7 @@ bool Link::OnAttachReply(LocalTime now, const Control& control,
 void Link::OnAttached(LocalTime now, LocalTime sent_at, ConnectionEpoch epoch) {
   state_ = State::kAttached;
   epoch_ = epoch;
-  if (!IsSilentNode(server_address_)) give_ups_ = 0;  // it was another node that was slow
+  if (!IsSilentNode(server_address_)) give_ups_ = 0;  // the timeouts were those of another node
   finder_.OnAttached();
   context_.troubles.Clear();
   ScheduleKeepAlive(sent_at);
@@ -161,7 +162,7 @@ void Link::OnAttached(LocalTime now, LocalTime sent_at, ConnectionEpoch epoch) {
 bool Link::OnMembers(const FrameView& frame) {
   if (members_request_id_ == 0 || frame.header.request_id != members_request_id_) return false;
   members_request_id_ = 0;
-  // A node that does not tell is of before there were levels.
+  // A node that reports no feature level predates them, and is at level 1.
   context_.feature_level = std::max<uint64_t>(context_.feature_level, 1);
   if ((frame.header.flags & kFlagError) != 0) return true;
   pb::StatusReply status;
@@ -220,8 +221,9 @@ bool Link::OnError(LocalTime now, const Control& control, const pb::Error& error
   }
 }
 
-// Each open and attach raises the epoch by one. An attach of our own may take effect late, after
-// its connection was given up: then the epoch known here is below the number of those sent.
+// Each open and attach increments the epoch. One of this client's own attaches may take effect
+// late, after its connection was abandoned. That is possible only if the known epoch is below the
+// number of opens and attaches that were sent.
 bool Link::OnStaleEpoch() {
   if (epoch_.value() < attaches_sent_) return false;
   context_.OnEnded("another client has attached this session: two must not share one");

@@ -8,7 +8,7 @@
 namespace lockd::client {
 
 SessionTimeouts::SessionTimeouts(const SessionConfig& config) {
-  // Above that a duration is as good as for ever.
+  // The limit prevents overflows. A longer duration is practically infinite.
   const int64_t ttl_ms = std::min(config.ttl_ms, kDurationMsMax);
   const int64_t grace_ms = std::min(config.grace_ms, kDurationMsMax);
   const int64_t connect_ms_max = std::min(config.connect_timeout_ms, kDurationMsMax);

@@ -1,20 +1,19 @@
-// SessionTimeouts: how long a session waits for a node, from its configuration alone.
+// SessionTimeouts derives from a session's configuration how long it waits for a node.
 //
-// The session is lost one *window* after the last answer: its TTL, or the disconnect grace if that
-// is shorter. lockctl stops its command after half of it. By then a dead leader must have been
-// noticed, its successor found, and the session attached there:
+// The session is lost one *window* after the last reply. The window is the TTL, or the disconnect
+// grace if that is shorter. lockctl stops its command after half of the window, so by then the
+// client must have detected a dead leader, found its successor, and attached the session there:
 //
-//   last answer    ping    silent: given up   dial, perhaps the dead one again   attached   half
+//   last reply    ping          disconnect    dial, perhaps the dead node again   attached   half
 //       ├── 1/10 ────┼────── 1/6 ──────┼──────────────── 1/10 ───────────────────────┼────────┤
 //
-// In a longer window too, all that waits for the session wants to go on: the first two take half a
-// second each at most. By then the others have elected a leader.
+// The first two steps take at most 500 ms each, even in a long window, because the session's
+// requests are stalled meanwhile. That is long enough for the other nodes to elect a leader.
 //
-// A node that was slow and not dead gets more time when it is met again, twice as much after each
-// silence: clients that leave an overloaded leader all at once, again and again, would keep it
-// overloaded.
+// The timeouts double each time that a node is silent, because it may only be slow. Clients that
+// repeatedly reconnect to an overloaded leader, all at once, would keep it overloaded.
 //
-// These times leave out the network. Link adds the round trips that it has measured.
+// These times exclude the network. Link adds the round trips that it has measured.
 //
 // Threading: pure value.
 #ifndef LOCKD_CLIENT_SESSION_LINK_SESSION_TIMEOUTS_H_
@@ -29,30 +28,30 @@ namespace lockd::client {
 struct SessionTimeouts {
   explicit SessionTimeouts(const SessionConfig& config);
 
-  // Between keep-alives, which renew the session.
+  // The interval of keep-alives, which renew the session.
   int64_t keep_alive_ns;
-  // Between pings that keep a disconnect grace from running out; 0: there is none.
+  // The interval of the pings that keep the disconnect grace from running out. 0 without a grace.
   int64_t grace_ping_ns;
-  // A node that has said nothing for so long is pinged, while there is something to lose.
+  // While the session holds or waits for a lock, a node that has been idle this long is pinged.
   int64_t quiet_ping_ns;
 
-  // A node that owes an answer may be silent for so long; doubled up to the maximum.
+  // How long a node may send nothing while a reply is outstanding. Doubles up to the maximum.
   int64_t silence_ns;
   int64_t silence_ns_max;
-  // It may owe one answer for so long, however much else it says.
+  // How long a single reply may take, even if other frames arrive.
   int64_t answer_ns;
 
-  // From dialling a node to being attached there: of a session that is being opened, and of one
-  // that is open; doubled up to the maximum.
+  // The limit from the dial until the session is attached: open_ns for a new session, and
+  // connect_ns for a reconnect. Both double up to the maximum.
   int64_t open_ns;
   int64_t connect_ns;
   int64_t connect_ns_max;
 
-  // With standby connections: for one of their nodes to say that it leads, before any is dialled.
+  // How long to wait for a standby's node to announce that it leads, before dialling instead.
   int64_t standby_notice_ns;
-  // That node has all clients to serve at once, and leaving it would cost a handshake. It gets so
-  // long to attach the session. For as long again it is neither pinged for being quiet nor given
-  // up.
+  // How long that node has to attach the session. It serves all clients at once, and leaving it
+  // would cost a handshake. For the same time after the attach, it is neither pinged for being idle
+  // nor left for being silent.
   int64_t standby_busy_ns;
 };
 

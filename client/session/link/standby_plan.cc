@@ -28,7 +28,7 @@ void StandbyPlan::OnAttached(Attachment attachment) {
 void StandbyPlan::OnDetached(LocalTime now) {
   is_attached_ = false;
   wait_until_ = now + notice_ns_;
-  // That node is probably down, and the next seconds belong to the sessions that come back.
+  // That node is probably down, and reconnecting sessions should not compete with dials to it.
   for (Place& place : places_) {
     if (place.state == State::kAbsent && IsAtOwnNode(place)) Vacate(now, place, kPauseMs);
   }
@@ -39,7 +39,7 @@ bool StandbyPlan::IsAtOwnNode(const Place& place) const {
          (!place.node.is_zero() && place.node == attachment_.node);
 }
 
-// Not in the middle of a frame: the link would get only its end.
+// A connection cannot be taken in the middle of a frame, because Link would see only the rest.
 bool StandbyPlan::CanBeTaken(const Place& place) {
   return place.state == State::kParked && place.decoder.buffered_bytes() == 0;
 }

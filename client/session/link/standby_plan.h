@@ -1,14 +1,15 @@
-// StandbyPlan: where a session keeps parked connections (docs/reference/protocol.md, "Standby"),
-// and which of them it takes when it has lost its node. There is one place for each endpoint:
+// StandbyPlan decides to which nodes a session keeps standby connections (see
+// docs/reference/protocol.md), and which of them it takes after losing its node. Each endpoint has
+// one Place, with these states:
 //
-//            due             its turn             answer            taken
+//            due            DialQueue              hello             taken
 //   absent ───────► queued ──────────► dialling ─────────► parked ─────────► absent
 //      ▲                                   │                  │
 //      └───────────── after a pause ───────┴──────────────────┘  closed, silent or refused
 //
-// Places are filled only while the session is attached, and never at the node that it is attached
-// to. Nothing here is needed for safety: the link greets and checks a taken connection like a new
-// one.
+// The session dials standbys only while it is attached, and never to the node that it is attached
+// to. Safety does not depend on this class: Link sends its hello on a taken connection, and
+// validates the node, as it does on a new one.
 //
 // Threading: pure value.
 #ifndef LOCKD_CLIENT_SESSION_LINK_STANDBY_PLAN_H_
@@ -33,15 +34,15 @@ namespace lockd::client {
 
 class StandbyPlan {
  public:
-  // A place stays empty for between this and twice as long.
+  // After a connection ends, its place stays empty for a random time of one to two such pauses.
   static constexpr int64_t kPauseMs = 5'000;
-  // The same for a node that cannot park: it may be upgraded.
+  // The pause for a node that does not support standbys. It may be upgraded later.
   static constexpr int64_t kOldNodePauseMs = 600'000;
 
-  // Places, by their position among the endpoints.
+  // Places are identified by their index in the list of endpoints.
   struct Actions {
     std::vector<size_t> close;
-    std::vector<size_t> dial;  // in their turn; then OnDialling
+    std::vector<size_t> dial;  // add these to the DialQueue, and call OnDialling when each starts
     LocalTime next_wakeup = kNeverLocal;
   };
 
@@ -51,16 +52,16 @@ class StandbyPlan {
   void OnAttached(Attachment attachment);
   void OnDetached(LocalTime now);
   [[nodiscard]] bool is_attached() const { return is_attached_; }
-  // Gives away the connection to `leader`, where another session has just been attached, or else to
-  // the node that said last that it leads.
+  // Vacates and returns the place to use. It prefers `leader`, the address at which another session
+  // has just attached, and then the node that most recently announced that it leads.
   [[nodiscard]] std::optional<size_t> Take(LocalTime now, absl::string_view leader);
-  // There is none to take, but one of the nodes may be about to be elected.
+  // Returns true if no parked node leads yet, but one of them may be about to be elected.
   [[nodiscard]] bool IsWorthWaiting(LocalTime now) const;
 
   // -- the connections --
   void OnDialling(LocalTime now, size_t place);
   [[nodiscard]] std::string Hello() const;
-  // False: the connection is to be closed.
+  // Returns false if the caller must close the connection.
   [[nodiscard]] bool OnBytes(LocalTime now, size_t place, absl::string_view bytes);
   void OnClosed(LocalTime now, size_t place) { Vacate(now, places_[place], kPauseMs); }
   [[nodiscard]] const std::string& address(size_t place) const { return places_[place].address; }
@@ -72,13 +73,13 @@ class StandbyPlan {
   struct Place {
     std::string address;
     State state = State::kAbsent;
-    LocalTime due{};             // absent: when to dial; dialling: when to give up
-    NodeId node{};               // that answered here last; zero: none yet
-    uint64_t leader_notice = 0;  // number of the news that its node leads; zero: none came
+    LocalTime due{};             // kAbsent: when to dial; kDialling: the deadline
+    NodeId node{};               // from the last hello; zero before the first
+    uint64_t leader_notice = 0;  // orders the announcements; zero if the node does not lead
     FrameDecoder decoder{kHelloFrameBytesMax};
   };
 
-  // A node may have two addresses: a host name, and the number that it advertises.
+  // Also compares node ids, because a node may have both a host name and an advertised address.
   [[nodiscard]] bool IsAtOwnNode(const Place& place) const;
   [[nodiscard]] static bool CanBeTaken(const Place& place);
   bool OnFrame(LocalTime now, Place& place, const FrameView& frame);
@@ -88,9 +89,9 @@ class StandbyPlan {
   const int64_t connect_ns_;
   Random random_;
   std::vector<Place> places_;
-  Attachment attachment_{};  // the last one
+  Attachment attachment_{};  // the latest, even after a disconnect
   bool is_attached_ = false;
-  LocalTime wait_until_{};  // for news, once for each time that it is detached
+  LocalTime wait_until_{};  // after a disconnect, the end of the wait for a new leader
   uint64_t last_notice_ = 0;
 };
 

@@ -10,7 +10,7 @@
 namespace lockd::client {
 namespace {
 
-// Permits need no mode beside them.
+// Setting `permits` or `of` implies kPermits, so the caller need not set the mode.
 LockMode ModeOf(LockMode mode, uint64_t permits, uint64_t of) {
   return mode == LockMode::kExclusive && (permits != 0 || of != 0) ? LockMode::kPermits : mode;
 }
@@ -87,7 +87,7 @@ AcquireSpec MakeAcquireSpec(LockRequest request) {
             [](const Claim& a, const Claim& b) { return a.name < b.name; });
   AcquireSpec spec{
       .name = {}, .options = request.options, .also = {}, .value = std::move(request.value)};
-  if (claims.empty()) return spec;  // its empty name is refused
+  if (claims.empty()) return spec;  // WhyInvalid rejects the empty name
   spec.waited_for_by = SortedHolds(std::move(request.waited_for_by));
   spec.may_deadlock = request.on_deadlock != nullptr && !spec.waited_for_by.empty();
   spec.trace_id = request.trace_id.substr(0, kTraceIdBytesMax);
@@ -116,7 +116,7 @@ std::string WhyInvalidHolds(const std::vector<HoldId>& waited_for_by) {
 LockMode ModeBetween(LockMode from, LockMode to) {
   if (IsDown(from, to)) return to;
   if (IsDown(to, from)) return from;
-  return LockMode::kIntentShared;  // one of them is kIntentExclusive, the other one reads
+  return LockMode::kIntentShared;  // between kIntentExclusive and a mode that reads
 }
 
 std::string WhyNotConvertible(const AcquireSpec& held, LockMode to) {

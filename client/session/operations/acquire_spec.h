@@ -1,6 +1,5 @@
-// AcquireSpec: what an acquire asks for, from the call to the request on the wire and to the
-// caller's lock. A plain one has everything in place: only requests with several names or a value
-// allocate more than the name.
+// AcquireSpec is the normalised form of an acquire request. It is kept from the call until the hold
+// ends. A plain request allocates memory only for its name.
 //
 // Threading: pure value.
 #ifndef LOCKD_CLIENT_SESSION_OPERATIONS_ACQUIRE_SPEC_H_
@@ -16,20 +15,20 @@
 
 namespace lockd::client {
 
-// From here on a cluster knows more than plain acquires. Before, its servers refuse them, and close
-// the connection on a change of a value.
+// The first feature level that supports more than plain acquires. Below it, servers reject other
+// acquires, and close the connection if they receive a change of a value.
 inline constexpr uint64_t kModesFeatureLevel = 2;
 
 struct AcquireSpec {
-  std::string name;           // the first one, in byte order
+  std::string name;           // the first name in byte order
   AcquireOptions options{};   // `mode`, `permits` and `of` are those of `name`
-  std::vector<Claim> also{};  // the others, ascending
+  std::vector<Claim> also{};  // the other names, ascending
   std::string value{};
   std::vector<HoldId> waited_for_by{};  // ascending
-  bool may_deadlock = false;            // it is told of that, and waits
+  bool may_deadlock = false;            // on a deadlock, report the cycle and keep waiting
   std::string trace_id{};
 
-  // Whether every released server understands it.
+  // Returns true if every released server version supports this request.
   [[nodiscard]] bool is_plain() const;
   [[nodiscard]] LockMode last_mode() const {
     return also.empty() ? options.mode : also.back().mode;
@@ -43,13 +42,13 @@ struct AcquireSpec {
 // Returns why a server would refuse this list, or an empty string if it is valid.
 [[nodiscard]] std::string WhyInvalidHolds(const std::vector<HoldId>& waited_for_by);
 
-// What a hold is certainly held in while it is converted: the server may have changed it already,
-// or not yet.
+// Returns the mode that a holder can rely on during a conversion, whether or not the server has
+// already applied it.
 [[nodiscard]] LockMode ModeBetween(LockMode from, LockMode to);
-// Why a hold that was asked for so cannot get this mode, for people; empty: it can.
+// Returns why the hold cannot be converted to the mode `to`, or an empty string if it can.
 [[nodiscard]] std::string WhyNotConvertible(const AcquireSpec& held, LockMode to);
 
-// Why no server would ever grant it, for people; empty: one might.
+// Returns why every server would reject the request, or an empty string if it is valid.
 [[nodiscard]] std::string WhyInvalid(const AcquireSpec& spec);
 
 }  // namespace lockd::client

@@ -20,7 +20,7 @@ constexpr absl::string_view kPrefix = "lockd1.";
 
 using AcquireIds = google::protobuf::RepeatedField<uint64_t>;
 
-// Whoever hands it over may have cut it, or put something else in its place.
+// A ticket is untrusted input, so its fields are validated even if the checksum matches.
 bool IsSane(const pb::SessionTicket& ticket) {
   const auto was_used = [&](uint64_t acquire) {
     return acquire != 0 && acquire <= ticket.sequence();

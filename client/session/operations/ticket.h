@@ -1,6 +1,6 @@
-// The text of a ticket, and what it says of a hold.
+// Encodes and decodes session tickets. The text form is:
 //
-//   lockd1.<checksum and pb::SessionTicket, in the alphabet of URLs>
+//   lockd1.<checksum and pb::SessionTicket, in URL-safe base64>
 //
 // Threading: pure value.
 #ifndef LOCKD_CLIENT_SESSION_OPERATIONS_TICKET_H_
@@ -19,11 +19,10 @@ class SessionTicket;
 namespace lockd::client {
 
 [[nodiscard]] std::string TicketText(const pb::SessionTicket& ticket);
-// False: it is damaged, or none.
+// Returns false if `text` is not a ticket, or is damaged.
 [[nodiscard]] bool ReadTicketText(absl::string_view text, pb::SessionTicket* ticket);
 
-// What a request on the wire asks for, as it was asked; the reverse of FillAsked
-// (request_encoder.h).
+// Decodes the request of a hold in a ticket. It is the inverse of FillAsked (request_encoder.h).
 [[nodiscard]] AcquireSpec MakeAcquireSpec(const pb::AcquireRequest& wire);
 
 }  // namespace lockd::client

@@ -67,7 +67,7 @@ TEST(Blocking, ALockableWorksWithTheStandardsGuards) {
   EXPECT_TRUE(guard.owns_lock());
 }
 
-// The server does not answer, so waiting for it would end with the session.
+// The server is silent, so an unlock that waited for its reply would last until the session ends.
 TEST(Blocking, UnlockingALockableDoesNotWaitForTheServer) {
   LoopbackNode node;
   BlockingClient client(At(node));
@@ -133,8 +133,8 @@ TEST(Blocking, ASilentServerMeansJeopardyAndThenLoss) {
   EXPECT_EQ(session->Acquire("a").status, AcquireStatus::kSessionLost);
 }
 
-// L-17: answers that the application does not take do not stop the renewals. For twice the TTL
-// nobody looks at what was granted.
+// L-17: results that the application does not collect must not stop the renewals. The test ignores
+// the grants for twice the TTL.
 TEST(Blocking, RenewsThoughNobodyTakesTheAnswers) {
   LoopbackNode node;
   BlockingClient client(At(node));

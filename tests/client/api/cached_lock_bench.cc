@@ -1,5 +1,5 @@
-// What a section of a CachedLock costs while nobody else wants the lock, beside a std::mutex. Not a
-// test: it asserts nothing and carries no label.
+// Compares the cost of an uncontended CachedLock section with that of a std::mutex. This is a
+// benchmark, so it asserts nothing and has no ctest label.
 //
 //   build/release/bin/cached_lock_bench
 #include <mutex>

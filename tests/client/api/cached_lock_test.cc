@@ -1,4 +1,4 @@
-// A lock that stays with the process while nobody else wants it.
+// Tests of CachedLock against a scripted node.
 #include <lockd/cached_lock.h>
 
 #include <gtest/gtest.h>
@@ -92,7 +92,7 @@ TEST_F(Cached, AfterItIsRevokedTheNextSectionHasAnotherHold) {
 
 TEST_F(Cached, ThreadsExcludeEachOtherWhateverOthersWant) {
   CachedLock lock(session_, "a");
-  int64_t count = 0;  // no atomic
+  int64_t count = 0;  // deliberately not atomic
   constexpr int kThreads = 4;
   constexpr int kRounds = 5'000;
   std::vector<std::jthread> threads(kThreads);

@@ -1,4 +1,4 @@
-// The check of a resource, against a lock that grants as the table of modes says.
+// Tests of FenceGate, including a comparison with a model of the lock modes.
 #include <lockd/fence_gate.h>
 
 #include <gtest/gtest.h>
@@ -57,7 +57,7 @@ TEST(FenceGate, TheWriterMayReadUnderItsOwnLock) {
   EXPECT_FALSE(gate.Admit(FencingToken(4), LockMode::kShared));
 }
 
-// Three connections; the second one's permit goes to the fourth while the first one is in use.
+// Of three permits, the second passes to a fourth holder while the first is still in use.
 TEST(FenceGate, APermitThatWentOnIsRefusedWhenNoOlderOneIsLeft) {
   FenceGate gate;
   EXPECT_TRUE(gate.Admit(FencingToken(2), LockMode::kPermits, FencingToken(1)));
@@ -75,7 +75,7 @@ struct HoldInModel {
   bool is_live = true;
 };
 
-// Grants and ends holds of one lock by chance. Of permits there are two.
+// A model of one lock that grants and ends holds at random. As a semaphore, it has two permits.
 class LockInModel {
  public:
   void TryToGrant(LockMode mode) {
@@ -89,7 +89,7 @@ class LockInModel {
     }
     holds_.push_back({.token = FencingToken(last_token_), .mode = mode, .floor = floor});
   }
-  // Live or gone; one of the last few.
+  // Returns one of the last few holds, which may have ended.
   HoldInModel& Pick(Random& random) {
     const size_t recent = std::min<size_t>(holds_.size(), 8);
     return holds_.at(holds_.size() - 1 - random.Below(recent));
@@ -100,7 +100,7 @@ class LockInModel {
   std::vector<HoldInModel> holds_;
 };
 
-// Whether the one that asks could have the lock beside the one that was seen, or after it.
+// Returns whether `asks` can be held together with `seen`, or after it.
 bool MayComeAfter(const HoldInModel& seen, const HoldInModel& asks) {
   return asks.token >= seen.floor &&
          (asks.token >= seen.token || AreCompatible(asks.mode, seen.mode));

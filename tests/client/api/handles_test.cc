@@ -1,4 +1,4 @@
-// What handles show and do beyond a plain lock: other modes, tickets, and what becomes of a hold.
+// Tests of the handles beyond plain locks: other modes, tickets, and revoked or wanted holds.
 #include <gtest/gtest.h>
 
 #include <future>

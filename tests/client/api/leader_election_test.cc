@@ -30,7 +30,7 @@ class Election : public ::testing::Test {
     EXPECT_TRUE(leader.ok()) << leader.status();
     return leader.ok() && leader->has_value() ? (*leader)->value : "nobody";
   }
-  // Somebody else leads until this is released.
+  // Makes another candidate lead until the result is released.
   DistributedLock LeadElsewhere() {
     other_ = *client_.OpenSession();
     return std::move(other_.Acquire("leader").lock);
@@ -158,7 +158,7 @@ TEST_F(Election, WhatCanNeverSucceedIsNotTriedAgain) {
   EXPECT_EQ(nameless.Run(0ms, step).code(), absl::StatusCode::kInvalidArgument);
 }
 
-// The process stops at the end of a step, and goes on when another one leads.
+// The process is paused at the end of a step, and resumes after another candidate is elected.
 TEST(ElectionOfProcesses, ALeaderThatWasPausedTakesNoStepAfterItsDeadline) {
   OtherProcess other([](const std::string& address) {
     int steps = 0;

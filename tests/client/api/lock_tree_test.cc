@@ -1,4 +1,4 @@
-// The parents of names, and claims on the same name.
+// Tests of WithParents: which parents it adds, and how it merges claims on the same name.
 #include <lockd/lock_tree.h>
 
 #include <gtest/gtest.h>

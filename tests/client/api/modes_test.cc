@@ -123,7 +123,7 @@ TEST_F(Modes, AValueIsReadByOthersAndCanBeReplaced) {
   EXPECT_EQ(client_.GetLock("leader")->holders.at(0).value, "here");
   EXPECT_EQ(session_.SetValue(elected.lock, "there"), SetValueStatus::kDone);
   EXPECT_EQ(client_.GetLock("leader")->holders.at(0).value, "there");
-  // A hold that was asked for without one can have one, too.
+  // A hold that was acquired without a value can get one later.
   const AcquireResult plain = session_.Acquire("plain");
   EXPECT_EQ(plain.lock.SetValue("now", asio::use_future).get(), SetValueStatus::kDone);
   EXPECT_EQ(client_.GetLock("plain")->holders.at(0).value, "now");

@@ -26,7 +26,7 @@ namespace {
 
 constexpr int kWorkers = 8;
 constexpr int kRounds = 8;
-// In each round all want the lock, and one goes on when the others are done.
+// In each round all workers compete for the lock, and one continues after the others are done.
 constexpr int kFewSections = 3;
 constexpr int kManySections = 200;
 constexpr int kSectionsOfRound = kManySections + (kWorkers - 1) * kFewSections;
@@ -51,7 +51,7 @@ class Processes : public ::testing::Test {
     LOCKD_CHECK(memory != MAP_FAILED, "no shared memory");
     return new (memory) Board;
   }
-  // It outlives any failover.
+  // Opens a session whose TTL outlasts any failover.
   static BlockingSession OpenAt(BlockingClient& client) {
     SessionOptions options;
     options.ttl = std::chrono::minutes(2);
@@ -84,7 +84,7 @@ class Processes : public ::testing::Test {
     ++board_->sections;
     --board_->inside;
   }
-  // Between two rounds the last one keeps the lock, with no section under way.
+  // Between rounds, the last holder keeps the lock cached although no section is in progress.
   void Work(int worker, const std::string& endpoints) {
     BlockingClient client(OptionsFor(endpoints));
     CachedLock lock(OpenAt(client), "count");
@@ -119,7 +119,7 @@ TEST_F(Processes, SectionsOfCachedLocksExcludeEachOtherOverAFailover) {
         << "round " << round;
   }
   for (const pid_t child : children) EXPECT_TRUE(EndsWell(child));
-  // The one with many sections gives the lock back only for a section of another one.
+  // The worker with many sections releases the lock only when another worker needs it.
   EXPECT_LE(board_->holds.load(), kRounds * 2 * kWorkers * kFewSections);
 }
 

@@ -77,12 +77,12 @@ TEST_P(Once, AJobThatHasLostItsLockIsNotMarkedAsDone) {
   const auto job = [&](const DistributedLock& lock) {
     const absl::StatusOr<UnlockRecord> unlocked = client_.Unlock("report");
     EXPECT_TRUE(unlocked.ok()) << unlocked.status();
-    while (lock.held()) std::this_thread::yield();  // until it hears of that
+    while (lock.held()) std::this_thread::yield();  // until the client learns of the unlock
     return true;
   };
   const RunOnceResult cut_off = RunOnce(client_, "report", 1h, job, {.until_done = GetParam()});
   EXPECT_EQ(cut_off.status, RunOnceStatus::kCutOff) << cut_off.message;
-  EXPECT_EQ(Run(true).status, RunOnceStatus::kDone);  // an operator has opened the name
+  EXPECT_EQ(Run(true).status, RunOnceStatus::kDone);  // the unlock has also ended the delay
 }
 
 TEST_P(Once, NothingRunsWithoutTheCluster) {

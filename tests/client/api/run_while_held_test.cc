@@ -1,4 +1,4 @@
-// Work that ends with the lock, against one real node.
+// Tests of RunWhileHeld against one real node.
 #include <lockd/run_while_held.h>
 
 #include <gtest/gtest.h>
@@ -48,8 +48,8 @@ TEST(RunWhileHeld, TakesNoStepAfterALossAndDoesNotWaitForTheNext) {
   EXPECT_EQ(steps, 1);
 }
 
-// As after a pause of the process: the deadline has passed, and the thread that tells of it has not
-// come to that yet.
+// This simulates a paused process: the deadline has passed, but the thread that reports the loss
+// has not run yet.
 TEST(RunWhileHeld, TakesNoStepAfterTheDeadlineWhenNobodyHasToldItOfTheLoss) {
   LoopbackNode node;
   std::promise<void> end;  // outlives the thread that waits for it, which the client joins

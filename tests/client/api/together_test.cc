@@ -1,4 +1,4 @@
-// What needs the cluster's word: conversions, marks, ends and tickets, against one real node.
+// Tests of conversions, marks, the ends of holds and tickets, against one real node.
 #include <gtest/gtest.h>
 
 #include <boost/asio/use_future.hpp>
@@ -54,7 +54,7 @@ TEST_F(Together, ALockIsConvertedDownAndUp) {
 TEST_F(Together, TwoCachedLocksTakeTurns) {
   CachedLock here(one_, "count");
   CachedLock there(two_, "count");
-  int64_t count = 0;  // no atomic
+  int64_t count = 0;  // deliberately not atomic
   const auto work = [&count](CachedLock& lock) {
     for (int i = 0; i < 200; ++i) {
       const std::unique_lock guard(lock);

@@ -1,4 +1,4 @@
-// Watches, and the calls of operators, over sockets: the nodes are scripts.
+// Tests of watches and operator calls over sockets, against scripted nodes.
 #include <lockd/watch.h>
 
 #include <gmock/gmock.h>
@@ -38,8 +38,8 @@ namespace asio = boost::asio;
 using asio::ip::tcp;
 using namespace std::chrono_literals;
 
-// A node that leads, and answers from lists. What it has no answer for it leaves unanswered, as a
-// node does while nothing happens.
+// A leader that sends prepared replies. If it has none for a request, it does not reply, like a
+// node that has no events.
 class WatchServer {
  public:
   explicit WatchServer(asio::io_context& context)
@@ -50,7 +50,7 @@ class WatchServer {
   [[nodiscard]] std::string address() const {
     return "127.0.0.1:" + std::to_string(acceptor_.local_endpoint().port());
   }
-  // No more connections, and those that there are break.
+  // Stops accepting connections, and closes the open ones.
   void Die() {
     acceptor_.close();
     for (const std::shared_ptr<tcp::socket>& socket : sockets_) socket->close();
@@ -188,7 +188,7 @@ pb::WatchReply NothingUntil(uint64_t index) {
   return reply;
 }
 
-// "7": the token of the next event; else the name of the error.
+// Returns the token of the next event, such as "7", or the name of the error.
 std::string NextOf(asio::io_context& context, const Watch& watch,
                    std::chrono::milliseconds wait = kWaitWithoutLimit) {
   std::string text;
@@ -337,7 +337,7 @@ TEST(Watch, BlocksInAProgramWithoutALoop) {
 
 // ---- Operators
 
-// Asking twice must not end the hold of the next one.
+// A repeated request must not end the hold of the next holder.
 TEST(Unlock, NamesTheOnlyHoldByItsToken) {
   asio::io_context context;
   WatchServer node(context);

@@ -1,4 +1,4 @@
-// What a watch makes of the answers of nodes.
+// Tests of how WatchProgress turns replies into events.
 #include "client/calls/watch_progress.h"
 
 #include <gmock/gmock.h>
@@ -57,8 +57,8 @@ pb::ListLocksReply PageOf(uint64_t index, const std::vector<std::string>& names,
   return reply;
 }
 
-// "state a 7 over.", "granted a 9": `over` when it starts over, and a full stop at the end of an
-// entry.
+// Returns the events as texts such as "state a 7 over." and "granted a 9". "over" stands for
+// `starts_over`, and the full stop for `ends_entry`.
 std::vector<std::string> TakeAll(WatchProgress* watch) {
   std::vector<std::string> texts;
   while (watch->has_event()) {
@@ -206,7 +206,7 @@ TEST(WatchProgress, StartsOverWhenNoNodeHasWhatFollows) {
   EXPECT_TRUE(watch.OnEvents(Gone()));
   ASSERT_TRUE(watch.needs_state());
   watch.OnPage(PageOf(100, {}));
-  // Whatever was held before is not any more.
+  // This event means that all earlier holds have ended.
   EXPECT_THAT(TakeAll(&watch), ElementsAre("state @100 over."));
   EXPECT_EQ(watch.EventsRequest(1ms).after_index(), 100u);
 }

@@ -20,8 +20,8 @@
 namespace lockd {
 namespace {
 
-// Runs `checks` in a forked child: which of them is the first to fail, from 1 on; 0: none. A child
-// that hangs is ended by its alarm.
+// Runs `checks` in a forked child. Returns the number of the first failed check, counted from 1, or
+// 0 if all pass. An alarm ends a child that hangs.
 int FirstFailureInChild(const std::function<int()>& checks) {
   const pid_t child = fork();
   if (child == 0) {
@@ -34,7 +34,7 @@ int FirstFailureInChild(const std::function<int()>& checks) {
   return WEXITSTATUS(status);
 }
 
-// How many sockets of this process are connected to that port; `flags`: what all of them have.
+// Counts this process's sockets that are connected to `port`, and stores their common flags.
 int ConnectionsTo(uint16_t port, int* flags) {
   int count = 0;
   *flags = ~0;
@@ -75,7 +75,7 @@ TEST(Fork, AChildHasLostEverythingAndTheParentNothing) {
                 return check;
               }
               if (fails(!client->GetLock("a").ok() && !client->OpenSession().ok())) return check;
-              // The server is to see that the parent has died, however long the child lives.
+              // The server must notice the parent's death even if the child lives on.
               if (fails(ConnectionsTo(port, &flags) == 0)) return check;
               session = absl::UnavailableError("");
               client.reset();

@@ -1,4 +1,4 @@
-"""The client and a node that the test plays."""
+"""Tests of the blocking client against a scripted node."""
 import os
 import queue
 import resource
@@ -56,7 +56,7 @@ class ClientTest(unittest.TestCase):
             self.assertEqual((lock.name, lock.token, lock.held), ("a", 42, True))
             self.assertTrue(0 < lock.remaining <= 10)
         self.assertFalse(lock.held)
-        lock.release()  # again: nothing happens
+        lock.release()  # A second call does nothing.
         self.assertEqual([opcode for opcode, _ in self.node.requests if opcode not in (PING, KEEP_ALIVE)],
                          [HELLO, OPEN, ACQUIRE, RELEASE])
 
@@ -233,7 +233,7 @@ class ClientTest(unittest.TestCase):
 
 
 class NamesTest(unittest.TestCase):
-    """Names of nodes, and a name server that the test plays."""
+    """Tests of host names, with a mocked name server."""
 
     def setUp(self) -> None:
         self.nodes = {f"{name}.test": FakeNode() for name in "ab"}
@@ -284,7 +284,7 @@ class AddressesTest(unittest.TestCase):
         self.addCleanup(before.close)
         self.addCleanup(after.close)
         place = before
-        answers = threading.Event()  # of the name server: only when somebody waits for them
+        answers = threading.Event()  # The name server replies only if the client waits for it.
         self.addCleanup(answers.set)
 
         def look_up(*_: Any, **__: Any) -> Any:

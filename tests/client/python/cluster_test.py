@@ -1,4 +1,4 @@
-"""The client and real nodes."""
+"""Tests of the client against real nodes."""
 import json
 import signal
 import socket
@@ -17,7 +17,7 @@ TTL = 6.0
 
 class ClusterTest(unittest.TestCase):
     def survives(self, harm: signal.Signals) -> None:
-        """A lock is kept, and a place in the queue, when this happens to the leader to which both clients talk."""
+        """Checks that a holder and a waiter survive when their leader receives this signal."""
         cluster = Cluster(self, 3, "--segment-bytes=1MiB")
         leader = cluster.leader()
         nodes = cluster.endpoints[leader:] + cluster.endpoints[:leader]
@@ -28,7 +28,7 @@ class ClusterTest(unittest.TestCase):
                 self.assertTrue(eventually(lambda: cluster.waiters("a") == 1))
                 cluster.nodes[leader].send_signal(harm)
                 harmed = time.monotonic()
-                # Renewed by a request that was sent after the harm was done.
+                # Wait for a renewal that was sent after the signal.
                 self.assertTrue(eventually(lambda: lock.remaining > TTL - (time.monotonic() - harmed) + 0.1))
                 self.assertFalse(later.done())
             with later.result(TIMEOUT) as next_lock:

@@ -1,4 +1,4 @@
-"""The arithmetic of leases, with a clock that the test turns. And addresses."""
+"""Tests of leases with a simulated clock, and of the parsing of addresses."""
 import unittest
 from unittest import mock
 
@@ -30,7 +30,7 @@ class LeaseTest(unittest.TestCase):
 
     def test_an_answer_after_the_deadline_comes_too_late(self) -> None:
         self.now = 109
-        self.lease.renew(sent=108, now=self.now)  # nobody has looked at the lease before
+        self.lease.renew(sent=108, now=self.now)  # `remaining` has not been called before.
         self.assertEqual(self.lease.remaining(self.now), 0)
 
     def test_stays_over_when_it_was_ended(self) -> None:

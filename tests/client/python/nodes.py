@@ -31,7 +31,7 @@ def eventually(is_so: Callable[[], object]) -> bool:
 
 
 def free_address(test: unittest.TestCase) -> str:
-    """Below the ports of outgoing connections and of the tests in C++. A socket for UDP reserves its number."""
+    """Returns a port below the ephemeral range and that of the C++ tests. A UDP socket reserves its number."""
     while True:
         address = ("127.0.0.1", random.randrange(8000, 10000))
         reservation = test.enterContext(socket.socket(type=socket.SOCK_DGRAM))
@@ -58,13 +58,13 @@ class Cluster:
         self.leader()
 
     def prepare(self) -> None:
-        """Before the nodes start."""
+        """A hook that runs before the nodes start."""
 
     def identity(self, who: str) -> dict[str, str]:
         return {}
 
     def start(self, node: int, *flags: str) -> None:
-        """Each of `flags` replaces an earlier one of its name."""
+        """Starts a node. Each of `flags` overrides an earlier flag with the same name."""
         words = [f"--node-id={node + 1}", f"--data-dir={node}", f"--client-listen={self.endpoints[node]}",
                  f"--peer-listen={self.peers[node]}", f"--http-listen={self.sites[node]}", f"--audit=audit{node}",
                  "--peers=" + ",".join(f"{k + 1}={peer}" for k, peer in enumerate(self.peers)), *self._flags, *flags]
@@ -82,7 +82,7 @@ class Cluster:
         return (self.folder / f"log{node}").read_text()
 
     def audit(self, event: str) -> list[dict[str, str]]:
-        """The whole lines of all nodes."""
+        """Returns the complete audit lines of all nodes for this event."""
         lines = [line for node in self.nodes for line in (self.folder / f"audit{node}").read_text().split("\n")[:-1]]
         return [line for line in map(json.loads, lines) if line["event"] == event]
 
@@ -97,7 +97,7 @@ class Cluster:
         return done.stdout
 
     def leader(self) -> int:
-        """Waits until all that run follow one, and have what it has committed."""
+        """Returns the leader, once all running nodes follow it and have its committed entries."""
         seen: list[dict[str, str]] = []
 
         def is_settled() -> bool:
@@ -136,7 +136,7 @@ def shared_cluster() -> Cluster:
 
 
 class SecureCluster(Cluster):
-    """With TLS. Whoever has no certificate in `folder` shows its token from there, or nothing."""
+    """A cluster with TLS. A principal without a certificate in `folder` uses its token file, or is anonymous."""
 
     def __init__(self, test: unittest.TestCase, size: int, *flags: str) -> None:
         super().__init__(test, size, "--certificate=node.crt", "--key=node.key", "--authority=authority.crt",
@@ -155,12 +155,12 @@ class SecureCluster(Cluster):
         return lockd.tls_context(files["LOCKD_AUTHORITY"], files.get("LOCKD_CERTIFICATE"), files.get("LOCKD_KEY"))
 
     def client(self, who: str, node: int = 0) -> lockd.Client:
-        """Talks to this node first."""
+        """Returns a client that tries this node first."""
         return self._test.enterContext(lockd.Client(self.endpoints[node:] + self.endpoints[:node], ttl=TIMEOUT,
                                                     tls=self.tls(who), token_file=self.identity(who).get("LOCKD_TOKEN_FILE")))
 
     def set_policy(self, more: str = "") -> None:
-        """The one that the manual shows, and a token for billing-cron."""
+        """Sets the example policy of the manual, with an access token for billing-cron."""
         manual = (Path(__file__).parents[3] / "docs/operations/security.md").read_text()
         token = self.ask("policy", "token", "billing-cron", "billing-cron.token")
         (self.folder / "policy.toml").write_text(more + manual.split("```toml\n")[1].split("```")[0] + token)

@@ -1,5 +1,4 @@
-// What an acquire asks for: how it is put in order, what is refused before it is sent, and its
-// bytes on the wire.
+// Tests of AcquireSpec: its normalisation, its validation, and its encoding on the wire.
 #include "client/session/operations/acquire_spec.h"
 
 #include <gmock/gmock.h>
@@ -116,7 +115,7 @@ TEST(AcquireSpec, WhatNoServerTakesIsRefusedWithItsReason) {
 // Released servers refuse fields that they do not know.
 TEST(RequestEncoder, APlainRequestHasTheBytesOfTheFirstRelease) {
   RequestEncoder encoder;
-  std::string used;  // what was encoded before leaves no trace
+  std::string used;  // earlier requests must not affect the encoding
   encoder.Acquire(used, kHead, MakeAcquireSpec(Everything()), 5s);
   encoder.Release(used, kHead, Sequence(1), true);
 

@@ -1,4 +1,4 @@
-// What a session says when it cannot reach the cluster.
+// Tests of the error messages of a session that cannot reach the cluster.
 #include "client/session/link/endpoint_errors.h"
 
 #include "tests/client/session/session_harness.h"
@@ -35,7 +35,7 @@ TEST(EndpointErrors, WhatServersSayIsBounded) {
   EXPECT_LT(errors.ToString().size(), 10'000u);
 }
 
-// The message of an open that fails after these things have happened to its only endpoint.
+// Returns the error message of an open that fails after `happens` has acted on its only endpoint.
 template <typename Happens>
 std::string WhyNotOpened(Happens happens) {
   SessionHarness harness;

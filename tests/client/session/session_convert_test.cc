@@ -1,7 +1,8 @@
-// A hold gets another mode, and keeps it through lost answers, reconnects and releases.
+// Tests of conversions, with lost replies, reconnects and releases. A conversion changes the hold's
+// acquire id:
 //
-//   acquire 1 ── hold, goes by 1 ──┬── conversion 2 ──┬── hold, goes by 2
-//                                  └── by 1 or by 2 ──┘
+//   acquire 1 ── hold with id 1 ──┬── conversion 2 ──┬── hold with id 2
+//                                 └─── id 1 or 2 ────┘
 #include "tests/client/session/session_harness.h"
 
 namespace lockd::client {
@@ -63,7 +64,7 @@ TEST(SessionConvert, AnUpgradeListsTheHoldsThatWaitForIt) {
   EXPECT_TRUE(harness.IsHeld(hold));
 }
 
-// Others may be let in as soon as the server has it.
+// The server may admit other holders as soon as it receives the request.
 TEST(SessionConvert, DownCountsFromItsSending) {
   SessionHarness harness;
   harness.Open();
@@ -77,7 +78,7 @@ TEST(SessionConvert, DownCountsFromItsSending) {
   EXPECT_EQ(harness.Changed(hold)->mode, LockMode::kShared);
 }
 
-// Readers may be let in before the answer is here, and writers until the server has the request.
+// The server may admit writers until it receives the request, and readers before its reply arrives.
 TEST(SessionConvert, SidewaysIsLessThanBothMeanwhile) {
   SessionHarness harness;
   harness.Open();
@@ -176,7 +177,7 @@ TEST(SessionConvert, AfterwardsTheHoldGoesByTheNewId) {
   EXPECT_TRUE(harness.fsm().IsIdle());
 }
 
-// The answer was lost with the connection. The server knows the hold by one of the two.
+// The reply is lost with the connection, so the server may know the hold by either id.
 TEST(SessionConvert, AReconnectListsBothIdsUntilItIsDone) {
   SessionHarness harness;
   harness.Open();
@@ -216,7 +217,7 @@ TEST(SessionConvert, ACancelledOneSaysWhatHasBecomeOfIt) {
     EXPECT_EQ(harness.Converted(conversion),
               is_too_late ? ConvertStatus::kConverted : ConvertStatus::kCancelled);
     EXPECT_EQ(harness.Changed(hold)->mode, is_too_late ? LockMode::kExclusive : LockMode::kShared);
-    // The exclusive one by its token, as any plain hold.
+    // An exclusive hold is released by its token, like any plain hold.
     harness.Release(hold);
     const auto release = harness.Take<pb::ReleaseRequest>().message;
     EXPECT_EQ(release.acquire_id(), is_too_late ? 0u : 1u);
@@ -251,7 +252,7 @@ TEST(SessionConvert, EndsWithTheSession) {
   EXPECT_TRUE(harness.HoldIsLost(hold));
 }
 
-// The release names the id that is known here, and the server may have the hold under the other.
+// The release names the id that the client knows, but the server may already use the other one.
 TEST(SessionConvert, AReleaseFindsTheHoldUnderWhicheverIdItHas) {
   SessionHarness harness;
   harness.Open();

@@ -1,7 +1,7 @@
-// What others want of a hold: an operator ends it, or somebody waits for it; and how the one before
-// it has ended.
+// Tests of marks (a hold is revoked by an operator, or wanted by a waiter), and of how a grant
+// reports the end of the previous hold.
 //
-//   operator unlocks       owner hears of it              owner confirms
+//   operator unlocks       owner is notified              owner confirms
 //   ├── still held ────────┤ lost, at once ── release ────┤ free for others
 #include <functional>
 #include <utility>
@@ -65,7 +65,7 @@ TEST(SessionMarks, ARepeatedMarkIsConfirmedOnce) {
   EXPECT_TRUE(harness.fsm().IsIdle());
 }
 
-// Freed at once by the operator, or released here in the same moment by its token.
+// The hold has ended through an immediate unlock, or through a concurrent release by its token.
 TEST(SessionMarks, AMarkOfAHoldThatIsOverIsConfirmedToo) {
   SessionHarness harness;
   harness.Open();

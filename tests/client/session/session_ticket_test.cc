@@ -1,7 +1,7 @@
-// A session goes to another process, by a ticket.
+// Tests of transferring a session to another process with a ticket.
 //
-//   this process  ── holds ──┤ ticket: lost here, and not a word more
-//   another one                 ├── attach, with a nonce of its own ── holds ──
+//   this process  ── holds ──┤ ticket: the session is lost here, and sends nothing more
+//   another one              ├── attach, with a nonce of its own ── holds ──
 #include <string>
 
 #include "client/session/operations/ticket.h"
@@ -20,7 +20,8 @@ pb::SessionTicket TicketOf(SessionHarness& harness) {
   return ticket;
 }
 
-// Of a session with a hold that goes by 1, and two more sequences that were used.
+// Returns the ticket of a session that has a hold with id 1, and has used two more sequence
+// numbers.
 pb::SessionTicket TicketWithAHold(int64_t max_hold_ms = 0) {
   SessionHarness harness;
   harness.Open();
@@ -32,7 +33,7 @@ pb::SessionTicket TicketWithAHold(int64_t max_hold_ms = 0) {
   return TicketOf(harness);
 }
 
-// Dials, greets, and takes the attach; not yet answered.
+// Completes the handshake, and returns the attach request without replying to it.
 Sent<pb::AttachSessionRequest> Arrive(SessionHarness& harness) {
   harness.Connect();
   harness.Take<pb::ClientHello>();
@@ -75,7 +76,7 @@ TEST(SessionTicket, GivesTheHoldsToWhoeverAttachesWithIt) {
   EXPECT_EQ(hold.grant.token, FencingToken(42));
   EXPECT_EQ(harness.fsm().FindAsked(hold.operation)->name, "a");
   EXPECT_TRUE(harness.IsHeld(hold.operation));
-  // What else the other process has asked for is given back.
+  // The reconcile releases everything else that the other process has requested.
   const auto reconcile = harness.Take<pb::ReconcileRequest>().message;
   EXPECT_THAT(reconcile.live_acquire_ids(), ElementsAre(1));
   EXPECT_EQ(reconcile.watermark(), 3u);
@@ -85,14 +86,14 @@ TEST(SessionTicket, GivesTheHoldsToWhoeverAttachesWithIt) {
   EXPECT_EQ(harness.Take<pb::ReleaseRequest>().message.token(), 42u);
 }
 
-// A Reconcile gives back as unused what it does not list, and that would open a closed name.
+// A Reconcile releases unlisted holds as unused, which would end the delay of their names.
 TEST(SessionTicket, ANameThatAHoldHasClosedStaysClosed) {
   constexpr std::chrono::hours kClosed(1);
   SessionHarness writer;
   writer.Open();
   const OperationId released =
       writer.AcquireAndGrant({.claims = {{"a"}}, .options = {.at_least = kClosed}}, 42);  // 1
-  writer.Release(released);  // 2, and nobody knows whether it arrives
+  writer.Release(released);  // 2, which may or may not arrive
   const AcquireOptions short_hold{.max_hold = std::chrono::seconds(1), .lock_delay = kClosed};
   writer.AcquireAndGrant({.claims = {{"b"}}, .options = short_hold}, 43);  // 3
   writer.Advance(1'001);  // the server ends it a little later than this client
@@ -187,7 +188,7 @@ TEST(SessionTicket, ItsTextIsWholeOrNone) {
     EXPECT_FALSE(ReadTicketText(text.substr(0, i), &read)) << i;
     std::string damaged = text;
     damaged[i] = damaged[i] == 'A' ? 'z' : 'A';
-    // The last letter has bits that mean nothing.
+    // The last character includes padding bits.
     if (i + 1 < text.size()) {
       EXPECT_FALSE(ReadTicketText(damaged, &read)) << i;
     }

@@ -1,5 +1,4 @@
-// Holds that are more than exclusive ones of one name: how they are given back; and the values that
-// others can read.
+// Tests of releasing holds that are not plain exclusive locks, and of changing values.
 #include "tests/client/session/session_harness.h"
 
 namespace lockd::client {
@@ -26,7 +25,7 @@ TEST(SessionModes, AHoldOfSeveralNamesIsReleasedByItsAcquire) {
   EXPECT_TRUE(harness.fsm().IsIdle());
 }
 
-// So that a lock that nobody has worked under is not closed for `at_least`.
+// `at_least` must not delay a name if no work was done under the lock.
 TEST(SessionModes, WhatWasGrantedAfterACancelIsGivenBackUnused) {
   for (const bool is_plain : {false, true}) {
     SessionHarness harness;
@@ -44,9 +43,8 @@ TEST(SessionModes, WhatWasGrantedAfterACancelIsGivenBackUnused) {
   }
 }
 
-// The server still has it for a moment, and is to close its names: what no attach lists is given
-// back as unused.
-// An operator may have taken it away meanwhile.
+// The server keeps the hold a moment longer, and must then delay its names. If an attach did not
+// list it, the server would release it as unused. An operator may also have revoked it meanwhile.
 TEST(SessionModes, AHoldWhoseMaximumIsOverIsLeftToTheServer) {
   for (const pb::HoldMarks& marks : {pb::HoldMarks(), SessionHarness::Revoked(1)}) {
     SessionHarness harness;
@@ -65,7 +63,7 @@ TEST(SessionModes, AHoldWhoseMaximumIsOverIsLeftToTheServer) {
   }
 }
 
-// The end of a session counts as a release of its holds, which would leave the name closed.
+// Closing a session releases its holds as used, which would delay the name.
 TEST(SessionModes, ACloseFirstGivesBackWhatIsGrantedMeanwhile) {
   SessionHarness harness;
   harness.Open();
@@ -176,7 +174,7 @@ TEST(SessionValues, EachResultHasItsStatus) {
   EXPECT_TRUE(harness.IsHeld(hold));
 }
 
-// A server may refuse one request for now and take the next.
+// Otherwise an overloaded server could reject one change and accept the next.
 TEST(SessionValues, ThoseOfOneHoldAreSentOneAfterTheOther) {
   SessionHarness harness;
   harness.Open();
@@ -268,8 +266,8 @@ TEST(SessionValues, EndWithTheSession) {
   EXPECT_EQ(harness.ValueDone(harness.SetValue(hold, "four")), SetValueStatus::kSessionLost);
 }
 
-// An old server closes the connection when it is asked for a change of a value, again and again.
-// The grant of a plain acquire does not tell which one this is.
+// An old server closes the connection on each attempt to change a value. The grant of a plain
+// acquire does not reveal whether the server is old.
 TEST(SessionValues, AreSentOnlyToAClusterThatIsKnownToTakeThem) {
   for (const uint64_t level : {1U, 2U}) {
     SessionHarness harness;

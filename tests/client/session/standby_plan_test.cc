@@ -1,4 +1,4 @@
-// Where a session keeps standbys, which one it takes, and what the link does with it.
+// Tests of where a session keeps standbys, which one it takes, and how Link uses it.
 #include "client/session/link/standby_plan.h"
 
 #include "tests/client/session/session_harness.h"

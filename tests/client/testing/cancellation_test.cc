@@ -1,4 +1,4 @@
-// What a cancellation does to each call of the client, against real nodes in virtual time.
+// Tests of cancelling each call of the client, against a FakeCluster.
 #include <gtest/gtest.h>
 
 #include <boost/asio/bind_cancellation_slot.hpp>
@@ -20,7 +20,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-// One call: its completion token, and what it has completed with.
+// Provides the completion token for one call, and stores its result.
 template <typename Result>
 struct CancellableCall {
   auto Token() {
@@ -40,7 +40,7 @@ class Cancellation : public ::testing::Test {
  protected:
   Cancellation() { cluster_.Drive(context_); }
 
-  // Cancels a call that is under way, and lets no time pass.
+  // Cancels a call in progress, and returns its result without advancing the time.
   template <typename Result>
   Result CancelNow(CancellableCall<Result>& call) {
     EXPECT_FALSE(call.result.has_value()) << "it was done before";
@@ -114,7 +114,7 @@ TEST_F(Cancellation, OfAnOpenThatHasReachedNobodyOpensNothingLater) {
   EXPECT_EQ(observer_.GetLock("a").value().applied_index, index);
 }
 
-// The hello and the answer to the open take 100 ms each. The session would live for an hour.
+// The hello and the reply to the open take 100 ms each. A leaked session would live for an hour.
 TEST_F(Cancellation, OfAnOpenAtAnyMomentLeavesNoSession) {
   for (auto after = 0ms; after < 200ms; after += 30ms) {
     cluster_.DelayAnswers(100ms);

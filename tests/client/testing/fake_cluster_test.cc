@@ -1,4 +1,4 @@
-// The test kit for users of the client, seen by programs that know nothing of it.
+// Tests of FakeCluster, with programs that use only the ordinary client API.
 #include <lockd/testing/fake_cluster.h>
 
 #include <gtest/gtest.h>
@@ -232,7 +232,7 @@ TEST_F(FakeClusterTest, ACachedLockWaitsForTheEndOfAJeopardy) {
 
 TEST_F(FakeClusterTest, AWatchWaitsInVainAtNoCost) {
   const BlockingWatch watch = client_.Watch({.name = "invoice"});
-  while (watch.Next(1ms).ok()) {  // how the lock is now
+  while (watch.Next(1ms).ok()) {  // skips the initial state
   }
   const BootClock::time_point before = BootClock::now();
   EXPECT_TRUE(absl::IsDeadlineExceeded(watch.Next(5min).status()));
@@ -353,7 +353,7 @@ TEST(FakeClusterAsync, RunsAnIoContextWithoutAThread) {
   EXPECT_TRUE(is_over);
 }
 
-// As the header says: a post comes first.
+// A coroutine must post before it calls the cluster; see fake_cluster.h.
 asio::awaitable<void> LoseTheLock(Client& client, FakeCluster& cluster, bool* is_held) {
   SessionOptions options;
   absl::StatusOr<Session> session =

@@ -95,7 +95,7 @@ TEST_F(StandbysTest, EndWithTheSessionAlthoughItsHandlesLive) {
   EXPECT_TRUE(environment_.Open().empty());
   context_.restart();
   context_.poll();
-  EXPECT_TRUE(context_.stopped());  // for want of work
+  EXPECT_TRUE(context_.stopped());  // because it has no work left
 }
 
 }  // namespace

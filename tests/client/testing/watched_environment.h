@@ -20,7 +20,7 @@ namespace lockd {
 class WatchedEnvironment final : public client::Environment {
  public:
   struct Dialled {
-    std::weak_ptr<client::WireListener> listener;  // gone with the connection
+    std::weak_ptr<client::WireListener> listener;  // expires with the connection
     client::Strand loop;
   };
 
@@ -30,7 +30,7 @@ class WatchedEnvironment final : public client::Environment {
   WatchedEnvironment& operator=(const WatchedEnvironment&) = delete;
 
   [[nodiscard]] size_t dials() const { return dialled_.size(); }
-  // Oldest first.
+  // Returns the open connections, oldest first.
   [[nodiscard]] std::vector<Dialled> Open() const {
     std::vector<Dialled> open = dialled_;
     std::erase_if(open, [](const Dialled& one) { return one.listener.expired(); });

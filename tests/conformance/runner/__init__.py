@@ -1,1 +1,1 @@
-"""Drives adapters, runs clusters and judges the results."""
+"""Drives adapters, runs clusters and checks the results."""

@@ -1,4 +1,4 @@
-"""What a scenario is, and what it can use."""
+"""Registers scenarios, and provides their clients, locks and assertions."""
 import itertools
 import threading
 import unittest

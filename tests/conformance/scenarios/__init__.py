@@ -1,4 +1,4 @@
-"""What every client owes its user. Scenarios start in the order of these imports, so the slow ones come first."""
+"""The scenarios that every client must pass. They start in the order of these imports, so the slow ones come first."""
 from runner.scenario import SCENARIOS
 
 from . import survival, waits, other_clusters, security, losses, exclusion

@@ -45,7 +45,7 @@ def survive(run: Run, endpoints: Sequence[str], fault: Callable[[], None]) -> No
 
 
 def survive_node_fault(run: Run, harm: Callable[[int], None], victim_is_leader: bool = True) -> None:
-    """Harms one node for good. It is the first endpoint of the subject."""
+    """Permanently disables one node, which is the first endpoint of the subject."""
     def choose() -> int:
         return (run.cluster.leader() + (0 if victim_is_leader else 1)) % 3
 

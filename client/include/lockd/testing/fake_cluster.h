@@ -1,5 +1,5 @@
-// FakeCluster: for tests of programs that use lockd. A whole cluster within the test, which decides
-// when time passes and what goes wrong. What does my program do when its lock is lost?
+// FakeCluster runs a whole cluster inside a unit test. The test controls the time and injects
+// faults, for example to check what a program does when it loses its lock.
 //
 //   TEST(Invoices, AreNotSentAfterALoss) {
 //     lockd::testing::FakeCluster cluster;
@@ -10,24 +10,24 @@
 //     EXPECT_FALSE(result.lock.held());
 //   }
 //
-// The nodes and the client are those that ship; only clocks, sockets and disks are not real.
+// The nodes and the client run their production code. Only clocks, sockets and disks are simulated.
 //
-// **Time** stands still, on lockd::BootClock too, but for two cases:
-//   - the test lets it pass: Advance. When that returns, clients have done all that was to be done.
-//   - the test's own thread waits in a call of lockd: for an answer, or between two steps of a
-//     leader. Then time jumps to the end of the wait: an acquire that waits 5 s in vain returns at
-//     once, and 5 s have passed. Other threads wait until the test lets time pass.
-// Timers of the program itself go by real time. Advance also waits for the callbacks of a
-// BlockingClient, unless they are waiting in a call of lockd or take more than 3 s of real time.
+// Simulated time, which lockd::BootClock also follows, advances in only two cases:
+//   - The test calls Advance. When that returns, the clients have handled all that was due.
+//   - The test's own thread blocks in lockd, for a reply or between two steps of a leader. Time
+//     then jumps to the end of the wait: an acquire that times out after 5 s returns at once, and
+//     the clock has advanced by 5 s. Other threads block until the test advances the time.
+// The program's own timers still use real time. Advance also waits for the callbacks of a
+// BlockingClient, unless they are blocked in lockd or take more than 3 s of real time.
 //
-// **A lockd::Client** with an io_context of the program: either a thread of the program runs it,
-// or the cluster does, see Drive. A completion of a client does not call the cluster: the client
-// goes on only after it. A coroutine does `co_await asio::post(asio::use_awaitable)` before.
+// The io_context of a lockd::Client must be run by a thread of the program, or by the cluster (see
+// Drive). A completion handler must not call the FakeCluster, because the client cannot continue
+// until the handler returns. In a coroutine, first `co_await asio::post(asio::use_awaitable)`.
 //
-// While it exists, all clients of the process live in it. There is one at a time. Make it before
-// its clients, so that it ends after them.
+// Only one FakeCluster can exist at a time, and all clients of the process use it. Create it before
+// the clients, so that it is destroyed after them.
 //
-// Threading: the thread that makes it.
+// Threading: only the thread that created it.
 #ifndef LOCKD_CLIENT_INCLUDE_LOCKD_TESTING_FAKE_CLUSTER_H_
 #define LOCKD_CLIENT_INCLUDE_LOCKD_TESTING_FAKE_CLUSTER_H_
 
@@ -45,47 +45,48 @@ namespace lockd::testing {
 
 class FakeCluster {
  public:
-  // With one node there is nobody to take over when the leader dies. With three there is.
+  // Use three nodes to test a failover. A single node has no successor.
   explicit FakeCluster(size_t nodes = 1);
   ~FakeCluster();
   FakeCluster(const FakeCluster&) = delete;
   FakeCluster& operator=(const FakeCluster&) = delete;
 
-  // Where the nodes are. A program that takes only their addresses gets `.endpoints`.
+  // Returns options whose `endpoints` are the addresses of the nodes.
   [[nodiscard]] ClientOptions client_options() const;
 
   // -- time --
   void Advance(std::chrono::milliseconds time);
-  // Lets time pass until the condition is true, or for that long. Returns whether it is true.
+  // Advances the time until `condition` returns true, but at most by `time_max`. Returns the last
+  // result of `condition`.
   bool AdvanceUntil(const std::function<bool()>& condition,
                     std::chrono::milliseconds time_max = std::chrono::hours(1));
-  // From now on the calls of this object run the io_context, in the test's thread. So a test of
-  // coroutines needs no thread. It does not call run() itself.
+  // From now on, the calls of this object run `context` in the test's thread. A test of coroutines
+  // then needs no second thread, and does not call run() itself.
   void Drive(boost::asio::io_context& context);
 
   // -- locks --
-  // Somebody else has this lock now, until it is given back. The sessions that stood in the way
-  // have ended, and their clients know it. Nobody gets a lock before its holder can know of the
-  // loss: while the cluster is unreachable, this lets time pass until the holder's session is over.
+  // TakeLock makes another client hold the lock until GiveBack. It ends the sessions of the current
+  // holders, whose clients have seen the loss when it returns. If the cluster is unreachable, they
+  // cannot be notified, so it advances the time until their sessions have expired.
   void TakeLock(const std::string& name);
   void GiveBack(const std::string& name);
-  // Somebody else tries to get this lock. Its holder keeps it, and is told that it is wanted if it
-  // has asked for that (AcquireOptions::wants_notice).
+  // Makes another client try to acquire the lock. The holder keeps the lock, and is notified if it
+  // has set AcquireOptions::wants_notice.
   void WantLock(const std::string& name);
-  // The cluster has ended this session and all its locks, and its client knows it; as above.
+  // Ends the session and its locks. As with TakeLock, its client has seen the loss on return.
   void EndSession(SessionId session);
 
   // -- the network --
-  // Answers and all else that nodes send take so long from now on. From half a second on clients
-  // may take a node for dead.
+  // Delays everything that the nodes send to clients from now on. With a delay of 500 ms or more, a
+  // client may consider a node dead.
   void DelayAnswers(std::chrono::milliseconds delay);
-  // Nothing gets through in either direction. Connections stay open, and nobody is told.
+  // If true, no data passes in either direction. Connections stay open, and report no error.
   void SetUnreachable(bool is_unreachable);
 
   // -- nodes --
-  // The process of the leader dies. Others elect a new one when time passes.
+  // Crashes the leader. The other nodes elect a new one as the time advances.
   void KillLeader();
-  // Those that have died start again.
+  // Restarts the nodes that were killed.
   void RestartNodes();
 
  private:
