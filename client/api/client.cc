@@ -45,24 +45,24 @@ uint64_t RandomSeed() {
 }
 
 absl::Status CheckClientOptions(const ClientOptions& options) {
-  if (options.endpoints.empty()) return absl::InvalidArgumentError("endpoints: at least one");
+  if (options.endpoints.empty()) return absl::InvalidArgumentError("endpoints must not be empty");
   for (const std::string& endpoint : options.endpoints) {
     const absl::StatusOr<HostPort> parsed = ParseHostPort(endpoint);
     if (!parsed.ok()) return parsed.status();
   }
   if (options.client_name.size() > kClientNameBytesMax) {
     return absl::InvalidArgumentError(
-        absl::StrCat("client_name: at most ", kClientNameBytesMax, " bytes"));
+        absl::StrCat("client_name must have at most ", kClientNameBytesMax, " bytes"));
   }
   if (options.trace_id.size() > kTraceIdBytesMax) {
     return absl::InvalidArgumentError(
-        absl::StrCat("trace_id: at most ", kTraceIdBytesMax, " bytes"));
+        absl::StrCat("trace_id must have at most ", kTraceIdBytesMax, " bytes"));
   }
   if (options.connect_timeout.count() <= 0) {
-    return absl::InvalidArgumentError("connect_timeout: above 0");
+    return absl::InvalidArgumentError("connect_timeout must be positive");
   }
   if (options.backoff_min.count() <= 0 || options.backoff_max < options.backoff_min) {
-    return absl::InvalidArgumentError("backoff_min, backoff_max: above 0, in this order");
+    return absl::InvalidArgumentError("backoff_min must be positive and at most backoff_max");
   }
   return absl::OkStatus();
 }
@@ -70,12 +70,12 @@ absl::Status CheckClientOptions(const ClientOptions& options) {
 // The cluster has bounds of its own, and says so; these are only what cannot be sent.
 absl::Status CheckSessionOptions(const SessionOptions& options) {
   if (options.ttl.count() <= 0 || options.operation_timeout.count() <= 0) {
-    return absl::InvalidArgumentError("ttl, operation_timeout: above 0");
+    return absl::InvalidArgumentError("ttl and operation_timeout must be positive");
   }
-  if (options.grace.count() < 0) return absl::InvalidArgumentError("grace: 0 (off) or above");
+  if (options.grace.count() < 0) return absl::InvalidArgumentError("grace must not be negative");
   if (options.owner_id.size() > kOwnerIdBytesMax) {
     return absl::InvalidArgumentError(
-        absl::StrCat("owner_id: at most ", kOwnerIdBytesMax, " bytes"));
+        absl::StrCat("owner_id must have at most ", kOwnerIdBytesMax, " bytes"));
   }
   return absl::OkStatus();
 }
@@ -224,7 +224,7 @@ void internal::StartResume(std::shared_ptr<ClientShared> shared, std::string tic
                                                   Done resume_done) {
            pb::SessionTicket read;
            if (!client::ReadTicketText(text, &read)) {
-             resume_done(absl::InvalidArgumentError("this is no ticket, or a part of one"));
+             resume_done(absl::InvalidArgumentError("the session ticket is invalid or truncated"));
              return;
            }
            const SessionOptions options{.owner_id = read.owner_id(),

@@ -33,8 +33,8 @@ absl::Status DistributedLock::ToStatus() const {
   if (hold_->is_revoked.load(std::memory_order_relaxed)) {
     return absl::AbortedError(client::kUnlockedByOperator);
   }
-  return absl::AbortedError(hold_->validity->IsValid(now) ? "its maximum hold time is over"
-                                                          : "its session is lost or closed");
+  return absl::AbortedError(hold_->validity->IsValid(now) ? "the maximum hold time has passed"
+                                                          : "the session was lost or closed");
 }
 
 std::stop_token DistributedLock::wanted() const {
@@ -119,7 +119,7 @@ absl::Status ConvertResult::ToStatus() const {
     case ConvertStatus::kInvalid:
       return absl::InvalidArgumentError(text);
   }
-  return absl::InternalError("a status of no kind");
+  return absl::InternalError("unknown status");
 }
 
 absl::Status AcquireResult::ToStatus() const {
@@ -145,7 +145,7 @@ absl::Status AcquireResult::ToStatus() const {
     case AcquireStatus::kInvalid:
       return absl::InvalidArgumentError(text);
   }
-  return absl::InternalError("a status of no kind");
+  return absl::InternalError("unknown status");
 }
 
 }  // namespace lockd

@@ -71,7 +71,7 @@ absl::string_view ToString(ConvertStatus status) {
     case ConvertStatus::kCancelled:
       return "cancelled";
     case ConvertStatus::kDeadlock:
-      return "another holder upgrades too: release, and begin again";
+      return "another holder is also upgrading; release the lock and try again";
     case ConvertStatus::kNoHold:
       return "not held";
     case ConvertStatus::kUnavailable:

@@ -46,7 +46,7 @@ std::optional<RunOnceResult> WhoCameFirst(BlockingClient& client, const std::str
   }
   return RunOnceResult{.status = RunOnceStatus::kRunsElsewhere,
                        .owner_id = running->owner_id,
-                       .message = "runs now at " + running->owner_id};
+                       .message = "already running at " + running->owner_id};
 }
 
 RunOnceResult RunIn(const BlockingSession& session, BlockingClient& client, const std::string& name,
@@ -62,7 +62,7 @@ RunOnceResult RunIn(const BlockingSession& session, BlockingClient& client, cons
   }
   if (!turn.granted()) return Unavailable(turn.ToStatus());
 
-  if (!job(turn.lock)) return {.status = RunOnceStatus::kFailed, .message = "the job has failed"};
+  if (!job(turn.lock)) return {.status = RunOnceStatus::kFailed, .message = "the job failed"};
   const auto taken = std::chrono::duration_cast<milliseconds>(BootClock::now() - begin);
   // After a loss, another process may already be running the job, so it is not marked as done.
   const bool is_marked =
@@ -85,7 +85,7 @@ RunOnceResult RunOnceOrStop(BlockingClient& client, const std::string& name, mil
                             const Job& job, const RunOnceOptions& options,
                             const std::stop_token& stop) {
   if (period < milliseconds(1) || period > milliseconds(kAtLeastMsMax)) {
-    return Unavailable(absl::InvalidArgumentError("a period is 1 ms to 31 days"));
+    return Unavailable(absl::InvalidArgumentError("period must be between 1 ms and 31 days"));
   }
   const absl::StatusOr<BlockingSession> session = client.OpenSessionOrStop(options.session, stop);
   if (!session.ok()) return Unavailable(session.status());

@@ -29,8 +29,8 @@ absl::Status CheckOneCluster(const std::vector<ProbeReply>& answers) {
   return absl::FailedPreconditionError(
       absl::StrCat("the endpoints belong to ", nodes.size(),
                    " clusters, each of which would grant the same lock: ", text,
-                   "; give endpoints of one cluster only (if it should be one: was a node first "
-                   "started without --peers?)"));
+                   "; give endpoints of one cluster only (if they should be one cluster, check "
+                   "whether a node was first started without --peers)"));
 }
 
 class ClusterIdProbe::Visit final : public Connection::Listener {

@@ -22,11 +22,12 @@ using google::protobuf::MessageLite;
 
 absl::Status OlderVersion(const std::string& address) {
   return absl::UnimplementedError(absl::StrCat(
-      address, ": this node runs an older version of lockd, which cannot do this; upgrade it"));
+      address,
+      ": this node runs an older version of lockd that does not support the request; upgrade it"));
 }
 
 std::string WrongCluster(ClusterId found, ClusterId wanted) {
-  return absl::StrCat("this node belongs to cluster ", found, ", the client wants ", wanted);
+  return absl::StrCat("this node belongs to cluster ", found, ", but the client expects ", wanted);
 }
 
 NodeReader::NodeReader(const Loop& loop, NodeReaderOptions options)
@@ -119,12 +120,12 @@ asio::awaitable<NodeReader::Attempt> NodeReader::TryOnce(Opcode opcode, const Me
   if (!is_received) co_return refusal_.ok() ? Attempt::kFailed : Attempt::kFinal;
   if (frame.header.opcode != opcode || frame.header.request_id != request_id ||
       (frame.header.flags & kFlagReply) == 0) {
-    Fail("answered with another frame than asked for");
+    Fail("sent a reply that matches no request");
     co_return Attempt::kFailed;
   }
   if ((frame.header.flags & kFlagError) != 0) co_return OnError(frame.payload);
   if (!reply->ParseFromArray(frame.payload.data(), static_cast<int>(frame.payload.size()))) {
-    Fail("sent a payload that does not parse");
+    Fail("sent a reply that cannot be parsed");
     co_return Attempt::kFailed;
   }
   co_return Attempt::kAnswered;
@@ -133,7 +134,7 @@ asio::awaitable<NodeReader::Attempt> NodeReader::TryOnce(Opcode opcode, const Me
 NodeReader::Attempt NodeReader::OnError(absl::string_view payload) {
   pb::Error error;
   if (!error.ParseFromArray(payload.data(), static_cast<int>(payload.size()))) {
-    Fail("sent an error that does not parse");
+    Fail("sent an error that cannot be parsed");
     return Attempt::kFailed;
   }
   Fail(error.message());
@@ -238,7 +239,7 @@ bool NodeReader::OnReason(absl::string_view payload) {
       is_greeted_ && reason.code() == pb::ERROR_CODE_PROTOCOL &&
       absl::StartsWith(reason.message(), absl::StrCat("opcode ", static_cast<int>(asked_), " "));
   if (!is_older) return Fail(reason.message());
-  Fail("runs an older version of lockd, which cannot do this");
+  Fail("runs an older version of lockd that does not support the request");
   if (is_leader_ || options_.any_node || options_.once) refusal_ = OlderVersion(address_);
   return false;
 }

@@ -26,8 +26,9 @@ namespace {
 absl::Status CheckChunk(const pb::ReadSnapshotReply& reply, uint64_t rest) {
   if (absl::Status status = ToStatus(reply); !status.ok()) return status;
   if (reply.content().empty() || reply.content().size() > rest) {
-    return absl::DataLossError(absl::StrCat("the node gave ", reply.content().size(), " of the ",
-                                            rest, " bytes that are left of its snapshot"));
+    return absl::DataLossError(absl::StrCat("the node sent a snapshot chunk of ",
+                                            reply.content().size(), " bytes, but ", rest,
+                                            " bytes remain"));
   }
   return absl::OkStatus();
 }
@@ -116,7 +117,7 @@ struct ReadSnapshotCall : NodeCall {
       checksum = ExtendCrc32c(checksum, reply.content());
     }
     if (checksum == snapshot.checksum) co_return absl::OkStatus();
-    co_return absl::DataLossError("what the node gave is not the snapshot that it had taken");
+    co_return absl::DataLossError("the downloaded snapshot has a wrong checksum; try again");
   }
 };
 template struct CallStarter<ReadSnapshotCall, absl::Status, std::string, SnapshotRecord,

@@ -29,9 +29,10 @@ WatchCore::WatchCore(std::shared_ptr<ClientShared> shared, WatchOptions options)
 asio::awaitable<absl::StatusOr<LockEvent>> WatchCore::Next(
     milliseconds wait, std::shared_ptr<CallCancellation> cancellation) {
   if (!options_.name.empty() && !options_.prefix.empty()) {
-    co_return absl::InvalidArgumentError("name, prefix: only one of them");
+    co_return absl::InvalidArgumentError("a watch takes either a name or a prefix, not both");
   }
-  if (is_busy_) co_return absl::FailedPreconditionError("another Next of this watch is under way");
+  if (is_busy_)
+    co_return absl::FailedPreconditionError("another call of Next on this watch is in progress");
   is_busy_ = true;
   const absl::Status status = co_await Learn(wait, cancellation);
   is_busy_ = false;
@@ -56,7 +57,7 @@ asio::awaitable<absl::Status> WatchCore::Learn(milliseconds wait,
       const auto left = std::max(until - Clock::now(), Clock::duration::zero());
       if (has_asked && left == Clock::duration::zero()) {
         co_return absl::DeadlineExceededError(absl::StrCat(
-            "nothing has happened within ", FormatDurationMs(client::Saturated(wait).count())));
+            "no event occurred within ", FormatDurationMs(client::Saturated(wait).count())));
       }
       has_asked = true;
       status =

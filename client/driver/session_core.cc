@@ -492,7 +492,8 @@ void SessionCore::CompleteOpen(client::OpenDone& opened) {
     case client::OpenStatus::kTicketWasUsed:
     case client::OpenStatus::kHasEnded:
     case client::OpenStatus::kRefused:
-      done(absl::InvalidArgumentError(absl::StrCat("the session is refused: ", opened.message)));
+      done(absl::InvalidArgumentError(
+          absl::StrCat("the cluster refused to open the session: ", opened.message)));
       return;
   }
 }
@@ -512,14 +513,14 @@ void SessionCore::CompleteResume(const client::OpenDone& opened) {
       done(absl::PermissionDeniedError(opened.message));
       return;
     case client::OpenStatus::kTicketWasUsed:
-      done(absl::FailedPreconditionError(
-          "the ticket was used before: another process has the session"));
+      done(absl::FailedPreconditionError("the session ticket was already used by another process"));
       return;
     case client::OpenStatus::kHasEnded:
       done(absl::NotFoundError(absl::StrCat("the session has ended: ", opened.message)));
       return;
     case client::OpenStatus::kRefused:
-      done(absl::InvalidArgumentError(absl::StrCat("the ticket is refused: ", opened.message)));
+      done(absl::InvalidArgumentError(
+          absl::StrCat("the cluster refused the session ticket: ", opened.message)));
       return;
   }
 }
@@ -540,9 +541,10 @@ void SessionCore::CompleteAcquire(client::AcquireDone& acquired) {
 void SessionCore::CompleteClose(bool acknowledged) {
   std::vector<Completion<absl::Status>> waiting = std::exchange(close_done_, {});
   for (Completion<absl::Status>& done : waiting) {
-    done(acknowledged ? absl::OkStatus()
-                      : absl::DeadlineExceededError(
-                            "no answer to the close of the session; it ends by its TTL"));
+    done(acknowledged
+             ? absl::OkStatus()
+             : absl::DeadlineExceededError(
+                   "the cluster did not confirm the close; the session expires after its TTL"));
   }
 }
 

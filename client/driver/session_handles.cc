@@ -143,9 +143,10 @@ void CloseSession(SessionOwner& session, asio::cancellation_slot slot,
     done(absl::OkStatus());
     return;
   }
-  done = UntilCancelled(slot, session.core()->loop(),
-                        absl::CancelledError("the call was cancelled; the close goes on"),
-                        std::move(done));
+  done = UntilCancelled(
+      slot, session.core()->loop(),
+      absl::CancelledError("the call was cancelled; the session is still being closed"),
+      std::move(done));
   session.core()->loop().Dispatch(
       [core = session.core(), done = std::move(done)]() mutable { core->Close(std::move(done)); });
 }

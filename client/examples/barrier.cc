@@ -64,6 +64,6 @@ int main(int argc, char** argv) {
     parties.emplace_back([&, i] { TakePart(client, arguments, i); });
   }
   for (std::jthread& party : parties) party.join();
-  std::printf("nobody was too early: %s\n", errors == 0 ? "yes" : "no");
+  std::printf("no party passed too early: %s\n", errors == 0 ? "yes" : "no");
   return errors == 0 ? 0 : 1;
 }

@@ -43,7 +43,7 @@ asio::awaitable<void> Worker(lockd::Session session, std::string lock, std::stri
   co_await work.async_wait(use_awaitable);
   const bool was_certain = result.lock.held();
   const lockd::ReleaseStatus released = co_await result.lock.Release(use_awaitable);
-  std::printf("%s gave it back: %s\n", name.c_str(), std::string(ToString(released)).c_str());
+  std::printf("%s released it: %s\n", name.c_str(), std::string(ToString(released)).c_str());
   if (!was_certain || released != lockd::ReleaseStatus::kReleased) Fail(name + " lost the lock");
 }
 
@@ -61,7 +61,7 @@ asio::awaitable<void> ImpatientWorker(lockd::Session session, std::string lock) 
   patience.async_wait(give_up);
   auto token = asio::bind_cancellation_slot(signal.slot(), use_awaitable);
   lockd::AcquireResult second = co_await session.Acquire(lock, {}, token);
-  std::printf("a wait that was given up: %s\n", std::string(ToString(second.status)).c_str());
+  std::printf("result of the cancelled wait: %s\n", std::string(ToString(second.status)).c_str());
   if (second.status != lockd::AcquireStatus::kCancelled) Fail("the wait was not cancelled");
 }
 

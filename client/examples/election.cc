@@ -18,7 +18,7 @@ namespace {
 std::string FindLeader(const lockd::LeaderElection& election) {
   const absl::StatusOr<std::optional<lockd::HoldRecord>> leader = election.Leader();
   if (!leader.ok()) return std::string(leader.status().message());
-  return leader->has_value() ? "the leader is at " + (*leader)->value : "nobody leads";
+  return leader->has_value() ? "the leader is at " + (*leader)->value : "there is no leader";
 }
 
 }  // namespace

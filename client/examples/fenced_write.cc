@@ -21,7 +21,7 @@ class Storage {
  public:
   bool Write(const std::string& text, lockd::FencingToken token) {
     if (!gate_.Admit(token)) {
-      std::printf("write of \"%s\" with token %llu: refused, %llu has been here\n", text.c_str(),
+      std::printf("write of \"%s\" with token %llu: refused, already saw %llu\n", text.c_str(),
                   static_cast<unsigned long long>(token.value()),
                   static_cast<unsigned long long>(gate_.largest_token().value()));
       return false;

@@ -25,7 +25,7 @@ class Sender {
     absl::StatusOr<lockd::BlockingSession> session = client_.OpenSession({.ttl = 10s});
     if (!session.ok()) return "no cluster";
     lockd::AcquireResult result = session->Acquire("invoices", {.wait = 30s});
-    if (!result.granted()) return "another one sends";
+    if (!result.granted()) return "lock is busy";
     lock_ = std::move(result.lock);
     return "";
   }
@@ -58,7 +58,7 @@ TEST(Sender, GivesUpWhileAnotherOneSends) {
   lockd::testing::FakeCluster cluster;
   cluster.TakeLock("invoices");
   Sender sender(cluster.client_options());
-  EXPECT_EQ(sender.Start(), "another one sends");  // after 30 s of simulated time
+  EXPECT_EQ(sender.Start(), "lock is busy");  // after 30 s of simulated time
 }
 
 TEST(Sender, SendsThroughAShortFaultOfTheNetworkAndNotThroughALongOne) {

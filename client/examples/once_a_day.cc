@@ -12,7 +12,7 @@ int main(int argc, char** argv) {
   const examples::Arguments arguments(argc, argv);
   lockd::BlockingClient client({.endpoints = arguments.endpoints});
   const auto job = [](const lockd::DistributedLock& lock) {
-    std::cout << "the report of today, token " << lock.token() << '\n';
+    std::cout << "writing today's report, token " << lock.token() << '\n';
     return true;  // false reports a failure
   };
   // The period is less than a day, because tomorrow's start may be slightly earlier than today's.

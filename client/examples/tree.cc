@@ -52,7 +52,7 @@ int main(int argc, char** argv) {
   lockd::AcquireResult second = Lock(*session, {write_row_2}, arguments.wait);
   if (!second.granted()) return Fail(second.ToStatus().ToString());
   std::cout << "rows 1 and 2 are written at the same time\n";
-  if (!is_busy(write_row_2)) return Fail("two write row 2");
+  if (!is_busy(write_row_2)) return Fail("row 2 has two writers");
   if (!is_busy(read_table)) return Fail("the table is read while its rows are written");
   session->Release(std::move(first.lock));
   session->Release(std::move(second.lock));
@@ -61,9 +61,9 @@ int main(int argc, char** argv) {
   const lockd::AcquireResult whole = Lock(*session, {read_table, write_row_1}, arguments.wait);
   if (!whole.granted()) return Fail(whole.ToStatus().ToString());
   if (!is_busy(write_row_2)) return Fail("another row is written while the table is read");
-  if (!is_busy(read_table)) return Fail("another one reads the table while row 1 is written");
+  if (!is_busy(read_table)) return Fail("the table has a reader while row 1 is written");
   const lockd::AcquireResult reader = Lock(*session, {read_row_2}, arguments.wait);
   if (!reader.granted()) return Fail(reader.ToStatus().ToString());
-  std::cout << "the whole table is read by the writer of row 1, and row 2 by another one\n";
+  std::cout << "the whole table is read by the writer of row 1, and row 2 by another reader\n";
   return 0;
 }

@@ -16,7 +16,7 @@ absl::StatusOr<std::shared_ptr<const ClientTls>> ClientTls::Make(const ClientOpt
   if (files.is_empty() && token_file.empty()) return nullptr;
   if (files.is_empty()) {
     return absl::InvalidArgumentError(
-        "a token is sent only over TLS: give --authority, or set LOCKD_AUTHORITY");
+        "an access token needs TLS: pass the CA certificate with --authority or LOCKD_AUTHORITY");
   }
   absl::StatusOr<std::string> token =
       token_file.empty() ? std::string() : tls::ReadTokenFile(token_file);
@@ -46,8 +46,8 @@ std::unique_ptr<tls::TlsCodec> ClientTls::Connect(const std::string& host) const
 
 std::string ExplainTls(const absl::Status& failure) {
   if (absl::IsFailedPrecondition(failure)) {
-    return "speaks no TLS (start lockd there with --certificate, --key and --authority, or use no "
-           "--authority and no LOCKD_AUTHORITY here)";
+    return "does not use TLS (start that node with --certificate, --key and --authority, or "
+           "connect without --authority and LOCKD_AUTHORITY)";
   }
   return std::string(failure.message());
 }

@@ -28,10 +28,10 @@ std::string Explain(const error_code& error) {
     return "connection refused (is lockd running there?)";
   }
   if (error == asio::error::host_not_found) {
-    return "there is no such host (check the spelling, and DNS)";
+    return "there is no such host (check the spelling and DNS)";
   }
   if (error == asio::error::host_not_found_try_again) {
-    return "no name server has an answer for this host (is DNS up?)";
+    return "the DNS lookup failed temporarily (check the name server)";
   }
   if (error == asio::error::eof) return "closed the connection";
   return error.message();

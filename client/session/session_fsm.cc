@@ -38,7 +38,7 @@ std::string SessionFsm::WriteTicket(LocalTime now, pb::SessionTicket* ticket) {
   ticket->set_owner_id(context_.config.owner_id);
   ticket->set_ttl_ms(context_.config.ttl_ms);
   ticket->set_grace_ms(context_.config.grace_ms);
-  context_.Lose("its ticket was written: the session is for another process");
+  context_.Lose("the session was transferred to another process with a ticket");
   ClearAway();
   return "";
 }
@@ -77,14 +77,14 @@ void SessionFsm::CheckDeadlines(LocalTime now) {
     if (now >= std::min(context_.lease.deadline(), close_deadline_)) context_.FinishClose(false);
   } else if (now >= context_.lease.deadline()) {
     LOCKD_REACH(kClientLossByOwnDeadline);
-    context_.Lose("no answer from the cluster before the deadline");
+    context_.Lose("the session was not renewed in time: the cluster did not respond");
   }
 }
 
 void SessionFsm::OnLost(LocalTime now) {
   Advance(now);
   if (context_.life != Life::kLive) return;
-  context_.Lose("no answer from the cluster before the deadline");
+  context_.Lose("the session was not renewed in time: the cluster did not respond");
   ClearAway();
 }
 
@@ -102,8 +102,8 @@ void SessionFsm::Close(LocalTime now) {
   if (was_opening) {
     operations_.EndAll();
     // Nothing is held. If the open has taken effect without our knowing, the TTL ends the session.
-    context_.actions.opened =
-        OpenDone{.status = OpenStatus::kUnavailable, .message = "closed while opening"};
+    context_.actions.opened = OpenDone{.status = OpenStatus::kUnavailable,
+                                       .message = "the session was closed while opening"};
     context_.FinishClose(false);
     link_.Drop();
     return;
@@ -238,7 +238,7 @@ bool SessionFsm::OnPush(LocalTime now, const FrameView& frame) {
       if (ended.session_id() != session.value()) return false;
       context_.OnEnded(ended.reason() == pb::SESSION_END_REASON_REVOKED
                            ? "an operator ended the session"
-                           : "the server ended the session");
+                           : "the cluster ended the session");
       return true;
     }
     case Opcode::kHoldMarked: {

@@ -74,7 +74,7 @@ class FakeCluster::OtherClient {
  private:
   void Await(const std::function<bool()>& condition) {
     LOCKD_CHECK(environment_.AdvanceUntil(condition, AddMs(Environment::Now(), kTimeoutMs)),
-                "the FakeCluster does not answer: are enough of its nodes alive?");
+                "the FakeCluster does not respond; check that a majority of its nodes is running");
   }
   template <typename Result, typename Start>
   Result Await(Start start) {
@@ -107,8 +107,8 @@ class FakeCluster::OtherClient {
 class FakeCluster::Impl {
  public:
   explicit Impl(size_t nodes) : environment(std::make_shared<FakeEnvironment>(nodes)) {
-    LOCKD_CHECK(nodes > 0, "a cluster has at least one node");
-    LOCKD_CHECK(Environment::Get() == nullptr, "there is another FakeCluster");
+    LOCKD_CHECK(nodes > 0, "a FakeCluster needs at least one node");
+    LOCKD_CHECK(Environment::Get() == nullptr, "only one FakeCluster can exist at a time");
     Environment::SetTime(LocalClock::Now());
     Environment::Set(environment.get());
     AwaitLeader();
@@ -128,7 +128,7 @@ class FakeCluster::Impl {
       return !leader.empty();
     };
     LOCKD_CHECK(environment->AdvanceUntil(has_leader, AddMs(Environment::Now(), kTimeoutMs)),
-                "the FakeCluster has no leader: are enough of its nodes alive?");
+                "the FakeCluster has no leader; check that a majority of its nodes is running");
     return leader;
   }
 

@@ -194,7 +194,7 @@ void FakeEnvironment::OnWait(const std::function<bool()>& is_over, LocalTime end
     return;
   }
   LOCKD_CHECK(AdvanceUntil(is_over, std::min(end, AddMs(Now(), kWaitMsMax))) || Now() >= end,
-              "a call has waited for a day of the FakeCluster's time: does it wait for something "
+              "a call has waited for a day of simulated time; it may be waiting for something "
               "that its own thread has to do?");
 }
 
@@ -404,12 +404,12 @@ void FakeEnvironment::Drain(asio::io_context& context) {
 
 void FakeEnvironment::CheckThread() {
   LOCKD_CHECK(std::this_thread::get_id() == thread_,
-              "a FakeCluster is for the thread that has made it");
+              "a FakeCluster must be used only by the thread that created it");
   const MutexLock lock(&mutex_);
   for (const auto& [connection, client] : clients_) {
     LOCKD_CHECK(!client.loop.running_in_this_thread(),
-                "a completion of a client uses the FakeCluster, but the client cannot go on before "
-                "its end: asio::post comes first");
+                "a completion handler called the FakeCluster, but its client cannot continue until "
+                "the handler returns; make the call from asio::post instead");
   }
 }
 

@@ -223,7 +223,7 @@ void Nodes::Turn(Machine& machine) {
 }
 
 void Nodes::CarryOut(Machine& machine, node::NodeActions actions) {
-  LOCKD_CHECK(!actions.fatal, "a node cannot go on: ", actions.fatal->message);
+  LOCKD_CHECK(!actions.fatal, "a node has failed: ", actions.fatal->message);
   machine.wakeup = actions.next_wakeup;
   for (node::ClientOutput& output : actions.clients) {
     if (!clients_.contains(output.connection)) continue;

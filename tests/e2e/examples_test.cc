@@ -17,7 +17,7 @@ TEST(Examples, EachRunsAgainstThreeNodes) {
   cluster.StartAll();
   cluster.WaitForLeader();
   const std::pair<const char*, const char*> examples[] = {
-      {"example_barrier", "nobody was too early: yes"},
+      {"example_barrier", "no party passed too early: yes"},
       {"example_blocking", ""},
       {"example_coroutine", ""},
       {"example_election", "the leader is at 10.0.0.1:8081"},
@@ -27,7 +27,7 @@ TEST(Examples, EachRunsAgainstThreeNodes) {
       {"example_fenced_write", "refused"},
       {"example_latch", "all parts are done"},
       {"example_leader", "coroutine leads: step 3"},
-      {"example_once_a_day", "the report of today"},
+      {"example_once_a_day", "writing today's report"},
       {"example_once_a_day", "already done"},
       {"example_readers_writer", "the writer is alone"},
       {"example_reentrant_lock", "60 and 40"},

@@ -131,7 +131,7 @@ TEST_F(LockKinds, TwoThatWaitForEachOtherAreWarned) {
   AwaitWaiters("cycle/b", 1);
   second.WriteLine("go");
   EXPECT_THAT(second.AwaitError("may never be free"),
-              AllOf(HasSubstr("cycle/a may never be free: it waits for itself: "),
+              AllOf(HasSubstr("cycle/a may never be free: wait cycle: "),
                     HasSubstr(" waits for cycle/a, "), HasSubstr(" for cycle/b")));
   End(second);
   EXPECT_EQ(first.Await(), 0) << first.error();
@@ -152,9 +152,9 @@ TEST_F(LockKinds, SeveralNamesThatWouldCloseACycleAreRefused) {
   nested.WriteLine("go");
   AwaitWaiters("ring/a", 1);
   End(in_between);
-  EXPECT_THAT(several.AwaitError("cannot lock"),
-              AllOf(HasSubstr("it waits for itself: "), HasSubstr(" waits for ring/c, "),
-                    HasSubstr(" for ring/a")));
+  EXPECT_THAT(
+      several.AwaitError("cannot lock"),
+      AllOf(HasSubstr("wait cycle: "), HasSubstr(" waits for ring/c, "), HasSubstr(" for ring/a")));
   EXPECT_EQ(several.Await(), 125) << several.error();
   EXPECT_EQ(nested.Await(), 0) << nested.error();
 }

@@ -80,7 +80,7 @@ TEST(Reach, NoCommandFollowsAnAdvertisedAddressIntoAnotherCluster) {
   const AcquireResult held = session->Acquire("a");
   const std::string message =
       absl::StrCat(other.endpoint(0), ": this node belongs to cluster ", other_node->cluster_id,
-                   ", the client wants ", own_node->cluster_id);
+                   ", but the client expects ", own_node->cluster_id);
 
   const std::vector<std::pair<testing::Words, int>> commands = {
       {{"get", "a"}, kExitUnavailable},
@@ -121,7 +121,7 @@ TEST(Reach, EachCommandSaysWhyThereIsNoLeader) {
       cluster.peer_address(0),
       absl::StrCat("this is lockd's peer port; clients connect to ", cluster.endpoint(0)));
   cluster.process(0).Signal(SIGSTOP);
-  ExpectEachSays(cluster.endpoint(0), "accepts the connection but says nothing");
+  ExpectEachSays(cluster.endpoint(0), "accepts the connection but does not respond");
   cluster.process(0).Signal(SIGCONT);
 }
 

@@ -148,7 +148,7 @@ TEST(SecureCluster, AClientWithTlsIsToldThatANodeHasNone) {
   Cluster cluster(1);
   cluster.StartAllAlike();
   cluster.set_client_tls(files.Client());
-  EXPECT_THAT(FailureOf(cluster.client_options()), HasSubstr("speaks no TLS (start lockd there"));
+  EXPECT_THAT(FailureOf(cluster.client_options()), HasSubstr("does not use TLS (start that node"));
 }
 
 TEST(SecureCluster, ChangedCertificatesAreTakenOverAndWrongOnesAreNot) {

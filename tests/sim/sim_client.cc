@@ -517,7 +517,7 @@ void SimClient::EndTask(size_t number) {
 void SimClient::OnSessionEnded() {
   Trace(absl::StrCat("session over: ", fsm_->end_message()));
   // What the machine sends is never wrong, whatever is lost, late or repeated on the way.
-  LOCKD_CHECK(!absl::StartsWith(fsm_->end_message(), "the server refuses a request"),
+  LOCKD_CHECK(!absl::StartsWith(fsm_->end_message(), "the cluster refused a request"),
               "RequestsAreLawful: client ", options_.host, ": ", fsm_->end_message());
   options_.listener->OnSessionGivenUp(fsm_->session_id());
   if (is_finishing_) {

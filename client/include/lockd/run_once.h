@@ -5,7 +5,7 @@
 //       lockd::RunOnce(client, "nightly-report", 23h, [](const lockd::DistributedLock& lock) {
 //         return WriteReport(lock.token());                         // false means failure
 //       });
-//   std::cout << result.message << '\n';  // "done", "already done", "runs now at host-b:4711", ...
+//   std::cout << result.message << '\n';  // "done", "already running at host-b:4711", ...
 //
 // After a run, the job does not run again until `period` has passed since its start. Choose a
 // period slightly shorter than the schedule, such as 23h for a daily job. Clocks differ, and a

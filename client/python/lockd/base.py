@@ -157,7 +157,7 @@ class BaseLock:
             raise LockLost(f"lock '{self.name}' belongs to the process that this one was forked from")
 
     def _loss(self, hold: Hold) -> LockLost:
-        return LockLost(f"lock '{self.name}' is lost: {hold.loss or 'its session was not renewed in time'}")
+        return LockLost(f"lock '{self.name}' is lost: {hold.loss or 'the session was not renewed in time'}")
 
     def _is_in_block(self, owner: Owner) -> bool:
         hold = self._own.get(owner)

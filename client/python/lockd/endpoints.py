@@ -25,7 +25,7 @@ def parse_endpoints(given: str | Iterable[str] | None) -> list[Endpoint]:
     if texts is None or not all(isinstance(text, str) for text in texts):
         raise TypeError(f"endpoints must be a string such as 'node-a:7420,node-b:7420' or a list of strings, not {given!r}")
     if not texts:
-        raise ValueError("a client needs the address of at least one node")
+        raise ValueError("endpoints must not be empty: give the address of at least one node")
     return [_parse(text.strip()) for text in texts]
 
 

@@ -25,7 +25,7 @@ def tls_context(authority: File, certificate: File | None = None, key: File | No
             context.load_cert_chain(certificate, key)
     except OSError as error:
         files = ", ".join(str(file) for file in (authority, certificate, key) if file)
-        raise ValueError(f"TLS cannot use {files}: {error}") from error
+        raise ValueError(f"cannot load the TLS files {files}: {error}") from error
     return context
 
 
@@ -37,7 +37,7 @@ def find_identity(tls: ssl.SSLContext | None, token_file: File | None) -> Identi
         tls = tls_context(authority, certificate, key)
     token_file = token_file or os.environ.get("LOCKD_TOKEN_FILE")
     if tls is None and (token_file or certificate):
-        raise ValueError("a token or a certificate needs TLS: give tls=, or set LOCKD_AUTHORITY")
+        raise ValueError("an access token or a certificate needs TLS: pass tls=, or set LOCKD_AUTHORITY")
     token = _read_token(token_file) if token_file else b""
     if token_file and not _TOKEN_BYTES_MIN <= len(token) <= _TOKEN_BYTES_MAX:
         raise ValueError(f"the token in token_file {token_file} has {len(token)} bytes, not {_TOKEN_BYTES_MIN} to {_TOKEN_BYTES_MAX}")

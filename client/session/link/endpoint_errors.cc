@@ -7,8 +7,8 @@
 namespace lockd::client {
 
 std::string OtherVersion(uint32_t protocol_version) {
-  return absl::StrCat("speaks protocol version ", protocol_version,
-                      " only (this client is too old, or too new)");
+  return absl::StrCat("supports protocol version ", protocol_version,
+                      " only (this client is too old or too new for it)");
 }
 
 void EndpointErrors::Note(absl::string_view address, absl::string_view what) {
@@ -25,7 +25,7 @@ void EndpointErrors::NoteSilence(absl::string_view address, absl::string_view wh
 
 void EndpointErrors::NoteLeaderElsewhere(absl::string_view address,
                                          absl::string_view leader_address) {
-  Note(address, absl::StrCat("says that the leader is at ", leader_address));
+  Note(address, absl::StrCat("redirects to the leader at ", leader_address));
 }
 
 std::string EndpointErrors::ToString() const {

@@ -21,13 +21,13 @@
 namespace lockd::client {
 
 // Errors that the client detects itself: timeouts, and unexpected frames.
-inline constexpr char kNoAnswer[] = "no answer (is the machine up, and is this the right address?)";
+inline constexpr char kNoAnswer[] = "no response (check the address, and that the host is up)";
 inline constexpr char kSilentProcess[] =
-    "accepts the connection but says nothing (it hangs, or is not lockd)";
+    "accepts the connection but does not respond (the process hangs, or is not lockd)";
 inline constexpr char kSlowNode[] =
-    "did not answer in time (it is overloaded, or has lost the other nodes)";
+    "did not respond in time (the node is overloaded, or cannot reach the other nodes)";
 inline constexpr char kClosedByNode[] = "closed the connection";
-inline constexpr char kNotLockd[] = "this is not lockd's port for clients";
+inline constexpr char kNotLockd[] = "this is not the client port of a lockd node";
 inline constexpr char kOtherCluster[] = "belongs to another cluster";
 [[nodiscard]] std::string OtherVersion(uint32_t protocol_version);
 

@@ -200,7 +200,7 @@ bool Link::OnError(LocalTime now, const Control& control, const pb::Error& error
     }
     case pb::ERROR_CODE_SESSION_ENDED:
       if (is_open) return false;
-      context_.OnEnded("the server says that the session is over");
+      context_.OnEnded("the cluster reports that the session has ended");
       return true;
     case pb::ERROR_CODE_STALE_EPOCH:
       return OnStaleEpoch();
@@ -226,7 +226,7 @@ bool Link::OnError(LocalTime now, const Control& control, const pb::Error& error
 // number of opens and attaches that were sent.
 bool Link::OnStaleEpoch() {
   if (epoch_.value() < attaches_sent_) return false;
-  context_.OnEnded("another client has attached this session: two must not share one");
+  context_.OnEnded("another client has attached this session; clients must not share a session");
   return true;
 }
 

@@ -46,8 +46,8 @@ void AcquireQueue::PopToSend(LocalTime now) {
 }
 
 std::string AcquireQueue::FullMessage() const {
-  return absl::StrCat("the limit pending_operations_max (", context_.config.pending_operations_max,
-                      ") is reached");
+  return absl::StrCat("the session has reached its limit pending_operations_max (",
+                      context_.config.pending_operations_max, ")");
 }
 
 }  // namespace lockd::client

@@ -17,37 +17,39 @@ LockMode ModeOf(LockMode mode, uint64_t permits, uint64_t of) {
 
 std::string WhyInvalidMode(LockMode mode, uint64_t permits, uint64_t of) {
   if (FindLockMode(mode) == nullptr) {
-    return absl::StrCat("there is no lock mode ", static_cast<int>(mode));
+    return absl::StrCat("unknown lock mode ", static_cast<int>(mode));
   }
   if (mode != LockMode::kPermits) {
     if (permits == 0 && of == 0) return "";
-    return absl::StrCat("permits do not go with the mode ", ToString(mode));
+    return absl::StrCat("permits cannot be combined with the mode ", ToString(mode));
   }
   if (permits >= 1 && permits <= of && of <= kPermitsMax) return "";
-  return absl::StrCat("permits are 1..`of`, and `of` is at most ", kPermitsMax, ", not ", permits,
-                      " of ", of);
+  return absl::StrCat("permits must be 1 to `of`, and `of` at most ", kPermitsMax, ", not ",
+                      permits, " of ", of);
 }
 
 std::string WhyInvalidName(const std::string& name) {
   if (!name.empty() && name.size() <= kLockNameBytesMax) return "";
-  return absl::StrCat("a lock name has 1..", kLockNameBytesMax, " bytes, not ", name.size());
+  return absl::StrCat("a lock name must have 1 to ", kLockNameBytesMax, " bytes, not ",
+                      name.size());
 }
 
 std::string WhyInvalidTimes(const AcquireOptions& options) {
   if (options.wait.count() < 0 || options.max_hold.count() < 0 || options.at_least.count() < 0 ||
       options.lock_delay.count() < 0) {
-    return "a negative duration";
+    return "wait, max_hold, at_least and lock_delay must not be negative";
   }
   if (options.at_least.count() > kAtLeastMsMax) {
-    return absl::StrCat("at_least is at most ", FormatDurationMs(kAtLeastMsMax));
+    return absl::StrCat("at_least must be at most ", FormatDurationMs(kAtLeastMsMax));
   }
   if (options.lock_delay.count() <= kClosedMsMax) return "";
-  return absl::StrCat("lock_delay is at most ", FormatDurationMs(kClosedMsMax));
+  return absl::StrCat("lock_delay must be at most ", FormatDurationMs(kClosedMsMax));
 }
 
 std::string WhyInvalidTogether(const AcquireSpec& spec) {
   if (spec.also.size() >= kNamesMax) {
-    return absl::StrCat("a request has at most ", kNamesMax, " names, not ", spec.also.size() + 1);
+    return absl::StrCat("a request must have at most ", kNamesMax, " names, not ",
+                        spec.also.size() + 1);
   }
   size_t bytes = spec.name.size();
   const std::string* before = &spec.name;
@@ -56,14 +58,15 @@ std::string WhyInvalidTogether(const AcquireSpec& spec) {
     if (why.empty()) why = WhyInvalidMode(claim.mode, claim.permits, claim.of);
     if (!why.empty()) return why;
     if (claim.name == *before) {
-      return absl::StrCat("a request names each lock once, not ", EscapeName(claim.name), " twice");
+      return absl::StrCat("a request must list each lock once, not ", EscapeName(claim.name),
+                          " twice");
     }
     before = &claim.name;
     bytes += claim.name.size();
   }
   if (bytes <= kNamesBytesMax) return "";
-  return absl::StrCat("the names of a request have together at most ", kNamesBytesMax,
-                      " bytes, not ", bytes);
+  return absl::StrCat("the names of a request must total at most ", kNamesBytesMax, " bytes, not ",
+                      bytes);
 }
 
 }  // namespace
@@ -109,7 +112,7 @@ std::vector<HoldId> SortedHolds(std::vector<HoldId> holds) {
 
 std::string WhyInvalidHolds(const std::vector<HoldId>& waited_for_by) {
   if (waited_for_by.size() <= kWaitedForByMax) return "";
-  return absl::StrCat("at most ", kWaitedForByMax, " holds can wait for a request, not ",
+  return absl::StrCat("waited_for_by must list at most ", kWaitedForByMax, " holds, not ",
                       waited_for_by.size());
 }
 
@@ -121,7 +124,7 @@ LockMode ModeBetween(LockMode from, LockMode to) {
 
 std::string WhyNotConvertible(const AcquireSpec& held, LockMode to) {
   if (FindLockMode(to) == nullptr) {
-    return absl::StrCat("there is no lock mode ", static_cast<int>(to));
+    return absl::StrCat("unknown lock mode ", static_cast<int>(to));
   }
   if (!held.also.empty()) return "only a hold of one name can be converted";
   if (held.options.mode == LockMode::kPermits || to == LockMode::kPermits) {
@@ -139,7 +142,8 @@ std::string WhyInvalid(const AcquireSpec& spec) {
   if (why.empty() && !spec.also.empty()) why = WhyInvalidTogether(spec);
   if (why.empty()) why = WhyInvalidHolds(spec.waited_for_by);
   if (why.empty() && spec.value.size() > kValueBytesMax) {
-    why = absl::StrCat("a value has at most ", kValueBytesMax, " bytes, not ", spec.value.size());
+    why = absl::StrCat("a value must have at most ", kValueBytesMax, " bytes, not ",
+                       spec.value.size());
   }
   return why;
 }

@@ -17,7 +17,7 @@ namespace {
 
 constexpr size_t kAcknowledgementsKeptMax = 65'536;
 constexpr char kTooNew[] =
-    " (everything but plain exclusive locks needs a cluster at feature level 2)";
+    " (anything other than a plain exclusive lock needs a cluster at feature level 2)";
 
 ConvertStatus ConvertStatusOf(AcquireStatus status) {
   switch (status) {
@@ -45,14 +45,14 @@ ConvertStatus ConvertStatusOf(AcquireStatus status) {
   LOCKD_UNREACHABLE("acquire status");
 }
 
-// Returns a text such as "it waits for itself: ann waits for a, ben for b". The text is empty if
+// Returns a text such as "wait cycle: ann waits for a, ben for b". The text is empty if
 // the server no longer knows the cycle.
 std::string DescribeCycle(const google::protobuf::RepeatedPtrField<pb::CycleStep>& cycle) {
   std::string text;
   for (const pb::CycleStep& step : cycle) {
-    text += text.empty() ? "it waits for itself: " : ", ";
+    text += text.empty() ? "wait cycle: " : ", ";
     if (step.lock_id().empty()) {
-      text += "over locks that you may not read";
+      text += "through locks that you may not read";
       continue;
     }
     absl::StrAppend(&text,
@@ -207,7 +207,7 @@ void Acquires::OnFinalResult(LocalTime now, Operation& operation, const Result& 
       return;
     case pb::ACQUIRE_RESULT_LIMIT:
       Fail(operation, AcquireStatus::kLimit,
-           absl::StrCat("the limit ", result.limit_name(), " is reached"), retry_after_ms);
+           absl::StrCat("the cluster has reached its limit ", result.limit_name()), retry_after_ms);
       return;
     case pb::ACQUIRE_RESULT_DEADLOCK:
       Fail(operation, AcquireStatus::kDeadlock, DescribeCycle(result.cycle()));

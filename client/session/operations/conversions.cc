@@ -31,11 +31,11 @@ OperationId Conversions::Start(LocalTime now, OperationId hold, LockMode mode,
   } else if (const std::string why = WhyNotConvertible(held->spec, mode); !why.empty()) {
     complete(ConvertStatus::kInvalid, why);
   } else if (options.wait.count() < 0) {
-    complete(ConvertStatus::kInvalid, "a negative duration");
+    complete(ConvertStatus::kInvalid, "wait must not be negative");
   } else if (const std::string fault = WhyInvalidHolds(waited_for_by); !fault.empty()) {
     complete(ConvertStatus::kInvalid, fault);
   } else if (!holding->conversion.is_zero()) {
-    complete(ConvertStatus::kInvalid, "the last conversion is still under way");
+    complete(ConvertStatus::kInvalid, "another conversion of this lock is still in progress");
   } else if (held->spec.options.mode == mode) {
     complete(ConvertStatus::kConverted, "");
   } else if (queue_.is_full()) {

@@ -223,7 +223,7 @@ bool Operations::OnError(LocalTime now, Request& request, const pb::Error& error
       if (is_acquire) acquires_.set_overload_message(error.message());
       return true;
     case pb::ERROR_CODE_SESSION_ENDED:
-      context_.OnEnded("the server says that the session is over");
+      context_.OnEnded("the cluster reports that the session has ended");
       return true;
     case pb::ERROR_CODE_INVALID_ARGUMENT:
     case pb::ERROR_CODE_PERMISSION_DENIED:
@@ -235,7 +235,7 @@ bool Operations::OnError(LocalTime now, Request& request, const pb::Error& error
     case pb::ERROR_CODE_BAD_SEQUENCE:
       // The effect of the request can no longer be determined. The client stops renewing the
       // session, so its TTL frees whatever the request has left behind.
-      context_.Lose(absl::StrCat("the server refuses a request: ", error.message()));
+      context_.Lose(absl::StrCat("the cluster refused a request: ", error.message()));
       return true;
     default:
       return false;

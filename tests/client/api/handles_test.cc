@@ -72,7 +72,7 @@ TEST_F(Handles, ATicketGivesTheLocksToAnotherClientOnce) {
 
   const absl::Status again = client_.ResumeSession(*ticket).status();
   EXPECT_TRUE(absl::IsFailedPrecondition(again)) << again;
-  EXPECT_NE(again.message().find("used before"), absl::string_view::npos) << again;
+  EXPECT_NE(again.message().find("already used"), absl::string_view::npos) << again;
   EXPECT_TRUE(resumed->locks[0].held());
   EXPECT_TRUE(absl::IsInvalidArgument(client_.ResumeSession("lockd1.AAAA").status()));
   EXPECT_EQ(resumed->session.Release(std::move(resumed->locks[0])), ReleaseStatus::kReleased);

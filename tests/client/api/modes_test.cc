@@ -89,7 +89,7 @@ TEST_F(Modes, ARequestThatWouldWaitForItselfIsRefused) {
   again.waited_for_by = {held.lock.id()};
   const AcquireResult refused = session_.Acquire(again);
   EXPECT_EQ(refused.status, AcquireStatus::kDeadlock);
-  EXPECT_EQ(refused.message, "it waits for itself: me waits for a");
+  EXPECT_EQ(refused.message, "wait cycle: me waits for a");
   EXPECT_TRUE(held.lock.held());
 
   std::string cycle;

@@ -63,7 +63,7 @@ TEST_P(Once, OthersAreToldWhereItRuns) {
   EXPECT_EQ(RunOnce(client_, "report", 1h, job, options).status, RunOnceStatus::kDone);
   EXPECT_EQ(other.status, RunOnceStatus::kRunsElsewhere);
   EXPECT_EQ(other.owner_id, "host-a");
-  EXPECT_EQ(other.message, "runs now at host-a");
+  EXPECT_EQ(other.message, "already running at host-a");
   EXPECT_EQ(runs_, 0);
 }
 
@@ -86,7 +86,7 @@ TEST_P(Once, AJobThatHasLostItsLockIsNotMarkedAsDone) {
 }
 
 TEST_P(Once, NothingRunsWithoutTheCluster) {
-  EXPECT_EQ(Run(true, 0ms).message, "a period is 1 ms to 31 days");
+  EXPECT_EQ(Run(true, 0ms).message, "period must be between 1 ms and 31 days");
   node_.Freeze();
   const auto job = [&](const DistributedLock&) { return ++runs_ > 0; };
   const RunOnceResult result =

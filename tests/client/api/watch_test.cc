@@ -402,7 +402,7 @@ class OtherCluster : public ::testing::Test {
     EXPECT_TRUE(absl::IsUnavailable(status)) << status;
     EXPECT_THAT(std::string(status.message()),
                 ::testing::HasSubstr(foreign_.address() +
-                                     ": this node belongs to cluster 2, the client wants 1"));
+                                     ": this node belongs to cluster 2, but the client expects 1"));
     EXPECT_EQ(foreign_.requests, 0);
     EXPECT_THAT(foreign_.wanted_cluster_ids, ::testing::Each(1u));
   }

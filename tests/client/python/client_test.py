@@ -71,7 +71,7 @@ class ClientTest(unittest.TestCase):
 
     def test_a_lost_lock_is_told_and_raises_at_the_end_of_the_block(self) -> None:
         told = threading.Event()
-        with self.assertRaisesRegex(lockd.LockLost, "'a' is lost: its session was not renewed"):
+        with self.assertRaisesRegex(lockd.LockLost, "'a' is lost: the session was not renewed"):
             with self.client(ttl=1).lock("a") as lock:
                 lock.on_lost(told.set)
                 self.fall_silent()
@@ -128,7 +128,7 @@ class ClientTest(unittest.TestCase):
 
         lost.on_lost(release_other)
         self.fall_silent()
-        self.assertRegex(said.get(timeout=TIMEOUT), "^lock 'b' is lost: its session was not renewed")
+        self.assertRegex(said.get(timeout=TIMEOUT), "^lock 'b' is lost: the session was not renewed")
 
     def test_says_that_its_client_was_closed(self) -> None:
         client = self.client()

@@ -99,7 +99,7 @@ class CoreTest(unittest.TestCase):
         self.assertAlmostEqual(hold.remaining(self.now), 0.01)
         self.assertEqual(hold.remaining(self.now + 0.011), 0, "the holder needs no step of the core to see the loss")
         self.run_for(0.02)
-        self.assertRegex(hold.loss, "not renewed.*a:7420: the node does not respond")
+        self.assertRegex(hold.loss, "not renewed.*a:7420: no response")
 
     def test_a_loss_after_a_pause_blames_this_process(self) -> None:
         hold = self.acquire()

@@ -42,7 +42,7 @@ class TwoClustersTest(unittest.TestCase):
         other = Cluster(self, 1, "--segment-bytes=1MiB")
         address = other.endpoints[0]
         cluster = Cluster(self, 2, "--segment-bytes=1MiB", f"--client-advertise={address}")
-        cause = f"{address}: this address belongs to another cluster than cluster {cluster_id(cluster)}"
+        cause = f"{address}: this node belongs to another cluster, but the client expects {cluster_id(cluster)}"
         errors: list[str] = []
 
         def reports_cause() -> bool:

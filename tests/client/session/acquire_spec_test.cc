@@ -86,7 +86,7 @@ TEST(AcquireSpec, WhatNoServerTakesIsRefusedWithItsReason) {
               IsEmpty());
 
   const std::pair<AcquireSpec, const char*> refused[] = {
-      {MakeAcquireSpec(LockRequest{}), "a lock name has 1..1024 bytes, not 0"},
+      {MakeAcquireSpec(LockRequest{}), "a lock name must have 1 to 1024 bytes, not 0"},
       {MakeAcquireSpec(LockRequest{.claims = {{"a"}, {std::string(1'025, 'x')}}}),
        "bytes, not 1025"},
       {MakeAcquireSpec(LockRequest{.claims = {{"a"}, {"b\n"}, {"b\n"}}}), "not b\\x0a twice"},
@@ -105,8 +105,8 @@ TEST(AcquireSpec, WhatNoServerTakesIsRefusedWithItsReason) {
        "not 2 of 1"},
       {MakeAcquireSpec("a", {.wait = -1ms}), "negative"},
       {MakeAcquireSpec("a", {.lock_delay = -1ms}), "negative"},
-      {MakeAcquireSpec("a", {.at_least = 32 * 24h}), "at_least is at most"},
-      {MakeAcquireSpec("a", {.mode = static_cast<LockMode>(9)}), "no lock mode 9"},
+      {MakeAcquireSpec("a", {.at_least = 32 * 24h}), "at_least must be at most"},
+      {MakeAcquireSpec("a", {.mode = static_cast<LockMode>(9)}), "unknown lock mode 9"},
       {MakeAcquireSpec("a", {.lock_delay = 2h}), "at most 1h"},
   };
   for (const auto& [spec, why] : refused) EXPECT_THAT(WhyInvalid(spec), HasSubstr(why));

@@ -90,7 +90,7 @@ TEST(EndpointErrors, ALeaderThatIsNamedAndNotReachedIsSaid) {
   harness.Advance(SessionHarness::Config().operation_timeout_ms);
   ASSERT_TRUE(harness.opened().has_value());
   EXPECT_EQ(harness.opened()->message,
-            "no leader was reached within 5s: node-a:1: says that the leader is at node-b:1; "
+            "no leader was reached within 5s: node-a:1: redirects to the leader at node-b:1; "
             "node-b:1: refused");
 }
 

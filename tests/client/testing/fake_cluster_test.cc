@@ -383,7 +383,7 @@ TEST(FakeClusterDeathTest, ACompletionOfAClientCannotLetTimePass) {
   cluster.Drive(context);
   Client client(context, cluster.client_options());
   client.OpenSession({}, [&](const absl::StatusOr<Session>&) { cluster.Advance(1s); });
-  EXPECT_DEATH(cluster.Advance(1s), "asio::post comes first");
+  EXPECT_DEATH(cluster.Advance(1s), "make the call from asio::post");
 }
 
 TEST(FakeClusterAsync, WaitsForTheThreadThatRunsTheIoContext) {

@@ -85,7 +85,7 @@ class LeaderFinder:
         """Starts the dials that are due. Returns the time of the next step."""
         for link in list(self.links.values()):
             if not link.hello and now >= link.dialed_at + _DIAL_TIMEOUT:
-                self.on_failure(link, "the node does not respond", now)
+                self.on_failure(link, "no response", now)
         if not self.cluster_id:
             self._probe(now)
         if self.found or self.conflict:
@@ -109,7 +109,7 @@ class LeaderFinder:
         elif opcode == wire.REASON:
             self.on_failure(link, wire.text(message.message), now, message.code == pb.ERROR_CODE_PROTOCOL)
         elif not isinstance(message, pb.ServerHello) or message.magic != wire.MAGIC or link.hello:
-            raise wire.ProtocolError("the peer is not a lockd node")
+            raise wire.ProtocolError("this is not the client port of a lockd node")
         elif not message.cluster_id:
             self.on_failure(link, "the cluster has not formed yet", now)
         else:
@@ -183,13 +183,14 @@ class LeaderFinder:
             self.stop()
             return
         self.follow(hello.leader, now)
-        self.on_failure(link, f"the leader is {self._hint}" if self._hint else "the node knows no leader", now)
+        self.on_failure(link, f"redirects to the leader at {self._hint}" if self._hint else "the node knows no leader",
+                        now)
         # The leader's advertised address can be unreachable from here, for example behind a port forwarding.
         if self._hint and not link.is_relay and now - self._hint_since > _RELAY_AFTER + 2 * (now - link.dialed_at):
             self._dial(link.endpoint, now, is_relay=True)
 
     def _reject_foreign(self, link: Link, detail: str, now: float) -> None:
-        error = f"this address belongs to another cluster than cluster {self.cluster_id} ({detail})"
+        error = f"this node belongs to another cluster, but the client expects {self.cluster_id} ({detail})"
         if link.endpoint not in self._config.endpoints:
             error += "; it is the leader's advertised address, so correct --client-advertise on the nodes"
         if link.endpoint not in self._foreign:
@@ -206,6 +207,6 @@ def _describe_conflict(links: list[Link]) -> str:
     if len(clusters) < 2:
         return ""
     members = "; ".join(f"cluster {cluster_id}: {', '.join(names)}" for cluster_id, names in clusters.items())
-    return (f"the endpoints belong to {len(clusters)} clusters, each of which would grant the same lock: {members}. "
-            "Give endpoints of one cluster only. If they should be one cluster, check whether a node was first started "
-            "without --peers")
+    return (f"the endpoints belong to {len(clusters)} clusters, each of which would grant the same lock: {members}; "
+            "give endpoints of one cluster only (if they should be one cluster, check whether a node was first started "
+            "without --peers)")

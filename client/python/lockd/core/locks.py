@@ -12,7 +12,7 @@ from .window import Mutation, Window
 
 _RESERVED_ROOM = window.SIZE // 2  # Acquires leave this part of the window to releases and cancellations.
 _BLOCKING_MAX = 1.0  # seconds for which an unanswered acquire may block a full window
-_UNLOCKED = "an operator has unlocked it"
+_UNLOCKED = "unlocked by an operator"
 
 
 def refusal(error: Any) -> type[LockdError]:
@@ -26,7 +26,7 @@ def not_granted(kind: type[LockdError], acquire: Acquire, cause: str) -> Failure
 
 def busy(acquire: Acquire) -> Failure:
     wait = acquire.spec.wait
-    return Failure(TimedOut, f"lock '{acquire.spec.name}' is held by somebody else" + (f" after {wait:g} s" if wait else ""))
+    return Failure(TimedOut, f"lock '{acquire.spec.name}' is held by another owner" + (f" after {wait:g} s" if wait else ""))
 
 
 class _Attempt:
@@ -252,7 +252,7 @@ class Locks:
         elif error.code in (pb.ERROR_CODE_INVALID_ARGUMENT, pb.ERROR_CODE_PERMISSION_DENIED):
             self.reject(mutation, error)
         else:
-            self.fatal_error = f"the cluster has ended its session ({wire.text(error.message)})"
+            self.fatal_error = f"the cluster ended the session ({wire.text(error.message)})"
 
     def _on_result(self, attempt: _Attempt, reply: Any, now: float) -> None:
         """Handles a pb.AcquireReply or a pb.AcquireOutcome. A result can arrive more than once."""

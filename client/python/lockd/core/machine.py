@@ -206,10 +206,10 @@ class Machine:
 
     def _describe_errors(self) -> str:
         overloads = [session.locks.overload for session in self._sessions if session.locks.overload]
-        dials = [f"{link.endpoint}: the node does not respond" for link in self._finder.links.values()]
+        dials = [f"{link.endpoint}: no response" for link in self._finder.links.values()]
         errors = self._finder.describe_errors() or "; ".join(dials)
         return "; ".join(filter(None, [*overloads, errors])) or (
-            f"{self._link.endpoint}: the node does not respond" if self._link else "no node responded")
+            f"{self._link.endpoint}: no response" if self._link else "no node responded")
 
     def _on_timeout(self, operation: Operation, now: float) -> None:
         cause = f"the cluster is unavailable ({self._describe_errors()})"
@@ -326,7 +326,7 @@ class Machine:
             session.locks.on_marks(message.marks)
         else:
             by_operator = message.reason == pb.SESSION_END_REASON_REVOKED
-            session.end("an operator has ended its session" if by_operator else "the cluster has ended its session")
+            session.end("an operator ended the session" if by_operator else "the cluster ended the session")
 
     @staticmethod
     def _reject_new_opcodes(link: Link, reason: Any, now: float) -> None:

@@ -39,7 +39,7 @@ class Session:
         return lease is not None and not self.has_expired and not self.has_ended and not lease.remaining(now)
 
     def expire(self, errors: str) -> None:
-        cause = f"its session was not renewed within the TTL of {self._config.ttl:g} s"
+        cause = f"the session was not renewed within the TTL of {self._config.ttl:g} s"
         if self.stall >= self._config.ttl / 2:
             cause += (f", because this process did not run for {self.stall:.1f} s or more. It was suspended, or a long "
                       "call kept other threads from running. Use a longer ttl")
@@ -172,4 +172,4 @@ class Session:
         if opcode == wire.OPEN and error.code != pb.ERROR_CODE_SESSION_ENDED:
             for acquire in self.locks.take_waiters():
                 self._outputs.complete(acquire, not_granted(refusal(error), acquire, message))
-        self.end(f"the cluster has ended its session ({message})")
+        self.end(f"the cluster ended the session ({message})")

@@ -73,7 +73,7 @@ class Decoder:
         while len(data) - start >= _HEADER.size:
             length, checksum, opcode, flags, _, request_id = _HEADER.unpack_from(data, start)
             if not _HEADER.size <= length <= _FRAME_BYTES_MAX:
-                raise ProtocolError("the peer is not a lockd node, or it requires TLS")
+                raise ProtocolError("this is not the client port of a lockd node, or the node requires TLS")
             end = start + length
             if end > len(data):
                 break
