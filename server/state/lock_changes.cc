@@ -9,7 +9,7 @@
 namespace lockd::state {
 namespace {
 
-// A change is this, and then its texts. These bytes never leave the process.
+// The header of an encoded change, which its strings follow. The encoding never leaves the process.
 struct Head {
   uint64_t session;
   uint64_t acquire;

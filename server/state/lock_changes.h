@@ -1,5 +1,5 @@
-// What has happened to locks, in a form that costs an append: apply writes it, and a node keeps the
-// bytes of each entry as they are, for those who watch.
+// The encoding of lock changes. Apply appends each change to a byte string, and the node keeps the
+// bytes of each entry unchanged for watches.
 //
 // Replaying the changes in order reproduces the holds and queues that reads return, except for
 // reserved and delayed holds. A name gets a change when:
@@ -30,31 +30,31 @@ enum class LockChangeKind : uint8_t {
   kGranted,
   kConverted,
   kValue,
-  kReleased,  // by its owner, who may have closed the session
-  kEnded,     // otherwise: see `end`
-  kLeft,      // a request waits here no longer, and was not granted
+  kReleased,  // by its owner, also by closing the session
+  kEnded,     // without a release; see `end`
+  kLeft,      // a request left the queue without a grant
 };
 
-// Of a request for several names there is one for each name.
+// One change of one name.
 struct LockChange {
   LockChangeKind kind = LockChangeKind::kQueued;
   absl::string_view name;
   SessionId session;
   Sequence acquire;
-  FencingToken token;  // zero of kQueued and kLeft
+  FencingToken token;  // zero for kQueued and kLeft
   LockMode mode = LockMode::kExclusive;
   uint64_t permits = 0;
   absl::string_view owner_id;
   absl::string_view value;           // kGranted, kValue
   HoldEnd end = HoldEnd::kReleased;  // kEnded
-  // Of a conversion, kQueued or kConverted: the acquire that the hold goes by until then.
+  // For a conversion (kQueued or kConverted): the acquire id of the hold before the conversion.
   Sequence converts;
 };
 
 void AppendLockChange(std::string* changes, const LockChange& change);
 
-// Takes the first one off `*changes`, which apply has written; its views are into these bytes.
-// False: there is none left.
+// Decodes the first change and removes it from `*changes`. Returns false if none is left. The bytes
+// must come from AppendLockChange(), and the views in `*change` point into them.
 [[nodiscard]] bool NextLockChange(absl::string_view* changes, LockChange* change);
 
 }  // namespace lockd::state

@@ -78,7 +78,8 @@ ChangeMembers ListsOf(const std::vector<Member>& members) {
 absl::Status CheckChange(const ChangeMembers& change, const std::vector<Member>& members,
                          NodeId last_node_id) {
   // Before its Bootstrap a cluster has no members that could change.
-  if (members.empty()) return absl::FailedPreconditionError("the cluster has not been founded");
+  if (members.empty())
+    return absl::FailedPreconditionError("the cluster has not been bootstrapped");
   for (const Member& member : change.added) {
     if (member.node_id > last_node_id) continue;
     return absl::FailedPreconditionError(absl::StrCat("node id ", member.node_id,
@@ -89,7 +90,7 @@ absl::Status CheckChange(const ChangeMembers& change, const std::vector<Member>&
     for (const NodeId id : *list) {
       if (IsIn(members, id) || IsIn(change.added, id)) continue;
       return absl::FailedPreconditionError(
-          absl::StrCat("node ", id, " is not a member, and nothing says who it is"));
+          absl::StrCat("node ", id, " is not a member, and the change does not add it"));
     }
   }
   return absl::OkStatus();

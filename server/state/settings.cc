@@ -13,8 +13,8 @@ namespace {
 
 constexpr size_t kShownNameBytesMax = 64;
 
-// Calls visit(name, field) for each. The binding names all fields: one that is forgotten here does
-// not compile.
+// Calls visit(name, field) for each setting. The structured binding fails to compile if a field is
+// missing here.
 template <typename T, typename Visit>
 void VisitSettings(T& settings, const Visit& visit) {
   auto& [session_ttl_ms_min, session_ttl_ms_max, grace_ms_min, sessions_max, locks_max, waiters_max,
@@ -30,7 +30,7 @@ void VisitSettings(T& settings, const Visit& visit) {
   visit("cleanup_holds_max", cleanup_holds_max);
 }
 
-// What does not fit becomes the highest number that does, which is above every range.
+// Saturates a value that does not fit. The maximum is outside every valid range.
 void Assign(uint64_t value, uint64_t& field) {
   field = value;
 }
@@ -62,7 +62,7 @@ absl::Status ChangeSetting(absl::string_view name, uint64_t value, Settings* set
   const std::string nearest = NearestName(name, names);
   return absl::InvalidArgumentError(
       absl::StrCat("there is no setting ", EscapeName(name.substr(0, kShownNameBytesMax)),
-                   nearest.empty() ? absl::StrCat("; there are ", absl::StrJoin(names, ", "))
+                   nearest.empty() ? absl::StrCat("; the settings are ", absl::StrJoin(names, ", "))
                                    : absl::StrCat("; did you mean ", nearest, "?")));
 }
 

@@ -1,4 +1,4 @@
-// The cluster's settings by name, as operators read and write them.
+// Access to the cluster's settings by the names that operators use.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_STATE_SETTINGS_H_
@@ -20,12 +20,12 @@ struct NamedSetting {
   friend bool operator==(const NamedSetting&, const NamedSetting&) = default;
 };
 
-// All of them, in the order of types.h.
+// Returns all settings, in the order of their declaration in types.h.
 [[nodiscard]] std::vector<NamedSetting> ListSettings(const Settings& settings);
 
-// InvalidArgument: there is no setting of this name; the message has the nearest one. Whether the
-// value is allowed is for ValidateCommand to say, once all that are to change have changed: ranges
-// depend on each other.
+// Sets one setting. If `name` is unknown, returns InvalidArgument with the most similar name. Does
+// not check the value, because the ranges depend on each other: call ValidateCommand after making
+// all changes.
 [[nodiscard]] absl::Status ChangeSetting(absl::string_view name, uint64_t value,
                                          Settings* settings);
 

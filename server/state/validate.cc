@@ -40,7 +40,7 @@ class Checker {
   template <typename N>
   [[gnu::cold, gnu::noinline]] void Complain(const char* field, const char* is, N value, N low,
                                              N high) {
-    Complain(absl::StrCat(field, is, value, ", allowed are ", low, "..", high));
+    Complain(absl::StrCat(field, is, value, ", must be in ", low, "..", high));
   }
   [[gnu::cold, gnu::noinline]] void Complain(absl::string_view message) {
     if (status_.ok()) status_ = absl::InvalidArgumentError(message);
@@ -127,12 +127,12 @@ void Check(Checker& check, const Disconnect& c, const Settings&) {
   check.Id("session_id", c.session.value());
 }
 void CheckMode(Checker& check, LockMode mode, uint64_t permits, uint64_t of) {
-  check.True(FindLockMode(mode) != nullptr, "mode is not one that this version knows");
+  check.True(FindLockMode(mode) != nullptr, "mode is unknown to this version of lockd");
   if (mode == LockMode::kPermits) {
     check.Range("of", of, 1, kPermitsMax);
     check.Range("permits", permits, 1, of);
   } else {
-    check.True(permits == 0 && of == 0, "permits are asked for in a mode that has none");
+    check.True(permits == 0 && of == 0, "permits are requested in a mode that has no permits");
   }
 }
 void Check(Checker& check, const Acquire& c, const Settings&) {
@@ -152,7 +152,7 @@ void Check(Checker& check, const Acquire& c, const Settings&) {
   for (const Claim& claim : more.also) {
     CheckName(check, claim.name);
     CheckMode(check, claim.mode, claim.permits, claim.of);
-    check.True(*before != claim.name, "a name stands twice in one request");
+    check.True(*before != claim.name, "a name appears twice in one request");
     check.True(*before <= claim.name, "the names of a request do not ascend");
     before = &claim.name;
     bytes += claim.name.size();
@@ -160,12 +160,13 @@ void Check(Checker& check, const Acquire& c, const Settings&) {
   check.Size("the names of a request together", bytes, 1, kNamesBytesMax);
   check.True(more.state == HoldState::kHeld && !more.is_part && more.closed_until.is_zero() &&
                  !more.is_wanted && more.first_token.is_zero() && more.revoked_until.is_zero(),
-             "a request says what a hold is");
+             "a request sets fields that only a hold may have");
   check.Size("waited_for_by", more.waited_for_by.size(), 0, kWaitedForByMax);
   check.True(
       std::is_sorted(more.waited_for_by.begin(), more.waited_for_by.end(), std::less_equal<>()),
       "waited_for_by does not ascend");
-  check.True(!more.is_inherited || !more.waited_for_by.empty(), "nothing is inherited");
+  check.True(!more.is_inherited || !more.waited_for_by.empty(),
+             "is_inherited requires waited_for_by");
   if (more.converts.is_zero()) return;
   check.Id("converts_acquire_id", more.converts.value());
   // All else stays as it was granted.
@@ -174,7 +175,7 @@ void Check(Checker& check, const Acquire& c, const Settings&) {
   conversion.waited_for_by = more.waited_for_by;
   conversion.is_inherited = more.is_inherited;
   check.True(c.spec.max_hold_ms == 0 && more == conversion,
-             "a conversion asks for more than another mode");
+             "a conversion may only change the mode");
 }
 void Check(Checker& check, const Release& c, const Settings&) {
   CheckMutation(check, c.mutation);
@@ -300,11 +301,10 @@ absl::Status ValidateCommand(const Command& command, const Settings& settings,
                              uint32_t feature_level) {
   const uint32_t needed = std::visit([](const auto& c) { return NeededLevel(c); }, command);
   if (needed > feature_level) {
-    return absl::InvalidArgumentError(absl::StrCat("this needs feature level ", needed,
-                                                   ", and the cluster is at ", feature_level,
-                                                   ": it follows when all nodes run a version that "
-                                                   "knows it (lockctl status says what it waits "
-                                                   "for)"));
+    return absl::InvalidArgumentError(
+        absl::StrCat("this needs feature level ", needed, ", and the cluster is at ", feature_level,
+                     ": the level is raised after all nodes run a version that supports it "
+                     "(lockctl status shows what blocks it)"));
   }
   Checker check;
   std::visit([&](const auto& c) { Check(check, c, settings); }, command);

@@ -426,7 +426,7 @@ TEST(Settings, AreSeenAndChangedWhileTheClusterWorks) {
   const testing::ProcessResult wrong =
       RunLockctl(cluster, {"settings", "set", "locks_max=7", "sessions_max=0"});
   EXPECT_EQ(wrong.exit_status, kExitRefused);
-  EXPECT_THAT(wrong.error, HasSubstr("sessions_max is 0, allowed are 1.."));
+  EXPECT_THAT(wrong.error, HasSubstr("sessions_max is 0, must be in 1.."));
   const testing::ProcessResult unknown = RunLockctl(cluster, {"settings", "get", "lock_max"});
   EXPECT_EQ(unknown.exit_status, kExitNoSuch);
   EXPECT_THAT(unknown.error, HasSubstr("did you mean locks_max?"));

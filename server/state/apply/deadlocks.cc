@@ -21,12 +21,13 @@ void ForEachNamed(const WaiterRecord& waiter, const Visit& visit) {
   if (!std::binary_search(named.begin(), named.end(), converted)) visit(converted);
 }
 
-// Permits are given back by whoever is done first, so nobody waits for a certain one.
+// Returns true if a request depends on a hold. Permits never count: any holder may free one, so a
+// request does not depend on a particular holder.
 bool IsWaitedFor(LockMode held, LockMode wanted) {
   return held != LockMode::kPermits && (ConflictingHolds(wanted) & BitOf(held)) != 0;
 }
 
-// Breadth first, so that the first way back is the shortest one.
+// A breadth-first search, so the first cycle that it finds is the shortest.
 class Search {
  public:
   Search(const LockTable& locks, const SessionTable& sessions, const Dependences& dependences,
@@ -56,7 +57,7 @@ class Search {
     return true;
   }
 
-  // Goes on to all that this request waits for; whether the start is among them.
+  // Visits everything that request `at` waits for. Returns true if that includes the start request.
   bool LeadsBack(size_t at) {
     at_ = at;
     is_back_ = false;
@@ -73,8 +74,8 @@ class Search {
     return is_back_;
   }
 
-  // In which somebody waits now. Whether the lock has ModeCounts says only what it was once asked
-  // for, which nodes that have loaded a snapshot do not know.
+  // Returns the modes of the current waiters. The result must not depend on whether the lock has
+  // ModeCounts: that reflects past requests, which a node that loaded a snapshot has not seen.
   [[nodiscard]] uint32_t WaitingModes(LockSlot lock) const {
     const LockRecord& record = locks_[lock];
     if (record.modes == kNoRecord) return BitOf(LockMode::kExclusive);
@@ -86,11 +87,11 @@ class Search {
     return modes;
   }
 
-  // Of each mode the nearest one: whoever stands before that one in the same mode waits for nothing
-  // else. So of a lock that was only ever asked for in exclusive mode there is none to go to.
+  // Visits the nearest earlier waiter of each conflicting mode. Waiters further ahead in the same
+  // mode wait for nothing else. If all waiters are exclusive, the caller skips this step.
   void GoToEarlierOnes(WaiterSlot waiter) {
     const WaiterRecord& record = locks_.waiter(waiter);
-    if (record.is_conversion()) return;  // it stands before all
+    if (record.is_conversion()) return;  // a conversion is ahead of all waiters
     const WaiterSlot conversion = locks_.ConversionAt(record.lock);
     if (conversion != kNoRecord &&
         IsWaitedFor(locks_.waiter(conversion).spec.mode, record.spec.mode)) {
@@ -112,7 +113,7 @@ class Search {
   void GoOnThrough(const WaiterRecord& waiter, const HoldRecord& hold) {
     switch (hold.state()) {
       case HoldState::kClosed:
-        return;  // it opens by itself
+        return;  // the delay ends by itself
       case HoldState::kReserved: {
         const auto& acquires = sessions_[hold.session_slot].acquires;
         const auto owner = acquires.find(hold.acquire);
@@ -122,11 +123,11 @@ class Search {
       case HoldState::kHeld:
         break;
     }
-    // The last name of several has what the request has asked for.
+    // In a multi-name hold, the record of the last name has the request's options.
     const HoldSlot last =
         hold.is_part() ? sessions_.FindHold(hold.session_slot, hold.acquire) : kNoRecord;
     const HoldRecord& whole = last == kNoRecord ? hold : locks_.hold(last);
-    if (whole.spec.more && whole.spec.more->wants_notice) return;  // given back when asked for
+    if (whole.spec.more && whole.spec.more->wants_notice) return;  // released on demand
     const AcquireName name{hold.session, hold.acquire};
     if (waiter.session == name.session && waiter.spec.more->converts == name.acquire) return;
     dependences_.ForEach(name, [this](WaiterSlot id) {
@@ -158,7 +159,7 @@ class Search {
   const Dependences& dependences_;
   uint64_t looks_left_;
   std::vector<Reached> reached_;
-  absl::flat_hash_set<WaiterSlot> seen_;  // only asked, never gone through
+  absl::flat_hash_set<WaiterSlot> seen_;  // never iterated, so its order does not matter
   size_t at_ = 0;
   bool is_back_ = false;
 };

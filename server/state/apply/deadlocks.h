@@ -1,10 +1,10 @@
-// Deadlocks: whether a waiting request waits for itself.
+// Deadlock detection: searches the wait-for graph for a cycle through a waiting request.
 //
-// The cluster knows which requests wait for which holds. That the owner of a hold waits for a
-// request it knows only if that request says so (HoldExtras::waited_for_by), or converts the hold:
+// The cluster knows which holds block which requests. It knows that the owner of a hold is waiting
+// for a request only if that request lists the hold (HoldExtras::waited_for_by) or converts it:
 //
-//   request ──waits at a name for──► a hold ──whose owner waits for──► a request that names it
-//                                 └► an earlier request, or one that has reserved the name
+//   request ──is blocked by──► a hold ──whose owner waits for──► a request that lists the hold
+//                           └► an earlier request, or one that has reserved the name
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_STATE_APPLY_DEADLOCKS_H_
@@ -22,17 +22,17 @@
 
 namespace lockd::state {
 
-// Requests and holds that one search looks at, and all searches of an entry.
+// The maximum number of requests and holds visited by one search, and by all searches of an entry.
 inline constexpr uint64_t kCycleLooksMax = 1'000;
 inline constexpr uint64_t kCycleLooksPerEntryMax = 10'000;
 
-// The waiting requests that owners of holds wait for, by hold.
+// An index from each hold to the waiting requests that its owner waits for.
 class Dependences {
  public:
   void Add(const WaiterRecord& waiter, WaiterSlot id);
   void Remove(const WaiterRecord& waiter, WaiterSlot id);
-  // Calls `visit` with each request that the owner of this hold waits for, by position, until it
-  // returns false: there may be as many as there are waiting requests.
+  // Calls `visit` for each request that the owner of `hold` waits for, in position order, until it
+  // returns false. Stopping early matters, because every waiting request could list the same hold.
   template <typename Visit>
   void ForEach(const AcquireName& hold, const Visit& visit) const {
     for (auto at = all_.lower_bound({hold, 0, WaiterSlot(0)}); at != all_.end(); ++at) {
@@ -45,11 +45,11 @@ class Dependences {
   absl::btree_set<std::tuple<AcquireName, uint64_t, WaiterSlot>> all_;  // hold, position, waiter
 };
 
-// How many of these a waiting request is responsible for.
+// Returns the number of elements that `waiter` adds to Dependences.
 [[nodiscard]] size_t DependencesOf(const WaiterRecord& waiter);
 
-// The shortest way from the waiting request back to itself; empty: there is none, or it was not
-// found within `budget` or within kCycleLooksMax.
+// Returns the shortest cycle through `waiter`. The result is empty if there is none, or if the
+// search exceeds `budget` or kCycleLooksMax.
 [[nodiscard]] std::vector<CycleStep> FindCycle(const LockTable& locks, const SessionTable& sessions,
                                                const Dependences& dependences, WaiterSlot waiter,
                                                Budget* budget);

@@ -1,12 +1,12 @@
-// Chain: records of a slab one after the other, in the order in which they came.
+// Chain: an intrusive doubly linked list of slab records, in insertion order.
 //
-//   first ──► record ──next──► record ──next──► record     the last one has no next
-//               │                                  ▲
-//               └─────────────previous─────────────┘       the first one knows the last
+//   first ──► record ──next──► record ──next──► record     the last record has no `next`
+//                │                                  ▲
+//                └─────────────previous─────────────┘      the first points back to the last
 //
-// So the id of the first one is all that the owner keeps, and adding and removing look at few
-// records, however long the chain is. A record has `previous` and `next`, which nobody else sets.
-// If records stand in a second chain, its functions are told which members that one has.
+// The owner stores only the slot of the first record, and appending and removing take constant
+// time. Only these functions may write a record's `previous` and `next`. If a record is also in a
+// second chain, pass that chain's members as template arguments.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_STATE_CONTAINERS_CHAIN_H_
@@ -16,7 +16,7 @@
 
 namespace lockd::state {
 
-// kNoRecord: the chain is empty.
+// Returns the last record, or kNoRecord if the chain is empty.
 template <typename T>
 [[nodiscard]] Slot<T> LastOfChain(const Slab<T>& records, Slot<T> first) {
   return first == kNoRecord ? kNoRecord : records[first].previous;

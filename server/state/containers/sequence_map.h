@@ -1,14 +1,14 @@
-// SequenceMap: values by acquire id, in ascending order, in flat memory.
+// SequenceMap: an ordered map from acquire ids to values, stored in sorted vectors.
 //
-// A session's ids come mostly in order and go soon. For that a sorted vector is fastest, and keeps
-// its memory. But a session may hold a million locks, so the vector is cut into runs:
+// A session's ids mostly arrive in order and are removed soon. A sorted vector is fastest for that,
+// and reuses its memory. But a session may hold a million locks, so the vector is split into runs:
 //
 //   runs_:  from 0 [3 4 9 ... 310]   from 311 [311 312 340 ...]   from 977 []
 //
-// No change moves more than one run's items. Any two neighbours together are more than half a run,
-// which bounds the waste. Only the last run may be empty.
+// A change moves at most the items of one run. Any two adjacent runs together have more than
+// kRunItemsMax / 2 items, which bounds the unused memory. Only the last run may be empty.
 //
-// The functions are those of std::map. Every change invalidates all iterators.
+// The interface follows std::map, but every change invalidates all iterators.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_STATE_CONTAINERS_SEQUENCE_MAP_H_
@@ -26,7 +26,7 @@ namespace lockd::state {
 template <typename V>
 class SequenceMap {
  public:
-  // No std::pair: those are moved one by one.
+  // Unlike std::pair, this struct can be trivially copyable, so a vector moves items in bulk.
   struct Item {
     Sequence first;
     V second;
@@ -44,7 +44,7 @@ class SequenceMap {
     friend class SequenceMap;
     const SequenceMap* map_ = nullptr;
     size_t run_ = 0;
-    const Item* item_ = nullptr;  // null: the end
+    const Item* item_ = nullptr;  // null for end()
   };
 
   [[nodiscard]] size_t size() const { return size_; }
@@ -66,7 +66,7 @@ class SequenceMap {
   }
   [[nodiscard]] bool contains(Sequence key) const { return find(key) != end(); }
 
-  // False: the key is there already.
+  // Returns false, and changes nothing, if the key already exists.
   bool emplace(Sequence key, const V& value) {
     if (runs_.empty()) runs_.emplace_back();
     size_t run = RunOf(key);
@@ -91,7 +91,7 @@ class SequenceMap {
     if (at.run_ > 0 && AreFew(at.run_ - 1)) Join(at.run_ - 1);
   }
 
-  // Gives back the memory that an empty map has kept.
+  // Frees the retained memory if the map is empty.
   void Trim() {
     if (empty()) runs_ = std::vector<Run>();
   }
@@ -108,7 +108,8 @@ class SequenceMap {
                                             [key](const Run& run) { return run.from <= key; });
     return static_cast<size_t>(after - runs_.begin()) - 1;
   }
-  // A new key is mostly the highest, and one that goes the lowest.
+  // Returns the lower bound of `key`. Checks both ends first, because new keys are usually the
+  // highest and removed keys the lowest.
   [[nodiscard]] static ptrdiff_t PlaceIn(const std::vector<Item>& items, Sequence key) {
     if (items.empty() || key <= items.front().first) return 0;
     if (items.back().first < key) return std::ssize(items);
@@ -116,7 +117,7 @@ class SequenceMap {
                                 [key](const Item& item) { return item.first < key; }) -
            items.begin();
   }
-  // `item` is one of this run, or its end.
+  // `item` must point into `run` or to its end.
   [[nodiscard]] Iterator AtOrAfter(size_t run, const Item* item) const {
     if (item == runs_[run].items.data() + runs_[run].items.size()) {
       if (++run == runs_.size() || runs_[run].items.empty()) return end();
@@ -129,7 +130,8 @@ class SequenceMap {
     return at;
   }
 
-  // Makes room for `key` in a full run. Keys that ascend leave full runs behind them.
+  // Makes room for `key` in a full run. If `key` is the highest, starts a new run instead of
+  // halving this one, so ascending keys produce full runs.
   void Split(size_t run, Sequence key) {
     std::vector<Item>& items = runs_[run].items;
     Run next{.from = key, .items = {}};
@@ -142,7 +144,7 @@ class SequenceMap {
     }
     runs_.insert(runs_.begin() + static_cast<ptrdiff_t>(run) + 1, std::move(next));
   }
-  // Both of these: the run and the next one.
+  // AreFew() and Join() act on `run` and the run after it.
   [[nodiscard]] bool AreFew(size_t run) const {
     return runs_[run].items.size() + runs_[run + 1].items.size() <= kRunItemsMax / 2;
   }

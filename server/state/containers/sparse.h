@@ -1,7 +1,6 @@
-// Sparse<T>: a T that is nearly always T{}. It then costs a pointer and no memory of its own.
+// Sparse<T>: stores a T that is nearly always T{}. The default value costs only a null pointer.
 //
-// Copies are deep. A Rare that holds T{} does not exist: `Set` drops it, so that equal values have
-// one form.
+// Copies are deep. Set() never allocates a T{}, so equal values have the same representation.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_STATE_CONTAINERS_SPARSE_H_
@@ -29,7 +28,7 @@ class Sparse {
   Sparse& operator=(Sparse&&) noexcept = default;
   ~Sparse() = default;
 
-  // Whether it is anything but T{}.
+  // Returns true if the value differs from T{}.
   [[nodiscard]] explicit operator bool() const { return value_ != nullptr; }
   [[nodiscard]] const T& operator*() const { return value_ == nullptr ? kDefault : *value_; }
   [[nodiscard]] const T* operator->() const { return &**this; }
@@ -47,7 +46,7 @@ class Sparse {
   }
 
  private:
-  // No function-local one: each look at it would cost a check whether it is there yet.
+  // A function-local static would add an initialization check to every access.
   static inline const T kDefault{};
 
   std::unique_ptr<T> value_;

@@ -1,8 +1,8 @@
-// YoungSlots: the slots of a slab whose records are not in the digest's running sum yet.
+// YoungSlots: the slots of a slab whose records are not yet included in the digest's running sum.
 //
-// Most holds and replies live for a millisecond, and the digest is read once in a thousand entries.
-// So a record that is made or changed is only noted here, and most are gone before anybody hashes
-// them. A slot stays young when its record goes, and so is the next record in it.
+// Most holds and replies live for a millisecond, but the digest is read only once in a thousand
+// entries. So a new or changed record is only noted here, and most records are removed before they
+// are ever hashed. A slot stays young when its record is removed, also for the next record in it.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_STATE_CONTAINERS_YOUNG_SLOTS_H_
@@ -16,7 +16,7 @@
 
 namespace lockd::state {
 
-// Of each kind. To hash so many takes a fraction of a millisecond.
+// The limit for each record type. Hashing this many records takes a fraction of a millisecond.
 inline constexpr size_t kYoungRecordsMax = 2'048;
 
 template <typename T>
@@ -28,7 +28,7 @@ class YoungSlots {
   [[nodiscard]] bool is_full() const { return slots_.size() >= kYoungRecordsMax; }
   [[nodiscard]] const std::vector<Slot<T>>& slots() const { return slots_; }
 
-  // One that is not young.
+  // The slot must not be young already.
   void Add(Slot<T> slot) {
     if (WordOf(slot) >= bits_.size()) bits_.resize(WordOf(slot) + 1);
     bits_[WordOf(slot)] |= BitOf(slot);
@@ -44,7 +44,7 @@ class YoungSlots {
   static uint64_t BitOf(Slot<T> slot) { return uint64_t{1} << (slot.index() % 64); }
 
   std::vector<Slot<T>> slots_;
-  std::vector<uint64_t> bits_;  // by slot
+  std::vector<uint64_t> bits_;  // a bitmap of `slots_`
 };
 
 }  // namespace lockd::state

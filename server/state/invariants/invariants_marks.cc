@@ -1,5 +1,4 @@
-// The invariants of what owners have to know: marks on their holds, and how those before them
-// ended.
+// The invariants of marks on holds (wanted, revoked) and of the table of hold ends.
 
 #include <algorithm>
 #include <functional>
@@ -49,7 +48,7 @@ std::string RevokedKnown(const LockDatabase& db) {
   });
   if (!wrong.empty()) return wrong;
   return ForEachHold(db, [&](HoldSlot, const HoldRecord& hold) {
-    // A dead one may have been confirmed, and is left to the clean-up.
+    // An expired hold may already be confirmed, and only awaits the clean-up.
     if (!hold.is_revoked() || hold.deadline() <= db.time()) return std::string();
     const Session& session = db.sessions()[hold.session_slot];
     const bool is_known =

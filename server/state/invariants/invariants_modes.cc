@@ -7,7 +7,8 @@
 namespace lockd::state {
 namespace {
 
-// Counts the parts of a chain that belong to `hold`; more than there are: one does not.
+// Returns the length of the chain at `first`. If a part does not belong to `hold`, or the chain
+// loops, returns more than the number of hold records.
 uint64_t CountParts(const LockDatabase& db, const HoldRecord& hold, HoldSlot first,
                     HoldState state) {
   const Slab<HoldRecord>& holds = db.locks().hold_slab();

@@ -1,7 +1,6 @@
-// What the checks of invariants.h have in common: walks over all records of a kind.
+// Helpers for the checks of invariants.h, which iterate over all records of one kind.
 //
-// Each check returns what is wrong, empty when nothing is. The walks stop at the first thing that
-// is.
+// Each check returns a description of the first violation, or "" if there is none.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_STATE_INVARIANTS_INVARIANTS_WALK_H_
@@ -47,7 +46,7 @@ std::string ForEachWaiter(const LockDatabase& db, Check check) {
 inline std::string NameOf(const LockRecord& lock) {
   return absl::StrCat("lock '", lock.name.view(), "'");
 }
-// The lock of a hold, once HoldsLinked has seen that it has one.
+// Describes the lock of a hold. Requires that the check HoldsLinked has passed.
 inline std::string NameOf(const LockDatabase& db, const HoldRecord& hold) {
   return NameOf(db.locks()[hold.lock]);
 }

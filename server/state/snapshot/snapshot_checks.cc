@@ -16,7 +16,7 @@ bool IsClaim(LockMode mode, uint64_t permits, uint64_t of) {
          (mode == LockMode::kPermits ? permits >= 1 && permits <= of && of <= kPermitsMax
                                      : permits == 0 && of == 0);
 }
-// Before feature level 2 there was nothing but exclusive locks with a maximum.
+// Feature level 1 has only exclusive locks, whose only option is `max_hold_ms`.
 bool IsHoldSpec(const HoldSpec& spec, uint32_t feature_level) {
   const HoldExtras& more = *spec.more;
   return (feature_level >= 2 || (!spec.more && spec.mode == LockMode::kExclusive)) &&
@@ -33,8 +33,8 @@ bool IsHoldSpec(const HoldSpec& spec, uint32_t feature_level) {
 
 }  // namespace
 
-// Only a request has names to come, and only a part of it is reserved. Marks are on the whole of
-// what is held.
+// A hold has no further names to acquire, and only a part can be reserved. Only the main record of
+// a granted hold can have marks.
 bool IsHold(const HoldSpec& spec, uint32_t feature_level) {
   const HoldExtras& more = *spec.more;
   const bool may_be_marked = more.state == HoldState::kHeld && !more.is_part;

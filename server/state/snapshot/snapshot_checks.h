@@ -1,6 +1,6 @@
-// What can be true of a value in a snapshot, whatever else is there: numbers within their range,
-// enums with a name, and no more than its feature level could say. The loader asks this of each
-// record before it compares it with those before it.
+// Checks of single values in a snapshot: numbers must be in range, enum values known, and features
+// available at the snapshot's feature level. The loader runs these on each record before it checks
+// the record against earlier ones.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_STATE_SNAPSHOT_SNAPSHOT_CHECKS_H_
@@ -17,7 +17,7 @@
 namespace lockd::state {
 
 inline constexpr uint64_t kNumberMax = std::numeric_limits<int64_t>::max();
-// Far above any cluster time, and no sum with a duration overflows.
+// Far above any real cluster time, but low enough that adding a duration cannot overflow.
 inline constexpr ClusterTime kTimeMax{std::numeric_limits<int64_t>::max() / 4};
 
 template <typename E>
@@ -34,10 +34,10 @@ template <typename E>
   return ms >= 0 && ms <= kDurationMsMax;
 }
 
-// Of a hold, and of a request that waits at this name.
+// These return whether `spec` is valid for a hold, and for a request that waits at `name`.
 [[nodiscard]] bool IsHold(const HoldSpec& spec, uint32_t feature_level);
 [[nodiscard]] bool IsRequest(const HoldSpec& spec, absl::string_view name, uint32_t feature_level);
-// Whether the two can be names of one hold.
+// Returns true if both records can be parts of the same multi-name hold.
 [[nodiscard]] bool AreOfOneHold(const HoldRecord& a, const HoldRecord& b);
 
 [[nodiscard]] bool IsKnown(const AcquireResult& r);

@@ -86,7 +86,7 @@ absl::Status SnapshotLoader::OnPart(absl::string_view part) {
 
 absl::Status SnapshotLoader::OnHead(absl::string_view head) {
   if (head.substr(0, kSnapshotMagic.size()) != kSnapshotMagic) {
-    return absl::DataLossError("this is not a snapshot of lockd: it begins with other bytes");
+    return absl::DataLossError("this is not a snapshot of lockd: the magic bytes are wrong");
   }
   version_ = LoadLittle<uint16_t>(head.data() + kSnapshotMagic.size());
   if (version_ == 0 || version_ > kSnapshotVersion) {
@@ -243,7 +243,7 @@ absl::Status SnapshotLoader::OnMember(FieldReader& io) {
   }
   if (members.size() == kMembersMax) return Damaged("there are too many members");
   if (version_ > 1 && member.node_id > tables_.cluster.last_node_id()) {
-    return Damaged(absl::StrCat("node id ", member.node_id, " was never given"));
+    return Damaged(absl::StrCat("node id ", member.node_id, " was never assigned"));
   }
   tables_.cluster.RestoreMember(std::move(member));
   return absl::OkStatus();
@@ -251,12 +251,12 @@ absl::Status SnapshotLoader::OnMember(FieldReader& io) {
 
 absl::Status SnapshotLoader::CheckMembers() const {
   const std::vector<Member>& members = tables_.cluster.members();
-  if (!members.empty() && !HaveVoters(members)) return Damaged("nobody could be elected");
+  if (!members.empty() && !HaveVoters(members)) return Damaged("no member is a voter");
   // Each state has one content.
   const uint16_t version =
       SnapshotVersionOf(tables_.cluster.feature_level(), members, tables_.cluster.last_node_id());
   if (version == version_) return absl::OkStatus();
-  return Damaged(absl::StrCat("what is there is of version ", version, ", not ", version_));
+  return Damaged(absl::StrCat("its content requires format version ", version, ", not ", version_));
 }
 
 // ---- Sessions
@@ -539,7 +539,8 @@ absl::Status SnapshotLoader::OnEnd(FieldReader& io) {
   absl::Status members = CheckMembers();
   if (!members.ok()) return members;
   LeaveLock();
-  if (!parts_.empty() || !reserved_.empty()) return Damaged("a hold of several names is not whole");
+  if (!parts_.empty() || !reserved_.empty())
+    return Damaged("a hold of several names is incomplete");
   const EndRecord found{tables_.sessions.slab().live_count(), tables_.sessions.outcome_count(),
                         database_->lock_count(), tables_.locks.waiter_count(), end_.digest};
   if (found == end_) return absl::OkStatus();

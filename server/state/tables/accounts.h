@@ -1,7 +1,7 @@
-// Accounts: what the sessions of each principal have together, for the quotas of the policy.
+// Accounts: the total usage of each principal's sessions, for the quotas of the policy.
 //
-// All of it follows from the sessions, so it is in no snapshot and no digest. It is counted without
-// a policy, too: the first one finds the numbers there.
+// The usage follows from the sessions, so snapshots and digests omit it. It is also counted while
+// there is no policy, so that the quotas of the first policy apply immediately.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_STATE_TABLES_ACCOUNTS_H_
@@ -17,8 +17,8 @@
 namespace lockd::state {
 
 struct Usage {
-  uint64_t records = 0;   // sessions, ended ones too
-  uint64_t sessions = 0;  // that have not ended
+  uint64_t records = 0;   // sessions, including ended ones
+  uint64_t sessions = 0;  // sessions that have not ended
   uint64_t holds = 0;     // names, held or reserved
   uint64_t waiting_names = 0;
   friend bool operator==(const Usage&, const Usage&) = default;
@@ -26,7 +26,7 @@ struct Usage {
 
 class Account {
  public:
-  // `principal` is that of this account. The limits are looked up once for each policy.
+  // Returns the quotas of this account's `principal`, which are cached for each policy version.
   [[nodiscard]] const QuotaLimits& LimitsUnder(const PolicyRecord& record,
                                                const std::string& principal) const {
     if (policy_version_ != record.version) {
@@ -43,7 +43,7 @@ class Account {
   mutable QuotaLimits limits_;
 };
 
-// By principal; one for each that has a session. Sessions point to them.
+// One account for each principal that has a session. Sessions point into this map.
 using Accounts = std::map<std::string, Account>;
 
 }  // namespace lockd::state

@@ -6,7 +6,7 @@
 namespace lockd::state {
 namespace {
 
-// In one entry, so that forgetting never makes a turn long.
+// The limit for one entry, which keeps a loop iteration short.
 constexpr int kForgottenMax = 1'024;
 
 bool IsOld(ClusterTime at, ClusterTime now) {
@@ -19,7 +19,7 @@ Digest DigestOf(absl::string_view name, HoldEnd end, ClusterTime at) {
 Digest DigestOf(const HoldEnds::Record& record) {
   return DigestOf(record.name, record.end, record.at);
 }
-// Of all names that are not here.
+// Returns the digest of `lost_at_`, which stands for all names without a record.
 Digest DigestOfLost(ClusterTime at) {
   return DigestOf("", HoldEnd::kUnknown, at);
 }

@@ -1,11 +1,9 @@
-// HoldEnds: how the last exclusive holds have ended, of the names where that was no release. Who
-// gets such a lock next may have to clean up after its last owner.
+// HoldEnds: records how the last exclusive hold of a name ended, unless it was released. The next
+// holder receives this, because it may have to clean up after the previous one.
 //
-//   Remember ──► newest ... oldest ──► forgotten: after an hour, or for want of room
-//                    └──► forgotten: somebody was told, and has released the lock
-//
-// At most kHoldEndsMax names are remembered. When the oldest one has to go for a newer one, nothing
-// is certain for an hour of any name that is not here.
+// A record is dropped after an hour, when a later holder releases the lock, or when the table
+// exceeds kHoldEndsMax names. If the oldest record is evicted for space, every name without a
+// record is reported as kUnknown until an hour after the evicted hold ended.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_STATE_TABLES_HOLD_ENDS_H_
@@ -36,12 +34,11 @@ class HoldEnds {
     std::string name;
     HoldEnd end = HoldEnd::kUnknown;
     ClusterTime at;
-    uint64_t number =
-        0;  // ascends in the order in which they were remembered; each node has its own
+    uint64_t number = 0;  // ascends in insertion order; local to this replica
     RecordSlot previous = kNoRecord;
     RecordSlot next = kNoRecord;
   };
-  // What is known of a name. Of several names, the greatest one counts: it was remembered last.
+  // The result of Find(). Among the names of one hold, the greatest result is the most recent.
   struct Known {
     uint64_t number = 0;
     HoldEnd end = HoldEnd::kReleased;
@@ -49,31 +46,31 @@ class HoldEnds {
     friend auto operator<=>(const Known&, const Known&) = default;
   };
 
-  // `digest` outlives the table.
+  // `digest` must outlive the table.
   HoldEnds(DigestSum* digest, const HashKey& hash_key) : digest_(digest), names_(this, hash_key) {}
 
-  // Then nothing but releases is known of any name.
+  // If true, Find() reports kReleased for every name.
   [[nodiscard]] bool empty() const { return first_ == kNoRecord && !lost_at_.has_value(); }
   [[nodiscard]] Known Find(absl::string_view name, ClusterTime now) const;
 
-  // Instead of what was known of this name. `at` never decreases.
+  // Records an end, replacing any earlier record of `name`. `at` must never decrease.
   void Remember(absl::string_view name, HoldEnd end, ClusterTime at);
-  // The last hold was released.
+  // Removes the record of `name`, because its last hold was released.
   void Forget(absl::string_view name);
-  // What is too old: some of it, if it is much.
+  // Removes a bounded number of expired records.
   void ForgetOld(ClusterTime now);
-  // One of another name had to go for want of room; the last one of them ended at this time.
+  // Sets the end time of the last record that was evicted for space.
   void set_lost_at(std::optional<ClusterTime> at);
 
-  // From here on the writer is told what goes, before it does; until it is nullptr again.
+  // Makes the table notify `snapshot` before it removes a record. nullptr stops the notifications.
   void set_snapshot(SnapshotWriter* snapshot) { snapshot_ = snapshot; }
 
   // -- for snapshots and invariants.h --
-  [[nodiscard]] RecordSlot first() const { return first_; }  // the oldest; kNoRecord: there is none
+  [[nodiscard]] RecordSlot first() const { return first_; }  // the oldest record, or kNoRecord
   [[nodiscard]] const Record& operator[](RecordSlot id) const { return records_[id]; }
   [[nodiscard]] const Slab<Record>& slab() const { return records_; }
   [[nodiscard]] std::optional<ClusterTime> lost_at() const { return lost_at_; }
-  // When the last one of all ended.
+  // Returns the time of the most recent end, if any.
   [[nodiscard]] std::optional<ClusterTime> last_at() const {
     return first_ == kNoRecord ? lost_at_ : records_[records_[first_].previous].at;
   }
@@ -93,7 +90,7 @@ class HoldEnds {
   DigestSum* digest_;
   Slab<Record> records_;
   NameIndex<HoldEnds, Record> names_;
-  RecordSlot first_ = kNoRecord;  // of their chain (chain.h)
+  RecordSlot first_ = kNoRecord;  // the head of the chain (chain.h)
   uint64_t last_number_ = 0;
   std::optional<ClusterTime> lost_at_;
   SnapshotWriter* snapshot_ = nullptr;

@@ -287,7 +287,7 @@ asio::awaitable<void> ChangeTheSettings(Client& client) {
   changes.back().value = 0;
   after = co_await client.ChangeSettings(changes, {}, use_awaitable);
   EXPECT_TRUE(absl::IsInvalidArgument(after.status())) << after.status();
-  EXPECT_THAT(std::string(after.status().message()), ::testing::HasSubstr("is 0, allowed are 1.."));
+  EXPECT_THAT(std::string(after.status().message()), ::testing::HasSubstr("is 0, must be in 1.."));
 }
 
 TEST(Rim, SettingsAreReadAndChanged) {

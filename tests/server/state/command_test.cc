@@ -340,35 +340,35 @@ TEST(Validate, NamesFieldValueAndRange) {
   const Member nobody{NodeId(0), "a:1", "a:2", Incarnation(0)};
   const Member one{NodeId(1), "a:1", "a:2", Incarnation(0)};
   const Row rows[] = {
-      {Acquire{no_sequence, "n", {}, 0}, "sequence is 0, allowed are 1..9223372036854775807"},
+      {Acquire{no_sequence, "n", {}, 0}, "sequence is 0, must be in 1..9223372036854775807"},
       {Acquire{huge_sequence, "n", {}, 0}, "sequence is 9223372036854775808"},
       {Acquire{no_session, "n", {}, 0}, "session_id is 0"},
       {Acquire{many_acknowledged, "n", {}, 0},
-       "acknowledged_acquire_ids has size 1025, allowed are 0..1024"},
-      {Acquire{SomeHead(), "", {}, 0}, "name has size 0, allowed are 1..1024"},
+       "acknowledged_acquire_ids has size 1025, must be in 0..1024"},
+      {Acquire{SomeHead(), "", {}, 0}, "name has size 0, must be in 1..1024"},
       {Acquire{SomeHead(), std::string(1025, 'n'), {}, 0}, "name has size 1025"},
       {Acquire{SomeHead(), "n", {0, static_cast<LockMode>(99)}, 0}, "mode"},
-      {Acquire{SomeHead(), "n", {}, -2}, "wait_ms is -2, allowed are -1.."},
+      {Acquire{SomeHead(), "n", {}, -2}, "wait_ms is -2, must be in -1.."},
       {Acquire{SomeHead(), "n", {}, kDurationMsMax + 1}, "wait_ms"},
-      {Acquire{SomeHead(), "n", {-1}, 0}, "max_hold_ms is -1, allowed are 0.."},
+      {Acquire{SomeHead(), "n", {-1}, 0}, "max_hold_ms is -1, must be in 0.."},
       {Release{SomeHead(), "n", FencingToken(0)}, "token is 0"},
       {Cancel{SomeHead(), Sequence(0)}, "acquire_id is 0"},
       {Cancel{SomeHead(), SomeHead().sequence}, "own sequence"},
-      {Reconcile{SomeHead(), Sequence(5), Sequence(4), {}}, "watermark is 4, allowed are 5.."},
+      {Reconcile{SomeHead(), Sequence(5), Sequence(4), {}}, "watermark is 4, must be in 5.."},
       {Reconcile{SomeHead(), Sequence(0), Sequence(9), {Sequence(3), Sequence(2)}}, "ascend"},
-      {OpenSession{kNonce, 0, 0, ""}, "ttl_ms is 0, allowed are 1000..3600000"},
-      {AttachSession{SessionId(1), "short"}, "nonce has size 5, allowed are 16..16"},
+      {OpenSession{kNonce, 0, 0, ""}, "ttl_ms is 0, must be in 1000..3600000"},
+      {AttachSession{SessionId(1), "short"}, "nonce has size 5, must be in 16..16"},
       {Bootstrap{ClusterId(0), 1, {}, {one}}, "cluster_id is 0"},
-      {Bootstrap{ClusterId(1), 0, {}, {one}}, "feature_level is 0, allowed are 1..4294967295"},
+      {Bootstrap{ClusterId(1), 0, {}, {one}}, "feature_level is 0, must be in 1..4294967295"},
       {Bootstrap{ClusterId(1), 1, {}, {}}, "members has size 0"},
       {Bootstrap{ClusterId(1), 1, {}, {one, one}}, "members do not ascend"},
       {RegisterMember{nobody}, "node_id is 0"},
       {Bootstrap{ClusterId(1), 1, {}, MembersFrom(1, kMembersMax + 1)},
-       "members has size 65, allowed are 1..64"},
+       "members has size 65, must be in 1..64"},
       {SetFeatureLevel{0}, "feature_level is 0"},
-      {ChangeTo({}, {}, {}), "voters has size 0, allowed are 1..64"},
-      {ChangeTo({}, {1}, {2}), "voters has size 0, allowed are 1..64"},
-      {ChangeTo({0, 1}, {}, {}), "voters is 0, allowed are 1.."},
+      {ChangeTo({}, {}, {}), "voters has size 0, must be in 1..64"},
+      {ChangeTo({}, {1}, {2}), "voters has size 0, must be in 1..64"},
+      {ChangeTo({0, 1}, {}, {}), "voters is 0, must be in 1.."},
       {ChangeTo({1}, {uint64_t{1} << 63}, {}), "outgoing is 9223372036854775808"},
       {ChangeTo({1}, {}, {0}), "learners is 0"},
       {ChangeTo({2, 1}, {}, {}), "node ids of a list do not ascend"},
@@ -385,7 +385,7 @@ TEST(Validate, NamesFieldValueAndRange) {
       {ChangeMembers{NodeIds({1}), {}, NodeIds({2}), {{NodeId(2), std::string(257, 'a'), "", {}}}},
        "peer_address has size 257"},
       {ChangeMembers{IdsFrom(1, 60), IdsFrom(3, 62), IdsFrom(65, 67), {}},
-       "members has size 65, allowed are 1..64"},
+       "members has size 65, must be in 1..64"},
   };
   for (const Row& row : rows) {
     const absl::Status status = ValidateCommand(row.command, Settings{}, 1);
@@ -406,15 +406,15 @@ TEST(Validate, NamesWhatIsWrongWithARequestForSeveralNames) {
     return with([&](HoldSpec&, HoldExtras& more) { more.also = std::move(claims); });
   };
   EXPECT_EQ(also({{"c"}, {"d", LockMode::kPermits, 1, 2}}), "");
-  EXPECT_THAT(also({{"b"}}), HasSubstr("a name stands twice"));
+  EXPECT_THAT(also({{"b"}}), HasSubstr("a name appears twice"));
   EXPECT_THAT(also({{"a"}}), HasSubstr("do not ascend"));
   EXPECT_THAT(also({{"d"}, {"c"}}), HasSubstr("do not ascend"));
   EXPECT_THAT(also({{""}}), HasSubstr("name has size 0"));
-  EXPECT_THAT(also({{"c", LockMode::kPermits, 3, 2}}), HasSubstr("permits is 3, allowed are 1..2"));
-  EXPECT_THAT(also({{"c", LockMode::kShared, 1, 1}}), HasSubstr("in a mode that has none"));
+  EXPECT_THAT(also({{"c", LockMode::kPermits, 3, 2}}), HasSubstr("permits is 3, must be in 1..2"));
+  EXPECT_THAT(also({{"c", LockMode::kShared, 1, 1}}), HasSubstr("in a mode that has no permits"));
   std::vector<Claim> many;
   for (size_t i = 0; i < kNamesMax; ++i) many.push_back({std::string(i + 1, 'c')});
-  EXPECT_THAT(also(many), HasSubstr("names has size 129, allowed are 1..128"));
+  EXPECT_THAT(also(many), HasSubstr("names has size 129, must be in 1..128"));
   many.clear();
   for (char last = 'A'; last < 'A' + 33; ++last) many.push_back({std::string(1'000, 'c') + last});
   EXPECT_THAT(also(many), HasSubstr("together"));
@@ -425,7 +425,7 @@ TEST(Validate, NamesWhatIsWrongWithARequestForSeveralNames) {
   EXPECT_THAT(with([](HoldSpec& spec, HoldExtras&) { spec.mode = LockMode::kPermits; }),
               HasSubstr("of is 0"));
   EXPECT_THAT(with([](HoldSpec&, HoldExtras& more) { more.is_part = true; }),
-              HasSubstr("says what a hold is"));
+              HasSubstr("sets fields that only a hold may have"));
 }
 
 }  // namespace

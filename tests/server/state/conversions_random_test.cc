@@ -1,5 +1,5 @@
-// Random conversions of holds that are there, compared with the oracle after every entry. The
-// general streams (oracle_test.cc) seldom meet two holds of one lock that both change.
+// Random conversions of existing holds, compared with the oracle after every entry. The general
+// streams of oracle_test.cc seldom convert two holds of the same lock.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -38,11 +38,11 @@ class RandomConverters {
     }
     Apply(std::move(commands));
   }
-  // How often each outcome of a conversion came: at once, and after waiting.
+  // Returns how often each outcome of a conversion occurred, immediately and after waiting.
   [[nodiscard]] const std::map<std::string, uint64_t>& seen() const { return seen_; }
 
  private:
-  using Found = std::pair<Sequence, std::string>;  // an acquire, and the name that it has
+  using Found = std::pair<Sequence, std::string>;  // an acquire id and its lock name
 
   void Apply(std::vector<Command> commands) {
     const LogEntry entry{ClusterTime(time_ms_), Batch{WallTime(time_ms_), commands}};
@@ -176,7 +176,7 @@ void ExpectSameConversions(uint64_t first_seed, uint64_t seeds, int entries) {
     if (::testing::Test::HasFatalFailure()) return;
     for (const auto& [outcome, count] : converters.seen()) seen[outcome] += count;
   }
-  // Each that can be, by its number in AcquireOutcomeKind.
+  // Every possible outcome must occur. The numbers are values of AcquireOutcomeKind.
   for (const char* outcome : {"at once 1", "at once 2", "at once 3", "at once 7", "at once 8",
                               "later 2", "later 4", "later 5", "later 8"}) {
     EXPECT_GT(seen[outcome], seeds / 10) << outcome;

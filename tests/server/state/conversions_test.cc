@@ -1,6 +1,7 @@
-// Holds that get another mode.
+// Tests of converting a hold to another mode. In this example, Ann's conversion to X waits for Ben,
+// but is ahead of Cat:
 //
-//   holds             queue                    ann converts: she waits for ben, and before cat
+//   holds             queue
 //   [ann S] [ben S]   (ann: X)  [cat X]
 
 #include <array>
@@ -46,7 +47,7 @@ class Conversions : public ::testing::Test {
   AcquireResult Convert(Client& client, Sequence converts, LockMode mode, int64_t wait_ms = 0) {
     return Driver::AcquireOf(d_.Do(Request(client, converts, mode, wait_ms)));
   }
-  // A hold of "a"; its acquire is the client's last one.
+  // Acquires "a". Afterwards, `client.last` is the acquire id of the hold.
   Grant Hold(Client& client, LockMode mode) {
     const AcquireResult result = d_.Ask(client, {{"a", mode}});
     EXPECT_EQ(result.kind, kGranted);
@@ -57,7 +58,7 @@ class Conversions : public ::testing::Test {
         d_.Do(state::Release{client.NextHead(), "", FencingToken(0), acquire, false});
     return std::get<ReleaseResult>(result.value).outcome;
   }
-  // What became of requests that waited, by the last entry.
+  // Returns the outcomes that the last entry gave to waiting requests.
   [[nodiscard]] std::vector<std::pair<SessionId, AcquireOutcomeKind>> Outcomes() const {
     std::vector<std::pair<SessionId, AcquireOutcomeKind>> outcomes;
     for (const AcquireDone& done : d_.EventsOf<AcquireDone>()) {
@@ -78,7 +79,7 @@ class Conversions : public ::testing::Test {
   Client ann_, ben_, cat_;
 };
 
-// ---- The rows of the table
+// ---- Immediate outcomes
 
 TEST_F(Conversions, OfWhatIsNotHeldFail) {
   Hold(ann_, kShared);
@@ -173,7 +174,7 @@ TEST_F(Conversions, WaitWithinTheLimitsOnWaitersOnly) {
   EXPECT_EQ(refused.limit, LimitKind::kWaitersMax);
 }
 
-// ---- While one waits
+// ---- While a conversion waits
 
 TEST_F(Conversions, StandBeforeAllWhoWait) {
   Hold(ann_, kShared);
@@ -238,7 +239,7 @@ TEST_F(Conversions, EndWhenTheirHoldIsRevoked) {
   EXPECT_EQ(Convert(ann_, read, kShared).kind, kNoHold);
 }
 
-// Two holds have their maximum at the same time, and the first one to end lets the other convert.
+// Two holds reach `max_hold_ms` together, and the end of the first unblocks the other's conversion.
 TEST_F(Conversions, EndWithADeadHold) {
   for (Client* client : {&ben_, &ann_}) {
     state::Acquire read = Driver::AcquireCommand(client->NextHead(), "a", 0, 1'000);
@@ -321,7 +322,7 @@ constexpr std::array kModesInOrder = {
     LockMode::kUpdate,       LockMode::kSharedIntentExclusive, LockMode::kExclusive};
 
 TEST(ConvertedModes, KeepTheirTokenDownwardsInAllPairs) {
-  // From each of these to IS, IX, S, U, SIX, X: "d" for down.
+  // Rows are the old mode and columns the new one: IS, IX, S, U, SIX, X. "d" marks a downgrade.
   const std::array<std::string, 6> table = {"d-----", "dd----", "d-d---",
                                             "d-dd--", "ddddd-", "dddddd"};
   for (size_t from = 0; from < table.size(); ++from) {
@@ -357,8 +358,8 @@ TEST(ConvertedModes, KeepTheirTokenDownwardsInAllPairs) {
   }
 }
 
-// Clients that take, convert and release at random. The driver checks after each entry that holds
-// are compatible, and that nobody is forgotten.
+// Clients that acquire, convert and release at random. After each entry, the driver checks that the
+// holds are compatible and that no grantable waiter is left waiting.
 class Converters {
  public:
   explicit Converters(uint64_t seed) : random_(seed) {
@@ -391,7 +392,7 @@ class Converters {
     if (result.kind != kQueued) OnOutcome(one, one.client.last, result);
     Collect();
   }
-  // Nobody asks for more.
+  // Releases all holds without making new requests.
   void Finish() {
     for (int round = 0; round < 1'000 && d_.db().lock_count() > 0; ++round) {
       for (One& one : clients_) GiveBack(one);
@@ -399,7 +400,7 @@ class Converters {
     EXPECT_EQ(d_.db().lock_count(), 0U);
     EXPECT_EQ(d_.db().waiter_count(), 0U);
   }
-  // The same state from a snapshot, which was begun some steps ago.
+  // Checks that a snapshot, whose writing overlaps several steps, reproduces the state.
   void CheckSnapshot() {
     LockDatabase& db = d_.db();
     const Digest digest = db.digest();

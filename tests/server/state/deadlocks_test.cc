@@ -1,4 +1,4 @@
-// Requests that would wait for themselves are told so, and no others.
+// A request is reported as a deadlock only if it would wait for itself.
 
 #include <cstdint>
 #include <memory>
@@ -30,12 +30,12 @@ class Deadlocks : public ::testing::Test {
     cat_ = d_.Open();
   }
 
-  // The acquire id of a lock that is granted at once.
+  // Acquires a lock that must be granted immediately, and returns the name of the acquire.
   AcquireName Hold(Client& client, std::string name, LockMode mode = LockMode::kExclusive) {
     EXPECT_EQ(d_.Ask(client, {{std::move(name), mode}}).kind, kGranted);
     return {client.id, client.last};
   }
-  // Waits while the owners of these holds do nothing else.
+  // Sends a waiting request that blocks the owners of the holds in `waited_for_by`.
   AcquireOutcomeKind Wait(Client& client, std::vector<Claim> claims,
                           std::vector<AcquireName> waited_for_by, bool is_inherited = false) {
     state::Acquire acquire =
@@ -136,7 +136,7 @@ TEST_F(Deadlocks, WhatIsReservedCounts) {
   EXPECT_THAT(cycle_, ElementsAre(Step(ann_, "a"), Step(ben_, "b")));
 }
 
-// Ben's request closes the cycle when it comes to its second name.
+// Ben's request closes the cycle when it reaches its second name.
 TEST_F(Deadlocks, ItIsFoundAtTheNextNameToo) {
   const AcquireName c = Hold(ann_, "c");
   const FencingToken b = d_.Lock(cat_, "b").token;
@@ -220,7 +220,7 @@ TEST_F(Deadlocks, NobodyWaitsForACertainPermit) {
 }
 
 TEST_F(Deadlocks, ASearchEndsAtItsBound) {
-  // A thousand readers of "a" whose owners wait for nothing, and then one who waits for Ann.
+  // "a" has a thousand readers that wait for nothing, followed by one reader that waits for Ann.
   const AcquireName b = Hold(ann_, "b");
   for (int i = 0; i < 1'000; ++i) Hold(ben_, "a", kShared);
   const AcquireName last = Hold(cat_, "a", kShared);
@@ -264,8 +264,8 @@ TEST_F(Deadlocks, WhoLooksForRequestsCanStop) {
   EXPECT_THAT(visited, ElementsAre(4, 3));
 }
 
-// A node that has loaded a snapshot does not know that "a" was once asked for in shared mode. The
-// way back leads through the last of a thousand who wait there:
+// A node that has loaded a snapshot does not know that "a" was once requested in shared mode. The
+// cycle passes through the last of a thousand waiters for "a":
 //
 //   Ben ──waits at b──► Ann, last at a ──► Cat, who holds it ──waits at c──► Ben
 TEST_F(Deadlocks, WhatALockWasOnceAskedForDoesNotMatter) {
@@ -277,7 +277,7 @@ TEST_F(Deadlocks, WhatALockWasOnceAskedForDoesNotMatter) {
   const absl::StatusOr<std::unique_ptr<LockDatabase>> loaded = LoadSnapshot(WriteSnapshot(d_.db()));
   ASSERT_TRUE(loaded.ok()) << loaded.status();
 
-  // Both are given the same entries from here on.
+  // From here on, both databases apply the same entries.
   const auto wait = [&](Client& client, const std::string& name,
                         std::vector<AcquireName> waited_for_by) {
     state::Acquire acquire = Driver::AcquireCommand(client.NextHead(), name, kWaitForever);

@@ -1,5 +1,5 @@
-// Whoever knows nothing but the changes of locks, from the first one on, knows who has them and who
-// waits: on random streams, after every entry.
+// Replaying all lock changes must reproduce the holders and waiters. The test checks this after
+// every entry of random streams.
 #include <gtest/gtest.h>
 
 #include <algorithm>

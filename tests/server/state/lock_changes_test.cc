@@ -1,4 +1,4 @@
-// What those who watch locks are told, in the order in which it happened.
+// Tests of the lock changes that apply records for watches, and of their order.
 #include "server/state/lock_changes.h"
 
 #include <string>
@@ -25,7 +25,7 @@ class LockChanges : public ::testing::Test {
     d_.db().set_records_changes(true);
   }
 
-  // Of the last entry, a line for each: "granted a to owner-1".
+  // Returns one line for each change of the last entry, such as "granted a to owner-1".
   [[nodiscard]] std::vector<std::string> Told() const {
     std::vector<std::string> lines;
     absl::string_view changes = d_.changes();

@@ -1,5 +1,5 @@
-// Requests that are more than an exclusive lock on one name: who gets what, when, and what is left.
-// The table of modes and fairness are in lock_modes_test.cc.
+// Tests of requests other than an exclusive lock on one name. The compatibility of modes and
+// fairness are tested in lock_modes_test.cc.
 
 #include <string>
 #include <utility>
@@ -44,7 +44,7 @@ class LockKinds : public ::testing::Test {
         d_.Do(state::Release{client.NextHead(), "", FencingToken(0), acquire, is_unused});
     return std::get<ReleaseResult>(result.value).outcome;
   }
-  // Who got something by the last entry.
+  // Returns the sessions whose waiting requests the last entry granted.
   [[nodiscard]] std::vector<SessionId> Granted() const {
     std::vector<SessionId> sessions;
     for (const AcquireDone& done : d_.EventsOf<AcquireDone>()) {
@@ -91,7 +91,7 @@ TEST_F(LockKinds, AWaitingRequestReservesWhatItHasTaken) {
   EXPECT_EQ(Ask(cat_, {{"a"}}).kind, kBusy);
   const AcquireResult c = Ask(cat_, {{"c"}});
   EXPECT_EQ(c.kind, kGranted) << "names further on are free";
-  // It goes on to c, and waits there.
+  // The request reserves b, and then waits at c.
   d_.Release(ann_, "b", b.token);
   EXPECT_THAT(Granted(), SizeIs(0));
   EXPECT_EQ(d_.db().GetLock("b").state, HoldState::kReserved);
@@ -103,7 +103,7 @@ TEST_F(LockKinds, AWaitingRequestReservesWhatItHasTaken) {
     EXPECT_EQ(d_.db().GetLock(name).state, HoldState::kHeld) << name;
     EXPECT_EQ(d_.db().GetLock(name).token, d_.db().GetLock("a").token) << name;
   }
-  // Whichever name is given, all go.
+  // Releasing any one name releases the whole hold.
   EXPECT_EQ(d_.Release(ben_, "a", d_.db().GetLock("a").token), ReleaseOutcome::kReleased);
   EXPECT_EQ(d_.db().lock_count(), 0U);
 }
@@ -149,7 +149,7 @@ TEST_F(LockKinds, AThousandReadersBehindAWriterAreServedOverSeveralEntries) {
   EXPECT_FALSE(d_.db().HasBacklog());
 }
 
-// Each of them is looked at once: with a step for each pair this would take minutes.
+// The clean-up must visit each waiter once. A quadratic algorithm would take minutes here.
 TEST_F(LockKinds, ACrowdOfWaitersEndsWithItsSession) {
   d_.Lock(ann_, "a");
   constexpr int kWaiters = 30'000;

@@ -1,6 +1,7 @@
-// Who can hold a lock together, and that nobody waits for ever.
+// Tests of the compatibility of modes, and that no request starves. In this example, a new reader
+// queues behind the writer, although it is compatible with the hold:
 //
-//   holds       queue                 a reader comes: behind the writer, though it fits the hold
+//   holds       queue
 //   [reader] <- [writer] [reader]
 #include "server/state/lock_modes.h"
 
@@ -20,11 +21,11 @@
 namespace lockd::state {
 namespace {
 
-// A driver whose cluster knows modes.
+// A driver at feature level 2, which supports modes.
 struct ModesDriver : Driver {
   ModesDriver() { EXPECT_EQ(Do(SetFeatureLevel{2}).refusal, Refusal::kNone); }
 
-  // Of a grant that the last entry gave to one that had waited.
+  // Returns the ids of the waiting acquires that the last entry granted.
   [[nodiscard]] std::vector<Sequence> GrantedAcquires() const {
     std::vector<Sequence> acquires;
     for (const AcquireDone& done : EventsOf<AcquireDone>()) {
@@ -115,8 +116,8 @@ TEST(LockFairness, ALargeRequestForPermitsIsNotPassedBySmallOnes) {
   EXPECT_EQ(done[0].session, large.id);
 }
 
-// Clients that hold what they have until they have all they want, and take names in ascending
-// order: one by one, several at once, or both. Somebody can always go on.
+// Clients that acquire names in ascending order, singly or several at once, and release nothing
+// until they have all of them. At least one client can always make progress.
 class AscendingClients {
  public:
   explicit AscendingClients(uint64_t seed) : random_(seed) {
@@ -126,7 +127,7 @@ class AscendingClients {
     for (int i = 0; i < 8; ++i) clients_.emplace_back().client = d_.Open();
   }
 
-  // False: everybody waits for somebody.
+  // Returns false if all clients are waiting.
   bool Step() {
     std::vector<One*> ready;
     for (One& one : clients_) {
@@ -142,7 +143,7 @@ class AscendingClients {
     }
     return true;
   }
-  // Nobody asks for more; those who have something give it back.
+  // Releases all holds without making new requests.
   void Finish() {
     for (size_t round = 0; round < 100 * clients_.size(); ++round) {
       One& one = clients_[round % clients_.size()];
@@ -163,7 +164,7 @@ class AscendingClients {
   static constexpr uint64_t kNames = 5;
   struct One {
     Client client;
-    uint64_t next = 0;  // the first name that it may still ask for
+    uint64_t next = 0;  // the lowest name that it may still request
     bool waits = false;
     std::string asked;                           // the first name of the last request
     std::map<FencingToken, std::string> tokens;  // what it holds
@@ -204,7 +205,7 @@ class AscendingClients {
     one.waits = false;
     one.tokens[result.grant.token] = one.asked;
   }
-  // What the last entry granted, and what it left for the next ones.
+  // Processes the grants of the last entry, and the backlog that it left for later entries.
   void HandOn() {
     for (;;) {
       for (const AcquireDone& done : d_.EventsOf<AcquireDone>()) {

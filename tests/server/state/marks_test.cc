@@ -1,5 +1,5 @@
-// What owners have to know of their holds: somebody waits for them, an operator has ended them. And
-// what the next ones learn: how the last owner lost the lock.
+// Tests of the marks on holds (wanted, revoked), and of how the next holder learns the way in which
+// the previous hold ended.
 
 #include <string>
 #include <utility>
@@ -26,7 +26,7 @@ class Marks : public ::testing::Test {
     cat_ = d_.Open(20'000);
   }
 
-  // In exclusive mode unless a claim says otherwise; ascending by name.
+  // Sends an acquire. The claims must ascend by name, and their default mode is exclusive.
   AcquireResult Ask(Client& client, std::vector<Claim> claims, int64_t wait_ms = 0,
                     HoldExtras more = {}) {
     state::Acquire acquire = Driver::AcquireCommand(client.NextHead(), claims.at(0).name, wait_ms);
@@ -37,7 +37,7 @@ class Marks : public ::testing::Test {
     acquire.spec.more = std::move(more);
     return Driver::AcquireOf(d_.Do(acquire));
   }
-  // A hold whose owner wants to know when somebody waits for it; the acquire.
+  // Acquires a hold with `wants_notice`, and returns its acquire id.
   Sequence Watch(Client& client, std::vector<Claim> claims) {
     HoldExtras more;
     more.wants_notice = true;
@@ -64,7 +64,8 @@ class Marks : public ::testing::Test {
   [[nodiscard]] std::vector<Sequence> Revoked(const Client& client) {
     return d_.db().RevokedAcquires(client.id);
   }
-  // What a try for this name learns, which then gives it back unused: nothing has changed.
+  // Returns the previous end that a try for `name` reports. The hold is then released as unused,
+  // which leaves the record of that end in place.
   HoldEnd Previous(const std::string& name, LockMode mode = LockMode::kExclusive) {
     const AcquireResult result = Ask(ben_, {{name, mode}});
     EXPECT_EQ(result.kind, kGranted) << name;
@@ -194,7 +195,7 @@ TEST_F(Marks, TheOwnerOfADeadOrRevokedHoldIsNotToldThatItIsWanted) {
   Unlock("a");
   d_.Acquire(ben_, "a");
   EXPECT_THAT(d_.events(), IsEmpty());
-  // Dead, and left by the clean-up of an entry that had no budget for it.
+  // The hold has expired, but the entry's budget was too small to clean it up.
   Settings settings;
   settings.cleanup_holds_max = 1;
   d_.ChangeSettings(settings);
@@ -259,7 +260,7 @@ TEST_F(Marks, UnlockNowFreesAtOnceAndTellsTheOwner) {
   EXPECT_EQ(d_.events()[0], Event(IsRevoked(ann_, hold)));
   EXPECT_EQ(d_.EventsOf<AcquireDone>().at(0).acquire, waits);
   EXPECT_THAT(Revoked(ann_), ElementsAre(hold));
-  // One that was revoked before can be freed too.
+  // A hold that is already revoked can also be freed immediately.
   EXPECT_EQ(Unlock("a").kind, Unlocked::kRevoked);
   EXPECT_EQ(Unlock("a", {}, true).kind, Unlocked::kFreed);
   EXPECT_THAT(d_.events(), IsEmpty());
@@ -375,7 +376,7 @@ TEST_F(Marks, ARevokedSessionIsNotRenewedAnyMore) {
   EXPECT_EQ(d_.Do(TakeOverSession{ann_.id, ann_.nonce, Driver::NonceOf(99)}).refusal,
             Refusal::kSessionEnded);
   EXPECT_EQ(d_.Do(OpenSession{ann_.nonce, 10'000, 0, ""}).refusal, Refusal::kSessionEnded);
-  d_.Lock(ann_, "b");  // all else goes on
+  d_.Lock(ann_, "b");  // other requests still work
   d_.TickAt(end.value());
   EXPECT_THAT(d_.events(), ElementsAre(Event(SessionEnded{ann_.id, SessionEndReason::kRevoked})));
   EXPECT_EQ(Previous("a"), HoldEnd::kRevoked);
@@ -403,7 +404,7 @@ TEST_F(Marks, TheOwnerOfARevokedSessionCanStillReleaseItsHolds) {
   EXPECT_EQ(Previous("b"), HoldEnd::kReleased);
 }
 
-// ---- How the last one ended
+// ---- How the previous hold ended
 
 TEST_F(Marks, TheNextOwnersLearnHowTheLastOneEnded) {
   const auto hold = [&](const char* name) {

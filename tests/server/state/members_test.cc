@@ -178,7 +178,8 @@ TEST_F(Members, ARefusedChangeSaysWhyAndChangesNothing) {
 TEST(MembersUnfounded, DoNotChange) {
   Driver d;
   const ChangeMembers change = ChangeTo({1}, {}, {}, {1});
-  EXPECT_THAT(std::string(d.db().CheckChange(change).message()), HasSubstr("not been founded"));
+  EXPECT_THAT(std::string(d.db().CheckChange(change).message()),
+              HasSubstr("not been bootstrapped"));
   EXPECT_EQ(d.Do(change).refusal, Refusal::kInvalid);
   EXPECT_TRUE(d.db().members().empty());
   EXPECT_EQ(d.db().last_node_id(), NodeId(0));

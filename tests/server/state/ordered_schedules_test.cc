@@ -1,5 +1,5 @@
-// Nobody gets stuck who takes names in ascending order, whatever the schedule: one by one, several
-// in one request, in any mode, and all of these among each other.
+// Clients that acquire names in ascending order never deadlock, under any schedule and with any mix
+// of modes, single-name requests and multi-name requests.
 
 #include <algorithm>
 #include <cstdint>
@@ -18,7 +18,7 @@ namespace {
 constexpr size_t kNames = 6;
 constexpr uint64_t kPermitsOf = 3;
 
-// Takes what its plan says, request by request, and then gives all of it back.
+// Sends the requests of its plan one by one, and then releases all holds.
 struct Worker {
   Client client;
   std::vector<std::vector<Claim>> plan;
@@ -34,7 +34,7 @@ class Schedule {
     for (int i = 0; i < 8; ++i) workers_.push_back({.client = d_.Open(), .plan = NewPlan()});
   }
 
-  // Whether all came to the end of so many plans.
+  // Runs `plans` plans, and returns true if all of them finish.
   bool Run(int plans) {
     while (plans > 0) {
       std::vector<Worker*> ready;

@@ -1,4 +1,4 @@
-// The policy in the replicated state: quotas, whose a session is, and snapshots.
+// Tests of the policy in the replicated state: quotas, the principals of sessions, and snapshots.
 #include <string>
 
 #include "gtest/gtest.h"

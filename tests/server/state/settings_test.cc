@@ -1,4 +1,4 @@
-// Settings by name.
+// Tests of reading and changing settings by name.
 #include "server/state/settings.h"
 
 #include <limits>
@@ -15,7 +15,7 @@ namespace {
 using ::testing::HasSubstr;
 using ::testing::StartsWith;
 
-// By the same name as in the message that refuses it.
+// A validation error must use the same name for a setting as ChangeSetting() does.
 TEST(NamedSettings, EachIsChangedAloneAndCheckedUnderItsName) {
   const std::vector<NamedSetting> before = ListSettings(Settings{});
   std::set<std::string> names;
@@ -29,7 +29,7 @@ TEST(NamedSettings, EachIsChangedAloneAndCheckedUnderItsName) {
     EXPECT_EQ(ListSettings(settings), expected);
     const absl::Status refused = ValidateCommand(SetSettings{settings}, Settings{}, 1);
     EXPECT_THAT(std::string(refused.message()),
-                StartsWith(absl::StrCat(before[i].name, " is 0, allowed are ")));
+                StartsWith(absl::StrCat(before[i].name, " is 0, must be in ")));
   }
 }
 
@@ -50,7 +50,7 @@ TEST(NamedSettings, AnUnknownNameGetsTheNearestOne) {
   };
   EXPECT_EQ(message("sesions_max"), "there is no setting sesions_max; did you mean sessions_max?");
   EXPECT_THAT(message("locks-max"), HasSubstr("did you mean locks_max?"));
-  EXPECT_THAT(message("colour"), HasSubstr("; there are session_ttl_ms_min, "));
+  EXPECT_THAT(message("colour"), HasSubstr("; the settings are session_ttl_ms_min, "));
   EXPECT_LT(message(std::string(60'000, '\xff')).size(), 1'000u);
   EXPECT_EQ(settings, Settings{});
 }

@@ -53,7 +53,7 @@ TEST(YoungRecords, SoAreSessionsAndTheirReplies) {
     sessions.AcknowledgeThrough(slot, Sequence(1));
   }
   ExpectExactSum(sessions, sum);
-  // Also below one that has been summed.
+  // This also adds a reply with a lower sequence number than one that is already summed.
   for (const uint64_t sequence : {uint64_t{4}, uint64_t{3}, uint64_t{5}}) {
     for (const SessionSlot slot : sessions.slab().live_slots()) {
       sessions.AddReply(slot, Sequence(sequence), AcquireResult());

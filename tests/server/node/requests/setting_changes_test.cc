@@ -70,7 +70,7 @@ TEST_F(SettingChange, SeveralChangeTogetherOnEachNodeAndTheOthersStay) {
   env.ExpectSameState();
 }
 
-// Each of them comes while the ones before are on their way to the log.
+// Each change arrives while the earlier ones are still in flight.
 TEST_F(SettingChange, NoneUndoesAnother) {
   TestClient one(env, leader);
   TestClient two(env, leader);
@@ -101,10 +101,10 @@ TEST_F(SettingChange, ARefusalSaysWhatIsAllowedAndChangesNothing) {
   };
   const std::vector<Row> rows = {
       {{}, "no setting is named"},
-      {{{"locks_max", 5}, {"sessions_max", 0}}, "sessions_max is 0, allowed are 1..1073741824"},
+      {{{"locks_max", 5}, {"sessions_max", 0}}, "sessions_max is 0, must be in 1..1073741824"},
       {{{"locks_max", 5}, {"session_max", 7}}, "did you mean sessions_max?"},
       {{{"locks_max", 5}, {"locks_max", 6}}, "locks_max is named twice"},
-      {{{"session_ttl_ms_max", 999}}, "session_ttl_ms_max is 999, allowed are 1000.."},
+      {{{"session_ttl_ms_max", 999}}, "session_ttl_ms_max is 999, must be in 1000.."},
   };
   TestClient admin(env, leader);
   for (const Row& row : rows) {
@@ -114,7 +114,7 @@ TEST_F(SettingChange, ARefusalSaysWhatIsAllowedAndChangesNothing) {
   }
   EXPECT_EQ(env.node(leader).raft().last_index(), last);
   EXPECT_EQ(Get(), before);
-  // The two ends of a range may move at once.
+  // One request may change both ends of a range.
   (void)admin.Call<pb::ChangeSettingsReply>(
       Opcode::kChangeSettings,
       SettingsOf({{"session_ttl_ms_max", 999}, {"session_ttl_ms_min", 500}}));
@@ -130,7 +130,7 @@ TEST_F(SettingChange, OnlyTheLeaderDoesIt) {
   }
 }
 
-// A leader that is cut off neither shows what may be old nor says that a change was made.
+// An isolated leader neither returns possibly stale settings nor confirms a change.
 TEST_F(SettingChange, ALeaderWithoutAMajorityPromisesNothing) {
   TestClient admin(env, leader);
   env.Isolate(leader);
@@ -147,7 +147,7 @@ TEST_F(SettingChange, ALeaderWithoutAMajorityPromisesNothing) {
   env.Rejoin(leader);
   env.RunFor(1'000);
   EXPECT_EQ(Get()["sessions_max"], state::Settings{}.sessions_max);
-  // The next office begins with nothing under way.
+  // The next term starts with no change in flight.
   TestClient again(env, env.AwaitLeader());
   const auto reply = again.Call<pb::ChangeSettingsReply>(Opcode::kChangeSettings,
                                                          SettingsOf({{"sessions_max", 7}}));

@@ -10,7 +10,7 @@
 namespace lockd::state {
 namespace {
 
-// Each change goes to both; each answer must be the same.
+// Applies each change to a SequenceMap and to a reference map, and compares the results.
 class BothMaps {
  public:
   void Insert(uint64_t key) {
@@ -45,7 +45,7 @@ class BothMaps {
   std::map<uint64_t, uint64_t> tree_;
 };
 
-// In phases, so that runs fill up, split, empty and join.
+// The test runs in phases, so that runs fill up, split, empty and join.
 TEST(SequenceMap, IsLikeAMapWhateverTheOrderOfKeys) {
   Random random(1);
   BothMaps maps;

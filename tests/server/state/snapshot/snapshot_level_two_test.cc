@@ -1,5 +1,5 @@
-// Snapshots of what there is since feature level 2: marks on holds, how the last ones ended, and
-// sessions that an operator has ended or another process has taken over.
+// Tests of snapshots with state from feature level 2: marks on holds, hold ends, and sessions that
+// were revoked or transferred.
 
 #include <algorithm>
 #include <functional>
@@ -25,7 +25,7 @@ class LevelTwo : public SnapshotWorld {
  public:
   LevelTwo() {
     RaiseFeatureLevel();
-    // As if there had been too many to remember.
+    // Simulate an eviction from a full table.
     LockDatabaseCorruptor(db()).hold_ends().set_lost_at(ClusterTime(1'500));
     db().CheckInvariants();
   }
@@ -55,7 +55,7 @@ TEST(SnapshotOfLevelTwo, IsLoadedAndWrittenAgainByteForByte) {
   EXPECT_EQ(loaded->deadlines().size(), world.db().deadlines().size());
 }
 
-// The same commands have the same effect on what was loaded: also where names lead to each other.
+// The same commands have the same effect on the loaded state, also for multi-name holds.
 TEST(SnapshotOfLevelTwo, GoesOnAlike) {
   LevelTwo world;
   const auto loaded = LoadLevelTwo(WriteSnapshot(world.db()));
@@ -89,7 +89,7 @@ TEST(SnapshotOfLevelTwo, IsOfVersionThree) {
             testing::ToGoldenDump(golden));
 }
 
-// A dead session that nobody has cleaned up has the nonce under which another one was taken over.
+// A dead session that is not cleaned up yet has the same nonce as a transferred session.
 TEST(SnapshotOfLevelTwo, FindsASessionByTheNonceItWasTakenOverWith) {
   Driver d;
   d.Do(SetFeatureLevel{2});
@@ -191,7 +191,7 @@ TEST(SnapshotOfLevelTwo, EveryChangedByteIsRefused) {
   }
 }
 
-// What no digest would notice.
+// The loader must reject these invalid records even though the digest matches.
 TEST(SnapshotOfLevelTwo, EndsThatCannotBeAreRefused) {
   struct Row {
     const char* complaint;

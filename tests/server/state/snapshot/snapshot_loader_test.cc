@@ -129,7 +129,7 @@ TEST(SnapshotLoader, RefusesMembersThatCannotBe) {
     std::function<void(LockDatabaseCorruptor&)> corrupt;
   };
   const Row rows[] = {
-      {"nobody could be elected",
+      {"no member is a voter",
        [](LockDatabaseCorruptor& c) {
          for (Member& member : c.members()) member.role = MemberRole::kLearner;
        }},
@@ -137,7 +137,8 @@ TEST(SnapshotLoader, RefusesMembersThatCannotBe) {
        [](LockDatabaseCorruptor& c) { c.members().back().role = MemberRole{5}; }},
       {"node 4 has an unknown role",
        [](LockDatabaseCorruptor& c) { c.members().back().role = MemberRole{0}; }},
-      {"node id 4 was never given", [](LockDatabaseCorruptor& c) { c.last_node_id() = NodeId(3); }},
+      {"node id 4 was never assigned",
+       [](LockDatabaseCorruptor& c) { c.last_node_id() = NodeId(3); }},
       {"members do not ascend",
        [](LockDatabaseCorruptor& c) { std::swap(c.members()[0], c.members()[1]); }},
       {"there are too many members",
@@ -172,7 +173,8 @@ TEST(SnapshotLoader, RefusesAVersionThatIsNewerThanNeeded) {
   parts[4].back() = static_cast<char>(MemberRole::kVoter);
   const absl::Status status = LoadSnapshot(Joined(parts)).status();
   EXPECT_EQ(status.code(), absl::StatusCode::kDataLoss);
-  EXPECT_THAT(std::string(status.message()), HasSubstr("what is there is of version 1, not 2"));
+  EXPECT_THAT(std::string(status.message()),
+              HasSubstr("its content requires format version 1, not 2"));
 }
 
 TEST(SnapshotLoader, RefusesOtherFiles) {

@@ -1,4 +1,4 @@
-// The table of how holds have ended, alone: what is told, for how long, and of how many names.
+// Unit tests of HoldEnds: what it reports, for how long, and for how many names.
 
 #include "server/state/tables/hold_ends.h"
 

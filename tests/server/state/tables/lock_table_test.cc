@@ -1,5 +1,5 @@
-// LockTable with several holds of one lock. All modes that there are exclude each other, so no
-// command leads here yet; the table does not ask for modes, and keeps whatever it is given.
+// Tests of LockTable with several holds of one lock. The table does not check the compatibility of
+// modes, so these tests add holds directly.
 
 #include "server/state/tables/lock_table.h"
 
@@ -22,7 +22,7 @@ namespace {
 using ::testing::ElementsAre;
 using ::testing::IsEmpty;
 
-// The lock `a` with four holds and two waiters, and `b` with one hold; numbers up to 9 are drawn.
+// Lock `a` has four holds and two waiters, and `b` has one hold. The numbers up to 9 are in use.
 class SeveralHolds {
  public:
   SeveralHolds() {
@@ -91,7 +91,7 @@ TEST(SeveralHolds, AreRefusedOutOfOrder) {
   EXPECT_DEATH(world.HoldA(5), "holds out of order");
 }
 
-// Between two pieces one of them ends, at each place of the walk, and another one begins.
+// Between two chunks, one hold ends and another is added. The test tries every chunk boundary.
 TEST(SeveralHolds, AreInASnapshotAsTheyWereWhenItBegan) {
   constexpr size_t kPieceBytes = 50;
   const auto write = [](size_t chunks_before, uint64_t ended) {
