@@ -1,4 +1,4 @@
-// What a node can say about itself beside its status, for those who look after it.
+// Diagnostic data that a node offers to operators in addition to its status.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_NODE_DIAGNOSTICS_H_
@@ -15,14 +15,14 @@ namespace lockd::node {
 
 struct FollowerLag {
   NodeId node_id;
-  uint64_t entries = 0;      // of the leader's log that it does not have yet
-  bool is_connected = true;  // it has answered within an election timeout
+  uint64_t entries = 0;      // entries of the leader's log that it lacks
+  bool is_connected = true;  // it has responded within an election timeout
 };
 
 struct Diagnostics {
   LatencyValues latencies;
-  std::vector<FollowerLag> followers;    // of a leader: the other members; ascending
-  std::vector<pb::LockEvent> last_lost;  // holds that ended without a release, the newest last
+  std::vector<FollowerLag> followers;    // on a leader: the other members, by node id
+  std::vector<pb::LockEvent> last_lost;  // holds that ended without a release, oldest first
 };
 
 }  // namespace lockd::node

@@ -20,18 +20,18 @@ void DiskSpace::OnFreeBytes(uint64_t free_bytes, Outbox* outbox) {
   if (is_low_) {
     outbox->Warn(absl::StrCat(
         "disk space is low: ", Shown(free_bytes), " free, the reserve is ", Shown(reserve_bytes_),
-        "; this node refuses new sessions and acquires while it leads, and leaves "
-        "leading to nodes that have space"));
+        "; while this node is the leader, it refuses new sessions and acquires and tries to "
+        "transfer leadership to a node that has space. Free some space on its disk"));
   } else {
-    outbox->Note(absl::StrCat("disk space is back: ", Shown(free_bytes), " free"));
+    outbox->Note(absl::StrCat("disk space has recovered: ", Shown(free_bytes), " free"));
   }
 }
 
 std::string DiskSpace::Refusal() const {
   return absl::StrCat("the leader's disk has ", Shown(free_bytes_.value_or(0)),
                       " free, less than its reserve of ", Shown(reserve_bytes_),
-                      ": no new sessions and acquires until space is back; releases and "
-                      "keep-alives go on");
+                      ": new sessions and acquires are refused until space is freed; releases and "
+                      "keep-alives still work");
 }
 
 }  // namespace lockd::node

@@ -1,9 +1,9 @@
-// Housekeeping: which turns do all that is not about the log and its commands. They look after
-// links, members, digests, versions and time-outs, and nearly always find nothing to do.
+// Housekeeping: decides which loop iterations run the periodic checks of links, members, digests,
+// versions and timeouts. These checks nearly always find nothing to do.
 //
-// A node that wakes for one message finds the processor's caches cold, and pays for each function
-// that it touches. So a turn with only the usual inputs of a busy node leaves the chores out. They
-// are then done within kDelayMsMax: no promise of the node rests on how soon.
+// A node that wakes up for one message has cold CPU caches, so every function that it calls is
+// expensive. An iteration therefore skips housekeeping if it has only the usual inputs of a busy
+// node. Housekeeping then runs within kDelayMsMax. No guarantee depends on that delay.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_NODE_HOUSEKEEPING_H_
@@ -21,7 +21,7 @@ class Housekeeping {
  public:
   static constexpr int64_t kDelayMsMax = 10;
 
-  // -- before a turn --
+  // Report each input before calling BeginTurn().
   void OnUsualInput() { has_usual_input_ = true; }
   void OnOtherInput() { has_other_input_ = true; }
   void OnFrame(Opcode opcode) {
@@ -37,9 +37,9 @@ class Housekeeping {
     has_other_input_ = false;
     if (are_due_) done_at_ = now;
   }
-  // In this turn.
+  // Returns true if the current iteration runs housekeeping.
   [[nodiscard]] bool are_due() const { return are_due_; }
-  // They were done, and have something to do again then.
+  // Call after housekeeping has run. `next_at` is when it next has work.
   void OnDone(LocalTime next_at) { next_at_ = next_at; }
 
   [[nodiscard]] LocalTime NextWakeup() const { return are_due_ ? next_at_ : latest_at(); }

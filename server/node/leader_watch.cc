@@ -12,7 +12,7 @@ int64_t MsBetween(LocalTime from, LocalTime to) {
   return (to - from) / kNanosPerMilli;
 }
 
-// As exact as people want to know.
+// Formats a duration, rounded down to milliseconds, seconds or minutes depending on its size.
 std::string RoundDuration(int64_t ms) {
   const int64_t unit_ms = ms < 1'000 ? 1 : ms < 120'000 ? 1'000 : 60'000;
   return FormatDurationMs(ms / unit_ms * unit_ms);
@@ -21,11 +21,11 @@ std::string RoundDuration(int64_t ms) {
 }  // namespace
 
 void LeaderWatch::OnOfficeLost(LocalTime now) {
-  // Who is there has answered several heartbeats in this time.
+  // A reachable voter replies to several heartbeats in this time.
   const std::vector<NodeId> missing = SilentVoters(now, context_.options.election_ms_min / 2);
   if (context_.is_stopping || IsMajorityWithout(missing)) return;
   context_.outbox.Warn(absl::StrCat("lost the majority: ", Name(missing),
-                                    " not answering, so this node does not lead any more"));
+                                    " not responding, so this node is no longer the leader"));
   owes_end_ = true;
 }
 
@@ -33,7 +33,7 @@ void LeaderWatch::OnTime(LocalTime now) {
   const NodeId leader = context_.raft->leader_id();
   if (!leader.is_zero() || context_.is_stopping) {
     if (owes_end_ && !leader.is_zero()) {
-      context_.outbox.Warn(absl::StrCat("node ", leader, " leads, after ",
+      context_.outbox.Warn(absl::StrCat("node ", leader, " is the leader, after ",
                                         RoundDuration(MsBetween(since_.value_or(now), now)),
                                         " without a leader"));
     }
@@ -50,13 +50,13 @@ void LeaderWatch::OnTime(LocalTime now) {
     const int64_t pause_ms = missing == told_missing_ ? kAgainMs : kAgainIfChangedMs;
     if (MsBetween(*told_at_, now) < pause_ms) return;
   }
-  std::string why = "a majority is there, but has not elected anybody";
+  std::string why = "a majority is reachable, but has not elected a leader";
   if (context_.raft->configuration().voters.empty()) {
     why =
         "no member has sent this node the log. If lockctl member list does not show it, it has "
         "been removed: stop it";
   } else if (!IsMajorityWithout(missing)) {
-    why = absl::StrCat(Name(missing), " not answering, and a majority is needed");
+    why = absl::StrCat(Name(missing), " not responding, and a majority is needed");
   }
   context_.outbox.Warn(absl::StrCat("no leader for ", RoundDuration(without_ms),
                                     ", so no lock can be granted: ", why));

@@ -1,12 +1,12 @@
-// LeaderWatch: tells people, in the log, when the cluster has no leader, who is missing, and when
-// it is over.
+// LeaderWatch: logs when the cluster has no leader, which voters are missing, and when it has a
+// leader again. For example:
 //
-//   node 1   lost the majority: node 2 at b:7421 and node 3 at c:7421 do not answer ...
-//            no leader for 2s: node 2 at b:7421 and node 3 at c:7421 do not answer ...
-//            node 2 leads, after 3m without a leader
+//   lost the majority: node 2 at b:7421 and node 3 at c:7421 are not responding, ...
+//   no leader for 2s, so no lock can be granted: node 2 at b:7421 and ...
+//   node 2 is the leader, after 3m without a leader
 //
-// An election that takes its usual time is not worth a word. Missing is a voter of which no message
-// came lately: without a leader, all that are there ask each other for votes.
+// An election of normal duration is not logged. A voter counts as missing if it has sent no message
+// recently. Without a leader, all running voters keep asking each other for votes.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_NODE_LEADER_WATCH_H_
@@ -27,36 +27,36 @@ namespace lockd::node {
 
 class LeaderWatch {
  public:
-  // Which must outlive this.
+  // `context` must outlive this object.
   explicit LeaderWatch(NodeContext& context)
       : context_(context),
         warn_after_ms_(std::max<int64_t>(2'000, 4 * context.options.election_ms_max)) {}
 
-  // A message of Raft came from this node.
+  // Call for each Raft message from `node`.
   void OnHeard(NodeId node, LocalTime now) { heard_at_[node] = now; }
-  // This node has led until now, and nobody has taken its place.
+  // Call when this node stops being the leader and no other node has replaced it.
   void OnOfficeLost(LocalTime now);
-  // In each turn of a node that takes part.
+  // Call regularly while this node takes part in the cluster.
   void OnTime(LocalTime now);
 
  private:
   static constexpr int64_t kAgainMs = 60'000;
-  static constexpr int64_t kAgainIfChangedMs = 10'000;  // others are missing than before
+  static constexpr int64_t kAgainIfChangedMs = 10'000;  // if the set of missing voters has changed
 
-  // Of which nothing was heard for so long; ascending.
+  // Returns the other voters that have been silent for at least `ms`, in ascending order.
   [[nodiscard]] std::vector<NodeId> SilentVoters(LocalTime now, int64_t ms) const;
-  // Whether the voters that are left can decide anything.
+  // Returns true if the remaining voters form a majority. `missing` must be sorted.
   [[nodiscard]] bool IsMajorityWithout(const std::vector<NodeId>& missing) const;
-  // "node 2 at b:7421 and node 3 at c:7421"
+  // Returns, for example, "node 2 at b:7421 and node 3 at c:7421 are".
   [[nodiscard]] std::string Name(const std::vector<NodeId>& nodes) const;
 
   NodeContext& context_;
   const int64_t warn_after_ms_;
   std::map<NodeId, LocalTime> heard_at_;
-  std::optional<LocalTime> since_;    // there is no leader
-  std::optional<LocalTime> told_at_;  // that there is none
+  std::optional<LocalTime> since_;    // when the leader was lost
+  std::optional<LocalTime> told_at_;  // when the last warning was logged
   std::vector<NodeId> told_missing_;
-  bool owes_end_ = false;  // people wait to read that it is over
+  bool owes_end_ = false;  // the recovery must be logged
 };
 
 }  // namespace lockd::node

@@ -77,10 +77,10 @@ void Proposer::ProposeRestore(state::Bootstrap founding) {
   const uint64_t last = context_.database->last_number();
   const std::optional<uint64_t> numbers_from = state::NumbersFrom(last, wall_now_);
   if (!numbers_from) {
-    bootstrap_obstacle_ =
-        absl::StrCat("waiting to found the cluster: the backup has tokens up to ", last,
-                     ", from this second or a later one by this node's clock. If the clock is "
-                     "right, this takes at most a second; otherwise set the clock");
+    bootstrap_obstacle_ = absl::StrCat(
+        "waiting to bootstrap the restored cluster: the backup has tokens up to ", last,
+        ", which this node's clock dates to the current second or later. If the clock is right, "
+        "this takes at most a second; otherwise set the clock");
     return;
   }
   bootstrap_obstacle_.clear();

@@ -174,7 +174,7 @@ TEST_F(DiskTroubleTest, ALeaderLowOnSpaceTakesNoNewWorkUntilSpaceIsBack) {
   disks_[0].End();
   EXPECT_EQ(later.get().status, AcquireStatus::kGranted);
   EXPECT_THAT(cluster_->ReadLog(0), HasSubstr("disk space is low: 15 MiB free"));
-  EXPECT_THAT(cluster_->ReadLog(0), HasSubstr("disk space is back"));
+  EXPECT_THAT(cluster_->ReadLog(0), HasSubstr("disk space has recovered"));
 }
 
 TEST_F(DiskTroubleTest, ALeaderLowOnSpaceHandsOverWhileOthersHaveSome) {
@@ -187,7 +187,7 @@ TEST_F(DiskTroubleTest, ALeaderLowOnSpaceHandsOverWhileOthersHaveSome) {
       Eventually([&] { return Status(full).disk_is_low && Status(full).role != "leader"; }));
   EXPECT_EQ(session_->Acquire("new work").status, AcquireStatus::kGranted);
   EXPECT_TRUE(held.lock.held());
-  EXPECT_THAT(cluster_->ReadLog(full), HasSubstr("handing leadership over to node"));
+  EXPECT_THAT(cluster_->ReadLog(full), HasSubstr("transferring leadership to node"));
 }
 
 TEST_F(DiskTroubleTest, ALeaderWhoseDiskStallsMakesWayAndGrantsGoOn) {

@@ -86,7 +86,7 @@ TEST(HandOver, PlannedRestartsOfEveryNodeFailNoRequest) {
     of_leaders.push_back(load.TakeLongestGap());
     // Rarely it led no more when the signal came.
     handed_over +=
-        cluster.ReadLog(leader).find("handing leadership over to node") != std::string::npos;
+        cluster.ReadLog(leader).find("transferring leadership to node") != std::string::npos;
     cluster.Start(leader);
     AwaitBack(cluster, leader);
   }

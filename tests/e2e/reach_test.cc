@@ -116,7 +116,7 @@ TEST(Reach, EachCommandSaysWhyThereIsNoLeader) {
       cluster.endpoint(0),
       absl::StrCat("the cluster has not formed yet: this node's data directory is empty; "
                    "waiting for the first start of the cluster: node 2 at ",
-                   cluster.peer_address(1), " has not been heard"));
+                   cluster.peer_address(1), " has not responded"));
   ExpectEachSays(
       cluster.peer_address(0),
       absl::StrCat("this is lockd's peer port; clients connect to ", cluster.endpoint(0)));

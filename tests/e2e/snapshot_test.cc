@@ -85,7 +85,7 @@ TEST_F(Snapshots, AFollowerThatWasAwayCatchesUpWithOneAndAllRestartFromThem) {
   cluster_.WaitUntilAlike();
   EXPECT_EQ(Status(follower).snapshots_received, 1u);
   EXPECT_GT(Status(follower).first_index, last);
-  EXPECT_THAT(cluster_.ReadLog(follower), HasSubstr("taken over from the leader"));
+  EXPECT_THAT(cluster_.ReadLog(follower), HasSubstr("installed from the leader's snapshot"));
   Churn(64);
   cluster_.WaitUntilAlike();
   for (size_t node = 0; node < 3; ++node) {

@@ -6,8 +6,9 @@
 
 namespace lockd::node {
 
-// Without a policy a token names nobody, and does not give way to the certificate either: its
-// sessions stay anonymous, so that their client can still attach once the token has a principal.
+// Without a policy, an access token identifies no principal, and the certificate is not used in its
+// place. The client's sessions thus stay anonymous, so it can still attach to them after a policy
+// has assigned the token to a principal.
 Caller::Caller(std::shared_ptr<const state::PolicyRecord> policy, const Credentials& credentials,
                RightsCache* cache)
     : policy_(std::move(policy)) {

@@ -1,4 +1,4 @@
-// Caller: who a client is under one policy, and what it may do.
+// Caller: the principal and the rights of a client under one policy.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_NODE_ACCESS_CALLER_H_
@@ -17,16 +17,16 @@ namespace lockd::node {
 
 class Caller {
  public:
-  Caller() = default;  // nobody, who may do nothing
+  Caller() = default;  // has no rights
   Caller(std::shared_ptr<const state::PolicyRecord> policy, const Credentials& credentials,
          RightsCache* cache);
 
   [[nodiscard]] bool IsUnder(const std::shared_ptr<const state::PolicyRecord>& policy) const {
     return policy_ == policy;
   }
-  // As sessions have it: empty if it is anonymous, or its token is not known.
+  // Returns the principal as sessions store it: empty for an anonymous client or an unknown token.
   [[nodiscard]] const std::string& principal() const { return principal_; }
-  // For people.
+  // Returns a human-readable name for messages and logs.
   [[nodiscard]] absl::string_view name() const;
   [[nodiscard]] const Rights& rights() const;
 

@@ -1,4 +1,4 @@
-// Credentials: what is known of the other end of a client connection.
+// Credentials: what the node knows about the identity of a client connection.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_NODE_ACCESS_CREDENTIALS_H_
@@ -11,11 +11,12 @@
 namespace lockd::node {
 
 struct Credentials {
-  std::string address{};  // for people
+  std::string address{};  // for logs and messages
   bool is_encrypted = false;
-  std::string certificate_name{};  // the common name of a certificate that was verified
-  std::string token_sha256{};      // of the token that it has shown; counts before the certificate
-  // Its certificate is that of a node of this cluster: of this one, or if that is zero, of any.
+  std::string certificate_name{};  // the common name of the verified certificate
+  std::string token_sha256{};      // of the access token; takes precedence over the certificate
+  // True if the certificate belongs to a node of this cluster: to `node_id`, or to any node if
+  // `node_id` is zero.
   bool is_node = false;
   NodeId node_id{};
 };

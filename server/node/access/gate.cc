@@ -11,12 +11,12 @@
 namespace lockd::node {
 namespace {
 
-// A request may have a name of any length: it is validated only behind the gate.
+// Truncates the name, because requests are validated only after they have passed the gate.
 std::string ShownName(const Need& need) {
   return std::string(need.name.substr(0, kLockNameBytesMax));
 }
 
-// What follows "may not".
+// Returns the text that follows "may not" in a denial.
 std::string DeedOf(const Need& need, Opcode opcode) {
   const absl::string_view verb = NameOf(need.verb);
   const std::string name = absl::StrCat("\"", ShownName(need), "\"");
@@ -59,7 +59,7 @@ std::optional<Need> Gate::Unmet(const RequestRef& request, const Need& need) con
       is_met = caller.rights().AllowSome(need.verb, need.name);
       break;
     case Need::Of::kSession: {
-      if (links_.EpochOn(request.connection, need.session)) break;  // it has passed before
+      if (links_.EpochOn(request.connection, need.session)) break;  // checked at open or attach
       const absl::string_view owner = context_.database->PrincipalOf(need.session);
       is_met = owner.empty() || owner == caller.principal();
       break;
@@ -72,7 +72,8 @@ std::optional<Need> Gate::Unmet(const RequestRef& request, const Need& need) con
 std::optional<Need> Gate::Examine(RequestRef* request, pb::AcquireRequest* wire) const {
   const Caller& caller = links_.CallerOf(request->connection);
   const state::LockDatabase& database = *context_.database;
-  // Whoever could say that a stranger waits for it could make deadlocks up, and learn from them.
+  // A client that could name other principals' holds could fabricate deadlocks, and learn about
+  // those holds from the reported cycles.
   auto& named = *wire->mutable_waited_for_by();
   const auto is_anothers = [&](const pb::AcquireName& hold) {
     const SessionId session{hold.session_id()};
@@ -90,8 +91,9 @@ std::optional<Need> Gate::Examine(RequestRef* request, pb::AcquireRequest* wire)
   look_at(wire->name());
   for (const pb::Claim& claim : wire->also()) look_at(claim.name());
   if (!unmet) return std::nullopt;
-  // A repeat of what an earlier policy allowed must learn its outcome: it may hold the lock (P6).
-  // The first try is applied by now if it ever will be, for the attach between the two is.
+  // A retry of a request that an earlier policy allowed must get its outcome, because the client
+  // may hold the lock. If the first attempt is ever applied, it has been applied by now: the attach
+  // between the two attempts has been applied.
   const pb::Mutation& mutation = wire->mutation();
   if (database.HasReply(SessionId{mutation.session_id()}, Sequence{mutation.sequence()})) {
     return std::nullopt;
@@ -103,7 +105,7 @@ bool Gate::Record(const FrameView& frame, RequestRef* request,
                   const google::protobuf::Message& wire, absl::string_view trace_id,
                   const std::optional<Need>& unmet) {
   if (!context_.is_serving && IsForLeader(frame)) {
-    // The leader decides: its policy may be a newer one.
+    // Only the leader denies such a request, because it may have a newer policy.
     if (unmet) links_.ReplyNotServing(*request);
     return !unmet;
   }
@@ -114,7 +116,7 @@ bool Gate::Record(const FrameView& frame, RequestRef* request,
 }
 
 bool Gate::Allows(const RequestRef& request, const Need& need) {
-  // The answer to a client that has gone goes nowhere.
+  // If the client has disconnected, the reply is dropped anyway.
   if (!links_.IsOpen(request.connection) || !Unmet(request, need)) return true;
   Deny(request, need, links_.TraceIdOf(request.connection));
   return false;

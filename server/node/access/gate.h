@@ -1,12 +1,12 @@
-// Gate: the one place where requests meet the policy. The router shows it every request before any
-// other part of the node sees it.
+// Gate: checks requests against the access policy. The router passes every request through it
+// before any other part of the node sees the request.
 //
-//   request ──► needs.h: what it needs ──► allowed: on to its part; the journal awaits the answer
-//                                      └─► denied: answered, counted, audited
+//   request ──► required right (needs.h) ──► allowed: handled; the journal waits for the reply
+//                                        └─► denied: refused, counted and audited
 //
-// A denial depends on the request and the policy only, never on what is locked. A node goes by the
-// policy that it has applied. What is answered later than it was asked passes again (Allows), so
-// that no state is ever shown under an older policy than its own.
+// A denial depends only on the request and the policy, never on the state of the locks. Each node
+// uses the policy that it has applied. A request whose reply is deferred is checked again with
+// Allows(), so a reply never reveals state under a policy that is older than that state.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_NODE_ACCESS_GATE_H_
@@ -25,10 +25,10 @@ namespace lockd::node {
 
 class Gate {
  public:
-  // Both must outlive this.
+  // Both arguments must outlive this object.
   Gate(NodeContext& context, ClientLinks& links) : context_(context), links_(links) {}
 
-  // False: it was answered here.
+  // Returns true if the request may proceed. Otherwise, replies with an error and returns false.
   template <typename Request>
   [[nodiscard]] bool Admits(const FrameView& frame, RequestRef* request, Request* wire) {
     absl::string_view trace_id = links_.TraceIdOf(request->connection);
@@ -41,14 +41,16 @@ class Gate {
     if (!unmet && trace_id.empty() && !Journal::IsAudited(request->opcode)) return true;
     return Record(frame, request, *wire, trace_id, unmet);
   }
-  // Before a late answer. False: it was answered here.
+  // Checks a request again before its deferred reply. If it is denied, replies and returns false.
   [[nodiscard]] bool Allows(const RequestRef& request, const Need& need);
 
  private:
   [[nodiscard]] std::optional<Need> Unmet(const RequestRef& request, const Need& need) const;
-  // The first name that may not be locked. Takes out of the request what is not its business.
+  // Returns the need for the first name that the caller may not lock, or nullopt. Also removes the
+  // holds of other principals from `waited_for_by`, and sets `hides_queue` if the caller may not
+  // read one of the names.
   [[nodiscard]] std::optional<Need> Examine(RequestRef* request, pb::AcquireRequest* wire) const;
-  // The rest of Admits, for the few requests that leave a line somewhere.
+  // The slow path of Admits(), for requests that are denied, traced or audited.
   [[nodiscard]] bool Record(const FrameView& frame, RequestRef* request,
                             const google::protobuf::Message& wire, absl::string_view trace_id,
                             const std::optional<Need>& unmet);

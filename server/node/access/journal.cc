@@ -10,7 +10,7 @@
 namespace lockd::node {
 namespace {
 
-// Clients send these again and again by themselves.
+// Returns true for requests that clients repeat automatically, which would flood the logs.
 bool IsRoutine(Opcode opcode, const google::protobuf::Message& wire) {
   if (opcode == Opcode::kReadSnapshot) {
     return static_cast<const pb::ReadSnapshotRequest&>(wire).offset() != 0;
@@ -29,7 +29,7 @@ void Journal::OnRequestReceived(RequestRef* request, const google::protobuf::Mes
                           context_.options.audit != AuditLevel::kOff,
             .is_traced = flags.is_traced && MayTraceOneMore()};
   if (!line.is_audited && !line.is_traced) return;
-  if (flags.is_allowed) AddMessageFields(wire, &line.fields);  // else the error says it
+  if (flags.is_allowed) AddMessageFields(wire, &line.fields);  // a denial has its own details
   request->journal_line = last_line_ = NextRequestId(last_line_);
   unanswered_[last_line_] = std::move(line);
 }
@@ -42,7 +42,7 @@ bool Journal::MayTraceOneMore() {
   if (++traces_ == kTracesPerSecondMax + 1) {
     context_.outbox.Note(
         absl::StrCat("more than ", kTracesPerSecondMax,
-                     " requests of this second have a trace id: the rest is not shown"));
+                     " requests in this second have a trace id; the rest are not logged"));
   }
   return traces_ <= kTracesPerSecondMax;
 }

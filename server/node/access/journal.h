@@ -1,8 +1,8 @@
-// Journal: the lines that requests and entries leave behind. Those of the audit log are for changes
-// by operators, denials, ends of holds that were no release, and perhaps grants. A request with a
-// trace id leaves one in the node's own log.
+// Journal: writes the audit log and the request traces.
 //
-// The line of a request is made when it is answered, and has the result.
+// The audit log records operators' changes, denials, holds that ended without a release, and
+// optionally grants. A request with a trace id produces a line in the node's own log. The line for
+// a request is written when the node replies, so that it includes the result.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_NODE_ACCESS_JOURNAL_H_
@@ -24,13 +24,13 @@ namespace lockd::node {
 
 class Journal {
  public:
-  // Clients choose what is traced. They must not be able to drown the log.
+  // Clients choose what is traced, so this limit keeps them from flooding the log.
   static constexpr int kTracesPerSecondMax = 100;
 
-  // `context` must outlive this.
+  // `context` must outlive this object.
   explicit Journal(NodeContext& context) : context_(context) {}
 
-  // What operators ask, but for the two questions that change nothing and give no locks away.
+  // Returns true for operators' requests, except two that change nothing and reveal no locks.
   [[nodiscard]] static bool IsAudited(Opcode opcode) {
     return opcode >= Opcode::kTransferLeadership && opcode != Opcode::kGetSettings &&
            opcode != Opcode::kGetPolicy;
@@ -40,13 +40,13 @@ class Journal {
     bool is_allowed = true;
     bool is_traced = false;
   };
-  // Marks the request if it is to leave a line.
+  // If the request is to be audited or traced, starts its line and sets `request->journal_line`.
   void OnRequestReceived(RequestRef* request, const google::protobuf::Message& wire, Fields who,
                          RequestFlags flags);
-  // Of a marked request, also if its client has gone.
+  // These complete the line of a request. Call them even if the client has disconnected.
   void OnAnswer(const RequestRef& request, const google::protobuf::Message& reply);
   void OnError(const RequestRef& request, pb::ErrorCode code, absl::string_view message);
-  // What an entry has done to locks (state/lock_changes.h).
+  // Audits the lock changes of an applied entry (state/lock_changes.h).
   void OnApplied(raft::Index index, absl::string_view changes);
 
   void Audit(absl::string_view event, Fields fields);

@@ -22,7 +22,7 @@ constexpr absl::string_view kShownFields[] = {
     "lock_id", "mode",   "mutation",      "name",       "node_id",    "owner_id", "peer_address",
     "prefix",  "reason", "result",        "session_id", "to_node_id", "token"};
 
-// UNLOCK_RESULT_NOT_HELD is "not_held": the first value of each enum shows the common beginning.
+// Converts UNLOCK_RESULT_NOT_HELD to "not_held". The prefix is taken from the enum's first value.
 std::string TextOfEnum(const google::protobuf::EnumDescriptor& type, int number) {
   const google::protobuf::EnumValueDescriptor* const value = type.FindValueByNumber(number);
   if (value == nullptr) return absl::StrCat(number);
@@ -38,7 +38,7 @@ std::string TextOfField(const Message& message, const FieldDescriptor* field) {
     case FieldDescriptor::CPPTYPE_UINT32:
       return absl::StrCat(reflection.GetUInt32(message, field));
     case FieldDescriptor::CPPTYPE_BOOL:
-      return "true";  // it is set
+      return "true";  // false is never listed as set
     case FieldDescriptor::CPPTYPE_ENUM:
       return TextOfEnum(*field->enum_type(), reflection.GetEnumValue(message, field));
     case FieldDescriptor::CPPTYPE_STRING:
@@ -48,7 +48,7 @@ std::string TextOfField(const Message& message, const FieldDescriptor* field) {
   }
 }
 
-// What is set as a whole is shown as a whole, in the text format of Protocol Buffers.
+// Adds new settings or a new policy as one field in protobuf text format, without token hashes.
 void AddWholes(const Message& message, Fields* fields) {
   if (const auto* change = dynamic_cast<const pb::ChangeSettingsRequest*>(&message)) {
     SetField("settings", change->ShortDebugString(), fields);

@@ -1,7 +1,7 @@
-// What logs show of requests, replies and events.
+// Converts requests, replies and events into log fields.
 //
-// Only fields that are listed by name are shown. So no secret reaches a log, and no value of a
-// lock, whatever is added to the protocol.
+// Only fields on an allowlist are converted. So secrets and lock values never reach a log, even if
+// the protocol gains new fields.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_NODE_ACCESS_MESSAGE_FIELDS_H_
@@ -15,9 +15,9 @@
 
 namespace lockd::node {
 
-// Replaces a field with this key, or adds one.
+// Sets the field with this key, adding it if necessary.
 void SetField(absl::string_view key, std::string value, Fields* fields);
-// Those that are set.
+// Adds the fields of `message` that are set and on the allowlist.
 void AddMessageFields(const google::protobuf::Message& message, Fields* fields);
 
 }  // namespace lockd::node

@@ -1,7 +1,7 @@
-// What each kind of request needs of the policy. A kind that is missing here does not compile.
+// The right that each kind of request requires. A request without a NeedOf() does not compile.
 //
-// What only keeps a session and its locks alive, or gives them back, needs nothing: a change of the
-// policy takes no lock away.
+// Requests that only keep a session alive or release its locks require no verb, so a change of the
+// policy never takes a lock away.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_NODE_ACCESS_NEEDS_H_
@@ -19,12 +19,12 @@ namespace lockd::node {
 struct Need {
   enum class Of : uint8_t {
     kNothing,
-    kAnyRule,  // the policy knows the principal
+    kAnyRule,  // any rule names the principal
     kCluster,
     kName,
-    kSomeNames,  // one of those that begin with `name`
-    kAllNames,   // all that begin with `name`
-    kSession,    // it is the principal's own
+    kSomeNames,  // at least one name with the prefix `name`
+    kAllNames,   // all names with the prefix `name`
+    kSession,    // the session belongs to the principal
   };
   Of of = Of::kNothing;
   Verb verb = Verb::kLock;
@@ -57,7 +57,7 @@ inline Need NeedOf(const pb::CancelRequest& wire) {
 inline Need NeedOf(const pb::ReconcileRequest& wire) {
   return NeedOf(wire.mutation());
 }
-// These count only on the connection that their session is attached to.
+// These affect only sessions that are attached to the same connection.
 inline Need NeedOf(const pb::KeepAliveRequest&) {
   return {};
 }
@@ -68,7 +68,8 @@ inline Need NeedOf(const pb::CloseSessionRequest&) {
   return {};
 }
 
-// Clients find the members by the status. `lockctl health` reads the settings through a majority.
+// Clients discover the members through the status. `lockctl health` reads the settings to test for
+// a quorum.
 inline Need NeedOf(const pb::GetSettingsRequest&) {
   return {};
 }
@@ -84,7 +85,7 @@ inline Need NeedOf(const pb::ListLocksRequest& wire) {
 inline Need NeedOf(const pb::ListSessionsRequest&) {
   return {Need::Of::kAnyRule, Verb::kRead};
 }
-// Of a prefix all names: the moment of an answer would tell of those that are left out.
+// A prefix watch needs all names: the timing of replies would reveal events that were filtered out.
 inline Need NeedOf(const pb::WatchRequest& wire) {
   if (wire.name().empty()) return {Need::Of::kAllNames, Verb::kWatch, wire.prefix()};
   return {Need::Of::kName, Verb::kWatch, wire.name()};

@@ -19,7 +19,7 @@ constexpr int64_t kOfferPauseMs = 500;
 
 void PolicyChanges::On(const RequestRef& request, const pb::SetPolicyRequest& wire) {
   state::SetPolicy command{PolicyOf(wire.policy())};
-  // What else is wrong, Submit says.
+  // Submit() reports all other errors.
   if (context_.is_serving && Validate(command.policy).ok()) {
     if (const std::string why = WhyRefused(request.connection, command.policy); !why.empty()) {
       links_.ReplyError(request, pb::ERROR_CODE_INVALID_ARGUMENT, why);
@@ -37,12 +37,12 @@ std::string PolicyChanges::WhyRefused(ConnectionId author, const Policy& policy)
                         " accepts plain connections: start it with --certificate, --key and "
                         "--authority, and without --tls optional");
   }
-  // Later ones do not wait for a node: a right must be taken away at once.
+  // Only the first policy requires all nodes to be up. Revoking a right must not wait for a node.
   for (const state::Member& peer : context_.formation.peers()) {
     if (context_.database->has_policy() || peer_links_.IsLinked(peer.node_id)) continue;
     return absl::StrCat(
-        "the first policy needs all nodes up, to see that they require TLS, and node ",
-        peer.node_id, " is not reached");
+        "the first policy needs all nodes up, to verify that they require TLS, but node ",
+        peer.node_id, " is unreachable");
   }
   RightsCache cache;
   const Caller then(std::make_shared<state::PolicyRecord>(state::PolicyRecord{policy, 0, {}}),
@@ -56,7 +56,7 @@ std::string PolicyChanges::WhyRefused(ConnectionId author, const Policy& policy)
 void PolicyChanges::OfferOverride(LocalTime now) {
   const raft::Raft& raft = *context_.raft;
   const state::LockDatabase& database = *context_.database;
-  // What an older state says of the override may no longer be so.
+  // Wait until the state is current, because a stale state may be wrong about the override.
   if (raft.leader_id().is_zero() || context_.applied.term != raft.term() ||
       database.cluster_id().is_zero())
     return;
@@ -65,20 +65,22 @@ void PolicyChanges::OfferOverride(LocalTime now) {
   if (database.IsOverrideUsed(own.file_hash)) {
     has_override_ = false;
     const bool is_own_change = !is_first && database.policy()->policy == own.policy;
-    context_.outbox.Warn(is_own_change
-                             ? "--policy-override is the cluster's policy now; leave the flag "
-                               "out from the next start on"
-                             : "--policy-override is ignored: this file was used before. To "
-                               "use it again, change a comment in it");
+    context_.outbox.Warn(
+        is_own_change
+            ? "--policy-override is the cluster's policy now; remove the flag before the next start"
+            : "--policy-override is ignored: this file was used before. To "
+              "use it again, change a comment in it");
     return;
   }
   if (now < offer_at_) return;
   offer_at_ = now + kOfferPauseMs * kNanosPerMilli;
-  // Below the feature level, the leader may not even know the frame.
+  // If the feature level is too low for a policy, the leader may not understand the frame.
   const absl::Status valid =
       state::ValidateCommand(own, database.settings(), database.feature_level());
   if (!valid.ok()) {
-    if (is_first) context_.outbox.Warn(absl::StrCat("--policy-override waits: ", valid.message()));
+    if (is_first)
+      context_.outbox.Warn(
+          absl::StrCat("--policy-override cannot be applied yet: ", valid.message()));
     return;
   }
   OverrideMessage message{.from = context_.options.node_id, .to = raft.leader_id(), .wire = {}};

@@ -1,5 +1,6 @@
-// PolicyChanges: the two ways to another policy. An operator sets it, or a node was started with
-// --policy-override and hands that to the leader over the members' link.
+// PolicyChanges: handles both ways to change the policy. An operator can send a SetPolicy request,
+// or a node that was started with --policy-override sends its policy to the leader over a peer
+// link.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_NODE_ACCESS_POLICY_CHANGES_H_
@@ -23,7 +24,7 @@ namespace lockd::node {
 
 class PolicyChanges {
  public:
-  // All must outlive this.
+  // All arguments must outlive this object.
   PolicyChanges(NodeContext& context, ClientLinks& links, PeerLinks& peer_links,
                 CommandRequests& commands, GroupCommit& group_commit)
       : context_(context),
@@ -35,14 +36,14 @@ class PolicyChanges {
 
   void On(const RequestRef& request, const pb::SetPolicyRequest& wire);
   void OnOverride(const OverrideMessage& message);
-  // After entries were applied, and before the next one is proposed.
+  // Call after applying entries, and before proposing the next one.
   void OnTime(LocalTime now) {
     if (!proposed_.empty()) AuditOverrides();
     if (has_override_) OfferOverride(now);
   }
 
  private:
-  // Why this client may not set this policy, which is valid; empty: it may.
+  // Returns why `author` may not set this valid policy, or "" if it may.
   [[nodiscard]] std::string WhyRefused(ConnectionId author, const Policy& policy) const;
   void OfferOverride(LocalTime now);
   void AuditOverrides();
@@ -52,9 +53,9 @@ class PolicyChanges {
   PeerLinks& peer_links_;
   CommandRequests& commands_;
   GroupCommit& group_commit_;
-  bool has_override_;  // of this node, and not settled yet
+  bool has_override_;  // true while this node's override is pending
   LocalTime offer_at_;
-  std::map<NodeId, pb::PolicyOverride> proposed_;  // by this leader, and not applied yet
+  std::map<NodeId, pb::PolicyOverride> proposed_;  // by this leader, but not applied yet
 };
 
 }  // namespace lockd::node

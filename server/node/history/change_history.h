@@ -1,8 +1,8 @@
 // ChangeHistory: the recent changes of locks. Watches and LastEnds read it.
 //
-// It has the changes of the last entries as apply gives them, so keeping them costs an append. When
-// there are too many, the oldest entry goes. After a start, or a snapshot from the leader, it is
-// empty again: a state does not tell what has changed.
+// It stores each entry's changes in the encoding that apply produces, so recording them costs one
+// append. The history is empty after a restart and after a snapshot is installed, because a
+// snapshot contains no changes.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_NODE_HISTORY_CHANGE_HISTORY_H_
@@ -26,22 +26,22 @@ class ChangeHistory {
  public:
   struct Entry {
     raft::Index index;
-    size_t count = 0;     // how many changes
-    std::string changes;  // state::NextLockChange reads them
+    size_t count = 0;     // the number of changes
+    std::string changes;  // decoded by state::NextLockChange
   };
   using Iterator = std::deque<Entry>::const_iterator;
 
   explicit ChangeHistory(const HistoryLimits& limits = {}) : limits_(limits) {}
 
-  // This entry has been applied after the one of the last call. It may have no changes.
+  // Records an applied entry, which may have no changes. Indexes must ascend.
   void Add(raft::Index index, size_t count, std::string changes);
-  // The state is that after `applied`, and how it came to be is not known here.
+  // Clears the history, because the state was replaced by the state after entry `applied`.
   void Restart(raft::Index applied);
 
-  // All changes of entries in (begin, through] are here.
+  // The history is complete for the entries in (begin_index, through_index].
   [[nodiscard]] raft::Index begin_index() const { return begin_; }
   [[nodiscard]] raft::Index through_index() const { return through_; }
-  // The first one after `index` that has changes, up to end().
+  // Returns the first entry after `index` that has changes, or end().
   [[nodiscard]] Iterator After(raft::Index index) const;
   [[nodiscard]] Iterator begin() const { return entries_.begin(); }
   [[nodiscard]] Iterator end() const { return entries_.end(); }
@@ -53,7 +53,7 @@ class ChangeHistory {
   }
 
   const HistoryLimits limits_;
-  std::deque<Entry> entries_;  // ascending; none is without changes
+  std::deque<Entry> entries_;  // ascending; omits entries without changes
   size_t count_ = 0;           // sums over entries_
   size_t bytes_ = 0;
   raft::Index begin_;

@@ -9,7 +9,7 @@
 namespace lockd::node {
 namespace {
 
-// The oldest first.
+// Returns the ends of holds of `name` in one entry, oldest first.
 std::vector<state::LockChange> EndsIn(const ChangeHistory::Entry& entry, absl::string_view name) {
   std::vector<state::LockChange> ends;
   absl::string_view changes = entry.changes;
@@ -54,7 +54,7 @@ void LastEnds::Find(absl::string_view name, size_t count_max, pb::GetLockReply* 
   for (auto end = lost_.rbegin(); end != lost_.rend() && has_room(); ++end) {
     if (end->index() <= unread.value() && end->lock_id() == name) *reply->add_last_ends() = *end;
   }
-  // A long name would take much of the frame.
+  // The name is redundant, and long names would take up much of the frame.
   for (pb::LockEvent& end : *reply->mutable_last_ends()) end.clear_lock_id();
   changes_left_ -= std::min(changes_left_, read);
 }

@@ -20,7 +20,8 @@ void FeatureLevels::On(const RequestRef& request, const pb::RaiseFeatureLevelReq
   } else if (waiting_.size() >= kWaitingMax) {
     links_.ReplyError(
         request, pb::ERROR_CODE_RESOURCE_EXHAUSTED,
-        absl::StrCat(kWaitingMax, " requests wait for the next feature level already"),
+        absl::StrCat(kWaitingMax,
+                     " requests are already waiting for the next feature level; retry later"),
         context_.options.retry_after_ms);
   } else {
     waiting_.push_back(request);
@@ -39,12 +40,12 @@ void FeatureLevels::OnTime(LocalTime now) {
       next_status.level != 0 && next_status.held_back_by.empty() && next_status.remaining_ns <= 0;
 }
 
-// What the core has for its followers leaves in this very turn.
+// This cannot wait for OnTime(), because Raft's messages are sent in the current loop iteration.
 void FeatureLevels::OnApplied() {
   const uint32_t level = context_.database->feature_level();
   if (level > needed_) WithholdFromOlder();
   if (proposed_ == 0 || proposed_ > level) return;
-  // Whoever asked wanted this level, and not the one after it.
+  // The waiting requests asked for this level, so they must not trigger the next one.
   proposed_ = 0;
   AnswerWaiting("");
 }
@@ -85,7 +86,7 @@ FeatureLevels::NextLevelStatus FeatureLevels::CheckNextLevel() const {
       obstacles.push_back(std::move(obstacle));
       continue;
     }
-    // A hello of this very turn counts from the next look on.
+    // A hello that arrived after the last check is not in `named_` yet.
     const auto named = named_.find(member.node_id);
     const bool is_known = named != named_.end() && named->second.level >= next;
     const int64_t named_ns = is_known ? now_ - named->second.since : 0;
@@ -98,7 +99,7 @@ FeatureLevels::NextLevelStatus FeatureLevels::CheckNextLevel() const {
 }
 
 std::string FeatureLevels::Obstacle(NodeId member, uint32_t level) const {
-  if (!context_.raft->HasHeardOf(member)) return absl::StrCat("node ", member, " is away");
+  if (!context_.raft->HasHeardOf(member)) return absl::StrCat("node ", member, " is unreachable");
   const uint32_t known = LevelOf(member);
   if (known >= level) return "";
   return absl::StrCat("node ", member, " is at level ", known,
@@ -107,8 +108,8 @@ std::string FeatureLevels::Obstacle(NodeId member, uint32_t level) const {
 
 std::optional<state::SetFeatureLevel> FeatureLevels::Next() {
   if (!is_due_ && waiting_.empty()) return std::nullopt;
-  if (proposed_ > context_.database->feature_level()) return std::nullopt;  // under way
-  // A member may stand in the log that the state does not know yet.
+  if (proposed_ > context_.database->feature_level()) return std::nullopt;  // in flight
+  // The log may add a member that is not in the applied state yet.
   const raft::Raft& raft = *context_.raft;
   if (raft.applied_index() < raft.configuration_index()) return std::nullopt;
   const NextLevelStatus next_status = CheckNextLevel();
@@ -168,10 +169,10 @@ void FeatureLevels::WarnOfOlder() {
 }
 
 std::string FeatureLevels::TooOld(NodeId member) const {
-  return absl::StrCat("node ", member,
-                      " is sent neither log entries nor snapshots: it is at feature level ",
-                      LevelOf(member), ", the cluster at ", context_.database->feature_level(),
-                      "; start it with a newer version of lockd, and without --feature-level-max");
+  return absl::StrCat(
+      "node ", member, " receives no log entries or snapshots: it is at feature level ",
+      LevelOf(member), ", but the cluster is at ", context_.database->feature_level(),
+      "; start it with a newer version of lockd, and without --feature-level-max");
 }
 
 std::vector<std::string> FeatureLevels::Notices() const {
@@ -181,12 +182,13 @@ std::vector<std::string> FeatureLevels::Notices() const {
   const NextLevelStatus next_status = CheckNextLevel();
   if (next_status.level == 0) return notices;
   if (next_status.held_back_by.empty()) {
-    notices.push_back(absl::StrCat("feature level ", next_status.level, " follows in at most ",
+    notices.push_back(absl::StrCat("feature level ", next_status.level,
+                                   " will be enabled in at most ",
                                    next_status.remaining_ns / kNanosPerHour + 1,
                                    " h, or now with `lockctl raise-feature-level`"));
   } else {
     notices.push_back(absl::StrCat("feature level ", next_status.level,
-                                   " has to wait: ", next_status.held_back_by));
+                                   " is blocked: ", next_status.held_back_by));
   }
   return notices;
 }

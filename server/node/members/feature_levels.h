@@ -1,21 +1,21 @@
-// FeatureLevels: raises the cluster's feature level when all members can follow, and keeps the log
-// from those that cannot.
+// FeatureLevels: raises the cluster's feature level when all members support the next one, and
+// withholds the log from members that do not support the current one.
 //
-// The feature level says what every member has to understand of the log
-// (docs/internals/architecture.md, "Versions"). It is part of the replicated state and only goes
-// up. A cluster is founded at the highest level that all its founders understand. Afterwards the
-// leader proposes the next level (SetFeatureLevel) when
+// The feature level determines which commands every member must understand (see "Versions" in
+// docs/internals/architecture.md). It is part of the replicated state and never decreases. A
+// cluster starts at the highest level that all initial members support. Later, the leader proposes
+// the next level (SetFeatureLevel) when both conditions hold:
 //
-//   - each member names this level in its hello, and is in touch now;
-//   - each has named it for 24 hours, or an operator asks for the level.
+//   - Every member is reachable and advertises that level in its hello.
+//   - Every member has advertised it for 24 hours, or an operator requests the level.
 //
-// So a member that is older, or away, holds the level back. The 24 hours are for the operator:
-// until then the older version can be put back. Each node measures by itself how long it has heard
-// the member name the level without interruption. So a leader that was started an hour ago waits
-// for 23 more.
+// So an older or unreachable member blocks the level. The 24 hours give the operator time to roll
+// back an upgrade. Each node measures for itself how long a member has advertised the level without
+// interruption, so a leader that started an hour ago waits for another 23 hours.
 //
-// A member that comes back with an older version after the level was raised is sent neither entries
-// nor snapshots: it could not apply them, and would end. The leader says so in its log and status.
+// If a member returns with an older version after the level was raised, the leader sends it no
+// entries or snapshots, because it would fail to apply them and exit. The leader reports this in
+// its log and its status.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_NODE_MEMBERS_FEATURE_LEVELS_H_
@@ -40,48 +40,48 @@ namespace lockd::node {
 
 class FeatureLevels {
  public:
-  // Both must outlive this.
+  // Both arguments must outlive this object.
   FeatureLevels(NodeContext& context, ClientLinks& links) : context_(context), links_(links) {}
 
-  // Requests that wait for the next level.
+  // The maximum number of requests that may wait for the next level.
   static constexpr size_t kWaitingMax = 64;
 
-  // An operator wants the next level now; answered when it is there, or with what holds it back.
+  // Handles an operator's request to raise the level now. Replies when the new level is applied, or
+  // with the reason why it is blocked.
   void On(const RequestRef& request, const pb::RaiseFeatureLevelRequest& wire);
-  // A member has said something new.
+  // Call when a member has sent a hello. The next OnTime() checks the levels again.
   void OnHello() { next_look_ = LocalTime{}; }
-  // In each turn of a node that takes part.
+  // Call regularly while this node takes part in the cluster.
   void OnTime(LocalTime now);
-  // More of the log is in the state.
+  // Call after applying entries.
   void OnApplied();
-  // What a serving leader is to propose next.
+  // Returns the command that a serving leader should propose next, if any.
   [[nodiscard]] std::optional<state::SetFeatureLevel> Next();
-  // This node leads no more.
+  // Fails the waiting requests. Call when this node stops being the leader.
   void FailAll();
 
-  // What an operator should know, in sentences: why the next level is not there yet, and who is too
-  // old for the present one. Only of a leader.
+  // Returns messages for operators: why the next level is not enabled yet, and which members are
+  // too old for the current one. The result is empty unless this node is the serving leader.
   [[nodiscard]] std::vector<std::string> Notices() const;
 
  private:
   static constexpr int64_t kLookMs = 100;
 
-  // What a member understands at least, and since when it has said so.
+  // The level that a member advertises, and since when.
   struct Named {
     uint32_t level = 0;
     LocalTime since;
   };
-  // About the next level.
   struct NextLevelStatus {
-    uint32_t level = 0;        // 0: this program knows none above the present one
-    std::string held_back_by;  // empty: by nobody
-    int64_t remaining_ns = 0;  // of the time that all must have been able to
+    uint32_t level = 0;        // 0 if this build supports no higher level
+    std::string held_back_by;  // empty if no member blocks the level
+    int64_t remaining_ns = 0;  // the rest of the waiting period
   };
 
-  // By its last hello, or this node's own; 0: none was heard.
+  // Returns the highest level that a member supports, or 0 if it has sent no hello.
   [[nodiscard]] uint32_t LevelOf(NodeId member) const;
   [[nodiscard]] NextLevelStatus CheckNextLevel() const;
-  // Why this member holds back the next level; empty: it does not.
+  // Returns why `member` blocks `level`, or "" if it does not.
   [[nodiscard]] std::string Obstacle(NodeId member, uint32_t level) const;
   void Remember(LocalTime now);
   void WithholdFromOlder();
@@ -94,11 +94,11 @@ class FeatureLevels {
   LocalTime now_;
   LocalTime next_look_;
   std::map<NodeId, Named> named_;
-  bool is_due_ = false;         // as of the last look
-  uint32_t proposed_ = 0;       // in this office, and not applied yet
-  uint32_t needed_ = 1;         // what a member must know to be sent the log
-  std::vector<NodeId> older_;   // members that are sent no log, ascending
-  std::vector<NodeId> warned_;  // of these, in this office
+  bool is_due_ = false;         // as of the last check
+  uint32_t proposed_ = 0;       // in this term, but not applied yet
+  uint32_t needed_ = 1;         // the level that a member needs to receive the log
+  std::vector<NodeId> older_;   // members below that level, ascending
+  std::vector<NodeId> warned_;  // those of them that were logged in this term
   std::vector<RequestRef> waiting_;
 };
 

@@ -66,8 +66,8 @@ void HandOver::LookAtDisks(LocalTime now) {
   const NodeId to = SuccessorWithSpace();
   if (to.is_zero() || context_.raft->TransferLeadership(to) != TransferOutcome::kStarted) return;
   LOCKD_REACH(kHandedOverForDiskSpace);
-  context_.outbox.Note(
-      absl::StrCat("this node's disk is low on space, that of node ", to, " is not"));
+  context_.outbox.Note(absl::StrCat("this node's disk is low on space; node ", to,
+                                    " has enough space to be the leader"));
   Started();
 }
 
@@ -90,13 +90,13 @@ void HandOver::Started() {
   if (is_under_way()) return;
   context_.is_handing_over = true;
   to_ = context_.raft->transfer_target();
-  context_.outbox.Note(absl::StrCat("handing leadership over to node ", to_),
+  context_.outbox.Note(absl::StrCat("transferring leadership to node ", to_),
                        {{"peer", absl::StrCat(to_)}});
 }
 
 std::string HandOver::WhyGivenUp() const {
   const raft::Raft& raft = *context_.raft;
-  if (!raft.HasHeardOf(to_)) return "it does not answer";
+  if (!raft.HasHeardOf(to_)) return "it does not respond";
   const raft::Index match = raft.MatchIndexOf(to_);
   if (match < raft.last_index()) {
     return absl::StrCat("its disk has the log only up to entry ", match, " of ", raft.last_index());
@@ -114,8 +114,8 @@ void HandOver::OnTime(LocalTime now) {
   context_.is_handing_over = false;
   deadline_.reset();
   if (leader == context_.options.node_id) {
-    context_.outbox.Warn(absl::StrCat("the hand-over to node ", to_, " was given up: ",
-                                      WhyGivenUp(), "; this node goes on leading"),
+    context_.outbox.Warn(absl::StrCat("the leadership transfer to node ", to_,
+                                      " failed: ", WhyGivenUp(), "; this node remains the leader"),
                          {{"peer", absl::StrCat(to_)}, {"reason", WhyGivenUp()}});
     next_for_disk_ = now + kDiskPauseMs * kNanosPerMilli;
   }

@@ -31,10 +31,10 @@ std::string FlawOfAddress(const std::string& text) {
   const absl::StatusOr<HostPort> address = ParseHostPort(text);
   if (!address.ok()) return absl::StrCat("peer_address: ", address.status().message());
   if (!address->is_dialable()) {
-    return absl::StrCat("peer_address: others cannot dial ", address->ToString());
+    return absl::StrCat("peer_address: other nodes cannot dial ", address->ToString());
   }
   if (text.size() > kAddressBytesMax) {
-    return absl::StrCat("peer_address has ", text.size(), " bytes, allowed are 1..",
+    return absl::StrCat("peer_address has ", text.size(), " bytes, must be in 1..",
                         kAddressBytesMax);
   }
   return "";
@@ -42,7 +42,7 @@ std::string FlawOfAddress(const std::string& text) {
 
 // What is wrong with the request whatever the members are; empty: nothing.
 std::string Flaw(const pb::ChangeMembersRequest& wire) {
-  constexpr char kNoMember[] = "node_id is 0; name a member";
+  constexpr char kNoMember[] = "node_id is 0; specify the id of a member";
   switch (wire.action()) {
     case pb::MEMBER_ACTION_ADD:
       return FlawOfAddress(wire.peer_address());
@@ -51,7 +51,8 @@ std::string Flaw(const pb::ChangeMembersRequest& wire) {
     case pb::MEMBER_ACTION_REMOVE:
     case pb::MEMBER_ACTION_PROMOTE:
       if (wire.node_id() == 0) return kNoMember;
-      if (!wire.peer_address().empty()) return "peer_address goes with an add or an update only";
+      if (!wire.peer_address().empty())
+        return "peer_address is only valid with the actions add and update";
       return "";
     default:
       // The client takes what begins so for the answer of an older version.
@@ -69,9 +70,10 @@ void MemberChanges::On(const RequestRef& request, const pb::ChangeMembersRequest
   } else if (const std::string flaw = Flaw(wire); !flaw.empty()) {
     connections_.ReplyError(request, pb::ERROR_CODE_INVALID_ARGUMENT, flaw);
   } else if (waiting_.size() >= kWaitingMax) {
-    connections_.ReplyError(request, pb::ERROR_CODE_RESOURCE_EXHAUSTED,
-                            absl::StrCat(kWaitingMax, " changes of members wait already"),
-                            context_.options.retry_after_ms);
+    connections_.ReplyError(
+        request, pb::ERROR_CODE_RESOURCE_EXHAUSTED,
+        absl::StrCat(kWaitingMax, " membership changes are already waiting; retry later"),
+        context_.options.retry_after_ms);
   } else {
     waiting_.push_back({.request = request, .wire = wire});
   }
@@ -264,7 +266,7 @@ std::optional<state::RegisterMember> MemberChanges::NextUpdate() const {
   }
   const pb::ChangeMembersRequest& wire = waiting_.front().wire;
   const state::Member& member = *MemberOf(NodeId{wire.node_id()});
-  context_.outbox.Note(absl::StrCat("an operator says that node ", member.node_id,
+  context_.outbox.Note(absl::StrCat("an operator reports that node ", member.node_id,
                                     " has moved from ", member.peer_address, " to ",
                                     wire.peer_address()));
   return state::RegisterMember{{.node_id = member.node_id,

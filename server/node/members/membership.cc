@@ -44,8 +44,8 @@ void Membership::OnStateChanged() {
   if (context_.formation.joins()) return;
   context_.outbox.Die(
       kExitWrongDirectory,
-      absl::StrCat("this node was started with other members than cluster ", cluster_id,
-                   " was formed with; start it again, it now uses those"));
+      absl::StrCat("this node was started with different members than cluster ", cluster_id,
+                   " was formed with; restart it, and it will use the cluster's members"));
 }
 
 void Membership::FollowLog() {
@@ -62,11 +62,11 @@ void Membership::ExitIfExcluded() {
   // An older version exits at this point too, because it might not understand later entries.
   const uint32_t level = context_.database->feature_level();
   if (level <= context_.options.feature_level_max) return;
-  context_.outbox.Die(kExitUsage,
-                      absl::StrCat("the cluster is at feature level ", level,
-                                   ", and does not go back; this node was started with "
-                                   "--feature-level-max ",
-                                   context_.options.feature_level_max, ": start it without"));
+  context_.outbox.Die(
+      kExitUsage,
+      absl::StrCat("the cluster is at feature level ", level,
+                   ", which cannot be lowered, but this node was started with --feature-level-max ",
+                   context_.options.feature_level_max, ": start it without that flag"));
 }
 
 }  // namespace lockd::node

@@ -1,20 +1,21 @@
-// AddressBook: where to dial the other nodes.
+// AddressBook: chooses the address at which to dial each peer.
 //
-// The log says who is a member, and at which address it was registered. A node may have moved
-// since: containers, DHCP, a new subnet. When it does not answer where it was, a node tries in turn
+// The log has the registered address of each member, but a node may have moved since, for example
+// in a container or through DHCP. If a peer does not respond, these addresses are tried in
+// rotation:
 //
-//   where it answered last in this run
-//   where the applied members have it
-//   where it says that it is, by its newest hello
-//   where it answered before it was registered anew
-//   where --peers of this start has it, or a registration that is not applied yet
+//   1. the address at which it last responded to this process;
+//   2. its registered address in the applied state;
+//   3. the address in its latest hello;
+//   4. the address at which it responded before its registration changed;
+//   5. addresses from --peers, or from a registration that is not applied yet.
 //
-// Who answers proves by its incarnation that it is this node, so a wrong or stale address costs a
-// dial and nothing else, and never replaces a better one.
+// A peer proves its identity with its incarnation. So a wrong or stale address only costs a dial,
+// and never replaces a working one.
 //
-// One that answered elsewhere than at its registered address need not have moved: it may have two
-// names. The registered one is tried once more while the link is up. When nobody answers there, or
-// somebody else, it has left (HasLeft), and the leader registers where it is.
+// A peer that responds at an unregistered address may simply have two names. The registered address
+// is therefore dialled once more while the link is up. If that dial fails or reaches another node,
+// the peer has moved (HasLeft), and the leader registers its new address.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_NODE_PEERS_ADDRESS_BOOK_H_
@@ -34,31 +35,32 @@ namespace lockd::node {
 
 class AddressBook {
  public:
-  // Addresses that cannot be dialled are passed over.
+  // These add a candidate address. They ignore addresses that cannot be dialled.
   void Suggest(NodeId node, const std::string& address);
   void OnHello(NodeId node, const std::string& address);
-  // The applied members have it at this address from now on, and had it at another one. Whatever
-  // was found out before that says nothing about this address.
+  // Call when the registered address of `node` has changed. Discards the results of earlier dials,
+  // which do not apply to the new address.
   void OnRegistered(NodeId node, const std::string& address);
   void Forget(NodeId node) { places_.erase(node); }
 
-  // A dial begins, to the address that is returned. One for each node at a time.
+  // Returns the address for a new dial. Only one dial for each peer may be in progress.
   [[nodiscard]] std::string NextFor(const state::Member& peer);
-  // It was this node that answered.
+  // Call when the last dial has reached the expected node.
   void OnReached(NodeId node);
-  // Nobody answered, or somebody else.
+  // Call when the last dial has failed or has reached another node.
   void OnMissed(NodeId node);
 
-  // Whether the registered address of those that were reached elsewhere still is theirs: further
-  // dials, beside links that work.
+  // Returns extra dials that test the registered addresses of peers that were reached at another
+  // address. The working links stay up meanwhile.
   [[nodiscard]] std::vector<PeerDial> TakeChecks(const std::vector<state::Member>& peers);
   [[nodiscard]] bool IsChecked(NodeId node) const;
 
-  // The last dial went where the node was when it was heard last: a refusal is news of it.
+  // Returns true if the last dial went to the node's last known address. Only then does a refused
+  // connection indicate that the node is down.
   [[nodiscard]] bool WasDialledAtHome(NodeId node) const;
-  // It answers elsewhere, and not at the address that it is registered with.
+  // Returns true if the member responds at another address, but not at its registered one.
   [[nodiscard]] bool HasLeft(const state::Member& member) const;
-  // Where it answered last; empty: nowhere in this run.
+  // Returns the address at which the node last responded, or "" if there is none.
   [[nodiscard]] std::string ReachedAt(NodeId node) const;
 
  private:
@@ -66,11 +68,11 @@ class AddressBook {
     std::vector<std::string> suggested;
     std::string said;
     std::string reached;
-    std::string reached_before;  // it was registered at another address
-    std::string dialled;         // by the last dial
-    std::string missed;          // nobody answered there since it was reached elsewhere
-    bool is_checked = false;     // the last dial was one of TakeChecks
-    size_t tries = 0;            // since it was reached
+    std::string reached_before;  // `reached` before the registered address changed
+    std::string dialled;         // the address of the last dial
+    std::string missed;          // an address that failed after `reached` had worked
+    bool is_checked = false;     // the last dial came from TakeChecks()
+    size_t tries = 0;            // dials since the node was last reached
   };
 
   std::map<NodeId, Place> places_;

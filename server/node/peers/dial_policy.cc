@@ -8,7 +8,7 @@
 namespace lockd::node {
 
 LinkTimeouts LinkTimeoutsFor(int64_t election_ms_max) {
-  // An election bears a round trip up to its shortest timeout: at most 3/4 of the longest.
+  // Elections tolerate a round trip up to their shortest timeout, at most 3/4 of the longest.
   const int64_t dial_ms_max = std::clamp<int64_t>(election_ms_max * 3 / 4, 300, 1'000);
   return {.dial_ms = std::clamp<int64_t>(election_ms_max, 200, dial_ms_max),
           .silence_ms = std::clamp<int64_t>(2 * election_ms_max, 1'000, 60'000)};
@@ -69,19 +69,19 @@ std::vector<PeerDial> DialPolicy::TakeDue(const std::vector<state::Member>& peer
 void DialPolicy::SetRest(Target& target, LocalTime now) {
   const Ended ended = std::exchange(target.ended, Ended::kNot);
   if (ended != Ended::kNot) {
-    // A link that lasted was a real one.
+    // A link that worked for a while resets the backoff.
     const bool lasted = now - target.tried_at >= kRestMsMax * kNanosPerMilli;
     if (ended == Ended::kOfUse && lasted) target.rest_ms = 0;
     target.rest_ms = std::clamp(2 * target.rest_ms, kRestMsMin, kRestMsMax);
     const auto jittered = static_cast<int64_t>(random_.Between(
         static_cast<uint64_t>(target.rest_ms / 2), static_cast<uint64_t>(target.rest_ms)));
-    // Since the dial began: whoever has waited for an answer need not wait again.
+    // The backoff counts from the start of the dial, so a dial that timed out is retried at once.
     target.due = target.tried_at + jittered * kNanosPerMilli;
   }
   if (target.state == State::kUp) target.has_update = false;
   if (!target.has_update) return;
-  // Two nodes that keep dropping each other's links would otherwise never rest. What a dial has
-  // sent before the news may have been lost, and the kernel sends it again only after a second.
+  // Without a minimum delay, two nodes that drop each other's links would redial in a tight loop. A
+  // pending dial is restarted because its SYN may be lost, and the kernel resends after a second.
   const int64_t after_ms = target.state == State::kDialling ? kAnswerMs : kRestMsMin;
   target.due = std::min(target.due, target.tried_at + after_ms * kNanosPerMilli);
 }

@@ -1,13 +1,13 @@
-// DialPolicy: when a node dials which of the others.
+// DialPolicy: decides when a node dials each of its peers.
 //
-// A link to each of them is wanted at all times. One that breaks is dialled again at once: a
-// refusal then tells in time that the process at the other end is gone. Whoever does not answer, or
-// drops links as soon as they are there, is dialled less and less often, but at least three times a
-// second, so that the end of an outage is noticed soon. News of a node ends its rest, and a dial
-// that it has not answered.
+// A node always wants a link to every peer. It redials a broken link immediately, because a refused
+// connection quickly shows that the peer's process is gone. If a peer does not respond, or drops
+// each new link, the node backs off. It still dials at least three times a second, so that it soon
+// notices the end of an outage. Any sign of life from a peer cuts the backoff short, and restarts a
+// dial that has had no response.
 //
-// For each node one dial is under way, or one link up, or it rests. Whoever carries the dials out
-// (server/net, the simulator, the tests) decides nothing.
+// Each peer is in one of three states: dialling, connected, or backing off (kResting). The code
+// that performs the dials (server/net, the simulator, tests) does not decide when to dial.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_NODE_PEERS_DIAL_POLICY_H_
@@ -26,40 +26,41 @@
 
 namespace lockd::node {
 
-// How long a node waits for another one before it takes the connection for dead.
+// The timeouts after which a node considers a connection to a peer dead.
 struct LinkTimeouts {
-  // For an address to answer. One packet is sent in this time: it is what a node may go on being
-  // missed for when an outage is over.
+  // The timeout for connecting to one address. Only one packet is sent in this time, so a peer can
+  // remain unreachable for this long after an outage has ended.
   int64_t dial_ms = 0;
-  // While nothing that was sent is acknowledged, no probe of the kernel is answered, or no hello.
-  // TCP doubles its pauses while nobody answers: after an outage of half a minute an old connection
-  // would stay silent for as long again, and a new one works at once.
+  // The timeout for unacknowledged data, unanswered TCP keepalive probes, and a missing hello. TCP
+  // backs off exponentially, so after an outage of 30 seconds an old connection could stay silent
+  // for another 30 seconds, whereas a new one works immediately.
   int64_t silence_ms = 0;
 };
 [[nodiscard]] LinkTimeouts LinkTimeoutsFor(int64_t election_ms_max);
 
 class DialPolicy {
  public:
-  // Between the beginnings of two dials, less up to half of it by chance.
+  // The range of the backoff between the starts of two dials. Jitter shortens it by up to half.
   static constexpr int64_t kRestMsMin = 20;
   static constexpr int64_t kRestMsMax = 300;
-  // A dial that was not answered by then may be begun again.
+  // A dial that has had no response for this long may be restarted.
   static constexpr int64_t kAnswerMs = 100;
 
   explicit DialPolicy(uint64_t seed) : random_(seed) {}
 
-  // What happened since the last turn, in its order.
+  // Report the events since the last loop iteration in the order in which they occurred.
   void OnConnected(NodeId peer);
-  void OnFailed(NodeId peer);  // no connection came of the dial
-  // `was_greeted`: it was this node that had answered.
+  void OnFailed(NodeId peer);  // the dial produced no connection
+  // `was_greeted` is true if the expected peer had sent its hello on this link.
   void OnBroken(NodeId peer, bool was_greeted);
-  // Its process lives, or it dropped the link that it had dialled.
+  // Call when the peer shows a sign of life, or has dropped the link that it had dialled.
   void OnPeerUpdate(NodeId peer);
 
-  // Last in each turn: which of `peers` are to be dialled now. All others are forgotten.
+  // Returns the dials to start now, and forgets all nodes that are not in `peers`. Call at the end
+  // of a loop iteration.
   [[nodiscard]] std::vector<PeerDial> TakeDue(const std::vector<state::Member>& peers,
                                               LocalTime now);
-  // When TakeDue has something to do; kNeverLocal: nothing.
+  // Returns when TakeDue() next has work, or kNeverLocal.
   [[nodiscard]] LocalTime NextDue() const;
 
  private:
@@ -68,12 +69,12 @@ class DialPolicy {
   struct Target {
     std::string address;
     State state = State::kResting;
-    LocalTime due;              // while not up; kNeverLocal: the dial goes on until it ends
-    LocalTime tried_at{};       // the last dial began
-    int64_t rest_ms = 0;        // grows from dial to dial
-    bool elsewhere = false;     // the last connection was to something else than this node
-    bool has_update = false;    // since the last dial
-    Ended ended = Ended::kNot;  // since the last turn
+    LocalTime due;              // of the next dial; kNeverLocal lets the current dial finish
+    LocalTime tried_at{};       // when the last dial started
+    int64_t rest_ms = 0;        // the backoff, which doubles with each failure
+    bool elsewhere = false;     // the last connection did not reach the expected peer
+    bool has_update = false;    // OnPeerUpdate() was called since the last dial
+    Ended ended = Ended::kNot;  // how a dial or link ended since the last TakeDue()
   };
 
   void SetRest(Target& target, LocalTime now);

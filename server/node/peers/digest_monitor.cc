@@ -16,10 +16,10 @@ std::string TextOf(const DigestWatch::Alarm& alarm) {
       absl::StrJoin(alarm.values, ", ", [](std::string* out, const auto& each) {
         absl::StrAppend(out, "node ", each.first, " has ", state::ToText(each.second));
       });
-  return absl::StrCat(
-      "ALARM: the states of the nodes differ after entry ", alarm.index, ": ", values,
-      "; no majority of the voters agrees, so nobody knows which one is right, and "
-      "no node stops. What to do: docs/operations/troubleshooting.md, \"Replicas disagree\"");
+  return absl::StrCat("ALARM: the states of the nodes differ after entry ", alarm.index, ": ",
+                      values,
+                      "; no majority of the voters agrees, so the correct state is unknown and no "
+                      "node stops. See docs/operations/troubleshooting.md, \"Replicas disagree\"");
 }
 
 }  // namespace
@@ -68,10 +68,11 @@ void DigestMonitor::CompareReports(LocalTime now) {
   for (const DigestWatch::Verdict& verdict : findings.verdicts) {
     Send(verdict.to, DigestMessage::Kind::kVerdict, verdict.majority);
     if (verdict.theirs == verdict.majority.digest) continue;
-    context_.outbox.Warn(absl::StrCat(
-        "node ", verdict.to, " has another state than a majority after entry ",
-        verdict.majority.index, ": its digest is ", state::ToText(verdict.theirs),
-        ", the majority's ", state::ToText(verdict.majority.digest), "; it is told to stop"));
+    context_.outbox.Warn(
+        absl::StrCat("node ", verdict.to, " has a different state than the majority after entry ",
+                     verdict.majority.index, ": its digest is ", state::ToText(verdict.theirs),
+                     ", the majority's ", state::ToText(verdict.majority.digest),
+                     "; the leader orders it to stop"));
   }
   context_.metrics.Set("digest_alarms", watch_.alarms());
   if (findings.alarm) context_.outbox.Warn(TextOf(*findings.alarm));
@@ -92,14 +93,14 @@ void DigestMonitor::ExitWithWrongState(const DigestPoint& majority, const state:
   const raft::Index last_right = watch_.agreed_index();
   context_.outbox.Die(
       {.exit_status = kExitBrokenInvariant,
-       .message =
-           absl::StrCat("the state of node ", context_.options.node_id, " is wrong: after entry ",
-                        majority.index, " its digest is ", state::ToText(own),
-                        ", that of a majority of the cluster is ", state::ToText(majority.digest),
-                        "; the last entry after which they are known to agree is ", last_right,
-                        last_right.is_zero() ? " (none since this start)" : "",
-                        ". Later snapshots are set aside. Start the node again: it rebuilds its "
-                        "state from an older snapshot and the log, or says that there is none"),
+       .message = absl::StrCat(
+           "the state of node ", context_.options.node_id, " is wrong: after entry ",
+           majority.index, " its digest is ", state::ToText(own),
+           ", that of a majority of the cluster is ", state::ToText(majority.digest),
+           "; the last entry after which they are known to agree is ", last_right,
+           last_right.is_zero() ? " (none since this start)" : "",
+           ". Later snapshots are set aside. Start the node again: it rebuilds its state from an "
+           "older snapshot and the log, or reports that it has no such snapshot"),
        .last_right = last_right});
 }
 

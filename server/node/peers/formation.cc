@@ -21,9 +21,9 @@ Verdict WrongCluster(std::string message) {
 std::string DirectoryLost(NodeId node, ClusterId cluster) {
   return absl::StrCat(
       "cluster ", cluster, " knows node ", node,
-      " with another data directory: the one used now is new, or was made for something else. "
-      "Start the node with the directory it had, or remove the node from the cluster and add it "
-      "as a new member, with a new id (lockd --rejoin moves this directory aside)");
+      " with another data directory: the current one is new, or was created for another node or "
+      "cluster. Start the node with its original directory, or remove the node from the cluster "
+      "and add it as a new member, with a new id (lockd --rejoin moves this directory aside)");
 }
 
 std::string Name(const std::optional<raft::SnapshotId>& backup) {
@@ -41,19 +41,18 @@ std::string Removed(NodeId node, ClusterId cluster) {
 
 // About a node that is alone in its cluster, for others that expect it in theirs.
 std::string FoundedAlone(NodeId node) {
-  return absl::StrCat(". If they were to found a cluster together, node ", node,
+  return absl::StrCat(". If these nodes should form one cluster, node ", node,
                       " was first started without --peers: stop it, and start it with the --peers "
                       "of the others and an empty --data-dir");
 }
 
 std::string LostAndFoundedAlone(ClusterId cluster, NodeId node) {
-  return absl::StrCat(
-      ". Cluster ", cluster, " knows node ", node,
-      " with another data directory. If that was lost, and the node started without --peers, it "
-      "has founded a cluster of its own, which grants the same locks: stop it, remove it from "
-      "cluster ",
-      cluster, " (lockctl member remove ", node,
-      "), and add it as a new member, to be started with --rejoin");
+  return absl::StrCat(". Cluster ", cluster, " knows node ", node,
+                      " with another data directory. If that directory was lost and the node was "
+                      "started without --peers, it has bootstrapped a separate cluster, which "
+                      "grants the same locks: stop it, remove it from cluster ",
+                      cluster, " (lockctl member remove ", node,
+                      "), add it as a new member, and start it with --rejoin");
 }
 
 }  // namespace
@@ -120,8 +119,9 @@ void Formation::SetMembersOfLog(const state::Bootstrap& bootstrap) {
 Verdict Formation::SetApplied(ClusterId cluster_id, const std::vector<state::Member>& members,
                               NodeId last_node_id) {
   if (!cluster_id_.is_zero() && cluster_id_ != cluster_id) {
-    return {Verdict::Kind::kFatal, absl::StrCat("the data directory belongs to cluster ",
-                                                cluster_id_, ", its log to cluster ", cluster_id)};
+    return {Verdict::Kind::kFatal,
+            absl::StrCat("the data directory belongs to cluster ", cluster_id_,
+                         ", but its log belongs to cluster ", cluster_id)};
   }
   cluster_id_ = cluster_id;
   last_node_id_ = last_node_id;
@@ -193,8 +193,9 @@ Verdict Formation::Judge(const PeerClaim& claim) const {
       claim.your_incarnation != incarnation_) {
     // Anybody can say a hello. A node whose own log has it registered does not leave for one.
     if (RegisteredIncarnation(self_) == incarnation_) {
-      return WrongIdentity(absl::StrCat("node ", claim.node_id, " takes node ", self_,
-                                        " for another one than its log says"));
+      return WrongIdentity(absl::StrCat(
+          "node ", claim.node_id, " expects node ", self_,
+          " to have a different data directory than the one registered in this node's log"));
     }
     return {Verdict::Kind::kFatal, DirectoryLost(self_, claim.cluster_id)};
   }
@@ -250,7 +251,8 @@ std::string Formation::OtherCluster(const PeerClaim& claim) const {
 
 Verdict Formation::JudgeIncarnation(const PeerClaim& claim) const {
   if (claim.incarnation.is_zero()) {
-    return WrongIdentity(absl::StrCat("node ", claim.node_id, " names no incarnation"));
+    return WrongIdentity(absl::StrCat("node ", claim.node_id,
+                                      " sent no incarnation (the id of its data directory)"));
   }
   if (const Incarnation registered = RegisteredIncarnation(claim.node_id); !registered.is_zero()) {
     if (registered == claim.incarnation) return {};
@@ -262,8 +264,9 @@ Verdict Formation::JudgeIncarnation(const PeerClaim& claim) const {
   if (heard != heard_.end() && !had_other_cluster &&
       heard->second.claim.incarnation != claim.incarnation) {
     return WrongIdentity(absl::StrCat(
-        "node ", claim.node_id, " has another data directory than when it was first heard by node ",
-        self_, "; if that is intended and the cluster has not formed yet, restart node ", self_));
+        "node ", claim.node_id,
+        " has a different data directory than when it first contacted node ", self_,
+        "; if that is intended and the cluster has not formed yet, restart node ", self_));
   }
   return {};
 }
@@ -399,22 +402,23 @@ std::string Formation::WaitsFor() const {
   if (joins_) {
     return absl::StrCat("waiting to join the cluster",
                         contact_address_.empty()
-                            ? "; if this does not end, start with --join again"
-                            : absl::StrCat(" (asking ", contact_address_, ")"));
+                            ? "; if this persists, restart the node with --join"
+                            : absl::StrCat(" (contacting ", contact_address_, ")"));
   }
   std::vector<std::string> reasons;
   for (const state::Member& peer : peers_) {
     const auto heard = heard_.find(peer.node_id);
     if (heard == heard_.end()) {
       reasons.push_back(
-          absl::StrCat("node ", peer.node_id, " at ", peer.peer_address, " has not been heard"));
+          absl::StrCat("node ", peer.node_id, " at ", peer.peer_address, " has not responded"));
     } else if (!heard->second.claim.cluster_id.is_zero()) {
       reasons.push_back(absl::StrCat(
           "node ", peer.node_id, " belongs to cluster ", heard->second.claim.cluster_id,
-          ", which does not know this node; what node ", peer.node_id, " answers says what to do"));
+          ", which does not know this node; for what to do, see the refusal that node ",
+          peer.node_id, " sent, in this node's log"));
     } else if (!heard->second.was_empty) {
-      reasons.push_back(
-          absl::StrCat("node ", peer.node_id, " has a log of a cluster that is about to form"));
+      reasons.push_back(absl::StrCat(
+          "node ", peer.node_id, " already has the log of a cluster that is being bootstrapped"));
     }
   }
   return absl::StrCat(

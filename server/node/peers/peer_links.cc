@@ -98,7 +98,8 @@ std::optional<PeerMessage> PeerLinks::OnFrame(PeerLinkId id, const FrameView& fr
   }
   if (!link.is_greeted || link.is_dialed || !frame.header.group.is_zero()) {
     Refuse(id, pb::ERROR_CODE_PROTOCOL,
-           absl::StrCat("a ", OpcodeName(frame.header.opcode), " frame is out of place here"));
+           absl::StrCat("a ", OpcodeName(frame.header.opcode),
+                        " frame is not allowed on this connection"));
     return std::nullopt;
   }
   // Not an offence: the sender cannot know what this node has applied, and whether it waits.
@@ -309,9 +310,9 @@ void PeerLinks::OnTime(LocalTime now) {
       late.push_back(id);
     }
   }
-  for (const PeerLinkId id : late) Refuse(id, pb::ERROR_CODE_TIMEOUT, "no hello in time");
+  for (const PeerLinkId id : late) Refuse(id, pb::ERROR_CODE_TIMEOUT, "the hello timed out");
   for (const PeerLinkId id : frame_deadlines_.TakeLate(now)) {
-    Refuse(id, pb::ERROR_CODE_TIMEOUT, "the rest of a frame did not come in time");
+    Refuse(id, pb::ERROR_CODE_TIMEOUT, "timed out waiting for the rest of a frame");
   }
   AddressBook& addresses = formation_.addresses();
   for (PeerDial& dial : dial_policy_.TakeDue(formation_.peers(), now)) {
@@ -383,7 +384,8 @@ void PeerLinks::OnObjection(const raft::Objection& objection) {
     });
     if (link != links_.end()) {
       Dismiss(link->first, pb::ERROR_CODE_PROTOCOL,
-              absl::StrCat("node ", options_.node_id, " was told what cannot be: ", objection.why));
+              absl::StrCat("node ", options_.node_id,
+                           " received a message that violates the protocol: ", objection.why));
     }
   }
   Alarms& alarms = alarms_[objection.to];
@@ -394,11 +396,12 @@ void PeerLinks::OnObjection(const raft::Objection& objection) {
   alarms.next_at = now_ + kAlarmMs * kNanosPerMilli;
   const uint64_t others = std::exchange(alarms.passed_over, 0);
   outbox_.Warn(
-      absl::StrCat("ALARM: node ", objection.to, " is not believed: ", objection.why,
+      absl::StrCat("ALARM: node ", objection.to,
+                   " sent a message that was rejected: ", objection.why,
                    others == 0 ? std::string()
                                : absl::StrCat(" (and ", others, " times since the last alarm)"),
                    objection.is_impossible ? "; its connection is closed" : "",
-                   ". What to do: docs/operations/troubleshooting.md, \"A peer is rejected\""),
+                   ". See docs/operations/troubleshooting.md, \"A peer is rejected\""),
       {{"peer", absl::StrCat(objection.to)}, {"reason", objection.why}});
 }
 

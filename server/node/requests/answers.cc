@@ -73,8 +73,8 @@ std::string Answers::Describe(absl::string_view limit) const {
   if (limit != state::LimitName(state::LimitKind::kSessionsMax)) return std::string(limit);
   const state::LockDatabase& database = *context_.database;
   const uint64_t allowed = database.settings().sessions_max;
-  return absl::StrCat(limit, ": ", allowed, " may live, and ", 2 * allowed,
-                      " with those that have ended and are remembered for ",
+  return absl::StrCat(limit, ": ", allowed, " live sessions are allowed, and ", 2 * allowed,
+                      " including ended sessions, which are kept for ",
                       FormatDurationMs(state::kEndedSessionKeptMs), "; there are ",
                       database.session_count(), " live and ", database.sessions().kept_count(),
                       " ended ones");

@@ -14,7 +14,7 @@ namespace {
 constexpr size_t kSupersededMax = 1'024;  // sessions of one connection
 constexpr size_t kToldPerTurnMax = 256;
 constexpr uint64_t kFeatures = kClientFeatureSimple | kClientFeatureMarks | kClientFeatureDenials;
-constexpr char kOnlyAHello[] = "a parked connection takes only an ordinary hello";
+constexpr char kOnlyAHello[] = "a parked connection accepts only an ordinary hello";
 
 bool BindsSession(Opcode opcode) {
   return opcode == Opcode::kOpenSession || opcode == Opcode::kAttachSession;
@@ -56,11 +56,11 @@ bool ClientLinks::OnFrame(ConnectionId id, const FrameView& frame) {
     Refuse(id, pb::ERROR_CODE_PROTOCOL, kOnlyAHello);
   } else if (is_hello == connection.is_greeted) {
     Refuse(id, pb::ERROR_CODE_PROTOCOL,
-           is_hello ? "a second hello" : "the first frame must be a hello");
+           is_hello ? "received a second hello" : "the first frame must be a hello");
   } else if (is_hello) {
     OnHello(id, connection, frame);
   } else if (header.request_id == 0) {
-    Refuse(id, pb::ERROR_CODE_PROTOCOL, "request id 0 is for pushes");
+    Refuse(id, pb::ERROR_CODE_PROTOCOL, "request id 0 is reserved for pushes");
   } else {
     return true;
   }
@@ -151,7 +151,8 @@ bool ClientLinks::Identify(ConnectionId id, const pb::ClientHello& hello, Identi
   if (!hello.token().empty()) {
     if (!credentials.is_encrypted) {
       Refuse(id, pb::ERROR_CODE_PROTOCOL,
-             "a token counts only over TLS; replace this one, which anybody may have read");
+             "an access token is accepted only over TLS; this one was sent unencrypted, so replace "
+             "it");
       return false;
     }
     credentials.token_sha256 = tls::Sha256(hello.token());
@@ -164,7 +165,7 @@ bool ClientLinks::Identify(ConnectionId id, const pb::ClientHello& hello, Identi
   });
   if (!is_member || (!credentials.node_id.is_zero() && credentials.node_id != relay)) {
     Refuse(id, pb::ERROR_CODE_UNAVAILABLE,
-           absl::StrCat("this is not member ", relay, ", and cannot speak for clients"));
+           absl::StrCat("this is not member ", relay, ", so it cannot relay requests of clients"));
     return false;
   }
   credentials = {.address = hello.relayed_address(),
@@ -255,10 +256,10 @@ void ClientLinks::OnTime(LocalTime now) {
     const bool waits = connection != nullptr && !connection->is_greeted && !connection->is_parked;
     if (waits && *front.at > now) break;
     hello_deadlines_.pop_front();
-    if (waits) Refuse(front.connection, pb::ERROR_CODE_TIMEOUT, "no hello in time");
+    if (waits) Refuse(front.connection, pb::ERROR_CODE_TIMEOUT, "the hello timed out");
   }
   for (const ConnectionId id : frame_deadlines_.TakeLate(now)) {
-    Refuse(id, pb::ERROR_CODE_TIMEOUT, "the rest of a frame did not come in time");
+    Refuse(id, pb::ERROR_CODE_TIMEOUT, "timed out waiting for the rest of a frame");
   }
 }
 
@@ -348,12 +349,12 @@ void ClientLinks::ReplyNotServing(const RequestRef& request) {
 
 void ClientLinks::ReplyOutcomeUnknown(const RequestRef& request) {
   ReplyError(request, pb::ERROR_CODE_NOT_LEADER,
-             "this node no longer leads; the request may have taken effect or not");
+             "this node is no longer the leader; the request may or may not have taken effect");
 }
 
 bool ClientLinks::EndIfGone(const RequestRef& request) {
   if (IsOpen(request.connection)) return false;
-  ReplyError(request, pb::ERROR_CODE_UNAVAILABLE, "the client has gone");  // for the journal
+  ReplyError(request, pb::ERROR_CODE_UNAVAILABLE, "the client disconnected");  // for the journal
   return true;
 }
 

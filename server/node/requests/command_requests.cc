@@ -227,7 +227,8 @@ void CommandRequests::Submit(const RequestRef& request, const state::Command& co
   bytes += kCommandOverheadBytes;
   if (!group_commit_.Admits(admission, bytes, context_.raft->uncommitted_bytes())) {
     links_.ReplyError(request, pb::ERROR_CODE_RESOURCE_EXHAUSTED,
-                      "this node has too many commands under way", context_.options.retry_after_ms);
+                      "this node has too many commands in flight; retry later",
+                      context_.options.retry_after_ms);
     return;
   }
   group_commit_.Add(command, bytes, request, clean_up_bytes);

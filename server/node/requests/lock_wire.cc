@@ -291,11 +291,12 @@ const char* MessageOf(state::Refusal refusal) {
     case state::Refusal::kNone:
       break;
     case state::Refusal::kSessionEnded:
-      return "the session is unknown or over";
+      return "the session is unknown or has ended";
     case state::Refusal::kStaleEpoch:
-      return "the session has been attached to another connection since";
+      return "the session is now attached to another connection";
     case state::Refusal::kBadSequence:
-      return "the sequence is acknowledged already, or too far ahead, or used for another kind";
+      return "the sequence number is already acknowledged, is too far ahead, or was used for "
+             "another kind of request";
     case state::Refusal::kWrongSecret:
       return "the session was opened with another nonce";
     case state::Refusal::kLimit:

@@ -21,7 +21,7 @@ bool IsOperators(const state::CommandResult& result) {
          std::holds_alternative<state::EndSessionResult>(result.value);
 }
 
-// The hold that was ended, as far as it can still be found.
+// The hold that an Unlock has ended.
 struct Ended {
   SessionId session;
   FencingToken token;
@@ -55,7 +55,7 @@ std::optional<Ended> FindFreed(const state::Unlock& command, absl::string_view c
   return std::nullopt;
 }
 
-// Of one that has ended and is forgotten already, what its last locks tell.
+// Returns the owner id of a session. If the session is already forgotten, looks in `changes`.
 std::string OwnerOf(SessionId session, const state::LockDatabase& database,
                     absl::string_view changes) {
   const state::SessionSlot slot = database.sessions().Find(session);
@@ -76,9 +76,9 @@ std::string Describe(SessionId session, absl::string_view owner_id) {
                       owner_id.empty() ? "" : Quoted(owner_id));
 }
 
-// What people wrote comes last: whatever it is, it does not pass for what the node says.
+// The operator's text ends the line, so that it cannot be mistaken for the node's own text.
 std::string ByAndWhy(absl::string_view by, absl::string_view reason) {
-  return absl::StrCat("; by ", by.empty() ? "somebody without a name" : Quoted(by),
+  return absl::StrCat("; by ", by.empty() ? "an unnamed operator" : Quoted(by),
                       reason.empty() ? "" : ", because ", reason.empty() ? "" : Quoted(reason));
 }
 
@@ -97,9 +97,9 @@ void Note(const state::Unlock& command, const state::UnlockResult& result,
       ended ? absl::StrCat(", held by ", Describe(ended->session, ended->owner_id), " with token ",
                            ended->token)
             : "",
-      is_revoked ? absl::StrCat(": free when that session confirms it, at the latest in ",
+      is_revoked ? absl::StrCat(": the lock is freed when that session confirms, at the latest in ",
                                 In(result.free_at, database))
-                 : ": free at once",
+                 : ": freed immediately",
       ByAndWhy(command.by, command.reason)));
 }
 
@@ -110,8 +110,8 @@ void Note(const state::EndSession& command, const state::EndSessionResult& resul
   outbox->Note(absl::StrCat(
       "an operator ends ",
       Describe(command.session, OwnerOf(command.session, database, applied.changes)),
-      is_revoked ? absl::StrCat(": over at the latest in ", In(result.free_at, database))
-                 : ": over at once",
+      is_revoked ? absl::StrCat(": it ends at the latest in ", In(result.free_at, database))
+                 : ": ended immediately",
       ByAndWhy(command.by, command.reason)));
 }
 

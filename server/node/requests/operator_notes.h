@@ -1,4 +1,4 @@
-// Lines for the node's log about what operators have ended that was somebody else's.
+// Logs the holds and sessions that operators end by force.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_NODE_REQUESTS_OPERATOR_NOTES_H_
@@ -11,9 +11,9 @@
 
 namespace lockd::node {
 
-// An entry has been applied: `payload` is what it has for the state, `result` what it has yielded,
-// and `database` the state after it. Each Unlock and EndSession in it that has ended something gets
-// a line: what, whose, by whom and why. The texts are as they came: the log escapes them.
+// Logs one line for each Unlock and EndSession of an applied entry that ended something. The line
+// names the hold or session, its owner, the operator and the reason. `payload` is the entry's
+// batch, `result` its result, and `database` the state after it. The logger escapes users' text.
 void NoteOperators(absl::string_view payload, const state::ApplyResult& result,
                    const state::LockDatabase& database, Outbox* outbox);
 

@@ -57,12 +57,12 @@ std::string Fault(const Reads::Query& query) {
   if (const auto* get = std::get_if<pb::GetLockRequest>(&query)) {
     const size_t bytes = get->name().size();
     if (bytes == 0 || bytes > kLockNameBytesMax) {
-      return absl::StrCat("name has ", bytes, " bytes, allowed are 1..", kLockNameBytesMax);
+      return absl::StrCat("name has ", bytes, " bytes, must be in 1..", kLockNameBytesMax);
     }
   } else if (const auto* list = std::get_if<pb::ListLocksRequest>(&query)) {
     const size_t bytes = list->prefix().size();
     if (bytes > kLockNameBytesMax) {
-      return absl::StrCat("prefix has ", bytes, " bytes, allowed are 0..", kLockNameBytesMax);
+      return absl::StrCat("prefix has ", bytes, " bytes, must be in 0..", kLockNameBytesMax);
     }
     if (list->whole_name() && !list->each_hold()) return "whole_name requires each_hold";
   }
@@ -100,7 +100,8 @@ void Reads::On(const RequestRef& request, Query query) {
     return;
   }
   if (waiting_.size() >= context_.options.pending_reads_max) {
-    connections_.ReplyError(request, pb::ERROR_CODE_RESOURCE_EXHAUSTED, "too many reads wait",
+    connections_.ReplyError(request, pb::ERROR_CODE_RESOURCE_EXHAUSTED,
+                            "too many reads are waiting; retry later",
                             context_.options.retry_after_ms);
     return;
   }

@@ -11,9 +11,10 @@
 namespace lockd::node {
 namespace {
 
-// A leader that owes an answer to a ping or keep-alive for so long does not get any more.
+// A relay is closed if the leader does not reply to a ping or keep-alive within this time.
 constexpr int64_t kSilenceMsMax = 1'000;
-// Waiting for the leader's hello. A simple client has one request at a time, and keep-alives.
+// Limits the frames that are buffered until the leader's hello. A simple client sends one request
+// at a time, plus keep-alives.
 constexpr size_t kHeldBytesMax = 2 * kClientFrameBytesMax;
 
 template <typename Request>
@@ -56,7 +57,7 @@ bool Relays::Take(ConnectionId client, const FrameView& frame) {
                            .is_counted = true,
                            .session = {},
                            .target = {}};
-  if (!links_.Begin(request)) return false;  // and neither may this node
+  if (!links_.Begin(request)) return false;  // the router refuses it too
   const Place place = PlaceOf(client, leader);
   Relay& relay = place->second;
   if (!relay.requests.emplace(header.request_id, request).second) {
@@ -99,7 +100,7 @@ Relays::Place Relays::PlaceOf(ConnectionId client, const pb::LeaderHint& leader)
   hello.set_client_name(links_.NameOf(client));
   hello.set_relayed_by(context_.options.node_id.value());
   const Credentials& credentials = links_.CredentialsOf(client);
-  // A name that is too long for a principal stays so.
+  // Keep one extra byte, so that truncation cannot turn an overlong name into a valid principal.
   hello.set_relayed_certificate_name(
       credentials.certificate_name.substr(0, kPrincipalBytesMax + 1));
   hello.set_relayed_token_sha256(credentials.token_sha256);
@@ -136,7 +137,7 @@ void Relays::OnHello(Place place, const FrameView& frame) {
   const bool is_hello =
       frame.header.opcode == Opcode::kHello &&
       hello.ParseFromArray(frame.payload.data(), static_cast<int>(frame.payload.size()));
-  // A leader of an older version would send pushes, which a simple client does not know.
+  // A leader of an older version would send pushes, which a simple client does not understand.
   if (!is_hello || (hello.features() & kClientFeatureSimple) == 0) {
     End(place);
     return;
@@ -155,9 +156,10 @@ void Relays::End(Place place) {
   relay_of_.erase(relay.client);
   relays_.erase(place);
   for (const auto& [id, request] : relay.requests) {
-    links_.ReplyError(request, pb::ERROR_CODE_NOT_LEADER,
-                      "this node has lost the leader; the request may have taken effect or not",
-                      context_.options.retry_after_ms);
+    links_.ReplyError(
+        request, pb::ERROR_CODE_NOT_LEADER,
+        "this node has lost contact with the leader; the request may or may not have taken effect",
+        context_.options.retry_after_ms);
   }
 }
 

@@ -1,12 +1,11 @@
-// Relays: what a node does for simple clients while another node leads.
+// Relays: forwards the requests of simple clients to the leader while this node is not the leader.
 //
 //   simple client ── this node ── the leader's client port
-//                    one connection for each client
+//                     one connection for each client
 //
-// Requests that only the leader can answer go there as they came, and its answers come back as they
-// are: this node decides nothing. When the leader changes, is gone or stops answering, whoever
-// waits is told NOT_LEADER, and attaches again, here or at another node. Other clients are never
-// relayed; they go to the leader themselves.
+// Requests that need the leader, and their replies, are forwarded unchanged. If the leader changes,
+// disconnects or stops responding, pending requests fail with NOT_LEADER, and the client attaches
+// again at any node. Other clients are never relayed, because they connect to the leader directly.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_NODE_REQUESTS_RELAYS_H_
@@ -29,18 +28,18 @@
 
 namespace lockd::node {
 
-// Whether only the leader answers this request. Any node answers the others by itself.
+// Returns true if only the leader can serve this request.
 [[nodiscard]] bool IsForLeader(const FrameView& frame);
 
 class Relays {
  public:
-  // Both must outlive this.
+  // Both arguments must outlive this object.
   Relays(NodeContext& context, ClientLinks& links) : context_(context), links_(links) {}
 
-  // True: the request was passed on, or refused. False: this node is to answer it.
+  // Returns true if the request was forwarded or refused, and false if this node must handle it.
   [[nodiscard]] bool Take(ConnectionId client, const FrameView& frame);
   void OnFrame(RelayId id, const FrameView& frame);
-  // Closed by the leader, broken, or never made.
+  // Call when the connection to the leader was closed, broke, or could not be established.
   void OnClosed(RelayId id);
   void OnClientClosed(ConnectionId client);
   void OnTime(LocalTime now);
@@ -49,22 +48,23 @@ class Relays {
  private:
   struct Relay {
     ConnectionId client;
-    bool is_greeted = false;                         // the leader has answered the hello
-    std::string held;                                // frames of before that
-    absl::btree_map<uint32_t, RequestRef> requests;  // unanswered, by request id
+    bool is_greeted = false;                         // the leader has replied to the hello
+    std::string held;                                // frames buffered until then
+    absl::btree_map<uint32_t, RequestRef> requests;  // pending, by request id
   };
   using Place = absl::btree_map<RelayId, Relay>::iterator;
-  // A ping or keep-alive, which a leader answers at once.
+  // A forwarded ping or keep-alive. A healthy leader replies promptly, so these detect a silent
+  // one.
   struct Sign {
     RelayId relay;
     uint32_t request_id = 0;
     std::optional<LocalTime> due;  // set at the next OnTime
   };
 
-  // The client's relay to this leader, made now if there is none.
+  // Returns the client's relay to `leader`, creating it if necessary.
   Place PlaceOf(ConnectionId client, const pb::LeaderHint& leader);
   void OnHello(Place place, const FrameView& frame);
-  // Whoever waits for its answers is told that they will not come.
+  // Closes a relay, and fails its pending requests with NOT_LEADER.
   void End(Place place);
   void EndAll();
 
@@ -73,7 +73,7 @@ class Relays {
   absl::btree_map<RelayId, Relay> relays_;
   absl::btree_map<ConnectionId, RelayId> relay_of_;
   std::deque<Sign> signs_;  // in order of sending
-  NodeId leader_;           // of all relays
+  NodeId leader_;           // the target of all relays
   uint64_t last_relay_ = 0;
 };
 

@@ -12,7 +12,7 @@
 namespace lockd::node {
 namespace {
 
-// "sessions_max=5 locks_max=7"
+// Returns, for example, "sessions_max=5 locks_max=7".
 std::string ToText(const WireSettings& settings) {
   return absl::StrJoin(settings, " ", [](std::string* out, const pb::Setting& setting) {
     absl::StrAppend(out, setting.name(), "=", setting.value());
@@ -33,9 +33,10 @@ void SettingChanges::On(const RequestRef& request, const pb::ChangeSettingsReque
   if (!context_.is_serving) {
     links_.ReplyNotServing(request);
   } else if (waiting_.size() >= kWaitingMax) {
-    links_.ReplyError(request, pb::ERROR_CODE_RESOURCE_EXHAUSTED,
-                      absl::StrCat(kWaitingMax, " changes of settings wait already"),
-                      context_.options.retry_after_ms);
+    links_.ReplyError(
+        request, pb::ERROR_CODE_RESOURCE_EXHAUSTED,
+        absl::StrCat(kWaitingMax, " changes of settings are already waiting; retry later"),
+        context_.options.retry_after_ms);
   } else {
     waiting_.push_back({.request = request, .wire = wire});
   }
@@ -59,7 +60,7 @@ std::optional<SettingChanges::Change> SettingChanges::Next() {
 
 absl::StatusOr<state::SetSettings> SettingChanges::CommandOf(
     const pb::ChangeSettingsRequest& wire) const {
-  if (wire.settings().empty()) return absl::InvalidArgumentError("no setting is named");
+  if (wire.settings().empty()) return absl::InvalidArgumentError("the request names no setting");
   state::SetSettings command{context_.database->settings()};
   std::set<std::string> names;
   for (const pb::Setting& setting : wire.settings()) {
@@ -70,13 +71,14 @@ absl::StatusOr<state::SetSettings> SettingChanges::CommandOf(
       return absl::InvalidArgumentError(absl::StrCat(setting.name(), " is named twice"));
     }
   }
-  // Released nodes take more; but an entry must not take so long that its leader is deposed.
+  // Released versions accept more, but applying one entry must not take long enough to depose the
+  // leader.
   constexpr uint64_t kCleanupHoldsMax = 16'384;
   if (names.contains("cleanup_holds_max") &&
       command.settings.cleanup_holds_max > kCleanupHoldsMax) {
     return absl::InvalidArgumentError(absl::StrCat("cleanup_holds_max is ",
                                                    command.settings.cleanup_holds_max,
-                                                   ", allowed are 1..", kCleanupHoldsMax));
+                                                   ", must be in 1..", kCleanupHoldsMax));
   }
   const absl::Status valid = state::ValidateCommand(command, context_.database->settings(),
                                                     context_.database->feature_level());
@@ -88,7 +90,7 @@ void SettingChanges::FailAll() {
   for (const Waiting& waiting : std::exchange(waiting_, {})) {
     links_.ReplyOutcomeUnknown(waiting.request);
   }
-  proposed_ = {};  // it may be lost, and the log after it shorter
+  proposed_ = {};  // the entry may be lost, and the log may become shorter
 }
 
 }  // namespace lockd::node

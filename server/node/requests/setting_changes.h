@@ -1,7 +1,8 @@
-// SettingChanges: what operators change of the cluster's settings, one request after the other.
+// SettingChanges: serializes operators' changes to the cluster settings.
 //
-// A request names some settings, and the command for the log has all of them. So each request is
-// put onto the settings as they are once the change before it is applied: none undoes another.
+// A request names only some settings, but the command in the log contains all of them. So a request
+// is merged with the current settings only after the previous change has been applied. Otherwise
+// one change could undo another.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_NODE_REQUESTS_SETTING_CHANGES_H_
@@ -26,16 +27,17 @@ void FillSettings(const state::Settings& settings, WireSettings* wire);
 
 class SettingChanges {
  public:
-  // Requests that wait for their turn.
+  // The maximum number of queued requests.
   static constexpr size_t kWaitingMax = 64;
 
-  // Both must outlive this.
+  // Both arguments must outlive this object.
   SettingChanges(NodeContext& context, ClientLinks& links) : context_(context), links_(links) {}
 
   void On(const RequestRef& request, const pb::ChangeSettingsRequest& wire);
 
-  // What a serving leader is to propose next, and who waits for it (Answers tells them). Nothing
-  // while a change is under way. OnProposed says where it stands in the log.
+  // Next() returns the command that a serving leader should propose, and the request to which
+  // Answers will reply. It returns nullopt while a change is in flight. After proposing the
+  // command, pass its index to OnProposed().
   struct Change {
     state::SetSettings command;
     RequestRef request;
@@ -43,7 +45,7 @@ class SettingChanges {
   [[nodiscard]] std::optional<Change> Next();
   void OnProposed(raft::Index index) { proposed_ = index; }
 
-  // This node leads no more.
+  // Fails the queued requests. Call when this node stops being the leader.
   void FailAll();
 
  private:
@@ -52,7 +54,7 @@ class SettingChanges {
     pb::ChangeSettingsRequest wire;
   };
 
-  // The settings of now with this change. InvalidArgument: they may not be so.
+  // Merges the request with the current settings. Returns InvalidArgument if the result is invalid.
   [[nodiscard]] absl::StatusOr<state::SetSettings> CommandOf(
       const pb::ChangeSettingsRequest& wire) const;
 

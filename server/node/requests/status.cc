@@ -91,8 +91,8 @@ void StatusRequests::On(const RequestRef& request, const pb::StatusRequest& /*wi
   for (const std::string& notice : feature_levels_.Notices()) status.add_notices(notice);
   if (database.has_policy() && (context_.options.peer_features & kPeerFeatureOnlyTls) == 0) {
     status.add_notices(
-        "this node accepts plain connections, so anybody can pass for a node and get around the "
-        "policy");
+        "this node accepts plain connections, so any client can impersonate a node and bypass the "
+        "policy; require TLS on this node");
   }
   links_.Reply(request, status);
 }

@@ -29,9 +29,10 @@ bool SnapshotBackup::HasState(const RequestRef& request) {
 void SnapshotBackup::On(const RequestRef& request, const pb::TakeSnapshotRequest& wire) {
   if (!HasState(request)) return;
   if (takes_.size() >= kTakesMax) {
-    connections_.ReplyError(request, pb::ERROR_CODE_RESOURCE_EXHAUSTED,
-                            "too many wait for a snapshot of this node",
-                            context_.options.retry_after_ms);
+    connections_.ReplyError(
+        request, pb::ERROR_CODE_RESOURCE_EXHAUSTED,
+        "too many requests are waiting for a snapshot of this node; retry later",
+        context_.options.retry_after_ms);
     return;
   }
   takes_.push_back(
@@ -57,7 +58,7 @@ bool SnapshotBackup::IsOver(const Take& take, LocalTime now) {
     connections_.ReplyError(
         take.request, pb::ERROR_CODE_UNAVAILABLE,
         absl::StrCat("this node is behind: it has applied entry ", context_.applied.index,
-                     ", asked for is entry ", take.index),
+                     ", but the request needs entry ", take.index),
         context_.options.retry_after_ms);
     return true;
   }
@@ -130,10 +131,11 @@ void SnapshotBackup::On(const RequestRef& request, const pb::ReadSnapshotRequest
     return read.request.connection == request.connection;
   });
   if (has_one || reads_.size() >= kReadsMax) {
-    connections_.ReplyError(request, pb::ERROR_CODE_RESOURCE_EXHAUSTED,
-                            has_one ? "one read of a snapshot at a time on a connection"
-                                    : "too many read snapshots of this node",
-                            context_.options.retry_after_ms);
+    connections_.ReplyError(
+        request, pb::ERROR_CODE_RESOURCE_EXHAUSTED,
+        has_one ? "a connection can have only one read of a snapshot at a time"
+                : "too many clients are reading snapshots of this node; retry later",
+        context_.options.retry_after_ms);
     return;
   }
   reads_.push_back({.request = request, .snapshot = *snapshot, .offset = wire.offset()});

@@ -81,7 +81,7 @@ void SnapshotReceiver::OnFinished(const storage::SnapshotJobDone& done) {
   const auto file = std::find_if(done.kept.begin(), done.kept.end(),
                                  [&](const auto& kept) { return kept.base == snapshot_.base; });
   if (file == done.kept.end()) {
-    Fail(absl::DataLossError("it is not among those that were kept"));
+    Fail(absl::DataLossError("its file is not among the retained snapshots"));
     return;
   }
   stage_ = Stage::kLoading;

@@ -42,8 +42,8 @@ bool Snapshots::ContinueReceiving(LocalTime now) {
   context_.outbox.Discard(context_.ReplaceDatabase(receiver_.TakeLoaded(), base));
   context_.outbox.Note(
       absl::StrCat("state after entry ", base.index,
-                   " taken over from the leader: ", context_.database->lock_count(), " locks, ",
-                   context_.database->session_count(), " sessions"));
+                   " installed from the leader's snapshot: ", context_.database->lock_count(),
+                   " locks, ", context_.database->session_count(), " sessions"));
   return true;
 }
 

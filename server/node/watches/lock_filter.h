@@ -1,4 +1,4 @@
-// LockFilter: of which locks somebody wants to know.
+// LockFilter: selects locks by exact name or by prefix.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_NODE_WATCHES_LOCK_FILTER_H_
@@ -13,7 +13,7 @@ namespace lockd::node {
 
 struct LockFilter {
   std::string text;
-  bool is_prefix = false;  // all whose names begin with `text`; otherwise the one of this name
+  bool is_prefix = false;  // if false, `text` is an exact name
 
   [[nodiscard]] bool Matches(absl::string_view name) const {
     return is_prefix ? absl::StartsWith(name, text) : name == text;

@@ -1,7 +1,7 @@
-// WatchIndex: who waits for an event of which lock.
+// WatchIndex: finds the watches that wait for an event of a given lock.
 //
-// An event costs one look-up for its name, and one for each length that a prefix in use has. So it
-// does not matter how many wait for other locks.
+// An event costs one lookup for its name, plus one for each distinct prefix length in use. The cost
+// does not depend on the number of watches on other locks.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_NODE_WATCHES_WATCH_INDEX_H_
@@ -20,15 +20,15 @@
 
 namespace lockd::node {
 
-// Of a watch, in the order in which they came.
+// Identifies a watch. Ids ascend in order of arrival.
 using WatchId = uint64_t;
 
 class WatchIndex {
  public:
   void Add(const LockFilter& filter, WatchId watch);
-  // It is here.
+  // The watch must be in the index.
   void Remove(const LockFilter& filter, WatchId watch);
-  // Those whose filters match this name; they are not here any more.
+  // Removes and returns the watches whose filters match `name`.
   [[nodiscard]] std::vector<WatchId> Take(absl::string_view name);
 
  private:
@@ -39,7 +39,7 @@ class WatchIndex {
 
   Groups of_name_;
   Groups of_prefix_;
-  absl::btree_map<size_t, size_t> prefix_lengths_;  // how many groups of of_prefix_ have it
+  absl::btree_map<size_t, size_t> prefix_lengths_;  // length -> number of prefixes in of_prefix_
 };
 
 }  // namespace lockd::node

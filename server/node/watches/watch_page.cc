@@ -11,14 +11,14 @@
 namespace lockd::node {
 namespace {
 
-// For all events, beside the header, the stamp and the place.
+// The space for events in a reply. The rest is for the header, the stamp and the position.
 constexpr size_t kEventsBytesMax = kClientFrameBytesMax - 256;
 constexpr size_t kEventHeadBytes = 4;
 static_assert(kLockNameBytesMax + kValueBytesMax + kOwnerIdBytesMax + 256 < kEventsBytesMax,
               "one event fits into any empty reply");
 
-// Adds the events of one entry. False: they do not all fit. Then the entry is left for the next
-// reply, or, if it is the first one of this reply, what does not fit of it.
+// Adds the events of one entry, and returns false if they do not all fit. In that case the whole
+// entry is left for the next reply, unless this reply was empty: then it keeps the events that fit.
 bool AddEntry(const ChangeHistory::Entry& entry, const LockFilter& filter, size_t* bytes,
               WatchPlace* place, pb::WatchReply* reply) {
   const int before = reply->events_size();

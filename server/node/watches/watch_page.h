@@ -1,4 +1,4 @@
-// What one answer to a watch has: events from a place in the history on, as many as fit.
+// Builds one reply to a watch: as many events as fit, starting at a position in the history.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_NODE_WATCHES_WATCH_PAGE_H_
@@ -13,16 +13,16 @@
 
 namespace lockd::node {
 
-// All up to entry `after` is known, and so are the first `changes` of the entry after that, of
-// whatever locks: so the place means the same at every node.
+// A position in the history: after entry `after`, and after the first `changes` changes of the next
+// entry. It counts the changes of all locks, so a position is valid at every node.
 struct WatchPlace {
   raft::Index after;
   size_t changes = 0;
 };
 
-// Adds the events from `*place` on to `reply`, and moves the place behind them. It stops when the
-// reply is full, when `*work_left` bytes of changes have been read, and at the end of the history.
-// An entry is in the reply as a whole, unless it alone is too long for one.
+// Adds the matching events after `*place` to `reply`, and advances `*place`. Stops when the reply
+// is full, when `*work_left` bytes of changes have been read, or at the end of the history. An
+// entry is split between replies only if it does not fit into an empty one.
 void ReadEvents(const ChangeHistory& history, const LockFilter& filter, size_t* work_left,
                 WatchPlace* place, pb::WatchReply* reply);
 

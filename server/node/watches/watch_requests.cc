@@ -10,18 +10,19 @@
 namespace lockd::node {
 namespace {
 
-// What is wrong with it; empty: nothing.
+// Returns why the request is invalid, or "" if it is valid.
 std::string Fault(const pb::WatchRequest& wire) {
-  if (!wire.name().empty() && !wire.prefix().empty()) return "a name and a prefix are given";
+  if (!wire.name().empty() && !wire.prefix().empty())
+    return "specify either a name or a prefix, not both";
   const size_t bytes = std::max(wire.name().size(), wire.prefix().size());
   if (bytes > kLockNameBytesMax) {
-    return absl::StrCat("name or prefix has ", bytes, " bytes, allowed are 0..", kLockNameBytesMax);
+    return absl::StrCat("name or prefix has ", bytes, " bytes, must be in 0..", kLockNameBytesMax);
   }
   if (wire.wait_ms() > kWatchWaitMsMax) {
-    return absl::StrCat("wait_ms is ", wire.wait_ms(), ", allowed are 0..", kWatchWaitMsMax);
+    return absl::StrCat("wait_ms is ", wire.wait_ms(), ", must be in 0..", kWatchWaitMsMax);
   }
   if (wire.after_index() > kIdMax) {
-    return absl::StrCat("after_index is ", wire.after_index(), ", allowed are 0..", kIdMax);
+    return absl::StrCat("after_index is ", wire.after_index(), ", must be in 0..", kIdMax);
   }
   return {};
 }

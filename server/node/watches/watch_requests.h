@@ -1,4 +1,4 @@
-// WatchRequests: what clients ask to be told of locks, between the wire and Watches.
+// WatchRequests: validates watch requests, passes them to Watches, and sends the replies.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_NODE_WATCHES_WATCH_REQUESTS_H_
@@ -16,12 +16,12 @@ namespace lockd::node {
 
 class WatchRequests {
  public:
-  // All must outlive this.
+  // All arguments must outlive this object.
   WatchRequests(NodeContext& context, ClientLinks& links, Gate& gate, Watches& watches)
       : context_(context), links_(links), gate_(gate), watches_(watches) {}
 
   void On(const RequestRef& request, const pb::WatchRequest& wire);
-  // After all that is applied in a turn.
+  // Call after the entries of a loop iteration are applied.
   void OnTime(LocalTime now);
 
  private:

@@ -5,7 +5,7 @@
 namespace lockd::node {
 namespace {
 
-// What an answer costs beside its events.
+// The budget that a reply costs in addition to its size.
 constexpr size_t kAnswerBytes = 512;
 
 void Spend(size_t bytes, size_t* work_left) {
@@ -84,7 +84,7 @@ std::vector<Watches::Answer> Watches::OnTime(LocalTime now) {
   };
   while (work_left > 0 && !deadlines_.empty() && deadlines_.begin()->first <= now) {
     const Iterator watch = watches_.find(deadlines_.begin()->second);
-    // While it waited, nothing has happened for it.
+    // No event has matched while the watch waited, so its position moves to the end of the history.
     const WatchPlace end{.after = history_.through_index()};
     const WatchPlace& known = watch->second.place;
     pb::WatchReply reply;

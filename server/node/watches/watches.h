@@ -1,13 +1,13 @@
-// Watches: requests for events of locks, each answered when there is one, or when its time is over.
+// Watches: long-polling requests for lock events.
 //
-//   a request ──► is looked at ──► answered: with events, or its time is over, or what was then is
-//                   ▲      │                 not known here any more
-//       an event    │      ▼ nothing yet
-//       for it ──── waits, by name or prefix
+//   request ──► search the history ──► reply: with events, at the timeout, or to report
+//                   ▲       │                 that the history no longer reaches back so far
+//        matching   │       ▼ no events yet
+//        event      └──── wait, indexed by name or prefix
 //
-// Any node answers, from the entries that it has applied. What is done for watches in one turn is
-// bounded, however many there are and however far back they begin. The rest follows in the next
-// turn, which is due at once.
+// Any node serves watches from the entries that it has applied. The work in one loop iteration is
+// bounded, regardless of how many watches there are and how far back they start. If work remains,
+// the next iteration is due immediately.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_NODE_WATCHES_WATCHES_H_
@@ -40,10 +40,11 @@ namespace lockd::node {
 struct WatchLimits {
   size_t watches_max = 16'384;
   size_t watches_of_connection_max = 1'024;
-  // Each costs every change of a lock a look-up. One connection must not take them all.
+  // Each distinct prefix length adds a lookup to every lock change. The second limit keeps one
+  // connection from using up the first.
   size_t prefix_lengths_max = 64;
   size_t prefix_lengths_of_connection_max = 16;
-  // Of a turn: bytes of changes that are read, and of answers.
+  // The budget of one loop iteration: bytes of changes read, plus bytes of replies.
   size_t turn_bytes_max = 512 * 1024;
 };
 
@@ -61,11 +62,11 @@ class Watches {
   void OnStateReplaced();
 
   // -- requests --
-  // Its fields are in their ranges. Empty, or of what there is too much already.
+  // Adds a validated request. Returns "", or an error message if a limit is reached.
   [[nodiscard]] absl::string_view Add(const RequestRef& request, const pb::WatchRequest& wire);
   void OnClientClosed(ConnectionId client);
 
-  // -- time, after all else in a turn --
+  // -- at the end of a loop iteration --
   struct Answer {
     RequestRef request;
     LockFilter filter;
@@ -82,22 +83,22 @@ class Watches {
     LockFilter filter;
     WatchPlace place;
     int64_t wait_ms = 0;
-    // Set when it is looked at for the first time.
+    // Set by the first Look().
     std::optional<LocalTime> deadline;
     bool is_waiting = false;  // in waiting_ and deadlines_; otherwise in to_look_at_
   };
   using Iterator = std::map<WatchId, Watch>::iterator;
-  // Of the prefixes that are watched, and how many watches have a prefix so long.
+  // Maps each prefix length in use to the number of watches that use it.
   using PrefixLengths = absl::btree_map<size_t, size_t>;
   struct OfConnection {
     absl::btree_set<WatchId> watches;
     PrefixLengths prefix_lengths;
   };
 
-  // True: there is something to answer.
+  // Searches the history for the watch's events. Returns true if `reply` should be sent.
   [[nodiscard]] bool Look(Watch& watch, size_t* work_left, pb::WatchReply* reply) const;
   void Wait(Iterator watch);
-  // It knows all before this entry.
+  // Schedules a search for a waiting watch, which has no events before entry `index`.
   void Wake(WatchId id, raft::Index index);
   void Remove(Iterator watch);
   static void RemoveLength(size_t length, PrefixLengths* lengths);
@@ -109,7 +110,7 @@ class Watches {
   std::map<WatchId, Watch> watches_;
   absl::flat_hash_map<ConnectionId, OfConnection> of_connection_;
   PrefixLengths prefix_lengths_;
-  std::deque<WatchId> to_look_at_;  // also some that are gone
+  std::deque<WatchId> to_look_at_;  // may contain ids of removed watches
   WatchIndex waiting_;
   absl::btree_set<std::pair<LocalTime, WatchId>> deadlines_;
 };

@@ -416,7 +416,7 @@ TEST_F(Runner, StopsAfterAWhileWhenItsSuccessorHangs) {
   bool has_stopped = false;
   node.runner.Stop([&] { has_stopped = true; });
   EXPECT_TRUE(RunUntil([&] { return has_stopped; }));
-  EXPECT_TRUE(node.HasNoted("handing leadership over to node 2"));
+  EXPECT_TRUE(node.HasNoted("transferring leadership to node 2"));
 }
 
 }  // namespace

@@ -115,7 +115,7 @@ TEST_F(DiskReserve, IsInTheStatusAndEachChangeIsNotedOnce) {
     if (note.text.find("disk space") != std::string::npos) about_disk.push_back(note.text);
   }
   EXPECT_THAT(about_disk, ::testing::ElementsAre(HasSubstr("is low: 90 MiB free"),
-                                                 HasSubstr("is back: 126 MiB free")));
+                                                 HasSubstr("has recovered: 126 MiB free")));
 }
 
 TEST_F(DiskReserve, AFollowerWithoutItHoldsUpNobody) {
@@ -192,8 +192,8 @@ TEST_F(DiskReserve, AHandOverThatWasGivenUpIsNotTriedAgainAtOnce) {
   Measure(leader, 0);
   env_.RunFor(5'000);
   EXPECT_EQ(env_.leader(), leader);
-  EXPECT_EQ(env_.CountNotes(leader, "handing leadership over"), 1);
-  EXPECT_TRUE(env_.Noted(leader, "was given up: its disk has the log only up to entry"));
+  EXPECT_EQ(env_.CountNotes(leader, "transferring leadership"), 1);
+  EXPECT_TRUE(env_.Noted(leader, "failed: its disk has the log only up to entry"));
   env_.ReleaseDisk(roomy);
   EXPECT_TRUE(env_.RunUntil([&] { return env_.leader() == roomy; }, 15'000));
 }

@@ -1,4 +1,4 @@
-// What the log says while nobody leads.
+// Tests of the log messages while the cluster has no leader.
 #include "gtest/gtest.h"
 #include "tests/server/node/node_env.h"
 
@@ -38,14 +38,14 @@ TEST_F(NobodyLeads, AFollowerNamesWhoIsMissingAndSinceWhen) {
   const int lower = std::min(leader_, second_);
   const int higher = std::max(leader_, second_);
   EXPECT_EQ(Warnings(first_, "no leader for 2s"), 1);
-  EXPECT_EQ(Warnings(first_, At(lower) + " and " + At(higher) + " are not answering"), 1);
+  EXPECT_EQ(Warnings(first_, At(lower) + " and " + At(higher) + " are not responding"), 1);
   env_.RunFor(190'000);
   EXPECT_EQ(Warnings(first_, "no leader for"), 4) << "one a minute";
   env_.Start(second_);
   const int next = env_.AwaitLeader();
   env_.RunFor(1'000);
-  EXPECT_EQ(Warnings(first_, "node " + std::to_string(next) + " leads, after 3m"), 1);
-  EXPECT_EQ(Warnings(second_, "leads, after"), 0) << "it was away";
+  EXPECT_EQ(Warnings(first_, "node " + std::to_string(next) + " is the leader, after 3m"), 1);
+  EXPECT_EQ(Warnings(second_, "is the leader, after"), 0) << "it was away";
 }
 
 TEST_F(NobodyLeads, ALeaderSaysThatItLostItsMajority) {
@@ -54,10 +54,10 @@ TEST_F(NobodyLeads, ALeaderSaysThatItLostItsMajority) {
   EXPECT_EQ(Warnings(leader_, "lost the majority"), 1);
   const int lower = std::min(first_, second_);
   const int higher = std::max(first_, second_);
-  EXPECT_EQ(Warnings(leader_, At(lower) + " and " + At(higher) + " are not answering"), 1);
+  EXPECT_EQ(Warnings(leader_, At(lower) + " and " + At(higher) + " are not responding"), 1);
   env_.Rejoin(leader_);
   env_.RunFor(2'000);
-  EXPECT_EQ(Warnings(leader_, "leads, after"), 1);
+  EXPECT_EQ(Warnings(leader_, "is the leader, after"), 1);
 }
 
 TEST_F(NobodyLeads, AnElectionInItsUsualTimeIsNotWorthAWord) {

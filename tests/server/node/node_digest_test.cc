@@ -88,7 +88,7 @@ TEST_F(Watched, AFollowerThatDiffersStopsAndTheOthersGoOn) {
   env().RunFor(kPointMs);
   ExpectStopped(wrong);
   ExpectNobodyStoppedBut(wrong);
-  EXPECT_TRUE(env().Noted(leader_, absl::StrCat("node ", wrong, " has another state")));
+  EXPECT_TRUE(env().Noted(leader_, absl::StrCat("node ", wrong, " has a different state")));
   // The message names the entry and both values.
   const std::string& message = env().fatal(wrong)->message;
   EXPECT_NE(message.find("after entry "), std::string::npos) << message;

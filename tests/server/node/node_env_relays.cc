@@ -1,4 +1,4 @@
-// NodeEnv: connections on which a node passes on what simple clients ask.
+// The part of NodeEnv that simulates the connections on which nodes relay simple clients' requests.
 #include <utility>
 
 #include "tests/server/node/node_env.h"

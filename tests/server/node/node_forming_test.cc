@@ -23,7 +23,7 @@ TEST(Forming, NeedsAllNodesOnce) {
   for (const int id : {1, 2}) {
     EXPECT_TRUE(env.node(id).is_forming());
     EXPECT_TRUE(env.node(id).raft().term().is_zero()) << "not even a vote";
-    EXPECT_TRUE(env.Noted(id, "node 3 at peer-3:1 has not been heard"));
+    EXPECT_TRUE(env.Noted(id, "node 3 at peer-3:1 has not responded"));
   }
   TestClient client(env, 1);
   pb::OpenSessionRequest request;

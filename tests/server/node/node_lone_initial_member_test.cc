@@ -1,4 +1,4 @@
-// --peers was forgotten at the first start of a node: it has founded a cluster of its own (E-08).
+// A node was first started without --peers by mistake, and has bootstrapped a separate cluster.
 
 #include <string>
 #include <vector>
@@ -15,14 +15,14 @@ class LoneInitialMember : public testing::Test {
     peers = env.options(id).bootstrap_members;
     env.options(id).bootstrap_members = {peers[static_cast<size_t>(id - 1)]};
   }
-  // As a node says it in its log.
+  // Returns true if the node has logged the explanation.
   bool IsTold(int id) { return env.Noted(id, "was first started without --peers"); }
 
   NodeEnv env{3};
   std::vector<state::Member> peers;
 };
 
-// The last id and the first one: ids below the highest look as if they had been used.
+// Runs with the highest and the lowest id, because ids below the highest look like removed members.
 class LoneInitialMemberOfThree : public LoneInitialMember,
                                  public testing::WithParamInterface<int> {};
 
@@ -41,7 +41,7 @@ TEST_P(LoneInitialMemberOfThree, IsToldFromAClusterThatRemovedTheOthers) {
     EXPECT_TRUE(IsTold(id)) << id;
     EXPECT_LE(env.CountNotes(id, "refuses the connection"), 1) << "once, not at every attempt";
   }
-  // What the message advises; the others need no restart.
+  // Follow the advice in the message. The other nodes need no restart.
   env.Crash(lone);
   env.Wipe(lone);
   env.options(lone).bootstrap_members = peers;
@@ -61,10 +61,9 @@ TEST_F(LoneInitialMember, WithAnEmptiedDiskIsNamedByBothClusters) {
   ForgetPeers(3);
   env.options(3).cluster_id_draw = ClusterId{9'000};
   env.Start(3);
-  env.RunFor(
-      12'000);  // it may have met them before it had founded, and warns of strangers now and then
+  env.RunFor(12'000);  // warnings about unknown peers are rate-limited, so wait for the next one
   for (int id = 1; id <= 3; ++id) {
-    EXPECT_TRUE(env.Noted(id, "founded a cluster of its own")) << id;
+    EXPECT_TRUE(env.Noted(id, "bootstrapped a separate cluster")) << id;
     EXPECT_TRUE(env.Noted(id, "lockctl member remove 3")) << id;
     EXPECT_FALSE(env.fatal(id).has_value()) << id;
   }

@@ -1,4 +1,4 @@
-// Nodes come back at other addresses, and copies of them appear (E-05).
+// Tests of nodes that restart at new addresses, and of cloned nodes.
 
 #include <algorithm>
 #include <optional>
@@ -25,7 +25,7 @@ class Moves : public testing::Test {
     if (env.IsUp(id)) env.Crash(id);
     env.options(id).peer_address = address;
   }
-  // Each start is given these --peers.
+  // Sets --peers for the next start of every node.
   void SuggestAll(const std::vector<std::string>& addresses) {
     for (int id = 1; id <= 3; ++id) {
       env.options(id).address_hints.clear();
@@ -35,7 +35,7 @@ class Moves : public testing::Test {
       }
     }
   }
-  // As each node that is up has it in its state.
+  // Returns true if every running node has `address` registered for node `id`.
   bool AllHave(int id, const std::string& address) {
     for (int at = 1; at <= 3; ++at) {
       if (!env.IsUp(at)) continue;
@@ -61,7 +61,7 @@ TEST_F(Moves, OneAfterTheOtherTheyAreRegisteredWhereTheyAre) {
   }
   env.RunFor(1'000);
   env.ExpectSameState();
-  // The log has them all now: nobody need say it again.
+  // The log now has all addresses, so a restart needs no hints.
   for (int id = 1; id <= 3; ++id) env.Crash(id);
   env.StartAll();
   EXPECT_NE(env.AwaitLeader(), 0);
@@ -93,7 +93,8 @@ TEST_F(Moves, AStaleEntryOfPeersReplacesNoNewerAddress) {
   EXPECT_TRUE(AllHave(3, "new-3:1"));
 }
 
-// What is not known to be committed has to do: here by a crash right after it was written.
+// The nodes crash right after writing the move, so they must use an entry that is not known to be
+// committed.
 TEST_F(Moves, AMoveThatStandsInTheLogCountsAtAStart) {
   MoveTo(2, "new-2:1");
   MoveTo(3, "new-3:1");
@@ -112,7 +113,7 @@ TEST_F(Moves, AMoveThatStandsInTheLogCountsAtAStart) {
   EXPECT_NE(env.AwaitLeader(), 0);
 }
 
-// A node that is known by two names, and answers at both, is left where it was registered.
+// A node that responds at two addresses keeps its registered one.
 TEST_F(Moves, AnotherNameIsNoMove) {
   pb::ChangeMembersRequest add;
   add.set_action(pb::MEMBER_ACTION_ADD);
@@ -128,7 +129,7 @@ TEST_F(Moves, AnotherNameIsNoMove) {
   ASSERT_EQ(env.node(leader).database().members().size(), 4u);
   env.Crash(4);
   env.RunFor(1'000);
-  // It says the other name from here on.
+  // From now on, the node advertises its other address.
   env.options(4).peer_address = "four:1";
   env.alias(4) = "peer-4:1";
   env.Start(4);
@@ -137,7 +138,7 @@ TEST_F(Moves, AnotherNameIsNoMove) {
   EXPECT_FALSE(env.Noted(leader, "has moved"));
 }
 
-// ---- What an operator says
+// ---- Moves that an operator reports
 
 class ToldMoves : public Moves {
  protected:
@@ -152,9 +153,8 @@ class ToldMoves : public Moves {
     update.set_peer_address(address);
     return update;
   }
-  // One that does not lead.
   int Follower() { return OtherThan(env.AwaitLeader()); }
-  // By the leader.
+  // Returns the member as the leader has it registered.
   state::Member Registered(int id) {
     return env.node(env.AwaitLeader()).database().members().at(static_cast<size_t>(id - 1));
   }
@@ -164,7 +164,7 @@ class ToldMoves : public Moves {
   }
 };
 
-// It says its old address, and answers at another one.
+// The member advertises its old address, but listens at a new one.
 TEST_F(ToldMoves, FindAMemberThatNobodyReaches) {
   const int moved = Follower();
   const std::string old = env.options(moved).peer_address;
@@ -209,7 +209,7 @@ TEST_F(ToldMoves, CountBeforeTheMemberIsThere) {
   EXPECT_TRUE(AllHave(moved, "new:1")) << "nobody has answered at the old address since";
 }
 
-// A slip of the pen does not cut off a node that works.
+// An operator's typo does not cut off a working node.
 TEST_F(ToldMoves, AreCorrectedByAMemberThatAnswersWhereItWas) {
   const int still_there = Follower();
   const std::string address = env.options(still_there).peer_address;
@@ -234,7 +234,7 @@ TEST_F(ToldMoves, AreRefusedForNobodyAndForAnAddressInUse) {
   }
 }
 
-// A member that has not come up yet is nobody's incarnation before and after.
+// A member that has never started has no incarnation, before or after the update.
 TEST_F(ToldMoves, ReachOneThatWasAddedAtTheWrongAddress) {
   pb::ChangeMembersRequest add;
   add.set_action(pb::MEMBER_ACTION_ADD);
@@ -256,7 +256,7 @@ TEST_F(ToldMoves, ReachOneThatWasAddedAtTheWrongAddress) {
 
 class Copies : public Moves {
  protected:
-  // The first hello of node 3's directory at another address, to node 1; the reason if it refuses.
+  // Sends node 1 a hello from a copy of node 3 at `address`. Returns the reason if it is refused.
   std::optional<pb::Reason> SayAt(const std::string& address, uint64_t last_index) {
     pb::PeerHello hello;
     hello.set_magic(kPeerMagic);

@@ -19,7 +19,7 @@ TEST(Outbox, AConnectionThatIsPutFirstKeepsItsFramesTogether) {
   for (const uint64_t connection : {1u, 2u, 3u}) send(connection);
   outbox.PutFirst(ConnectionId{3});
   outbox.PutFirst(ConnectionId{3});
-  outbox.PutFirst(ConnectionId{4});  // it has got nothing
+  outbox.PutFirst(ConnectionId{4});  // has no output
   for (const uint64_t connection : {3u, 1u, 3u}) send(connection);
 
   NodeActions actions;

@@ -195,7 +195,7 @@ TEST_F(RefoundingTest, SnapshotsTakeThePlaceOfTheBackup) {
   env_.ExpectSameState();
 }
 
-// P1: a volume that was not mounted, or an emptied disk, looks like a first start (E-32).
+// P1: a volume that was not mounted, or an emptied disk, looks like a first start.
 TEST(Founding, OverAnEmptiedDirectoryGoesOnAboveAllTokens) {
   NodeEnv env(1);
   env.StepWallClock(1, kUntil2025Ms);

@@ -215,17 +215,19 @@ TEST(LockctlRender, ANodeThatDoesNotAnswerShowsItsAddressOnce) {
 
 TEST(LockctlRender, AFeatureLevelShowsWhatHoldsItBack) {
   EXPECT_EQ(ToJson(FeatureLevelRecord{2, ""}).dump(), R"({"feature_level":2,"held_back_by":null})");
-  EXPECT_EQ(ToJson(FeatureLevelRecord{1, "node 3 is away"})["held_back_by"], "node 3 is away");
+  EXPECT_EQ(ToJson(FeatureLevelRecord{1, "node 3 is unreachable"})["held_back_by"],
+            "node 3 is unreachable");
   EXPECT_EQ(ToText(FeatureLevelRecord{2, ""}), "the cluster is at feature level 2\n");
 }
 
 TEST(LockctlRender, ANodeShowsWhatAnOperatorShouldKnow) {
   NodeStatus status;
-  status.notices = {"feature level 2 has to wait: node 3 is away"};
+  status.notices = {"feature level 2 is blocked: node 3 is unreachable"};
   const cli::NodeReport report{"127.0.0.1:7430", NodeId(2), status};
   EXPECT_THAT(ToText(std::vector{report}),
-              HasSubstr("\nfeature level 2 has to wait: node 3 is away\n"));
-  EXPECT_EQ(ToJson(report)["notices"].dump(), R"(["feature level 2 has to wait: node 3 is away"])");
+              HasSubstr("\nfeature level 2 is blocked: node 3 is unreachable\n"));
+  EXPECT_EQ(ToJson(report)["notices"].dump(),
+            R"(["feature level 2 is blocked: node 3 is unreachable"])");
 }
 
 }  // namespace

@@ -1,4 +1,5 @@
-// Three nodes with a policy: what passes the gate, what answers give away, and what is audited.
+// Tests of access control on three nodes: which requests pass, what replies reveal, and what is
+// audited.
 #include <memory>
 #include <set>
 #include <string>
@@ -111,7 +112,7 @@ TEST_F(Access, AStrangerGetsNoAnswerButStatusAndSettings) {
     if (!IsDenial(answer)) passed.insert(kind.name);
   };
   std::apply([&](const auto&... kinds) { (ask(kinds), ...); }, kClientRequests);
-  // The others among these need a session.
+  // The session requests in this list pass the gate, but have no effect without a session.
   EXPECT_THAT(passed, ::testing::ElementsAre("attach-session", "cancel", "close-session",
                                              "get-settings", "keep-alive", "ping", "reconcile",
                                              "release", "set-value", "status"));
@@ -138,7 +139,7 @@ TEST_F(Access, ASessionIsOfNoUseToAnotherEvenWithItsNonce) {
   EXPECT_TRUE(IsDenial(As("admin").CallAny(Opcode::kAcquire, acquire))) << "its last words";
 }
 
-// P6: the answer to a grant is lost, and the right is gone before the client asks again.
+// The reply to a grant is lost, and the policy revokes the right before the client retries.
 TEST_F(Access, ANewPolicyTakesNoLockAwayAndHidesNoGrant) {
   TestClient ann = As("ann");
   Session session = ann.Open();
@@ -318,7 +319,7 @@ TEST_F(Access, TracesDoNotDrownTheLog) {
   }
   env_.RunFor(100);
   EXPECT_EQ(env_.CountNotes(leader_, "trace_id=job-17"), Journal::kTracesPerSecondMax);
-  EXPECT_EQ(env_.CountNotes(leader_, "the rest is not shown"), 1);
+  EXPECT_EQ(env_.CountNotes(leader_, "the rest are not logged"), 1);
 }
 
 }  // namespace

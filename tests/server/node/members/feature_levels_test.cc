@@ -1,5 +1,5 @@
-// The cluster's feature level goes up when all members can follow, and no member is sent a log that
-// it would not understand.
+// The feature level rises when all members support it, and no member receives a log that it cannot
+// understand.
 
 #include "server/node/members/feature_levels.h"
 
@@ -22,7 +22,7 @@ using ::testing::IsEmpty;
 
 constexpr int64_t kWaitMs = 20'000;
 
-// Three nodes that run the version before, which knows level 1; each is upgraded by a restart.
+// Three nodes that support only level 1. A restart simulates an upgrade.
 class FeatureLevelTest : public ::testing::Test {
  protected:
   FeatureLevelTest() {
@@ -70,7 +70,7 @@ TEST_F(FeatureLevelTest, IsRaisedOnceAllMembersHaveNamedItForTheWholeTime) {
     Restart(id, 2);
     env_.RunFor(1'000);
   }
-  EXPECT_THAT(Notices(), ElementsAre(HasSubstr("feature level 2 follows in at most 1 h")));
+  EXPECT_THAT(Notices(), ElementsAre(HasSubstr("feature level 2 will be enabled in at most 1 h")));
   env_.RunFor(kWaitMs - 3'000);
   EXPECT_EQ(LevelAt(1), 1u);
   env_.RunFor(3'000);
@@ -84,8 +84,8 @@ TEST_F(FeatureLevelTest, IsHeldBackByAMemberOfTheVersionBefore) {
   Restart(2, 2);
   env_.RunFor(3 * kWaitMs);
   EXPECT_EQ(LevelAt(1), 1u);
-  EXPECT_THAT(Notices(), ElementsAre(HasSubstr("has to wait: node 3 is at level 1")));
-  // The old version is put back before it is too late: the time begins anew.
+  EXPECT_THAT(Notices(), ElementsAre(HasSubstr("is blocked: node 3 is at level 1")));
+  // A rollback during the waiting period restarts that period.
   Restart(3, 2);
   env_.RunFor(kWaitMs / 2);
   Restart(3, 1);
@@ -103,7 +103,7 @@ TEST_F(FeatureLevelTest, IsHeldBackByAMemberThatIsAwayUntilItIsRemoved) {
   env_.RunFor(3 * kWaitMs);
   const int leader = env_.AwaitLeader();
   EXPECT_EQ(LevelAt(leader), 1u);
-  EXPECT_THAT(Notices(), ElementsAre(HasSubstr("is away")));
+  EXPECT_THAT(Notices(), ElementsAre(HasSubstr("is unreachable")));
   pb::ChangeMembersRequest remove;
   remove.set_action(pb::MEMBER_ACTION_REMOVE);
   remove.set_node_id(static_cast<uint64_t>(away));
@@ -123,7 +123,7 @@ TEST_F(FeatureLevelTest, AnOperatorsWordSparesTheTimeAndNothingElse) {
   reply = Raise();
   EXPECT_EQ(reply.feature_level(), 2u);
   EXPECT_THAT(reply.held_back_by(), IsEmpty());
-  // Asked again, there is nothing to do.
+  // A second request changes nothing.
   EXPECT_EQ(Raise().feature_level(), 2u);
   TestClient elsewhere(env_, Follower());
   const pb::Error error =
@@ -131,7 +131,7 @@ TEST_F(FeatureLevelTest, AnOperatorsWordSparesTheTimeAndNothingElse) {
   EXPECT_EQ(error.code(), pb::ERROR_CODE_NOT_LEADER);
 }
 
-// It went away just before the level was raised, and is put back to the version before.
+// A follower stops just before the level is raised, and returns with the previous version.
 TEST_F(FeatureLevelTest, WhoComesBackOlderGetsNoLogAndPeopleAreTold) {
   for (const int id : {1, 2, 3}) Restart(id, 2);
   const int older = Follower();
@@ -145,11 +145,10 @@ TEST_F(FeatureLevelTest, WhoComesBackOlderGetsNoLogAndPeopleAreTold) {
   EXPECT_EQ(LevelAt(older), 1u);
   EXPECT_LT(env_.node(older).raft().last_index(), env_.node(leader).raft().last_index());
   EXPECT_EQ(env_.leader(), leader);
-  const std::string told =
-      absl::StrCat("node ", older, " is sent neither log entries nor snapshots");
+  const std::string told = absl::StrCat("node ", older, " receives no log entries or snapshots");
   EXPECT_TRUE(env_.Noted(leader, told));
   EXPECT_THAT(Notices(), ElementsAre(AllOf(HasSubstr(told), HasSubstr("newer version"))));
-  // The others go on without it.
+  // The other nodes continue without it.
   TestClient client(env_, leader);
   TestClient::Session session = client.Open();
   EXPECT_EQ(client.Acquire(session, "a").result(), pb::ACQUIRE_RESULT_GRANTED);
@@ -190,7 +189,7 @@ TEST_F(FeatureLevelTest, AnOlderNodeDoesNotJoinAndPeopleAreTold) {
   env_.Start(4);
   env_.RunFor(1'000);
   EXPECT_EQ(env_.node(4).raft().last_index(), raft::Index{0});
-  EXPECT_THAT(Notices(), ElementsAre(HasSubstr("node 4 is sent neither")));
+  EXPECT_THAT(Notices(), ElementsAre(HasSubstr("node 4 receives no log entries")));
   env_.Crash(4);
   SetVersion(4, 2);
   env_.Start(4);

@@ -379,7 +379,7 @@ TEST(RemoveMember, ANodeWithoutALogThatReachesNobodySaysThatItMayBeRemoved) {
   env.Start(4);
   env.RunFor(10'000);
   EXPECT_TRUE(env.Noted(4, "no member has sent this node the log"));
-  EXPECT_FALSE(env.Noted(4, "not answering"));
+  EXPECT_FALSE(env.Noted(4, "not responding"));
 }
 
 TEST(RemoveMember, AWipedNodeComesBackUnderANewIdOnly) {

@@ -20,13 +20,13 @@ LocalTime At(int64_t ms) {
 
 class Dialling : public testing::Test {
  protected:
-  // A turn at this time; whether the peer is dialled in it.
+  // Runs a loop iteration at time `ms`, and returns true if it dials the peer.
   bool IsDialled(int64_t ms) {
     const std::vector<PeerDial> dials = policy_.TakeDue(peers_, At(ms));
     if (!dials.empty()) last_ = dials.front();
     return !dials.empty();
   }
-  // The turn in which it is dialled next, if nothing happens before.
+  // Advances to the next dial, and returns its time.
   int64_t NextDial() {
     const int64_t ms = (policy_.NextDue().value() + kNanosPerMilli - 1) / kNanosPerMilli;
     EXPECT_FALSE(IsDialled(ms - 1));
@@ -49,7 +49,7 @@ TEST_F(Dialling, BeginsWithTheFirstTurnAndEndsWithALink) {
   EXPECT_EQ(policy_.NextDue(), kNeverLocal);
 }
 
-// How long after the beginning of a dial the next one begins.
+// Checks the time from the start of one dial to the start of the next.
 TEST_F(Dialling, RestsAfterwards) {
   enum End { kFails, kBreaksGreeted, kBreaksUngreeted };
   struct Row {
@@ -60,7 +60,7 @@ TEST_F(Dialling, RestsAfterwards) {
     int64_t rest_ms_max;
   };
   const Row rows[] = {
-      // Each rest is up to twice as long as the one before, and at least half of that.
+      // The backoff doubles each time, and jitter shortens it by up to half.
       {"refused", kFails, 0, 10, 20},
       {"refused again", kFails, 0, 20, 40},
       {"dropped as soon as it was there", kBreaksGreeted, 1, 40, 80},
@@ -68,11 +68,11 @@ TEST_F(Dialling, RestsAfterwards) {
       {"refused for long", kFails, 0, 150, 300},
       {"refused for longer", kFails, 0, 150, 300},
       {"refused for ever", kFails, 0, 150, 300},
-      // Whoever has waited need not wait again.
+      // The time spent waiting for a response counts towards the backoff.
       {"no answer", kFails, 600, 600, 600},
       {"no hello", kBreaksUngreeted, 1'200, 1'200, 1'200},
       {"still refused", kFails, 0, 150, 300},
-      // A link that lasted begins from the start.
+      // A long-lived link resets the backoff.
       {"a good link", kBreaksGreeted, 60'000, 60'000, 60'000},
       {"refused after a good link", kFails, 0, 20, 40},
   };
@@ -104,19 +104,19 @@ TEST_F(Dialling, BeginsAgainWhenThereIsNewsOfThePeer) {
   }
   policy_.OnFailed(kPeer);
   policy_.OnPeerUpdate(kPeer);
-  // Not at once: two nodes that drop each other's links are news to each other all the time.
+  // Without a minimum delay, two nodes that drop each other's links would redial in a tight loop.
   EXPECT_FALSE(IsDialled(dialled_at + 19));
   EXPECT_TRUE(IsDialled(dialled_at + 20));
 }
 
-// An outage is over: the peer's dial got through, and this node's was lost on the way.
+// After an outage, the peer's dial has arrived, but this node's dial was lost.
 TEST_F(Dialling, BeginsAgainWhenThePeerIsThereAndHasNotAnswered) {
   ASSERT_TRUE(IsDialled(1'000));
   policy_.OnPeerUpdate(kPeer);
-  EXPECT_FALSE(IsDialled(1'010));  // an answer may be on its way
+  EXPECT_FALSE(IsDialled(1'010));  // a response may be in flight
   EXPECT_EQ(NextDial(), 1'100);
   EXPECT_FALSE(IsDialled(1'900));
-  // The end of the first dial is not told any more; this one's is.
+  // Only the result of the second dial is reported.
   policy_.OnPeerUpdate(kPeer);
   policy_.OnConnected(kPeer);
   EXPECT_FALSE(IsDialled(2'000));
@@ -151,7 +151,7 @@ TEST_F(Dialling, FollowsThePeers) {
   peers_ = {MemberAt(2, "two:1"), MemberAt(3, "three:1")};
   ASSERT_TRUE(IsDialled(1'001));
   EXPECT_EQ(last_.peer, NodeId{3});
-  // A new address counts at once, whatever became of the old one.
+  // A new address is dialled immediately, regardless of the backoff for the old one.
   peers_ = {MemberAt(2, "elsewhere:1"), MemberAt(3, "three:1")};
   ASSERT_TRUE(IsDialled(1'002));
   EXPECT_EQ(last_.address, "elsewhere:1");

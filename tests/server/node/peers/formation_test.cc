@@ -199,7 +199,7 @@ TEST(Formation, PinsTheFirstDirectoryHeardUntilOneIsRegistered) {
   other.incarnation = Incarnation{555};
   const Verdict verdict = formation.OnHello(other);
   EXPECT_EQ(verdict.kind, Kind::kWrongIdentity);
-  EXPECT_NE(verdict.message.find("another data directory"), std::string::npos);
+  EXPECT_NE(verdict.message.find("a different data directory"), std::string::npos);
 }
 
 TEST(Formation, StopsListeningWhenTheAppliedMembershipSaysOtherwise) {
@@ -382,7 +382,7 @@ TEST(Formation, AJoinerAsksItsContactAndTakesPartOnceItIsRegistered) {
   EXPECT_FALSE(formation.participates());
   ASSERT_EQ(PeersOf(formation), Peers{0});
   EXPECT_EQ(formation.peers().front().peer_address, "contact");
-  EXPECT_NE(formation.WaitsFor().find("asking contact"), std::string::npos);
+  EXPECT_NE(formation.WaitsFor().find("contacting contact"), std::string::npos);
   // Two that join do not make a cluster.
   EXPECT_EQ(formation.OnHello(Empty(2)).kind, Kind::kWrongIdentity);
   EXPECT_EQ(formation.OnHello(OfCluster(2, 0)).kind, Kind::kAccepted);

@@ -1,4 +1,4 @@
-// The links between nodes: which ones are kept, and which make room.
+// Tests of the links between nodes: which are kept, and which are evicted.
 
 #include <algorithm>
 #include <cstdint>
@@ -13,7 +13,7 @@ namespace lockd::node {
 namespace {
 
 TEST(Links, AStrangerMakesRoomAndAMemberDoesNot) {
-  // The two other members have a place each.
+  // Each of the two other members uses one of these links.
   NodeEnv env(3, [](NodeOptions& options) { options.accepted_links_max = 4; });
   env.StartAll();
   env.AwaitLeader();
@@ -30,8 +30,7 @@ TEST(Links, AStrangerMakesRoomAndAMemberDoesNot) {
   env.ExpectSameState();
 }
 
-// One of three members says what the test makes it say, in its own name, to the one of the other
-// two that follows.
+// The test sends forged messages in the name of one of three members to a follower.
 class LyingMember : public ::testing::Test {
  protected:
   LyingMember() {
@@ -40,7 +39,7 @@ class LyingMember : public ::testing::Test {
     told_ = leader_ % 3 + 1;
     liar_ = told_ % 3 + 1;
     env_.RunFor(200);
-    env_.Isolate(liar_);  // or its own links would take the place of this one
+    env_.Isolate(liar_);  // otherwise its real links would replace the test's link
   }
   void Say(int to, const pb::Heartbeat& heartbeat) {
     const auto header = [](Opcode opcode) -> FrameHeader {
@@ -108,7 +107,7 @@ TEST_F(LyingMember, DoesNotEndAllElectionsByATermWithoutANextOne) {
   EXPECT_NE(env_.AwaitLeader(), leader_);
 }
 
-// A link to a member that never says hello is dead, whatever TCP thinks of it.
+// A link on which the member never sends a hello is dead, even if TCP considers it healthy.
 TEST(Links, AMemberThatDoesNotAnswerIsDialledAgainSoon) {
   NodeOptions options = NodeEnv(2).options(1);
   LocalTime now(1'000 * kNanosPerMilli);
@@ -118,7 +117,7 @@ TEST(Links, AMemberThatDoesNotAnswerIsDialledAgainSoon) {
     node.OnTime(now, WallTime(0));
     const NodeActions actions = node.TakeActions();
     for (const PeerDial& dial : actions.dials) {
-      // The first one need not be wrong: a name may stand for several addresses.
+      // The first address is not necessarily wrong, because a host name can have several addresses.
       EXPECT_EQ(dial.elsewhere, !dialled_at_ms.empty());
       dialled_at_ms.push_back(now.value() / kNanosPerMilli);
       node.OnPeerDialed(dial.peer, PeerLinkId(dialled_at_ms.size()));

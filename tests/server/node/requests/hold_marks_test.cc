@@ -1,5 +1,5 @@
-// What owners are told of their holds: that somebody waits, that an operator has ended them, and
-// how those before them ended. And who is told instead that the session is over.
+// Tests of how clients learn that a hold is wanted or revoked, and how the previous hold ended. A
+// client that does not support marks loses its session instead.
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -27,7 +27,7 @@ class HoldMarksTest : public ::testing::Test {
     env_.StartAll();
     leader_ = env_.AwaitLeader();
     follower_ = OtherThan(leader_);
-    env_.RunFor(200);  // all know who leads
+    env_.RunFor(200);  // until all nodes know the leader
   }
   TestClient Client() { return {env_, leader_, kKnowsMarks}; }
 
@@ -130,7 +130,7 @@ TEST_F(HoldMarksTest, AnOwnerConfirmsWhatAnOperatorHasEnded) {
   EXPECT_THAT(KeepAlive(client, session).revoked_acquire_ids(), IsEmpty());
 }
 
-// It would go on believing in the hold.
+// Otherwise the client would assume that it still holds the lock.
 TEST_F(HoldMarksTest, AClientThatDoesNotKnowMarksLosesItsSessionWithTheHold) {
   for (const uint64_t features : {uint64_t{0}, kClientFeatureSimple}) {
     TestClient client(env_, leader_, TestClient::Features{features});
@@ -192,7 +192,7 @@ TEST_F(HoldMarksTest, ASimpleClientThatKnowsMarksGetsThemThroughAFollower) {
   EXPECT_TRUE(client.Receive().empty()) << "no push";
 }
 
-// What of the outcomes does not fit beside the marks follows in pushes.
+// Outcomes that do not fit into the reply together with the marks follow in pushes.
 TEST_F(HoldMarksTest, ManyMarksAndOutcomesFitIntoTheAnswerToAnAttach) {
   constexpr size_t kOutcomes = 450;
   TestClient client = Client();

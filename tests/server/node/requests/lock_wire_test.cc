@@ -1,4 +1,4 @@
-// Requests for locks as commands, and holds as records: what does not need a node.
+// Tests of the conversions from lock requests to commands, and from holds to wire records.
 #include "server/node/requests/lock_wire.h"
 
 #include <algorithm>
@@ -26,7 +26,7 @@ void AddClaim(pb::AcquireRequest* request, const Claim& claim, pb::LockMode mode
   wire->set_of(claim.of);
 }
 
-// The claims of the command, the first one included.
+// Returns all claims of the command, including the first.
 std::vector<Claim> ClaimsIn(const state::Acquire& command) {
   const state::HoldExtras& more = *command.spec.more;
   std::vector<Claim> claims = {{command.name, command.spec.mode, more.permits, more.of}};
@@ -34,7 +34,7 @@ std::vector<Claim> ClaimsIn(const state::Acquire& command) {
   return claims;
 }
 
-// Into one that had all that a command can have.
+// Converts into a command whose fields are all set, to detect values that are not overwritten.
 state::Acquire CommandOf(const pb::AcquireRequest& request, ConnectionEpoch epoch) {
   state::Acquire command;
   command.name = "before";
@@ -54,7 +54,7 @@ TEST(LockWire, ARequestOfBeforeLevel2IsACommandOfBeforeLevel2) {
   EXPECT_FALSE(spec.more);
 }
 
-// Whichever name comes first in the request, what is asked for at it stays with it.
+// Sorting the names keeps each name's mode and permits with it.
 TEST(LockWire, NamesAscendByTheirBytesInTheCommand) {
   const std::vector<Claim> ascending = {{"", LockMode::kShared, 0, 0},
                                         {"a", LockMode::kPermits, 2, 5},

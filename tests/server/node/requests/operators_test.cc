@@ -1,5 +1,5 @@
-// Operators end what is somebody else's: holds and sessions; what the log says of it; and how a
-// session goes to another process.
+// Tests of operators ending holds and sessions, of the resulting log lines, and of session
+// transfer.
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -51,7 +51,7 @@ class OperatorsTest : public ::testing::Test {
     request.set_new_nonce(new_nonce);
     return request;
   }
-  // The node's last line about an operator.
+  // Returns the leader's last log line about an operator.
   [[nodiscard]] std::string LastNote() const {
     std::string last;
     for (const NodeNote& note : env_->notes(leader_)) {
@@ -77,9 +77,10 @@ TEST_F(OperatorsTest, AnUnlockNowFreesTheLockAndTheLogSaysWhose) {
   EXPECT_EQ(LastNote(), "") << "nothing was done";
   EXPECT_EQ(unlock(UnlockOf("a", token, /*is_now=*/true)), pb::UNLOCK_RESULT_FREED);
   EXPECT_EQ(client.Get("a").status(), pb::LOCK_STATUS_FREE);
-  EXPECT_EQ(LastNote(), absl::StrCat("an operator unlocks \"a\", held by session ", session.id,
-                                     " of \"tester\" with token ", token,
-                                     ": free at once; by \"root@ops\", because \"it\nhangs\""));
+  EXPECT_EQ(LastNote(),
+            absl::StrCat("an operator unlocks \"a\", held by session ", session.id,
+                         " of \"tester\" with token ", token,
+                         ": freed immediately; by \"root@ops\", because \"it\nhangs\""));
 }
 
 TEST_F(OperatorsTest, TheLogSaysUntilWhenAnOwnerMayConfirm) {
@@ -88,7 +89,8 @@ TEST_F(OperatorsTest, TheLogSaysUntilWhenAnOwnerMayConfirm) {
   TestClient::Session session = client.Open();
   client.Acquire(session, "a");
   client.Call<pb::UnlockReply>(Opcode::kUnlock, UnlockOf("a"));
-  EXPECT_THAT(LastNote(), HasSubstr("free when that session confirms it, at the latest in 10"));
+  EXPECT_THAT(LastNote(),
+              HasSubstr("the lock is freed when that session confirms, at the latest in 10"));
   EXPECT_THAT(LastNote(), HasSubstr("of \"tester\""));
   for (int id = 1; id <= 3; ++id) {
     EXPECT_EQ(env_->CountNotes(id, "an operator unlocks"), id == leader_ ? 1 : 0);
@@ -144,7 +146,7 @@ TEST_F(OperatorsTest, ASessionThatIsEndedNowIsGoneAndItsOwnerIsToldWhy) {
     EXPECT_EQ(push->As<pb::SessionEnded>().reason(),
               features == 0 ? pb::SESSION_END_REASON_EXPIRED : pb::SESSION_END_REASON_REVOKED);
     EXPECT_EQ(LastNote(), absl::StrCat("an operator ends session ", session.id,
-                                       " of \"tester\": over at once; by \"root@ops\""));
+                                       " of \"tester\": ended immediately; by \"root@ops\""));
   }
 }
 
@@ -182,7 +184,7 @@ TEST_F(OperatorsTest, TextsThatAreTooLongAreRefused) {
   EXPECT_EQ(client.CallError(Opcode::kUnlock, request).code(), pb::ERROR_CODE_INVALID_ARGUMENT);
 }
 
-// The process that gives its session away, the one that takes it over, and one with an old ticket.
+// The clients are the old owner of the session, the new owner, and a process with a stale ticket.
 TEST_F(OperatorsTest, ASessionGoesToAnotherProcessOnce) {
   Start();
   TestClient first = Client();

@@ -1,4 +1,4 @@
-// Simple clients: any node serves them, and each request gets one answer.
+// Any node serves simple clients, and each request gets exactly one reply.
 #include <optional>
 #include <string>
 
@@ -16,10 +16,10 @@ class SimpleClients : public ::testing::Test {
     env_.StartAll();
     leader_ = env_.AwaitLeader();
     follower_ = leader_ % 3 + 1;
-    env_.RunFor(200);  // all know who leads
+    env_.RunFor(200);  // until all nodes know the leader
   }
   TestClient At(int node) { return {env_, node, TestClient::Simple{}}; }
-  // How many outcomes of queued acquires the cluster still keeps for it.
+  // Returns the number of acquire outcomes that the cluster still keeps for the session.
   size_t KeptOutcomes(const Session& session) {
     const state::LockDatabase& database = env_.node(env_.AwaitLeader()).database();
     return database.OutcomesThrough(SessionId{session.id}, Sequence{kIdMax}).size();
@@ -74,7 +74,7 @@ TEST_F(SimpleClients, GetTheOutcomeOfAQueuedAcquireAsItsAnswer) {
   }
 }
 
-// The same request again, on another connection and at another node, until it is answered.
+// The client retries the same request on another connection and another node until it has a reply.
 TEST_F(SimpleClients, RepeatARequestUntilItIsAnswered) {
   TestClient holder = At(follower_);
   TestClient waiter = At(follower_);
@@ -109,7 +109,7 @@ TEST_F(SimpleClients, RepeatARequestUntilItIsAnswered) {
 TEST_F(SimpleClients, AreToldWhenTheLeaderOwesAnAnswerForASecond) {
   TestClient client = At(follower_);
   Session session = client.Open(60'000);
-  // It leads on, and cannot commit the keep-alive.
+  // The leader stays in office, but cannot commit the keep-alive.
   env_.HoldDisk(follower_);
   env_.HoldDisk(OtherThan(leader_, follower_));
   const uint32_t request = client.Send(Opcode::kKeepAlive, TestClient::KeepAliveOf(session));
@@ -154,7 +154,7 @@ TEST_F(SimpleClients, OthersAreSentToTheLeader) {
   EXPECT_EQ(error.leader().node_id(), static_cast<uint64_t>(leader_));
 }
 
-// Two nodes that take each other for the leader would otherwise pass a request to and fro.
+// Otherwise two nodes that each consider the other the leader would forward a request forever.
 TEST_F(SimpleClients, AreNotRelayedTwice) {
   TestClient node(env_, follower_, TestClient::Raw{});
   pb::ClientHello hello;

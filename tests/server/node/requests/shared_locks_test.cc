@@ -1,5 +1,5 @@
-// What feature level 2 brings, as clients see it: modes, permits, several names in one request,
-// values and queues; and what clients of before see of it.
+// Tests of feature level 2 as clients see it: modes, permits, multi-name requests, values and
+// queues. They also cover what older clients see.
 #include <cstdint>
 #include <optional>
 #include <set>
@@ -31,7 +31,7 @@ class SharedLocks : public testing::Test {
     env_->StartAll();
     leader_ = env_->AwaitLeader();
     ASSERT_NE(leader_, 0);
-    env_->RunFor(200);  // all know who leads
+    env_->RunFor(200);  // until all nodes know the leader
   }
   static pb::AcquireRequest RequestFor(Session& session, const std::string& name, pb::LockMode mode,
                                        int64_t wait_ms = 0) {
@@ -46,7 +46,7 @@ class SharedLocks : public testing::Test {
     request.set_of(of);
     return request;
   }
-  // By the id of its acquire.
+  // Builds a release that identifies the hold by its acquire id.
   static pb::ReleaseRequest ReleaseOf(Session& session, uint64_t acquire_id) {
     pb::ReleaseRequest request = TestClient::ReleaseOf(session, "", 0);
     request.set_acquire_id(acquire_id);
@@ -191,7 +191,7 @@ TEST_F(SharedLocks, ANameThatStandsTwiceInARequestIsRefused) {
   EXPECT_EQ(client.Get("a").status(), pb::LOCK_STATUS_FREE);
 }
 
-// A client of before reads fields up to `waiters` and knows one mode.
+// An older client reads only the fields up to `waiters`, and knows only exclusive mode.
 TEST_F(SharedLocks, ClientsOfBeforeSeeAnExclusiveHold) {
   Start();
   TestClient client(*env_, 1);
@@ -214,7 +214,7 @@ TEST_F(SharedLocks, ClientsOfBeforeSeeAnExclusiveHold) {
             pb::ACQUIRE_RESULT_GRANTED);
   expect_held("shared", shared.grant().token());
 
-  // Taken for a request that still waits for its second name.
+  // Reserve a name with a request that still waits for its second name.
   pb::AcquireRequest waits = RequestFor(session, "reserved", pb::LOCK_MODE_SHARED, -1);
   Also(&waits, "shared", pb::LOCK_MODE_EXCLUSIVE);
   ASSERT_EQ(Acquire(client, waits).result(), pb::ACQUIRE_RESULT_QUEUED);
@@ -279,7 +279,7 @@ TEST_F(SharedLocks, AHoldShowsItsValue) {
   EXPECT_EQ(set(ValueOf(other, acquire_id, "three")).result(), pb::SET_VALUE_RESULT_STALE);
   EXPECT_EQ(client.Get("a").holds(0).value(), "two");
 
-  // Sent again after a newer one: it has its answer, and does nothing.
+  // A retry after a newer request gets its original reply and changes nothing.
   pb::SetValueRequest newer = ValueOf(session, acquire_id, "four");
   newer.mutable_mutation()->set_acknowledged_through(0);
   EXPECT_EQ(set(newer).result(), pb::SET_VALUE_RESULT_DONE);
@@ -320,7 +320,7 @@ TEST_F(SharedLocks, AQueueIsShownInOrderWithHowLongEachWaits) {
   EXPECT_EQ(GetWithQueue(client, "a", 0).queue_size(), 0) << "nobody asked";
 }
 
-// The longest owner id and value, many holders and many who wait.
+// Uses the longest owner id and value, with many holders and waiters.
 TEST_F(SharedLocks, WhatIsShownOfALockFitsIntoAFrame) {
   Start();
   TestClient client(*env_, 1);
@@ -433,7 +433,7 @@ TEST_F(SharedLocks, AClusterAtLevel1RefusesAllThisAndSaysWhy) {
   EXPECT_EQ(client.Release(session, "held", token).result(), pb::RELEASE_RESULT_RELEASED);
 }
 
-// Many short names are few bytes in a request and many in the log, and work for apply.
+// Many short names make a small request, but a large log entry that is expensive to apply.
 TEST_F(SharedLocks, EachNameOfARequestCountsForAdmissionAndForTheSizeOfAnEntry) {
   Start(1, [](NodeOptions& options) {
     options.pending_command_bytes_max = 4'000;
@@ -450,7 +450,7 @@ TEST_F(SharedLocks, EachNameOfARequestCountsForAdmissionAndForTheSizeOfAnEntry) 
   };
   env_->HoldDisk(1);
   std::vector<uint32_t> ids;
-  // The first one is being written while the others collect.
+  // The other requests queue up while the first is being written.
   for (const char prefix : {'a', 'b', 'c', 'd'}) {
     const pb::AcquireRequest request = request_for(prefix);
     EXPECT_LT(request.ByteSizeLong(), 800u);
@@ -495,7 +495,7 @@ TEST_F(SharedLocks, AnyNodeServesSimpleClients) {
   EXPECT_TRUE(client.Receive().empty()) << "answers only";
 }
 
-// The node that is asked may be behind: only the leader knows the cluster's level.
+// The relaying node may lag behind, so only the leader can check the feature level.
 TEST_F(SharedLocks, SetValueBeforeLevel2IsRefusedByTheLeader) {
   Start(3, [](NodeOptions& options) { options.feature_level_max = 1; });
   TestClient client(*env_, OtherThan(leader_), TestClient::Simple{});

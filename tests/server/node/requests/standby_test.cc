@@ -1,4 +1,4 @@
-// Parked connections: what they are told, and the one thing that they can do.
+// Tests of parked connections: the notices that they receive, and the one frame that they may send.
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
@@ -18,10 +18,10 @@ class ParkedTest : public ::testing::Test {
     env_.StartAll();
     leader_ = env_.AwaitLeader();
     follower_ = OtherThan(leader_);
-    env_.RunFor(200);  // all know who leads
+    env_.RunFor(200);  // until all nodes know the leader
   }
   TestClient Park(int node) { return {env_, node, TestClient::Features{kClientFeatureStandby}}; }
-  // What comes back.
+  // Sends a hello, and returns the frames that the node sends back.
   std::vector<Received> Greet(TestClient& client, uint64_t features, pb::ClientHello hello = {}) {
     hello.set_magic(kClientMagic);
     hello.set_version_min(kProtocolVersionMin);
@@ -31,7 +31,7 @@ class ParkedTest : public ::testing::Test {
     env_.Settle();
     return client.Receive();
   }
-  // The leader that follows.
+  // Crashes the leader, and returns the new one.
   int FailOver() {
     env_.Crash(leader_);
     const int next = env_.AwaitLeader();

@@ -1,5 +1,5 @@
-// Watching through nodes: any of them answers, a failover loses nothing, and who comes too late for
-// what a node remembers is told.
+// Tests of watches on a cluster: any node serves them, a failover loses no events, and a client
+// that starts before the node's history learns of the gap.
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -168,7 +168,7 @@ TEST(NodeHistory, ARestartResetsTheCountersButKeepsTheLostHolds) {
   EXPECT_EQ(insight.last_lost[0].lock_id(), "lost");
 }
 
-// What was before the snapshot cannot be told any more.
+// Events from before the snapshot are no longer available.
 TEST(NodeWatchSnapshot, ANodeThatStartsFromASnapshotSaysWhatIsGone) {
   SnapshotCluster cluster(1);
   NodeEnv& env = cluster.env();

@@ -1,4 +1,4 @@
-// Watches by hand: entries, requests and time. An entry is written as the names that it changes.
+// Unit tests of Watches. Each entry is written as the names of the locks that it changes.
 #include "server/node/watches/watches.h"
 
 #include <cstddef>
@@ -27,7 +27,7 @@ class WatchesTest : public ::testing::Test {
     history_.emplace(limits);
     watches_.emplace(*history_);
   }
-  // The next entry.
+  // Applies the next entry.
   void Apply(const std::vector<std::string>& names, const std::string& value = {}) {
     std::string changes;
     for (const std::string& name : names) {
@@ -57,19 +57,19 @@ class WatchesTest : public ::testing::Test {
     request.set_prefix(prefix);
     return request;
   }
-  // False: it is refused.
+  // Adds a watch. Returns false if it is refused.
   bool Ask(const pb::WatchRequest& request, uint64_t connection = 1) {
     RequestRef ref;
     ref.connection = ConnectionId{connection};
     ref.request_id = ++request_id_;
     return watches_->Add(ref, request).empty();
   }
-  // The answers of a turn so much later.
+  // Advances the time by `ms`, runs a loop iteration, and returns its replies.
   std::vector<Watches::Answer> Turn(int64_t ms = 0) {
     now_ += ms * kNanosPerMilli;
     return watches_->OnTime(now_);
   }
-  // Of the one request that there is.
+  // Like Turn(), for tests with a single watch.
   std::optional<pb::WatchReply> Reply(int64_t ms = 0) {
     const std::vector<Watches::Answer> answers = Turn(ms);
     EXPECT_LE(answers.size(), 1u);
@@ -164,7 +164,7 @@ TEST_F(WatchesTest, FromNowOnIsAnsweredWithWhereThatIs) {
   EXPECT_FALSE(reply->is_gone());
 }
 
-// The client has heard of entry 3 from another node.
+// The client has seen entry 3 at another node.
 TEST_F(WatchesTest, APlaceAheadOfTheNodeIsWaitedFor) {
   Apply({"a"});
   ASSERT_TRUE(Ask(OfName("a", 3)));
@@ -229,17 +229,17 @@ TEST_F(WatchesTest, AnEntryThatIsTooLongForAReplyComesInParts) {
   for (size_t i = 0; i < 20; ++i) EXPECT_EQ(tokens[i], 2 + 2 * i);
 }
 
-// ---- What is not remembered
+// ---- Events that have left the history
 
 TEST_F(WatchesTest, OldEventsAreForgottenAndWhoWantsThemIsTold) {
   LimitHistory({.changes_max = 3});
   Apply({"a"});
   Apply({"a", "a"});
-  Apply({"a"});  // and entry 1 goes
+  Apply({"a"});  // evicts entry 1
   EXPECT_EQ(history_->count(), 3u);
   ASSERT_TRUE(Ask(OfName("a", 1)));
   EXPECT_EQ(Reply()->events_size(), 3);
-  Apply({"a"});  // and entry 2 goes, which is two events
+  Apply({"a"});  // evicts entry 2, which has two events
   EXPECT_EQ(history_->count(), 2u);
   ASSERT_TRUE(Ask(OfName("a", 1)));
   const auto reply = Reply();
@@ -258,7 +258,7 @@ TEST_F(WatchesTest, LongEventsAreForgottenSooner) {
   EXPECT_LE(history_->count(), 4u);
 }
 
-// Waiting for a rare event, one misses nothing, however much happens to other locks.
+// A waiting watch misses nothing, even if changes of other locks overflow the history.
 TEST_F(WatchesTest, WhoWaitsIsNotTooLateWhateverIsForgotten) {
   LimitHistory({.changes_max = 3});
   Apply({"a"});
@@ -289,7 +289,7 @@ TEST_F(WatchesTest, AStateFromElsewhereTellsNothingOfWhatHappened) {
   EXPECT_EQ(Reply()->events_size(), 1);
 }
 
-// ---- Many of them
+// ---- Many watches
 
 TEST_F(WatchesTest, TheirNumberIsBoundedOnAConnectionAndAtTheNode) {
   Limit({.watches_max = 3, .watches_of_connection_max = 2});
@@ -357,7 +357,7 @@ TEST_F(WatchesTest, ManyAnswersAreSpreadOverSeveralTurns) {
   EXPECT_GE(turns, 10);
 }
 
-// None of them finds anything in a long history.
+// Each watch searches a long history without finding an event.
 TEST_F(WatchesTest, LookingBackIsSpreadOverSeveralTurns) {
   Limit({.turn_bytes_max = 20'000});
   for (int i = 0; i < 1'000; ++i) Apply({"b"});
@@ -370,7 +370,7 @@ TEST_F(WatchesTest, LookingBackIsSpreadOverSeveralTurns) {
   EXPECT_EQ(Turn().size(), 3u);
 }
 
-// Else a client that gives up too soon would begin at the same place for ever.
+// Otherwise a client with a short timeout would restart from the same position forever.
 TEST_F(WatchesTest, WhoseTimeIsOverLearnsHowFarTheNodeHasLooked) {
   Limit({.turn_bytes_max = 10'000});
   for (int i = 0; i < 1'000; ++i) Apply({"b"});
