@@ -36,7 +36,7 @@ namespace {
     LogError(absl::StrCat("lockd: ", exit.message));
   }
   FlushLog();
-  // Other threads may be in the middle of anything: no destructors.
+  // Skip destructors, because other threads are still running.
   _exit(exit.status);
 }
 
@@ -44,9 +44,9 @@ void LeaveOnBrokenInvariant(absl::string_view message) {
   Leave({kExitBrokenInvariant, std::string(message)});
 }
 
-// What is not to run a node: the exit status, after the report.
+// Runs `lockd restore` or `lockd salvage`, prints its report, and returns the exit status.
 int DoTask(const ParsedCommandLine& command_line) {
-  umask(S_IRWXG | S_IRWXO);  // a backup has the secrets of sessions
+  umask(S_IRWXG | S_IRWXO);  // a backup contains session secrets
   storage::PosixFileSystem file_system;
   const absl::StatusOr<std::string> report =
       command_line.restore_file
@@ -72,7 +72,7 @@ int MakeCertificates(const CertificatesOptions& options) {
   return kExitOk;
 }
 
-// As many descriptors as the system allows: each client connection is one.
+// Raises the open-file limit to its maximum, because each client connection needs a descriptor.
 void RaiseDescriptorLimit() {
   rlimit limit{};
   if (getrlimit(RLIMIT_NOFILE, &limit) != 0) return;
@@ -80,8 +80,8 @@ void RaiseDescriptorLimit() {
   setrlimit(RLIMIT_NOFILE, &limit);
 }
 
-// `systemctl reload`, logrotate and a terminal that closes send SIGHUP. None of them wants the node
-// to end.
+// Calls `reload` on each SIGHUP. The signal comes from `systemctl reload`, logrotate or a closing
+// terminal, and none of them should stop the node.
 void OnHangUps(boost::asio::signal_set& hang_ups, const std::function<void()>& reload) {
   hang_ups.async_wait([&hang_ups, reload](const boost::system::error_code& error, int) {
     if (error) return;
@@ -108,9 +108,9 @@ int RunProgram(int argc, char** argv) {
            command_line.config.node_id);
   SetCheckFailureHandler(LeaveOnBrokenInvariant);
   std::signal(SIGPIPE, SIG_IGN);
-  // Above the limit of the size of files, a write fails and says so instead of ending the process.
+  // A write beyond the file size limit should return an error instead of killing the process.
   std::signal(SIGXFSZ, SIG_IGN);
-  // Until the loop below listens for it.
+  // Ignore SIGHUP until the handler below is installed.
   std::signal(SIGHUP, SIG_IGN);
   RaiseDescriptorLimit();
   for (const std::string& warning : command_line.warnings) LogWarning(warning);
@@ -120,8 +120,9 @@ int RunProgram(int argc, char** argv) {
     return exit_status;
   }
 
-  boost::asio::io_context io(2);  // the loop's thread and its stand-in
-  // From the beginning: one that comes while the log is read stops the node right after.
+  boost::asio::io_context io(2);  // the loop's thread and the fallback thread
+  // Install the handlers early. A signal that arrives while the log is being read then stops the
+  // node as soon as it has started.
   boost::asio::signal_set signals(io, SIGINT, SIGTERM);
   boost::asio::signal_set hang_ups(io, SIGHUP);
   Server server(&io, command_line.config, Leave);

@@ -1,4 +1,4 @@
-// The lockd program: flags, signals, exit status. No logic.
+// The entry point of lockd: parses flags, installs signal handlers and sets the exit status.
 //
 // Threading: called once, by the main thread.
 #ifndef LOCKD_SERVER_PROGRAM_H_
@@ -6,7 +6,7 @@
 
 namespace lockd {
 
-// Returns the exit status. After a failure of the node it ends the process itself.
+// Returns the exit status. If the node fails, exits the process instead of returning.
 [[nodiscard]] int RunProgram(int argc, char** argv);
 
 }  // namespace lockd

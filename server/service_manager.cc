@@ -29,7 +29,7 @@ bool IsSocketName(const std::string& name) {
 ServiceManagerOptions ServiceManagerOptions::FromEnvironment() {
   ServiceManagerOptions options;
   options.socket = std::string(Variable("NOTIFY_SOCKET"));
-  // The watchdog of a parent process is none of ours.
+  // Ignore a watchdog that is meant for a parent process.
   const absl::string_view pid = Variable("WATCHDOG_PID");
   int64_t interval_us = 0;
   if ((pid.empty() || pid == absl::StrCat(getpid())) &&
@@ -66,7 +66,7 @@ void ServiceManager::Enter(absl::string_view state) {
 
 void ServiceManager::Send(const std::string& message) {
   if (!socket_.is_open()) return;
-  boost::system::error_code ignored;  // the next beat says it again
+  boost::system::error_code ignored;  // the next watchdog message repeats the state
   socket_.send_to(boost::asio::buffer(message), to_, 0, ignored);
 }
 

@@ -1,12 +1,13 @@
-// ServiceManager: tells systemd, or whoever else started this process, how it is: sd_notify(3).
+// ServiceManager reports the state of this process to systemd or a compatible supervisor, using the
+// sd_notify(3) protocol:
 //
-//   READY=1      once the node leads, or follows a leader
-//   WATCHDOG=1   twice in each interval of the watchdog, from the loop: a loop that is stuck sends
-//                none, and the process is restarted
-//   STOPPING=1   when it begins to stop
+//   READY=1      when the node becomes the leader or follows one
+//   WATCHDOG=1   twice per watchdog interval; it is sent from the loop, so a stuck loop gets the
+//                process restarted
+//   STOPPING=1   when shutdown begins
 //
-// A message is a datagram to the socket in NOTIFY_SOCKET. Sending never waits. One that is lost
-// costs nothing: each message of the watchdog repeats the state.
+// Each message is a datagram to NOTIFY_SOCKET, and sending never blocks. A lost message is
+// harmless, because every watchdog message repeats the state.
 //
 // Threading: loop only.
 #ifndef LOCKD_SERVER_SERVICE_MANAGER_H_
@@ -23,10 +24,10 @@
 namespace lockd {
 
 struct ServiceManagerOptions {
-  std::string socket;  // a path, or @ and an abstract name; empty: nobody listens
-  std::chrono::microseconds watchdog{0};  // its interval; 0: there is none
+  std::string socket;  // a path, or @ and an abstract name; empty without a service manager
+  std::chrono::microseconds watchdog{0};  // the watchdog interval; 0 if disabled
 
-  // NOTIFY_SOCKET, WATCHDOG_USEC and WATCHDOG_PID.
+  // Reads NOTIFY_SOCKET, WATCHDOG_USEC and WATCHDOG_PID.
   static ServiceManagerOptions FromEnvironment();
 };
 
@@ -37,7 +38,7 @@ class ServiceManager {
   // Whether a service manager has started this process.
   [[nodiscard]] bool is_present() const { return socket_.is_open(); }
 
-  // A node that is stopping may still find a leader: whoever waits for it must not take it for up.
+  // Reports readiness, unless shutdown has begun: a stopping node may still find a leader.
   void OnReady() {
     if (state_ != kStopping) Enter("READY=1");
   }
@@ -50,11 +51,11 @@ class ServiceManager {
   void Send(const std::string& message);
   void Beat();
 
-  boost::asio::local::datagram_protocol::socket socket_;  // open if somebody listens
+  boost::asio::local::datagram_protocol::socket socket_;  // open if there is a service manager
   boost::asio::local::datagram_protocol::endpoint to_;
   boost::asio::steady_timer timer_;
   const std::chrono::microseconds pause_;
-  std::string state_;  // the last that was entered
+  std::string state_;  // the last state that was reported
 };
 
 }  // namespace lockd

@@ -14,7 +14,7 @@ absl::Status RetryWhileNotReady(absl::FunctionRef<absl::Status()> attempt) {
   absl::Status status = attempt();
   if (!absl::IsFailedPrecondition(status)) return status;
 
-  // The node's own loop must not run yet.
+  // Use a separate io_context, because the node's loop must not run yet.
   boost::asio::io_context io(1);
   boost::asio::signal_set stops(io, SIGINT, SIGTERM);
   int stopped_by = 0;

@@ -34,7 +34,7 @@ using Key = std::unique_ptr<EVP_PKEY, FreeWith<EVP_PKEY_free>>;
 using Certificate = std::unique_ptr<X509, FreeWith<X509_free>>;
 using Names = std::unique_ptr<GENERAL_NAMES, FreeWith<GENERAL_NAMES_free>>;
 
-// Before it was made, for machines whose clocks are a little behind.
+// Certificates are backdated by this much, for machines whose clocks run slightly behind.
 constexpr int64_t kEarlySeconds = 3'600;
 
 Bio Over(const std::string& text) {
@@ -86,7 +86,7 @@ void AddExtension(X509* certificate, X509* issuer, int what, const char* value) 
   X509_EXTENSION_free(extension);
 }
 
-// A node is a server to clients, and a client of other nodes.
+// A node acts as a TLS server for clients, and as a TLS client when it dials other nodes.
 const char* PurposesOf(Kind kind) {
   return kind == Kind::kNode ? "serverAuth,clientAuth" : "clientAuth";
 }
@@ -95,7 +95,7 @@ const char* PurposesOf(Kind kind) {
 
 absl::StatusOr<CertifiedKey> MakeCertificate(const CertificateRequest& request,
                                              const CertifiedKey& authority) {
-  constexpr size_t kCommonNameBytesMax = 64;  // of X.509
+  constexpr size_t kCommonNameBytesMax = 64;  // the X.509 limit
   const std::string& name = request.common_name;
   if (name.empty() || name.size() > kCommonNameBytesMax) {
     return absl::InvalidArgumentError(absl::StrCat("\"", EscapeName(name), "\" has ", name.size(),

@@ -1,4 +1,4 @@
-// Makes certificates, and the authority that signs them: EC P-256, as PEM texts.
+// Creates X.509 certificates and the CA that signs them. Keys are EC P-256, and the output is PEM.
 //
 // Threading: any.
 #ifndef LOCKD_SERVER_CERTIFICATES_CERTIFICATE_MAKER_H_
@@ -20,13 +20,14 @@ struct CertifiedKey {
 struct CertificateRequest {
   enum class Kind : uint8_t { kAuthority, kNode, kClient };
   Kind kind = Kind::kClient;
-  std::string common_name{};         // 1 to 64 bytes
-  std::vector<std::string> hosts{};  // names and addresses under which a node is reached
-  std::vector<std::string> uris{};   // protocol/tls/tls_peer.h says what they mean
-  int64_t valid_seconds = 3650 * int64_t{86'400};  // negative: it has expired already
+  std::string common_name{};                       // 1 to 64 bytes
+  std::vector<std::string> hosts{};                // the host names and IP addresses of a node
+  std::vector<std::string> uris{};                 // see protocol/tls/tls_peer.h
+  int64_t valid_seconds = 3650 * int64_t{86'400};  // if negative, already expired
 };
 
-// An authority signs itself: `authority` is not looked at then.
+// Returns a new key and a certificate signed by the CA `authority`. A CA certificate is
+// self-signed, so `authority` is ignored for Kind::kAuthority.
 [[nodiscard]] absl::StatusOr<CertifiedKey> MakeCertificate(const CertificateRequest& request,
                                                            const CertifiedKey& authority);
 

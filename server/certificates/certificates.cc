@@ -25,15 +25,15 @@ namespace {
 namespace fs = std::filesystem;
 using Kind = CertificateRequest::Kind;
 
-// lockctl on the machine of a node goes there by default.
+// Always included in the node certificate, because lockctl connects to loopback by default.
 constexpr const char* kLocalHosts[] = {"localhost", "127.0.0.1", "::1"};
 
 absl::Status Failed(const fs::path& path, int error) {
   return absl::FailedPreconditionError(absl::StrCat(path.string(), ": ", std::strerror(error)));
 }
 
-// Never over a file that is there. On disk when it returns: a certificate that is given away and
-// then lost with its authority cannot be made again.
+// Creates and syncs `path`. Fails if the file exists. The sync matters: if a crash lost the CA
+// after its certificates were distributed, the CA could not be recreated.
 absl::Status WriteNewFile(const fs::path& path, const std::string& text, mode_t mode) {
   const int fd = open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
   if (fd < 0) return Failed(path, errno);
@@ -42,11 +42,11 @@ absl::Status WriteNewFile(const fs::path& path, const std::string& text, mode_t 
   const int error = errno;
   close(fd);
   if (is_written) return absl::OkStatus();
-  unlink(path.c_str());  // half a file would count as there
+  unlink(path.c_str());  // the next run would mistake a partial file for a complete one
   return Failed(path, error);
 }
 
-// Else the names of the files could be lost, and the files with them.
+// Syncs the directory, so that the entries of new files survive a crash.
 absl::Status SyncFolder(const fs::path& path) {
   const int fd = open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   if (fd < 0) return Failed(path, errno);
@@ -66,7 +66,8 @@ class Folder {
  public:
   explicit Folder(fs::path path) : path_(std::move(path)) {}
 
-  // False: the pair is there already. An error: only half of it.
+  // Returns true if neither the certificate nor the key exists, and false if both exist. Fails if
+  // only one of them exists.
   [[nodiscard]] absl::StatusOr<bool> IsMissing(const std::string& name) const {
     const bool has_certificate = fs::exists(Certificate(name));
     if (has_certificate == fs::exists(Key(name))) return !has_certificate;
@@ -76,7 +77,7 @@ class Folder {
                      "remove ",
                      (has_certificate ? Certificate(name) : Key(name)).string()));
   }
-  // The key first: a certificate without one is of no use.
+  // Writes the key first, because a certificate is useless without its key.
   [[nodiscard]] absl::Status Write(const std::string& name, const CertifiedKey& pair) const {
     absl::Status status = WriteNewFile(Key(name), pair.key, S_IRUSR | S_IWUSR);
     if (status.ok()) {
@@ -103,7 +104,7 @@ class Folder {
   const fs::path path_;
 };
 
-// It becomes the name of a file.
+// Client names are restricted because they are used as file names.
 absl::Status CheckClientName(const std::string& name) {
   const bool is_plain = !name.empty() && name.front() != '.' && name.front() != '-' &&
                         std::all_of(name.begin(), name.end(), [](char c) {
@@ -129,7 +130,8 @@ absl::Status CheckHost(const std::string& host) {
                                                  "belongs here"));
 }
 
-// What the existing node.crt does not cover must not be taken for done.
+// Fails if the existing node.crt does not cover all `hosts`. The file is never replaced, so
+// reporting success would be misleading.
 absl::Status CheckNodeHosts(const Folder& folder, const std::vector<std::string>& hosts) {
   const absl::StatusOr<CertifiedKey> node = folder.Read("node");
   if (!node.ok()) return node.status();
@@ -184,7 +186,7 @@ absl::StatusOr<std::string> WriteCertificates(const CertificatesOptions& options
   for (const std::string& client : options.clients) {
     if (status.ok()) status = add(client, {.common_name = client}, *authority);
   }
-  // Also when nothing was missing: the run that made the files may have been cut off.
+  // Sync even if no file was created: an earlier run may have been interrupted before its sync.
   if (status.ok()) status = SyncFolder(options.directory);
   if (!status.ok()) return status;
   if (made.empty()) return absl::StrCat("nothing is missing in ", options.directory, "\n");

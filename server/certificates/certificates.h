@@ -1,9 +1,11 @@
-// `lockd certificates DIR`: a small authority, and certificates for the nodes and clients of one
-// cluster, as files. The nodes share one certificate, so that each accepts the session tickets of
-// the others.
+// Implements `lockd certificates DIR`, which writes a CA and the certificates for the nodes and
+// clients of one cluster. All nodes share one certificate, so that each node accepts the TLS
+// session tickets of the others.
 //
-//   authority.crt   for all: whom to believe        authority.key   for no machine: keep it safe
-//   node.crt  .key  for every node                  NAME.crt  .key  for the client NAME
+//   authority.crt       the CA certificate, for all nodes and clients
+//   authority.key       the CA key; keep it off the cluster's machines
+//   node.crt, node.key  for every node
+//   NAME.crt, NAME.key  for the client NAME
 //
 // Threading: any; blocks on the disk.
 #ifndef LOCKD_SERVER_CERTIFICATES_CERTIFICATES_H_
@@ -22,8 +24,9 @@ struct CertificatesOptions {
   std::vector<std::string> clients{};  // names of clients
 };
 
-// Adds what is missing, and changes no file that is there. The report for people: what was made,
-// and what to do with it. InvalidArgument: what was asked for; else the disk.
+// Creates the files that are missing, and never changes an existing file. Returns a human-readable
+// report of what was created and where to install it. Returns InvalidArgument for invalid options,
+// and another error for problems with the files.
 [[nodiscard]] absl::StatusOr<std::string> WriteCertificates(const CertificatesOptions& options);
 
 }  // namespace lockd

@@ -23,13 +23,14 @@ struct QuotePair {
   absl::string_view open;
   absl::string_view close;
 };
-// Word processors and web pages make curly ones.
+// Includes the curly quotes that word processors and web pages produce.
 constexpr QuotePair kQuotes[] = {{"\"", "\""}, {"'", "'"}, {"“", "”"}, {"”", "”"},
                                  {"„", "“"},   {"‘", "’"}, {"’", "’"}};
 
-// ---- What people typed
+// ---- Lexical helpers
 
-// Marks stand at the beginning of each file that was put behind another one.
+// Strips whitespace, no-break spaces and byte order marks. A byte order mark can appear on any line
+// if the file was concatenated from several files.
 absl::string_view Trimmed(absl::string_view text) {
   for (size_t before = text.size() + 1; text.size() < before;) {
     before = text.size();
@@ -45,7 +46,7 @@ bool BeginsComment(char c) {
   return c == '#' || c == ';';
 }
 
-// "" when that cannot be a name.
+// Returns the canonical form of a setting's name, or "" if `written` is not a valid name.
 std::string NameOf(absl::string_view written) {
   for (const char quote : {'"', '\''}) {
     const std::string mark(1, quote);
@@ -62,7 +63,7 @@ std::string NameOf(absl::string_view written) {
   return std::string(absl::StripPrefix(name, "lockd-"));
 }
 
-// "[::1]:7420" is an address and no list.
+// Returns true if `text` starts a list. An IPv6 address such as "[::1]:7420" does not.
 bool BeginsList(absl::string_view text) {
   if (!absl::StartsWith(text, "[")) return false;
   const size_t end = text.find(']');
@@ -93,7 +94,7 @@ class ConfigReader {
   }
 
  private:
-  // Of the line, but for a comment.
+  // Skips whitespace, and returns true if the rest of the line is empty or a comment.
   bool IsAtEnd() {
     rest_ = Trimmed(rest_);
     return rest_.empty() || BeginsComment(rest_.front());
@@ -135,7 +136,7 @@ class ConfigReader {
     return ReadList(is_bracketed);
   }
 
-  // Also a single text in quotes.
+  // Reads a list and joins its items with commas. A single quoted string counts as a list of one.
   absl::StatusOr<std::string> ReadList(bool is_bracketed) {
     std::vector<std::string> items;
     bool is_separated = true;
@@ -169,10 +170,11 @@ class ConfigReader {
     return absl::StrJoin(items, ",");
   }
 
-  // Up to a comment behind a space; in a list up to its next item or end.
+  // Consumes an unquoted value. The value ends at a comment that follows whitespace or, inside a
+  // list, at the next comma or the closing bracket.
   absl::string_view TakeBare(bool is_in_list) {
     size_t end = 0;
-    int depth = 0;  // "[::1]:7420" in a list
+    int depth = 0;  // tracks the brackets of an IPv6 address inside a list
     for (; end < rest_.size(); ++end) {
       const char c = rest_[end];
       if (end > 0 && BeginsComment(c) &&
@@ -187,7 +189,7 @@ class ConfigReader {
     return taken;
   }
 
-  // A quote within is written \".
+  // Consumes a quoted string, in which \" stands for a quote.
   absl::StatusOr<std::string> TakeQuoted() {
     const QuotePair& quotes = *QuoteAt(rest_);
     rest_.remove_prefix(quotes.open.size());
@@ -212,7 +214,7 @@ class ConfigReader {
   const absl::string_view path_;
   const std::vector<absl::string_view> lines_;
   size_t line_ = 0;
-  size_t begin_ = 0;  // of the setting, whose value may go on in later lines
+  size_t begin_ = 0;  // the first line of the current setting, which may span several lines
   absl::string_view rest_;
 };
 
@@ -242,7 +244,7 @@ std::string QuoteSetting(absl::string_view value) {
   const bool is_printable = std::none_of(value.begin(), value.end(), [](char c) {
     return absl::ascii_iscntrl(static_cast<unsigned char>(c));
   });
-  if (!is_printable) return absl::StrCat("\"", EscapeName(value), "\"");  // for people only
+  if (!is_printable) return absl::StrCat("\"", EscapeName(value), "\"");  // display only
   return absl::StrCat("\"", absl::StrReplaceAll(value, {{"\"", "\\\""}}), "\"");
 }
 

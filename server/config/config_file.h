@@ -1,14 +1,14 @@
-// The text of a configuration file: settings, as lines `name = value`.
+// Parses a configuration file, which consists of `name = value` lines.
 //
-//   # A comment.                      ; Another one.
-//   node-id = 1                       # behind a space, one may follow a value
-//   peers = 1=a:1,2=b:1,3=c:1         nothing needs quotes,
-//   cluster-name = "blue # team"      but within them everything stands for itself
-//   peers = ["1=a:1", "2=b:1"]        a list, also over several lines, is the same as with commas
+//   # A comment.                      ; Another comment.
+//   node-id = 1                       # A comment may follow a value after a space.
+//   peers = 1=a:1,2=b:1,3=c:1         # Quotes are optional.
+//   cluster-name = "blue # team"      # Text inside quotes is literal.
+//   peers = ["1=a:1", "2=b:1"]        # A list is joined with commas, and may span lines.
 //
-// Read as people mean it, in whatever form an editor has saved it: UTF-8 or UTF-16, each kind of
-// line end, curly quotes and invisible spaces from a web page. `NODE_ID`, `--node-id` and
-// `LOCKD_NODE_ID` are `node-id`, and the sections [lockd] and [default] say nothing.
+// The parser is lenient. It accepts UTF-8 and UTF-16, any line ending, and the curly quotes and
+// no-break spaces of text pasted from a web page. `NODE_ID`, `--node-id` and `LOCKD_NODE_ID` all
+// mean `node-id`. The section headers [lockd] and [default] are ignored.
 //
 // Threading: pure value (LoadConfigFile reads the file).
 #ifndef LOCKD_SERVER_CONFIG_CONFIG_FILE_H_
@@ -23,18 +23,18 @@
 namespace lockd {
 
 struct FileSetting {
-  std::string name;     // as flags have it, without dashes before it: "node-id"
-  std::string written;  // as it stands there
-  std::string value;    // empty: nothing is set
+  std::string name;     // canonical form, such as "node-id"
+  std::string written;  // the name as it is spelled in the file
+  std::string value;    // empty if the line sets no value
   std::string place;    // "lockd.conf:3"
 };
 
-// In their order. An error begins with the place.
+// Returns the settings in file order. Error messages start with the path and, if known, the line.
 [[nodiscard]] absl::StatusOr<std::vector<FileSetting>> ParseConfigText(absl::string_view path,
                                                                        absl::string_view text);
 [[nodiscard]] absl::StatusOr<std::vector<FileSetting>> LoadConfigFile(const std::string& path);
 
-// As it stands behind `name = ` to be read as `value`.
+// Returns `value`, quoted if necessary, so that it can be written after `name = `.
 [[nodiscard]] std::string QuoteSetting(absl::string_view value);
 
 }  // namespace lockd

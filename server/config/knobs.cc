@@ -19,7 +19,7 @@
 namespace lockd {
 namespace {
 
-// "512", "64KiB", "16MiB", "1GiB".
+// Parses a size such as "512", "64KiB", "16MiB" or "1GiB".
 absl::StatusOr<uint64_t> ParseBytes(absl::string_view text) {
   const std::string shown = EscapeName(text);
   uint64_t unit = 1;
@@ -62,7 +62,7 @@ std::string DidYouMean(absl::string_view nearest) {
                          : absl::StrCat("; did you mean ", nearest, "?");
 }
 
-// An empty variable counts as none: compose files make such.
+// Treats an empty variable as unset, because Compose files often define empty variables.
 const char* VariableOrNull(const std::string& name) {
   const char* const value = std::getenv(name.c_str());
   return value == nullptr || *value == '\0' ? nullptr : value;
@@ -78,8 +78,9 @@ std::string SettingOf(absl::string_view variable) {
                              {{"_", "-"}});
 }
 
-// Kubernetes puts LOCKD_SERVICE_HOST, LOCKD_PORT=tcp://..., LOCKD_PORT_7420_TCP_ADDR and the like
-// into the containers beside a service with the name lockd, and Docker does for a link.
+// Returns true for service discovery variables such as LOCKD_SERVICE_HOST, LOCKD_PORT=tcp://... and
+// LOCKD_PORT_7420_TCP_ADDR. Kubernetes sets them if a service is named lockd, and Docker sets them
+// for a link.
 bool IsOfService(absl::string_view name, absl::string_view value) {
   return absl::StrContains(name, "_SERVICE_") || absl::StrContains(name, "_PORT_") ||
          absl::StrContains(value, "://");
@@ -87,7 +88,7 @@ bool IsOfService(absl::string_view name, absl::string_view value) {
 
 }  // namespace
 
-// ---- Declared
+// ---- Declaring settings
 
 void Knobs::Text(const std::string& name, std::string* value, const std::string& help) {
   Add(
@@ -193,7 +194,7 @@ void Knobs::ShowVariables() {
   app_->get_option(absl::StrCat("--", file_flag_))->envname(VariableFor(file_flag_));
 }
 
-// ---- Settled
+// ---- Resolving values
 
 absl::Status Knobs::Settle() {
   const absl::StatusOr<std::vector<FileSetting>> file = ReadFile();

@@ -1,10 +1,10 @@
-// Knobs: the settings of a process by name, with their ranges and defaults, and where each may come
-// from: a flag, else a variable of the environment, else a line of the configuration file.
+// Knobs holds the named settings of a process, with their ranges and defaults. A setting takes its
+// value from a flag, otherwise from an environment variable, otherwise from the configuration file.
 //
 //   Knobs knobs(&app);
 //   knobs.Count("node-id", &node_id, 1, 9, "...");   // --node-id, LOCKD_NODE_ID, node-id = 1
-//   app.parse(argc, argv);                           // CLI11 reads the flags only
-//   absl::Status status = knobs.Settle();            // the values are there, or what is wrong
+//   app.parse(argc, argv);                           // CLI11 reads only the flags
+//   absl::Status status = knobs.Settle();            // stores the values, or returns an error
 //
 // Threading: pure value (Settle reads the environment and the file).
 #ifndef LOCKD_SERVER_CONFIG_KNOBS_H_
@@ -35,12 +35,12 @@ inline constexpr uint64_t kGiB = 1024 * kMiB;
 
 class Knobs {
  public:
-  // `app` and all that is declared outlive this.
+  // `app` and all declared values must outlive this object.
   explicit Knobs(CLI::App* app) : app_(app) {}
   Knobs(const Knobs&) = delete;
   Knobs& operator=(const Knobs&) = delete;
 
-  // -- to be declared, with the default in `*value` --
+  // Each of these functions declares a setting. The initial content of `*value` is its default.
   void Text(const std::string& name, std::string* value, const std::string& help);
   void Address(const std::string& name, HostPort* value, const std::string& help);
   void Duration(const std::string& name, int64_t* value, int64_t min_ms, int64_t max_ms,
@@ -51,38 +51,41 @@ class Knobs {
              const std::string& help);
   void Choice(const std::string& name, std::string* value, const std::vector<std::string>& choices,
               const std::string& help);
-  // Of the command line only: it is meant for one start.
+  // Declares a switch that applies to a single start, and so exists only on the command line.
   void Flag(const std::string& name, bool* value, const std::string& help);
-  // Names the configuration file.
+  // Declares the flag that names the configuration file.
   void File(const std::string& name, const std::string& help);
 
-  // -- after the flags were parsed --
-  // InvalidArgument: "WHERE: what is wrong".
+  // Validates and stores the value of every setting. Call this after the flags are parsed. Returns
+  // InvalidArgument with a message of the form "SOURCE: problem".
   [[nodiscard]] absl::Status Settle();
-  // Something else than the default.
+  // Returns true if a flag, a variable or the file sets `name`.
   [[nodiscard]] bool IsGiven(const std::string& name) const;
-  // What starts nothing wrong, but is hardly meant.
+  // Returns warnings about settings that are valid but probably unintended.
   [[nodiscard]] const std::vector<std::string>& warnings() const { return warnings_; }
-  // As the values are now.
+  // Returns the current value and the source of every setting.
   [[nodiscard]] std::vector<EffectiveSetting> Effective() const;
-  // "--peers: what is wrong" with the place where --peers was given, if that was no flag.
+  // Takes a message such as "--peers: problem". If the setting came from a variable or the file,
+  // returns the message with that source in place of the flag.
   [[nodiscard]] std::string WithPlace(absl::string_view message) const;
-  // "--node_id; did you mean --node-id?": what CLI11 did not know among these arguments.
+  // Returns an error message with a suggestion ("did you mean --node-id?") for the first of
+  // `arguments` that resembles a known flag, or "" if none does.
   [[nodiscard]] std::string UnknownFlag(const std::vector<std::string>& arguments) const;
-  // For --help. (CLI11 reads by itself whatever variable it knows.)
+  // Adds the variable names to --help. Call this only after parsing, because CLI11 would otherwise
+  // read the variables itself.
   void ShowVariables();
 
  private:
   struct Knob {
     std::string name;
     std::string variable;
-    // Returns what is wrong with the text, or nothing.
+    // Parses and stores a value. Returns an error message, or "" on success.
     std::function<std::string(const std::string&)> take;
     std::function<std::string()> show;
     CLI::Option* option = nullptr;
     std::optional<std::string> typed{};
     std::string place{};   // "--node-id", "LOCKD_NODE_ID", "lockd.conf:3"; empty: the default
-    std::string prefix{};  // of an error in it
+    std::string prefix{};  // the prefix of error messages about this setting
   };
 
   void Add(const std::string& name, const std::string& type, const std::string& help,
@@ -94,7 +97,7 @@ class Knobs {
   void WarnOfStrayVariables();
 
   CLI::App* const app_;
-  std::deque<Knob> knobs_;  // CLI11 has pointers to them
+  std::deque<Knob> knobs_;  // a deque, because CLI11 callbacks point to the elements
   std::vector<std::string> flags_;
   std::string file_flag_;
   std::string file_path_;

@@ -18,7 +18,8 @@
 namespace lockd {
 namespace {
 
-// The parser makes a table of each part of a dotted key, and frees them by recursion.
+// The TOML parser creates a nested table for each part of a dotted key, and frees the tables
+// recursively. This limit prevents a stack overflow.
 constexpr int64_t kDotsMax = 16'384;
 
 constexpr std::pair<const char*, uint64_t QuotaLimits::*> kQuotaKeys[] = {
@@ -26,7 +27,7 @@ constexpr std::pair<const char*, uint64_t QuotaLimits::*> kQuotaKeys[] = {
     {"locks", &QuotaLimits::locks},
     {"waiters", &QuotaLimits::waiters}};
 
-// Reads on after a mistake, and keeps the first.
+// Converts parsed TOML to a Policy. Continues after an error, and reports only the first one.
 class PolicyReader {
  public:
   explicit PolicyReader(absl::string_view path) : path_(path) {}
@@ -101,7 +102,7 @@ class PolicyReader {
     }
   }
 
-  // A list of texts, or one alone.
+  // Returns the strings under `key`, which may hold a list or a single string.
   std::vector<std::string> Texts(const toml::table& table, const std::string& key) {
     const toml::node* const value = table.get(key);
     if (value == nullptr) return {};
@@ -111,7 +112,7 @@ class PolicyReader {
     return texts;
   }
 
-  // Bytes are written as on the command line.
+  // Returns the string, with \xNN escapes decoded as on the command line.
   std::string Text(const toml::node& value, const std::string& key) {
     if (!value.is_string()) {
       Complain(value, absl::StrCat(key, " must be a list of texts in quotes"));

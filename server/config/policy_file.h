@@ -1,8 +1,8 @@
-// A policy as people write it: TOML with [[rule]], [[quota]] and [[token]]
-// (docs/operations/security.md).
+// Parses and formats policy files: TOML with [[rule]], [[quota]] and [[token]] tables. See
+// docs/operations/security.md.
 //
-// Only programs that read a file of their own user parse it: lockctl, and lockd for
-// --policy-override. The wire and the log carry what it means.
+// TOML is parsed only from local files that the user supplies: by lockctl, and by lockd for
+// --policy-override. The wire protocol and the log carry the parsed policy.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_CONFIG_POLICY_FILE_H_
@@ -16,9 +16,10 @@
 
 namespace lockd {
 
-// A valid policy with at least one rule. An error begins with the place: "policy.toml:3: ".
+// Returns a valid policy with at least one rule. Error messages start with the location, such as
+// "policy.toml:3: ".
 [[nodiscard]] absl::StatusOr<Policy> ParsePolicy(absl::string_view path, absl::string_view bytes);
-// What ParsePolicy reads as the same policy.
+// Returns TOML text that ParsePolicy parses to the same policy.
 [[nodiscard]] std::string FormatPolicy(const Policy& policy);
 
 }  // namespace lockd

@@ -1,5 +1,5 @@
-// What SIGHUP does: the configuration is read again, and what may change while the node runs is
-// taken over.
+// Handles SIGHUP: applies those settings of a reloaded configuration that can change while the node
+// runs.
 //
 // Threading: any.
 #ifndef LOCKD_SERVER_CONFIG_RELOAD_H_
@@ -12,13 +12,13 @@
 
 namespace lockd {
 
-// Of the settings that differ from `running`, those that only the next start takes over, as people
-// read them: "heartbeat (50ms, then 100ms)".
+// Returns the settings that differ between `running` and `again` and that take effect only after a
+// restart. Each entry is human-readable: "heartbeat (50ms -> 100ms)".
 [[nodiscard]] std::vector<std::string> NeedRestart(const std::vector<EffectiveSetting>& running,
                                                    const std::vector<EffectiveSetting>& again);
 
-// Takes --log-level over from `again`, and says in the log what came of it. If `again` is no valid
-// configuration, everything stays as it is.
+// Applies the log level of `again`, and logs the result. If `again` is not a valid configuration,
+// logs an error and changes nothing.
 void Reload(const std::vector<EffectiveSetting>& running, const ParsedCommandLine& again);
 
 }  // namespace lockd

@@ -45,7 +45,8 @@ asio::awaitable<bool> Channel::Write(std::string plaintext) {
   return Send(codec_->TakeOutput());
 }
 
-// A socket that is closed while it has something to be read takes back what was sent last.
+// Drains the input before closing. Closing a socket with unread data resets the connection, which
+// can discard the end of the response.
 asio::awaitable<void> Channel::Close() {
   SetTimeout(kLingerTimeout);
   bool is_open = true;

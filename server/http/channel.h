@@ -1,5 +1,5 @@
-// Channel: the bytes of one connection to the HTTP port, with TLS or without. Its first bytes
-// decide, so that probes can stay plain while people sign in over the same port.
+// Channel is the byte stream of one connection to the HTTP port. It detects TLS from the first
+// bytes, so that plain health probes and authenticated users can share the port.
 //
 // Threading: HTTP thread only.
 #ifndef LOCKD_SERVER_HTTP_CHANNEL_H_
@@ -20,19 +20,19 @@ namespace lockd::http {
 
 class Channel {
  public:
-  // `context` null: this node has no certificate.
+  // `context` is null if this node has no certificate.
   Channel(boost::asio::ip::tcp::socket socket, std::shared_ptr<tls::TlsContext> context)
       : stream_(std::move(socket)), context_(std::move(context)) {}
 
-  // For all that follows, together.
+  // Sets one deadline for all following operations together.
   void SetTimeout(std::chrono::milliseconds timeout) { stream_.expires_after(timeout); }
-  // Appends what comes next, which may be nothing. False, of both: the connection is of no more
-  // use.
+  // Read appends the next bytes to `plaintext`, possibly none. Read and Write return false if the
+  // connection is no longer usable.
   [[nodiscard]] boost::asio::awaitable<bool> Read(std::string* plaintext);
   [[nodiscard]] boost::asio::awaitable<bool> Write(std::string plaintext);
   [[nodiscard]] boost::asio::awaitable<void> Close();
 
-  // Once something was read.
+  // Returns the peer's credentials. Valid after the first Read.
   [[nodiscard]] node::Credentials credentials() const;
 
  private:
@@ -40,8 +40,8 @@ class Channel {
   boost::asio::awaitable<bool> Send(std::string bytes);
 
   boost::beast::tcp_stream stream_;
-  std::shared_ptr<tls::TlsContext> context_;  // until the first bytes have decided
-  std::unique_ptr<tls::TlsCodec> codec_;      // null: plain
+  std::shared_ptr<tls::TlsContext> context_;  // kept until the first bytes arrive
+  std::unique_ptr<tls::TlsCodec> codec_;      // null for plain HTTP
   std::string received_;
 };
 

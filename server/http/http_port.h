@@ -1,8 +1,7 @@
-// HttpPort: the port for load balancers, Prometheus and people. Shows how the node is, and changes
-// nothing.
+// HttpPort serves health checks, metrics and the web UI. It is read-only.
 //
-// It has a thread of its own. What it shows it asks of the node (node_querier.h), so that neither
-// slow readers nor large pages hold up the loop.
+// It runs on its own thread and queries the node for data (node_querier.h), so that slow readers
+// and large pages do not stall the event loop.
 //
 // Threading: loop only; connections are served on the HTTP thread.
 #ifndef LOCKD_SERVER_HTTP_HTTP_PORT_H_
@@ -28,16 +27,16 @@ namespace lockd::http {
 
 struct HttpPortOptions {
   size_t connections_max = 64;
-  size_t refused_max = 16;  // more that are told so; those above are closed without a word
+  size_t refused_max = 16;  // extra connections that get a 503; any beyond are just closed
   ConnectionBounds connection{};
-  std::chrono::milliseconds reply_timeout{2'000};  // with the node
-  // The node's certificate as it is now; called on the HTTP thread. None: no TLS.
+  std::chrono::milliseconds reply_timeout{2'000};  // for each query to the node
+  // Returns the node's current TLS context. Called on the HTTP thread. Empty if TLS is off.
   std::function<std::shared_ptr<tls::TlsContext>()> tls_context{};
 };
 
 class HttpPort {
  public:
-  // `loop` outlives this, and no longer runs when this is destroyed.
+  // `loop` must outlive this object, and must have stopped before this object is destroyed.
   HttpPort(boost::asio::io_context* loop, NodeQuerier::QueryFunction ask,
            const HttpPortOptions& options = {});
   ~HttpPort();

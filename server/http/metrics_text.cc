@@ -15,7 +15,7 @@ namespace {
 
 constexpr uint64_t kUsPerSecond = 1'000'000;
 
-// "0.000064", without zeros at its end.
+// Formats microseconds as seconds without trailing zeros: 64 becomes "0.000064".
 std::string Seconds(uint64_t us) {
   std::string text = absl::StrFormat("%d.%06d", us / kUsPerSecond, us % kUsPerSecond);
   text.erase(text.find_last_not_of('0') + 1);

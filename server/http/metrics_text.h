@@ -1,7 +1,8 @@
-// What a node counts and measures, as Prometheus reads it.
+// Formats a node's metrics in the Prometheus text format.
 //
-// Names come from the tables in protocol/metrics.h and protocol/latencies.h: a prefix, and the unit
-// that Prometheus wants (seconds instead of microseconds). No lock or session is named.
+// The names come from the tables in protocol/metrics.h and protocol/latencies.h. They get the
+// prefix `lockd_`, and times are converted to seconds. No metric contains a lock name or a session
+// ID.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_HTTP_METRICS_TEXT_H_
@@ -15,7 +16,7 @@
 
 namespace lockd::http {
 
-// "process_cpu_us", a counter -> "lockd_process_cpu_seconds_total"
+// Returns the exported name: the counter "process_cpu_us" is "lockd_process_cpu_seconds_total".
 [[nodiscard]] std::string PrometheusName(const Metric& metric);
 
 [[nodiscard]] std::string MetricsText(const pb::StatusReply& status,

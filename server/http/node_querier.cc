@@ -15,7 +15,7 @@ namespace lockd::http {
 namespace asio = boost::asio;
 
 struct NodeQuerier::Waiting {
-  asio::steady_timer timer;  // fires when patience is over, or the answer is there
+  asio::steady_timer timer;  // expires at the timeout; cancelled when the reply arrives
   std::optional<QueryResult> answer{};
 };
 
@@ -40,7 +40,7 @@ asio::awaitable<QueryResult> NodeQuerier::Query(node::Credentials asker, Opcode 
 
 void NodeQuerier::Deliver(uint64_t id, QueryResult answer) {
   const auto waiting = waiting_.find(id);
-  if (waiting == waiting_.end()) return;  // too late
+  if (waiting == waiting_.end()) return;  // the query has timed out
   waiting->second->answer = std::move(answer);
   waiting->second->timer.cancel();
 }

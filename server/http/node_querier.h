@@ -1,11 +1,11 @@
-// NodeQuerier: how the HTTP thread asks the node.
+// NodeQuerier sends queries from the HTTP thread to the node, which runs on the event loop.
 //
-//   HTTP thread ──post──► loop: the node answers at the end of its turn
+//   HTTP thread ──post──► loop: the node replies at the end of the loop iteration
 //        ▲                                    │
 //        └───────────────post─────────────────┘
 //
-// The loop never waits for this thread. This thread waits for a limited time: what is answered
-// later is dropped.
+// The loop never waits for the HTTP thread. The HTTP thread waits until a timeout, and drops
+// replies that arrive later.
 //
 // Threading: HTTP thread only; `QueryFunction` runs on the loop.
 #ifndef LOCKD_SERVER_HTTP_NODE_QUERIER_H_
@@ -27,21 +27,22 @@
 namespace lockd::http {
 
 struct QueryResult {
-  // The payload of the node's reply. DeadlineExceeded: the loop did not answer in time; another
-  // error: it did, and that is why there is no reply.
+  // The payload of the node's reply. DeadlineExceeded means that the loop did not respond in time.
+  // Any other error means that the node rejected the request.
   absl::StatusOr<std::string> reply;
-  node::Diagnostics diagnostics;  // with kStatus
+  node::Diagnostics diagnostics;  // set only for Opcode::kStatus
 };
 
 class NodeQuerier {
  public:
-  // Puts the question to the node, as a request of the client port; calls `done` on the loop, at
-  // most once.
+  // Submits `request` to the node as if it had arrived on the client port. Calls `done` on the
+  // loop, at most once.
   using QueryFunction =
       std::function<void(const node::Credentials& asker, Opcode opcode, const std::string& request,
                          std::function<void(QueryResult)> done)>;
 
-  // All outlive this, and this outlives all that runs on `loop`.
+  // `here` and `loop` must outlive this object, and this object must outlive every handler that
+  // runs on `loop`.
   NodeQuerier(boost::asio::io_context* here, boost::asio::io_context* loop, QueryFunction ask,
               std::chrono::milliseconds timeout)
       : here_(here), loop_(loop), ask_(std::move(ask)), timeout_(timeout) {}

@@ -1,4 +1,4 @@
-// Response: what the HTTP port answers, before it is bytes.
+// Response is an HTTP response before serialization.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_HTTP_RESPONSE_H_
@@ -18,10 +18,10 @@ struct Response {
   int status = 200;
   std::string content_type = kPlainText;
   std::string body;
-  std::string next{};  // where a long list goes on: a target of this port
+  std::string next{};  // the URL path of the next page of a long list, if any
 };
 
-// One line that says what is wrong.
+// Returns an error response whose body is the single line `why`.
 [[nodiscard]] inline Response Refusal(int status, absl::string_view why) {
   return {.status = status, .body = std::string(why) + "\n"};
 }

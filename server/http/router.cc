@@ -27,7 +27,7 @@ int HexDigit(char c) {
   return lower >= 'a' && lower <= 'f' ? lower - 'a' + 10 : -1;
 }
 
-// Nullopt: a % without two digits after it.
+// Returns nullopt if a % is not followed by two hexadecimal digits.
 std::optional<std::string> PercentDecode(absl::string_view text) {
   std::string decoded;
   for (size_t i = 0; i < text.size(); ++i) {
@@ -45,7 +45,7 @@ std::optional<std::string> PercentDecode(absl::string_view text) {
   return decoded;
 }
 
-// A lock's name, or the beginning of one.
+// Returns a route with the decoded lock name or prefix, or a 400 response if it is invalid.
 std::variant<Route, Response> WithName(Page page, absl::string_view encoded, size_t bytes_min) {
   const std::optional<std::string> decoded = PercentDecode(encoded);
   if (!decoded) return Refusal(400, "a % in a URL must be followed by two hexadecimal digits");

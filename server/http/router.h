@@ -1,4 +1,4 @@
-// Which page a request asks for.
+// Maps an HTTP request to the page that it asks for.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_HTTP_ROUTER_H_
@@ -19,25 +19,28 @@ enum class Page : uint8_t {
   kMetrics,   // /metrics
   kLocks,     // /locks?prefix=P&cursor=N
   kExplain,   // /explain/NAME
-  kOverview,  // /overview: what the page for people shows
-  kFile,      // one that never changes: /, and what it needs
+  kOverview,  // /overview: the data for the web UI
+  kFile,      // a static file of the web UI
 };
 
 struct Route {
   Page page = Page::kHealth;
-  std::string text{};   // kLocks: the prefix; kExplain: the name; kFile: which
-  uint64_t cursor = 0;  // kLocks: where to go on
+  std::string text{};   // kLocks: the prefix; kExplain: the name; kFile: the path
+  uint64_t cursor = 0;  // kLocks: where the listing resumes
 };
 
-// `target`: of the request line. Names are percent-encoded; what is not printable ASCII can also be
-// written as lockctl shows it, \xNN. Else a response that says what is wrong: 400, 404 or 405.
+// Returns the route for `target`, the path and query of the request line, or an error response
+// (400, 404 or 405). Names are percent-encoded. Bytes that are not printable ASCII may also be
+// written as \xNN, as lockctl prints them.
 [[nodiscard]] std::variant<Route, Response> FindRoute(absl::string_view method,
                                                       absl::string_view target);
 
-// The token in the value of a header Authorization: Bearer, or the password of Basic. Empty: none.
+// Returns the access token in an Authorization header: the Bearer token, or the password of Basic
+// authentication. Returns "" if there is none.
 [[nodiscard]] std::string TokenIn(absl::string_view authorization);
 
-// For a URL: all but letters, digits and a few harmless characters as %NN.
+// Encodes `text` for a URL: every byte except letters, digits and a few safe characters becomes
+// %NN.
 [[nodiscard]] std::string PercentEncode(absl::string_view text);
 
 }  // namespace lockd::http

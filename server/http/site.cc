@@ -25,12 +25,12 @@ namespace {
 namespace asio = boost::asio;
 
 constexpr uint32_t kLocksPerQuery = 100;
-// If few locks match, the node examines 16,384 for each question. This limit covers 16 million.
+// If few locks match, the node examines 16,384 per query. This limit covers 16 million locks.
 constexpr int kQueriesMax = 1'000;
 constexpr size_t kContendedShown = 20;
 constexpr size_t kAskersKeptMax = 64;
-constexpr uint32_t kQueueShown = 100;  // nodes show no more
-constexpr uint32_t kEndsShown = 5;     // as lockctl explain
+constexpr uint32_t kQueueShown = 100;  // the most that a node returns
+constexpr uint32_t kEndsShown = 5;     // the same as lockctl explain
 
 Response JsonResponse(const Json& json, int status = 200) {
   return {.status = status, .content_type = kJsonText, .body = json.dump() + "\n"};
@@ -74,7 +74,7 @@ uint64_t PolicyVersionIn(const pb::StatusReply& status) {
   return version;
 }
 
-// The newest first.
+// Returns the recently lost locks, newest first.
 Json LostToJson(const node::Diagnostics& diagnostics) {
   Json lost = Json::array();
   for (auto event = diagnostics.last_lost.rbegin(); event != diagnostics.last_lost.rend();
@@ -95,8 +95,8 @@ asio::awaitable<Response> Site::Respond(Visit visit) {
   const Route& route = std::get<Route>(found);
   Response response = co_await Show(&asker, route);
   if (response.status != 403) co_return response;
-  // A 401 makes a browser ask for the token, again after a wrong one. It must never ask without
-  // TLS.
+  // A 401 makes the browser prompt for the access token, and prompt again after a wrong one. Never
+  // send it without TLS, because the token would travel in clear text.
   const bool is_signed_in =
       token.empty() ? !asker.certificate_name.empty() : route.page != Page::kOverview;
   if (!asker.is_encrypted) {
@@ -139,7 +139,7 @@ asio::awaitable<Response> Site::Health(Asker asker) {
   co_return HealthResponse(health.is_serving, node->leader_id, health.verdict);
 }
 
-// A node that refuses to answer is alive: it loads its state, or stops.
+// An error reply also proves that the node is alive: it is loading its state or shutting down.
 asio::awaitable<Response> Site::Live(Asker asker) {
   const QueryResult answer = co_await querier_.Query(*asker, Opcode::kStatus, "");
   if (absl::IsDeadlineExceeded(answer.reply.status())) co_return Failure(answer.reply.status());

@@ -1,7 +1,8 @@
-// Site: what each page of the HTTP port says, made of the node's answers.
+// Site builds the response for each page of the HTTP port from the node's replies.
 //
-// All reads are of this node's own state, whatever its role, in steps that the loop hardly notices.
-// They are made with the visitor's credentials, so the node's gate decides what is shown.
+// Every read uses this node's local state, whatever its role, and is split into small queries that
+// do not stall the loop. Queries carry the visitor's credentials, so the access policy determines
+// what is shown.
 //
 // Threading: HTTP thread only.
 #ifndef LOCKD_SERVER_HTTP_SITE_H_
@@ -25,8 +26,8 @@
 namespace lockd::http {
 
 struct SiteOptions {
-  size_t locks_max = 1'000;  // of one answer; the next one goes on
-  // Locks that are looked at for the most contended ones, and how often at most.
+  size_t locks_max = 1'000;  // per response; a Link header points to the next page
+  // How many locks are scanned to find the most contended ones, and how long the result is cached.
   size_t contended_from = 10'000;
   std::chrono::milliseconds contended_age{5'000};
 };
@@ -34,31 +35,31 @@ struct SiteOptions {
 struct Visit {
   std::string method;
   std::string target;
-  std::string authorization{};  // the value of that header
-  node::Credentials asker{};    // what the connection says
+  std::string authorization{};  // the Authorization header
+  node::Credentials asker{};    // from the connection's TLS handshake
 };
 
 class Site {
  public:
-  // `querier` outlives this.
+  // `querier` must outlive this object.
   explicit Site(NodeQuerier* querier, const SiteOptions& options = {})
       : querier_(*querier), options_(options) {}
 
-  // Whatever is asked, and whatever is wrong with it.
+  // Returns the response to any request. An invalid request gets an error response.
   [[nodiscard]] boost::asio::awaitable<Response> Respond(Visit visit);
 
  private:
   using Clock = std::chrono::steady_clock;
   struct LockPage {
     std::vector<LockRecord> locks;
-    uint64_t next_cursor = 0;  // zero: there are no more
+    uint64_t next_cursor = 0;  // zero if there are no more locks
   };
 
-  // Outlives the call that it is given to.
+  // The credentials must outlive the call that receives them.
   using Asker = const node::Credentials*;
   struct Contended {
     std::vector<LockRecord> locks;  // most waiters first
-    Clock::time_point at;           // when somebody began to look
+    Clock::time_point at;           // when the scan started
   };
 
   boost::asio::awaitable<Response> Show(Asker asker, Route route);
@@ -71,13 +72,14 @@ class Site {
 
   boost::asio::awaitable<absl::StatusOr<LockPage>> ReadLocks(Asker asker, std::string prefix,
                                                              uint64_t cursor, size_t count_max);
-  // What was found for the same asker under the same policy a moment ago, or else a new look.
+  // Returns the most contended locks. Reuses a recent result for the same credentials and policy
+  // version, and otherwise scans again.
   boost::asio::awaitable<absl::StatusOr<std::vector<LockRecord>>> LookForContended(
       Asker asker, uint64_t policy_version);
 
   NodeQuerier& querier_;
   const SiteOptions options_;
-  std::map<std::string, Contended> contended_;  // by policy and asker
+  std::map<std::string, Contended> contended_;  // keyed by policy version and credentials
 };
 
 }  // namespace lockd::http

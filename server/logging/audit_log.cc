@@ -20,7 +20,7 @@ absl::Status AuditFailure(const std::string& path) {
       absl::StrCat("--audit: ", path, " cannot be written: ", std::strerror(errno)));
 }
 
-// O_NONBLOCK: a named pipe that nobody reads is an error, and no wait.
+// With O_NONBLOCK, opening a named pipe without a reader fails instead of blocking.
 int OpenForAudit(const std::string& path) {
   if (path == "-") return fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, 0);
   return open(path.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC | O_NONBLOCK, 0600);
@@ -51,7 +51,7 @@ AuditLog::AuditLog(std::string path, NodeId node, int fd)
       })) {}
 
 AuditLog::~AuditLog() {
-  if (!Flush()) return;  // to wait for its thread would keep the process from ending
+  if (!Flush()) return;  // joining the blocked thread would keep the process from exiting
   delete writer_;
   close(fd_);
 }

@@ -1,5 +1,5 @@
-// AuditLog: one JSON object a line, to a file or to standard output. Writing never waits: what
-// finds no room is dropped and counted, and a line in its place says how many (log_writer.h).
+// AuditLog writes one JSON object per line to a file or to standard output. Writing never blocks.
+// If the buffer is full, lines are dropped, and a later line reports how many (see log_writer.h).
 //
 // Threading: any (locked).
 #ifndef LOCKD_SERVER_LOGGING_AUDIT_LOG_H_
@@ -18,18 +18,20 @@ namespace lockd {
 
 class AuditLog {
  public:
-  // `path` "-": standard output. A file is appended to; a new one is readable by its owner only.
+  // Opens `path` for appending, or standard output if `path` is "-". A new file is readable only by
+  // its owner.
   [[nodiscard]] static absl::StatusOr<std::unique_ptr<AuditLog>> Open(const std::string& path,
                                                                       NodeId node);
   ~AuditLog();
   AuditLog(const AuditLog&) = delete;
   AuditLog& operator=(const AuditLog&) = delete;
 
-  // The first field is the event.
+  // Writes one line. The first field must be the event name.
   void Write(const LogFields& fields);
-  // After the file was moved away. If that fails, the old one stays in use.
+  // Reopens the file after log rotation. On failure, the old file stays in use.
   [[nodiscard]] absl::Status Reopen();
-  // Before the process ends. False: nobody reads, and not all is written.
+  // Waits briefly for buffered lines to be written. Call this before the process exits. Returns
+  // false if the reader has stalled and lines remain.
   bool Flush();
   [[nodiscard]] uint64_t lines_dropped() const { return writer_->lines_lost(); }
 
@@ -39,7 +41,7 @@ class AuditLog {
   const std::string path_;
   const NodeId node_;
   const int fd_;
-  LogWriter* const writer_;  // owned, unless it stands still at the end
+  LogWriter* const writer_;  // owned; leaked if its thread is blocked at destruction
 };
 
 }  // namespace lockd

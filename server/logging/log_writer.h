@@ -1,9 +1,10 @@
-// LogWriter: the lines of the log on their way to whoever reads them, who may be slow or stand
-// still: a pipe, a terminal after Ctrl-S, journald, a hanging disk.
+// LogWriter writes log lines to a destination that may be slow or stalled, such as a pipe, a
+// terminal after Ctrl-S, journald or a hanging disk.
 //
-// Write never waits: a thread of this object writes. While that stands still, lines are collected
-// up to a bound; what comes on top is dropped, counted, and told in its place once writing goes on.
-// (spdlog's own asynchronous logger waits for its reader when the process ends.)
+// Write never blocks, because a background thread does the I/O. While that thread is blocked, lines
+// are buffered up to a limit. Further lines are dropped, and a line reports their number when
+// writing resumes. spdlog's asynchronous logger is not used because it waits for its reader when
+// the process exits.
 //
 // Threading: any (locked).
 #ifndef LOCKD_SERVER_LOGGING_LOG_WRITER_H_
@@ -25,26 +26,28 @@ namespace lockd {
 
 class LogWriter {
  public:
-  // The line that tells how many were dropped. Called on the writer's thread.
+  // Returns the line that reports how many lines were dropped. Called on the writer's thread.
   using TellDropped = std::function<std::string(uint64_t lines)>;
 
-  // `fd` stays open. At most `bytes_max` wait, and as much again is being written.
+  // Does not take ownership of `fd`. At most `bytes_max` are buffered, in addition to the batch
+  // that is being written.
   LogWriter(int fd, size_t bytes_max, TellDropped tell_dropped);
-  // Waits for the write that is under way; what waits behind it is written too.
+  // Blocks until the write in progress and all buffered lines are written.
   ~LogWriter();
   LogWriter(const LogWriter&) = delete;
   LogWriter& operator=(const LogWriter&) = delete;
 
-  // Rare lines have as much room again, so that no flood of others displaces them.
+  // Buffers `line`. Priority lines may fill the buffer to twice its limit, so that a flood of
+  // ordinary lines cannot displace them.
   void Write(absl::string_view line, bool is_priority = false);
-  // Until everything is written, but no longer than this. False: it is not.
+  // Waits until all lines are written. Returns false if `timeout` passes first.
   bool Flush(std::chrono::milliseconds timeout);
-  // Since the beginning.
+  // Returns the number of lines lost since construction.
   [[nodiscard]] uint64_t lines_lost() const { return lines_lost_; }
 
  private:
   void Run();
-  // False: some of it was lost, because `fd` takes nothing any more.
+  // Returns false if a write to `fd` failed and part of `text` was lost.
   [[nodiscard]] bool WriteAll(absl::string_view text) const;
 
   const int fd_;
@@ -55,11 +58,11 @@ class LogWriter {
   Mutex mutex_;
   CondVar changed_;
   std::string waiting_ ABSL_GUARDED_BY(mutex_);
-  uint64_t dropped_ ABSL_GUARDED_BY(mutex_) = 0;  // behind what waits
+  uint64_t dropped_ ABSL_GUARDED_BY(mutex_) = 0;  // lines dropped after those in `waiting_`
   bool is_writing_ ABSL_GUARDED_BY(mutex_) = false;
   bool is_ending_ ABSL_GUARDED_BY(mutex_) = false;
 
-  std::thread thread_;  // last: it uses all of the above
+  std::thread thread_;  // declared last, because it uses all other members
 };
 
 }  // namespace lockd

@@ -41,7 +41,7 @@ void FallbackThread::Cover(absl::FunctionRef<void()> blocking) {
   if (state_ == State::kCovering) state_ = State::kWatching;
   if (state_ != State::kRunning) return;
   state_ = State::kReturning;
-  boost::asio::post(*io_, [] {});  // it may be waiting for a handler
+  boost::asio::post(*io_, [] {});  // wakes the fallback thread if it is waiting for a handler
   while (state_ == State::kReturning) changed_.Wait(&mutex_);
 }
 

@@ -1,13 +1,14 @@
-// FallbackThread: lets the loop's own thread wait for the disk, without the risk of a frozen node.
+// FallbackThread lets the loop's thread block on the disk without the risk of freezing the node.
 //
-// To hand a write to another thread and its completion back costs about as much as a fast disk
-// takes for it. So the loop's thread makes such writes itself. But any write may hang, and the node
-// must go on answering. A second thread then runs the loop until the first one is back:
+// Passing a write to another thread and its completion back costs about as much as the write itself
+// on a fast disk, so the loop's thread performs such writes directly. But any write can hang, and
+// the node must keep responding. After a timeout, a second thread runs the loop until the write
+// returns:
 //
 //   loop's thread   ── handlers ──┤ write ........................├── handlers ──
-//   stand-in                      ├─ patience ─┤ handlers ........┤
+//   fallback thread               ├─ timeout ──┤ handlers ........┤
 //
-// One thread at a time runs handlers, so "loop only" still holds.
+// Only one thread runs handlers at a time, so code that is "loop only" needs no locks.
 //
 // Threading: loop only.
 #ifndef LOCKD_SERVER_NET_FALLBACK_THREAD_H_
@@ -27,31 +28,31 @@ namespace lockd::net {
 
 class FallbackThread {
  public:
-  // One thread runs `io`, which outlives this. Its concurrency hint must not be 1: Asio would keep
-  // what a handler posts from other threads until that handler returns. `on_takeover` runs on
-  // the loop.
+  // `io` must be run by a single thread and must outlive this object. Its concurrency hint must not
+  // be 1, or Asio would hide the work that a handler posts from other threads until that handler
+  // returns. `on_takeover` runs on the loop when the fallback thread takes over.
   FallbackThread(boost::asio::io_context* io, std::chrono::steady_clock::duration timeout,
                  std::function<void()> on_takeover);
   ~FallbackThread();
   FallbackThread(const FallbackThread&) = delete;
   FallbackThread& operator=(const FallbackThread&) = delete;
 
-  // Calls `blocking`, which touches nothing of the loop. Other handlers may run meanwhile, but they
-  // do not call this.
+  // Calls `blocking`, which must not touch any state of the loop. Other handlers may run meanwhile,
+  // and they must not call Cover.
   void Cover(absl::FunctionRef<void()> blocking);
 
  private:
   enum class State : uint8_t {
-    kAsleep,     // until it is woken
-    kWatching,   // looks again at `until_`: cheaper than to be woken for each write
-    kCovering,   // the loop's thread is away
-    kRunning,    // the loop
-    kReturning,  // the loop's thread waits for it
+    kAsleep,     // idle until Cover wakes it
+    kWatching,   // wakes at `until_`, which is cheaper than being woken for each write
+    kCovering,   // the loop's thread is inside `blocking`
+    kRunning,    // the fallback thread runs the loop
+    kReturning,  // the loop's thread waits to get the loop back
     kEnding,
   };
 
   void Watch();
-  // False: it is to end.
+  // Blocks until this thread has to run the loop. Returns false if it should exit instead.
   [[nodiscard]] bool AwaitLoop();
   [[nodiscard]] bool KeepsRunning();
 

@@ -59,10 +59,11 @@ class Handshakes::Attempt : public std::enable_shared_from_this<Attempt> {
     }
   }
 
-  // A stranger's turn, who may never take it.
+  // Returns true if this handshake may be evicted: it is inbound and waits for the peer, which may
+  // never send anything.
   [[nodiscard]] bool can_go() const { return is_waiting_ && !is_client_; }
 
-  // Lets go of the socket. `result` goes to whoever has begun this.
+  // Ends the handshake, gives up the socket, and passes `result` to the callback.
   void End(absl::StatusOr<SecuredSocket> result) {
     if (owner_ == nullptr) return;
     Handshakes* const owner = std::exchange(owner_, nullptr);
@@ -70,7 +71,7 @@ class Handshakes::Attempt : public std::enable_shared_from_this<Attempt> {
     const std::shared_ptr<Attempt> self = shared_from_this();
     --*owner->open_sockets_;
     timer_.cancel();
-    if (!address_.empty()) owner->Count(result);  // else it never began to speak TLS
+    if (!address_.empty()) owner->Count(result);  // empty if the peer never started TLS
     if (absl::IsUnauthenticated(result.status())) owner->NoteFailure(address_, result.status());
     error_code ignored;
     if (!result.ok()) socket_.close(ignored);
@@ -84,14 +85,16 @@ class Handshakes::Attempt : public std::enable_shared_from_this<Attempt> {
     End(absl::CancelledError());
   }
 
-  // `on_back` runs on the loop, also if this has ended meanwhile.
+  // Runs the next step on a worker. `on_back` then runs on the loop, even if the handshake has
+  // ended.
   void GoToWorker(std::function<void()> on_back) {
     asio::post(owner_->work_,
                [self = shared_from_this(), codec = std::move(codec_),
                 bytes = std::exchange(received_, {}), on_back = std::move(on_back)]() mutable {
                  Step step{std::move(codec)};
                  if (!self->is_over_) self->Advance(bytes, &step);
-                 // `self` goes along: the last one to let go of it is the loop.
+                 // Move `self` into the handler, so that the last reference is released on the
+                 // loop.
                  const asio::any_io_executor loop = self->loop_;
                  asio::post(loop, [attempt = std::move(self), done = std::move(step),
                                    back = std::move(on_back)]() mutable {
@@ -102,7 +105,7 @@ class Handshakes::Attempt : public std::enable_shared_from_this<Attempt> {
   }
 
  private:
-  // What a worker has made of the bytes.
+  // The result of one step on a worker.
   struct Step {
     std::unique_ptr<tls::TlsCodec> codec;
     absl::Status status{};
@@ -120,7 +123,7 @@ class Handshakes::Attempt : public std::enable_shared_from_this<Attempt> {
       self->End(absl::DeadlineExceededError("does not finish the TLS handshake"));
     });
   }
-  // What is left of the patience is for the next time.
+  // Stops the timer, and keeps the remaining time for the next wait.
   void EndWaiting() {
     if (!std::exchange(is_waiting_, false)) return;
     timeout_ = timer_.expiry() - std::chrono::steady_clock::now();
@@ -166,9 +169,9 @@ class Handshakes::Attempt : public std::enable_shared_from_this<Attempt> {
     Compute();
   }
 
-  // A client that gives up while others are served first must cost no work: else, when thousands
-  // come at once, the workers serve those who have gone, and the next ones go, too. After its first
-  // message a client is silent until it is answered, so only the end can come.
+  // Ends the handshake if the client disconnects while it is queued. Otherwise, in a burst of
+  // thousands, the workers would serve clients that have left while the next ones time out too. A
+  // client sends nothing between its first message and the reply, so only EOF can arrive.
   void WatchForEnd() {
     socket_.async_wait(tcp::socket::wait_read, [self = shared_from_this()](error_code error) {
       if (self->owner_ == nullptr || self->is_waiting_) return;
@@ -189,7 +192,7 @@ class Handshakes::Attempt : public std::enable_shared_from_this<Attempt> {
     owner_->Dispatch();
   }
 
-  // On a worker.
+  // Runs on a worker.
   void Advance(const std::string& bytes, Step* step) const {
     if (step->codec == nullptr) {
       step->codec = is_client_ ? tls::TlsCodec::Connect(context_, rules_)
@@ -228,27 +231,27 @@ class Handshakes::Attempt : public std::enable_shared_from_this<Attempt> {
     }
   }
 
-  // -- constant, for workers too --
+  // -- constant; workers may read these --
   const std::shared_ptr<tls::TlsContext> context_;
   const tls::TlsRules rules_;
   const bool is_client_;
 
-  // -- any --
-  std::atomic<bool> is_over_ = false;  // as owner_ says; workers then leave it alone
+  // -- any thread --
+  std::atomic<bool> is_over_ = false;  // mirrors `owner_ == nullptr`, so workers can skip it
 
-  // -- loop --
+  // -- loop only --
   const uint64_t id_;
-  Handshakes* owner_;  // null: it is over
+  Handshakes* owner_;  // null after the handshake has ended
   tcp::socket socket_;
   const asio::any_io_executor loop_ = socket_.get_executor();
   asio::steady_timer timer_;
-  std::chrono::steady_clock::duration timeout_;  // left, from the next BeginWaiting on
+  std::chrono::steady_clock::duration timeout_;  // the remaining time to wait for the peer
   OnDone on_done_;
-  bool is_waiting_ = false;               // for the other side; else a worker has it
-  std::string address_;                   // of the other side, for people
-  std::unique_ptr<tls::TlsCodec> codec_;  // null: not begun, or a worker has it
-  std::string received_;                  // not yet fed
-  std::string output_;                    // on its way
+  bool is_waiting_ = false;               // waiting for the peer, and not for a worker
+  std::string address_;                   // the peer's address, for log messages
+  std::unique_ptr<tls::TlsCodec> codec_;  // null before the first step and during a step
+  std::string received_;                  // not yet passed to the codec
+  std::string output_;                    // being sent
   std::string early_;
 };
 
@@ -287,8 +290,9 @@ void Handshakes::Connect(tcp::socket socket, tls::TlsRules rules, OnDone on_done
 }
 
 void Handshakes::Begin(tcp::socket socket, tls::TlsRules rules, bool is_client, OnDone on_done) {
-  // Those who are served keep their places, and the others share the rest. When there is no rest,
-  // nobody has to go for a newcomer: it would not be served either, and each can still be told why.
+  // Established connections keep their slots, and handshakes share the rest. If no slots remain, a
+  // new connection evicts only at the full limit: it would not be served either, and each client
+  // can still be told why it is refused.
   const size_t served = *open_sockets_ - attempts_.size();
   const size_t places = limits_.under_way_max - (served < limits_.under_way_max ? served : 0);
   while (attempts_.size() >= places && MakeRoom()) {
@@ -305,7 +309,7 @@ void Handshakes::Begin(tcp::socket socket, tls::TlsRules rules, bool is_client, 
 }
 
 void Handshakes::Dispatch() {
-  // Enough for a worker not to run dry during a turn of the loop.
+  // Enough to keep a worker busy for one loop iteration.
   constexpr size_t kStepsPerThread = 16;
   while (!queue_.empty() && with_workers_ < kStepsPerThread * limits_.threads) {
     const uint64_t id = queue_.extract(std::prev(queue_.end())).value().second;
@@ -319,7 +323,7 @@ void Handshakes::Dispatch() {
 }
 
 bool Handshakes::MakeRoom() {
-  // Those that a worker has are done with in a moment.
+  // Skip handshakes that a worker is processing, because they finish soon.
   const auto oldest = std::find_if(attempts_.begin(), attempts_.end(),
                                    [](const auto& entry) { return entry.second->can_go(); });
   if (oldest == attempts_.end()) return false;

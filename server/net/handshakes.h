@@ -1,19 +1,22 @@
-// Handshakes: connections from their first byte until TLS is agreed on. Its arithmetic takes the
-// time of dozens of requests, so it runs on threads of its own, and never on the loop's:
+// Handshakes owns each connection from its first byte until the TLS handshake is complete. A
+// handshake costs as much CPU as dozens of requests, so it runs on worker threads, never on the
+// loop:
 //
 //   loop: bytes ──codec, bytes──► worker: Feed ──codec, output──► loop: sends; more bytes, or done
 //
-// The codec has one owner at a time. At the end it belongs to the loop, with the socket.
+// The codec has one owner at a time. After the handshake, the loop owns the codec and the socket.
 //
-// Bounded are the handshakes under way, the time that each waits for the other side, and its bytes
-// (TlsCodec). Time in the queue for a worker does not count: it is this node's fault.
+// Three things are limited: the number of handshakes in progress, the time that each waits for its
+// peer, and its size in bytes (TlsCodec). Time spent waiting for a worker does not count, because
+// the peer did not cause it.
 //
-// Workers finish what is begun, then take the newest. In a crowd the oldest is about to give up:
-// served in order, each would be answered just too late, and none would ever get in.
+// Workers first continue handshakes that have started, and then take the newest one. Under overload
+// the oldest client is about to time out, so in FIFO order every reply would come just too late and
+// no client would connect.
 //
-// When there are too many, the oldest that waits for a stranger has to go: whoever opens
-// connections and stays silent keeps nobody out. Those that this node has dialled stay. When nobody
-// can go, the newcomer is refused.
+// At the limit, the oldest inbound handshake that waits for its peer is evicted, so idle
+// connections cannot lock other clients out. Outbound handshakes are never evicted. If none can be
+// evicted, the new connection is refused.
 //
 // Threading: loop only.
 #ifndef LOCKD_SERVER_NET_HANDSHAKES_H_
@@ -42,40 +45,41 @@
 namespace lockd::net {
 
 struct HandshakeLimits {
-  size_t under_way_max = 64;                      // together with the other open sockets
-  std::chrono::milliseconds timeout{5'000};       // with whoever connects
-  std::chrono::milliseconds dial_timeout{5'000};  // with whom this node has dialled
+  size_t under_way_max = 64;                      // shared with the other open sockets
+  std::chrono::milliseconds timeout{5'000};       // for inbound connections
+  std::chrono::milliseconds dial_timeout{5'000};  // for outbound connections
   size_t threads = 1;
-  // Of the threads, added to that of the process: a crowd of newcomers does not slow down those
-  // who are served.
+  // Added to the process's nice value for the workers, so that a burst of handshakes does not slow
+  // down established connections.
   int niceness = 0;
 };
 
 class Handshakes {
  public:
-  // Unauthenticated: the other side is not believed, or does not believe this one.
-  // FailedPrecondition: it speaks no TLS. ResourceExhausted: too many are under way.
+  // Unauthenticated means that one side does not trust the other's certificate, FailedPrecondition
+  // that the peer does not use TLS, and ResourceExhausted that too many handshakes are in progress.
   using OnDone = std::function<void(absl::StatusOr<SecuredSocket>)>;
 
-  // `open_sockets` counts those that are here, too. All pointers outlive this object.
+  // `open_sockets` also counts the sockets that this object holds. All pointers must outlive this
+  // object.
   Handshakes(const TlsIdentity* identity, const HandshakeLimits& limits,
              std::shared_ptr<size_t> open_sockets, TlsIdentity::OnNote on_note);
   ~Handshakes();
   Handshakes(const Handshakes&) = delete;
   Handshakes& operator=(const Handshakes&) = delete;
 
-  // `on_admitted` comes only when all went well. A connection that begins with something else than
-  // TLS comes without a codec: its owner decides.
+  // Starts an inbound handshake, and calls `on_admitted` only on success. If the first bytes are
+  // not TLS, the socket is passed on without a codec, and the caller decides whether to serve it.
   void Accept(boost::asio::ip::tcp::socket socket, tls::TlsRules rules,
               std::function<void(SecuredSocket)> on_admitted);
   void Connect(boost::asio::ip::tcp::socket socket, tls::TlsRules rules, OnDone on_done);
-  // No callbacks from here on.
+  // Closes all sockets. No callback runs afterwards.
   void CloseAll();
 
   [[nodiscard]] const TlsSettings& settings() const { return identity_->settings(); }
   struct Counts {
     uint64_t completed = 0;
-    uint64_t resumed = 0;  // of these, by a ticket
+    uint64_t resumed = 0;  // completed with a TLS session ticket
     uint64_t failed = 0;
   };
   [[nodiscard]] const Counts& counts() const { return counts_; }
@@ -85,13 +89,13 @@ class Handshakes {
 
   void Begin(boost::asio::ip::tcp::socket socket, tls::TlsRules rules, bool is_client,
              OnDone on_done);
-  // Gives the workers what is next, as far as they have room.
+  // Passes queued handshakes to the workers while they have capacity.
   void Dispatch();
-  // False: none can go.
+  // Evicts one handshake. Returns false if none can be evicted.
   bool MakeRoom();
   void Refuse(boost::asio::ip::tcp::socket socket, OnDone on_done);
   void Count(const absl::StatusOr<SecuredSocket>& result);
-  // At most one in kNotePause.
+  // Logs a failed handshake, at most once per kNotePause.
   void NoteFailure(const std::string& address, const absl::Status& status);
 
   static constexpr std::chrono::seconds kNotePause{10};
@@ -103,9 +107,9 @@ class Handshakes {
 
   std::shared_ptr<bool> is_open_ = std::make_shared<bool>(true);  // null after CloseAll
   uint64_t last_id_ = 0;
-  std::map<uint64_t, std::shared_ptr<Attempt>> attempts_;  // by age
-  // Those that wait for a worker: whether it is past a stranger's first message, and its id. The
-  // last one is next.
+  std::map<uint64_t, std::shared_ptr<Attempt>> attempts_;  // oldest first
+  // The handshakes that wait for a worker, as (has priority, id). A handshake has priority unless
+  // it is at an inbound peer's first message. The last element is served next.
   std::set<std::pair<bool, uint64_t>> queue_;
   size_t with_workers_ = 0;
   std::chrono::steady_clock::time_point silent_until_;

@@ -9,7 +9,7 @@
 namespace lockd::net {
 namespace {
 
-// Of an Error or a Reason.
+// Converts the payload of an Error or Reason frame to a status.
 template <typename Refusal>
 absl::Status StatusOf(absl::string_view payload) {
   Refusal refusal;

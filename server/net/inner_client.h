@@ -1,8 +1,8 @@
-// InnerClient: a client of the node within its own process. It asks what clients ask, by the same
-// requests, so that the node has one way to answer, and one to refuse.
+// InnerClient is an in-process client of the node. It sends the same requests as a network client,
+// so the node needs only one code path for replies and access checks.
 //
-// There is no socket: requests go into the node, replies come out of its actions. Each question has
-// a connection of its own, with the credentials of whoever wants to know.
+// It uses no socket: it passes requests to the node and takes replies from the node's actions. Each
+// request gets its own connection, with the credentials of the requester.
 //
 // Threading: loop only.
 #ifndef LOCKD_SERVER_NET_INNER_CLIENT_H_
@@ -25,22 +25,23 @@ class InnerClient {
  public:
   [[nodiscard]] static bool Owns(node::ConnectionId connection) { return connection >= kFirst; }
 
-  // The payload of the reply. Unavailable: why the node does not answer that now; InvalidArgument:
-  // what is wrong with the request; PermissionDenied: by the policy.
+  // Receives the payload of the reply, or an error: Unavailable if the node cannot serve the
+  // request now, InvalidArgument if the request is invalid, PermissionDenied if the policy forbids
+  // it.
   using OnReply = std::function<void(absl::StatusOr<std::string>)>;
 
-  // `node` outlives this. `on_input` tells the runner that the node has something to say.
+  // `node` must outlive this object. `on_input` notifies the runner that the node has pending work.
   InnerClient(node::Node* node, std::function<void()> on_input)
       : node_(node), on_input_(std::move(on_input)) {}
 
-  // `request`: the payload of a frame with this opcode. `on_reply` is called once, from a later
-  // turn; not at all when the process ends before.
+  // Sends `request`, the payload of a frame with `opcode`. Calls `on_reply` once, in a later loop
+  // iteration, unless the process exits first.
   void Ask(node::Credentials asker, Opcode opcode, absl::string_view request, OnReply on_reply);
-  // What the node has for a connection that this owns.
+  // Delivers the node's output for a connection for which Owns returns true.
   void Carry(const node::ClientOutput& output);
 
  private:
-  // Sockets count up from 1.
+  // Socket connections are numbered from 1, so they never reach this range.
   static constexpr node::ConnectionId kFirst{uint64_t{1} << 63};
 
   node::Node* const node_;

@@ -1,8 +1,8 @@
-// NodeDialer: dials another node: by TLS if this node has certificates, else by plain TCP. A node
-// that accepts both kinds also dials both kinds: TLS first, then plain, so that a cluster can be
-// moved from one to the other node by node.
+// NodeDialer connects to another node, with TLS if this node has a certificate and with plain TCP
+// otherwise. With `--tls optional` it tries TLS first and falls back to plain TCP, so that a
+// cluster can switch between the two one node at a time.
 //
-// One object dials once. Lifetime: shared, as that of Dialer.
+// Each object dials once. Like Dialer, it must be owned by a shared_ptr.
 //
 // Threading: loop only.
 #ifndef LOCKD_SERVER_NET_NODE_DIALER_H_
@@ -28,15 +28,16 @@ class NodeDialer : public std::enable_shared_from_this<NodeDialer> {
   // The socket is open when there is no error.
   using OnDone = std::function<void(const boost::system::error_code&, SecuredSocket)>;
 
-  // `timeout`: for an address to answer. `handshakes`: null for plain TCP.
+  // `timeout` limits the connection attempt to each address. `handshakes` is null for plain TCP.
   NodeDialer(boost::asio::io_context* io, std::shared_ptr<Names> names,
              std::chrono::milliseconds timeout, Handshakes* handshakes, tls::TlsRules rules);
 
-  // As Dialer::Start.
+  // See Dialer::Start.
   void Start(const HostPort& address, const Dialer::Endpoint& after, OnDone on_done);
   void Cancel();
 
-  // Where TCP has connected for a TLS handshake; port 0: nowhere.
+  // Returns the endpoint that TCP connected to for the TLS handshake. Its port is 0 if there is
+  // none.
   [[nodiscard]] const Dialer::Endpoint& endpoint() const { return endpoint_; }
 
  private:
@@ -54,7 +55,7 @@ class NodeDialer : public std::enable_shared_from_this<NodeDialer> {
 
   std::shared_ptr<Dialer> dialer_;
   Dialer::Endpoint endpoint_;
-  OnDone on_done_;  // empty: done, or cancelled
+  OnDone on_done_;  // empty after completion or Cancel
 };
 
 }  // namespace lockd::net

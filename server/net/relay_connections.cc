@@ -27,7 +27,7 @@ RelayConnections::~RelayConnections() {
 void RelayConnections::Carry(node::RelayOutput output) {
   if (!output.address.empty()) Dial(output.relay, output.address);
   const auto found = relays_.find(output.relay);
-  if (found == relays_.end()) return;  // went away in this very turn
+  if (found == relays_.end()) return;  // closed earlier in this loop iteration
   Relay& relay = found->second;
   if (output.close) {
     Close(output.relay);
@@ -47,7 +47,7 @@ void RelayConnections::Dial(RelayId id, const std::string& address) {
   }
   tls::TlsRules rules{.wants_node = true};
   if (handshakes_ != nullptr) rules.cluster_name = handshakes_->settings().cluster_name;
-  ++*open_sockets_;  // until the connection counts itself
+  ++*open_sockets_;  // counts the dial; the connection later counts itself
   relay.dialer =
       std::make_shared<NodeDialer>(io_, names_, kDialTimeout, handshakes_, std::move(rules));
   relay.dialer->Start(*parsed, {}, [this, id](const error_code& error, SecuredSocket socket) {

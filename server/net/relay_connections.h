@@ -1,8 +1,8 @@
-// RelayConnections: the connections on which this node passes on what simple clients ask, one for
-// each of them, to the client port of the leader. Which and when is the node's decision
-// (requests/relays.h).
+// RelayConnections holds the connections on which this node forwards the requests of simple clients
+// to the leader's client port, one connection per client. The node decides when to open and close
+// them (server/node/requests/relays.h).
 //
-// They count as client connections do, and with them: one node never has more than its limit.
+// Relay connections and client connections count towards the same limit.
 //
 // Threading: loop only.
 #ifndef LOCKD_SERVER_NET_RELAY_CONNECTIONS_H_
@@ -30,12 +30,12 @@ namespace lockd::net {
 
 class RelayConnections final : public FrameConnectionHandler {
  public:
-  // `open_sockets`: those that the limits are about. All pointers outlive this object.
+  // `open_sockets` is the counter that `limits` applies to. All pointers must outlive this object.
   RelayConnections(boost::asio::io_context* io, const ClientLimits& limits,
                    std::shared_ptr<size_t> open_sockets, node::Node* node,
                    std::vector<char>* read_buffer, std::function<void()> on_input);
   ~RelayConnections();
-  // For relays from now on: TLS.
+  // Enables TLS for relays that are opened from now on.
   void Secure(Handshakes* handshakes) { handshakes_ = handshakes; }
 
   void Carry(node::RelayOutput output);
@@ -44,8 +44,8 @@ class RelayConnections final : public FrameConnectionHandler {
  private:
   struct Relay {
     std::shared_ptr<NodeDialer> dialer;
-    std::string unsent;                           // until it is connected
-    std::shared_ptr<FrameConnection> connection;  // null until then
+    std::string unsent;                           // buffered while dialing
+    std::shared_ptr<FrameConnection> connection;  // null while dialing
   };
 
   void OnConnectionFrame(FrameConnection& connection, const FrameView& frame) override;
@@ -57,7 +57,7 @@ class RelayConnections final : public FrameConnectionHandler {
   void Dial(node::RelayId id, const std::string& address);
   void OnDialled(node::RelayId id, const boost::system::error_code& error, SecuredSocket socket);
   void Close(node::RelayId id);
-  // Closes it, and tells the node.
+  // Closes the relay and notifies the node.
   void Lose(node::RelayId id);
 
   static constexpr std::chrono::milliseconds kDialTimeout{1'000};

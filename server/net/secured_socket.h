@@ -1,4 +1,4 @@
-// SecuredSocket: a connected socket, and how to speak on it.
+// SecuredSocket is a connected socket together with its TLS state, if it has any.
 //
 // Threading: loop only.
 #ifndef LOCKD_SERVER_NET_SECURED_SOCKET_H_
@@ -14,8 +14,8 @@ namespace lockd::net {
 
 struct SecuredSocket {
   boost::asio::ip::tcp::socket socket;
-  std::unique_ptr<tls::TlsCodec> codec{};  // its handshake is done; null: plain TCP
-  std::string early{};                     // plaintext that was received already
+  std::unique_ptr<tls::TlsCodec> codec{};  // past the handshake; null for plain TCP
+  std::string early{};                     // plaintext that has already been received
 };
 
 }  // namespace lockd::net

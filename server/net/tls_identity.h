@@ -1,12 +1,12 @@
-// TlsIdentity: the certificate, key and authority of this node as their files say now.
+// TlsIdentity holds this node's certificate, key and CA certificates, and reloads them when their
+// files change.
 //
-// The files are read again every few seconds, and at once when somebody asks. Connections that
-// exist go on as they are; new ones use what was read last. Files that are wrong change nothing:
-// the note says why, once for each content. A certificate that clients and other nodes would refuse
-// is wrong, too.
+// It reads the files every few seconds, and on request. New connections use the latest valid files,
+// and existing connections are not affected. If the files are invalid, or clients and other nodes
+// would reject the certificate, the previous ones stay in use and the reason is logged once.
 //
-// A certificate, its key and its authority are several files, and between their replacements they
-// do not fit; so a reading by itself complains only when it finds the same a second time.
+// The files do not match while they are being replaced one by one. A periodic check therefore logs
+// an error only if it finds the same error twice in a row.
 //
 // Threading: loop only; the files are read on a thread of its own.
 #ifndef LOCKD_SERVER_NET_TLS_IDENTITY_H_
@@ -30,8 +30,8 @@
 namespace lockd::net {
 
 struct TlsSettings {
-  tls::TlsFiles files{};       // none: plain TCP
-  bool accepts_plain = false;  // on both ports, and dials nodes that speak no TLS
+  tls::TlsFiles files{};       // empty for plain TCP
+  bool accepts_plain = false;  // also accepts and dials connections without TLS
   bool wants_client_certificates = true;
   std::string cluster_name{};
   std::chrono::milliseconds look_pause{10'000};
@@ -49,14 +49,14 @@ class TlsIdentity {
   // Reads the files for the first time, synchronously. Every failure is FailedPrecondition, because
   // another program may still be writing or renewing the files, or the clock may not be set yet.
   [[nodiscard]] absl::Status Load();
-  // From now on looks whether they have changed.
+  // Starts checking the files for changes periodically.
   void Start();
-  // Looks now, and says what came of it.
+  // Checks the files now, and logs a change or an error at once.
   void LookNow() { Look(true); }
   void Stop();
 
   [[nodiscard]] const TlsSettings& settings() const { return settings_; }
-  // Any thread.
+  // May be called on any thread.
   [[nodiscard]] std::shared_ptr<tls::TlsContext> context() const {
     const MutexLock lock(&mutex_);
     return context_;
@@ -66,7 +66,7 @@ class TlsIdentity {
   struct Reading {
     tls::TlsTexts texts{};
     absl::Status status{};
-    std::shared_ptr<tls::TlsContext> context{};  // null: nothing has changed, or the status
+    std::shared_ptr<tls::TlsContext> context{};  // null if the files are unchanged or invalid
   };
 
   static Reading Read(const TlsSettings& settings, const tls::TlsTexts& known);
@@ -87,9 +87,9 @@ class TlsIdentity {
 
   mutable Mutex mutex_;
   std::shared_ptr<tls::TlsContext> context_ ABSL_GUARDED_BY(mutex_);
-  tls::TlsTexts texts_;     // of context_
-  std::string last_error_;  // with the last reading
-  bool is_told_ = false;    // ... and everybody knows
+  tls::TlsTexts texts_;     // the file contents that `context_` was built from
+  std::string last_error_;  // from the latest check; empty if it succeeded
+  bool is_told_ = false;    // whether `last_error_` has been logged
 };
 
 }  // namespace lockd::net

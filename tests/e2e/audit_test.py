@@ -1,4 +1,4 @@
-"""Real processes with TLS: what the audit log and the node's log say, and what they never say."""
+"""Checks what the audit log and the node's log contain and must never contain, with real processes and TLS."""
 import hashlib
 import json
 import os

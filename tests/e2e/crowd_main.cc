@@ -1,10 +1,10 @@
-// e2e_crowd: a client process with many sessions, for tests. TLS is from the environment. It
-// answers lines of standard input.
+// e2e_crowd is a test client that opens many sessions. It takes its TLS settings from the
+// environment, and executes commands from standard input.
 //
 //   e2e_crowd ENDPOINTS NAME SESSIONS standby|alone
-//   prints  opened
-//   lock    prints  locked      each session has got a lock of its own
-//   ask     prints  served N    so many were told that another session's lock is busy
+//           prints  opened
+//   lock    prints  locked      each session has acquired its own lock
+//   ask     prints  served N    N sessions were told that another session's lock is busy
 //   look    prints  held N
 #include <algorithm>
 #include <atomic>
@@ -25,7 +25,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-// All ask at once.
+// All sessions send their requests concurrently.
 size_t CountServed(const std::vector<lockd::BlockingSession>& sessions, const std::string& name) {
   std::atomic<size_t> served = 0;
   const auto answered = std::make_shared<std::latch>(static_cast<ptrdiff_t>(sessions.size()));

@@ -1,4 +1,4 @@
-// HttpPorts: nodes that show over HTTP how they are.
+// HttpPorts gives the nodes of a test cluster HTTP ports.
 //
 // Threading: one thread.
 #ifndef LOCKD_TESTS_E2E_HTTP_PORTS_H_

@@ -19,7 +19,7 @@ using ::testing::Not;
 
 constexpr char kHostileName[] = "<script>alert(1)</script>";
 
-// Without what is another moment's.
+// Returns `json` without the fields that change over time.
 Json Lasting(Json json) {
   if (json.is_array()) {
     for (Json& one : json) one = Lasting(one);

@@ -1,5 +1,5 @@
-// lockctl with locks that several hold at once, several locks at once, and elections. One real node
-// serves all tests; each uses lock names of its own.
+// Tests lockctl with shared locks, multi-lock requests and elections. One real node serves all
+// tests, and each test uses its own lock names.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -46,7 +46,7 @@ class LockKinds : public ::testing::Test {
     EXPECT_EQ(result.exit_status, 0) << result.error;
     return Json::parse(result.output, nullptr, false);
   }
-  // `lock NAME...` with a command that prints its token and runs until it is told to end.
+  // Runs `lock NAME...` with a command that prints its token and runs until the test ends it.
   static Process StartLock(Words words) {
     words.insert(words.begin(), "lock");
     words.insert(words.end(), {"--ttl", "120s", "--grace", "100s", "--", "/bin/sh", "-c",
@@ -111,8 +111,8 @@ TEST_F(LockKinds, SeveralNamesAreTakenTogetherOrNotAtAll) {
   EXPECT_EQ(done.output, "pair/c: pair/c\npair/b\npair/a\n");
 }
 
-// The first command waits for what the second one has, and the other way round. It is a warning,
-// because a command may well go on without the lockctl that it has started.
+// Each command waits for the lock that the other holds. This is only a warning, because a command
+// may continue without waiting for the lockctl that it started.
 TEST_F(LockKinds, TwoThatWaitForEachOtherAreWarned) {
   const std::string lockctl = testing::ProgramPath("lockctl");
   const auto nested = [&lockctl](const std::string& outer, const std::string& inner) {
@@ -137,8 +137,8 @@ TEST_F(LockKinds, TwoThatWaitForEachOtherAreWarned) {
   EXPECT_EQ(first.Await(), 0) << first.error();
 }
 
-// The request for three names has reserved a and waits for b. The command under c asks for a. When
-// b is free, the request comes to c, whose holder waits for it.
+// The request for three names has reserved a and waits for b. The command that holds c requests a.
+// When b is released, the request reaches c, which closes the cycle.
 TEST_F(LockKinds, SeveralNamesThatWouldCloseACycleAreRefused) {
   Process in_between = Hold({"ring/b"});
   Process nested = Process::Start(
@@ -159,7 +159,6 @@ TEST_F(LockKinds, SeveralNamesThatWouldCloseACycleAreRefused) {
   EXPECT_EQ(nested.Await(), 0) << nested.error();
 }
 
-// E-19
 TEST_F(LockKinds, AWaitForOneOfTheLocksAroundItIsSaidAtOnce) {
   Process holder = Start({"lock", "around/a", "around/b", "--", testing::ProgramPath("lockctl"),
                           "lock", "around/0", "around/b", "--", "true"});
@@ -199,11 +198,11 @@ TEST_F(LockKinds, SlowALockDelayKeepsOthersOutAfterTheHolderHasDied) {
   for_long.Signal(SIGKILL);
   briefly.Signal(SIGKILL);
 
-  // One opens by itself, after the grace and the delay.
+  // One lock becomes available by itself, after the grace period and the lock-delay.
   EXPECT_EQ(next("died/briefly", "--wait=60s").output, "disconnected\n");
   EXPECT_GE(std::chrono::steady_clock::now() - killed, std::chrono::milliseconds(4'500));
 
-  // The other one when an operator says so.
+  // The other becomes available when an operator ends the delay.
   EXPECT_TRUE(Eventually([] { return Read("get", "died/long")["status"] == "delayed"; }));
   const ProcessResult refused = next("died/long", "--try");
   EXPECT_EQ(refused.exit_status, 124);
@@ -276,7 +275,7 @@ TEST_F(LockKinds, ALeaderThatHasLostIsElectedAgainIfItWants) {
       Start({"elect", "terms", "--max-hold", "2s", "--again", "--", "/bin/sh", "-c", script});
   EXPECT_EQ(leader.AwaitOutput("term 3"), "term 3");
   leader.Signal(SIGTERM);
-  // 122: this term was over just then.
+  // The status is 122 if the term happened to end at the same moment.
   EXPECT_THAT(leader.Await(), AnyOf(128 + SIGTERM, 122)) << leader.error();
 }
 

@@ -1,5 +1,5 @@
-// lockctl as an operator's tool: watching locks, and ending what is somebody else's. One real node
-// serves most tests; each uses lock names of its own.
+// Tests lockctl as an operator's tool: watching locks, and ending other clients' holds and
+// sessions. One real node serves most tests, and each test uses its own lock names.
 #include <fcntl.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -44,7 +44,7 @@ class Lockctl {
     EXPECT_EQ(result.exit_status, 0) << result.error;
     return Json::parse(result.output, nullptr, false);
   }
-  // A command that prints how the last hold has ended, and runs until it is told to end.
+  // A command that prints how the previous hold ended, and runs until the test ends it.
   [[nodiscard]] Process StartLock(const std::string& name) const {
     return Start({"lock", name, "--ttl", "120s", "--grace", "100s", "--", "/bin/sh", "-c",
                   "echo previous $LOCKD_PREVIOUS; exec sleep 3600"});
@@ -59,7 +59,7 @@ class Lockctl {
   const Words environment_;
 };
 
-// The first line with this event, of this lock if it is named.
+// Returns the first line with this event, restricted to one lock if a name is given.
 Json FirstEvent(Process& watch, const std::string& event, const std::string& name = "") {
   const std::string line = watch.AwaitOutput("\"event\":\"" + event + "\",\"lock_id\":\"" + name);
   Json json = Json::parse(line, nullptr, false);
@@ -111,7 +111,7 @@ TEST_F(Operators, AWatchEndsWhenNobodyReadsItAnyMore) {
   EXPECT_EQ(piped.error, "");
 }
 
-// The pipe has room for less than the line of a grant.
+// The pipe is too small for the line that reports a grant.
 TEST_F(Operators, AWatchThatNobodyReadsEndsWithASignal) {
   int ends[2];
   ASSERT_EQ(pipe2(ends, O_CLOEXEC), 0);
@@ -160,7 +160,7 @@ TEST_F(Operators, AnUnlockedCommandEndsAndTheNextOneIsTold) {
   EXPECT_EQ(lockctl_.Read({"get", "unlocked"})["previous"], "revoked");
 }
 
-// Its holder stands still, and would be waited for.
+// The holder is suspended, so the lock would otherwise stay held.
 TEST_F(Operators, UnlockNowWaitsForNobody) {
   Process holder = lockctl_.Hold("at-once");
   holder.Signal(SIGSTOP);

@@ -1,4 +1,4 @@
-// A node and whoever reads its log.
+// Tests how a node behaves towards the reader of its log.
 #include <fcntl.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -17,7 +17,7 @@ namespace {
 using ::testing::HasSubstr;
 using ::testing::Not;
 
-// A full pipe that nobody reads.
+// A full pipe without an active reader.
 TEST(NodeLog, StandsInNobodysWay) {
   Cluster cluster(1);
   ASSERT_EQ(mkfifo(cluster.log_path(0).c_str(), 0600), 0);
@@ -39,7 +39,7 @@ TEST(NodeLog, StandsInNobodysWay) {
   close(pipe);
 }
 
-// As `systemctl reload` does.
+// `systemctl reload` sends the same signal.
 TEST(NodeLog, HasAnotherLevelAfterAHangUp) {
   const TempDirectory directory;
   const std::string path = directory.path() / "lockd.conf";

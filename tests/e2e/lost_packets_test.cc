@@ -1,7 +1,7 @@
-// Machines lose each other for a while, as when a cable is pulled: packets vanish, and no
-// connection is closed. TCP repeats them after pauses that double (0.2 s, 0.4 s, ... 12.8 s). A
-// connection that was cut for 16 s is silent until 25 s, so nodes have to replace it.
-// At the end: networks that lose one direction, lose some packets, or are slow.
+// Tests temporary network partitions in which packets are dropped and no connection is closed, as
+// when a cable is pulled. TCP retransmits with exponential backoff (0.2 s, 0.4 s, ... 12.8 s), so a
+// connection that was cut for 16 s stays silent until 25 s, and the nodes have to replace it. The
+// last tests cover one-way loss, partial loss and high latency.
 //
 // To measure other cuts:
 //   LOCKD_CUTS_MS=1000,8000,16000,40000 build/release/bin/faults_test --gtest_filter='Lost*'
@@ -27,7 +27,8 @@
 namespace lockd::e2e {
 namespace {
 
-// At most 1 s on a machine with nothing else to do. Old connections would need 9 s after 16 s.
+// Recovery takes at most 1 s on an idle machine. After a 16 s cut, the old connections would need 9
+// s.
 constexpr milliseconds kSoon{4'000};
 
 std::vector<int64_t> CutsMs() {
@@ -40,7 +41,7 @@ std::vector<int64_t> CutsMs() {
   return cuts_ms;
 }
 
-// A node on each, and a client that holds a lock.
+// Runs one node per machine, and a client that holds a lock.
 class ThreeMachines : public ::testing::Test {
  protected:
   explicit ThreeMachines(milliseconds delay = {}) : machines_(3, delay) {}
@@ -82,7 +83,7 @@ class ThreeMachines : public ::testing::Test {
 // The parameter is how long the cut lasts.
 class LostPackets : public ThreeMachines, public ::testing::WithParamInterface<int64_t> {
  protected:
-  // The next so many nodes after the leader lose everybody. Returns when they can be reached again.
+  // Isolates the given number of nodes after the leader. Returns when they are reachable again.
   void CutOff(size_t nodes) {
     const auto end = Clock::now() + milliseconds(GetParam());
     for (size_t i = 1; i <= nodes; ++i) machines_.Cut((leader_ + i) % cluster_.size());
@@ -110,7 +111,7 @@ TEST_P(LostPackets, ANodeThatWasCutOffSoonHasTheLogAgain) {
   ExpectNothingIsLost();
 }
 
-// The node that was cut off is needed at once.
+// The node that was cut off is needed for a majority right away.
 TEST_P(LostPackets, ANodeThatWasCutOffSoonElectsTheNextLeader) {
   CutOff(1);
   cluster_.Kill(leader_);
@@ -119,7 +120,7 @@ TEST_P(LostPackets, ANodeThatWasCutOffSoonElectsTheNextLeader) {
   ExpectNothingIsLost();
 }
 
-// Two nodes are a majority, if they find each other.
+// Two nodes form a majority once they reconnect.
 TEST_P(LostPackets, NodesThatHadAllLostEachOtherSoonElectALeader) {
   CutOff(2);
   cluster_.Kill(leader_);
@@ -136,7 +137,7 @@ INSTANTIATE_TEST_SUITE_P(Cut, LostPackets, ::testing::ValuesIn(CutsMs()),
 
 class OneWayCut : public ThreeMachines {
  protected:
-  // The client still reaches the old leader, and must not stay with it.
+  // The client can still reach the old leader, but must move to the new one.
   void ExpectLeaderToBeReplaced(Machines::Direction direction) {
     machines_.CutOneWay(leader_, direction);
     EXPECT_TRUE(Eventually([&] { return cluster_.WaitForLeader() != leader_; }));
@@ -152,7 +153,7 @@ TEST_F(OneWayCut, ALeaderThatNobodyHearsIsReplaced) {
   ExpectLeaderToBeReplaced(Machines::Direction::kFrom);
 }
 
-// Its heartbeats arrive, until TCP misses their acknowledgements.
+// The leader's heartbeats arrive until TCP stalls for lack of acknowledgements.
 TEST_F(OneWayCut, ALeaderThatHearsNobodyIsReplaced) {
   ExpectLeaderToBeReplaced(Machines::Direction::kTo);
 }
@@ -182,7 +183,7 @@ class SlowNetwork : public ThreeMachines {
 TEST_F(SlowNetwork, ServesAndElectsWithDefaultFlags) {
   const auto since = Clock::now();
   EXPECT_EQ(session_.Acquire("far away").status, AcquireStatus::kGranted);
-  // One cable to the leader, two more to a follower, and back. Delays are rounded.
+  // The path is one link to the leader, two more to a follower, and back. Delays are rounded.
   EXPECT_GE(Clock::now() - since, 6 * (kDelay - milliseconds(1)));
   cluster_.Kill(leader_);
   cluster_.WaitForLeader();

@@ -33,7 +33,7 @@ void Enter(int fd) {
   LOCKD_CHECK(setns(fd, CLONE_NEWNET) == 0, "setns: ", std::strerror(errno));
 }
 
-// What it prints.
+// Returns the command's output.
 std::string Run(const std::string& script) {
   const testing::ProcessResult result =
       testing::RunProcess("/bin/sh", {"-ec", absl::StrCat("PATH=$PATH:/usr/sbin:/sbin\n", script)});
@@ -45,9 +45,9 @@ void Drop(const std::string& packets) {
   Run(absl::StrCat("nft 'add rule inet cuts forward ", packets, " counter name dropped drop'"));
 }
 
-// Makes two interfaces, and carries packets between them for as long as it runs.
+// wirefilter creates two interfaces, and forwards packets between them while it runs.
 Process StartWirefilter(const std::string& left, const std::string& right, milliseconds delay) {
-  // It splits its argument at the first colon, so each address is in a file.
+  // wirefilter splits its argument at the first colon, so each address is passed in a file.
   const TempDirectory plugs;
   const auto plug = [&plugs](const std::string& interface) {
     std::string path = plugs.path() / interface;
@@ -57,7 +57,7 @@ Process StartWirefilter(const std::string& left, const std::string& right, milli
   Process filter = Process::Start(
       "/usr/bin/wirefilter",
       {"-v", absl::StrCat(plug(left), ":", plug(right)), "-d", absl::StrCat(delay.count())},
-      {.has_input = true});  // it ends with its input
+      {.has_input = true});  // it exits when its input is closed
   EXPECT_NE(filter.AwaitError("starting"), "");
   return filter;
 }

@@ -1,19 +1,19 @@
-// Machines: a network of several machines on this one, in which packets can vanish. Nobody is told,
-// unlike when a process ends or a port is closed.
+// Machines simulates a network of several machines that can drop packets. Unlike a process exit or
+// a closed port, a dropped packet causes no error at either end.
 //
 //   test (router) ─┬─ machine 0, 10.0.0.2
 //                  ├─ machine 1, 10.0.1.2      Cut(1): the router drops what machine 1 and the
 //                  └─ machine 2, 10.0.2.2      others send each other; the test reaches all
 //
-// With a delay, each machine's cable leads through a `wirefilter` process that holds packets back.
-// That needs no `netem` in the kernel.
+// With a delay, each machine's link passes through a `wirefilter` process that holds packets back,
+// so the kernel does not need `netem`.
 //
-// Each machine is a network namespace, and so is the router, in which the thread that made this
-// object is until its end. The namespaces have no names, so that nothing is left of them when the
-// last process in them is gone, however the test ends. Needs root, `ip` and `nft`, and
-// for a delay /dev/net/tun and `wirefilter`.
+// Each machine and the router is a network namespace. The thread that creates this object stays in
+// the router's namespace until the object is destroyed. The namespaces are anonymous, so they
+// disappear with their last process however the test ends. Requires root, `ip` and `nft`; a delay
+// also requires /dev/net/tun and `wirefilter`.
 //
-// Threading: one thread. Threads that it starts are at the router, too.
+// Threading: one thread. Threads that it starts are also in the router's namespace.
 #ifndef LOCKD_TESTS_E2E_MACHINES_H_
 #define LOCKD_TESTS_E2E_MACHINES_H_
 
@@ -32,7 +32,7 @@ class Machines {
  public:
   enum class Direction : uint8_t { kFrom, kTo };
 
-  // `delay`: of each packet on each cable. Between two machines there are two cables.
+  // `delay` applies to each packet on each link. A path between two machines has two links.
   explicit Machines(size_t count, std::chrono::milliseconds delay = {});
   ~Machines();
   Machines(const Machines&) = delete;
@@ -42,16 +42,16 @@ class Machines {
   // Processes that `action` starts run on the machine.
   void On(size_t machine, const std::function<void()>& action) const;
   void Cut(size_t machine);
-  // Only the packets from the machine vanish, or only those to it.
+  // Drops packets in one direction only: from the machine, or to it.
   void CutOneWay(size_t machine, Direction direction);
-  // So many of a hundred packets between machines vanish, by chance.
+  // Drops this percentage of the packets between machines, at random.
   void Lose(int percent);
   void HealAll();
-  // By all cuts and losses so far.
+  // Returns the number of packets dropped so far.
   [[nodiscard]] uint64_t CountDroppedPackets() const;
 
  private:
-  // Makes the interface `toN` here and `router` on machine N.
+  // Creates the interface `toN` on the router and the interface `router` on machine N.
   void LayCable(size_t machine, std::chrono::milliseconds delay);
 
   int outside_;

@@ -403,7 +403,6 @@ TEST(Membership, WhatCannotBeDoneIsRefusedWithTheReason) {
   EXPECT_EQ(Roles(cluster).size(), 1u);
 }
 
-// E-29
 TEST(Settings, AreSeenAndChangedWhileTheClusterWorks) {
   Cluster cluster(3);
   cluster.StartAllAlike();

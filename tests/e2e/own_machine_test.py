@@ -1,4 +1,4 @@
-"""How a node starts among interfaces, name servers and volumes. The test makes them in namespaces of its own, as root."""
+"""Tests node start-up with various interfaces, name servers and volumes, set up in private namespaces. Needs root."""
 import ctypes
 import os
 import socket
@@ -21,7 +21,7 @@ def run(*words: str | Path) -> None:
 
 
 def answer_to(query: bytes, is_known: bool) -> bytes:
-    """Of a name server: the name is 127.0.0.2, or there is no such name."""
+    """Returns a DNS response that resolves the name to 127.0.0.2 or reports that it does not exist."""
     question = query[12:query.index(b"\0", 12) + 5]
     has_record = is_known and question.endswith(b"\0\1\0\1")  # type A
     record = struct.pack(">HHHIH4B", 0xC00C, 1, 1, 0, 4, 127, 0, 0, 2) if has_record else b""
@@ -29,7 +29,7 @@ def answer_to(query: bytes, is_known: bool) -> bytes:
 
 
 class OwnMachine(unittest.TestCase):
-    """Each test has a new network, with nothing but loopback, and mounts that nobody else sees."""
+    """Each test gets a new network namespace with only loopback, and private mounts."""
 
     def setUp(self) -> None:
         self.assertEqual(ctypes.CDLL(None).unshare(CLONE_NEWNS | CLONE_NEWNET), 0, "no namespaces")

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # usage: tests/e2e/page_in_browser.sh BIN-FOLDER [FOLDER]
-# Opens the page for people of a real node in headless Chromium: it shows what the node says, and the name of a lock
-# stays text. With a policy the browser has to sign in. With FOLDER it leaves screenshots there: light, dark, and as on a telephone.
+# Opens the web UI of a real node in headless Chromium. Checks that it shows the node's state, that a lock name is
+# never interpreted as HTML, and that a policy requires signing in. With FOLDER, saves light, dark and phone screenshots.
 set -euo pipefail
 bin=$(realpath "$1")
 shots=${2:-}
@@ -22,7 +22,7 @@ export LOCKD_AUTHORITY=$folder/authority.crt LOCKD_CERTIFICATE=$folder/admin.crt
 "$bin/lockd" --data-dir "$folder/data" --client-listen 127.0.0.1:0 --peer-listen 127.0.0.1:0 \
   --certificate "$folder/node.crt" --key "$folder/node.key" --http-listen 127.0.0.1:0 2>"$folder/log" &
 jobs+=($!)
-# address WHAT: where the node has said that it listens.
+# address WHAT: prints the listen address that the node has logged.
 address() { sed -nE "s/.* $1 (127\.0\.0\.1:[0-9]+).*/\1/p" "$folder/log"; }
 timeout 60 sh -c "until grep -q 'serving as leader' '$folder/log'; do sleep 0.1; done"
 LOCKD_ENDPOINTS=$(address "clients at")
@@ -43,13 +43,13 @@ jobs+=($!)
 timeout 60 sh -c "until '$bin/lockctl' unlock lost/by-an-operator --now --reason test; do sleep 0.1; done" >/dev/null 2>&1
 
 node_key=$(openssl pkey -in "$folder/node.key" -pubout -outform der | openssl dgst -sha256 -binary | base64)
-# It knows no host but this one, whatever a page or the browser itself may want.
+# The browser can resolve no host but loopback, whatever the page or the browser itself requests.
 browse() {
   timeout 120 chromium --headless=new --no-sandbox --disable-gpu --disable-background-networking \
     --disable-component-update --no-first-run --user-data-dir="$folder/profile" --ignore-certificate-errors-spki-list="$node_key" \
     --host-resolver-rules="MAP * ~NOTFOUND, EXCLUDE 127.0.0.1" --virtual-time-budget=6000 "$@" 2>>"$folder/browser"
 }
-# The part after # is what the field for a name begins with.
+# The URL fragment prefills the name field.
 found=$page#$(python3 -c 'import sys, urllib.parse; print(urllib.parse.quote(sys.argv[1]))' "$name")
 browse --dump-dom "$found" >"$folder/page"
 

@@ -1,4 +1,4 @@
-"""Real processes with TLS and a policy: who may do what, who sees what, and the way back in."""
+"""Tests permissions, visibility and recovery from a lockout, with real processes, TLS and a policy."""
 import base64
 import json
 import os

@@ -1,4 +1,4 @@
-// What Prometheus and Grafana get from lockd, as Prometheus' own tool judges it.
+// Validates lockd's metrics and the Grafana dashboard with promtool.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -42,13 +42,13 @@ TEST_F(PrometheusOfANode, PrometheusLikesTheMetrics) {
   EXPECT_EQ(result.output + result.error, "");
   const std::string text = ReadFile(path);
   EXPECT_THAT(text, Not(HasSubstr("secret-name")));
-  // What has happened was measured.
+  // The metrics reflect the operations above.
   for (const char* const name : {"acquire", "commit", "sync"}) {
     EXPECT_THAT(text, Not(HasSubstr(absl::StrCat("\nlockd_", name, "_seconds_count 0\n"))));
   }
 }
 
-// Every expression of the dashboard, as a rule.
+// Wraps every expression of the dashboard in a rule, so that promtool can check it.
 std::string RulesOf(const Json& dashboard) {
   std::string rules = "groups:\n- name: dashboard\n  rules:\n";
   int count = 0;

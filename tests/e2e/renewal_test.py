@@ -7,7 +7,7 @@ import unittest
 
 from nodes import BIN, TIMEOUT, SecureCluster, eventually
 
-LOOK_PAUSE = 10  # seconds between a node's own looks at the files
+LOOK_PAUSE = 10  # seconds between a node's periodic checks of the files
 
 
 class RenewalTest(unittest.TestCase):

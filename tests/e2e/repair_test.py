@@ -1,4 +1,4 @@
-"""What a real node says about a bad sector in its log."""
+"""Checks what a real node logs about a bad sector in its write-ahead log."""
 import json
 import unittest
 

@@ -1,5 +1,5 @@
-// What the package brings for backups: a directory in which the newest stay, and the drill that
-// restores the newest of them.
+// Tests the package's backup tools: the directory that keeps the newest backups, and the drill that
+// restores the newest one.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <unistd.h>
@@ -44,7 +44,7 @@ class RestoreDrill : public ::testing::Test {
     return {absl::StrCat("PATH=", late_, ":", programs, ":/usr/bin:/bin"), "TMPDIR=" + scratch_,
             "LOCKD_ENDPOINTS=" + cluster_.endpoints()};
   }
-  // The drill runs this script instead of the program, which the script knows as $real.
+  // The drill runs this script instead of the program. The script can call the program as $real.
   void Replace(const std::string& program, const std::string& script) const {
     std::filesystem::create_directory(late_);
     const std::string file = absl::StrCat(late_, "/", program);
@@ -63,7 +63,7 @@ class RestoreDrill : public ::testing::Test {
   const TempDirectory directory_;
   const std::string backups_ = directory_.path() / "backups";
   const std::string scratch_ = directory_.path() / "scratch";
-  const std::string late_ = directory_.path() / "late";  // programs that come before the usual ones
+  const std::string late_ = directory_.path() / "late";  // searched before the usual programs
   Cluster cluster_{1};
 };
 
@@ -88,10 +88,10 @@ TEST_F(RestoreDrill, TheNewestBackupsStayAndTheLastOneIsRestored) {
   EXPECT_THAT(NamesIn(scratch_), IsEmpty());
 }
 
-// `runuser -u lockd` leaves the drill in the home of root.
+// `runuser -u lockd` starts the drill in root's home directory.
 TEST_F(RestoreDrill, WorksWhereItMayNotLookAround) {
   ASSERT_EQ(Save("1", backups_).exit_status, 0);
-  // Root may look anywhere, unless it gives that up.
+  // Root can read any directory unless it drops that capability.
   const std::string shell =
       geteuid() == 0 ? "setpriv --bounding-set -dac_override,-dac_read_search sh" : "sh";
   const testing::ProcessResult drill = testing::RunProcess(
@@ -103,7 +103,7 @@ TEST_F(RestoreDrill, WorksWhereItMayNotLookAround) {
   EXPECT_EQ(drill.exit_status, 0) << drill.error;
 }
 
-// Its owner is gone by the time that the drill counts: so the node's health waits for the lock.
+// The health check waits for the lock to end, so its owner is gone when the drill counts locks.
 TEST_F(RestoreDrill, ALockMayEndMeanwhile) {
   BlockingClient client(cluster_.client_options());
   const auto session = client.OpenSession({.ttl = std::chrono::seconds(1)});
@@ -119,7 +119,7 @@ TEST_F(RestoreDrill, ALockMayEndMeanwhile) {
   EXPECT_THAT(drill.output, HasSubstr(": restored, 1 of 1 locks\n"));
 }
 
-// As if the backup had more than what the restored node finds.
+// Simulates a backup that contains more than the restored node reports.
 TEST_F(RestoreDrill, LostLocksAreNoticed) {
   ASSERT_EQ(Save("1", backups_).exit_status, 0);
   Replace("lockd",

@@ -1,4 +1,4 @@
-// Real processes that speak TLS: who gets in, who does not, and what each is told.
+// Tests real processes with TLS: which peers are accepted, and which error the others get.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -36,7 +36,7 @@ namespace fs = std::filesystem;
 using ::testing::HasSubstr;
 using namespace std::chrono_literals;
 
-// What `lockd certificates` makes, in a folder of its own.
+// The output of `lockd certificates`, in a temporary directory.
 class Files {
  public:
   Files() { Make(); }
@@ -60,7 +60,8 @@ class Files {
   TempDirectory directory_;
 };
 
-// Under load no two nodes are ever alike; this one has all that the leader had a moment ago.
+// Under load, nodes are never exactly in sync. Check that this node has caught up with the leader's
+// state of a moment ago.
 void WaitUntilCaughtUp(Cluster& cluster, size_t node) {
   BlockingClient client(cluster.client_options());
   const auto leader = client.GetStatus(cluster.endpoint(cluster.WaitForLeader()));
@@ -102,14 +103,14 @@ TEST(SecureCluster, ServesWhoeverHasACertificateOfItsAuthority) {
   const Files others;
   options.tls = others.Client();
   EXPECT_THAT(FailureOf(options), HasSubstr("has a certificate of another authority"));
-  // The port for nodes believes no client, even with a good certificate.
+  // The peer port rejects clients, even if their certificate is valid.
   options.tls = files.Client();
   options.endpoints = {cluster.peer_address(0)};
   EXPECT_THAT(FailureOf(options), HasSubstr("refuses this program's certificate"));
   EXPECT_THAT(cluster.ReadLog(0), HasSubstr("has the certificate of a client (billing)"));
 }
 
-// The first lines of the document, as they stand there; only folder and ports are the test's own.
+// Runs the first commands of the document verbatim, except for the directory and the ports.
 TEST(SecureCluster, TheThreeCommandsOfTheDocumentMakeOne) {
   const TempDirectory directory;
   std::ifstream document("docs/operations/security.md");
@@ -178,8 +179,8 @@ TEST(SecureCluster, ChangedCertificatesAreTakenOverAndWrongOnesAreNot) {
   EXPECT_TRUE(held.lock.held());
 }
 
-// Sessions that each have a connection and a lock, when the leader is killed. LOCKD_CROWD=10000
-// measures more of them, and LOCKD_CROWD_PLAIN=1 shows what it takes without TLS.
+// Kills the leader while many sessions each have a connection and a lock. LOCKD_CROWD=10000
+// measures more sessions, and LOCKD_CROWD_PLAIN=1 measures without TLS.
 class SecureCrowd : public ::testing::Test {
  protected:
   using Metrics = std::map<std::string, uint64_t>;
@@ -219,7 +220,7 @@ class SecureCrowd : public ::testing::Test {
     leader_ = cluster_.WaitForLeader();
   }
 
-  // The sum of the numbers in the answers.
+  // Returns the sum of the numbers in the replies.
   size_t AskAll(const std::string& command, const std::string& answer) {
     for (const Process& process : crowd_) process.WriteLine(command);
     size_t sum = 0;
@@ -250,8 +251,8 @@ class SecureCrowd : public ::testing::Test {
     return metrics;
   }
 
-  // Of the nodes that are not killed. A node refreshes its numbers five times a second: these are
-  // from after the call.
+  // Reads the surviving nodes. A node refreshes its metrics five times per second, and the values
+  // returned were sampled after this call began.
   uint64_t SumOfSurvivors(const std::string& name) {
     uint64_t sum = 0;
     for (const size_t node : {(leader_ + 1) % 3, (leader_ + 2) % 3}) {
@@ -287,17 +288,17 @@ TEST_F(SecureCrowd, ComesBackAfterAFailoverAndNobodyLosesALock) {
   ASSERT_NO_FATAL_FAILURE(Gather(/*has_standbys=*/false));
   const uint64_t before = SumOfSurvivors("tls_resumptions");
   FailOver();
-  // Tickets are valid on every node.
+  // TLS session tickets are valid on every node.
   EXPECT_GE(SumOfSurvivors("tls_resumptions") - before, has_tls_ ? count_ : 0);
 }
 
 TEST_F(SecureCrowd, WithStandbysComesBackWithoutHandshakes) {
   ASSERT_NO_FATAL_FAILURE(Gather(/*has_standbys=*/true));
   const uint64_t before = SumOfSurvivors("tls_handshakes");
-  status_calls_ = 0;  // each is a handshake, too
+  status_calls_ = 0;  // each status call is also a handshake
   FailOver();
   const uint64_t handshakes = SumOfSurvivors("tls_handshakes") - before;
-  // In a crowd that is too large for the machine, sessions give up and dial.
+  // If the machine is overloaded, sessions time out and dial again.
   if (asked_ == nullptr) {
     EXPECT_LE(handshakes, status_calls_ + count_ / 10);
   }
@@ -342,7 +343,7 @@ TEST(SecureCluster, StandbysAreNotForAForkedChildAndEndWithTheSession) {
 
   session->Close([](const absl::Status&) {});
   context.run_for(kPatience);
-  EXPECT_TRUE(context.stopped());  // for want of work
+  EXPECT_TRUE(context.stopped());  // it has run out of work
   EXPECT_EQ(ConnectionsTo(cluster), 0u);
 }
 

@@ -1,4 +1,4 @@
-"""The metrics of a node with TLS and a policy, as Prometheus' own tool judges them. The argument is that tool."""
+"""Validates the metrics of a node with TLS and a policy. The argument is the path of promtool."""
 import re
 import subprocess
 import sys
@@ -25,7 +25,7 @@ class SecureMetricsTest(unittest.TestCase):
         self.assertEqual((judged.returncode, judged.stdout + judged.stderr), (0, ""))
 
     def test_three_nodes_have_what_dashboard_and_load_balancers_ask_for(self) -> None:
-        # Until the leader is alone, no stall of the machine makes an election.
+        # A stall of the machine must not cause an election before the leader is isolated.
         cluster = SecureCluster(self, 3, "--election-timeout-min=2s", "--election-timeout-max=3s")
         cluster.set_policy()
         tls = cluster.tls("anonymous")

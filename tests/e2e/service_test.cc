@@ -1,4 +1,4 @@
-// What a node tells the service manager that started it. The test plays systemd.
+// Checks the notifications that a node sends to its service manager. The test acts as systemd.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -21,7 +21,8 @@ class Service : public ::testing::Test {
   const TempDirectory directory_;
 };
 
-// A new cluster needs each of its founders: until the others come, this one is alive and no more.
+// A new cluster needs all its initial members. Until the others start, this node is alive but not
+// ready.
 TEST_F(Service, ANodeIsReadyWhenItHasALeader) {
   const ServiceSocket service(SocketPath());
   Cluster cluster(3);

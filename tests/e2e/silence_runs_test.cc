@@ -1,11 +1,11 @@
-// The leader falls silent while locks and places in queues depend on it. All flags of lockd and
-// lockctl are the defaults, and so are the options of the C++ client: nothing may be lost, and all
-// are soon served by the next leader.
+// The leader goes silent while clients hold locks and wait in queues. lockd, lockctl and the C++
+// client use their defaults. No lock or queue position may be lost, and the next leader must soon
+// serve every client.
 //
 // To measure more runs than CI does:
 //   LOCKD_SILENCE_RUNS=100 build/release/bin/faults_test --gtest_filter='Silence.*'
 //
-// All clients are on a machine of their own, which a leader that is cut off cannot reach either.
+// The clients run on a separate machine, which an isolated leader cannot reach either.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -28,7 +28,7 @@ namespace lockd::e2e {
 namespace {
 
 constexpr size_t kNodes = 3;
-constexpr size_t kClients = kNodes;  // their machine
+constexpr size_t kClients = kNodes;  // the index of the clients' machine
 constexpr size_t kLocks = 3;
 
 int Runs() {
@@ -62,7 +62,7 @@ class Silence : public ::testing::Test {
     machines_.On(node, [&] { cluster_.Start(node); });
   }
 
-  // lockctl with a command that says `up` and then waits for a line.
+  // Runs lockctl with a command that prints `up` and then waits for a line of input.
   Process Lock(const std::string& name, const testing::Words& flags = {}) {
     testing::Words words = {"lock", name};
     words.insert(words.end(), flags.begin(), flags.end());
@@ -94,7 +94,7 @@ class Silence : public ::testing::Test {
     })) << count;
   }
 
-  // How often each session has been attached, as this node has it.
+  // Returns how often each session has been attached, according to this node.
   static std::map<SessionId, uint64_t> AttachesSeenBy(BlockingClient& client) {
     std::map<SessionId, uint64_t> attaches;
     const auto sessions = client.ListSessions({.stale = true, .timeout = milliseconds(500)});
@@ -103,7 +103,7 @@ class Silence : public ::testing::Test {
     return attaches;
   }
 
-  // Until the next leader has attached all of them.
+  // Waits until the next leader has attached all sessions.
   void AwaitAttached(const std::map<SessionId, uint64_t>& before, BlockingClient& others) {
     EXPECT_TRUE(Eventually([&] {
       const std::map<SessionId, uint64_t> now = AttachesSeenBy(others);
@@ -114,7 +114,7 @@ class Silence : public ::testing::Test {
     }));
   }
 
-  // Every run, with all that is there to lose.
+  // Performs every run, with locks and waiters that could be lost.
   void Repeat(const std::function<void(size_t)>& silence, const std::function<void(size_t)>& end) {
     std::vector<int64_t> served_ms;
     for (int run = 0; run < Runs() && !HasFailure(); ++run) {
@@ -162,7 +162,8 @@ class Silence : public ::testing::Test {
     return served.count();
   }
 
-  // Kills so many lockctl at once, each with a lock and a waiter. Until all waiters hold.
+  // Kills several lockctl processes at once, each holding a lock with one waiter. Waits until every
+  // waiter holds its lock.
   milliseconds KillHolders(size_t count) {
     std::vector<Process> holders;
     std::vector<Process> waiters;
@@ -210,10 +211,10 @@ TEST_F(Silence, OfLockctlFreesItsLockWithinSeconds) {
   }
   std::cout << "[ measured ] the lock of a killed lockctl was free after " << longest.count()
             << " ms at the latest, in " << Runs() << " runs\n";
-  EXPECT_LT(longest, milliseconds(8'000));  // 6 s, when the machine has nothing else to do
+  EXPECT_LT(longest, milliseconds(8'000));  // 6 s on an idle machine
 }
 
-// As when the lid of a laptop is closed.
+// Simulates a suspended laptop.
 TEST_F(Silence, OfAWaiterThatOutlivesItsSessionEndsInTheQueue) {
   Process holder = Lock("job");
   ExpectToHold(holder);

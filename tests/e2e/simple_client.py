@@ -1,4 +1,4 @@
-"""Does what the lines of standard input say, with the client of client/examples/python.
+"""Executes commands from standard input with the client in client/examples/python.
 
 usage: simple_client.py HOST:PORT,...
 Lines: `acquire NAME`, `release NAME TOKEN`, `renew`. Each is answered by a line: `acquired NAME TOKEN` and so on.

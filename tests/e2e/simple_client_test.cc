@@ -1,4 +1,4 @@
-// The client of client/examples/python, as /usr/bin/python3 runs it.
+// Tests the client in client/examples/python with /usr/bin/python3.
 #include <gtest/gtest.h>
 
 #include <cstdint>

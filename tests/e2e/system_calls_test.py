@@ -1,4 +1,4 @@
-"""A node under the filter for system calls that lockd.service asks for. The argument is systemd-analyze."""
+"""Runs a node under the system call filter of lockd.service. The argument is the path of systemd-analyze."""
 import ctypes
 import errno
 import os
@@ -11,7 +11,7 @@ from nodes import SecureCluster, eventually
 
 SYSTEMD_ANALYZE = sys.argv.pop()
 UNIT = Path(__file__).parents[2] / "tools/package/lockd.service"
-ACTION_ALLOW, ACTION_ERRNO = 0x7FFF0000, 0x00050000  # of libseccomp, which systemd uses too
+ACTION_ALLOW, ACTION_ERRNO = 0x7FFF0000, 0x00050000  # from libseccomp, which systemd also uses
 
 
 def calls_of(name: str) -> set[str]:
@@ -32,13 +32,13 @@ def allowed_calls() -> set[str]:
 
 
 def allow_only(calls: set[str]) -> None:
-    """For this process and all that it starts."""
+    """Installs the filter for this process and its children."""
     seccomp = ctypes.CDLL("libseccomp.so.2")
     seccomp.seccomp_init.restype = ctypes.c_void_p
     rules = ctypes.c_void_p(seccomp.seccomp_init(ACTION_ERRNO | errno.EPERM))
     for call in calls:
         number = seccomp.seccomp_syscall_resolve_name(call.encode())
-        if number >= 0:  # else it is of another architecture
+        if number >= 0:  # negative for a call of another architecture
             seccomp.seccomp_rule_add(rules, ACTION_ALLOW, number, 0)
     if seccomp.seccomp_load(rules) != 0:
         raise OSError("the filter cannot be loaded")

@@ -1,4 +1,4 @@
-"""Bad input with TLS and a policy in the way. Whatever comes, a good client keeps its lock, and the next is served."""
+"""Sends bad input to nodes with TLS and a policy. A valid client must keep its lock, and new clients must be served."""
 import contextlib
 import json
 import socket
@@ -27,7 +27,7 @@ def openssl(cluster: SecureCluster, words: str) -> None:
 
 
 def certify_node(cluster: SecureCluster, file: str, names: str) -> tuple[str, str]:
-    """Makes a key and a certificate from the cluster's authority. Returns the flags for a node that uses them."""
+    """Creates a key and a certificate signed by the cluster's CA. Returns the flags for a node that uses them."""
     openssl(cluster, f"req -x509 -CA authority.crt -CAkey authority.key -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc "
                      f"-subj /CN={file} -keyout {file}.key -out {file}.crt -addext basicConstraints=CA:FALSE "
                      f"-addext extendedKeyUsage=serverAuth,clientAuth -addext subjectAltName=IP:127.0.0.1,{names}")
@@ -82,7 +82,7 @@ class UnauthenticatedPeersTest(WithGoodClient):
             certify_node(self.cluster, name, f"URI:lockd:node,URI:lockd:cluster:{name}")
             self.greet(self.cluster.tls(name), address=self.cluster.peers[0])
 
-        # This one gets as far as its hello, which is that of a client.
+        # This peer completes the handshake, but sends a client's hello.
         self.assertRaisesRegex(ConnectionError, "this is lockd's peer port", greet_as_node_of, "lockd")
         self.assertRaises(OSError, greet_as_node_of, "other")
         self.assertTrue(eventually(lambda: "for nodes of cluster other, and this is lockd" in self.cluster.log(0)))
@@ -95,7 +95,7 @@ class UnauthenticatedPeersTest(WithGoodClient):
 
 
 class KeyUpdatesTest(WithGoodClient):
-    FLAGS = ("--hello-timeout=10m",)  # the stranger says no hello, and that must not be what ends its connection
+    FLAGS = ("--hello-timeout=10m",)  # the peer sends no hello, and that timeout must not close its connection
 
     def test_endless_key_updates_end_the_connection(self) -> None:
         client = self.enterContext(subprocess.Popen(
@@ -107,9 +107,9 @@ class KeyUpdatesTest(WithGoodClient):
         with contextlib.suppress(BrokenPipeError):
             while client.stdin.write(b"K\n") and b"KEYUPDATE\n" in client.stderr:
                 updates += 1
-                self.cluster.get(0, "/health")  # a turn of the node
+                self.cluster.get(0, "/health")  # forces a loop iteration
                 self.assertLess(updates, 200)
-        self.assertGreater(updates, 32)  # so many are allowed
+        self.assertGreater(updates, 32)  # the allowed number
 
 
 class ImpostorTest(unittest.TestCase):
@@ -117,8 +117,8 @@ class ImpostorTest(unittest.TestCase):
         cluster = SecureCluster(self, 3)
         cluster.stop(1)
         cluster.start(1, *certify_node(cluster, "third", "URI:lockd:node:3"))
-        for refusal in ("has the certificate of node 3, and should be node 2",  # it is dialled
-                        "this is the certificate of node 3, not of yours"):  # it dials
+        for refusal in ("has the certificate of node 3, and should be node 2",  # outbound
+                        "this is the certificate of node 3, not of yours"):  # inbound
             self.assertTrue(eventually(lambda: refusal in cluster.log(0) + cluster.log(2)), refusal)
         cluster.ask("lock", "a", "--", "true")
         self.assertEqual(cluster.get(1, "/health")[0], 503)
@@ -129,7 +129,7 @@ class ImpostorTest(unittest.TestCase):
 
 
 class FailedLoginsTest(unittest.TestCase):
-    """As fast as the machine can: side by side, with resumed handshakes and a cheap key exchange."""
+    """Sends attempts as fast as possible: in parallel, with resumed handshakes and a cheap key exchange."""
     GUESSERS, LOGINS_EACH = 8, 125
 
     def guess(self, address: str, tls: ssl.SSLContext) -> None:
@@ -143,7 +143,7 @@ class FailedLoginsTest(unittest.TestCase):
                 ticket = ticket or secured.session
 
     def test_a_thousand_cost_no_lock_no_term_and_no_entry(self) -> None:
-        # No stall of the machine makes an election; a leader that is busy with the guessers does.
+        # A stall of the machine must not cause an election, but a leader overloaded by the attempts would.
         cluster = SecureCluster(self, 3, "--election-timeout-min=2s", "--election-timeout-max=3s")
         cluster.set_policy()
         leader = cluster.leader()
@@ -162,7 +162,7 @@ class FailedLoginsTest(unittest.TestCase):
         self.assertTrue(held.held)
         self.assertEqual(json.loads(cluster.ask("get", "billing/kept", "--json"))["token"], str(held.token))
         self.assertEqual([cluster.metric(node, "term") for node in range(3)], [term] * 3)
-        self.assertLess(cluster.metric(leader, "last_index") - entries, 20 + 4 * seconds)  # time goes on by entries
+        self.assertLess(cluster.metric(leader, "last_index") - entries, 20 + 4 * seconds)  # entries also advance time
         self.assertEqual(cluster.metric(leader, "requests_denied_total"), logins)
         self.assertTrue(eventually(lambda: len(cluster.audit("denied")) == logins))
         self.assertNotIn("guessed-secret", str(cluster.audit("denied")) + cluster.log(leader))

@@ -1,5 +1,5 @@
-// A cluster goes from one feature level to the next, node by node, while clients work; and again
-// with clients that use what has come with it.
+// Upgrades a cluster to the next feature level, node by node, while clients work. Then repeats the
+// workload with clients that use the new features.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -26,8 +26,8 @@ testing::ProcessResult RaiseFeatureLevel(const Cluster& cluster) {
       "lockctl", {"raise-feature-level", "--timeout", "30s", "--endpoints", cluster.endpoints()});
 }
 
-// Clients that read two locks together, and now and then write one of them: shared holds of both
-// names, of which one goes up to exclusive and down again.
+// Clients that read under two locks and occasionally write under one. They hold both names shared,
+// and upgrade one hold to exclusive and downgrade it again.
 class Readers {
  public:
   Readers(const Cluster& cluster, size_t clients) {
@@ -101,12 +101,13 @@ class Readers {
   std::atomic<uint64_t> writes_ = 0;
   std::atomic<uint64_t> failures_ = 0;
   std::mutex mutex_;
-  int readers_ = 0;  // inside, with page and index
-  int writers_ = 0;  // inside, with page
+  int readers_ = 0;  // current holders of page and index
+  int writers_ = 0;  // current writers of page
   std::vector<std::thread> threads_;
 };
 
-// An upgrade is a restart with another program. Here the program differs in what it can.
+// An upgrade is a restart with another binary. Here the binaries differ in their highest feature
+// level.
 void RestartEach(Cluster& cluster, const testing::Words& environment,
                  const std::function<void()>& before, const std::function<bool()>& goes_on) {
   for (size_t node = 0; node < cluster.size(); ++node) {
@@ -153,7 +154,7 @@ TEST(Upgrade, LosesNoLockAndBringsNewKindsOfLocks) {
   EXPECT_EQ(session->Release(std::move(kept.lock)), ReleaseStatus::kReleased);
   cluster.WaitUntilAlike();
 
-  // There is no way back.
+  // The feature level cannot be lowered again.
   EXPECT_EQ(cluster.Stop(0), 0);
   cluster.set_environment(0, version_before);
   cluster.Start(0);

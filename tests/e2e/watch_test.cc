@@ -1,4 +1,4 @@
-// Watching locks, and ending a hold as an operator, over a failover of real processes.
+// Tests watches and forced unlocks across a failover, with real processes.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -16,7 +16,7 @@ namespace {
 
 using ::testing::HasSubstr;
 
-// One request at a time to one node.
+// Sends one request at a time to one node.
 class Asker {
  public:
   explicit Asker(uint16_t port) : connection_(port) {
@@ -38,7 +38,7 @@ class Asker {
   uint32_t last_id_ = 0;
 };
 
-// Asks on until so many events have come.
+// Polls until the given number of events has arrived.
 std::vector<pb::LockEvent> Watch(Asker& node, size_t count, pb::WatchRequest* place) {
   std::vector<pb::LockEvent> events;
   const auto deadline = Clock::now() + kPatience;

@@ -1,10 +1,10 @@
-// Asks the node every two seconds and shows what it says. What comes from users is only ever put
-// into the page as text.
+// Polls the node every two seconds and renders the result. User-supplied strings are inserted only as text, never as
+// HTML.
 "use strict";
 
 const everyMs = 2000;
 const byId = (id) => document.getElementById(id);
-let before = null; // the last answer, with when it came: two make a rate
+let before = null; // the previous response and its time, used to compute rates
 
 function element(kind, text, className) {
   const made = document.createElement(kind);
@@ -13,7 +13,7 @@ function element(kind, text, className) {
   return made;
 }
 
-// Each row is a list of cells: text, or an element. Columns get the classes of their heads.
+// Replaces the rows of a table. A cell is a string or an element, and gets the class of its column header.
 function fillTable(body, rows) {
   const heads = [...body.closest("table").querySelectorAll("th")];
   body.replaceChildren(...rows.map((cells) => {
@@ -131,7 +131,7 @@ function say(text, isGood) {
 }
 
 async function ask(path) {
-  // The first answer may wait for somebody who types a token.
+  // The first request has no timeout, because the user may be typing an access token.
   const response = await fetch(location.origin + path, before ? {signal: AbortSignal.timeout(5000)} : {});
   if (!response.ok) throw new Error((await response.text()).trim(), {cause: response.status});
   return response.json();
@@ -143,7 +143,7 @@ async function showLock() {
   if (name === "") return;
   try {
     const lock = await ask("/explain/" + encodeURIComponent(name));
-    if (byId("name").value !== name) return; // another one is wanted by now
+    if (byId("name").value !== name) return; // the user has entered another name meanwhile
     const more = lock.waiters - lock.queue.length;
     byId("lock-status").textContent = lock.lock_id + " is " + lock.status +
       (lock.waiters ? ", " + shownNumber(lock.waiters) + " waiting" : "") +
@@ -165,7 +165,7 @@ async function refresh() {
     showOverview(await ask("/overview"));
     await showLock();
   } catch (error) {
-    if (error.cause === 401 || error.cause === 403) return say(error.message, false); // until a reload
+    if (error.cause === 401 || error.cause === 403) return say(error.message, false); // stops polling
     say("No answer: " + error.message, false);
   }
   setTimeout(refresh, everyMs);

@@ -1,5 +1,5 @@
-// How a configuration file is read: as people mean it, however an editor has saved it; else refused
-// with file, line and cause.
+// Tests that configuration files are parsed leniently, and that errors name the file, the line and
+// the cause.
 #include "server/config/config_file.h"
 
 #include <gmock/gmock.h>
@@ -26,7 +26,7 @@ using ::testing::HasSubstr;
 using ::testing::IsEmpty;
 using ::testing::StartsWith;
 
-// "node-id=1|peers=...", or the error.
+// Returns the settings as "node-id=1|peers=...", or the error message.
 std::string Read(const std::string& text) {
   const absl::StatusOr<std::vector<FileSetting>> settings = ParseConfigText("f", text);
   if (!settings.ok()) return std::string(settings.status().message());
@@ -155,7 +155,7 @@ TEST(ConfigText, ReadsBackWhatItQuotes) {
 class ConfigFile : public ::testing::Test {
  protected:
   void SetUp() override {
-    // Those that steer a run of the tests would be warned about.
+    // Variables that control the test run would cause warnings.
     std::vector<std::string> names;
     for (char** variable = environ; *variable != nullptr; ++variable) {
       const std::string text = *variable;
@@ -173,7 +173,7 @@ class ConfigFile : public ::testing::Test {
     for (const std::string& flag : flags) argv.push_back(flag.c_str());
     return ParseCommandLine(static_cast<int>(argv.size()), argv.data());
   }
-  // Its error, with "FILE" for the path.
+  // Returns the error message, with the path replaced by "FILE".
   std::string ErrorOf(const std::string& text, const std::vector<std::string>& flags = {}) {
     const ParsedCommandLine parsed = Parse(text, flags);
     EXPECT_FALSE(parsed.run) << text;
@@ -200,7 +200,7 @@ TEST_F(ConfigFile, MaySayHowToJoin) {
   ASSERT_TRUE(parsed.run) << parsed.text;
   EXPECT_EQ(parsed.config.node_id, NodeId(4));
   ASSERT_TRUE(parsed.config.join.has_value());
-  // --peers of the file counts against it too.
+  // It also conflicts with `peers` in the file.
   EXPECT_EQ(Parse("node-id = 1\npeers = \"1=a:1\"\n", {"--join", "b:1"}).exit_status, 2);
 }
 
@@ -239,14 +239,14 @@ TEST_F(ConfigFile, IsRefusedWithFileLineAndCause) {
   EXPECT_THAT(ErrorOf("\n\nheartbeat = 10\n"), StartsWith("lockd: FILE:3: heartbeat: "));
   EXPECT_THAT(ErrorOf("node-id = 3\npeers = 1=a:1,2=b:1"),
               StartsWith("lockd: FILE:2: peers: does not name this node, 3"));
-  // It would be done again at every start.
+  // In a file, it would take effect at every start.
   EXPECT_THAT(ErrorOf("node-id = 4\njoin = 10.0.0.1:7421\nrejoin = true\n"),
               StartsWith("lockd: FILE:3: rejoin cannot be set in a file"));
 }
 
 TEST_F(ConfigFile, SaysWhatIsHardlyMeant) {
   EXPECT_THAT(Parse("# node-id = 3\n").warnings, ElementsAre(HasSubstr("sets nothing")));
-  // As released: the first one counts.
+  // The first line wins, as in the released version.
   const ParsedCommandLine twice = Parse("node-id = 3\nheartbeat = 40ms\nnode-id = 4\n");
   ASSERT_TRUE(twice.run) << twice.text;
   EXPECT_EQ(twice.config.node_id, NodeId(3));

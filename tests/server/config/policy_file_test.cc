@@ -1,4 +1,4 @@
-// Policies as people write them.
+// Tests parsing and formatting of policy files.
 #include <string>
 #include <utility>
 #include <vector>

@@ -13,7 +13,7 @@ TEST(Reload, NamesWhatWaitsForTheNextStart) {
   again[0].source = "f:2";
   EXPECT_TRUE(NeedRestart(running, again).empty());
   again[1].value = "40ms";
-  again[2].value = "debug";  // taken over
+  again[2].value = "debug";  // needs no restart
   EXPECT_THAT(NeedRestart(running, again), ::testing::ElementsAre("heartbeat (50ms, then 40ms)"));
 }
 

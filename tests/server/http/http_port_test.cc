@@ -35,7 +35,7 @@ class HttpPortTest : public ::testing::Test {
     socket.connect({boost::asio::ip::address_v4::loopback(), port_->listener().port()});
     return socket;
   }
-  // All that comes until the port closes the connection.
+  // Returns everything received until the server closes the connection.
   static std::string ReadAll(tcp::socket& socket) {
     std::string text;
     boost::system::error_code error;

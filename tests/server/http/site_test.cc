@@ -1,4 +1,4 @@
-// The pages, with answers of a node that is made up.
+// Tests the HTTP pages against a fake node.
 #include "server/http/site.h"
 
 #include <gmock/gmock.h>
@@ -56,7 +56,7 @@ class SiteTest : public ::testing::Test {
     pb::ListLocksRequest wanted;
     EXPECT_TRUE(wanted.ParseFromString(request));
     EXPECT_TRUE(wanted.stale());
-    // In the order of the node's table: the last name first.
+    // The node returns locks in table order, here with the last name first.
     pb::ListLocksReply reply;
     uint64_t at = wanted.cursor();
     for (; at < names_.size() && reply.locks_size() < static_cast<int>(wanted.count_max()); ++at) {

@@ -21,7 +21,7 @@ class LogPipe : public ::testing::Test {
   LogPipe() {
     std::signal(SIGPIPE, SIG_IGN);
     EXPECT_EQ(pipe(ends_.data()), 0);
-    fcntl(ends_[1], F_SETPIPE_SZ, 4096);  // the smallest
+    fcntl(ends_[1], F_SETPIPE_SZ, 4096);  // the minimum size
     reader_ = fdopen(ends_[0], "r");
   }
   ~LogPipe() override {

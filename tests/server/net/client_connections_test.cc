@@ -27,7 +27,7 @@ using ::testing::HasSubstr;
 
 constexpr size_t kWaitingBytesMax = 1'000'000;
 
-// Of a node that lets one client in.
+// The limits of a node that admits one client.
 class Clients : public LoopTest {
  protected:
   static node::NodeOptions Options() {
@@ -48,7 +48,7 @@ class Clients : public LoopTest {
     clients_.Accept(acceptor_.accept());
     return client;
   }
-  // The node has this connection, and has had a hello from it.
+  // The node has accepted this connection and received its hello.
   [[nodiscard]] bool IsGreeted(uint64_t id) const {
     return node_.ClientFrameBytesMax(ConnectionId(id)) == kClientFrameBytesMax;
   }
@@ -65,7 +65,7 @@ class Clients : public LoopTest {
   tcp::acceptor acceptor_{io_, {boost::asio::ip::address_v4::loopback(), 0}};
   node::Node node_{Options(), {}, NodeRunner::Now()};
   std::vector<char> read_buffer_ = std::vector<char>(1'000);
-  int inputs_ = 0;  // how often the node was told something
+  int inputs_ = 0;  // how often the node received input
   ClientConnections clients_{{.connections_max = 1,
                               .lingering_max = 1,
                               .connection = {.output_bytes_max = kWaitingBytesMax}},
@@ -88,7 +88,7 @@ TEST_F(Clients, AboveTheBoundAreToldWhy) {
   EXPECT_TRUE(RunUntil([&] { return !first->frames().empty(); }));
 }
 
-// Otherwise whoever connects again and again would have any number of sockets.
+// Otherwise a client that keeps reconnecting could use up any number of sockets.
 TEST_F(Clients, FarAboveTheBoundAreClosedWithoutAWord) {
   const auto first = Connect();
   const auto told = Connect();
@@ -115,7 +115,7 @@ TEST_F(Clients, ThatGoMakeRoomAndAreReportedOnce) {
 }
 
 TEST_F(Clients, WhoDoNotReadAreDroppedAtTheBound) {
-  // The two sockets take next to nothing, so that what is sent has to wait.
+  // Both socket buffers are tiny, so the output has to queue.
   tcp::socket client(io_, tcp::v4());
   client.set_option(boost::asio::socket_base::receive_buffer_size(1));
   client.connect(acceptor_.local_endpoint());

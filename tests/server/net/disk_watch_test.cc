@@ -44,7 +44,7 @@ TEST_F(FreeSpace, IsUnknownWithoutTheFolder) {
   EXPECT_TRUE(absl::IsNotFound(told_[0].status())) << told_[0].status();
 }
 
-// The log would have a warning every half second.
+// Otherwise the log would get a warning every half second.
 TEST_F(FreeSpace, OfAMissingFolderIsReportedOnce) {
   Watch(missing_);
   ASSERT_TRUE(RunUntil([this] { return disk_.measurements() == 2; }));
@@ -59,7 +59,7 @@ TEST_F(FreeSpace, OfAMissingFolderIsReportedOnce) {
 
 TEST_F(FreeSpace, IsNotToldAfterTheEnd) {
   Watch(disk_.folder());
-  watch_.reset();  // waits for the measurement under way
+  watch_.reset();  // waits for the measurement in progress
   io_.poll();
   EXPECT_EQ(disk_.measurements(), 1);
   EXPECT_TRUE(told_.empty());

@@ -59,11 +59,11 @@ TEST(FallbackThread, CanStopTheLoop) {
   EXPECT_EQ(io.run(), 1U);
 }
 
-// Many end just when the stand-in steps in.
+// Many of the blocking calls end just as the fallback thread takes over.
 TEST(FallbackThread, TwoThreadsNeverRunHandlersAtOnce) {
   boost::asio::io_context io;
   const auto timeout = std::chrono::microseconds(50);
-  int handlers = 0;  // ThreadSanitizer watches it
+  int handlers = 0;  // ThreadSanitizer detects unsynchronized access
   FallbackThread fallback(&io, timeout, [&] { ++handlers; });
   std::function<void(int)> go_on = [&](int left) {
     post(io, [&] { ++handlers; });

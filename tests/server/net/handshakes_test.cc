@@ -1,6 +1,6 @@
-// Who has to go when there are too many handshakes. The sockets are closed from the start, and the
-// loop finds that out only when a test lets it run: until then strangers are silent, and what
-// nobody computes stays in the queue.
+// Tests which handshake is evicted at the limit. The sockets are closed from the start, but the
+// loop notices only when a test runs it. Until then, inbound peers appear silent, and handshakes
+// without a worker stay in the queue.
 #include "server/net/handshakes.h"
 
 #include <unistd.h>
@@ -66,7 +66,7 @@ TEST_F(HandshakesTest, TheNewcomerIsRefusedWhenNobodyCanGo) {
 TEST_F(HandshakesTest, StrangersDoNotEndWhatThisNodeHasDialled) {
   OpenWithCertificates({.under_way_max = 1});
   Dial(&first_);
-  io_.run_one();  // the first message is made, and the other side's turn begins
+  io_.run_one();  // produces the first message, then waits for the peer
   Accept();
   EXPECT_TRUE(first_.ok()) << first_;
   EXPECT_EQ(*open_sockets_, 1u);
@@ -92,11 +92,11 @@ TEST_F(HandshakesTest, TimeInTheQueueDoesNotCount) {
 
 TEST_F(HandshakesTest, SilentStrangersTakeNoPlaceThatAnotherCouldHave) {
   Open({.under_way_max = 2, .threads = 0});
-  *open_sockets_ = 1;  // somebody is served
+  *open_sockets_ = 1;  // one established connection
   Accept();
   Accept();
   EXPECT_EQ(*open_sockets_, 2u) << "the first one had to go";
-  // All places are served: it would help nobody.
+  // Established connections use every slot, so an eviction would not help.
   *open_sockets_ += 1;
   Accept();
   EXPECT_EQ(*open_sockets_, 4u);

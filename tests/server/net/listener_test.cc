@@ -19,7 +19,7 @@ TEST(ListenerTest, SaysWhatIsWrongWithAnAddress) {
   ASSERT_TRUE(first.Open({"127.0.0.1", 0}).ok());
   Listener second(&io);
   EXPECT_TRUE(absl::IsUnavailable(second.Open({"127.0.0.1", first.port()})));
-  // Of the documentation, and of no machine.
+  // This address is reserved for documentation, so no machine has it.
   EXPECT_TRUE(absl::IsFailedPrecondition(Listener(&io).Open({"192.0.2.1", 0})));
 }
 

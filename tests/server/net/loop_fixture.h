@@ -1,7 +1,7 @@
-// What the tests of sockets and threads share: a loop that the test itself runs, and the other end
+// Shared fixtures for socket and thread tests: a loop that the test runs itself, and the remote end
 // of a connection.
 //
-// Threading: one thread. What other threads have to say, they post to the loop.
+// Threading: one thread. Other threads post their results to the loop.
 #ifndef LOCKD_TESTS_SERVER_NET_LOOP_FIXTURE_H_
 #define LOCKD_TESTS_SERVER_NET_LOOP_FIXTURE_H_
 
@@ -28,7 +28,7 @@ namespace lockd::net {
 
 class LoopTest : public ::testing::Test {
  protected:
-  // Runs the loop until then. False: not within the patience that a test has.
+  // Runs the loop until the condition holds. Returns false on timeout.
   bool RunUntil(const std::function<bool()>& condition) {
     const auto end = std::chrono::steady_clock::now() + std::chrono::seconds(20);
     while (!condition() && io_.run_one_until(end) > 0) {
@@ -39,7 +39,7 @@ class LoopTest : public ::testing::Test {
   boost::asio::io_context io_;
 
  private:
-  // The loop also waits when only other threads have something to do.
+  // Keeps the loop waiting while only other threads have work.
   boost::asio::executor_work_guard<boost::asio::io_context::executor_type> work_{
       io_.get_executor()};
 };
@@ -60,8 +60,8 @@ inline std::string ClientHelloFrame() {
   return FrameOf(Opcode::kHello, 0, hello);
 }
 
-// The client's end of a connection; it reads all that comes. After its destruction the loop may
-// only run on if the stream was over.
+// The client's end of a connection, which reads everything that arrives. After its destruction, the
+// loop may run again only if the stream had ended.
 class FarEnd {
  public:
   struct Frame {
@@ -87,7 +87,7 @@ class FarEnd {
   void Close() { socket_.close(); }
 
   [[nodiscard]] const std::vector<Frame>& frames() const { return frames_; }
-  // The other side has ended the stream.
+  // Returns true if the other side has closed the stream.
   [[nodiscard]] bool is_over() const { return is_over_; }
 
  private:

@@ -39,7 +39,8 @@ using ::testing::HasSubstr;
 
 constexpr char kServing[] = "serving as leader";
 
-// Nobody measures its disk, unless a data directory is given: each measurement is a turn.
+// The disk is measured only if a data directory is given, because each measurement causes a loop
+// iteration.
 RunnerOptions OnLoopback() {
   RunnerOptions options;
   options.client_listen = options.peer_listen = {"127.0.0.1", 0};
@@ -59,7 +60,7 @@ struct RunningNode {
         opened(disk.OpenStorageOf(id)),
         runner(io, options,
                {.on_note = [this](const node::NodeNote& note) { notes.push_back(note.text); },
-                // From the thread of the log, too.
+                // Also called on the log's thread.
                 .on_fatal =
                     [this, io](const node::Fatal& fatal) {
                       boost::asio::post(*io, [this, fatal] { fatals.push_back(fatal); });
@@ -75,7 +76,7 @@ struct RunningNode {
             .client_address = HostPort{"127.0.0.1", runner.client_listener().port()}.ToString(),
             .incarnation = {}};
   }
-  // Alone, unless there are others.
+  // The node is the only member unless others are given.
   void Start(node::NodeOptions options = {}, const std::vector<state::Member>& others = {}) {
     options.node_id = id;
     options.cluster_name = opened.log.identity.cluster_name;
@@ -127,7 +128,7 @@ TEST_F(Runner, NoticesAPortInUseBeforeItStarts) {
   EXPECT_TRUE(absl::IsUnavailable(NodeRunner(&io_, same_peer_port, {}).Listen()));
 }
 
-// The timer stands at the next heartbeat, a minute away, until somebody connects and says nothing.
+// The timer is set for the next heartbeat, a minute away, until a client connects and stays silent.
 TEST_F(Runner, GivesTheNodeATurnWhenItWantsOne) {
   node::NodeOptions options;
   options.heartbeat_ms = node::kHeartbeatMsMax;
@@ -154,7 +155,7 @@ TEST_F(Runner, MakesOneEntryOfWhatArrivesTogether) {
     request.set_ttl_ms(60'000);
     return FrameOf(Opcode::kOpenSession, request_id, request);
   };
-  // Behind its answer the disk is idle. While a write is under way requests collect anyway.
+  // After this reply the disk is idle. While a write is in progress, requests are batched anyway.
   client.Send(ClientHelloFrame() + open_session(1));
   ASSERT_TRUE(RunUntil([&] { return client.frames().size() == 2; }));
   client.Send(open_session(2) + open_session(3));
@@ -165,7 +166,7 @@ TEST_F(Runner, MakesOneEntryOfWhatArrivesTogether) {
   EXPECT_EQ(first.stamp().applied_index(), second.stamp().applied_index());
 }
 
-// ---- The client within
+// ---- The in-process client
 
 TEST_F(Runner, ItsProcessAsksTheNodeAsClientsDo) {
   RunningNode node(&io_, 1);
@@ -177,7 +178,7 @@ TEST_F(Runner, ItsProcessAsksTheNodeAsClientsDo) {
     node.runner.inner_client().Ask(
         node::Credentials(), opcode, request.SerializeAsString(),
         [&](absl::StatusOr<std::string> got) { reply = std::move(got); });
-    EXPECT_FALSE(reply.has_value());  // never from within
+    EXPECT_FALSE(reply.has_value());  // never called synchronously
     EXPECT_TRUE(RunUntil([&] { return reply.has_value(); }));
   };
   ask(Opcode::kStatus, pb::StatusRequest());
@@ -185,7 +186,7 @@ TEST_F(Runner, ItsProcessAsksTheNodeAsClientsDo) {
   ASSERT_TRUE(reply->ok() && status.ParseFromString(**reply)) << reply->status();
   EXPECT_EQ(status.role(), "leader");
 
-  ask(Opcode::kGetLock, pb::GetLockRequest());  // of no name
+  ask(Opcode::kGetLock, pb::GetLockRequest());  // has no name
   EXPECT_TRUE(absl::IsInvalidArgument(reply->status())) << reply->status();
 
   bool has_stopped = false;
@@ -200,14 +201,15 @@ TEST_F(Runner, ItsProcessAsksTheNodeAsClientsDo) {
 
 // ---- Many clients at once
 
-// A client whose answers stay in its socket until they are counted: it takes no turns of the loop.
+// A client that leaves its replies in the socket until they are counted, so it causes no loop
+// iterations.
 class Asker {
  public:
   explicit Asker(const tcp::endpoint& to) : socket_(own_io_) { socket_.connect(to); }
 
   void Send(const std::string& bytes) { boost::asio::write(socket_, boost::asio::buffer(bytes)); }
   void Ask() { Send(FrameOf(Opcode::kStatus, ++asked_, pb::StatusRequest())); }
-  // Opcodes of all that has come.
+  // Returns the opcodes of all frames received.
   const std::vector<Opcode>& Answers() {
     while (socket_.available() > 0) {
       std::string bytes(socket_.available(), '\0');
@@ -234,7 +236,7 @@ class BusyRunner : public Runner {
  protected:
   static constexpr size_t kAskers = 6;
 
-  // A node that serves, and clients that it knows and that have said nothing yet.
+  // A serving node with connected clients that have not sent a request yet.
   void Start(size_t sends_at_once_max) {
     RunnerOptions options = OnLoopback();
     options.sends_at_once_max = sends_at_once_max;
@@ -257,7 +259,6 @@ class BusyRunner : public Runner {
 
 class SendsAtOnce : public BusyRunner, public ::testing::WithParamInterface<size_t> {};
 
-// E-56
 TEST_P(SendsAtOnce, AreBounded) {
   Start(GetParam());
   for (auto& asker : askers_) asker->Send(ClientHelloFrame());
@@ -278,7 +279,7 @@ TEST_F(BusyRunner, ClosesNobodyBeforeHeHasWhatHeIsOwed) {
   for (auto& asker : askers_) asker->Send(ClientHelloFrame());
   ASSERT_TRUE(RunUntil([&] { return Answered() > 0; }));
   ASSERT_EQ(Answered(), 1u);
-  // A second hello is a reason to be closed.
+  // A second hello makes the node close the connection.
   for (auto& asker : askers_) asker->Send(ClientHelloFrame());
   for (auto& asker : askers_) {
     EXPECT_TRUE(RunUntil([&] { return asker->Answers().size() == 2; }));
@@ -286,7 +287,7 @@ TEST_F(BusyRunner, ClosesNobodyBeforeHeHasWhatHeIsOwed) {
   }
 }
 
-// Else the queue would grow for as long as they go on.
+// Otherwise the queue would grow for as long as the clients keep sending.
 TEST_F(BusyRunner, OwesEachClientOneAnswerAtMostWhenAllAskWithoutEnd) {
   Start(1);
   for (auto& asker : askers_) asker->Send(ClientHelloFrame());
@@ -295,7 +296,7 @@ TEST_F(BusyRunner, OwesEachClientOneAnswerAtMostWhenAllAskWithoutEnd) {
     for (auto& asker : askers_) asker->Ask();
     io_.poll_one();
   }
-  size_t steps = 0;  // of the loop, each with one answer at most
+  size_t steps = 0;  // loop steps, each with at most one reply
   ASSERT_TRUE(RunUntil([&] {
     ++steps;
     return std::all_of(askers_.begin(), askers_.end(),
@@ -389,7 +390,7 @@ TEST_F(Runner, StopsAfterAWhileWhenItsSuccessorHangs) {
   RunningNode node(&io_, 1, hasty);
   boost::asio::io_context other_loop;
   RunningNode other(&other_loop, 2);
-  // Never campaigns by itself, and would wait as long for its successor.
+  // This node never starts an election, and would wait equally long for its successor.
   node::NodeOptions patient;
   patient.election_ms_min = patient.election_ms_max = node::kElectionMsMax;
   node.Start(patient, {other.AsMember()});
@@ -402,7 +403,7 @@ TEST_F(Runner, StopsAfterAWhileWhenItsSuccessorHangs) {
   };
   ASSERT_TRUE(run_both_until([&] { return other.HasNoted(kServing); }));
 
-  // The other one hands over to this node, and hangs from then on.
+  // The other node transfers leadership to this node, and then hangs.
   FarEnd client(&io_, EndpointOf(other.runner.client_listener()));
   client.Send(ClientHelloFrame());
   uint32_t asked = 0;

@@ -104,7 +104,7 @@ TEST_F(Transport, SaysHelloToThePeerThatTheNodeDials) {
 
 TEST_F(Transport, TellsTheNodeOfABrokenLink) {
   AwaitLink().close();
-  AwaitLink();  // because the node knows
+  AwaitLink();  // the node has noticed, and dials again
   EXPECT_EQ(dials_, 2);
 }
 
@@ -119,7 +119,7 @@ TEST_F(Transport, TellsTheNodeOfARefusal) {
 TEST_F(Transport, ResetsALinkThatThePeerDoesNotRead) {
   const tcp::socket link = AwaitLink();
   RunUntil([&] { return dials_ == 1; });
-  // More than the sockets of both sides take.
+  // More than the socket buffers of both sides hold.
   const std::string much(64 * 1024 * 1024, 'x');
   transport_.Carry({.link = node::PeerLinkId(1), .bytes = much, .close = false});
   AwaitLink();

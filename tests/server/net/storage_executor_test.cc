@@ -22,7 +22,7 @@
 namespace lockd::net {
 namespace {
 
-// Calls it when the thread that this is called on ends.
+// Calls the function when the current thread exits.
 void AtEndOfThread(std::function<void()> function) {
   struct Caller {
     std::function<void()> call;
@@ -90,7 +90,7 @@ class DiskJobs : public LoopTest {
     EXPECT_EQ(std::this_thread::get_id(), loop_thread_);
     happened_.push_back(std::move(event));
   }
-  // On the thread of the log.
+  // Runs on the log's thread.
   void OnFailed(const absl::Status& status) {
     boost::asio::post(io_, [this, exit_status = storage::ExitStatusOf(status)] {
       Happened(absl::StrCat("failed with ", exit_status));
@@ -110,7 +110,7 @@ TEST_F(DiskJobs, OfTheLogAreDoneInTheirOrder) {
   EXPECT_EQ(happened_, (Events{"wrote 1", "read 1", "wrote 2", "read 2"}));
 }
 
-// A sync that is tried again may succeed without having written anything (known bug S-01).
+// A retried sync may succeed without having written anything (known bug S-01).
 TEST_F(DiskJobs, OfTheLogEndWithTheFirstFailure) {
   Write(1);
   ASSERT_TRUE(RunUntilHappened(1));
@@ -144,12 +144,12 @@ TEST_F(DiskJobs, ForTheLogsNextFileComeBeforeTheRestOfASnapshot) {
       .snapshot = {.base = base, .bytes = state.size(), .checksum = Crc32c(state)}});
   ASSERT_TRUE(RunUntil([this] { return disk_.is_holding(); }));
   Write(1);
-  Read(1);  // answered when the next file has been asked for
+  Read(1);  // completes after the next file has been requested
   ASSERT_TRUE(RunUntilHappened(3));
   disk_.LetGo();
   ASSERT_TRUE(RunUntilHappened(4));
   EXPECT_EQ(happened_, (Events{"snapshot job 1", "wrote 1", "read 1", "snapshot job 2"}));
-  // The snapshot gets its name later: with that its folder is synced.
+  // The snapshot is renamed later, and the rename syncs its directory.
   const Events& syncs = disk_.syncs();
   const auto next_file = std::find(syncs.begin(), syncs.end(), storage::PreparingName(2));
   EXPECT_NE(std::find(next_file, syncs.end(), "snapshots"), syncs.end());

@@ -1,12 +1,12 @@
-// TestDisk: the real file system, with a folder of its own that goes with it. A test can hold up
-// syncs there, or let them fail.
+// TestDisk wraps the real file system in a temporary directory. A test can block syncs or make them
+// fail.
 //
 //   disk.Hold(storage::SegmentName(1));
 //   ...                                      // until disk.is_holding()
 //   disk.LetGo();
 //
-// Files are named without their folder. Whoever has threads that use the disk lets go before they
-// are joined.
+// File names are given without their directory. Call LetGo before joining threads that use the
+// disk.
 //
 // Threading: FileSystem any (locked); all else one thread, which runs the loop.
 #ifndef LOCKD_TESTS_SERVER_NET_TEST_DISK_H_
@@ -45,7 +45,7 @@ class TestDisk final : public storage::PosixFileSystem {
   ~TestDisk() override { std::filesystem::remove_all(folder_); }
 
   [[nodiscard]] const std::string& folder() const { return folder_; }
-  // What a node has there, made if it is missing.
+  // Opens a node's storage, and creates it if it is missing.
   [[nodiscard]] storage::OpenedStorage OpenStorageOf(NodeId node) {
     absl::StatusOr<storage::OpenedStorage> opened = storage::OpenStorage(
         this, {.log = {.directory = storage::DataDirectory::WalPath(folder_),
@@ -58,7 +58,7 @@ class TestDisk final : public storage::PosixFileSystem {
     return *std::move(opened);
   }
 
-  // Syncs of this file or folder wait from now on.
+  // Blocks syncs of this file or directory from now on.
   void Hold(const std::string& name) {
     MutexLock lock(&mutex_);
     held_ = name;
@@ -68,14 +68,14 @@ class TestDisk final : public storage::PosixFileSystem {
     held_.clear();
     let_go_.NotifyAll();
   }
-  // One has come and waits.
+  // Returns true if a sync is currently blocked.
   [[nodiscard]] bool is_holding() const { return is_holding_; }
-  // Syncs of this one fail from now on.
+  // Makes syncs of this file or directory fail from now on.
   void Fail(const std::string& name) {
     MutexLock lock(&mutex_);
     failing_ = name;
   }
-  // Each sync that has begun, by the name of what was synced.
+  // Returns the name of the file or directory of each sync that has started.
   [[nodiscard]] const std::vector<std::string>& syncs() const { return syncs_; }
   [[nodiscard]] int measurements() const { return measurements_; }
 

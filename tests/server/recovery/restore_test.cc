@@ -117,7 +117,6 @@ TEST_F(RestoreTest, RefusesADirectoryThatIsNotEmpty) {
   ExpectRefused(Failure::kUnusable, "/data is not empty");
 }
 
-// E-32
 TEST_F(RestoreTest, TakesAnEmptyVolume) {
   WriteBackup();
   ASSERT_TRUE(disk_.CreateDirectory("/data").ok());
