@@ -6,7 +6,7 @@ add_subdirectory(http)
 find_package(spdlog REQUIRED)
 lockd_library(lockd_policy_file SOURCES config/policy_file.cc DEPS lockd_base)
 target_link_libraries(lockd_policy_file PRIVATE tomlplusplus::tomlplusplus)
-lockd_library(lockd_config SOURCES config/config.cc config/config_file.cc config/knobs.cc
+lockd_library(lockd_config SOURCES config/config.cc config/config_file.cc config/help_text.cc config/knobs.cc
   DEPS lockd_base lockd_policy_file lockd_state lockd_tls absl::str_format CLI11::CLI11)
 target_compile_definitions(lockd_config PRIVATE LOCKD_VERSION="${PROJECT_VERSION}")
 lockd_library(lockd_certificates SOURCES certificates/certificate_maker.cc certificates/certificates.cc DEPS lockd_tls OpenSSL::Crypto)

@@ -16,6 +16,7 @@
 #include "protocol/limits.h"
 #include "protocol/tls/token.h"
 #include "server/config/config_file.h"
+#include "server/config/help_text.h"
 #include "server/config/knobs.h"
 #include "server/config/policy_file.h"
 
@@ -43,111 +44,117 @@ struct Typed {
   std::string policy_override{};
 };
 
+constexpr char kCommonGroup[] = "Common options";
+
 void DeclareIdentity(Knobs& knobs, Config& config, Typed& typed) {
-  knobs.Count("node-id", &typed.node_id, 1, kNodeIdMax, "this node's number within its cluster");
-  knobs.Text("cluster-name", &config.cluster_name,
-             "the cluster's name; nodes of another name are refused");
-  knobs.Text("data-dir", &config.data_dir, "directory of this node's log; made if missing");
-  knobs.Address("client-listen", &config.client_listen, "where clients connect");
-  knobs.Address("peer-listen", &config.peer_listen, "where the other nodes connect");
+  knobs.Count("node-id", &typed.node_id, 1, kNodeIdMax,
+              "ID of this node, unique within its cluster");
+  knobs.Text("cluster-name", "NAME", &config.cluster_name,
+             "Name of the cluster; nodes with a different name are rejected");
+  knobs.Text("data-dir", "DIR", &config.data_dir,
+             "Directory for this node's log and snapshots, created if missing");
+  knobs.Address("client-listen", &config.client_listen, "Address to listen on for clients");
+  knobs.Address("peer-listen", &config.peer_listen, "Address to listen on for other nodes");
   knobs.Address("client-advertise", &config.client_advertise,
-                "address told to clients; default: the listen address");
+                "Address at which clients reach this node, if it differs from --client-listen");
   knobs.Address("peer-advertise", &config.peer_advertise,
-                "address told to other nodes; default: the listen address");
-  knobs.Address(
-      "http-listen", &typed.http_listen,
-      "where load balancers, Prometheus and people see how this node is; without a policy, anybody "
-      "who connects there can read the names of locks and owners; default: nowhere");
-  knobs.Text("peers", &typed.peers,
-             "all nodes of a new cluster as ID=HOST:PORT,..., by their peer addresses, this node "
-             "included; needed only for the first start; default: this node alone");
+                "Address at which other nodes reach this node, if it differs from --peer-listen");
+  knobs.Address("http-listen", &typed.http_listen,
+                "Address for health checks, metrics and the web UI; off unless set");
+
+  knobs.Group("Cluster membership (needed only for a node's first start)");
+  knobs.Text("peers", "ID=HOST:PORT,...", &typed.peers,
+             "Peer addresses of all initial members, including this node; omit for a single node");
   knobs.Address("join", &typed.join,
-                "joins a cluster: the peer address of one of its members; lockctl member add "
-                "prints it, with the --node-id that it needs; needed only for the first start");
+                "Peer address of a member of the cluster to join, from lockctl member add");
   knobs.Flag("rejoin", &typed.rejoin,
-             "with --join and the id of a new member: first moves the old data directory, damaged "
-             "or not, to DATA-DIR.old-<time>");
+             "Move the data directory to DIR.old-<time>, then --join under a new node ID");
 }
 
 void DeclareTls(Knobs& knobs, Config& config) {
-  knobs.Text(
-      "certificate", &config.certificate,
-      "file with this node's certificate: both ports speak TLS; lockd certificates makes it");
-  knobs.Text("key", &config.key, "file with the key of --certificate");
-  knobs.Text("authority", &config.authority,
-             "file with the authority whose certificates are believed, those of clients and nodes");
+  knobs.Group("TLS");
+  knobs.Text("certificate", "FILE", &config.certificate,
+             "This node's certificate (PEM); enables TLS for clients and other nodes",
+             /*synonym=*/"cert");
+  knobs.Text("key", "FILE", &config.key, "Private key (PEM) for --certificate");
+  knobs.Text("authority", "FILE", &config.authority,
+             "CA certificates (PEM) used to verify clients and other nodes", /*synonym=*/"cacert");
   knobs.Choice("tls", &config.tls, {"required", "optional"},
-               "with --certificate: optional accepts plain connections, too, and is for the time "
-               "in which a cluster moves from one to the other");
+               "Whether connections must use TLS; use optional only while migrating a cluster");
   knobs.Choice("client-certificates", &config.client_certificates, {"required", "optional"},
-               "with --certificate: whether clients without a certificate are served");
+               "Whether TLS clients must present a certificate (mTLS)");
 }
 
 void DeclareAccess(Knobs& knobs, Config& config, Typed& typed) {
-  knobs.Text("policy-override", &typed.policy_override,
-             "file that replaces the cluster's policy, for an operator who is locked out; each "
-             "content counts once");
+  knobs.Group("Access control and auditing");
   knobs.Text(
-      "audit", &config.audit,
-      "file for one JSON line about each change by an operator, each denial and each lock that "
-      "ends without a release; -: standard output; SIGHUP opens it again; default: none");
+      "policy-override", "FILE", &typed.policy_override,
+      "Policy that replaces the cluster's policy after a lockout; applied once per file content");
+  knobs.Text("audit", "FILE", &config.audit,
+             "JSON log of operator changes, denials and lost locks; - means standard output");
   knobs.Choice("audit-grants", &config.audit_grants, {"off", "on"},
-               "with --audit: a line for each grant, too");
+               "Whether the audit log also records every grant");
 }
 
 void DeclareTiming(Knobs& knobs, Config& config) {
-  knobs.Duration("heartbeat", &config.heartbeat_ms, 5, 60'000, "a leader's heartbeat interval");
+  knobs.Group("Raft timing");
+  knobs.Duration("heartbeat", &config.heartbeat_ms, 5, 60'000,
+                 "Interval between the leader's heartbeats");
   knobs.Duration("election-timeout-min", &config.election_ms_min, 20, 600'000,
-                 "shortest election timeout, at least 3 heartbeats");
+                 "Shortest election timeout; must be at least 3 heartbeats");
   knobs.Duration("election-timeout-max", &config.election_ms_max, 20, 600'000,
-                 "longest election timeout, at least 4/3 of the shortest");
+                 "Longest election timeout; must be at least 4/3 of the shortest");
 }
 
 void DeclareLimits(Knobs& knobs, Config& config) {
+  knobs.Group("Connections and backpressure");
   knobs.Count("client-connections-max", &config.client_connections_max, 1, 1'000'000,
-              "client connections at a time");
+              "Maximum number of open client connections");
   knobs.Bytes("output-bytes-max", &config.output_bytes_max, 64 * kKiB, 1 * kGiB,
-              "output waiting for one client; a client that reads too slowly is disconnected");
+              "Maximum unsent output per client before the client is disconnected");
   knobs.Duration("hello-timeout", &config.hello_timeout_ms, 10, 600'000,
-                 "time for a new connection to send its hello");
+                 "Time allowed for a new connection to send its hello message");
   knobs.Duration("frame-timeout", &config.frame_timeout_ms, 100, 3'600'000,
-                 "time for a client to send the rest of a frame");
+                 "Time allowed for a client to finish sending a frame");
   knobs.Count("requests-in-flight-max", &config.requests_in_flight_max, 1, 1'000'000,
-              "unanswered requests of one connection");
+              "Maximum number of unanswered requests per connection");
   knobs.Bytes("pending-bytes-max", &config.pending_bytes_max, 64 * kKiB, 1 * kGiB,
-              "requests accepted and not yet in the log");
+              "Maximum total size of accepted requests that are not yet in the log");
   knobs.Bytes("uncommitted-bytes-max", &config.uncommitted_bytes_max, 1 * kMiB, 4 * kGiB,
-              "log entries that are not yet committed");
+              "Maximum total size of log entries that are not yet committed");
   knobs.Duration("retry-after", &config.retry_after_ms, 1, 60'000,
-                 "retry delay for clients when a limit is reached");
-  knobs.Bytes("segment-bytes", &config.segment_bytes, 64 * kKiB, 4 * kGiB, "size of one log file");
+                 "Retry delay suggested to clients when a limit is reached");
+
+  knobs.Group("Storage");
+  knobs.Bytes("segment-bytes", &config.segment_bytes, 64 * kKiB, 4 * kGiB,
+              "Size of each write-ahead log file");
   knobs.Bytes("tail-bytes-max", &config.tail_bytes_max, 1 * kMiB, 16 * kGiB,
-              "newest log entries kept in memory");
+              "Maximum total size of recent log entries cached in memory");
   knobs.Bytes("snapshot-log-bytes", &config.snapshot_log_bytes, 64 * kKiB, 1024 * kGiB,
-              "takes a snapshot whenever the log has grown by this much; the log on disk is two to "
-              "three times as large");
+              "Log growth between snapshots; the log on disk takes two to three times this");
   knobs.Bytes("snapshot-bytes-per-s", &config.snapshot_bytes_per_s, 1 * kMiB, 64 * kGiB,
-              "speed limit for writing snapshots, and for sending them to followers");
-  knobs.Bytes("disk-reserve", &config.disk_reserve_bytes, 0, 1024 * kGiB,
-              "with less free disk space a leader refuses new sessions and acquires; releases and "
-              "keep-alives go on; 0: never");
+              "Bytes per second for writing snapshots and for sending them to followers");
+  knobs.Bytes(
+      "disk-reserve", &config.disk_reserve_bytes, 0, 1024 * kGiB,
+      "Free disk space below which the leader refuses new sessions and acquires; 0 disables");
+
+  knobs.Group("Upgrades");
   knobs.Count("feature-level-max", &config.feature_level_max, 1, state::kFeatureLevelMax,
-              "holds the whole cluster back at this feature level, so that an upgrade can still be "
-              "undone; a cluster that is above it needs the node started without");
+              "Highest feature level the cluster may reach, so that an upgrade can be rolled back");
 }
 
 void DeclareSettings(Knobs& knobs, state::Settings& settings) {
-  const std::string when = "; for the founding of a cluster, later: lockctl settings set";
+  knobs.Group("Initial cluster limits (change them later with lockctl settings set)");
   knobs.Count("sessions-max", &settings.sessions_max, 1, 10'000'000,
-              "sessions in the cluster" + when);
+              "Maximum number of sessions in a new cluster");
   knobs.Count("locks-max", &settings.locks_max, 1, 1'000'000'000,
-              "held locks in the cluster" + when);
+              "Maximum number of held locks in a new cluster");
   knobs.Count("waiters-max", &settings.waiters_max, 1, 1'000'000'000,
-              "queued acquires in the cluster" + when);
+              "Maximum number of queued acquires in a new cluster");
   knobs.Count("locks-per-session-max", &settings.locks_per_session_max, 1, 1'000'000'000,
-              "held locks of one session" + when);
+              "Maximum number of held locks per session in a new cluster");
   knobs.Count("waiters-per-session-max", &settings.waiters_per_session_max, 1, 1'000'000'000,
-              "queued acquires of one session" + when);
+              "Maximum number of queued acquires per session in a new cluster");
 }
 
 absl::Status Invalid(absl::string_view flag, absl::string_view wrong) {
@@ -159,13 +166,15 @@ absl::Status CompleteAdvertised(absl::string_view flag, const HostPort& listen,
                                 HostPort* advertise) {
   if (!advertise->host.empty()) {
     if (!advertise->is_dialable()) {
-      return Invalid(flag, "others cannot dial a wildcard address or port 0; give a real one");
+      return Invalid(flag,
+                     "cannot advertise a wildcard address or port 0; give an address that others "
+                     "can connect to");
     }
     return absl::OkStatus();
   }
   if (listen.is_wildcard()) {
     return Invalid(flag, absl::StrCat("required when listening on the wildcard ", listen.ToString(),
-                                      "; give the address under which others reach this node"));
+                                      "; give the address at which others can reach this node"));
   }
   *advertise = listen;
   return absl::OkStatus();
@@ -173,11 +182,12 @@ absl::Status CompleteAdvertised(absl::string_view flag, const HostPort& listen,
 
 absl::Status CompleteJoin(const HostPort& join, const Knobs& knobs, Config& config) {
   if (config.peers_given) {
-    return Invalid("--join",
-                   "cannot be combined with --peers: a node either joins a cluster or founds one");
+    return Invalid(
+        "--join",
+        "cannot be combined with --peers: a node either joins a cluster or bootstraps a new one");
   }
   if (!knobs.IsGiven("node-id")) {
-    return Invalid("--join", "needs --node-id; lockctl member add says which");
+    return Invalid("--join", "needs --node-id; use the ID that lockctl member add printed");
   }
   if (!join.is_dialable() || join == config.peer_advertise) {
     return Invalid("--join", absl::StrCat(join.ToString(), " is ",
@@ -199,49 +209,72 @@ absl::Status CompleteOverride(const std::string& path, Config& config) {
   return absl::OkStatus();
 }
 
+constexpr char kRestoreHelp[] = R"(Create a node of a new cluster from a backup
+
+Usage:
+  lockd restore FILE --data-dir DIR --node-id N --cluster-name NAME \
+      --peers 1=HOST:PORT,2=HOST:PORT,...
+
+Writes the node's data directory and exits. DIR must be empty or missing.
+Run this with the same file for every node in --peers, then start them all.
+See lockd --help for the node's flags.
+
+In the new cluster, all sessions have ended. Locks that were held become
+available after the longest TTL. New fencing tokens are higher than all
+earlier ones, provided that the machines' clocks are correct.)";
+
+constexpr char kSalvageHelp[] = R"(Save the state of a stopped node as a backup
+
+Usage:
+  lockd salvage DIR FILE --accept-lost-grants [--force]
+
+Use this if a cluster has permanently lost the majority of its nodes. Grants
+and releases that only the lost nodes had stored are lost.
+
+If several nodes remain, salvage each one, and keep the backup with the highest
+term and entry. Then create a new cluster from it: see lockd restore --help.)";
+
+constexpr char kCertificatesHelp[] = R"(Create a CA and TLS certificates for nodes and clients
+
+Usage:
+  lockd certificates DIR [--hosts NAME,...] [--clients NAME,...]
+
+Creates only the files that are missing, and never changes an existing file.
+Each client uses authority.crt and its own NAME.crt and NAME.key.
+
+Example:
+  lockd certificates tls --hosts node-a,node-b,10.0.0.3 --clients billing,admin
+  lockd --cert tls/node.crt --key tls/node.key --cacert tls/authority.crt)";
+
 // Subcommands; without one the node runs.
 void DeclareTasks(CLI::App& app, ParsedCommandLine& parsed, Typed& typed) {
-  CLI::App* restore = app.add_subcommand(
-      "restore",
-      "Makes the data directory of one node of a new cluster from a backup (lockctl snapshot "
-      "save), then ends.\n\n"
-      "  lockd restore FILE --data-dir D --node-id N --cluster-name C --peers "
-      "1=HOST:PORT,2=HOST:PORT,...\n\n"
-      "D must be empty or missing. Run this with the same file for every node in --peers, then "
-      "start them all. In the new cluster all sessions have ended, locks that were held can be "
-      "acquired after the longest TTL, and fencing tokens are higher than all that were granted "
-      "before. The clocks of the machines must be right for that");
-  restore->add_option("FILE", parsed.restore_file, "the backup")->required();
+  CLI::App* restore = app.add_subcommand("restore", kRestoreHelp);
+  restore
+      ->add_option("FILE", parsed.restore_file,
+                   "Backup from lockctl snapshot save or lockd salvage")
+      ->required();
   restore->fallthrough();
-  CLI::App* salvage =
-      app.add_subcommand("salvage",
-                         "Saves the state of one stopped node as a backup, then ends. For a "
-                         "cluster that has lost the majority of its nodes.\n\n"
-                         "  lockd salvage DIR FILE --accept-lost-grants\n\n"
-                         "Grants and releases that only the lost nodes had are lost. If several "
-                         "nodes are left, save each and restore the one with the highest term and "
-                         "entry. Then make a new cluster: lockd restore --help");
-  salvage->add_option("DIR", parsed.salvage_directory, "the node's data directory")->required();
-  salvage->add_option("FILE", parsed.salvage_file, "the backup to write")->required();
+
+  CLI::App* salvage = app.add_subcommand("salvage", kSalvageHelp);
+  salvage->add_option("DIR", parsed.salvage_directory, "Data directory of the stopped node")
+      ->required();
+  salvage->add_option("FILE", parsed.salvage_file, "Backup file to write")->required();
   salvage->add_flag("--accept-lost-grants", typed.accepts_lost_grants,
-                    "required: grants that were acknowledged may be lost");
-  salvage->add_flag("--force", parsed.replaces_salvage_file, "replace FILE if it exists");
+                    "Confirm that acknowledged grants may be lost (required)");
+  salvage->add_flag("--force", parsed.replaces_salvage_file, "Replace FILE if it exists");
   salvage->fallthrough();
-  CLI::App* certificates = app.add_subcommand(
-      "certificates",
-      "Makes an authority, and certificates for the nodes and clients of a cluster, then ends.\n\n"
-      "  lockd certificates DIR --hosts node-a,node-b,10.0.0.3 --clients billing,admin\n\n"
-      "Run again, it adds what is missing and changes no file. Every node is started with\n"
-      "--certificate DIR/node.crt --key DIR/node.key --authority DIR/authority.crt, and clients "
-      "with the files of their name");
-  certificates->add_option("DIR", typed.certificates.directory, "where the files are made")
+
+  CLI::App* certificates = app.add_subcommand("certificates", kCertificatesHelp);
+  certificates
+      ->add_option("DIR", typed.certificates.directory,
+                   "Directory for the certificates and keys, created if missing")
       ->required();
   certificates
       ->add_option("--hosts", typed.hosts,
-                   "names and addresses under which clients reach the nodes, separated by commas; "
-                   "those of loopback are always among them")
+                   "Host names and IP addresses of the nodes; loopback is always included")
       ->type_name("NAME,...");
-  certificates->add_option("--clients", typed.clients, "names of clients, separated by commas")
+  certificates
+      ->add_option("--clients", typed.clients, "Names of the clients that get a certificate")
       ->type_name("NAME,...");
 }
 
@@ -294,7 +327,7 @@ absl::StatusOr<std::vector<state::Member>> ParsePeers(absl::string_view text) {
     if (!address.ok()) return address.status();
     if (!address->is_dialable()) {
       return absl::InvalidArgumentError(
-          absl::StrCat("node ", id, ": others cannot dial ", address->ToString()));
+          absl::StrCat("node ", id, ": other nodes cannot connect to ", address->ToString()));
     }
     peers.push_back({.node_id = NodeId(id), .peer_address = address->ToString()});
   }
@@ -302,7 +335,8 @@ absl::StatusOr<std::vector<state::Member>> ParsePeers(absl::string_view text) {
             [](const auto& a, const auto& b) { return a.node_id < b.node_id; });
   for (size_t i = 1; i < peers.size(); ++i) {
     if (peers[i].node_id == peers[i - 1].node_id) {
-      return absl::InvalidArgumentError(absl::StrCat("node ", peers[i].node_id, " is named twice"));
+      return absl::InvalidArgumentError(
+          absl::StrCat("node ", peers[i].node_id, " is listed twice"));
     }
   }
   if (peers.size() > kPeersMax) {
@@ -359,61 +393,96 @@ absl::Status ValidateConfig(const Config& config) {
       std::any_of(config.peers.begin(), config.peers.end(),
                   [&](const auto& peer) { return peer.node_id == config.node_id; });
   if (!holds_self) {
-    return Invalid("--peers", absl::StrCat("does not name this node, ", config.node_id,
-                                           "; list all nodes of the cluster, this one too"));
+    return Invalid("--peers", absl::StrCat("does not include this node, ", config.node_id,
+                                           "; list all nodes of the cluster, including this one"));
   }
   return absl::OkStatus();
 }
 
 namespace {
 
-const char* const kDescription =
-    "lockd: one node of a replicated lock service.\n\n"
-    "With no flags: a durable single node on loopback in ./lockd-data. Three nodes:\n"
-    "  lockd --node-id 1 --data-dir d1 --client-listen 127.0.0.1:7420 --peer-listen "
-    "127.0.0.1:7421 --peers 1=127.0.0.1:7421,2=127.0.0.1:7431,3=127.0.0.1:7441\n"
-    "and likewise for 2 and 3. The first start of a cluster needs all its nodes, later ones a "
-    "majority. A fourth one:\n"
-    "  lockctl member add --peer 127.0.0.1:7451\n"
-    "prints the line to start it with: lockd --join 127.0.0.1:7421 --node-id 4 ... --peers and "
-    "--join are needed only for a node's first start.\n\n"
-    "To make a new cluster from a backup: lockd restore --help.\n\n"
-    "Each setting can be a flag, an environment variable (LOCKD_NODE_ID) or a line of the config "
-    "file (node-id = 1). The first of these that is there counts; lockd --check-config shows "
-    "which.\n"
-    "Exit status: 0 orderly stop, 2 bad flag or configuration, 10 directory in use, 11 directory "
-    "of another node or cluster, 12 directory not usable, 13 port in use or no name server, 14 "
-    "damaged log, 15 "
-    "write or sync failed, 16 broken invariant, 17 removed from the cluster or wiped, 18 listen "
-    "address or TLS file not usable yet (only under a service manager, which should restart lockd; "
-    "otherwise 2)";
+constexpr char kDescription[] = R"(lockd runs one node of a replicated lock service.
+
+Usage:
+  lockd [OPTIONS]
+  lockd COMMAND [ARGUMENTS]
+
+Without options, lockd runs a single durable node that listens on loopback and
+stores its data in ./lockd-data.
+
+Each setting can be a flag (--node-id 1), an environment variable
+(LOCKD_NODE_ID=1) or a line in the --config file (node-id = 1), in that order
+of precedence.)";
+
+constexpr char kFooter[] = R"(Examples:
+  Start node 1 of a three-node cluster, and nodes 2 and 3 in the same way. The
+  first start needs all three nodes. Later starts need only a majority.
+    lockd --node-id 1 --data-dir d1 \
+        --client-listen 127.0.0.1:7420 --peer-listen 127.0.0.1:7421 \
+        --peers 1=127.0.0.1:7421,2=127.0.0.1:7431,3=127.0.0.1:7441
+
+  Add a fourth node. This prints the lockd --join command that starts it.
+    lockctl member add --peer 127.0.0.1:7451
+
+Security:
+  Without a policy, anyone who can connect to --http-listen can read the names
+  of locks and their owners.
+
+Signals:
+  SIGHUP reloads --log-level and the TLS files, and reopens the audit log.
+  SIGINT and SIGTERM stop the node.
+
+Exit status:
+  0   Orderly shutdown
+  2   Invalid flag or configuration
+  10  The data directory is in use
+  11  The data directory belongs to another node or cluster
+  12  The data directory is not usable
+  13  A port is in use, or no name server responds
+  14  The log is damaged
+  15  A write or sync failed
+  16  An internal invariant is broken
+  17  The node was removed from the cluster, or its data was wiped
+  18  A listen address or TLS file is not usable yet, so the service manager
+      should restart lockd (without a service manager, the status is 2))";
 
 void DeclareAll(CLI::App& app, Knobs& knobs, ParsedCommandLine& parsed, Typed& typed) {
-  app.set_version_flag("--version", absl::StrCat("lockd ", kVersion));
-  knobs.File("config", "file with the same settings, as `name = value` lines");
-  knobs.Flag("check-config", &typed.is_check,
-             "starts nothing: prints the settings that would be in effect, and where each comes "
-             "from; exit status 2 when something is wrong");
+  // Subcommands copy the formatter, the footer and the current group when they are added.
+  app.formatter_fn([](const CLI::App* command, const std::string&, CLI::AppFormatMode) {
+    return HelpText(*command);
+  });
+  app.set_help_flag("-h,--help", "Print this help and exit");
   DeclareTasks(app, parsed, typed);
+  app.footer(kFooter);
+
+  knobs.Group(kCommonGroup);
+  app.get_help_ptr()->group(kCommonGroup);
+  app.set_version_flag("--version", absl::StrCat("lockd ", kVersion), "Print the version and exit");
+  knobs.File("config", "Configuration file with one `name = value` setting per line");
+  knobs.Flag("check-config", &typed.is_check,
+             "Validate the configuration, print each setting and its source, and exit");
   DeclareIdentity(knobs, parsed.config, typed);
   DeclareTls(knobs, parsed.config);
   DeclareAccess(knobs, parsed.config, typed);
   DeclareTiming(knobs, parsed.config);
   DeclareLimits(knobs, parsed.config);
   DeclareSettings(knobs, parsed.config.settings);
-  knobs.Choice("log-format", &typed.log_format, {"text", "json"}, "how log lines look");
+  knobs.Group(kCommonGroup);
+  knobs.Choice("log-format", &typed.log_format, {"text", "json"}, "Format of log lines");
   knobs.Choice("log-level", &parsed.config.log_level, {"debug", "info", "warning", "error"},
-               "the least important lines that are written; SIGHUP reads it again");
+               "Lowest severity that is logged");
 }
 
 absl::Status CheckTask(const ParsedCommandLine& parsed, const Typed& typed) {
   if (parsed.restore_file && parsed.config.join) {
-    return Invalid("--join", "not with restore: a node that joins gets the state from the others");
+    return Invalid(
+        "--join",
+        "cannot be used with restore: a joining node gets its state from the other nodes");
   }
   if (parsed.salvage_file && !typed.accepts_lost_grants) {
     return Invalid("salvage",
-                   "grants that the lost nodes acknowledged may be lost, and nobody can tell "
-                   "which. First try to start a majority of the nodes, or to restore a newer "
+                   "grants that the lost nodes acknowledged may be lost, and there is no way to "
+                   "tell which. First try to start a majority of the nodes, or to restore a newer "
                    "backup. If that is impossible, add --accept-lost-grants");
   }
   return absl::OkStatus();

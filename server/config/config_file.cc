@@ -108,8 +108,9 @@ class ConfigReader {
     const absl::string_view line = TakeBare(/*is_in_list=*/false);
     const std::string name = absl::AsciiStrToLower(Trimmed(line.substr(1, line.find(']') - 1)));
     if (name == "lockd" || name == "default") return absl::OkStatus();
-    return Wrong(absl::StrCat("no section [", EscapeName(name),
-                              "]: a file has the settings of one node, without sections"));
+    return Wrong(absl::StrCat(
+        "unknown section [", EscapeName(name),
+        "]; remove this line, because the file configures one node and has no sections"));
   }
 
   absl::StatusOr<FileSetting> ReadSetting() {
@@ -157,9 +158,9 @@ class ConfigReader {
         is_separated = false;
       }
       if (!is_separated) {
-        return Wrong(absl::StrCat("\"", EscapeName(rest_.substr(0, 40)),
-                                  "\" stands behind the value; put all of it in one pair of "
-                                  "quotes, and a # before a comment"));
+        return Wrong(absl::StrCat(
+            "\"", EscapeName(rest_.substr(0, 40)),
+            "\" is unexpected after the value; quote the whole value, or start a comment with #"));
       }
       absl::StatusOr<std::string> item =
           QuoteAt(rest_) != nullptr ? TakeQuoted() : std::string(TakeBare(/*is_in_list=*/true));

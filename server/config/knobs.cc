@@ -58,7 +58,7 @@ std::string TakeWithin(absl::StatusOr<T> parsed, T min, T max, Format format, T*
 }
 
 std::string DidYouMean(absl::string_view nearest) {
-  return nearest.empty() ? std::string("; lockd --help lists all")
+  return nearest.empty() ? std::string("; see lockd --help")
                          : absl::StrCat("; did you mean ", nearest, "?");
 }
 
@@ -90,14 +90,19 @@ bool IsOfService(absl::string_view name, absl::string_view value) {
 
 // ---- Declaring settings
 
-void Knobs::Text(const std::string& name, std::string* value, const std::string& help) {
+void Knobs::Group(const std::string& heading) {
+  app_->option_defaults()->group(heading);
+}
+
+void Knobs::Text(const std::string& name, const std::string& type, std::string* value,
+                 const std::string& help, const std::string& synonym) {
   Add(
-      name, "TEXT", help,
+      name, type, help,
       [value](const std::string& text) {
         *value = text;
         return std::string();
       },
-      [value] { return *value; });
+      [value] { return *value; }, synonym);
 }
 
 void Knobs::Address(const std::string& name, HostPort* value, const std::string& help) {
@@ -177,14 +182,15 @@ void Knobs::File(const std::string& name, const std::string& help) {
 
 void Knobs::Add(const std::string& name, const std::string& type, const std::string& help,
                 std::function<std::string(const std::string&)> take,
-                std::function<std::string()> show) {
+                std::function<std::string()> show, const std::string& synonym) {
   const std::string shown_default = show();
   Knob& knob = knobs_.emplace_back(Knob{.name = name,
                                         .variable = VariableFor(name),
                                         .take = std::move(take),
                                         .show = std::move(show)});
   knob.option = app_->add_option_function<std::string>(
-      absl::StrCat("--", name), [&knob](const std::string& text) { knob.typed = text; }, help);
+      absl::StrCat("--", name, synonym.empty() ? "" : ",--", synonym),
+      [&knob](const std::string& text) { knob.typed = text; }, help);
   knob.option->type_name(type);
   if (!shown_default.empty()) knob.option->default_str(shown_default);
 }
@@ -215,8 +221,8 @@ absl::StatusOr<std::vector<FileSetting>> Knobs::ReadFile() {
   absl::StatusOr<std::vector<FileSetting>> file = LoadConfigFile(file_path_);
   if (!file.ok()) return file;
   if (file->empty()) {
-    warnings_.push_back(
-        absl::StrCat(file_path_, " sets nothing: what no flag or variable gives has its default"));
+    warnings_.push_back(absl::StrCat(
+        file_path_, " contains no settings; using flags, variables and defaults only"));
   }
   for (auto setting = file->begin(); setting != file->end(); ++setting) {
     const std::string written = EscapeName(setting->written);
@@ -226,7 +232,7 @@ absl::StatusOr<std::vector<FileSetting>> Knobs::ReadFile() {
     }
     if (Find(setting->name) == nullptr) {
       return absl::InvalidArgumentError(
-          absl::StrCat(setting->place, ": no setting ", written,
+          absl::StrCat(setting->place, ": unknown setting ", written,
                        DidYouMean(NearestName(setting->name, Names()))));
     }
     const auto first = std::find_if(file->begin(), setting, [&setting](const FileSetting& other) {
@@ -234,7 +240,7 @@ absl::StatusOr<std::vector<FileSetting>> Knobs::ReadFile() {
     });
     if (first != setting && first->value != setting->value) {
       warnings_.push_back(absl::StrCat(setting->place, ": ", written, " is ignored: ", first->place,
-                                       " has it already"));
+                                       " already sets it"));
     }
   }
   return file;
@@ -279,7 +285,7 @@ void Knobs::WarnOfStrayVariables() {
         std::find(kClientVariables.begin(), kClientVariables.end(), name) != kClientVariables.end();
     if (is_known) continue;
     const std::string nearest = NearestName(SettingOf(name), Names());
-    warnings_.push_back(absl::StrCat("the variable ", EscapeName(name), " sets nothing",
+    warnings_.push_back(absl::StrCat("ignoring the unknown variable ", EscapeName(name),
                                      DidYouMean(nearest.empty() ? "" : VariableFor(nearest))));
   }
 }
@@ -331,7 +337,8 @@ std::string Knobs::UnknownFlag(const std::vector<std::string>& arguments) const 
     name = name.substr(0, name.find('='));
     const std::string nearest = NearestName(name, names);
     if (!nearest.empty()) {
-      return absl::StrCat("no flag --", EscapeName(name), DidYouMean(absl::StrCat("--", nearest)));
+      return absl::StrCat("unknown flag --", EscapeName(name),
+                          DidYouMean(absl::StrCat("--", nearest)));
     }
   }
   return "";

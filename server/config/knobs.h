@@ -40,8 +40,15 @@ class Knobs {
   Knobs(const Knobs&) = delete;
   Knobs& operator=(const Knobs&) = delete;
 
+  // Lists the settings that are declared from now on under `heading` in --help.
+  void Group(const std::string& heading);
+
   // Each of these functions declares a setting. The initial content of `*value` is its default.
-  void Text(const std::string& name, std::string* value, const std::string& help);
+
+  // `type` is the placeholder in --help, such as "FILE". `synonym` is a second name for the flag.
+  // It has no variable and is not accepted in the configuration file.
+  void Text(const std::string& name, const std::string& type, std::string* value,
+            const std::string& help, const std::string& synonym = "");
   void Address(const std::string& name, HostPort* value, const std::string& help);
   void Duration(const std::string& name, int64_t* value, int64_t min_ms, int64_t max_ms,
                 const std::string& help);
@@ -89,7 +96,8 @@ class Knobs {
   };
 
   void Add(const std::string& name, const std::string& type, const std::string& help,
-           std::function<std::string(const std::string&)> take, std::function<std::string()> show);
+           std::function<std::string(const std::string&)> take, std::function<std::string()> show,
+           const std::string& synonym = "");
   [[nodiscard]] const Knob* Find(absl::string_view name) const;
   [[nodiscard]] std::vector<std::string> Names() const;
   absl::StatusOr<std::vector<FileSetting>> ReadFile();

@@ -48,8 +48,8 @@ class PolicyReader {
     const toml::node* const all = file.get(kind);
     if (all == nullptr) return;
     if (!all->is_array_of_tables()) {
-      return Complain(*all,
-                      absl::StrCat("each ", kind, " begins with [[", kind, "]], in two brackets"));
+      return Complain(
+          *all, absl::StrCat("each ", kind, " must begin with [[", kind, "]], in double brackets"));
     }
     for (const toml::node& one : *all->as_array()) {
       ReadOne(*one.as_table(), &tables->emplace_back());
@@ -66,7 +66,7 @@ class PolicyReader {
       const std::optional<Verb> verb = FindVerb(word);
       if (!verb) {
         return Complain(*table.get("may"),
-                        absl::StrCat("no verb \"", EscapeName(word), "\"; there are ",
+                        absl::StrCat("unknown verb \"", EscapeName(word), "\"; valid verbs are ",
                                      absl::StrJoin(kVerbNames, ", ")));
       }
       rule->may.push_back(*verb);
@@ -115,7 +115,7 @@ class PolicyReader {
   // Returns the string, with \xNN escapes decoded as on the command line.
   std::string Text(const toml::node& value, const std::string& key) {
     if (!value.is_string()) {
-      Complain(value, absl::StrCat(key, " must be a list of texts in quotes"));
+      Complain(value, absl::StrCat(key, " must be a list of quoted strings"));
       return "";
     }
     const std::string& written = value.as_string()->get();
@@ -133,7 +133,7 @@ class PolicyReader {
     for (const auto& [key, value] : table) {
       const std::string name(key.str());
       if (std::find(keys.begin(), keys.end(), name) != keys.end()) continue;
-      Complain(value, absl::StrCat("no key \"", EscapeName(name), "\" here; there are ",
+      Complain(value, absl::StrCat("unknown key \"", EscapeName(name), "\"; valid keys here are ",
                                    absl::StrJoin(keys, ", ")));
     }
   }
@@ -168,18 +168,19 @@ absl::StatusOr<Policy> ParsePolicy(absl::string_view path, absl::string_view byt
   };
   const std::string text = PlainText(bytes);
   if (std::count(text.begin(), text.end(), '.') > kDotsMax) {
-    return wrong(absl::StrCat(" is no policy: it has more than ", kDotsMax, " dots"));
+    return wrong(absl::StrCat(" is not a valid policy: it has more than ", kDotsMax, " dots"));
   }
   toml::table file;
   try {
     file = toml::parse(text);
   } catch (const toml::parse_error& error) {
     return wrong(
-        absl::StrCat(error.source().begin.line, ": this is not TOML: ", EscapeName(error.what())));
+        absl::StrCat(error.source().begin.line, ": invalid TOML: ", EscapeName(error.what())));
   }
   absl::StatusOr<Policy> policy = PolicyReader(path).Read(file);
   if (!policy.ok()) return policy;
-  if (policy->is_none()) return wrong(" has no [[rule]]. To have no policy: lockctl policy remove");
+  if (policy->is_none())
+    return wrong(" has no [[rule]]; to remove the policy, run lockctl policy remove");
   const absl::Status valid = Validate(*policy);
   if (!valid.ok()) return wrong(absl::StrCat(" ", valid.message()));
   return policy;

@@ -14,7 +14,7 @@ std::vector<std::string> NeedRestart(const std::vector<EffectiveSetting>& runnin
   for (size_t i = 0; i < running.size(); ++i) {
     if (running[i].value == again[i].value || running[i].name == "log-level") continue;
     changed.push_back(
-        absl::StrCat(running[i].name, " (", running[i].value, ", then ", again[i].value, ")"));
+        absl::StrCat(running[i].name, " (", running[i].value, " -> ", again[i].value, ")"));
   }
   return changed;
 }
@@ -30,7 +30,7 @@ void Reload(const std::vector<EffectiveSetting>& running, const ParsedCommandLin
   LogInfo(absl::StrCat("SIGHUP received: the log level is ", again.config.log_level));
   const std::vector<std::string> changed = NeedRestart(running, again.settings);
   if (!changed.empty()) {
-    LogWarning(absl::StrCat("changed, and taken over only at the next start: ",
+    LogWarning(absl::StrCat("these changed settings take effect only after a restart: ",
                             absl::StrJoin(changed, ", ")));
   }
 }

@@ -57,7 +57,7 @@ TEST(NodeLog, HasAnotherLevelAfterAHangUp) {
   std::ofstream(path) << "log-level = info\nretry-after = 7ms\n";
   cluster.process(0).Signal(SIGHUP);
   EXPECT_TRUE(Eventually([&] {
-    return cluster.ReadLog(0).find("next start: retry-after (100ms, then 7ms)") !=
+    return cluster.ReadLog(0).find("after a restart: retry-after (100ms -> 7ms)") !=
            std::string::npos;
   }));
   EXPECT_THAT(cluster.ReadLog(0), HasSubstr("the log level is info"));

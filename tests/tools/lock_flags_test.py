@@ -156,7 +156,7 @@ class LockFlagsTest(LockctlTest):
         self.assertLessEqual(exported, documented)
         check = subprocess.run([BIN / "lockd", "--check-config"], env=dict.fromkeys([*documented, "LOCKD_TYPO"], "1"),
                                cwd=self.cluster.folder, capture_output=True, text=True, check=False)
-        self.assertEqual(re.findall(r"(\w+) sets nothing", check.stdout + check.stderr), ["LOCKD_TYPO"])
+        self.assertEqual(re.findall(r"ignoring the unknown variable (\w+)", check.stdout + check.stderr), ["LOCKD_TYPO"])
 
     def test_a_flag_that_another_one_limits_is_noted_at_the_start(self) -> None:
         for flags, note in (("--ttl=60s", "add --grace 1m"), ("--grace=60s", "add --ttl 1m"),

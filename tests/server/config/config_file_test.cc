@@ -129,12 +129,12 @@ TEST(ConfigText, NamesFileLineAndCause) {
       {"node-id: 1", "f:1: ", "NAME = VALUE"},
       {"peers: 1=a:1", "f:1: ", "NAME = VALUE"},
       {"= 1", "f:1: ", "NAME = VALUE"},
-      {"\r\n[node 2]", "f:2: ", "no section [node 2]"},
-      {"[", "f:1: ", "no section"},
+      {"\r\n[node 2]", "f:2: ", "unknown section [node 2]"},
+      {"[", "f:1: ", "unknown section"},
       {"cluster-name = \"a", "f:1: ", "no closing quote"},
-      {"cluster-name = \"a\" b", "f:1: ", "\"b\" stands behind the value"},
+      {"cluster-name = \"a\" b", "f:1: ", "\"b\" is unexpected after the value"},
       {"peers = [\n1=a:1\n", "f:1: ", "no closing ]"},
-      {"peers = [1=a:1] 2", "f:1: ", "\"2\" stands behind"},
+      {"peers = [1=a:1] 2", "f:1: ", "\"2\" is unexpected after"},
       {std::string("node-id = 1\nab\0c", 16), "f: ", "not a text file"},
   };
   for (const auto& row : rows) {
@@ -233,19 +233,19 @@ TEST_F(ConfigFile, IsNamedByAVariable) {
 
 TEST_F(ConfigFile, IsRefusedWithFileLineAndCause) {
   EXPECT_EQ(ErrorOf("\nhartbeat = 10ms\n"),
-            "lockd: FILE:2: no setting hartbeat; did you mean heartbeat?");
-  EXPECT_EQ(ErrorOf("NODEID = 1"), "lockd: FILE:1: no setting NODEID; did you mean node-id?");
-  EXPECT_EQ(ErrorOf("colour = red"), "lockd: FILE:1: no setting colour; lockd --help lists all");
+            "lockd: FILE:2: unknown setting hartbeat; did you mean heartbeat?");
+  EXPECT_EQ(ErrorOf("NODEID = 1"), "lockd: FILE:1: unknown setting NODEID; did you mean node-id?");
+  EXPECT_EQ(ErrorOf("colour = red"), "lockd: FILE:1: unknown setting colour; see lockd --help");
   EXPECT_THAT(ErrorOf("\n\nheartbeat = 10\n"), StartsWith("lockd: FILE:3: heartbeat: "));
   EXPECT_THAT(ErrorOf("node-id = 3\npeers = 1=a:1,2=b:1"),
-              StartsWith("lockd: FILE:2: peers: does not name this node, 3"));
+              StartsWith("lockd: FILE:2: peers: does not include this node, 3"));
   // In a file, it would take effect at every start.
   EXPECT_THAT(ErrorOf("node-id = 4\njoin = 10.0.0.1:7421\nrejoin = true\n"),
               StartsWith("lockd: FILE:3: rejoin cannot be set in a file"));
 }
 
 TEST_F(ConfigFile, SaysWhatIsHardlyMeant) {
-  EXPECT_THAT(Parse("# node-id = 3\n").warnings, ElementsAre(HasSubstr("sets nothing")));
+  EXPECT_THAT(Parse("# node-id = 3\n").warnings, ElementsAre(HasSubstr("contains no settings")));
   // The first line wins, as in the released version.
   const ParsedCommandLine twice = Parse("node-id = 3\nheartbeat = 40ms\nnode-id = 4\n");
   ASSERT_TRUE(twice.run) << twice.text;

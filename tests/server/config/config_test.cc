@@ -3,6 +3,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <sstream>
+
 #include <cstdlib>
 #include <string>
 #include <vector>
@@ -64,7 +66,7 @@ TEST(Config, ARestoreNamesItsBackup) {
   EXPECT_EQ(Parse({"restore"}).exit_status, 2);
   const ParsedCommandLine joining = Parse({"restore", "monday", "--node-id", "4", "--join", "a:1"});
   EXPECT_EQ(joining.exit_status, 2);
-  EXPECT_THAT(joining.text, HasSubstr("not with restore"));
+  EXPECT_THAT(joining.text, HasSubstr("cannot be used with restore"));
   EXPECT_THAT(Parse({"restore", "--help"}).text, HasSubstr("the same file for every node"));
 }
 
@@ -96,6 +98,40 @@ TEST(Config, HelpAndVersionLeaveWithZero) {
   EXPECT_THAT(version.text, HasSubstr(kVersion));
 }
 
+TEST(Config, HelpFitsEightyColumns) {
+  const std::vector<std::string> commands[] = {
+      {"--help"}, {"restore", "--help"}, {"salvage", "--help"}, {"certificates", "--help"}};
+  for (const std::vector<std::string>& command : commands) {
+    const ParsedCommandLine help = Parse(command);
+    EXPECT_EQ(help.exit_status, 0) << help.text;
+    std::istringstream lines(help.text);
+    for (std::string line; std::getline(lines, line);) EXPECT_LE(line.size(), 80u) << line;
+  }
+}
+
+TEST(Config, HelpListsCommonFlagsFirstWithDefaultsAndVariables) {
+  const std::string help = Parse({"--help"}).text;
+  size_t position = 0;
+  for (const char* const part :
+       {"\nCommands:\n", "\nCommon options:\n", "\n  --data-dir DIR", "LOCKD_DATA_DIR",
+        "[default: ./lockd-data]", "\n  --log-level ", "\nTLS:\n", "\n  --authority, --cacert FILE",
+        "\nStorage:\n", "\nExit status:\n"}) {
+    position = help.find(part, position);
+    ASSERT_NE(position, std::string::npos) << part << " is missing or out of order in\n" << help;
+  }
+}
+
+TEST(Config, CacertAndCertAreSynonyms) {
+  const ParsedCommandLine parsed = Parse({"--cacert", "ca.crt", "--cert=n.crt", "--key", "n.key"});
+  ASSERT_TRUE(parsed.run) << parsed.text;
+  EXPECT_EQ(parsed.config.authority, "ca.crt");
+  EXPECT_EQ(parsed.config.certificate, "n.crt");
+  const ParsedCommandLine twice =
+      Parse({"--cacert", "a", "--authority", "b", "--cert", "n.crt", "--key", "n.key"});
+  EXPECT_EQ(twice.exit_status, 2);
+  EXPECT_THAT(twice.text, HasSubstr("--authority"));
+}
+
 struct BadFlags {
   std::vector<std::string> flags;
   std::vector<std::string> message;  // parts of it: the knob, the value, the bound
@@ -115,8 +151,8 @@ TEST(Config, EveryBadKnobIsOneLineThatNamesKnobValueAndBound) {
       {{"--peer-advertise", "0.0.0.0:1"}, {"--peer-advertise", "wildcard"}},
       {{"--peers", "1"}, {"--peers", "ID=HOST:PORT"}},
       {{"--peers", "0=a:1"}, {"--peers", "0=a:1"}},
-      {{"--peers", "1=a:1,1=b:1"}, {"--peers", "node 1 is named twice"}},
-      {{"--peers", "2=a:1,3=b:1"}, {"--peers", "does not name this node, 1"}},
+      {{"--peers", "1=a:1,1=b:1"}, {"--peers", "node 1 is listed twice"}},
+      {{"--peers", "2=a:1,3=b:1"}, {"--peers", "does not include this node, 1"}},
       {{"--peers", "1=a:1,2=a:2,3=a:3,4=a:4,5=a:5,6=a:6,7=a:7,8=a:8,9=a:9,10=a:10"},
        {"--peers", "1 to 9"}},
       {{"--join", "a:1"}, {"--join", "needs --node-id"}},
@@ -180,7 +216,7 @@ TEST(Config, BoundsThemselvesAreAllowed) {
 
 TEST(Config, AnUnknownFlagIsToldWithTheNearestOne) {
   EXPECT_THAT(Parse({"--node_id", "1"}).text,
-              HasSubstr("no flag --node_id; did you mean --node-id?"));
+              HasSubstr("unknown flag --node_id; did you mean --node-id?"));
 }
 
 class Variables : public ::testing::Test {
@@ -197,7 +233,7 @@ class Variables : public ::testing::Test {
     std::vector<std::string> own;
     for (const std::string& warning : Parse({}).warnings) {
       for (const std::string& name : set_) {
-        if (warning.find(name + " ") != std::string::npos) own.push_back(warning);
+        if (warning.find(name + ";") != std::string::npos) own.push_back(warning);
       }
     }
     return own;
@@ -222,9 +258,10 @@ TEST_F(Variables, EmptyOnesAreNotSet) {
 TEST_F(Variables, UnknownOnesAreToldWithTheNearestSetting) {
   Set("LOCKD_NODEID", "3");
   Set("LOCKD_COLOUR", "red");
-  EXPECT_THAT(Warnings(), UnorderedElementsAre(
-                              "the variable LOCKD_NODEID sets nothing; did you mean LOCKD_NODE_ID?",
-                              "the variable LOCKD_COLOUR sets nothing; lockd --help lists all"));
+  EXPECT_THAT(Warnings(),
+              UnorderedElementsAre(
+                  "ignoring the unknown variable LOCKD_NODEID; did you mean LOCKD_NODE_ID?",
+                  "ignoring the unknown variable LOCKD_COLOUR; see lockd --help"));
 }
 
 TEST_F(Variables, ThoseOfOtherProgramsAreNoMistake) {
@@ -243,7 +280,7 @@ TEST_F(Variables, AreNamedWhenTheyAreWrong) {
   EXPECT_THAT(Parse({}).text, StartsWith("lockd: LOCKD_HEARTBEAT: "));
   Set("LOCKD_HEARTBEAT", "50ms");
   Set("LOCKD_PEERS", "2=a:1");
-  EXPECT_THAT(Parse({}).text, StartsWith("lockd: LOCKD_PEERS: does not name this node"));
+  EXPECT_THAT(Parse({}).text, StartsWith("lockd: LOCKD_PEERS: does not include this node"));
 }
 
 }  // namespace

@@ -38,13 +38,13 @@ TEST(PolicyFile, AMistakeIsRefusedWithItsLine) {
   for (int i = 0; i < 100'000; ++i) deep += "a.";
   const std::vector<std::pair<std::string, std::string>> errors = {
       {"", "p: has no [[rule]]"},
-      {rule + "names = [b]", "p:4: this is not TOML"},
-      {rule + "[[ ", "p:4: this is not TOML"},
-      {rule + "[[rules]]", "p:4: no key \"rules\""},
-      {rule + "name = ['b']", "p:4: no key \"name\""},
-      {rule + "names = [1]", "p:4: names must be a list of texts"},
+      {rule + "names = [b]", "p:4: invalid TOML"},
+      {rule + "[[ ", "p:4: invalid TOML"},
+      {rule + "[[rules]]", "p:4: unknown key \"rules\""},
+      {rule + "name = ['b']", "p:4: unknown key \"name\""},
+      {rule + "names = [1]", "p:4: names must be a list of quoted strings"},
       {rule + "names = ['b/*']", "p:4: names are prefixes"},
-      {"[[rule]]\nwho = ['a']\nmay = ['write']", "p:3: no verb \"write\""},
+      {"[[rule]]\nwho = ['a']\nmay = ['write']", "p:3: unknown verb \"write\""},
       {"[[rule]]\nwho = ['a']\nmay = ['lock']", "p:1: [[rule]]: lock needs names"},
       {"[[rule]]\nwho = ['*-a']\nmay = ['policy']", "p:1: [[rule]]: \"*-a\": a * may only"},
       {"[[rule]]\nmay = ['policy']", "p:1: [[rule]]: who names nobody"},
@@ -52,7 +52,7 @@ TEST(PolicyFile, AMistakeIsRefusedWithItsLine) {
       {rule + "[[quota]]\nwho = ['a']\nlocks = -1", "p:6: locks must be a whole number"},
       {rule + "[[token]]\nwho = 'a'\nsha256 = 'secret'", "p:4: [[token]]: sha256 must be"},
       {rule + token + token, "p: the token of a is listed twice"},
-      {deep + "a = 1", "p: is no policy"},
+      {deep + "a = 1", "p: is not a valid policy"},
   };
   for (const auto& [text, why] : errors) {
     EXPECT_THAT(std::string(ParsePolicy("p", text).status().message()), ::testing::StartsWith(why));

@@ -14,7 +14,7 @@ TEST(Reload, NamesWhatWaitsForTheNextStart) {
   EXPECT_TRUE(NeedRestart(running, again).empty());
   again[1].value = "40ms";
   again[2].value = "debug";  // needs no restart
-  EXPECT_THAT(NeedRestart(running, again), ::testing::ElementsAre("heartbeat (50ms, then 40ms)"));
+  EXPECT_THAT(NeedRestart(running, again), ::testing::ElementsAre("heartbeat (50ms -> 40ms)"));
 }
 
 }  // namespace
