@@ -27,14 +27,12 @@ struct LatencyRow {
 // By Latency. Names are never changed: dashboards use them.
 inline constexpr LatencyRow kLatencies[] = {
     {"acquire",
-     "time from a request for a lock to its first answer (granted, queued, refused); "
-     "the leader counts"},
-    {"queue_wait",
-     "time that granted requests have waited for others to let go of the lock; the "
-     "leader counts"},
+     "Seconds from an acquire request to its first reply: granted, queued or refused (leader "
+     "only)"},
+    {"queue_wait", "Seconds that granted requests waited in the lock's queue (leader only)"},
     {"commit",
-     "time from an entry's proposal until it is committed and applied; the leader counts"},
-    {"sync", "time to write to the log and sync the disk"},
+     "Seconds from proposing a log entry until it is committed and applied (leader only)"},
+    {"sync", "Seconds taken to write to the log and sync it to disk"},
 };
 inline constexpr size_t kLatencyCount = std::size(kLatencies);
 

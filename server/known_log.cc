@@ -11,7 +11,7 @@ absl::Status CheckMembersAreKnown(const raft::RecoveredLog& log, const std::stri
     return storage::MakeFailure(
         storage::Failure::kUnusable,
         absl::StrCat(wal_path, ": entry ", entry.index,
-                     " changes the members in a way that this version does not know; use the lockd "
+                     " is a membership change that this version does not support; use the lockd "
                      "version that wrote it, or a newer one"));
   }
   return absl::OkStatus();

@@ -16,9 +16,8 @@ constexpr char kTempName[] = "members.tmp";
 constexpr char kJoin[] = "join ";
 constexpr char kRestored[] = "restored ";
 constexpr char kMend[] =
-    "write back, as one line, the --peers of the cluster's first start, or `join HOST:PORT` if "
-    "this "
-    "node was started with --join";
+    "recreate the file with one line: the --peers value of the cluster's first start, or `join "
+    "HOST:PORT` if this node was started with --join";
 
 absl::StatusOr<Origin> ParseOrigin(absl::string_view line) {
   Origin origin;
@@ -56,7 +55,7 @@ absl::StatusOr<Origin> ChooseOrigin(const Config& config, absl::StatusOr<Origin>
   if (absl::IsNotFound(written.status())) {
     return absl::DataLossError(
         absl::StrCat(std::string(written.status().message()),
-                     " at offset 0: missing beside a log that is not empty; ", kMend));
+                     " at offset 0: the file is missing, but the log is not empty; ", kMend));
   }
   // The member that was asked first may be gone since.
   if (written.ok() && written->joins() && config.join) return OriginOf(config);
@@ -95,7 +94,7 @@ absl::StatusOr<Origin> ReadMembersFile(storage::FileSystem* file_system,
     if (origin.ok()) return origin;
   }
   return absl::DataLossError(
-      absl::StrCat(path, " at offset 0: not a list of founders and not `join`; ", kMend));
+      absl::StrCat(path, " at offset 0: expected a list of initial members or `join`; ", kMend));
 }
 
 }  // namespace lockd

@@ -128,7 +128,7 @@ std::optional<Exit> Server::Start() {
   for (const std::string& note : opened->log.notes) LogWarning(note);
   for (const std::string& note : opened->notes) LogInfo(note);
   if (opened->log.tail_was_torn)
-    LogWarning("the last write before the stop was cut off; it had not been acknowledged");
+    LogWarning("discarded an incomplete write at the end of the log; it had not been acknowledged");
 
   absl::StatusOr<Origin> origin = StartingOrigin(opened->log);
   if (!origin.ok()) {
@@ -184,14 +184,15 @@ void Server::WarnOfOpenPorts() const {
   if (!config_.certificate.empty()) {
     if (config_.tls == "optional") {
       LogWarning(
-          "--tls optional: plain connections are accepted, too, so nothing is protected yet");
+          "--tls optional: connections without TLS are also accepted, so the cluster is not "
+          "protected yet");
     }
     return;
   }
   if (runner_->client_listener().is_loopback() && runner_->peer_listener().is_loopback()) return;
   LogWarning(
-      "without TLS, whoever reaches these ports can take locks and join the cluster: keep them in "
-      "a trusted network, or use --certificate (lockd certificates --help)");
+      "without TLS, anyone who can reach these ports can take locks and join the cluster; keep "
+      "them on a trusted network, or use --certificate (see lockd certificates --help)");
 }
 
 std::optional<Exit> Server::Listen(const DescriptorBudget& descriptors) {
@@ -254,15 +255,14 @@ absl::StatusOr<Origin> Server::StartingOrigin(const storage::OpenedLog& opened) 
     const absl::Status status = WriteMembersFile(&file_system_, directory_->path(), *origin);
     if (!status.ok()) return status;
   } else if (config_.join && !origin->joins()) {
-    LogInfo(
-        "--join is ignored: this directory belongs to a cluster already, which it helped to form");
+    LogInfo("--join is ignored: this directory already belongs to an initial member of a cluster");
   } else if (config_.peers_given && origin->founders != config_.peers) {
-    LogInfo(absl::StrCat("this directory ",
-                         origin->joins() ? std::string("has joined a cluster")
-                                         : absl::StrCat("formed a cluster with the nodes ",
-                                                        FormatPeers(origin->founders)),
-                         ": its log says who the members are, and --peers only where they may be "
-                         "found"));
+    LogInfo(absl::StrCat(
+        "this directory ",
+        origin->joins()
+            ? std::string("has joined a cluster")
+            : absl::StrCat("formed a cluster with the nodes ", FormatPeers(origin->founders)),
+        ": the membership comes from its log, and --peers is used only to locate members"));
   }
   return origin;
 }
@@ -320,7 +320,7 @@ std::optional<Exit> Server::MakeRoom() {
   }
   if (!moved.ok()) return StorageExit(moved.status());
   LogWarning(absl::StrCat("--rejoin: ", config_.data_dir, " is now ", moved->to, " (", moved->owner,
-                          "); node ", config_.node_id, " begins with an empty one"));
+                          "); node ", config_.node_id, " starts with an empty data directory"));
   return std::nullopt;
 }
 
@@ -330,7 +330,7 @@ void Server::SetAside(raft::Index last_right) {
       storage::SetAsideSnapshots(&file_system_, directory_->snapshots_path(), last_right);
   if (!paths.ok()) LogWarning(std::string(paths.status().message()));
   for (const std::string& path : paths.value_or(std::vector<std::string>())) {
-    LogWarning(absl::StrCat("set aside, as the state in it may be wrong: ", path));
+    LogWarning(absl::StrCat("set aside a snapshot whose state may be corrupt: ", path));
   }
 }
 

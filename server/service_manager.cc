@@ -43,7 +43,8 @@ ServiceManager::ServiceManager(boost::asio::io_context* io, const ServiceManager
     : socket_(*io), timer_(*io), pause_(options.watchdog / 2) {
   if (options.socket.empty()) return;
   if (!IsSocketName(options.socket)) {
-    LogWarning(absl::StrCat("NOTIFY_SOCKET is ignored, as it names no socket: ", options.socket));
+    LogWarning(
+        absl::StrCat("ignoring NOTIFY_SOCKET, which is not a valid socket name: ", options.socket));
     return;
   }
   std::string name = options.socket;
@@ -53,7 +54,7 @@ ServiceManager::ServiceManager(boost::asio::io_context* io, const ServiceManager
   socket_.open({}, error);
   if (!error) socket_.non_blocking(true, error);
   if (error) {
-    LogWarning(absl::StrCat("the service manager hears nothing of this node: ", error.message()));
+    LogWarning(absl::StrCat("cannot send notifications to the service manager: ", error.message()));
     return;
   }
   if (pause_.count() > 0) Beat();

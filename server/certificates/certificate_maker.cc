@@ -98,9 +98,9 @@ absl::StatusOr<CertifiedKey> MakeCertificate(const CertificateRequest& request,
   constexpr size_t kCommonNameBytesMax = 64;  // the X.509 limit
   const std::string& name = request.common_name;
   if (name.empty() || name.size() > kCommonNameBytesMax) {
-    return absl::InvalidArgumentError(absl::StrCat("\"", EscapeName(name), "\" has ", name.size(),
-                                                   " bytes; the name in a certificate has 1..",
-                                                   kCommonNameBytesMax));
+    return absl::InvalidArgumentError(absl::StrCat(
+        "\"", EscapeName(name), "\" has ", name.size(),
+        " bytes; the length of a certificate name must be in 1..", kCommonNameBytesMax));
   }
   const Key key(EVP_EC_gen("P-256"));
   const Certificate certificate(X509_new());
@@ -116,7 +116,7 @@ absl::StatusOr<CertifiedKey> MakeCertificate(const CertificateRequest& request,
     ERR_clear_error();
     if (issuer == nullptr || issuer_key == nullptr ||
         X509_check_private_key(issuer.get(), issuer_key.get()) != 1) {
-      return absl::InvalidArgumentError("the authority's certificate and key do not fit together");
+      return absl::InvalidArgumentError("the CA certificate does not match the CA key");
     }
   }
   X509* const signer = is_authority ? made : issuer.get();

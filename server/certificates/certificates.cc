@@ -73,8 +73,7 @@ class Folder {
     if (has_certificate == fs::exists(Key(name))) return !has_certificate;
     return absl::FailedPreconditionError(
         absl::StrCat((has_certificate ? Key(name) : Certificate(name)).string(),
-                     " is missing, and the file that belongs to it is there: bring it back, or "
-                     "remove ",
+                     " is missing, but the other file of the pair exists; restore it, or remove ",
                      (has_certificate ? Certificate(name) : Key(name)).string()));
   }
   // Writes the key first, because a certificate is useless without its key.
@@ -114,8 +113,8 @@ absl::Status CheckClientName(const std::string& name) {
   if (!is_plain || name == "node" || name == "authority") {
     return absl::InvalidArgumentError(
         absl::StrCat("--clients: \"", EscapeName(name),
-                     "\" cannot be the name of a client: write letters, digits, - _ . @, and "
-                     "neither node nor authority"));
+                     "\" is not a valid client name; use letters, digits and - _ . @ (node and "
+                     "authority are reserved)"));
   }
   return absl::OkStatus();
 }
@@ -125,9 +124,9 @@ absl::Status CheckHost(const std::string& host) {
     return absl::ascii_isalnum(static_cast<unsigned char>(c)) || absl::StrContains("-_.:*", c);
   });
   if (is_plain) return absl::OkStatus();
-  return absl::InvalidArgumentError(absl::StrCat("--hosts: \"", EscapeName(host),
-                                                 "\" is no host name and no address; no port "
-                                                 "belongs here"));
+  return absl::InvalidArgumentError(
+      absl::StrCat("--hosts: \"", EscapeName(host),
+                   "\" is not a host name or IP address; give it without a port"));
 }
 
 // Fails if the existing node.crt does not cover all `hosts`. The file is never replaced, so
@@ -138,8 +137,8 @@ absl::Status CheckNodeHosts(const Folder& folder, const std::vector<std::string>
   for (const std::string& host : hosts) {
     if (tls::IsCertificateFor(node->certificate, host)) continue;
     return absl::FailedPreconditionError(absl::StrCat(
-        folder.Certificate("node").string(), " exists and is not for ", host,
-        ": to have another made, for all hosts in --hosts, move node.crt and node.key away first"));
+        folder.Certificate("node").string(), " exists but is not valid for ", host,
+        "; move node.crt and node.key away, then run this again with all hosts in --hosts"));
   }
   return absl::OkStatus();
 }
@@ -189,11 +188,12 @@ absl::StatusOr<std::string> WriteCertificates(const CertificatesOptions& options
   // Sync even if no file was created: an earlier run may have been interrupted before its sync.
   if (status.ok()) status = SyncFolder(options.directory);
   if (!status.ok()) return status;
-  if (made.empty()) return absl::StrCat("nothing is missing in ", options.directory, "\n");
-  return absl::StrCat("made in ", options.directory, ": ", absl::StrJoin(made, ", "),
-                      " (.crt and .key)\nnodes: authority.crt, node.crt, node.key; clients: "
-                      "authority.crt and their own two; keep authority.key on no machine of the "
-                      "cluster\n");
+  if (made.empty())
+    return absl::StrCat("all certificates already exist in ", options.directory, "\n");
+  return absl::StrCat(
+      "created in ", options.directory, ": ", absl::StrJoin(made, ", "),
+      " (.crt and .key)\nEach node needs authority.crt, node.crt and node.key.\nEach client needs "
+      "authority.crt and its own .crt and .key.\nKeep authority.key off the cluster's machines.\n");
 }
 
 }  // namespace lockd

@@ -36,7 +36,7 @@ std::string BytesOf(Response response, bool has_body, bool keep_alive) {
   message.set("X-Content-Type-Options", "nosniff");
   if (response.status == 401) {
     message.set(beast::http::field::www_authenticate,
-                R"(Basic realm="lockd: your token is the password")");
+                R"(Basic realm="lockd: enter your access token as the password")");
   }
   if (response.status == 405) message.set(beast::http::field::allow, "GET, HEAD");
   if (!response.next.empty()) {
@@ -91,9 +91,8 @@ asio::awaitable<void> ServeConnection(asio::ip::tcp::socket socket,
     Response response;
     const auto& request = parser.get();
     if (error) {
-      response =
-          Refusal(400, error == beast::http::error::header_limit ? "the request is too large"
-                                                                 : "this is no HTTP request");
+      response = Refusal(400, error == beast::http::error::header_limit ? "the request is too large"
+                                                                        : "malformed HTTP request");
     } else if (site == nullptr) {
       response = Refusal(503, "too many connections to this port; try again later");
     } else {

@@ -59,13 +59,13 @@ void AddHistogram(const LatencyRow& row, const LatencyHistogram& histogram, std:
 void AddFollowers(const node::Diagnostics& diagnostics, std::string* text) {
   if (diagnostics.followers.empty()) return;
   AddHead("lockd_follower_lag_entries", "gauge",
-          "log entries that another member does not have yet; the leader knows", text);
+          "Number of log entries that a follower is behind the leader (leader only)", text);
   for (const node::FollowerLag& follower : diagnostics.followers) {
     absl::StrAppend(text, "lockd_follower_lag_entries{node_id=\"", follower.node_id, "\"} ",
                     follower.entries, "\n");
   }
   AddHead("lockd_follower_connected", "gauge",
-          "whether another member has answered the leader lately; the leader knows", text);
+          "1 if a follower has recently responded to the leader, else 0 (leader only)", text);
   for (const node::FollowerLag& follower : diagnostics.followers) {
     absl::StrAppend(text, "lockd_follower_connected{node_id=\"", follower.node_id, "\"} ",
                     follower.is_connected ? 1 : 0, "\n");
@@ -87,15 +87,18 @@ std::string PrometheusName(const Metric& metric) {
 
 std::string MetricsText(const pb::StatusReply& status, const node::Diagnostics& diagnostics) {
   std::string text;
-  AddHead("lockd_info", "gauge", "always 1; who this node is", &text);
+  AddHead("lockd_info", "gauge",
+          "Always 1; the labels give the node ID, the cluster name and the version", &text);
   absl::StrAppend(&text, "lockd_info{node_id=\"", status.node_id(), "\",cluster_name=\"",
                   LabelValue(status.cluster_name()), "\",version=\"", LabelValue(status.version()),
                   "\"} 1\n");
-  AddGauge("lockd_is_leader", "whether this node leads", status.role() == "leader" ? 1 : 0, &text);
-  AddGauge("lockd_has_leader", "whether this node leads or knows who does",
+  AddGauge("lockd_is_leader", "1 if this node is the leader, else 0",
+           status.role() == "leader" ? 1 : 0, &text);
+  AddGauge("lockd_has_leader", "1 if this node is the leader or knows the leader, else 0",
            status.leader_id() != 0 ? 1 : 0, &text);
   AddGauge("lockd_disk_is_low",
-           "whether the disk has less than its reserve; such a leader takes no new work",
+           "1 if free disk space is below --disk-reserve, else 0; a leader then refuses new "
+           "sessions and acquires",
            status.disk_is_low() ? 1 : 0, &text);
   ReadMetrics(status, [&text](absl::string_view name, uint64_t value) {
     const auto* const metric = std::find_if(std::begin(kMetrics), std::end(kMetrics),

@@ -34,7 +34,7 @@ asio::awaitable<QueryResult> NodeQuerier::Query(node::Credentials asker, Opcode 
   waiting_.erase(id);
   if (waiting.answer) co_return *std::move(waiting.answer);
   co_return QueryResult{.reply = absl::DeadlineExceededError(absl::StrCat(
-                            "the node has not answered within ", timeout_.count(), " ms")),
+                            "the node did not respond within ", timeout_.count(), " ms")),
                         .diagnostics = {}};
 }
 

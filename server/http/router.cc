@@ -19,7 +19,8 @@ namespace lockd::http {
 namespace {
 
 constexpr char kPages[] =
-    "there are /, /health, /health/live, /metrics, /locks?prefix=PREFIX and /explain/NAME";
+    "the available pages are /, /health, /health/live, /metrics, /locks?prefix=PREFIX and "
+    "/explain/NAME";
 
 int HexDigit(char c) {
   if (c >= '0' && c <= '9') return c - '0';
@@ -52,8 +53,9 @@ std::variant<Route, Response> WithName(Page page, absl::string_view encoded, siz
   absl::StatusOr<std::string> name = UnescapeName(*decoded);
   if (!name.ok()) return Refusal(400, name.status().message());
   if (name->size() < bytes_min || name->size() > kLockNameBytesMax) {
-    return Refusal(400, absl::StrCat("the name has ", name->size(), " bytes, allowed are ",
-                                     bytes_min, "..", kLockNameBytesMax));
+    return Refusal(400,
+                   absl::StrCat("the name has ", name->size(), " bytes; its length must be in ",
+                                bytes_min, "..", kLockNameBytesMax));
   }
   return Route{.page = page, .text = *std::move(name)};
 }
@@ -67,7 +69,9 @@ std::variant<Route, Response> LocksRoute(absl::string_view query) {
     if (field.first == "prefix") {
       prefix = field.second;
     } else if (field.first != "cursor" || !absl::SimpleAtoi(field.second, &cursor)) {
-      return Refusal(400, "/locks takes prefix=PREFIX, and cursor=N as an answer names it");
+      return Refusal(400,
+                     "/locks accepts only prefix=PREFIX and cursor=N; take N from the Link header "
+                     "of the previous response");
     }
   }
   std::variant<Route, Response> route = WithName(Page::kLocks, prefix, 0);
@@ -79,7 +83,7 @@ std::variant<Route, Response> LocksRoute(absl::string_view query) {
 
 std::variant<Route, Response> FindRoute(absl::string_view method, absl::string_view target) {
   if (method != "GET" && method != "HEAD") {
-    return Refusal(405, "this port only shows things: GET and HEAD are allowed");
+    return Refusal(405, "this port is read-only; use GET or HEAD");
   }
   const std::pair<absl::string_view, absl::string_view> parts =
       absl::StrSplit(target, absl::MaxSplits('?', 1));

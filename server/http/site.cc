@@ -45,7 +45,8 @@ template <typename Reply>
 absl::StatusOr<Reply> Parsed(const QueryResult& answer) {
   if (!answer.reply.ok()) return answer.reply.status();
   Reply reply;
-  if (!reply.ParseFromString(*answer.reply)) return absl::InternalError("a malformed reply");
+  if (!reply.ParseFromString(*answer.reply))
+    return absl::InternalError("the node sent a malformed reply");
   return reply;
 }
 

@@ -64,8 +64,8 @@ void StartLog(bool json, const std::string& level, NodeId node) {
            : "%Y-%m-%d %H:%M:%S.%e %l: %v";
   const auto formatter = std::make_shared<spdlog::pattern_formatter>(pattern);
   g_writer = new LogWriter(STDERR_FILENO, kWaitingBytesMax, [formatter](uint64_t lines) {
-    const std::string text = Shown(absl::StrCat(
-        lines, " lines of this log are missing here: whoever reads it had stopped reading"));
+    const std::string text = Shown(
+        absl::StrCat(lines, " log lines were dropped here because the log's reader had stalled"));
     spdlog::memory_buf_t line;
     formatter->format(spdlog::details::log_msg("lockd", spdlog::level::warn, text), line);
     return std::string(line.data(), line.size());

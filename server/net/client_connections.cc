@@ -35,7 +35,7 @@ void ClientConnections::Admit(SecuredSocket socket) {
   if (*open_sockets_ >= limits_.connections_max) {
     reason.set_code(pb::ERROR_CODE_RESOURCE_EXHAUSTED);
     reason.set_message(absl::StrCat("this node serves at most ", limits_.connections_max,
-                                    " client connections; try another node, or again later"));
+                                    " client connections; try another node, or retry later"));
   } else if (handshakes_ != nullptr && socket.codec == nullptr &&
              !handshakes_->settings().accepts_plain) {
     reason.set_code(pb::ERROR_CODE_PROTOCOL);
@@ -47,8 +47,8 @@ void ClientConnections::Admit(SecuredSocket socket) {
     reason.set_code(pb::ERROR_CODE_PROTOCOL);
     reason.set_message(
         "this node serves only clients with a certificate: give --certificate and --key, or set "
-        "LOCKD_CERTIFICATE and LOCKD_KEY (for a token alone, lockd needs --client-certificates "
-        "optional)");
+        "LOCKD_CERTIFICATE and LOCKD_KEY (to accept an access token alone, lockd needs "
+        "--client-certificates optional)");
   }
   if (!reason.message().empty()) {
     Refuse(std::move(socket), reason);

@@ -26,7 +26,7 @@ using boost::system::error_code;
 namespace {
 
 absl::Status TooMany() {
-  return absl::ResourceExhaustedError("too many TLS handshakes are under way");
+  return absl::ResourceExhaustedError("too many TLS handshakes are in progress");
 }
 
 }  // namespace
@@ -363,7 +363,8 @@ void Handshakes::NoteFailure(const std::string& address, const absl::Status& sta
   silent_until_ = now + kNotePause;
   const uint64_t untold = std::exchange(untold_failures_, 0);
   on_note_({true,
-            absl::StrCat("no TLS with ", address, ": it ", std::string(status.message()),
+            absl::StrCat("TLS handshake with ", address, " failed: the peer ",
+                         std::string(status.message()),
                          untold == 0 ? "" : absl::StrCat(" (and ", untold, " more)")),
             {{"peer", address}, {"reason", std::string(status.message())}}});
 }

@@ -30,7 +30,7 @@ absl::Status NameFailure(const HostPort& address, const error_code& error) {
     return absl::UnavailableError(what + error.message());
   }
   return absl::UnavailableError(
-      what + "no name server answers (start again when one does, or listen on a numeric address)");
+      what + "no name server responds (restart lockd when DNS works, or listen on an IP address)");
 }
 
 }  // namespace

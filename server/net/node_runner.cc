@@ -361,7 +361,7 @@ void NodeRunner::RefreshMetrics() {
 
 void NodeRunner::OnDiskMeasured(const absl::StatusOr<uint64_t>& free_bytes) {
   if (!free_bytes.ok()) {
-    callbacks_.on_note({true, absl::StrCat("the free space of the disk is not known: ",
+    callbacks_.on_note({true, absl::StrCat("cannot measure the free disk space: ",
                                            std::string(free_bytes.status().message()))});
     return;
   }

@@ -135,9 +135,10 @@ void PeerTransport::CloseAll() {
 
 void PeerTransport::OnConnectionFrame(FrameConnection& connection, const FrameView& frame) {
   if (frame.header.opcode == Opcode::kHello && IsImpostor(connection.tls_peer(), frame)) {
-    OnConnectionGarbage(connection, absl::PermissionDeniedError(absl::StrCat(
-                                        "this is the certificate of node ",
-                                        connection.tls_peer()->node_id(), ", not of yours")));
+    OnConnectionGarbage(connection,
+                        absl::PermissionDeniedError(absl::StrCat(
+                            "the peer presented the certificate of node ",
+                            connection.tls_peer()->node_id(), ", but claims another node ID")));
     return;
   }
   node_->OnPeerFrame(PeerLinkId(connection.id()), frame);

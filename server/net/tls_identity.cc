@@ -71,7 +71,9 @@ void TlsIdentity::OnRead(Reading reading, bool is_requested) {
     const std::string error_text(reading.status.message());
     const bool is_known = error_text == last_error_;
     if (is_requested || (is_known && !is_told_)) {
-      on_note_({true, absl::StrCat("the certificates stay as they were: ", error_text)});
+      on_note_(
+          {true, absl::StrCat("cannot reload the TLS files, so the previous ones stay in use: ",
+                              error_text)});
       is_told_ = true;
     } else if (!is_known) {
       is_told_ = false;
@@ -83,7 +85,7 @@ void TlsIdentity::OnRead(Reading reading, bool is_requested) {
   if (reading.context == nullptr) return;
   Use(std::move(reading.context));
   texts_ = std::move(reading.texts);
-  on_note_({false, absl::StrCat("new connections use the changed certificate ",
+  on_note_({false, absl::StrCat("reloaded the TLS files; new connections use the certificate ",
                                 settings_.files.certificate)});
 }
 

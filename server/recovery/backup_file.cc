@@ -18,7 +18,7 @@ absl::Status BackupFile::CheckPath(FileSystem* file_system, const std::string& p
   const absl::StatusOr<bool> parent_is_directory = file_system->IsDirectory(parent);
   if (!parent_is_directory.ok()) return parent_is_directory.status();
   if (!*parent_is_directory) {
-    return absl::FailedPreconditionError(absl::StrCat(parent, " is no directory"));
+    return absl::FailedPreconditionError(absl::StrCat(parent, " is not a directory"));
   }
   const absl::StatusOr<bool> is_directory = file_system->IsDirectory(path);
   if (absl::IsNotFound(is_directory.status())) return absl::OkStatus();
@@ -71,7 +71,8 @@ absl::StatusOr<LoadedSnapshot> BackupFile::Verify() {
   writer_->file()->DropCache();
   absl::StatusOr<LoadedSnapshot> loaded = LoadSnapshotFile(file_system_, temp_path_);
   if (loaded.ok() && loaded->id != writer_->id()) {
-    return absl::DataLossError(absl::StrCat(temp_path_, " is not what was written to it"));
+    return absl::DataLossError(absl::StrCat(
+        temp_path_, " failed verification: it differs from the data that was written"));
   }
   writer_.reset();
   return loaded;
@@ -85,9 +86,9 @@ absl::Status BackupFile::Keep() {
   if (absl::Status status = file_system_->Rename(temp_path_, path_); !status.ok()) return status;
   is_kept_ = true;
   if (absl::Status status = file_system_->SyncDirectory(storage::ParentPath(path_)); !status.ok()) {
-    return absl::Status(
-        status.code(),
-        absl::StrCat(path_, " is whole, but may not outlive a loss of power: ", status.message()));
+    return absl::Status(status.code(),
+                        absl::StrCat(path_, " is complete, but may not survive a power failure: ",
+                                     status.message()));
   }
   return absl::OkStatus();
 }

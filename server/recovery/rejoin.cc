@@ -53,7 +53,7 @@ absl::Status CheckIsThere(storage::FileSystem* file_system, const std::string& p
   if (absl::IsNotFound(is_directory.status())) {
     return absl::InvalidArgumentError(
         absl::StrCat("--rejoin: ", path,
-                     " does not exist, so there is nothing to move aside; start without it"));
+                     " does not exist, so there is nothing to move aside; start without --rejoin"));
   }
   if (!is_directory.ok() || !*is_directory) {
     return MakeFailure(Failure::kUnusable, absl::StrCat(path, " is not a directory"));
@@ -62,8 +62,9 @@ absl::Status CheckIsThere(storage::FileSystem* file_system, const std::string& p
   if (std::all_of(names.begin(), names.end(), [](const auto& name) {
         return name == "lock" || storage::IsOfFileSystem(name);
       })) {
-    return absl::InvalidArgumentError(absl::StrCat(
-        "--rejoin: ", path, " is empty, so there is nothing to move aside; start without it"));
+    return absl::InvalidArgumentError(
+        absl::StrCat("--rejoin: ", path,
+                     " is empty, so there is nothing to move aside; start without --rejoin"));
   }
   if (!LooksLikeOurs(file_system, path)) {
     return MakeFailure(Failure::kUnusable,
@@ -87,7 +88,7 @@ absl::Status CheckOwner(const storage::Identity& owner, const std::string& path,
   if (owner.node_id != id) return absl::OkStatus();
   return absl::InvalidArgumentError(absl::StrCat(
       "--rejoin: ", path, " is the directory of node ", id,
-      " itself. Ids are never used twice: remove this member (lockctl member remove ", id,
+      " itself. Node IDs cannot be reused: remove this member (lockctl member remove ", id,
       "), add a new one (lockctl member add), and start with the id that it prints. If node ", id,
       " is that new member, it has joined already: start without --rejoin"));
 }
@@ -136,15 +137,15 @@ absl::StatusOr<MovedAside> MoveAside(storage::FileSystem* file_system, const std
   while (stem.size() > 1 && stem.back() == '/') stem.remove_suffix(1);
   MovedAside moved{.to = FreeName(file_system, absl::StrCat(stem, ".old-", time)), .owner = {}};
   moved.owner = owner.node_id.is_zero() ? "its owner cannot be read"
-                                        : absl::StrCat("it was of node ", owner.node_id,
+                                        : absl::StrCat("it belonged to node ", owner.node_id,
                                                        ", incarnation ", owner.incarnation);
   absl::Status status = file_system->Rename(path, moved.to);
   if (!status.ok()) {
     return MakeFailure(
         Failure::kUnusable,
         absl::StrCat("--rejoin: ", path, " cannot be moved to ", moved.to, ": ", status.message(),
-                     "; move what is in it elsewhere, also within it if it is a mount point, and "
-                     "start without --rejoin"));
+                     "; move its contents elsewhere (into a subdirectory if it is a mount point), "
+                     "and start without --rejoin"));
   }
   status = file_system->SyncDirectory(storage::ParentPath(moved.to));
   if (!status.ok()) {

@@ -29,7 +29,7 @@ absl::Status CheckIsEmpty(storage::FileSystem* file_system, const std::string& d
   if (std::all_of(names->begin(), names->end(), storage::IsOfFileSystem)) return absl::OkStatus();
   return MakeFailure(Failure::kUnusable,
                      absl::StrCat(directory,
-                                  " is not empty: a restore makes a new data directory; give "
+                                  " is not empty: a restore creates a new data directory; give "
                                   "another --data-dir, or move this one away first"));
 }
 
@@ -55,10 +55,10 @@ std::string Report(const Config& config, const std::string& file, const LoadedSn
       backup.id.base.index, ", ", database.lock_count(), " held locks\n",
       database.lock_count() == 0
           ? ""
-          : absl::StrCat("They cannot be acquired for ",
+          : absl::StrCat("These locks cannot be acquired for ",
                          FormatDurationMs(delayed_until - database.time()),
-                         " from the founding on, for "
-                         "their owners may not know yet that all sessions have ended\n"),
+                         " after the new cluster starts, because their holders may not know yet "
+                         "that all sessions have ended\n"),
       "Restore the same file for each of the nodes ", FormatPeers(config.peers),
       ", then start them all: lockd --node-id ", config.node_id, " --cluster-name ",
       config.cluster_name, " --data-dir ", config.data_dir, " --client-listen ",
@@ -78,8 +78,8 @@ absl::StatusOr<std::string> Restore(storage::FileSystem* file_system, const Conf
   if (old_cluster.is_zero()) {
     return MakeFailure(Failure::kUnusable,
                        absl::StrCat(file,
-                                    ": is no backup of a cluster, but what a restore made of "
-                                    "one; give the backup itself"));
+                                    ": this snapshot was created by a restore and is not a backup; "
+                                    "give the original backup file"));
   }
   if (absl::Status status = CheckIsEmpty(file_system, config.data_dir); !status.ok()) return status;
   const absl::StatusOr<storage::DataDirectory> directory = storage::DataDirectory::Open(

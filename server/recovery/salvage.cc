@@ -46,7 +46,7 @@ absl::StatusOr<storage::OpenedStorage> OpenAsItsNode(FileSystem* file_system,
                                                      const storage::DataDirectory& directory) {
   const auto no_log = [&directory] {
     return MakeFailure(Failure::kUnusable,
-                       absl::StrCat(directory.path(), " holds no log of a node"));
+                       absl::StrCat(directory.path(), " does not contain a node's log"));
   };
   if (absl::IsNotFound(file_system->IsDirectory(directory.wal_path()).status())) return no_log();
   const absl::StatusOr<std::optional<storage::Recovery>> found =
@@ -139,14 +139,14 @@ absl::StatusOr<std::string> Salvage(FileSystem* file_system, const std::string& 
       !status.ok()) {
     return MakeFailure(Failure::kWriteFailed, status.message());
   }
-  return absl::StrCat("saved what node ", head.identity.node_id, " of cluster ",
-                      head.identity.cluster_name, " (", head.identity.cluster_id, ") has, in ",
-                      file, ": entry ", base.index, " of term ", base.term, ", of which ",
-                      log.hard_state().commit, " are known to be committed; ",
-                      (*database)->lock_count(), " held locks, ", (*database)->session_count(),
-                      " sessions, digest ", state::ToText((*database)->digest()), "\n",
-                      "Make a new cluster of it: lockd restore --help. Never start a node of the "
-                      "old cluster again\n");
+  return absl::StrCat(
+      "saved the state of node ", head.identity.node_id, " of cluster ", head.identity.cluster_name,
+      " (", head.identity.cluster_id, ") to ", file, ": entry ", base.index, " of term ", base.term,
+      ", of which ", log.hard_state().commit, " are known to be committed; ",
+      (*database)->lock_count(), " held locks, ", (*database)->session_count(),
+      " sessions, digest ", state::ToText((*database)->digest()), "\n",
+      "To create a new cluster from it, see lockd restore --help. Never start a node of the "
+      "old cluster again\n");
 }
 
 }  // namespace lockd

@@ -19,11 +19,12 @@ using storage::SnapshotDamage;
 using storage::SnapshotOutline;
 using storage::SnapshotVerifier;
 
-constexpr char kMend[] = "; take another copy of it, or another snapshot";
+constexpr char kMend[] = "; use another copy of the file, or another snapshot";
 
 absl::Status Damaged(const std::string& path, const SnapshotDamage& damage) {
-  return MakeFailure(Failure::kDamaged, absl::StrCat(path, " at offset ", damage.offset,
-                                                     ": no whole snapshot: ", damage.what, kMend));
+  return MakeFailure(Failure::kDamaged,
+                     absl::StrCat(path, " at offset ", damage.offset,
+                                  ": incomplete or damaged snapshot: ", damage.what, kMend));
 }
 
 absl::Status Unreadable(const std::string& path, const absl::Status& status) {
@@ -54,14 +55,15 @@ absl::StatusOr<SnapshotOutline> ReadOutline(File* file, const std::string& path)
       break;
   }
   return Newer(path, absl::StrCat("a snapshot file of version ", outline->version,
-                                  ", this build knows ", storage::kSnapshotVersion));
+                                  ", but this build supports version ", storage::kSnapshotVersion));
 }
 
 // The content's own bytes are whole where this is called, but not yet known to be all there.
 absl::Status RefusedContent(const std::string& path, const absl::Status& status) {
   if (absl::IsFailedPrecondition(status)) return Newer(path, status.message());
   return MakeFailure(Failure::kDamaged,
-                     absl::StrCat(path, ": its content is no state: ", status.message(), kMend));
+                     absl::StrCat(path, ": the snapshot does not contain a valid state: ",
+                                  status.message(), kMend));
 }
 
 }  // namespace

@@ -27,8 +27,7 @@
 namespace lockd::e2e {
 namespace {
 
-// Recovery takes at most 1 s on an idle machine. After a 16 s cut, the old connections would need 9
-// s.
+// Recovery takes at most 1 s on an idle machine. Old connections would need 9 s after a 16 s cut.
 constexpr milliseconds kSoon{4'000};
 
 std::vector<int64_t> CutsMs() {

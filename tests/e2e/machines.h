@@ -8,7 +8,7 @@
 // With a delay, each machine's link passes through a `wirefilter` process that holds packets back,
 // so the kernel does not need `netem`.
 //
-// Each machine and the router is a network namespace. The thread that creates this object stays in
+// The machines and the router are network namespaces. The thread that creates this object stays in
 // the router's namespace until the object is destroyed. The namespaces are anonymous, so they
 // disappear with their last process however the test ends. Requires root, `ip` and `nft`; a delay
 // also requires /dev/net/tun and `wirefilter`.

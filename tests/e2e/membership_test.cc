@@ -287,7 +287,7 @@ TEST(Membership, ADamagedReplicaComesBackAsANewMemberAndItsOldDirectoryStays) {
   under_old_id.push_back("--rejoin");
   const testing::ProcessResult refused = testing::RunProcess("lockd", under_old_id);
   EXPECT_EQ(refused.exit_status, 2) << refused.error;
-  EXPECT_THAT(refused.error, HasSubstr("never used twice"));
+  EXPECT_THAT(refused.error, HasSubstr("Node IDs cannot be reused"));
   EXPECT_EQ(FilesIn(cluster.data_dir(damaged)), files);
 
   cluster.set_start_line(damaged, line);
@@ -357,7 +357,8 @@ TEST(Membership, AChangeOfALaterVersionInTheLogIsRefusedAtTheStart) {
   }
   cluster.Start(0);
   EXPECT_EQ(cluster.process(0).Await(), 12);
-  EXPECT_THAT(cluster.ReadLog(0), HasSubstr("changes the members in a way"));
+  EXPECT_THAT(cluster.ReadLog(0),
+              HasSubstr("is a membership change that this version does not support"));
 }
 
 TEST(Membership, WhatCannotBeDoneIsRefusedWithTheReason) {

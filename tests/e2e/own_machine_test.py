@@ -92,7 +92,7 @@ class ListenNameTest(OwnMachine):
     def test_the_service_comes_up_when_the_name_server_does(self) -> None:
         status = self.start(NAMED).wait(TIMEOUT)
         self.assertEqual(status, 13, self.log())
-        self.assertIn("node.test:7420: no name server answers", self.log())
+        self.assertIn("node.test:7420: no name server responds", self.log())
         self.assertNotIn(str(status), UNIT.read_text().split("RestartPreventExitStatus=")[1].splitlines()[0].split())
         self.start_name_server(is_known=True)
         self.assertIn("clients at node.test:7420 (127.0.0.2)", self.start_and_stop(NAMED))
@@ -163,7 +163,7 @@ class MountPointTest(OwnMachine):
         files = sorted(data.iterdir())
         new_member = ("--segment-bytes=1MiB", "--node-id=2", "--join=127.0.0.1:7431")
         self.assertEqual(self.start(*new_member, "--rejoin").wait(TIMEOUT), 12, self.log())
-        self.assertIn("also within it if it is a mount point, and start without --rejoin", self.log())
+        self.assertIn("into a subdirectory if it is a mount point), and start without --rejoin", self.log())
         self.assertEqual(sorted(data.iterdir()), files)
 
         (data / "old").mkdir()

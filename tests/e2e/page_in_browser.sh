@@ -62,7 +62,7 @@ expect() {
   fi
 }
 expect "<title>lockd: node 1</title>"
-expect "Leads the cluster"
+expect "Leader of the cluster"
 expect "$shown</button>"
 expect "$shown is held, 3 waiting"
 expect "lost/by-an-operator"

@@ -168,13 +168,13 @@ TEST(SecureCluster, ChangedCertificatesAreTakenOverAndWrongOnesAreNot) {
 
   fs::rename(files.Path("node.key"), files.Path("old.key"));
   cluster.process(0).Signal(SIGHUP);
-  EXPECT_TRUE(log_says("the certificates stay as they were: key"));
+  EXPECT_TRUE(log_says("the previous ones stay in use: key"));
   EXPECT_EQ(FailureOf(cluster.client_options()), "no failure");
 
   fs::remove(files.Path("node.crt"));
   files.Make();
   cluster.process(0).Signal(SIGHUP);
-  EXPECT_TRUE(log_says("new connections use the changed certificate"));
+  EXPECT_TRUE(log_says("reloaded the TLS files; new connections use the certificate"));
   EXPECT_EQ(FailureOf(cluster.client_options()), "no failure");
   EXPECT_TRUE(held.lock.held());
 }

@@ -66,7 +66,7 @@ TEST_F(Service, ANodeRunsWhereNobodyListens) {
     EXPECT_EQ(cluster.Stop(0), 0) << socket;
   }
   EXPECT_THAT(cluster.ReadLog(0),
-              HasSubstr("NOTIFY_SOCKET is ignored, as it names no socket: vsock"));
+              HasSubstr("ignoring NOTIFY_SOCKET, which is not a valid socket name: vsock"));
 }
 
 }  // namespace

@@ -118,7 +118,7 @@ class ImpostorTest(unittest.TestCase):
         cluster.stop(1)
         cluster.start(1, *certify_node(cluster, "third", "URI:lockd:node:3"))
         for refusal in ("has the certificate of node 3, and should be node 2",  # outbound
-                        "this is the certificate of node 3, not of yours"):  # inbound
+                        "the peer presented the certificate of node 3, but claims another node ID"):  # inbound
             self.assertTrue(eventually(lambda: refusal in cluster.log(0) + cluster.log(2)), refusal)
         cluster.ask("lock", "a", "--", "true")
         self.assertEqual(cluster.get(1, "/health")[0], 503)

@@ -48,7 +48,7 @@ function shownDuration(ms) {
 
 function shownBlocker(blocker) {
   if (!blocker) return "";
-  return blocker.position ? "number " + blocker.position + " in the queue" : shownOwner(blocker);
+  return blocker.position ? "position " + blocker.position + " in the queue" : shownOwner(blocker);
 }
 
 function lockLink(lockId) {
@@ -70,10 +70,10 @@ function showNumbers(node, at) {
     return perSecond < 10 ? perSecond.toFixed(1) : shownNumber(Math.round(perSecond));
   };
   const numbers = [
-    ["granted a second", rate("locks_granted")],
-    ["released a second", rate("locks_released")],
-    ["lost a second", rate("locks_lost")],
-    ["entries a second", rate("applied_index")],
+    ["grants per second", rate("locks_granted")],
+    ["releases per second", rate("locks_released")],
+    ["locks lost per second", rate("locks_lost")],
+    ["log entries per second", rate("applied_index")],
     ["locks held", shownNumber(node.locks)],
     ["requests waiting", shownNumber(node.waiters)],
     ["sessions", shownNumber(node.sessions)],
@@ -96,14 +96,14 @@ function showNodes({node, followers}) {
     let lag = "?";
     if (follower) lag = shownNumber(follower.lag_entries) + " entries";
     if (isThis) lag = shownNumber(node.commit_index - node.applied_index) + " entries";
-    if (follower && !follower.connected) lag = element("span", "no answer, " + lag, "bad");
+    if (follower && !follower.connected) lag = element("span", "not responding, " + lag, "bad");
     return [member.node_id, role, lag, member.client_address || "?"];
   }));
   const note = byId("lag-note");
   note.hidden = leads || node.members.length < 2;
   note.textContent = node.leader_id
-    ? "Only the leader knows how far the others are: see the page of node " + node.leader_id + "."
-    : "No leader is known to this node.";
+    ? "Only the leader reports the lag of other nodes. Open the web UI of node " + node.leader_id + "."
+    : "This node does not know of a leader.";
 }
 
 function showOverview(overview) {
@@ -112,9 +112,9 @@ function showOverview(overview) {
   const serves = node.leader_id !== null && (node.role === "leader" || node.role === "follower");
   document.title = "lockd: node " + node.node_id;
   byId("title").textContent = node.cluster_name + ", node " + node.node_id;
-  say(!serves ? "Not ready: " + node.role : node.role === "leader" ? "Leads the cluster" : "Follows node " + node.leader_id, serves);
+  say(!serves ? "Not ready: " + node.role : node.role === "leader" ? "Leader of the cluster" : "Following node " + node.leader_id, serves);
   byId("notices").replaceChildren(...node.notices.map((notice) => element("li", notice)));
-  if (node.disk_is_low) byId("notices").append(element("li", "The disk is almost full: as the leader, this node takes no new locks."));
+  if (node.disk_is_low) byId("notices").append(element("li", "The disk is almost full. While this node is the leader, it refuses new sessions and acquires."));
   byId("notices").hidden = byId("notices").children.length === 0;
   showNumbers(node, at);
   showNodes(overview);
@@ -166,7 +166,7 @@ async function refresh() {
     await showLock();
   } catch (error) {
     if (error.cause === 401 || error.cause === 403) return say(error.message, false); // stops polling
-    say("No answer: " + error.message, false);
+    say("Request failed: " + error.message, false);
   }
   setTimeout(refresh, everyMs);
 }

@@ -60,7 +60,7 @@ TEST_F(Certificates, MakesFilesThatFitTogetherWithPrivateKeys) {
 TEST_F(Certificates, AddsWhatIsMissingAndChangesNothingElse) {
   Write({"node-a"}, {"billing"});
   const std::map<std::string, std::string> before = Files();
-  EXPECT_THAT(Write({"node-a"}, {"billing"}), HasSubstr("nothing is missing"));
+  EXPECT_THAT(Write({"node-a"}, {"billing"}), HasSubstr("all certificates already exist"));
   Write({"node-a"}, {"billing", "admin"});
   std::map<std::string, std::string> after = Files();
   EXPECT_EQ(after.erase("admin.crt") + after.erase("admin.key"), 2u);
@@ -68,10 +68,10 @@ TEST_F(Certificates, AddsWhatIsMissingAndChangesNothingElse) {
 }
 
 TEST_F(Certificates, SaysWhatItCannotDo) {
-  EXPECT_THAT(Write({}, {"../x"}), HasSubstr("cannot be the name of a client"));
-  EXPECT_THAT(Write({"a:b c"}, {}), HasSubstr("no host name"));
+  EXPECT_THAT(Write({}, {"../x"}), HasSubstr("is not a valid client name"));
+  EXPECT_THAT(Write({"a:b c"}, {}), HasSubstr("not a host name"));
   Write({"node-a"}, {});
-  EXPECT_THAT(Write({"node-b"}, {}), HasSubstr("is not for node-b"));
+  EXPECT_THAT(Write({"node-b"}, {}), HasSubstr("is not valid for node-b"));
   fs::remove(path_ + "/node.key");
   EXPECT_THAT(Write({"node-a"}, {}), HasSubstr("node.key is missing"));
 }

@@ -114,7 +114,7 @@ TEST_F(SiteTest, ANodeThatDoesNotAnswerIsNotAlive) {
        {"/health", "/health/live", "/metrics", "/locks", "/explain/a", "/overview"}) {
     const Response response = Get(target);
     EXPECT_EQ(response.status, 503) << target;
-    EXPECT_THAT(response.body, HasSubstr("has not answered within")) << target;
+    EXPECT_THAT(response.body, HasSubstr("did not respond within")) << target;
   }
 }
 

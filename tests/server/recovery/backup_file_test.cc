@@ -131,7 +131,7 @@ TEST_F(Backups, AFailureAnywhereLeavesTheOldOne) {
       continue;
     }
     ++failures;
-    const bool is_last_sync = status.message().find("loss of power") != std::string::npos;
+    const bool is_last_sync = status.message().find("power failure") != std::string::npos;
     EXPECT_EQ(disk_.Contents(kPath) == "the old one", !is_last_sync) << step << ": " << status;
   }
   EXPECT_GE(failures, 4) << "create, write, sync, rename, directory sync";

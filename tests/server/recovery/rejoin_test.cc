@@ -107,7 +107,7 @@ TEST_F(Rejoin, MovesWhatCannotBeRead) {
 
 TEST_F(Rejoin, LeavesADirectoryOfTheSameIdAlone) {
   MakeDirectory();
-  ExpectRefusal(Move(3).status(), 2, "Ids are never used twice");
+  ExpectRefusal(Move(3).status(), 2, "Node IDs cannot be reused");
   EXPECT_EQ(OwnerOf(&disk_, data_).node_id, NodeId(3));
 }
 

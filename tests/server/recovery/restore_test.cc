@@ -142,7 +142,7 @@ TEST_F(RestoreTest, RefusesADamagedFileBeforeItMakesAnything) {
 TEST_F(RestoreTest, RefusesWhatARestoreHasMade) {
   world_.db().PrepareRefounding();
   WriteBackup();
-  ExpectRefused(Failure::kUnusable, "give the backup itself");
+  ExpectRefused(Failure::kUnusable, "give the original backup file");
 }
 
 }  // namespace

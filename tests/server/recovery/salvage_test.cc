@@ -136,7 +136,7 @@ TEST_F(SalvageTest, ChangesNothingInTheDirectory) {
 TEST_F(SalvageTest, RefusesWhatIsNoNodesDirectory) {
   ExpectRefused(Failure::kUnusable, "is not the data directory of a node");
   MakeDirectory();
-  ExpectRefused(Failure::kUnusable, "holds no log of a node");
+  ExpectRefused(Failure::kUnusable, "does not contain a node's log");
   Write({EntryOf(1, raft::EntryKind::kNoop, "")});
   ExpectRefused(Failure::kUnusable, "has not been part of a cluster yet");
 }
@@ -146,7 +146,7 @@ TEST_F(SalvageTest, RefusesAChangeOfMembersOfALaterVersion) {
   std::vector<raft::Entry> log = Log(1);
   log.back().payload[0] = 2;  // the version
   Write(log);
-  ExpectRefused(Failure::kUnusable, "/data/wal: entry 3 changes the members in a way");
+  ExpectRefused(Failure::kUnusable, "/data/wal: entry 3 is a membership change that");
 }
 
 TEST_F(SalvageTest, RefusesADirectoryInUseAndAFileThatExists) {

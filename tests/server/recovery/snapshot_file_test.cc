@@ -86,7 +86,8 @@ TEST_F(SnapshotFile, EveryDamagedByteIsFound) {
     disk_.FlipByte(kSnapshotPath, offset, 0x40);
   }
   disk_.FlipByte(kSnapshotPath, storage::kSnapshotHeadBytes + 20, 1);
-  ExpectRefused(Failure::kDamaged, "at offset 512: no whole snapshot: block 0 is damaged; take");
+  ExpectRefused(Failure::kDamaged,
+                "at offset 512: incomplete or damaged snapshot: block 0 is damaged; use");
 }
 
 TEST_F(SnapshotFile, AFileThatIsCutOrGoesOnIsNone) {
@@ -103,7 +104,7 @@ TEST_F(SnapshotFile, AFileThatIsCutOrGoesOnIsNone) {
 
 TEST_F(SnapshotFile, WholeBlocksOfWhatIsNoStateAreRefused) {
   Write("resource1 is held");
-  ExpectRefused(Failure::kDamaged, "its content is no state");
+  ExpectRefused(Failure::kDamaged, "does not contain a valid state");
   disk_.Remove(kSnapshotPath);
   std::string content = state::WriteSnapshot(world_.db());
   Write(content.substr(0, content.size() - 1));
