@@ -1,4 +1,4 @@
-// How long things take in a node, as histograms.
+// The latency histograms of a node.
 //
 //   context.latencies.Record(Latency::kSync, done.took_ns);   // a few instructions, no allocation
 //
@@ -24,7 +24,7 @@ struct LatencyRow {
   absl::string_view help;
 };
 
-// By Latency. Names are never changed: dashboards use them.
+// Indexed by Latency. The names must not change, because dashboards use them.
 inline constexpr LatencyRow kLatencies[] = {
     {"acquire",
      "Seconds from an acquire request to its first reply: granted, queued or refused (leader "
@@ -36,12 +36,12 @@ inline constexpr LatencyRow kLatencies[] = {
 };
 inline constexpr size_t kLatencyCount = std::size(kLatencies);
 
-// Buckets are powers of two: 64 us, 128 us, ... 71 minutes, and all above.
+// The bucket bounds double: 64 us, 128 us, ... 71 minutes. A last bucket counts everything above.
 class LatencyHistogram {
  public:
   static constexpr size_t kBounds = 27;
 
-  // What the bucket holds at most.
+  // Returns the inclusive upper bound of a bucket.
   [[nodiscard]] static constexpr uint64_t BoundUs(size_t bucket) { return uint64_t{64} << bucket; }
 
   void Record(int64_t ns) {
@@ -51,7 +51,7 @@ class LatencyHistogram {
     sum_us_ += us;
   }
 
-  // By bucket, each without the ones below it; the last one has no bound.
+  // Returns the count of each bucket. The counts are not cumulative; the last bucket has no bound.
   [[nodiscard]] const std::array<uint64_t, kBounds + 1>& counts() const { return counts_; }
   [[nodiscard]] uint64_t sum_us() const { return sum_us_; }
 
@@ -60,7 +60,7 @@ class LatencyHistogram {
   uint64_t sum_us_ = 0;
 };
 
-// One histogram for each row.
+// One histogram for each row of kLatencies.
 class LatencyValues {
  public:
   void Record(Latency latency, int64_t ns) { values_[static_cast<size_t>(latency)].Record(ns); }

@@ -1,6 +1,6 @@
-// Limits that more than one part keeps to: both ends of a connection, or the programs that people
-// type into and the nodes that check again. What is above them is refused. The limits that a
-// cluster can change are in server/state/types.h (Settings).
+// Fixed limits that several components share: both ends of a connection, or the command-line tools
+// and the nodes. Larger values are rejected. The limits that a cluster can change are in
+// server/state/types.h (Settings).
 //
 // Threading: pure value.
 #ifndef LOCKD_PROTOCOL_LIMITS_H_
@@ -12,49 +12,74 @@
 namespace lockd {
 
 // ---- Names and texts, in bytes
-inline constexpr size_t kLockNameBytesMax = 1'024;  // and at least one
+// Maximum length of a lock name, which must not be empty.
+inline constexpr size_t kLockNameBytesMax = 1'024;
+// Maximum length of an owner id.
 inline constexpr size_t kOwnerIdBytesMax = 256;
-inline constexpr size_t kClientNameBytesMax = 64;   // cut off above that: it is only for logs
-inline constexpr size_t kClusterNameBytesMax = 64;  // and at least one
-inline constexpr size_t kNoteBytesMax = 256;        // who ends what is not theirs, and why
-inline constexpr size_t kAddressBytesMax = 256;     // HOST:PORT
-inline constexpr size_t kTraceIdBytesMax = 64;      // cut off above that: it is only for logs
-inline constexpr size_t kTokenBytesMin = 16;        // the secret of a principal
+// Length at which a client name is truncated in logs.
+inline constexpr size_t kClientNameBytesMax = 64;
+// Maximum length of a cluster name, which must not be empty.
+inline constexpr size_t kClusterNameBytesMax = 64;
+// Maximum length of an operator's note on why a hold or session was ended.
+inline constexpr size_t kNoteBytesMax = 256;
+// Maximum length of a HOST:PORT address.
+inline constexpr size_t kAddressBytesMax = 256;
+// Length at which a trace id is truncated in logs.
+inline constexpr size_t kTraceIdBytesMax = 64;
+// Minimum length of an access token.
+inline constexpr size_t kTokenBytesMin = 16;
+// Maximum length of an access token.
 inline constexpr size_t kTokenBytesMax = 256;
-inline constexpr size_t kNonceBytes = 16;  // exactly
+// Exact length of a session's nonce.
+inline constexpr size_t kNonceBytes = 16;
 
 // ---- Numbers
-inline constexpr uint64_t kIdMax = (uint64_t{1} << 63) - 1;  // sessions, sequences, tokens, indexes
-inline constexpr uint64_t kNodeIdMax = 1'000'000;            // that people may give
-inline constexpr size_t kMembersMax = 64;                    // of all roles together
-// The longest duration in any command (about 31 years), so that no sum with a time overflows.
+// Highest session id, sequence number, fencing token or log index.
+inline constexpr uint64_t kIdMax = (uint64_t{1} << 63) - 1;
+// Highest node id that an operator may assign.
+inline constexpr uint64_t kNodeIdMax = 1'000'000;
+// Maximum number of cluster members, including learners.
+inline constexpr size_t kMembersMax = 64;
+// Longest duration in any command (about 31 years), so that adding it to a time cannot overflow.
 inline constexpr int64_t kDurationMsMax = 1'000'000'000'000;
 
 // ---- One session's requests
-// How far a sequence number may be above what the client has acknowledged.
+// Maximum distance of a sequence number above the last one that the client acknowledged.
 inline constexpr uint64_t kSequenceWindow = 1'024;
-inline constexpr size_t kAcknowledgedAcquiresMax = 1'024;  // in one request
-inline constexpr size_t kReconcileAcquiresMax = 8'192;     // live acquires in one Reconcile
-// Of each kind in one answer, and revoked holds that wait for their owner's word.
+// Maximum number of acquires that one request can acknowledge.
+inline constexpr size_t kAcknowledgedAcquiresMax = 1'024;
+// Maximum number of live acquires in one Reconcile request.
+inline constexpr size_t kReconcileAcquiresMax = 8'192;
+// Maximum number of wanted or revoked holds in a reply, and of unconfirmed revocations per session.
 inline constexpr size_t kMarkedHoldsMax = 1'024;
 
 // ---- Watching
+// Longest time that one watch request waits for events.
 inline constexpr int64_t kWatchWaitMsMax = 30'000;
 
 // ---- One request for locks
-inline constexpr size_t kNamesMax = 128;                            // in one acquire
-inline constexpr size_t kNamesBytesMax = 32 * 1'024;                // all of them together
-inline constexpr size_t kWaitedForByMax = 64;                       // holds that depend on it
-inline constexpr size_t kValueBytesMax = 4'096;                     // of a hold
-inline constexpr uint64_t kPermitsMax = 1'000'000'000;              // of a semaphore
-inline constexpr int64_t kAtLeastMsMax = 31 * int64_t{86'400'000};  // a month
-inline constexpr int64_t kClosedMsMax = 3'600'000;                  // lock-delay; 1 h
+// Maximum number of lock names in one acquire.
+inline constexpr size_t kNamesMax = 128;
+// Maximum total length of the lock names in one acquire.
+inline constexpr size_t kNamesBytesMax = 32 * 1'024;
+// Maximum number of holds that can be declared as waiting for one acquire.
+inline constexpr size_t kWaitedForByMax = 64;
+// Maximum size of a hold's value.
+inline constexpr size_t kValueBytesMax = 4'096;
+// Maximum number of permits of a semaphore.
+inline constexpr uint64_t kPermitsMax = 1'000'000'000;
+// Longest `at_least` period (31 days).
+inline constexpr int64_t kAtLeastMsMax = 31 * int64_t{86'400'000};
+// Longest lock-delay (1 hour).
+inline constexpr int64_t kClosedMsMax = 3'600'000;
 
-// ---- Frames, in bytes with their header. Checked against the length field before anything is
-// allocated.
-inline constexpr size_t kHelloFrameBytesMax = 1'024;        // before the hello of the other side
-inline constexpr size_t kClientFrameBytesMax = 64 * 1'024;  // client port, after it
-inline constexpr size_t kPeerFrameBytesMax = 4 * 1'024 * 1'024;  // peer port, after it
+// ---- Frames, in bytes with the header. The length field is checked before any allocation.
+// Maximum frame size before the peer's hello.
+inline constexpr size_t kHelloFrameBytesMax = 1'024;
+// Maximum frame size on the client port.
+inline constexpr size_t kClientFrameBytesMax = 64 * 1'024;
+// Maximum frame size on the peer port.
+inline constexpr size_t kPeerFrameBytesMax = 4 * 1'024 * 1'024;
 
 }  // namespace lockd
 

@@ -1,8 +1,8 @@
-// ParseAgain: parses a payload into a message that has been used before, and allocates nothing if
-// the message has been as large.
+// ParseAgain: parses a payload into a reused message. It does not allocate if the message has held
+// as much data before.
 //
-// A plain parse frees the messages within it first. Here the frequent ones stay: afterwards they
-// are present whether the payload had them or not, with all fields zero if it had not.
+// A normal parse first frees all submessages. ParseAgain keeps the frequent ones. They are
+// therefore always present afterwards, with all fields zero if the payload did not contain them.
 //
 // Threading: pure value.
 #ifndef LOCKD_PROTOCOL_PARSE_AGAIN_H_
@@ -13,7 +13,7 @@
 
 namespace lockd {
 
-// Acquires and releases.
+// For acquire and release requests.
 template <typename Request>
 requires requires(Request request) {
   request.mutation();

@@ -1,4 +1,4 @@
-// A policy on the wire, and back.
+// Converts a policy to and from its Protocol Buffers message.
 //
 // Threading: pure value.
 #ifndef LOCKD_PROTOCOL_POLICY_WIRE_H_
@@ -10,7 +10,7 @@
 namespace lockd {
 
 void FillPolicy(const Policy& policy, pb::Policy* wire);
-// Not validated: an unknown verb becomes one that Validate refuses.
+// Does not validate. An unknown verb becomes a value that Validate rejects.
 [[nodiscard]] Policy PolicyOf(const pb::Policy& wire);
 
 }  // namespace lockd

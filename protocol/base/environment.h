@@ -10,22 +10,36 @@
 
 namespace lockd {
 
-// Clients read these.
+// ---- Read by clients
+// Comma-separated HOST:PORT addresses of the cluster's nodes.
 inline constexpr char kEnvEndpoints[] = "LOCKD_ENDPOINTS";
+// File with the CA certificates (PEM) used to verify the nodes; enables TLS.
 inline constexpr char kEnvAuthority[] = "LOCKD_AUTHORITY";
+// File with the client's certificate (PEM), for mTLS.
 inline constexpr char kEnvCertificate[] = "LOCKD_CERTIFICATE";
+// File with the private key (PEM) of the client's certificate.
 inline constexpr char kEnvKey[] = "LOCKD_KEY";
+// File with the client's access token.
 inline constexpr char kEnvTokenFile[] = "LOCKD_TOKEN_FILE";
+// Trace id that identifies the client's requests in the nodes' logs.
 inline constexpr char kEnvTraceId[] = "LOCKD_TRACE_ID";
 
-// `lockctl lock` and `lockctl elect` set these for their command.
+// ---- Set by `lockctl lock` and `lockctl elect` for their command
+// Name of the first lock, with special bytes escaped as \xNN.
 inline constexpr char kEnvLock[] = "LOCKD_LOCK";
+// Name of the first lock, unescaped; empty if a variable cannot hold it.
 inline constexpr char kEnvLockText[] = "LOCKD_LOCK_TEXT";
+// Escaped names of all locks, one per line.
 inline constexpr char kEnvLocks[] = "LOCKD_LOCKS";
+// Fencing token of the hold.
 inline constexpr char kEnvToken[] = "LOCKD_TOKEN";
+// Fence floor of the hold, which a resource needs to fence shared holders.
 inline constexpr char kEnvFenceFloor[] = "LOCKD_FENCE_FLOOR";
+// Holds of the enclosing lockctl commands, used to detect deadlocks between nested commands.
 inline constexpr char kEnvActor[] = "LOCKD_ACTOR";
+// How the previous exclusive hold ended, such as `released` or `expired`.
 inline constexpr char kEnvPrevious[] = "LOCKD_PREVIOUS";
+// Id of the session that holds the lock.
 inline constexpr char kEnvSession[] = "LOCKD_SESSION";
 
 inline constexpr std::array kClientVariables = {

@@ -38,10 +38,9 @@ struct HoldEndRow {
 inline constexpr std::array kHoldEnds = {
     HoldEndRow{HoldEnd::kReleased, "released", ""},
     HoldEndRow{HoldEnd::kExpired, "expired", "its session was not renewed in time"},
-    HoldEndRow{HoldEnd::kDisconnected, "disconnected",
-               "its client has lost its connection, or died"},
-    HoldEndRow{HoldEnd::kRevoked, "revoked", "an operator has ended it"},
-    HoldEndRow{HoldEnd::kMaxHold, "max_hold", "its maximum was over"},
+    HoldEndRow{HoldEnd::kDisconnected, "disconnected", "its client disconnected or died"},
+    HoldEndRow{HoldEnd::kRevoked, "revoked", "an operator ended it"},
+    HoldEndRow{HoldEnd::kMaxHold, "max_hold", "it reached its maximum hold time"},
     HoldEndRow{HoldEnd::kUnknown, "unknown", "it may have ended without a release"},
 };
 

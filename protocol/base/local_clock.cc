@@ -12,7 +12,7 @@ int64_t ReadNs(clockid_t clock) {
   return int64_t{reading.tv_sec} * 1'000'000'000 + reading.tv_nsec;
 }
 
-// The raw clock first: a sleep that begins between two of them is then counted, not missed.
+// Reads the raw clock first, so that a suspend between two readings is counted and not missed.
 ClockReadings ReadKernel() {
   ClockReadings readings;
   readings.raw_ns = ReadNs(CLOCK_MONOTONIC_RAW);
@@ -41,8 +41,8 @@ LocalTime LocalClock::Now() {
   return clock.Read();
 }
 
-// If the thread was paused between two readings, the time asleep is too short, and a later reading
-// would make the clock jump. Of several the largest is right.
+// If the thread is preempted between two readings, the time asleep is too low, and a later reading
+// would make the clock jump. The largest of several samples is the most accurate.
 ClockReadings LocalClock::ReadClosely() const {
   ClockReadings best = source_();
   for (int i = 0; i < 4; ++i) {

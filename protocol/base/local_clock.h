@@ -1,13 +1,12 @@
-// LocalClock: reads LocalTime, at the rate of the machine's own oscillator, asleep or awake.
+// LocalClock: reads LocalTime, which runs at the rate of the hardware clock and includes suspend.
 //
-// CLOCK_MONOTONIC and CLOCK_BOOTTIME follow the slewing of NTP: after a boot chrony makes them run
-// up to 8.3 % too fast or too slow for minutes, timesyncd 5 %. That is far beyond the 0.5 % that
-// all deadlines are computed with. CLOCK_MONOTONIC_RAW is never slewed, but stands still while the
-// machine sleeps. So:
+// NTP slews CLOCK_MONOTONIC and CLOCK_BOOTTIME. For minutes after a boot, chrony can make them run
+// 8.3 % too fast or too slow, and timesyncd 5 %. All deadlines assume an error of at most 0.5 %.
+// CLOCK_MONOTONIC_RAW is never slewed, but it stops while the machine is suspended. Therefore:
 //
 //   now = CLOCK_MONOTONIC_RAW + time asleep       time asleep = CLOCK_BOOTTIME - CLOCK_MONOTONIC
 //
-// At the start of the process it shows what CLOCK_BOOTTIME shows, and never goes back.
+// The clock equals CLOCK_BOOTTIME when the process starts, and it never goes backwards.
 //
 // Threading: any (lock-free).
 #ifndef LOCKD_PROTOCOL_BASE_LOCAL_CLOCK_H_
@@ -26,7 +25,7 @@ struct ClockReadings {
   int64_t boot_ns = 0;
   int64_t monotonic_ns = 0;
 
-  // Never too much. It is too little by what passes between the two readings.
+  // Never overestimates. The result is too low by the time that passed between the two readings.
   [[nodiscard]] constexpr int64_t asleep_ns() const { return boot_ns - monotonic_ns; }
 };
 
@@ -34,27 +33,29 @@ class LocalClock {
  public:
   using Source = ClockReadings (*)();
 
-  // Other sources than the kernel are for tests.
+  // Only tests pass a source other than the kernel.
   explicit LocalClock(Source source);
 
   [[nodiscard]] LocalTime Read();
-  // The clock of this process.
+  // Reads the process-wide clock.
   [[nodiscard]] static LocalTime Now();
 
  private:
-  // A shorter sleep is none: the thread was paused between two readings, or they are rounded.
+  // A smaller difference is not a suspend. It comes from rounding or from a thread that was
+  // preempted between two readings.
   static constexpr int64_t kSleepNsMin = kNanosPerMilli;
 
   [[nodiscard]] ClockReadings ReadClosely() const;
   int64_t OnSlept();
 
   const Source source_;
-  int64_t slewed_ns_ = 0;  // by how much CLOCK_MONOTONIC was ahead at the start
+  int64_t slewed_ns_ = 0;  // CLOCK_MONOTONIC minus the raw clock, at construction
   std::atomic<int64_t> asleep_ns_{0};
 };
 
-// Timers follow the slewing. This is how long to set one for what is `left_ns` away by LocalClock.
-// When it fires, look at the clock and set it for the rest: so it is at most 1 ms late.
+// Returns how long to set a kernel timer for a deadline that is `left_ns` away by LocalClock.
+// Kernel timers are slewed, so the result may be shorter than `left_ns`. When the timer fires, read
+// the clock and set it again for the remainder. The deadline is then missed by at most 1 ms.
 [[nodiscard]] constexpr int64_t TimerNs(int64_t left_ns) {
   constexpr int64_t kLastStretchNs = 10 * kNanosPerMilli;
   if (left_ns <= kLastStretchNs) return left_ns < 1 ? 1 : left_ns;

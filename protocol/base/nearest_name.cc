@@ -9,9 +9,9 @@
 namespace lockd {
 namespace {
 
-// Letters to add, drop or replace, or neighbours to swap, until `a` is `b`.
+// Returns the edit distance: insertions, deletions, substitutions and swaps of adjacent letters.
 size_t ChangesBetween(absl::string_view a, absl::string_view b) {
-  // Each row: from a beginning of `a` to each beginning of `b`.
+  // Each row holds the distances from one prefix of `a` to every prefix of `b`.
   std::vector<size_t> before_last(b.size() + 1);
   std::vector<size_t> last(b.size() + 1);
   std::vector<size_t> row(b.size() + 1);

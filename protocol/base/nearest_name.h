@@ -1,4 +1,4 @@
-// Which name somebody meant who typed another one.
+// Suggests the intended name for a misspelled one ("did you mean ...?").
 //
 // Threading: pure value.
 #ifndef LOCKD_PROTOCOL_BASE_NEAREST_NAME_H_
@@ -11,8 +11,8 @@
 
 namespace lockd {
 
-// Of `names`, one that begins so, or the one that needs the fewest changes of a letter; of several,
-// the first. Empty: none is near.
+// Returns the element of `names` that starts with `typed` or has the smallest edit distance to it.
+// The first one wins a tie. Returns an empty string if no name is close.
 [[nodiscard]] std::string NearestName(absl::string_view typed,
                                       const std::vector<std::string>& names);
 

@@ -9,8 +9,8 @@
 namespace lockd {
 
 int Finish(const char* program, int exit_status) {
-  // std::cout and stdio share one buffer. An error of an earlier write has left its mark on one of
-  // them, and no reason.
+  // std::cout and stdio share one buffer. An earlier failed write has set the error flag of one of
+  // them, but its errno is gone.
   const bool has_failed_before = std::cout.bad() || std::ferror(stdout) != 0;
   errno = 0;
   std::cout.flush();

@@ -1,19 +1,19 @@
-// How every program of ours ends, so that none can lose its output in silence (a full disk, a
-// closed pipe):
+// Every lockd program exits through Finish, so that a full disk or a closed pipe cannot lose its
+// output unnoticed:
 //
 //   int main(int argc, char** argv) { return lockd::Finish("sim", Main(argc, argv)); }
 //
-// Threading: the main thread, when no other prints.
+// Threading: the main thread, while no other thread prints.
 #ifndef LOCKD_PROTOCOL_BASE_OUTPUT_H_
 #define LOCKD_PROTOCOL_BASE_OUTPUT_H_
 
 namespace lockd {
 
-// All was done, but what was printed could not be written. The same number as kExitRefused.
+// The work succeeded, but the output could not be written. The same number as kExitRefused.
 inline constexpr int kExitNotWritten = 4;
 
-// Writes what is left of standard output. Returns `exit_status`; if that is 0 and anything could
-// not be written, kExitNotWritten, with the reason on stderr.
+// Flushes standard output and returns `exit_status`. If any output could not be written, prints the
+// reason to stderr and returns kExitNotWritten in place of 0.
 [[nodiscard]] int Finish(const char* program, int exit_status);
 
 }  // namespace lockd

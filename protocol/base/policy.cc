@@ -47,7 +47,7 @@ void SortAndMinimize(std::vector<absl::string_view>* prefixes) {
 }
 
 absl::Status ValidateWho(const std::vector<std::string>& who) {
-  if (who.empty()) return absl::InvalidArgumentError("who names nobody");
+  if (who.empty()) return absl::InvalidArgumentError("who is empty: list at least one principal");
   for (const std::string& pattern : who) {
     if (pattern.empty() || pattern.size() > kPrincipalBytesMax) {
       return absl::InvalidArgumentError(absl::StrCat("a principal has ", pattern.size(),
@@ -55,7 +55,7 @@ absl::Status ValidateWho(const std::vector<std::string>& who) {
     }
     if (pattern.find('*') < pattern.size() - 1) {
       return absl::InvalidArgumentError(
-          absl::StrCat("\"", EscapeName(pattern), "\": a * may only stand at the end"));
+          absl::StrCat("\"", EscapeName(pattern), "\": * is allowed only at the end"));
     }
   }
   return absl::OkStatus();
@@ -85,7 +85,7 @@ std::optional<Verb> FindVerb(absl::string_view name) {
 }
 
 absl::Status Validate(const Policy::Rule& rule) {
-  if (rule.may.empty()) return absl::InvalidArgumentError("may names no verb");
+  if (rule.may.empty()) return absl::InvalidArgumentError("may is empty: list at least one verb");
   for (const Verb verb : rule.may) {
     if (verb > Verb::kPolicy) {
       return absl::InvalidArgumentError("may has a verb that this version does not know");
@@ -100,7 +100,7 @@ absl::Status Validate(const Policy::Rule& rule) {
 
 absl::Status Validate(const Policy::Quota& quota) {
   if (quota.limits == QuotaLimits{}) {
-    return absl::InvalidArgumentError("it limits nothing: give sessions, locks or waiters");
+    return absl::InvalidArgumentError("no limit is set: set sessions, locks or waiters");
   }
   return ValidateWho(quota.who);
 }
@@ -110,7 +110,8 @@ absl::Status Validate(const Policy::Token& token) {
     return absl::InvalidArgumentError("sha256 must be 64 hexadecimal digits");
   }
   if (absl::StrContains(token.principal, '*')) {
-    return absl::InvalidArgumentError("a token is for one principal, without a *");
+    return absl::InvalidArgumentError(
+        "an access token belongs to one principal, so * is not allowed");
   }
   return ValidateWho({token.principal});
 }
@@ -119,7 +120,7 @@ absl::Status Validate(const Policy& policy) {
   if (SizeOf(policy) > kPolicyBytesMax) {
     return absl::InvalidArgumentError(
         absl::StrCat("the policy takes ", SizeOf(policy), " bytes; allowed: ", kPolicyBytesMax,
-                     ". Name groups (\"billing-*\") and common prefixes"));
+                     ". Shorten it with groups (\"billing-*\") and common prefixes"));
   }
   if (policy.is_none() && policy != Policy{}) {
     return absl::InvalidArgumentError("quotas and tokens need at least one rule");

@@ -1,7 +1,7 @@
-// Policy: who may do what in a cluster. docs/operations/security.md explains it to operators.
+// Policy: the access control list (ACL) of a cluster. See docs/operations/security.md.
 //
-// Rules only allow. What no rule allows is denied. A policy without rules stands for no policy:
-// everybody may do everything.
+// Rules only grant access, and anything that no rule grants is denied. A policy without rules means
+// that there is no policy: every client may do everything.
 //
 // Threading: pure value.
 #ifndef LOCKD_PROTOCOL_BASE_POLICY_H_
@@ -20,14 +20,14 @@
 
 namespace lockd {
 
-// The numbers are in log and snapshots.
+// The log and the snapshots contain these numbers.
 enum class Verb : uint8_t {
-  // For the names of a rule:
+  // These verbs apply to the lock names of a rule.
   kLock = 0,
-  kWatch = 1,  // includes kRead: a watch begins with the state
+  kWatch = 1,  // includes kRead: a watch starts with the current state
   kRead = 2,
-  kUnlock = 3,  // includes kRead: an unlock names the hold that it has read
-  // For the whole cluster:
+  kUnlock = 3,  // includes kRead: an unlock must first read the hold
+  // These verbs apply to the whole cluster.
   kMembers = 4,
   kSnapshot = 5,
   kPolicy = 6,
@@ -41,14 +41,14 @@ inline constexpr std::array<absl::string_view, 7> kVerbNames = {
 [[nodiscard]] absl::string_view NameOf(Verb verb);
 [[nodiscard]] std::optional<Verb> FindVerb(absl::string_view name);
 
-// The principal of a client without certificate and token.
+// The principal of a client that has neither a certificate nor an access token.
 inline constexpr absl::string_view kAnonymous = "anonymous";
 inline constexpr size_t kPrincipalBytesMax = 128;
-inline constexpr size_t kPolicyBytesMax = 32 * 1'024;  // as SizeOf counts
+inline constexpr size_t kPolicyBytesMax = 32 * 1'024;  // as measured by SizeOf
 inline constexpr size_t kSha256Bytes = 32;
 inline constexpr uint64_t kNoQuota = std::numeric_limits<uint64_t>::max();
 
-// What one principal may have at a time.
+// The most that one principal may have at the same time.
 struct QuotaLimits {
   uint64_t sessions = kNoQuota;
   uint64_t locks = kNoQuota;
@@ -56,22 +56,22 @@ struct QuotaLimits {
   friend bool operator==(const QuotaLimits&, const QuotaLimits&) = default;
 };
 
-// Each `who` lists principals. "billing-*" is the group of all whose names begin with "billing-".
-// No group has kAnonymous.
+// Each `who` lists principals. A trailing * makes a group: "billing-*" matches every principal that
+// starts with "billing-". No group matches kAnonymous.
 struct Policy {
   struct Rule {
     std::vector<std::string> who;
     std::vector<Verb> may;
-    std::vector<std::string> names{};  // prefixes; "" is all
+    std::vector<std::string> names{};  // prefixes; "" matches every name
     friend bool operator==(const Rule&, const Rule&) = default;
   };
-  // Of each limit, the first quota that has it for a principal counts.
+  // For each limit, the first quota that matches the principal and sets that limit applies.
   struct Quota {
     std::vector<std::string> who;
     QuotaLimits limits;
     friend bool operator==(const Quota&, const Quota&) = default;
   };
-  // A client that shows the secret with this hash is this principal.
+  // A client that presents the access token with this hash authenticates as `principal`.
   struct Token {
     std::string principal;
     std::string sha256;
@@ -86,12 +86,12 @@ struct Policy {
   friend bool operator==(const Policy&, const Policy&) = default;
 };
 
-// InvalidArgument says what is wrong.
+// Each returns OK, or InvalidArgument with a description of the error.
 [[nodiscard]] absl::Status Validate(const Policy::Rule& rule);
 [[nodiscard]] absl::Status Validate(const Policy::Quota& quota);
 [[nodiscard]] absl::Status Validate(const Policy::Token& token);
 [[nodiscard]] absl::Status Validate(const Policy& policy);
-// No encoding of it is longer: on the wire, in the log, in a snapshot.
+// Returns an upper bound of the policy's encoded size on the wire, in the log and in a snapshot.
 [[nodiscard]] size_t SizeOf(const Policy& policy);
 
 [[nodiscard]] QuotaLimits QuotaOf(const Policy& policy, absl::string_view principal);
@@ -99,17 +99,17 @@ struct Policy {
 // Returns whether the rule's `who` names the principal, directly or through a group.
 [[nodiscard]] bool AppliesTo(const Policy::Rule& rule, absl::string_view principal);
 
-// What a policy allows one principal. For a verb of the whole cluster, names do not matter.
-// The constructor sorts the prefixes of the principal's rules, and each check is a binary search.
+// Rights: what a policy allows one principal. Names are ignored for cluster-wide verbs. The
+// constructor sorts the prefixes of the principal's rules, and each check is a binary search.
 class Rights {
  public:
-  Rights() = default;  // nothing
-  // `policy` outlives this, unchanged.
+  Rights() = default;  // allows nothing
+  // `policy` must outlive this object and must not change.
   Rights(const Policy& policy, absl::string_view principal);
 
-  // With this name, and hence with all names that begin with it.
+  // Returns true if the verb is allowed for `name`, and hence for every name with that prefix.
   [[nodiscard]] bool Allow(Verb verb, absl::string_view name = {}) const;
-  // With at least one of the names that begin with `prefix`.
+  // Returns true if the verb is allowed for at least one name that starts with `prefix`.
   [[nodiscard]] bool AllowSome(Verb verb, absl::string_view prefix = {}) const;
   [[nodiscard]] bool are_none() const { return !are_all_ && !has_rules_; }
 

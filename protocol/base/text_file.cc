@@ -13,7 +13,7 @@
 namespace lockd {
 namespace {
 
-// A file that is longer is something else, /dev/zero for example.
+// A larger file is the wrong file, such as /dev/zero.
 constexpr size_t kSmallFileBytesMax = 1024 * 1024;
 
 void AppendUtf8(uint32_t code, std::string& text) {
@@ -63,7 +63,8 @@ std::string FromUtf16(absl::string_view bytes, bool is_big_endian) {
 
 std::string PlainText(absl::string_view bytes) {
   std::string text;
-  // The text begins with ASCII, so UTF-16 shows even without its mark.
+  // The text starts with an ASCII character, so a zero byte reveals UTF-16 without a byte order
+  // mark.
   const bool has_zero = bytes.size() >= 2 && (bytes[0] == '\0') != (bytes[1] == '\0');
   if (absl::StartsWith(bytes, "\xFF\xFE") || (has_zero && bytes[1] == '\0')) {
     text = FromUtf16(bytes, /*is_big_endian=*/false);
@@ -92,7 +93,7 @@ absl::StatusOr<std::string> ReadSmallFile(absl::string_view kind, const std::str
   }
   if (text.size() > kSmallFileBytesMax) {
     return absl::InvalidArgumentError(
-        absl::StrCat(path, ": is no ", kind, ": it is longer than 1 MiB"));
+        absl::StrCat(path, ": not a valid ", kind, ": it is longer than 1 MiB"));
   }
   return text;
 }

@@ -1,4 +1,4 @@
-// Small files that people have written, with any editor on any system.
+// Reads small hand-written files, whichever editor and operating system produced them.
 //
 // Threading: any.
 #ifndef LOCKD_PROTOCOL_BASE_TEXT_FILE_H_
@@ -11,10 +11,11 @@
 
 namespace lockd {
 
-// All its bytes, at most 1 MiB. Errors call it a `kind`: "configuration file".
+// Returns the contents of a file of at most 1 MiB. `kind` names the file in error messages, for
+// example "configuration file".
 [[nodiscard]] absl::StatusOr<std::string> ReadSmallFile(absl::string_view kind,
                                                         const std::string& path);
-// As UTF-8 without a byte order mark at its beginning, with "\n" at the ends of lines.
+// Converts UTF-8 or UTF-16 text to UTF-8 with "\n" line endings and no leading byte order mark.
 [[nodiscard]] std::string PlainText(absl::string_view bytes);
 
 inline constexpr absl::string_view kByteOrderMark = "\xEF\xBB\xBF";

@@ -24,7 +24,8 @@ namespace lockd::net {
 namespace asio = boost::asio;
 using boost::system::error_code;
 
-// The thread tells its end through a pipe, not by a post: when it comes, the loop may be gone.
+// The thread signals completion through a pipe. It cannot post, because the loop may be gone by
+// then.
 struct Names::Job {
   Job() = default;
   Job(const Job&) = delete;
@@ -40,7 +41,7 @@ struct Names::Job {
     addresses = std::move(found);
   }
 
-  int end_fd = -1;  // constant; readable when the look-up is over
+  int end_fd = -1;  // constant; becomes readable when the lookup ends
   Mutex mutex;
   bool is_done ABSL_GUARDED_BY(mutex) = false;
   error_code error ABSL_GUARDED_BY(mutex);
@@ -49,7 +50,8 @@ struct Names::Job {
 
 namespace {
 
-// Threads that are not the program's own leave its signals to others.
+// Blocks all signals, so that a thread created meanwhile does not receive the application's
+// signals.
 class SignalsBlocked {
  public:
   SignalsBlocked() {
@@ -65,7 +67,7 @@ class SignalsBlocked {
   sigset_t before_{};
 };
 
-// Waits for the end of a look-up, or for its own patience.
+// Waits until a lookup ends or the timeout expires.
 class Waiting final : public Names::Query {
  public:
   explicit Waiting(const asio::any_io_executor& executor) : end_(executor), timer_(executor) {}
@@ -76,7 +78,7 @@ class Waiting final : public Names::Query {
     const auto finish = [self](const error_code& error) {
       if (!error) self->Finish();
     };
-    // A descriptor of its own: others may wait for the same look-up.
+    // Duplicate the descriptor, because other queries may wait for the same lookup.
     const int fd = end_fd < 0 ? -1 : fcntl(end_fd, F_DUPFD_CLOEXEC, 0);
     error_code error;
     if (fd >= 0) end_.assign(fd, error);
@@ -103,7 +105,7 @@ class Waiting final : public Names::Query {
 
   asio::posix::stream_descriptor end_;
   asio::steady_timer timer_;
-  std::function<void()> done_;  // empty: done, or cancelled
+  std::function<void()> done_;  // empty once finished or cancelled
 };
 
 }  // namespace
@@ -139,7 +141,7 @@ std::shared_ptr<Names::Job> Names::Start(const std::string& host) const {
       Addresses found;
       const error_code error = look_up(host, &found);
       job->Finish(error, std::move(found));
-      // Not only closed: a process that was forked meanwhile may have it, too.
+      // Closing is not enough, because a child forked meanwhile may still have the descriptor.
       [[maybe_unused]] const ssize_t written = write(fd, "", 1);
       close(fd);
     }).detach();
@@ -164,7 +166,7 @@ std::shared_ptr<Names::Job> Names::JobFor(const std::string& host) {
     return refused;
   }
   Host& entry = hosts_[host];
-  // One that has ended since may have done so long ago. Taking its result forgets it.
+  // The result of a finished lookup may be old. TakeResult clears the job, so a new one starts.
   Addresses ignored;
   const std::shared_ptr<Job> running = entry.running;
   if (running != nullptr) (void)TakeResult(host, running, &ignored);

@@ -1,15 +1,15 @@
-// Names: the addresses of hosts, without ever making anybody wait for a name server.
+// Names: resolves host names without blocking the event loop.
 //
-// The system's look-up may take half a minute and cannot be ended. So each one has a thread of its
-// own, which nobody joins, not even the end of the process:
+// getaddrinfo can take half a minute and cannot be cancelled. Each lookup therefore runs on a
+// detached thread, which the process does not wait for even at exit.
 //
-//   Find ──► look-up ──┬── in time ──► the addresses
-//                      └── late, or in vain ──► those found last time, or an error
+//   Find ──► lookup ──┬── succeeds in time ───► the addresses
+//                     └── times out or fails ─► the cached addresses, or an error
 //
-// A look-up that was late goes on. Whoever asks for the same host again waits for the same one, so
-// that there is one thread a host at most.
+// A lookup continues after its query times out. Later queries for the same host share it, so there
+// is at most one thread per host.
 //
-// Threading: loop only; the look-ups run elsewhere and share nothing but their result.
+// Threading: loop only; the lookup threads share only their results.
 #ifndef LOCKD_PROTOCOL_NET_NAMES_H_
 #define LOCKD_PROTOCOL_NET_NAMES_H_
 
@@ -30,14 +30,15 @@ namespace lockd::net {
 class Names : public std::enable_shared_from_this<Names> {
  public:
   using Addresses = std::vector<boost::asio::ip::address>;
-  // Blocks for as long as it takes, in any thread, perhaps after all else is gone.
+  // May block indefinitely. It runs on another thread, possibly after this object is destroyed.
   using LookUp = std::function<boost::system::error_code(const std::string& host, Addresses*)>;
-  // Without an error there is at least one address. `host_not_found_try_again`: nobody knows yet.
+  // On success there is at least one address. `host_not_found_try_again` means no result yet.
   using OnFound = std::function<void(const boost::system::error_code&, const Addresses&)>;
   class Query;
 
-  // How long a look-up is waited for: a little shorter than a client waits for a node, so that it
-  // is told why. With addresses from before, much shorter.
+  // How long a query waits for a lookup. kLookupTimeout is slightly shorter than a client's dial
+  // timeout, so that the client can report the cause. With cached addresses the wait is much
+  // shorter.
   static constexpr std::chrono::milliseconds kLookupTimeout{1'800};
   static constexpr std::chrono::milliseconds kTimeoutIfCached{100};
 
@@ -47,25 +48,26 @@ class Names : public std::enable_shared_from_this<Names> {
                  std::chrono::milliseconds timeout = kLookupTimeout)
       : look_up_(std::move(look_up)), timeout_(timeout) {}
 
-  // Calls `on_found` once, on `executor`, unless the query is cancelled before.
+  // Calls `on_found` once, on `executor`, unless the query is cancelled first.
   std::shared_ptr<Query> Find(const boost::asio::any_io_executor& executor, const std::string& host,
                               OnFound on_found);
 
  private:
-  struct Job;  // one look-up, shared with its thread
+  struct Job;  // one lookup, shared with its thread
   struct Host {
     std::shared_ptr<Job> running;
-    Addresses known;  // found last
+    Addresses known;  // from the last successful lookup
   };
 
   static constexpr size_t kHostsMax = 64;
 
   [[nodiscard]] std::shared_ptr<Job> Start(const std::string& host) const;
-  // Forgets hosts that are not being looked up. False: all are.
+  // Evicts hosts that have no running lookup. Returns false if the table is still full.
   [[nodiscard]] bool MakeRoom();
-  // The look-up that is under way, or a new one.
+  // Returns the running lookup for `host`, or starts one.
   [[nodiscard]] std::shared_ptr<Job> JobFor(const std::string& host);
-  // What is known when a query ends: by this job, or from before.
+  // Stores the job's addresses in `addresses`, or the cached ones if the job has failed or is still
+  // running. Returns an error if there are neither.
   boost::system::error_code TakeResult(const std::string& host, const std::shared_ptr<Job>& job,
                                        Addresses* addresses);
 

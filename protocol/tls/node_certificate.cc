@@ -14,7 +14,7 @@
 namespace lockd::tls {
 namespace {
 
-// As the other side of a connection does it. `role`: this node's there, in OpenSSL's words.
+// Verifies the certificate as a peer would. `role` is OpenSSL's name for this node's role.
 int Verify(SSL_CTX* context, X509* own, const char* role) {
   X509_STORE_CTX* const verification = X509_STORE_CTX_new();
   STACK_OF(X509)* intermediates = nullptr;
@@ -35,12 +35,13 @@ int Verify(SSL_CTX* context, X509* own, const char* role) {
 
 std::string Explain(int error, const TlsFiles& files) {
   if (IsOfAnotherAuthority(error)) {
-    return absl::StrCat("is not from the authority in ", files.authority);
+    return absl::StrCat("is not signed by a CA in ", files.authority);
   }
   if (error == X509_V_ERR_INVALID_PURPOSE) {
     return "is not for a node: it needs the extended key usages serverAuth and clientAuth";
   }
-  return absl::StrCat("would be refused by others: ", X509_verify_cert_error_string(error));
+  return absl::StrCat("would be rejected by clients and other nodes: ",
+                      X509_verify_cert_error_string(error));
 }
 
 std::string FindFault(SSL_CTX* context, const TlsFiles& files, const std::string& cluster_name) {
@@ -48,12 +49,12 @@ std::string FindFault(SSL_CTX* context, const TlsFiles& files, const std::string
   const TlsPeer peer = ReadPeer(own);
   if (!peer.has_certificate) return "is missing";
   if (!peer.is_node()) {
-    return absl::StrCat("is that of a client (", EscapeName(peer.common_name),
-                        "): a node's has the URI name lockd:node");
+    return absl::StrCat("is a client certificate (", EscapeName(peer.common_name),
+                        "): a node certificate needs the URI name lockd:node");
   }
   if (!peer.cluster_name().empty() && peer.cluster_name() != cluster_name) {
     return absl::StrCat("is for nodes of cluster ", EscapeName(peer.cluster_name()),
-                        ", and this is ", cluster_name);
+                        ", but this cluster is ", cluster_name);
   }
   for (const char* const role : {"ssl_server", "ssl_client"}) {
     const int error = Verify(context, own, role);

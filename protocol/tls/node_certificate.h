@@ -1,5 +1,5 @@
-// Whether a node's own certificate is one that clients and the other nodes will believe. Found out
-// here, a mistake has a name; found out by the others, it is a node that nobody can reach.
+// Checks that clients and other nodes will accept this node's certificate. A local check can name
+// the exact problem. Without it, the only symptom would be an unreachable node.
 //
 // Threading: any.
 #ifndef LOCKD_PROTOCOL_TLS_NODE_CERTIFICATE_H_
@@ -12,8 +12,8 @@
 
 namespace lockd::tls {
 
-// Judges the certificate of `context` by its own authority: the others have the same one. The
-// status names the file and what is wrong with it; `files` are only for that.
+// Verifies the certificate of `context` against the context's own CA, which the other nodes also
+// use. An error names the file and the problem. `files` is used only for that message.
 [[nodiscard]] absl::Status CheckNodeCertificate(const TlsContext& context, const TlsFiles& files,
                                                 const std::string& cluster_name);
 

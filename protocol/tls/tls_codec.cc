@@ -19,12 +19,13 @@ namespace lockd::tls {
 namespace {
 
 constexpr size_t kRecordBytesMax = 16 * 1024;
-// Messages of TLS itself: so many at first, then one more for each such amount. Honest programs
-// send a few tickets at first, and change keys after gigabytes.
+// After the handshake, a peer may send kServiceMessagesMax TLS control messages, plus one for every
+// kBytesPerServiceMessage. Normal peers send a few TLS session tickets at first and update their
+// keys only after gigabytes.
 constexpr uint64_t kServiceMessagesMax = 32;
 constexpr uint64_t kBytesPerServiceMessage = 16 * 1024 * 1024;
 
-// Clearing walks through the whole queue, and there is hardly ever anything to clear.
+// ERR_clear_error walks the whole error queue, which is almost always empty.
 void ClearErrors() {
   if (ERR_peek_error() != 0) ERR_clear_error();
 }
@@ -51,11 +52,11 @@ TlsCodec::TlsCodec(std::shared_ptr<TlsContext> context, TlsRules rules, bool is_
   BIO* const memory = BIO_new(Memory());
   BIO_set_data(memory, this);
   BIO_set_init(memory, 1);
-  SSL_set_bio(connection_, memory, memory);  // owns it
+  SSL_set_bio(connection_, memory, memory);  // takes ownership
   SSL_set_app_data(connection_, this);
   SSL_set_msg_callback(connection_, OnMessage);
   SSL_set_msg_callback_arg(connection_, this);
-  // Links between nodes are few and never idle.
+  // Links between nodes are few and never idle, so they keep their buffers.
   if (rules_.wants_node) SSL_clear_mode(connection_, SSL_MODE_RELEASE_BUFFERS);
   int verification = SSL_VERIFY_PEER;
   if (rules_.wants_node) verification |= SSL_VERIFY_FAIL_IF_NO_PEER_CERT;
@@ -64,7 +65,7 @@ TlsCodec::TlsCodec(std::shared_ptr<TlsContext> context, TlsRules rules, bool is_
     const absl::string_view port = rules_.wants_node ? "lockd peers" : "lockd clients";
     SSL_set_session_id_context(connection_, reinterpret_cast<const unsigned char*>(port.data()),
                                static_cast<unsigned>(port.size()));
-    // Nodes dial each other rarely, and are looked at each time.
+    // Nodes connect to each other rarely, so every such connection gets a full handshake.
     SSL_set_num_tickets(connection_, rules_.wants_node ? 0 : 1);
     SSL_set_accept_state(connection_);
     return;
@@ -74,15 +75,15 @@ TlsCodec::TlsCodec(std::shared_ptr<TlsContext> context, TlsRules rules, bool is_
 }
 
 TlsCodec::~TlsCodec() {
-  // OpenSSL takes a connection without a goodbye for a broken one, and its tickets for spoilt. They
-  // are good, unless the other side was not believed.
+  // If a connection ends without close_notify, OpenSSL invalidates its TLS session tickets. Keep
+  // them valid unless the peer failed authentication.
   if (is_established_ && !absl::IsUnauthenticated(status_)) {
     SSL_set_shutdown(connection_, SSL_SENT_SHUTDOWN | SSL_RECEIVED_SHUTDOWN);
   }
   SSL_free(connection_);
 }
 
-// ---- Memory instead of a socket
+// ---- An in-memory BIO
 
 const BIO_METHOD* TlsCodec::Memory() {
   static const BIO_METHOD* const method = [] {
@@ -120,34 +121,34 @@ std::string TlsCodec::TakeOutput() {
   return std::exchange(output_, {});
 }
 
-// ---- Whom to believe
+// ---- Certificate validation
 
 std::string TlsCodec::ValidateCertificate(X509* certificate) const {
   const TlsPeer peer = ReadPeer(certificate);
   if (rules_.wants_node && !peer.is_node()) {
-    return absl::StrCat("has the certificate of a client (", EscapeName(peer.common_name),
-                        "), and only nodes are believed here: a node's certificate has the URI "
-                        "name lockd:node");
+    return absl::StrCat(
+        "has a client certificate (", EscapeName(peer.common_name),
+        "), but this port accepts only nodes: a node certificate needs the URI name lockd:node");
   }
   if (rules_.wants_node && !peer.cluster_name().empty() &&
       peer.cluster_name() != rules_.cluster_name) {
     return absl::StrCat("has a certificate for nodes of cluster ", EscapeName(peer.cluster_name()),
-                        ", and this is ", rules_.cluster_name);
+                        ", but this cluster is ", rules_.cluster_name);
   }
   if (rules_.node_id != 0 && peer.node_id() != 0 && peer.node_id() != rules_.node_id) {
-    return absl::StrCat("has the certificate of node ", peer.node_id(), ", and should be node ",
+    return absl::StrCat("has the certificate of node ", peer.node_id(), ", but should be node ",
                         rules_.node_id);
   }
   if (is_client_ && !rules_.hosts.empty() && !HasAnyName(certificate, rules_.hosts)) {
     return absl::StrCat(
         "has a certificate that is not for ", absl::StrJoin(rules_.hosts, ", "), "; it is for ",
         peer.dns_names.empty() ? "no host name" : absl::StrJoin(peer.dns_names, ", "),
-        " (lockd certificates --hosts names them)");
+        " (set the host names with lockd certificates --hosts)");
   }
   return "";
 }
 
-// For each certificate of the chain, from the authority down to the other side's own.
+// OpenSSL calls this for each certificate of the chain, from the CA down to the peer's own.
 int TlsCodec::OnCertificate(int is_valid, X509_STORE_CTX* verification) {
   if (is_valid == 0 || X509_STORE_CTX_get_error_depth(verification) != 0) return is_valid;
   const auto* const connection = static_cast<SSL*>(
@@ -172,13 +173,14 @@ void TlsCodec::OnMessage(int is_written, int /*version*/, int type, const void* 
 absl::Status TlsCodec::Feed(absl::string_view network, std::string* plaintext) {
   if (!status_.ok() || network.empty()) return status_;
   if (received_bytes_ == 0 && Recognize(network) == FirstBytes::kOther) {
-    // A server that refuses the client's first message answers with an alert, which is TLS.
+    // A server that rejects the ClientHello replies with an alert, which is TLS too.
     constexpr char kAlert = 21;
     if (network.front() != kAlert) return Fail(absl::FailedPreconditionError("does not speak TLS"));
   }
   received_bytes_ += network.size();
   if (!is_established_ && received_bytes_ > kHandshakeBytesMax) {
-    return Fail(absl::UnauthenticatedError("sends too much before the TLS handshake is done"));
+    return Fail(
+        absl::UnauthenticatedError("sent too many bytes before completing the TLS handshake"));
   }
   input_ = network;
   absl::Status status = is_established_ ? absl::OkStatus() : Handshake();
@@ -197,7 +199,7 @@ absl::Status TlsCodec::Handshake() {
 
 absl::Status TlsCodec::OnEstablished() {
   X509* const certificate = SSL_get0_peer_certificate(connection_);
-  // With a ticket nobody has looked at it yet this time.
+  // A resumed handshake skips certificate verification, so check the expiry here.
   if (certificate != nullptr && X509_cmp_current_time(X509_get0_notAfter(certificate)) < 0) {
     return Fail(absl::UnauthenticatedError("has a certificate that has expired"));
   }
@@ -214,7 +216,7 @@ absl::Status TlsCodec::Read(std::string* plaintext) {
     size_t count = 0;
     const int result = SSL_read_ex(connection_, record.data(), record.size(), &count);
     if (service_messages_ > kServiceMessagesMax + received_bytes_ / kBytesPerServiceMessage) {
-      return Fail(absl::UnauthenticatedError("sends endless TLS messages without data"));
+      return Fail(absl::UnauthenticatedError("sent too many TLS control messages without data"));
     }
     if (result == 1) {
       plaintext->append(record.data(), count);

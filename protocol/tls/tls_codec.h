@@ -1,16 +1,16 @@
-// TlsCodec: one side of one TLS connection, as bytes in and bytes out. It knows no sockets.
+// TlsCodec: one side of a TLS connection. It converts bytes to bytes and does not use sockets.
 //
 //   network bytes ──Feed──► plaintext               plaintext ──Write──► (waits for the handshake)
 //                     └───► TakeOutput ──► network bytes ◄───────┘
 //
-// A client begins with TakeOutput: its first message. After each Feed and Write there may be more
-// output, also when Feed has failed: that tells the other side why.
+// A client starts by calling TakeOutput, which returns its ClientHello. Every Feed and Write may
+// produce more output. That includes a failed Feed, whose output is the alert for the peer.
 //
-// The first error is final. Its message is for people and speaks of the other side: "has a
-// certificate of another authority". FailedPrecondition: the other side does not speak TLS.
+// The first error is final. Its message is a human-readable phrase whose subject is the peer, such
+// as "has a certificate that has expired". FailedPrecondition means that the peer does not use TLS.
 //
-// What one Feed may cost is bounded: by its own length for data, and other records (key updates,
-// tickets) end the connection when there are too many.
+// The cost of a Feed is bounded. Application data costs time in proportion to its length, and too
+// many other records (key updates, TLS session tickets) close the connection.
 //
 // Threading: pure value; may move from thread to thread, one owner at a time.
 #ifndef LOCKD_PROTOCOL_TLS_TLS_CODEC_H_
@@ -35,20 +35,22 @@ struct x509_store_ctx_st;
 
 namespace lockd::tls {
 
-// Who may be at the other end. Whoever shows a certificate must have it from the authority.
+// Which peers are accepted. A certificate that a peer presents must be signed by a trusted CA.
 struct TlsRules {
-  // It must be a node: at both ends of a link between nodes. No tickets there.
+  // If true, the peer must be a node, and TLS session tickets are not used. Both ends of a link
+  // between nodes set this.
   bool wants_node = false;
-  // If the certificate names a cluster or a node, it must be this one. 0: not known yet.
+  // If the certificate names a cluster or a node, it must match these. A `node_id` of 0 matches
+  // any.
   std::string cluster_name{};
   uint64_t node_id = 0;
-  // Connect only: the certificate must be for one of these hosts. Empty: whatever it is for.
+  // Connect only. If not empty, the certificate must be valid for one of these hosts.
   std::vector<std::string> hosts{};
 };
 
 class TlsCodec {
  public:
-  // Before the handshake is done.
+  // The most bytes that a peer may send before the handshake completes.
   static constexpr size_t kHandshakeBytesMax = 64 * 1024;
 
   static std::unique_ptr<TlsCodec> Accept(std::shared_ptr<TlsContext> context, TlsRules rules);
@@ -57,16 +59,16 @@ class TlsCodec {
   TlsCodec(const TlsCodec&) = delete;
   TlsCodec& operator=(const TlsCodec&) = delete;
 
-  // Appends what was received to `plaintext`.
+  // Decrypts bytes from the network and appends the result to `plaintext`.
   [[nodiscard]] absl::Status Feed(absl::string_view network, std::string* plaintext);
   void Write(absl::string_view plaintext);
-  // Says that nothing more will be written.
+  // Sends close_notify: nothing more will be written.
   void Finish();
   [[nodiscard]] std::string TakeOutput();
 
   [[nodiscard]] bool is_established() const { return is_established_; }
-  [[nodiscard]] bool is_resumed() const;  // by a ticket
-  // From is_established on.
+  [[nodiscard]] bool is_resumed() const;  // from a TLS session ticket
+  // Valid once is_established() is true.
   [[nodiscard]] const TlsPeer& peer() const { return peer_; }
 
  private:
@@ -76,9 +78,9 @@ class TlsCodec {
   absl::Status OnEstablished();
   absl::Status Read(std::string* plaintext);
   absl::Status Fail(absl::Status status);
-  // What OpenSSL says, in other words.
+  // Converts an OpenSSL error to a status with a human-readable message.
   absl::Status ExplainFailure(int error);
-  // Why this certificate is not acceptable; empty: it is.
+  // Returns the reason for rejecting the certificate, or an empty string if it is acceptable.
   [[nodiscard]] std::string ValidateCertificate(x509_st* certificate) const;
 
   static const bio_method_st* Memory();
@@ -96,17 +98,17 @@ class TlsCodec {
   absl::Status status_;
   bool is_established_ = false;
   TlsPeer peer_;
-  std::string refusal_;      // of the certificate, by Judge
-  absl::string_view input_;  // within Feed
+  std::string refusal_;      // the result of ValidateCertificate
+  absl::string_view input_;  // valid only during Feed
   std::string output_;       // for the network
   std::string waiting_;      // plaintext, until the handshake is done
   uint64_t received_bytes_ = 0;
   uint64_t service_messages_ = 0;  // received after the handshake
 };
 
-// Whether a connection that begins so speaks TLS. A frame of lockd can begin with the same byte;
-// the next two are then the length of a frame that no hello has. So this needs three bytes, unless
-// the first ones are enough.
+// Detects from its first bytes whether a connection uses TLS. A lockd frame can start with the same
+// bytes as a TLS record, but three matching bytes would be a frame length that no hello has.
+// Returns kTooFew if fewer than three bytes have arrived and they all match.
 enum class FirstBytes : uint8_t { kTls, kOther, kTooFew };
 [[nodiscard]] FirstBytes Recognize(absl::string_view bytes);
 

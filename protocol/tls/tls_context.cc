@@ -24,8 +24,8 @@ namespace lockd::tls {
 namespace {
 
 constexpr size_t kFileBytesMax = 1024 * 1024;
-// A client may come back with a ticket for so long; TLS allows no more. Its certificate must still
-// be valid then (TlsCodec).
+// The lifetime of a TLS session ticket, which is the maximum that TLS allows. TlsCodec also checks
+// that the certificate has not expired when the session is resumed.
 constexpr long kTicketSeconds = 7 * 24 * 3600;
 
 template <typename T, void (*Free)(T*)>
@@ -68,11 +68,11 @@ std::vector<Certificate> ReadCertificates(const std::string& text) {
   while (X509* const next = PEM_read_bio_X509(bio.get(), nullptr, nullptr, nullptr)) {
     certificates.emplace_back(next);
   }
-  ERR_clear_error();  // the end of the text
+  ERR_clear_error();  // reaching the end of the text counts as an error
   return certificates;
 }
 
-// Instead of asking at the terminal.
+// Keeps OpenSSL from prompting for a passphrase on the terminal.
 int NoPassphrase(char* /*buffer*/, int /*size*/, int /*writing*/, void* asked) {
   *static_cast<bool*>(asked) = true;
   return 0;
@@ -84,15 +84,16 @@ absl::StatusOr<Key> ReadKey(const std::string& text, const std::string& file) {
   ERR_clear_error();
   if (key != nullptr) return key;
   return Invalid("key", file,
-                 is_encrypted ? "needs a passphrase; lockd reads only keys without one"
-                              : "no private key in it (PEM, it begins with -----BEGIN)");
+                 is_encrypted
+                     ? "needs a passphrase; lockd reads only keys without one"
+                     : "contains no private key (expected PEM, which starts with -----BEGIN)");
 }
 
 absl::Status UseCertificate(SSL_CTX* context, const TlsTexts& texts, const TlsFiles& files) {
   const std::vector<Certificate> chain = ReadCertificates(texts.certificate);
   if (chain.empty()) {
     return Invalid("certificate", files.certificate,
-                   "no certificate in it (PEM, it begins with -----BEGIN)");
+                   "contains no certificate (expected PEM, which starts with -----BEGIN)");
   }
   X509* const own = chain.front().get();
   if (X509_cmp_current_time(X509_get0_notAfter(own)) < 0) {
@@ -116,16 +117,16 @@ absl::Status UseAuthority(SSL_CTX* context, const TlsTexts& texts, const TlsFile
   const std::vector<Certificate> authorities = ReadCertificates(texts.authority);
   if (authorities.empty()) {
     return Invalid("authority", files.authority,
-                   "no certificate in it (PEM, it begins with -----BEGIN)");
+                   "contains no certificate (expected PEM, which starts with -----BEGIN)");
   }
   X509_STORE* const store = SSL_CTX_get_cert_store(context);
   for (const Certificate& authority : authorities) X509_STORE_add_cert(store, authority.get());
-  ERR_clear_error();  // one that stands there twice
+  ERR_clear_error();  // a duplicate certificate is harmless
   return absl::OkStatus();
 }
 
-// Whoever has the private key can be the node anyway. The authority is mixed in, so that a ticket
-// does not outlive the belief in the certificate that it was given for.
+// Deriving from the private key is safe, because its holder can impersonate the node anyway. The CA
+// certificates are the salt, so that changing the trusted CAs invalidates all TLS session tickets.
 void DeriveTicketKeys(SSL_CTX* context, const TlsTexts& texts) {
   std::array<unsigned char, 80> keys{};  // name, HMAC key, AES key
   std::string label = "lockd session tickets";
@@ -145,13 +146,14 @@ void DeriveTicketKeys(SSL_CTX* context, const TlsTexts& texts) {
   EVP_KDF_CTX_free(derivation);
   EVP_KDF_free(kdf);
   OPENSSL_cleanse(secret.data(), secret.size());
-  // Without it OpenSSL's own random keys stay, and other nodes do a full handshake.
+  // If derivation fails, OpenSSL keeps its random keys, and other nodes do a full handshake.
   if (is_derived) SSL_CTX_set_tlsext_ticket_keys(context, keys.data(), keys.size());
   OPENSSL_cleanse(keys.data(), keys.size());
   ERR_clear_error();
 }
 
-// To make a ticket costs as much as the rest of a short handshake, so a young one is not replaced.
+// Issuing a ticket costs as much as the rest of a resumed handshake, so a recent one is not
+// renewed.
 SSL_TICKET_RETURN OnTicketShown(SSL* /*connection*/, SSL_SESSION* ticket,
                                 const unsigned char* /*key_name*/, size_t /*key_name_bytes*/,
                                 SSL_TICKET_STATUS status, void* /*argument*/) {
@@ -165,14 +167,14 @@ SSL_TICKET_RETURN OnTicketShown(SSL* /*connection*/, SSL_SESSION* ticket,
 
 absl::StatusOr<TlsTexts> ReadTlsFiles(const TlsFiles& files) {
   if (files.certificate.empty() != files.key.empty()) {
-    return absl::InvalidArgumentError(files.key.empty()
-                                          ? "a certificate without its key: give both, or none"
-                                          : "a key without its certificate: give both, or none");
+    return absl::InvalidArgumentError(
+        files.key.empty() ? "a certificate was given without its key: set both or neither"
+                          : "a key was given without its certificate: set both or neither");
   }
   if (files.authority.empty()) {
     return absl::InvalidArgumentError(
-        "a certificate without an authority: give the authority's certificate, too, so that the "
-        "other side can be checked");
+        "a certificate was given without a CA certificate: set the authority too, so that the peer "
+        "can be verified");
   }
   absl::StatusOr<std::string> certificate = ReadFile("certificate", files.certificate);
   if (!certificate.ok()) return certificate.status();
@@ -211,8 +213,8 @@ TlsContext::TlsContext() : context_(SSL_CTX_new(TLS_method())) {
   LOCKD_CHECK(context_ != nullptr, "OpenSSL makes no context");
   SSL_CTX_set_min_proto_version(context_, TLS1_3_VERSION);
   SSL_CTX_set_max_proto_version(context_, TLS1_3_VERSION);
-  // An idle connection has no buffers. And each read ends after a record that carries no data, so
-  // that the codec can count these.
+  // Idle connections release their buffers. A read returns after each record without application
+  // data, so that the codec can count those records.
   SSL_CTX_set_mode(context_, SSL_MODE_RELEASE_BUFFERS);
   SSL_CTX_clear_mode(context_, SSL_MODE_AUTO_RETRY);
   SSL_CTX_set_timeout(context_, kTicketSeconds);
@@ -227,8 +229,8 @@ TlsContext::~TlsContext() {
   SSL_CTX_free(context_);
 }
 
-// No connection has the kept ticket itself: OpenSSL spoils that of a connection when it is used or
-// given up, and all others would need a full handshake.
+// Connections only get copies of the stored ticket. OpenSSL invalidates a connection's ticket when
+// it is used or abandoned, which would force a full handshake on all other connections.
 int TlsContext::OnTicket(SSL* connection, SSL_SESSION* ticket) {
   auto* const self = static_cast<TlsContext*>(SSL_CTX_get_app_data(SSL_get_SSL_CTX(connection)));
   const MutexLock lock(&self->mutex_);
@@ -239,8 +241,8 @@ int TlsContext::OnTicket(SSL* connection, SSL_SESSION* ticket) {
 void TlsContext::OfferTicket(SSL* connection, const std::vector<std::string>& names) {
   const MutexLock lock(&mutex_);
   if (ticket_ == nullptr || SSL_SESSION_is_resumable(ticket_) != 1) return;
-  // There will be no other certificate to look at. When this one has expired, only a full handshake
-  // shows the node's next one.
+  // A resumed handshake carries no certificate. If the ticket's certificate has expired, only a
+  // full handshake can fetch the node's new one.
   X509* const node = SSL_SESSION_get0_peer(ticket_);
   if (node == nullptr || X509_cmp_current_time(X509_get0_notAfter(node)) < 0) return;
   if (!HasAnyName(node, names)) return;

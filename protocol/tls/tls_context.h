@@ -1,9 +1,9 @@
-// TlsContext: who this program is, and whom it believes: certificate, key and authority, read from
-// PEM files once. All connections of a program share one. TLS 1.3 only.
+// TlsContext: a program's certificate, private key and trusted CAs, read once from PEM files. All
+// connections of the program share one context. Only TLS 1.3 is supported.
 //
-// Session tickets make later handshakes cheap. A client keeps the newest one here. A node encrypts
-// its tickets with a key that is derived from its private key, so that all nodes with the same key
-// file accept them; another node does a full handshake.
+// TLS session tickets make later handshakes cheap. A client stores the newest one here. A node
+// encrypts its tickets with a key derived from its private key, so all nodes with the same key file
+// accept them. Other nodes fall back to a full handshake.
 //
 // Threading: any (locked).
 #ifndef LOCKD_PROTOCOL_TLS_TLS_CONTEXT_H_
@@ -26,18 +26,18 @@ struct ssl_st;
 
 namespace lockd::tls {
 
-// Names of PEM files. Nodes need all three; a client may do without a certificate of its own.
+// Paths of PEM files. A node needs all three. A client may omit the certificate and the key.
 struct TlsFiles {
-  std::string certificate{};  // with intermediate ones behind it, if there are any
+  std::string certificate{};  // followed by any intermediate certificates
   std::string key{};
-  std::string authority{};  // whose certificates are believed; may hold several
+  std::string authority{};  // one or more trusted CA certificates
 
   [[nodiscard]] bool is_empty() const {
     return certificate.empty() && key.empty() && authority.empty();
   }
 };
 
-// The same, read.
+// The contents of those files.
 struct TlsTexts {
   std::string certificate{};
   std::string key{};
@@ -45,17 +45,17 @@ struct TlsTexts {
 
   friend bool operator==(const TlsTexts&, const TlsTexts&) = default;
 };
-// The status names the file and what is wrong with it.
+// An error names the file and the problem.
 [[nodiscard]] absl::StatusOr<TlsTexts> ReadTlsFiles(const TlsFiles& files);
 
-// Whether the first certificate of this PEM text is for that host.
+// Returns true if the first certificate in the PEM text is valid for `host`.
 [[nodiscard]] bool IsCertificateFor(const std::string& certificate, const std::string& host);
 
 class TlsContext {
  public:
-  // The status names the file and what is wrong with it.
+  // An error names the file and the problem.
   static absl::StatusOr<std::shared_ptr<TlsContext>> Load(const TlsFiles& files);
-  // `files` are only for messages.
+  // `files` is used only for error messages.
   static absl::StatusOr<std::shared_ptr<TlsContext>> Make(const TlsTexts& texts,
                                                           const TlsFiles& files);
   ~TlsContext();
@@ -64,8 +64,8 @@ class TlsContext {
 
   // -- for TlsCodec --
   [[nodiscard]] ssl_ctx_st* get() const { return context_; }
-  // Lets a client's connection offer the newest ticket, if it came from a node that has one of
-  // these names, and whose certificate is still valid.
+  // Makes a client connection offer the newest TLS session ticket, provided that the certificate of
+  // the node that issued it is still valid and matches one of `names`.
   void OfferTicket(ssl_st* connection, const std::vector<std::string>& names)
       ABSL_LOCKS_EXCLUDED(mutex_);
 

@@ -11,17 +11,18 @@ namespace {
 
 std::string DescribeCertificate(long verification) {
   if (IsOfAnotherAuthority(verification)) {
-    return "has a certificate of another authority than the one given by --authority";
+    return "has a certificate from an untrusted CA (check --authority)";
   }
   switch (verification) {
     case X509_V_ERR_CERT_HAS_EXPIRED:
-      return "has a certificate that has expired (or the clock here is wrong)";
+      return "has a certificate that has expired (or this machine's clock is wrong)";
     case X509_V_ERR_CERT_NOT_YET_VALID:
-      return "has a certificate that is not valid yet (or the clock here is wrong)";
+      return "has a certificate that is not valid yet (or this machine's clock is wrong)";
     case X509_V_ERR_INVALID_PURPOSE:
-      return "has a certificate that is not for this: a client's for a node, or the reverse";
+      return "has a certificate for the wrong purpose: a client certificate on a node, or the "
+             "reverse";
     default:
-      return absl::StrCat("has a certificate that is refused: ",
+      return absl::StrCat("has an invalid certificate: ",
                           X509_verify_cert_error_string(verification));
   }
 }
@@ -47,27 +48,28 @@ std::string DescribeTlsFailure(unsigned long error, long verification) {
     case SSL_R_CERTIFICATE_VERIFY_FAILED:
       return DescribeCertificate(verification);
     case SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE:
-      return "has shown no certificate";
+      return "presented no certificate";
     case SSL_R_UNSUPPORTED_PROTOCOL:
     case SSL_R_WRONG_SSL_VERSION:
     case SSL_R_TLSV1_ALERT_PROTOCOL_VERSION:
-      return "does not speak TLS 1.3, and lockd speaks nothing older";
+      return "does not speak TLS 1.3, which lockd requires";
     case SSL_R_TLSV13_ALERT_CERTIFICATE_REQUIRED:
-      return "wants a certificate (--certificate and --key)";
+      return "requires a certificate (--certificate and --key)";
     case SSL_R_TLSV1_ALERT_UNKNOWN_CA:
-      return "refuses this program's certificate: it is of another authority";
+      return "refuses this program's certificate: it does not trust the CA";
     case SSL_R_SSLV3_ALERT_CERTIFICATE_EXPIRED:
       return "refuses this program's certificate: it has expired";
     case SSL_R_SSLV3_ALERT_BAD_CERTIFICATE:
     case SSL_R_SSLV3_ALERT_CERTIFICATE_UNKNOWN:
     case SSL_R_SSLV3_ALERT_UNSUPPORTED_CERTIFICATE:
     case SSL_R_SSLV3_ALERT_HANDSHAKE_FAILURE:
-      return "refuses this program's certificate; its log says why";
+      return "refuses this program's certificate; see its log for the reason";
     default:
       break;
   }
   const char* const reason = ERR_reason_error_string(error);
-  return absl::StrCat("breaks the rules of TLS: ", reason == nullptr ? "no reason given" : reason);
+  return absl::StrCat("violated the TLS protocol: ",
+                      reason == nullptr ? "no reason given" : reason);
 }
 
 }  // namespace lockd::tls

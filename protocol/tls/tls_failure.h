@@ -1,4 +1,4 @@
-// Why a TLS connection has failed, in words that say what to do. OpenSSL's own speak of routines.
+// Translates OpenSSL's errors, which name internal routines, into messages that a user can act on.
 //
 // Threading: pure value.
 #ifndef LOCKD_PROTOCOL_TLS_TLS_FAILURE_H_
@@ -8,10 +8,11 @@
 
 namespace lockd::tls {
 
-// `error`: from OpenSSL's queue. `verification`: what the other side's certificate came to. The
-// words say what the other side does or has: "has a certificate that has expired".
+// Returns a phrase whose subject is the peer, such as "has a certificate that has expired". `error`
+// comes from OpenSSL's error queue. `verification` is the result of verifying the peer's
+// certificate.
 [[nodiscard]] std::string DescribeTlsFailure(unsigned long error, long verification);
-// The certificate is not from an authority that is believed.
+// Returns true if verification failed because no trusted CA signed the certificate.
 [[nodiscard]] bool IsOfAnotherAuthority(long verification);
 
 }  // namespace lockd::tls

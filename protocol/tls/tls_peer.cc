@@ -20,7 +20,7 @@ std::string TextOf(const ASN1_STRING* string) {
           static_cast<size_t>(ASN1_STRING_length(string))};
 }
 
-// "lockd:node:3" -> "3"; null: another URI.
+// Returns the URI `lockd:node` or `lockd:node:...`, or nullptr if there is none.
 const std::string* FindNode(const std::vector<std::string>& uris) {
   const auto found = std::find_if(uris.begin(), uris.end(), [](const std::string& uri) {
     return uri == kNodeUri || absl::StartsWith(uri, absl::StrCat(kNodeUri, ":"));
@@ -32,7 +32,7 @@ const std::string* FindNode(const std::vector<std::string>& uris) {
 
 bool TlsPeer::is_node() const {
   const std::string* const uri = FindNode(uris);
-  // "lockd:node:x" is a mistake, and no node.
+  // A malformed URI such as "lockd:node:x" does not identify a node.
   return uri != nullptr && (*uri == kNodeUri || node_id() != 0);
 }
 
@@ -76,7 +76,7 @@ TlsPeer ReadPeer(X509* certificate) {
 }
 
 bool HasAnyName(X509* certificate, const std::vector<std::string>& hosts) {
-  // The common name is for people: a client called "node-a" is not the host node-a.
+  // Ignore the common name: a client named "node-a" must not pass as the host node-a.
   constexpr unsigned kFlags =
       X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS | X509_CHECK_FLAG_NEVER_CHECK_SUBJECT;
   return std::any_of(hosts.begin(), hosts.end(), [certificate](const std::string& host) {

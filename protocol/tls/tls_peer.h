@@ -1,7 +1,7 @@
-// TlsPeer: what the certificate of the other side says about it.
+// TlsPeer: the identity in a peer's certificate.
 //
-// A node's certificate has the URI name `lockd:node`. It can be bound closer: `lockd:node:3` is for
-// node 3 only, and a further name `lockd:cluster:NAME` for that cluster only.
+// A node's certificate has the URI name `lockd:node`. The name `lockd:node:3` restricts it to node
+// 3, and an additional name `lockd:cluster:NAME` restricts it to that cluster.
 //
 // Threading: pure value.
 #ifndef LOCKD_PROTOCOL_TLS_TLS_PEER_H_
@@ -22,22 +22,22 @@ inline constexpr char kClusterUri[] = "lockd:cluster:";
 
 struct TlsPeer {
   bool has_certificate = false;
-  std::string common_name{};  // of a client: its name
+  std::string common_name{};  // for a client, its principal
   std::vector<std::string> dns_names{};
   std::vector<std::string> uris{};
 
   [[nodiscard]] bool is_node() const;
-  // 0: any node of the cluster.
+  // Returns 0 if the certificate is valid for any node.
   [[nodiscard]] uint64_t node_id() const;
-  // Empty: any cluster of the authority.
+  // Returns an empty string if the certificate is valid for any cluster that trusts its CA.
   [[nodiscard]] std::string cluster_name() const;
-  // "client billing", for people.
+  // Returns a human-readable description, such as "client billing".
   [[nodiscard]] std::string ToString() const;
 };
 
-// `certificate` may be null: there is none.
+// `certificate` is null if the peer presented none.
 [[nodiscard]] TlsPeer ReadPeer(x509_st* certificate);
-// Whether it is for one of these hosts: names or addresses. Only its alternative names count.
+// Returns true if a subject alternative name matches one of `hosts` (DNS names or IP addresses).
 [[nodiscard]] bool HasAnyName(x509_st* certificate, const std::vector<std::string>& hosts);
 
 }  // namespace lockd::tls

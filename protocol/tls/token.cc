@@ -37,7 +37,7 @@ absl::StatusOr<std::string> ReadTokenFile(const std::string& path) {
   if (token.size() < kTokenBytesMin || token.size() > kTokenBytesMax) {
     return absl::InvalidArgumentError(absl::StrCat(
         "the token in ", path, " has ", token.size(), " bytes; allowed: ", kTokenBytesMin, "..",
-        kTokenBytesMax, " (lockctl policy token makes one)"));
+        kTokenBytesMax, " (create one with lockctl policy token)"));
   }
   return token;
 }

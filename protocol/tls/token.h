@@ -1,4 +1,4 @@
-// Tokens: secrets by which clients say who they are. Nodes keep only their hashes.
+// Access tokens: the secrets with which clients authenticate. Nodes store only their hashes.
 //
 // Threading: any.
 #ifndef LOCKD_PROTOCOL_TLS_TOKEN_H_
@@ -11,11 +11,12 @@
 
 namespace lockd::tls {
 
-// 32 bytes.
+// Returns the raw 32-byte hash.
 [[nodiscard]] std::string Sha256(absl::string_view bytes);
-// 256 random bits, as text.
+// Returns a new access token: 256 random bits in hexadecimal.
 [[nodiscard]] std::string DrawToken();
-// Without the white space around it. No error shows what the file holds.
+// Returns the access token without surrounding white space. Errors never include the file's
+// contents.
 [[nodiscard]] absl::StatusOr<std::string> ReadTokenFile(const std::string& path);
 
 }  // namespace lockd::tls

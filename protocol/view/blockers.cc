@@ -5,8 +5,8 @@
 namespace lockd {
 namespace {
 
-// Without the hold that the request converts: the first one of its session. Which one it is only
-// the cluster knows.
+// Removes the hold that the request converts. The record does not identify that hold, so this
+// assumes the first hold of the same session.
 void RemoveOwnHold(SessionId session, std::vector<const HoldRecord*>* holders) {
   const auto own = std::find_if(holders->begin(), holders->end(), [session](const auto* holder) {
     return holder->session_id == session;
@@ -35,7 +35,7 @@ Blocker BlockerOf(const LockRecord& lock, size_t place) {
   if (!holders.empty()) return {.holder = holders.front()};
   for (size_t i = 0; i < place; ++i) {
     const WaiterRecord& earlier = lock.queue[i];
-    // Permits are given in the order in which they were asked for.
+    // Permits are granted in request order.
     const bool may_pass =
         AreCompatible(earlier.mode, waiter.mode) && waiter.mode != LockMode::kPermits;
     if (!may_pass) return {.waiter = &earlier, .position = i + 1};

@@ -1,6 +1,5 @@
-// What a request for a lock waits for: holders that it cannot share the lock with, or earlier
-// requests that it may not pass. docs/internals/state.md has the rules. A request that converts a
-// hold does not wait for that one.
+// Finds what blocks a request for a lock: incompatible holders, or earlier requests that it may not
+// overtake. A conversion is not blocked by the hold that it converts. See docs/internals/state.md.
 //
 // Threading: pure value. Results point into the record.
 #ifndef LOCKD_PROTOCOL_VIEW_BLOCKERS_H_
@@ -21,19 +20,21 @@ struct Wanted {
   uint64_t of = 0;
 };
 
-// The holders in the way, the oldest first. For permits that are not there: all who have some.
+// Returns the holders that block the request, oldest first. If too few permits are free, every
+// holder blocks it.
 [[nodiscard]] std::vector<const HoldRecord*> BlockingHolders(const LockRecord& lock,
                                                              const Wanted& wanted);
 
-// At most one of them.
+// At most one of the two pointers is set.
 struct Blocker {
   const HoldRecord* holder = nullptr;
   const WaiterRecord* waiter = nullptr;
-  size_t position = 0;  // of the waiter; the first has 1
+  size_t position = 0;  // of the waiter in the queue, counted from 1
 };
 
-// What the request at this place of `lock.queue` waits for: the oldest holder in its way, else the
-// first waiter. Nothing: it is about to be granted, or what it waits for is not in the record.
+// Returns what blocks `lock.queue[place]`: the oldest blocking holder, or else the first blocking
+// waiter. The result is empty if the request is about to be granted or if the record does not list
+// its blocker.
 [[nodiscard]] Blocker BlockerOf(const LockRecord& lock, size_t place);
 
 }  // namespace lockd

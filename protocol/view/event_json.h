@@ -1,4 +1,4 @@
-// What has happened to a lock as JSON, with the keys that `lockctl watch` has.
+// Converts a lock event to the JSON that `lockctl watch` prints.
 //
 // Threading: pure value.
 #ifndef LOCKD_PROTOCOL_VIEW_EVENT_JSON_H_
@@ -10,8 +10,8 @@
 
 namespace lockd {
 
-// Null: what does not apply. All of `lock_id`, `token`, ... are, when a prefix is watched and no
-// lock of it is held after a gap.
+// Keys that do not apply are null. If a prefix watch restarts after a gap and no lock with that
+// prefix is held, `lock_id`, `token` and the other keys of a lock are all null.
 [[nodiscard]] nlohmann::ordered_json ToJson(const LockEvent& event);
 
 }  // namespace lockd

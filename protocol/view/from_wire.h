@@ -1,4 +1,4 @@
-// What values on the wire mean here.
+// Converts wire enums for clients, with safe substitutes for values from a newer server.
 //
 // Threading: pure value.
 #ifndef LOCKD_PROTOCOL_VIEW_FROM_WIRE_H_
@@ -14,9 +14,9 @@ enum LockMode : int;
 
 namespace lockd {
 
-// A mode that came after this client counts as exclusive, which promises nothing to anybody.
+// An unknown mode becomes kExclusive, so that the client assumes no sharing.
 [[nodiscard]] LockMode FromWire(pb::LockMode mode);
-// What came after this client is some end that was no release.
+// An unknown reason becomes kUnknown: the hold ended without a release.
 [[nodiscard]] HoldEnd FromWire(pb::HoldEnd end);
 
 }  // namespace lockd

@@ -1,5 +1,5 @@
-// JSON as lockctl prints it and as a node's HTTP port answers: keys in the order of reading, and
-// null for what does not apply.
+// Helpers for the JSON of lockctl and of a node's HTTP port. Keys keep their insertion order, and a
+// value that does not apply is null.
 //
 // Threading: pure value.
 #ifndef LOCKD_PROTOCOL_VIEW_JSON_H_

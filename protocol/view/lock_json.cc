@@ -57,7 +57,7 @@ Json EndToJson(const EndRecord& end) {
 
 }  // namespace
 
-// A lock that was read from a server that knows no others has only the old fields.
+// An older server does not send `holders`, only the top-level fields.
 HoldRecord FirstHold(const LockRecord& lock) {
   if (!lock.holders.empty()) return lock.holders.front();
   return {.session_id = lock.session_id,

@@ -1,6 +1,6 @@
-// One lock as JSON, with the keys that `lockctl get`, `list` and `explain` have.
+// Converts a lock to the JSON that `lockctl get`, `list` and `explain` print.
 //
-// Bytes that are not printable ASCII come out as \xNN; tokens and 64-bit ids are decimal strings.
+// Bytes other than printable ASCII are escaped as \xNN. Tokens and 64-bit ids are decimal strings.
 //
 // Threading: pure value.
 #ifndef LOCKD_PROTOCOL_VIEW_LOCK_JSON_H_
@@ -15,26 +15,26 @@
 
 namespace lockd {
 
-// A lock that was read with its queue and its last ends.
+// A lock that was read together with its queue and its recently ended holds.
 struct ExplainedLock {
   LockRecord lock;
 };
 
-// The first keys describe the oldest hold, as if there were no other; `holders` has all.
+// The top-level keys describe the oldest hold. `holders` lists all holds.
 [[nodiscard]] nlohmann::ordered_json ToJson(const LockRecord& lock);
-// ... and `queue`, `last_ends`, `last_ends_after_index`.
+// Adds the keys `queue`, `last_ends` and `last_ends_after_index`.
 [[nodiscard]] nlohmann::ordered_json ToJson(const ExplainedLock& explained);
 
-// "free", "held", or "delayed": nobody has it, and nobody gets it for a time.
+// Returns "free", "held" or "delayed". A delayed lock has no holder but cannot be acquired yet.
 [[nodiscard]] const char* StatusOf(const LockRecord& lock);
-// The oldest hold, of a held lock.
+// Returns the oldest hold. The lock must be held.
 [[nodiscard]] HoldRecord FirstHold(const LockRecord& lock);
 // Returns "held", "reserved", "delayed" or "revoked".
 [[nodiscard]] const char* StateOf(const HoldRecord& hold);
 // Returns the sum of the permits in `lock.holders`, which may not list all holds.
 [[nodiscard]] uint64_t PermitsListed(const LockRecord& lock);
 
-// Leaves so many locks, those for which most wait; none for which nobody does.
+// Keeps the `count` locks with the most waiters, in descending order. Drops locks without waiters.
 void KeepMostContended(size_t count, std::vector<LockRecord>* locks);
 
 }  // namespace lockd

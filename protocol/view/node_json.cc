@@ -54,7 +54,7 @@ Json ToJson(const NodeStatus& node) {
 }
 
 NodeHealth HealthOf(const NodeStatus& node) {
-  // A node that loads its state or looks for its cluster may have heard of a leader.
+  // A node that is still loading its state or joining its cluster may already know a leader.
   const bool is_serving =
       !node.leader_id.is_zero() && (node.role == "leader" || node.role == "follower");
   const std::string name = absl::StrCat("node ", node.node_id, " ");

@@ -1,5 +1,5 @@
-// A node and its members as JSON, with the keys that `lockctl status` and `member list` have; and
-// whether the node can be used.
+// Converts a node's status to the JSON of `lockctl status` and `member list`, and to a health
+// check.
 //
 // Threading: pure value.
 #ifndef LOCKD_PROTOCOL_VIEW_NODE_JSON_H_
@@ -19,7 +19,7 @@ namespace lockd {
 [[nodiscard]] const char* RoleName(MemberRole role);
 
 struct NodeHealth {
-  bool is_serving = false;  // it leads, or follows a leader
+  bool is_serving = false;  // the node is the leader or follows one
   std::string verdict;      // "node 2 follows node 1"
 };
 [[nodiscard]] NodeHealth HealthOf(const NodeStatus& node);

@@ -16,8 +16,8 @@ namespace lockd {
 namespace {
 
 absl::Status UnknownValue(absl::string_view what) {
-  return absl::InternalError(
-      absl::StrCat("the server gives a ", what, " that this client does not know"));
+  return absl::InternalError(absl::StrCat("the server sent a ", what,
+                                          " that this client does not know; upgrade the client"));
 }
 
 absl::StatusOr<TransferStatus> ToStatus(pb::TransferResult result) {
@@ -359,7 +359,7 @@ absl::Status ToStatus(const pb::ReadSnapshotReply& reply) {
     case pb::READ_SNAPSHOT_RESULT_NO_SUCH:
       return absl::NotFoundError("the node has taken newer snapshots and dropped this one");
     case pb::READ_SNAPSHOT_RESULT_UNREADABLE:
-      return absl::DataLossError("the node cannot read its snapshot; its log says why");
+      return absl::DataLossError("the node cannot read its snapshot; see its log for the reason");
     default:
       return UnknownValue("result of reading a snapshot");
   }

@@ -63,7 +63,7 @@ class LateCertificateTest(unittest.TestCase):
         return [("node.crt", None, "node.crt: No such file"),
                 ("node.key", None, "node.key: No such file"),
                 ("authority.crt", None, "authority.crt: No such file"),
-                ("node.crt", b"", "node.crt: no certificate in it"),
+                ("node.crt", b"", "node.crt: contains no certificate"),
                 ("node.key", (self.folder / "authority.key").read_bytes(), "does not belong to"),
                 ("node.crt", self.certificate_valid("2200", "2201"), "not yet valid"),
                 ("node.crt", self.certificate_valid("2000", "2001"), "has expired")]

@@ -102,12 +102,12 @@ TEST(SecureCluster, ServesWhoeverHasACertificateOfItsAuthority) {
   EXPECT_THAT(FailureOf(options), HasSubstr("only clients with a certificate"));
   const Files others;
   options.tls = others.Client();
-  EXPECT_THAT(FailureOf(options), HasSubstr("has a certificate of another authority"));
+  EXPECT_THAT(FailureOf(options), HasSubstr("has a certificate from an untrusted CA"));
   // The peer port rejects clients, even if their certificate is valid.
   options.tls = files.Client();
   options.endpoints = {cluster.peer_address(0)};
   EXPECT_THAT(FailureOf(options), HasSubstr("refuses this program's certificate"));
-  EXPECT_THAT(cluster.ReadLog(0), HasSubstr("has the certificate of a client (billing)"));
+  EXPECT_THAT(cluster.ReadLog(0), HasSubstr("has a client certificate (billing)"));
 }
 
 // Runs the first commands of the document verbatim, except for the directory and the ports.

@@ -85,7 +85,7 @@ class UnauthenticatedPeersTest(WithGoodClient):
         # This peer completes the handshake, but sends a client's hello.
         self.assertRaisesRegex(ConnectionError, "this is lockd's peer port", greet_as_node_of, "lockd")
         self.assertRaises(OSError, greet_as_node_of, "other")
-        self.assertTrue(eventually(lambda: "for nodes of cluster other, and this is lockd" in self.cluster.log(0)))
+        self.assertTrue(eventually(lambda: "for nodes of cluster other, but this cluster is lockd" in self.cluster.log(0)))
 
     def test_an_oversized_policy_is_refused_by_the_node(self) -> None:
         request = pb.SetPolicyRequest()
@@ -117,7 +117,7 @@ class ImpostorTest(unittest.TestCase):
         cluster = SecureCluster(self, 3)
         cluster.stop(1)
         cluster.start(1, *certify_node(cluster, "third", "URI:lockd:node:3"))
-        for refusal in ("has the certificate of node 3, and should be node 2",  # outbound
+        for refusal in ("has the certificate of node 3, but should be node 2",  # outbound
                         "the peer presented the certificate of node 3, but claims another node ID"):  # inbound
             self.assertTrue(eventually(lambda: refusal in cluster.log(0) + cluster.log(2)), refusal)
         cluster.ask("lock", "a", "--", "true")

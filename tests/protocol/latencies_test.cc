@@ -10,7 +10,7 @@ namespace {
 
 constexpr int64_t kNsPerUs = 1'000;
 
-// The bucket that counts so much time.
+// Returns the index of the bucket that counts `ns`.
 size_t BucketOf(int64_t ns) {
   LatencyHistogram histogram;
   histogram.Record(ns);

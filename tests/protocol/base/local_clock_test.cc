@@ -13,12 +13,12 @@ namespace {
 constexpr int64_t kMs = kNanosPerMilli;
 constexpr int64_t kSecond = 1'000 * kMs;
 
-// A machine: what has passed really, awake and asleep, and how its clocks run meanwhile.
+// A fake machine whose clocks can be advanced, slewed and suspended.
 struct Machine {
   int64_t raw_ns = 50 * kSecond;
   int64_t monotonic_ns = 53 * kSecond;
   int64_t asleep_ns = 7 * kSecond;
-  std::vector<int64_t> pauses_ns;  // of the thread, between the last two of the next readings
+  std::vector<int64_t> pauses_ns;  // thread pauses before upcoming monotonic readings
 
   void Pass(int64_t ns, int64_t slewed_per_mille = 0) {
     raw_ns += ns;
@@ -70,7 +70,7 @@ TEST_F(LocalClockTest, CountsWhatHasPassedWhateverSlewingAndSleepDo) {
   }
 }
 
-// Else a server would take the pause for time that has passed, and end sessions early.
+// Otherwise a server's clock would run ahead, and sessions would expire early.
 TEST_F(LocalClockTest, APauseBetweenTwoReadingsIsNotCountedTwice) {
   machine.pauses_ns = {400 * kMs};  // at the very start
   LocalClock clock(&Read);
@@ -78,7 +78,7 @@ TEST_F(LocalClockTest, APauseBetweenTwoReadingsIsNotCountedTwice) {
   machine.pauses_ns = {300 * kMs};
   EXPECT_EQ(clock.Read(), before);
   EXPECT_EQ(clock.Read() - before, 300 * kMs);
-  // After a sleep, in the reading that finds it and in the one after it.
+  // After a suspend, pause both in the reading that detects it and in the next one.
   machine.asleep_ns += 60 * kSecond;
   machine.pauses_ns = {200 * kMs, 100 * kMs};
   EXPECT_GE(clock.Read() - before, 60 * kSecond);
@@ -95,7 +95,7 @@ TEST_F(LocalClockTest, ThisMachinesClockGoesOn) {
   }
 }
 
-// Whatever the timer's clock does, it fires at most 1 ms late, after few settings.
+// However the timer's clock is slewed, it fires at most 1 ms late and is set only a few times.
 TEST(TimerNs, ReachesItsTimeWhateverTheSlewing) {
   for (const int64_t slewed_per_mille : {-83, -5, 0, 5, 83}) {
     for (const int64_t distance_ns : {-kSecond, int64_t{0}, int64_t{1}, 3 * kMs, 10 * kSecond}) {

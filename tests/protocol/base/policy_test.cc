@@ -1,4 +1,4 @@
-// Who may do what under a policy, and which policies there are.
+// Tests what a policy allows, and which policies are valid.
 #include <string>
 #include <vector>
 
@@ -37,13 +37,13 @@ TEST(Rights, AreThoseOfAllRulesThatNameThePrincipal) {
       {"billing-1", Verb::kLock, "commons", true},
       {"billing-1", Verb::kLock, "billing", false},
       {"billing-1", Verb::kLock, "news/a", false},
-      // What includes what.
+      // Verbs that include other verbs.
       {"billing-1", Verb::kRead, "billing/a", false},
       {"billing-1", Verb::kRead, "news/a", true},
       {"admin", Verb::kRead, "a", true},
       {"admin", Verb::kWatch, "a", false},
       {"admin", Verb::kSnapshot, "", false},
-      // No group has strangers.
+      // No group matches the anonymous principal.
       {"anonymous", Verb::kRead, "news/a", false},
       {"anonymous", Verb::kRead, "public/a", true},
   };

@@ -22,7 +22,6 @@ TEST(Duration, IsAWholeNumberAndAUnit) {
   }
 }
 
-// E-21
 TEST(Duration, MayHaveSeveralUnitsTheLargestFirst) {
   EXPECT_EQ(*ParseDurationMs("1h30m"), 5'400'000);
   EXPECT_EQ(*ParseDurationMs("5m10s"), 310'000);

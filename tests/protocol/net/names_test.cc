@@ -1,4 +1,4 @@
-// Names with a name server that answers when the test says so: no DNS, no network.
+// Tests Names with a fake resolver that the test controls, without DNS or a network.
 #include "protocol/net/names.h"
 
 #include <array>
@@ -19,7 +19,7 @@ namespace asio = boost::asio;
 using boost::system::error_code;
 using std::chrono::milliseconds;
 
-// The answers to the look-ups in their order. Shared, since a look-up may outlive the test.
+// The results of the lookups, in order. It is shared because a lookup may outlive the test.
 struct NameServer {
   NameServer() {
     for (size_t i = 0; i < answers.size(); ++i) waits[i] = answers[i].get_future().share();
@@ -48,7 +48,7 @@ class NamesTest : public testing::Test {
   }
   void Answer(const std::string& address) { server_->answers.at(answered_++).set_value(address); }
 
-  // The address found, or the error.
+  // Returns the resolved address or the error message.
   std::string Find() {
     std::string result = "nothing";
     names_->Find(io_.get_executor(), "host",

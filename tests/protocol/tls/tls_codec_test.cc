@@ -24,7 +24,7 @@ struct End {
   std::string received{};
   absl::Status status{};
 
-  // Takes what the other end has to say; false: nothing.
+  // Feeds in the other end's output. Returns false if there was none.
   bool Hear(End& other) {
     const std::string bytes = other.codec->TakeOutput();
     if (status.ok()) status = codec->Feed(bytes, &received);
@@ -40,7 +40,7 @@ class TlsCodecTest : public ::testing::Test {
     server_ = {TlsCodec::Accept(std::move(server), std::move(server_rules))};
     Talk();
   }
-  // Until both are silent.
+  // Exchanges bytes until neither end has output.
   void Talk() {
     bool is_talking = true;
     while (is_talking) {
@@ -106,9 +106,9 @@ TEST_F(TlsCodecTest, RefusesANodeOfAnotherName) {
 TEST_F(TlsCodecTest, RefusesAnotherAuthorityOnBothSides) {
   const testing::TestCertificates others;
   Connect(others.Stranger(), certificates_.Context(certificates_.Node()));
-  EXPECT_THAT(client_.status.ToString(), HasSubstr("a certificate of another authority"));
+  EXPECT_THAT(client_.status.ToString(), HasSubstr("a certificate from an untrusted CA"));
 
-  // The same name and another key: no better.
+  // A CA with the same name but another key is rejected too.
   const CertifiedKey foreign = others.Make(ClientNamed("billing"));
   const auto client = *TlsContext::Make(
       {foreign.certificate, foreign.key, certificates_.authority().certificate}, {"c", "k", "a"});
@@ -121,7 +121,7 @@ TEST_F(TlsCodecTest, RefusesAClientThatSaysItIsANode) {
   CertificateRequest as_client = ClientNamed("billing");
   as_client.hosts = {"node-a"};
   Connect(certificates_.Stranger(), certificates_.Context(certificates_.Make(as_client)));
-  EXPECT_THAT(client_.status.ToString(), HasSubstr("a client's for a node"));
+  EXPECT_THAT(client_.status.ToString(), HasSubstr("a client certificate on a node"));
 }
 
 TEST_F(TlsCodecTest, OnlyNodesAreBelievedBetweenNodes) {
@@ -132,11 +132,11 @@ TEST_F(TlsCodecTest, OnlyNodesAreBelievedBetweenNodes) {
   EXPECT_TRUE(server_.codec->is_established());
 
   Connect(certificates_.Context(certificates_.Make(ClientNamed("billing"))), node, {}, rules);
-  EXPECT_THAT(server_.status.ToString(), HasSubstr("the certificate of a client (billing)"));
+  EXPECT_THAT(server_.status.ToString(), HasSubstr("a client certificate (billing)"));
 
   Connect(certificates_.Stranger(), node, {}, rules);
-  EXPECT_THAT(server_.status.ToString(), HasSubstr("has shown no certificate"));
-  EXPECT_THAT(client_.status.ToString(), HasSubstr("wants a certificate"));
+  EXPECT_THAT(server_.status.ToString(), HasSubstr("presented no certificate"));
+  EXPECT_THAT(client_.status.ToString(), HasSubstr("requires a certificate"));
 }
 
 TEST_F(TlsCodecTest, ANodesCertificateMayBeForOneNodeAndOneCluster) {
@@ -149,9 +149,10 @@ TEST_F(TlsCodecTest, ANodesCertificateMayBeForOneNodeAndOneCluster) {
   Connect(bound, node, any, {.wants_node = true, .cluster_name = "blue", .node_id = 3});
   EXPECT_EQ(server_.codec->peer().node_id(), 3u);
   Connect(bound, node, any, {.wants_node = true, .cluster_name = "blue", .node_id = 2});
-  EXPECT_THAT(server_.status.ToString(), HasSubstr("node 3, and should be node 2"));
+  EXPECT_THAT(server_.status.ToString(), HasSubstr("node 3, but should be node 2"));
   Connect(bound, node, any, {.wants_node = true, .cluster_name = "green"});
-  EXPECT_THAT(server_.status.ToString(), HasSubstr("nodes of cluster blue, and this is green"));
+  EXPECT_THAT(server_.status.ToString(),
+              HasSubstr("nodes of cluster blue, but this cluster is green"));
 }
 
 TEST_F(TlsCodecTest, ATicketOfOneNodeIsGoodForAllWithTheSameKey) {
@@ -177,7 +178,7 @@ TEST_F(TlsCodecTest, ATicketServesManyConnectionsWhateverBecomesOfThem) {
     End hasty{TlsCodec::Connect(client, {.hosts = {"node-a"}})};
     End accepted{TlsCodec::Accept(node, {})};
     accepted.Hear(hasty);
-    hasty.Hear(accepted);  // and goes before another ticket could come
+    hasty.Hear(accepted);  // closes before a new ticket can arrive
     EXPECT_TRUE(hasty.codec->is_resumed()) << i;
   }
 }
@@ -198,7 +199,7 @@ TEST_F(TlsCodecTest, ATicketIsNotOfferedWhenItsCertificateHasExpired) {
   const auto client = certificates_.Stranger();
   const auto node = certificates_.Context(certificates_.Node());
   Connect(client, node);
-  // The certificate in the ticket ages by years at once.
+  // Make the certificate in the ticket expire.
   SSL* const offer = SSL_new(client->get());
   client->OfferTicket(offer, {"node-a"});
   ASSERT_NE(SSL_get0_session(offer), nullptr);
@@ -225,10 +226,10 @@ TEST_F(TlsCodecTest, TellsAPlainServer) {
   EXPECT_TRUE(absl::IsFailedPrecondition(status)) << status;
 }
 
-// ---- What an enemy may send
+// ---- Hostile peers
 
 TEST_F(TlsCodecTest, EndlessKeyUpdatesEndTheConnection) {
-  // A codec never sends them by itself: its context lends the test a connection that does.
+  // A codec never sends key updates, so the test uses a raw OpenSSL connection.
   const auto node = certificates_.Context(certificates_.Node());
   server_ = {TlsCodec::Accept(node, {})};
   SSL* const enemy = SSL_new(certificates_.Stranger()->get());
@@ -261,7 +262,7 @@ TEST_F(TlsCodecTest, EndlessKeyUpdatesEndTheConnection) {
     SSL_do_handshake(enemy);
   }
   carry();
-  EXPECT_THAT(server_.status.ToString(), HasSubstr("endless TLS messages"));
+  EXPECT_THAT(server_.status.ToString(), HasSubstr("too many TLS control messages"));
   SSL_free(enemy);
 }
 

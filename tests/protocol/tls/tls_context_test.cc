@@ -25,10 +25,10 @@ TEST(TlsContext, SaysWhichFileIsWrongAndWhy) {
     TlsTexts texts;
     const char* message;
   } rows[] = {
-      {{"", node.key, authority}, "certificate n.crt: no certificate in it"},
-      {{node.certificate, "rubbish", authority}, "key n.key: no private key in it"},
+      {{"", node.key, authority}, "certificate n.crt: contains no certificate"},
+      {{node.certificate, "rubbish", authority}, "key n.key: contains no private key"},
       {{node.certificate, expired.key, authority}, "key n.key: does not belong to n.crt"},
-      {{node.certificate, node.key, node.key}, "authority a.crt: no certificate in it"},
+      {{node.certificate, node.key, node.key}, "authority a.crt: contains no certificate"},
       {{expired.certificate, expired.key, authority}, "certificate n.crt: has expired"},
   };
   for (const auto& row : rows) {
@@ -37,9 +37,9 @@ TEST(TlsContext, SaysWhichFileIsWrongAndWhy) {
   EXPECT_THAT(TlsContext::Load({"", "", "/nowhere/a.crt"}).status().ToString(),
               HasSubstr("authority /nowhere/a.crt: No such file"));
   EXPECT_THAT(TlsContext::Load({"n.crt", "", "a.crt"}).status().ToString(),
-              HasSubstr("a certificate without its key"));
+              HasSubstr("a certificate was given without its key"));
   EXPECT_THAT(TlsContext::Load({"n.crt", "n.key", ""}).status().ToString(),
-              HasSubstr("a certificate without an authority"));
+              HasSubstr("a certificate was given without a CA certificate"));
 }
 
 TEST(IsCertificateFor, TheCommonNameIsNoHostName) {
@@ -68,12 +68,12 @@ TEST(CheckNodeCertificate, RefusesWhatNobodyWouldBelieve) {
   EXPECT_EQ(check(certificates.Node()), "OK");
   EXPECT_EQ(check(certificates.Make(node_with({"lockd:node", "lockd:cluster:blue"}))), "OK");
   EXPECT_THAT(check(certificates.Make({.common_name = "billing"})),
-              HasSubstr("certificate n.crt: is that of a client (billing)"));
+              HasSubstr("certificate n.crt: is a client certificate (billing)"));
   EXPECT_THAT(check(certificates.Make({.common_name = "billing", .uris = {"lockd:node"}})),
               HasSubstr("needs the extended key usages serverAuth and clientAuth"));
-  EXPECT_THAT(check(others.Node()), HasSubstr("n.crt: is not from the authority in a.crt"));
+  EXPECT_THAT(check(others.Node()), HasSubstr("n.crt: is not signed by a CA in a.crt"));
   EXPECT_THAT(check(certificates.Make(node_with({"lockd:node", "lockd:cluster:green"}))),
-              HasSubstr("is for nodes of cluster green, and this is blue"));
+              HasSubstr("is for nodes of cluster green, but this cluster is blue"));
 }
 
 }  // namespace

@@ -111,7 +111,7 @@ TEST(LockView, SaysHowTheLastHoldHasEndedWhenThatWasNoRelease) {
   EXPECT_THAT(ToText(lock), Not(HasSubstr("previous")));
   lock.previous = HoldEnd::kMaxHold;
   EXPECT_EQ(ToJson(lock)["previous"], "max_hold");
-  EXPECT_THAT(ToText(lock), HasSubstr("previous  max_hold: its maximum was over\n"));
+  EXPECT_THAT(ToText(lock), HasSubstr("previous  max_hold: it reached its maximum hold time\n"));
 }
 
 TEST(LockView, AHoldThatAnOperatorHasEndedSaysSo) {
