@@ -10,7 +10,7 @@
 namespace lockd::raft {
 namespace {
 
-// The functions below say what is wrong; an empty string: nothing.
+// Each Against... function describes the violation, or returns an empty result if there is none.
 
 std::optional<ClusterTime> TimeAt(const RaftLog& log, Index index) {
   if (index == log.base_index()) return log.base().time;
@@ -18,7 +18,7 @@ std::optional<ClusterTime> TimeAt(const RaftLog& log, Index index) {
   return log.At(index).time;
 }
 
-// Whoever leads has all that is committed (leader completeness, thesis 3.6.3).
+// A leader has every committed entry (leader completeness, thesis 3.6.3).
 std::string AgainstCommitted(const RaftLog& log, Index index, Term term) {
   if (index > log.commit_index()) return {};
   const std::optional<Term> known = log.TermAt(index);
@@ -28,25 +28,25 @@ std::string AgainstCommitted(const RaftLog& log, Index index, Term term) {
 
 std::string AgainstAppend(const RaftLog& log, const AppendRequest& request) {
   std::string why = AgainstCommitted(log, request.prev_index, request.prev_term);
-  // What does not fit the log is refused as usual, with a hint.
+  // A request that does not match the log is no violation. It gets the usual rejection and hint.
   if (!why.empty() || !log.Matches(request.prev_index, request.prev_term)) return why;
   for (const Entry& entry : request.entries) {
     why = AgainstCommitted(log, entry.index, entry.term);
     if (!why.empty()) return why;
     if (entry.index <= log.last_index() && log.Matches(entry.index, entry.term)) continue;
-    // The first new one follows what the log holds; the others follow it (IsWellFormed).
+    // Only the first new entry is compared with the log. IsWellFormed has checked the rest.
     const std::optional<ClusterTime> before = TimeAt(log, entry.index - 1);
     if (!before.has_value() || entry.time >= *before) return {};
-    return absl::StrCat("entry ", entry.index, " has time ", entry.time, ", the one before it ",
-                        *before);
+    return absl::StrCat("entry ", entry.index, " has time ", entry.time,
+                        ", but the previous entry has time ", *before);
   }
   return {};
 }
 
-// A leader tells a follower of no commit beyond what that one has acknowledged.
+// A leader never sends a follower a commit index above what that follower has acknowledged.
 std::string AgainstCommit(const RaftLog& log, Index commit) {
   if (commit <= log.last_index()) return {};
-  return absl::StrCat("entry ", commit, " is said to be committed and in this log, which ends at ",
+  return absl::StrCat("entry ", commit, " is reported as committed, but this node's log ends at ",
                       log.last_index());
 }
 
@@ -65,7 +65,7 @@ std::string AgainstSnapshot(const RaftLog& log, const LogBase& base) {
                       "; the committed entry ", log.commit_index(), " has time ", committed_at);
 }
 
-// What only a leader sends, in this term or a later one.
+// Checks a message that only a leader sends, in the current term or a later one.
 std::string AgainstLeader(const RaftLog& log, const MessageBody& body) {
   if (const auto* append = std::get_if<AppendRequest>(&body)) return AgainstAppend(log, *append);
   if (const auto* heartbeat = std::get_if<Heartbeat>(&body)) {
@@ -80,17 +80,17 @@ std::string AgainstLeader(const RaftLog& log, const MessageBody& body) {
 std::string AgainstAcknowledged(const RaftLog& log, Index index) {
   if (index <= log.last_index()) return {};
   return absl::StrCat("entry ", index,
-                      " is acknowledged, and was never sent: the leader's last is ",
+                      " is acknowledged but was never sent: the leader's last entry is ",
                       log.last_index());
 }
 
 std::string AgainstRound(const Leader& leader, uint64_t round) {
   if (round <= leader.round()) return {};
-  return absl::StrCat("round ", round, " is answered, and was never sent: the newest is ",
+  return absl::StrCat("round ", round, " is acknowledged but was never sent: the newest round is ",
                       leader.round());
 }
 
-// An answer to this leader, in its term.
+// Checks a reply that this leader receives in its own term.
 std::string AgainstAnswer(const Leader& leader, const RaftLog& log, const MessageBody& body) {
   if (const auto* append = std::get_if<AppendReply>(&body)) {
     std::string why = AgainstRound(leader, append->round);
@@ -109,16 +109,16 @@ std::string AgainstAnswer(const Leader& leader, const RaftLog& log, const Messag
   return {};
 }
 
-// Requests for votes leave once the candidate's own vote is durable, and no answer comes before.
+// A candidate sends vote requests only after its own vote is durable, so no reply can come earlier.
 std::string AgainstVote(const Raft& raft, const VoteReply& reply) {
   const auto* candidate = std::get_if<Candidate>(&raft.role_state());
   if (candidate == nullptr || candidate->pre_vote() || reply.pre_vote) return {};
   if (reply.campaign_term != candidate->campaign_term() || raft.core().IsVoteDurable()) return {};
-  return absl::StrCat("it votes in term ", reply.campaign_term, ", and was not asked yet");
+  return absl::StrCat("it voted in term ", reply.campaign_term, " before its vote was requested");
 }
 
-// One leads in a term. A majority has voted for it, so if there is a second one, most members know
-// which of the two it is: the one that has their vote.
+// A term has at most one leader, and a majority voted for it. If two nodes claim the term, most
+// members can therefore identify the real leader: it is the node that they voted for.
 std::optional<Objection> AgainstSecondLeader(const Raft& raft, NodeId from) {
   const NodeId known = raft.leader_id();
   if (known.is_zero() || known == from) return std::nullopt;
@@ -137,12 +137,12 @@ std::optional<Objection> FindViolation(const Raft& raft, const Message& message)
     return Objection{.to = message.from, .why = std::move(why)};
   };
   if (!IsWellFormed(message)) return to_sender("a message that contradicts itself");
-  if (message.term < raft.term()) return std::nullopt;  // stale, whatever it says
+  if (message.term < raft.term()) return std::nullopt;  // stale, so it is not validated
   if (message.term > raft.term() && message.term > raft.core().HighestCredibleTerm()) {
     return Objection{
         .to = message.from,
         .why = absl::StrCat("it is in term ", message.term, ", and this node in term ", raft.term(),
-                            ": so far ahead is believed when a majority is there"),
+                            ": a term this far ahead is accepted only if a majority reports it"),
         .is_impossible = false};
   }
   const RaftLog& log = raft.log();

@@ -1,18 +1,18 @@
-// What a member objects to in the messages of others, before it believes them.
+// Validates the messages of other members before the Raft core acts on them.
 //
-// A peer with a bug, a damaged memory or a disk that was put back may say anything. What no correct
-// member can say to this one, in the state in which it is, is found here, in one place: the rest of
-// the core works on messages that can be true. So its LOCKD_CHECKs speak of this member alone, and
-// no peer can end it by a message.
+// A peer can send anything if it has a bug, corrupt memory or a disk restored from an old copy.
+// FindViolation detects the messages that no correct member could send to this member in its
+// current state. The rest of the core therefore sees only plausible messages: its LOCKD_CHECKs
+// cover local state only, and a peer cannot crash the node with a message.
 //
-// Three kinds:
-//   malformed     no member sends this to anybody (IsWellFormed in types.h)
-//   impossible    it contradicts what this member knows: who leads in this term, what is committed,
-//                 what it has sent itself
-//   doubtful      a term so high that it takes more than one member's word (term_limit.h)
+// A message is rejected if it is:
+//   malformed     No correct member ever sends it (IsWellFormed in types.h).
+//   impossible    It contradicts what this member knows: the leader of the term, the committed
+//                 entries, or the messages that this member has sent.
+//   doubtful      Its term is too high to accept from a single member (term_limit.h).
 //
-// Late, doubled and reordered messages of correct members are none of these. To drop a message is
-// always safe: it may be lost on its way as well.
+// Delayed, duplicated and reordered messages from correct members pass. Dropping a message is
+// always safe, because the network could have lost it too.
 //
 // Threading: pure value.
 #ifndef LOCKD_CONSENSUS_RAFT_MESSAGE_VALIDATION_H_
@@ -26,8 +26,9 @@ namespace lockd::raft {
 
 class Raft;
 
-// nullopt: it may be true. The objection is nearly always to the message's sender. It is to the
-// leader that this member has followed when that one cannot be the leader, and the sender may be.
+// Returns the violation, or nullopt if the message is plausible. The violation usually blames the
+// sender. If the sender has a better claim to the term than this member's current leader, it blames
+// that leader instead.
 [[nodiscard]] std::optional<Objection> FindViolation(const Raft& raft, const Message& message);
 
 }  // namespace lockd::raft

@@ -1,22 +1,21 @@
-// TermLimit: up to which term a member follows the word of others.
+// TermLimit: the highest term that a member accepts from other members.
 //
-// A higher term is followed at once (thesis 3.3) and never given back. So one member that says a
-// term near the end of the numbers, by a bug or a flipped bit, would end all elections for ever:
-// there is no next term. A bound on the value would only move that end. So the *step* is bounded.
-// Terms up to the higher of these two are followed:
+// A member adopts a higher term immediately (thesis 3.3), and terms never decrease. If a bug or a
+// flipped bit made one member announce a term near UINT64_MAX, there would be no next term, and no
+// election could ever be held again. A cap on the term would only move the problem, so this class
+// limits the size of each increase. A member accepts terms up to the higher of two limits:
 //
-//   the own term, as of when a leader was last heard
-//       + kStepMax, and as much again for each election timeout without a leader
-//   the term that a majority of the voters is in, as they say
-//       + kStepMax
+//   1. Its own term when it last heard from a leader, plus kStepMax, plus another kStepMax for
+//      each election timeout without a leader.
+//   2. The term that a majority of the voters report, plus kStepMax.
 //
-// The first one is enough wherever less than a million elections were missed. The second one lets
-// a member come back after any time, at once. Where neither holds (it was away for more elections
-// than that, and its voters have been replaced meanwhile) the first one grows until it does: the
-// members of a cluster never lose each other for good. It grows too slowly to come near the end of
-// the numbers: that would take a hundred thousand years without a leader.
+// The first limit suffices if the member missed fewer than a million elections. The second lets it
+// rejoin immediately after an absence of any length. If it missed more elections and its voters
+// were replaced meanwhile, the first limit grows until it is high enough, so members are never
+// separated permanently. That limit would need a hundred thousand years without a leader to
+// approach UINT64_MAX.
 //
-// Needed for liveness only. What is not followed is dropped, as if it had been lost.
+// Only liveness depends on this class. A message above the limit is dropped as if it were lost.
 //
 // Threading: pure value.
 #ifndef LOCKD_CONSENSUS_RAFT_TERM_LIMIT_H_
@@ -34,16 +33,17 @@ class TermLimit {
  public:
   static constexpr uint64_t kStepMax = uint64_t{1} << 20;
 
-  // `own`: the term of the start.
+  // `own` is the member's term at startup.
   TermLimit(Term own, uint64_t election_ticks) : election_ticks_(election_ticks), led_in_(own) {}
 
-  // A voter says that it is in this term. Only what is above the own one is of interest.
+  // Records the term that a voter reports. Terms up to `own` are not stored.
   void Heard(NodeId from, Term term, Term own);
-  // This member leads, or hears who does. At most one step for each election timeout counts, so
-  // that no false leader takes a member up faster than the others can follow it.
+  // Records that this member is the leader or has heard from one. The limit rises by at most one
+  // step per election timeout, so that a false leader cannot raise one member's term faster than
+  // the other members can follow.
   void HasLeader(Term own, Tick now);
 
-  // The highest term to follow. A member without voters knows of no cluster yet: any.
+  // Returns the highest acceptable term. A member that knows no voters yet accepts any term.
   [[nodiscard]] Term Highest(const Configuration& configuration, NodeId self, Term own,
                              Tick now) const;
 
@@ -54,9 +54,9 @@ class TermLimit {
   };
 
   uint64_t election_ticks_;
-  Term led_in_;  // the own term at led_at_
+  Term led_in_;  // this member's term at led_at_
   Tick led_at_;
-  std::vector<Claim> claims_;  // above the own term when they were made; the last of each voter
+  std::vector<Claim> claims_;  // each voter's last report, if it was above the local term
 };
 
 }  // namespace lockd::raft

@@ -27,7 +27,7 @@ absl::Status EnsureDirectory(FileSystem* file_system, const std::string& directo
     }
   } else if (!made.ok()) {
     return MakeFailure(Failure::kUnusable,
-                       absl::StrCat(directory, " cannot be made: ", made.message()));
+                       absl::StrCat(directory, " cannot be created: ", made.message()));
   }
   for (const std::string& synced : {ParentPath(directory), directory}) {
     absl::Status status = file_system->SyncDirectory(synced);
@@ -45,13 +45,14 @@ absl::StatusOr<DataDirectory> DataDirectory::Open(FileSystem* file_system, const
   if (absl::IsAlreadyExists(made)) {
     absl::StatusOr<bool> is_directory = file_system->IsDirectory(path);
     if (!is_directory.ok() || !*is_directory) {
-      return MakeFailure(Failure::kUnusable, absl::StrCat(path,
-                                                          " is not a directory; give --data-dir "
-                                                          "the path of one, or of none"));
+      return MakeFailure(Failure::kUnusable,
+                         absl::StrCat(path,
+                                      " is not a directory; set --data-dir to a directory or to a "
+                                      "path that does not exist yet"));
     }
   } else if (!made.ok()) {
     return MakeFailure(Failure::kUnusable,
-                       absl::StrCat("data directory ", path, " cannot be made: ", made.message(),
+                       absl::StrCat("data directory ", path, " cannot be created: ", made.message(),
                                     "; its parent must exist and be writable"));
   }
   absl::StatusOr<std::unique_ptr<FileLock>> lock =
@@ -60,7 +61,7 @@ absl::StatusOr<DataDirectory> DataDirectory::Open(FileSystem* file_system, const
     return MakeFailure(
         Failure::kInUse,
         absl::StrCat("data directory ", path, " is in use: ", lock.status().message(),
-                     "; stop that process or give another directory"));
+                     "; stop that process or use another directory"));
   }
   if (!lock.ok()) {
     return MakeFailure(Failure::kUnusable,

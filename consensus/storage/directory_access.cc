@@ -16,8 +16,8 @@ absl::Status CheckAccess(const std::string& data_directory) {
   return MakeFailure(
       Failure::kUnusable,
       absl::StrCat("every user of this machine may write data directory ", data_directory,
-                   ", and so change the locks: chmod o-w ", data_directory,
-                   " (or stop lockd and move what is in it into a directory of its own)"));
+                   " and could tamper with locks; run chmod o-w ", data_directory,
+                   " (or stop lockd and move its files to a dedicated directory)"));
 }
 
 std::vector<std::string> AccessRisks(const std::string& data_directory) {
@@ -26,21 +26,21 @@ std::vector<std::string> AccessRisks(const std::string& data_directory) {
   const std::string snapshots = DataDirectory::SnapshotsPath(data_directory);
   for (const std::string& path : {data_directory, wal, snapshots}) {
     struct stat info {};
-    // The data directory itself may well be reached by a link: its path is the operator's.
+    // The operator chose the data directory's own path, so that path may be a symbolic link.
     if (path != data_directory && ::lstat(path.c_str(), &info) == 0 && S_ISLNK(info.st_mode)) {
       risks.push_back(absl::StrCat(path,
-                                   " is a link: whoever can write where it leads can change "
-                                   "the locks; better mount a disk there"));
+                                   " is a link: any user who can write to its target can tamper "
+                                   "with locks; mount a disk there instead"));
     }
     if (::stat(path.c_str(), &info) != 0) continue;
     if (path != data_directory && (info.st_mode & S_IWOTH) != 0) {
       risks.push_back(absl::StrCat("every user of this machine may write ", path,
-                                   ", and so change the locks: chmod o-w ", path));
+                                   " and could tamper with locks; run chmod o-w ", path));
     }
-    // The superuser can do everything anyway.
+    // Ownership by root adds no risk, because root can change any file.
     if (info.st_uid != ::geteuid() && info.st_uid != 0) {
       risks.push_back(absl::StrCat(path, " belongs to user ", info.st_uid, ", lockd runs as user ",
-                                   ::geteuid(), ": the owner can change the locks; run lockd as ",
+                                   ::geteuid(), ": the owner can tamper with locks; run lockd as ",
                                    "that user, or chown the directory"));
     }
   }

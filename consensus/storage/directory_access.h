@@ -1,9 +1,9 @@
-// Who else can get at a data directory on the real file system.
+// Checks the ownership and permissions of a data directory on the real file system.
 //
-// Log and snapshots hold the secrets of sessions, and whoever can replace a file decides who holds
-// which lock. What lockd makes is for its own user only. A data directory that every user may write
-// is refused at a start. Everything else is a warning: volumes of containers often belong to
-// another user, or may be written by a group, where nobody else is.
+// The log and the snapshots contain session secrets, and a user who can replace these files
+// controls every lock. lockd therefore creates files that only its own user can access, and refuses
+// to start in a world-writable data directory. Other risks only cause warnings, because container
+// volumes are often group-writable or owned by another user although nothing else uses them.
 //
 // Threading: any (it has no state).
 #ifndef LOCKD_CONSENSUS_STORAGE_DIRECTORY_ACCESS_H_
@@ -16,11 +16,11 @@
 
 namespace lockd::storage {
 
-// kUnusable, with what to do, when every user of the machine may write the data directory itself.
-// OK when it does not exist.
+// Returns kUnusable if the data directory itself is world-writable. Returns OK if it does not
+// exist.
 [[nodiscard]] absl::Status CheckAccess(const std::string& data_directory);
-// A line for each other risk of the data directory and the folders in it, with what to do. What
-// does not exist, or cannot be looked at, has none.
+// Returns one warning, with advice, for each other risk in the data directory and its
+// subdirectories. Paths that are missing or cannot be examined are skipped.
 [[nodiscard]] std::vector<std::string> AccessRisks(const std::string& data_directory);
 
 }  // namespace lockd::storage

@@ -23,8 +23,8 @@ enum class Failure : uint8_t {
 
 // What to do about a directory that is of no use any more: the end of a message.
 inline constexpr char kComeBackAnew[] =
-    "let the node come back as a new member: lockctl member remove, lockctl member add, and the "
-    "line that this prints with --rejoin, which moves the data directory aside";
+    "replace the node with a new member: run lockctl member remove and lockctl member add, then "
+    "run the printed command with --rejoin, which moves the data directory aside";
 
 [[nodiscard]] absl::Status MakeFailure(Failure failure, absl::string_view message);
 [[nodiscard]] Failure FailureOf(const absl::Status& status);

@@ -46,7 +46,7 @@ absl::Status CheckOwner(const LogStoreOptions& options, const Identity& identity
       absl::StrCat(options.directory, " belongs to node ", identity.node_id, " of cluster \"",
                    identity.cluster_name, "\", not to node ", options.node_id, " of \"",
                    options.cluster_name,
-                   "\"; start that node with it, or give this one another directory"));
+                   "\"; check --node-id and --cluster-name, or use another --data-dir"));
 }
 
 // One for each file.
@@ -61,7 +61,7 @@ std::vector<std::string> NotesOf(const std::string& directory, const std::vector
                                  JoinPath(directory, SegmentName(first->life)), " at offset ",
                                  first->copy.offset,
                                  others > 0 ? absl::StrCat(", and ", others, " more") : "",
-                                 "; it was damaged on the disk, or a crash cut off its write"));
+                                 "; it was damaged on the disk, or a crash interrupted its write"));
     first = next;
   }
   return notes;
@@ -125,7 +125,7 @@ absl::StatusOr<OpenedLog> LogStore::Create(FileSystem* file_system,
               .in_background = false,
               .head = EncodeHead(head)};
   if (absl::Status s = RunWholeFileJob(file_system, std::move(job)); !s.ok()) {
-    return WriteFailed(absl::StrCat(options.directory, ": cannot make the first segment"), s);
+    return WriteFailed(absl::StrCat(options.directory, ": cannot create the first segment"), s);
   }
   absl::StatusOr<std::optional<Recovery>> recovery =
       RecoverLog(file_system, options.directory, RecoveryMode::kOwner);
@@ -162,8 +162,8 @@ absl::StatusOr<OpenedLog> LogStore::Resume(FileSystem* file_system, const LogSto
                                        .sequence = recovery.head.sequence,
                                        .chain = recovery.head.previous_chain},
                                       recovery.head.life);
-    if (!sealed.ok()) return WriteFailed("cannot seal the segment before the newest", sealed);
-    opened.notes.push_back(absl::StrCat("finished the change to ", path));
+    if (!sealed.ok()) return WriteFailed("cannot seal the previous segment", sealed);
+    opened.notes.push_back(absl::StrCat("completed the interrupted switch to segment ", path));
   }
   for (std::string& note : NotesOf(options.directory, recovery.mends)) {
     opened.notes.push_back(std::move(note));
@@ -171,8 +171,9 @@ absl::StatusOr<OpenedLog> LogStore::Resume(FileSystem* file_system, const LogSto
   opened.tail_was_torn = recovery.tail_was_torn;
   if (opened.tail_was_torn) {
     LOCKD_REACH(kTornTailCut);
-    opened.notes.push_back(absl::StrCat("cut a write that was under way at the last stop: ", path,
-                                        " at offset ", recovery.end.offset));
+    opened.notes.push_back(
+        absl::StrCat("discarded an incomplete write from the last shutdown or crash: ", path,
+                     " at offset ", recovery.end.offset));
   }
   store->RetireOldSegments();
   absl::StatusOr<raft::RecoveredLog> log = store->Recovered();

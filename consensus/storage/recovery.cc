@@ -29,13 +29,11 @@ std::optional<uint64_t> ParseName(absl::string_view name, absl::string_view pref
 
 // Every refusal says where, what, and what an operator can do.
 absl::Status Damaged(const std::string& path, uint64_t offset, absl::string_view what) {
-  return MakeFailure(
-      Failure::kDamaged,
-      absl::StrCat(
-          path, " at offset ", offset, ": ", what,
-          "; nothing was changed. Entries that this node acknowledged may be lost: put back "
-          "the missing or original file, or ",
-          kComeBackAnew));
+  return MakeFailure(Failure::kDamaged,
+                     absl::StrCat(path, " at offset ", offset, ": ", what,
+                                  "; nothing was changed. Entries that this node acknowledged may "
+                                  "be lost: restore the missing or original file, or ",
+                                  kComeBackAnew));
 }
 
 absl::Status CannotRead(const std::string& path, const absl::Status& error) {
@@ -160,7 +158,7 @@ absl::Status Recoverer::FindNewest() {
     lives_.pop_back();
   }
   const std::string path = JoinPath(directory_, SegmentName(result_.spare.front().life));
-  return Damaged(path, 0, "no segment of the log has a head that can be read");
+  return Damaged(path, 0, "no log segment has a readable header");
 }
 
 // Follows the heads back to the oldest segment there is. Whether what lies before it is missed is
@@ -177,7 +175,7 @@ absl::Status Recoverer::FindChain() {
     absl::StatusOr<OpenSegment> segment = OpenLife(life, /*settle=*/chain_.size() == 1);
     if (!segment.ok()) return segment.status();
     if (!segment->is_begun()) {
-      chain_broken_by_ = "this segment's head is damaged";
+      chain_broken_by_ = "this segment's header is damaged";
       break;
     }
     lives_.erase(std::find(lives_.begin(), lives_.end(), life));
@@ -210,11 +208,11 @@ absl::Status Recoverer::CheckHead(const OpenSegment& segment) const {
                      identity.cluster_name, "\" (incarnation ", identity.incarnation,
                      "), the newest segment to node ", newest.node_id, " of \"",
                      newest.cluster_name, "\" (incarnation ", newest.incarnation,
-                     "); put back the original file"));
+                     "); restore the original file"));
   }
   if (segment.reading.file_bytes < segment.reading.head.segment_bytes) {
     return Damaged(segment.path, segment.reading.file_bytes,
-                   absl::StrCat("the file ends here, but was made ",
+                   absl::StrCat("the file is truncated here; it should be ",
                                 segment.reading.head.segment_bytes, " bytes long"));
   }
   return absl::OkStatus();
@@ -239,7 +237,7 @@ absl::Status Recoverer::ReplaySegment(size_t position) {
   // What the head repeats must be what the segments before it added up to.
   if (head.hard_state != result_.hard_state || head.last != result_.index.last() ||
       head.base != result_.index.base() || head.identity != result_.identity) {
-    return Damaged(segment.path, 0, "the head does not continue the segment before it");
+    return Damaged(segment.path, 0, "the header does not match the end of the previous segment");
   }
   WalReader reader(segment.file.get(), head.segment_bytes, head.identity.incarnation,
                    WalPosition{.life = head.life,
@@ -340,8 +338,8 @@ absl::Status Recoverer::CheckSealedInto(const OpenSegment& segment, const Segmen
   if (sealed_into_ != 0 || position.offset != next.previous_end ||
       position.chain != next.previous_chain || position.sequence != next.sequence) {
     return Damaged(segment.path, position.offset,
-                   absl::StrCat("not the batch that was written here; segment ", next.life,
-                                " continues at offset ", next.previous_end));
+                   absl::StrCat("corrupt batch; segment ", next.life, " continues at offset ",
+                                next.previous_end));
   }
   result_.seal_missing = true;
   if (NextBatch(segment, reader) && reader->records().front().kind == RecordKind::kSeal) {
@@ -359,15 +357,14 @@ absl::Status Recoverer::CheckSealedInto(const OpenSegment& segment, const Segmen
 absl::Status Recoverer::CheckNewestEnd(const OpenSegment& segment, WalReader* reader) {
   if (sealed_into_ != 0) {
     return Damaged(JoinPath(directory_, SegmentName(sealed_into_)), 0,
-                   absl::StrCat("this segment is missing or its head is damaged; ", segment.path,
-                                " says that the log goes on in it"));
+                   absl::StrCat("this segment is missing or its header is damaged; ", segment.path,
+                                " names it as the next segment"));
   }
   const WalEnd& end = reader->end();
   if (end.kind == WalEnd::Kind::kDamaged) {
-    return Damaged(segment.path, end.offset,
-                   absl::StrCat("not the batch that was written here; a valid later one stands at "
-                                "offset ",
-                                end.later_offset));
+    return Damaged(
+        segment.path, end.offset,
+        absl::StrCat("corrupt batch; a valid batch follows at offset ", end.later_offset));
   }
   result_.tail_was_torn = end.kind == WalEnd::Kind::kTorn;
   return absl::OkStatus();
@@ -390,8 +387,8 @@ absl::Status Recoverer::CheckWhole() const {
   }
   if (result_.hard_state.term < index.last().term) {
     return Damaged(chain_.back().path, result_.end.offset,
-                   absl::StrCat("an entry of term ", index.last().term,
-                                ", but the term on record is ", result_.hard_state.term));
+                   absl::StrCat("an entry of term ", index.last().term, ", but the stored term is ",
+                                result_.hard_state.term));
   }
   return absl::OkStatus();
 }

@@ -13,9 +13,9 @@
 namespace lockd::storage {
 namespace {
 
-// Retired segments that wait to be recycled; those above it are removed.
+// The number of retired segments that are kept for reuse. Any others are removed.
 constexpr size_t kRetiredKept = 2;
-// After a failed prepare (a full disk, say) it is not tried again at once.
+// After a failed prepare (on a full disk, for example), this many writes pass before the next try.
 constexpr uint64_t kWritesUntilPrepare = 1'000;
 
 absl::StatusOr<bool> RunPrepareSlice(FileSystem* file_system, FileJob* job) {
@@ -54,7 +54,7 @@ absl::StatusOr<bool> RunFileJobSlice(FileSystem* file_system, FileJob* job) {
     case FileJob::Kind::kPrepare: {
       absl::StatusOr<bool> done = RunPrepareSlice(file_system, job);
       if (!done.ok()) {
-        // Give the space back; if that fails too, the next start does it.
+        // Free the space. If that fails too, the next startup removes the file.
         (void)file_system->Unlink(JoinPath(job->directory, PreparingName(job->life)));
       }
       return done;

@@ -1,9 +1,9 @@
-// SpareSegments: the segment files that hold nothing of the log. They are next segments made in
-// advance, and old ones that are not needed any more: those are renamed to serve again, or removed.
+// SpareSegments: manages the segment files that hold no part of the log. These are preallocated
+// future segments and retired segments, which are either renamed for reuse or removed.
 //
-// It decides; file jobs do the work, which takes long and must not hold up writes. The file thread
-// runs each in slices (RunFileJobSlice). A Write that finds no spare makes one itself
-// (RunWholeFileJob).
+// This class only makes decisions. The I/O is slow and must not delay writes, so the file thread
+// runs it as file jobs, in slices (RunFileJobSlice). If a Write finds no spare segment, it creates
+// one itself (RunWholeFileJob).
 //
 // Threading: pure value, except the two functions that run jobs (any thread).
 #ifndef LOCKD_CONSENSUS_STORAGE_SPARE_SEGMENTS_H_
@@ -23,7 +23,7 @@
 
 namespace lockd::storage {
 
-// An owned value.
+// Owns all its data, so it can be passed to another thread.
 struct FileJob {
   enum class Kind : uint8_t {
     kPrepare,  // make a zero-filled file and give it the name of a segment
@@ -32,44 +32,46 @@ struct FileJob {
   };
   Kind kind = Kind::kPrepare;
   std::string directory = {};
-  uint64_t life = 0;           // kPrepare, kRecycle: of the segment that the file is for
-  uint64_t old_life = 0;       // kRecycle, kRemove: of the segment that is no longer needed
+  uint64_t life = 0;           // kPrepare, kRecycle: the life (number) of the future segment
+  uint64_t old_life = 0;       // kRecycle, kRemove: the life of the retired segment
   uint64_t segment_bytes = 0;  // kPrepare
   uint64_t done_bytes = 0;     // kPrepare: zero-filled so far
-  // kPrepare: each slice is synced, so that the device never has a long queue before a log write.
-  // Not when a write waits for the file itself: then one sync at the end is faster.
+  // For kPrepare. If true, each slice is synced, so that a log write never waits behind a long
+  // device queue. It is false if a write waits for this file, because one final sync is faster.
   bool in_background = true;
-  std::string head = {};  // kPrepare: in place before the name is; for a log's first segment
+  std::string head = {};  // kPrepare, first segment of a log: written before the rename
 };
 
 inline constexpr size_t kFileJobSliceBytes = 256 * 1024;
-// One slice of it: at most so many bytes of writing, and one sync. True: done.
+// Runs one slice of the job, which writes at most kFileJobSliceBytes and syncs them. Returns true
+// if the job is complete.
 absl::StatusOr<bool> RunFileJobSlice(FileSystem* file_system, FileJob* job);
 absl::Status RunWholeFileJob(FileSystem* file_system, FileJob job);
 
 class SpareSegments {
  public:
-  // `life_max`: the highest life of any file there; new ones are above it. `unused` are files that
-  // recovery found to hold nothing that is needed.
+  // `life_max` is the highest life of any file in the directory; new segments get higher ones.
+  // `unused` lists the files in which recovery found no needed data.
   SpareSegments(std::string directory, uint64_t segment_bytes, uint64_t life_max,
                 const std::vector<SegmentFile>& unused);
 
-  // The next segment, with room for so many bytes, if one is ready.
+  // Returns the next segment, or nullopt if no segment with room for `bytes_needed` is ready.
   std::optional<SegmentFile> Take(uint64_t bytes_needed);
-  // Makes such a segment here and now. A write larger than a segment gets one of its own size.
+  // Returns a job that creates such a segment, for the caller to run immediately. If the write is
+  // larger than a normal segment, the new segment is sized to fit it.
   FileJob MakeNow(uint64_t bytes_needed);
-  // The log has begun this segment. Lives go up along the log: a spare that an oversized segment
-  // has overtaken has to get a new one.
+  // Records that the log has started the segment `life`. Lives must increase along the log, so
+  // spares with a lower life, which an oversized segment has overtaken, are retired.
   void Begun(uint64_t life);
-  // Nothing in this segment is needed any more.
+  // Records that the log no longer needs this segment.
   void Retire(const SegmentFile& segment) { retired_.push_back(segment); }
-  // A batch was written; after a failed job so many must pass before the next one.
+  // Counts one written batch. After a failed job, preparation pauses for a number of batches.
   void CountWrite();
 
-  // The next piece of background work, if any; at most one of kind kPrepare or kRecycle is out.
+  // Returns the next background job, if any. At most one kPrepare or kRecycle job runs at a time.
   std::optional<FileJob> TakeFileJob();
-  // Hands a job back, done or failed. A failed one does no harm: a prepare or recycle is tried
-  // again after a while, or by the Write that needs the segment.
+  // Records the result of a job. A failure is harmless: preparation is retried later, at the latest
+  // by the Write that needs the segment.
   void FileJobDone(const FileJob& job, const absl::Status& status);
 
   [[nodiscard]] uint64_t bytes_on_disk() const;
@@ -78,11 +80,11 @@ class SpareSegments {
   const std::string directory_;
   const uint64_t segment_bytes_;
   uint64_t life_max_;
-  uint64_t newest_life_ = 0;           // that the log has begun
-  std::deque<SegmentFile> ready_;      // to be begun, ascending, all above the newest
+  uint64_t newest_life_ = 0;           // of the newest segment in the log
+  std::deque<SegmentFile> ready_;      // ascending by life, all above newest_life_
   std::deque<SegmentFile> retired_;    // to be recycled or removed
-  bool preparing_ = false;             // a kPrepare or kRecycle job is out
-  uint64_t writes_until_prepare_ = 0;  // after a failed one
+  bool preparing_ = false;             // a kPrepare or kRecycle job is running
+  uint64_t writes_until_prepare_ = 0;  // counts down after a failed job
 };
 
 }  // namespace lockd::storage

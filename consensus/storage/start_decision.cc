@@ -90,13 +90,12 @@ SnapshotFact FactOf(const raft::LogBase& snapshot, const FoundLog& log) {
 
 absl::Status RefuseLogMissing(const std::vector<SnapshotFinding>& findings,
                               const std::string& wal_directory) {
-  return MakeFailure(
-      Failure::kDamaged,
-      absl::StrCat(wal_directory, " at offset 0: there is no log, but there is ",
-                   findings.back().path,
-                   "; nothing was changed. A node without its log may have forgotten a vote: put "
-                   "the log back, or ",
-                   kComeBackAnew));
+  return MakeFailure(Failure::kDamaged,
+                     absl::StrCat(wal_directory, " at offset 0: there is no log, but there is ",
+                                  findings.back().path,
+                                  "; nothing was changed. A node without its log may have "
+                                  "forgotten a vote: restore the log, or ",
+                                  kComeBackAnew));
 }
 
 absl::Status RefuseSnapshotMissing(const FoundLog& log,
@@ -108,26 +107,25 @@ absl::Status RefuseSnapshotMissing(const FoundLog& log,
       damaged != nullptr ? damaged->problem
                          : absl::StrCat(JoinPath(snapshot_directory, SnapshotName(PlaceOf(base))),
                                         " at offset 0: this snapshot, or a newer one, is missing");
-  return MakeFailure(
-      Failure::kDamaged,
-      absl::StrCat(problem, "; the log begins after entry ", base.index,
-                   " and no whole snapshot reaches it; nothing was changed. Put back the missing "
-                   "or original file, or ",
-                   kComeBackAnew));
+  return MakeFailure(Failure::kDamaged,
+                     absl::StrCat(problem, "; the log begins after entry ", base.index,
+                                  " and no valid snapshot covers that entry; nothing was changed. "
+                                  "Restore the missing or original file, or ",
+                                  kComeBackAnew));
 }
 
 absl::Status RefuseContradiction(const FoundLog& log, const SnapshotFinding& snapshot,
                                  const std::string& wal_directory) {
   return MakeFailure(
       Failure::kDamaged,
-      absl::StrCat(
-          snapshot.path, " at offset ", snapshot_head_at::kBaseIndex, ": is of entry ",
-          snapshot.place.index, " of term ", snapshot.place.term, ", but the log in ",
-          wal_directory, " holds another one there and knows it to be committed (up to ",
-          log.commit, ", base ", log.index->base().index,
-          "); nothing was changed. One of them is not of this node's history: put back the "
-          "original files, or ",
-          kComeBackAnew));
+      absl::StrCat(snapshot.path, " at offset ", snapshot_head_at::kBaseIndex,
+                   ": the snapshot ends at entry ", snapshot.place.index, " of term ",
+                   snapshot.place.term, ", but the log in ", wal_directory,
+                   " has a different committed entry at that index (commit index ", log.commit,
+                   ", base ", log.index->base().index,
+                   "); nothing was changed. One of them does not belong to this node: restore the "
+                   "original files, or ",
+                   kComeBackAnew));
 }
 
 void AddNotes(const std::vector<SnapshotFinding>& findings, StartVerdict* verdict) {
@@ -139,13 +137,13 @@ void AddNotes(const std::vector<SnapshotFinding>& findings, StartVerdict* verdic
         " is used instead"));
   }
   if (verdict->action == Action::kReplaceLog) {
-    verdict->notes.push_back(absl::StrCat(
-        verdict->snapshot->path,
-        verdict->facts.newest == SnapshotFact::kBeyondLog ? " goes beyond the log"
-                                                          : " is of another history than the log's "
-                                                            "uncommitted end",
-        ", as a crash leaves it while a snapshot is installed: the log now begins after entry ",
-        verdict->snapshot->place.index));
+    verdict->notes.push_back(absl::StrCat(verdict->snapshot->path,
+                                          verdict->facts.newest == SnapshotFact::kBeyondLog
+                                              ? " goes beyond the log"
+                                              : " conflicts with the uncommitted end of the log",
+                                          ", which is normal after a crash during snapshot "
+                                          "installation: the log now begins after entry ",
+                                          verdict->snapshot->place.index));
   }
 }
 

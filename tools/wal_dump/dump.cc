@@ -203,7 +203,7 @@ Segment Dumper::ReadSegment(const std::string& path, uint64_t life) const {
     segment.error = absl::StrCat(path, " at offset 0: format version ", reading->version,
                                  " is not known to this program");
   } else {
-    segment.error = absl::StrCat(path, " at offset 0: the head is damaged");
+    segment.error = absl::StrCat(path, " at offset 0: the header is damaged");
   }
   return segment;
 }
@@ -231,13 +231,12 @@ void Dumper::ReadRecords(File* file, const HeadReading& reading, Segment* segmen
                                   reader.status().message());
   } else if (segment->end.kind == WalEnd::Kind::kDamaged) {
     segment->error = absl::StrCat(segment->path, " at offset ", segment->end.offset,
-                                  ": not the batch that was written here; a valid later one stands "
-                                  "at offset ",
+                                  ": corrupt batch; a valid batch follows at offset ",
                                   segment->end.later_offset);
   } else if (reading.file_bytes < head.segment_bytes) {
-    segment->error =
-        absl::StrCat(segment->path, " at offset ", reading.file_bytes,
-                     ": the file ends here, but was made ", head.segment_bytes, " bytes long");
+    segment->error = absl::StrCat(segment->path, " at offset ", reading.file_bytes,
+                                  ": the file is truncated here; it should be ", head.segment_bytes,
+                                  " bytes long");
   }
 }
 
@@ -367,8 +366,9 @@ void Dumper::PrintText(std::ostream* out) const {
     *out << "\n";
     for (const Json& record : segment.records) *out << "  " << Text(record) << "\n";
     for (uint64_t offset : segment.broken_copies) {
-      *out << "  offset " << offset << ": this copy of a batch is not whole, the other one is; "
-           << "a start repairs it\n";
+      *out << "  offset " << offset
+           << ": this copy of a batch is damaged, but the other is intact; "
+           << "the node repairs it at startup\n";
     }
   }
   for (const SnapshotDump& snapshot : snapshots_) {

@@ -11,28 +11,32 @@ namespace {
 
 int Main(int argc, char** argv) {
   CLI::App app(
-      "Prints the write-ahead log and the snapshots of a lockd node, and decides as a start of "
-      "that\n"
-      "node would. Reads only; a directory that is in use can be looked at, but its last write "
-      "may\n"
-      "then look torn.",
+      "wal_dump: prints and verifies the log and the snapshots of a lockd node.\n\n"
+      "It applies the same checks as the node does at startup, and never writes.\n"
+      "You can run it while the node is running, but the last write may then\n"
+      "appear torn.\n\n"
+      "  wal_dump lockd-data              all records and blocks\n"
+      "  wal_dump --verify lockd-data     one line for each file\n"
+      "  wal_dump --json lockd-data/wal/wal-000000000001\n",
       "wal_dump");
+  app.get_formatter()->column_width(24);
+  app.get_formatter()->label("Positionals", "Arguments");
   app.footer(
-      "Exit status: 0 clean, 1 torn tail (the last write was cut off by a crash; a start cuts it "
-      "away),\n2 damaged, or not a log (file and offset on stderr).\n\n"
-      "Examples:\n"
-      "  wal_dump lockd-data                        all records and blocks\n"
-      "  wal_dump --verify lockd-data               one line for each file\n"
-      "  wal_dump --json lockd-data/wal/wal-000000000001\n\n"
+      "Exit status:\n"
+      "  0  the files are intact\n"
+      "  1  torn tail: a crash interrupted the last write; the node discards it\n"
+      "     at its next start\n"
+      "  2  damaged, or not a log; stderr names the file and the offset\n\n"
       "The format is described in docs/internals/storage.md.");
-  app.set_version_flag("--version", std::string("wal_dump " LOCKD_VERSION));
   std::string path;
   lockd::wal_dump::DumpOptions options;
   app.add_option("PATH", path,
-                 "a data directory, its wal or snapshots directory, one file of them, or a backup")
+                 "a data directory, its wal or snapshots directory,\none file in them, or a backup")
       ->required();
-  app.add_flag("--json", options.json, "one JSON object instead of text");
-  app.add_flag("--verify", options.verify, "check everything, print no records and blocks");
+  app.add_flag("--verify", options.verify, "check everything, but omit records and blocks");
+  app.add_flag("--json", options.json, "print one JSON object instead of text");
+  app.set_help_flag("-h,--help", "print this help and exit");
+  app.set_version_flag("--version", std::string("wal_dump " LOCKD_VERSION));
   try {
     app.parse(argc, argv);
   } catch (const CLI::ParseError& error) {

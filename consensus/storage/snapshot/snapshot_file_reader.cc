@@ -18,7 +18,7 @@ constexpr uint64_t kContentBytesMax = uint64_t{1} << 56;
 // Is the head valid? Fills in what it says. The footer is not looked at.
 void DecodeHead(absl::string_view bytes, SnapshotOutline* outline) {
   namespace at = snapshot_head_at;
-  outline->damage = {.offset = 0, .what = "the head is damaged"};
+  outline->damage = {.offset = 0, .what = "the header is damaged"};
   if (bytes.size() < kSnapshotHeadBytes || bytes.substr(0, kSnapshotMagic.size()) != kSnapshotMagic)
     return;
   const auto u64 = [bytes](size_t offset) { return LoadLittle<uint64_t>(bytes.data() + offset); };
@@ -61,7 +61,7 @@ void DecodeFooter(absl::string_view bytes, SnapshotOutline* outline) {
   if (outline->id.bytes > kContentBytesMax || blocks != BlockCountOf(outline->id.bytes) ||
       outline->file_bytes != SnapshotFileBytes(outline->id.bytes)) {
     outline->damage.what = absl::StrCat("the file has ", outline->file_bytes,
-                                        " bytes, which is not what its footer says");
+                                        " bytes, which does not match its footer");
     return;
   }
   outline->state = SnapshotOutline::State::kReadable;
@@ -165,7 +165,7 @@ absl::StatusOr<bool> SnapshotVerifier::RunSlice() {
   if (offset_ < id_.bytes) return false;
   if (checksum_ != id_.checksum) {
     damage_ = SnapshotDamage{.offset = SnapshotFileBytes(id_.bytes) - kFooterBytes,
-                             .what = "the content's checksum is not the one in the footer"};
+                             .what = "the content's checksum does not match the footer"};
   }
   return true;
 }

@@ -23,11 +23,11 @@ absl::Status CheckIs(const raft::SnapshotId& snapshot, const std::string& path,
                      const SnapshotOutline& outline) {
   if (outline.state != SnapshotOutline::State::kReadable) return DamagedAt(path, outline.damage);
   if (outline.id == snapshot) return absl::OkStatus();
-  return DamagedAt(path, {.offset = 0, .what = "not the snapshot that was written here"});
+  return DamagedAt(path, {.offset = 0, .what = "the file does not contain the expected snapshot"});
 }
 
 absl::Status NoSuchDraft(uint64_t draft) {
-  return absl::FailedPreconditionError(absl::StrCat("there is no draft ", draft));
+  return absl::FailedPreconditionError(absl::StrCat("there is no temporary snapshot file ", draft));
 }
 
 }  // namespace
@@ -181,7 +181,7 @@ absl::Status SnapshotStore::Name(const SnapshotFinish& job) {
   // What does not verify may be replaced: it stands for the same state, and shows none of it.
   if (there != files_.end() && there->second && *there->second != job.snapshot) {
     return absl::AlreadyExistsError(
-        absl::StrCat(PathOf(place), " is another snapshot of this entry, and whole"));
+        absl::StrCat(PathOf(place), " already holds a different valid snapshot of this entry"));
   }
   absl::Status renamed = file_system_->Rename(DraftPath(job.draft), PathOf(place));
   if (!renamed.ok()) return renamed;

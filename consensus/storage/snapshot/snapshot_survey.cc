@@ -58,9 +58,10 @@ absl::Status Judge(File* file, const Identity* owner, SnapshotFinding* finding) 
   }
   if (outline->has_head && owner != nullptr && IsForeign(outline->head.identity, *owner)) {
     finding->state = State::kForeign;
-    finding->problem = absl::StrCat(
-        finding->path, " at offset 0: belongs to ", Describe(outline->head.identity),
-        ", the directory to ", Describe(*owner), "; move this file away or put back the original");
+    finding->problem =
+        absl::StrCat(finding->path, " at offset 0: belongs to ", Describe(outline->head.identity),
+                     ", but the directory belongs to ", Describe(*owner),
+                     "; move this file away or restore the original");
     return absl::OkStatus();
   }
   if (outline->state == SnapshotOutline::State::kDamaged) {
@@ -86,7 +87,7 @@ void CheckName(SnapshotFinding* finding) {
   if (finding->state != State::kVerified || finding->place == written) return;
   SetDamaged({.offset = snapshot_head_at::kBaseIndex,
               .what = absl::StrCat("the file is the snapshot of entry ", written.index, " of term ",
-                                   written.term, ", not what its name says")},
+                                   written.term, ", which does not match its name")},
              finding);
 }
 
@@ -97,7 +98,7 @@ absl::StatusOr<std::vector<std::string>> ListOrNone(FileSystem* file_system,
   if (absl::IsNotFound(names.status())) return std::vector<std::string>();
   return MakeFailure(Failure::kUnusable,
                      absl::StrCat(directory, " cannot be listed: ", names.status().message(),
-                                  "; check what it is and its permissions"));
+                                  "; check that it is a readable directory"));
 }
 
 }  // namespace

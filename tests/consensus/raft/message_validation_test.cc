@@ -1,4 +1,4 @@
-// What a member does not believe, and that it stays as it was then.
+// Tests that a member rejects impossible messages without changing its state.
 
 #include "consensus/raft/message_validation.h"
 
@@ -60,15 +60,14 @@ TEST(MessageValidation, AFollowerDoesNotBelieveWhatNoLeaderSays) {
   ExpectViolations(
       member,
       {
-          // Another one leads.
+          // Another node is the leader.
           {3, 2, Heartbeat{}, "leads in term 2, in which node 1 leads"},
           {3, 2, MakeAppend(3, 2), "in which node 1 leads"},
           {3, 2, TimeoutNow{}, "in which node 1 leads"},
           {3, 2, SnapshotChunk{SnapshotOf(2, 9, 9), 0, "s"}, "in which node 1 leads"},
-          // Its log is not like that.
-          {1, 2, Heartbeat{Index{4}},
-           "entry 4 is said to be committed and in this log, which ends"},
-          {3, 3, Heartbeat{Index{4}}, "entry 4 is said to be committed"},
+          // The message contradicts the follower's log.
+          {1, 2, Heartbeat{Index{4}}, "entry 4 is reported as committed, but this node's log ends"},
+          {3, 3, Heartbeat{Index{4}}, "entry 4 is reported as committed"},
           {1, 2, MakeAppend(2, 2), "entry 2 is committed here with term 1, not 2"},
           {3, 3, MakeAppend(1, 1, {MakeEntry(2, 2)}), "entry 2 is committed here"},
           {1, 2, SnapshotChunk{SnapshotOf(2, 2, 4), 0, "s"}, "entry 2 is committed here"},
@@ -77,7 +76,7 @@ TEST(MessageValidation, AFollowerDoesNotBelieveWhatNoLeaderSays) {
           {3, 3, MakeAppend(2, 1, {MakeEntry(3, 3, "a", 3)}), "entry 3 has time 3"},
           {1, 2, SnapshotChunk{SnapshotOf(2, 3, 6), 0, "s"}, "here it has time 5"},
           {1, 2, SnapshotChunk{SnapshotOf(2, 9, 3), 0, "s"}, "the committed entry 2 has time 4"},
-          // Whatever it knows.
+          // The message is malformed in any state.
           {1, 2, MakeAppend(5, 0), "contradicts itself"},
       });
 }
@@ -91,9 +90,9 @@ TEST(MessageValidation, ALeaderDoesNotBelieveAnswersToWhatItNeverSent) {
   ExpectViolations(
       member,
       {
-          {2, 2, MakeAccepted(2, 4), "entry 4 is acknowledged, and was never sent"},
-          {2, 2, MakeAccepted(2, 3, 99), "round 99 is answered, and was never sent"},
-          {2, 2, HeartbeatReply{99}, "round 99 is answered"},
+          {2, 2, MakeAccepted(2, 4), "entry 4 is acknowledged but was never sent"},
+          {2, 2, MakeAccepted(2, 3, 99), "round 99 is acknowledged but was never sent"},
+          {2, 2, HeartbeatReply{99}, "round 99 is acknowledged"},
           {3, 2, SnapshotChunkReply{SnapshotOf(1, 9), 1, true}, "entry 9 is acknowledged"},
           {3, 2, SnapshotChunkReply{SnapshotOf(2, 2), 1, true}, "committed here with term 1"},
           {3, 2, Heartbeat{}, "leads in term 2, in which node 1 leads"},
@@ -101,7 +100,7 @@ TEST(MessageValidation, ALeaderDoesNotBelieveAnswersToWhatItNeverSent) {
       });
 }
 
-// It could lead, crash, forget its vote, and be elected in the same term again.
+// Otherwise it could win, crash, forget its vote, and be elected again in the same term.
 TEST(MessageValidation, ACandidateDoesNotBelieveVotesBeforeItsOwnIsDurable) {
   Member member(1, {1});
   member.raft.Campaign();
@@ -123,7 +122,7 @@ TEST(MessageValidation, BelievesWhatComesLateOrTwice) {
     member.Receive(1, 2, MakeAppend(3, 2, entries, 4));
     member.Receive(1, 2, MakeAppend(2, 1));
     member.Receive(1, 2, Heartbeat{Index{1}});
-    member.Receive(3, 1, Heartbeat{});  // it led before
+    member.Receive(3, 1, Heartbeat{});  // a former leader
     member.Receive(3, 2, HeartbeatReply{99});
     member.Take();
   }
@@ -131,8 +130,8 @@ TEST(MessageValidation, BelievesWhatComesLateOrTwice) {
   EXPECT_EQ(member.raft.commit_index(), Index{4});
 }
 
-// The false one was quicker. A majority has voted for the true one, so it gets its followers all
-// the same.
+// The false leader's heartbeat arrives first. A majority voted for the real leader, so those
+// members still follow it.
 TEST(MessageValidation, OfTwoLeadersTheOneWithItsVoteIsTheTrueOne) {
   Member member(2, {1});
   member.Receive(1, 2, VoteRequest{false, Term{2}, Index{1}, Term{1}});

@@ -1,4 +1,4 @@
-// How far a term may jump, and on whose word.
+// Tests how far a term may jump, and how many members must confirm the jump.
 
 #include "consensus/raft/term_limit.h"
 
@@ -39,7 +39,7 @@ TEST(TermLimit, AMajoritysWordIsGoodForAnything) {
       << "of both halves";
 }
 
-// A false leader that goes up step by step takes nobody further than others can follow.
+// A false leader that raises its term step by step cannot outrun the other members.
 TEST(TermLimit, FollowsOneStepForEachElectionTimeout) {
   TermLimit limit(Term{5}, kElectionTicks);
   for (uint64_t now = 0; now < kElectionTicks; ++now) {
@@ -62,8 +62,8 @@ TEST(TermLimit, WhoeverKnowsNoClusterFollowsAnyTerm) {
   EXPECT_EQ(Highest(TermLimit(Term{0}, kElectionTicks), 0, 0, Configuration{}), kLast);
 }
 
-// A member comes back after more elections than anybody's word is good for. Only the leader talks
-// to it; what the others say of their terms came with their hellos.
+// A member returns after missing more than kStepMax elections. Only the leader sends it messages.
+// It learns the terms of the other members from their hellos.
 TEST(TermLimit, AMemberThatWasAwayForLongIsBackAtOnce) {
   Member member(2, {1, 1});
   member.Receive(1, kFar, Heartbeat{});

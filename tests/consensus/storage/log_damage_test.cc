@@ -375,7 +375,7 @@ TEST_F(LogDamageTest, WhatNoLogStoreWritesIsRefused) {
        [](WalWriter* w) { w->AddHardState(MakeHardState(2, 1, 6)); }, 14,
        "entry 6 was known to be committed"},
       {"an entry of a term that was never on record",
-       [](WalWriter* w) { w->AddEntry(MakeEntry(6, 3)); }, 14, "the term on record is 2"},
+       [](WalWriter* w) { w->AddEntry(MakeEntry(6, 3)); }, 14, "the stored term is 2"},
       {"a base beyond the end", [](WalWriter* w) { w->AddBase(MakeBase(9, 2), false); }, 14,
        "base 9 beyond entry 5"},
       {"a seal into nothing", [](WalWriter* w) { w->AddSeal(5); }, 14, "wal-000000000005"},

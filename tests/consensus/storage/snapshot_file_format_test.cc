@@ -145,7 +145,7 @@ TEST_F(SnapshotFormatTest, AFileOfAnotherNameOrOwnerIsNotOurs) {
   disk_.Remove(SnapshotPath(10, 1));
   Put(11, bytes);
   EXPECT_EQ(Find().state, State::kDamaged);
-  EXPECT_NE(Find().problem.find("not what its name says"), std::string::npos);
+  EXPECT_NE(Find().problem.find("does not match its name"), std::string::npos);
   disk_.Remove(SnapshotPath(11, 1));
   Put(10, bytes);
   ASSERT_EQ(Find().state, State::kVerified);

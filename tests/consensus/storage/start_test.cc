@@ -296,7 +296,7 @@ TEST_F(StartTest, ADamagedSnapshotBeyondTheLogIsAnInstallThatNobodyWasToldOf) {
 TEST_F(StartTest, ALogWithABaseAndNoSnapshotIsRefused) {
   MakeLogBasedAt(10, 30, 15);
   ExpectRefusal(14, {SnapshotPath(10, 1) + " at offset 0: ", "is missing", "after entry 10",
-                     "Put back", "lockctl member add", "--rejoin"});
+                     "Restore the", "lockctl member add", "--rejoin"});
 }
 
 // s [10===c---30]  with s too old
@@ -339,12 +339,12 @@ TEST_F(StartTest, SnapshotsWithoutALogAreRefused) {
 TEST_F(StartTest, ASnapshotAgainstWhatIsCommittedIsRefused) {
   MakeLog(30, 15);
   Take(12, 2);
-  ExpectRefusal(14, {SnapshotPath(12, 2), "is of entry 12 of term 2", "up to 15"});
+  ExpectRefusal(14, {SnapshotPath(12, 2), "ends at entry 12 of term 2", "commit index 15"});
   disk_.Remove(SnapshotPath(12, 2));
   Start();
   Write({.base = MakeBase(10, 1)});
   Take(10, 2);
-  ExpectRefusal(14, {SnapshotPath(10, 2), "is of entry 10 of term 2", "base 10"});
+  ExpectRefusal(14, {SnapshotPath(10, 2), "ends at entry 10 of term 2", "base 10"});
 }
 
 TEST_F(StartTest, ASnapshotOfAnotherDirectoryIsRefused) {
@@ -358,8 +358,8 @@ TEST_F(StartTest, ASnapshotOfAnotherDirectoryIsRefused) {
   model_ = LogModel();
   MakeLog(30, 15);
   disk_.SetContents(SnapshotPath(10, 1), bytes);
-  ExpectRefusal(11, {SnapshotPath(10, 1), "belongs to node 2 of cluster \"orders\"",
-                     "put back the original"});
+  ExpectRefusal(
+      11, {SnapshotPath(10, 1), "belongs to node 2 of cluster \"orders\"", "restore the original"});
 }
 
 TEST_F(StartTest, ASnapshotOfAnUnknownVersionIsRefusedThoughAnOlderOneWouldDo) {

@@ -78,7 +78,7 @@ TEST_F(WalDumpTest, OneBrokenCopyIsShownAndIsNoDamage) {
   FlipInLastBatch();
   disk_.FlipByte(Path(1), 512 + 1024 + 20, 1);
   EXPECT_EQ(Dump("/data"), 0) << errors_.str();
-  EXPECT_TRUE(OutHas("  offset 1536: this copy of a batch is not whole")) << out_.str();
+  EXPECT_TRUE(OutHas("  offset 1536: this copy of a batch is damaged")) << out_.str();
   EXPECT_TRUE(OutHas("payload_bytes 700")) << out_.str();
   EXPECT_EQ(Dump("/data", {.json = true}), 0);
   const auto json = nlohmann::json::parse(out_.str());
