@@ -45,12 +45,12 @@ void FillInDefaults(Arguments& arguments, IsGiven is_given) {
 std::string CheckUncontended(const Arguments& arguments, IsGiven is_given) {
   for (const char* flag : {"--zipf", "--readers"}) {
     if (!is_given(flag)) continue;
-    return absl::StrCat(flag, " needs keys that the clients share; leave out --workload ",
+    return absl::StrCat(flag, " needs keys that the clients share; remove --workload ",
                         "uncontended");
   }
   const uint64_t needed = arguments.in_flight * arguments.locks_per_request;
   if (arguments.keys >= needed) return "";
-  return absl::StrCat("--keys: ", arguments.keys, " are too few for keys of their own for ",
+  return absl::StrCat("--keys: ", arguments.keys, " is too few to give separate keys to ",
                       arguments.in_flight, " clients; allowed: ", needed, "..", kKeysMax,
                       ", or --workload contended");
 }
@@ -59,7 +59,7 @@ std::string CheckCached(const Arguments& arguments, IsGiven is_given) {
   for (const char* flag :
        {"--rate", "--readers", "--locks-per-request", "--timeline", "--interval"}) {
     if (!is_given(flag)) continue;
-    return absl::StrCat(flag, " does not go with --workload cached; leave out one of them");
+    return absl::StrCat(flag, " cannot be combined with --workload cached; remove one of them");
   }
   const auto too_many = [](const char* flag, uint64_t count, uint64_t max) {
     return absl::StrCat(flag, ": ", count, " are too many for --workload cached; allowed: 1..",
@@ -82,7 +82,7 @@ std::string CheckAnyWorkload(const Arguments& arguments, IsGiven is_given) {
     return "--zipf needs more than one key; raise --keys, or leave it out";
   }
   if (arguments.keys < arguments.locks_per_request) {
-    return absl::StrCat("--keys: ", arguments.keys, " are too few for --locks-per-request ",
+    return absl::StrCat("--keys: ", arguments.keys, " is too few for --locks-per-request ",
                         arguments.locks_per_request, "; allowed: ", arguments.locks_per_request,
                         "..", kKeysMax);
   }

@@ -167,7 +167,7 @@ void Bench::OnSignal() {
   switch (phase_) {
     case Phase::kOpening:
     case Phase::kHolding:
-      std::cerr << "lockbench: interrupted before the load had begun\n";
+      std::cerr << "lockbench: interrupted before the load started\n";
       context_.stop();
       return;
     case Phase::kWarmingUp:
@@ -296,7 +296,8 @@ void Bench::EndMeasurement() {
   measurement_.schedule = load_->ScheduleCountsAt(now);
   progress_.End(now);
   if (arguments_.snapshot && (!has_taken_snapshots_ || snapshots_due_ > 0)) {
-    std::cerr << "lockbench: no snapshot: the measurement ended before the nodes had one\n";
+    std::cerr << "lockbench: no snapshot: the measurement ended before the nodes finished their "
+                 "snapshots\n";
     measurement_.snapshot.reset();
   }
   cli::CollectStatus(
@@ -333,7 +334,7 @@ void Bench::Report() {
   } else if (measurement_.release.count > 0) {
     exit_status_ = kExitOk;
   } else if (!Failed(meter_.denial())) {
-    std::cerr << "lockbench: not one cycle was completed (lockctl status shows the nodes)\n";
+    std::cerr << "lockbench: no cycle completed; check the cluster with lockctl status\n";
   }
 }
 

@@ -28,35 +28,39 @@ constexpr double kZipfMax = 4;
 constexpr char kAbout[] = R"(lockbench: measures how fast a lockd cluster locks and unlocks.
 
 A cycle is one acquire and its release. By default the loop is closed: each of
---in-flight logical clients begins a cycle when its last one has ended. This
-finds the highest rate. With --rate the loop is open: cycles begin on schedule,
-and a stall counts against every cycle that it delays. This finds the latency
-that users see at that rate. Latencies are exact to the microsecond.
+the --in-flight logical clients starts a new cycle when its previous one ends,
+which finds the maximum throughput. With --rate the loop is open: cycles start
+on a schedule, and a stall adds to the latency of every cycle that it delays,
+which finds the latency that users would see at that rate. Latencies are exact
+to the microsecond.
 
-  lockbench                                 64 in flight, keys of their own
-  lockbench --in-flight 1                   latency of one client alone
+  lockbench                                 64 clients, no contention
+  lockbench --in-flight 1                   latency of a single client
   lockbench --rate 5000                     latency at 5,000 cycles a second
   lockbench --workload contended            hand-over of one lock
   lockbench --zipf 0.99 --keys 100000       a few hot locks among many
   lockbench --readers 90 --hold 1ms         readers and writers of one lock
   lockbench --locks-per-request 4           several locks, all or nothing
-  lockbench --workload cached               CachedLock that nobody else wants
+  lockbench --workload cached               an uncontended CachedLock
   lockbench --connections 5000 --rate 5000  thousands of connections
   lockbench --held 1000000 --snapshot       while a large state is saved
   lockbench --rate 1000 --timeline --seconds 60
                                             kill or restart nodes meanwhile
 
-lockd beside etcd, ZooKeeper and Redis:
+To compare lockd with etcd, ZooKeeper and Redis, see:
 
   lockbench compare --help
 
-On the same machine as the cluster it takes CPU time from what it measures.)";
+If lockbench runs on the same machine as the nodes, it competes with them for CPU.)";
 constexpr char kStatuses[] =
-    R"(Progress goes to stderr. Ctrl-C ends the measurement and prints what there is.
+    R"(Progress goes to stderr. Ctrl-C stops early and prints the results so far.
 
-Exit status: 0 ok, also when --rate was not kept; 1 a lock had two owners at
-once; 2 usage, or too few file descriptors; 3 cluster unavailable, or not one
-cycle was completed; 4 denied by the policy.)";
+Exit status:
+  0  success, even if --rate was not kept
+  1  a lock had two owners at once
+  2  usage error, or too few file descriptors
+  3  the cluster is unavailable, or no cycle completed
+  4  denied by the policy)";
 
 std::string TakeWorkload(const std::string& text, Workload* workload) {
   for (const Workload known : {Workload::kUncontended, Workload::kContended, Workload::kCached}) {
@@ -75,63 +79,62 @@ std::string TakeZipf(const std::string& text, double* zipf) {
 }
 
 void AddWorkloadFlags(CLI::App& app, Arguments& arguments) {
-  app.option_defaults()->group("What a cycle does");
+  app.option_defaults()->group("Workload");
   cli::AddText(app, "--workload", "NAME",
-               "uncontended (default): each client has keys of its own. contended: all want the "
-               "same keys. cached: threads use CachedLock; with more than one of --connections "
-               "they take the locks from each other",
+               "uncontended (default): each client has its own keys; contended: all clients share "
+               "the keys; cached: threads use CachedLock, and compete if --connections is above 1",
                [&](const std::string& text) { return TakeWorkload(text, &arguments.workload); });
   cli::AddCount(app, "--keys", &arguments.keys, 1, kKeysMax,
-                "locks to choose from at random; default: uncontended 16 for each client; else 1, "
-                "or 1000 with --zipf or --locks-per-request");
+                "number of lock names to choose from at random; default 16 per client if "
+                "uncontended, otherwise 1, or 1000 with --zipf or --locks-per-request");
   cli::AddText(app, "--zipf", "S",
-               absl::StrCat("choose key k in proportion to 1/k^S; 0.99 is usual; makes contended "
-                            "the default (",
+               absl::StrCat("choose key k with a probability proportional to 1/k^S, typically with "
+                            "S = 0.99; makes contended the default workload (",
                             kZipfMin, "..", kZipfMax, ")"),
                [&](const std::string& text) { return TakeZipf(text, &arguments.zipf); });
-  cli::AddCount(app, "--readers", &arguments.readers_percent, 0, 100,
-                "share of cycles that lock in shared mode; makes contended the default")
+  cli::AddCount(
+      app, "--readers", &arguments.readers_percent, 0, 100,
+      "percentage of cycles that lock in shared mode; makes contended the default workload")
       ->type_name("PERCENT");
   cli::AddCount(app, "--locks-per-request", &arguments.locks_per_request, 1, kNamesMax,
-                "different keys that one acquire takes together; default 1");
+                "number of locks that each request acquires together; default 1");
   cli::AddDuration(app, "--hold", &arguments.hold, {1, kHoldMsMax, true},
-                   "time between grant and release; default 0s");
+                   "how long each lock is held; default 0s");
 }
 
 void AddLoadFlags(CLI::App& app, Arguments& arguments) {
-  app.option_defaults()->group("How much load");
+  app.option_defaults()->group("Load");
   cli::AddCount(app, "--in-flight", &arguments.in_flight, 1, kInFlightMax,
-                "logical clients, over all connections; default 64; with --rate 1024, and at "
-                "least one for each connection; cached: one for each connection");
+                "number of logical clients across all connections; default 64, with --rate the "
+                "larger of 1024 and --connections, and one per connection if cached");
   cli::AddCount(app, "--connections", &arguments.connections, 1, kConnectionsMax,
-                "sessions, each on a connection of its own; those beyond --in-flight are idle; "
-                "default 8, or --in-flight if that is less; cached: 1");
+                "number of sessions, each with its own connection; those beyond --in-flight stay "
+                "idle; default the smaller of 8 and --in-flight, and 1 if cached");
   cli::AddCount(app, "--rate", &arguments.rate, 1, kRateMax,
-                "open loop: cycles a second, evenly spaced; an acquire's latency counts from "
-                "when it was due");
-  cli::AddDuration(app, "--backlog", &arguments.backlog, {1, kTenMinutesMs},
-                   "with --rate: a cycle that finds no idle client for this long is dropped; "
-                   "default 5s");
+                "start this many evenly spaced cycles per second (open loop), and measure latency "
+                "from when each was due");
+  cli::AddDuration(
+      app, "--backlog", &arguments.backlog, {1, kTenMinutesMs},
+      "with --rate, drop a cycle that has waited this long for an idle client; default 5s");
   cli::AddCount(app, "--held", &arguments.held, 0, kHeldMax,
-                "locks that are acquired before and held all the time; default 0");
+                "number of extra locks to hold throughout the run; default 0");
 }
 
 void AddMeasurementFlags(CLI::App& app, Arguments& arguments) {
-  app.option_defaults()->group("What is measured");
+  app.option_defaults()->group("Measurement");
   cli::AddCount(app, "--seconds", &arguments.seconds, 1, kSecondsMax,
-                "how long to measure; default 10");
+                "how many seconds to measure; default 10");
   cli::AddDuration(app, "--warmup", &arguments.warmup, {1, kTenMinutesMs, true},
-                   "load before the measurement begins; default 1s");
+                   "how long to run the load before measuring; default 1s");
   app.add_flag("--timeline", arguments.timeline,
-               "show each interval, changes of the leader, and the longest gaps without a grant; "
-               "lockbench itself stops no node");
+               "report each interval, leader changes and the longest gaps without a grant, for "
+               "example while you restart nodes");
   cli::AddDuration(app, "--interval", &arguments.interval, {10, kTenMinutesMs},
-                   "of the timeline, which it turns on; default 1s");
-  app.add_flag(
-      "--snapshot", arguments.snapshot,
-      "half way through, all nodes are asked for a snapshot; cycles meanwhile are reported "
-      "by themselves, and the measurement lasts until all have one");
-  app.add_flag("--json", arguments.json, "one JSON object instead of text");
+                   "length of a timeline interval; implies --timeline; default 1s");
+  app.add_flag("--snapshot", arguments.snapshot,
+               "take a snapshot on all nodes halfway through, report the cycles during it "
+               "separately, and measure until it is complete");
+  app.add_flag("--json", arguments.json, "print one JSON object instead of text");
 }
 
 }  // namespace
@@ -142,9 +145,9 @@ ParsedCommandLine ParseCommandLine(int argc, const char* const* argv) {
   CLI::App& app = *parser;
   app.footer(kStatuses);
   cli::AddClientFlags(app, &arguments.client);
-  AddWorkloadFlags(app, arguments);
   AddLoadFlags(app, arguments);
   AddMeasurementFlags(app, arguments);
+  AddWorkloadFlags(app, arguments);
   app.option_defaults()->group("Options");  // for --version
   std::optional<cli::Ending> ending = cli::Parse(app, argc, argv, "lockbench " LOCKD_VERSION);
   if (ending.has_value()) return *std::move(ending);

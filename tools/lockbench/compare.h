@@ -1,5 +1,5 @@
-// `lockbench compare` is a program of its own (tools/lockbench/compare), which few need and no
-// default target builds.
+// Starts `lockbench compare`. It is a separate program (tools/lockbench/compare) that is not built
+// by default, because few users need it.
 //
 // Threading: the main thread.
 #ifndef LOCKD_TOOLS_LOCKBENCH_COMPARE_H_
@@ -7,8 +7,8 @@
 
 namespace lockd::lockbench {
 
-// Becomes that program, with the arguments after words[0]. If it cannot, it says why and returns
-// the exit status.
+// Replaces this process with that program, passing the arguments after words[0]. On failure, prints
+// the reason and returns the exit status.
 [[nodiscard]] int ExecCompare(char** words);
 
 }  // namespace lockd::lockbench

@@ -9,7 +9,7 @@ namespace lockd::lockbench {
 
 std::string CheckDescriptors(const Arguments& arguments, uint64_t limit) {
   constexpr uint64_t kOfTheProcess = 16;  // standard streams, event loops, signals, name look-ups
-  constexpr uint64_t kNodesAssumed = 5;   // the endpoints need not name all
+  constexpr uint64_t kNodesAssumed = 5;   // the endpoints may not list every node
   constexpr uint64_t kForEachNode = 3;    // status, snapshot, timeline
   const uint64_t nodes = std::max<uint64_t>(kNodesAssumed, arguments.client.endpoints.size());
   const uint64_t others =

@@ -1,4 +1,4 @@
-// Whether the process may open as many files as a run needs: each session is one.
+// Checks that the process may open enough file descriptors for a run. Each session needs one.
 //
 // Threading: pure value.
 #ifndef LOCKD_TOOLS_LOCKBENCH_DESCRIPTORS_H_
@@ -11,7 +11,7 @@
 
 namespace lockd::lockbench {
 
-// One line that says what is missing and what to do, or nothing.
+// Returns a one-line error message, or an empty string if `limit` is high enough.
 [[nodiscard]] std::string CheckDescriptors(const Arguments& arguments, uint64_t limit);
 
 }  // namespace lockd::lockbench

@@ -13,7 +13,7 @@ namespace {
 
 using Json = nlohmann::ordered_json;
 
-// Digits beyond these are noise.
+// Rounds to `digits` decimal places.
 double Rounded(double value, double digits) {
   const double scale = std::pow(10.0, digits);
   return std::round(value * scale) / scale;
@@ -107,7 +107,7 @@ Json OpenLoopJson(const Arguments& arguments, const Measurement& measurement) {
           {"backlog_us", ToJson(measurement.start_delay)}};
 }
 
-// What only some runs have.
+// Adds the keys that apply only to some runs, and are null in the others.
 void AddDetails(const Arguments& arguments, const Measurement& measurement, Json& json) {
   const auto add_if = [&json](const char* key, bool is_known, const Json& value) {
     json[key] = is_known ? value : Json(nullptr);

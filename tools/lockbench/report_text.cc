@@ -90,15 +90,15 @@ std::string Costs(const Measurement& measurement) {
       server.rss_bytes.has_value() ? absl::StrCat(*server.rss_bytes / kMiB, " MiB") : "unknown",
       "\n");
   if (server.longest_turn_cpu_us.has_value()) {
-    absl::StrAppend(&text, "longest turn of a node since it began: ", *server.longest_turn_cpu_us,
-                    " us of CPU, ", *server.longest_turn_wall_us, " us\n");
+    absl::StrAppend(
+        &text, "longest loop iteration of a node since it started: ", *server.longest_turn_cpu_us,
+        " us of CPU, ", *server.longest_turn_wall_us, " us\n");
   }
   if (measurement.client_lag >= kLagWorthTelling) {
-    absl::StrAppendFormat(
-        &text,
-        "lockbench itself was up to %.0f ms late, and the latencies include that: "
-        "give it more CPU, or less to do\n",
-        InSeconds(measurement.client_lag) * 1'000);
+    absl::StrAppendFormat(&text,
+                          "lockbench itself was up to %.0f ms late, and the latencies include "
+                          "that: give it more CPU or reduce the load\n",
+                          InSeconds(measurement.client_lag) * 1'000);
   }
   return text;
 }
@@ -133,7 +133,7 @@ std::string GapsAndLeaders(const TimelineRecord& timeline) {
       absl::StrAppendFormat(&changes, "\n  seen at %.1f s: %s", InSeconds(at), Describe(event));
     }
   }
-  return absl::StrCat(text, "changes of the leader:", changes.empty() ? " none" : changes, "\n");
+  return absl::StrCat(text, "leader changes:", changes.empty() ? " none" : changes, "\n");
 }
 
 }  // namespace
@@ -175,7 +175,7 @@ std::string RateVerdict(const Arguments& arguments, const Measurement& measureme
   }
   return absl::StrFormat(
       "the rate of %d/s was NOT kept: of %d cycles that were due, %d were completed, %d dropped "
-      "and %d unfinished; latencies leave out the last two kinds; %s\n",
+      "and %d unfinished; latencies exclude dropped and unfinished cycles; %s\n",
       arguments.rate, measurement.schedule.due, measurement.Cycles(), measurement.schedule.dropped,
       measurement.Unfinished(), advice);
 }

@@ -1,4 +1,4 @@
-// What lockbench asks for, and when: keys, modes and the schedule of the open loop.
+// Tests lockbench's choice of keys and modes, and the schedule of the open loop.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 

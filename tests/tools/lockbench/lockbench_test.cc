@@ -365,7 +365,7 @@ TEST(LockbenchReport, ShowsGapsAndChangesOfTheLeader) {
             "    1.50        42       0               -         -         -  "
             "node 1 does not answer; node 2 is the new leader in term 7\n");
   EXPECT_THAT(ToText(Parsed({"--timeline"}), measurement),
-              HasSubstr("120.0 ms from 1.550 s\nchanges of the leader:\n  seen at 1.7 s: node 2"));
+              HasSubstr("120.0 ms from 1.550 s\nleader changes:\n  seen at 1.7 s: node 2"));
   const Json json = ToJson(Parsed({"--timeline"}), measurement)["timeline"];
   EXPECT_EQ(json["leader_changes"], 1);
   EXPECT_EQ(json["gaps"].dump(), R"([{"from_s":1.55,"length_s":0.12,"ended":true}])");

@@ -1,4 +1,4 @@
-// What lockbench makes of what it sees: timeline, changes of nodes, owners of keys, counts.
+// Tests lockbench's measurements: the timeline, node changes, the key ledger and the counts.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 

@@ -1,6 +1,7 @@
 #include "tools/lockbench/compare/command_line.h"
 
 #include <CLI/CLI.hpp>
+#include <memory>
 #include <optional>
 #include <set>
 #include <utility>
@@ -15,6 +16,7 @@
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
 #include "protocol/base/text.h"
+#include "tools/cli/help.h"
 
 namespace lockd::compare {
 namespace {
@@ -23,26 +25,31 @@ namespace {
 constexpr uint64_t kInFlightMax = 4'096;
 
 constexpr char kAbout[] =
-    "lockbench compare: measures lockd beside other lock services, and beside the ceiling: the\n"
-    "least work that any service with three durable nodes must do.\n\n"
-    "It starts and stops all servers itself, on loopback. Targets take turns. After an\n"
-    "interruption the same command goes on where it stopped.\n\n"
+    "lockbench compare: measures lockd against other lock services and against the ceiling, a "
+    "minimal service that does only the work required of three durable nodes.\n\n"
+    "It starts and stops all servers itself, on loopback, and alternates between the targets. If "
+    "it is interrupted, run the same command again to resume.\n\n"
     "  lockbench compare --out all\n"
     "  lockbench compare --out goals --targets ceiling,lockd,lockd-raw,redis\n"
     "  lockbench compare --out tuning --targets lockd-raw --workloads uncontended \\\n"
     "      --lockd old=/tmp/lockd --lockd new=build/release/bin/lockd";
 constexpr char kStatuses[] =
-    "Tables go to stdout, progress to stderr. DIR gets report.html, report.md, results.csv and\n"
-    "results.json. Exit status: 0 ok, 2 usage, or DIR has results of other settings, 3 a\n"
-    "measurement failed, 4 results not written, 128+n interrupted by signal n.";
+    "Tables go to stdout and progress to stderr. The files report.html, report.md, results.csv "
+    "and results.json are written to DIR.\n\n"
+    "Exit status:\n"
+    "  0      success\n"
+    "  2      usage error, or DIR holds results measured with other settings\n"
+    "  3      a measurement failed\n"
+    "  4      the results could not be written\n"
+    "  128+n  interrupted by signal n";
 
 // A list of `names`, as values of their enum, in its order. The default is all.
 template <typename Enum, size_t Count>
-void AddChoices(CLI::App& app, const std::string& flag,
+void AddChoices(CLI::App& app, const std::string& flag, absl::string_view what,
                 const std::array<absl::string_view, Count>& names, std::vector<Enum>* chosen) {
   for (size_t i = 0; i < Count; ++i) chosen->push_back(static_cast<Enum>(i));
   const std::string allowed = absl::StrJoin(names, ", ");
-  cli::AddText(app, flag, "NAME,...", allowed + "; default: all",
+  cli::AddText(app, flag, "NAME,...", absl::StrCat(what, ": ", allowed, "; default: all"),
                [=, &names](const std::string& list) -> std::string {
                  std::set<Enum> values;
                  for (const absl::string_view name : absl::StrSplit(list, ',')) {
@@ -64,7 +71,8 @@ std::string TakeInFlight(const std::string& list, std::vector<uint64_t>& in_flig
   for (const absl::string_view text : absl::StrSplit(list, ',')) {
     uint64_t value = 0;
     if (!absl::SimpleAtoi(text, &value) || value < 1 || value > kInFlightMax) {
-      return absl::StrCat("\"", EscapeName(text), "\" is not allowed; allowed: 1..", kInFlightMax);
+      return absl::StrCat("\"", EscapeName(text), "\" is not a valid count; allowed: 1..",
+                          kInFlightMax);
     }
     values.insert(value);
   }
@@ -101,27 +109,37 @@ std::string ForShell(const std::string& word) {
 std::variant<Arguments, cli::Ending> ParseCommandLine(int argc, const char* const* argv) {
   Arguments arguments{.settings = {}, .out = "", .command = "lockbench compare"};
   Settings& settings = arguments.settings;
-  CLI::App app(kAbout, arguments.command);
+  const std::unique_ptr<CLI::App> parser = cli::NewProgram(arguments.command, kAbout);
+  CLI::App& app = *parser;
   app.footer(kStatuses);
-  cli::AddText(app, "--out", "DIR", "for the results and the servers' data; on the disk to measure",
+  cli::AddText(app, "--out", "DIR",
+               "directory for the results and the servers' data, on the disk that you want to "
+               "measure (required)",
                [&](const std::string& text) {
                  arguments.out = text;
                  return "";
                });
-  AddChoices(app, "--targets", kKindNames, &settings.kinds);
-  AddChoices(app, "--workloads", kWorkloadNames, &settings.workloads);
+  AddChoices(app, "--targets", "services to measure", kKindNames, &settings.kinds);
+  AddChoices(app, "--workloads", "workloads to run", kWorkloadNames, &settings.workloads);
   cli::AddText(app, "--lockd", "[NAME=]PATH",
-               "a build of lockd; several take turns; default: the one beside this program",
+               "lockd executable to measure; repeat the flag to compare builds; default: the lockd "
+               "next to this program",
                [&](const std::string& lines) { return TakeBuilds(lines, settings.builds); })
       ->join();
-  cli::AddText(app, "--in-flight", "N,...", "of uncontended; default 1,8,64,256,1024",
-               [&](const std::string& list) { return TakeInFlight(list, settings.in_flight); });
-  cli::AddCount(app, "--seconds", &settings.seconds, 1, 60, "of each measurement; default 3");
-  cli::AddCount(app, "--rounds", &settings.rounds, 1, 100, "default 5");
+  app.option_defaults()->group("Size of the measurements");
+  cli::AddText(
+      app, "--in-flight", "N,...",
+      "numbers of requests in flight for the workload uncontended; default 1,8,64,256,1024",
+      [&](const std::string& list) { return TakeInFlight(list, settings.in_flight); });
+  cli::AddCount(app, "--seconds", &settings.seconds, 1, 60,
+                "duration of each measurement in seconds; default 3");
+  cli::AddCount(app, "--rounds", &settings.rounds, 1, 100,
+                "how many times each measurement is made; default 5");
   cli::AddCount(app, "--sessions", &settings.sessions, 100, 150'000,
-                "of renewal and kill; default 100000");
+                "number of sessions in the workloads renewal and kill; default 100000");
   cli::AddCount(app, "--locks", &settings.locks, 1'000, 5'000'000,
-                "of restart and turns; default 1000000");
+                "number of held locks in the workloads restart and turns; default 1000000");
+  app.option_defaults()->group("Options");  // for --version
   std::optional<cli::Ending> ending = cli::Parse(app, argc, argv, "lockbench " LOCKD_VERSION);
   if (ending.has_value()) return *std::move(ending);
   if (arguments.out.empty()) return cli::Mistake(app, "--out DIR is missing");

@@ -32,12 +32,12 @@ void Say(const Parts&... parts) {
   std::cerr << absl::StrCat("lockbench compare: ", parts..., "\n");
 }
 
-// Leaves out what is not installed, and finds the builds of lockd.
+// Removes the targets that are not installed, and resolves the paths of the lockd builds.
 absl::Status FitToMachine(Settings& settings) {
   std::erase_if(settings.kinds, [](Kind kind) {
     const std::string missing = MissingPackages(kind);
     if (missing.empty()) return false;
-    Say(ToString(kind), " is left out: it needs ", missing, " (tools/install_packages compare)");
+    Say(ToString(kind), " is skipped: it needs ", missing, " (tools/install_packages compare)");
     return true;
   });
   if (settings.builds.empty()) {
@@ -77,7 +77,7 @@ Results FreshResults(const Arguments& arguments) {
                   ConditionsOf(arguments.settings)};
   results.conditions["machine"] = DescribeMachine();
   results.conditions["the checksum of this program"] =
-      checksum(lockbench::OwnProgram());  // has the library
+      checksum(lockbench::OwnProgram());  // contains the client library
   for (const Build& build : arguments.settings.builds) {
     results.conditions["the checksum of " + Target{Kind::kLockd, build}.Name()] =
         checksum(build.path);
@@ -92,11 +92,12 @@ void SayPlan(size_t planned, const std::vector<Step>& left, const Settings& sett
       seconds < 120 ? absl::StrCat(seconds, " s") : absl::StrCat((seconds + 30) / 60, " minutes"));
   struct statfs disk {};
   if (statfs(folder.path().c_str(), &disk) == 0 && disk.f_type == TMPFS_MAGIC) {
-    Say(folder.path().string(), " is in memory: syncs cost nothing there, unlike on a disk");
+    Say(folder.path().string(),
+        " is in memory: syncs cost nothing there; put --out on a disk for realistic results");
   }
 }
 
-// Measures one step and tells how it went. The servers' output is kept only if it has failed.
+// Measures one step and prints the result. Keeps the servers' output only if the step failed.
 absl::StatusOr<Figures> MeasureAloud(const Step& step, const Settings& settings,
                                      const Folder& folder) {
   const std::string name = absl::StrCat("round-", step.round, "-", ToString(step.workload), "-",
@@ -131,7 +132,8 @@ int RunComparison(Arguments arguments) {
   if (!fitted.ok()) return Refuse(fitted, kExitUsage);
   const std::vector<Step> plan = Plan(settings);
   if (plan.empty()) {
-    Say("none of these targets runs any of these workloads");
+    Say("none of the selected targets supports the selected workloads; change --targets or "
+        "--workloads");
     return kExitUsage;
   }
   Folder folder(arguments.out);
@@ -156,7 +158,8 @@ int RunComparison(Arguments arguments) {
   if (StopSignal() == 0) std::cout << ToMarkdown(*results) << std::flush;
   const size_t missing = StepsLeft(plan, *results).size();
   if (missing > 0)
-    Say(missing, " of ", plan.size(), " measurements are missing; the same command makes them");
+    Say(missing, " of ", plan.size(),
+        " measurements are missing; run the same command again to resume");
   if (StopSignal() != 0) return kExitSignalBase + StopSignal();
   return missing == 0 ? kExitOk : kExitUnavailable;
 }

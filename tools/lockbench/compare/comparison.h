@@ -1,4 +1,4 @@
-// A comparison from its arguments to its reports.
+// Runs a comparison: plans the measurements, makes them and writes the reports.
 //
 // Threading: the main thread.
 #ifndef LOCKD_TOOLS_LOCKBENCH_COMPARE_COMPARISON_H_

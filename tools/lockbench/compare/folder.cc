@@ -42,7 +42,7 @@ absl::StatusOr<Results> Folder::Open(Results fresh) {
   }
   const absl::Status same = CheckSame(results->conditions, fresh.conditions);
   if (!same.ok()) {
-    return refusal(" has the results of other settings: ", same.message(),
+    return refusal(" holds results that were measured with other settings: ", same.message(),
                    "; choose another --out, or remove it");
   }
   return results;
@@ -62,7 +62,7 @@ absl::Status Folder::SaveReports(const Results& results) const {
 absl::Status Folder::Save(const std::string& name, const std::string& content) const {
   const std::filesystem::path temporary = path_ / (name + ".new");
   const Descriptor file(open(temporary.c_str(), O_CREAT | O_WRONLY | O_TRUNC | O_CLOEXEC, 0644));
-  errno = file.is_open() ? ENOSPC : errno;  // a short write sets none
+  errno = file.is_open() ? ENOSPC : errno;  // a short write does not set errno
   if (!file.is_open() || write(file.fd(), content.data(), content.size()) != std::ssize(content) ||
       fsync(file.fd()) != 0 || std::rename(temporary.c_str(), (path_ / name).c_str()) != 0) {
     return SystemError(absl::StrCat("cannot write ", (path_ / name).string()));

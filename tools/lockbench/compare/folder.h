@@ -1,4 +1,4 @@
-// Folder: where a comparison keeps its results. One comparison at a time has it.
+// Folder: the output directory of a comparison. A file lock excludes other comparisons.
 //
 // Threading: one thread.
 #ifndef LOCKD_TOOLS_LOCKBENCH_COMPARE_FOLDER_H_
@@ -19,10 +19,11 @@ class Folder {
  public:
   explicit Folder(std::filesystem::path path) : path_(std::move(path)) {}
 
-  // Returns the results that the folder has, or `fresh` if it is new or empty. Refuses a folder
-  // with results under other conditions, and one with other files: data below it gets removed.
+  // Returns the results stored in the directory, or `fresh` if it is new or empty. Fails if those
+  // results were measured under other conditions. Also fails if the directory holds only unrelated
+  // files, because a comparison deletes its `data` subdirectory.
   [[nodiscard]] absl::StatusOr<Results> Open(Results fresh);
-  // Each file is replaced in one step.
+  // Each file is replaced atomically.
   absl::Status SaveResults(const Results& results) const;
   absl::Status SaveReports(const Results& results) const;
 

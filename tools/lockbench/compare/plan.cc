@@ -31,8 +31,9 @@ std::vector<uint64_t> LoadsOf(Workload workload, const Settings& settings) {
   LOCKD_UNREACHABLE("workload");
 }
 
-// Who runs the workload for `kind`, if anybody. lockd's two drivers stand in for each other: only
-// the library follows a new leader, and only bare frames can choose when to renew a session.
+// Returns the kind that runs the workload for `kind`, or nullopt if it is unsupported. lockd's two
+// drivers substitute for each other: only the library follows a new leader, and only the raw driver
+// controls when a session is renewed.
 std::optional<Kind> RunnerOf(Workload workload, Kind kind) {
   switch (workload) {
     case Workload::kUncontended:

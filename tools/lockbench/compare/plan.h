@@ -13,7 +13,7 @@
 
 namespace lockd::compare {
 
-// A service, and the way to speak to it.
+// A service together with the driver that is used for it.
 enum class Kind : uint8_t { kCeiling, kLockd, kLockdRaw, kRedis, kEtcd, kZooKeeper };
 inline constexpr std::array<absl::string_view, 6> kKindNames = {"ceiling", "lockd", "lockd-raw",
                                                                 "redis",   "etcd",  "zookeeper"};
@@ -40,7 +40,7 @@ inline constexpr std::array<absl::string_view, 9> kWorkloadNames = {
   return kind == Kind::kLockd || kind == Kind::kLockdRaw;
 }
 
-// One lockd program. Several can take turns.
+// One lockd executable. A comparison can alternate between several.
 struct Build {
   std::string name{};  // may be empty
   std::string path{};
@@ -80,11 +80,11 @@ inline constexpr int64_t kWarmUpMs = 1'000;
 inline constexpr int64_t kJavaWarmUpMs = 15'000;  // until the JVM has compiled what it runs
 inline constexpr int64_t kRenewalTtlMs = 10'000;
 
-// Round by round. At each load the targets run right after each other, so that they meet the same
-// noise. Another target goes first in each round.
+// Returns the steps, round by round. For each load the targets run back to back, so that they see
+// the same background noise. Their order rotates in each round.
 [[nodiscard]] std::vector<Step> Plan(const Settings& settings);
 
-// Roughly, on a small machine.
+// Returns a rough estimate for a small machine.
 [[nodiscard]] uint64_t EstimatedSeconds(const std::vector<Step>& steps, const Settings& settings);
 
 }  // namespace lockd::compare

@@ -1,5 +1,5 @@
-// Results: what a comparison has measured so far. Their JSON form is also the state from which an
-// interrupted comparison goes on.
+// Results: the measurements of a comparison so far. An interrupted comparison resumes from their
+// JSON form.
 //
 // Threading: pure value.
 #ifndef LOCKD_TOOLS_LOCKBENCH_COMPARE_RESULTS_H_
@@ -18,10 +18,10 @@
 
 namespace lockd::compare {
 
-// By name, with the unit last: "acquire_p50_us".
+// Keyed by a name that ends in the unit, such as "acquire_p50_us".
 using Figures = std::map<std::string, double>;
 
-// Where a series of measurements was taken, one in each round.
+// Identifies a series of measurements, one per round.
 struct Point {
   std::string workload;
   uint64_t load = 0;
@@ -43,7 +43,7 @@ using Conditions = std::map<std::string, std::string>;
 
 struct Results {
   std::string command{};
-  std::string date{};  // of the beginning
+  std::string date{};  // when the comparison started
   Conditions conditions{};
   std::vector<Measurement> measurements{};
 
@@ -52,15 +52,15 @@ struct Results {
 
 [[nodiscard]] Point PointOf(const Step& step);
 
-// ---- Going on
+// ---- Resuming
 
-// The conditions that flags set.
+// Returns the conditions that come from flags.
 [[nodiscard]] Conditions ConditionsOf(const Settings& settings);
-// FailedPrecondition names the first difference.
+// Returns OK, or FailedPrecondition with the first difference.
 [[nodiscard]] absl::Status CheckSame(const Conditions& before, const Conditions& now);
 [[nodiscard]] std::vector<Step> StepsLeft(std::vector<Step> plan, const Results& results);
 
-// ---- Over the rounds
+// ---- Statistics over the rounds
 
 struct Spread {
   double median = 0;
@@ -68,11 +68,11 @@ struct Spread {
   double max = 0;
 };
 
-// Nothing if the figure was never measured there.
+// Returns nullopt if the figure was never measured at this point.
 [[nodiscard]] std::optional<Spread> SpreadOf(const Results& results, const Point& point,
                                              const std::string& figure);
-// The figure as a multiple of another target's in the same round, so that a slow minute of the
-// machine cancels out. Rounds that lack one of the two do not count.
+// Divides the figure by that of the target `against` in the same round, so that temporary slowness
+// of the machine cancels out. Skips rounds that lack either value.
 [[nodiscard]] std::optional<Spread> RatioOf(const Results& results, const Point& point,
                                             const std::string& figure, const std::string& against);
 
@@ -80,7 +80,7 @@ struct Spread {
 
 [[nodiscard]] std::string ToJson(const Results& results);
 [[nodiscard]] absl::StatusOr<Results> ResultsFromJson(absl::string_view text);
-// A line for each figure of each measurement.
+// Returns one line for each figure of each measurement.
 [[nodiscard]] std::string ToCsv(const Results& results);
 
 }  // namespace lockd::compare

@@ -118,7 +118,7 @@ void CachedLoad::RunSection(Cached& cached, Resource& resource, Sections& sectio
   const bool is_shared = resource.users.fetch_add(1, std::memory_order_relaxed) > 0;
   if (arguments_.hold.count() > 0) Pause(arguments_.hold);
   resource.users.fetch_sub(1, std::memory_order_relaxed);
-  // Whoever was there first may have lost its session, and then it is no owner.
+  // An overlap is no violation if the earlier holder may have lost its session.
   if (is_shared && is_running_ && AreAllSessionsAlive()) ++sections.two_owners;
 }
 

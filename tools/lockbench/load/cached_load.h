@@ -1,10 +1,10 @@
 // CachedLoad: each logical client is a thread that locks and unlocks a CachedLock. Each session
-// stands for a process, and has a CachedLock of its own for every key.
+// represents a process and has its own CachedLock for every key.
 //
-// A section takes less time than a message to the loop. So each thread counts by itself, and posts
-// what it has counted every few milliseconds. A session that is lost is not replaced.
+// A critical section is faster than posting to the loop, so each thread keeps its own counts and
+// posts them every few milliseconds. Lost sessions are not replaced.
 //
-// Threading: loop only, but for Work and what it calls. Outlives the run of the io_context.
+// Threading: loop only, except for Work and its callees. Must outlive the run of the io_context.
 #ifndef LOCKD_TOOLS_LOCKBENCH_LOAD_CACHED_LOAD_H_
 #define LOCKD_TOOLS_LOCKBENCH_LOAD_CACHED_LOAD_H_
 
@@ -37,20 +37,20 @@ class CachedLoad final : public Load {
   void Stop(absl::AnyInvocable<void()> done) override;
 
  private:
-  // A session's view of a key. Only the thread that is in a section uses `token`.
+  // One session's lock for one key. Only the thread in the critical section accesses `token`.
   struct Cached {
     Cached(const BlockingSession& session, std::string name) : lock(session, std::move(name)) {}
     CachedLock lock;
     FencingToken token;
   };
-  // What the lock protects. In a cache line of its own, so that keys do not slow each other.
+  // The resource that a lock protects. It has its own cache line to avoid false sharing.
   struct alignas(64) Resource {
     std::atomic<uint32_t> users{0};
   };
 
   void Work(uint32_t client);
   void RunSection(Cached& cached, Resource& resource, Sections& sections);
-  // For so long, or until the load is stopped.
+  // Waits for `time`, or until the load is stopped.
   void Pause(Clock::duration time) ABSL_LOCKS_EXCLUDED(mutex_);
   [[nodiscard]] bool AreAllSessionsAlive() const;
 
@@ -65,7 +65,7 @@ class CachedLoad final : public Load {
   std::deque<Cached> cached_;        // by session, then by key
   std::vector<Resource> resources_;  // by key
   std::atomic<bool> is_running_{false};
-  Mutex mutex_;  // so that no pause misses the stop
+  Mutex mutex_;  // keeps Pause from missing the stop notification
   CondVar stop_;
   std::vector<std::thread> threads_;
   absl::AnyInvocable<void()> stopped_;

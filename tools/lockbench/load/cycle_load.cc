@@ -104,7 +104,7 @@ void CycleLoad::Acquired(uint32_t client, AcquireResult result) {
   if (holds_.size() == 1) AwaitEndOfHold();
 }
 
-// A lock that is lost, and says so, may well have another owner: hence the looks at held().
+// If held() is false, the lock is known to be lost, and another owner is no violation.
 void CycleLoad::EnterInLedger(uint32_t client, const DistributedLock& lock, Clock::time_point now) {
   const Cycle& cycle = cycles_[client];
   if (!ledger_->Grant(KeysOf(client), cycle.mode, lock.token()) && lock.held()) {

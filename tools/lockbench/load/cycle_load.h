@@ -1,6 +1,7 @@
-// CycleLoad: each logical client acquires, holds, and releases, through the asynchronous client.
+// CycleLoad: each logical client acquires, holds and releases a lock with the asynchronous client.
 //
-// In the closed loop it then begins again. In the open loop it waits for its next turn.
+// In a closed loop, the client then starts its next cycle. In an open loop, it becomes idle until
+// the schedule assigns it one.
 //
 // Threading: loop only. Outlives the run of the io_context.
 #ifndef LOCKD_TOOLS_LOCKBENCH_LOAD_CYCLE_LOAD_H_
@@ -29,7 +30,7 @@ namespace lockd::lockbench {
 
 class CycleLoad final : public Load {
  public:
-  // `prefix` begins the names of all locks: short, and of this run only.
+  // Every lock name starts with `prefix`, which should be short and unique to this run.
   CycleLoad(boost::asio::io_context& context, Client& client, const Arguments& arguments,
             Meter& meter, std::string prefix, uint64_t seed);
 
@@ -40,18 +41,18 @@ class CycleLoad final : public Load {
   [[nodiscard]] ScheduleCounts ScheduleCountsAt(Clock::time_point now) const override;
 
  private:
-  // The one that a logical client has under way.
+  // The cycle that a logical client has in progress.
   struct Cycle {
     LockMode mode = LockMode::kExclusive;
-    Clock::time_point due;   // in the closed loop: when it began
-    Clock::time_point sent;  // the acquire, and later the release
+    Clock::time_point due;   // in a closed loop, when the cycle started
+    Clock::time_point sent;  // when the acquire, and later the release, was sent
   };
   struct Hold {
     uint32_t client;
     Clock::time_point until;
     DistributedLock lock;
   };
-  // As small as can be, so that each call's handler costs no more than the client's own part.
+  // These handlers are kept small, so that they add as little as possible to the client's own cost.
   struct OnAcquired {
     CycleLoad* load;
     uint32_t client;
@@ -83,11 +84,11 @@ class CycleLoad final : public Load {
   KeyChooser chooser_;
   Sessions sessions_;
   std::optional<OpenLoop> open_loop_;
-  std::optional<KeyLedger> ledger_;  // when clients share keys
+  std::optional<KeyLedger> ledger_;  // only if clients share keys
 
   std::vector<Cycle> cycles_;   // by client
-  std::vector<uint64_t> keys_;  // of those cycles
-  std::deque<Hold> holds_;      // all are equally long, so the first one ends first
+  std::vector<uint64_t> keys_;  // the keys of each cycle in cycles_
+  std::deque<Hold> holds_;      // ordered by end time, because all holds are equally long
   boost::asio::steady_timer hold_timer_;
   bool is_running_ = false;
 };

@@ -23,7 +23,7 @@ uint64_t KeyChooser::DrawKey(uint32_t client) {
   return zipf_.has_value() ? zipf_->Draw(random_) : random_.Below(keys_);
 }
 
-// Drawing again instead could take very long: with a steep Zipf curve few keys ever come up.
+// Redrawing duplicates could take very long, because a steep Zipf curve yields few distinct keys.
 void KeyChooser::DrawKeys(uint32_t client, std::span<uint64_t> keys) {
   const uint64_t first = are_keys_shared_ ? 0 : client;
   const uint64_t step = are_keys_shared_ ? 1 : clients_;

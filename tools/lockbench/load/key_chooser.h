@@ -1,7 +1,8 @@
-// KeyChooser: what the next cycle asks for. Keys are numbers; a lock's name is a prefix and a key.
+// KeyChooser: picks the keys and the mode of each cycle. A key is a number, and a lock name is a
+// prefix followed by a key.
 //
-// In the uncontended workload, client c of n has the keys c, c + n, c + 2n, ... In the others every
-// client draws from all keys.
+// In the uncontended workload, client c of n uses the keys c, c + n, c + 2n, ... In the other
+// workloads, every client draws from all keys.
 //
 // Threading: pure value.
 #ifndef LOCKD_TOOLS_LOCKBENCH_LOAD_KEY_CHOOSER_H_
@@ -24,7 +25,7 @@ class KeyChooser {
   KeyChooser(const Arguments& arguments, uint64_t seed);
 
   [[nodiscard]] uint64_t DrawKey(uint32_t client);
-  // All different. A key that is drawn twice gives way to the client's next one.
+  // Fills `keys` with distinct keys. A duplicate is replaced by the client's next key.
   void DrawKeys(uint32_t client, std::span<uint64_t> keys);
   [[nodiscard]] LockMode DrawMode();
 

@@ -15,7 +15,7 @@ OpenLoop::OpenLoop(boost::asio::io_context& context, const Arguments& arguments,
 
 void OpenLoop::Start(Clock::time_point now) {
   is_running_ = true;
-  is_timer_set_ = false;  // for a time of the old schedule
+  is_timer_set_ = false;  // any pending timer belongs to the old schedule
   schedule_ = fresh_schedule_;
   start_ = now;
   BeginWhatIsDue(now);

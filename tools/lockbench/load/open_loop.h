@@ -1,7 +1,7 @@
-// OpenLoop: begins cycles by a Schedule, each on a logical client that is idle. While none is, the
-// backlog grows.
+// OpenLoop: starts cycles according to a Schedule, each on an idle logical client. While no client
+// is idle, the backlog grows.
 //
-// Idle clients take turns, so that a low rate still uses all connections.
+// Idle clients are used round-robin, so that a low rate still uses all connections.
 //
 // Threading: loop only. Outlives the run of the io_context.
 #ifndef LOCKD_TOOLS_LOCKBENCH_LOAD_OPEN_LOOP_H_
@@ -27,7 +27,7 @@ class OpenLoop {
 
   OpenLoop(boost::asio::io_context& context, const Arguments& arguments, Begin begin);
 
-  // Again: forgets the backlog and the counts.
+  // Calling Start again discards the backlog and the counts.
   void Start(Clock::time_point now);
   void Stop();
   void AddIdle(uint32_t client, Clock::time_point now);

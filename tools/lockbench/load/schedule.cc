@@ -3,7 +3,7 @@
 namespace lockd::lockbench {
 namespace {
 
-// Whole seconds are computed apart from the rest: cycles times nanoseconds would overflow.
+// Whole seconds are computed separately, because cycles times nanoseconds would overflow.
 constexpr uint64_t kNsPerSecond = 1'000'000'000;
 
 }  // namespace

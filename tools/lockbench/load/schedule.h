@@ -1,10 +1,10 @@
-// Schedule: when the cycles of an open loop are meant to begin. Cycle n is due n / rate seconds
-// after the start, whatever has become of the others.
+// Schedule: the start times of the cycles of an open loop. Cycle n is due n / rate seconds after
+// the start, regardless of what happens to other cycles.
 //
-// Cycles that are due and not taken are the backlog. It is only a range of numbers. Those that have
-// been in it for longer than `backlog` are dropped.
+// Cycles that are due but not yet taken form the backlog, which is stored as a range of numbers. A
+// cycle is dropped after waiting in it for longer than `backlog`.
 //
-// Times count from the start.
+// All times are relative to the start.
 //
 // Threading: pure value.
 #ifndef LOCKD_TOOLS_LOCKBENCH_LOAD_SCHEDULE_H_
@@ -27,9 +27,10 @@ class Schedule {
 
   Schedule(uint64_t rate, Time backlog) : rate_(rate), backlog_(backlog) {}
 
-  // When the oldest cycle of the backlog was due. Nothing: the backlog is empty.
+  // Removes the oldest cycle from the backlog and returns its due time, or nullopt if there is
+  // none.
   [[nodiscard]] std::optional<Time> Take(Time now);
-  // When the first cycle that is neither taken nor dropped is due.
+  // Returns the due time of the first cycle that is neither taken nor dropped.
   [[nodiscard]] Time next() const;
   [[nodiscard]] ScheduleCounts CountsAt(Time now) const;
 

@@ -7,9 +7,9 @@
 namespace lockd::lockbench {
 namespace {
 
-// Sessions that are opened at the same time: more would only wait in the server.
+// The most sessions that are opened concurrently. More would only queue in the server.
 constexpr size_t kOpeningMax = 64;
-// Long, so that keep-alives take nothing from what is measured.
+// The TTL is long so that keep-alives do not affect the measurement.
 constexpr std::chrono::seconds kTtl{30};
 
 }  // namespace
@@ -34,7 +34,7 @@ void Sessions::OpenNext() {
   while (next_to_open_ - open_ < kOpeningMax && next_to_open_ < connections_.size()) {
     Connection& connection = connections_[next_to_open_++];
     client_.OpenSession(LoadSessionOptions(), [this, &connection](absl::StatusOr<Session> session) {
-      if (!opened_) return;  // failed before
+      if (!opened_) return;  // an earlier open has failed
       if (!session.ok()) {
         std::exchange(opened_, nullptr)(Explained(session.status()));
         return;

@@ -1,7 +1,7 @@
-// Sessions: those of the logical clients, each on a connection of its own.
+// Sessions: the sessions that the logical clients use, each on its own connection.
 //
-// A client whose call failed rests until the next look at all resting ones, so that an outage is
-// not answered by spinning. If its session was lost, another one is opened first.
+// After a failed call, a client rests until a shared timer fires, so that it does not spin during
+// an outage. If its session was lost, a new one is opened before it continues.
 //
 // Threading: loop only. Outlives the run of the io_context.
 #ifndef LOCKD_TOOLS_LOCKBENCH_LOAD_SESSIONS_H_
@@ -31,10 +31,10 @@ class Sessions {
   Sessions(boost::asio::io_context& context, Client& client, size_t count,
            absl::AnyInvocable<void(uint32_t client)> rested);
 
-  // Opens all of them. `done` gets the first error.
+  // Opens all sessions. `done` receives OK or the first error.
   void Open(absl::AnyInvocable<void(absl::Status)> done);
   void Rest(uint32_t client);
-  // This ends the calls that are under way.
+  // Closes all sessions, which ends the calls in flight.
   void Close(absl::AnyInvocable<void()> done);
 
   [[nodiscard]] const Session& of(uint32_t client) const {

@@ -15,7 +15,7 @@ double Zipf::Weight(double rank) const {
   return std::pow(rank, -exponent_);
 }
 
-// expm1 and log1p keep their digits when the exponent is near 1.
+// expm1 and log1p stay precise when the exponent is near 1.
 double Zipf::Area(double rank) const {
   const double power = 1 - exponent_;
   return power == 0 ? std::log(rank) : std::expm1(power * std::log(rank)) / power;
@@ -26,8 +26,8 @@ double Zipf::RankAt(double area) const {
   return std::exp(power == 0 ? area : std::log1p(std::max(power * area, -1.0)) / power);
 }
 
-// The curve is convex, so the strip from rank - 0.5 to rank + 0.5 has at least the area
-// Weight(rank). A point counts if it falls into just that much of its strip.
+// The curve is convex, so the strip from rank - 0.5 to rank + 0.5 has an area of at least
+// Weight(rank). A point is accepted if it falls into a part of the strip with exactly that area.
 uint64_t Zipf::Draw(Random& random) const {
   for (;;) {
     const double uniform = static_cast<double>(random.Next() >> 11) * 0x1p-53;

@@ -1,7 +1,7 @@
-// Zipf: draws key k of 0..keys-1 with a probability in proportion to 1 / (k + 1)^exponent.
+// Zipf: draws key k from 0..keys-1 with a probability proportional to 1 / (k + 1)^exponent.
 //
-// By rejection-inversion (Hoermann and Derflinger, 1996): exact, without a table, and about one
-// try for each draw whatever the number of keys.
+// It uses rejection-inversion (Hoermann and Derflinger, 1996), which is exact, needs no table, and
+// takes about one try per draw for any number of keys.
 //
 // Threading: pure value.
 #ifndef LOCKD_TOOLS_LOCKBENCH_LOAD_ZIPF_H_
@@ -15,7 +15,7 @@ namespace lockd::lockbench {
 
 class Zipf {
  public:
-  Zipf(uint64_t keys, double exponent);  // at least 1; above 0
+  Zipf(uint64_t keys, double exponent);  // requires keys >= 1 and exponent > 0
 
   [[nodiscard]] uint64_t Draw(Random& random) const;
 

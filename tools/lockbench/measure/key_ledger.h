@@ -1,10 +1,10 @@
-// KeyLedger: the last grants and releases of each key, as the logical clients saw them. It finds
-// two owners at once, and the release that a waiter has waited for.
+// KeyLedger: the last grant and release of each key, as the logical clients saw them. It detects
+// two simultaneous owners, and finds the release that a waiter was waiting for.
 //
-// It checks tokens as a protected resource would. Holds that exclude each other must be seen in the
-// order of their tokens, and none may be seen while an earlier one lasts.
+// It checks fencing tokens as a protected resource would: conflicting holds must be observed in
+// token order, and must not overlap.
 //
-// Only the first kKeysMax keys are followed. With Zipf keys these are the most wanted ones.
+// Only the first kKeysMax keys are tracked. With a Zipf distribution, these are the hottest keys.
 //
 // Threading: pure value.
 #ifndef LOCKD_TOOLS_LOCKBENCH_MEASURE_KEY_LEDGER_H_
@@ -28,13 +28,14 @@ class KeyLedger {
 
   explicit KeyLedger(uint64_t keys);
 
-  // The mode is kShared or kExclusive. False: a grant that excludes this one, and is not older, has
-  // been seen before.
+  // Records a grant in mode kShared or kExclusive. Returns false if a conflicting grant with the
+  // same or a higher token was recorded earlier.
   [[nodiscard]] bool Grant(Keys keys, LockMode mode, FencingToken token);
-  // For a hold that still lasts: a newer grant that excludes it has been seen.
+  // Returns true if a newer conflicting grant was recorded. Call it for a hold that is still held.
   [[nodiscard]] bool IsOvertaken(Keys keys, LockMode mode, FencingToken token) const;
   void Release(Keys keys, LockMode mode, Time now);
-  // Of holds that exclude this mode. The clock's epoch: there was none.
+  // Returns when the last hold that conflicts with `mode` was released, or the clock's epoch if
+  // none.
   [[nodiscard]] Time LastConflictingRelease(Keys keys, LockMode mode) const;
 
  private:

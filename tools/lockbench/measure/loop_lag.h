@@ -1,5 +1,5 @@
-// LoopLag: how late lockbench's own event loop is, at worst. Answers wait there as long as a timer
-// does, and that time looks like latency of the cluster.
+// LoopLag: measures the worst delay of lockbench's own event loop, using a timer. Replies suffer
+// the same delay, which would otherwise look like latency of the cluster.
 //
 // Threading: loop only. Outlives the run of the io_context.
 #ifndef LOCKD_TOOLS_LOCKBENCH_MEASURE_LOOP_LAG_H_
@@ -16,7 +16,7 @@ class LoopLag {
   explicit LoopLag(boost::asio::io_context& context) : timer_(context) {}
 
   void Start();
-  // The longest lag since the start.
+  // Returns the longest lag since Start.
   [[nodiscard]] std::chrono::nanoseconds Stop();
 
  private:

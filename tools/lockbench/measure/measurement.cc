@@ -21,7 +21,7 @@ uint64_t Measurement::Unfinished() const {
   return schedule.due - std::min(schedule.due, schedule.dropped + Cycles() + errors);
 }
 
-// Even a cluster that keeps up has cycles under way at the end: those of the last moments.
+// Even a cluster that keeps up still has the most recent cycles in flight at the end.
 bool WasRateKept(const Arguments& arguments, const Measurement& measurement) {
   const auto last_ms = static_cast<uint64_t>(50 + arguments.hold.count());
   const uint64_t due = measurement.schedule.due;

@@ -1,4 +1,4 @@
-// What a run has measured, and what follows from it.
+// The results of a run, and the figures derived from them.
 //
 // Threading: pure value.
 #ifndef LOCKD_TOOLS_LOCKBENCH_MEASURE_MEASUREMENT_H_
@@ -17,11 +17,11 @@
 
 namespace lockd::lockbench {
 
-// All nodes were asked for a snapshot at the same time.
+// The results while all nodes took a snapshot at the same time.
 struct SnapshotMeasurement {
-  double elapsed_s = 0;  // until the last of them had it
-  uint64_t bytes = 0;    // of the largest one
-  // Of what ended meanwhile.
+  double elapsed_s = 0;  // until the last node had finished
+  uint64_t bytes = 0;    // of the largest snapshot
+  // The operations that completed during the snapshot.
   LatencySummary acquire;
   LatencySummary release;
 };
@@ -30,18 +30,20 @@ struct Measurement {
   double elapsed_s = 0;
   uint64_t errors = 0;
   std::string first_error;
-  uint64_t two_owners = 0;  // they are among the errors
-  // Of what did not end while a snapshot was taken; the count of release is that of whole cycles.
+  uint64_t two_owners = 0;  // included in `errors`
+  // The operations that completed outside a snapshot. `release.count` is the number of their
+  // cycles.
   LatencySummary acquire;
   LatencySummary release;
-  // Nothing: none was asked for, or a node had none; what ended meanwhile is left out then.
+  // Empty if no snapshot was requested or a node failed to take one. After such a failure, the
+  // operations that completed during the attempt are not reported.
   std::optional<SnapshotMeasurement> snapshot;
   double client_cpu_s = 0;
-  std::chrono::nanoseconds client_lag{0};  // of lockbench's own loop, at worst
+  std::chrono::nanoseconds client_lag{0};  // the worst lag of lockbench's own loop
   ServerCost server;
 
   // These stay empty unless the workload has them.
-  LatencySummary hand_over;  // from the sending of a release until a waiter is told
+  LatencySummary hand_over;  // from sending a release until a waiter has the grant
   LatencySummary read_acquire;
   LatencySummary write_acquire;
   ScheduleCounts schedule;
@@ -52,11 +54,11 @@ struct Measurement {
   [[nodiscard]] uint64_t Cycles() const;
   [[nodiscard]] double CyclesPerSecond() const;
   [[nodiscard]] std::optional<double> ClientCpuPer1000() const;
-  // Open loop: how many more cycles were waiting or under way at the end than at the start.
+  // Open loop: returns how many more cycles were waiting or in flight at the end than at the start.
   [[nodiscard]] uint64_t Unfinished() const;
 };
 
-// Open loop: nothing was dropped, and all but the last few cycles that were due were completed.
+// Open loop: returns true if no cycle was dropped and all but the last few due cycles completed.
 [[nodiscard]] bool WasRateKept(const Arguments& arguments, const Measurement& measurement);
 
 }  // namespace lockd::lockbench

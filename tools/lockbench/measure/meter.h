@@ -1,6 +1,6 @@
-// Meter: counts what a load does. Whatever ends between Begin and End is measured, whenever it
-// began: behind a long queue, every cycle may have begun before. Two owners at once count at any
-// time.
+// Meter: counts the operations of a load. It measures every operation that completes between Begin
+// and End, even if it started earlier, because behind a long queue all of them may have. Two
+// simultaneous owners are counted at any time.
 //
 // Threading: pure value.
 #ifndef LOCKD_TOOLS_LOCKBENCH_MEASURE_METER_H_
@@ -20,7 +20,7 @@
 
 namespace lockd::lockbench {
 
-// What a thread has done with cached locks.
+// The critical sections that one thread has run with cached locks.
 struct Sections {
   struct Slow {
     std::chrono::nanoseconds lock;
@@ -35,7 +35,7 @@ struct Sections {
     }
   }
 
-  uint64_t quick = 0;  // both steps took 0 us
+  uint64_t quick = 0;  // sections whose lock and unlock each took less than 1 us
   std::vector<Slow> slow;
   uint64_t grants = 0;  // sections that needed the cluster
   uint64_t two_owners = 0;
@@ -49,13 +49,13 @@ class Meter {
 
   explicit Meter(const Arguments& arguments);
 
-  void Begin(Time now);         // once
-  void Prolong(Duration time);  // beyond what the arguments say
+  void Begin(Time now);         // call only once
+  void Prolong(Duration time);  // extends the duration given in the arguments
   void End(Time now);
-  // While a snapshot is taken, acquires and releases are kept apart.
+  // Operations that complete during a snapshot are recorded separately.
   void set_is_in_snapshot(bool is_in_snapshot) { part_ = is_in_snapshot ? &snapshot_ : &usual_; }
 
-  // Open loop: a cycle begins so long after it was due.
+  // Open loop: records that a cycle started `late` after its due time.
   void Began(Duration late);
   void Granted(Time now, Duration latency, LockMode mode) {
     if (!is_measuring_) return;
@@ -74,13 +74,13 @@ class Meter {
   void Add(Time now, const Sections& sections);
   void Note(Time now, const NodeEvent& event);
 
-  [[nodiscard]] uint64_t cycles() const { return cycles_; }  // all, measured or not
+  [[nodiscard]] uint64_t cycles() const { return cycles_; }  // includes the warm-up
   [[nodiscard]] uint64_t errors() const { return errors_; }
-  // Not OK: the policy has denied a lock.
+  // Returns an error if the policy has denied a lock.
   [[nodiscard]] const absl::Status& denial() const { return denial_; }
-  // Those that are over by now. Only with a timeline.
+  // Returns the intervals that have ended by `now`. Requires a timeline.
   [[nodiscard]] const std::vector<Interval>& IntervalsAt(Time now);
-  // Fills in counts and latencies; those of a snapshot if the measurement has one.
+  // Fills in the counts and latencies, including those of `measurement->snapshot` if it is set.
   void Summarize(Measurement* measurement) const;
 
  private:

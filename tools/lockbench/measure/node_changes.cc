@@ -12,7 +12,7 @@ std::vector<NodeEvent> NodeChanges::Answered(const NodeStatus& status) {
     events.push_back({Kind::kBack, status.node_id});
   }
   node = {.is_silent = false, .process_cpu_us = status.process_cpu_us};
-  // A term has one leader, so a node that is behind has no news.
+  // A term has only one leader, so only a higher term can reveal a change.
   if (!status.leader_id.is_zero() && status.term > leader_term_) {
     events.push_back(
         {leader_term_ == 0 ? Kind::kFirstLeader : Kind::kNewLeader, status.leader_id, status.term});

@@ -1,4 +1,4 @@
-// NodeChanges: turns the answers of nodes, and their silence, into events for a timeline.
+// NodeChanges: derives timeline events from the status replies and timeouts of nodes.
 //
 // Threading: pure value.
 #ifndef LOCKD_TOOLS_LOCKBENCH_MEASURE_NODE_CHANGES_H_
@@ -15,16 +15,16 @@ namespace lockd::lockbench {
 
 struct NodeEvent {
   enum class Kind : uint8_t {
-    kFirstLeader,  // the first one that is heard of
-    kNewLeader,    // of a later term; it may be the same node
+    kFirstLeader,  // the first leader that is observed
+    kNewLeader,    // the leader of a later term, possibly the same node
     kSilent,
-    kBack,       // it answers again
-    kRestarted,  // it answers, and is another process than before
+    kBack,       // the node responds again
+    kRestarted,  // the node responds, from a new process
   };
 
   Kind kind = Kind::kSilent;
   NodeId node_id;
-  uint64_t term = 0;  // of a leader
+  uint64_t term = 0;  // only for leader events
 
   friend bool operator==(const NodeEvent&, const NodeEvent&) = default;
 };

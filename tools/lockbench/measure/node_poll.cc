@@ -41,7 +41,7 @@ void NodePoll::Ask(Target& target) {
 
 void NodePoll::OnAnswer(Target& target, const absl::StatusOr<NodeStatus>& status) {
   if (status.ok()) {
-    // Under a second address of the same node, answers would overtake each other.
+    // Do not poll a node under a second address, because its replies could then be reordered.
     const auto is_twin = [&](const Target& other) {
       return &other != &target && other.node_id == status->node_id;
     };

@@ -1,11 +1,12 @@
-// NodePoll: asks each node for its status again and again, and tells what has changed.
+// NodePoll: polls the status of every node and reports changes.
 //
-// It begins with the endpoints, and adds the members that they name. Each node is asked by itself,
-// so that a dead one does not delay the news from the others.
+// It starts with the endpoints and adds the members that they list. Each node is polled
+// independently, so that a dead node does not delay updates from the others.
 //
-// It has a thread of its own: on a loop that is late, its calls would time out by no node's fault.
+// It runs on its own thread, because on an overloaded loop its calls would time out although the
+// nodes are healthy.
 //
-// Threading: its owner's; `tell` is called on its own thread.
+// Threading: the owner's thread; `tell` is called on the polling thread.
 #ifndef LOCKD_TOOLS_LOCKBENCH_MEASURE_NODE_POLL_H_
 #define LOCKD_TOOLS_LOCKBENCH_MEASURE_NODE_POLL_H_
 
@@ -23,7 +24,7 @@ namespace lockd::lockbench {
 
 class NodePoll {
  public:
-  // Asks from now on, until it is destroyed.
+  // Starts polling, and continues until the object is destroyed.
   NodePoll(const ClientOptions& options, absl::AnyInvocable<void(const NodeEvent&)> tell);
   ~NodePoll();
 
@@ -42,7 +43,7 @@ class NodePoll {
   Client client_;
   absl::AnyInvocable<void(const NodeEvent&)> tell_;
   NodeChanges changes_;
-  std::deque<Target> targets_;  // handlers refer to them
+  std::deque<Target> targets_;  // a deque, because handlers keep references
   std::thread thread_;
 };
 

@@ -1,7 +1,7 @@
-// Timeline: a measurement interval by interval, and its longest gaps between two grants.
+// Timeline: splits a measurement into intervals, and records the longest gaps between grants.
 //
-// Times count from the start of the measurement, and never decrease from call to call. Whatever
-// happens belongs to the interval in which it ends.
+// Times are relative to the start of the measurement and must not decrease between calls. An
+// operation belongs to the interval in which it completes.
 //
 // Threading: pure value.
 #ifndef LOCKD_TOOLS_LOCKBENCH_MEASURE_TIMELINE_H_
@@ -24,22 +24,22 @@ struct TimedEvent {
 
 struct Interval {
   std::chrono::nanoseconds from{0};
-  std::chrono::nanoseconds length{0};  // that of the last one may differ
+  std::chrono::nanoseconds length{0};  // may differ for the last interval
   uint64_t cycles = 0;
   uint64_t errors = 0;
   LatencySummary acquire;
   std::vector<TimedEvent> events;
 };
 
-// A time in which no logical client got a lock.
+// A period in which no logical client was granted a lock.
 struct Gap {
   std::chrono::nanoseconds from{0};
   std::chrono::nanoseconds length{0};
-  bool has_ended = true;  // false: the measurement ended first
+  bool has_ended = true;  // false if the measurement ended first
 };
 
 struct TimelineRecord {
-  std::vector<Interval> intervals;  // those that are over
+  std::vector<Interval> intervals;  // completed intervals only
   std::vector<Gap> gaps;            // the longest first
 };
 
@@ -48,7 +48,7 @@ class Timeline {
   using Time = std::chrono::nanoseconds;
   static constexpr size_t kGapsMax = 5;
 
-  // A measurement ends a moment later than planned. That moment belongs to the last interval.
+  // A measurement ends slightly after `planned_end`. The excess belongs to the last interval.
   Timeline(Time interval, Time planned_end) : interval_(interval), planned_end_(planned_end) {}
 
   void Granted(Time now, Time latency);
@@ -58,7 +58,7 @@ class Timeline {
   // Closes the intervals that are over.
   void AdvanceTo(Time now);
   void Prolong(Time time) { planned_end_ += time; }
-  void End(Time now);  // the last call
+  void End(Time now);  // must be the last call
 
   [[nodiscard]] const TimelineRecord& record() const { return record_; }
 

@@ -31,7 +31,7 @@ Settings OneRound(std::vector<Kind> kinds, Workload workload) {
           .rounds = 1};
 }
 
-// "ROUND:LOAD:TARGET " for each step.
+// Returns "ROUND:LOAD:TARGET " for each step.
 std::string Turns(const std::vector<Step>& steps) {
   std::string text;
   for (const Step& step : steps) {

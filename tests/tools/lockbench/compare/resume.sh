@@ -76,5 +76,5 @@ grep -qF '<svg' "$out/report.html" || fail "no plot"
 expect 0 "0 of 3 measurements to make" "${compare[@]}"
 
 # A service that is not installed is left out. A server that fails leaves its output.
-expect 3 "redis is left out" env PATH=/nowhere "${compare[@]}" --out "$folder/few" --targets lockd,redis --lockd /bin/false
+expect 3 "redis is skipped" env PATH=/nowhere "${compare[@]}" --out "$folder/few" --targets lockd,redis --lockd /bin/false
 [[ -e $folder/few/round-1-uncontended-64-lockd.log ]] || fail "the output of the server is gone"

@@ -1,4 +1,5 @@
-// The messages of the ceiling: fixed sizes, in the byte order of the machine.
+// The messages of the ceiling, the minimal service that lockd is compared with. They have fixed
+// sizes and native byte order.
 //
 // Threading: pure value.
 #ifndef LOCKD_TOOLS_LOCKBENCH_COMPARE_CEILING_MESSAGES_H_
@@ -12,7 +13,7 @@ namespace lockd::compare::ceiling {
 
 enum class Verb : uint32_t { kTry = 1, kWait, kRelease, kKeepAlive };
 
-// Also an entry of the log. It has room for what a real service would have to write.
+// A request is also a log entry. It is as large as what a real service would have to write.
 struct Request {
   Verb verb = Verb::kTry;
   uint32_t client = 0;
@@ -31,7 +32,7 @@ struct Reply {
 };
 static_assert(sizeof(Reply) == 24);
 
-// From the leader, before so many requests. A follower answers with `last_index`.
+// The leader sends this before each batch of requests. A follower replies with `last_index`.
 struct BatchHeader {
   uint32_t requests = 0;
   uint32_t crc32c = 0;

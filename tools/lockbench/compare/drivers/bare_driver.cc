@@ -24,7 +24,7 @@ absl::Status BareDriver::Connect(uint32_t count) {
 
 void BareDriver::Poll() {
   for (Stream& stream : streams_) {
-    if (!stream.out.empty()) stream.Flush();  // a failure shows in Read
+    if (!stream.out.empty()) stream.Flush();  // Read detects a failure
   }
   std::array<epoll_event, 256> events;
   const int count = epoll_wait(epoll_.fd(), events.data(), events.size(), 1);

@@ -1,8 +1,8 @@
-// BareDriver: a driver that writes and reads the bytes of its protocol itself.
+// BareDriver: a driver that encodes and decodes its protocol itself, without a client library.
 //
-// All such drivers make the same system calls: one send for each connection that has output, one
-// epoll_wait, one recv for each connection that has input. So no service is measured with a client
-// that takes more of the shared cores than the others' do.
+// All bare drivers make the same system calls per poll: one send for each connection with output,
+// one epoll_wait, and one recv for each connection with input. No service is therefore penalized by
+// a client that uses more of the shared cores.
 //
 // Threading: one thread.
 #ifndef LOCKD_TOOLS_LOCKBENCH_COMPARE_DRIVERS_BARE_DRIVER_H_
@@ -25,11 +25,11 @@ class BareDriver : public Driver {
   using Driver::Driver;
 
  protected:
-  // Adds so many connections to the leader. They are numbered from 0.
+  // Opens `count` more connections to the leader. Connections are numbered from 0.
   absl::Status Connect(uint32_t count);
   [[nodiscard]] std::string& Output(uint32_t connection) { return streams_[connection].out; }
 
-  // Handles the first message in `bytes` and returns its size; 0 if it is not all there yet.
+  // Handles the first message in `bytes` and returns its size, or 0 if the message is incomplete.
   virtual size_t Consume(uint32_t connection, absl::string_view bytes) = 0;
 
  private:
@@ -40,7 +40,7 @@ class BareDriver : public Driver {
   std::deque<Stream> streams_;
 };
 
-// The byte order of ZooKeeper and HTTP/2.
+// ZooKeeper and HTTP/2 are big-endian.
 void PutBigEndian(std::string& to, uint64_t value, size_t bytes);
 [[nodiscard]] uint32_t GetBigEndian(absl::string_view bytes);
 

@@ -1,4 +1,4 @@
-// The ceiling: one request and one reply for each call.
+// Drives the ceiling, with one request and one reply for each call.
 #include <memory>
 #include <string>
 #include <utility>

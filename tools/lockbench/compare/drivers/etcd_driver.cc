@@ -1,8 +1,8 @@
-// etcd, by its own lock service (v3lockpb.Lock), with a lease for each connection.
+// Drives etcd through its lock service (v3lockpb.Lock), with one lease per connection.
 //
-// It speaks as little of gRPC and HTTP/2 (RFC 9113) as that takes. It decodes no headers: a call
-// has succeeded when its message comes, and has failed when its stream ends without one. It never
-// has enough in flight to fill the server's flow control window.
+// The driver implements the minimum of gRPC and HTTP/2 (RFC 9113). It does not decode headers: a
+// call succeeds when its message arrives, and fails if its stream ends without one. It never has
+// enough requests in flight to fill the server's flow control window.
 #include <deque>
 #include <memory>
 #include <string>
@@ -40,7 +40,7 @@ void PutHttp2(std::string& to, Http2Type type, uint8_t flags, uint32_t stream,
   absl::StrAppend(&to, payload);
 }
 
-// With windows that no measurement can use up.
+// Announces flow control windows that no measurement can exhaust.
 void PutPreface(std::string& to) {
   constexpr uint32_t kWindowBytes = 2'000'000'000;
   constexpr uint16_t kInitialWindowSize = 4;
@@ -52,7 +52,7 @@ void PutPreface(std::string& to) {
   PutHttp2(to, kWindowUpdate, 0, 0, setting.substr(2));
 }
 
-// As literals that are not indexed (RFC 7541, 6.2.2).
+// Encodes the headers as literals without indexing (RFC 7541, 6.2.2).
 std::string GrpcHeaders(absl::string_view method) {
   std::string block = "\x83\x86";  // :method POST, :scheme http
   const absl::string_view fields[][2] = {{":path", method},
@@ -131,7 +131,7 @@ class EtcdDriver final : public BareDriver {
   }
 
   void SendMessage(uint32_t client, uint32_t stream, uint8_t flags) {
-    std::string prefix;  // not compressed, and the size
+    std::string prefix;  // the compression flag (0) and the size
     PutBigEndian(prefix, message_.size(), kGrpcPrefixBytes);
     PutHttp2(Output(ConnectionOf(client)), kData, flags, stream, message_.insert(0, prefix));
     message_.clear();
@@ -152,7 +152,7 @@ class EtcdDriver final : public BareDriver {
     } else if (type == kHeaders && (flags & kEndStream) != 0 && channel.clients.contains(stream)) {
       Fail("a call failed");
     } else if (type == kGoAway) {
-      Fail("the server ends a connection");
+      Fail("the server is closing a connection (GOAWAY)");
     }
     return size;
   }
@@ -161,7 +161,7 @@ class EtcdDriver final : public BareDriver {
     constexpr int kTtlField = 3;
     if (stream != kKeepAliveStream) {
       const auto call = channel.clients.extract(stream);
-      return call.empty() ? Fail("an answer without a call") : Done(call.mapped());
+      return call.empty() ? Fail("received a reply without a request") : Done(call.mapped());
     }
     if (channel.renewing.empty() || FindField(message, kTtlField).number == 0) {
       return Fail("a lease was not renewed");

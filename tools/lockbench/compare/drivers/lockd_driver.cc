@@ -1,4 +1,5 @@
-// lockd through its public client library, with a session for each connection: what a user gets.
+// Drives lockd through the public client library, as an application would, with one session per
+// connection.
 #include <boost/asio/io_context.hpp>
 #include <chrono>
 #include <memory>
@@ -58,7 +59,7 @@ class LockdDriver final : public Driver {
                                             });
   }
 
-  // Bounded, so that the workload sees the clock while answers keep coming.
+  // Runs a bounded number of handlers, so that the workload can check the clock under load.
   void Poll() override {
     if (context_.stopped()) context_.restart();
     int handlers = 0;

@@ -1,5 +1,5 @@
-// lockd through bare frames (docs/reference/protocol.md), with a session for each connection: the
-// limit of the server. Unlike the library it repeats nothing and follows no new leader.
+// Drives lockd with raw frames (docs/reference/protocol.md) to find the limit of the server. It
+// uses one session per connection. Unlike the library, it neither retries nor follows a new leader.
 #include <bitset>
 #include <cstring>
 #include <memory>
@@ -56,14 +56,14 @@ class LockdRawDriver final : public BareDriver {
   }
 
  private:
-  static constexpr int64_t kLinkTtlMs = 3'600'000;  // nobody renews these sessions
+  static constexpr int64_t kLinkTtlMs = 3'600'000;  // these sessions are never renewed
 
   // A connection, and the session that takes its locks.
   struct Link {
     uint64_t session = 0;
     uint64_t last_sequence = 0;
     uint64_t answered_through = 0;
-    std::bitset<2 * kSequenceWindow> answered;  // above that, as a ring
+    std::bitset<2 * kSequenceWindow> answered;  // ring of replies above answered_through
     uint64_t pushed_acquire = 0;                // to be acknowledged
 
     void Answered(uint64_t sequence) {
@@ -127,7 +127,7 @@ class LockdRawDriver final : public BareDriver {
     std::memcpy(&header, bytes.data(), sizeof header);
     if (bytes.size() < header.length) return 0;
     const absl::string_view payload = bytes.substr(sizeof header, header.length - sizeof header);
-    // Hellos and pushes have no request id. They are for the first client of the connection.
+    // Hellos and pushes have no request id. They go to the first client of the connection.
     const uint32_t client = header.request_id == 0 ? connection : header.request_id - 1;
     if ((header.flags & kFlagError) != 0) {
       Fail(FindField(payload, pb::Error::kMessageFieldNumber).bytes);
@@ -168,7 +168,7 @@ class LockdRawDriver final : public BareDriver {
       default:
         break;
     }
-    Fail(absl::StrCat("an unexpected answer: ", OpcodeName(opcode)));
+    Fail(absl::StrCat("unexpected reply: ", OpcodeName(opcode)));
   }
 
   std::vector<Link> links_{options().connections};

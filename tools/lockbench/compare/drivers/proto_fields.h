@@ -1,4 +1,4 @@
-// Single fields of Protocol Buffers messages, written and read in place. Generated classes would
+// Writes and reads single Protocol Buffers fields in place, because the generated classes would
 // allocate for each message.
 //
 // Threading: pure value.
@@ -45,7 +45,7 @@ struct ProtoField {
   absl::string_view bytes{};
 };
 
-// Zero and empty if the message does not have the field.
+// Returns zero and empty bytes if the message does not have the field.
 [[nodiscard]] inline ProtoField FindField(absl::string_view message, int field) {
   while (!message.empty()) {
     const uint64_t tag = TakeVarint(message);

@@ -1,7 +1,8 @@
-// Redis, by the usual recipe: SET NX PX takes a lock, and a script deletes it if the caller still
-// owns it. Waiters subscribe to a channel and all try again at each release, as Redisson's do; so
-// there is no order among them. The last holder sits out one release: else it can win each time,
-// and the lock is never handed over. A session is a key whose expiry a script renews.
+// Drives Redis with the usual recipe: SET NX PX acquires a lock, and a script deletes the key if
+// the caller still owns it. As in Redisson, waiters subscribe to a channel and all retry after each
+// release, so they are not ordered. The previous holder skips one release, because it could
+// otherwise win every time and the lock would never be handed over. A session is a key whose expiry
+// a script renews.
 #include <deque>
 #include <initializer_list>
 #include <memory>
@@ -69,7 +70,7 @@ class RedisDriver final : public BareDriver {
     State state = State::kNotWaiting;
   };
 
-  // Each client gets a second connection, after all the first ones.
+  // Opens a second connection for each client. These are numbered after the command connections.
   void Subscribe(const std::string& key) {
     awaited_key_ = key;
     const uint32_t count = options().connections;
@@ -97,7 +98,7 @@ class RedisDriver final : public BareDriver {
     const size_t end = bytes.find("\r\n");
     if (end == absl::string_view::npos) return 0;
     const absl::string_view line = bytes.substr(0, end);
-    if (line != "$40") OnReply(connection, line);  // that announces the id of a script
+    if (line != "$40") OnReply(connection, line);  // "$40" precedes the id of a script
     return end + 2;
   }
 
@@ -116,7 +117,7 @@ class RedisDriver final : public BareDriver {
     } else if (state == State::kToldWhileTrying) {
       Wait(client, awaited_key_);
     } else {
-      Fail(absl::StrCat("an unexpected answer: ", line));
+      Fail(absl::StrCat("unexpected reply: ", line));
     }
   }
 

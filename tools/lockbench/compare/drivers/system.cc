@@ -104,7 +104,7 @@ absl::StatusOr<Descriptor> Dial(uint16_t port) {
 }
 
 absl::StatusOr<std::vector<uint16_t>> FreePorts(size_t count) {
-  std::vector<Descriptor> taken;  // until all are chosen
+  std::vector<Descriptor> taken;  // kept open so that no port repeats
   std::vector<uint16_t> ports;
   while (ports.size() < count) {
     absl::StatusOr<Descriptor> listener = Listen(0);

@@ -1,5 +1,5 @@
-// What drivers and the ceiling need of the system: a clock, the wish to stop, and TCP on loopback.
-// They use plain sockets because they share the cores with what they measure.
+// System services for the drivers and the ceiling: a clock, stop signals and loopback TCP. They use
+// plain sockets to save CPU time, because they share the cores with the servers under test.
 //
 // Threading: one thread.
 #ifndef LOCKD_TOOLS_LOCKBENCH_COMPARE_DRIVERS_SYSTEM_H_
@@ -18,11 +18,11 @@ namespace lockd::compare {
 
 [[nodiscard]] int64_t NowNs();
 
-// From now on SIGINT, SIGTERM and SIGHUP only set StopSignal(), which is 0 before.
+// After this call, SIGINT, SIGTERM and SIGHUP only set StopSignal(), which is initially 0.
 void CatchStopSignals();
 [[nodiscard]] int StopSignal();
 
-// Unavailable: "WHAT: the text of errno".
+// Returns Unavailable with the message "<what>: <strerror(errno)>".
 [[nodiscard]] absl::Status SystemError(absl::string_view what);
 
 // Owns a file descriptor.
@@ -43,7 +43,7 @@ class Descriptor {
   int fd_;
 };
 
-// A connection with its buffers. Both calls return false when it has ended.
+// A connection with its buffers. Flush and Fill return false once the connection has ended.
 struct Stream {
   Descriptor socket;
   std::string in{};
@@ -59,9 +59,9 @@ struct Stream {
 [[nodiscard]] absl::StatusOr<Descriptor> Listen(uint16_t port);
 [[nodiscard]] absl::StatusOr<Descriptor> Accept(const Descriptor& listener);
 [[nodiscard]] absl::StatusOr<Descriptor> Dial(uint16_t port);
-// Different ports that nobody uses at this moment.
+// Returns `count` distinct ports that are free at the moment.
 [[nodiscard]] absl::StatusOr<std::vector<uint16_t>> FreePorts(size_t count);
-// What a server answers until it closes the connection or is silent for a second.
+// Sends `request` and returns the response, which ends at a close or after a second of silence.
 [[nodiscard]] std::string Ask(uint16_t port, absl::string_view request);
 
 }  // namespace lockd::compare

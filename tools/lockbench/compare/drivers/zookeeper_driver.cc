@@ -1,5 +1,5 @@
-// ZooKeeper, with a session for each connection. A try creates an ephemeral node, which is the
-// cheapest lock that it has. Waiters follow its lock recipe:
+// Drives ZooKeeper, with one session per connection. A try creates an ephemeral node, which is
+// ZooKeeper's cheapest lock. Waiters follow its lock recipe:
 //
 //   create a sequential node -> list all -> the first one has the lock
 //                                  ^     -> any other watches the node before its own
@@ -50,7 +50,7 @@ class ZooKeeperDriver final : public BareDriver {
       request_.append(12, '\0');  // version, last transaction seen
       PutInt(request_, 40'000);   // the longest session timeout that a server allows by default
       request_.append(8, '\0');   // no session yet
-      PutText(request_, std::string(16, '\0'));  // nor its password
+      PutText(request_, std::string(16, '\0'));  // no session password
       Send(i, Awaits::kSession);
     }
     status = AwaitCalls(options().connections);
@@ -64,7 +64,7 @@ class ZooKeeperDriver final : public BareDriver {
     Create(client, nodes_[client], kEphemeral, Awaits::kSuccess);
   }
 
-  // All wait for the same lock.
+  // All clients wait for the same lock.
   void Wait(uint32_t client, const std::string& /*key*/) override {
     Create(client, absl::StrCat(kQueuePath, "/n"), kEphemeral | kSequential, Awaits::kOwnNode);
   }
@@ -106,7 +106,7 @@ class ZooKeeperDriver final : public BareDriver {
     Begin(kCreate, path);
     PutText(request_, "");
     PutInt(request_, 1);   // one access rule:
-    PutInt(request_, 31);  // everything
+    PutInt(request_, 31);  // all permissions
     PutText(request_, "world");
     PutText(request_, "anyone");
     PutInt(request_, flags);
@@ -137,9 +137,9 @@ class ZooKeeperDriver final : public BareDriver {
     if (bytes.size() < size) return 0;
     absl::string_view reply = TakeText(bytes);
     if (TakeInt(reply) == kNotificationId) {
-      List(connection);  // a waiter has its connection to itself
+      List(connection);  // each waiter has its own connection
     } else if (unanswered_[connection].empty()) {
-      Fail("an answer without a call");
+      Fail("received a reply without a request");
     } else {
       const Call call = unanswered_[connection].front();
       unanswered_[connection].pop_front();
@@ -150,7 +150,7 @@ class ZooKeeperDriver final : public BareDriver {
 
   void OnReply(Call call, absl::string_view reply) {
     if (call.awaits == Awaits::kSession) return Done(call.client);
-    Take(reply, 8);  // the transaction
+    Take(reply, 8);  // the transaction id
     const int32_t error = TakeInt(reply);
     if (call.awaits == Awaits::kQueue && error == kNodeExists) return Done(call.client);
     if (call.awaits == Awaits::kWatch && error == kNoNode) return List(call.client);
@@ -169,8 +169,8 @@ class ZooKeeperDriver final : public BareDriver {
   }
 
   std::vector<std::deque<Call>> unanswered_{options().connections};  // in order
-  std::vector<std::string> nodes_{options().clients};                // that each client has made
-  std::string request_;                                              // the next one
+  std::vector<std::string> nodes_{options().clients};  // the node that each client created
+  std::string request_;                                // the request being built
   int32_t last_id_ = 0;
 };
 

@@ -10,7 +10,7 @@
 namespace lockd::compare {
 namespace {
 
-// Makes `count` calls, `in_flight` at a time. `call` gets a client that is free, and its number.
+// Makes `count` calls, `in_flight` at a time. `call` receives an idle client and the call's number.
 absl::Status CallAll(Driver& driver, uint64_t count, uint32_t in_flight,
                      absl::FunctionRef<void(uint32_t, uint64_t)> call) {
   uint64_t begun = 0;
@@ -26,7 +26,7 @@ absl::Status CallAll(Driver& driver, uint64_t count, uint32_t in_flight,
 }  // namespace
 
 void MakeKey(uint64_t number, std::string& key) {
-  uint64_t mixed = number * 0x9e3779b97f4a7c15u;  // odd, so no two numbers give the same
+  uint64_t mixed = number * 0x9e3779b97f4a7c15u;  // an odd factor makes this a bijection
   key = "compare";
   for (int digit = 0; digit < 16; ++digit, mixed <<= 4) key += "0123456789abcdef"[mixed >> 60];
 }
@@ -79,7 +79,7 @@ KeepAlives::KeepAlives(Driver& driver, uint64_t in_flight) : Load(driver) {
   for (uint64_t i = 0; i < in_flight; ++i) RenewNext();
 }
 
-// One connection may be a whole turn behind the others: sessions that await an answer are left out.
+// Skips sessions that still await a reply, because one connection may lag a whole round behind.
 void KeepAlives::RenewNext() {
   do {
     next_ = (next_ + 1) % driver_.options().clients;
@@ -104,7 +104,7 @@ absl::Status Renewals::RunPeriods(int64_t count) {
   });
 }
 
-// If the server falls behind, the schedule waits for it. The rate and the latencies show that.
+// If the server falls behind, the schedule waits for it, which shows in the rate and the latencies.
 void Renewals::SendWhatIsDue() {
   constexpr int64_t kUnansweredMax = 8'192;
   const int64_t sessions = std::ssize(began_ns_);

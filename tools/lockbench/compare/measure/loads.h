@@ -1,5 +1,5 @@
-// Loads: what the clients of a driver do. A load begins when it is made, and goes on whenever the
-// driver runs. The driver must not run once its load is gone.
+// Loads: the request patterns that a driver's clients follow. A load starts in its constructor and
+// makes progress whenever the driver runs. The driver must not run after its load is destroyed.
 //
 // Threading: one thread.
 #ifndef LOCKD_TOOLS_LOCKBENCH_COMPARE_MEASURE_LOADS_H_
@@ -15,7 +15,7 @@
 
 namespace lockd::compare {
 
-// Names of 23 bytes, in no order. The same number gives the same name, and no other does.
+// Sets `key` to a scattered 23-byte name. Different numbers give different names.
 void MakeKey(uint64_t number, std::string& key);
 
 class Load {
@@ -23,7 +23,7 @@ class Load {
   Load(const Load&) = delete;
   Load& operator=(const Load&) = delete;
 
-  // One for each unit of work.
+  // Has one sample for each unit of work.
   [[nodiscard]] lockbench::LatencyRecorder& latencies() { return latencies_; }
 
  protected:
@@ -34,13 +34,12 @@ class Load {
   lockbench::LatencyRecorder latencies_;
 };
 
-// Each client takes a lock that nobody has used before, releases it, and begins again. The latency
-// is that of the acquire.
+// Each client repeatedly acquires a new lock and releases it. The latency is that of the acquire.
 class Cycles : public Load {
  public:
   explicit Cycles(Driver& driver, uint64_t first_key = 0);
 
-  // When the newest acquire that has been granted was sent.
+  // Returns when the most recently sent of the granted acquires was sent.
   [[nodiscard]] int64_t newest_granted_ns() const { return newest_granted_ns_; }
 
  private:
@@ -56,8 +55,9 @@ class Cycles : public Load {
   int64_t newest_granted_ns_ = 0;
 };
 
-// All clients wait for one lock, release it at once, and wait again. A hand-over lasts from sending
-// the release until a client that was waiting by then has the lock. Other grants do not count.
+// All clients wait for one lock, release it immediately, and wait again. A hand-over lasts from
+// sending the release until a client that was already waiting has the lock. Other grants are not
+// counted.
 class HandOvers : public Load {
  public:
   explicit HandOvers(Driver& driver);
@@ -71,7 +71,7 @@ class HandOvers : public Load {
   int64_t released_ns_ = 0;
 };
 
-// Renews the sessions of all clients in turn, with so many keep-alives in flight.
+// Renews the sessions of all clients round-robin, with `in_flight` keep-alives outstanding.
 class KeepAlives : public Load {
  public:
   KeepAlives(Driver& driver, uint64_t in_flight);
@@ -82,8 +82,8 @@ class KeepAlives : public Load {
   uint32_t next_ = 0;
 };
 
-// Renews the session of each client once in a period, spread evenly over its milliseconds.
-// The first period opens them, so that none runs out while others are still being opened.
+// Renews each client's session once per period, spread evenly over the period. The first period
+// opens the sessions, so that none expires while others are still being opened.
 class Renewals : public Load {
  public:
   Renewals(Driver& driver, int64_t period_ms);
@@ -98,7 +98,7 @@ class Renewals : public Load {
   int64_t answered_ = 0;
 };
 
-// These return when all is done.
+// These functions block until all calls have completed.
 absl::Status OpenSessions(Driver& driver);  // one for each client
 absl::Status TakeLocks(Driver& driver, uint64_t first_key, uint64_t count);
 

@@ -21,7 +21,7 @@ Servers::~Servers() {
 }
 
 absl::Status Servers::Start() {
-  RemoveData();  // of a run that was killed
+  RemoveData();  // left behind by a killed run
   const absl::StatusOr<std::vector<uint16_t>> free = FreePorts(3 * processes_.size());
   if (!free.ok()) return free.status();
   for (auto port = free->begin(); port != free->end(); port += 3) {
@@ -37,7 +37,7 @@ absl::Status Servers::Start() {
   return status.ok() ? AwaitQuietDisk() : status;
 }
 
-// A new node of lockd fills its next log segment in the background, which would slow its syncs.
+// A new lockd node preallocates its next log segment in the background, which would slow its syncs.
 absl::Status Servers::AwaitQuietDisk() {
   uintmax_t bytes_before = 0;
   return Retry(250, [&] {
@@ -90,16 +90,16 @@ absl::Status Servers::Retry(int pause_ms, absl::FunctionRef<absl::Status()> atte
   const int64_t end_ns = NowNs() + 60'000 * kNanosPerMilli;
   while (StopSignal() == 0) {
     for (size_t node = 0; node < started_; ++node) {
-      if (!processes_[node].is_running()) return absl::UnavailableError("a server has ended");
+      if (!processes_[node].is_running()) return absl::UnavailableError("a server exited");
     }
     absl::Status status = attempt();
     if (status.ok() || NowNs() > end_ns) return status;
-    poll(nullptr, 0, pause_ms);  // other people's servers send no event when they are ready
+    poll(nullptr, 0, pause_ms);  // third-party servers do not signal readiness
   }
   return absl::CancelledError("interrupted");
 }
 
-// With a sync, or the next target would pay for the removal.
+// Syncs afterwards, so that the removal does not slow down the next target.
 void Servers::RemoveData() const {
   std::error_code ignored;
   std::filesystem::remove_all(out_ / "data", ignored);

@@ -1,5 +1,5 @@
-// Servers: the nodes of one target for one measurement, on free ports of loopback and with new
-// data. Processes and data go with the object.
+// Servers: the nodes of one target for one measurement. They start with empty data on free loopback
+// ports. The destructor kills the processes and removes the data.
 //
 // Threading: the main thread.
 #ifndef LOCKD_TOOLS_LOCKBENCH_COMPARE_MEASURE_SERVERS_H_
@@ -21,7 +21,7 @@
 
 namespace lockd::compare {
 
-// The output of all nodes, in the folder of the results.
+// The file in the output directory that receives the output of all nodes.
 inline constexpr char kServersLog[] = "servers.log";
 
 class Servers {
@@ -30,15 +30,15 @@ class Servers {
   Servers(Target target, size_t nodes, std::filesystem::path out);
   ~Servers();
 
-  // Returns when all nodes know their leader and have made their files.
+  // Blocks until all nodes know their leader and have created their files.
   absl::Status Start();
-  // Starts the leader again after it was killed, and returns at once.
+  // Restarts the killed leader, without waiting for it to be ready.
   absl::Status RestartLeader() { return StartNode(leader_); }
-  // An open driver; it gets the ports from here. Tries again while the leader does not serve.
+  // Fills in `options.ports` and returns an open driver. Retries until the leader serves.
   absl::StatusOr<std::unique_ptr<Driver>> Connect(DriverOptions options);
 
   [[nodiscard]] Process& leader() { return processes_[leader_]; }
-  // Of all nodes together.
+  // These return sums over all nodes.
   [[nodiscard]] int64_t CpuNs() const;
   [[nodiscard]] int64_t ResidentBytes() const;
 
@@ -46,7 +46,7 @@ class Servers {
   absl::Status StartNode(size_t node);
   absl::Status FindLeader();
   absl::Status AwaitQuietDisk();
-  // Until `attempt` succeeds, a node ends, or a minute is over.
+  // Repeats `attempt` until it succeeds, a node exits, or a minute has passed.
   absl::Status Retry(int pause_ms, absl::FunctionRef<absl::Status()> attempt);
   void RemoveData() const;
 

@@ -31,7 +31,7 @@ std::string PeerList(const Cluster& cluster, absl::string_view scheme) {
   return absl::StrJoin(peers, ",");
 }
 
-// The last node leads: the others listen by the time it starts.
+// The last node is the leader, because the others are listening by the time it starts.
 Words CeilingCommand(const Cluster& cluster, size_t node) {
   Words words = {"/proc/self/exe", ceiling::kNodeCommand, absl::StrCat(cluster[node].client)};
   if (node + 1 < cluster.size()) return words;
@@ -69,7 +69,7 @@ Words EtcdCommand(const Cluster& cluster, size_t node) {
 }
 
 Words ZooKeeperCommand(const Cluster& cluster, size_t node, const std::filesystem::path& folder) {
-  std::error_code ignored;  // the server will tell
+  std::error_code ignored;  // the server reports any problem
   std::filesystem::create_directory(folder / "zookeeper", ignored);
   std::ofstream(folder / "zookeeper" / "myid") << node + 1 << "\n";
   std::ofstream config(folder / "zoo.cfg");

@@ -1,4 +1,4 @@
-// What differs between the services: how a node is started, how it tells its role, and the driver.
+// The service-specific parts: starting a node, querying its role, and creating a driver.
 //
 // Threading: any.
 #ifndef LOCKD_TOOLS_LOCKBENCH_COMPARE_MEASURE_SERVICES_H_
@@ -24,17 +24,17 @@ struct NodePorts {
 
 enum class NodeRole : uint8_t { kNotReady, kFollower, kLeader };
 
-// What must be installed before this kind can run; empty if nothing is missing.
+// Returns the packages that this kind needs and that are not installed, or an empty string.
 [[nodiscard]] std::string MissingPackages(Kind kind);
 
-// The command that starts `cluster[node]` in `folder`. Writes the files that it needs there.
-// Settings are each service's defaults, except that Redis syncs every write as the others do.
+// Writes the configuration of `cluster[node]` to `folder`, and returns the command that starts it.
+// Every service uses its defaults, except that Redis syncs every write, as the others do.
 [[nodiscard]] std::vector<std::string> PrepareNode(const Target& target,
                                                    const std::vector<NodePorts>& cluster,
                                                    size_t node,
                                                    const std::filesystem::path& folder);
 
-// Of a node that listens.
+// The node must already be listening.
 [[nodiscard]] NodeRole AskRole(Kind kind, const std::vector<NodePorts>& cluster, size_t node);
 
 [[nodiscard]] std::unique_ptr<Driver> NewDriver(Kind kind, DriverOptions options);

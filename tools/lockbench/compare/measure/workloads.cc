@@ -26,7 +26,7 @@ double Quotient(int64_t a, int64_t b) {
   return static_cast<double>(a) / static_cast<double>(b);
 }
 
-// The workloads. Each returns at its first failure, which Ok has kept for Run.
+// Implements the workloads. Each returns at its first failure, which Ok stores for Run to report.
 class Bench {
  public:
   Bench(const Step& step, const Settings& settings, Servers& servers)
@@ -85,7 +85,7 @@ class Bench {
     MeasureClosedLoop(*driver, load, "keep_alives", "keep_alive");
   }
 
-  // For a whole TTL, so that the server's own look at each deadline is part of it.
+  // Measures for a whole TTL, to include the server's check of every session's deadline.
   void Renewal(uint32_t sessions) {
     const auto driver =
         Connect({.connections = kConnections, .clients = sessions, .ttl_ms = kRenewalTtlMs});
@@ -95,7 +95,8 @@ class Bench {
     MeasureLoad(load, "keep_alives", "keep_alive", [&] { return load.RunPeriods(3); });
   }
 
-  // Only an acquire that was sent after the blow counts: the old leader may have answered others.
+  // Counts only an acquire sent after the fault, because the old leader may have granted earlier
+  // ones.
   void Failover(uint32_t idle_sessions, void (Process::*blow)()) {
     std::unique_ptr<Driver> idle;
     const auto driver = Connect({.connections = kConnections, .clients = 16});
@@ -126,7 +127,7 @@ class Bench {
     figures_["first_lock_ms"] = Quotient(NowNs() - start_ns, kNanosPerMilli);
   }
 
-  // A node tells the longest turn since it began, so taking the locks is part of it.
+  // A node reports its longest loop iteration since startup, so the figure includes the fill phase.
   void Turns(uint32_t locks) {
     const auto driver = Connect({.connections = kConnections, .clients = 1'024});
     if (driver == nullptr || !Fill(*driver, locks, 3)) return;
@@ -170,7 +171,7 @@ class Bench {
     return true;
   }
 
-  // On all nodes at once, while the driver's load goes on.
+  // Takes a snapshot on all nodes at once, while the driver's load continues.
   bool TakeSnapshots(Driver& driver, const std::vector<std::string>& nodes) {
     boost::asio::io_context context;
     Client client(context, {.endpoints = nodes});
@@ -211,7 +212,7 @@ class Bench {
     figures_[absl::StrCat(latency, "_p50_us")] = static_cast<double>(summary.p50_us);
     figures_[absl::StrCat(latency, "_p99_us")] = static_cast<double>(summary.p99_us);
     figures_["server_cpu_percent"] = 100 * Quotient(server_ns, wall_ns);
-    // Microseconds for one are milliseconds for 1,000.
+    // Microseconds per operation equal milliseconds per 1,000 operations.
     figures_["server_cpu_per_1000_ms"] = Quotient(server_ns, count) / 1e3;
     figures_["driver_cpu_per_1000_ms"] = Quotient(driver_ns, count) / 1e3;
   }

@@ -1,4 +1,4 @@
-// Measure: one step of a comparison, from starting its servers to removing their data.
+// Measure: runs one step of a comparison, from starting its servers to removing their data.
 //
 // Threading: the main thread.
 #ifndef LOCKD_TOOLS_LOCKBENCH_COMPARE_MEASURE_WORKLOADS_H_

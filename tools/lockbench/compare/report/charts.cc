@@ -16,7 +16,7 @@ struct WorkloadText {
   Workload workload;
   const char* load_unit;
   const char* about;
-  std::vector<const char*> figures;  // that people see; the files have more
+  std::vector<const char*> figures;  // shown in reports; JSON and CSV have more
 };
 
 std::vector<WorkloadText> WorkloadTexts() {
@@ -64,11 +64,11 @@ std::string TitleOf(const std::string& figure) {
       {"acquire_p99_us", "acquire p99, µs"},
       {"hand_over_p50_us", "hand-over p50, µs"},
       {"keep_alive_p50_us", "keep-alive p50, µs"},
-      {"server_cpu_per_1000_ms", "CPU of all nodes for 1,000, ms"},
+      {"server_cpu_per_1000_ms", "CPU of all nodes per 1,000 operations, ms"},
       {"server_cpu_percent", "CPU of all nodes, % of a core"},
       {"first_lock_ms", "time to the first lock, ms"},
       {"memory_per_lock_bytes", "memory for a lock on one node, bytes"},
-      {"longest_turn_cpu_us", "longest turn of a loop, µs of CPU"},
+      {"longest_turn_cpu_us", "longest loop iteration, µs of CPU"},
   };
   return titles.at(figure);
 }

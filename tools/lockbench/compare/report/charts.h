@@ -1,4 +1,5 @@
-// Chart: one figure of one workload, for all targets and loads. Tables and plots are made of it.
+// Chart: one figure of one workload, for all targets and loads. Tables and plots both render
+// charts.
 //
 // Threading: pure value.
 #ifndef LOCKD_TOOLS_LOCKBENCH_COMPARE_REPORT_CHARTS_H_
@@ -28,13 +29,13 @@ struct Chart {
   std::vector<Series> series{};
 };
 
-// Those for which there are measurements, workload by workload.
+// Returns the charts that have measurements, grouped by workload.
 [[nodiscard]] std::vector<Chart> ChartsOf(const Results& results);
 
-// All that were measured: by kind, and builds in the order of their first turn.
+// Returns the measured targets, ordered by kind, and builds by their first measurement.
 [[nodiscard]] std::vector<std::string> TargetsOf(const Results& results);
 
-// Three digits, or a whole number: "0.0625", "17.5", "315,814".
+// Formats with three significant digits, or as a whole number: "0.0625", "17.5", "315,814".
 [[nodiscard]] std::string FormatNumber(double value);
 // "1,024 in flight"
 [[nodiscard]] std::string FormatLoad(const Chart& chart, uint64_t load);

@@ -51,9 +51,9 @@ circle { fill: currentColor }
 
 constexpr char kLegend[] =
     "<p><b>ceiling</b> does the least work that any service with three nodes must do if it syncs "
-    "before it answers. <b>lockd</b> is measured through its client library, <b>lockd-raw</b> "
-    "through bare frames. <b>redis</b> is one node that syncs every write. Thin lines show the "
-    "range of the rounds.</p>\n";
+    "before it replies. <b>lockd</b> is measured through its client library, <b>lockd-raw</b> "
+    "through raw protocol frames. <b>redis</b> is one node that syncs every write. Thin lines show "
+    "the range of the rounds.</p>\n";
 
 std::string HtmlTable(const Table& table) {
   std::string html = "<div class=\"table\"><table>\n";

@@ -1,4 +1,4 @@
-// A comparison as one HTML page, light and dark. It has no script and loads nothing.
+// Renders a comparison as one self-contained HTML page without scripts, in light and dark themes.
 //
 // Threading: pure value.
 #ifndef LOCKD_TOOLS_LOCKBENCH_COMPARE_REPORT_PAGE_H_

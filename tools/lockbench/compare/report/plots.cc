@@ -16,7 +16,7 @@ constexpr double kWidth = 520;
 constexpr double kLineHeight = 19;
 constexpr int kColours = 8;
 
-// Where a value lies between two places of the picture.
+// Maps values in [min, max] to coordinates in [from, to].
 struct Axis {
   double min;
   double max;
@@ -65,7 +65,7 @@ class Drawing {
   std::string svg_;
 };
 
-// The least and the greatest of all values above zero.
+// Returns the minimum and maximum of the positive values.
 Spread RangeOf(const Chart& chart) {
   Spread range{.min = std::numeric_limits<double>::max()};
   for (const Series& series : chart.series) {

@@ -12,11 +12,11 @@
 
 namespace lockd::compare {
 
-// Lines on logarithmic axes if there are more than two loads, else bars from zero. Both show the
-// range of the rounds. A target's place in `targets` gives it the same colour in every plot.
+// Draws lines on logarithmic axes if there are more than two loads, and otherwise bars from zero.
+// Both show the range over the rounds. A target's index in `targets` selects its colour.
 [[nodiscard]] std::string Plot(const Chart& chart, const std::vector<std::string>& targets);
 
-// For text and attributes of HTML and SVG.
+// Escapes text for HTML and SVG content and attributes.
 [[nodiscard]] std::string Escaped(absl::string_view text);
 
 }  // namespace lockd::compare

@@ -21,7 +21,7 @@ struct Goal {
   const char* title;  // $ stands for the load
   Workload workload;
   const char* figure;
-  const char* against;  // a target; empty: the figure itself counts
+  const char* against;  // the baseline target; empty for an absolute limit
   Bound bound;
   std::vector<std::pair<uint64_t, double>> limits;  // by load
 };
@@ -53,7 +53,7 @@ std::vector<Goal> Goals() {
        kAtMost, {{1'000'000, 1'000}}},
       {"memory for each of $ held locks, bytes", kRestart, "memory_per_lock_bytes", "",
        kAtMost, {{1'000'000, 305}}},
-      {"longest turn of the loop with $ locks, µs of CPU", kTurns, "longest_turn_cpu_us", "",
+      {"longest loop iteration with $ locks, µs of CPU", kTurns, "longest_turn_cpu_us", "",
        kAtMost, {{1'000'000, 5'000}}},
   };
   // clang-format on

@@ -12,19 +12,19 @@
 
 namespace lockd::compare {
 
-// The first row is the head.
+// The first row is the header.
 using Table = std::vector<std::vector<std::string>>;
 
-// lockd's goals, with a column for each build and driver. Only the goals that were measured.
+// Compares lockd with each goal that was measured, in one column per build and driver.
 [[nodiscard]] Table GoalsTable(const Results& results);
-// Medians, and the range of the rounds. Further builds of lockd also as a multiple of the first.
+// Shows medians and ranges over the rounds, and each further lockd build as a ratio to the first.
 [[nodiscard]] Table ChartTable(const Results& results, const Chart& chart);
 
-// Date, machine and method, in sentences.
+// Returns sentences that give the date, the machine and the method.
 [[nodiscard]] std::string Caption(const Results& results);
 
 [[nodiscard]] std::string ToMarkdown(const Table& table);
-// The table of each chart. The goals come last, where a terminal leaves them in view.
+// Renders the table of each chart. The goals come last, so that they stay visible in a terminal.
 [[nodiscard]] std::string ToMarkdown(const Results& results);
 
 }  // namespace lockd::compare
