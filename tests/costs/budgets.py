@@ -1,7 +1,7 @@
 #!/usr/bin/python3
-"""What locks cost the nodes, counted, against recorded budgets. LOCKD_BIN is the folder of a release build.
+"""Compares the instruction and system call counts of nodes with budgets. LOCKD_BIN must name a release build.
 
-Seconds differ from machine to machine and from run to run; counts do not. A budget is a little above what was
+Timings differ from machine to machine and from run to run; counts do not. A budget is a little above what was
 measured. When a change lowers a count, lower its budget. Raise one only for something that is worth it.
 """
 import json
@@ -19,7 +19,7 @@ INSTRUCTIONS = {"Costs.OfOneAtATime": (1, 72_000, 35_000), "Costs.OfManyAtOnce":
 # For one check of a name against 1,000 prefixes of a policy.
 PREFIX_CHECK_INSTRUCTIONS = 600
 # For one commit with 1 in flight: on the leader, on each follower. Timers add a little, and more on a slow machine.
-# A write that went to the WAL thread would add one epoll_ctl, and several others.
+# Passing a write to the WAL thread would add one epoll_ctl and several other calls.
 SYSTEM_CALLS = {"sendto": (3.6, 1.4), "recvfrom": (3.6, 1.4), "pwrite64": (1.1, 1.1), "epoll_ctl": (3.9, 1.8), "all": (29, 16)}
 
 

@@ -1,5 +1,4 @@
-// What acquires and releases cost the nodes, counted. budgets.py runs the `Costs` tests
-// under callgrind.
+// Counts what acquires and releases cost the nodes. budgets.py runs the `Costs` tests in callgrind.
 #include <cstddef>
 #include <iostream>
 #include <string>
@@ -28,7 +27,7 @@ constexpr int kCounted = 50;  // cycles of two entries
 
 SteadyCluster CountCycles(size_t locks, size_t warm_up_locks) {
   SteadyCluster cluster;
-  // Until all that keeps its memory has enough of it.
+  // Warm up until all reused buffers have reached their final size.
   for (int i = 0; i < 20; ++i) cluster.Cycle(warm_up_locks);
   for (int i = 0; i < 5; ++i) cluster.Cycle(locks);
   cluster.BeginCounting();
@@ -36,7 +35,7 @@ SteadyCluster CountCycles(size_t locks, size_t warm_up_locks) {
   return cluster;
 }
 
-// The same entries, with 44,800 commands more in them.
+// Both runs have the same number of entries, but the second has 44,800 more commands.
 TEST(Allocations, ACommandMakesNone) {
   const Allocations few = CountCycles(64, 512).allocations();
   const Allocations many = CountCycles(512, 512).allocations();
@@ -45,7 +44,7 @@ TEST(Allocations, ACommandMakesNone) {
   EXPECT_LE(many.followers, few.followers + kBuffersThatStillGrow);
 }
 
-// Its payload, the copies of it for disk and followers, and lists of one element.
+// An entry allocates its payload, copies for the disk and the followers, and one-element lists.
 TEST(Allocations, AnEntryMakesFew) {
   const Allocations all = CountCycles(1, 1).allocations();
   const double leader = static_cast<double>(all.leader) / (2 * kCounted);
@@ -60,7 +59,7 @@ TEST(Costs, OfManyAtOnce) {
   EXPECT_EQ(CountCycles(512, 512).delayed_writes(), 0U);
 }
 
-// A small entry gets no turn of its own.
+// A small entry does not get its own loop iteration.
 TEST(Costs, OfOneAtATime) {
   EXPECT_GT(CountCycles(1, 1).delayed_writes(), 0U);
 }

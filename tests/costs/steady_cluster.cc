@@ -15,7 +15,7 @@ using node::ConnectionId;
 using node::Node;
 using node::PeerLinkId;
 
-// The script `budgets.py` knows these two by name.
+// budgets.py selects these two functions by name.
 [[gnu::noinline]] uint64_t AsLeader(absl::FunctionRef<void(Node&)> call, Node& node,
                                     uint64_t before) {
   call(node);
@@ -30,7 +30,7 @@ using node::PeerLinkId;
 
 namespace {
 
-// As with a fast disk.
+// The simulated time per entry, as with a fast disk.
 constexpr int64_t kEntryNs = 250'000;
 
 void ForEachFrame(absl::string_view bytes, absl::FunctionRef<void(const FrameView&)> take) {

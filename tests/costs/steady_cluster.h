@@ -1,5 +1,5 @@
 // SteadyCluster: three nodes and eight clients that lock and unlock, without sockets, disks or
-// chance. Each run does the same work, so what the nodes do can be counted.
+// randomness. Every run does the same work, so the cost in the nodes can be counted.
 //
 // Threading: one thread.
 #ifndef LOCKD_TESTS_COSTS_STEADY_CLUSTER_H_
@@ -22,21 +22,21 @@ namespace lockd::costs {
 
 struct Allocations {
   uint64_t leader = 0;
-  uint64_t followers = 0;  // both
+  uint64_t followers = 0;  // the sum of both
 };
 
 class SteadyCluster {
  public:
-  // It has a leader, and each client a session.
+  // Elects a leader and opens a session for each client.
   SteadyCluster();
 
-  // One entry with so many acquires of new names, and one with their releases.
+  // Commits one entry that acquires `locks` new names, and one that releases them.
   void Cycle(size_t locks);
 
-  // Within the nodes. From here on, callgrind sees their work under AsLeader and AsFollower.
+  // Starts counting allocations in the nodes. Callgrind sees them under AsLeader and AsFollower.
   void BeginCounting() { is_counting_ = true; }
   [[nodiscard]] const Allocations& allocations() const { return allocations_; }
-  // Turns that both applied an entry and had a write for the disk.
+  // Returns the number of loop iterations that both applied an entry and issued a disk write.
   [[nodiscard]] uint64_t delayed_writes() const { return delayed_writes_; }
 
  private:
@@ -62,7 +62,7 @@ class SteadyCluster {
   };
 
   void Call(Machine& machine, absl::FunctionRef<void(node::Node&)> call);
-  // Until no node has anything to do.
+  // Runs until all nodes are idle.
   void Settle();
   void Turn(size_t machine);
   void Ask(size_t client, Opcode opcode, const google::protobuf::MessageLite& request);
@@ -72,7 +72,7 @@ class SteadyCluster {
   std::array<Machine, 3> machines_;
   std::array<Client, 8> clients_;
   size_t leader_ = 0;
-  std::vector<size_t> link_ends_;  // their machines; ends 2n + 1 and 2n + 2 are one link
+  std::vector<size_t> link_ends_;  // the machine of each end; 2n + 1 and 2n + 2 form a link
   std::deque<Delivery> deliveries_;
   LocalTime now_;
   uint64_t names_ = 0;

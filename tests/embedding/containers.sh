@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # usage: tests/embedding/containers.sh BUILD-FOLDER
-# Does on a new Debian what the container file says, and runs the result as container engines do: as the user that the
-# file names, on a root that nobody can write. Then as the pods of the Kubernetes manifest.
+# Executes the Containerfile on a new Debian system and runs the result as a container engine would: as the file's
+# user, on a read-only root. Then runs it as the pods of the Kubernetes manifest.
 set -euo pipefail
 build=$(realpath "$1")
 # shellcheck source=tests/embedding/new_debian.sh
@@ -32,13 +32,13 @@ while read -r instruction rest <&3; do
   }
 done 3< <(sed -e '/^#/d' -e '/^$/d' -e ':a' -e '/\\$/{N;s/\\\n//;ba' -e '}' "$file")
 
-mkdir "$system/etc/lockd/nodes" # what is mounted needs a place
+mkdir "$system/etc/lockd/nodes" # mount points
 touch "$system/etc/hosts"
 mount -t tmpfs -o "mode=750,uid=${user%:*},gid=${user#*:}" tmpfs "$system$volume"
 mount -o remount,ro "$system"
 container=(env -i "${environment[@]}" chroot "--userspec=$user" --groups= "$system")
 
-# One node by itself. A network of its own: the ports are the default ones.
+# Run a single node. It uses the default ports, so it gets its own network namespace.
 # shellcheck disable=SC2016
 run unshare --net bash -euc '
   ip link set lo up
@@ -48,6 +48,6 @@ run unshare --net bash -euc '
   wait $node' containers "${container[@]}" "$program"
 umount "$system$volume"
 
-mount -t tmpfs tmpfs /run # for the names of networks
+mount -t tmpfs tmpfs /run # ip netns stores its names here
 run env -i "${environment[@]}" unshare --net /usr/bin/python3 "$source_root/tests/embedding/pods.py" "$system" \
   "$source_root/tools/package/kubernetes/lockd.yaml"

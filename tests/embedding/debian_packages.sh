@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # usage: tests/embedding/debian_packages.sh BUILD-FOLDER
-# Makes the Debian packages, installs them on a new Debian and has them do their main job there: the service's own
-# command line runs a node, lockctl takes a lock, and a program that is compiled there does, too.
+# Builds the Debian packages and installs them on a new Debian system. Then starts a node with the service's command
+# line, and takes a lock with lockctl, with a C++ program compiled there, and with Python.
 set -euo pipefail
 build=$(realpath "$1")
 # shellcheck source=tests/embedding/new_debian.sh
@@ -17,14 +17,14 @@ inside sh -c "${install[*]} /tmp/lockd_*.deb"
 for file in docs/operations/troubleshooting.md README.md CHANGELOG.md protocol/lock.proto protocol/example_frames.txt; do
   inside test -s "/usr/share/doc/lockd/$file"
 done
-# With the libraries that the package asks for, before the next one brings more.
+# Check that the package's own dependencies suffice, before other packages install more.
 inside sh -c 'lockd --version && lockctl --version && lockbench --version && wal_dump --version'
 inside sh -c "${install[*]} g++ pkg-config /tmp/lockd-client-dev_*.deb"
 # shellcheck disable=SC2016
 inside sh -c 'cd /tmp/program && g++ -std=c++20 -I. main.cc -o program $(pkg-config --cflags --libs lockd)'
 inside sh -c "${install[*]} /tmp/python3-lockd_*.deb"
 
-# What systemd does for the unit. A network of its own: the ports are the default ones.
+# Start the unit as systemd would. It uses the default ports, so it gets its own network namespace.
 command=$(sed -n 's/^ExecStart=//p' "$system/usr/lib/systemd/system/lockd.service")
 inside install -d -o lockd -g lockd -m 0750 /var/lib/lockd
 # shellcheck disable=SC2016
@@ -37,7 +37,7 @@ run unshare --net bash -euc '
   kill $node
   wait $node' "$system" "$command"
 
-# Gone again: the programs, not the data.
+# Purging removes the programs but keeps the data.
 inside apt-get purge -y -q lockd python3-lockd
 [[ ! -e $system/usr/lib/python3/dist-packages/lockd ]]
 [[ ! -e $system/usr/bin/lockd && ! -e $system/etc/lockd/lockd.conf && -d $system/var/lib/lockd/node ]]

@@ -1,5 +1,5 @@
-// lockd in other people's projects: each way in which one may take the client library in is built
-// in a folder outside the checkout, and the programs run against a real node.
+// Tests each way of adding the client library to another project. Each project is built outside the
+// checkout, and its programs run against a real node.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -17,10 +17,10 @@ using ::testing::HasSubstr;
 using testing::Process;
 using testing::Words;
 
-// Compiling takes its time on a busy machine.
+// Compiling is slow on a busy machine.
 constexpr std::chrono::minutes kBuildTimeout{20};
 
-// The output of a program that must succeed.
+// Runs a program, expects it to succeed, and returns its output.
 std::string RunOrFail(const std::string& program, const Words& arguments,
                       const Words& environment = {}) {
   Process process = Process::Start(program, arguments, {.environment = environment});
@@ -28,7 +28,7 @@ std::string RunOrFail(const std::string& program, const Words& arguments,
   return process.output();
 }
 
-// With $0 and $1.
+// Runs a shell script with `first` as $0 and `second` as $1.
 void RunScript(const std::string& script, const std::string& first, const std::string& second) {
   RunOrFail("/bin/sh", {"-ec", script, first, second});
 }
@@ -48,8 +48,8 @@ class Embedding : public ::testing::Test {
     cluster_.WaitForLeader();
   }
 
-  // The files of this checkout as a repository with one commit. The checkout itself may be shallow,
-  // or have no history at all.
+  // Copies this checkout into a repository with one commit, because the checkout itself may be
+  // shallow or have no history.
   void MakeRepository() const {
     RunScript(R"(cd "$1"
                  export GIT_DIR="$0" GIT_WORK_TREE="$1" GIT_CONFIG_GLOBAL=/dev/null
@@ -58,7 +58,7 @@ class Embedding : public ::testing::Test {
                  git -c user.name=test -c user.email=test@localhost commit -q -m lockd)",
               repository_, LOCKD_SOURCE_DIR);
   }
-  // Without a build type, so without optimisation: this compiles the client library, too.
+  // Sets no build type, because the client library is compiled too and optimizing it would be slow.
   void Configure(const std::string& source, const Words& options) const {
     Words arguments = {"-S",
                        source,
@@ -71,7 +71,7 @@ class Embedding : public ::testing::Test {
     arguments.insert(arguments.end(), options.begin(), options.end());
     RunOrFail(LOCKD_CMAKE, arguments);
   }
-  // The folder has another name each time, which the compiler cache has to look past.
+  // The directory name differs in each run, so ccache is configured to ignore it.
   std::string Build(const std::string& target = "all") const {
     return RunOrFail(LOCKD_CMAKE, {"--build", build_, "--target", target, "-j2", "-v"},
                      {"CCACHE_BASEDIR=" + folder_.path().string(), "CCACHE_NOHASHDIR=true"});
@@ -175,10 +175,10 @@ TEST(Install, EachComponentHasItsOwn) {
   EXPECT_THAT(files("client"), ::testing::Not(HasSubstr("bin/")));
 }
 
-// After tools/run, which has built three programs and no more.
+// Simulates the state after tools/run, which builds only three programs.
 TEST(Install, BuildsWhatIsMissing) {
-  // Other tests use the real build folder. This one is beside it, and as deep: the compiler cache
-  // then knows what is compiled.
+  // Other tests use the real build directory. This one is its sibling, so that relative paths are
+  // the same and ccache gets hits.
   const std::filesystem::path built = LOCKD_BUILD_DIR;
   const std::filesystem::path build = built.parent_path() / "installed";
   std::filesystem::remove_all(build);

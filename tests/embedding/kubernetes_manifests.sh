@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # usage: tests/embedding/kubernetes_manifests.sh
-# Checks the manifests in tools/package/kubernetes with what npm has of Kubernetes, and that the check finds a mistake.
+# Validates the manifests in tools/package/kubernetes against schemas from npm, and checks that a typo is detected.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 

@@ -1,9 +1,9 @@
 # shellcheck shell=bash disable=SC2034
-# A new Debian system with nothing else in it, in the folder $system. Sourced, never run, by scripts that have
-# set -euo pipefail and were called with "$@".
+# Creates a minimal Debian system in the directory $system. Source this file from a script that has
+# set -euo pipefail and has not changed "$@".
 #
-# The system is in memory, and the script starts again in namespaces of its own: when it ends, however that is,
-# its processes, mounts and files are gone. Needs root and debootstrap. Debian's packages come from where this
+# The system is in memory, and the script re-executes itself in new namespaces, so its processes, mounts and files
+# disappear however it exits. Needs root and debootstrap. Debian's packages come from where this
 # machine gets them. LOCKD_DEBIAN_SUITE selects the release, such as trixie; the default is this machine's.
 
 if [[ ${LOCKD_NAMESPACES:-} != own ]]; then
@@ -18,7 +18,7 @@ source_root=$(realpath "$(dirname "${BASH_SOURCE[0]}")/../..")
 system=$source_root/build/debian
 log=$system.log
 
-# Shows what a command says only when it fails.
+# Runs a command, and shows its output only if it fails.
 run() {
   "$@" >"$log" 2>&1 || {
     tail -n 40 "$log" >&2

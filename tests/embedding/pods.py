@@ -1,8 +1,8 @@
 """Runs the pods of the Kubernetes manifest, as docs/operations/deployment.md describes them.
 
-Each has a network of its own, a new address at each start, its names from a hosts file, a root that nobody can write,
-and a volume. Arguments: the folder with the image, the manifest. The environment is that of the image. Needs root, a
-/run and a network namespace of its own.
+Each pod has its own network namespace, a new address at each start, a hosts file, a read-only root and a volume.
+The arguments are the image directory and the manifest. Run this as root, with the image's environment, a private
+/run and a private network namespace.
 """
 import json
 import subprocess

@@ -1,6 +1,6 @@
-// Any bytes as the target of an HTTP request, and as its authorization.
+// Uses arbitrary bytes as the target and the Authorization header of an HTTP request.
 //
-// What must hold: nothing crashes, and the link to a name leads to that name.
+// Checks that nothing crashes, and that a generated link to a name resolves to that name.
 #include <cstddef>
 #include <cstdint>
 #include <string>

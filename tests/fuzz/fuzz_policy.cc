@@ -1,6 +1,6 @@
-// Any bytes as a policy: as a file, and as a message.
+// Parses arbitrary bytes as a policy file and as a policy message.
 //
-// What must hold: nothing crashes, and a policy that is accepted stays the same on all its ways.
+// Checks that nothing crashes, and that an accepted policy survives every round trip unchanged.
 #include <cstddef>
 #include <cstdint>
 

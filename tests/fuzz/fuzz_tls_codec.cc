@@ -1,10 +1,10 @@
-// TlsCodec against any bytes in any chunks, as a node and as a client.
+// Feeds arbitrary bytes in arbitrary chunks to a TlsCodec, as a node or as a client.
 //
 //   input: u8 side, u8 chunk seed | the byte stream
 //
-// What must hold: nothing comes out of bytes that were never encrypted, the first error is final,
-// and memory stays in proportion to what was fed. To get past the first message, the fuzzer has a
-// real ClientHello among its seeds.
+// Checks that the bytes yield no plaintext, that the first error is final, and that the output
+// stays bounded. The seeds include a real ClientHello, so that the fuzzer gets past the first
+// message.
 #include <cstddef>
 #include <cstdint>
 #include <string>

@@ -1,4 +1,4 @@
-// The bounds of the design: how long what is demanded of a healed cluster may take.
+// The time limits within which a healed cluster must make progress.
 //
 // Threading: pure value.
 #ifndef LOCKD_TESTS_SIM_BOUNDS_H_
@@ -16,14 +16,14 @@ namespace lockd::sim {
 inline constexpr Time kAnswerTime = 5 * kSeconds;
 inline constexpr Time kExpirySlack = kSeconds;
 inline const Time kPeerFrameTimeout = node::NodeOptions{}.peer_frame_timeout_ms * kMillis;
-// For what is frozen longer: until it has caught up.
+// The time for a node that stayed cut off longer to catch up.
 inline constexpr Time kCatchUpTime = 20 * kSeconds;
-// More, for whoever needs a snapshot: the rest after one that could not be written, and a transfer
-// at the slowest pace.
+// Extra time for a node that needs a snapshot: the pause after a failed snapshot write, plus a
+// transfer at the slowest rate.
 inline constexpr Time kSnapshotTime = node::SnapshotReceiver::kRestMs * kMillis + 10 * kSeconds;
 
-// A link between nodes that only looks alive is replaced by then. Not asked of the product, which
-// could get it wrong.
+// Returns the time within which a silently dead link between nodes must be replaced. It is computed
+// here and not by the product, whose formula could be wrong.
 constexpr Time LinkTime(int64_t election_ms_max) {
   return std::max<Time>(2 * election_ms_max * kMillis, kSeconds) + 500 * kMillis;
 }

@@ -1,4 +1,4 @@
-// ClientProcess: a client process of any kind, and who watches what it does.
+// The interfaces of a simulated client process and of the listener that observes it.
 //
 // Threading: one thread.
 #ifndef LOCKD_TESTS_SIM_CLIENT_PROCESS_H_
@@ -21,26 +21,26 @@ class ClientProcess : public Host {
  public:
   virtual void Start() = 0;
   virtual void Crash() = 0;
-  // No new acquires; what is held is released, then the session is closed.
+  // Stops acquiring, releases all holds, and then closes the session.
   virtual void Finish() = 0;
   [[nodiscard]] virtual bool is_up() const = 0;
   [[nodiscard]] virtual bool is_finished() const = 0;
   [[nodiscard]] virtual std::string Describe() const = 0;
 
   [[nodiscard]] virtual HostId host() const = 0;
-  // Zero: none.
+  // Returns zero if there is no session.
   [[nodiscard]] virtual SessionId session_id() const = 0;
-  // The holds of this lock that the program, looking now, would believe in.
+  // Returns the tokens of the holds of `lock` that the program would currently consider held.
   [[nodiscard]] virtual std::vector<FencingToken> BelievedHolds(const std::string& lock) const = 0;
-  // A hold that is more than an exclusive one on one lock, and what it is.
+  // A hold in a mode other than exclusive, or of several locks.
   struct Claimed {
     FencingToken token;
     std::vector<Claim> claims;
     FencingToken fence_floor{};
   };
-  // All of them that the program, looking now, would believe in.
+  // Returns all such holds that the program would currently consider held.
   [[nodiscard]] virtual std::vector<Claimed> BelievedClaims() const { return {}; }
-  // Whether it would believe in its session now.
+  // Returns true if the program would currently consider its session alive.
   [[nodiscard]] virtual bool BelievesInSession() const = 0;
 
   struct Counts {
@@ -54,7 +54,7 @@ class ClientProcess : public Host {
   [[nodiscard]] virtual const Counts& counts() const = 0;
 };
 
-// Who watches what the clients do: the checks, and the resources that the locks guard.
+// Observes the clients. It runs the checks and simulates the resources that the locks protect.
 class ClientListener {
  public:
   virtual ~ClientListener() = default;
@@ -63,31 +63,31 @@ class ClientListener {
   virtual void OnAcquireEnded(const ClientProcess& client, const std::string& lock,
                               client::OperationId operation, client::AcquireStatus status,
                               FencingToken token) = 0;
-  // The program looks, and its library says that it holds: after a grant, and before each piece of
-  // work.
+  // Called when the program checks its lock and the library reports it as held: after a grant, and
+  // before each unit of work.
   virtual void OnHoldBelieved(const ClientProcess& client, const std::string& lock,
                               FencingToken token) = 0;
   // The same for a hold in other modes, or of several locks.
   virtual void OnClaimsBelieved(const ClientProcess& client,
                                 const ClientProcess::Claimed& claimed) = 0;
-  // The hold is over for the program without a release of its own.
+  // Called when the program loses a hold that it did not release.
   virtual void OnHoldLost(const ClientProcess& client, const std::string& lock,
                           FencingToken token) = 0;
   virtual void OnReleaseCalled(const ClientProcess& client, const std::string& lock,
                                FencingToken token) = 0;
   virtual void OnReleaseEnded(const ClientProcess& client, const std::string& lock,
                               FencingToken token, client::ReleaseStatus status) = 0;
-  // Before that, of a hold that neither a maximum nor another request of its owner can end: the
-  // answer to the release is that it is not held.
+  // Called before OnReleaseEnded if the reply is "not held", although neither a maximum hold time
+  // nor another request of the owner could have ended the hold.
   virtual void OnReleaseDenied(const ClientProcess& client, const std::string& lock,
                                FencingToken token) = 0;
-  // The client counts on its session until `ttl_ms` after `sent_at`, which was the true time when
-  // it sent what has been answered now.
+  // Called when a renewal is confirmed. The client relies on its session until `ttl_ms` after
+  // `sent_at`, the true time at which it sent the request.
   virtual void OnLease(SessionId session, Time sent_at, int64_t ttl_ms) = 0;
-  // It counts on it no more: closed, lost, or the process has died.
+  // Called when the client stops relying on its session: it is closed or lost, or the process died.
   virtual void OnSessionGivenUp(SessionId session) = 0;
-  // The resource behind a lock. Read: the value, or nothing when the token is refused. Write:
-  // `seen` is what was read under this hold; false when refused.
+  // Access the resource behind a lock. If the resource rejects the token, Read returns nullopt and
+  // Write returns false. `seen` is the value that was read under this hold.
   virtual std::optional<uint64_t> Read(const std::string& lock, FencingToken token,
                                        bool is_believed) = 0;
   virtual bool Write(const std::string& lock, FencingToken token, uint64_t seen,

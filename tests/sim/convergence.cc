@@ -9,17 +9,17 @@
 
 namespace lockd::sim {
 
-// A majority of nodes with true disks is healed, and so are all clients; what else there is stays
-// as it is, cut off from everybody.
+// Heals all clients and a majority of the nodes with intact disks. The other nodes keep their
+// faults and are isolated.
 void Convergence::HealCore() {
   std::vector<SimNode*> candidates;
   for (auto& node : run_.nodes) {
     if (node->is_wiped() || node->is_spare() || node->is_removed()) continue;
-    // Whether a damaged disk is true shows at its start.
+    // Only a restart shows whether a damaged disk is still usable.
     if (node->was_damaged()) node->Heal();
     if (!node->is_lost()) candidates.push_back(node.get());
   }
-  // Where members change, nobody outside knows which of them are a majority just now: all of them.
+  // If membership changes, the current majority is unknown from outside, so heal all candidates.
   uint64_t size = candidates.size();
   if (!run_.swarm.changes_members()) {
     const size_t majority = run_.swarm.nodes / 2 + 1;
@@ -81,7 +81,7 @@ const SimNode* Convergence::Leader() const {
   return nullptr;
 }
 
-// Without a log a node knows one address only: the one that it was given to join.
+// A node without a log knows only the address that it was given to join.
 bool Convergence::HasNobodyToAsk(const SimNode& node) const {
   return node.node().raft().last_index().is_zero() &&
          std::none_of(run_.nodes.begin(), run_.nodes.end(), [&](const auto& other) {
@@ -90,7 +90,8 @@ bool Convergence::HasNobodyToAsk(const SimNode& node) const {
          });
 }
 
-// No change is under way, all who have come up have a vote, and who is none of them knows it.
+// Returns true if no membership change is in progress, every member that has started is a voter,
+// and every removed node knows that it was removed.
 bool Convergence::MembersAreSettled() const {
   const std::vector<state::Member>& members = run_.log.reference().members();
   const bool are_voters = std::all_of(members.begin(), members.end(), [](const auto& member) {
@@ -131,7 +132,7 @@ void Convergence::Demand() {
   run_.trace("healed: a core, from here on");
   HealCore();
   const Time healed_at = run_.scheduler.now() + (NeedsSnapshot() ? kSnapshotTime : 0);
-  // A link whose length field was damaged before is found out only by its frame's time.
+  // A length field that was corrupted earlier is detected only when the frame times out.
   const Time stuck_links = run_.swarm.has(Fault::kBytesCorrupted) ? kPeerFrameTimeout : 0;
   const Time silent_links =
       run_.swarm.has_silent_links() ? LinkTime(run_.swarm.election_ms_max) : 0;

@@ -1,5 +1,5 @@
-// Convergence: the end of a run, when the faults have stopped. It heals first a core of the nodes
-// and then the rest, and demands progress in time (simulation.h).
+// Convergence: the last phase of a run, after fault injection stops. It heals first a core of the
+// nodes and then the rest, and requires progress within time limits (simulation.h).
 //
 // Threading: one thread.
 #ifndef LOCKD_TESTS_SIM_CONVERGENCE_H_
@@ -26,7 +26,7 @@ namespace lockd::sim {
 
 class Convergence {
  public:
-  // The parts of a simulation, which outlive this.
+  // The parts of a simulation. They must outlive this object.
   struct Run {
     const Swarm& swarm;
     Random& random;
@@ -37,7 +37,7 @@ class Convergence {
     const std::vector<std::unique_ptr<SimSimpleClient>>& simple_clients;
     const std::vector<ClientProcess*>& all_clients;
     const LogChecker& log;
-    // Runs until `done` says so; a bug if it does not by `deadline`.
+    // Runs until `done` returns true. Fails the run if that does not happen by `deadline`.
     std::function<void(Time deadline, const char* what, const std::function<bool()>& done)> await;
     std::function<void(SimNode&)> put_up_to_date;
     std::function<void(const std::string&)> trace;
@@ -51,13 +51,13 @@ class Convergence {
  private:
   void HealCore();
   void HealRest();
-  // Some healed node's log ends where another one's has not begun yet.
+  // Returns true if one healed node's log ends before the base of another's.
   [[nodiscard]] bool NeedsSnapshot() const;
   [[nodiscard]] const SimNode* Leader() const;
   [[nodiscard]] bool HasNobodyToAsk(const SimNode& node) const;
   [[nodiscard]] bool MembersAreSettled() const;
   [[nodiscard]] bool NothingIsLeft() const;
-  // Every healed member has what was committed up to there.
+  // Returns true if every healed member has committed up to `commit`.
   [[nodiscard]] bool CoreHas(raft::Index commit) const;
   [[nodiscard]] bool AllReplicasAlike() const;
 

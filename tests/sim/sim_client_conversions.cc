@@ -1,4 +1,4 @@
-// What a SimClient does with holds in one of several modes: it gives them others.
+// SimClient: converts holds from one mode to another.
 #include <array>
 #include <chrono>
 

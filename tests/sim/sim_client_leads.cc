@@ -1,5 +1,5 @@
-// What a SimClient does with locks that it keeps for long: it caches them as CachedLock does, and
-// proclaims values as the winner of an election does.
+// SimClient: long-lived holds. It caches locks as CachedLock does, and proclaims values as the
+// winner of an election does.
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -8,7 +8,7 @@
 
 namespace lockd::sim {
 
-// Each client has a name that it mostly has to itself, and that others ask for now and then.
+// Each client caches mainly its own name, which other clients request occasionally.
 void SimClient::MaybeCacheOrCampaign(size_t number, AcquireOptions* options) {
   if (!options_.swarm.caches_and_elects) return;
   Task& task = tasks_[number];
@@ -24,7 +24,7 @@ void SimClient::MaybeCacheOrCampaign(size_t number, AcquireOptions* options) {
   if (random_.Chance(1, 3)) task.value = absl::StrCat("candidate ", random_.Next());
 }
 
-// It does not wait for the answer: the next value, or the release, may follow at once.
+// Does not wait for the reply, so the next value or the release may follow immediately.
 void SimClient::MaybeProclaim(const Task& task) {
   if (task.value.empty() || !random_.Chance(1, 2)) return;
   std::string value = absl::StrCat("leader ", random_.Next());

@@ -1,5 +1,5 @@
-// What a SimClient does with two locks, one within the other: clients that take them in different
-// orders wait for each other, and one of them is told.
+// SimClient: nested locks. Clients that acquire them in different orders deadlock, and the cluster
+// must report that to one of them.
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -26,7 +26,7 @@ void SimClient::BeginNested(size_t number) {
                               random_.Chance(1, 4) ? LockMode::kShared : LockMode::kExclusive, 0,
                               0});
   }
-  // For ever: whoever waits for himself would not come to an end.
+  // Most requests wait forever, so that an undetected deadlock stalls the run.
   request.options =
       client::OptionsOfMs(random_.Chance(1, 4) ? static_cast<int64_t>(random_.Between(100, 5'000))
                                                : client::kWaitForever,

@@ -1,4 +1,4 @@
-// How the session of a SimClient goes from one process to the next.
+// SimClient: session transfer from one process to the next.
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -54,7 +54,7 @@ void SimClient::OnInherited(const client::AcquireDone& done) {
   for (size_t number = 0; number < tasks_.size(); ++number) {
     Task& task = tasks_[number];
     if (!task.is_awaited || task.last_token != done.grant.token) continue;
-    // One whose maximum is over by now is gone already.
+    // `spec` is null if the hold has already reached its maximum hold time.
     const client::AcquireSpec* const spec = fsm_->FindAsked(done.operation);
     LOCKD_CHECK(spec == nullptr || !task.claims.empty() || spec->name == task.lock,
                 "TicketsAreTrue: client ", options_.host, " gets another lock than ", task.lock);
@@ -67,12 +67,12 @@ void SimClient::OnInherited(const client::AcquireDone& done) {
     return;
   }
   LOCKD_CHECK(is_taken_over_, "an acquire of nobody completed");
-  // The process before had been granted it, and had not looked yet.
+  // The previous process was granted this lock but had not noticed yet.
   (void)fsm_->Release(clock_.Now(), done.operation);
   ScheduleTurn();
 }
 
-// While its session lives, only its maximum and operators end a hold that nobody gives back.
+// While its session is alive, an unreleased hold ends only by its maximum hold time or an operator.
 void SimClient::DropAwaited() {
   const bool has_operators =
       options_.swarm.has(Fault::kHoldRevoked) || options_.swarm.has(Fault::kHoldFreedNow);

@@ -1,4 +1,4 @@
-// The connections of a simulated node: what server/net does with sockets.
+// The connections of a simulated node. This replaces the sockets of server/net.
 #include <algorithm>
 #include <string>
 #include <utility>
@@ -12,7 +12,7 @@ namespace lockd::sim {
 
 void SimNode::Dial(const node::PeerDial& dial) {
   const node::LinkTimeouts timeouts = node::LinkTimeoutsFor(options_.swarm.election_ms_max);
-  // The newer dial takes the place of an older one that nobody has answered.
+  // A new dial replaces an older one that is still pending.
   const auto unanswered =
       std::find_if(connections_.begin(), connections_.end(), [&dial](const auto& entry) {
         return entry.second.is_peer && entry.second.is_dialling &&

@@ -1,4 +1,4 @@
-// SimReport: what one simulation did, or several together.
+// SimReport: the statistics of one simulation, or the sum of several.
 //
 // Threading: pure value.
 #ifndef LOCKD_TESTS_SIM_SIM_REPORT_H_
@@ -12,7 +12,7 @@
 
 namespace lockd::sim {
 
-// All but the hash add up over runs.
+// Add sums every field except the hash.
 struct SimReport {
   uint64_t hash = 0;
   Time simulated = 0;
@@ -26,8 +26,8 @@ struct SimReport {
   uint64_t stale_writes_refused = 0;
   uint64_t watched_events = 0;
   uint64_t losses = 0;
-  uint64_t nodes_lost = 0;  // whose disks were refused for good
-  // Of the digest watch, told while a node of another version was up.
+  uint64_t nodes_lost = 0;  // nodes whose disks were permanently rejected
+  // Verdicts of the digest monitor that were reported while a node of another version was up.
   uint64_t mixed_verdicts = 0;
   uint64_t fault_occasions = 0;
   FaultCounts faults{};

@@ -199,7 +199,7 @@ void SimSimpleClient::OnDialed(LinkId link) {
   hello.set_version_min(kProtocolVersionMin);
   hello.set_version_max(kProtocolVersionMax);
   hello.set_features(kClientFeatureSimple);
-  // While it has no session, any cluster will do: the one before may have been lost.
+  // Without a session, accept any cluster, because the previous one may have been lost.
   hello.set_cluster_id(session_.is_zero() ? 0 : cluster_);
   hello.set_client_name("simple");
   Ask(Opcode::kHello, hello);

@@ -1,10 +1,10 @@
-// SimSimpleClient: one client process that does what docs/reference/protocol.md says, and nothing
-// else: one request at a time, at whichever node answers. It has no code in common with the C++
-// client, but for frames.
+// SimSimpleClient: a client process that follows docs/reference/protocol.md and nothing else. It
+// sends one request at a time, to any node that responds. It shares only the frame code with the
+// C++ client.
 //
-// Its program thinks, acquires one of the locks (trying, waiting for a time or for ever), reads and
-// writes what the lock guards, releases, and begins again; now and then it closes its session and
-// opens another one. It dies and starts again.
+// Its program pauses, acquires a lock (with a try, a timeout or an unlimited wait), reads and
+// writes the protected resource, releases the lock, and repeats. Occasionally it replaces its
+// session, or crashes and restarts.
 //
 // Threading: one thread.
 #ifndef LOCKD_TESTS_SIM_SIM_SIMPLE_CLIENT_H_
@@ -41,8 +41,8 @@ class SimSimpleClient : public ClientProcess {
     Swarm swarm;
     uint64_t nodes = 0;  // hosts 1..nodes
     ClientListener* listener = nullptr;
-    Omissions omitted_operations;    // acquires of this run that are not made, for shrinking
-    uint64_t* operations = nullptr;  // counts the acquires of the whole run
+    Omissions omitted_operations;                   // acquires to skip when shrinking a failing run
+    uint64_t* operations = nullptr;                 // counts the acquires of the whole run
     std::function<void(const std::string&)> trace;  // may be empty
   };
 
@@ -72,10 +72,10 @@ class SimSimpleClient : public ClientProcess {
   struct SentRequest {
     Opcode opcode = Opcode::kHello;
     Time at = 0;
-    LocalTime local;  // the same by its own clock
+    LocalTime local;  // `at` by the client's own clock
   };
 
-  // Runs `action` unless the session is another one by then, or the connection.
+  // Run `action` after `delay`, unless the session or the connection has been replaced by then.
   void InSession(Time delay, std::function<void()> action);
   void OnConnection(Time delay, std::function<void()> action);
   [[nodiscard]] Time ReplyTimeout() const { return options_.swarm.simple_ttl_ms * kMillis / 6; }
@@ -90,7 +90,7 @@ class SimSimpleClient : public ClientProcess {
   // -- connections --
   void Connect();
   void Disconnect();
-  // Connects again after a while, to the next node.
+  // Connects to the next node after a pause.
   void Retry(const std::string& why);
   void Ask(Opcode opcode, const google::protobuf::MessageLite& request, bool may_wait = false);
   void OnFrame(const FrameView& frame);
@@ -101,7 +101,7 @@ class SimSimpleClient : public ClientProcess {
   void KeepAliveSoon();
 
   // -- the program --
-  // What it waits for, again after each attach.
+  // Sends the pending request. It is called again after each attach.
   void SendRequest();
   [[nodiscard]] pb::Mutation NewMutation() const;
   void Think();
@@ -122,14 +122,14 @@ class SimSimpleClient : public ClientProcess {
   bool is_finished_ = false;
   Counts counts_;
 
-  uint64_t sessions_ = 0;  // counts those of all lives
+  uint64_t sessions_ = 0;  // counted across restarts
   std::string nonce_;
   SessionId session_;     // zero: not open yet
   uint64_t cluster_ = 0;  // that of the session
   uint64_t sequence_ = 0;
   LocalTime safe_until_;
 
-  uint64_t node_ = 0;  // asked last
+  uint64_t node_ = 0;  // the node that was dialled last
   LinkId link_;        // zero: none
   bool is_attached_ = false;
   FrameDecoder decoder_{kClientFrameBytesMax};
@@ -143,7 +143,8 @@ class SimSimpleClient : public ClientProcess {
   std::optional<uint64_t> seen_;  // what it has read under this hold
 };
 
-// Those of a run: on `common.host` and the hosts behind it. They draw apart from everybody else.
+// Creates a run's simple clients, on consecutive hosts from `common.host`. They have their own
+// random stream, so they do not change the draws of the rest of the simulation.
 [[nodiscard]] std::vector<std::unique_ptr<SimSimpleClient>> MakeSimpleClients(
     Scheduler* scheduler, SimNetwork* network, FaultBook* faults, uint64_t run_seed,
     const SimSimpleClient::Options& common);

@@ -14,7 +14,7 @@ namespace lockd::sim {
 namespace {
 
 constexpr Time kWatcherPauseMax = 200 * kMillis;
-constexpr Time kWatcherStayMax = 3 * kSeconds;  // at one node, whether it answers or not
+constexpr Time kWatcherStayMax = 3 * kSeconds;  // per node, whether it responds or not
 
 template <typename Reply>
 Reply WatcherReply(const FrameView& frame) {
@@ -45,7 +45,7 @@ void SimWatcher::OnRestored() {
 
 void SimWatcher::BeginWatch(uint64_t after_index) {
   constexpr std::array kPrefixes = {"", "", "lock-", "cached-"};
-  constexpr size_t kNodesAsked = 2;  // before it starts over: few, so that this happens
+  constexpr size_t kNodesAsked = 2;  // low, so that watches do start over
   name_ = random_.Chance(1, 4) ? "lock-0" : "";
   prefix_ = name_.empty() ? kPrefixes[random_.Below(kPrefixes.size())] : "";
   progress_ = std::make_unique<client::WatchProgress>(

@@ -1,8 +1,8 @@
-// SimWatcher: watches a name or a prefix with the WatchProgress that ships, at one node after the
-// other. Now and then it watches something else, or resumes after an earlier entry as another
+// SimWatcher: watches a name or a prefix with the production WatchProgress, moving from node to
+// node. Occasionally it changes what it watches, or resumes after an earlier entry as another
 // process would. Every event is checked against the committed log (checks/watch_ledger.h).
 //
-// A broken rule ends the process (LOCKD_CHECK).
+// A violation aborts the process (LOCKD_CHECK).
 //
 // Threading: one thread.
 #ifndef LOCKD_TESTS_SIM_SIM_WATCHER_H_
@@ -34,12 +34,12 @@ class SimWatcher : public Host {
     uint64_t nodes = 0;  // hosts 1..nodes
   };
 
-  // Begins at once, and goes on until the run ends.
+  // Starts watching immediately, and continues until the run ends.
   SimWatcher(Scheduler* scheduler, SimNetwork* network, const Options& options);
   ~SimWatcher() override;
 
   void OnCommitted(uint64_t index, absl::string_view changes) { ledger_.Applied(index, changes); }
-  // The cluster is lost. The next one has another log.
+  // Called when the cluster was replaced by a restored one, which has a different log.
   void OnRestored();
   [[nodiscard]] uint64_t events() const { return events_; }
 
@@ -50,13 +50,13 @@ class SimWatcher : public Host {
   void OnLinkClosed(LinkId link) override;
 
  private:
-  // Zero: with the locks as they are.
+  // If `after_index` is zero, the watch starts with the current state of the locks.
   void BeginWatch(uint64_t after_index);
   void DialSoon();
-  // Goes on at another node, unless this link is over already.
+  // Moves to another node, unless this link is already closed.
   void Leave(LinkId link);
   void Ask();
-  // False: this node is of no more use.
+  // Returns false if the watcher should leave this node.
   [[nodiscard]] bool OnFrame(const FrameView& frame);
   void TakeEvents();
 

@@ -1,4 +1,4 @@
-// A request to an HTTP port of this machine, and all that comes back.
+// Sends HTTP requests to a loopback port and reads the whole response.
 //
 // Threading: any; blocks.
 #ifndef LOCKD_TESTS_SUPPORT_HTTP_GET_H_
@@ -23,7 +23,7 @@ struct HttpReply {
   std::string body{};
 };
 
-// What comes until the other side closes the connection.
+// Returns everything that arrives until the server closes the connection.
 inline std::string HttpExchange(uint16_t port, const std::string& request) {
   boost::asio::io_context io;
   boost::asio::ip::tcp::socket socket(io);

@@ -1,4 +1,4 @@
-// Which requests of NaiveLockDatabase wait for themselves.
+// NaiveLockDatabase: deadlock detection.
 #include <algorithm>
 #include <set>
 #include <vector>

@@ -1,5 +1,5 @@
-// What NaiveLockDatabase does with holds that somebody has already: they are converted, wanted, and
-// revoked, and their ends are remembered.
+// NaiveLockDatabase: operations on existing holds. It converts them, marks them as wanted, revokes
+// them, and remembers how they ended.
 #include <algorithm>
 #include <tuple>
 #include <utility>
@@ -11,7 +11,7 @@ namespace {
 
 constexpr uint32_t kLevelOfEnds = 2;
 
-// Whether nobody who fits beside `from` is in the way of `to`.
+// Returns true if every mode that is compatible with `from` is also compatible with `to`.
 bool BecomesNoStricter(LockMode from, LockMode to) {
   return std::all_of(kLockModes.begin(), kLockModes.end(), [&](const LockModeRow& other) {
     return !AreCompatible(from, other.mode) || AreCompatible(to, other.mode);

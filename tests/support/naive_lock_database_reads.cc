@@ -1,4 +1,4 @@
-// What NaiveLockDatabase shows.
+// NaiveLockDatabase: read-only queries.
 #include <algorithm>
 #include <iterator>
 
@@ -42,7 +42,7 @@ HoldView NaiveLockDatabase::ViewOf(const std::string& name, const Request& reque
 }
 
 LockView NaiveLockDatabase::GetLock(const std::string& name) const {
-  // By age: the number of a reservation, the first token of a hold.
+  // Ordered by age: the key is a reservation's number or a hold's first token.
   std::map<uint64_t, HoldView> holds;
   uint64_t waiters = 0;
   for (const auto& [id, request] : requests_) {
@@ -75,7 +75,7 @@ std::vector<WaiterView> NaiveLockDatabase::GetQueue(const std::string& name,
   std::map<uint64_t, WaiterView> queue;
   for (const auto& [id, request] : requests_) {
     if (!request.waits() || request.next().name != name) continue;
-    // The one that converts a hold is before all others.
+    // A conversion precedes all other requests.
     WaiterView& view = queue[request.is_conversion() ? 0 : request.position];
     view.is_convert = request.is_conversion();
     view.session = request.session;

@@ -1,4 +1,4 @@
-// ProgramPath: where this build has put a program of ours.
+// ProgramPath: returns the path of a lockd program in this build.
 //
 // Threading: any thread.
 #ifndef LOCKD_TESTS_SUPPORT_PROGRAM_PATH_H_

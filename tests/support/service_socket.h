@@ -1,4 +1,4 @@
-// ServiceSocket: plays systemd for a process under test, at the socket that NOTIFY_SOCKET names.
+// ServiceSocket: acts as systemd for a process under test, on the socket named by NOTIFY_SOCKET.
 //
 // Threading: one thread.
 #ifndef LOCKD_TESTS_SUPPORT_SERVICE_SOCKET_H_
@@ -19,7 +19,7 @@ namespace lockd::testing {
 
 class ServiceSocket {
  public:
-  // `name`: a path where nothing is yet, or @ and an abstract name.
+  // `name` is a path that does not exist yet, or @ followed by an abstract name.
   explicit ServiceSocket(const std::string& name)
       : fd_(socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0)) {
     sockaddr_un address{};
@@ -34,12 +34,12 @@ class ServiceSocket {
   ServiceSocket(const ServiceSocket&) = delete;
   ServiceSocket& operator=(const ServiceSocket&) = delete;
 
-  // The next message. Empty: none came within the patience of a test.
+  // Waits for the next message. Returns an empty string on timeout.
   [[nodiscard]] std::string Next() const {
     pollfd readable{.fd = fd_, .events = POLLIN, .revents = 0};
     return poll(&readable, 1, kTimeoutMs) == 1 ? Receive() : "";
   }
-  // Reads on to one that contains `text`. False: there was none.
+  // Reads messages until one contains `text`. Returns false on timeout.
   [[nodiscard]] bool Await(const std::string& text) const {
     const auto end = std::chrono::steady_clock::now() + std::chrono::milliseconds(kTimeoutMs);
     while (std::chrono::steady_clock::now() < end) {
@@ -47,7 +47,7 @@ class ServiceSocket {
     }
     return false;
   }
-  // What has come already; empty: nothing.
+  // Returns a message that has already arrived, or an empty string.
   [[nodiscard]] std::string Receive() const {
     std::array<char, 256> buffer{};
     const ssize_t size = recv(fd_, buffer.data(), buffer.size(), MSG_DONTWAIT);

@@ -1,4 +1,4 @@
-// TestCertificates: an authority for one test, and who it vouches for, without files.
+// TestCertificates: an in-memory CA for one test, and the certificates that it issues.
 //
 // Threading: any.
 #ifndef LOCKD_TESTS_SUPPORT_TEST_CERTIFICATES_H_
@@ -35,7 +35,7 @@ class TestCertificates {
     LOCKD_CHECK(context.ok(), context.status().ToString());
     return *context;
   }
-  // A client that has nothing to show.
+  // Returns the context of a client without a certificate.
   [[nodiscard]] std::shared_ptr<tls::TlsContext> Stranger() const {
     return *tls::TlsContext::Make({"", "", authority_.certificate}, {"", "", "authority.crt"});
   }

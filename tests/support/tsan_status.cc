@@ -1,8 +1,10 @@
-// Tells ThreadSanitizer how absl::Status orders threads. In every program of the preset `tsan`.
+// Shows ThreadSanitizer how absl::Status synchronizes. Every program of the preset `tsan` links
+// this.
 //
-// Copies of a Status share a counted message. The packaged Abseil counts down in code that is not
-// instrumented, so ThreadSanitizer takes one thread's last read and another's delete for a race.
-// The linker sends those calls here. This file is not instrumented either: its lock orders nothing.
+// Copies of a Status share a reference-counted message. The packaged Abseil decrements the count in
+// uninstrumented code, so ThreadSanitizer reports a race between one thread's last read and
+// another's delete. The linker redirects those calls here. This file is not instrumented either, so
+// its lock hides no real race.
 #include <sanitizer/tsan_interface.h>
 
 #include <atomic>
@@ -10,7 +12,7 @@
 
 namespace lockd {
 
-// The number that a Status holds is the address of its message, plus one.
+// A Status stores the address of its message plus one.
 void RealUnref(char* message) asm("__real_" LOCKD_STATUS_UNREF);
 void OrderedUnref(char* message) asm("__wrap_" LOCKD_STATUS_UNREF);
 

@@ -1,5 +1,5 @@
-# isa-l, which computes CRC32C. Debian's package has no CMake configuration. Also installed, beside
-# lockd-config.cmake: a static client library needs it as well.
+# Finds isa-l, which computes CRC32C. Debian's package has no CMake configuration. This file is installed next to
+# lockd-config.cmake, because users of the static client library must link isa-l too.
 if(NOT TARGET lockd::isal)
   find_library(LOCKD_ISAL_LIBRARY isal)
   find_path(LOCKD_ISAL_INCLUDE_DIR isa-l/crc.h)

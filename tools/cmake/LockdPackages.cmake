@@ -4,7 +4,7 @@
 #   lockd-client-dev   the client library
 #   python3-lockd      the client in Python
 #
-# `cmake --install` leaves unit and configuration out: they belong into folders of the system.
+# `cmake --install` omits the units and the configuration, because they belong in system directories.
 set(package_files ${PROJECT_SOURCE_DIR}/tools/package)
 install(FILES ${package_files}/lockd.service ${package_files}/lockd-backup.service ${package_files}/lockd-backup.timer
   DESTINATION /usr/lib/systemd/system COMPONENT service EXCLUDE_FROM_ALL)
@@ -14,7 +14,7 @@ install(PROGRAMS ${package_files}/lockd-restore-drill DESTINATION /usr/bin COMPO
 install(FILES ${package_files}/grafana-dashboard.json ${package_files}/prometheus-alerts.yml DESTINATION /usr/share/lockd
   COMPONENT service EXCLUDE_FROM_ALL)
 install(DIRECTORY ${package_files}/examples DESTINATION /usr/share/lockd COMPONENT service EXCLUDE_FROM_ALL)
-# Where zsh of Debian looks for what packages bring.
+# Debian's zsh looks here for the completions of packages.
 lockd_build_first(service lockctl_completion)
 install(FILES ${PROJECT_BINARY_DIR}/made/completion.zsh DESTINATION /usr/share/zsh/vendor-completions RENAME _lockctl
   COMPONENT service EXCLUDE_FROM_ALL)

@@ -1,9 +1,9 @@
-# Makes a man page of what a program says about itself:
+# Generates a man page from a program's help text:
 #
 #   cmake -D PROGRAM=bin/lockctl -D ARGUMENT=manual -D SECTION=1 -D ABOUT="..." -D PAGE=lockctl.1 -P ManPage.cmake
 execute_process(COMMAND ${PROGRAM} ${ARGUMENT} OUTPUT_VARIABLE text COMMAND_ERROR_IS_FATAL ANY)
 cmake_path(GET PROGRAM FILENAME name)
-# What troff would take for its own.
+# Escape the characters that troff would interpret.
 string(REPLACE "\\" "\\e" text "${text}")
 string(REPLACE "-" "\\-" text "${text}")
 string(REGEX REPLACE "(^|\n)([.'])" "\\1\\\\&\\2" text "${text}")

@@ -30,13 +30,13 @@ class SourceFile:
         return self.path.endswith((".h", ".cc"))
 
     def code(self) -> list[str]:
-        """The lines with comments and the contents of literals blanked; line numbers stay."""
+        """Returns the lines with comments and the contents of literals blanked. Line numbers are preserved."""
         if self.blanked is None:
             self.blanked = blank_comments_and_literals(self.text).split("\n")
         return self.blanked
 
     def includes(self) -> Iterator[tuple[int, str, bool]]:
-        """(line number, name, is_quoted) of each #include."""
+        """Yields (line number, name, is_quoted) for each #include."""
         for number, line in enumerate(self.lines, 1):
             match = re.match(r'\s*#\s*include\s*([<"])([^>"]+)[>"]', line)
             if match:

@@ -250,7 +250,7 @@ def include_paths(tree: Tree) -> Findings:
                 generated = name.endswith(".pb.h")
                 source = name[: -len(".pb.h")] + ".proto" if generated else source_of(name, file.path)
                 if source not in tree.files:
-                    yield file.path, number, f"{name} is no path from the repository root"
+                    yield file.path, number, f"{name} is not a path from the repository root"
 
 
 @rule
@@ -342,7 +342,7 @@ def file_length(tree: Tree) -> Findings:
             yield (
                 file.path,
                 len(file.lines),
-                f"{len(file.lines)} lines: split it, or say `Long because: ...` in its head",
+                f"{len(file.lines)} lines: split it, or explain with `Long because: ...` in its first 40 lines",
             )
 
 
@@ -400,7 +400,7 @@ def hash_order(tree: Tree) -> Findings:
         walk = re.compile(rf"\bfor\s*\([^;]*:\s*{name}\s*\)|\b{name}(?:\.|->)c?begin\(|\berase_if\({name}\b")
         for number, line in enumerate(file.code(), 1):
             if walk.search(line):
-                yield file.path, number, "walks a hash container: keep an ordered one, or sort the keys"
+                yield file.path, number, "iterates over a hash container: use an ordered one, or sort the keys"
 
 
 @rule
@@ -433,7 +433,7 @@ def no_disabled_test(tree: Tree) -> Findings:
     for file in tree.cpp():
         for number, line in enumerate(file.code(), 1):
             if re.search(r"\bDISABLED_|\bGTEST_SKIP\b", line):
-                yield file.path, number, "a test is switched off"
+                yield file.path, number, "a test is disabled: fix it or remove it"
 
 
 @rule
@@ -445,7 +445,7 @@ def no_machine_path(tree: Tree) -> Findings:
             continue
         for number, line in enumerate(file.lines, 1):
             if pattern.search(line):
-                yield file.path, number, "a path of one machine"
+                yield file.path, number, "a machine-specific path: use a relative or temporary one"
 
 
 @rule
@@ -466,7 +466,7 @@ def listed_in_cmake(tree: Tree) -> Findings:
                 break
             folder = os.path.dirname(folder)
         if not listed:
-            yield file.path, 1, "listed in no CMakeLists.txt"
+            yield file.path, 1, "not listed in any CMakeLists.txt"
 
 
 @rule

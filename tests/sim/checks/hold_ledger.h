@@ -1,13 +1,13 @@
-// HoldLedger: what the committed log says of each hold, against what its owner is told.
+// HoldLedger: compares what a hold's owner is told with the committed log.
 //
-//   PreviousIsTold  a grant tells the owner how the hold before it ended, as the log has it
-//   ValuesAreSet    when the owner is told that its hold has a value, it is the last in the log
-//   WantedIsTrue    the owner hears that its hold is wanted only if the log has marked it
-//   WantedIsTold    the owner knows of the mark once a keep-alive or attach that it sent after the
-//                   mark is answered, whatever became of the push. A cached lock would otherwise
-//                   keep others waiting for ever
+//   PreviousIsTold  A grant reports how the previous hold ended, as recorded in the log.
+//   ValuesAreSet    A value that is confirmed to the owner is the hold's last value in the log.
+//   WantedIsTrue    The owner sees its hold as wanted only if the log has marked it.
+//   WantedIsTold    Even if the push is lost, the owner sees the mark once it has the reply to a
+//                   keep-alive or attach sent after the mark. Otherwise a cached lock could keep
+//                   other clients waiting forever.
 //
-// The oracle checks that the log itself is right. All times are real (simulated) nanoseconds.
+// The oracle checks the log itself. All times are true simulated time, in nanoseconds.
 //
 // Threading: pure value.
 #ifndef LOCKD_TESTS_SIM_CHECKS_HOLD_LEDGER_H_
@@ -30,12 +30,12 @@ class HoldLedger {
  public:
   using Id = std::pair<SessionId, Sequence>;  // of the acquire
 
-  // An entry is committed. `batch` is null if it has no commands.
+  // Records a committed entry. `batch` is null if the entry has no commands.
   void Applied(const state::Batch* batch, const state::ApplyResult& result, int64_t real_ns);
 
   [[nodiscard]] std::string ToldPrevious(const Id& id, HoldEnd previous) const;
   [[nodiscard]] std::string ToldValue(const Id& id, const std::string& value) const;
-  // The owner still holds it, and has the answer to a renewal that it sent at this time.
+  // The owner must still hold the lock and have the reply to a renewal sent at `sent_real_ns`.
   [[nodiscard]] std::string ToldWanted(const Id& id, bool is_wanted, int64_t sent_real_ns) const;
 
  private:
@@ -50,8 +50,8 @@ class HoldLedger {
   [[nodiscard]] Id FirstIdOf(const Id& id) const;
   [[nodiscard]] Logged Find(const Id& id) const;
 
-  std::map<Id, Logged> holds_;  // without those of which there is nothing to say
-  std::map<Id, Id> first_ids_;  // a conversion gives a hold another id, and its mark stays
+  std::map<Id, Logged> holds_;  // omits holds that have only default values
+  std::map<Id, Id> first_ids_;  // a conversion changes a hold's id but keeps its mark
 };
 
 }  // namespace lockd::sim

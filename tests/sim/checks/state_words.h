@@ -27,7 +27,7 @@ inline state::LockChangeKind StateKindOf(LockEventKind kind) {
       return state::LockChangeKind::kReleased;
     case LockEventKind::kEnded:
       return state::LockChangeKind::kEnded;
-    case LockEventKind::kState:  // is no change
+    case LockEventKind::kState:  // not a change
       break;
   }
   LOCKD_UNREACHABLE("kind");

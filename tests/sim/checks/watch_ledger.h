@@ -1,9 +1,9 @@
-// WatchLedger: the changes of the committed log, against the events that one watch delivers.
+// WatchLedger: compares the events that one watch delivers with the committed log.
 //
-//   WatchesFollowTheLog  each event is the next change of a watched lock: none is left out,
-//                        repeated, out of order or invented, whichever nodes were asked
-//   EntriesEndWhole      no event of its entry follows one with `ends_entry`
-//   WatchesMissNothing   a watch goes on after an entry only when it has all events up to there
+//   WatchesFollowTheLog  Each event is the next change of a watched lock. No event is skipped,
+//                        repeated, reordered or invented, whichever nodes serve the watch.
+//   EntriesEndWhole      An event with `ends_entry` is the last event of its entry.
+//   WatchesMissNothing   A watch resumes after an entry only if it has all events up to it.
 //
 // Threading: pure value.
 #ifndef LOCKD_TESTS_SIM_CHECKS_WATCH_LEDGER_H_
@@ -21,10 +21,10 @@ namespace lockd::sim {
 
 class WatchLedger {
  public:
-  // The next entry is committed, with these changes (server/state/lock_changes.h).
+  // Records the changes (server/state/lock_changes.h) of the next committed entry.
   void Applied(uint64_t index, absl::string_view changes);
 
-  // From now on the watch is of this name, or without one of this prefix, after a committed entry.
+  // Starts a watch of `name`, or of `prefix` if the name is empty, after a committed entry.
   void Begins(std::string name, std::string prefix, uint64_t after_index);
   // Not for events of kind kState.
   [[nodiscard]] std::string Delivered(const LockEvent& event);
@@ -34,14 +34,14 @@ class WatchLedger {
   struct Change {
     uint64_t index = 0;
     std::string name;
-    std::string text;  // all that it says
+    std::string text;  // all fields, formatted
   };
 
-  // The next one that the watch must deliver. Null: none yet.
+  // Returns the next change that the watch must deliver, or nullptr if there is none yet.
   const Change* Due();
 
   std::vector<Change> changes_;
-  size_t next_ = 0;  // the watch is done with those before
+  size_t next_ = 0;  // earlier changes were delivered or are not watched
   std::string name_;
   std::string prefix_;
 };

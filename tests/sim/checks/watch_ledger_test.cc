@@ -8,7 +8,8 @@
 namespace lockd::sim {
 namespace {
 
-// Requests queue.   entry 3: a/1 b a/2    entry 5: a/1    The watch is of a/, after entry 2.
+// The log queues requests for a/1, b and a/2 in entry 3, and for a/1 in entry 5. The watch covers
+// the prefix a/ and starts after entry 2.
 class WatchLedgerTest : public testing::Test {
  protected:
   WatchLedgerTest() {

@@ -34,7 +34,7 @@ void Lockers::Step() {
   if (locker.section) return Unlock(locker);
   if (!Revive(locker)) return;
   if (choice < 6) {
-    // Some to wait behind, who give the lock back at once.
+    // Queue a few requests to wait behind. They release the lock as soon as they get it.
     for (uint64_t left = stage_.random.Between(1, 3); left > 0; --left) {
       locker.session->async().Acquire(claim.name,
                                       {.wait = milliseconds(500), .mode = DrawClaim().mode},
@@ -47,7 +47,7 @@ void Lockers::Step() {
 }
 
 bool Lockers::Revive(Locker& locker) {
-  // Not every program looks at its session before it locks.
+  // Not every program checks its session before it locks.
   if (locker.session && (!locker.session->lost().stop_requested() || stage_.random.Chance(1, 2)))
     return true;
   locker.cached.clear();

@@ -1,11 +1,11 @@
 // Lockers: programs that lock and unlock a few names with CachedLock, SharedLockable and MultiLock.
 //
-//   SectionsExclude     sections that are held have no claims that conflict
-//   TreesExclude        nor claims on a name and on its child, unless both read
-//   SectionsBeginHeld   right after a lock the section is held
-//   GatesAdmitHolders   a FenceGate refuses no section that is held
-//   ExplainIsTrue       a read shows each holder, the queue in order, and what each one waits for
-//   LocksComeBack       without faults and sections, everybody gets every lock
+//   SectionsExclude     Critical sections that hold their locks have no conflicting claims.
+//   TreesExclude        A name and its child are held together only if both are read.
+//   SectionsBeginHeld   The lock is held immediately after a successful lock call.
+//   GatesAdmitHolders   A FenceGate admits every section that holds its lock.
+//   ExplainIsTrue       A read shows every holder, the queue in order, and each waiter's blocker.
+//   LocksComeBack       After faults and sections end, every program can acquire every lock.
 //
 // Threading: one thread.
 #ifndef LOCKD_TESTS_SIM_PROGRAMS_LOCKERS_H_
@@ -37,7 +37,7 @@ class Lockers {
 
  private:
   struct Section {
-    std::vector<Claim> claims;  // as the program means them
+    std::vector<Claim> claims;  // as requested, without the derived intents
     const DistributedLock* lock = nullptr;
     std::function<void()> unlock;
   };
@@ -48,9 +48,9 @@ class Lockers {
   };
 
   Claim DrawClaim();
-  // A child of one of the names, with that name or without.
+  // Returns a claim on a child of one of the names, sometimes with a claim on its parent.
   std::vector<Claim> DrawTree();
-  // Opens another session if its own is lost. False: it has none.
+  // May replace a lost session. Returns false if the locker has no session afterwards.
   bool Revive(Locker& locker);
   void Lock(Locker& locker, std::chrono::milliseconds wait);
   void Unlock(Locker& locker);

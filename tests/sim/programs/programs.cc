@@ -17,11 +17,11 @@ namespace {
 
 using namespace std::chrono_literals;
 
-// A candidate, from its campaign until it resigns.
+// A candidate in an election, from its campaign until it resigns.
 //
-//   LeadersHold     each step begins with the lock held
-//   LeadersAreSeen  others read its token, and what it has proclaimed last, in whichever term
-//   CandidatesStay  after a loss it is elected again
+//   LeadersHold     Each step starts with the lock held.
+//   LeadersAreSeen  Observers read its token and its last proclaimed value, from any term.
+//   CandidatesStay  After losing the lock, it is elected again.
 class Candidate {
  public:
   explicit Candidate(Stage& stage)
@@ -73,8 +73,8 @@ class Candidate {
 
 // A job that cron starts on many machines.
 //
-//   OncePerPeriod  it does not begin within the period of a run that counts
-//   DoneIsTrue     with `until_done`, "already done" is said only after a run that has succeeded
+//   OncePerPeriod  The job does not start again within the period of a run that counts.
+//   DoneIsTrue     With `until_done`, kAlreadyDone is returned only after a successful run.
 class CronJob {
  public:
   CronJob(Stage& stage, bool until_done) : stage_(stage), until_done_(until_done) {}
@@ -109,7 +109,7 @@ class CronJob {
   }
 
  private:
-  // For longer than the session lives. Other faults are seldom so long within one job.
+  // Disconnects until the session expires. Random faults rarely last that long within one job.
   void LoseContact() {
     stage_.cluster.SetUnreachable(true);
     stage_.cluster.Advance(Stage::kTtl);
@@ -169,7 +169,7 @@ class ProgramRun {
   Stage stage_;
   Lockers lockers_{stage_};
   CronJob job_{stage_, stage_.random.Chance(1, 2)};
-  int depth_ = 0;  // programs that are in the middle of something
+  int depth_ = 0;  // the number of programs that are inside `meanwhile`
 };
 
 }  // namespace

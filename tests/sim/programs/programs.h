@@ -1,6 +1,6 @@
-// Programs that use lockd's public classes on a FakeCluster, with faults, all from one seed.
-// The simulation of clusters (simulation.h) ends at the session's machine. This one runs what is
-// built on top of it. A broken invariant ends the process.
+// Runs programs that use lockd's public classes on a FakeCluster, with faults drawn from one seed.
+// The cluster simulation (simulation.h) covers the client only up to the session state machine.
+// This one covers the layers above it. A broken invariant aborts the process.
 //
 // Threading: one run at a time.
 #ifndef LOCKD_TESTS_SIM_PROGRAMS_PROGRAMS_H_
@@ -12,7 +12,7 @@
 
 namespace lockd::sim {
 
-// How often each kind of thing has happened.
+// The number of occurrences of each kind of event.
 using ProgramCounts = std::map<std::string, uint64_t>;
 
 ProgramCounts RunPrograms(uint64_t seed);

@@ -14,7 +14,7 @@ TEST(Programs, ASeedIsReplayed) {
   EXPECT_EQ(RunPrograms(1), RunPrograms(1));
 }
 
-// These seeds are the control of the mutations, too. LOCKD_PROGRAM_SEEDS=N tries more.
+// The mutation tests use these seeds as their control run. Set LOCKD_PROGRAM_SEEDS=N to try more.
 TEST(Programs, SlowSeedsBreakNothingAndReachEverything) {
   uint64_t seeds = 100;
   if (const char* const asked = std::getenv("LOCKD_PROGRAM_SEEDS")) {

@@ -1,7 +1,6 @@
-// Stage: what all programs of a run share: the cluster, its faults, and chance.
+// Stage: what the programs of a run share: the cluster, its faults and the random generator.
 //
-// They share one thread, too. A program that is in the middle of something lets the others go on by
-// calling `meanwhile`.
+// The programs also share one thread. A program yields to the others by calling `meanwhile`.
 //
 // Threading: one thread.
 #ifndef LOCKD_TESTS_SIM_PROGRAMS_STAGE_H_

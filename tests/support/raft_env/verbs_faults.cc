@@ -1,4 +1,4 @@
-// Verbs that break members and links, and mend them.
+// Verbs that crash and restart members, and cut and heal links.
 #include "tests/support/raft_env/verbs.h"
 
 #include <map>
@@ -52,7 +52,7 @@ absl::Status Partition(RaftEnv& env, datadriven::Arguments& args) {
   }
   if (groups.empty()) args.Fail("missing argument IDS");
   if (absl::Status status = args.Finish(); !status.ok()) return status;
-  // Which group each member is in; those that are not named are alone together.
+  // Maps each member to its group. The members that are not listed form group 0.
   std::map<NodeId, size_t> group_of;
   for (size_t group = 0; group < groups.size(); ++group) {
     for (const NodeId id : groups[group]) group_of[id] = group + 1;

@@ -1,4 +1,4 @@
-// Verbs for what comes to a member from outside: time, requests, a message made up by the script.
+// Verbs for a member's inputs: time, requests and forged messages.
 #include "tests/support/raft_env/verbs.h"
 
 #include <optional>
@@ -175,7 +175,7 @@ absl::Status Read(RaftEnv& env, datadriven::Arguments& args) {
   return absl::OkStatus();
 }
 
-// key=(TERM,INDEX), a must.
+// Parses the required argument key=(TERM,INDEX).
 Position TakePosition(datadriven::Arguments& args, absl::string_view key) {
   const std::string text = args.Text(key).value_or("");
   const std::optional<Position> position = ParsePosition(text);

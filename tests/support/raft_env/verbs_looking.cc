@@ -1,4 +1,4 @@
-// Verbs that show and check what members have.
+// Verbs that print and check the state of members.
 #include "tests/support/raft_env/verbs.h"
 
 #include <algorithm>
@@ -90,8 +90,8 @@ absl::Status PrintState(RaftEnv& env, datadriven::Arguments& args) {
   return absl::OkStatus();
 }
 
-// Terms by index, as the figures of the Raft paper draw logs. What follows an entry tells how far
-// the log is safe: `|` after the commit index, `~` after the last durable entry when more follow.
+// Draws terms by index, like the logs in the Raft paper. `|` follows the commit index, and `~`
+// follows the last durable entry if there are more entries.
 class Grid {
  public:
   explicit Grid(size_t width) : width_(width) {}
@@ -175,7 +175,7 @@ absl::Status PrintCore(RaftEnv& env, datadriven::Arguments& args) {
   return absl::OkStatus();
 }
 
-// True when there is something to list.
+// Returns true if it printed anything.
 bool PrintList(RaftEnv& env, absl::string_view title, const std::vector<raft::Message>& messages,
                const Selection& selection) {
   const std::vector<size_t> positions = selection.Apply(messages);

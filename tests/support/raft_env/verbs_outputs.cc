@@ -1,4 +1,4 @@
-// Verbs that carry out what members want: one step of one member, or everything until all is quiet.
+// Verbs that process the output of members, one step at a time or until all are idle.
 #include "tests/support/raft_env/verbs.h"
 
 #include <string>
