@@ -162,7 +162,7 @@ TEST_F(LockKinds, SeveralNamesThatWouldCloseACycleAreRefused) {
 TEST_F(LockKinds, AWaitForOneOfTheLocksAroundItIsSaidAtOnce) {
   Process holder = Start({"lock", "around/a", "around/b", "--", testing::ProgramPath("lockctl"),
                           "lock", "around/0", "around/b", "--", "true"});
-  EXPECT_THAT(holder.AwaitError("waiting for around/b"), HasSubstr("the lockctl around this one"));
+  EXPECT_THAT(holder.AwaitError("waiting for around/b"), HasSubstr("an enclosing lockctl"));
   End(holder);
 }
 

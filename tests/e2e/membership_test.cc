@@ -377,7 +377,7 @@ TEST(Membership, WhatCannotBeDoneIsRefusedWithTheReason) {
       {{"remove", "1"}, 4, "last_voter", "only voter"},
       {{"remove", "9"}, 1, "no_such_member", "no node 9"},
       {{"promote", "9"}, 1, "no_such_member", "no node 9"},
-      {{"add", "--peer", address, "--node-id", "1"}, 4, "id_used", "no id is given twice"},
+      {{"add", "--peer", address, "--node-id", "1"}, 4, "id_used", "ids are never reused"},
       {{"add", "--peer", cluster.peer_address(0), "--node-id", "7"},
        4,
        "address_used",
@@ -389,7 +389,7 @@ TEST(Membership, WhatCannotBeDoneIsRefusedWithTheReason) {
       {{"update", "1", "--peer", address}, 4, "address_used", "of node 2"},
       {{"remove", "2"}, 0, "done", ""},
       {{"remove", "2"}, 1, "no_such_member", "no node 2"},
-      {{"add", "--peer", address, "--node-id", "2"}, 4, "id_used", "take a higher one"},
+      {{"add", "--peer", address, "--node-id", "2"}, 4, "id_used", "choose a higher one"},
       {{"promote", "1"}, 0, "done", ""},  // it is one already
   };
   for (const Row& row : rows) {

@@ -37,7 +37,7 @@ class LockFlagsTest(LockctlTest):
                            ("a -w 1e30 -c true", "out of range"), ("a -w nan -c true", "not a duration"),
                            ("a -c", "needs a value"), ("a -c true -- true", "only one"), ("a -c echo hello", "in quotes"),
                            ("a sh -c true", "lockctl lock a -- sh -c true"), ("-n a b true", "lockctl lock -n a b -- true"),
-                           ("a -x --mode shared -c true", "--exclusive does not go"), ("a -q --verbose -c true", "--quiet"),
+                           ("a -x --mode shared -c true", "--exclusive cannot be combined"), ("a -q --verbose -c true", "--quiet"),
                            ("a --until-done -c true", "needs --at-least"),
                            ("a -s --at-least 1h --until-done -c true", "exclusive")):
             with self.subTest(line):
@@ -101,7 +101,7 @@ class LockFlagsTest(LockctlTest):
         nested.expect("up\n")
         other = self.start("lock", "a", *STEADY, *between.split(), "--", "true")
         self.await_waiters(1)
-        nested.close_input().expect("the lockctl around this one")
+        nested.close_input().expect("an enclosing lockctl")
         nested.process.terminate()
         other.exits(0)
 
@@ -120,7 +120,7 @@ class LockFlagsTest(LockctlTest):
         nested = self.start("lock", *permit, *STEADY, "--", "lockctl", "lock", *permit, *STEADY, "--verbose", "--", "true")
         nested.expect("waiting for a")
         other.close_input()
-        self.assertNotIn("around this one", nested.exits(0).err)
+        self.assertNotIn("an enclosing lockctl", nested.exits(0).err)
 
     def test_the_original_text_can_be_read_back(self) -> None:
         name, owner, value = "größe", "Zoë", '{"k":"ä\\n"}\n'

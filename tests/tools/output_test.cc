@@ -1,4 +1,4 @@
-// No program loses its output in silence.
+// Tests that every program reports a failure to write its output.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -12,7 +12,6 @@ namespace {
 
 using ::testing::StartsWith;
 
-// E-18
 TEST(Output, ThatCannotBeWrittenIsAFailureOfEveryProgram) {
   for (const std::string program :
        {"lockd", "lockctl", "lockbench", "wal_dump", "raft_script", "sim"}) {

@@ -1,4 +1,4 @@
-// What people at a terminal and programs behind a pipe see of the same node.
+// Tests the output of lockctl at a terminal and in a pipe.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -47,7 +47,7 @@ class ShownOutput : public ::testing::Test {
   Words environment_;
 };
 
-// E-55: the reader stands still for longer than the timeout while the list comes.
+// The reader pauses for longer than the timeout while the list arrives.
 TEST_F(ShownOutput, ALongListComesWholeHoweverSlowlyItIsRead) {
   Process holder = Process::Start(
       "lockbench", {"--held", "12000", "--in-flight", "1", "--seconds", "3600", "--warmup", "0s"},
@@ -62,7 +62,6 @@ TEST_F(ShownOutput, ALongListComesWholeHoweverSlowlyItIsRead) {
   EXPECT_GE(locks.size(), 12'000u);
 }
 
-// E-24
 TEST_F(ShownOutput, NamesAreUtf8AtATerminalAndBytesInAPipe) {
   Terminal terminal(environment_);
   terminal.Type("lockctl get sp$'\\303'$'\\244'te\n");

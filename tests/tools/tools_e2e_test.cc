@@ -216,7 +216,6 @@ TEST_F(Tools, LockctlExitStatuses) {
   EXPECT_EQ(holder.Await(), 128 + SIGTERM);
 }
 
-// E-27
 TEST_F(Tools, HealthIsOneLineAndAnExitStatus) {
   const std::string silent = SilentEndpoint();
   const ProcessResult down = Lockctl({"health", "--endpoints", silent, "--timeout", "200ms"});
@@ -227,7 +226,7 @@ TEST_F(Tools, HealthIsOneLineAndAnExitStatus) {
   EXPECT_EQ(LockctlJson({"health"})["serving"], true);
   const ProcessResult status = Lockctl({"status", "--check", "--json"});
   EXPECT_TRUE(Json::parse(status.output, nullptr, false).is_array());
-  EXPECT_THAT(status.error, HasSubstr("healthy: node 1 leads, 1 of 1 voters are there"));
+  EXPECT_THAT(status.error, HasSubstr("healthy: node 1 leads, 1 of 1 voters are up"));
 }
 
 TEST_F(Tools, LockbenchExitStatuses) {

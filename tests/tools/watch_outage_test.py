@@ -30,7 +30,7 @@ class WatchOutageTest(unittest.TestCase):
     def test_a_watch_that_has_printed_nothing_continues(self) -> None:
         self.follow("watch")
         self.cluster.stop(0)
-        self.expect("stderr", "; asking again")
+        self.expect("stderr", "; trying again")
         self.assertEqual(self.read("stdout"), "")
         self.cluster.start(0)
         self.cluster.ask("lock", "a", "--", "true")

@@ -25,7 +25,8 @@ bool HasLeader(const std::vector<NodeReport>& reports) {
   return std::any_of(reports.begin(), reports.end(), Leads);
 }
 
-// What keeps a voter from taking part; empty: nothing. Without a leader nobody can know one.
+// Returns why a voter counts as missing, or an empty string if it is up. A voter that knows no
+// leader counts as missing only if the cluster has one.
 std::string WhyMissing(const NodeReport& report, bool has_leader) {
   if (!report.status.ok()) return std::string(report.status.status().message());
   const bool is_lost = has_leader && report.status->leader_id.is_zero();
@@ -42,8 +43,8 @@ std::string ShownMissing(const Health::Missing& missing) {
   return missing.node_id.is_zero() ? why : absl::StrCat("node ", missing.node_id, " (", why, ")");
 }
 
-// "127.0.0.1:7420 | 127.0.0.1:7430, 127.0.0.1:7440"; empty when all are of one cluster. Nodes that
-// have not formed one yet belong to none.
+// Returns the addresses grouped by cluster, as in "a:1 | b:1, c:1", or an empty string if there is
+// only one cluster. Ignores nodes that have not joined a cluster yet.
 std::string SeveralClusters(const std::vector<NodeReport>& reports) {
   std::map<ClusterId, std::vector<std::string>> clusters;
   for (const NodeReport& report : reports) {
@@ -113,7 +114,7 @@ Health HealthOf(const std::vector<NodeReport>& reports, const absl::Status& read
     if (!why.empty()) health.missing.push_back({member.node_id, member.client_address, why});
   }
   const std::string count =
-      absl::StrCat(", ", voters - health.missing.size(), " of ", voters, " voters are there");
+      absl::StrCat(", ", voters - health.missing.size(), " of ", voters, " voters are up");
   health.leader_id = best->leader_id;
   if (has_leader) {
     health.is_serving = read.ok();
@@ -155,7 +156,8 @@ HealthCheck CheckHealth(const ClientOptions& client_options, const ReadOptions& 
     has_read = true;
     stop_when_known();
   };
-  // A policy may allow only the first question, and nodes of 0.1.0 know only the second.
+  // Reads the settings, because a policy may deny reading a lock. Nodes of version 0.1.0 do not
+  // support that request, so the fallback reads a lock.
   const ReadOptions of_leader{.stale = false, .timeout = options.timeout};
   client.GetSettings(of_leader, [&](const absl::StatusOr<std::vector<Setting>>& settings) {
     if (absl::IsUnimplemented(settings.status())) {

@@ -1,9 +1,11 @@
-// Whether a cluster serves: it has a leader with a majority, and the endpoints are of one cluster.
+// Checks the health of a cluster. It is healthy if it has a leader with a majority, and all
+// endpoints belong to it.
 //
-// Followers that do not answer here may well answer the leader. So what decides is a read, which
-// the leader answers only once a majority has confirmed it; the nodes' status says who is missing.
+// A follower that this client cannot reach may still be connected to the leader. The result
+// therefore depends on a linearizable read, which succeeds only if a majority confirms the leader.
+// The status of each node is used to list the missing voters.
 //
-// Threading: pure value, but for CheckHealth: it runs everything on the calling thread.
+// Threading: pure value, except for CheckHealth, which runs everything on the calling thread.
 #ifndef LOCKD_TOOLS_CLI_CLUSTER_HEALTH_H_
 #define LOCKD_TOOLS_CLI_CLUSTER_HEALTH_H_
 
@@ -18,35 +20,37 @@
 
 namespace lockd::cli {
 
-// The leader, else the node with the newest term and entry. Null: nobody answers.
+// Returns the status of the leader, or else of the node with the highest term and applied index.
+// Returns null if no node replied.
 [[nodiscard]] const NodeStatus* BestInformed(const std::vector<NodeReport>& reports);
 
 struct Health {
   struct Missing {
-    NodeId node_id;  // zero: unknown
+    NodeId node_id;  // Zero if unknown.
     std::string address;
     std::string why;
   };
 
   bool is_serving = false;
-  NodeId leader_id;              // zero: nobody leads
-  std::string verdict;           // without who is missing
-  std::vector<Missing> missing;  // voters that do not answer or know no leader
+  NodeId leader_id;              // Zero if there is no leader.
+  std::string verdict;           // A summary that does not list the missing voters.
+  std::vector<Missing> missing;  // Voters that did not reply or know no leader.
 
-  // One line, without its end.
+  // Returns one line, without a newline.
   [[nodiscard]] std::string ToString() const;
 };
 
-// `read`: what came of a read that the leader had to answer.
+// Returns the health of the cluster. `read` is the result of a linearizable read.
 [[nodiscard]] Health HealthOf(const std::vector<NodeReport>& reports, const absl::Status& read);
-// Of one node: it leads, or follows a leader.
+// Returns the health of one node, which is healthy if it is the leader or follows one.
 [[nodiscard]] Health HealthOf(const NodeReport& node);
 
 struct HealthCheck {
   std::vector<NodeReport> reports;
   Health health;
 };
-// Takes no longer than the timeout. When no node leads, there is no waiting for an election.
+// Queries the cluster, and returns within the timeout. If there is no leader, it returns without
+// waiting for an election.
 [[nodiscard]] HealthCheck CheckHealth(const ClientOptions& client, const ReadOptions& options);
 
 }  // namespace lockd::cli

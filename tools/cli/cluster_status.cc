@@ -107,8 +107,8 @@ class Collector : public std::enable_shared_from_this<Collector> {
         is_reported = true;
       }
       if (is_reported) continue;
-      reports_.push_back({address, node_id,
-                          absl::UnavailableError("no node that answers knows its client address")});
+      reports_.push_back(
+          {address, node_id, absl::UnavailableError("no reachable node knows its client address")});
     }
   }
 

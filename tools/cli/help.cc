@@ -1,9 +1,11 @@
 #include "tools/cli/help.h"
 
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <functional>
 #include <memory>
 #include <sstream>
+#include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
@@ -20,7 +22,10 @@ constexpr size_t kFlagColumns = 28;
 
 class ShortHelp : public CLI::Formatter {
  public:
-  ShortHelp() { column_width(kFlagColumns); }
+  ShortHelp() {
+    column_width(kFlagColumns);
+    label("Positionals", "Arguments");
+  }
 
   std::string make_description(const CLI::App* app) const override {
     return Wrap(app->get_description(), kHelpColumns) + "\n\n";
@@ -28,14 +33,46 @@ class ShortHelp : public CLI::Formatter {
   std::string make_footer(const CLI::App* app) const override {
     return Wrap(app->get_footer(), kHelpColumns) + "\n";
   }
+  std::string make_help(const CLI::App* app, std::string name,
+                        CLI::AppFormatMode mode) const override {
+    return absl::StrCat(make_description(app), make_usage(app, std::move(name)),
+                        make_positionals(app), FlagGroups(app), make_subcommands(app, mode), "\n",
+                        make_footer(app));
+  }
+
+  std::string FlagGroups(const CLI::App* app) const {
+    // Groups appear in the order of their first flag, except that those of all commands come last.
+    std::vector<std::string> groups = app->get_groups();
+    std::stable_partition(groups.begin(), groups.end(), [](const std::string& group) {
+      return group != kConnectionGroup && group != kSecurityGroup;
+    });
+    std::string text;
+    for (const std::string& group : groups) {
+      std::vector<const CLI::Option*> flags = app->get_options([&group](const CLI::Option* option) {
+        return option->nonpositional() && option->get_group() == group;
+      });
+      if (group.empty() || flags.empty()) continue;
+      std::stable_partition(flags.begin(), flags.end(),
+                            [app](const CLI::Option* flag) { return flag != app->get_help_ptr(); });
+      text += make_group(group, /*is_positional=*/false, flags);
+    }
+    return text;
+  }
+
+  std::string make_option_opts(const CLI::Option* option) const override {
+    const bool has_value = option->nonpositional() && option->get_items_expected_max() > 0;
+    return has_value ? " " + option->get_type_name() : "";
+  }
+
   std::string make_option_desc(const CLI::Option* option) const override {
     return Wrap(option->get_description(), kHelpColumns - kFlagColumns);
   }
   std::string make_subcommand(const CLI::App* command) const override {
+    const std::string about = command->get_description();
+    const std::string first_paragraph = about.substr(0, about.find("\n\n"));
     std::stringstream out;
     CLI::detail::format_help(out, command->get_display_name(true),
-                             Wrap(command->get_description(), kHelpColumns - kFlagColumns),
-                             kFlagColumns);
+                             Wrap(first_paragraph, kHelpColumns - kFlagColumns), kFlagColumns);
     return out.str();
   }
   std::string make_subcommands(const CLI::App* app, CLI::AppFormatMode mode) const override {
@@ -52,7 +89,8 @@ void ForEachCommand(const CLI::App& app, const std::string& path,
   }
 }
 
-// A shell's case for each command, which sets `found` to what can follow it.
+// Returns a branch of a shell `case` for each command. The branch sets `found` to the subcommands
+// and flags that may follow the command.
 std::string Cases(const CLI::App& app) {
   std::string cases;
   ForEachCommand(app, app.get_name(), [&](const CLI::App& command, const std::string& path) {
@@ -67,8 +105,8 @@ std::string Cases(const CLI::App& app) {
   return cases;
 }
 
-// Both shells count words differently, and name them differently. What follows -- is a command line
-// of its own.
+// Each shell needs its own script, because they name and index the words of the line differently.
+// The words after -- are completed as a separate command line.
 constexpr char kBash[] = R"(# Completion of PROGRAM for bash, made by `PROGRAM completion bash`.
 _PROGRAM_find() {
     found=''
@@ -124,13 +162,14 @@ std::string Script(absl::string_view frame, const CLI::App& app) {
 std::unique_ptr<CLI::App> NewProgram(const std::string& name, const std::string& about) {
   auto app = std::make_unique<CLI::App>(about, name);
   app->formatter(std::make_shared<ShortHelp>());
+  app->set_help_flag("-h,--help", "print this help and exit");
   return app;
 }
 
 std::string Wrap(absl::string_view text, size_t columns) {
   std::string wrapped;
-  size_t column = 0;       // in the last line
-  bool continues = false;  // the last line is of a paragraph
+  size_t column = 0;       // The length of the last output line.
+  bool continues = false;  // Whether the last output line is part of a paragraph.
   for (const absl::string_view line : absl::StrSplit(text, '\n')) {
     const bool is_text = !line.empty() && line.front() != ' ';
     if (!is_text || !continues) {

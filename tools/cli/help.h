@@ -1,6 +1,6 @@
-// How --help looks, and what is made of the same texts: completion in shells, man pages.
+// Formats --help, and generates shell completions and man pages from the same definitions.
 //
-// Texts are paragraphs, which are broken to fit; lines that begin with a space stay as they are.
+// Paragraphs are wrapped to 80 columns. Lines that begin with a space are printed unchanged.
 //
 // Threading: pure value.
 #ifndef LOCKD_TOOLS_CLI_HELP_H_
@@ -18,16 +18,21 @@ class App;
 
 namespace lockd::cli {
 
-// The command line of a program. Its help names its commands in `about`; each explains itself.
+// The headings of the flags that all commands share. The help lists them after all other groups.
+inline constexpr char kConnectionGroup[] = "Connection";
+inline constexpr char kSecurityGroup[] = "TLS and authentication";
+
+// Returns a parser that uses this format. Its help does not list the top-level commands, so `about`
+// has to.
 [[nodiscard]] std::unique_ptr<CLI::App> NewProgram(const std::string& name,
                                                    const std::string& about);
 
 [[nodiscard]] std::string Wrap(absl::string_view text, size_t columns);
 
-// The help of the program and of all its commands, one after the other: its manual.
+// Returns the help of the program followed by that of each command, for the man page.
 [[nodiscard]] std::string FullHelp(const CLI::App& app);
 
-// A script that teaches bash or zsh the commands and flags of the program.
+// Return a completion script for the commands and flags of the program.
 [[nodiscard]] std::string BashCompletion(const CLI::App& app);
 [[nodiscard]] std::string ZshCompletion(const CLI::App& app);
 

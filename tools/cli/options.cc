@@ -14,6 +14,7 @@
 #include "absl/strings/str_replace.h"
 #include "protocol/base/environment.h"
 #include "protocol/base/text.h"
+#include "tools/cli/help.h"
 #include "tools/cli/usage_errors.h"
 
 namespace lockd::cli {
@@ -64,9 +65,14 @@ absl::StatusOr<int64_t> ParseDuration(const std::string& text, const DurationRan
 
 }  // namespace
 
+void AddVersionFlag(CLI::App& app, absl::string_view version) {
+  app.set_version_flag("--version", std::string(version))
+      ->description("print the version and exit");
+}
+
 std::optional<Ending> Parse(CLI::App& app, int argc, const char* const* argv,
                             absl::string_view version) {
-  app.set_version_flag("--version", std::string(version));
+  AddVersionFlag(app, version);
   try {
     TakeMarksAway(app);
     app.parse(MarkedWords(argc, argv));
@@ -88,7 +94,7 @@ std::optional<Ending> Parse(CLI::App& app, int argc, const char* const* argv,
 
 Ending Mistake(const CLI::App& app, absl::string_view message) {
   return {kExitUsage,
-          absl::StrCat(app.get_name(), ": ", message, " (", CommandOf(app), " --help explains)\n")};
+          absl::StrCat(app.get_name(), ": ", message, " (see ", CommandOf(app), " --help)\n")};
 }
 
 int Leave(const Ending& ending) {
@@ -138,7 +144,8 @@ CLI::Option* AddDuration(CLI::App& app, const std::string& name, std::chrono::mi
 CLI::Option* AddCount(CLI::App& app, const std::string& name, uint64_t* value, uint64_t min,
                       uint64_t max, const std::string& help) {
   const std::string allowed = absl::StrCat(min, "..", max);
-  return AddText(app, name, "N", absl::StrCat(help, " (", allowed, ")"),
+  const bool is_id = max >= UINT64_MAX >> 1;  // The help omits a range that no user can reach.
+  return AddText(app, name, "N", is_id ? help : absl::StrCat(help, " (", allowed, ")"),
                  [=](const std::string& text) -> std::string {
                    uint64_t number = 0;
                    if (!absl::SimpleAtoi(text, &number)) {
@@ -163,34 +170,38 @@ void AddClientFlags(CLI::App& app, ClientOptions* options) {
     return "";
   };
   AddText(app, "--endpoints", "HOST:PORT,...",
-          absl::StrCat("nodes to ask, any of the cluster, separated by commas; without it "
-                       "LOCKD_ENDPOINTS, else ",
+          absl::StrCat("client addresses of one or more nodes; default: LOCKD_ENDPOINTS, or ",
                        kDefaultEndpoint),
           take)
-      ->join();
+      ->join()
+      ->group(kConnectionGroup);
   const auto add_file = [&app](const std::string& name, std::string* file,
                                const std::string& help) {
     AddText(app, name, "FILE", help, [file](const std::string& text) {
       *file = text;
       return "";
-    });
+    })->group(kSecurityGroup);
   };
-  add_file("--authority", &options->tls.authority,
-           "speak TLS, with nodes whose certificate is from this authority; without it "
-           "LOCKD_AUTHORITY, else plain TCP");
-  add_file("--certificate", &options->tls.certificate,
-           "who you are, for TLS; without it LOCKD_CERTIFICATE");
-  add_file("--key", &options->tls.key, "of --certificate; without it LOCKD_KEY");
+  add_file("--authority,--cacert", &options->tls.authority,
+           "CA certificates (PEM) that verify the nodes, which turns TLS on; default: "
+           "LOCKD_AUTHORITY, or no TLS");
+  add_file("--certificate,--cert", &options->tls.certificate,
+           "client certificate (PEM); default: LOCKD_CERTIFICATE");
+  add_file("--key", &options->tls.key,
+           "private key (PEM) of the client certificate; default: LOCKD_KEY");
   add_file("--token-file", &options->tls.token_file,
-           "who you are, by a secret that the cluster's policy knows; without it LOCKD_TOKEN_FILE");
+           "file with an access token, as an alternative to a client certificate; default: "
+           "LOCKD_TOKEN_FILE");
   AddText(app, "--trace-id", "TEXT",
-          "nodes log each request with this id, and its answer; without it LOCKD_TRACE_ID",
+          "make the nodes log each request and its reply with this id; default: LOCKD_TRACE_ID",
           [options](const std::string& text) {
             options->trace_id = text;
             return "";
-          });
+          })
+      ->group(kConnectionGroup);
   app.add_flag("--standby", options->standby_connections,
-               "a session stays connected to all endpoints, so that a failover needs no handshake");
+               "keep the session connected to all endpoints, so that a failover needs no handshake")
+      ->group(kConnectionGroup);
   // Many type it so. A command can have a flag of that name itself.
   if (app.get_option_no_throw("--endpoint") == nullptr) {
     AddText(app, "--endpoint", "HOST:PORT", "", take)->join()->group("");

@@ -30,10 +30,13 @@ struct Ending {
   std::string text;  // to stdout when exit_status is 0, else one line for stderr
 };
 
+// Adds --version. Parse does this too; call it earlier if the help is needed before parsing.
+void AddVersionFlag(CLI::App& app, absl::string_view version);
+
 // Nothing when the program may go on. `version` is what --version prints.
 [[nodiscard]] std::optional<Ending> Parse(CLI::App& app, int argc, const char* const* argv,
                                           absl::string_view version);
-// A mistake that shows only after parsing: "PROGRAM: MESSAGE (PROGRAM [SUBCOMMAND] --help)".
+// A mistake that shows only after parsing: "PROGRAM: MESSAGE (see PROGRAM [COMMAND] --help)".
 [[nodiscard]] Ending Mistake(const CLI::App& app, absl::string_view message);
 // Prints to stdout or stderr; returns the exit status.
 int Leave(const Ending& ending);

@@ -21,7 +21,7 @@ std::string ExplainFlag(const CLI::App& app, const std::string& word) {
   if (!commands.empty() && commands.front()->get_option_no_throw(flag) != nullptr) {
     return absl::StrCat("write ", flag, " after ", commands.front()->get_name());
   }
-  return absl::StrCat("there is no flag ", EscapeName(flag), DidYouMean(flag, FlagNames(app)));
+  return absl::StrCat("unknown flag ", EscapeName(flag), DidYouMean(flag, FlagNames(app)));
 }
 
 }  // namespace
@@ -44,19 +44,19 @@ std::vector<std::string> FlagNames(const CLI::App& app) {
 }
 
 std::string NoSuchCommand(const CLI::App& app, absl::string_view word) {
-  return absl::StrCat("there is no command ", EscapeName(word),
-                      DidYouMean(word, CommandNames(app)));
+  return absl::StrCat("unknown command ", EscapeName(word), DidYouMean(word, CommandNames(app)));
 }
 
 std::string ExplainUnexpected(const CLI::App& app, const std::string& word) {
   if (absl::StartsWith(word, "-")) return ExplainFlag(app, word);
   if (ParseHostPort(word).ok() && app.get_option_no_throw("--endpoints") != nullptr) {
-    return absl::StrCat(EscapeName(word),
-                        " stands alone; nodes to ask are written --endpoints HOST:PORT,HOST:PORT");
+    return absl::StrCat(
+        EscapeName(word),
+        " looks like an address; to name nodes, write --endpoints HOST:PORT,HOST:PORT");
   }
   if (app.get_subcommands().empty() && !CommandNames(app).empty()) return NoSuchCommand(app, word);
   return absl::StrCat(
-      "\"", EscapeName(word), "\" is one word too many",
+      "unexpected argument \"", EscapeName(word), "\"",
       app.get_options([](const CLI::Option* option) { return option->get_positional(); }).empty()
           ? ""
           : "; text with spaces needs quotes");
@@ -67,7 +67,7 @@ std::string ExplainUnexpected(const CLI::App& app) {
     if (word != "--") return ExplainUnexpected(app, AsTyped(word));
   }
   const auto& commands = app.get_subcommands();
-  return commands.empty() ? "a word too many" : ExplainUnexpected(*commands.front());
+  return commands.empty() ? "too many arguments" : ExplainUnexpected(*commands.front());
 }
 
 }  // namespace lockd::cli

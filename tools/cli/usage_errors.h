@@ -1,5 +1,5 @@
-// What is said about a word on the command line that fits nowhere: the nearest name, or the right
-// form.
+// Error messages for unexpected command-line arguments. They suggest a similar name or the correct
+// syntax.
 //
 // Threading: pure value.
 #ifndef LOCKD_TOOLS_CLI_USAGE_ERRORS_H_
@@ -16,19 +16,21 @@ class App;
 
 namespace lockd::cli {
 
-// Names of the commands of `app`, and of its flags with their dashes; hidden ones left out.
+// Return the names of the commands of `app`, and of its flags with their dashes. Hidden ones are
+// omitted.
 [[nodiscard]] std::vector<std::string> CommandNames(const CLI::App& app);
 [[nodiscard]] std::vector<std::string> FlagNames(const CLI::App& app);
 
-// "there is no command stauts; did you mean status?"
+// Returns a message such as "unknown command stauts; did you mean status?".
 [[nodiscard]] std::string NoSuchCommand(const CLI::App& app, absl::string_view word);
 
-// About this word.
+// Returns a message that explains why `app` does not accept `word`.
 [[nodiscard]] std::string ExplainUnexpected(const CLI::App& app, const std::string& word);
-// After a parse that has left words over: about the first of them.
+// Returns such a message for the first argument that the parser did not consume.
 [[nodiscard]] std::string ExplainUnexpected(const CLI::App& app);
 
-// Parse marks words that CLI11 would otherwise take for a list of values.
+// Parse puts this byte before arguments such as "[a,b]", which CLI11 would otherwise split into a
+// list. AsTyped removes it.
 inline constexpr char kLiteral = '\1';
 [[nodiscard]] inline std::string AsTyped(std::string word) {
   if (!word.empty() && word.front() == kLiteral) word.erase(word.begin());

@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "protocol/base/text.h"
 #include "protocol/limits.h"
+#include "tools/cli/help.h"
 #include "tools/cli/options.h"
 
 namespace lockd::lockctl {
@@ -18,8 +19,9 @@ void AddCommonFlags(CLI::App& app, Arguments* arguments, const std::string& json
   cli::AddClientFlags(app, &arguments->client);
   app.add_flag("--json", arguments->json, json_help);
   cli::AddDuration(app, "--timeout", &arguments->read.timeout, {1, kDayMs},
-                   "how long to wait for a node that answers; default 5s")
-      ->each([arguments](const std::string&) { arguments->has_timeout = true; });
+                   "how long to wait for a reply from the cluster; default 5s")
+      ->each([arguments](const std::string&) { arguments->has_timeout = true; })
+      ->group(cli::kConnectionGroup);
 }
 
 void RequireSubcommand(CLI::App& app, const std::string& names) {

@@ -46,7 +46,7 @@ struct Command {
 // ---- For AddTo()
 
 inline constexpr int64_t kDayMs = 24 * 3'600'000;
-inline constexpr char kJsonHelp[] = "JSON instead of text; 64-bit ids and tokens are strings";
+inline constexpr char kJsonHelp[] = "print JSON, in which tokens and 64-bit ids are strings";
 
 // The flags of every command; they may also stand before it.
 void AddCommonFlags(CLI::App& app, Arguments* arguments, const std::string& json_help = kJsonHelp);

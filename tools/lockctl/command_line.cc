@@ -31,36 +31,45 @@ namespace lockd::lockctl {
 namespace {
 
 constexpr char kAbout[] =
-    "lockctl: runs commands under a lock, and shows and manages a lockd cluster.\n\n"
-    "  lockctl lock NAME -- CMD...   run CMD while this lock is held\n"
-    "  lockctl elect NAME -- CMD...  run CMD while this one is the leader\n"
-    "  lockctl observe NAME          who leads, and each change\n"
-    "  lockctl get NAME              one lock\n"
-    "  lockctl explain NAME          who waits for a lock, and for whom\n"
-    "  lockctl list [PREFIX]         held locks\n"
-    "  lockctl watch [NAME]          what happens to locks\n"
-    "  lockctl unlock NAME           take a lock away from its holder\n"
-    "  lockctl sessions              sessions, and what they hold\n"
-    "  lockctl session end ID        end one, with all that it holds\n"
-    "  lockctl status                nodes\n"
-    "  lockctl top                   nodes and contended locks, live\n"
-    "  lockctl health                is there a leader, and who is missing?\n"
-    "  lockctl transfer-leadership   another node leads\n"
-    "  lockctl raise-feature-level   finish an upgrade\n"
-    "  lockctl member add|remove|promote|update|list   who belongs to the cluster\n"
-    "  lockctl settings get|set      the limits of the cluster\n"
-    "  lockctl policy get|set|check  who may do what\n"
-    "  lockctl snapshot save FILE    a backup of the whole state\n\n"
-    "More about each: lockctl help lock";
+    "lockctl runs commands under distributed locks, and inspects and manages a lockd cluster.\n\n"
+    "Run a command:\n"
+    "  lockctl lock NAME -- CMD...   run CMD while holding a lock\n"
+    "  lockctl elect NAME -- CMD...  run CMD while leading an election\n\n"
+    "Inspect locks:\n"
+    "  lockctl get NAME              show one lock\n"
+    "  lockctl list [PREFIX]         list held and delayed locks\n"
+    "  lockctl explain [NAME]        show the queue of a lock and what blocks it\n"
+    "  lockctl watch [NAME]          print lock events as they happen\n"
+    "  lockctl observe NAME          follow the leader of an election\n"
+    "  lockctl sessions              list the sessions of clients\n\n"
+    "Revoke locks:\n"
+    "  lockctl unlock NAME           revoke a lock from its holder\n"
+    "  lockctl session end ID        end a session and release its locks\n\n"
+    "Monitor the cluster:\n"
+    "  lockctl status                show the state of each node\n"
+    "  lockctl health                check that a leader has a majority\n"
+    "  lockctl top                   show nodes and contended locks, live\n\n"
+    "Manage the cluster:\n"
+    "  lockctl member ...            list, add, remove, promote or update members\n"
+    "  lockctl snapshot save FILE    back up the state of the cluster\n"
+    "  lockctl settings get|set      show or change the limits of the cluster\n"
+    "  lockctl policy get|set|check  show, change or test the access policy (ACL)\n"
+    "  lockctl transfer-leadership   make another node the leader\n"
+    "  lockctl raise-feature-level   finish an upgrade\n\n"
+    "For the help of a command, run `lockctl help COMMAND`. The manual is in "
+    "/usr/share/doc/lockd/docs/lockctl.md.";
 constexpr char kVersion[] = "lockctl " LOCKD_VERSION;
 constexpr char kStatuses[] =
-    "Exit status: 0 ok, 1 not found, 2 usage, 3 cluster unavailable, 4 refused by the server, or "
-    "the output could not be written. `lock` and `elect` have their own: lockctl help lock.\n\n"
-    "Names: bytes that are not printable, and the backslash, are written \\xNN. At a terminal "
-    "UTF-8 "
-    "is shown as it is, else all but ASCII as \\xNN; both are read. With --json, the keys "
+    "Exit status (`lock` and `elect` have their own):\n"
+    "  0  success\n"
+    "  1  not found\n"
+    "  2  usage error\n"
+    "  3  the cluster is unavailable\n"
+    "  4  the request was refused or denied, or the output could not be written\n\n"
+    "In lock names, backslashes and bytes other than printable ASCII are written as \\xNN. A "
+    "terminal shows UTF-8 unescaped, and arguments may use either form. With --json, the keys "
     "lock_id_text, owner_id_text and value_text have the original text.\n\n"
-    "Durations: 500ms, 10s, 5m, 1h30m.";
+    "A duration has a unit: 500ms, 10s, 5m, 1h30m.";
 
 // In the order of the help.
 std::vector<std::unique_ptr<Command>> MakeCommands() {
@@ -134,7 +143,7 @@ std::optional<cli::Ending> Made(const CLI::App& app, const std::vector<std::stri
   if (words == Words{"completion", "zsh"}) return cli::Ending{kExitOk, cli::ZshCompletion(app)};
   if (words == Words{"manual"}) return cli::Ending{kExitOk, cli::FullHelp(app)};
   if (words.front() != "completion") return std::nullopt;
-  return cli::Mistake(app, "completion is for one of these shells: bash, zsh");
+  return cli::Mistake(app, "completion needs the name of a shell: bash, zsh");
 }
 
 // Returns true if a NAME follows the value of -c, and it is not the only NAME. Such a word is
@@ -180,7 +189,7 @@ ParsedCommandLine ParseCommandLine(int argc, const char* const* argv) {
   for (const std::unique_ptr<Command>& command : commands) {
     names.push_back(command->AddTo(app, &arguments).get_name());
   }
-  app.set_version_flag("--version", kVersion);
+  cli::AddVersionFlag(app, kVersion);
 
   const char* const* const end = argv + argc;
   const auto [word, mistyped] = FindCommand(app, std::min(argv + 1, end), end);

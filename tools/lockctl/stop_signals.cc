@@ -6,7 +6,7 @@ namespace lockd::lockctl {
 
 StopSignals::StopSignals(boost::asio::io_context& context) : signals_(context) {
   for (const int signal : {SIGINT, SIGTERM}) {
-    // What was ignored at the start (nohup, a job in the background) stays ignored.
+    // A signal that was ignored at the start (nohup, a background job) stays ignored.
     struct sigaction action {};
     const bool is_ignored =
         sigaction(signal, nullptr, &action) == 0 && action.sa_handler == SIG_IGN;

@@ -1,4 +1,5 @@
-// StopSignals: Ctrl-C and SIGTERM end a command that goes on by itself. They stop the io_context.
+// StopSignals stops the io_context on SIGINT or SIGTERM. It ends commands such as `watch` and
+// `top`.
 //
 // Threading: that of the io_context.
 #ifndef LOCKD_TOOLS_LOCKCTL_STOP_SIGNALS_H_

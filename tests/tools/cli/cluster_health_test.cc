@@ -1,4 +1,4 @@
-// Whether a cluster serves, from what its nodes say.
+// Tests how the health of a cluster is derived from the status of its nodes.
 //
 //                 node 1       node 2       node 3
 //   healthy       leads        follows      silent
@@ -53,12 +53,12 @@ TEST(ClusterHealth, ALeaderWithAMajorityIsHealthyAndTheMissingAreNamed) {
       HealthOf({Answer(1, "leader", 1), Answer(2, "follower", 1), Answer(3, "follower", 1)},
                absl::OkStatus());
   EXPECT_TRUE(all.is_serving);
-  EXPECT_EQ(all.ToString(), "healthy: node 1 leads, 3 of 3 voters are there");
+  EXPECT_EQ(all.ToString(), "healthy: node 1 leads, 3 of 3 voters are up");
   const Health two =
       HealthOf({Answer(1, "leader", 1), Answer(2, "follower", 1), Silence(3)}, absl::OkStatus());
   EXPECT_TRUE(two.is_serving);
   EXPECT_EQ(two.ToString(),
-            "healthy: node 1 leads, 2 of 3 voters are there; missing: node 3 (10.0.0.3:7420: "
+            "healthy: node 1 leads, 2 of 3 voters are up; missing: node 3 (10.0.0.3:7420: "
             "Connection refused)");
 }
 
@@ -80,7 +80,7 @@ TEST(ClusterHealth, WithoutALeaderTheNodesThatAnswerAreNotMissing) {
       HealthOf({Answer(1, "pre-candidate", 0), Silence(2), Silence(3)}, Refused());
   EXPECT_FALSE(health.is_serving);
   EXPECT_TRUE(health.leader_id.is_zero());
-  EXPECT_THAT(health.ToString(), HasSubstr("no node leads, 1 of 3 voters are there"));
+  EXPECT_THAT(health.ToString(), HasSubstr("no node leads, 1 of 3 voters are up"));
   EXPECT_THAT(health.ToString(), Not(HasSubstr("node 1 (")));
 }
 

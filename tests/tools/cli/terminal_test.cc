@@ -1,4 +1,4 @@
-// Names as people see them, and as programs do.
+// Tests how names are escaped for a terminal and for a pipe.
 #include "tools/cli/terminal.h"
 
 #include <gtest/gtest.h>
@@ -12,7 +12,6 @@ namespace {
 
 constexpr Screen kTerminal{.shows_unicode = true, .columns = 80};
 
-// E-24
 TEST(Terminal, ShowsUtf8AsItIsAndAPipeShowsBytes) {
   EXPECT_EQ(Shown("späte", kTerminal), "späte");
   EXPECT_EQ(Shown("späte", {}), R"(sp\xc3\xa4te)");
@@ -21,8 +20,8 @@ TEST(Terminal, ShowsUtf8AsItIsAndAPipeShowsBytes) {
 
 TEST(Terminal, NeverShowsWhatWouldChangeOtherText) {
   EXPECT_EQ(Shown("a\x1b[2J\n", kTerminal), R"(a\x1b[2J\x0a)");
-  EXPECT_EQ(Shown("\u202etxt", kTerminal), R"(\xe2\x80\xaetxt)");          // writes to the left
-  EXPECT_EQ(Shown("\u200b\u009b", kTerminal), R"(\xe2\x80\x8b\xc2\x9b)");  // no width; a control
+  EXPECT_EQ(Shown("\u202etxt", kTerminal), R"(\xe2\x80\xaetxt)");          // right-to-left override
+  EXPECT_EQ(Shown("\u200b\u009b", kTerminal), R"(\xe2\x80\x8b\xc2\x9b)");  // zero width; control
   EXPECT_EQ(Shown("\xff\xc3", kTerminal), R"(\xff\xc3)");
 }
 

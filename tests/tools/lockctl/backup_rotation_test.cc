@@ -1,4 +1,4 @@
-// Which backups go when a new one has come, and that nothing else ever does.
+// Tests which backups are removed after a new one is saved, and that other files are kept.
 #include "tools/lockctl/snapshot/backup_rotation.h"
 
 #include <gmock/gmock.h>
@@ -76,7 +76,7 @@ TEST_F(BackupRotation, TheOldestGo) {
   EXPECT_THAT(Names(), ElementsAre(OfDay(5)));
 }
 
-// The clock was ahead on the day of the first one. Nothing has happened since the second.
+// The first backup was saved while the clock was ahead. The log has not grown since the second.
 TEST_F(BackupRotation, TheClockDoesNotDecideWhatIsOld) {
   Save(OfDay(9), 1);
   Save(OfDay(1), 2);
@@ -85,7 +85,8 @@ TEST_F(BackupRotation, TheClockDoesNotDecideWhatIsOld) {
   EXPECT_THAT(Names(), ElementsAre(OfDay(1), OfDay(2)));
 }
 
-// `--stale`, from a node that is behind: what the others knew is in the older file only.
+// With --stale, the new backup can come from a node that is behind. Only the older file then has
+// the latest changes.
 TEST_F(BackupRotation, ABackupOfLaterEntriesStays) {
   Save(OfDay(1), 4);
   Save(OfDay(2), 9);

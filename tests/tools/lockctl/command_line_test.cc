@@ -249,7 +249,6 @@ TEST_F(LockctlCommandLine, ATransferIsToANodeOrToWhomItSuits) {
   EXPECT_EQ(to({"transfer-leadership", "3"}), 3u);
 }
 
-// E-19
 TEST_F(LockctlCommandLine, WordsAfterTheDashesAreNeverFlags) {
   EXPECT_EQ(ParsedCommand<GetCommand>({"get", "--", "-name"}).name, "-name");
   EXPECT_EQ(ParsedCommand<GetCommand>({"get", "--json", "--", "--help"}).name, "--help");
@@ -262,7 +261,6 @@ TEST_F(LockctlCommandLine, TheLastOfSeveralValuesCounts) {
             90s);
 }
 
-// E-21
 TEST_F(LockctlCommandLine, ALineForTheShellIsGivenToIt) {
   const auto command = [](const std::vector<std::string>& words) {
     std::vector<std::string> all = {"lock", "a", "--"};
@@ -360,7 +358,8 @@ TEST_F(LockctlCommandLine, MistakesAreExplainedInOneLine) {
       {{"lock", "a", "b", "a", "--", "true"}, {"NAME", "a was given twice", "each lock once"}},
       {{"lock", "a", "--also", "shared:a", "--", "true"}, {"a was given twice"}},
       {{"lock", "a", "--also", "b", "--", "true"}, {"--also", "\"b\"", "MODE:NAME", "update"}},
-      {{"lock", "a", "--also", "x:b", "--", "true"}, {"--also", "\"x\" is no mode", "exclusive"}},
+      {{"lock", "a", "--also", "x:b", "--", "true"},
+       {"--also", "\"x\" is not a mode", "exclusive"}},
       {{"lock", "a", "--also", "shared:", "--", "true"}, {"--also", "1..1024"}},
       {{"lock", "a", "--mode", "permits", "--", "true"}, {"--mode", "--permits N --of M"}},
       {{"lock", "a", "--mode", "update", "--shared", "--", "true"},
@@ -374,13 +373,13 @@ TEST_F(LockctlCommandLine, MistakesAreExplainedInOneLine) {
       {{"lock", "a", "--at-least", "800h", "--", "true"},
        {"--at-least", "800h", "0s or 1ms..744h"}},
       {{"lock", "a", "--value", std::string(4'097, 'x'), "--", "true"}, {"--value", "0..4096"}},
-      {{"elect", "a", "b", "--", "true"}, {"2 names", "an elect for each"}},
+      {{"elect", "a", "b", "--", "true"}, {"2 names", "elect for each name"}},
       {{"elect", "a", "./serve"}, {"write -- before the command: lockctl elect a -- ./serve"}},
       {{"elect", "a", "--shared", "--", "true"}, {"--shared"}},
       {{"elect", "a", "--again", "--lock-delay", "5s", "--", "true"}, {"--lock-delay", "--again"}},
       {{"observe"}, {"NAME"}},
       {{"watch", "a", "--prefix", "b"}, {"--prefix", "NAME"}},
-      {{"watch", "a", "b"}, {"\"b\" is one word too many"}},
+      {{"watch", "a", "b"}, {"unexpected argument \"b\""}},
       {{"top", "--every", "1ms"}, {"--every", "100ms"}},
       {{"watch", "--from", "0"}, {"--from", "0", "1.."}},
       {{"unlock"}, {"NAME", "lockctl unlock --help"}},
@@ -389,21 +388,20 @@ TEST_F(LockctlCommandLine, MistakesAreExplainedInOneLine) {
       {{"session"}, {"session: a subcommand", "end", "lockctl session --help"}},
       {{"session", "end"}, {"ID", "lockctl session end --help"}},
       {{"session", "end", "me"}, {"ID", "\"me\"", "whole number"}},
-      // E-20
       {{"lock", "nightly", "./report.sh"},
        {"write -- before the command: lockctl lock nightly -- ./report.sh"}},
       {{"lock", "a", "--try", "./report.sh", "--fast", "two words"},
        {"lockctl lock a --try -- ./report.sh --fast 'two words'"}},
-      {{"stauts"}, {"no command stauts", "did you mean status?"}},
-      {{"setings", "get"}, {"no command setings", "did you mean settings?"}},
+      {{"stauts"}, {"unknown command stauts", "did you mean status?"}},
+      {{"setings", "get"}, {"unknown command setings", "did you mean settings?"}},
       {{"--timeout", "1s", "--json", "setings", "get"}, {"did you mean settings?"}},
-      {{"a:1", "status"}, {"a:1 stands alone", "--endpoints HOST:PORT"}},
-      {{"member", "delete"}, {"no command delete", "lockctl member --help"}},
+      {{"a:1", "status"}, {"a:1 looks like an address", "--endpoints HOST:PORT"}},
+      {{"member", "delete"}, {"unknown command delete", "lockctl member --help"}},
       {{"member", "ad"}, {"did you mean add?"}},
-      {{"list", "--jsn"}, {"no flag --jsn", "did you mean --json?"}},
+      {{"list", "--jsn"}, {"unknown flag --jsn", "did you mean --json?"}},
       {{"--wait", "5s", "lock", "a", "--", "true"}, {"write --wait after lock"}},
       {{"status", "--endpoints", "a:1", "b:2"}, {"b:2", "--endpoints HOST:PORT,HOST:PORT"}},
-      {{"get", "two", "words"}, {"\"words\" is one word too many", "quotes"}},
+      {{"get", "two", "words"}, {"unexpected argument \"words\"", "quotes"}},
       {{"lock", "a", "--wait"}, {"--wait needs a value: DUR"}},
       {{"lock", std::string(1'025, 'x'), "--", "true"}, {"NAME", "1025", "1..1024"}},
       {{"lock", "a", "--try", "--wait", "1s", "--", "true"}, {"--try", "--wait"}},
@@ -430,8 +428,8 @@ TEST_F(LockctlCommandLine, MistakesAreExplainedInOneLine) {
       {{"member", "update", "3", "--peer", "[::]:1"}, {"--peer", "cannot be dialled"}},
       {{"settings"}, {"settings: a subcommand", "get or set", "lockctl settings --help"}},
       {{"settings", "set"}, {"CHANGE", "lockctl settings set --help"}},
-      {{"settings", "set", "locks_max"}, {"\"locks_max\" is no change", "sessions_max=300000"}},
-      {{"settings", "set", "=5"}, {"is no change"}},
+      {{"settings", "set", "locks_max"}, {"\"locks_max\" is not KEY=VALUE", "sessions_max=300000"}},
+      {{"settings", "set", "=5"}, {"is not KEY=VALUE"}},
       {{"settings", "set", "locks_max=5", "waiters_max=-5"}, {"waiters_max", "\"-5\"", "whole"}},
       {{"settings", "get", "a", "b"}, {"b"}},
       {{"snapshot"}, {"snapshot: a subcommand", "save or take", "lockctl snapshot --help"}},

@@ -1,4 +1,4 @@
-// What `lockctl watch` and `observe` print.
+// Tests the output of `lockctl watch` and `lockctl observe`.
 #include "tools/lockctl/watch/event_view.h"
 
 #include <gtest/gtest.h>
@@ -62,11 +62,11 @@ TEST(EventView, AnElectionHasALeaderOrNone) {
   event.value = "";
   EXPECT_EQ(ToLeaderText(event), "web-1 leads since 2023-11-14T22:13:20.123Z with token 7\n");
   event.kind = LockEventKind::kReleased;
-  EXPECT_EQ(ToLeaderText(event), "nobody leads: web-1 has resigned\n");
+  EXPECT_EQ(ToLeaderText(event), "no leader: web-1 has resigned\n");
   event.kind = LockEventKind::kEnded;
   event.reason = HoldEnd::kExpired;
-  EXPECT_EQ(ToLeaderText(event), "nobody leads: web-1 has lost the leadership (expired)\n");
-  EXPECT_EQ(ToLeaderText(LockEvent()), "nobody leads\n");
+  EXPECT_EQ(ToLeaderText(event), "no leader: web-1 has lost the leadership (expired)\n");
+  EXPECT_EQ(ToLeaderText(LockEvent()), "no leader\n");
 }
 
 }  // namespace

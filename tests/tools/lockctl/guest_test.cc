@@ -1,5 +1,5 @@
-// `lockctl lock` as a guest in shells, scripts, terminals and containers: its command behaves as if
-// lockctl were not there, and never lives longer than the lock.
+// Tests `lockctl lock` in shells, scripts, terminals and containers. The command must behave as it
+// would without lockctl, and must never outlive the lock.
 //
 // One node serves all tests; each uses lock names of its own.
 #include <gmock/gmock.h>
@@ -42,11 +42,12 @@ class Guest : public ::testing::Test {
     directory_.reset();
   }
 
-  // D: a directory for files of the test.
+  // $D is a directory for the files of the test.
   static Words Environment() {
     return {"LOCKD_ENDPOINTS=" + cluster_->endpoints(), "D=" + directory_->path().string()};
   }
-  // lockctl lock NAME FLAGS -- sh -c SCRIPT, with a lease that no busy machine puts in danger.
+  // Runs `lockctl lock NAME FLAGS -- sh -c SCRIPT` with a session that is long enough for a loaded
+  // machine.
   static Words Lock(const std::string& name, const std::string& script, const Words& flags = {}) {
     Words words = {"lock", name, "--ttl", "120s", "--grace", "100s"};
     words.insert(words.end(), flags.begin(), flags.end());
@@ -61,13 +62,13 @@ class Guest : public ::testing::Test {
     options.environment = Environment();
     return testing::RunProcess("lockctl", words, options);
   }
-  // A lockctl that holds the lock until the end of the test.
+  // Starts a lockctl that holds the lock until the end of the test.
   static Process Hold(const std::string& name) {
     Process holder = Start(Lock(name, "echo up; exec sleep 3600", {"--owner", "the holder"}));
     holder.AwaitOutput("up");
     return holder;
   }
-  // What a program has written to $D/pid.
+  // Returns the pid that a program has written to $D/pid.
   static pid_t ReadPid() {
     pid_t pid = 0;
     std::ifstream(directory_->path() / "pid") >> pid;
@@ -102,7 +103,8 @@ TEST_F(Guest, AtATerminalWhatAScriptHasStartedDiesWithTheJob) {
   EXPECT_TRUE(AwaitEndOf(grandchild));
 }
 
-// An open connection would hide lockctl's death, an open pipe the end of the command's output.
+// If the guard kept the connection open, the cluster would not notice lockctl's death. If it kept a
+// pipe open, the reader would not see the end of the command's output.
 TEST_F(Guest, TheGuardKeepsOnlyItsPipeOpen) {
   const ProcessResult result =
       Run(Lock("guard",
@@ -121,7 +123,7 @@ TEST_F(Guest, WhatACommandLeavesBehindLivesOn) {
 
 // ---- Signals
 
-// As nohup does it, and a script for `&`.
+// nohup ignores signals in this way, and so does a script that starts a job with `&`.
 TEST_F(Guest, IgnoredSignalsStayIgnoredHereAndInTheCommand) {
   Process holder = Process::Start("/bin/sh",
                                   {"-c",
@@ -135,7 +137,8 @@ TEST_F(Guest, IgnoredSignalsStayIgnoredHereAndInTheCommand) {
   EXPECT_EQ(holder.Await(), 9) << holder.error();
 }
 
-// And only to the command: as default, most of them would end the programs that it has started.
+// These signals go only to the command, because by default most of them would kill the programs
+// that it has started.
 TEST_F(Guest, EverySignalIsPassedOn) {
   for (const int signal : {SIGUSR1, SIGUSR2, SIGALRM, SIGWINCH, SIGCONT, SIGPIPE, SIGABRT, SIGURG,
                            SIGIO, SIGPWR, SIGRTMIN, SIGRTMAX}) {
@@ -159,8 +162,8 @@ TEST_F(Guest, AWaitGoesOnWhenTheTerminalChangesItsSize) {
 }
 
 TEST_F(Guest, ACommandOfAnotherUserIsSaidToGoOn) {
-  if (geteuid() != 0) return;  // only root can start programs of others
-  // Without this capability, root is a user as any other.
+  if (geteuid() != 0) return;  // Only root can start a process as another user.
+  // Without this capability, root cannot signal the processes of other users.
   Process holder = Process::Start(
       "/usr/bin/setpriv",
       {"--bounding-set", "-kill", ProgramPath("lockctl"), "lock", "sudo", "--ttl", "120s", "--",
@@ -173,7 +176,7 @@ TEST_F(Guest, ACommandOfAnotherUserIsSaidToGoOn) {
   EXPECT_EQ(holder.Await(), 9);
 }
 
-// The lock ends: a script can be killed, but not what it runs by sudo.
+// When the lock is lost, lockctl can kill the script, but not a program that it runs with sudo.
 TEST_F(Guest, AScriptsCommandOfAnotherUserIsSaidToGoOn) {
   if (geteuid() != 0) return;
   Process holder =
@@ -195,7 +198,7 @@ size_t Count(const std::string& text, const std::string& part) {
   return count;
 }
 
-// Only the command has got the key, but whoever runs the loop must end it.
+// Only the command receives Ctrl-C, but the shell that runs the loop must stop too.
 TEST_F(Guest, AtATerminalCtrlCEndsALoopAroundLockctl) {
   const std::string loop =
       "for i in 1 2 3; do lockctl lock loop --ttl 120s -- sh -c \"echo up=\\$((1+1)); exec sleep "
@@ -257,7 +260,7 @@ TEST_F(Guest, TooFewOpenFilesAreAReasonAndNoAbort) {
 TEST_F(Guest, AWaitForTheLockAroundItIsSaidAtOnce) {
   Process holder = Start({"lock", "nested", "--ttl", "120s", "--", ProgramPath("lockctl"), "lock",
                           "nested", "--", "true"});
-  EXPECT_THAT(holder.AwaitError("waiting for nested"), HasSubstr("the lockctl around this one"));
+  EXPECT_THAT(holder.AwaitError("waiting for nested"), HasSubstr("an enclosing lockctl"));
   holder.Signal(SIGTERM);
   EXPECT_EQ(holder.Await(), 128 + SIGTERM);
 }
@@ -267,12 +270,12 @@ TEST_F(Guest, WhoeverWaitsIsToldWhoHoldsTheLock) {
   Process waiter = Start(Lock("held", "true", {"--verbose"}));
   const std::string next = waiter.AwaitError("waiting for held");
   EXPECT_THAT(next, HasSubstr("held by the holder since "));
-  EXPECT_THAT(next, HasSubstr("this one is next"));
+  EXPECT_THAT(next, HasSubstr("next in the queue"));
   for (const Words& flags : {Words{"--try"}, Words{"--wait", "100ms"}}) {
     const ProcessResult result = Run(Lock("held", "true", flags));
     EXPECT_EQ(result.exit_status, 124);
     EXPECT_THAT(result.error, HasSubstr("held by the holder since "));
-    EXPECT_THAT(result.error, HasSubstr("up to 1 other is before this one"));
+    EXPECT_THAT(result.error, HasSubstr("up to 1 request is ahead in the queue"));
     EXPECT_THAT(result.error, Not(HasSubstr("waiting for")));
   }
 }

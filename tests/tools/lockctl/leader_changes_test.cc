@@ -1,4 +1,4 @@
-// Which events concern an election.
+// Tests which lock events count as a change of the leader.
 #include "tools/lockctl/watch/leader_changes.h"
 
 #include <gtest/gtest.h>

@@ -1,4 +1,4 @@
-// Lists of locks, short ones and those that are printed while they come; and tables, which fit.
+// Tests short and streamed lists of locks, and how tables fit the screen.
 #include "tools/lockctl/view/lock_list.h"
 
 #include <gmock/gmock.h>
@@ -43,7 +43,6 @@ TEST(LockList, AShortListIsSortedAndOneArray) {
   EXPECT_THAT(out.str(), EndsWith("]\n"));
 }
 
-// E-55
 TEST(LockList, ALongListIsPrintedWhileItComes) {
   std::ostringstream out;
   LockList list(out, true, {}, 4);

@@ -1,4 +1,4 @@
-// Locks with several holders, and why others wait for them.
+// Tests the output for locks with several holders, and what blocks each waiter.
 #include "tools/lockctl/view/lock_view.h"
 #include "protocol/base/text.h"
 #include "protocol/view/text_keys.h"
@@ -59,7 +59,7 @@ LockRecord LockWith(std::vector<HoldRecord> holders, std::vector<WaiterRecord> q
   return lock;
 }
 
-// What each waiter waits for: "token 7", "position 1", or nothing.
+// Returns what blocks each waiter: "token 7", "position 1", or an empty string.
 std::vector<std::string> Blockers(const LockRecord& lock) {
   std::vector<std::string> blockers;
   for (size_t i = 0; i < lock.queue.size(); ++i) {
@@ -118,7 +118,7 @@ TEST(LockView, AHoldThatAnOperatorHasEndedSaysSo) {
   LockRecord lock = LockWith({HoldOf(7, LockMode::kExclusive)});
   lock.holders[0].is_revoked = true;
   EXPECT_EQ(ToJson(lock)["holders"][0]["state"], "revoked");
-  EXPECT_THAT(ToText(lock), HasSubstr("An operator has ended the hold with token 7."));
+  EXPECT_THAT(ToText(lock), HasSubstr("An operator has revoked the hold with token 7."));
 }
 
 TEST(LockView, OldKeysDescribeTheFirstHoldAndHoldersHasAll) {
@@ -164,7 +164,8 @@ TEST(LockView, ALockIsDelayedWhenNobodyHasItAnyMore) {
   lock.holders[1].is_closed = true;
   EXPECT_STREQ(StatusOf(lock), "delayed");
   EXPECT_EQ(ToJson(lock)["holders"][0]["state"], "delayed");
-  EXPECT_THAT(ToText(lock), HasSubstr("token 7 has ended, and counts until 2023-11-14T22:13:30"));
+  EXPECT_THAT(ToText(lock),
+              HasSubstr("token 7 has ended, but delays the lock until 2023-11-14T22:13:30"));
   EXPECT_STREQ(StatusOf(LockRecord()), "free");
 }
 

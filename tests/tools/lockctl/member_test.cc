@@ -104,7 +104,7 @@ TEST(LockctlMember, EveryRefusalSaysWhyAndWhatToDo) {
        "lockctl member list"},
       {ChangeMembersStatus::kLastVoter, "last_voter", "node 4 is the only voter", "add another"},
       {ChangeMembersStatus::kNotJoined, "not_joined", "node 4 has not come up", "start it"},
-      {ChangeMembersStatus::kIdUsed, "id_used", "node id 4 was given before", "take a higher one"},
+      {ChangeMembersStatus::kIdUsed, "id_used", "node id 4 was used before", "choose a higher one"},
       {ChangeMembersStatus::kAddressUsed, "address_used", "d:7451 is the peer address of node 4",
        "remove it first"},
       {ChangeMembersStatus::kTooMany, "too_many", "has 3 members", "remove one first"},
@@ -136,7 +136,7 @@ TEST(LockctlMember, TheListShowsRolesAddressesAndWhoLeads) {
   EXPECT_THAT(text, HasSubstr("4     learner       d:7451        ?               not yet\n"));
   EXPECT_THAT(text, Not(HasSubstr("no leader")));
   list.told_by.node_id = NodeId(1);
-  EXPECT_THAT(ToText(list), HasSubstr("as node 1 knows them: no leader answers"));
+  EXPECT_THAT(ToText(list), HasSubstr("no leader replied; this list is from node 1"));
   EXPECT_THAT(ToText(MemberList{}), HasSubstr("no cluster yet"));
 }
 

@@ -64,7 +64,7 @@ TEST(LockctlRender, AStaleAnswerShowsItsAge) {
   lock.age = {.is_stale = true, .ms = 1'250};
   EXPECT_EQ(ToJson(lock)["age_ms"], 1'250);
   EXPECT_THAT(ToText(lock),
-              HasSubstr("stale     entry 12, 1250ms after the leader was last heard"));
+              HasSubstr("stale     entry 12, 1250ms after the last contact with the leader"));
   EXPECT_THAT(Listed({lock}), HasSubstr("stale: entry 12, 1250ms after"));
   SessionRecord session;
   session.applied_index = 9;
@@ -72,7 +72,7 @@ TEST(LockctlRender, AStaleAnswerShowsItsAge) {
   EXPECT_TRUE(ToJson(session)["age_ms"].is_null());
   EXPECT_EQ(ToJson(session)["applied_index"], 9);
   EXPECT_THAT(Listed(std::vector{session}),
-              HasSubstr("stale: entry 9, the leader has not been heard yet"));
+              HasSubstr("stale: entry 9, no contact with the leader yet"));
 }
 
 TEST(LockctlRender, ANodeShowsTheSpaceOfItsDisk) {

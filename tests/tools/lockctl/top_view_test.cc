@@ -1,4 +1,4 @@
-// What `lockctl top` shows.
+// Tests the output of `lockctl top`.
 #include "tools/lockctl/view/top_view.h"
 
 #include <gmock/gmock.h>
@@ -74,7 +74,7 @@ TEST(TopView, TwoMeasurementsMakeRates) {
   EXPECT_EQ(node["entries_per_s"], 1'000);
   EXPECT_EQ(node["cpu_percent"], 25);
   EXPECT_THAT(ToText(view), HasSubstr("demo: 0 sessions, 0 locks, 0 waiters; node 1 leads\n"));
-  EXPECT_THAT(ToText(view), HasSubstr("nobody waits for a lock\n"));
+  EXPECT_THAT(ToText(view), HasSubstr("no lock has waiters\n"));
 }
 
 TEST(TopView, ANodeThatHasJustAnsweredHasNoRates) {

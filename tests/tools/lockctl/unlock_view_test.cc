@@ -1,4 +1,4 @@
-// Which hold an operator means, and what is said when it is ended.
+// Tests which hold `lockctl unlock` chooses, and what it prints.
 #include "tools/lockctl/view/unlock_view.h"
 
 #include <gmock/gmock.h>
@@ -48,7 +48,7 @@ TEST(ChooseHold, SaysWhatThereIsInstead) {
   EXPECT_EQ(several.exit_status, 4);
 }
 
-// Without a token the cluster would end whatever is there when the request comes.
+// Without a token, the cluster would revoke whichever hold exists when the request arrives.
 TEST(ChooseHold, RefusesWhatIsOnlyReserved) {
   LockRecord lock = HeldWith({7});
   lock.holders[0].is_reserved = true;
@@ -64,7 +64,7 @@ TEST(ChooseHold, RefusesWhatIsOnlyReserved) {
               HasSubstr(": reserved (web-7), token 8 ("));
 }
 
-// Reservations have no token that could be named.
+// A reservation has no token to identify it.
 TEST(ChooseHold, PointsToTheSessionsWhenAllHoldsAreOnlyReserved) {
   LockRecord lock = HeldWith({7, 8});
   for (HoldRecord& hold : lock.holders) {
@@ -93,18 +93,18 @@ TEST(UnlockView, SaysWhoseItWasAndWhenItIsFree) {
                     .record = {.status = UnlockStatus::kRevoked, .free_in_ms = 10'050}};
   EXPECT_EQ(ToText(unlocked),
             "a was held by web-7 since 2023-11-14T22:13:20.123Z with token 7\n"
-            "It is free as soon as its owner has confirmed the loss, and in 11s at the latest.\n");
+            "The lock is released when its owner confirms the loss, or in 11s at the latest.\n");
   EXPECT_EQ(ToJson(unlocked).dump(),
             R"({"lock_id":"a","result":"revoked","token":"7","session_id":"107",)"
             R"("owner_id":"web-7","free_in_ms":10050,"lock_id_text":"a",)"
             R"("owner_id_text":"web-7"})");
   unlocked.record = {.status = UnlockStatus::kFreed};
-  EXPECT_THAT(ToText(unlocked), HasSubstr("free now"));
+  EXPECT_THAT(ToText(unlocked), HasSubstr("now free"));
   unlocked.hold.is_closed = true;
   EXPECT_THAT(ToText(unlocked), HasSubstr("was delayed until"));
 }
 
-// The answer to the first request may be lost, and the second one finds nothing to end.
+// If the first reply is lost, the retry finds no hold to revoke.
 TEST(UnlockView, DoesNotSayThatNothingWasUnlockedWhenTheHoldIsOver) {
   Unlocked refused{.lock_id = "a",
                    .token = FencingToken(7),
@@ -113,7 +113,7 @@ TEST(UnlockView, DoesNotSayThatNothingWasUnlockedWhenTheHoldIsOver) {
   EXPECT_EQ(Refusal(refused),
             "a is not held with token 7, perhaps because this request has ended the hold");
   refused.record.status = UnlockStatus::kTooMany;
-  EXPECT_THAT(Refusal(refused), HasSubstr("nothing was unlocked: too many"));
+  EXPECT_THAT(Refusal(refused), HasSubstr("nothing was unlocked: this session has too many"));
 }
 
 TEST(UnlockView, SaysWhenASessionEnds) {
@@ -121,7 +121,8 @@ TEST(UnlockView, SaysWhenASessionEnds) {
                              {.status = EndSessionStatus::kRevoked, .ends_in_ms = 5'000}};
   EXPECT_THAT(ToText(revoked), HasSubstr("in 5s at the latest"));
   EXPECT_EQ(ToJson(revoked).dump(), R"({"session_id":"9","result":"revoked","ends_in_ms":5000})");
-  EXPECT_EQ(ToText(EndedSession{SessionId(9), {}}), "session 9 has ended, with all that it held\n");
+  EXPECT_EQ(ToText(EndedSession{SessionId(9), {}}),
+            "session 9 has ended, and its locks are released\n");
 }
 
 }  // namespace

@@ -8,37 +8,38 @@ namespace lockd::lockctl {
 namespace {
 
 constexpr char kElectAbout[] =
-    "Runs the command while this process is the leader. All that ask for the same name are "
+    "Runs a command while this process leads an election. All processes that use the same NAME are "
     "candidates, and one of them leads at a time.\n\n"
     "  lockctl elect db/primary --value 10.0.0.1:5432 -- ./primary.sh\n"
-    "  lockctl elect db/primary --again -- ./primary.sh    a candidate again after a loss\n"
-    "  lockctl observe db/primary                          who leads, on any machine\n\n"
-    "The command is run and stopped as `lockctl lock` does it, with the same variables in its "
-    "environment (lockctl help lock). When it ends by itself, lockctl ends, and the next candidate "
-    "leads.";
+    "  lockctl elect db/primary --again -- ./primary.sh   run again after a loss\n"
+    "  lockctl observe db/primary                         show the leader\n\n"
+    "The command starts and stops as it does under `lockctl lock`, and gets the same environment "
+    "variables. When the command exits, lockctl exits too, and the next candidate becomes the "
+    "leader.";
 
 }  // namespace
 
 CLI::App& ElectCommand::AddTo(CLI::App& lockctl, Arguments* arguments) {
   CLI::App& app = *lockctl.add_subcommand("elect", kElectAbout);
-  AddValue(app, "what all who observe the election see, such as the leader's address");
-  app.add_flag(
-      "--again", lock.again,
-      "after losing the leadership, become a candidate again and rerun the command when elected. "
-      "Unless --timeout is given, lockctl also waits for the cluster at the start; default: exit "
-      "with status 122");
-  AddHeldFlags(app, arguments, "the election: a lock's name");
+  AddValue(app, "text for observers of the election, such as the leader's address");
+  app.add_flag("--again", lock.again,
+               "after losing the leadership, become a candidate again instead of exiting with "
+               "status 122; without --timeout, also wait for the cluster at the start");
+  AddHeldFlags(app, arguments, "name of the election, which is a lock name");
   return app;
 }
 
 std::string ElectCommand::Complete(const std::optional<std::vector<std::string>>& program) {
   if (names.size() > 1) {
-    return absl::StrCat("NAME: ", names.size(),
-                        " names were given; allowed: 1; run an elect for each");
+    return absl::StrCat(
+        "NAME: ", names.size(),
+        " names were given; allowed: 1; run a separate lockctl elect for each name");
   }
   if (lock.again && lock.acquire.lock_delay.count() > 0) {
-    // To be a candidate again, lockctl gives back what it has lost, and the delay with it.
-    return "--lock-delay does not go with --again: let what runs lockctl start it again";
+    // Before it becomes a candidate again, lockctl releases the lost lock, which would cancel the
+    // lock-delay.
+    return "--lock-delay cannot be combined with --again; leave out --again, and let a supervisor "
+           "such as systemd restart lockctl";
   }
   const std::string wrong = TakeName(names.front(), 1, &lock.claims.emplace_back().name);
   return wrong.empty() ? TakeProgram(program) : absl::StrCat("NAME: ", wrong);

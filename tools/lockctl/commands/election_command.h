@@ -1,6 +1,6 @@
-// lockctl elect: a leader election is an exclusive lock with a value that all can read.
+// lockctl elect. An election is an exclusive lock whose value observers can read.
 //
-// Threading: as command.h says.
+// Threading: see command.h.
 #ifndef LOCKD_TOOLS_LOCKCTL_COMMANDS_ELECTION_COMMAND_H_
 #define LOCKD_TOOLS_LOCKCTL_COMMANDS_ELECTION_COMMAND_H_
 

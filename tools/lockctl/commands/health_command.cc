@@ -13,12 +13,15 @@ namespace lockd::lockctl {
 namespace {
 
 constexpr char kHealthAbout[] =
-    "Says in one line whether the cluster has a leader with a majority, and which nodes are "
+    "Reports in one line whether the cluster has a leader with a majority, and which voters are "
     "missing.\n\n"
-    "  lockctl health                              the cluster\n"
-    "  lockctl health --endpoint 10.0.0.2:7420     this one node: does it lead, or follow a "
-    "leader?";
-constexpr char kHealthStatuses[] = "Exit status: 0 healthy, 2 usage, 3 not healthy.";
+    "  lockctl health                            check the cluster\n"
+    "  lockctl health --endpoint 10.0.0.2:7420   check one node";
+constexpr char kHealthStatuses[] =
+    "Exit status:\n"
+    "  0  healthy\n"
+    "  2  usage error\n"
+    "  3  not healthy";
 
 }  // namespace
 
@@ -29,11 +32,14 @@ int HealthExitStatus(const cli::Health& health) {
 CLI::App& HealthCommand::AddTo(CLI::App& lockctl, Arguments* arguments) {
   CLI::App& app = *lockctl.add_subcommand("health", kHealthAbout);
   app.footer(kHealthStatuses);
-  cli::AddText(app, "--endpoint", "HOST:PORT", "ask about this one node",
+  cli::AddText(app, "--endpoint", "HOST:PORT",
+               "check only this node, which is healthy if it is the leader or follows one",
                [this](const std::string& text) -> std::string {
                  const absl::StatusOr<HostPort> parsed = ParseHostPort(text);
                  if (!parsed.ok()) return std::string(parsed.status().message());
-                 if (!parsed->is_dialable()) return EscapeName(text) + " cannot be dialled";
+                 if (!parsed->is_dialable())
+                   return EscapeName(text) +
+                          " cannot be dialled; give the client address of a node";
                  endpoint = text;
                  return "";
                });

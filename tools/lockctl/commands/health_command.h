@@ -1,6 +1,6 @@
-// lockctl health: whether the cluster, or one node, serves: one line, and an exit status.
+// lockctl health reports the health of the cluster or of one node, as one line and an exit status.
 //
-// Threading: as command.h says.
+// Threading: see command.h.
 #ifndef LOCKD_TOOLS_LOCKCTL_COMMANDS_HEALTH_COMMAND_H_
 #define LOCKD_TOOLS_LOCKCTL_COMMANDS_HEALTH_COMMAND_H_
 
@@ -15,7 +15,7 @@ struct HealthCommand : Command {
   CLI::App& AddTo(CLI::App& lockctl, Arguments* arguments) override;
   int Run(const Arguments& arguments) const override;
 
-  std::string endpoint;  // of the one node that is asked about; empty: the cluster
+  std::string endpoint;  // The node to check, or empty to check the cluster.
 };
 
 [[nodiscard]] int HealthExitStatus(const cli::Health& health);

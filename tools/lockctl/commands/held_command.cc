@@ -12,6 +12,9 @@
 namespace lockd::lockctl {
 namespace {
 
+constexpr char kTimingGroup[] = "Outages and time limits";
+constexpr char kMetadataGroup[] = "Metadata";
+
 std::string TakeText(const std::string& text, size_t bytes_max, std::string* taken) {
   if (text.size() > bytes_max) {
     return absl::StrCat("is ", text.size(), " bytes long; allowed: 0..", bytes_max);
@@ -38,7 +41,7 @@ void HeldCommand::AddHeldFlags(CLI::App& app, Arguments* arguments, const std::s
   app.footer(kHeldStatuses);
   app.add_option("NAME", names, name_help)->required();
   cli::AddText(app, "--command,-c", "COMMAND",
-               "run this line with $SHELL -c (or /bin/sh -c), instead of a command after --",
+               "run this line with $SHELL -c (or /bin/sh -c) instead of a command after --",
                [this](const std::string& text) {
                  shell_line_ = text;
                  return "";
@@ -52,27 +55,27 @@ void HeldCommand::AddHeldFlags(CLI::App& app, Arguments* arguments, const std::s
                "print nothing while waiting, or if the lock is busy; errors are still printed")
       ->excludes(verbose);
   cli::AddText(app, "--owner", "TEXT",
-               absl::StrCat("a human-readable name of the holder, at most ", kOwnerIdBytesMax,
+               absl::StrCat("human-readable name of the holder, at most ", kOwnerIdBytesMax,
                             " bytes; default: host name and process id"),
                [this](const std::string& text) {
                  return TakeText(text, kOwnerIdBytesMax, &lock.session.owner_id);
-               });
+               })
+      ->group(kMetadataGroup);
   AddCommonFlags(app, arguments, "print the grant as one line of JSON on stderr");
 }
 
 void HeldCommand::AddWaitFlags(CLI::App& app) {
-  CLI::Option* const wait = cli::AddDuration(
-      app, "--wait,-w", &lock.acquire.wait,
-      {.max_ms = kYearMs, .zero_allowed = true, .seconds_allowed = true},
-      "how long to wait for the lock; a number without a unit, such as 0.5, means seconds. Unless "
-      "--timeout is given, lockctl also keeps trying to reach the cluster for this long; default: "
-      "no limit");
+  CLI::Option* const wait =
+      cli::AddDuration(app, "--wait,-w", &lock.acquire.wait,
+                       {.max_ms = kYearMs, .zero_allowed = true, .seconds_allowed = true},
+                       "how long to wait for the lock and, without --timeout, for the cluster; a "
+                       "plain number means seconds; default: no limit");
   const auto do_not_wait = [this] { lock.acquire.wait = kTry; };
   app.add_flag_callback("--try", do_not_wait, "fail at once if the lock is busy")->excludes(wait);
   // Callbacks run in the order in which their options were added.
   app.add_flag_callback("-n,--nonblock,--nb", do_not_wait, "like --try, but overrides --wait");
   cli::AddText(app, "--conflict-exit-code,-E", "N",
-               "the exit status if the lock is busy (--try, --wait); default 124 (0..255)",
+               "exit status if the lock is busy (--try, --wait); default 124 (0..255)",
                [this](const std::string& text) -> std::string {
                  int status = 0;
                  if (!absl::SimpleAtoi(text, &status) || status < 0 || status > 255) {
@@ -86,36 +89,39 @@ void HeldCommand::AddWaitFlags(CLI::App& app) {
 
 void HeldCommand::AddHoldFlags(CLI::App& app) {
   cli::AddDuration(app, "--ttl", &lock.session.ttl, {1'000, kSessionTimeMax.count()},
-                   "the cluster frees the lock this long after the last keep-alive. The smaller of "
-                   "--ttl and --grace decides how long an outage may last; default 10s")
-      ->each([this](const std::string&) { lock.has_ttl = true; });
+                   "how long the lock survives without a keep-alive; default 10s")
+      ->each([this](const std::string&) { lock.has_ttl = true; })
+      ->group(kTimingGroup);
   cli::AddDuration(app, "--grace", &lock.session.grace, {3'000, kSessionTimeMax.count(), true},
-                   "the cluster frees the lock this long after the connection has closed, for "
-                   "example because lockctl has died; 0s leaves that to --ttl; default 5s")
-      ->each([this](const std::string&) { lock.has_grace = true; });
-  cli::AddDuration(
-      app, "--max-hold", &lock.acquire.max_hold, {1, kYearMs, true},
-      "hold the lock for at most this long. The command gets KILL just before the "
-      "end, and TERM --kill-after before that. If that flag is absent or does not fit, TERM "
-      "also comes just before the end; default 0s: no limit");
+                   "how long the lock survives after the connection closes, where 0s leaves it to "
+                   "--ttl; default 5s")
+      ->each([this](const std::string&) { lock.has_grace = true; })
+      ->group(kTimingGroup);
+  cli::AddDuration(app, "--max-hold", &lock.acquire.max_hold, {1, kYearMs, true},
+                   "longest time to hold the lock; the command gets KILL just before the end, and "
+                   "TERM --kill-after earlier; default 0s: no limit")
+      ->group(kTimingGroup);
   cli::AddDuration(app, "--lock-delay", &lock.acquire.lock_delay, {1, kClosedMsMax, true},
-                   "if the lock is lost, delay the next grant by this long, so that late writes "
-                   "arrive first; default 0s");
-  cli::AddDuration(
-      app, "--kill-after", &lock.kill_after, {1, kDayMs},
-      "send KILL to the command's process group this long after TERM, or after another signal has "
-      "ended the command; default: only when the lock is in danger");
+                   "how long to delay the next grant if the lock is lost, so that late writes "
+                   "arrive first; default 0s")
+      ->group(kTimingGroup);
+  cli::AddDuration(app, "--kill-after", &lock.kill_after, {1, kDayMs},
+                   "time from TERM, or another signal that ended the command, until its process "
+                   "group gets KILL; default: KILL only to protect the lock")
+      ->group(kTimingGroup);
 }
 
 void HeldCommand::AddValue(CLI::App& app, const std::string& help) {
   cli::AddText(
       app, "--value", "TEXT", absl::StrCat(help, "; at most ", kValueBytesMax, " bytes"),
-      [this](const std::string& text) { return TakeText(text, kValueBytesMax, &lock.value); });
+      [this](const std::string& text) { return TakeText(text, kValueBytesMax, &lock.value); })
+      ->group(kMetadataGroup);
 }
 
 std::string HeldCommand::TakeProgram(const std::optional<std::vector<std::string>>& program) {
   if (shell_line_.has_value()) {
-    if (program.has_value()) return "-c does not go with a command after --; give only one of them";
+    if (program.has_value())
+      return "-c cannot be combined with a command after --; give only one of them";
     lock.command = ForUserShell(*shell_line_);
   }
   if (program.has_value()) lock.command = ForProgramOrShell(*program);

@@ -1,6 +1,6 @@
-// What `lock` and `elect` have in common: they run a program while they hold locks.
+// HeldCommand is the base of `lock` and `elect`, which both run a program while they hold locks.
 //
-// Threading: as command.h says.
+// Threading: see command.h.
 #ifndef LOCKD_TOOLS_LOCKCTL_COMMANDS_HELD_COMMAND_H_
 #define LOCKD_TOOLS_LOCKCTL_COMMANDS_HELD_COMMAND_H_
 
@@ -20,13 +20,14 @@ struct HeldCommand : Command {
   int Run(const Arguments& arguments) const override { return RunLock(arguments, lock); }
 
   LockArguments lock;
-  std::vector<std::string> names;  // as typed
+  std::vector<std::string> names;  // The NAME arguments, still escaped.
 
  protected:
-  // NAME, the flags of the wait, the session and the hold, and the common ones.
+  // Adds the NAME argument and all flags that `lock` and `elect` share.
   void AddHeldFlags(CLI::App& app, Arguments* arguments, const std::string& name_help);
   void AddValue(CLI::App& app, const std::string& help);
-  // What to run. Returns what is wrong with it, or nothing.
+  // Sets `lock.command` from `program` or from -c. Returns an error message, or an empty string on
+  // success.
   std::string TakeProgram(const std::optional<std::vector<std::string>>& program);
 
  private:
@@ -36,7 +37,7 @@ struct HeldCommand : Command {
   std::optional<std::string> shell_line_;  // -c
 };
 
-// The exit statuses of both, for their help.
+// The part of the help that lists the exit statuses of `lock` and `elect`.
 extern const char kHeldStatuses[];
 
 }  // namespace lockd::lockctl

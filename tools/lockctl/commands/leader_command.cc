@@ -30,14 +30,13 @@ int TransferExitStatus(TransferStatus status) {
 // ---- transfer-leadership
 
 CLI::App& TransferCommand::AddTo(CLI::App& lockctl, Arguments* arguments) {
-  CLI::App& app =
-      *lockctl.add_subcommand("transfer-leadership",
-                              "Moves the leadership to another node, without a failed request. The "
-                              "exit status is 0 when it leads, 1 when\n"
-                              "the cluster has no such node, 4 when it did not take over; then the "
-                              "old leader usually goes on.");
+  CLI::App& app = *lockctl.add_subcommand(
+      "transfer-leadership",
+      "Makes another node the leader, without failing any client request.\n\n"
+      "The exit status is 0 once that node leads, 1 if the cluster has no such node, and 4 if the "
+      "node did not take over. In the last case, the old leader usually remains in place.");
   cli::AddCount(app, "--to,NODE", &to_node_id, 1, UINT64_MAX >> 1,
-                "the node that is to lead; default: the one that has most of the log");
+                "id of the new leader; default: the node with the most up-to-date log");
   AddCommonFlags(app, arguments);
   return app;
 }
@@ -60,10 +59,10 @@ int TransferCommand::Run(const Arguments& arguments) const {
 CLI::App& RaiseCommand::AddTo(CLI::App& lockctl, Arguments* arguments) {
   CLI::App& app = *lockctl.add_subcommand(
       "raise-feature-level",
-      "Ends an upgrade of the cluster: what is new in this version can be used. Older versions of "
-      "lockd\ncannot take part afterwards, also not to go back. Without this it happens by itself, "
-      "a day after\nthe last node was upgraded. The exit status is 4 when a node is older or "
-      "away.");
+      "Finishes an upgrade by enabling the features of the new version. Afterwards, older versions "
+      "of lockd cannot join the cluster, so you cannot roll back.\n\n"
+      "Without this command, the cluster raises its feature level one day after the last node was "
+      "upgraded. The exit status is 4 if a node is unreachable or still runs an older version.");
   AddCommonFlags(app, arguments);
   return app;
 }

@@ -1,6 +1,6 @@
-// lockctl transfer-leadership, raise-feature-level: what the leader is told to do.
+// lockctl transfer-leadership and lockctl raise-feature-level, which send a command to the leader.
 //
-// Threading: as command.h says.
+// Threading: see command.h.
 #ifndef LOCKD_TOOLS_LOCKCTL_COMMANDS_LEADER_COMMAND_H_
 #define LOCKD_TOOLS_LOCKCTL_COMMANDS_LEADER_COMMAND_H_
 
@@ -14,7 +14,7 @@ struct TransferCommand : Command {
   CLI::App& AddTo(CLI::App& lockctl, Arguments* arguments) override;
   int Run(const Arguments& arguments) const override;
 
-  uint64_t to_node_id = 0;  // 0: the node that has most of the log
+  uint64_t to_node_id = 0;  // If 0, the leader chooses the node with the most up-to-date log.
 };
 
 struct RaiseCommand : Command {

@@ -15,20 +15,19 @@ namespace lockd::lockctl {
 namespace {
 
 constexpr char kLockAbout[] =
-    "Acquires a lock, runs a command, and releases the lock when the command ends.\n\n"
+    "Acquires a lock, runs a command, and releases the lock when the command ends. The flags -n, "
+    "-w, -s, -x, -E and -c work as in flock(1).\n\n"
     "  lockctl lock report -- ./report.sh\n"
     "  lockctl lock report --try -- ./report.sh        fail if the lock is busy\n"
     "  lockctl lock report --wait 5m -- ./report.sh    wait at most 5 minutes\n"
     "  lockctl lock report -nq -E 0 -c 'dump | gzip'   for cron: skip silently\n"
     "  lockctl lock report --try --at-least 23h --until-done -- ./report.sh\n"
     "                                                  one success a day, on any host\n"
-    "  lockctl lock catalogue --shared -- ./read.sh    beside other readers\n"
+    "  lockctl lock catalogue --shared -- ./read.sh    allow other readers\n"
     "  lockctl lock pool --permits 1 --of 5 -- ./tool  at most 5 at once\n"
-    "  lockctl lock account/1 account/2 -- ./move.sh   both locks, or neither\n"
-    "  lockctl lock table/row --also intent-exclusive:table -- ./write.sh\n"
-    "  sudo lockctl lock report -- ./report.sh         sudo first, so that lockctl\n"
-    "                                                  can stop the command\n\n"
-    "The flags -n, -w, -s, -x, -E and -c work as in flock(1).\n\n"
+    "  lockctl lock account/1 account/2 -- ./move.sh   both locks, or neither";
+
+constexpr char kLockNotes[] =
     "The command runs in its own process group, with these environment variables:\n\n"
     "  LOCKD_TOKEN        the fencing token\n"
     "  LOCKD_FENCE_FLOOR  the lowest token among the holders at the time of the grant\n"
@@ -39,24 +38,24 @@ constexpr char kLockAbout[] =
     "                     disconnected, revoked, max_hold or unknown\n"
     "  LOCKD_SESSION      the session id\n"
     "  LOCKD_ACTOR        lets a nested lockctl warn about a deadlock\n\n"
-    "The resource that the command changes should reject a token that is lower than one it has "
-    "seen. With shared locks and permits, it should reject only tokens below the highest "
-    "LOCKD_FENCE_FLOOR it has seen.\n\n"
-    "lockctl forwards signals to the command. Signals that were ignored at the start (nohup) stay "
-    "ignored. At a terminal, Ctrl-Z stops the command and keeps the lock, and fg continues it. In "
-    "a systemd unit, set KillMode=mixed, or the command gets TERM twice.\n\n"
-    "If the command was sent TERM, INT, QUIT or HUP (Ctrl-C counts), or if any signal killed it, "
-    "lockctl keeps the lock until the command's process group is empty. --kill-after limits that "
-    "wait. If the command exits without such a signal, the lock is released at once, even if it "
-    "leaves a daemon behind.\n\n"
+    "The protected resource should reject a token that is lower than one it has seen. With shared "
+    "locks and permits, it should reject only tokens below the highest LOCKD_FENCE_FLOOR it has "
+    "seen.\n\n"
     "If the cluster stops replying, lockctl stops the process group before another client can get "
     "the lock. The smaller of --ttl and --grace decides how long such an outage may last: the "
     "group gets TERM after at most half of that time, and KILL after at most three quarters. With "
     "the defaults, TERM comes after about 2 seconds. To survive longer outages, raise both flags, "
     "for example with --ttl 1m --grace 1m.\n\n"
-    "If lockctl itself dies, the process group is killed. Processes that have left the group keep "
-    "running, and a stopped lockctl (SIGSTOP) cannot stop anything. In these cases only the "
-    "fencing token protects the resource.";
+    "The lock does not store the limit given by --of. Each request is checked against its own "
+    "limit, so a client with a larger one can exceed a smaller one. Give all clients of a lock the "
+    "same --of.\n\n"
+    "lockctl forwards signals to the command, except those that were ignored at the start (nohup). "
+    "After a terminating signal, it keeps the lock until the process group is empty. Ctrl-Z "
+    "suspends the command and keeps the lock. In a systemd unit, set KillMode=mixed, or the "
+    "command gets TERM twice. For more, see /usr/share/doc/lockd/docs/lockctl.md.\n\n";
+
+constexpr char kModeGroup[] = "Modes and permits";
+constexpr char kPeriodGroup[] = "Periodic jobs";
 
 // Permits have flags of their own.
 bool IsChosenByName(const LockModeRow& row) {
@@ -77,7 +76,7 @@ std::string TakeMode(const std::string& text, LockMode* taken) {
     *taken = row.mode;
     return "";
   }
-  return absl::StrCat("\"", EscapeName(text), "\" is no mode; allowed: ", AllowedModes(),
+  return absl::StrCat("\"", EscapeName(text), "\" is not a mode; allowed: ", AllowedModes(),
                       "; for permits write --permits N --of M");
 }
 
@@ -96,7 +95,7 @@ std::string TakeAlso(const std::string& text, Claim* claim) {
 std::string WhyNotTogether(const std::vector<Claim>& claims) {
   if (claims.size() > kNamesMax) {
     return absl::StrCat("NAME: ", claims.size(), " names were given; allowed: 1..", kNamesMax,
-                        "; take one name that stands for several");
+                        "; use one lock that covers several resources");
   }
   std::set<std::string> names;
   size_t bytes = 0;
@@ -107,8 +106,8 @@ std::string WhyNotTogether(const std::vector<Claim>& claims) {
                         " was given twice; give each lock once, with the stronger mode");
   }
   if (bytes <= kNamesBytesMax) return "";
-  return absl::StrCat("NAME: the names have ", bytes, " bytes together; allowed: 1..",
-                      kNamesBytesMax, "; take shorter names, or fewer");
+  return absl::StrCat("NAME: the names have ", bytes, " bytes in total; allowed: 1..",
+                      kNamesBytesMax, "; use shorter or fewer names");
 }
 
 }  // namespace
@@ -116,44 +115,47 @@ std::string WhyNotTogether(const std::vector<Claim>& claims) {
 CLI::App& LockCommand::AddTo(CLI::App& lockctl, Arguments* arguments) {
   CLI::App& app = *lockctl.add_subcommand("lock", kLockAbout);
   cli::AddText(app, "--mode", "MODE",
-               absl::StrCat("exclusive (the default) allows no other holder. shared allows other "
-                            "readers. update allows readers, but no second updater. All modes: ",
-                            AllowedModes()),
+               absl::StrCat("lock mode, by default exclusive; one of ", AllowedModes()),
                [this](const std::string& text) {
                  LockMode taken = LockMode::kExclusive;
                  std::string wrong = TakeMode(text, &taken);
                  if (wrong.empty()) mode = taken;
                  return wrong;
-               });
+               })
+      ->group(kModeGroup);
   // As in flock, the last of these two flags counts.
   app.add_flag_callback(
-         "--shared,-s", [this] { mode_flag = LockMode::kShared; }, "the same as --mode shared")
+         "--shared,-s", [this] { mode_flag = LockMode::kShared; },
+         "take a read lock, which allows other readers (--mode shared)")
       ->trigger_on_parse();
   app.add_flag_callback(
          "--exclusive,-x,-e", [this] { mode_flag = LockMode::kExclusive; },
-         "the same as --mode exclusive")
+         "allow no other holder, which is the default (--mode exclusive)")
       ->trigger_on_parse();
-  app.add_option("--also", also, "one more lock, in a mode of its own; may be given several times")
+  app.add_option("--also", also, "also acquire this lock, in its own mode; may be repeated")
       ->type_name("MODE:NAME")
-      ->allow_extra_args(false);
+      ->allow_extra_args(false)
+      ->group(kModeGroup);
   cli::AddCount(app, "--permits", &permits, 1, kPermitsMax,
-                "take this many of the permits that the lock has, instead of all of it");
+                "use the lock as a semaphore, and take N permits")
+      ->group(kModeGroup);
   cli::AddCount(app, "--of", &of, 1, kPermitsMax,
-                "the limit for this request: it is granted when its permits and those in use add "
-                "up to at most N. The lock stores no limit, so clients with a larger N can exceed "
-                "a smaller one; give all clients the same N");
-  cli::AddDuration(
-      app, "--at-least", &lock.acquire.at_least, {1, kAtLeastMsMax, true},
-      "nobody else gets the lock before this long after the grant, even if the command "
-      "ends earlier; default 0s");
+                "grant the request only if at most N permits are then in use")
+      ->group(kModeGroup);
+  cli::AddDuration(app, "--at-least", &lock.acquire.at_least, {1, kAtLeastMsMax, true},
+                   "keep other clients out for this long after the grant, even if the command ends "
+                   "earlier; default 0s")
+      ->group(kPeriodGroup);
   app.add_flag("--until-done", lock.until_done,
-               "apply --at-least only if the command exits with status 0 and was not interrupted, "
-               "so that the next attempt repeats a job that failed or whose host died. All clients "
-               "of the lock need this flag. They wait by polling, in no fixed order");
-  AddValue(app,
-           "what all who read the lock see (lockctl get); of several locks, the last one in "
-           "byte order shows it");
-  AddHeldFlags(app, arguments, "the lock; of several, all are taken at the same moment, or none");
+               "apply --at-least only if the command succeeds, so that a failed job is retried; "
+               "all clients of the lock need this flag")
+      ->group(kPeriodGroup);
+  AddValue(
+      app,
+      "text that lockctl get shows with the lock (with several locks, the last in byte order)");
+  AddHeldFlags(app, arguments,
+               "name of the lock; several locks are acquired together or not at all");
+  app.footer(absl::StrCat(kLockNotes, kHeldStatuses));
   return app;
 }
 
@@ -161,24 +163,26 @@ std::string LockCommand::CompleteMode(Claim* pattern) const {
   const std::string flag =
       mode_flag.has_value() ? absl::StrCat("--", std::string(ToString(*mode_flag))) : "--mode";
   if (mode_flag.has_value() && mode.has_value() && *mode != *mode_flag) {
-    return absl::StrCat(flag, " does not go with --mode ", std::string(ToString(*mode)),
+    return absl::StrCat(flag, " cannot be combined with --mode ", std::string(ToString(*mode)),
                         "; write only one of them");
   }
   pattern->mode = mode_flag.value_or(mode.value_or(LockMode::kExclusive));
   if (permits == 0 && of == 0) return "";
   if (mode_flag.has_value() || mode.has_value()) {
-    return absl::StrCat(permits != 0 ? "--permits" : "--of", " does not go with ", flag,
+    return absl::StrCat(permits != 0 ? "--permits" : "--of", " cannot be combined with ", flag,
                         ": permits are a mode; leave out ", flag);
   }
   if (of == 0) {
     return absl::StrCat("--permits ", permits,
-                        " needs --of M, how many there are; allowed: ", permits, "..", kPermitsMax);
+                        " needs --of M, the total number of permits; allowed: ", permits, "..",
+                        kPermitsMax);
   }
   if (permits == 0) {
-    return absl::StrCat("--of ", of, " needs --permits N, how many to take; allowed: 1..", of);
+    return absl::StrCat("--of ", of,
+                        " needs --permits N, the number of permits to take; allowed: 1..", of);
   }
   if (permits > of) {
-    return absl::StrCat("--permits ", permits, " is more than there are; allowed with --of ", of,
+    return absl::StrCat("--permits ", permits, " exceeds the total; allowed with --of ", of,
                         ": 1..", of);
   }
   pattern->mode = LockMode::kPermits;

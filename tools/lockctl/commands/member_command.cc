@@ -20,36 +20,30 @@ namespace lockd::lockctl {
 namespace {
 
 constexpr char kMemberAbout[] =
-    "Shows and changes who belongs to the cluster, one change at a time, while it works.\n\n"
-    "  lockctl member list                    who is a member, and in which role\n"
-    "  lockctl member add --peer HOST:PORT    a new node; prints the line that starts it\n"
-    "  lockctl member remove NODE             permanently: node ids are never used twice\n"
-    "  lockctl member promote NODE            a learner becomes a voter at once\n"
-    "  lockctl member update NODE --peer HOST:PORT    it was moved, and the others cannot find it"
-    "\n\n"
-    "A new member is a learner: it receives the log and has no vote. It becomes a voter once it is "
-    "up and has\n"
-    "the log. If the leader is removed, it first hands its leadership over. The lockd of a removed "
-    "node ends\n"
-    "with status 17. To replace a node: add the new one, wait until the list shows it as a voter, "
-    "remove the old\n"
-    "one. A node that has lost its data directory cannot come back under its id: remove it, add "
-    "its address\n"
-    "again, and start it under the new id. Tell programs the new endpoints before the last old one "
-    "is gone.";
+    "Lists and changes the members of a running cluster, one change at a time.\n\n"
+    "  lockctl member list\n"
+    "  lockctl member add --peer 10.0.0.4:7421\n"
+    "  lockctl member remove 2\n\n"
+    "To replace a node, add the new one, wait until the list shows it as a voter, and remove the "
+    "old one. A node that has lost its data directory cannot return under its old id: remove it, "
+    "and add its address again. See /usr/share/doc/lockd/docs/operations/members.md.";
 constexpr char kMemberStatuses[] =
-    "Exit status: 0 done, also if it was so before; 1 no such member; 2 usage; 3 cluster "
-    "unavailable: the change\n"
-    "may have been made, look at the list or ask again; 4 refused, stderr says why and what to do.";
+    "Exit status:\n"
+    "  0  success, or the change was already made\n"
+    "  1  no such member\n"
+    "  2  usage error\n"
+    "  3  the cluster is unavailable; the change may have been made, so check the\n"
+    "     list or repeat the command\n"
+    "  4  the change was refused; stderr has the reason";
 
 // An address under which other nodes are to reach a member. Returns what is wrong with it.
 std::string TakePeerAddress(const std::string& text, std::string* address) {
   const absl::StatusOr<HostPort> parsed = ParseHostPort(text);
   if (!parsed.ok()) return std::string(parsed.status().message());
   if (!parsed->is_dialable()) {
-    return absl::StrCat(EscapeName(text),
-                        " cannot be dialled; give the address under which the other nodes reach "
-                        "it");
+    return absl::StrCat(
+        EscapeName(text),
+        " cannot be dialled; give an address at which the other nodes can reach this node");
   }
   *address = parsed->ToString();
   return "";
@@ -75,7 +69,7 @@ int ListMembers(const Arguments& arguments) {
   if (!one_cluster.ok()) return Report(arguments, one_cluster);
   const NodeStatus* const best = cli::BestInformed(reports);
   if (best == nullptr) {
-    std::cerr << "lockctl: no node of the cluster answers\n";
+    std::cerr << "lockctl: no node of the cluster responds; check --endpoints or LOCKD_ENDPOINTS\n";
     return kExitUnavailable;
   }
   Print(arguments, MemberList{*best});
@@ -106,34 +100,37 @@ CLI::App& MemberCommand::AddTo(CLI::App& lockctl, Arguments* arguments) {
                               const std::string& about) -> CLI::App& {
     return *app.add_subcommand(name, about)->callback([this, meant] { action = meant; });
   };
-  CLI::App& add = subcommand("add", MemberAction::kAdd,
-                             "Adds a member and prints the line that starts it. With the "
-                             "address of a member that was added before, it\n"
-                             "prints that line again.");
+  CLI::App& add = subcommand(
+      "add", MemberAction::kAdd,
+      "Adds a member, and prints the command that starts it.\n\n"
+      "The new member is a learner, which receives the log but does not vote. It becomes a voter "
+      "when it has caught up. If the address was already added, the command is printed again.");
   const auto take_peer = [this](const std::string& text) {
     return TakePeerAddress(text, &peer_address);
   };
-  cli::AddText(add, "--peer,PEER", "HOST:PORT",
-               "where the other nodes will reach it (its peer port)", take_peer)
+  cli::AddText(add, "--peer,PEER", "HOST:PORT", "peer address of the new node", take_peer)
       ->required();
   cli::AddCount(add, "--node-id", &node_id, 1, kNodeIdMax,
-                "its number, one that was never used; default: the next free one");
+                "id of the new node, which must never have been used; default: the next free id");
   CLI::App& remove = subcommand("remove", MemberAction::kRemove,
-                                "Removes a node permanently. Its lockd ends by itself.");
+                                "Removes a member permanently.\n\n"
+                                "Its lockd exits with status 17, and its id is never used again. "
+                                "If the member is the leader, it first transfers the leadership.");
   CLI::App& promote = subcommand("promote", MemberAction::kPromote,
-                                 "Makes a learner a voter now, instead of when it has caught up.");
+                                 "Makes a learner a voter before it has caught up.");
   CLI::App& update = subcommand("update", MemberAction::kUpdate,
-                                "Tells the cluster where a member is now. A member that was moved "
-                                "says so itself; this is for "
-                                "one that nobody reaches.");
+                                "Changes the peer address of a member.\n\n"
+                                "A node that has moved normally announces its new address. Use "
+                                "this command if the other nodes cannot find it.");
   for (CLI::App* sub : {&remove, &promote, &update}) {
-    cli::AddCount(*sub, "NODE", &node_id, 1, kNodeIdMax, "the member's number")->required();
+    cli::AddCount(*sub, "NODE", &node_id, 1, kNodeIdMax, "id of the member")->required();
   }
-  cli::AddText(update, "--peer,PEER", "HOST:PORT",
-               "where the other nodes reach it now (its peer port)", take_peer)
+  cli::AddText(update, "--peer,PEER", "HOST:PORT", "new peer address of the member", take_peer)
       ->required();
-  CLI::App& list = subcommand("list", std::nullopt,
-                              "Lists the members, as the leader knows them if it answers.");
+  CLI::App& list = subcommand(
+      "list", std::nullopt,
+      "Lists the members and their roles.\n\n"
+      "The list comes from the leader, or from the most up-to-date node if no leader replies.");
   for (CLI::App* sub : {&app, &add, &remove, &promote, &update, &list})
     AddCommonFlags(*sub, arguments);
   return app;

@@ -27,15 +27,15 @@ namespace lockd::lockctl {
 namespace {
 
 constexpr char kPolicyAbout[] =
-    "Shows and changes who may do what. A policy needs TLS on all nodes.\n\n"
+    "Shows, changes and tests the access policy (ACL). A policy requires TLS on all nodes.\n\n"
     "  lockctl policy set policy.toml\n"
     "  lockctl policy check billing-1 lock billing/42\n\n"
-    "A principal is the name in a client's certificate, or that of its token. What no rule allows "
-    "is denied. A policy is a TOML file:\n\n"
+    "A principal is the name in a client's certificate, or the name that the policy gives to its "
+    "access token. A request is denied unless a rule allows it. A policy is a TOML file:\n\n"
     "  [[rule]]\n"
     "  who = [\"admin\"]\n"
     "  may = [\"lock\", \"watch\", \"read\", \"unlock\", \"members\", \"snapshot\", \"policy\"]\n"
-    "  names = [\"\"]            # prefixes; \"\" is all\n\n"
+    "  names = [\"\"]            # prefixes; \"\" matches all names\n\n"
     "  [[rule]]\n"
     "  who = [\"billing-*\"]\n"
     "  may = [\"lock\", \"read\"]\n"
@@ -45,9 +45,11 @@ constexpr char kPolicyAbout[] =
     "  locks = 1000            # for each principal; also sessions, waiters\n\n"
     "If you are locked out, restart one node with lockd --policy-override FILE.";
 constexpr char kPolicyStatuses[] =
-    "Exit status: 0 done, or check: allowed; 2 usage, or a mistake in the file; 3 cluster "
-    "unavailable: the change "
-    "may have been made; 4 refused, or check: denied.";
+    "Exit status:\n"
+    "  0  success; for check, the request is allowed\n"
+    "  2  usage error, or an error in the file\n"
+    "  3  the cluster is unavailable; the change may have been made\n"
+    "  4  the change was refused; for check, the request is denied";
 
 Json TextsToJson(const std::vector<std::string>& texts) {
   Json list = Json::array();
@@ -55,7 +57,7 @@ Json TextsToJson(const std::vector<std::string>& texts) {
   return list;
 }
 
-// With the keys of the file.
+// Returns the policy as JSON, with the same keys as the TOML file.
 Json PolicyToJson(const Policy& policy) {
   Json json = {{"rule", Json::array()}, {"quota", Json::array()}, {"token", Json::array()}};
   for (const Policy::Rule& rule : policy.rules) {
@@ -82,7 +84,7 @@ int ShowPolicy(const Arguments& arguments, const Policy& policy, const std::stri
   if (arguments.json) {
     std::cout << PolicyToJson(policy).dump() << '\n';
   } else {
-    std::cout << (policy == Policy{} ? "# no policy: everybody may do everything\n" : text);
+    std::cout << (policy == Policy{} ? "# no policy: all requests are allowed\n" : text);
   }
   return kExitOk;
 }
@@ -151,8 +153,8 @@ int MakeToken(const Arguments& arguments, const std::string& principal, const st
   if (fd >= 0) close(fd);
   if (is_written) return ShowPolicy(arguments, addition, "\n" + FormatPolicy(addition));
   if (fd >= 0) unlink(path.c_str());
-  return ReportPolicyError(
-      absl::StrCat("the token cannot be written to a new file ", path, ": ", std::strerror(error)));
+  return ReportPolicyError(absl::StrCat("cannot write the access token to the new file ", path,
+                                        ": ", std::strerror(error)));
 }
 
 }  // namespace
@@ -176,33 +178,43 @@ CLI::App& PolicyCommand::AddTo(CLI::App& lockctl, Arguments* arguments) {
     return TakeName(text, 1, &principal);
   };
 
-  add(Action::kGet, "get", "Prints the policy as a file for `set`. Comments are not kept.");
-  CLI::App& set = add(
-      Action::kSet, "set",
-      "Replaces the policy. Refused if you could not set the next one. Locks that are held stay.");
-  cli::AddText(set, "FILE", "FILE", "the policy; -: standard input", take_file)->required();
+  add(Action::kGet, "get", "Prints the policy as TOML, without its comments.");
+  CLI::App& set = add(Action::kSet, "set",
+                      "Replaces the policy.\n\n"
+                      "The cluster refuses a policy that would not let you change it again. Locks "
+                      "that are already held are not affected.");
+  cli::AddText(set, "FILE", "FILE", "policy file (TOML), or - for standard input", take_file)
+      ->required();
 
-  CLI::App& check = add(Action::kCheck, "check", "Says whether a principal may do something.");
-  cli::AddText(check, "PRINCIPAL", "TEXT", "who; anonymous: a client without certificate and token",
-               take_principal)
+  CLI::App& check = add(Action::kCheck, "check", "Checks whether the policy allows a request.");
+  cli::AddText(
+      check, "PRINCIPAL", "TEXT",
+      "principal to check, or anonymous for a client without a certificate or an access token",
+      take_principal)
       ->required();
   const std::string verbs = absl::StrJoin(kVerbNames, ", ");
-  cli::AddText(check, "VERB", "TEXT", verbs, [this, verbs](const std::string& text) {
+  cli::AddText(check, "VERB", "TEXT", "one of " + verbs, [this, verbs](const std::string& text) {
     const std::optional<Verb> found = FindVerb(text);
     if (found) verb = *found;
     return found ? "" : absl::StrCat("\"", EscapeName(text), "\" is not one of ", verbs);
   })->required();
-  cli::AddText(check, "NAME", "TEXT", "the lock; without it: all locks",
+  cli::AddText(check, "NAME", "TEXT", "name of the lock; default: all names",
                [this](const std::string& text) { return TakeName(text, 0, &name); });
-  cli::AddText(check, "--file", "FILE", "goes by this file, and asks no node", take_file);
+  cli::AddText(check, "--file", "FILE", "check this policy file instead of the cluster's policy",
+               take_file);
 
-  add(Action::kRemove, "remove", "Removes the policy: everybody may do everything again.");
+  add(Action::kRemove, "remove", "Removes the policy, which allows all requests again.");
   CLI::App& token = add(Action::kToken, "token",
-                        "Writes a new secret to a file, and prints the lines that a policy needs "
-                        "for it. Asks no node.\n\n"
+                        "Creates an access token.\n\n"
+                        "Writes the token to a new file, and prints the lines to add to the "
+                        "policy. The cluster is not contacted.\n\n"
                         "  lockctl policy token cron cron.token >> policy.toml");
-  cli::AddText(token, "PRINCIPAL", "TEXT", "who shows the secret", take_principal)->required();
-  cli::AddText(token, "FILE", "FILE", "a new file, for --token-file", take_file)->required();
+  cli::AddText(token, "PRINCIPAL", "TEXT", "principal that the access token identifies",
+               take_principal)
+      ->required();
+  cli::AddText(token, "FILE", "FILE", "file to create, which clients pass to --token-file",
+               take_file)
+      ->required();
   return app;
 }
 

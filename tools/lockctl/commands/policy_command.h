@@ -1,6 +1,6 @@
-// lockctl policy get, set, check, remove, token: who may do what.
+// lockctl policy get, set, check, remove and token, which manage the access policy.
 //
-// Threading: as command.h says.
+// Threading: see command.h.
 #ifndef LOCKD_TOOLS_LOCKCTL_COMMANDS_POLICY_COMMAND_H_
 #define LOCKD_TOOLS_LOCKCTL_COMMANDS_POLICY_COMMAND_H_
 
@@ -19,9 +19,9 @@ struct PolicyCommand : Command {
   int Run(const Arguments& arguments) const override;
 
   Action action = Action::kGet;
-  std::string file;         // set, token; check: empty for the cluster's policy
-  std::string principal;    // check, token
-  Verb verb = Verb::kLock;  // check
+  std::string file;         // For set, token and check. If empty, check uses the cluster's policy.
+  std::string principal;    // For check and token.
+  Verb verb = Verb::kLock;  // For check.
   std::string name;
 };
 

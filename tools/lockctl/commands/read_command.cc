@@ -33,7 +33,7 @@ void AddReadFlags(CLI::App& app, Arguments* arguments) {
   AddCommonFlags(app, arguments);
   app.add_flag(
       "--stale", arguments->read.stale,
-      "show what the first node that answers has, and how old that is; default: ask the leader");
+      "read from the first node that replies instead of the leader, and show the age of the data");
 }
 
 template <typename Record>
@@ -61,13 +61,13 @@ int ShowMostContended(const Arguments& arguments) {
 CLI::App& GetCommand::AddTo(CLI::App& lockctl, Arguments* arguments) {
   CLI::App& app = *lockctl.add_subcommand(
       "get",
-      "Shows one lock: free or held, by whom, since when, with which token and value, and how many "
-      "wait. It is delayed when nobody has it, and nobody gets it for a time (lock --at-least, "
-      "--lock-delay). `previous` says how the last exclusive hold has ended, if it was not "
-      "released "
-      "and no later owner has tidied up since. With --json, `holders` has all who hold it; the "
-      "other keys describe the one that has held it longest.");
-  cli::AddText(app, "NAME", "TEXT", "the lock; a name that was never used is free",
+      "Shows the status of a lock, its holders with their fencing tokens and values, and the "
+      "number of waiters.\n\n"
+      "The status is free, held or delayed. A delayed lock has no holder, but cannot be acquired "
+      "yet because of --at-least or --lock-delay. If the last exclusive hold was lost instead of "
+      "released, `previous` shows the reason until a later holder has cleaned up.\n\n"
+      "With --json, `holders` lists all holders, and the other keys describe the oldest hold.");
+  cli::AddText(app, "NAME", "TEXT", "name of the lock; a name that was never used is free",
                [this](const std::string& text) { return TakeName(text, 1, &name); })
       ->required();
   AddReadFlags(app, arguments);
@@ -86,13 +86,12 @@ int GetCommand::Run(const Arguments& arguments) const {
 CLI::App& ExplainCommand::AddTo(CLI::App& lockctl, Arguments* arguments) {
   CLI::App& app = *lockctl.add_subcommand(
       "explain",
-      "Shows why requests wait for a lock: who holds it, and the first 100 that wait, in order, "
-      "each "
-      "with what it waits for. That is a holder that it cannot share the lock with, or an earlier "
-      "request that it may not pass. A holder that wants the lock in another mode stands first. "
-      "Below are the last 5 holds that have ended, and why, as far as the node remembers them.");
+      "Shows the holders of a lock and the first 100 requests in its queue, each with the holder "
+      "or the earlier request that blocks it. A holder that waits to convert its lock to another "
+      "mode is first in the queue.\n\n"
+      "The last table shows how the last 5 holds ended, if the node still has those events.");
   cli::AddText(app, "NAME", "TEXT",
-               "the lock; without it, the 20 locks for which most wait are listed",
+               "name of the lock; default: list the 20 locks with the most waiters",
                [this](const std::string& text) { return TakeName(text, 1, &name); });
   AddReadFlags(app, arguments);
   return app;
@@ -113,13 +112,12 @@ int ExplainCommand::Run(const Arguments& arguments) const {
 // ---- list
 
 CLI::App& ListCommand::AddTo(CLI::App& lockctl, Arguments* arguments) {
-  CLI::App& app = *lockctl.add_subcommand(
-      "list",
-      "Lists the held and the delayed locks, in order of name. The column STATUS tells them apart. "
-      "Of more than 10,000 locks each is shown as soon as "
-      "it "
-      "comes, in no order; --timeout is for a node that falls silent, not for the whole list.");
-  cli::AddText(app, "PREFIX", "TEXT", "only names that begin with this",
+  CLI::App& app =
+      *lockctl.add_subcommand("list",
+                              "Lists the held and delayed locks, sorted by name.\n\n"
+                              "A list of more than 10,000 locks is printed unsorted, as it "
+                              "arrives. --timeout applies to each reply, not to the whole list.");
+  cli::AddText(app, "PREFIX", "TEXT", "list only names with this prefix",
                [this](const std::string& text) { return TakeName(text, 0, &prefix); });
   AddReadFlags(app, arguments);
   return app;
@@ -138,8 +136,9 @@ int ListCommand::Run(const Arguments& arguments) const {
 CLI::App& SessionsCommand::AddTo(CLI::App& lockctl, Arguments* arguments) {
   CLI::App& app = *lockctl.add_subcommand(
       "sessions",
-      "Lists the sessions: one for each client process, with all that it holds. Of more than "
-      "10,000 sessions each is shown as soon as it comes, in no order.");
+      "Lists the sessions, each with its owner, its TTL and its numbers of holds and waiting "
+      "requests.\n\n"
+      "A list of more than 10,000 sessions is printed unsorted, as it arrives.");
   AddReadFlags(app, arguments);
   return app;
 }
@@ -157,12 +156,12 @@ int SessionsCommand::Run(const Arguments& arguments) const {
 CLI::App& StatusCommand::AddTo(CLI::App& lockctl, Arguments* arguments) {
   CLI::App& app = *lockctl.add_subcommand(
       "status",
-      "Asks each endpoint, and each other node of the cluster, how it is. Nodes that do not answer "
-      "are listed with the reason. Exit status: 3 when none answers, or, with --check, when the "
-      "cluster has no leader with a majority; 4 when they belong to several clusters.");
+      "Shows the state of each endpoint and of all other members of the cluster. A node that does "
+      "not reply is listed with the error.\n\n"
+      "The exit status is 3 if no node replies, and 4 if the nodes belong to different clusters.");
   app.add_flag("--check", check,
-               "say below the table whether the cluster has a leader with a majority, and who is "
-               "missing (with --json on stderr); the exit status is 3 when it has none");
+               "also print the result of lockctl health (with --json, on stderr), and exit with "
+               "status 3 if the cluster is not healthy");
   AddCommonFlags(app, arguments);
   return app;
 }
@@ -183,7 +182,8 @@ int StatusCommand::Run(const Arguments& arguments) const {
   if (!one_cluster.ok()) return Report(arguments, one_cluster);
   const bool has_answer =
       std::any_of(reports.begin(), reports.end(), [](const auto& r) { return r.status.ok(); });
-  if (!has_answer) std::cerr << "lockctl: no node of the cluster answers\n";
+  if (!has_answer)
+    std::cerr << "lockctl: no node of the cluster responds; check --endpoints or LOCKD_ENDPOINTS\n";
   return has_answer ? kExitOk : kExitUnavailable;
 }
 

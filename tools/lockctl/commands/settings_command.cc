@@ -21,23 +21,25 @@ namespace {
 using SettingsOrStatus = absl::StatusOr<std::vector<Setting>>;
 
 constexpr char kSettingsAbout[] =
-    "Shows and changes the limits that belong to the cluster, while it works.\n\n"
-    "  lockctl settings get                       all of them\n"
-    "  lockctl settings get sessions_max          one\n"
-    "  lockctl settings set sessions_max=300000   several change together\n\n"
-    "A limit below what there is ends nothing: it only refuses what is new. Times are in "
-    "milliseconds.";
+    "Shows and changes the limits of a running cluster.\n\n"
+    "  lockctl settings get                       show all settings\n"
+    "  lockctl settings get sessions_max          show one setting\n"
+    "  lockctl settings set sessions_max=300000   change a setting\n\n"
+    "Lowering a limit does not affect existing locks or sessions. Times are in milliseconds.";
 constexpr char kSettingsStatuses[] =
-    "Exit status: 0 done; 1 get: no such setting; 2 usage; 3 cluster unavailable: the change may "
-    "have been made; 4 refused, nothing was changed: stderr names the setting and the allowed "
-    "range.";
+    "Exit status:\n"
+    "  0  success\n"
+    "  1  no such setting (get)\n"
+    "  2  usage error\n"
+    "  3  the cluster is unavailable; the change may have been made\n"
+    "  4  refused, and nothing was changed; stderr has the allowed range";
 
-// Returns what is wrong with the text, or nothing.
+// Parses KEY=VALUE and appends it to `changes`. Returns an error message, or an empty string on
+// success.
 std::string TakeChange(const std::string& text, std::vector<Setting>* changes) {
   const size_t equals = text.find('=');
   if (equals == 0 || equals == std::string::npos) {
-    return absl::StrCat("\"", EscapeName(text),
-                        "\" is no change; write it as in sessions_max=300000");
+    return absl::StrCat("\"", EscapeName(text), "\" is not KEY=VALUE, as in sessions_max=300000");
   }
   const std::string value = text.substr(equals + 1);
   Setting change{.name = text.substr(0, equals)};
@@ -61,8 +63,8 @@ int PrintOne(const Arguments& arguments, const std::vector<Setting>& settings,
     names.push_back(setting.name);
   }
   const std::string nearest = NearestName(name, names);
-  std::cerr << "lockctl: there is no setting " << EscapeName(name)
-            << (nearest.empty() ? "; lockctl settings get shows all"
+  std::cerr << "lockctl: unknown setting " << EscapeName(name)
+            << (nearest.empty() ? "; lockctl settings get lists all settings"
                                 : absl::StrCat("; did you mean ", EscapeName(nearest), "?"))
             << '\n';
   return kExitNoSuch;
@@ -74,13 +76,14 @@ CLI::App& SettingsCommand::AddTo(CLI::App& lockctl, Arguments* arguments) {
   CLI::App& app = *lockctl.add_subcommand("settings", kSettingsAbout);
   app.footer(kSettingsStatuses);
   RequireSubcommand(app, "get or set");
-  CLI::App& get = *app.add_subcommand("get", "Shows the settings, as the leader has them.");
-  cli::AddText(get, "KEY", "TEXT", "only this one", [this](const std::string& text) {
-    name = text;
-    return "";
-  });
+  CLI::App& get = *app.add_subcommand("get", "Shows the settings.");
+  cli::AddText(get, "KEY", "TEXT", "name of the setting; default: all settings",
+               [this](const std::string& text) {
+                 name = text;
+                 return "";
+               });
   CLI::App& set = *app.add_subcommand(
-      "set", "Changes these settings together, and shows all as they are then.");
+      "set", "Changes one or more settings atomically, and shows all settings.");
   set.add_option_function<std::vector<std::string>>(
          "CHANGE",
          [this](const std::vector<std::string>& texts) {
@@ -90,7 +93,7 @@ CLI::App& SettingsCommand::AddTo(CLI::App& lockctl, Arguments* arguments) {
              if (!wrong.empty()) throw CLI::ValidationError("CHANGE", wrong);
            }
          },
-         "a setting and its new value")
+         "one or more changes, each written as KEY=VALUE")
       ->type_name("KEY=VALUE")
       ->required();
   for (CLI::App* sub : {&app, &get, &set}) AddCommonFlags(*sub, arguments);

@@ -1,6 +1,6 @@
-// lockctl settings get, set: the limits that belong to the cluster.
+// lockctl settings get and set, which show and change the limits of the cluster.
 //
-// Threading: as command.h says.
+// Threading: see command.h.
 #ifndef LOCKD_TOOLS_LOCKCTL_COMMANDS_SETTINGS_COMMAND_H_
 #define LOCKD_TOOLS_LOCKCTL_COMMANDS_SETTINGS_COMMAND_H_
 
@@ -16,8 +16,8 @@ struct SettingsCommand : Command {
   CLI::App& AddTo(CLI::App& lockctl, Arguments* arguments) override;
   int Run(const Arguments& arguments) const override;
 
-  std::string name;              // get: only this one; empty: all
-  std::vector<Setting> changes;  // set; else empty
+  std::string name;              // The setting that `get` prints, or empty for all.
+  std::vector<Setting> changes;  // Empty unless the subcommand is `set`.
 };
 
 }  // namespace lockd::lockctl

@@ -1,4 +1,4 @@
-// `lockctl lock nightly -- 'dump | gzip >file'`: a command that only a shell understands.
+// Runs commands that need a shell, as in `lockctl lock nightly -- 'dump | gzip >file'`.
 //
 // Threading: any; looks for the program in the file system.
 #ifndef LOCKD_TOOLS_LOCKCTL_COMMANDS_SHELL_LINE_H_
@@ -12,8 +12,9 @@ namespace lockd::lockctl {
 // Returns true if execvp() would find a file for `word`.
 [[nodiscard]] bool IsProgram(const std::string& word);
 
-// The words to run. A single word with spaces or other signs of the shell, which is no program's
-// name, is given to /bin/sh; anything else stays as it is.
+// Returns the arguments to execute. If `command` is a single word that contains spaces or shell
+// metacharacters and names no program, the result runs it with /bin/sh. Otherwise `command` is
+// returned unchanged.
 [[nodiscard]] std::vector<std::string> ForProgramOrShell(std::vector<std::string> command);
 
 // Returns the words that run `line` as `flock -c` does: with $SHELL, or /bin/sh if that is not set.

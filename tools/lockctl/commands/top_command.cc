@@ -24,15 +24,14 @@ namespace lockd::lockctl {
 namespace {
 
 constexpr char kTopAbout[] =
-    "Shows the nodes with what they do, and the locks for which most others wait, until it is "
-    "stopped with Ctrl-C. Where the output is no terminal, and with --json, it measures once and "
-    "ends.\n\n"
-    "ENTRIES/S: what the node takes from the log; one entry can have many requests. CPU: of one "
-    "processor. Of very many locks only the first 50,000 are looked at.";
+    "Shows the load of each node and the locks with the most waiters, until you press Ctrl-C. With "
+    "--json, or if stdout is not a terminal, it measures once and exits.\n\n"
+    "ENTRIES/S is the rate at which the node applies log entries, and one entry can contain many "
+    "requests. CPU is a percentage of one core. Only the first 50,000 locks are examined.";
 
 constexpr size_t kUsualLines = 24;
 
-// Of the terminal, now.
+// Returns the current height of the terminal.
 size_t LinesOfTerminal() {
   winsize size{};
   const bool is_known = ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0 && size.ws_row > 0;
@@ -67,7 +66,7 @@ class Top {
 
   void ReadLocks() {
     ReadOptions read = arguments_.read;
-    read.stale = true;  // a glance must not cost the leader anything
+    read.stale = true;  // Stale reads need no confirmation from the leader.
     ReadLockPages(client_, "", &view_.now.contended, read, [this](const absl::Status& status) {
       if (absl::IsPermissionDenied(status)) return Fail(status);
       Show();
@@ -82,19 +81,22 @@ class Top {
   void Show() {
     const bool has_rates = !view_.before.reports.empty();
     if (is_live_) {
-      // One line is for the cursor. Each line replaces the one before it, without a flicker.
+      // The last line is left for the cursor. Overwriting each line, instead of clearing the
+      // screen, avoids flicker.
       const std::string text = ToText(view_, cli::ScreenOf(STDOUT_FILENO), LinesOfTerminal() - 1);
       std::cout << "\x1b[H" << absl::StrReplaceAll(text, {{"\n", "\x1b[K\n"}}) << "\x1b[J"
                 << std::flush;
     } else if (has_rates) {
       Print(arguments_, view_);
       const bool is_answered = cli::BestInformed(view_.now.reports) != nullptr;
-      if (!is_answered) std::cerr << "lockctl: no node of the cluster answers\n";
+      if (!is_answered)
+        std::cerr
+            << "lockctl: no node of the cluster responds; check --endpoints or LOCKD_ENDPOINTS\n";
       exit_status_ = is_answered ? kExitOk : kExitUnavailable;
       context_.stop();
       return;
     }
-    if (!std::cout.good()) {  // the end of the program says so
+    if (!std::cout.good()) {  // main() reports the write error.
       context_.stop();
       return;
     }
@@ -117,7 +119,7 @@ class Top {
 
 CLI::App& TopCommand::AddTo(CLI::App& lockctl, Arguments* arguments) {
   CLI::App& app = *lockctl.add_subcommand("top", kTopAbout);
-  cli::AddDuration(app, "--every", &every, {100, kDayMs}, "how often to measure; default 2s");
+  cli::AddDuration(app, "--every", &every, {100, kDayMs}, "time between measurements; default 2s");
   AddCommonFlags(app, arguments);
   return app;
 }

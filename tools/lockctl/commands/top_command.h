@@ -1,6 +1,6 @@
-// lockctl top: nodes and contended locks, again and again.
+// lockctl top shows the nodes and the most contended locks, and refreshes them periodically.
 //
-// Threading: as command.h says.
+// Threading: see command.h.
 #ifndef LOCKD_TOOLS_LOCKCTL_COMMANDS_TOP_COMMAND_H_
 #define LOCKD_TOOLS_LOCKCTL_COMMANDS_TOP_COMMAND_H_
 

@@ -21,49 +21,56 @@ namespace lockd::lockctl {
 namespace {
 
 constexpr char kUnlockAbout[] =
-    "Takes a lock away from its holder, so that the next one gets it.\n\n"
-    "  lockctl unlock nightly-report --reason 'hangs since Monday'\n"
-    "  lockctl unlock catalogue --token 4711    one of several holders (lockctl get)\n\n"
-    "The holder learns that it has lost the lock, and confirms it; `lockctl lock` kills its "
-    "command. The C++ library confirms at once, even if the program is still working. If the "
-    "holder does not answer, the lock is free after the time to live of its "
-    "session. It also opens a lock that is delayed (lock --at-least, --lock-delay). The leader "
-    "logs who has unlocked what, and why.";
+    "Revokes a lock from its holder, so that the next waiter gets it. Also ends the delay of a "
+    "lock (--at-least, --lock-delay).\n\n"
+    "  lockctl unlock nightly-report --reason 'stuck since Monday'\n"
+    "  lockctl unlock catalogue --token 4711   revoke one of several holds\n\n"
+    "The lock is released when the holder confirms the loss, or after the TTL of its session if it "
+    "does not reply. `lockctl lock` kills its command first. The C++ library confirms at once, "
+    "even if the program is still working. The leader logs the operator, the lock and the reason.";
 constexpr char kUnlockStatuses[] =
-    "Exit status: 0 done; 1 nobody holds the lock, or nobody with this token; 2 usage; 3 cluster "
-    "unavailable: the lock may have been taken away; 4 refused, stderr says why.";
+    "Exit status:\n"
+    "  0  success\n"
+    "  1  the lock is not held, or not with this token\n"
+    "  2  usage error\n"
+    "  3  the cluster is unavailable; the lock may have been revoked\n"
+    "  4  the request was refused; stderr has the reason";
 
 constexpr char kSessionAbout[] =
-    "Ends the session of a client, with all that it holds (lockctl sessions).\n\n"
-    "  lockctl session end 4711 --reason 'its machine was stolen'";
+    "Manages the session of a client. `lockctl sessions` lists the ids.\n\n"
+    "  lockctl session end 4711 --reason 'the machine was stolen'";
 constexpr char kEndAbout[] =
-    "The session is not renewed any more. So its client loses its locks at the deadline that it "
-    "knows, and only then can others get them.";
+    "Ends a session and releases its locks.\n\n"
+    "The cluster stops renewing the session. Its client loses the locks at the deadline that it "
+    "already knows, and only then can other clients acquire them.";
 constexpr char kSessionStatuses[] =
-    "Exit status: 0 done; 1 no such session; 2 usage; 3 cluster unavailable: the session may have "
-    "been ended; 4 refused, stderr says why.";
+    "Exit status:\n"
+    "  0  success\n"
+    "  1  no such session\n"
+    "  2  usage error\n"
+    "  3  the cluster is unavailable; the session may have been ended\n"
+    "  4  the request was refused; stderr has the reason";
 
 void AddNow(CLI::App& app, bool* now) {
   app.add_flag("--now", *now,
-               "others get the lock at once. RISK: until the holder notices, it goes on as if it "
-               "had the lock, and two work at the same time. Only for a holder that is certainly "
-               "dead, or a resource that checks tokens");
+               "release at once, at the RISK of two holders working at the same time; safe only if "
+               "the holder is dead or the resource checks fencing tokens");
 }
 
 void AddReason(CLI::App& app, std::string* reason) {
-  cli::AddText(app, "--reason", "TEXT",
-               absl::StrCat("why, for the log of the leader; at most ", kNoteBytesMax, " bytes"),
-               [reason](const std::string& text) -> std::string {
-                 if (text.size() > kNoteBytesMax) {
-                   return absl::StrCat("is ", text.size(), " bytes long; allowed: 0..",
-                                       kNoteBytesMax);
-                 }
-                 *reason = text;
-                 return "";
-               });
+  cli::AddText(
+      app, "--reason", "TEXT",
+      absl::StrCat("reason to record in the leader's log; at most ", kNoteBytesMax, " bytes"),
+      [reason](const std::string& text) -> std::string {
+        if (text.size() > kNoteBytesMax) {
+          return absl::StrCat("is ", text.size(), " bytes long; allowed: 0..", kNoteBytesMax);
+        }
+        *reason = text;
+        return "";
+      });
 }
 
-// "alice@host": who is responsible, also behind sudo.
+// Returns "user@host" for the leader's log. Under sudo, the user is the one who ran sudo.
 std::string Operator() {
   const char* const behind_sudo = getuid() == 0 ? std::getenv("SUDO_USER") : nullptr;
   const passwd* const user = getpwuid(getuid());
@@ -82,11 +89,11 @@ std::string Operator() {
 CLI::App& UnlockCommand::AddTo(CLI::App& lockctl, Arguments* arguments) {
   CLI::App& app = *lockctl.add_subcommand("unlock", kUnlockAbout);
   app.footer(kUnlockStatuses);
-  cli::AddText(app, "NAME", "TEXT", "the lock", [this](const std::string& text) {
+  cli::AddText(app, "NAME", "TEXT", "name of the lock", [this](const std::string& text) {
     return TakeName(text, 1, &name);
   })->required();
   cli::AddCount(app, "--token", &token, 1, UINT64_MAX >> 1,
-                "the hold with this token; needed when there are several");
+                "fencing token of the hold to revoke; required if the lock has several holders");
   AddNow(app, &unlock.now);
   AddReason(app, &unlock.reason);
   AddCommonFlags(app, arguments);
@@ -132,7 +139,7 @@ CLI::App& SessionCommand::AddTo(CLI::App& lockctl, Arguments* arguments) {
   app.footer(kSessionStatuses);
   RequireSubcommand(app, "end; lockctl sessions lists them");
   CLI::App& end_app = *app.add_subcommand("end", kEndAbout);
-  cli::AddCount(end_app, "ID", &session_id, 1, UINT64_MAX >> 1, "the session's number")->required();
+  cli::AddCount(end_app, "ID", &session_id, 1, UINT64_MAX >> 1, "id of the session")->required();
   AddNow(end_app, &end.now);
   AddReason(end_app, &end.reason);
   for (CLI::App* sub : {&app, &end_app}) AddCommonFlags(*sub, arguments);
@@ -149,7 +156,8 @@ int SessionCommand::Run(const Arguments& arguments) const {
       });
   if (!record.ok()) return Report(arguments, record.status());
   if (record->status == EndSessionStatus::kNoSuchSession) {
-    std::cerr << "lockctl: there is no session " << session_id << " (lockctl sessions)\n";
+    std::cerr << "lockctl: there is no session " << session_id
+              << " (lockctl sessions lists them)\n";
     return kExitNoSuch;
   }
   Print(arguments, EndedSession{SessionId(session_id), *record});

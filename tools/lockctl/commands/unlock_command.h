@@ -1,6 +1,6 @@
-// lockctl unlock, session end: an operator ends what is somebody else's.
+// lockctl unlock and lockctl session end, which revoke the lock or the session of another client.
 //
-// Threading: as command.h says.
+// Threading: see command.h.
 #ifndef LOCKD_TOOLS_LOCKCTL_COMMANDS_UNLOCK_COMMAND_H_
 #define LOCKD_TOOLS_LOCKCTL_COMMANDS_UNLOCK_COMMAND_H_
 
@@ -17,7 +17,7 @@ struct UnlockCommand : Command {
   int Run(const Arguments& arguments) const override;
 
   std::string name;
-  uint64_t token = 0;  // 0: the only hold that there is
+  uint64_t token = 0;  // If 0, the lock must have exactly one hold.
   UnlockOptions unlock;
 };
 

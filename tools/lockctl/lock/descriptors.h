@@ -1,4 +1,4 @@
-// Whether lockctl may open as many files as it needs to run a command under a lock.
+// Checks that lockctl can open enough file descriptors to run a command under a lock.
 //
 // Threading: any; other threads must not open files meanwhile.
 #ifndef LOCKD_TOOLS_LOCKCTL_LOCK_DESCRIPTORS_H_

@@ -14,7 +14,8 @@
 namespace lockd::lockctl {
 namespace {
 
-// Whole numbers arrive whole: they are smaller than what a pipe takes in one piece.
+// Returns false at the end of the input. A pid is never split, because pipe writes of up to
+// PIPE_BUF bytes are atomic.
 bool ReadGroup(int pipe, pid_t* group) {
   ssize_t count = -1;
   do {
@@ -23,7 +24,7 @@ bool ReadGroup(int pipe, pid_t* group) {
   return count == sizeof(*group);
 }
 
-// The guard's side of fork: only calls that are safe there.
+// Runs in the guard process after fork, so it may make only async-signal-safe calls.
 [[noreturn]] void WatchOver(int pipe) {
   sigset_t all;
   sigfillset(&all);

@@ -1,13 +1,13 @@
-// Guard: a small process that kills the command's whole group when lockctl dies without a word
-// (kill -9, the OOM killer). The kernel itself would kill only the command, and not the programs
-// that a script has started.
+// Guard is a helper process that kills the command's process group if lockctl dies abruptly (kill
+// -9, the OOM killer). The kernel would kill only the command, and not the programs that it has
+// started.
 //
-//   lockctl ───────── guard        a session of its own: no signal to a group reaches it
+//   lockctl ───────── guard        in its own session, so signals to a group miss it
 //      └── command      │
-//            └── ...    └ sees lockctl's end of a pipe close
+//            └── ...    └ waits until lockctl's end of a pipe closes
 //
-// It keeps nothing open but that pipe. Its name is another one, so that `pkill -9 lockctl` spares
-// it. It cannot kill programs of other users.
+// The pipe is the guard's only open file. The process is named lock-guard, so that `pkill -9
+// lockctl` does not match it. It cannot kill processes of other users.
 //
 // Threading: as Child.
 #ifndef LOCKD_TOOLS_LOCKCTL_LOCK_GUARD_H_
@@ -22,24 +22,25 @@ namespace lockd::lockctl {
 class Guard {
  public:
   static absl::StatusOr<Guard> Start();
-  // The guard ends first, and kills nobody.
+  // Ends the guard process without killing the group.
   ~Guard();
   Guard(Guard&& other) noexcept;
   Guard& operator=(Guard&&) = delete;
 
-  // Called by the leader of the group to be guarded, between fork and exec. False: there is no
-  // guard.
+  // Registers the caller's process group with the guard. The group leader calls this between fork
+  // and exec. Returns false if the guard is gone.
   [[nodiscard]] bool Enroll() const;
 
   void Dismiss();
 
-  // A child of this process was reaped: if it was the guard, its number is free for others.
+  // Must be called for each reaped child. If the child was the guard, its pid may be reused and
+  // must not be signalled again.
   void OnReaped(pid_t pid);
 
  private:
   Guard(pid_t pid, int pipe) : pid_(pid), pipe_(pipe) {}
 
-  pid_t pid_;  // 0: there is none
+  pid_t pid_;  // 0 if there is no guard process.
   int pipe_;
 };
 

@@ -1,5 +1,6 @@
-// The holds of the lockctl processes around this one, which wait for their commands to end, and so
-// perhaps for this one: in LOCKD_ACTOR, as "SESSION:ACQUIRE", separated by commas.
+// Reads and writes LOCKD_ACTOR, which lists the holds of the enclosing lockctl processes as
+// comma-separated SESSION:ACQUIRE pairs. Those processes wait for their commands, and so possibly
+// for this process. The list is used to detect such deadlocks.
 //
 // Threading: any.
 #ifndef LOCKD_TOOLS_LOCKCTL_LOCK_HOLDS_AROUND_H_
@@ -13,11 +14,11 @@
 
 namespace lockd::lockctl {
 
-// The nearest ones, as many as a request can name. What cannot be read is left out.
+// Returns the innermost holds, at most as many as a request can carry. Skips malformed entries.
 [[nodiscard]] std::vector<HoldId> HoldsAround();
-// Returns the sessions of these processes.
+// Returns the sessions of the enclosing lockctl processes.
 [[nodiscard]] std::set<SessionId> SessionsAround();
-// For the command that runs under this hold, too.
+// Returns the value of LOCKD_ACTOR for a command that runs under `around` and `own`.
 [[nodiscard]] std::string ShowHolds(std::vector<HoldId> around, HoldId own);
 
 }  // namespace lockd::lockctl

@@ -1,6 +1,6 @@
-// Interrupt: whether lockctl dies by Ctrl-C (SIGINT) or Ctrl-\ (SIGQUIT), instead of an exit with
-// 128+N. A shell ends its loop or script only if it has got the signal, too, and sees that its
-// program has died by it.
+// Interrupt decides whether lockctl should die from SIGINT (Ctrl-C) or SIGQUIT (Ctrl-\) instead of
+// exiting with 128+N. A shell aborts its loop or script only if it has received the signal too, and
+// its child has died from that signal.
 //
 // Threading: pure value.
 #ifndef LOCKD_TOOLS_LOCKCTL_LOCK_INTERRUPT_H_
@@ -12,13 +12,14 @@ namespace lockd::lockctl {
 
 class Interrupt {
  public:
-  // lockctl itself has got a signal. Without a command it leaves because of it.
+  // Records a signal that lockctl has received. If no command is running, lockctl dies from it.
   void OnSignal(int signal, bool has_command) {
     got_int_ = got_int_ || signal == SIGINT;
     got_quit_ = got_quit_ || signal == SIGQUIT;
     if (!has_command && HasGot(signal)) signal_ = signal;
   }
-  // `killed_by`: 0 if it has ended by itself. `had_terminal`: a key has reached only the command.
+  // `killed_by` is the signal that killed the command, or 0. If `had_terminal` is true, a signal
+  // from the keyboard has reached only the command.
   void OnCommandEnded(int killed_by, bool had_terminal) {
     const bool is_from_key = had_terminal && (killed_by == SIGINT || killed_by == SIGQUIT);
     if (!HasGot(killed_by) && !is_from_key) return;
@@ -26,9 +27,9 @@ class Interrupt {
     others_missed_it_ = !HasGot(killed_by);
   }
 
-  // To die by; 0: none.
+  // Returns the signal that lockctl should die from, or 0.
   [[nodiscard]] int signal() const { return signal_; }
-  // The shell has not got the signal.
+  // Returns true if the shell has not received the signal, so that lockctl has to send it.
   [[nodiscard]] bool others_missed_it() const { return others_missed_it_; }
 
  private:

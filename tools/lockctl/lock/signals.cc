@@ -22,14 +22,14 @@ int MakeSignalDescriptor(const sigset_t& signals) {
 }  // namespace
 
 TakenSignals TakenSignals::Take() {
-  // Ignored by whoever started this process, it would hide how the command has ended.
+  // If the parent left SIGCHLD ignored, the kernel would discard the command's exit status.
   std::signal(SIGCHLD, SIG_DFL);
   TakenSignals signals{};
   sigemptyset(&signals.taken);
   for (int signal = 1; signal <= SIGRTMAX; ++signal) {
     struct sigaction action {};
-    // A handler belongs to a sanitizer. The C library keeps some signals to itself and refuses
-    // these calls.
+    // An existing handler belongs to a sanitizer and is left alone. sigaction fails for the signals
+    // that the C library reserves.
     const bool is_free = sigaction(signal, nullptr, &action) == 0 && action.sa_handler == SIG_DFL;
     if (is_free) sigaddset(&signals.taken, signal);
   }
@@ -59,7 +59,7 @@ void DieBy(int signal) {
   sigemptyset(&only);
   sigaddset(&only, signal);
   sigprocmask(SIG_UNBLOCK, &only, nullptr);
-  // The first process of a container does not die by signals.
+  // The signal does not kill PID 1 of a container.
   _exit(kExitSignalBase + signal);
 }
 
@@ -81,7 +81,8 @@ void SignalReader::Wait() {
 void SignalReader::ReadAll() {
   signalfd_siginfo info{};
   while (read(signals_.native_handle(), &info, sizeof(info)) == sizeof(info)) {
-    // SIGPIPE, because nobody reads what this process says: no business of the command.
+    // A write of this process to a closed pipe raises SIGPIPE, which must not be forwarded to the
+    // command.
     const bool is_own = info.ssi_code == SI_USER && info.ssi_pid == static_cast<uint32_t>(getpid());
     if (!is_own) on_signal_(static_cast<int>(info.ssi_signo));
   }

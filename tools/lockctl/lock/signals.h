@@ -1,5 +1,5 @@
-// Signals: every signal that can reach this process is taken as an event of the loop, so that it
-// can be passed on. No handler is installed: the command starts with what lockctl was started with.
+// Delivers the signals of this process as events of the loop, so that lockctl can forward them. No
+// handlers are installed, so the command inherits the dispositions that lockctl started with.
 //
 // Signals that were ignored at the start (nohup, `&` in a script) stay ignored, here and in the
 // command.
@@ -17,8 +17,8 @@ namespace lockd::lockctl {
 
 // Threading: pure value. Take() must come before any other thread starts.
 struct TakenSignals {
-  sigset_t taken;          // blocked from here on, to be read
-  sigset_t mask_at_start;  // for the command
+  sigset_t taken;          // Blocked by Take(), and read by SignalReader.
+  sigset_t mask_at_start;  // The mask to restore in the command.
 
   static TakenSignals Take();
 };
@@ -26,10 +26,10 @@ struct TakenSignals {
 // The signals that ask a job to end.
 inline constexpr std::array kTerminatingSignals = {SIGHUP, SIGINT, SIGQUIT, SIGTERM};
 
-// Signals that do nothing to a program that does not ask for them, or only stop or continue it.
+// Returns false for signals that by default are ignored, or only stop or continue a process.
 [[nodiscard]] bool EndsByDefault(int signal);
 
-// Ends this process by the signal, without a core file.
+// Kills this process with `signal`, without a core dump.
 [[noreturn]] void DieBy(int signal);
 
 // Threading: loop only.

@@ -19,7 +19,8 @@ namespace {
 
 using std::chrono::milliseconds;
 
-// Most waits are shorter and need no word. Then each wait costs the leader a read now and again.
+// Most waits end before the first report. Later reports are infrequent, because each one costs the
+// leader a read.
 constexpr milliseconds kFirstReport{500};
 constexpr milliseconds kNextReport{5'000};
 constexpr milliseconds kReportTimeout{3'000};  // enough for a TLS connection to a distant node
@@ -32,8 +33,8 @@ std::string Environment(const char* name) {
 
 std::string ShowBefore(uint64_t before) {
   if (before == 0) return "";
-  return absl::StrCat("; up to ", before, before == 1 ? " other is" : " others are",
-                      " before this one");
+  return absl::StrCat("; up to ", before, before == 1 ? " request is" : " requests are",
+                      " ahead in the queue");
 }
 
 std::string ShownMoment(int64_t wall_ms) {
@@ -46,7 +47,8 @@ std::vector<Claim> Ascending(std::vector<Claim> claims) {
   return claims;
 }
 
-// LOCKD_LOCKS has the names, a line each. Older versions set only LOCKD_LOCK.
+// Returns the index of the first claim whose name an enclosing lockctl holds. LOCKD_LOCKS has one
+// name on each line; older versions set only LOCKD_LOCK.
 std::optional<size_t> FindLockedAround(const std::vector<Claim>& claims) {
   std::vector<std::string> around = absl::StrSplit(Environment(kEnvLocks), '\n');
   around.push_back(Environment(kEnvLock));
@@ -123,7 +125,7 @@ void WaitReport::OnAnswer(const absl::StatusOr<LockRecord>& lock) {
   }
   const bool is_held = lock.ok() && lock->held;
   if (is_held) {
-    // This one is among the waiters.
+    // The count of waiters includes this request.
     const uint64_t others = std::max<uint64_t>(lock->waiters, 1) - 1;
     before_ = std::min(before_.value_or(others), others);
   }
@@ -131,11 +133,11 @@ void WaitReport::OnAnswer(const absl::StatusOr<LockRecord>& lock) {
   if (is_held && (is_wanted_ || is_stuck)) {
     const bool is_next = *before_ == 0 && !is_stuck;
     const std::string text = absl::StrCat("waiting for ", ShownName(), ", ", HolderOf(*lock),
-                                          is_next ? "; this one is next" : "");
+                                          is_next ? "; next in the queue" : "");
     if (text != said_) PrintMessage(text);
     said_ = text;
   }
-  // The one around it is not in the way: on with the name that it waits at first.
+  // The enclosing lockctl does not block the request, so the report continues with the first name.
   if (lock.ok() && at_ == locked_around_ && at_ > 0 && !is_stuck) GoTo(0);
   if (!absl::IsPermissionDenied(lock.status()) && (is_wanted_ || !is_stuck)) AskLater();
 }
@@ -157,7 +159,7 @@ void WaitReport::DescribeFrom(Description done) {
                     }
                     if (is_blocked)
                       before_ = std::min(before_.value_or(lock->waiters), lock->waiters);
-                    done(ShownName(), is_blocked ? HolderOf(*lock) : "held by another");
+                    done(ShownName(), is_blocked ? HolderOf(*lock) : "held by another client");
                   });
 }
 
@@ -182,12 +184,12 @@ std::string WaitReport::HolderOf(const LockRecord& lock) const {
   if (nested != NestedWait::kNone) {
     return absl::StrCat(
         nested == NestedWait::kDirect ? "held by" : "queued behind a request that waits for",
-        " the lockctl around this one, which keeps the lock until its command ends; this is a "
-        "deadlock if that command waits for this lockctl, so take the lock only once");
+        " an enclosing lockctl, which keeps the lock until its command ends; this is a deadlock if "
+        "that command waits for this lockctl, so take the lock only once");
   }
   const std::string before = ShowBefore(before_.value_or(0));
   const std::vector<const HoldRecord*> holders = BlockersOf(lock);
-  if (holders.empty()) return absl::StrCat("wanted by others who came first", before);
+  if (holders.empty()) return absl::StrCat("requested by earlier waiters", before);
   const HoldRecord& first = *holders.front();
   const std::string owner = ShownOwner(first.owner_id, first.session_id);
   if (first.is_closed) {

@@ -1,4 +1,4 @@
-// WaitReport: who holds the locks that lockctl waits for, for the people who wait, too.
+// WaitReport prints who holds the locks that lockctl is waiting for.
 //
 // A request for several names takes them in ascending order, and waits at one of them at a time.
 //
@@ -25,8 +25,8 @@ namespace lockd::lockctl {
 
 class WaitReport {
  public:
-  // `is_wanted`: while it waits, stderr is told who holds the lock. That the command which lockctl
-  // is part of holds it itself is said in any case: this may be a wait without an end.
+  // If `is_wanted` is true, the holder is reported on stderr during the wait. A wait for an
+  // enclosing lockctl is always reported, because it may never end.
   WaitReport(boost::asio::io_context& context, Client& client, std::vector<Claim> claims,
              bool is_wanted);
 
@@ -34,8 +34,9 @@ class WaitReport {
   void Begin(SessionId session);
   void End();
 
-  // For a final message: the name that was not free, and "held by web-1:4711 since ...". If it
-  // cannot be found out: by another.
+  // Describe passes `done` the name that was busy and a text such as "held by web-1:4711 since
+  // ...", for the final message. If the holder cannot be read, the text is "held by another
+  // client".
   using Description = std::function<void(const std::string& name, const std::string& holder)>;
   void Describe(Description done);
 
@@ -44,29 +45,29 @@ class WaitReport {
   void Ask();
   [[nodiscard]] ReadOptions OptionsOfRead() const;
   void OnAnswer(const absl::StatusOr<LockRecord>& lock);
-  // Of the name that it waits at.
+  // Returns the escaped name at which the request is waiting.
   [[nodiscard]] std::string ShownName() const;
   void GoTo(size_t claim);
-  void DescribeFrom(Description done);  // the first name that is not free
-  // This request has this name already, and waits for another one.
+  void DescribeFrom(Description done);  // Describes the first busy name from `at_` on.
+  // Returns true if this request has reserved `lock` and is waiting for another name.
   [[nodiscard]] bool IsReserved(const LockRecord& lock) const;
   [[nodiscard]] std::vector<const HoldRecord*> BlockersOf(const LockRecord& lock) const;
   [[nodiscard]] NestedWait NestedWaitAt(const LockRecord& lock) const;
   [[nodiscard]] std::string HolderOf(const LockRecord& lock) const;
 
   Client& client_;
-  const std::vector<Claim> claims_;  // ascending
+  const std::vector<Claim> claims_;  // Sorted by name.
   const bool is_wanted_;
-  // lockctl is part of a command that runs under a lock of this name.
+  // The index of the first claim whose name an enclosing lockctl holds.
   const std::optional<size_t> locked_around_;
   const std::set<SessionId> sessions_around_;
   boost::asio::steady_timer timer_;
   std::chrono::milliseconds pause_{0};
   bool is_waiting_ = false;
   SessionId session_;
-  size_t at_ = 0;  // the claim that it waits at, as far as is known
-  // The most that can be before this one. It only falls, while the number of all waiters grows by
-  // those behind.
+  size_t at_ = 0;  // The index of the claim at which the request was last seen waiting.
+  // An upper bound on the number of requests ahead of this one. It never rises, because new waiters
+  // queue behind this request.
   std::optional<uint64_t> before_;
   std::string said_;
 };

@@ -23,7 +23,7 @@ bool IsBackupName(const std::string& name) {
          BackupName(time) == name;
 }
 
-// Nothing if it is no whole snapshot, or cannot be read.
+// Returns nullopt if the file is unreadable or is not a complete snapshot.
 std::optional<storage::SnapshotHead> ReadHead(FileSystem* file_system, const std::string& path) {
   const auto file = file_system->Open(path, FileSystem::OpenMode::kRead);
   if (!file.ok()) return std::nullopt;
@@ -46,7 +46,7 @@ absl::Status RemoveOldBackups(FileSystem* file_system, const std::string& direct
   if (!names.ok()) return names.status();
 
   std::vector<std::pair<raft::Index, std::string>> older;
-  uint64_t count = 1;  // the newest
+  uint64_t count = 1;  // Counts `newest`.
   for (const std::string& name : *names) {
     if (name == newest || !IsBackupName(name)) continue;
     const auto head = ReadHead(file_system, storage::JoinPath(directory, name));

@@ -1,4 +1,4 @@
-// A directory of backups of which the newest stay: `lockctl snapshot save --keep N DIR`.
+// Names and prunes the backups of `lockctl snapshot save --keep N DIR`.
 //
 // Threading: pure value (the calls go to the file system).
 #ifndef LOCKD_TOOLS_LOCKCTL_SNAPSHOT_BACKUP_ROTATION_H_
@@ -13,15 +13,15 @@
 
 namespace lockd::lockctl {
 
-// "lockd-20261221T130422.417Z.snapshot": names sort by time.
+// Returns a name such as "lockd-20261221T130422.417Z.snapshot". These names sort by time.
 [[nodiscard]] std::string BackupName(absl::Time now);
 
-// Removes backups until `keep` are left, `newest` among them, which is a name in `directory`. Those
-// of the earliest log entries go first: unlike the time in a name, entries do not depend on a
-// clock. Those of later entries than `newest` stay, and may be more than `keep`: a node that is
-// behind can give a backup, too.
+// Removes backups from `directory` until `keep` remain, including the file named `newest`. Backups
+// with the lowest log index are removed first, because the index, unlike the time in the name, does
+// not depend on a clock. `newest` may come from a node that is behind, so backups with a higher
+// index are always kept, even if more than `keep` then remain.
 //
-// Only whole backups with such a name and of the same cluster count. All other files stay.
+// Only complete backups of the same cluster with a name from BackupName are counted or removed.
 absl::Status RemoveOldBackups(storage::FileSystem* file_system, const std::string& directory,
                               const std::string& newest, uint64_t keep);
 

@@ -53,9 +53,9 @@ absl::Status CheckLoaded(const state::LockDatabase& database, const SnapshotReco
     return absl::OkStatus();
   }
   return absl::DataLossError(
-      absl::StrCat("the node said digest ", snapshot.digest, ", ", snapshot.locks, " locks and ",
-                   snapshot.sessions, " sessions, its snapshot has ", digest, ", ",
-                   database.lock_count(), " and ", database.session_count()));
+      absl::StrCat("the node reported digest ", snapshot.digest, ", ", snapshot.locks,
+                   " locks and ", snapshot.sessions, " sessions, but its snapshot has ", digest,
+                   ", ", database.lock_count(), " and ", database.session_count()));
 }
 
 }  // namespace lockd::lockctl

@@ -35,24 +35,21 @@ namespace {
 using std::chrono::steady_clock;
 
 constexpr char kSnapshotAbout[] =
-    "Takes snapshots of the cluster's state: all locks, sessions and members after one entry of "
-    "the log.\n\n"
-    "  lockctl snapshot save FILE   saves a snapshot of the present state in FILE, and verifies "
-    "it\n"
-    "  lockctl snapshot take        makes a node take a snapshot, and keep it\n\n"
-    "The endpoints are asked in turn until one has done it. Any node will do, and everything that "
-    "was done before the\n"
-    "command is in the snapshot. To leave the leader alone, give --endpoints one follower. FILE "
-    "holds the secrets of\n"
-    "all sessions, so only its owner may read it. wal_dump FILE --verify checks it, lockd restore "
-    "FILE makes a new\n"
-    "cluster from it.";
+    "Takes a snapshot of the cluster's locks, sessions and members.\n\n"
+    "  lockctl snapshot save FILE   save a verified backup in FILE\n"
+    "  lockctl snapshot take        make a node write a snapshot to its own disk\n\n"
+    "lockctl tries the endpoints in order until one succeeds. A snapshot from any node contains "
+    "all changes made before the command. To keep the load off the leader, pass a follower to "
+    "--endpoints.\n\n"
+    "FILE contains the secrets of all sessions, so only its owner can read it. `wal_dump FILE "
+    "--verify` checks it, and `lockd restore FILE` creates a new cluster from it.";
 constexpr char kSnapshotStatuses[] =
-    "Exit status: 0 done and verified; 2 usage, or FILE exists; 3 no node can be reached, none "
-    "leads, or all are\n"
-    "behind; 4 a node refused, or FILE could not be written. After a failure no new file is left, "
-    "and an old FILE\n"
-    "is unchanged.";
+    "Exit status:\n"
+    "  0  success\n"
+    "  2  usage error, or FILE exists\n"
+    "  3  no node is reachable, there is no leader, or all nodes are behind\n"
+    "  4  a node refused the request, or FILE could not be written\n\n"
+    "A failed command leaves no new file, and does not change an existing FILE.";
 
 // A snapshot that was dropped while it was read is taken anew so often.
 constexpr int kRoundsMax = 3;
@@ -150,7 +147,7 @@ Attempt SaveFrom(const Arguments& arguments, const SnapshotCommand& save,
   if (!attempt.status.ok()) return attempt;
   const SnapshotRecord& snapshot = attempt.answer.snapshot;
   if (snapshot.cluster_name.size() > storage::kStoredNameBytesMax) {
-    attempt.status = absl::InternalError("the node says a cluster name that is too long");
+    attempt.status = absl::InternalError("the node reported a cluster name that is too long");
     return attempt;
   }
 
@@ -205,7 +202,7 @@ int RunAtAny(const Arguments& arguments, const char* failure,
   std::cerr << "lockctl: " << failure << ": " << absl::StrJoin(problems, "; ")
             << "; lockctl status shows the nodes"
             << (exit_status == kExitUnavailable && !arguments.read.stale
-                    ? ", --stale does without a leader"
+                    ? ", and --stale works without a leader"
                     : "")
             << '\n';
   return exit_status;
@@ -222,7 +219,7 @@ absl::Status CheckTarget(const SnapshotCommand& save) {
       kind == std::filesystem::file_type::not_found) {
     return absl::OkStatus();
   }
-  return absl::FailedPreconditionError(absl::StrCat(save.file, " is no regular file"));
+  return absl::FailedPreconditionError(absl::StrCat(save.file, " is not a regular file"));
 }
 
 int TakeSnapshot(const Arguments& arguments) {
@@ -269,13 +266,9 @@ CLI::App& SnapshotCommand::AddTo(CLI::App& lockctl, Arguments* arguments) {
   CLI::App& app = *lockctl.add_subcommand("snapshot", kSnapshotAbout);
   app.footer(kSnapshotStatuses);
   RequireSubcommand(app, "save or take");
-  CLI::App& take = *app.add_subcommand(
-      "take",
-      "Makes a node take a snapshot now, and shows which one once it is safe on the node's disk.");
-  CLI::App& save = *app.add_subcommand(
-      "save",
-      "Makes a node take a snapshot now, copies it into FILE, reads it back and verifies it.");
-  cli::AddText(save, "FILE", "FILE", "where to write it; a file of that name is not overwritten",
+  CLI::App& take = *app.add_subcommand("take", "Makes a node write a snapshot to its own disk.");
+  CLI::App& save = *app.add_subcommand("save", "Saves a new snapshot in FILE, and verifies it.");
+  cli::AddText(save, "FILE", "FILE", "file to create, or the directory for --keep",
                [this](const std::string& text) -> std::string {
                  if (text.empty()) return "is empty; give the name of a file";
                  file = text;
@@ -284,17 +277,14 @@ CLI::App& SnapshotCommand::AddTo(CLI::App& lockctl, Arguments* arguments) {
       ->required();
   save.add_flag_callback(
       "--force", [this] { existing = BackupFile::Existing::kReplaced; },
-      "replace FILE, once the new one is verified");
-  cli::AddCount(
-      save, "--keep", &keep, 1, 100'000,
-      "FILE is a directory: save under a name with the time in it, then remove the oldest "
-      "of this\ncluster's backups that were made so, until N are left");
+      "replace an existing FILE once the new snapshot is verified");
+  cli::AddCount(save, "--keep", &keep, 1, 100'000,
+                "save under a timestamped name in the directory FILE, and keep only the newest N "
+                "such backups of this cluster");
   for (CLI::App* sub : {&app, &take, &save}) {
     AddCommonFlags(*sub, arguments);
     sub->add_flag("--stale", arguments->read.stale,
-                  "save what the node has, without asking a leader. For a cluster that has none. "
-                  "The newest changes may be\n"
-                  "missing");
+                  "work without a leader, at the risk of missing the newest changes");
   }
   return app;
 }

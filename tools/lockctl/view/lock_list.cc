@@ -14,7 +14,7 @@
 namespace lockd::lockctl {
 namespace {
 
-// Lists have only the oldest hold of a lock, and how many there are.
+// A list reply contains only the oldest hold of each lock, and the number of holds.
 std::string OwnersOf(const LockRecord& lock, const cli::Screen& screen) {
   const std::string first = cli::Shown(lock.owner_id, screen);
   return lock.holds > 1 ? absl::StrCat(first, " and ", lock.holds - 1, " more") : first;
@@ -92,7 +92,7 @@ template <typename Record>
 absl::Status PrintedList<Record>::StartOver() {
   if (has_printed_) {
     return absl::UnavailableError(
-        "another node leads now, and the list cannot go on where it was; ask again");
+        "the leader changed while the list was being printed; run the command again");
   }
   records_.clear();
   return absl::OkStatus();

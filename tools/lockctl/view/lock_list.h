@@ -1,10 +1,10 @@
-// Prints held locks or sessions while they come, so that a list of millions needs little memory:
-// JSON as one array, text as a table.
+// Prints locks or sessions as the pages arrive, so that a list of millions needs little memory. The
+// output is one JSON array or a table.
 //
-// They are in order of name or id, up to a number that is sorted here. A longer list has the order
-// in which the node gives it.
+// A list of up to `sorted_max` records is sorted by name or id. A longer list keeps the order in
+// which the node sends it.
 //
-// Threading: pure value, but for the stream.
+// Threading: pure value, except for the output stream.
 #ifndef LOCKD_TOOLS_LOCKCTL_VIEW_LOCK_LIST_H_
 #define LOCKD_TOOLS_LOCKCTL_VIEW_LOCK_LIST_H_
 
@@ -30,9 +30,9 @@ class PrintedList final : public PageTaker<Record> {
               size_t sorted_max = kSortedMax);
 
   absl::Status Add(std::vector<Record> page) override;
-  // Unavailable once anything is printed, which cannot be taken back.
+  // Discards the buffered records. Returns Unavailable if records have already been printed.
   absl::Status StartOver() override;
-  // There are no more.
+  // Prints the remaining records and the end of the list.
   void End();
 
  private:
@@ -45,7 +45,7 @@ class PrintedList final : public PageTaker<Record> {
   Table table_;
   std::vector<Record> records_;  // not yet printed
   bool has_printed_ = false;
-  std::string source_;  // of a stale list
+  std::string source_;  // For a stale read, the line that reports the age of the data.
 };
 
 using LockList = PrintedList<LockRecord>;

@@ -25,23 +25,26 @@ std::string ShownBlocker(const Blocker& blocker, const cli::Screen& screen) {
                             : absl::StrCat(owner, ", token ", holder.token);
 }
 
-// What is special about a hold, in a line of its own; mostly nothing.
+// Returns a line that explains a delayed, revoked or reserved hold, or an empty string for any
+// other hold.
 std::string Remark(const HoldRecord& hold, const cli::Screen& screen) {
   if (hold.is_closed) {
-    return absl::StrCat("The hold with token ", hold.token, " has ended, and counts until ",
-                        ShownTime(hold.expiration_time), " (--at-least, --lock-delay).\n");
+    return absl::StrCat("The hold with token ", hold.token,
+                        " has ended, but delays the lock until ", ShownTime(hold.expiration_time),
+                        " (--at-least, --lock-delay).\n");
   }
   if (hold.is_revoked) {
-    return absl::StrCat("An operator has ended the hold with token ", hold.token,
-                        ". Others get the lock when its owner has confirmed that, and after ",
-                        ShownTime(hold.expiration_time), " in any case.\n");
+    return absl::StrCat("An operator has revoked the hold with token ", hold.token,
+                        ". The lock is released when its owner confirms the loss, or at ",
+                        ShownTime(hold.expiration_time), " at the latest.\n");
   }
   if (!hold.is_reserved) return "";
-  return absl::StrCat("It is reserved for ", ShownOwner(hold.owner_id, hold.session_id, screen),
-                      ", which waits for another lock that it needs, too.\n");
+  return absl::StrCat("The lock is reserved for ",
+                      ShownOwner(hold.owner_id, hold.session_id, screen),
+                      ", whose request is still waiting for another lock.\n");
 }
 
-// How the last exclusive hold has ended, when that was no release.
+// Returns the name of the reason why a hold ended, with its explanation.
 std::string ShownEnd(HoldEnd end) {
   const HoldEndRow& row = kHoldEnds.at(static_cast<size_t>(end));
   return absl::StrCat(row.name, row.explanation.empty() ? "" : ": ", row.explanation);
@@ -84,7 +87,7 @@ std::string ShownHolders(const LockRecord& lock, const cli::Screen& screen) {
   return text;
 }
 
-// In whole seconds, from one second on.
+// Rounds waits of one second or more down to whole seconds.
 std::string ShownWait(int64_t ms) {
   constexpr int64_t kSecondMs = 1'000;
   return FormatDurationMs(ms < kSecondMs ? ms : ms - ms % kSecondMs);
@@ -96,7 +99,7 @@ std::string ShownQueue(const LockRecord& lock, const cli::Screen& screen) {
   for (size_t i = 0; i < lock.queue.size(); ++i) {
     const WaiterRecord& waiter = lock.queue[i];
     table.Add({absl::StrCat(i + 1),
-               absl::StrCat(waiter.is_convert ? "from its hold to " : "",
+               absl::StrCat(waiter.is_convert ? "convert to " : "",
                             ShownMode(waiter.mode, waiter.permits, waiter.of)),
                ShownWait(waiter.waiting_ms), ShownOwner(waiter.owner_id, waiter.session_id, screen),
                ShownBlocker(BlockerOf(lock, i), screen)});
@@ -117,7 +120,7 @@ std::string ShownLastEnds(const LockRecord& lock, const cli::Screen& screen) {
                absl::StrCat(end.index)});
   }
   std::string text = absl::StrCat("\n", table.Take());
-  // Only where a gap could lie before or between the rows.
+  // Warn only if missing events could lie before or between the rows.
   if (lock.last_ends.back().index <= lock.last_ends_after_index) {
     absl::StrAppend(&text, "Ends up to log entry ", lock.last_ends_after_index,
                     " may be missing.\n");

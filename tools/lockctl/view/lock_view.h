@@ -1,5 +1,5 @@
-// How lockctl shows one lock to people: its holders and, for `explain`, who waits for it and why.
-// As JSON: protocol/view/lock_json.h.
+// Formats one lock as text: its holders and, for `explain`, its queue. The JSON form is in
+// protocol/view/lock_json.h.
 //
 // Threading: pure value.
 #ifndef LOCKD_TOOLS_LOCKCTL_VIEW_LOCK_VIEW_H_
@@ -15,14 +15,14 @@
 
 namespace lockd::lockctl {
 
-// A line for each field; several holders are a table.
+// Returns one line for each field. Several holders are shown as a table.
 [[nodiscard]] std::string ToText(const LockRecord& lock, const cli::Screen& screen = {});
-// ... and a table of those that wait.
+// Returns the same, followed by tables of the waiters and of the holds that ended last.
 [[nodiscard]] std::string ToText(const ExplainedLock& explained, const cli::Screen& screen = {});
 
-// "shared", "2 permits", "2 of 3 permits"; `of` 0: not known.
+// Returns a text such as "shared", "2 permits" or "2 of 3 permits". `of` is 0 if it is unknown.
 [[nodiscard]] std::string ShownMode(LockMode mode, uint64_t permits, uint64_t of = 0);
-// Who it is; a session by its number when it has no name.
+// Returns the owner id, or "session N" if the owner id is empty.
 [[nodiscard]] std::string ShownOwner(const std::string& owner_id, SessionId session_id,
                                      const cli::Screen& screen = {});
 

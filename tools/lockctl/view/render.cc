@@ -224,8 +224,8 @@ std::string ShownTime(int64_t wall_ms) {
 std::string ShownSource(uint64_t applied_index, const Age& age) {
   return absl::StrCat(
       "entry ", applied_index, ", ",
-      age.ms ? absl::StrCat(FormatDurationMs(*age.ms), " after the leader was last heard")
-             : "the leader has not been heard yet");
+      age.ms ? absl::StrCat(FormatDurationMs(*age.ms), " after the last contact with the leader")
+             : "no contact with the leader yet");
 }
 
 std::string ToText(const std::vector<cli::NodeReport>& reports, const cli::Screen& screen) {
@@ -255,8 +255,9 @@ std::string ToText(const std::vector<cli::NodeReport>& reports, const cli::Scree
     row.push_back(EscapeName(node.version));
     table.Add(std::move(row));
     if (node.disk_is_low) {
-      absl::StrAppend(&alarms, "node ", node_id,
-                      " has LOW disk space: as the leader it takes no new sessions and locks\n");
+      absl::StrAppend(
+          &alarms, "node ", node_id,
+          " has LOW disk space: while it is the leader, it refuses new sessions and locks\n");
     }
     for (const std::string& notice : node.notices) {
       absl::StrAppend(&alarms, EscapeName(notice), "\n");
@@ -287,7 +288,7 @@ std::string ToText(const MemberAnswer& answer) {
   if (record.status != ChangeMembersStatus::kDone) return "";
   if (answer.change.action == MemberAction::kRemove) {
     return absl::StrCat("node ", record.node_id,
-                        " has been removed; its lockd ends by itself, with status 17\n");
+                        " has been removed; its lockd will exit with status 17\n");
   }
   const MemberRecord* const member = MemberOf(record);
   if (answer.change.action == MemberAction::kUpdate) {
@@ -299,12 +300,13 @@ std::string ToText(const MemberAnswer& answer) {
                    member == nullptr ? "a member" : ShownRole(member->role), " of the cluster\n");
   const std::vector<std::string> line = LineToRun(answer);
   if (line.empty()) return text;
-  absl::StrAppend(&text, "It becomes a voter once it is up and has the log. Start it with\n\n  ",
+  absl::StrAppend(&text,
+                  "It becomes a voter when it has caught up with the log. Start it with\n\n"
+                  "  ",
                   ForShell(line),
                   "\n\n"
-                  "where --client-listen is the address for its clients and --data-dir an empty or "
-                  "new directory:\n"
-                  "change both as you like.\n");
+                  "You can change --client-listen, the address for clients, and --data-dir, which\n"
+                  "must be an empty or new directory.\n");
   return text;
 }
 
@@ -323,8 +325,8 @@ std::string ToText(const MemberList& list, const cli::Screen& screen) {
   }
   return absl::StrCat(table.Take(), node.node_id == node.leader_id
                                         ? ""
-                                        : absl::StrCat("as node ", node.node_id,
-                                                       " knows them: no leader answers\n"));
+                                        : absl::StrCat("no leader replied; this list is from node ",
+                                                       node.node_id, "\n"));
 }
 
 std::string ToText(const SettingList& list) {
@@ -344,9 +346,9 @@ std::string Explanation(TransferStatus status) {
     case TransferStatus::kNotVoter:
       return "that node is a learner, which cannot lead";
     case TransferStatus::kNobody:
-      return "the leader has not heard from another node lately";
+      return "the leader has had no recent contact with another node";
     case TransferStatus::kBusy:
-      return "it is being handed to another node; try again";
+      return "another leadership transfer is in progress; try again";
     case TransferStatus::kTimedOut:
       return "the node did not take over in time: it is too far behind, or cannot be reached";
     case TransferStatus::kAnotherLeads:
@@ -369,22 +371,21 @@ std::string Explanation(const MemberAnswer& answer) {
     case ChangeMembersStatus::kNotJoined:
       return absl::StrCat("node ", answer.change.node_id,
                           " has not come up yet; start it (lockctl member add with its --peer "
-                          "prints the line again)");
+                          "prints the command again)");
     case ChangeMembersStatus::kIdUsed:
       return absl::StrCat("node id ", answer.change.node_id,
-                          " was given before, and no id is given twice; take a higher one, or "
-                          "leave --node-id out");
+                          " was used before, and ids are never reused; choose a higher one, or "
+                          "leave out --node-id");
     case ChangeMembersStatus::kAddressUsed:
-      return absl::StrCat(
-          EscapeName(answer.change.peer_address), " is the peer address of ",
-          OwnerOf(answer.change.peer_address, record),
-          answer.change.action == MemberAction::kUpdate
-              ? "; give another address, or say first where that one is"
-              : "; leave --node-id out to find that one, or remove it first, or give "
-                "another address");
+      return absl::StrCat(EscapeName(answer.change.peer_address), " is the peer address of ",
+                          OwnerOf(answer.change.peer_address, record),
+                          answer.change.action == MemberAction::kUpdate
+                              ? "; give another address, or update that node's address first"
+                              : "; leave out --node-id to refer to that node, remove it first, or "
+                                "give another address");
     case ChangeMembersStatus::kTooMany:
       return absl::StrCat("the cluster has ", record.members.size(),
-                          " members, as many as it may; remove one first");
+                          " members, which is the maximum; remove one first");
   }
   LOCKD_UNREACHABLE("result ", static_cast<int>(record.status));
 }

@@ -9,7 +9,7 @@ namespace lockd::lockctl {
 namespace {
 
 constexpr size_t kGap = 2;             // between columns
-constexpr size_t kCutColumnsMin = 12;  // what is left of a cell that is cut
+constexpr size_t kCutColumnsMin = 12;  // Cells are never cut to less than this.
 
 size_t Sum(const std::vector<size_t>& widths) {
   return std::accumulate(widths.begin(), widths.end(), kGap * (widths.size() - 1));
@@ -25,7 +25,7 @@ Table::Table(std::vector<std::string> head, const cli::Screen& screen, std::vect
 void Table::Measure() {
   widths_.resize(columns_);
   for (const std::vector<std::string>& row : rows_) {
-    // The last cell of a short row runs on.
+    // The last cell of a short row may overflow, so it does not affect the width of its column.
     const size_t cells = row.size() < columns_ ? row.size() - 1 : columns_;
     for (size_t i = 0; i < cells; ++i) widths_[i] = std::max(widths_[i], cli::ColumnsOf(row[i]));
   }
@@ -57,7 +57,7 @@ std::string Table::Take() {
   std::string text;
   for (size_t begin = 1, end = 1; end < columns_; begin = end) {
     size_t width = widths_[0];
-    // At least one column, whatever it takes.
+    // Each part of the table gets at least one column, even if it does not fit.
     do {
       width += kGap + widths_[end++];
     } while (end < columns_ && (screen_.columns == 0 || !cuttable_.empty() ||

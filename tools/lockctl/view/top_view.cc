@@ -22,14 +22,14 @@ namespace {
 
 struct Rates {
   uint64_t entries_per_s = 0;
-  uint64_t cpu_percent = 0;  // of one processor
+  uint64_t cpu_percent = 0;  // of one core
 };
 
 uint64_t GrowthOf(uint64_t before, uint64_t now) {
   return now > before ? now - before : 0;
 }
 
-// Nullopt: the node has not answered twice.
+// Returns nullopt unless the node replied in both samples.
 std::optional<Rates> RatesOf(const TopView& view, const cli::NodeReport& report) {
   const auto old = std::find_if(
       view.before.reports.begin(), view.before.reports.end(),
@@ -64,11 +64,11 @@ std::string ShownNodes(const TopView& view, const cli::Screen& screen) {
 
 std::string ShownSum(const TopView& view) {
   const NodeStatus* const best = cli::BestInformed(view.now.reports);
-  if (best == nullptr) return "no node of the cluster answers\n";
+  if (best == nullptr) return "no node of the cluster responds\n";
   return absl::StrCat(
       EscapeName(best->cluster_name), ": ", best->sessions, " sessions, ", best->locks, " locks, ",
       best->waiters, " waiters; ",
-      best->leader_id.is_zero() ? "nobody leads" : absl::StrCat("node ", best->leader_id, " leads"),
+      best->leader_id.is_zero() ? "no leader" : absl::StrCat("node ", best->leader_id, " leads"),
       "\n");
 }
 
@@ -108,14 +108,14 @@ Json ToJson(const ContendedLocks& contended) {
 }
 
 std::string ToText(const ContendedLocks& contended, const cli::Screen& screen) {
-  if (contended.locks().empty()) return "nobody waits for a lock\n";
+  if (contended.locks().empty()) return "no lock has waiters\n";
   Table table({"WAITERS", "LOCK", "HELD BY"}, screen, {2, 1});
   for (const LockRecord& lock : contended.locks()) {
     table.Add({absl::StrCat(lock.waiters), cli::Shown(lock.lock_id, screen),
                ShownOwner(lock.owner_id, lock.session_id, screen)});
   }
   return absl::StrCat(contended.is_partial()
-                          ? absl::StrCat("of the first ", ContendedLocks::kReadMax, " locks:\n")
+                          ? absl::StrCat("among the first ", ContendedLocks::kReadMax, " locks:\n")
                           : "",
                       table.Take());
 }

@@ -1,5 +1,4 @@
-// What `lockctl top` shows: the nodes with what they do per second, and the locks for which most
-// wait.
+// Formats the output of `lockctl top`: the load of each node, and the locks with the most waiters.
 //
 // Threading: pure value.
 #ifndef LOCKD_TOOLS_LOCKCTL_VIEW_TOP_VIEW_H_
@@ -24,7 +23,8 @@ namespace lockd::lockctl {
 class ContendedLocks final : public PageTaker<LockRecord> {
  public:
   static constexpr size_t kKept = 20;
-  // A list of millions, again and again, would keep the nodes busy: the rest is not looked at.
+  // Reading stops after this many locks, because listing millions on each refresh would load the
+  // nodes.
   static constexpr size_t kReadMax = 50'000;
 
   ContendedLocks() = default;
@@ -37,7 +37,7 @@ class ContendedLocks final : public PageTaker<LockRecord> {
   [[nodiscard]] bool is_partial() const { return read_ >= read_max_; }
 
  private:
-  std::vector<LockRecord> locks_;  // most waiters first; none without any
+  std::vector<LockRecord> locks_;  // Only locks with waiters, the most contended first.
   size_t read_ = 0;
   size_t read_max_ = kReadMax;
 };
@@ -51,14 +51,14 @@ struct TopSample {
   ContendedLocks contended;
 };
 
-// Two samples make rates.
+// Rates are computed from the difference between two samples.
 struct TopView {
   TopSample before;
   TopSample now;
 };
 
 [[nodiscard]] nlohmann::ordered_json ToJson(const TopView& view);
-// At most so many lines; 0: all.
+// Returns at most `lines_max` lines, or all lines if it is 0.
 [[nodiscard]] std::string ToText(const TopView& view, const cli::Screen& screen = {},
                                  size_t lines_max = 0);
 

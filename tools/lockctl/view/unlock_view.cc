@@ -37,13 +37,14 @@ std::string ShownHolds(const LockRecord& lock) {
   return lock.holds > shown ? absl::StrCat(tokens, " and ", lock.holds - shown, " more") : tokens;
 }
 
-// There is no token yet to name a hold by, and the next holder may have come before the request.
+// Explains why a reserved lock cannot be revoked. A reservation has no token, and a request without
+// a token could revoke a holder that gets the lock in the meantime.
 std::string OnlyReserved(const LockRecord& lock) {
   const std::string name = EscapeName(lock.lock_id);
   if (lock.holds == 1) {
     const SessionId session = lock.holders.front().session_id;
     return absl::StrCat(name, " is only reserved, by session ", session,
-                        ", which waits for another lock that it needs, too; to end that session: "
+                        ", whose request is still waiting for another lock; to end that session: "
                         "lockctl session end ",
                         session);
   }
@@ -52,19 +53,19 @@ std::string OnlyReserved(const LockRecord& lock) {
     absl::StrAppend(&sessions, i == 0 ? "" : ", ", lock.holders[i].session_id);
   }
   if (lock.holds > kTokensShown) absl::StrAppend(&sessions, ", ...");
-  return absl::StrCat(name, " is only reserved, by ", lock.holds,
-                      " requests, which wait for other locks that they need, too; to end the "
-                      "session of one (",
-                      sessions, "): lockctl session end ID");
+  return absl::StrCat(
+      name, " is only reserved, by ", lock.holds,
+      " requests, which are still waiting for other locks; to end the session of one (", sessions,
+      "): lockctl session end ID");
 }
 
-// In whole seconds, and never less.
+// Rounds up to whole seconds.
 std::string ShownWithin(int64_t ms) {
   constexpr int64_t kSecondMs = 1'000;
   return FormatDurationMs((ms + kSecondMs - 1) / kSecondMs * kSecondMs);
 }
 
-// How it was, in half a sentence.
+// Describes the revoked hold, as in "was held by web-1 since ... with token 7".
 std::string ShownPast(const Unlocked& unlocked, const cli::Screen& screen) {
   const HoldRecord& hold = unlocked.hold;
   if (hold.session_id.is_zero()) return absl::StrCat("was held with token ", unlocked.token);
@@ -102,14 +103,14 @@ UnlockChoice ChooseHold(const LockRecord& lock, FencingToken token) {
 
 std::string Refusal(const Unlocked& refused) {
   switch (refused.record.status) {
-    // When an answer is lost, the client asks again, and learns only that the hold is over.
+    // If a reply is lost, the client retries and finds that the hold has already ended.
     case UnlockStatus::kNotHeld:
       return absl::StrCat(EscapeName(refused.lock_id), " is not held with token ", refused.token,
                           ", perhaps because this request has ended the hold");
     case UnlockStatus::kSeveral:
       return "nothing was unlocked: the lock has several holds now; name one with --token";
     case UnlockStatus::kTooMany:
-      return "nothing was unlocked: too many locks of this session wait to be confirmed; end the "
+      return "nothing was unlocked: this session has too many unconfirmed revocations; end the "
              "session instead (lockctl session end)";
     case UnlockStatus::kFreed:
     case UnlockStatus::kRevoked:
@@ -135,9 +136,9 @@ std::string ToText(const Unlocked& unlocked, const cli::Screen& screen) {
   const std::string past =
       absl::StrCat(cli::Shown(unlocked.lock_id, screen), " ", ShownPast(unlocked, screen), "\n");
   if (unlocked.record.status != UnlockStatus::kRevoked) {
-    return absl::StrCat(past, "It is free now, or the next one has it.\n");
+    return absl::StrCat(past, "The lock is now free, or has passed to the next waiter.\n");
   }
-  return absl::StrCat(past, "It is free as soon as its owner has confirmed the loss, and in ",
+  return absl::StrCat(past, "The lock is released when its owner confirms the loss, or in ",
                       ShownWithin(unlocked.record.free_in_ms), " at the latest.\n");
 }
 
@@ -150,10 +151,10 @@ Json ToJson(const EndedSession& ended) {
 
 std::string ToText(const EndedSession& ended) {
   if (ended.record.status != EndSessionStatus::kRevoked) {
-    return absl::StrCat("session ", ended.session_id, " has ended, with all that it held\n");
+    return absl::StrCat("session ", ended.session_id, " has ended, and its locks are released\n");
   }
   return absl::StrCat("session ", ended.session_id,
-                      " is not renewed any more. It ends, with all that it holds, in ",
+                      " is no longer renewed. It ends and loses its locks in ",
                       ShownWithin(ended.record.ends_in_ms), " at the latest.\n");
 }
 

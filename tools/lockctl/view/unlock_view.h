@@ -1,4 +1,4 @@
-// What lockctl says when an operator ends what is somebody else's.
+// Chooses the hold for `lockctl unlock`, and formats the results of `unlock` and `session end`.
 //
 // Threading: pure value.
 #ifndef LOCKD_TOOLS_LOCKCTL_VIEW_UNLOCK_VIEW_H_
@@ -14,23 +14,24 @@
 
 namespace lockd::lockctl {
 
-// Which hold of a lock an operator means.
+// The hold that an operator wants to revoke, or the reason why there is none.
 struct UnlockChoice {
-  const HoldRecord* hold = nullptr;  // null: there is none to end, or it is not known whose it is
-  std::string refusal{};             // half a sentence that says why nothing is to be ended
-  int exit_status = 0;               // of a refusal
+  // Null after a refusal, or if the record does not list the hold.
+  const HoldRecord* hold = nullptr;
+  std::string refusal{};  // If not empty, the reason why nothing is revoked.
+  int exit_status = 0;    // The exit status after a refusal.
 };
-// `token`: zero: the only one. Points into the record.
+// Finds the hold with `token`, or the only hold if `token` is zero. The result points into `lock`.
 [[nodiscard]] UnlockChoice ChooseHold(const LockRecord& lock, FencingToken token);
 
-// A hold that was ended, or was to be.
+// An unlock request and the cluster's reply.
 struct Unlocked {
   std::string lock_id;
   FencingToken token;
-  HoldRecord hold;  // as it was; without a session when it is not known
+  HoldRecord hold;  // The hold before the request. Its session id is zero if it is unknown.
   UnlockRecord record;
 };
-// Why the cluster has not ended it: a sentence without its end.
+// Returns why the cluster did not revoke the hold, without a final period.
 [[nodiscard]] std::string Refusal(const Unlocked& refused);
 
 struct EndedSession {
@@ -38,10 +39,10 @@ struct EndedSession {
   EndSessionRecord record;
 };
 
-// `result`: "freed", "revoked"
+// In JSON, `result` is "freed" or "revoked".
 [[nodiscard]] nlohmann::ordered_json ToJson(const Unlocked& unlocked);
 [[nodiscard]] std::string ToText(const Unlocked& unlocked, const cli::Screen& screen = {});
-// `result`: "ended", "revoked"
+// In JSON, `result` is "ended" or "revoked".
 [[nodiscard]] nlohmann::ordered_json ToJson(const EndedSession& ended);
 [[nodiscard]] std::string ToText(const EndedSession& ended);
 

@@ -25,19 +25,21 @@
 namespace lockd::lockctl {
 namespace {
 
-// How soon it is seen that the cluster answers again, although nothing happens ...
+// The longest wait for an event. It bounds the time to notice that a cluster without events has
+// recovered.
 constexpr std::chrono::milliseconds kQuiet{10'000};
-// ... that nobody reads any more ...
+// How often to check whether the reader has closed the pipe.
 constexpr std::chrono::milliseconds kLook{1'000};
-// ... and that a slow reader has made room.
+// How often to check whether a full pipe has room again.
 constexpr std::chrono::milliseconds kFull{20};
 
 bool IsWritable() {
   pollfd output{.fd = STDOUT_FILENO, .events = POLLOUT, .revents = 0};
-  return poll(&output, 1, 0) == 1;  // also after an error, which the write then names
+  return poll(&output, 1, 0) == 1;  // Also true on an error, which write() then reports.
 }
 
-// A pipe whose reader has ended. Nothing else tells it to a program that has nothing to write.
+// Returns true if stdout is a pipe whose reader has exited. Without this check, lockctl would
+// notice that only at the next event.
 bool IsReaderGone() {
   pollfd output{.fd = STDOUT_FILENO, .events = 0, .revents = 0};
   return poll(&output, 1, 0) == 1 && (output.revents & POLLERR) != 0;
@@ -81,8 +83,9 @@ class EventStream {
     WriteOut();
   }
 
-  // Past the buffer of std::cout, which keeps no line back and cannot tell why a write has failed.
-  // Never blocks, because signals are seen by the loop: a pipe with room takes PIPE_BUF bytes.
+  // Writes directly to the descriptor, because std::cout cannot report why a write failed. It must
+  // not block, because the loop also handles the signals. A writable pipe accepts PIPE_BUF bytes
+  // without blocking.
   void WriteOut() {
     while (!unwritten_.empty()) {
       if (!IsWritable()) {
@@ -118,7 +121,7 @@ class EventStream {
       return;
     }
     if (is_down && !IsSameFailure(status, outage_)) {
-      std::cerr << "lockctl: " << EscapeName(status.message()) << "; asking again\n";
+      std::cerr << "lockctl: " << EscapeName(status.message()) << "; trying again\n";
     }
     has_answer_ = true;
     outage_ = is_down ? status : absl::OkStatus();
@@ -144,7 +147,7 @@ class EventStream {
   StopSignals stop_signals_{context_};
   boost::asio::steady_timer timer_{context_};
   boost::asio::steady_timer room_timer_{context_};
-  std::string unwritten_;  // of the line of the last event
+  std::string unwritten_;  // The rest of the last event's line.
   bool has_answer_ = false;
   absl::Status outage_;  // the last error while the cluster is unavailable, otherwise OK
   int exit_status_ = kExitOk;

@@ -1,9 +1,9 @@
-// FollowEvents: a command that prints what happens until it is stopped.
+// FollowEvents prints lock events until it is stopped.
 //
 //   int status = FollowEvents(arguments, {.name = "a"}, [](const LockEvent& event) { ... });
 //
-// Each line is written at once. A reader that has gone, Ctrl-C and SIGTERM end it with status 0.
-// While the cluster does not answer, it says so on stderr once, and goes on.
+// Lines are not buffered. Ctrl-C, SIGTERM and a closed pipe end the stream with status 0. If the
+// cluster becomes unavailable, the error is printed once on stderr, and the watch keeps trying.
 //
 // Threading: runs everything on the calling thread.
 #ifndef LOCKD_TOOLS_LOCKCTL_WATCH_EVENT_STREAM_H_
@@ -18,7 +18,8 @@
 
 namespace lockd::lockctl {
 
-// `show` makes a line of an event, with its end; or nothing. Returns the exit status.
+// `show` returns the line for an event, including the newline, or an empty string to skip it.
+// Returns the exit status.
 int FollowEvents(const Arguments& arguments, WatchOptions watch,
                  const std::function<std::string(const LockEvent&)>& show);
 

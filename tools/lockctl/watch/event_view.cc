@@ -30,13 +30,13 @@ std::string WhatHappened(const LockEvent& event, const std::string& owner) {
     case LockEventKind::kQueued:
       return absl::StrCat(owner, " waits");
     case LockEventKind::kLeft:
-      return absl::StrCat(owner, " waits no longer");
+      return absl::StrCat(owner, " left the queue");
     case LockEventKind::kGranted:
       return absl::StrCat("granted to ", owner);
     case LockEventKind::kConverted:
       return absl::StrCat("converted by ", owner);
     case LockEventKind::kValue:
-      return absl::StrCat("new value of ", owner);
+      return absl::StrCat("value changed by ", owner);
     case LockEventKind::kReleased:
       return absl::StrCat("released by ", owner);
     case LockEventKind::kEnded:
@@ -61,13 +61,13 @@ std::string ToText(const LockEvent& event, const cli::Screen& screen) {
 }
 
 std::string ToLeaderText(const LockEvent& event, const cli::Screen& screen) {
-  if (IsFree(event)) return "nobody leads\n";
+  if (IsFree(event)) return "no leader\n";
   const std::string owner = ShownOwner(event.owner_id, event.session_id, screen);
   if (event.kind == LockEventKind::kReleased) {
-    return absl::StrCat("nobody leads: ", owner, " has resigned\n");
+    return absl::StrCat("no leader: ", owner, " has resigned\n");
   }
   if (event.kind == LockEventKind::kEnded) {
-    return absl::StrCat("nobody leads: ", owner, " has lost the leadership (",
+    return absl::StrCat("no leader: ", owner, " has lost the leadership (",
                         std::string(ToString(event.reason)), ")\n");
   }
   return absl::StrCat(

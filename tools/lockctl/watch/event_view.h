@@ -1,4 +1,4 @@
-// How lockctl shows what happens to locks: `watch` all of it, `observe` what concerns a leader.
+// Formats lock events as text for `watch` and `observe`.
 //
 // Threading: pure value.
 #ifndef LOCKD_TOOLS_LOCKCTL_WATCH_EVENT_VIEW_H_
@@ -12,9 +12,9 @@
 
 namespace lockd::lockctl {
 
-// One line: "1234 orders/1: granted to web-1:4711, token 77".
+// Returns a line such as "1234 orders/1: granted to web-1:4711, token 77".
 [[nodiscard]] std::string ToText(const LockEvent& event, const cli::Screen& screen = {});
-// One line, of an event that LeaderChanges has chosen: "web-1:4711 leads with token 77".
+// For an event that LeaderChanges accepts, returns a line such as "web-1:4711 leads with token 77".
 [[nodiscard]] std::string ToLeaderText(const LockEvent& event, const cli::Screen& screen = {});
 
 }  // namespace lockd::lockctl

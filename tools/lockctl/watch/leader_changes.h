@@ -1,5 +1,5 @@
-// LeaderChanges: which of the things that happen to a lock concern the election that it is. Whoever
-// holds it leads.
+// LeaderChanges selects the events of a lock that matter to an election. The holder of the lock is
+// the leader.
 //
 // Threading: pure value.
 #ifndef LOCKD_TOOLS_LOCKCTL_WATCH_LEADER_CHANGES_H_
@@ -11,11 +11,12 @@ namespace lockd::lockctl {
 
 class LeaderChanges {
  public:
-  // Whether there is another leader, or none, or the leader has another value.
+  // Returns true if the event changes the leader or its value. Must be called for each event, in
+  // order.
   [[nodiscard]] bool IsChange(const LockEvent& event);
 
  private:
-  FencingToken token_;  // zero: nobody leads
+  FencingToken token_;  // Zero if there is no leader.
   SessionId session_;
 };
 

@@ -18,29 +18,33 @@ namespace lockd::lockctl {
 namespace {
 
 constexpr char kWatchAbout[] =
-    "Prints what happens to locks, a line for each event, until it is stopped: queued, left "
-    "(the queue), granted, converted, value, released, ended.\n\n"
-    "  lockctl watch                            all locks\n"
-    "  lockctl watch orders/17                  one\n"
-    "  lockctl watch --prefix orders/ --json    those whose names begin so, for programs\n\n"
-    "The output begins with the current state: a line with the event `state` for each hold, and "
-    "one for NAME even if it is free. Every line begins with the log index of its event. To resume "
-    "later without a gap, pass that index to --from. The nodes keep about 100,000 events. If the "
-    "watch needs older ones, it restarts with the current state and reports that on stderr.\n\n"
+    "Prints a line for each lock event until it is stopped. The events are queued, left (the "
+    "queue), granted, converted, value, released and ended.\n\n"
+    "  lockctl watch                           watch all locks\n"
+    "  lockctl watch orders/17                 watch one lock\n"
+    "  lockctl watch --prefix orders/ --json   watch a prefix, and print JSON\n\n"
+    "The output begins with the current state: a `state` event for each hold, and one for NAME "
+    "even if it is free. Every line begins with the log index of its event. To resume later "
+    "without a gap, pass that index to --from. The nodes keep about 100,000 events. If the watch "
+    "needs older ones, it restarts with the current state and reports that on stderr.\n\n"
     "With --json, `starts_over` is true for the first event of such a state: discard what you knew "
-    "about the locks before it.\n\n"
-    "With --json, `ends_entry` is true for the last event of a log entry: begin after such a one. "
-    "While the cluster does not answer, it says so on stderr, and goes on.";
+    "about the locks before it. `ends_entry` is true for the last event of a log entry. Resume "
+    "only from the index of such an event.\n\n"
+    "If the cluster becomes unavailable, lockctl reports that on stderr and keeps trying.";
 constexpr char kObserveAbout[] =
-    "Prints a line for the leader of an election, and one each time that the leader or its value "
-    "changes, until it is stopped.\n\n"
+    "Prints the leader of an election, and another line whenever the leader or its value changes, "
+    "until it is stopped.\n\n"
     "  lockctl observe db/primary\n\n"
-    "While the cluster does not answer it says so on stderr, and goes on.";
+    "If the cluster becomes unavailable, lockctl reports that on stderr and keeps trying.";
 constexpr char kFollowStatuses[] =
-    "Exit status: 0 stopped by Ctrl-C, SIGTERM or the end of what reads its output; 2 usage; 3 "
-    "cluster unavailable at the start; 4 refused, or the output could not be written.";
+    "Exit status:\n"
+    "  0  stopped by Ctrl-C or SIGTERM, or the reader closed the pipe\n"
+    "  2  usage error\n"
+    "  3  the cluster was unavailable at the start\n"
+    "  4  the request was refused, or the output could not be written";
 
-constexpr char kEventJsonHelp[] = "one line of JSON for each event; what does not apply is null";
+constexpr char kEventJsonHelp[] =
+    "print one line of JSON for each event, with null for keys that do not apply";
 
 }  // namespace
 
@@ -50,13 +54,14 @@ CLI::App& WatchCommand::AddTo(CLI::App& lockctl, Arguments* arguments) {
   CLI::App& app = *lockctl.add_subcommand("watch", kWatchAbout);
   app.footer(kFollowStatuses);
   CLI::Option* const name =
-      cli::AddText(app, "NAME", "TEXT", "only this lock",
+      cli::AddText(app, "NAME", "TEXT", "watch only this lock; default: all locks",
                    [this](const std::string& text) { return TakeName(text, 1, &watch.name); });
-  cli::AddText(app, "--prefix", "TEXT", "only locks whose names begin with this",
+  cli::AddText(app, "--prefix", "TEXT",
+               "watch only names with this prefix; cannot be combined with NAME",
                [this](const std::string& text) { return TakeName(text, 0, &watch.prefix); })
       ->excludes(name);
   cli::AddCount(app, "--from", &watch.after_index, 1, UINT64_MAX >> 1,
-                "only what happened after this log entry");
+                "resume with the events after this log index");
   AddCommonFlags(app, arguments, kEventJsonHelp);
   return app;
 }
@@ -78,9 +83,9 @@ int WatchCommand::Run(const Arguments& arguments) const {
 CLI::App& ObserveCommand::AddTo(CLI::App& lockctl, Arguments* arguments) {
   CLI::App& app = *lockctl.add_subcommand("observe", kObserveAbout);
   app.footer(kFollowStatuses);
-  cli::AddText(app, "NAME", "TEXT", "the election: a lock's name", [this](const std::string& text) {
-    return TakeName(text, 1, &name);
-  })->required();
+  cli::AddText(app, "NAME", "TEXT", "name of the election, which is a lock name",
+               [this](const std::string& text) { return TakeName(text, 1, &name); })
+      ->required();
   AddCommonFlags(app, arguments, kEventJsonHelp);
   return app;
 }

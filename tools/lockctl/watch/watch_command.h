@@ -1,6 +1,6 @@
-// lockctl watch, observe: what happens to locks, until it is stopped.
+// lockctl watch and lockctl observe, which print lock events until they are stopped.
 //
-// Threading: as command.h says.
+// Threading: see command.h.
 #ifndef LOCKD_TOOLS_LOCKCTL_WATCH_WATCH_COMMAND_H_
 #define LOCKD_TOOLS_LOCKCTL_WATCH_WATCH_COMMAND_H_
 
