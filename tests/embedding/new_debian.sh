@@ -41,3 +41,4 @@ mirror=$(apt-get indextargets --format "\$(REPO_URI)" | head -n 1)
 suite=${LOCKD_DEBIAN_SUITE:-$(source /etc/os-release && echo "$VERSION_CODENAME")}
 run debootstrap --variant=minbase "$suite" "$system" "$mirror"
 mount -t proc proc "$system/proc"
+mount -t devpts -o newinstance,ptmxmode=0666 devpts "$system/dev/pts" # for tests that use a terminal
