@@ -86,7 +86,7 @@ LockOwners::LostHold LockOwners::FindLostHold() {
   const bool has_checked = aware_of_loss_.contains(LockingThread::Current().id());
   return {.token = first_hold_.token(),
           .may_replace = !is_shared_by_threads_ && owners_.front().depth == 1 &&
-                         (has_checked || IsUsedByTask())};
+                         (has_checked || owners_.front().lifetime.expired())};
 }
 
 bool LockOwners::AwaitDoubtfulHold(const std::stop_token& stop) {

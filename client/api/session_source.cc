@@ -1,6 +1,7 @@
 #include "client/api/session_source.h"
 
 #include <chrono>
+#include <cstdio>
 #include <string>
 #include <utility>
 
@@ -57,11 +58,13 @@ AcquireResult SessionSource::Acquire(const LockRequest& request, const LockDeadl
     if (result.status != AcquireStatus::kTimedOut && result.status != AcquireStatus::kUnavailable)
       return result;
     if (const Claim* const conflict = find_conflict()) {
-      return ResultOf(
-          AcquireStatus::kDeadlock,
+      const std::string problem =
           absl::StrCat("this thread has locked ", EscapeName(conflict->name),
                        " through another mutex object, which was not unlocked within 10 s; unlock "
-                       "that first, or use try_lock_for() if another thread will"));
+                       "that first, or use try_lock_for() if another thread will");
+      if (reopens()) return ResultOf(AcquireStatus::kDeadlock, problem);
+      // Version 0.2.0 lets tasks on a thread pool do this with mutexes of one session.
+      std::fprintf(stderr, "lockd: possible deadlock: %s\n", problem.c_str());
     }
   }
   AcquireResult result = AcquireInAnySession(request, deadline, cluster);

@@ -251,8 +251,8 @@ uint64_t LockDatabase::ListHolds(absl::string_view prefix, bool is_whole_name, u
                                  const Rights& rights, size_t* scan_budget) const {
   // The cursor walks the slab and not a lock's chain, so it stays valid when holds end.
   const Slab<HoldRecord>& slab = tables_.locks.hold_slab();
-  for (size_t count = 0; cursor < slab.end_index() && count<count_max&& * scan_budget> 0;
-       ++cursor) {
+  for (size_t count = 0; cursor < slab.end_index() && count < count_max; ++cursor) {
+    if (*scan_budget == 0) break;
     --*scan_budget;
     const HoldSlot hold(static_cast<uint32_t>(cursor));
     if (!slab.IsLive(hold)) continue;

@@ -24,16 +24,18 @@
 // remains from before the loss is harmless.
 //
 // Tasks. A task that has the object to itself may lock it on one thread and unlock it on another.
-// It may also replace a lost hold on another thread, as above. A lock() there without the check of
-// held() looks like a second thread: it waits 10 s for the owner to unlock, and then throws. A task
-// that returns to the thread of the lost hold looks like a remaining guard: its unlock() is
-// ignored, and its next lock() throws after 10 s. Neither happens if the thread that locked last
-// has ended, or if the object was ever unlocked for another thread. A task avoids both if it
-// replaces every lost hold with unlock() and then lock().
+// It should replace a lost hold with unlock() and then lock(). Without the unlock(), two cases are
+// ambiguous, unless the thread that locked last has ended:
+//   - A lock() on another thread without the check of held() looks like a second thread. It waits
+//     10 s for the owner to unlock, and then throws.
+//   - A task that returns to the thread of the lost hold looks like a remaining guard, unless the
+//     object was ever unlocked for another thread. Its unlock() is ignored, and the next lock()
+//     throws after 10 s.
 //
 // Two objects. If a thread waits for a name that it has locked through another mutex of the same
-// client or session, lock() throws after 10 s. That does not happen if the other mutex was ever
-// unlocked for another thread. std::scoped_lock also throws if two of its mutexes conflict.
+// client, lock() throws after 10 s. With mutexes of one session, it prints a warning on stderr and
+// keeps waiting. Neither happens if the other mutex was ever unlocked for another thread.
+// std::scoped_lock throws if two of its mutexes conflict.
 //
 // Errors. If lock() cannot acquire the lock, it throws std::system_error, as the standard requires.
 // The try_lock functions return false instead.

@@ -54,10 +54,7 @@ using ReaderThread = GuardThread<std::shared_lock<SharedLockable>>;
 template <typename Mutex>
 using WriterThread = GuardThread<std::unique_lock<Mutex>>;
 
-// Steps of a task, for a GuardThread that stays alive as the thread of a pool does.
-struct NeverUnlocks {
-  explicit NeverUnlocks(Lockable& mutex) { mutex.lock(); }
-};
+// A step of a task, for a GuardThread that stays alive as the thread of a pool does.
 struct ChecksAndLocks {
   explicit ChecksAndLocks(Lockable& mutex) {
     if (!mutex.held()) mutex.lock();
@@ -278,11 +275,22 @@ TEST_F(MutexThreads, AKnownTaskMovesFreelyBetweenRunningThreads) {
 
   mutex.lock();
   Revoke(mutex);
-  const GuardThread<NeverUnlocks> pool_thread(mutex);
+  const GuardThread<ChecksAndLocks> pool_thread(mutex);
   pool_thread.AwaitEntry();
   EXPECT_TRUE(mutex.held());
   mutex.unlock();
   EXPECT_TRUE(IsFree());
+}
+
+TEST_F(MutexThreads, AnEarlierUnlockOnAnotherThreadDoesNotAdmitASecondGuard) {
+  Lockable mutex(session_, "a");
+  mutex.lock();
+  std::jthread([&] { mutex.unlock(); }).join();
+
+  WriterThread<Lockable> owner(mutex);
+  owner.AwaitEntry();
+  Revoke(mutex);
+  EXPECT_FALSE(mutex.try_lock_for(1s));
 }
 
 TEST_F(MutexThreads, AGuardWhoseHoldAnotherThreadReplacedSeesTheLossAndReleasesNothing) {
@@ -492,6 +500,29 @@ TEST_F(TwoMutexes, ATaskMayUnlockTheFirstOnAnotherThread) {
   first.unlock();
   while (!is_done) cluster_.Advance(1ms);
   EXPECT_TRUE(second.held());
+}
+
+TEST_F(TwoMutexes, MutexesOfASessionWarnAndKeepWaiting) {
+  const BlockingSession session = *client_.OpenSession();
+  Lockable first(session, "x");
+  Lockable second(session, "x");
+  std::atomic<bool> is_done{false};
+  ::testing::internal::CaptureStderr();
+  const std::jthread pool([&] {
+    first.lock();
+    EXPECT_EQ(ErrorOfLock(second), std::error_code());
+    is_done = true;
+  });
+  const auto await_waiter = [&] {
+    while (!is_done && client_.GetLock("x")->waiters == 0) std::this_thread::yield();
+  };
+  await_waiter();
+  cluster_.Advance(11s);
+  await_waiter();  // the request that follows the warning
+  EXPECT_FALSE(is_done);
+  first.unlock();
+  while (!is_done) cluster_.Advance(1ms);
+  EXPECT_NE(::testing::internal::GetCapturedStderr().find("possible deadlock"), std::string::npos);
 }
 
 TEST_F(TwoMutexes, AnotherThreadCannotUnlockACachedLock) {
