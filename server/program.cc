@@ -44,7 +44,8 @@ void LeaveOnBrokenInvariant(absl::string_view message) {
   Leave({kExitBrokenInvariant, std::string(message)});
 }
 
-// Runs `lockd restore` or `lockd salvage`, prints its report, and returns the exit status.
+// Runs `lockd restore` or `lockd salvage`, prints its report, and returns 0. If the task fails,
+// exits the process.
 int DoTask(const ParsedCommandLine& command_line) {
   umask(S_IRWXG | S_IRWXO);  // a backup contains session secrets
   storage::PosixFileSystem file_system;

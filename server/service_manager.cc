@@ -67,7 +67,7 @@ void ServiceManager::Enter(absl::string_view state) {
 
 void ServiceManager::Send(const std::string& message) {
   if (!socket_.is_open()) return;
-  boost::system::error_code ignored;  // the next watchdog message repeats the state
+  boost::system::error_code ignored;  // the next watchdog message, if any, repeats the state
   socket_.send_to(boost::asio::buffer(message), to_, 0, ignored);
 }
 

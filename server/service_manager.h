@@ -6,8 +6,9 @@
 //                process restarted
 //   STOPPING=1   when shutdown begins
 //
-// Each message is a datagram to NOTIFY_SOCKET, and sending never blocks. A lost message is
-// harmless, because every watchdog message repeats the state.
+// Each message is a datagram to NOTIFY_SOCKET, and sending never blocks. If the watchdog is
+// enabled, every watchdog message repeats the last READY=1 or STOPPING=1, which makes up for a lost
+// message.
 //
 // Threading: loop only.
 #ifndef LOCKD_SERVER_SERVICE_MANAGER_H_

@@ -2,11 +2,11 @@
 // address that is not assigned yet, a listen name that does not resolve yet, and TLS files that are
 // not usable yet. Such failures have the status code FailedPrecondition.
 //
-// lockd cannot tell them from a typo, so the reaction depends on who has started it:
+// lockd cannot tell these failures from a typo, so its reaction depends on where it runs:
 //
-//   a service manager   exit at once with kExitNotReady, so that the manager restarts the node
-//   a terminal          exit at once with kExitUsage
-//   anything else       retry for kStartRetryTime, then exit with kExitUsage
+//   under a service manager   exit at once with kExitNotReady, so that the manager restarts lockd
+//   stderr is a terminal      exit at once with kExitUsage
+//   anywhere else             retry for kStartRetryTime, then exit with kExitUsage
 //
 // Threading: main thread, before the loop runs.
 #ifndef LOCKD_SERVER_START_RETRY_H_
@@ -22,8 +22,8 @@ namespace lockd {
 inline constexpr std::chrono::seconds kStartRetryTime{10};
 
 // Calls `attempt` until it returns anything but FailedPrecondition, or kStartRetryTime has passed,
-// and returns the last result. Logs each distinct failure once. Returns Cancelled if SIGINT or
-// SIGTERM arrives meanwhile.
+// and returns the last result. Logs a failure unless it is the same as the previous one. Returns
+// Cancelled if SIGINT or SIGTERM arrives meanwhile.
 [[nodiscard]] absl::Status RetryWhileNotReady(absl::FunctionRef<absl::Status()> attempt);
 
 }  // namespace lockd

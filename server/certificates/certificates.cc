@@ -129,8 +129,8 @@ absl::Status CheckHost(const std::string& host) {
                    "\" is not a host name or IP address; give it without a port"));
 }
 
-// Fails if the existing node.crt does not cover all `hosts`. The file is never replaced, so
-// reporting success would be misleading.
+// Fails if the existing node.crt does not cover all `hosts`. An existing node.crt is never
+// replaced, so success would wrongly suggest that the missing hosts had been added.
 absl::Status CheckNodeHosts(const Folder& folder, const std::vector<std::string>& hosts) {
   const absl::StatusOr<CertifiedKey> node = folder.Read("node");
   if (!node.ok()) return node.status();

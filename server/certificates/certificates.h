@@ -25,8 +25,9 @@ struct CertificatesOptions {
 };
 
 // Creates the files that are missing, and never changes an existing file. Returns a human-readable
-// report of what was created and where to install it. Returns InvalidArgument for invalid options,
-// and another error for problems with the files.
+// report of what was created and where to install it. Returns InvalidArgument if an option is
+// invalid or the CA's certificate and key do not match, and FailedPrecondition for other problems
+// with the files.
 [[nodiscard]] absl::StatusOr<std::string> WriteCertificates(const CertificatesOptions& options);
 
 }  // namespace lockd

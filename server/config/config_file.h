@@ -3,7 +3,7 @@
 //   # A comment.                      ; Another comment.
 //   node-id = 1                       # A comment may follow a value after a space.
 //   peers = 1=a:1,2=b:1,3=c:1         # Quotes are optional.
-//   cluster-name = "blue # team"      # Text inside quotes is literal.
+//   cluster-name = "blue # team"      # Inside quotes, # does not start a comment.
 //   peers = ["1=a:1", "2=b:1"]        # A list is joined with commas, and may span lines.
 //
 // The parser is lenient. It accepts UTF-8 and UTF-16, any line ending, and the curly quotes and
@@ -34,7 +34,9 @@ struct FileSetting {
                                                                        absl::string_view text);
 [[nodiscard]] absl::StatusOr<std::vector<FileSetting>> LoadConfigFile(const std::string& path);
 
-// Returns `value`, quoted if necessary, so that it can be written after `name = `.
+// Returns `value`, quoted if necessary, so that it can be written after `name = `. If `value`
+// contains control characters, the result is only for display: the parser does not decode their
+// escapes.
 [[nodiscard]] std::string QuoteSetting(absl::string_view value);
 
 }  // namespace lockd

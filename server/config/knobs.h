@@ -1,5 +1,6 @@
 // Knobs holds the named settings of a process, with their ranges and defaults. A setting takes its
 // value from a flag, otherwise from an environment variable, otherwise from the configuration file.
+// An empty variable or an empty value in the file counts as not set.
 //
 //   Knobs knobs(&app);
 //   knobs.Count("node-id", &node_id, 1, 9, "...");   // --node-id, LOCKD_NODE_ID, node-id = 1
@@ -46,7 +47,7 @@ class Knobs {
   // Each of these functions declares a setting. The initial content of `*value` is its default.
 
   // `type` is the placeholder in --help, such as "FILE". `synonym` is a second name for the flag.
-  // It has no variable and is not accepted in the configuration file.
+  // The synonym has no environment variable and is not accepted in the configuration file.
   void Text(const std::string& name, const std::string& type, std::string* value,
             const std::string& help, const std::string& synonym = "");
   void Address(const std::string& name, HostPort* value, const std::string& help);
@@ -60,20 +61,23 @@ class Knobs {
               const std::string& help);
   // Declares a switch that applies to a single start, and so exists only on the command line.
   void Flag(const std::string& name, bool* value, const std::string& help);
-  // Declares the flag that names the configuration file.
+  // Declares the flag that names the configuration file. If the flag is absent, Settle takes the
+  // path from the corresponding environment variable.
   void File(const std::string& name, const std::string& help);
 
-  // Validates and stores the value of every setting. Call this after the flags are parsed. Returns
-  // InvalidArgument with a message of the form "SOURCE: problem".
+  // Validates and stores the value of every setting. Call this after the flags are parsed. If a
+  // value is invalid, returns InvalidArgument with a message of the form "SOURCE: problem". Also
+  // fails if the configuration file cannot be read or parsed, or has an unknown setting.
   [[nodiscard]] absl::Status Settle();
   // Returns true if a flag, a variable or the file sets `name`.
   [[nodiscard]] bool IsGiven(const std::string& name) const;
-  // Returns warnings about settings that are valid but probably unintended.
+  // Returns the warnings that Settle has collected about input that is probably unintended, such as
+  // an unknown LOCKD_ variable.
   [[nodiscard]] const std::vector<std::string>& warnings() const { return warnings_; }
   // Returns the current value and the source of every setting.
   [[nodiscard]] std::vector<EffectiveSetting> Effective() const;
-  // Takes a message such as "--peers: problem". If the setting came from a variable or the file,
-  // returns the message with that source in place of the flag.
+  // Rewrites a message such as "--peers: problem" so that it starts with the variable or the line
+  // of the file that set the value. In all other cases, returns `message` unchanged.
   [[nodiscard]] std::string WithPlace(absl::string_view message) const;
   // Returns an error message with a suggestion ("did you mean --node-id?") for the first of
   // `arguments` that resembles a known flag, or "" if none does.

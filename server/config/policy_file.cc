@@ -19,7 +19,7 @@ namespace lockd {
 namespace {
 
 // The TOML parser creates a nested table for each part of a dotted key, and frees the tables
-// recursively. This limit prevents a stack overflow.
+// recursively. Limiting the number of dots in the file prevents a stack overflow.
 constexpr int64_t kDotsMax = 16'384;
 
 constexpr std::pair<const char*, uint64_t QuotaLimits::*> kQuotaKeys[] = {

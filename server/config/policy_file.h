@@ -16,10 +16,11 @@
 
 namespace lockd {
 
-// Returns a valid policy with at least one rule. Error messages start with the location, such as
-// "policy.toml:3: ".
+// Parses `bytes`, the content of the file `path`. Fails unless the policy is valid and has at least
+// one rule. Error messages start with the path and, if known, the line: "policy.toml:3: ".
 [[nodiscard]] absl::StatusOr<Policy> ParsePolicy(absl::string_view path, absl::string_view bytes);
-// Returns TOML text that ParsePolicy parses to the same policy.
+// Returns `policy` as TOML. If `policy` is valid and has a rule, ParsePolicy reads the text back as
+// the same policy.
 [[nodiscard]] std::string FormatPolicy(const Policy& policy);
 
 }  // namespace lockd

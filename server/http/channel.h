@@ -1,5 +1,6 @@
-// Channel is the byte stream of one connection to the HTTP port. It detects TLS from the first
-// bytes, so that plain health probes and authenticated users can share the port.
+// Channel is the byte stream of one connection to the HTTP port. If the node has a certificate,
+// Channel detects TLS from the first bytes, so that health probes over plain HTTP and users over
+// HTTPS can share the port.
 //
 // Threading: HTTP thread only.
 #ifndef LOCKD_SERVER_HTTP_CHANNEL_H_
@@ -24,7 +25,7 @@ class Channel {
   Channel(boost::asio::ip::tcp::socket socket, std::shared_ptr<tls::TlsContext> context)
       : stream_(std::move(socket)), context_(std::move(context)) {}
 
-  // Sets one deadline for all following operations together.
+  // Sets a deadline `timeout` from now. All following reads and writes share this deadline.
   void SetTimeout(std::chrono::milliseconds timeout) { stream_.expires_after(timeout); }
   // Read appends the next bytes to `plaintext`, possibly none. Read and Write return false if the
   // connection is no longer usable.
@@ -32,7 +33,8 @@ class Channel {
   [[nodiscard]] boost::asio::awaitable<bool> Write(std::string plaintext);
   [[nodiscard]] boost::asio::awaitable<void> Close();
 
-  // Returns the peer's credentials. Valid after the first Read.
+  // Returns the peer's credentials. Call this only after Read has produced plaintext, because the
+  // TLS handshake may be incomplete before that.
   [[nodiscard]] node::Credentials credentials() const;
 
  private:

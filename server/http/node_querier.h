@@ -41,8 +41,8 @@ class NodeQuerier {
       std::function<void(const node::Credentials& asker, Opcode opcode, const std::string& request,
                          std::function<void(QueryResult)> done)>;
 
-  // `here` and `loop` must outlive this object, and this object must outlive every handler that
-  // runs on `loop`.
+  // `here` and `loop` must outlive this object, and `loop` must not run any handler after this
+  // object is destroyed. `here` is the io_context of the HTTP thread.
   NodeQuerier(boost::asio::io_context* here, boost::asio::io_context* loop, QueryFunction ask,
               std::chrono::milliseconds timeout)
       : here_(here), loop_(loop), ask_(std::move(ask)), timeout_(timeout) {}

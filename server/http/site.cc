@@ -25,7 +25,8 @@ namespace {
 namespace asio = boost::asio;
 
 constexpr uint32_t kLocksPerQuery = 100;
-// If few locks match, the node examines 16,384 per query. This limit covers 16 million locks.
+// The maximum number of queries for one response. If few locks match the prefix, the node examines
+// 16,384 locks per query, so this limit covers 16 million locks.
 constexpr int kQueriesMax = 1'000;
 constexpr size_t kContendedShown = 20;
 constexpr size_t kAskersKeptMax = 64;
@@ -96,8 +97,9 @@ asio::awaitable<Response> Site::Respond(Visit visit) {
   const Route& route = std::get<Route>(found);
   Response response = co_await Show(&asker, route);
   if (response.status != 403) co_return response;
-  // A 401 makes the browser prompt for the access token, and prompt again after a wrong one. Never
-  // send it without TLS, because the token would travel in clear text.
+  // A 401 makes the browser prompt for the access token, and prompt again after a wrong one. A
+  // connection without TLS never gets a 401, because the browser would send the access token in
+  // clear text.
   const bool is_signed_in =
       token.empty() ? !asker.certificate_name.empty() : route.page != Page::kOverview;
   if (!asker.is_encrypted) {

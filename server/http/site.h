@@ -72,8 +72,9 @@ class Site {
 
   boost::asio::awaitable<absl::StatusOr<LockPage>> ReadLocks(Asker asker, std::string prefix,
                                                              uint64_t cursor, size_t count_max);
-  // Returns the most contended locks. Reuses a recent result for the same credentials and policy
-  // version, and otherwise scans again.
+  // Returns the locks with the most waiters among roughly the first `contended_from` locks. Reuses
+  // a result that is younger than `contended_age` if the credentials and policy version are the
+  // same.
   boost::asio::awaitable<absl::StatusOr<std::vector<LockRecord>>> LookForContended(
       Asker asker, uint64_t policy_version);
 

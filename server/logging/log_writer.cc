@@ -26,8 +26,9 @@ LogWriter::~LogWriter() {
 
 void LogWriter::Write(absl::string_view line, bool is_priority) {
   const MutexLock lock(&mutex_);
-  // Once a line is dropped, the following ordinary lines are dropped too, so that the log has a
-  // single gap. If the buffer is empty, a line of any length is accepted.
+  // Once a line is dropped, the following ordinary lines are dropped too until the thread takes the
+  // buffer, so that the log has a single gap. If the buffer is empty, a line of any length is
+  // accepted.
   const size_t bytes = waiting_.empty() ? 0 : waiting_.size() + line.size();
   if (is_priority ? bytes > 2 * bytes_max_ : dropped_ > 0 || bytes > bytes_max_) {
     ++dropped_;
@@ -78,7 +79,8 @@ bool LogWriter::WriteAll(absl::string_view text) const {
     if (written >= 0) {
       text.remove_prefix(static_cast<size_t>(written));
     } else if (errno == EAGAIN) {
-      // Another process that shares the descriptor has made it non-blocking.
+      // The descriptor is non-blocking: it was opened that way, or another process that shares it
+      // has changed it.
       pollfd writable{.fd = fd_, .events = POLLOUT, .revents = 0};
       poll(&writable, 1, -1);
     } else if (errno != EINTR) {

@@ -3,8 +3,8 @@
 //
 // Write never blocks, because a background thread does the I/O. While that thread is blocked, lines
 // are buffered up to a limit. Further lines are dropped, and a line reports their number when
-// writing resumes. spdlog's asynchronous logger is not used because it waits for its reader when
-// the process exits.
+// writing resumes. spdlog's asynchronous logger is not used because a stalled destination would
+// then keep the process from exiting.
 //
 // Threading: any (locked).
 #ifndef LOCKD_SERVER_LOGGING_LOG_WRITER_H_
@@ -29,18 +29,20 @@ class LogWriter {
   // Returns the line that reports how many lines were dropped. Called on the writer's thread.
   using TellDropped = std::function<std::string(uint64_t lines)>;
 
-  // Does not take ownership of `fd`. At most `bytes_max` are buffered, in addition to the batch
-  // that is being written.
+  // Does not take ownership of `fd`. `bytes_max` limits the buffer, which does not include the
+  // batch that is being written. See Write for the exceptions.
   LogWriter(int fd, size_t bytes_max, TellDropped tell_dropped);
   // Blocks until the write in progress and all buffered lines are written.
   ~LogWriter();
   LogWriter(const LogWriter&) = delete;
   LogWriter& operator=(const LogWriter&) = delete;
 
-  // Buffers `line`. Priority lines may fill the buffer to twice its limit, so that a flood of
-  // ordinary lines cannot displace them.
+  // Buffers `line`, or drops it if the buffer is full. An empty buffer accepts a line of any
+  // length. Priority lines may fill the buffer to twice `bytes_max`, so that a flood of ordinary
+  // lines does not cause them to be dropped.
   void Write(absl::string_view line, bool is_priority = false);
-  // Waits until all lines are written. Returns false if `timeout` passes first.
+  // Waits until every buffered line is written or has failed to be written. Returns false if
+  // `timeout` passes first.
   bool Flush(std::chrono::milliseconds timeout);
   // Returns the number of lines lost since construction.
   [[nodiscard]] uint64_t lines_lost() const { return lines_lost_; }

@@ -1,9 +1,9 @@
 // FallbackThread lets the loop's thread block on the disk without the risk of freezing the node.
 //
 // Passing a write to another thread and its completion back costs about as much as the write itself
-// on a fast disk, so the loop's thread performs such writes directly. But any write can hang, and
-// the node must keep responding. After a timeout, a second thread runs the loop until the write
-// returns:
+// on a fast disk, so the loop's thread performs writes to a fast disk itself. But any write can
+// hang, and the node must keep responding. After a timeout, a second thread runs the loop until the
+// write returns:
 //
 //   loop's thread   ── handlers ──┤ write ........................├── handlers ──
 //   fallback thread               ├─ timeout ──┤ handlers ........┤
@@ -29,16 +29,18 @@ namespace lockd::net {
 class FallbackThread {
  public:
   // `io` must be run by a single thread and must outlive this object. Its concurrency hint must not
-  // be 1, or Asio would hide the work that a handler posts from other threads until that handler
-  // returns. `on_takeover` runs on the loop when the fallback thread takes over.
+  // be 1. With that hint, Asio keeps the work that a handler posts in a private queue until the
+  // handler returns, and the fallback thread could not run that work. `on_takeover` runs on the
+  // loop when the fallback thread takes over.
   FallbackThread(boost::asio::io_context* io, std::chrono::steady_clock::duration timeout,
                  std::function<void()> on_takeover);
   ~FallbackThread();
   FallbackThread(const FallbackThread&) = delete;
   FallbackThread& operator=(const FallbackThread&) = delete;
 
-  // Calls `blocking`, which must not touch any state of the loop. Other handlers may run meanwhile,
-  // and they must not call Cover.
+  // Calls `blocking` on this thread, and returns when this thread owns the loop again. If
+  // `blocking` takes longer than the timeout, the fallback thread runs other handlers meanwhile. So
+  // `blocking` must not touch any state of the loop, and those handlers must not call Cover.
   void Cover(absl::FunctionRef<void()> blocking);
 
  private:

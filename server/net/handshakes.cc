@@ -169,9 +169,10 @@ class Handshakes::Attempt : public std::enable_shared_from_this<Attempt> {
     Compute();
   }
 
-  // Ends the handshake if the client disconnects while it is queued. Otherwise, in a burst of
-  // thousands, the workers would serve clients that have left while the next ones time out too. A
-  // client sends nothing between its first message and the reply, so only EOF can arrive.
+  // Ends the handshake if the client disconnects while it waits for a worker. Without this check, a
+  // burst of thousands would keep the workers busy with clients that have left, and the remaining
+  // clients would time out too. A client sends nothing between its first message and the reply, so
+  // a readable socket normally means EOF.
   void WatchForEnd() {
     socket_.async_wait(tcp::socket::wait_read, [self = shared_from_this()](error_code error) {
       if (self->owner_ == nullptr || self->is_waiting_) return;
@@ -290,9 +291,10 @@ void Handshakes::Connect(tcp::socket socket, tls::TlsRules rules, OnDone on_done
 }
 
 void Handshakes::Begin(tcp::socket socket, tls::TlsRules rules, bool is_client, OnDone on_done) {
-  // Established connections keep their slots, and handshakes share the rest. If no slots remain, a
-  // new connection evicts only at the full limit: it would not be served either, and each client
-  // can still be told why it is refused.
+  // Established connections and handshakes share `under_way_max` slots. If the handshakes fill the
+  // slots that are left, one is evicted. The exception is when established connections use all
+  // slots: no new client can be served then, so eviction starts only at `under_way_max` handshakes.
+  // That lets each client finish its handshake and learn why it is refused.
   const size_t served = *open_sockets_ - attempts_.size();
   const size_t places = limits_.under_way_max - (served < limits_.under_way_max ? served : 0);
   while (attempts_.size() >= places && MakeRoom()) {
@@ -323,7 +325,8 @@ void Handshakes::Dispatch() {
 }
 
 bool Handshakes::MakeRoom() {
-  // Skip handshakes that a worker is processing, because they finish soon.
+  // Handshakes that are queued for a worker or running on one are skipped, because they are not
+  // waiting for their peer.
   const auto oldest = std::find_if(attempts_.begin(), attempts_.end(),
                                    [](const auto& entry) { return entry.second->can_go(); });
   if (oldest == attempts_.end()) return false;

@@ -1,6 +1,6 @@
 // Handshakes owns each connection from its first byte until the TLS handshake is complete. A
-// handshake costs as much CPU as dozens of requests, so it runs on worker threads, never on the
-// loop:
+// handshake costs as much CPU as dozens of requests, so its cryptography runs on worker threads,
+// and the loop does only the I/O:
 //
 //   loop: bytes ──codec, bytes──► worker: Feed ──codec, output──► loop: sends; more bytes, or done
 //
@@ -10,9 +10,9 @@
 // peer, and its size in bytes (TlsCodec). Time spent waiting for a worker does not count, because
 // the peer did not cause it.
 //
-// Workers first continue handshakes that have started, and then take the newest one. Under overload
-// the oldest client is about to time out, so in FIFO order every reply would come just too late and
-// no client would connect.
+// Workers first serve outbound handshakes and those that are past their first message. Among the
+// new inbound handshakes, they take the newest first. Under overload the oldest client is about to
+// time out, so in FIFO order every reply would come just too late and no client would connect.
 //
 // At the limit, the oldest inbound handshake that waits for its peer is evicted, so idle
 // connections cannot lock other clients out. Outbound handshakes are never evicted. If none can be
@@ -56,12 +56,14 @@ struct HandshakeLimits {
 
 class Handshakes {
  public:
-  // Unauthenticated means that one side does not trust the other's certificate, FailedPrecondition
-  // that the peer does not use TLS, and ResourceExhausted that too many handshakes are in progress.
+  // Receives the secured socket, or an error. Unauthenticated means that the TLS handshake itself
+  // failed, for example because a certificate is not trusted. FailedPrecondition means that the
+  // peer does not use TLS, and ResourceExhausted that too many handshakes are in progress. A
+  // timeout is DeadlineExceeded, and a lost connection is Unavailable.
   using OnDone = std::function<void(absl::StatusOr<SecuredSocket>)>;
 
-  // `open_sockets` also counts the sockets that this object holds. All pointers must outlive this
-  // object.
+  // `open_sockets` is the node's shared count of open sockets, to which this object adds the
+  // sockets that it holds. All pointers must outlive this object.
   Handshakes(const TlsIdentity* identity, const HandshakeLimits& limits,
              std::shared_ptr<size_t> open_sockets, TlsIdentity::OnNote on_note);
   ~Handshakes();

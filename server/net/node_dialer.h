@@ -1,6 +1,6 @@
 // NodeDialer connects to another node, with TLS if this node has a certificate and with plain TCP
-// otherwise. With `--tls optional` it tries TLS first and falls back to plain TCP, so that a
-// cluster can switch between the two one node at a time.
+// otherwise. With `--tls optional` it tries TLS first, and dials again with plain TCP if the peer
+// does not speak TLS. This lets a cluster turn TLS on or off one node at a time.
 //
 // Each object dials once. Like Dialer, it must be owned by a shared_ptr.
 //
@@ -36,8 +36,8 @@ class NodeDialer : public std::enable_shared_from_this<NodeDialer> {
   void Start(const HostPort& address, const Dialer::Endpoint& after, OnDone on_done);
   void Cancel();
 
-  // Returns the endpoint that TCP connected to for the TLS handshake. Its port is 0 if there is
-  // none.
+  // Returns the remote endpoint of the TLS handshake, even if the handshake failed. The port is 0
+  // if no handshake has started, which is always the case for plain TCP.
   [[nodiscard]] const Dialer::Endpoint& endpoint() const { return endpoint_; }
 
  private:

@@ -3,10 +3,11 @@
 //
 // It reads the files every few seconds, and on request. New connections use the latest valid files,
 // and existing connections are not affected. If the files are invalid, or clients and other nodes
-// would reject the certificate, the previous ones stay in use and the reason is logged once.
+// would reject the certificate, the previous certificate, key and CA certificates stay in use.
+// Periodic checks log the reason only once.
 //
-// The files do not match while they are being replaced one by one. A periodic check therefore logs
-// an error only if it finds the same error twice in a row.
+// The certificate and the key may not match while their files are being replaced one by one. A
+// periodic check therefore logs an error only if it finds the same error twice in a row.
 //
 // Threading: loop only; the files are read on a thread of its own.
 #ifndef LOCKD_SERVER_NET_TLS_IDENTITY_H_
@@ -51,7 +52,8 @@ class TlsIdentity {
   [[nodiscard]] absl::Status Load();
   // Starts checking the files for changes periodically.
   void Start();
-  // Checks the files now, and logs a change or an error at once.
+  // Starts a check of the files in the background. Unlike a periodic check, it logs every error
+  // that it finds.
   void LookNow() { Look(true); }
   void Stop();
 

@@ -7,9 +7,9 @@
 //   - a request joins its queue (kQueued), or leaves it without a grant (kLeft) because the request
 //     has ended or has reserved the name and moved on;
 //   - it is granted, which also removes the request from its queue. A request for several names
-//     produces one change per name, in order;
+//     produces one change per name, in byte order of the names;
 //   - its hold is converted, is released or ends otherwise;
-//   - its hold gets a new value, if it is the hold's last name.
+//   - its hold gets a new value. For a hold of several names, only the last name gets this change.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_STATE_LOCK_CHANGES_H_

@@ -30,7 +30,8 @@ void VisitSettings(T& settings, const Visit& visit) {
   visit("cleanup_holds_max", cleanup_holds_max);
 }
 
-// Saturates a value that does not fit. The maximum is outside every valid range.
+// Stores `value` in `field`. A value that is too large for an int64_t field becomes the maximum
+// int64_t, which validation later rejects.
 void Assign(uint64_t value, uint64_t& field) {
   field = value;
 }

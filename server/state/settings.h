@@ -23,9 +23,9 @@ struct NamedSetting {
 // Returns all settings, in the order of their declaration in types.h.
 [[nodiscard]] std::vector<NamedSetting> ListSettings(const Settings& settings);
 
-// Sets one setting. If `name` is unknown, returns InvalidArgument with the most similar name. Does
-// not check the value, because the ranges depend on each other: call ValidateCommand after making
-// all changes.
+// Sets one setting. If `name` is unknown, returns InvalidArgument with a message that suggests a
+// similar name or lists all names. Does not check the value, because the ranges depend on each
+// other: call ValidateCommand after making all changes.
 [[nodiscard]] absl::Status ChangeSetting(absl::string_view name, uint64_t value,
                                          Settings* settings);
 

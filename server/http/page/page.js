@@ -131,7 +131,7 @@ function say(text, isGood) {
 }
 
 async function ask(path) {
-  // The first request has no timeout, because the user may be typing an access token.
+  // Until the first overview has arrived, requests have no timeout, because the user may be typing an access token.
   const response = await fetch(location.origin + path, before ? {signal: AbortSignal.timeout(5000)} : {});
   if (!response.ok) throw new Error((await response.text()).trim(), {cause: response.status});
   return response.json();

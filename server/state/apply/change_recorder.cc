@@ -35,7 +35,7 @@ void ChangeRecorder::AppendHold(LockChangeKind kind, HoldSlot hold, HoldEnd end)
   for (HoldSlot part = hold; part != kNoRecord; part = locks.hold(part).next_part) {
     changes.push_back(change_of(locks.hold(part)));
   }
-  // The order of the parts differs between replicas.
+  // The order of the parts differs between replicas, so sort the changes by name.
   std::sort(changes.begin(), changes.end(),
             [](const LockChange& a, const LockChange& b) { return a.name < b.name; });
   for (const LockChange& change : changes) AppendLockChange(&buffer_, change);

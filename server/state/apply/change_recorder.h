@@ -1,8 +1,8 @@
 // ChangeRecorder: encodes what an entry does to locks (lock_changes.h), for watches and the audit
 // log.
 //
-// The Record functions do nothing unless they are called between Start and Stop. They read the
-// record from the tables, so call them after adding a record and before removing one.
+// The Record functions do nothing unless they are called between Start and Stop. They read the hold
+// or waiter from the tables, so call them after adding it, or before removing it.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_STATE_APPLY_CHANGE_RECORDER_H_
@@ -21,7 +21,7 @@ class ChangeRecorder {
   explicit ChangeRecorder(const Tables& tables) : tables_(tables) {}
 
   void Start() { is_recording_ = true; }
-  // Copies the recorded changes to `changes`. The copy allocates at most once.
+  // Stops recording, and replaces `*changes` with the changes that were recorded since Start.
   void Stop(std::string* changes) {
     is_recording_ = false;
     *changes = buffer_;

@@ -1,5 +1,6 @@
-// ContentionNotices: marks a hold as wanted when it blocks another request, if the hold asked for
-// that with `wants_notice`. A client that caches a lock uses the notice to release it.
+// ContentionNotices: if a hold was acquired with `wants_notice` and blocks another request, marks
+// the hold as wanted and notifies its owner. A client that caches a lock releases the lock when it
+// gets this notice.
 //
 // A hold is marked at most once. See "Contention notices" in docs/internals/state.md for the rules.
 // The state of this class follows from the tables, so snapshots do not contain it.
@@ -24,8 +25,8 @@ class ContentionNotices {
  public:
   ContentionNotices(Tables& tables, ApplyContext& context) : tables_(tables), context_(context) {}
 
-  // Starts or stops tracking all names of a hold. Both do nothing unless the hold awaits a mark.
-  // Untrack a hold before removing it or changing its mode.
+  // Starts or stops tracking all names of a hold. Both do nothing unless the hold has
+  // `wants_notice` and is not marked yet. Untrack a hold before removing it or changing its mode.
   void Track(HoldSlot hold);
   void Untrack(HoldSlot hold);
   // Tracks a name that was added to an already tracked hold.
@@ -39,10 +40,12 @@ class ContentionNotices {
 
   // Marks a tracked hold if it blocks a waiter. Emits no event, because the grant carries the mark.
   void MarkAtGrant(HoldSlot hold);
-  // Marks the holds that block a refused try, except the hold that the try would have converted.
-  // The first one is marked even if the entry's budget is exhausted.
+  // Marks the tracked holds that block `claim`, which belongs to a refused try (an acquire that
+  // does not wait). Skips `converted`, the hold that the try would have converted. Stops when the
+  // entry's budget is exhausted, but always marks the first such hold.
   void MarkForTry(const Claim& claim, HoldSlot converted = kNoRecord);
-  // Marks the holds that block waiters, within the entry's budget. Runs at the end of each entry.
+  // Marks the tracked holds that block waiters, within the entry's budget. Runs at the end of an
+  // entry if has_backlog() is true.
   void MarkForWaiters();
 
   // Returns true if MarkForWaiters has work left.
@@ -65,8 +68,8 @@ class ContentionNotices {
   ApplyContext& context_;
   // One element for each name of each hold that awaits a mark.
   absl::btree_map<Key, HoldSlot> unmarked_;
-  // Names at which such a hold blocks a waiter. Elements may be stale, but between entries the
-  // first one is not.
+  // Names at which a hold in `unmarked_` blocks a waiter. An element may be out of date, but
+  // between entries the first element is accurate.
   absl::btree_set<std::string> contended_names_;
 };
 

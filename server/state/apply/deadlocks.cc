@@ -21,8 +21,9 @@ void ForEachNamed(const WaiterRecord& waiter, const Visit& visit) {
   if (!std::binary_search(named.begin(), named.end(), converted)) visit(converted);
 }
 
-// Returns true if a request depends on a hold. Permits never count: any holder may free one, so a
-// request does not depend on a particular holder.
+// Returns true if a request in mode `wanted` has to wait for a hold in mode `held`. Holds of
+// permits never count: any holder may free a permit, so a request does not depend on a particular
+// holder.
 bool IsWaitedFor(LockMode held, LockMode wanted) {
   return held != LockMode::kPermits && (ConflictingHolds(wanted) & BitOf(held)) != 0;
 }
@@ -74,8 +75,9 @@ class Search {
     return is_back_;
   }
 
-  // Returns the modes of the current waiters. The result must not depend on whether the lock has
-  // ModeCounts: that reflects past requests, which a node that loaded a snapshot has not seen.
+  // Returns the modes of the current waiters as a bit set. The result must not depend on whether
+  // the lock has ModeCounts. Replicas can differ in that, because a node that loaded a snapshot has
+  // not seen the past requests that created them.
   [[nodiscard]] uint32_t WaitingModes(LockSlot lock) const {
     const LockRecord& record = locks_[lock];
     if (record.modes == kNoRecord) return BitOf(LockMode::kExclusive);
@@ -87,8 +89,10 @@ class Search {
     return modes;
   }
 
-  // Visits the nearest earlier waiter of each conflicting mode. Waiters further ahead in the same
-  // mode wait for nothing else. If all waiters are exclusive, the caller skips this step.
+  // Visits the lock's waiting conversion if it conflicts, and the nearest earlier waiter of each
+  // conflicting mode. One waiter per mode is enough, because it waits for everything that those
+  // ahead of it in the same mode wait for. If all waiters are exclusive and no conversion waits,
+  // the caller skips this step.
   void GoToEarlierOnes(WaiterSlot waiter) {
     const WaiterRecord& record = locks_.waiter(waiter);
     if (record.is_conversion()) return;  // a conversion is ahead of all waiters

@@ -9,7 +9,8 @@
 namespace lockd::state {
 namespace {
 
-// Returns the reply that a dead or ended session still gives to a retry.
+// Returns the stored reply for a retry on a session that is no longer live, or nullopt if there is
+// none. For an acquire, only a final outcome counts.
 template <typename Result>
 std::optional<ReplyValue> ReplyAfterEnd(const Session& session, Sequence sequence) {
   if constexpr (std::is_same_v<Result, AcquireResult>) {
@@ -76,7 +77,8 @@ Admission Admit(const Tables& tables, const Cancel& command) {
   Admission admission = AdmitMutation<CancelResult>(tables, command.mutation);
   const bool will_execute = admission.refusal == Refusal::kNone && !admission.repeat.has_value();
   if (will_execute && command.acquire > admission.acknowledged_through) {
-    // Cancelling an acquire that has not arrived stores a reply for it, which must fit the window.
+    // If the acquire has not arrived yet, the Cancel stores a reply under the acquire's sequence
+    // number. That number must fit the window, and must not belong to another kind of mutation.
     const ReplyValue* target = tables.sessions[admission.session].replies.Find(command.acquire);
     if (target != nullptr && !std::holds_alternative<AcquireResult>(*target)) {
       admission.refusal = Refusal::kInvalid;

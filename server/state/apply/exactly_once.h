@@ -20,11 +20,12 @@ namespace lockd::state {
 struct Admission {
   Refusal refusal = Refusal::kNone;
   SessionSlot session;
-  Sequence acknowledged_through;     // the session's new value, unless the mutation is refused
+  Sequence acknowledged_through;     // what Acknowledge stores; meaningless after a refusal
   std::optional<ReplyValue> repeat;  // the reply, if the mutation was executed before
 };
 
-// Checks the session, epoch and sequence number of a mutation. Changes nothing.
+// Checks the session, epoch and sequence number of a mutation, and looks for a remembered reply.
+// Changes nothing. Execute the mutation only if the result has neither `refusal` nor `repeat`.
 [[nodiscard]] Admission Admit(const Tables& tables, const Acquire& command);
 [[nodiscard]] Admission Admit(const Tables& tables, const Release& command);
 [[nodiscard]] Admission Admit(const Tables& tables, const SetValue& command);

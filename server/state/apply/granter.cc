@@ -39,8 +39,9 @@ bool Granter::HandOverExclusive(LockSlot lock) {
 void Granter::HandOverInPositionOrder() {
   LockTable& locks = tables_.locks;
   Budget& budget = context_.grant_budget();
-  // A lock is fresh from the time it is freed until a waiter takes it. Waiters at fresh locks are
-  // served even if the budget is exhausted. All others go through the backlog.
+  // A lock is fresh from the time it is freed until a waiter takes it. The next waiter at a fresh
+  // lock is served even if the budget is exhausted. Waiters at all other locks go through the
+  // backlog.
   absl::btree_set<LockSlot> fresh;
   absl::btree_set<Candidate> at_fresh_locks;
   const auto examine = [&](LockSlot lock) {

@@ -4,9 +4,9 @@
 // Waiters are served in the order of their positions across all freed locks, so tokens and limits
 // do not depend on the order in which the locks were freed.
 //
-// The work of one entry is bounded. Grants that exceed the budget form a backlog, which the next
-// entry serves first. The backlog follows from the tables, so snapshots do not contain it. See "Who
-// gets a lock" in docs/internals/state.md for the rules.
+// The work of one entry is bounded. Waiters that could take their lock but exceed the budget form a
+// backlog, which the following entries serve. The backlog follows from the tables, so snapshots do
+// not contain it. See "Who gets a lock" in docs/internals/state.md for the rules.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_STATE_APPLY_GRANTER_H_
@@ -35,10 +35,10 @@ class Granter {
   // Erases the freed locks that end up with no holds and no waiters.
   void HandOver();
 
-  // If a waiter could take `lock` now, adds it to the backlog.
+  // If a waiter could take `lock` now, adds that waiter to the backlog.
   void AddToBacklog(LockSlot lock);
   // Drops stale elements from the front of the backlog, which makes has_backlog() exact. Runs at
-  // the end of each entry.
+  // the end of an entry if the backlog is not empty.
   void PruneBacklog();
   // May only be called when no waiters are left.
   void ClearBacklog() { backlog_.clear(); }
@@ -52,16 +52,19 @@ class Granter {
   // The position of a waiter that could take a lock. The waiter may have left since.
   using Candidate = std::pair<uint64_t, LockSlot>;
 
-  // Serves a lock that has only seen exclusive requests. Returns false if that frees other locks.
+  // Hands over a lock that has only seen exclusive requests. Returns false if serving a waiter has
+  // freed other locks, in which case the caller must continue with HandOverInPositionOrder.
   bool HandOverExclusive(LockSlot lock);
   void HandOverInPositionOrder();
   // Returns the candidate's waiter if it is still the next to take its lock, or else kNoRecord.
   [[nodiscard]] WaiterSlot WaiterOf(const Candidate& candidate) const;
   // Lets the next waiter of a lock take it, and returns the number of further names that the waiter
-  // took in the same step. If the waiter is dead or over a limit, removes it and returns nullopt.
+  // took in the same step. Removes the waiter and returns nullopt instead if it has timed out or
+  // would exceed a limit, or if its session or the hold that it converts is dead.
   std::optional<uint64_t> Serve(WaiterSlot slot);
   std::optional<uint64_t> ServeConversion(WaiterSlot slot);
-  // Reserves `available` names and queues the request at its next name, unless it deadlocks there.
+  // Reserves `available` names and queues the request at its next name. If waiting there forms a
+  // cycle, ends the request with kDeadlock, unless the request has `is_inherited`.
   void MoveToNextQueue(WaiterRecord waiter, size_t available);
   void ReportGrant(const WaiterRecord& waiter, const Grant& grant);
 

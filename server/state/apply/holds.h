@@ -29,7 +29,8 @@ class Holds {
   Grant GrantNames(LockSlot lock, SessionSlot session, Sequence acquire, const HoldSpec& spec,
                    HoldSlot reserved = kNoRecord);
   // Reserves the next `count` names of a request, of which `lock` is the first. Advances `waiter`
-  // to the name after them and returns that name's lock. `count` must be at least 1.
+  // to the name after them and returns that name's lock. `count` must be at least 1, and less than
+  // the number of names that the request still needs.
   LockSlot Reserve(LockSlot lock, size_t count, WaiterRecord* waiter);
   // Gives a hold a new mode and acquire id. An upgrade also gets a new token.
   Grant Convert(HoldSlot slot, Sequence acquire, LockMode mode);
@@ -40,16 +41,19 @@ class Holds {
   // Returns the grant that describes an existing hold.
   [[nodiscard]] Grant GrantOf(HoldSlot slot) const;
 
-  // Inserts one record as it is, and arms its deadline if it has one.
+  // Inserts one record as it is, and returns its slot. Unless the record is a part, also adds the
+  // hold to its session's acquires and arms its deadline, if it has one.
   HoldSlot Add(LockSlot lock, const HoldRecord& hold);
   // Arms the deadline of a hold that has none armed.
   void ArmDeadline(HoldSlot slot);
-  // Copies the deadline handle of a closed hold to its parts, for Tables::WholeOf.
+  // Copies the deadline handle of a delayed hold (HoldState::kClosed) to its parts. Tables::WholeOf
+  // uses the handle to get from a part to the whole hold.
   void ShareDeadline(HoldSlot whole);
 
  private:
   Grant CompleteGrant(HoldSlot hold);
-  // Returns the most recent recorded end among the names of a hold.
+  // Returns how the previous exclusive hold of this hold's name ended (hold_ends.h). For several
+  // names, returns the most recent recorded end.
   [[nodiscard]] HoldEnd PreviousEnd(HoldSlot hold) const;
 
   Tables& tables_;

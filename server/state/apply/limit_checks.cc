@@ -14,8 +14,9 @@ const QuotaLimits& QuotaOfSession(const Tables& tables, const Session& session) 
 LimitKind SessionLimit(const Tables& tables, const std::string& principal) {
   const SessionTable& sessions = tables.sessions;
   const uint64_t sessions_max = tables.cluster.settings().sessions_max;
-  // Ended sessions are kept for a while. If they did not count, a client that opens and closes
-  // sessions in a loop could use unbounded memory.
+  // An ended session stays in memory for a while to answer retries. So live and ended sessions
+  // together are limited to twice `sessions_max`. Without this second limit, a client that opens
+  // and closes sessions in a loop could use unbounded memory.
   const uint64_t live = sessions.live_count();
   if (live >= sessions_max || live + sessions.kept_count() >= 2 * sessions_max) {
     return LimitKind::kSessionsMax;

@@ -143,7 +143,8 @@ AcquireResult LockCommands::Convert(SessionSlot session, const Acquire& command)
   if (limit != LimitKind::kNone) return OverLimit(limit);
   LOCKD_REACH(kConversionWaits);
   const WaiterSlot waiter = waiters_.Enqueue(lock, MakeWaiter(tables_, session, command), 0);
-  // The conversion may block the waiter that is in the backlog, and so make another one the next.
+  // The new conversion may block the waiter that the backlog lists for this lock. Another waiter
+  // may then be next, and the backlog has to list that one.
   granter_.AddToBacklog(lock);
   return NotGranted(RemoveIfDeadlocked(waiter) ? AcquireOutcomeKind::kDeadlock
                                                : AcquireOutcomeKind::kQueued);
@@ -230,7 +231,8 @@ CancelResult LockCommands::Execute(SessionSlot session, const Cancel& command) {
   }
   const AcquireResult cancelled = NotGranted(AcquireOutcomeKind::kCancelled);
   if (target <= record.acknowledged_through) return {CancelOutcome::kEnded, cancelled};
-  // The acquire has not arrived. If it does, it gets this reply instead of being executed.
+  // The acquire has not arrived yet. If it arrives later, it gets this reply instead of being
+  // executed.
   tables_.sessions.AddReply(session, target, cancelled);
   return {CancelOutcome::kCancelled, cancelled};
 }

@@ -51,10 +51,12 @@ class LockCommands {
   ReconcileResult Execute(SessionSlot session, const Reconcile& command);
 
   AcquireResult Convert(SessionSlot session, const Acquire& command);
-  // Looks for a deadlock through a new waiter, and stores the cycle in `cycle_`. If there is one
-  // and the request's dependences are not inherited, removes the waiter and returns true.
+  // Looks for a deadlock through a new waiter, and stores the cycle in `cycle_`. If there is a
+  // cycle, removes the waiter and returns true. The exception is a request with `is_inherited`: its
+  // owner only possibly waits for it, so the request stays queued and the result is false.
   bool RemoveIfDeadlocked(WaiterSlot waiter);
-  // Forgets the revoked acquires that a Reconcile covers and does not list.
+  // Forgets the session's revoked acquires that are in the range of the Reconcile but not in its
+  // `live_acquires`. By omitting them, the client confirms that it knows they have ended.
   void ConfirmRevoked(SessionSlot session, const Reconcile& command);
 
   Tables& tables_;

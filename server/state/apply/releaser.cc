@@ -26,7 +26,8 @@ uint64_t Releaser::End(HoldSlot slot, HoldEnd end, bool is_unused) {
     if (more.is_wanted) tables_.sessions.RemoveWanted(hold.session_slot, hold.acquire);
     ClusterTime until;
     if (!is_unused && more.at_least_ms > 0) until = hold.granted_at + more.at_least_ms;
-    // kUnknown follows a restore from a backup, which has already delayed the hold's end.
+    // A hold ends with kUnknown only after a restore from a backup. The restore has already
+    // postponed the end, so no lock-delay is added.
     if (!is_released && end != HoldEnd::kUnknown && more.lock_delay_ms > 0) {
       until = std::max(until, tables_.time + more.lock_delay_ms);
     }
@@ -38,7 +39,8 @@ uint64_t Releaser::End(HoldSlot slot, HoldEnd end, bool is_unused) {
 uint64_t Releaser::Expire(HoldSlot slot) {
   const HoldRecord& hold = tables_.locks.hold(slot);
   if (hold.state() == HoldState::kClosed) return OpenNames(slot);
-  // The owner of a revoked hold has been notified already, and SessionEnded covers a dead session.
+  // Only a live session is notified, because a dead one gets SessionEnded instead. The owner of a
+  // revoked hold was notified when the hold was revoked.
   if (!hold.is_revoked()) {
     LOCKD_REACH(kMaxHoldExpiry);
     if (tables_.IsLive(hold.session_slot)) context_.Emit(HoldExpired{hold.session, hold.token});

@@ -1,8 +1,9 @@
 // Releaser: ends holds, whether by a release, a deadline or an operator's Unlock.
 //
-// It records how an exclusive hold ended for the next holder, and keeps a name closed while a
-// lock-delay or `at_least_ms` applies. Freed locks go to ApplyContext::freed_locks(), and the
-// caller must then call Granter::HandOver.
+// It records how an exclusive hold ended, so that the next holder can be told. While a lock-delay
+// or `at_least_ms` applies, the ended hold is delayed (HoldState::kClosed) and keeps blocking its
+// names. Freed locks go to ApplyContext::freed_locks(), and the caller must then call
+// Granter::HandOver.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_STATE_APPLY_RELEASER_H_
@@ -26,14 +27,18 @@ class Releaser {
            Waiters& waiters)
       : tables_(tables), context_(context), notices_(notices), holds_(holds), waiters_(waiters) {}
 
-  // Ends a granted hold, and frees or closes its names. Returns the number of names. `is_unused`
-  // means that the client did no work under the hold, so `at_least_ms` does not apply.
+  // Ends a granted hold, and frees or delays its names. Returns the number of names. `is_unused`
+  // means that the client did no work under the hold, so `at_least_ms` does not apply and a release
+  // does not clear the record of how the previous hold ended.
   uint64_t End(HoldSlot slot, HoldEnd end, bool is_unused = false);
-  // Handles the deadline of a hold: ends a granted hold, or frees a closed one. Returns the number
+  // Handles the deadline of a hold: ends a granted hold, or frees a delayed one. Returns the number
   // of names.
   uint64_t Expire(HoldSlot slot);
-  // Ends the hold or reservation that `part` belongs to, on behalf of an operator. Unless `is_now`
-  // is set, a granted hold is only revoked: it stays until its owner confirms or one TTL passes.
+  // Ends the hold that `part` belongs to, on behalf of an operator. A delayed hold is freed, and a
+  // reservation is freed by cancelling its request. A granted hold is freed at once only if
+  // `is_now` is set. Without `is_now` it is revoked, and stays until its owner confirms, but for at
+  // most one TTL. If the session has too many unconfirmed revocations, returns kTooMany and changes
+  // nothing.
   UnlockResult ForceUnlock(HoldSlot part, bool is_now);
 
  private:

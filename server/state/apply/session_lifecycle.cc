@@ -32,7 +32,7 @@ HoldEnd HoldEndOf(SessionEndReason reason) {
   LOCKD_UNREACHABLE("a session that ended by ", static_cast<int>(reason));
 }
 
-// Returns why a session ends whose deadline has come.
+// Returns the reason for ending a session whose deadline has come.
 SessionEndReason ReasonOfExpiry(const Session& session) {
   const bool is_disconnected = session.grace_deadline <= session.deadline;
   if (is_disconnected) LOCKD_REACH(kGraceExpiry);
@@ -256,7 +256,8 @@ ClusterTime SessionLifecycle::EndAllForRefounding() {
     ttl_ms_max = std::max(ttl_ms_max, slab[slot].ttl_ms);
   const ClusterTime delayed_until = tables_.LeaseFromNow(ttl_ms_max);
   for (const SessionSlot slot : slab.live_slots()) EndForRefounding(slot, delayed_until);
-  // No waiters are left, so this only erases the locks that they had reserved.
+  // No waiters are left, so HandOver grants nothing. It only erases the locks that were left empty
+  // when the waiters' reservations were freed.
   granter_.ClearBacklog();
   granter_.HandOver();
   return delayed_until;

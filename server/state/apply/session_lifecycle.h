@@ -3,8 +3,8 @@
 //   live ──► ended ──► settled ──► forgotten
 //
 // An ended session loses its holds and waiters, which can take several entries. If it has replies
-// or outcomes that a client may still ask for, it is then kept as settled for a minute. See
-// "Sessions" in docs/internals/state.md for the rules.
+// or outcomes that a client may still ask for, it is then kept as settled until a minute after it
+// ended. See "Sessions" in docs/internals/state.md for the rules.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_STATE_APPLY_SESSION_LIFECYCLE_H_
@@ -41,12 +41,14 @@ class SessionLifecycle {
   CommandResult Apply(const EndSession& command);
   CommandResult Apply(const Disconnect& command);
 
-  // Handles a session's deadline by moving it towards "forgotten". If the budget runs out, the
-  // deadline stays due, and the next entry continues.
+  // Handles a session's deadline: ends a live session, continues the clean-up of an ended one, or
+  // forgets a settled one. If the budget runs out, the deadline stays due, and the next entry
+  // continues.
   void Expire(SessionSlot slot, Budget* budget);
 
   // Ends all sessions and removes all waiters, without events, for a restore from a backup
-  // (refounding.h). Holds remain until the returned time, which is the longest TTL from now.
+  // (refounding.h). Holds remain until the returned time, which is now plus the longest TTL of any
+  // session and the margin for clock drift.
   ClusterTime EndAllForRefounding();
 
   // Arms the deadline of a session that was just added to the table.
@@ -56,12 +58,14 @@ class SessionLifecycle {
   CommandResult Attach(SessionSlot slot);
   // Returns kNone if the session exists, is live, and `epoch` is its current connection.
   [[nodiscard]] Refusal CheckConnection(SessionSlot slot, ConnectionEpoch epoch) const;
-  // Ends a session by command, with a budget of its own.
+  // Ends a session for CloseSession or EndSession. The clean-up gets a separate budget, and later
+  // entries do what exceeds it.
   void EndNow(SessionSlot slot, SessionEndReason reason);
   void BeginEnd(SessionSlot slot, SessionEndReason reason, ClusterTime deadline);
   // Removes the holds and waiters of an ended session while the budget lasts.
   void ContinueEnd(SessionSlot slot, Budget* budget);
-  // Keeps or forgets an ended session that has no holds and no waiters.
+  // Finishes an ended session that has no holds and no waiters. Keeps the session as settled if it
+  // still has replies or outcomes, and forgets it if not.
   void Settle(SessionSlot slot);
   void Forget(SessionSlot slot);
   void EndForRefounding(SessionSlot slot, ClusterTime delayed_until);

@@ -1,8 +1,9 @@
 // Waiters: adds requests to lock queues and removes them. It updates everything that refers to a
 // waiter, and owns the index that deadlock detection searches.
 //
-// Removing a waiter can unblock others. The affected locks go to ApplyContext::freed_locks(), and
-// the caller must then call Granter::HandOver.
+// Removing a waiter can unblock others. Except for Dequeue, the functions that remove a waiter add
+// the affected locks to ApplyContext::freed_locks(), and the caller must then call
+// Granter::HandOver.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_STATE_APPLY_WAITERS_H_
@@ -27,34 +28,40 @@ class Waiters {
       : tables_(tables), context_(context), notices_(notices), holds_(holds) {}
 
   // Reserves the next `available` names of a request, starting with `lock`, and queues the request
-  // at the name after them. If `available` is 0, the request waits at `lock` itself.
+  // at the name after them. If `available` is 0, the request waits at `lock` itself. Returns the
+  // slot of the new waiter.
   WaiterSlot Enqueue(LockSlot lock, WaiterRecord waiter, size_t available);
   // Inserts a record that already has its position, and arms its deadline if it has one.
   WaiterSlot Add(LockSlot lock, const WaiterRecord& waiter);
 
-  // Takes a waiter out of its queue, but keeps its reservations. The caller grants the request or
-  // queues it at its next name.
+  // Takes a waiter out of its queue, but keeps its reservations. The caller must then grant the
+  // request, queue it at its next name, or free the reservations.
   void Dequeue(WaiterSlot slot);
-  // Removes a waiter and frees its reservations, without an outcome or an event. Returns the number
-  // of reservations.
+  // Removes a waiter and frees its reservations, but stores no outcome and does not notify the
+  // client. Returns the number of reserved names that were freed.
   uint64_t Remove(WaiterSlot slot);
-  // Like Remove, but also stores `outcome` in the session and emits it, together with `cycle`.
+  // Removes a waiter and frees its reservations. Stores `outcome` in the waiter's session, and
+  // emits an AcquireDone event with `outcome` and the deadlock `cycle`, if any. Returns the number
+  // of reserved names that were freed.
   uint64_t Finish(WaiterSlot slot, const AcquireResult& outcome, std::vector<CycleStep> cycle = {});
-  // Removes a waiter whose deadline has come or whose session is dead. Only a live session gets the
-  // outcome kTimedOut. Returns the number of reservations.
+  // Removes a waiter whose deadline has come or whose session is dead. If the session is live, the
+  // request finishes with kTimedOut. A dead session gets no outcome and no event. Returns the
+  // number of reserved names that were freed.
   uint64_t Expire(WaiterSlot slot);
-  // Removes a waiter on request. Returns kCancelled, or kTimedOut if it had already expired.
+  // Cancels a waiting request, and returns kCancelled. If the waiter's deadline has already come or
+  // its session is dead, calls Expire instead and returns kTimedOut.
   AcquireResult Cancel(WaiterSlot slot);
-  // If a request is waiting to convert `hold`, ends it with kNoHold. Must be called before the hold
-  // ends, is revoked, or is converted by another request.
+  // If a request is waiting to convert `hold`, removes that request, with the outcome kNoHold if
+  // its session is live. Must be called before the hold ends, is revoked, or is converted by
+  // another request.
   void DropConversionOf(HoldSlot hold) {
     const WaiterSlot conversion = tables_.locks.ConversionOf(hold);
     if (conversion != kNoRecord) [[unlikely]]
       DropConversion(conversion);
   }
 
-  // Returns the shortest cycle through which a waiter waits for itself. The result is empty if
-  // there is none, or if the search exhausts its budget.
+  // Returns the shortest wait-for cycle through a request that was just queued. The result is empty
+  // if there is no cycle, or if the search exhausts its budget.
   [[nodiscard]] std::vector<CycleStep> FindDeadlock(WaiterSlot slot);
 
   [[nodiscard]] const Dependences& dependences() const { return dependences_; }

@@ -130,8 +130,8 @@ class SequenceMap {
     return at;
   }
 
-  // Makes room for `key` in a full run. If `key` is the highest, starts a new run instead of
-  // halving this one, so ascending keys produce full runs.
+  // Makes room for `key` in a full run. If `key` is above all keys of the map, starts a new run
+  // instead of halving this one, so ascending keys produce full runs.
   void Split(size_t run, Sequence key) {
     std::vector<Item>& items = runs_[run].items;
     Run next{.from = key, .items = {}};

@@ -1,6 +1,7 @@
 // Sparse<T>: stores a T that is nearly always T{}. The default value costs only a null pointer.
 //
-// Copies are deep. Set() never allocates a T{}, so equal values have the same representation.
+// Copies are deep. Set() stores a value that equals T{} as the null pointer, so a non-null pointer
+// always means a value other than the default.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_STATE_CONTAINERS_SPARSE_H_

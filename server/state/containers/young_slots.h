@@ -2,7 +2,8 @@
 //
 // Most holds and replies live for a millisecond, but the digest is read only once in a thousand
 // entries. So a new or changed record is only noted here, and most records are removed before they
-// are ever hashed. A slot stays young when its record is removed, also for the next record in it.
+// are ever hashed. A slot stays young until Clear, even if its record is removed and another record
+// reuses the slot.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_STATE_CONTAINERS_YOUNG_SLOTS_H_

@@ -34,7 +34,8 @@ template <typename E>
   return ms >= 0 && ms <= kDurationMsMax;
 }
 
-// These return whether `spec` is valid for a hold, and for a request that waits at `name`.
+// IsHold returns true if `spec` is valid for a hold. IsRequest returns true if `spec` is valid for
+// a request that waits at `name`.
 [[nodiscard]] bool IsHold(const HoldSpec& spec, uint32_t feature_level);
 [[nodiscard]] bool IsRequest(const HoldSpec& spec, absl::string_view name, uint32_t feature_level);
 // Returns true if both records can be parts of the same multi-name hold.

@@ -125,8 +125,9 @@ void ClusterMetadata::AddTo(DigestSum* sum) const {
                  .Word(member.incarnation)
                  .Finish());
   }
-  // The following records exist only for states that need ChangeMembers. All other states have the
-  // same digest as in builds without that command.
+  // The highest node id and the roles are hashed only if the membership could not have come from
+  // Bootstrap alone. All other states thus keep the digest that builds without ChangeMembers
+  // compute.
   if (AreAsFounded(members_, last_node_id_)) return;
   sum->Add(Hasher(DigestTag::kLastNodeId).Word(last_node_id_).Finish());
   for (const Member& member : members_) {

@@ -1,9 +1,9 @@
 // HoldEnds: records how the last exclusive hold of a name ended, unless it was released. The next
-// holder receives this, because it may have to clean up after the previous one.
+// holder's grant reports that end, because the holder may have to clean up after the previous one.
 //
-// A record is dropped after an hour, when a later holder releases the lock, or when the table
-// exceeds kHoldEndsMax names. If the oldest record is evicted for space, every name without a
-// record is reported as kUnknown until an hour after the evicted hold ended.
+// A record is dropped after an hour, when a later exclusive holder uses and releases the lock, or
+// when the table exceeds kHoldEndsMax names. If the oldest record is evicted for space, every name
+// without a record is reported as kUnknown until an hour after the evicted hold ended.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_STATE_TABLES_HOLD_ENDS_H_
@@ -38,7 +38,8 @@ class HoldEnds {
     RecordSlot previous = kNoRecord;
     RecordSlot next = kNoRecord;
   };
-  // The result of Find(). Among the names of one hold, the greatest result is the most recent.
+  // The result of Find(). A more recent end compares greater, so the maximum over several names is
+  // their most recent end. `number` is 0 if the name has no record.
   struct Known {
     uint64_t number = 0;
     HoldEnd end = HoldEnd::kReleased;

@@ -16,7 +16,7 @@ uint64_t Tables::NextNumber() {
 HoldSlot Tables::WholeOf(HoldSlot hold) const {
   const HoldRecord& record = locks.hold(hold);
   if (!record.is_part()) return hold;
-  // A closed hold has no session, but all its records share one deadline.
+  // A delayed hold has no session, but all its records share one deadline.
   if (record.state() == HoldState::kClosed) {
     return std::get<HoldSlot>(deadlines.Get(record.deadline_handle).owner);
   }
