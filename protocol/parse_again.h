@@ -1,8 +1,8 @@
-// ParseAgain: parses a payload into a reused message. It does not allocate if the message has held
-// as much data before.
+// ParseAgain: parses a payload into a reused message. Reusing the message avoids most allocations.
 //
-// A normal parse first frees all submessages. ParseAgain keeps the frequent ones. They are
-// therefore always present afterwards, with all fields zero if the payload did not contain them.
+// A normal parse first frees all submessages. ParseAgain keeps `mutation`, `stamp` and `grant`.
+// These are therefore always present afterwards, with all fields zero if the payload did not
+// contain them.
 //
 // Threading: pure value.
 #ifndef LOCKD_PROTOCOL_PARSE_AGAIN_H_

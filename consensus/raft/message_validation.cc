@@ -43,7 +43,7 @@ std::string AgainstAppend(const RaftLog& log, const AppendRequest& request) {
   return {};
 }
 
-// A leader never sends a follower a commit index above what that follower has acknowledged.
+// A heartbeat never carries a commit index above what its receiver has acknowledged.
 std::string AgainstCommit(const RaftLog& log, Index commit) {
   if (commit <= log.last_index()) return {};
   return absl::StrCat("entry ", commit, " is reported as committed, but this node's log ends at ",
@@ -117,8 +117,8 @@ std::string AgainstVote(const Raft& raft, const VoteReply& reply) {
   return absl::StrCat("it voted in term ", reply.campaign_term, " before its vote was requested");
 }
 
-// A term has at most one leader, and a majority voted for it. If two nodes claim the term, most
-// members can therefore identify the real leader: it is the node that they voted for.
+// A term has at most one leader, and a majority voted for that leader. If two nodes claim the term,
+// most members can therefore identify the real leader: it is the node that they voted for.
 std::optional<Objection> AgainstSecondLeader(const Raft& raft, NodeId from) {
   const NodeId known = raft.leader_id();
   if (known.is_zero() || known == from) return std::nullopt;

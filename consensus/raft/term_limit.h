@@ -9,11 +9,11 @@
 //      each election timeout without a leader.
 //   2. The term that a majority of the voters report, plus kStepMax.
 //
-// The first limit suffices if the member missed fewer than a million elections. The second lets it
-// rejoin immediately after an absence of any length. If it missed more elections and its voters
-// were replaced meanwhile, the first limit grows until it is high enough, so members are never
-// separated permanently. That limit would need a hundred thousand years without a leader to
-// approach UINT64_MAX.
+// The first limit suffices if the member missed fewer than a million elections. The second lets the
+// member rejoin after an absence of any length, as soon as it hears from a majority of the voters
+// that it knows. If those voters have been replaced meanwhile, the first limit grows until it is
+// high enough, so members are never separated permanently. The first limit would need a hundred
+// thousand years without a leader to approach UINT64_MAX.
 //
 // Only liveness depends on this class. A message above the limit is dropped as if it were lost.
 //
@@ -36,11 +36,12 @@ class TermLimit {
   // `own` is the member's term at startup.
   TermLimit(Term own, uint64_t election_ticks) : election_ticks_(election_ticks), led_in_(own) {}
 
-  // Records the term that a voter reports. Terms up to `own` are not stored.
+  // Records the term that the voter `from` reports, in place of its previous report. A term that is
+  // not above `own`, this member's current term, only erases the previous report.
   void Heard(NodeId from, Term term, Term own);
-  // Records that this member is the leader or has heard from one. The limit rises by at most one
-  // step per election timeout, so that a false leader cannot raise one member's term faster than
-  // the other members can follow.
+  // Records that this member is the leader or has heard from one. The first limit then counts from
+  // `own`, this member's current term. This takes effect at most once per election timeout, so that
+  // a false leader cannot raise one member's term faster than the other members can follow.
   void HasLeader(Term own, Tick now);
 
   // Returns the highest acceptable term. A member that knows no voters yet accepts any term.

@@ -16,11 +16,12 @@
 
 namespace lockd::storage {
 
-// Returns kUnusable if the data directory itself is world-writable. Returns OK if it does not
-// exist.
+// Returns kUnusable if the data directory itself is world-writable. Otherwise returns OK, even if
+// the directory does not exist or cannot be examined.
 [[nodiscard]] absl::Status CheckAccess(const std::string& data_directory);
-// Returns one warning, with advice, for each other risk in the data directory and its
-// subdirectories. Paths that are missing or cannot be examined are skipped.
+// Returns one warning, with advice, for each lesser risk: a subdirectory that is world-writable or
+// a symbolic link, or a directory whose owner is neither lockd's user nor root. Paths that are
+// missing or cannot be examined are skipped.
 [[nodiscard]] std::vector<std::string> AccessRisks(const std::string& data_directory);
 
 }  // namespace lockd::storage

@@ -13,7 +13,8 @@
 namespace lockd::storage {
 namespace {
 
-// The number of retired segments that are kept for reuse. Any others are removed.
+// The most retired segments that are kept for reuse. Further ones are removed, as are those that do
+// not have the normal size.
 constexpr size_t kRetiredKept = 2;
 // After a failed prepare (on a full disk, for example), this many writes pass before the next try.
 constexpr uint64_t kWritesUntilPrepare = 1'000;

@@ -2,8 +2,8 @@
 // future segments and retired segments, which are either renamed for reuse or removed.
 //
 // This class only makes decisions. The I/O is slow and must not delay writes, so the file thread
-// runs it as file jobs, in slices (RunFileJobSlice). If a Write finds no spare segment, it creates
-// one itself (RunWholeFileJob).
+// runs it as file jobs, in slices (RunFileJobSlice). If a write to the log finds no spare segment,
+// it creates one itself (RunWholeFileJob).
 //
 // Threading: pure value, except the two functions that run jobs (any thread).
 #ifndef LOCKD_CONSENSUS_STORAGE_SPARE_SEGMENTS_H_
@@ -43,25 +43,29 @@ struct FileJob {
 };
 
 inline constexpr size_t kFileJobSliceBytes = 256 * 1024;
-// Runs one slice of the job, which writes at most kFileJobSliceBytes and syncs them. Returns true
-// if the job is complete.
+// Runs one slice of the job. A slice of kPrepare zero-fills at most kFileJobSliceBytes; the other
+// kinds need only one slice. Returns true if the job is complete, false if more slices remain, or
+// the I/O error.
 absl::StatusOr<bool> RunFileJobSlice(FileSystem* file_system, FileJob* job);
 absl::Status RunWholeFileJob(FileSystem* file_system, FileJob job);
 
 class SpareSegments {
  public:
-  // `life_max` is the highest life of any file in the directory; new segments get higher ones.
-  // `unused` lists the files in which recovery found no needed data.
+  // A segment's life is the number in its file name. `life_max` is the highest life of any file in
+  // the directory; new segments get higher ones. `unused` lists the files in which recovery found
+  // no needed data.
   SpareSegments(std::string directory, uint64_t segment_bytes, uint64_t life_max,
                 const std::vector<SegmentFile>& unused);
 
-  // Returns the next segment, or nullopt if no segment with room for `bytes_needed` is ready.
+  // Removes and returns the next spare segment, or nullopt if no segment with room for
+  // `bytes_needed` is ready.
   std::optional<SegmentFile> Take(uint64_t bytes_needed);
-  // Returns a job that creates such a segment, for the caller to run immediately. If the write is
-  // larger than a normal segment, the new segment is sized to fit it.
+  // Returns a job that creates a segment with room for `bytes_needed`, for the caller to run
+  // immediately. If that is more than a normal segment holds, the new segment is made larger.
   FileJob MakeNow(uint64_t bytes_needed);
   // Records that the log has started the segment `life`. Lives must increase along the log, so
-  // spares with a lower life, which an oversized segment has overtaken, are retired.
+  // spares with a lower life are retired. Such spares exist if MakeNow() has created a segment
+  // after them.
   void Begun(uint64_t life);
   // Records that the log no longer needs this segment.
   void Retire(const SegmentFile& segment) { retired_.push_back(segment); }
@@ -71,7 +75,7 @@ class SpareSegments {
   // Returns the next background job, if any. At most one kPrepare or kRecycle job runs at a time.
   std::optional<FileJob> TakeFileJob();
   // Records the result of a job. A failure is harmless: preparation is retried later, at the latest
-  // by the Write that needs the segment.
+  // by the log write that needs the segment.
   void FileJobDone(const FileJob& job, const absl::Status& status);
 
   [[nodiscard]] uint64_t bytes_on_disk() const;

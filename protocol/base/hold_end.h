@@ -1,7 +1,8 @@
 // HoldEnd: the reason why a hold ended.
 //
-// A grant reports how the last exclusive hold of its lock ended. After any reason except kReleased,
-// the previous holder may have left the resource in the middle of a change.
+// From feature level 2, a grant reports how the last exclusive hold of its lock ended. After any
+// reason except kReleased, the previous holder may have left the resource in the middle of a
+// change.
 //
 // Clients, servers and tools all use the table kHoldEnds. To add a reason, append an enumerator, a
 // row, and a value of HoldEnd in lock.proto.
@@ -20,12 +21,12 @@ namespace lockd {
 
 // Frames, snapshots and digests contain these numbers.
 enum class HoldEnd : uint8_t {
-  kReleased = 0,      // or the lock had no exclusive hold within the last hour
+  kReleased = 0,      // also reported if no exclusive hold was lost in the last hour
   kExpired = 1,       // its session was not renewed in time
   kDisconnected = 2,  // its session had no connection for longer than its grace period
   kRevoked = 3,       // an operator ended it
   kMaxHold = 4,       // it reached its maximum hold time
-  kUnknown = 5,       // the cluster no longer has a record of the reason
+  kUnknown = 5,       // the reason is no longer on record, or a restore ended the hold
 };
 
 struct HoldEndRow {

@@ -25,7 +25,8 @@ struct ClockReadings {
   int64_t boot_ns = 0;
   int64_t monotonic_ns = 0;
 
-  // Never overestimates. The result is too low by the time that passed between the two readings.
+  // Returns how long the machine has been suspended since it booted. The result is never too high.
+  // It is too low by the time that passed between reading `boot_ns` and `monotonic_ns`.
   [[nodiscard]] constexpr int64_t asleep_ns() const { return boot_ns - monotonic_ns; }
 };
 
@@ -41,8 +42,8 @@ class LocalClock {
   [[nodiscard]] static LocalTime Now();
 
  private:
-  // A smaller difference is not a suspend. It comes from rounding or from a thread that was
-  // preempted between two readings.
+  // If the time asleep grows by no more than this, the clock ignores the change. Such a change
+  // comes from rounding or from a thread that was preempted between two readings.
   static constexpr int64_t kSleepNsMin = kNanosPerMilli;
 
   [[nodiscard]] ClockReadings ReadClosely() const;
@@ -55,7 +56,8 @@ class LocalClock {
 
 // Returns how long to set a kernel timer for a deadline that is `left_ns` away by LocalClock.
 // Kernel timers are slewed, so the result may be shorter than `left_ns`. When the timer fires, read
-// the clock and set it again for the remainder. The deadline is then missed by at most 1 ms.
+// the clock, and set the timer again for the remainder. The deadline is then missed by at most 1
+// ms.
 [[nodiscard]] constexpr int64_t TimerNs(int64_t left_ns) {
   constexpr int64_t kLastStretchNs = 10 * kNanosPerMilli;
   if (left_ns <= kLastStretchNs) return left_ns < 1 ? 1 : left_ns;

@@ -11,11 +11,11 @@
 //
 // The intent modes are for locks that form a tree, such as a table and its rows. To lock a row,
 // hold the table with an intent: kIntentShared to read the row, kIntentExclusive to write it. A
-// client that needs the whole table then locks only the table, and waits for the holders of its
-// rows. WithParents (lock_tree.h) derives the intents from the names.
+// client that needs the whole table then locks only the table, and waits for the row holders whose
+// intents conflict with its mode. WithParents (lock_tree.h) derives the intents from the names.
 //
-// Every mode except kExclusive needs a cluster at feature level 2. An older cluster refuses the
-// request, and the acquire ends with kInvalid.
+// Every mode except kExclusive needs a cluster at feature level 2. A cluster at a lower level
+// refuses the request, and the acquire ends with kInvalid.
 //
 // Clients, servers and tools all use the table kLockModes. To add a mode, append an enumerator, a
 // row, and a value of LockMode in lock.proto.
@@ -120,7 +120,8 @@ static_assert(
 }
 
 // Frames, logs, snapshots and digests number the modes from 1, because Protocol Buffers reserves 0
-// for an unset field. Both functions wrap around, so an invalid number decodes to an invalid mode.
+// for an unset field. Neither function validates its argument. An invalid number, including 0,
+// decodes to an invalid mode, which FindLockMode detects.
 [[nodiscard]] constexpr uint8_t EncodeLockMode(LockMode mode) {
   return static_cast<uint8_t>(static_cast<uint8_t>(mode) + 1);
 }

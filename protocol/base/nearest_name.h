@@ -11,8 +11,9 @@
 
 namespace lockd {
 
-// Returns the element of `names` that starts with `typed` or has the smallest edit distance to it.
-// The first one wins a tie. Returns an empty string if no name is close.
+// Returns the element of `names` with the smallest edit distance to `typed`. If one string is a
+// prefix of the other and is not very short, the distance counts as 1. The first name wins a tie.
+// Returns an empty string if no name is close.
 [[nodiscard]] std::string NearestName(absl::string_view typed,
                                       const std::vector<std::string>& names);
 

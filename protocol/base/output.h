@@ -1,5 +1,5 @@
-// Every lockd program exits through Finish, so that a full disk or a closed pipe cannot lose its
-// output unnoticed:
+// Programs that print results pass their exit status through Finish, so that a full disk or a
+// closed pipe cannot lose its output unnoticed:
 //
 //   int main(int argc, char** argv) { return lockd::Finish("sim", Main(argc, argv)); }
 //
@@ -13,7 +13,7 @@ namespace lockd {
 inline constexpr int kExitNotWritten = 4;
 
 // Flushes standard output and returns `exit_status`. If any output could not be written, prints the
-// reason to stderr and returns kExitNotWritten in place of 0.
+// reason to stderr and, if `exit_status` is 0, returns kExitNotWritten instead.
 [[nodiscard]] int Finish(const char* program, int exit_status);
 
 }  // namespace lockd

@@ -99,8 +99,9 @@ struct Policy {
 // Returns whether the rule's `who` names the principal, directly or through a group.
 [[nodiscard]] bool AppliesTo(const Policy::Rule& rule, absl::string_view principal);
 
-// Rights: what a policy allows one principal. Names are ignored for cluster-wide verbs. The
-// constructor sorts the prefixes of the principal's rules, and each check is a binary search.
+// Rights: what a policy allows one principal. Checks of cluster-wide verbs ignore the `name` or
+// `prefix` argument. The constructor sorts the prefixes of the principal's rules, and each check is
+// a binary search.
 class Rights {
  public:
   Rights() = default;  // allows nothing
@@ -116,8 +117,8 @@ class Rights {
  private:
   bool are_all_ = false;
   bool has_rules_ = false;
-  // The allowed prefixes of each verb, sorted. None of them begins with another one. An allowed
-  // verb of the whole cluster has the empty prefix.
+  // The allowed prefixes of each verb, sorted. No prefix in a list begins with another prefix of
+  // that list. If a cluster-wide verb is allowed, its list contains only "".
   std::array<std::vector<absl::string_view>, kVerbNames.size()> prefixes_;
 };
 

@@ -1,5 +1,5 @@
-// Prints tokens, ids and times as plain numbers: to streams, and wherever Abseil asks for
-// AbslStringify (from 2023 on). absl::StrCat takes them without this.
+// Prints tokens, ids and times as plain numbers, both to streams and through AbslStringify, which
+// Abseil versions from 2023 on use. absl::StrCat accepts these types even without this header.
 //
 // Threading: pure value.
 #ifndef LOCKD_PROTOCOL_BASE_PRINT_H_

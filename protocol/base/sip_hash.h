@@ -48,7 +48,8 @@ class SipHash {
     Rounds<kCompressionRounds>();
     v0_ ^= word;
   }
-  // Returns the remaining 0 to 7 bytes as a little-endian word, without adding them.
+  // Adds all complete 8-byte words of `bytes`. Returns the remaining 0 to 7 bytes as a
+  // little-endian word, without adding them.
   [[nodiscard, gnu::always_inline]] uint64_t AddWholeWords(absl::string_view bytes) {
     for (; bytes.size() >= sizeof(uint64_t); bytes.remove_prefix(sizeof(uint64_t))) {
       AddWord(LoadLittle<uint64_t>(bytes.data()));

@@ -13,7 +13,7 @@
 namespace lockd {
 namespace {
 
-// A larger file is the wrong file, such as /dev/zero.
+// The limit keeps a wrong path, such as /dev/zero, from using up the memory.
 constexpr size_t kSmallFileBytesMax = 1024 * 1024;
 
 void AppendUtf8(uint32_t code, std::string& text) {
@@ -63,8 +63,8 @@ std::string FromUtf16(absl::string_view bytes, bool is_big_endian) {
 
 std::string PlainText(absl::string_view bytes) {
   std::string text;
-  // The text starts with an ASCII character, so a zero byte reveals UTF-16 without a byte order
-  // mark.
+  // These files normally start with an ASCII character. So if exactly one of the first two bytes is
+  // zero, the text is UTF-16 without a byte order mark.
   const bool has_zero = bytes.size() >= 2 && (bytes[0] == '\0') != (bytes[1] == '\0');
   if (absl::StartsWith(bytes, "\xFF\xFE") || (has_zero && bytes[1] == '\0')) {
     text = FromUtf16(bytes, /*is_big_endian=*/false);

@@ -24,8 +24,8 @@ namespace lockd::net {
 namespace asio = boost::asio;
 using boost::system::error_code;
 
-// The thread signals completion through a pipe. It cannot post, because the loop may be gone by
-// then.
+// The lookup thread signals completion through a pipe. It cannot post a handler to the event loop,
+// because the loop may have been destroyed by then.
 struct Names::Job {
   Job() = default;
   Job(const Job&) = delete;
@@ -141,7 +141,8 @@ std::shared_ptr<Names::Job> Names::Start(const std::string& host) const {
       Addresses found;
       const error_code error = look_up(host, &found);
       job->Finish(error, std::move(found));
-      // Closing is not enough, because a child forked meanwhile may still have the descriptor.
+      // Closing the pipe might not wake the reader, because a child process that was forked
+      // meanwhile may still have the write end open. So write a byte first.
       [[maybe_unused]] const ssize_t written = write(fd, "", 1);
       close(fd);
     }).detach();
@@ -166,7 +167,8 @@ std::shared_ptr<Names::Job> Names::JobFor(const std::string& host) {
     return refused;
   }
   Host& entry = hosts_[host];
-  // The result of a finished lookup may be old. TakeResult clears the job, so a new one starts.
+  // A lookup may have finished long ago, after its queries had timed out. TakeResult caches the
+  // addresses of such a job and clears it, so that this query starts a fresh lookup.
   Addresses ignored;
   const std::shared_ptr<Job> running = entry.running;
   if (running != nullptr) (void)TakeResult(host, running, &ignored);

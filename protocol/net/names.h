@@ -32,13 +32,14 @@ class Names : public std::enable_shared_from_this<Names> {
   using Addresses = std::vector<boost::asio::ip::address>;
   // May block indefinitely. It runs on another thread, possibly after this object is destroyed.
   using LookUp = std::function<boost::system::error_code(const std::string& host, Addresses*)>;
-  // On success there is at least one address. `host_not_found_try_again` means no result yet.
+  // On success there is at least one address. `host_not_found_try_again` means that the lookup has
+  // not finished yet or has failed temporarily.
   using OnFound = std::function<void(const boost::system::error_code&, const Addresses&)>;
   class Query;
 
   // How long a query waits for a lookup. kLookupTimeout is slightly shorter than a client's dial
-  // timeout, so that the client can report the cause. With cached addresses the wait is much
-  // shorter.
+  // timeout, so that the client can report the cause. If the host has cached addresses, the query
+  // waits only for kTimeoutIfCached and then uses those.
   static constexpr std::chrono::milliseconds kLookupTimeout{1'800};
   static constexpr std::chrono::milliseconds kTimeoutIfCached{100};
 
@@ -62,9 +63,11 @@ class Names : public std::enable_shared_from_this<Names> {
   static constexpr size_t kHostsMax = 64;
 
   [[nodiscard]] std::shared_ptr<Job> Start(const std::string& host) const;
-  // Evicts hosts that have no running lookup. Returns false if the table is still full.
+  // If the table is full, evicts a host that has no running lookup. Returns false if the table is
+  // still full.
   [[nodiscard]] bool MakeRoom();
-  // Returns the running lookup for `host`, or starts one.
+  // Returns the running lookup for `host`, or starts one. If there is no room for another host,
+  // returns a job that has already failed.
   [[nodiscard]] std::shared_ptr<Job> JobFor(const std::string& host);
   // Stores the job's addresses in `addresses`, or the cached ones if the job has failed or is still
   // running. Returns an error if there are neither.

@@ -14,7 +14,8 @@
 namespace lockd::tls {
 namespace {
 
-// Verifies the certificate as a peer would. `role` is OpenSSL's name for this node's role.
+// Verifies the certificate as a peer would. `role` is this node's role in the handshake:
+// "ssl_server" or "ssl_client". Returns X509_V_OK, or OpenSSL's verification error.
 int Verify(SSL_CTX* context, X509* own, const char* role) {
   X509_STORE_CTX* const verification = X509_STORE_CTX_new();
   STACK_OF(X509)* intermediates = nullptr;

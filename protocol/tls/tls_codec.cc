@@ -20,8 +20,8 @@ namespace {
 
 constexpr size_t kRecordBytesMax = 16 * 1024;
 // After the handshake, a peer may send kServiceMessagesMax TLS control messages, plus one for every
-// kBytesPerServiceMessage. Normal peers send a few TLS session tickets at first and update their
-// keys only after gigabytes.
+// kBytesPerServiceMessage bytes that it has sent. Normal peers send a few TLS session tickets at
+// first and update their keys only after gigabytes.
 constexpr uint64_t kServiceMessagesMax = 32;
 constexpr uint64_t kBytesPerServiceMessage = 16 * 1024 * 1024;
 

@@ -40,8 +40,8 @@ struct TlsRules {
   // If true, the peer must be a node, and TLS session tickets are not used. Both ends of a link
   // between nodes set this.
   bool wants_node = false;
-  // If the certificate names a cluster or a node, it must match these. A `node_id` of 0 matches
-  // any.
+  // If the certificate names a cluster or a node, it must match these. `cluster_name` is checked
+  // only if `wants_node` is true. A `node_id` of 0 matches any node.
   std::string cluster_name{};
   uint64_t node_id = 0;
   // Connect only. If not empty, the certificate must be valid for one of these hosts.
@@ -106,9 +106,10 @@ class TlsCodec {
   uint64_t service_messages_ = 0;  // received after the handshake
 };
 
-// Detects from its first bytes whether a connection uses TLS. A lockd frame can start with the same
-// bytes as a TLS record, but three matching bytes would be a frame length that no hello has.
-// Returns kTooFew if fewer than three bytes have arrived and they all match.
+// Detects from its first bytes whether a connection uses TLS. A plain connection starts with the
+// length of a hello frame. Its first two bytes can match those of a TLS record, but a match of all
+// three would mean a length that no hello has. Returns kTooFew if fewer than three bytes have
+// arrived and they all match.
 enum class FirstBytes : uint8_t { kTls, kOther, kTooFew };
 [[nodiscard]] FirstBytes Recognize(absl::string_view bytes);
 

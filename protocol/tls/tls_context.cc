@@ -125,8 +125,9 @@ absl::Status UseAuthority(SSL_CTX* context, const TlsTexts& texts, const TlsFile
   return absl::OkStatus();
 }
 
-// Deriving from the private key is safe, because its holder can impersonate the node anyway. The CA
-// certificates are the salt, so that changing the trusted CAs invalidates all TLS session tickets.
+// Derives the keys that encrypt TLS session tickets from the node's private key. That is safe,
+// because anyone who has the private key can impersonate the node anyway. The CA certificates are
+// the salt, so that changing the trusted CAs invalidates all TLS session tickets.
 void DeriveTicketKeys(SSL_CTX* context, const TlsTexts& texts) {
   std::array<unsigned char, 80> keys{};  // name, HMAC key, AES key
   std::string label = "lockd session tickets";
@@ -152,8 +153,8 @@ void DeriveTicketKeys(SSL_CTX* context, const TlsTexts& texts) {
   ERR_clear_error();
 }
 
-// Issuing a ticket costs as much as the rest of a resumed handshake, so a recent one is not
-// renewed.
+// Issuing a ticket costs as much as the rest of a resumed handshake, so a ticket that is less than
+// a day old is not renewed.
 SSL_TICKET_RETURN OnTicketShown(SSL* /*connection*/, SSL_SESSION* ticket,
                                 const unsigned char* /*key_name*/, size_t /*key_name_bytes*/,
                                 SSL_TICKET_STATUS status, void* /*argument*/) {

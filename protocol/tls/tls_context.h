@@ -3,7 +3,7 @@
 //
 // TLS session tickets make later handshakes cheap. A client stores the newest one here. A node
 // encrypts its tickets with a key derived from its private key, so all nodes with the same key file
-// accept them. Other nodes fall back to a full handshake.
+// and CA file accept them. Any other node falls back to a full handshake.
 //
 // Threading: any (locked).
 #ifndef LOCKD_PROTOCOL_TLS_TLS_CONTEXT_H_

@@ -27,9 +27,11 @@ struct TlsPeer {
   std::vector<std::string> uris{};
 
   [[nodiscard]] bool is_node() const;
-  // Returns 0 if the certificate is valid for any node.
+  // Returns N from the URI name `lockd:node:N`. Returns 0 if the certificate is valid for any node,
+  // or is not a node's certificate.
   [[nodiscard]] uint64_t node_id() const;
-  // Returns an empty string if the certificate is valid for any cluster that trusts its CA.
+  // Returns NAME from the URI name `lockd:cluster:NAME`. Returns an empty string if there is none;
+  // the certificate is then valid for any cluster that trusts its CA.
   [[nodiscard]] std::string cluster_name() const;
   // Returns a human-readable description, such as "client billing".
   [[nodiscard]] std::string ToString() const;

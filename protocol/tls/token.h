@@ -15,8 +15,8 @@ namespace lockd::tls {
 [[nodiscard]] std::string Sha256(absl::string_view bytes);
 // Returns a new access token: 256 random bits in hexadecimal.
 [[nodiscard]] std::string DrawToken();
-// Returns the access token without surrounding white space. Errors never include the file's
-// contents.
+// Returns the access token in the file, without surrounding white space. Fails if the file cannot
+// be read, or if the token is too short or too long. Errors never include the file's contents.
 [[nodiscard]] absl::StatusOr<std::string> ReadTokenFile(const std::string& path);
 
 }  // namespace lockd::tls

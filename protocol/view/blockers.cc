@@ -6,7 +6,7 @@ namespace lockd {
 namespace {
 
 // Removes the hold that the request converts. The record does not identify that hold, so this
-// assumes the first hold of the same session.
+// function assumes that it is the first one in `holders` that belongs to `session`.
 void RemoveOwnHold(SessionId session, std::vector<const HoldRecord*>* holders) {
   const auto own = std::find_if(holders->begin(), holders->end(), [session](const auto* holder) {
     return holder->session_id == session;

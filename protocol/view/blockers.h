@@ -20,8 +20,9 @@ struct Wanted {
   uint64_t of = 0;
 };
 
-// Returns the holders that block the request, oldest first. If too few permits are free, every
-// holder blocks it.
+// Returns the holders that block the request, oldest first. If the request asks for more permits
+// than are free, every holder blocks it. For a conversion, the result can include the hold that is
+// being converted; BlockerOf removes that one.
 [[nodiscard]] std::vector<const HoldRecord*> BlockingHolders(const LockRecord& lock,
                                                              const Wanted& wanted);
 

@@ -16,7 +16,7 @@ namespace lockd {
 
 // An unknown mode becomes kExclusive, so that the client assumes no sharing.
 [[nodiscard]] LockMode FromWire(pb::LockMode mode);
-// An unknown reason becomes kUnknown: the hold ended without a release.
+// An unknown reason becomes kUnknown, so that the client does not assume a clean release.
 [[nodiscard]] HoldEnd FromWire(pb::HoldEnd end);
 
 }  // namespace lockd

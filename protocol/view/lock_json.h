@@ -25,7 +25,8 @@ struct ExplainedLock {
 // Adds the keys `queue`, `last_ends` and `last_ends_after_index`.
 [[nodiscard]] nlohmann::ordered_json ToJson(const ExplainedLock& explained);
 
-// Returns "free", "held" or "delayed". A delayed lock has no holder but cannot be acquired yet.
+// Returns "free", "held" or "delayed". A lock is delayed if all its holds have ended, but a
+// lock-delay or `at_least` still blocks the name.
 [[nodiscard]] const char* StatusOf(const LockRecord& lock);
 // Returns the oldest hold. The lock must be held.
 [[nodiscard]] HoldRecord FirstHold(const LockRecord& lock);
@@ -34,7 +35,8 @@ struct ExplainedLock {
 // Returns the sum of the permits in `lock.holders`, which may not list all holds.
 [[nodiscard]] uint64_t PermitsListed(const LockRecord& lock);
 
-// Keeps the `count` locks with the most waiters, in descending order. Drops locks without waiters.
+// Keeps the `count` locks with the most waiters, sorted by descending number of waiters. Drops
+// locks without waiters.
 void KeepMostContended(size_t count, std::vector<LockRecord>* locks);
 
 }  // namespace lockd

@@ -2,8 +2,9 @@
 // versions and timeouts. These checks nearly always find nothing to do.
 //
 // A node that wakes up for one message has cold CPU caches, so every function that it calls is
-// expensive. An iteration therefore skips housekeeping if it has only the usual inputs of a busy
-// node. Housekeeping then runs within kDelayMsMax. No guarantee depends on that delay.
+// expensive. An iteration therefore skips housekeeping if it has inputs and all of them are the
+// usual ones of a busy node (see OnFrame), unless a check is due. Skipped housekeeping runs within
+// kDelayMsMax. No guarantee depends on that delay.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_NODE_HOUSEKEEPING_H_

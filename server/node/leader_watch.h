@@ -6,7 +6,8 @@
 //   node 2 is the leader, after 3m without a leader
 //
 // An election of normal duration is not logged. A voter counts as missing if it has sent no message
-// recently. Without a leader, all running voters keep asking each other for votes.
+// recently. That test works without a leader too, because all running voters then keep asking each
+// other for votes.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_NODE_LEADER_WATCH_H_
@@ -34,7 +35,9 @@ class LeaderWatch {
 
   // Call for each Raft message from `node`.
   void OnHeard(NodeId node, LocalTime now) { heard_at_[node] = now; }
-  // Call when this node stops being the leader and no other node has replaced it.
+  // Call when this node steps down as the leader without having seen a higher term, and not as part
+  // of a leadership transfer. Logs a warning if too few voters respond to form a majority, unless
+  // this node is stopping.
   void OnOfficeLost(LocalTime now);
   // Call regularly while this node takes part in the cluster.
   void OnTime(LocalTime now);

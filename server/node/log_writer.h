@@ -1,8 +1,8 @@
 // LogWriter: starts the writes to the node's log and tracks them until they are durable.
 //
-// Raft attaches messages to a write, such as votes and acknowledgements, that must not be sent
-// before the write is durable. LogWriter holds them back until then. It also stores the cluster id
-// in the data directory once the node has learned it.
+// Some Raft messages, such as votes and acknowledgements, must not be sent before a write is
+// durable. Raft attaches them to that write, and LogWriter holds them back until it completes. It
+// also stores the cluster id in the data directory once the node has learned it.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_NODE_LOG_WRITER_H_
@@ -35,7 +35,8 @@ class LogWriter {
   void Start(raft::WriteRequest write);
   // If the directory lacks the cluster id and no write is in flight, starts a write for the id.
   void SaveClusterId();
-  // Completes the oldest write in flight: sends its messages, and reports it to Raft.
+  // Completes the oldest write in flight: sends its messages and, if Raft requested the write,
+  // reports it to Raft.
   void OnDone(const storage::LogWriteDone& done);
 
   [[nodiscard]] bool is_idle() const { return in_flight_.empty(); }

@@ -50,8 +50,8 @@ void Proposer::Propose(bool has_housekeeping) {
 }
 
 // The first leader bootstraps the cluster once it has heard from every initial member, so that the
-// first command registers all incarnations. It waits until its whole log is applied, which proves
-// that the log has no Bootstrap yet.
+// first command registers all incarnations. It also waits until its whole log is applied. If the
+// state still has no cluster id then, the log contains no Bootstrap.
 void Proposer::ProposeBootstrap() {
   if (!raft().has_committed_in_term() || raft().applied_index() != raft().last_index()) return;
   std::optional<std::vector<state::Member>> members = context_.formation.Founders();
@@ -149,19 +149,22 @@ std::vector<Waiter> Proposer::TakeWaiters(const raft::Entry& entry,
 }
 
 bool Proposer::IsTimeEntryDue() const {
-  // Each entry cleans up a part of the backlog. The next one follows when it is applied.
+  // Each entry works off a part of the cleanup backlog, so the next entry is due as soon as the
+  // previous one is applied.
   if (context_.database->HasBacklog()) return raft().applied_index() == raft().last_index();
   return NextTimeEntry() <= context_.now;
 }
 
-// Returns when a time entry is due if nothing else is proposed: soon after the next deadline, and
-// often enough that a new leader knows how much time has passed. Close deadlines share one entry.
+// Returns when an empty entry must advance the cluster time if nothing else is proposed: soon after
+// the next deadline, and often enough that a new leader knows how much time has passed. Deadlines
+// that are close together share one entry. Returns kNeverLocal if the state has no deadline.
 LocalTime Proposer::NextTimeEntry() const {
   const ClusterTime deadline = context_.database->NextDeadline();
   if (deadline == kNeverCluster) return kNeverLocal;
   const int64_t interval_ns = context_.options.time_entry_ms * kNanosPerMilli;
   const LocalTime regular = proposed_at_ + interval_ns;
-  // A deadline stays armed until an entry with its time is applied, but one such entry is enough.
+  // NextDeadline() keeps returning a deadline until an entry with that time or a later one is
+  // applied. If such an entry is already in the log, the deadline needs no second one.
   if (raft().last_time() >= deadline || clock_.is_suppressed()) return regular;
   const int64_t missing_ms = std::max<int64_t>(deadline - clock_.Now(), 0);
   if (missing_ms >= context_.options.time_entry_ms) return regular;
@@ -187,7 +190,8 @@ LocalTime Proposer::NextServingWakeup() const {
   if (log_writer_.is_idle() && !is_transferring()) {
     next = std::min({next, sources_.keep_alives.due_at(), NextTimeEntry()});
   }
-  // An entry that is overdue could not be proposed, and an immediate retry would only spin.
+  // If `next` has already passed, something kept this iteration from proposing the entry. Wait for
+  // a millisecond, because an immediate retry would only spin.
   return std::max(next, context_.now + kNanosPerMilli);
 }
 

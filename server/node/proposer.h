@@ -1,8 +1,9 @@
 // Proposer: decides what a leader appends to the log next, stamps it with the cluster time, and
 // remembers which requests wait for it.
 //
-// It proposes at most one entry for each write, and none while a write is in flight. Commands that
-// arrive during a write form the next entry. The candidates, in order of priority, are:
+// It proposes at most one entry for each write to the leader's log, and none while a write is in
+// flight. Commands that arrive during a write form the next entry. In order of priority, it
+// proposes:
 //
 //   1. the Bootstrap or Refound command, if the cluster has no id yet;
 //   2. a change of the members, a member's registration, or a higher feature level;
@@ -57,16 +58,18 @@ class Proposer {
 
   // Requires that `context.now` is up to date.
   void BeginTurn(WallTime wall_now);
-  // Makes Propose() look for candidates of the second kind. A busy leader looks for them only in
-  // iterations with housekeeping (housekeeping.h), or as soon afterwards as it can propose.
+  // Makes Propose() check for a change of the members, a registration or a higher feature level.
+  // Call in each iteration that does housekeeping (housekeeping.h). If the leader cannot propose in
+  // that iteration, the check stays due until it can.
   void ScheduleMemberCheck() { is_member_check_due_ = true; }
   // Proposes one entry, if this node leads and one is due. `has_housekeeping` is true in an
   // iteration that does housekeeping.
   void Propose(bool has_housekeeping);
   void EndTurn();
 
-  // Call for each entry that is about to be applied. Returns the waiters of its commands if this
-  // node proposed it. Adds the waiters of entries that another leader overwrote to `superseded`.
+  // Call for each entry that is about to be applied. Returns the requests that wait for the results
+  // of its commands, or an empty vector if this node did not propose the entry. Adds the waiters of
+  // entries that another leader overwrote to `superseded`.
   [[nodiscard]] std::vector<Waiter> TakeWaiters(const raft::Entry& entry,
                                                 std::vector<Waiter>* superseded);
   // Returns the waiters of all entries that are proposed but not applied.
@@ -74,7 +77,8 @@ class Proposer {
 
   // Returns when the next loop iteration is needed, or kNeverLocal.
   [[nodiscard]] LocalTime NextWakeup() const;
-  // Returns a message if the wall clock keeps a restored cluster from starting, or else "".
+  // A restored cluster cannot start until the leader's wall clock is later than the time encoded in
+  // the backup's newest token. Returns a message for the operator during that wait, or else "".
   [[nodiscard]] const std::string& bootstrap_obstacle() const { return bootstrap_obstacle_; }
   [[nodiscard]] int64_t suppressed_ms() const { return clock_.suppressed_ms(); }
 

@@ -32,8 +32,9 @@ void Startup::Begin(raft::RecoveredLog log, const std::optional<raft::SnapshotId
                 /*is_backup=*/context_.options.is_restored);
 }
 
-// The placeholder gets as few entries as possible. Copying the whole tail, and freeing the copy
-// within one loop iteration, would be wasted work.
+// The placeholder gets only the end of the log, starting at the commit index or the applied index,
+// whichever is higher. Copying older entries would be wasted work, because Finish() discards the
+// placeholder.
 void Startup::MakePlaceholderRaft() {
   raft::RecoveredLog outline{.hard_state = log_->hard_state,
                              .base_index = log_->base_index,

@@ -5,11 +5,12 @@
 //          └──────────────► search the log for the Bootstrap command ───────────┘
 //
 // Both steps read from disk and may take many loop iterations. Until they are done, the node takes
-// no part in the cluster, and `context.raft` is a placeholder that only describes the log. The last
-// step replaces it with the real one.
+// no part in the cluster, and `context.raft` is a placeholder that only describes the log. At the
+// end, Startup replaces the placeholder with the real Raft instance.
 //
-// Call Begin() once, then pass on the completed jobs until is_done(). If the snapshot cannot be
-// loaded, or shows that this node is no longer a member, the node exits and Startup never finishes.
+// Call Begin() once, then pass each completed disk job to OnSnapshotJobDone() or OnReadDone() until
+// is_done() is true. If the snapshot cannot be loaded, or shows that this node is no longer a
+// member, the node exits and Startup never finishes.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_NODE_STARTUP_H_

@@ -6,9 +6,10 @@
 
 namespace lockd::node {
 
-// Without a policy, an access token identifies no principal, and the certificate is not used in its
-// place. The client's sessions thus stay anonymous, so it can still attach to them after a policy
-// has assigned the token to a principal.
+// If a client presents an access token, its certificate is ignored, even while the cluster has no
+// policy and the token therefore identifies no principal. The sessions that the client opens in
+// that time are anonymous, so it can still attach to them after a policy has assigned the token to
+// a principal.
 Caller::Caller(std::shared_ptr<const state::PolicyRecord> policy, const Credentials& credentials,
                RightsCache* cache)
     : policy_(std::move(policy)) {

@@ -92,8 +92,8 @@ std::optional<Need> Gate::Examine(RequestRef* request, pb::AcquireRequest* wire)
   for (const pb::Claim& claim : wire->also()) look_at(claim.name());
   if (!unmet) return std::nullopt;
   // A retry of a request that an earlier policy allowed must get its outcome, because the client
-  // may hold the lock. If the first attempt is ever applied, it has been applied by now: the attach
-  // between the two attempts has been applied.
+  // may hold the lock. The first attempt cannot still be in flight: the client attached its session
+  // again before it retried, and that attach has already been applied.
   const pb::Mutation& mutation = wire->mutation();
   if (database.HasReply(SessionId{mutation.session_id()}, Sequence{mutation.sequence()})) {
     return std::nullopt;
@@ -105,7 +105,8 @@ bool Gate::Record(const FrameView& frame, RequestRef* request,
                   const google::protobuf::Message& wire, absl::string_view trace_id,
                   const std::optional<Need>& unmet) {
   if (!context_.is_serving && IsForLeader(frame)) {
-    // Only the leader denies such a request, because it may have a newer policy.
+    // This node's policy may be older than the leader's. So instead of denying a request that needs
+    // the leader, it replies that it is not serving, and the leader decides.
     if (unmet) links_.ReplyNotServing(*request);
     return !unmet;
   }

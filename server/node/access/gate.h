@@ -4,9 +4,10 @@
 //   request ──► required right (needs.h) ──► allowed: handled; the journal waits for the reply
 //                                        └─► denied: refused, counted and audited
 //
-// A denial depends only on the request and the policy, never on the state of the locks. Each node
-// uses the policy that it has applied. A request whose reply is deferred is checked again with
-// Allows(), so a reply never reveals state under a policy that is older than that state.
+// A denial depends on the request, the policy and the session that the request names. It never
+// depends on the state of the locks, so it reveals nothing about them. Each node uses the policy
+// that it has applied. A request whose reply is deferred is checked again with Allows(), so a reply
+// never reveals state under a policy that is older than that state.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_NODE_ACCESS_GATE_H_
@@ -46,7 +47,8 @@ class Gate {
 
  private:
   [[nodiscard]] std::optional<Need> Unmet(const RequestRef& request, const Need& need) const;
-  // Returns the need for the first name that the caller may not lock, or nullopt. Also removes the
+  // Returns the need for the first name that the caller may not lock. Returns nullopt if it may
+  // lock them all, or if the request is a retry whose outcome is already stored. Also removes the
   // holds of other principals from `waited_for_by`, and sets `hides_queue` if the caller may not
   // read one of the names.
   [[nodiscard]] std::optional<Need> Examine(RequestRef* request, pb::AcquireRequest* wire) const;

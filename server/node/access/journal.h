@@ -1,8 +1,9 @@
 // Journal: writes the audit log and the request traces.
 //
 // The audit log records operators' changes, denials, holds that ended without a release, and
-// optionally grants. A request with a trace id produces a line in the node's own log. The line for
-// a request is written when the node replies, so that it includes the result.
+// optionally grants. A request with a trace id produces a line in the node's own log, unless it is
+// a routine one such as a keep-alive, or kTracesPerSecondMax is exceeded. The line for a request is
+// written when the node replies, so that it includes the result.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_NODE_ACCESS_JOURNAL_H_
@@ -30,7 +31,8 @@ class Journal {
   // `context` must outlive this object.
   explicit Journal(NodeContext& context) : context_(context) {}
 
-  // Returns true for operators' requests, except two that change nothing and reveal no locks.
+  // Returns true for operators' requests, except GetSettings and GetPolicy, which change nothing
+  // and reveal no locks.
   [[nodiscard]] static bool IsAudited(Opcode opcode) {
     return opcode >= Opcode::kTransferLeadership && opcode != Opcode::kGetSettings &&
            opcode != Opcode::kGetPolicy;
@@ -46,7 +48,9 @@ class Journal {
   // These complete the line of a request. Call them even if the client has disconnected.
   void OnAnswer(const RequestRef& request, const google::protobuf::Message& reply);
   void OnError(const RequestRef& request, pb::ErrorCode code, absl::string_view message);
-  // Audits the lock changes of an applied entry (state/lock_changes.h).
+  // Audits the holds that an applied entry ended without a release and, at AuditLevel::kGrants, its
+  // grants and conversions. `changes` is encoded as in state/lock_changes.h. Only the leader calls
+  // this.
   void OnApplied(raft::Index index, absl::string_view changes);
 
   void Audit(absl::string_view event, Fields fields);

@@ -1,4 +1,5 @@
-// The right that each kind of request requires. A request without a NeedOf() does not compile.
+// The right that each kind of request requires. Passing a request type without a NeedOf() overload
+// to the Gate is a compile error.
 //
 // Requests that only keep a session alive or release its locks require no verb, so a change of the
 // policy never takes a lock away.
@@ -68,8 +69,8 @@ inline Need NeedOf(const pb::CloseSessionRequest&) {
   return {};
 }
 
-// Clients discover the members through the status. `lockctl health` reads the settings to test for
-// a quorum.
+// Any client may read the status and the settings. Clients discover the members through the status,
+// and `lockctl health` reads the settings to test for a quorum.
 inline Need NeedOf(const pb::GetSettingsRequest&) {
   return {};
 }
@@ -85,7 +86,8 @@ inline Need NeedOf(const pb::ListLocksRequest& wire) {
 inline Need NeedOf(const pb::ListSessionsRequest&) {
   return {Need::Of::kAnyRule, Verb::kRead};
 }
-// A prefix watch needs all names: the timing of replies would reveal events that were filtered out.
+// A prefix watch needs the right for all names with that prefix. Filtering out forbidden events
+// would not be enough, because the timing of the replies would reveal them.
 inline Need NeedOf(const pb::WatchRequest& wire) {
   if (wire.name().empty()) return {Need::Of::kAllNames, Verb::kWatch, wire.prefix()};
   return {Need::Of::kName, Verb::kWatch, wire.name()};

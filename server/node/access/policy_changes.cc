@@ -56,7 +56,8 @@ std::string PolicyChanges::WhyRefused(ConnectionId author, const Policy& policy)
 void PolicyChanges::OfferOverride(LocalTime now) {
   const raft::Raft& raft = *context_.raft;
   const state::LockDatabase& database = *context_.database;
-  // Wait until the state is current, because a stale state may be wrong about the override.
+  // Wait until the state is current, because a stale state may not show that this override file has
+  // already been used.
   if (raft.leader_id().is_zero() || context_.applied.term != raft.term() ||
       database.cluster_id().is_zero())
     return;

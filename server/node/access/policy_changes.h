@@ -43,7 +43,9 @@ class PolicyChanges {
   }
 
  private:
-  // Returns why `author` may not set this valid policy, or "" if it may.
+  // Returns why `policy` must not be set, or "" if it may be. It is refused if a node accepts plain
+  // connections, if it is the first policy and a node is unreachable, or if `author` could not
+  // change it again. `policy` must be valid. Removing the policy is never refused here.
   [[nodiscard]] std::string WhyRefused(ConnectionId author, const Policy& policy) const;
   void OfferOverride(LocalTime now);
   void AuditOverrides();

@@ -2,7 +2,8 @@
 //
 // Constructing Rights sorts the prefixes of the rules. Without the cache, each connection would
 // keep its own sorted copy, and would sort again after each change of the policy. The cache has at
-// most one entry for each pattern in the rules' `who` lists, plus one for no rules.
+// most one entry for each pattern in the rules' `who` lists, plus one for principals that no rule
+// names.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_NODE_ACCESS_RIGHTS_CACHE_H_

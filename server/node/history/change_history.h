@@ -1,8 +1,8 @@
 // ChangeHistory: the recent changes of locks. Watches and LastEnds read it.
 //
-// It stores each entry's changes in the encoding that apply produces, so recording them costs one
-// append. The history is empty after a restart and after a snapshot is installed, because a
-// snapshot contains no changes.
+// It stores each entry's changes in the encoding that LockDatabase::Apply() produces, so recording
+// them costs one append. A snapshot contains no changes, so after the node loads or installs one,
+// the history starts with the next entry.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_NODE_HISTORY_CHANGE_HISTORY_H_

@@ -2,7 +2,8 @@
 //
 // There is no index by name, because every release would pay for it. A search walks backwards
 // through the ChangeHistory of all locks, as far as its budget allows. Lost holds, which ended
-// without a release, matter most, so the newest ones are also kept here, beyond that budget.
+// without a release, matter most, so this class also keeps the newest kLostKept of them. A search
+// finds those even if they are older than its budget reaches.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_NODE_HISTORY_LAST_ENDS_H_
@@ -39,8 +40,9 @@ class LastEnds {
   // Renews the budget of the loop iteration.
   void EndTurn() { changes_left_ = limits_.turn_changes_max; }
 
-  // Adds up to `count_max` ends of the lock to `reply`, newest first. If the budget runs out,
-  // the search stops early. `last_ends_after_index` in the reply shows how far back it went.
+  // Adds up to `count_max` ended holds of the lock `name` to `reply`, newest first. If the budget
+  // runs out, the search stops early. The list is complete for the entries after the reply's
+  // `last_ends_after_index`.
   void Find(absl::string_view name, size_t count_max, pb::GetLockReply* reply);
   // Returns the last kLostKept lost holds of all locks, oldest first.
   [[nodiscard]] const std::deque<pb::LockEvent>& lost() const { return lost_; }

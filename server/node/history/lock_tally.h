@@ -14,7 +14,8 @@ namespace lockd::node {
 
 class LockTally {
  public:
-  // Entries up to `replayed_through` were in the log at the start, and are not counted again.
+  // Changes by entries up to `replayed_through` are not counted, because those entries were already
+  // in the log when this process started.
   explicit LockTally(raft::Index replayed_through) : replayed_through_(replayed_through) {}
 
   // Counts a change that the entry at `index` has made.

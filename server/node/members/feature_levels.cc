@@ -40,7 +40,8 @@ void FeatureLevels::OnTime(LocalTime now) {
       next_status.level != 0 && next_status.held_back_by.empty() && next_status.remaining_ns <= 0;
 }
 
-// This cannot wait for OnTime(), because Raft's messages are sent in the current loop iteration.
+// If the level has risen, the log must be withheld from older members now. OnTime() would be too
+// late, because Raft's messages are sent in the current loop iteration.
 void FeatureLevels::OnApplied() {
   const uint32_t level = context_.database->feature_level();
   if (level > needed_) WithholdFromOlder();

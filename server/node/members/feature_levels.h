@@ -10,12 +10,13 @@
 //   - Every member has advertised it for 24 hours, or an operator requests the level.
 //
 // So an older or unreachable member blocks the level. The 24 hours give the operator time to roll
-// back an upgrade. Each node measures for itself how long a member has advertised the level without
-// interruption, so a leader that started an hour ago waits for another 23 hours.
+// back an upgrade. Each node measures that time for itself, in memory, so a leader whose process
+// started an hour ago waits for another 23 hours. If a member advertises a lower level in between,
+// its time starts again.
 //
 // If a member returns with an older version after the level was raised, the leader sends it no
-// entries or snapshots, because it would fail to apply them and exit. The leader reports this in
-// its log and its status.
+// entries or snapshots, because the member would fail to apply them and exit. The leader reports
+// this in its log and its status.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_NODE_MEMBERS_FEATURE_LEVELS_H_
@@ -46,8 +47,9 @@ class FeatureLevels {
   // The maximum number of requests that may wait for the next level.
   static constexpr size_t kWaitingMax = 64;
 
-  // Handles an operator's request to raise the level now. Replies when the new level is applied, or
-  // with the reason why it is blocked.
+  // Handles an operator's request to raise the level now. The reply is sent when the next level has
+  // been applied. If a member blocks that level, the reply gives the reason instead. If this build
+  // has no higher level, it just reports the current one.
   void On(const RequestRef& request, const pb::RaiseFeatureLevelRequest& wire);
   // Call when a member has sent a hello. The next OnTime() checks the levels again.
   void OnHello() { next_look_ = LocalTime{}; }
@@ -55,7 +57,8 @@ class FeatureLevels {
   void OnTime(LocalTime now);
   // Call after applying entries.
   void OnApplied();
-  // Returns the command that a serving leader should propose next, if any.
+  // Returns the command that a serving leader must now propose, or nullopt if none is due. If the
+  // level cannot be raised, also replies to the waiting requests.
   [[nodiscard]] std::optional<state::SetFeatureLevel> Next();
   // Fails the waiting requests. Call when this node stops being the leader.
   void FailAll();

@@ -59,7 +59,8 @@ void Membership::FollowLog() {
 
 void Membership::ExitIfExcluded() {
   if (removal_message_) context_.outbox.Die(kExitRemoved, *removal_message_);
-  // An older version exits at this point too, because it might not understand later entries.
+  // With --feature-level-max, a node behaves like an older version of lockd. Such a version exits
+  // when the cluster's level is too high for it, because it might not understand later entries.
   const uint32_t level = context_.database->feature_level();
   if (level <= context_.options.feature_level_max) return;
   context_.outbox.Die(

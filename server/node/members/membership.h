@@ -19,20 +19,23 @@ class Membership {
   // `context` must outlive this object.
   explicit Membership(NodeContext& context) : context_(context) {}
 
-  // Passes the members of the applied state to the formation. Returns false if this node is not one
-  // of them, in which case it exits in this loop iteration or the next.
+  // Passes the members of the applied state to the formation. Returns false if this node has been
+  // removed or cannot be a member of this cluster. The node then exits in this loop iteration or
+  // the next.
   [[nodiscard]] bool AdoptFromState();
   // Call after applying entries or installing a snapshot. If the members have changed, adopts them
   // and checks that Raft's configuration agrees.
   void OnStateChanged();
-  // Passes the members that unapplied log entries add to the formation. Raft uses a configuration
-  // as soon as it is in the log, so a candidate may need the vote of such a member.
+  // Finds the members that are added by log entries that are not applied yet, and passes them to
+  // the formation. Raft uses a configuration as soon as it is in the log, so a candidate may need
+  // the vote of such a member.
   void FollowLog();
 
   // Call at the start of each loop iteration. Exits if this node was removed, or if the cluster's
   // feature level is above the highest one that this node may run.
   void ExitIfExcluded();
-  // If true, the next loop iteration is due at once, and ExitIfExcluded() will exit.
+  // Returns true if this node has been removed. The caller must then run the next loop iteration at
+  // once, in which ExitIfExcluded() makes the node exit.
   [[nodiscard]] bool is_removed() const { return removal_message_.has_value(); }
 
  private:

@@ -15,7 +15,8 @@
 //
 // A peer that responds at an unregistered address may simply have two names. The registered address
 // is therefore dialled once more while the link is up. If that dial fails or reaches another node,
-// the peer has moved (HasLeft), and the leader registers its new address.
+// the peer has moved (HasLeft). If this node is the leader, it then registers the peer's new
+// address.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_NODE_PEERS_ADDRESS_BOOK_H_
@@ -38,8 +39,8 @@ class AddressBook {
   // These add a candidate address. They ignore addresses that cannot be dialled.
   void Suggest(NodeId node, const std::string& address);
   void OnHello(NodeId node, const std::string& address);
-  // Call when the registered address of `node` has changed. Discards the results of earlier dials,
-  // which do not apply to the new address.
+  // Call when the registered address of `node` has changed to `address`. Unless the node was last
+  // reached at that address, discards the results of earlier dials, so that the next dial tries it.
   void OnRegistered(NodeId node, const std::string& address);
   void Forget(NodeId node) { places_.erase(node); }
 
@@ -50,13 +51,15 @@ class AddressBook {
   // Call when the last dial has failed or has reached another node.
   void OnMissed(NodeId node);
 
-  // Returns extra dials that test the registered addresses of peers that were reached at another
-  // address. The working links stay up meanwhile.
+  // Returns one extra dial to the registered address of each peer that has been reached at another
+  // address since the last call. The working links stay up during these dials.
   [[nodiscard]] std::vector<PeerDial> TakeChecks(const std::vector<state::Member>& peers);
   [[nodiscard]] bool IsChecked(NodeId node) const;
 
-  // Returns true if the last dial went to the node's last known address. Only then does a refused
-  // connection indicate that the node is down.
+  // Returns true if the last dial went to the address at which `node` is expected: the one at which
+  // it last responded, or else the one in its hello. Also returns true if neither is known, or if
+  // it has not been dialled yet. If the result is false, a refused connection does not mean that
+  // `node` is down.
   [[nodiscard]] bool WasDialledAtHome(NodeId node) const;
   // Returns true if the member responds at another address, but not at its registered one.
   [[nodiscard]] bool HasLeft(const state::Member& member) const;

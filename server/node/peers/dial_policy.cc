@@ -8,7 +8,8 @@
 namespace lockd::node {
 
 LinkTimeouts LinkTimeoutsFor(int64_t election_ms_max) {
-  // Elections tolerate a round trip up to their shortest timeout, at most 3/4 of the longest.
+  // A dial must allow for any round trip at which elections still work. That is the minimum
+  // election timeout, which is at most 3/4 of the maximum one.
   const int64_t dial_ms_max = std::clamp<int64_t>(election_ms_max * 3 / 4, 300, 1'000);
   return {.dial_ms = std::clamp<int64_t>(election_ms_max, 200, dial_ms_max),
           .silence_ms = std::clamp<int64_t>(2 * election_ms_max, 1'000, 60'000)};

@@ -1,8 +1,9 @@
 // DialPolicy: decides when a node dials each of its peers.
 //
-// A node always wants a link to every peer. It redials a broken link immediately, because a refused
-// connection quickly shows that the peer's process is gone. If a peer does not respond, or drops
-// each new link, the node backs off. It still dials at least three times a second, so that it soon
+// A node always wants a link to every peer. If a link breaks after it has worked for a while, the
+// node redials immediately, because a refused connection quickly shows that the peer's process is
+// gone. If a peer does not respond, or drops each new link, the node backs off. The next dial still
+// starts within kRestMsMax of the previous one, or when that one times out, so the node soon
 // notices the end of an outage. Any sign of life from a peer cuts the backoff short, and restarts a
 // dial that has had no response.
 //
@@ -43,7 +44,7 @@ class DialPolicy {
   // The range of the backoff between the starts of two dials. Jitter shortens it by up to half.
   static constexpr int64_t kRestMsMin = 20;
   static constexpr int64_t kRestMsMax = 300;
-  // A dial that has had no response for this long may be restarted.
+  // If a dial has had no response for this long, OnPeerUpdate() causes it to be restarted.
   static constexpr int64_t kAnswerMs = 100;
 
   explicit DialPolicy(uint64_t seed) : random_(seed) {}
@@ -53,7 +54,9 @@ class DialPolicy {
   void OnFailed(NodeId peer);  // the dial produced no connection
   // `was_greeted` is true if the expected peer had sent its hello on this link.
   void OnBroken(NodeId peer, bool was_greeted);
-  // Call when the peer shows a sign of life, or has dropped the link that it had dialled.
+  // Call when a link that the peer dialled delivers its first hello, or closes after that hello.
+  // Either suggests that the peer has restarted or is reachable again, so the next dial comes
+  // sooner.
   void OnPeerUpdate(NodeId peer);
 
   // Returns the dials to start now, and forgets all nodes that are not in `peers`. Call at the end
@@ -69,7 +72,7 @@ class DialPolicy {
   struct Target {
     std::string address;
     State state = State::kResting;
-    LocalTime due;              // of the next dial; kNeverLocal lets the current dial finish
+    LocalTime due;              // when to dial next; kNeverLocal lets the current dial finish
     LocalTime tried_at{};       // when the last dial started
     int64_t rest_ms = 0;        // the backoff, which doubles with each failure
     bool elsewhere = false;     // the last connection did not reach the expected peer

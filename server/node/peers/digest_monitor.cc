@@ -88,7 +88,8 @@ void DigestMonitor::Send(NodeId to, DigestMessage::Kind kind, const DigestPoint&
 }
 
 // Only the state is wrong, not the log. So the node may restart under the same id, and rebuild its
-// state from a snapshot that is older than the last point of agreement.
+// state from the log and a snapshot that is no newer than the last entry at which the digests
+// agreed.
 void DigestMonitor::ExitWithWrongState(const DigestPoint& majority, const state::Digest& own) {
   const raft::Index last_right = watch_.agreed_index();
   context_.outbox.Die(

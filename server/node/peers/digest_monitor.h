@@ -23,7 +23,8 @@ class DigestMonitor {
   DigestMonitor(NodeContext& context, PeerLinks& peer_links)
       : context_(context), peer_links_(peer_links), watch_(context.options.node_id) {}
 
-  // Call after each entry, with `context.applied` up to date. `previous` is the entry before it.
+  // Call after applying each entry, with `context.applied` up to date. `previous` identifies the
+  // entry that was applied before this one.
   void OnApplied(const raft::LogBase& previous);
   void OnStateReplaced() { watch_.OnStateReplaced(); }
   void OnElected() { watch_.BeginOffice(); }

@@ -55,7 +55,8 @@ std::optional<Ended> FindFreed(const state::Unlock& command, absl::string_view c
   return std::nullopt;
 }
 
-// Returns the owner id of a session. If the session is already forgotten, looks in `changes`.
+// Returns the owner id of a session. If the session is no longer in `database`, looks for it in the
+// entry's `changes`. Returns "" if it is in neither.
 std::string OwnerOf(SessionId session, const state::LockDatabase& database,
                     absl::string_view changes) {
   const state::SessionSlot slot = database.sessions().Find(session);

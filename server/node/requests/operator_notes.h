@@ -11,9 +11,10 @@
 
 namespace lockd::node {
 
-// Logs one line for each Unlock and EndSession of an applied entry that ended something. The line
-// names the hold or session, its owner, the operator and the reason. `payload` is the entry's
-// batch, `result` its result, and `database` the state after it. The logger escapes users' text.
+// Logs one line for each Unlock and EndSession of an applied entry that ended or revoked a hold or
+// a session. The line names the hold or session, its owner, the operator and the reason. `payload`
+// is the entry's batch, `result` its result, and `database` the state after it. Names and reasons
+// are not escaped here, because the logger does that.
 void NoteOperators(absl::string_view payload, const state::ApplyResult& result,
                    const state::LockDatabase& database, Outbox* outbox);
 

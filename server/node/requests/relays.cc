@@ -13,8 +13,8 @@ namespace {
 
 // A relay is closed if the leader does not reply to a ping or keep-alive within this time.
 constexpr int64_t kSilenceMsMax = 1'000;
-// Limits the frames that are buffered until the leader's hello. A simple client sends one request
-// at a time, plus keep-alives.
+// The most bytes that a relay buffers until the leader's hello arrives. Beyond that, the relay is
+// closed. A simple client needs little, because it sends one request at a time, plus keep-alives.
 constexpr size_t kHeldBytesMax = 2 * kClientFrameBytesMax;
 
 template <typename Request>

@@ -1,11 +1,13 @@
 // Relays: forwards the requests of simple clients to the leader while this node is not the leader.
+// A simple client is one that sets kClientFeatureSimple in its hello.
 //
 //   simple client ── this node ── the leader's client port
 //                     one connection for each client
 //
 // Requests that need the leader, and their replies, are forwarded unchanged. If the leader changes,
-// disconnects or stops responding, pending requests fail with NOT_LEADER, and the client attaches
-// again at any node. Other clients are never relayed, because they connect to the leader directly.
+// disconnects or stops responding, pending requests fail with NOT_LEADER, and the client must
+// attach its session again, at any node. Clients that are not simple are never relayed, because
+// they connect to the leader directly.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_NODE_REQUESTS_RELAYS_H_
@@ -36,7 +38,8 @@ class Relays {
   // Both arguments must outlive this object.
   Relays(NodeContext& context, ClientLinks& links) : context_(context), links_(links) {}
 
-  // Returns true if the request was forwarded or refused, and false if this node must handle it.
+  // Returns true if the request was forwarded or refused. Returns false if the caller must handle
+  // it, for example because the client is not simple, no leader is known, or any node can serve it.
   [[nodiscard]] bool Take(ConnectionId client, const FrameView& frame);
   void OnFrame(RelayId id, const FrameView& frame);
   // Call when the connection to the leader was closed, broke, or could not be established.
@@ -53,8 +56,8 @@ class Relays {
     absl::btree_map<uint32_t, RequestRef> requests;  // pending, by request id
   };
   using Place = absl::btree_map<RelayId, Relay>::iterator;
-  // A forwarded ping or keep-alive. A healthy leader replies promptly, so these detect a silent
-  // one.
+  // A forwarded ping or keep-alive. A healthy leader replies to these promptly. If the reply has
+  // not arrived by `due`, the relay is closed.
   struct Sign {
     RelayId relay;
     uint32_t request_id = 0;

@@ -35,9 +35,10 @@ class SettingChanges {
 
   void On(const RequestRef& request, const pb::ChangeSettingsRequest& wire);
 
-  // Next() returns the command that a serving leader should propose, and the request to which
-  // Answers will reply. It returns nullopt while a change is in flight. After proposing the
-  // command, pass its index to OnProposed().
+  // Next() returns the command that a serving leader should propose, and the request that waits for
+  // its result. It returns nullopt if no valid request is queued, or if the previous change is not
+  // applied yet. It refuses invalid requests on the way. After proposing the command, pass its
+  // index to OnProposed().
   struct Change {
     state::SetSettings command;
     RequestRef request;
@@ -54,14 +55,15 @@ class SettingChanges {
     pb::ChangeSettingsRequest wire;
   };
 
-  // Merges the request with the current settings. Returns InvalidArgument if the result is invalid.
+  // Merges the request with the current settings. Returns InvalidArgument if the request names no
+  // setting, an unknown one or the same one twice, or if the result is invalid.
   [[nodiscard]] absl::StatusOr<state::SetSettings> CommandOf(
       const pb::ChangeSettingsRequest& wire) const;
 
   NodeContext& context_;
   ClientLinks& links_;
   std::deque<Waiting> waiting_;
-  raft::Index proposed_;  // the newest change
+  raft::Index proposed_;  // the log index of the last change that this leader proposed
 };
 
 }  // namespace lockd::node

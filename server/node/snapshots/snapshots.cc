@@ -36,7 +36,8 @@ bool Snapshots::ContinueReceiving(LocalTime now) {
   if (!receiver_.has_loaded()) return false;
   const raft::LogBase base = receiver_.snapshot().base;
   const raft::Configuration configuration = ConfigurationOf(receiver_.loaded().members());
-  // A candidate refuses the snapshot, which then waits until a leader is known.
+  // Raft refuses the snapshot while this node is a candidate. The receiver keeps the loaded state,
+  // and a later call tries again.
   if (!context_.raft->RestoreSnapshot(base, configuration)) return false;
   taker_.OnStateReplaced();
   context_.outbox.Discard(context_.ReplaceDatabase(receiver_.TakeLoaded(), base));

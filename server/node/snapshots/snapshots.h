@@ -31,7 +31,8 @@ class Snapshots {
 
   // Passes the result to the activity that started the job. Ignores jobs that were abandoned.
   void OnJobDone(const storage::SnapshotJobDone& done);
-  // Takes the snapshot chunks and their replies out of `ready`.
+  // Passes the snapshot chunks in `ready` to the receiver, moving their data out, and passes the
+  // followers' replies to the sender.
   void OnReady(raft::Ready& ready);
 
   // -- Taking snapshots, and backups --
@@ -53,7 +54,8 @@ class Snapshots {
   // Returns true if a received snapshot has just replaced the state. The caller must then discard
   // whatever it has derived from the previous state.
   [[nodiscard]] bool ContinueReceiving(LocalTime now);
-  // Returns the last index of the snapshot being received, which is committed, or zero.
+  // Returns the index of the last entry that the incoming snapshot covers, or zero if no snapshot
+  // is being received. That entry is known to be committed.
   [[nodiscard]] raft::Index receiving_index() const { return receiver_.known_committed(); }
 
  private:

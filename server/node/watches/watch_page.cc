@@ -18,7 +18,8 @@ static_assert(kLockNameBytesMax + kValueBytesMax + kOwnerIdBytesMax + 256 < kEve
               "one event fits into any empty reply");
 
 // Adds the events of one entry, and returns false if they do not all fit. In that case the whole
-// entry is left for the next reply, unless this reply was empty: then it keeps the events that fit.
+// entry is left for the next reply, unless `reply` had no events before: then `reply` keeps those
+// that fit, and `*place` points into the entry.
 bool AddEntry(const ChangeHistory::Entry& entry, const LockFilter& filter, size_t* bytes,
               WatchPlace* place, pb::WatchReply* reply) {
   const int before = reply->events_size();

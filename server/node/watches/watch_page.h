@@ -14,7 +14,8 @@
 namespace lockd::node {
 
 // A position in the history: after entry `after`, and after the first `changes` changes of the next
-// entry. It counts the changes of all locks, so a position is valid at every node.
+// entry. `changes` counts the changes of all locks, not only those that the watch selects. A
+// position is valid at every node.
 struct WatchPlace {
   raft::Index after;
   size_t changes = 0;

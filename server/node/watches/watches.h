@@ -40,8 +40,8 @@ namespace lockd::node {
 struct WatchLimits {
   size_t watches_max = 16'384;
   size_t watches_of_connection_max = 1'024;
-  // Each distinct prefix length adds a lookup to every lock change. The second limit keeps one
-  // connection from using up the first.
+  // Each distinct prefix length adds a lookup to every lock change. The limit per connection keeps
+  // one client from using up all the lengths that the node allows.
   size_t prefix_lengths_max = 64;
   size_t prefix_lengths_of_connection_max = 16;
   // The budget of one loop iteration: bytes of changes read, plus bytes of replies.
@@ -58,7 +58,8 @@ class Watches {
   // Wakes the watches of the lock `name`, which the entry at `index` has changed. The entry must be
   // in the history by the next call of OnTime().
   void OnChange(raft::Index index, absl::string_view name);
-  // Wakes all watches, which will then report a gap. Call this before restarting the history.
+  // Wakes all waiting watches. Those whose position is older than the new state will report a gap.
+  // Call this before ChangeHistory::Restart().
   void OnStateReplaced();
 
   // -- requests --
@@ -95,10 +96,13 @@ class Watches {
     PrefixLengths prefix_lengths;
   };
 
-  // Searches the history for the watch's events. Returns true if `reply` should be sent.
+  // Searches the history for the watch's events. Returns true if `reply` should be sent: it has
+  // events, it reports a gap, the watch has timed out, or the request (`after_index` 0) only asks
+  // for the current position.
   [[nodiscard]] bool Look(Watch& watch, size_t* work_left, pb::WatchReply* reply) const;
   void Wait(Iterator watch);
-  // Schedules a search for a waiting watch, which has no events before entry `index`.
+  // Schedules a search for a waiting watch. The search skips the entries before `index`, so the
+  // caller must know that they have no new events for this watch.
   void Wake(WatchId id, raft::Index index);
   void Remove(Iterator watch);
   static void RemoveLength(size_t length, PrefixLengths* lengths);
