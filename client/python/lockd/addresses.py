@@ -9,7 +9,10 @@ _REFRESH_TIMEOUT = 0.1  # seconds to wait for a look-up if the result of an earl
 
 
 class Addresses:
-    """Each look-up runs in its own thread, so that a hanging name server does not stop the renewal of locks."""
+    """The IP addresses of one endpoint.
+
+    Each look-up runs in its own thread, so that a hanging name server does not stop the renewal of locks.
+    """
 
     def __init__(self, endpoint: Endpoint) -> None:
         self._endpoint = endpoint
@@ -30,9 +33,11 @@ class Addresses:
             self._is_idle.set()
 
     def connect(self, timeout: float) -> socket.socket:
-        """Connects to the node's current addresses, or to the cached ones if the name server is slow.
+        """Returns a socket that is connected to the node. Raises OSError if no address works.
 
-        Fresh addresses are preferred, because each old address of a node that has moved would use up the whole timeout."""
+        It looks the host name up again, and uses the cached addresses only if the name server is slow or fails.
+        `timeout` applies to each address, so every old address of a node that has moved could cost that much time.
+        """
         self.look_up()
         is_resolved = self._is_idle.wait(min(timeout, _REFRESH_TIMEOUT) if self._known else timeout)
         if not is_resolved and not self._known:

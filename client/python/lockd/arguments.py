@@ -46,7 +46,7 @@ def seconds(argument: str, given: object, least: float = 0, most: float = NEVER)
 
 
 def time_limit(argument: str, given: object) -> float:
-    """Converts a duration for which None means no limit."""
+    """Returns a duration in seconds. None and very long durations give NEVER, which means no limit."""
     if given is None:
         return NEVER
     if given is True:

@@ -63,14 +63,21 @@ class AsyncClient(BaseClient):
         return await self._read(reads.get(arguments.name_bytes(name)))
 
     def watch(self, name: Name | None = None, *, prefix: Name | None = None) -> "AsyncWatch":
-        """Returns the events of one lock, or of all locks with a prefix. It starts at `async with` or `async for`."""
+        """Returns an iterator over the events of one lock, or of all locks with a prefix.
+
+        The watch starts at `async with`, or when the first event is requested.
+        """
         return AsyncWatch(self, self._watch_cursor(name, prefix))
 
     async def list(self, prefix: Name = "") -> list[LockInfo]:
         return await self._read(reads.list_locks(arguments.name_bytes(prefix, "prefix", 0)))
 
     async def close(self) -> None:
-        """Releases all locks and cancels all requests. A lock stays held until another task's block has ended."""
+        """Releases all locks and cancels all requests.
+
+        If another task is inside an `async with` block, its lock counts as lost at once, but is released only when that
+        block ends.
+        """
         if not self._driver.is_inherited():
             close = Close(current_task())
             try:
@@ -100,7 +107,10 @@ class AsyncClient(BaseClient):
 
 
 class AsyncWatch(BaseWatch):
-    """An iterator over lock events. After Unavailable or a cancellation, it can continue without missing an event."""
+    """An iterator over lock events.
+
+    If `next` raises Unavailable or is cancelled, call it again: the watch resumes where it stopped.
+    """
 
     def __init__(self, client: AsyncClient, cursor: reads.WatchCursor) -> None:
         super().__init__(cursor)
@@ -138,7 +148,11 @@ class AsyncElection:
         return self._client.lock(self._name, wait=wait, value=value)
 
     async def run(self, lead: Callable[[AsyncLock], Awaitable[T]], value: Value = b"") -> T:
-        """Awaits `lead` once elected, resigns, and returns its result. If the lock was lost, it campaigns again."""
+        """Waits until this client is elected, awaits `lead(lock)`, resigns, and returns the result of `lead`.
+
+        If the lock was lost before `lead` returned, the result is discarded. The client then campaigns again, and
+        awaits `lead` again.
+        """
         while True:
             is_lost = True
             try:

@@ -35,7 +35,11 @@ def _has_ended(owner: Owner) -> bool:
 
 
 def _record_task() -> tuple[Owner, ...]:
-    """Makes the current task known to the tasks that it starts. Returns its known, running ancestors and then itself."""
+    """Records the current task in its context, which the tasks that it starts inherit.
+
+    Returns the recorded ancestors of the current task, oldest first, followed by the task itself. Ancestors that had
+    already ended when the task was recorded are left out.
+    """
     chain, task = _TASK_CHAIN.get(), current_task()
     if task not in chain[-1:]:
         chain = tuple(each for each in (*chain, task) if not _has_ended(each))
@@ -56,14 +60,17 @@ def _future() -> tuple["asyncio.Future[None]", Callable[[], object]]:
 
 
 async def perform(driver: Driver, operation: Operation) -> None:
-    """Submits an operation and waits until it is complete. A cancellation ends only the waiting."""
+    """Submits an operation and waits until it is complete. If the caller is cancelled, the operation continues."""
     future, operation.notify = _future()
     driver.submit(operation)
     await future
 
 
 async def wait_for_callbacks(driver: Driver) -> None:
-    """Waits a limited time for the callbacks of all losses up to now. In such a callback, it returns at once."""
+    """Waits up to `callbacks.WAIT_MAX` for the `on_lost` callbacks of the locks that `driver` has lost so far.
+
+    If the caller is itself such a callback, it returns at once.
+    """
     if asyncio.current_task() in _CALLBACK_TASKS:
         return
     deadline = clock.now() + callbacks.WAIT_MAX
@@ -92,7 +99,10 @@ class AsyncLock(BaseLock):
         _record_task()
 
     def acquire(self) -> Coroutine[Any, Any, "AsyncLock"]:
-        """Acquires the lock until `release`. `await lock` does the same. If it is cancelled, nothing stays held."""
+        """Acquires the lock, which stays held until `release`. `await lock` does the same.
+
+        If the caller is cancelled while it waits, the request is withdrawn, and a grant that still arrives is released.
+        """
         _record_task()
         return self._acquire(current_task())  # asyncio.wait_for runs the coroutine in another task than the caller's.
 
@@ -119,8 +129,8 @@ class AsyncLock(BaseLock):
         return hold is self._latest and (owner == self._acquired_by or _has_ended(self._acquired_by))
 
     def _hold(self) -> Hold | None:
-        # asyncio.wait_for and asyncio.gather acquire in a helper task. Once that has ended, its hold replaces the one
-        # that the caller has already released.
+        # asyncio.wait_for and asyncio.gather acquire the lock in a helper task. If the caller has already released its
+        # own hold, and such a helper has ended, the helper's hold becomes the caller's.
         own = super()._hold()
         if own and own.is_given_up and not own.block:
             for hold in (self._explicit, self._latest):
@@ -135,9 +145,10 @@ class AsyncLock(BaseLock):
         return self.acquire().__await__()
 
     def on_lost(self, callback: Callable[[], object]) -> None:
-        """Calls `callback` in the running event loop when the lock is lost. It may be a coroutine function.
+        """Calls `callback` in the running event loop when the lock is lost. `callback` may be a coroutine function.
 
-        A callback registered inside a block applies to that block. One registered outside applies to all later blocks.
+        A callback registered inside a block applies only to that block. One registered outside applies to the current
+        grant, if there is one, and to all later grants.
         """
         if not callable(callback):
             raise TypeError(f"callback must be a function without arguments, not {callback!r}")
@@ -152,7 +163,7 @@ class AsyncLock(BaseLock):
         self._add_on_lost(lambda: loop.is_closed() or loop.call_soon_threadsafe(run))
 
     async def wait_until_lost(self, timeout: Duration | None = None) -> bool:
-        """Returns True as soon as `held` is false, or False after `timeout`."""
+        """Waits until the lock is lost or released, and returns True. Returns False if `timeout` passes first."""
         deadline = clock.now() + arguments.time_limit("timeout", timeout)
         hold = self._acquired_hold()
         ended, wake = _future()
@@ -170,7 +181,11 @@ class AsyncLock(BaseLock):
                 pass
 
     async def set_value(self, value: Value) -> None:
-        """Replaces the value that other clients can read. Raises LockLost if the lock is not held."""
+        """Replaces the value that other clients can read. Raises LockLost if the lock is not held.
+
+        Raises Unavailable if the cluster does not confirm the change in time or has no room for the value, and Refused
+        if the cluster rejects the request.
+        """
         self._check_process()
         change = SetValue(self._acquired_hold(), arguments.value_bytes(value))
         await perform(self._driver, change)
@@ -179,7 +194,8 @@ class AsyncLock(BaseLock):
     async def release(self) -> None:
         """Releases the lock. Raises LockLost if it was lost before. A second call does nothing.
 
-        If another task is inside a block, `held` turns false at once, but the lock is released only when that block ends.
+        If another task is inside a block, `held` turns false at once, but the lock is released only when that block
+        ends.
         """
         hold = self._acquired_hold()
         if self._give_up(hold):

@@ -26,7 +26,7 @@ class BaseClient:
         `owner`: the name that other clients see. The default is the host name and the process id.
         `tls`: see `tls_context`. The default comes from LOCKD_AUTHORITY, LOCKD_CERTIFICATE and LOCKD_KEY.
         `token_file`: a file with an access token. The default is LOCKD_TOKEN_FILE.
-        `timeout`: the limit for requests that do not wait for a lock.
+        `timeout`: how long to wait for the cluster to reply. It does not limit the wait for a busy lock.
         """
         identity = find_identity(tls, token_file)
         config = Config(parse_endpoints(endpoints), arguments.seconds("ttl", ttl, 1, 3600),
@@ -108,12 +108,19 @@ class BaseLock:
 
     @property
     def fence_floor(self) -> int:
-        """The smallest token among the holders at the time of the grant. Resources of shared locks compare with it."""
+        """The smallest token among the holders at the time of the grant.
+
+        With a shared lock, several tokens are valid at once. A resource should reject such a holder only if its token
+        is below the highest floor seen, or below the latest writer's token.
+        """
         return self._acquired_hold().fence_floor
 
     @property
     def previous(self) -> str:
-        """How the last exclusive hold ended: "released", "expired", "disconnected", "revoked", "max_hold" or "unknown"."""
+        """How the last exclusive hold before this grant ended.
+
+        It is one of "released", "expired", "disconnected", "revoked", "max_hold" and "unknown".
+        """
         return records.hold_end(self._acquired_hold().previous)
 
     @property
@@ -178,7 +185,7 @@ class BaseLock:
         self._own[owner] = hold
 
     def _adopt(self, hold: Hold) -> None:
-        """Makes a newly granted hold the latest one."""
+        """Makes a newly granted hold the latest one, and gives it the callbacks that apply to all future holds."""
         self._latest = hold
         for callback in list(self._on_lost):
             _call_when_lost(hold, callback)
@@ -205,7 +212,7 @@ class BaseLock:
         return True
 
     def _start_block(self, block: Block, hold: Hold) -> bool:
-        """Returns whether the lock is held, so that the block may run."""
+        """Records that `block` runs under `hold`. Returns False if the hold is lost, so that the block must not run."""
         self._set_own(block.owner, hold)
         self._in_block[hold] = block.frames
         if hold is not self._explicit:
@@ -234,12 +241,18 @@ class BaseLock:
     # ---- Releases
 
     def _give_up(self, hold: Hold) -> bool:
-        """Returns whether the hold may be released now. Otherwise the end of another thread's block releases it."""
+        """Marks the hold as given up, and returns whether the caller may release it now.
+
+        Returns False if another thread or task is running a block under the hold. The end of that block releases it.
+        """
         hold.is_given_up = True
         return hold.claim(None) or hold.is_used_by(self._owner())
 
     def _start_release(self, hold: Hold) -> tuple[Release, bool] | None:
-        """Returns the operation to submit and whether the lock was held up to now, or None for a repeated release."""
+        """Returns the Release to submit, and whether the lock was held up to now.
+
+        Returns None if a release has already started.
+        """
         if hold.is_release_started:
             return None
         was_held = self._remaining(hold) > 0
@@ -264,13 +277,17 @@ def _call_when_lost(hold: Hold, callback: Callback) -> None:
 
 
 class BaseRLock:
-    """All re-entrant locks of one client with the same names and modes share their nestings."""
+    """The base of RLock and AsyncRLock.
+
+    Blocks of different objects can be nested in each other if the objects have the same client, names, modes and
+    permits.
+    """
 
     def __init__(self, client: BaseClient, spec: Spec) -> None:
         self._client, self._nestings, self._spec = client, client._nestings, spec
 
     def _key(self, scope: object) -> object:
-        """Returns the key for this lock's open block in a stack frame or a task."""
+        """Returns the key in `_nestings` for this lock's open block in `scope`, which is a stack frame or a task."""
         return scope, self._spec.claims, self._spec.permits, self._spec.of
 
     def _check_enclosing(self, lock: BaseLock) -> None:

@@ -26,7 +26,7 @@ def spawn(function: Callback) -> None:
 
 
 def take_all(callbacks: list[Callback]) -> list[Callback]:
-    """Empties a list from which other threads may remove callbacks at the same time."""
+    """Removes and returns all callbacks of a list. Other threads may remove callbacks from it at the same time."""
     taken = []
     try:
         while callbacks:
@@ -56,16 +56,19 @@ def report_losses(holds: list[Hold], driver: object) -> None:
         if hold.on_lost:
             _RUNNING[hold] = driver
             with_callbacks.append(hold)
-    if with_callbacks:  # Starting thousands of threads would take the driver too long.
+    if with_callbacks:  # A helper starts the threads, because thousands would take the driver too long.
         spawn(lambda: list(map(start, with_callbacks)))
 
 
 def are_running(driver: object | None) -> bool:
-    """Returns whether callbacks of this driver, or with None of any driver, have yet to return."""
+    """Returns whether any `on_lost` callback of `driver` has yet to return. None stands for all drivers."""
     return bool(_RUNNING) if driver is None else driver in list(_RUNNING.values())
 
 
 def join(driver: object | None, deadline: float) -> None:
-    """Waits while `are_running`. In a callback it returns at once, because two callbacks would wait for each other."""
+    """Waits until `are_running(driver)` is false, or until `deadline`.
+
+    If the caller is itself a callback, it returns at once, because it would wait for itself.
+    """
     while are_running(driver) and not _IS_CALLBACK.get() and clock.now() < deadline:
         time.sleep(POLL_INTERVAL)

@@ -26,15 +26,15 @@ class Client(BaseClient):
 
     def lock(self, name: Names, *, wait: Duration | None = None, shared: bool = False, permits: int = 0, of: int = 0,
              value: Value = b"", at_least: Duration | None = None, lock_delay: Duration | None = None) -> Lock:
-        """Returns once the lock is granted. It is renewed until it is released, best by a `with` statement.
+        """Waits until the lock is granted, and returns it. Release it with a `with` statement or with `release`.
 
         `name`: one name, or several that are granted together. A mapping gives each name a mode.
-        `wait`: 0 only tries, and None waits without a limit.
+        `wait`: how long to wait if the lock is busy. 0 does not wait, and None waits without a limit.
         `shared`: allows other shared holders.
-        `permits`, `of`: takes so many permits of a semaphore.
+        `permits`, `of`: takes `permits` permits of a semaphore that has `of` permits in total.
         `value`: data that other clients can read while the lock is held.
-        `at_least`: no other request is granted for this time after the grant, even if the lock is released.
-        `lock_delay`: no other request is granted for this time after the session has expired.
+        `at_least`: conflicting requests stay blocked for this time after the grant, even if the lock is released.
+        `lock_delay`: if the session expires, conflicting requests stay blocked for this time.
 
         Raises TimedOut, Unavailable or Refused.
         """
@@ -93,20 +93,27 @@ class Client(BaseClient):
         return self._read(reads.get(arguments.name_bytes(name)))
 
     def watch(self, name: Name | None = None, *, prefix: Name | None = None) -> "Watch":
-        """Returns the events of one lock, or of all locks with a prefix. The first events describe the current holds."""
+        """Returns an iterator over the events of one lock, or of all locks with a prefix.
+
+        The first events have the kind "state", and describe the current holds.
+        """
         cursor = self._watch_cursor(name, prefix)
         self._read(cursor.start())
         return Watch(self, cursor)
 
     def list(self, prefix: Name = "") -> list[LockInfo]:
-        """Returns the held and delayed locks whose names start with `prefix`, sorted by name. Use `get` for values."""
+        """Returns the held and delayed locks whose names start with `prefix`, sorted by name.
+
+        The `value` of a holder may be missing from the result. Use `get` to read it.
+        """
         return self._read(reads.list_locks(arguments.name_bytes(prefix, "prefix", 0)))
 
     def close(self) -> None:
-        """Releases all locks and cancels all requests. If the cluster is unavailable, it gives up after 5 seconds.
+        """Releases all locks and cancels all requests.
 
-        If another thread is inside a `with` block, its lock counts as lost at once, but is released only when that
-        block ends. Running `on_lost` callbacks first get up to 10 seconds to return.
+        It first waits up to 10 seconds for running `on_lost` callbacks, and then up to 5 seconds for the cluster to
+        confirm the releases. If another thread is inside a `with` block, its lock counts as lost at once, but is
+        released only when that block ends.
         """
         if not self._driver.is_inherited():
             try:
@@ -132,7 +139,10 @@ class Client(BaseClient):
 
 
 class Watch(BaseWatch):
-    """An iterator over lock events, for one thread. After Unavailable, it can continue without missing an event."""
+    """An iterator over lock events, for one thread.
+
+    If `next` raises Unavailable, call it again: the watch resumes where it stopped.
+    """
 
     def __init__(self, client: Client, cursor: reads.WatchCursor) -> None:
         super().__init__(cursor)
@@ -164,11 +174,15 @@ class Election:
         self._client, self._name = client, name
 
     def campaign(self, value: Value = b"", *, wait: Duration | None = None) -> Lock:
-        """Returns once this client is elected. Release the lock to resign."""
+        """Waits until this client is elected, and returns the lock. Release the lock to resign."""
         return self._client.lock(self._name, wait=wait, value=value)
 
     def run(self, lead: Callable[[Lock], T], value: Value = b"") -> T:
-        """Calls `lead` once elected, resigns, and returns its result. If the lock was lost, it campaigns again."""
+        """Waits until this client is elected, calls `lead(lock)`, resigns, and returns the result of `lead`.
+
+        If the lock was lost before `lead` returned, the result is discarded. The client then campaigns again, and calls
+        `lead` again.
+        """
         if inspect.iscoroutinefunction(lead) or inspect.isgeneratorfunction(lead):
             raise TypeError(f"lead must be a plain function, not {lead!r}")
         while True:

@@ -5,7 +5,8 @@ from collections.abc import Callable
 
 
 def _linux_clock() -> float:
-    # NTP can slew CLOCK_BOOTTIME by up to 8 %, but not CLOCK_MONOTONIC_RAW, which in turn stops during sleep.
+    # CLOCK_BOOTTIME counts sleep, but NTP can slew it by up to 8 %. CLOCK_MONOTONIC_RAW is not slewed, but stops during
+    # sleep. So the time asleep is added to the raw clock.
     asleep = time.clock_gettime(time.CLOCK_BOOTTIME) - time.clock_gettime(time.CLOCK_MONOTONIC)
     return time.clock_gettime(time.CLOCK_MONOTONIC_RAW) + asleep
 

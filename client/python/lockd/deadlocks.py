@@ -13,7 +13,10 @@ _ACQUIRING = frozenset({"lock", "campaign"})
 
 
 def stuck_holds(holds: Sequence[Hold]) -> set[Hold]:
-    """Returns those of the calling thread's holds that cannot end while the thread waits. In doubt, a hold can end."""
+    """Returns those of the calling thread's holds that cannot end while the thread waits.
+
+    If it is uncertain whether another thread could release a hold, the hold is left out.
+    """
     if _is_only_thread():
         return set(holds)
     stack = set(stacks.callers())
@@ -35,7 +38,11 @@ def _is_stuck(hold: Hold, stack: set[FrameType]) -> bool:
 
 
 def _is_private(hold: Hold, stack: set[FrameType]) -> bool:
-    """Returns whether nothing refers to the hold's Lock, except local variables of acquiring functions on the stack."""
+    """Returns whether no other thread can reach the hold's Lock to release it.
+
+    That is the case if the only references to the Lock are local variables of functions on `stack` that call `lock` or
+    `campaign`.
+    """
     lock = hold.lock
     if lock is None or not hasattr(sys, "getrefcount"):
         return False

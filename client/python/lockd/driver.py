@@ -19,24 +19,29 @@ from .errors import Deadlock, TimedOut, Unavailable
 from .holds import INDEX, Hold, Owner
 from .network import Network
 
-# A thread or task may have passed its lock to another one, which is about to release it. If it requests that lock again,
-# it gets these seconds before a warning (a thread) or Deadlock (a task).
+# A thread or task that requests a lock which it already holds is not always deadlocked: it may have passed the lock to
+# another thread or task, which is about to release it. Unless the deadlock is certain, the driver waits this many
+# seconds. Then it logs a warning if the requester is a thread, or raises Deadlock if it is a task.
 _HAND_OFF_GRACE = 2.0
 _FIRST_SLEEP = 0.02
-_SLEEP_MAX = 1.0  # The timeout of a selector does not count while the machine sleeps.
+_SLEEP_MAX = 1.0  # Waits are short, because their timeouts do not count while the machine sleeps.
 _CLOSED = Failure(Unavailable, "the client was closed")
 _EXITING = Failure(SystemExit, "the interpreter is exiting")  # ends a daemon thread without a traceback
 
 
 class Close(Drain):
-    """Releases all locks, except those under which another thread or task is running a block, and ends the driver."""
+    """Releases all locks and ends the driver.
+
+    If a thread or task other than `caller` is running a block, that block's lock is only marked as lost. The driver
+    then ends after the last such block has released its lock.
+    """
 
     def __init__(self, caller: Owner) -> None:
         self.caller = caller
 
 
 class _Exit(Drain):
-    """Releases all locks, except those with an open block and those of running daemon threads."""
+    """Releases all locks at the interpreter's exit, except those with an open block or of a running daemon thread."""
 
 
 class Flush(Operation):
@@ -69,7 +74,7 @@ class Driver:
         self._pending: set[Operation] = set()
         self._holds: set[Hold] = set()
         self._suspects: deque[tuple[float, Hold]] = deque()  # requests that may be waiting for their own thread
-        self._revoked: deque[tuple[float, Hold]] = deque()  # each with a time by which all its promises have run out
+        self._revoked: deque[tuple[float, Hold]] = deque()  # each with a time when any `remaining` it reported is over
         self._is_closed = self._is_abandoned = self._is_exiting = False
         self._last_drain: Drain | None = None
 
@@ -84,11 +89,18 @@ class Driver:
         return os.getpid() != self._process
 
     def can_wait(self) -> bool:
-        """Returns False in a finalizer that runs in the driver's thread, or after the interpreter has stopped that thread."""
+        """Returns whether the caller may block until an operation is complete.
+
+        It must not if it is a finalizer that runs in the driver's thread, or if the exiting interpreter has stopped
+        that thread. After the driver has shut down, the result is True, because operations then fail at once.
+        """
         return threading.get_ident() != self._thread.ident and not sys.is_finalizing() or self._end is not None
 
     def submit(self, operation: Operation) -> None:
-        """Hands an operation to the thread, which calls its `notify` on completion. Never blocks."""
+        """Hands an operation to the driver's thread, which calls the operation's `notify` on completion.
+
+        Never blocks. Raises Unavailable in a forked process.
+        """
         if self.is_inherited():
             raise Unavailable("this client belongs to the process that this one was forked from: create a new client")
         self._inbox.append(operation)
@@ -110,7 +122,10 @@ class Driver:
             self.submit(_Abandon())
 
     def wait(self, operation: Operation) -> None:
-        """Submits an operation and blocks until it is complete."""
+        """Submits an operation and blocks until it is complete.
+
+        If `can_wait` is false, a Release or Drain is only submitted, and any other operation raises Unavailable.
+        """
         gate = threading.Lock()  # An Event has Python code that KeyboardInterrupt can leave in a locked state.
         gate.acquire()
         operation.notify = gate.release
@@ -134,7 +149,7 @@ class Driver:
             raise Unavailable("the client cannot be used in a finalizer")
 
     def wait_for_callbacks(self) -> None:
-        """Waits a limited time for the callbacks of all losses up to now."""
+        """Waits up to `callbacks.WAIT_MAX` for the `on_lost` callbacks of the locks that were lost so far."""
         if self.can_wait() and not sys.is_finalizing():
             self.wait(Flush())
             callbacks.join(self, clock.now() + callbacks.WAIT_MAX)
@@ -171,7 +186,7 @@ class Driver:
             self._is_asleep = False
             if self.is_inherited():  # With gevent or eventlet, this loop survives a fork.
                 return
-            submitted = len(self._inbox)  # This comes first: a wait must not be counted from before its call.
+            submitted = len(self._inbox)  # Counted before `now` is read, so no operation is newer than `now`.
             now = clock.now()
             network.receive(readable, now)
             for _ in range(submitted):
@@ -220,7 +235,8 @@ class Driver:
         self._fail_waiters(_CLOSED, now)
         in_use = []
         for hold in list(self._holds):
-            # This comes first: a block that starts now either sees the loss, or is seen below.
+            # The loss is set before `hold.block` is read. So a block that starts now either sees the loss, or is seen
+            # below.
             if not hold.loss and not hold.is_release_started:
                 hold.loss = "its client was closed"
             block = hold.block
@@ -265,7 +281,8 @@ class Driver:
             callbacks.report_losses(lost, self)
             for hold in lost:
                 self._wake_observers(hold)
-                # A release would confirm an operator's unlock, and hand the lock on before `remaining` is over.
+                # A revoked hold is not released yet. The release would confirm the operator's unlock, and the next
+                # waiter would get the lock while the application still relies on an earlier `remaining`.
                 if hold.lease:
                     self._revoked.append((now + self._ttl, hold))
         completed, outputs.completed = outputs.completed, []
@@ -298,7 +315,11 @@ class Driver:
                                              "use rlock() to nest it")
 
     def _check_deadlock(self, request: Acquire, now: float, is_grace_over: bool) -> bool:
-        """Handles a request that may wait forever for its own thread or task. Returns whether it has failed it."""
+        """Checks whether a queued request without a time limit waits for a hold of its own thread or task.
+
+        Such a request gets a warning, fails with Deadlock, or is checked again after _HAND_OFF_GRACE. Returns True if
+        this call has failed the request.
+        """
         if request.is_done or request.spec.wait != NEVER or not isinstance(request, Hold):
             return False
         blockers = INDEX.own_blockers(self._machine.cluster_id, request)
@@ -320,7 +341,10 @@ class Driver:
         return False
 
     def _check_ancestors(self, request: Hold, now: float, is_grace_over: bool) -> None:
-        """Warns if a task waits for the task that has started it. That is a deadlock only if the wait is mutual."""
+        """Warns if a task waits for a lock that one of its ancestors holds.
+
+        The request does not fail, because this is a deadlock only if the ancestor also waits for the task.
+        """
         if not request.tasks or not INDEX.own_blockers(self._machine.cluster_id, request, with_ancestors=True):
             return
         if is_grace_over:
@@ -377,10 +401,11 @@ _DRIVERS: set[Driver] = set()
 
 
 class _ExitHandler:
-    """Releases locks after all other exit handlers, which may still work under them.
+    """Releases locks after all other exit handlers have run, because those may still work under the locks.
 
-    Handlers that were registered before this module was imported run after this one. But `atexit` drops its handlers
-    only when all have run, and before the interpreter stops the drivers' threads. So the finalizer does the work.
+    `__call__` is too early: handlers that were registered before this module was imported run after it. So `__del__`
+    does the work. `atexit` drops its handlers when all of them have run, and before the interpreter stops the drivers'
+    threads.
     """
     _was_called = False  # atexit._clear() drops the handlers without an exit.
 

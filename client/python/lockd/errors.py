@@ -10,7 +10,12 @@ class TimedOut(LockdError):
 
 
 class Unavailable(LockdError):
-    """The cluster did not respond in time or has reached a limit, or the client is closed. No lock was acquired."""
+    """The request has failed, and has acquired no lock.
+
+    Usually the cluster did not respond in time or has reached a limit. It is also raised if an operator has cancelled
+    the request, if the cluster has failed it to break a deadlock, or if the client is closed or was inherited through a
+    fork. After `set_value` has raised it, the value may still have been set.
+    """
 
 
 class Refused(LockdError):
@@ -22,8 +27,12 @@ class Denied(Refused):
 
 
 class Deadlock(Refused, RuntimeError):
-    """The request would wait forever for a lock that the same thread or task holds."""
+    """A request without `wait` would wait forever for a lock that the same thread or task holds."""
 
 
 class LockLost(LockdError):
-    """The lock ended before it was released. Another client may hold it now."""
+    """The operation needs a lock that is no longer held. Another client may hold it now.
+
+    Usually the session has expired, an operator has revoked the lock, or the client was closed. It is also raised by
+    `set_value` after a release, and if a forked process uses a lock of its parent.
+    """

@@ -54,7 +54,11 @@ class Hold(Acquire):
         self._claim: dict[str, Block | None] = {}
 
     def claim(self, block: Block | None) -> bool:
-        """Reserves the hold for a block, or with None for a release outside any block. The first claim wins."""
+        """Reserves the hold for `block`, or for a release outside any block if `block` is None.
+
+        Only the first claim takes effect. Returns whether the hold is now reserved as the caller has requested. After
+        `end_block`, the hold counts as reserved for a release.
+        """
         return self._claim.setdefault("winner", block) is block
 
     @property
@@ -71,7 +75,11 @@ class Hold(Acquire):
         return (block.owner if block else self.owner) == owner
 
     def is_used_by_any(self, tasks: Sequence[Owner]) -> bool:
-        """Returns whether one of `tasks` uses the hold, or has started a helper task that acquired it and has ended."""
+        """Returns whether one of `tasks` uses the hold.
+
+        A task also counts as the user if it has started a helper task that acquired the hold and has since ended, as
+        `asyncio.wait_for` does.
+        """
         if any(map(self.is_used_by, tasks)):
             return True
         if self.block or len(self.tasks) < 2 or self.tasks[-2] not in tasks:
@@ -105,7 +113,11 @@ class HoldIndex:
 
     def own_blockers(self, cluster_id: int, request: Hold, among: Collection[Hold] | None = None,
                      with_ancestors: bool = False) -> list[Hold]:
-        """Returns the holds of the same thread or task that a busy request has to wait for. `among` limits the search."""
+        """Returns the holds that block `request` and belong to the request's own thread or task.
+
+        Call it only after the cluster has reported the lock as busy. If `among` is given, only those holds are
+        considered. With `with_ancestors`, the holds of the task's ancestors count too.
+        """
         spec, blockers = request.spec, []
         for name, mode in spec.claims:
             with self._mutex:

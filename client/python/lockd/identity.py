@@ -15,7 +15,11 @@ class Identity(NamedTuple):
 
 
 def tls_context(authority: File, certificate: File | None = None, key: File | None = None) -> ssl.SSLContext:
-    """Returns a context for `Client(tls=...)` from the files of `lockd certificates`. It trusts only the CA `authority`."""
+    """Returns a context for `Client(tls=...)`, from PEM files such as those of `lockd certificates`.
+
+    `authority` has the CA certificates; no other CA is trusted. `certificate` and `key` identify the client (mTLS).
+    Raises ValueError if a file cannot be loaded.
+    """
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.minimum_version = ssl.TLSVersion.TLSv1_3
     context.hostname_checks_common_name = False

@@ -10,9 +10,10 @@ def error(function: object, advice: str = "a `with` block inside that code") -> 
 
 
 def check_result(function: object, result: object, is_blocking: bool) -> None:
-    """Raises TypeError if `result` is lazy.
+    """Raises TypeError if `result` would run its code later, as a coroutine, a generator or a `map` does.
 
-    Only the result shows this. A decorator may hide a generator function, but it may also run the generator to its end.
+    Inspecting `function` is not enough. If another decorator wraps a generator function, the wrapper may return the
+    generator, or it may run the generator to its end.
     """
     if inspect.iscoroutine(result):
         result.close()

@@ -32,17 +32,18 @@ class Lock(BaseLock):
     _owner = staticmethod(current_thread)
 
     def on_lost(self, callback: Callable[[], object]) -> None:
-        """Calls `callback` in a new thread when the lock is lost, or at once if it is already lost.
+        """Calls `callback` in a new thread when the lock is lost.
 
-        A callback registered inside a `with` block applies to that block. One registered outside also applies to all
-        later blocks. It runs once for each lost grant, possibly a moment after `held` turns false.
+        If the loss was already reported, `callback` runs at once, in the calling thread. A callback registered inside a
+        `with` block applies only to that block. One registered outside applies to the current grant and to all later
+        blocks. It runs once for each lost grant, possibly a moment after `held` turns false.
         """
         if not callable(callback) or inspect.iscoroutinefunction(callback):
             raise TypeError(f"callback must be a plain function without arguments, not {callback!r}")
         self._add_on_lost(callback)
 
     def wait_until_lost(self, timeout: Duration | None = None) -> bool:
-        """Returns True as soon as `held` is false, or False after `timeout`."""
+        """Waits until the lock is lost or released, and returns True. Returns False if `timeout` passes first."""
         deadline = clock.now() + arguments.time_limit("timeout", timeout)
         hold, gate = self._acquired_hold(), threading.Lock()
         gate.acquire()
@@ -61,7 +62,11 @@ class Lock(BaseLock):
                 pass
 
     def set_value(self, value: Value) -> None:
-        """Replaces the value that other clients can read. Raises LockLost if the lock is not held."""
+        """Replaces the value that other clients can read. Raises LockLost if the lock is not held.
+
+        Raises Unavailable if the cluster does not confirm the change in time or has no room for the value, and Refused
+        if the cluster rejects the request.
+        """
         self._check_process()
         change = SetValue(self._acquired_hold(), arguments.value_bytes(value))
         self._driver.wait(change)
@@ -84,7 +89,11 @@ class Lock(BaseLock):
             raise
 
     def __enter__(self) -> "Lock":
-        """Raises LockLost if the grant from `Client.lock` was lost, and otherwise the errors of `Client.lock`."""
+        """Starts a block under the grant from `Client.lock`, or under a new grant if that one was used or released.
+
+        Raises LockLost if the grant is lost before the block starts. A new acquisition can raise the errors of
+        `Client.lock`. Raises RuntimeError if this thread is already inside a block of this object.
+        """
         block = None
         try:
             frames = Frames(stacks.entering_frames(sys._getframe()))
@@ -118,7 +127,11 @@ class Lock(BaseLock):
                 raise
 
     def _discard_unclaimed(self) -> Hold | None:
-        """Releases the grant from `Client.lock` if no block has used it, because the caller may have no other reference."""
+        """Starts to release the grant from `Client.lock`, unless a block has claimed it or it is already released.
+
+        Returns that hold, or None if there was nothing to release. Call it before raising an error from an expression
+        such as `with client.lock(...)`: the application has no variable for the Lock there, so it could not release it.
+        """
         hold = self._explicit
         if hold is None or hold.is_given_up or not hold.claim(None):
             return None
@@ -130,7 +143,8 @@ class Lock(BaseLock):
             self._driver.wait(started[0])
             self._finish_release(hold, started[1])
 
-    # The lock is already held when Python evaluates these misuses, so they release it before they raise.
+    # The following methods catch misuses, such as `await client.lock(...)`. `Client.lock` has already acquired the lock
+    # by then, so they release it before they raise TypeError.
 
     def __call__(self, function: NoReturn) -> NoReturn:
         self._reject("lock() is not a decorator: use @client.locked(name)")

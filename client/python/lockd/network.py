@@ -38,12 +38,12 @@ class Network:
         try:
             self._wake_writer.send(b"!")
         except OSError as error:
-            # A full buffer wakes the driver anyway. Any other error comes from a signal handler of the application.
+            # A full buffer wakes the driver anyway. Unless closed, other errors come from a signal handler.
             if not isinstance(error, BlockingIOError) and not self._is_closed:
                 raise
 
     def wait(self, seconds: float | None) -> list[int]:
-        """Returns the ids of the links that have something to read."""
+        """Waits up to `seconds` for a socket or for `wake`. Returns the ids of the links that are readable."""
         readable = []
         for key, events in self._selector.select(seconds):
             if not key.data:

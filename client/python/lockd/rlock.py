@@ -21,8 +21,8 @@ class _Entry:
 class RLock(BaseRLock):
     """A re-entrant lock, as returned by `Client.rlock`. The outermost `with` block acquires and releases it.
 
-    A block is nested in another one if the function that has entered that one is among its callers. Running in the
-    same thread is not enough, because the jobs of a pool must exclude each other.
+    A new block counts as nested if the function that entered an open block is on the current call stack. Running in the
+    same thread is not enough, because the jobs of a thread pool must exclude each other.
     """
 
     def __init__(self, client: BaseClient, spec: Spec) -> None:

@@ -45,7 +45,8 @@ def entering_frames(frame: FrameType | None, with_calls: bool = False) -> list[F
 def is_entered_next(caller: FrameType | None) -> bool:
     """Returns whether `caller` passes the result of the running function directly to a `with` statement.
 
-    In doubt, returns False. Python 3.11 moves past a call's cache entries only if no C function is in between.
+    In doubt, returns False. The test relies on Python 3.11, where `f_lasti` points at the last cache entry of a call
+    only if the call goes directly to a Python function, without a C function in between.
     """
     if caller is None:
         return False

@@ -19,7 +19,9 @@ _ROUND_TRIP_MAX = 0.6  # A longer time comes from a slow node or a paused proces
 
 
 class LeaderFinder:
-    """Dials nodes until one of them leads. Dials overlap, so neither a frozen nor a distant node needs a short timeout.
+    """Dials nodes until it reaches the leader, or a follower that relays requests to an unreachable leader.
+
+    Dials overlap, so a frozen node does not delay the search, and the timeout can be long enough for a distant node.
 
     The first search dials all endpoints at once and compares their cluster ids, because two clusters would grant the
     same lock twice. Every later hello carries the id that was found, and nodes of other clusters are skipped.
@@ -46,7 +48,10 @@ class LeaderFinder:
         return "; ".join(f"{endpoint}: {error}" for endpoint, error in self._errors.items())
 
     def is_misconfigured(self) -> bool:
-        """Returns whether every endpoint has failed in a way that waiting does not fix, such as a wrong certificate."""
+        """Returns whether every endpoint has failed in a way that waiting does not fix, such as a wrong certificate.
+
+        Once the cluster has been reached, the result is always False.
+        """
         return not self.cluster_id and self._misconfigured.issuperset(self._config.endpoints)
 
     def on_progress(self) -> None:
@@ -55,7 +60,7 @@ class LeaderFinder:
         self._errors.clear()
 
     def on_error(self, endpoint: Endpoint, error: str, now: float) -> None:
-        if not (endpoint in self._foreign and endpoint in self._errors):  # That error says more than any later one.
+        if not (endpoint in self._foreign and endpoint in self._errors):  # "Another cluster" is the more useful error.
             self._errors[endpoint] = error
         if endpoint in self._retry_at:
             self._retry_at[endpoint] = now + self._pause()

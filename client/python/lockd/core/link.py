@@ -33,7 +33,7 @@ class Link:
         self._outputs = outputs
         self._request_id = 0
         self._prompt_count = 0  # pending requests that the node should answer at once
-        self._sent_at = now  # of the request that ended the last period without such requests
+        self._sent_at = now  # when the node began to owe a reply: any reply, or later a prompt one
 
     def has_room(self) -> bool:
         """Returns whether a request can be sent without taking the room that releases and renewals need."""

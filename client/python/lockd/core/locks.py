@@ -34,7 +34,7 @@ class _Attempt:
     id = 0
     token = 0
     is_revoked = False
-    is_probe = False  # a try that precedes the real request
+    is_probe = False  # sent to a relay without a wait, to learn whether the real request will be queued
     releases: list[Release] | None = None  # not None once the release has started
 
     def __init__(self, acquire: Acquire) -> None:
@@ -45,8 +45,8 @@ class _Attempt:
 class Locks:
     """Turns operations into mutations, and replies into results.
 
-    An attempt is never forgotten while the session lives. So the cluster cannot have a hold that is unknown here, and
-    the client needs no Reconcile request.
+    While the session lives, an attempt is kept until the cluster has confirmed its end. So the cluster cannot have a
+    hold that is unknown here, and the client needs no Reconcile request.
     """
 
     def __init__(self, outputs: Outputs) -> None:
@@ -162,10 +162,10 @@ class Locks:
                   link.is_relay and mutation.opcode == wire.ACQUIRE)
 
     def _unblock(self, link: Link, now: float) -> float:
-        """Replaces the oldest acquire if it keeps the window from advancing.
+        """Cancels the oldest mutation and queues it anew, if it is an acquire that keeps the window from advancing.
 
-        An acquire can stay unanswered for long: a relay replies only with the outcome, and an overloaded leader
-        rejects it again and again.
+        An acquire can stay unanswered for long: a relay replies only with the outcome, and an overloaded leader rejects
+        the acquire again and again. Returns the time of the next check, or NEVER.
         """
         oldest = self.window.oldest()
         if oldest.opcode != wire.ACQUIRE or not (link.is_relay or self.overload) or not self.window.room():
@@ -183,8 +183,8 @@ class Locks:
         return NEVER
 
     def _start_release(self, attempt: _Attempt, is_unused: bool, previous: int) -> list[Release]:
-        # A cluster at feature level 1 accepts only the name and the token. The other fields are set only where their
-        # cause shows that the level is higher.
+        # A cluster at feature level 1 accepts only the name and the token. The other fields are safe where they are set
+        # below, because revocations, `at_least` and `previous` exist only at higher levels.
         request = pb.ReleaseRequest(name=attempt.spec.claims[0][0], token=attempt.token)
         if attempt.is_revoked:
             request.acquire_id = attempt.id

@@ -112,7 +112,7 @@ class Machine:
             self._finder.on_failure(link, error, now, is_misconfigured)
 
     def step(self, now: float) -> float:
-        """Handles timeouts and sends what is due. Returns the latest time for the next call."""
+        """Handles timeouts and sends what is due. Returns the time by which `step` must be called again, or NEVER."""
         self._check_leases(now)
         timers = self._timers
         while timers and (timers[0][2].is_done or timers[0][0] <= now):
@@ -264,9 +264,10 @@ class Machine:
             self._set_link(found)
 
     def _maintain_link(self, now: float) -> float:
-        """Searches for the leader while there is no link, or while the link's node is late.
+        """Searches for the leader if work is pending and there is no link, or the link's node is late with a reply.
 
-        A late node keeps its link until another connection reaches a leader, because the node may only be slow.
+        A late node keeps its link until another connection reaches a leader, because the node may only be slow. Returns
+        the time of the next step.
         """
         link, finder = self._link, self._finder
         suspect_at = -NEVER
@@ -330,7 +331,11 @@ class Machine:
 
     @staticmethod
     def _reject_new_opcodes(link: Link, reason: Any, now: float) -> None:
-        """An old node closes the connection on these requests. Repeating them would keep all locks from being renewed."""
+        """Fails the pending SetValue and Watch requests after the node has reported a protocol error.
+
+        An old node closes the connection when it gets one of these requests. If the client repeated them, each new
+        connection would be closed too, and the session could not be renewed.
+        """
         error = pb.Error(code=pb.ERROR_CODE_INVALID_ARGUMENT, message=b"the node is too old (%s)" % reason.message)
         for pending in list(link.pending.values()):
             if pending.opcode in (wire.SET_VALUE, wire.WATCH):
@@ -352,7 +357,11 @@ class Machine:
                 self._check_node(now)
 
     def _check_node(self, now: float) -> None:
-        """Asks whether the node knows a leader. A node that is cut off still answers watches, but has no events."""
+        """Asks the node whether it knows a leader.
+
+        A node that is cut off from the cluster still replies to watches, but without events, so it looks like an idle
+        cluster.
+        """
         if (link := self._link) and now >= link.checked_at + LONG_POLL / 2:
             link.checked_at = now
             link.send(wire.STATUS, b"", now, self._on_status, link)

@@ -46,7 +46,10 @@ class Spec(NamedTuple):
 
 
 class Failure(NamedTuple):
-    """Describes an exception. A stored exception would keep the caller's frames alive through its traceback."""
+    """The type and message of an exception that the caller will raise.
+
+    The exception itself is not stored, because its traceback would keep the caller's frames alive.
+    """
     kind: type[LockdError] | type[SystemExit]
     message: str
 
@@ -84,7 +87,11 @@ class Acquire(Operation):
 
 
 class Release(Operation):
-    """Releases a hold, or cancels an acquire that is still in progress. It never fails."""
+    """Releases a hold, or cancels an acquire that is still in progress. It never fails.
+
+    If the cluster does not reply within the timeout, the operation completes anyway. The core keeps repeating the
+    release for as long as the session lives.
+    """
 
     def __init__(self, acquire: Acquire, is_unused: bool = False) -> None:
         self.acquire = acquire
@@ -107,7 +114,10 @@ class Call(Operation):
 
 
 class Drain(Operation):
-    """Completes when all releases and cancellations are confirmed, and each session without holds is closed."""
+    """Completes when all releases and cancellations are confirmed, and each session without holds is closed.
+
+    If the cluster does not reply, it completes after a timeout, without a failure.
+    """
 
 
 class Outputs:

@@ -64,7 +64,11 @@ def list_locks(prefix: bytes) -> Read[list[LockInfo]]:
 
 
 class WatchCursor:
-    """The position of a watch. It changes only when a step is complete, so a failed or cancelled step can be repeated."""
+    """The position of a watch.
+
+    `start` and `poll` change the position only after their last reply, so they can be repeated if they fail or are
+    cancelled.
+    """
 
     def __init__(self, name: bytes, prefix: bytes) -> None:
         self.events: deque[Event] = deque()
@@ -97,7 +101,7 @@ class WatchCursor:
         self._state_index, self._state_index_max = state_index, max(state_index.values(), default=0)
 
     def poll(self, seconds: float) -> Read[None]:
-        """Waits for events, but at most LONG_POLL seconds."""
+        """Waits for events, and appends them to `events`. Waits for `seconds`, but at most for LONG_POLL."""
         position = self._index, self._event_count
         reply = yield from self._watch(*position, int(1000 * max(min(seconds, LONG_POLL), 0)))
         if position != (self._index, self._event_count):

@@ -45,8 +45,9 @@ class Session:
                       "call kept other threads from running. Use a longer ttl")
         else:
             cause += f" ({errors or 'no node responded'})"
-        # If code may still run under a hold, the cluster must see an expiry: only that triggers lock-delay and
-        # `previous`. Otherwise the session is closed, so that no lock is granted to its abandoned requests.
+        # If code may still run under a hold, the session is left to expire in the cluster, because only an expiry
+        # triggers lock-delay and sets `previous`. If the session has only requests, they are cancelled and the session
+        # is closed, so that none of them is granted later.
         self.has_ended = self.locks.has_holds() or self.locks.is_empty()
         self.has_expired = self.is_retired = True
         self.displaced += self.locks.take_waiters()
@@ -118,7 +119,8 @@ class Session:
         self._send(link, wire.KEEP_ALIVE, request, now)
 
     def _renewal_interval(self) -> float:
-        # The cap bounds how late the client learns that an operator has ended the session, which is not pushed.
+        # The cluster sends no push when an operator ends a session, so the client learns of it only at a renewal. The
+        # cap of 10 s bounds that delay for long TTLs.
         return min(self._config.ttl, 10.0) / 3
 
     def _send(self, link: Link, opcode: int, request: Any, now: float) -> None:
