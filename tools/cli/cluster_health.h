@@ -21,7 +21,7 @@
 namespace lockd::cli {
 
 // Returns the status of the leader, or else of the node with the highest term and applied index.
-// Returns null if no node replied.
+// The result points into `reports`. Returns null if no node replied.
 [[nodiscard]] const NodeStatus* BestInformed(const std::vector<NodeReport>& reports);
 
 struct Health {

@@ -22,8 +22,8 @@ namespace lockd::cli {
 inline constexpr char kConnectionGroup[] = "Connection";
 inline constexpr char kSecurityGroup[] = "TLS and authentication";
 
-// Returns a parser that uses this format. Its help does not list the top-level commands, so `about`
-// has to.
+// Returns a command-line parser whose --help has the format described above. That help does not
+// list the top-level commands, so the text in `about` has to list them.
 [[nodiscard]] std::unique_ptr<CLI::App> NewProgram(const std::string& name,
                                                    const std::string& about);
 

@@ -29,8 +29,8 @@ namespace lockd::cli {
 // Returns such a message for the first argument that the parser did not consume.
 [[nodiscard]] std::string ExplainUnexpected(const CLI::App& app);
 
-// Parse puts this byte before arguments such as "[a,b]", which CLI11 would otherwise split into a
-// list. AsTyped removes it.
+// cli::Parse (options.h) puts this byte before arguments such as "[a,b]", which CLI11 would
+// otherwise split into a list. AsTyped removes the byte again.
 inline constexpr char kLiteral = '\1';
 [[nodiscard]] inline std::string AsTyped(std::string word) {
   if (!word.empty() && word.front() == kLiteral) word.erase(word.begin());

@@ -8,7 +8,8 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 SKIPPED_FOLDERS = {".git", "build", "lockd-data", "__pycache__", ".cache", ".vscode", ".idea"}
-# Released programs and tables, which stay as they were written (tests/hygiene/released.sh).
+# The `compat` folders hold programs and tables from earlier versions, which must stay as they were written
+# (tests/hygiene/released.sh).
 SKIPPED_FOLDERS.add("compat")
 TEXT_SUFFIXES = {".h", ".cc", ".proto", ".txt", ".md", ".py", ".sh", ".cmake", ".json", ".in", ""}
 

@@ -7,8 +7,8 @@
 
 namespace lockd::lockbench {
 
-// Replaces this process with that program, passing the arguments after words[0]. On failure, prints
-// the reason and returns the exit status.
+// Replaces this process with lockbench-compare, passing the arguments after words[0]. Returns only
+// on failure: it then prints the reason and returns the exit status.
 [[nodiscard]] int ExecCompare(char** words);
 
 }  // namespace lockd::lockbench

@@ -19,9 +19,10 @@ class Folder {
  public:
   explicit Folder(std::filesystem::path path) : path_(std::move(path)) {}
 
-  // Returns the results stored in the directory, or `fresh` if it is new or empty. Fails if those
-  // results were measured under other conditions. Also fails if the directory holds only unrelated
-  // files, because a comparison deletes its `data` subdirectory.
+  // Creates and locks the directory. Returns the results stored in it, or `fresh` if it was new or
+  // empty. Fails if another comparison is using it, or if its results were measured under other
+  // conditions than those of `fresh`. Also fails if it has files but no readable results, because
+  // the comparison would delete a `data` subdirectory that belongs to something else.
   [[nodiscard]] absl::StatusOr<Results> Open(Results fresh);
   // Each file is replaced atomically.
   absl::Status SaveResults(const Results& results) const;

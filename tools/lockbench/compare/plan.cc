@@ -31,9 +31,10 @@ std::vector<uint64_t> LoadsOf(Workload workload, const Settings& settings) {
   LOCKD_UNREACHABLE("workload");
 }
 
-// Returns the kind that runs the workload for `kind`, or nullopt if it is unsupported. lockd's two
-// drivers substitute for each other: only the library follows a new leader, and only the raw driver
-// controls when a session is renewed.
+// Returns the kind that runs `workload` when the user has selected `kind`, or nullopt if that
+// service does not run it. The result differs from `kind` only for lockd, where some workloads need
+// a particular driver: only the library follows a new leader, and only the raw driver controls when
+// a session is renewed.
 std::optional<Kind> RunnerOf(Workload workload, Kind kind) {
   switch (workload) {
     case Workload::kUncontended:

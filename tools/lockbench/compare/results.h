@@ -71,8 +71,9 @@ struct Spread {
 // Returns nullopt if the figure was never measured at this point.
 [[nodiscard]] std::optional<Spread> SpreadOf(const Results& results, const Point& point,
                                              const std::string& figure);
-// Divides the figure by that of the target `against` in the same round, so that temporary slowness
-// of the machine cancels out. Skips rounds that lack either value.
+// Returns the spread of the ratio between the figure at `point` and that of the target `against`.
+// Each ratio compares values of the same round, so that temporary slowness of the machine cancels
+// out. Skips rounds that lack either value, and returns nullopt if no round is left.
 [[nodiscard]] std::optional<Spread> RatioOf(const Results& results, const Point& point,
                                             const std::string& figure, const std::string& against);
 

@@ -1,8 +1,8 @@
 // CachedLoad: each logical client is a thread that locks and unlocks a CachedLock. Each session
 // represents a process and has its own CachedLock for every key.
 //
-// A critical section is faster than posting to the loop, so each thread keeps its own counts and
-// posts them every few milliseconds. Lost sessions are not replaced.
+// Posting to the event loop takes longer than a critical section, so each thread keeps its own
+// counts and posts them every few milliseconds. Lost sessions are not replaced.
 //
 // Threading: loop only, except for Work and its callees. Must outlive the run of the io_context.
 #ifndef LOCKD_TOOLS_LOCKBENCH_LOAD_CACHED_LOAD_H_

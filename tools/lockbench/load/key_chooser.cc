@@ -23,7 +23,8 @@ uint64_t KeyChooser::DrawKey(uint32_t client) {
   return zipf_.has_value() ? zipf_->Draw(random_) : random_.Below(keys_);
 }
 
-// Redrawing duplicates could take very long, because a steep Zipf curve yields few distinct keys.
+// A duplicate is replaced by the next unused key instead of being drawn again. Drawing again could
+// take very long, because a steep Zipf curve yields few distinct keys.
 void KeyChooser::DrawKeys(uint32_t client, std::span<uint64_t> keys) {
   const uint64_t first = are_keys_shared_ ? 0 : client;
   const uint64_t step = are_keys_shared_ ? 1 : clients_;

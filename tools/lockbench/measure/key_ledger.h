@@ -34,8 +34,8 @@ class KeyLedger {
   // Returns true if a newer conflicting grant was recorded. Call it for a hold that is still held.
   [[nodiscard]] bool IsOvertaken(Keys keys, LockMode mode, FencingToken token) const;
   void Release(Keys keys, LockMode mode, Time now);
-  // Returns when the last hold that conflicts with `mode` was released, or the clock's epoch if
-  // none.
+  // Returns the time of the last release of a hold on `keys` that conflicts with `mode`, or the
+  // clock's epoch if there was none.
   [[nodiscard]] Time LastConflictingRelease(Keys keys, LockMode mode) const;
 
  private:

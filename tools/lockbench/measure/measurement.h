@@ -31,8 +31,8 @@ struct Measurement {
   uint64_t errors = 0;
   std::string first_error;
   uint64_t two_owners = 0;  // included in `errors`
-  // The operations that completed outside a snapshot. `release.count` is the number of their
-  // cycles.
+  // The operations that completed while no snapshot was being taken. Each cycle ends with a
+  // release, so `release.count` is the number of those cycles.
   LatencySummary acquire;
   LatencySummary release;
   // Empty if no snapshot was requested or a node failed to take one. After such a failure, the

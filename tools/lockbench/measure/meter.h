@@ -1,6 +1,6 @@
 // Meter: counts the operations of a load. It measures every operation that completes between Begin
-// and End, even if it started earlier, because behind a long queue all of them may have. Two
-// simultaneous owners are counted at any time.
+// and End, even one that started before Begin. With a long queue, there might otherwise be none to
+// measure. Two simultaneous owners of a lock are counted even outside that period.
 //
 // Threading: pure value.
 #ifndef LOCKD_TOOLS_LOCKBENCH_MEASURE_METER_H_
@@ -76,7 +76,7 @@ class Meter {
 
   [[nodiscard]] uint64_t cycles() const { return cycles_; }  // includes the warm-up
   [[nodiscard]] uint64_t errors() const { return errors_; }
-  // Returns an error if the policy has denied a lock.
+  // Returns the last PermissionDenied error, or OK if the policy has denied no lock.
   [[nodiscard]] const absl::Status& denial() const { return denial_; }
   // Returns the intervals that have ended by `now`. Requires a timeline.
   [[nodiscard]] const std::vector<Interval>& IntervalsAt(Time now);

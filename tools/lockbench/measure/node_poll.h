@@ -3,8 +3,8 @@
 // It starts with the endpoints and adds the members that they list. Each node is polled
 // independently, so that a dead node does not delay updates from the others.
 //
-// It runs on its own thread, because on an overloaded loop its calls would time out although the
-// nodes are healthy.
+// It runs on its own thread. On lockbench's main loop, an overload could make the status requests
+// time out although the nodes are healthy.
 //
 // Threading: the owner's thread; `tell` is called on the polling thread.
 #ifndef LOCKD_TOOLS_LOCKBENCH_MEASURE_NODE_POLL_H_

@@ -1,4 +1,5 @@
-// Runs commands that need a shell, as in `lockctl lock nightly -- 'dump | gzip >file'`.
+// Builds the arguments for commands that need a shell, as in `lockctl lock nightly -- 'dump | gzip
+// >file'`.
 //
 // Threading: any; looks for the program in the file system.
 #ifndef LOCKD_TOOLS_LOCKCTL_COMMANDS_SHELL_LINE_H_

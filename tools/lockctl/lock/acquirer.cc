@@ -70,8 +70,9 @@ void Acquirer::OnOpened(absl::StatusOr<Session> opened) {
     return;
   }
   hold_.session = *std::move(opened);
-  // In another cluster the lock would be free while its holder still runs. Like LeaderElection,
-  // --again follows the endpoints instead, so that an election survives a restore from a backup.
+  // Later sessions must be in the same cluster, because in another one the lock would be free while
+  // its holder still runs. With --again, lockctl accepts whichever cluster the endpoints reach, as
+  // LeaderElection does, so that an election survives a restore from a backup.
   if (!lock_.again) cluster_id_ = hold_.session.cluster_id();
   if (!waits_since_.has_value()) waits_since_ = BootClock::now();
   Acquire();
@@ -190,7 +191,8 @@ void Acquirer::FinishWhenHealthy() {
   }
 }
 
-// This machine was asleep or cut off for longer than a session lives.
+// Queues again in a new session, unless --wait is over. A session is usually lost because this
+// machine was asleep or cut off from the cluster for too long.
 void Acquirer::OnSessionLost() {
   if (TimeLeft() == kTry) {
     GiveUp();

@@ -1,8 +1,8 @@
 // Acquirer opens a session and waits for the lock. If the session is lost during the wait, it opens
 // another one and queues again, until the time given by --wait is over.
 //
-// The first connection has the time given by --timeout. Without that flag, --wait and --again
-// extend it to the whole wait.
+// The first connection must succeed within --timeout. If --timeout is not given, but --wait or
+// --again is, Acquirer instead keeps trying to connect for as long as it may wait for the lock.
 //
 // Threading: loop only.
 #ifndef LOCKD_TOOLS_LOCKCTL_LOCK_ACQUIRER_H_
@@ -44,16 +44,17 @@ class Acquirer {
   void OpenSession();
   void OnOpened(absl::StatusOr<Session> opened);
   void OnUnreachable(const absl::Status& status);
-  // Opens another session. If the wait ends first, reports `cause` and finishes.
+  // Opens another session. If --wait ends before the session is open, prints `cause` and finishes.
   void Reconnect(const absl::Status& cause);
-  // Returns what remains of --wait, or kTry if nothing does.
+  // Returns what remains of --wait: kTry if the time is over, or kWaitWithoutLimit if there is no
+  // limit.
   [[nodiscard]] std::chrono::milliseconds TimeLeft() const;
   void Acquire();
   void OnAcquired(AcquireResult result);
   void TryAgainLater();
   void FinishWhenHealthy();
   void OnSessionLost();
-  // Reports who holds the lock, and finishes without it.
+  // Finishes without the lock. Unless --quiet is given, it first reports who holds the lock.
   void GiveUp();
   void Fail(const absl::Status& status, int exit_status);
   void Finish(std::optional<int> failure);
@@ -71,7 +72,8 @@ class Acquirer {
 
   Hold hold_;
   ClusterId cluster_id_;  // If not zero, later sessions must be in this cluster.
-  // Nullopt while the first connection has a time limit of its own.
+  // The time from which --wait is counted. Nullopt while the first connection is in progress and is
+  // limited by --timeout instead.
   std::optional<BootClock::time_point> waits_since_;
   absl::Status connect_error_;  // OK unless Reconnect is in progress
   std::chrono::milliseconds retry_pause_{0};

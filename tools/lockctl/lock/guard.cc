@@ -32,8 +32,9 @@ bool ReadGroup(int pipe, pid_t* group) {
   setsid();
   prctl(PR_SET_NAME, "lock-guard");
   dup2(pipe, STDIN_FILENO);
-  // An open connection would hide lockctl's death from the cluster. An open pipe would hide the end
-  // of the command's output from its reader.
+  // The guard closes all inherited descriptors except its own pipe. A copy of lockctl's connection
+  // would hide lockctl's death from the cluster. A copy of stdout would keep a reader from seeing
+  // the end of the command's output.
   CloseDescriptorsFrom(STDIN_FILENO + 1);
   pid_t group = 0;
   pid_t more = 0;

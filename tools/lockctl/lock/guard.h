@@ -1,6 +1,6 @@
-// Guard is a helper process that kills the command's process group if lockctl dies abruptly (kill
-// -9, the OOM killer). The kernel would kill only the command, and not the programs that it has
-// started.
+// Guard is a helper process that kills the command's process group if lockctl dies abruptly (`kill
+// -9`, the OOM killer). Without it, the kernel would kill only the command, and not the programs
+// that the command has started.
 //
 //   lockctl ───────── guard        in its own session, so signals to a group miss it
 //      └── command      │

@@ -1,6 +1,7 @@
-// Reads and writes LOCKD_ACTOR, which lists the holds of the enclosing lockctl processes as
-// comma-separated SESSION:ACQUIRE pairs. Those processes wait for their commands, and so possibly
-// for this process. The list is used to detect such deadlocks.
+// Parses and formats the environment variable LOCKD_ACTOR. It lists the holds of the enclosing
+// lockctl processes as comma-separated SESSION:ACQUIRE pairs. Each of those processes keeps its
+// lock until its command ends, and that command may be waiting for this process. If this process
+// then waits for one of their locks, that is a deadlock, which the list helps to detect.
 //
 // Threading: any.
 #ifndef LOCKD_TOOLS_LOCKCTL_LOCK_HOLDS_AROUND_H_

@@ -12,14 +12,16 @@ namespace lockd::lockctl {
 
 class Interrupt {
  public:
-  // Records a signal that lockctl has received. If no command is running, lockctl dies from it.
+  // Records a signal that lockctl has received. If it is SIGINT or SIGQUIT and no command is
+  // running, it becomes the signal that lockctl should die from.
   void OnSignal(int signal, bool has_command) {
     got_int_ = got_int_ || signal == SIGINT;
     got_quit_ = got_quit_ || signal == SIGQUIT;
     if (!has_command && HasGot(signal)) signal_ = signal;
   }
-  // `killed_by` is the signal that killed the command, or 0. If `had_terminal` is true, a signal
-  // from the keyboard has reached only the command.
+  // Records the end of the command. `killed_by` is the signal that killed it, or 0. `had_terminal`
+  // is true if the command was in the terminal's foreground, where a signal from the keyboard
+  // reaches the command but not lockctl or the shell.
   void OnCommandEnded(int killed_by, bool had_terminal) {
     const bool is_from_key = had_terminal && (killed_by == SIGINT || killed_by == SIGQUIT);
     if (!HasGot(killed_by) && !is_from_key) return;

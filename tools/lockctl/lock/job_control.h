@@ -27,12 +27,14 @@ class JobControl {
   // not start before `fg` or `bg`.
   [[nodiscard]] bool is_suspended() const { return is_suspended_; }
 
-  // Handles the signals that stop or continue a job. Returns false for all other signals.
+  // Handles SIGTSTP, SIGTTIN and SIGCONT, and returns true for them. Returns false for any other
+  // signal, and for all signals if there is no terminal.
   bool OnSignal(int signal);
 
   void OnCommandStarted(pid_t group) { command_group_ = group; }
   void OnCommandStopped(int signal);
-  // Returns true if the command had the terminal, so that only the command has received Ctrl-C.
+  // Returns true if the command was in the terminal's foreground, where a Ctrl-C does not reach
+  // lockctl.
   bool OnCommandEnded();
 
  private:

@@ -32,8 +32,10 @@
 namespace lockd::lockctl {
 namespace {
 
-// Signals often come in pairs: `timeout` sends one to its child and one to its process group. If
-// the second one ended lockctl at once, a request could stay in the queue and be granted later.
+// How long lockctl still waits for the cluster if a signal arrives during a cancellation or a
+// release. Signals often come in pairs: `timeout` sends one to its child and one to its process
+// group. If the second one ended lockctl at once, a request could stay in the queue and be granted
+// later.
 constexpr std::chrono::milliseconds kLastWait{500};
 
 // LockRun moves through the phases of one run, and routes each signal to the current phase.
@@ -65,7 +67,8 @@ class LockRun {
   void Release(int exit_status, Releaser::Mode mode);
   void OnReleased(bool ok);
   void AcquireAgain();
-  // Stops waiting for the cluster to confirm a cancellation or a release, after kLastWait.
+  // Exits after kLastWait, even if the cluster has not confirmed the cancellation or release by
+  // then.
   void ExitSoon(int exit_status);
   void Exit(int exit_status);
 
@@ -205,7 +208,8 @@ void LockRun::OnLost(bool was_told_to_end, Releaser::Mode mode) {
   } else if (runs_again_) {
     AcquireAgain();
   } else if (mode == Releaser::Mode::kExpire || lock_.acquire.lock_delay.count() > 0) {
-    // Closing the session would count as a regular release, which also skips the lock-delay.
+    // lockctl exits without closing the session. A close would count as a regular release: the next
+    // holder would see "released", and the lock-delay would not apply.
     phase_ = Phase::kReleasing;
     Exit(kExitLockLost);
   } else {

@@ -9,7 +9,8 @@
 
 namespace lockd::lockctl {
 
-// Returns the exit status.
+// Returns the exit status. If SIGINT or SIGQUIT has ended the run and stdin is a terminal, the
+// process dies from that signal instead (interrupt.h).
 int RunLock(const Arguments& arguments, const LockArguments& lock);
 
 }  // namespace lockd::lockctl

@@ -7,7 +7,7 @@ namespace lockd::lockctl {
 
 NestedWait FindNestedWait(const LockRecord& lock, SessionId session, const Wanted& wanted,
                           const std::set<SessionId>& enclosing) {
-  // All other holds end sooner or later.
+  // Only the holds of enclosing lockctl processes matter, because all others end sooner or later.
   LockRecord lasting;
   for (const HoldRecord& hold : lock.holders) {
     if (!hold.is_closed && enclosing.contains(hold.session_id)) lasting.holders.push_back(hold);

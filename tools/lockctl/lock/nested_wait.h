@@ -22,7 +22,8 @@ enum class NestedWait : uint8_t {
   kBehindWaiter,  // An enclosing hold blocks an earlier request, which this one may not pass.
 };
 
-// `session` has requested `wanted`. `enclosing` has the sessions of the outer lockctl processes.
+// Returns how an enclosing lockctl blocks the request `wanted`, which `session` has made for
+// `lock`. `enclosing` has the sessions of the enclosing lockctl processes.
 [[nodiscard]] NestedWait FindNestedWait(const LockRecord& lock, SessionId session,
                                         const Wanted& wanted, const std::set<SessionId>& enclosing);
 

@@ -26,7 +26,8 @@ bool IsZombie(pid_t pid) {
   return false;
 }
 
-// Returns false if /proc shows no member at all, because it may be missing or hide processes.
+// Returns true if all members of the group are zombies. Returns false if /proc shows no member at
+// all, because /proc may be missing or may hide processes.
 bool HasOnlyZombies(pid_t group) {
   DIR* const processes = opendir("/proc");
   if (processes == nullptr) return false;

@@ -40,9 +40,11 @@ void Releaser::Start(Hold hold, Mode mode) {
   }
 }
 
-// The job holds 1 of 1 permits, which is free again however the job ends. A second permit, taken as
-// 1 of 2, stays in use for the rest of the period and keeps out all requests for 1 of 1. RunOnce
-// (run_once.h) does the same, so programs and scripts can share a job.
+// Under --until-done, the lock is a semaphore. While the command runs, lockctl holds 1 of 1
+// permits, which is free again however the command ends. To mark the job as done, lockctl takes a
+// second permit, as 1 of 2, with the rest of --at-least. That permit stays in use after the session
+// is closed, and blocks all requests for 1 of 1. RunOnce (run_once.h) does the same, so programs
+// and scripts can share a job.
 void Releaser::MarkDone() {
   const auto elapsed =
       std::chrono::floor<std::chrono::milliseconds>(BootClock::now() - hold_.granted_at);
@@ -88,8 +90,9 @@ void Releaser::CheckExpiryIn(BootClock::duration delay) {
   });
 }
 
-// The cluster's clock stands still during an election, so the hold may end later than calculated.
-// If the lock cannot be read, the calculation has to do.
+// The cluster's clock stands still during an election, so the hold may end later than AwaitExpiry
+// has calculated. The session therefore stays open while the lock still lists the hold. If the lock
+// cannot be read, the hold is assumed to have ended.
 void Releaser::OnLockRead(const absl::StatusOr<LockRecord>& lock) {
   const auto is_ours = [this](const HoldRecord& hold) {
     return hold.token == hold_.lock.token() && !hold.is_closed;

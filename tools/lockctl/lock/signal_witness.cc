@@ -13,8 +13,8 @@
 namespace lockd::lockctl {
 namespace {
 
-// The witness's side of fork: only async-signal-safe calls. Waits for SIGRTMIN, then exits with 1
-// if a terminating signal is pending.
+// Runs in the witness process after fork, so it may make only async-signal-safe calls. Waits for
+// SIGRTMIN, then exits with 1 if a terminating signal is pending, and with 0 otherwise.
 [[noreturn]] void BecomeWitness(pid_t parent) {
   prctl(PR_SET_PDEATHSIG, SIGKILL);
   if (getppid() != parent) _exit(0);

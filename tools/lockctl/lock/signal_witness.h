@@ -22,7 +22,8 @@ class SignalWitness {
   // Starts the process in `group`. If the system refuses another process, there is no witness.
   void Start(pid_t group);
 
-  // Ends the process. Returns true if the group has received a terminating signal since Start().
+  // Ends the witness process. Returns true if the group has received a terminating signal since
+  // Start(). Returns false if no witness could be started.
   bool Finish();
 
   // Must be called for each child process that was reaped elsewhere.

@@ -59,7 +59,8 @@ void Supervisor::Forward(int signal) {
   EnforceDeadlines();
 }
 
-// Replies from the cluster only postpone the stop times, so it is enough to check at the alarm.
+// A renewal of the session can only postpone the stop times, so this function does not have to run
+// after each one. The alarm rings at the old time, and is then set again.
 void Supervisor::EnforceDeadlines() {
   if (!child_.has_value()) return;
   const BootClock::time_point now = BootClock::now();
@@ -90,15 +91,17 @@ StopTimes Supervisor::CurrentStopTimes() {
   if (!hold_->lock.held()) return {};  // Both are overdue.
   const StopTimes outage = ComputeStopTimes(session.last_answer, session.safe_until);
   if (lock_.acquire.max_hold.count() == 0) return outage;
-  // The exact end of the hold shows only once it is earlier than the session's deadline. Until
-  // then, the alarm rings before that deadline anyway.
+  // max_hold_end_ starts as an estimate. The lock's deadline is the earlier of the session's
+  // deadline and the end of --max-hold, so it reveals the exact end only once that comes first.
+  // Until then, the alarm rings before the session's deadline anyway.
   if (deadline < session.safe_until) max_hold_end_ = deadline;
   const StopTimes max_hold = MaxHoldTimes();
   return {std::min(outage.term, max_hold.term), std::min(outage.kill, max_hold.kill)};
 }
 
 StopTimes Supervisor::MaxHoldTimes() const {
-  // If the last answer is older than this, the outage stops the command first, and is the cause.
+  // If the cluster's last reply is older than `oldest`, the outage stops the command before
+  // --max-hold does. Clamping the time keeps such a stop from being blamed on --max-hold.
   const BootClock::time_point oldest = max_hold_end_ - OutageWindow(lock_.session);
   const BootClock::time_point last_answer = std::max(hold_->session.validity().last_answer, oldest);
   return MaxHoldStopTimes(last_answer, max_hold_end_, lock_.acquire.max_hold, lock_.kill_after);

@@ -1,8 +1,10 @@
 // Supervisor runs the command under a granted lock. It forwards signals, and stops the command
 // before the lock can pass to another holder (stop_times.h).
 //
-// If the command was interrupted, the supervisor does not finish until the command's process group
-// is empty. This phase is called draining.
+// If the command was interrupted, or ends while the lock is lost or about to be lost, the
+// supervisor does not finish until the command's process group is empty. This phase is called
+// draining. It ends early only if the remaining processes belong to another user, so that lockctl
+// has failed to kill them after a loss.
 //
 // Threading: loop only.
 #ifndef LOCKD_TOOLS_LOCKCTL_LOCK_SUPERVISOR_H_
@@ -49,8 +51,8 @@ class Supervisor {
   Supervisor(boost::asio::io_context& context, const LockArguments& lock, JobControl& job,
              const sigset_t& command_mask, Done done);
 
-  // Starts the command. On success, `hold` must stay valid until `done` runs. Start may then be
-  // called again.
+  // Starts the command. On success, `hold` must stay valid until `done` runs. After `done` has run,
+  // Start may be called again.
   [[nodiscard]] absl::Status Start(const Hold& hold);
 
   // Forwards a signal that lockctl has received. The command must be running.

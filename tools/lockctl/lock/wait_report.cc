@@ -47,8 +47,8 @@ std::vector<Claim> Ascending(std::vector<Claim> claims) {
   return claims;
 }
 
-// Returns the index of the first claim whose name an enclosing lockctl holds. LOCKD_LOCKS has one
-// name on each line; older versions set only LOCKD_LOCK.
+// Returns the index of the first claim whose name an enclosing lockctl holds, or nullopt if there
+// is none. LOCKD_LOCKS has one name on each line; older versions of lockctl set only LOCKD_LOCK.
 std::optional<size_t> FindLockedAround(const std::vector<Claim>& claims) {
   std::vector<std::string> around = absl::StrSplit(Environment(kEnvLocks), '\n');
   around.push_back(Environment(kEnvLock));
@@ -101,8 +101,9 @@ void WaitReport::Ask() {
 }
 
 ReadOptions WaitReport::OptionsOfRead() const {
-  // Every enclosing hold blocks an exclusive request directly, so that case needs no queue. It is
-  // also the only request that nodes of version 0.1.0 accept, and they refuse to list the queue.
+  // The queue is needed only to find NestedWait::kBehindWaiter. An exclusive request does not need
+  // it, because any enclosing hold blocks that request directly. This also suits nodes of version
+  // 0.1.0, which accept only exclusive requests and refuse to list the queue.
   const bool needs_queue = !sessions_around_.empty() && claims_[at_].mode != LockMode::kExclusive;
   return {.timeout = kReportTimeout, .queue_max = needs_queue ? kQueueRead : 0};
 }

@@ -30,13 +30,13 @@ class WaitReport {
   WaitReport(boost::asio::io_context& context, Client& client, std::vector<Claim> claims,
              bool is_wanted);
 
-  // Begin is called after each request, and End when the wait is over.
+  // Call Begin after sending each acquire request, and End when the wait is over.
   void Begin(SessionId session);
   void End();
 
-  // Describe passes `done` the name that was busy and a text such as "held by web-1:4711 since
-  // ...", for the final message. If the holder cannot be read, the text is "held by another
-  // client".
+  // Describe reads the lock for lockctl's final message. It passes `done` the name that was busy
+  // and a text such as "held by web-1:4711 since ...". If the lock cannot be read or is no longer
+  // busy, the text is "held by another client".
   using Description = std::function<void(const std::string& name, const std::string& holder)>;
   void Describe(Description done);
 

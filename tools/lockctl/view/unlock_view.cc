@@ -37,8 +37,9 @@ std::string ShownHolds(const LockRecord& lock) {
   return lock.holds > shown ? absl::StrCat(tokens, " and ", lock.holds - shown, " more") : tokens;
 }
 
-// Explains why a reserved lock cannot be revoked. A reservation has no token, and a request without
-// a token could revoke a holder that gets the lock in the meantime.
+// Returns the message for a lock that is only reserved. A reservation cannot be revoked, because it
+// has no token, and an unlock request without a token could revoke a holder that gets the lock in
+// the meantime.
 std::string OnlyReserved(const LockRecord& lock) {
   const std::string name = EscapeName(lock.lock_id);
   if (lock.holds == 1) {

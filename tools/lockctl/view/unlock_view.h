@@ -22,6 +22,8 @@ struct UnlockChoice {
   int exit_status = 0;    // The exit status after a refusal.
 };
 // Finds the hold with `token`, or the only hold if `token` is zero. The result points into `lock`.
+// If `lock` lists only some holds and none has `token`, the result has neither a hold nor a
+// refusal, and the cluster has to decide.
 [[nodiscard]] UnlockChoice ChooseHold(const LockRecord& lock, FencingToken token);
 
 // An unlock request and the cluster's reply.

@@ -25,8 +25,8 @@
 namespace lockd::lockctl {
 namespace {
 
-// The longest wait for an event. It bounds the time to notice that a cluster without events has
-// recovered.
+// How long one call waits for an event. If the cluster recovers from an outage but has no events,
+// lockctl notices the recovery only when this time is over.
 constexpr std::chrono::milliseconds kQuiet{10'000};
 // How often to check whether the reader has closed the pipe.
 constexpr std::chrono::milliseconds kLook{1'000};
@@ -83,9 +83,9 @@ class EventStream {
     WriteOut();
   }
 
-  // Writes directly to the descriptor, because std::cout cannot report why a write failed. It must
-  // not block, because the loop also handles the signals. A writable pipe accepts PIPE_BUF bytes
-  // without blocking.
+  // Writes directly to the descriptor, because std::cout cannot report why a write failed. The
+  // write must not block, because the loop also handles the signals. So each write has at most
+  // PIPE_BUF bytes, which a writable pipe accepts without blocking.
   void WriteOut() {
     while (!unwritten_.empty()) {
       if (!IsWritable()) {

@@ -3,7 +3,8 @@
 //   int status = FollowEvents(arguments, {.name = "a"}, [](const LockEvent& event) { ... });
 //
 // Lines are not buffered. Ctrl-C, SIGTERM and a closed pipe end the stream with status 0. If the
-// cluster becomes unavailable, the error is printed once on stderr, and the watch keeps trying.
+// cluster is unavailable at the start, FollowEvents fails. If it becomes unavailable later, each
+// new error is printed once on stderr, and the watch keeps trying.
 //
 // Threading: runs everything on the calling thread.
 #ifndef LOCKD_TOOLS_LOCKCTL_WATCH_EVENT_STREAM_H_

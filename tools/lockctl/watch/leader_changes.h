@@ -11,8 +11,8 @@ namespace lockd::lockctl {
 
 class LeaderChanges {
  public:
-  // Returns true if the event changes the leader or its value. Must be called for each event, in
-  // order.
+  // Returns true if the event changes the leader or its value, or gives the leader's state at the
+  // start or restart of the watch. Must be called for each event, in order.
   [[nodiscard]] bool IsChange(const LockEvent& event);
 
  private:

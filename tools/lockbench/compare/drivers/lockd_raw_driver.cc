@@ -127,7 +127,7 @@ class LockdRawDriver final : public BareDriver {
     std::memcpy(&header, bytes.data(), sizeof header);
     if (bytes.size() < header.length) return 0;
     const absl::string_view payload = bytes.substr(sizeof header, header.length - sizeof header);
-    // Hellos and pushes have no request id. They go to the first client of the connection.
+    // Hellos and pushes have no request id, so they are assigned to the connection's first client.
     const uint32_t client = header.request_id == 0 ? connection : header.request_id - 1;
     if ((header.flags & kFlagError) != 0) {
       Fail(FindField(payload, pb::Error::kMessageFieldNumber).bytes);

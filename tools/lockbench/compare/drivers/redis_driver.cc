@@ -1,8 +1,8 @@
 // Drives Redis with the usual recipe: SET NX PX acquires a lock, and a script deletes the key if
 // the caller still owns it. As in Redisson, waiters subscribe to a channel and all retry after each
-// release, so they are not ordered. The previous holder skips one release, because it could
-// otherwise win every time and the lock would never be handed over. A session is a key whose expiry
-// a script renews.
+// release, so they are not ordered. A client that has just released the lock waits for the next
+// notification before it retries. Otherwise it could win every time, and the lock would never be
+// handed over. A session is a key whose expiry a script renews.
 #include <deque>
 #include <initializer_list>
 #include <memory>

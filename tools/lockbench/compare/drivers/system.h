@@ -61,7 +61,8 @@ struct Stream {
 [[nodiscard]] absl::StatusOr<Descriptor> Dial(uint16_t port);
 // Returns `count` distinct ports that are free at the moment.
 [[nodiscard]] absl::StatusOr<std::vector<uint16_t>> FreePorts(size_t count);
-// Sends `request` and returns the response, which ends at a close or after a second of silence.
+// Sends `request` to a loopback port and returns the response, which ends when the server closes
+// the connection or is silent for a second. Returns an empty string if it cannot connect.
 [[nodiscard]] std::string Ask(uint16_t port, absl::string_view request);
 
 }  // namespace lockd::compare

@@ -104,7 +104,8 @@ absl::Status Renewals::RunPeriods(int64_t count) {
   });
 }
 
-// If the server falls behind, the schedule waits for it, which shows in the rate and the latencies.
+// If the server falls behind, sending pauses until replies arrive. The measured rate then drops,
+// and the latencies rise.
 void Renewals::SendWhatIsDue() {
   constexpr int64_t kUnansweredMax = 8'192;
   const int64_t sessions = std::ssize(began_ns_);

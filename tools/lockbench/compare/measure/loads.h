@@ -39,7 +39,7 @@ class Cycles : public Load {
  public:
   explicit Cycles(Driver& driver, uint64_t first_key = 0);
 
-  // Returns when the most recently sent of the granted acquires was sent.
+  // Returns the latest send time among the acquires that have been granted, or 0 if there is none.
   [[nodiscard]] int64_t newest_granted_ns() const { return newest_granted_ns_; }
 
  private:

@@ -46,7 +46,8 @@ class Servers {
   absl::Status StartNode(size_t node);
   absl::Status FindLeader();
   absl::Status AwaitQuietDisk();
-  // Repeats `attempt` until it succeeds, a node exits, or a minute has passed.
+  // Repeats `attempt` until it succeeds. Returns an error if a node exits, a stop signal arrives,
+  // or a minute has passed.
   absl::Status Retry(int pause_ms, absl::FunctionRef<absl::Status()> attempt);
   void RemoveData() const;
 

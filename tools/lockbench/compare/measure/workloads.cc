@@ -26,7 +26,8 @@ double Quotient(int64_t a, int64_t b) {
   return static_cast<double>(a) / static_cast<double>(b);
 }
 
-// Implements the workloads. Each returns at its first failure, which Ok stores for Run to report.
+// Implements the workloads. Each workload returns at its first failure. Ok() stores that failure,
+// and Run() returns it.
 class Bench {
  public:
   Bench(const Step& step, const Settings& settings, Servers& servers)
@@ -95,8 +96,8 @@ class Bench {
     MeasureLoad(load, "keep_alives", "keep_alive", [&] { return load.RunPeriods(3); });
   }
 
-  // Counts only an acquire sent after the fault, because the old leader may have granted earlier
-  // ones.
+  // Measures the time from the fault to the first grant. Only acquires that were sent after the
+  // fault count, because the old leader may have granted earlier ones.
   void Failover(uint32_t idle_sessions, void (Process::*blow)()) {
     std::unique_ptr<Driver> idle;
     const auto driver = Connect({.connections = kConnections, .clients = 16});

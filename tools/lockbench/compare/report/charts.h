@@ -32,7 +32,8 @@ struct Chart {
 // Returns the charts that have measurements, grouped by workload.
 [[nodiscard]] std::vector<Chart> ChartsOf(const Results& results);
 
-// Returns the measured targets, ordered by kind, and builds by their first measurement.
+// Returns the measured targets, ordered by kind. Several builds of one kind appear in the order in
+// which they were first measured.
 [[nodiscard]] std::vector<std::string> TargetsOf(const Results& results);
 
 // Formats with three significant digits, or as a whole number: "0.0625", "17.5", "315,814".

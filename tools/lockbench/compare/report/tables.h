@@ -17,7 +17,8 @@ using Table = std::vector<std::vector<std::string>>;
 
 // Compares lockd with each goal that was measured, in one column per build and driver.
 [[nodiscard]] Table GoalsTable(const Results& results);
-// Shows medians and ranges over the rounds, and each further lockd build as a ratio to the first.
+// Returns the median and range over the rounds for each target and load. If there are several lockd
+// builds, each build after the first gets an extra row with its ratio to the first.
 [[nodiscard]] Table ChartTable(const Results& results, const Chart& chart);
 
 // Returns sentences that give the date, the machine and the method.
