@@ -48,7 +48,8 @@ bool CallWaiter::Wait(BackgroundLoop& loop, boost::asio::cancellation_signal& si
       task();
       std::move(if_it_throws).Cancel();
     } else if (is_finished || ended.stop_requested()) {
-      // A loss that happened before the call completed is visible in its token after the call.
+      // If a lock was lost before the call completed, its lost() token must be stopped by the time
+      // that the call returns.
       loop.callbacks().AwaitStops();
       loop.callbacks().AwaitCallbacks(kCallbackWait, stop);
       return is_finished;

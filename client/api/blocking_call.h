@@ -3,8 +3,8 @@
 //   std::optional<absl::Status> status = BlockingCall<absl::Status>(loop).Run(
 //       stop, [&](auto slot, auto done) { CloseSession(session, slot, std::move(done)); });
 //
-// The operation completes on the I/O thread, so a callback that blocks cannot prevent that. The
-// call then waits for earlier callbacks, for a limited time.
+// The operation completes on the I/O thread, so it completes even if a callback of the program is
+// blocked. Before Run returns, it waits a limited time for the callbacks that are already queued.
 //
 // Threading: one thread calls Run. Any thread may complete the operation.
 #ifndef LOCKD_CLIENT_API_BLOCKING_CALL_H_
@@ -38,7 +38,8 @@ class CallWaiter {
   void Finish() ABSL_LOCKS_EXCLUDED(mutex_);
   // Makes the waiting thread run `task` before it returns. At most one task may be pending.
   void Interrupt(std::function<void()> task) ABSL_LOCKS_EXCLUDED(mutex_);
-  // Returns true if Finish was called, or false if the loop ended or the caller left.
+  // Blocks until Finish is called, and returns true. Returns false if the loop ends first, or if
+  // `stop` is requested with OnStop::kLeave. With OnStop::kCancel, a stop request emits `signal`.
   bool Wait(BackgroundLoop& loop, boost::asio::cancellation_signal& signal,
             const std::stop_token& stop, OnStop on_stop) ABSL_LOCKS_EXCLUDED(mutex_);
 
@@ -58,7 +59,7 @@ class BlockingCall {
       : loop_(loop), on_stop_(on_stop) {}
 
   // Calls start(cancellation_slot, Completion<Result>) and returns the result. Returns nullopt if
-  // the client has ended, or after a stop request with OnStop::kLeave.
+  // the client has been destroyed, in a forked child, or after a stop request with OnStop::kLeave.
   template <typename Start>
   std::optional<Result> Run(const std::stop_token& stop, const Start& start) {
     if (loop_.IsInherited() || loop_.ended().stop_requested()) return std::nullopt;
@@ -97,7 +98,8 @@ class BlockingCall {
   std::function<void(const std::string&)> callback_;
 };
 
-// Releases `hold`, which may be null, and waits for the reply.
+// Releases `hold` and waits for the result. Returns kNotHeld if `hold` is null, and kSessionLost if
+// the client has ended. A stop request ends the wait with kUnavailable, but the release continues.
 ReleaseStatus ReleaseAndWait(BackgroundLoop& loop, const std::shared_ptr<HoldState>& hold,
                              const std::stop_token& stop);
 

@@ -24,7 +24,8 @@
 namespace lockd {
 namespace {
 
-// Reads one clock, whereas BootClock reads three. NTP may slew this clock by up to 8.3 %.
+// Returns the time from a single clock, which is faster than BootClock's three. It is less exact,
+// because NTP may slew it by up to 8.3 %.
 int64_t QuickNowNs() {
   const LocalTime of_a_test = client::Environment::Now();
   if (!of_a_test.is_zero()) return of_a_test.value();
@@ -38,8 +39,8 @@ int64_t QuickNowNs() {
 namespace internal {
 
 // The state of a CachedLock: the cached hold, and the section in progress, if any. Only the thread
-// that has set kTaken may use or change the hold. That is a thread of the program, or the callback
-// thread if another client requests the lock between sections.
+// that has set kTaken may use or change the hold. Usually that is a thread of the program. If
+// another client requests the lock between sections, it is the callback thread.
 //
 // Threading: any.
 class CachedHold {
@@ -56,7 +57,8 @@ class CachedHold {
   CachedHold(const CachedHold&) = delete;
   CachedHold& operator=(const CachedHold&) = delete;
 
-  // Begins a section if the hold is cached and free, which is the common case.
+  // The fast path: begins a section and returns true if the hold is cached and fresh, and no other
+  // thread uses or waits for it. If it returns false, call Begin.
   bool BeginAtOnce() {
     uint32_t free = 0;
     if (!word_.compare_exchange_strong(free, kTaken, std::memory_order_acquire)) return false;
@@ -67,7 +69,8 @@ class CachedHold {
     owner_.store(LockingThread::Current().id(), std::memory_order_relaxed);
     return true;
   }
-  // If the result is granted, a section has begun. The lock in the result is empty.
+  // The slow path: waits for other threads and, if necessary, for the cluster. If the result is
+  // granted, a section has begun. The lock in the result is always empty.
   AcquireResult Begin(const LockDeadline& deadline) {
     if (slot_.is_inherited()) return ResultOf(AcquireStatus::kSessionLost, kClientEnded);
     if (deadline.is_cancelled()) return ResultOf(AcquireStatus::kCancelled);
@@ -109,8 +112,9 @@ class CachedHold {
     CachedHold* hold;
   };
 
-  // Returns whether the hold may be used without reading the exact clock. It reads the hold's
-  // state, because its stop tokens are stopped later, on another thread.
+  // Returns whether the hold may be used without reading the exact clock. This reads the hold's
+  // state directly, because its lost() and wanted() tokens are stopped only later, on another
+  // thread.
   [[nodiscard]] bool IsFresh() const {
     if (QuickNowNs() >= fresh_until_ns_ || slot_.is_inherited()) return false;
     const HoldState& hold = *slot_.get().hold_;
@@ -184,7 +188,7 @@ class CachedHold {
     }
   }
 
-  // Returns false if the session is in jeopardy or the hold is lost.
+  // Recomputes fresh_until_ns_. Returns false if the session is in jeopardy or the hold is lost.
   bool Refresh(const SessionValidityState& validity) {
     const int64_t quick_ns = QuickNowNs();  // must be read before BootClock
     const int64_t last_answer_ns = validity.last_answer_ns.load();

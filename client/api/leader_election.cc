@@ -64,7 +64,8 @@ absl::Status LeaderElection::Campaign(const BlockingSession& session,
   return has_resigned ? absl::OkStatus() : absl::AbortedError("the leadership was lost");
 }
 
-// `value` is the value in the request. Proclaim may have replaced it while the request waited.
+// Starts a term. `value` was sent with the acquire request. If Proclaim has set another value while
+// that request waited, the new value is sent now.
 void LeaderElection::Begin(const std::shared_ptr<const Term>& term, const std::string& value) {
   const std::scoped_lock guard(value_mutex_);
   set_term(term);

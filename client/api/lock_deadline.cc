@@ -27,7 +27,8 @@ LockDeadline LockDeadline::WithTimeForReply() const {
   return later;
 }
 
-// A timed call never becomes a try, which may wait for the whole operation timeout.
+// A timed call gets at least 1 ms. Zero would mean a try, which may wait for its reply for the
+// whole operation timeout.
 milliseconds LockDeadline::left() const {
   if (is_try_) return kTry;
   if (!has_limit()) return kWaitWithoutLimit;

@@ -21,8 +21,8 @@ class LockDeadline {
   // A negative wait counts as kTry. A wait of a year or more has no limit.
   explicit LockDeadline(std::chrono::milliseconds wait, std::stop_token stop = {});
 
-  // Returns the deadline for a reply of the cluster, which is 0.5 s later. For a try, it has no
-  // limit, because the operation timeout applies.
+  // Returns a deadline that is 0.5 s later, to leave time for the cluster's reply. The result has
+  // no limit if this deadline has none, or is a try, which the operation timeout limits instead.
   [[nodiscard]] LockDeadline WithTimeForReply() const;
 
   [[nodiscard]] bool is_try() const { return is_try_; }
@@ -30,7 +30,8 @@ class LockDeadline {
   [[nodiscard]] bool is_cancelled() const { return stop_.stop_requested(); }
   // Returns true if the time is over or a stop was requested.
   [[nodiscard]] bool has_passed() const { return is_cancelled() || BootClock::now() >= until_; }
-  // Returns the remaining time, as a value for AcquireOptions::wait.
+  // Returns the value for AcquireOptions::wait: kTry, kWaitWithoutLimit, or the remaining time,
+  // which is at least 1 ms even if the deadline has passed.
   [[nodiscard]] std::chrono::milliseconds left() const;
   [[nodiscard]] const std::stop_token& stop() const { return stop_; }
   // Returns the status of a call that missed this deadline: kCancelled, kBusy or kTimedOut.

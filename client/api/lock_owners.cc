@@ -82,7 +82,8 @@ std::optional<AcquireResult> LockOwners::LockAgain(Ownership ownership) {
 LockOwners::LostHold LockOwners::FindLostHold() {
   const MutexLock guard(&mutex_);
   if (sessions_->reopens() || owners_.size() != 1 || first_hold_.held()) return {};
-  // A task runs `if (!mutex.held()) mutex.lock();`. A second thread has no reason to check first.
+  // A call of held() identifies the owning task, which runs `if (!mutex.held()) mutex.lock();`. An
+  // independent second thread has no reason to call held() before lock().
   const bool has_checked = aware_of_loss_.contains(LockingThread::Current().id());
   return {.token = first_hold_.token(),
           .may_replace = !is_shared_by_threads_ && owners_.front().depth == 1 &&

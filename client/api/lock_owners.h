@@ -10,10 +10,11 @@
 // Threads that are not owners see the hold of the first owner. That hold is kept until the last
 // owner unlocks, so a task that moves to another thread never sees the token change.
 //
-// With a session of the program, lock() may replace a lost hold. The thread that owned the lost
-// hold may still be inside a guard, or it may have been running a task that has moved on. Both make
-// the same calls. Unless the object is known to belong to a task (IsUsedByTask), a guard is
-// assumed: that thread sees no hold of another thread, and its next unlock() releases none.
+// If the mutex was made from a session, lock() may replace a lost hold. The thread that owned the
+// lost hold may still be inside a guard, or it may have been running a task that has since moved to
+// another thread. The calls do not show which is the case. Unless the object is known to belong to
+// a task (IsUsedByTask), this class assumes a guard: the old thread does not see the new hold, and
+// its next unlock() does not release it.
 //
 // Threading: any (locked).
 #ifndef LOCKD_CLIENT_API_LOCK_OWNERS_H_
@@ -45,8 +46,9 @@ class LockOwners {
   // the result is always empty.
   AcquireResult Lock(Ownership ownership, const LockRequest& request, const LockDeadline& deadline)
       ABSL_LOCKS_EXCLUDED(mutex_);
-  // Undoes one Lock. Does nothing if there is no owner. Aborts if there are several, and the
-  // calling thread is not one of them.
+  // Undoes one Lock. Does nothing if there is no owner, or if IsSurplusUnlock applies. Any other
+  // call from a thread that is not an owner unlocks for the only owner, or aborts the process if
+  // there are several.
   void Unlock() ABSL_LOCKS_EXCLUDED(mutex_);
 
   // These describe the hold that the calling thread sees.
@@ -68,10 +70,12 @@ class LockOwners {
     bool may_replace = false;
   };
 
-  // Returns the result if the calling thread is an owner and needs no new hold.
+  // Handles a Lock by a thread that is already an owner: grants a nested shared lock, or returns
+  // kDeadlock. Returns nullopt if the thread is not an owner, or may replace its lost hold.
   std::optional<AcquireResult> LockAgain(Ownership ownership) ABSL_LOCKS_EXCLUDED(mutex_);
   LostHold FindLostHold() ABSL_LOCKS_EXCLUDED(mutex_);
-  // Waits a limited time for the end of doubtful_hold_. Returns false if it remains.
+  // Waits up to 10 s until doubtful_hold_, if any, is unlocked or lost. Returns false if it is
+  // still held after that time, or when `stop` is requested.
   bool AwaitDoubtfulHold(const std::stop_token& stop) ABSL_LOCKS_EXCLUDED(mutex_);
   // Waits until the calling thread can become an owner, and then takes `hold`. Returns false if the
   // deadline passes or `hold` is lost.
@@ -79,7 +83,8 @@ class LockOwners {
              const LostHold& lost, DistributedLock* hold) ABSL_LOCKS_EXCLUDED(mutex_);
   // Moves the only owner to replaced_.
   void ReplaceOwner() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
-  // Returns whether an Unlock by a thread that is not an owner must be ignored.
+  // Returns true if the calling thread, which is not an owner, is unlocking a lost hold that has
+  // been replaced. Such an unlock is counted in replaced_, and must release nothing.
   bool IsSurplusUnlock() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   // Returns whether the object has owners, and is known to belong to one task that changes threads.
   [[nodiscard]] bool IsUsedByTask() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);

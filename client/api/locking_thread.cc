@@ -14,7 +14,9 @@
 namespace lockd::internal {
 namespace {
 
-// A program may try a mutex, unlock the conflicting one and then lock it. Only std::lock persists.
+// lock() reports a deadlock after this many consecutive retries that the thread's own mutex has
+// caused. One retry proves nothing: a program may try a mutex, unlock the one that conflicts with
+// it, and then lock the first. Only std::lock repeats that pattern endlessly.
 constexpr int kFutileRetriesMax = 5;
 
 std::errc ErrorCodeOf(AcquireStatus status) {
@@ -82,8 +84,9 @@ AcquireResult LockingThread::Lock(const void* mutex, const LockDeadline& deadlin
   return result;
 }
 
-// The range doubles with each retry, so that it adapts to the number of competing processes. The
-// pause is in real time even with a FakeCluster, where nothing else might advance the clock.
+// Sleeps for a random time. Its upper limit doubles with each retry, and so adapts to the number of
+// competing processes. The pause is in real time even with a FakeCluster, where nothing else might
+// advance the clock.
 void LockingThread::Pause(const std::stop_token& stop) const {
   using namespace std::chrono_literals;
   using std::chrono::nanoseconds;

@@ -33,7 +33,8 @@ class LockingThread {
   // Returns a pointer that expires when the thread ends.
   std::weak_ptr<const void> lifetime();
 
-  // Calls `lock`, which locks `mutex`, after a pause if one is due.
+  // Calls `lock`, which must lock `mutex`, and returns its result. If the call looks like a retry
+  // of std::lock, pauses first. Returns kDeadlock instead if the thread keeps blocking itself.
   AcquireResult Lock(const void* mutex, const LockDeadline& deadline,
                      absl::FunctionRef<AcquireResult()> lock);
   void OnUnlock() { has_unlocked_ = true; }

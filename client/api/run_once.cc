@@ -13,14 +13,16 @@ namespace {
 using std::chrono::milliseconds;
 using Job = std::function<bool(const DistributedLock& lock)>;
 
-// The job's own hold delays the name for the whole period, however the job ends.
+// Returns the options for a run without `until_done`. With `at_least`, the lock cannot be granted
+// again for the whole period, no matter how the job ends.
 AcquireOptions RunAtMostOnce(milliseconds period) {
   return {.wait = kTry, .at_least = period};
 }
 
-// With `until_done`, the job holds one permit of one, which becomes free however the job ends.
-// After a success, MarkAsDone takes a second permit with `at_least`. That permit counts as used for
-// the rest of the period, so no request for one of one can be granted.
+// With `until_done`, the job holds one permit of one, which becomes free no matter how the job
+// ends. After a success, MarkAsDone takes a second permit with `at_least`. That permit counts as
+// used for the rest of the period, so later runs, which ask for the only permit, find the semaphore
+// full.
 constexpr AcquireOptions kRunUntilDone{.wait = kTry, .permits = 1, .of = 1};
 
 bool MarkAsDone(const BlockingSession& session, const std::string& name, milliseconds rest) {

@@ -15,7 +15,8 @@
 namespace lockd::internal {
 namespace {
 
-// The other mutex may belong to a task that has moved to another thread, and will unlock it there.
+// How long lock() waits for a conflicting mutex of the calling thread before it reports a deadlock.
+// That mutex may belong to a task that has moved to another thread, and will be unlocked there.
 constexpr std::chrono::seconds kOwnMutexWait{10};
 
 AcquireStatus StatusOfFailedOpen(const absl::Status& status) {
@@ -76,7 +77,8 @@ AcquireResult SessionSource::Acquire(const LockRequest& request, const LockDeadl
 
 AcquireResult SessionSource::AcquireInAnySession(LockRequest request, const LockDeadline& deadline,
                                                  ClusterId* cluster) {
-  // A try is also repeated once, because the session may have been lost unnoticed.
+  // If the session is lost, the request is repeated in a new one until the deadline. Even a try is
+  // repeated once, because its session may have been lost before the call.
   for (bool is_retry = false;; is_retry = true) {
     const absl::StatusOr<BlockingSession> session = GetSession(deadline, *cluster);
     if (!session.ok()) {
@@ -142,7 +144,8 @@ bool SessionSource::HasLiveSession() const {
   return state == SessionState::kHealthy || state == SessionState::kJeopardy;
 }
 
-// If the cluster was never reached, the endpoints may be wrong, and lock() must not wait for ever.
+// Returns whether to repeat a failed open. A call without a limit retries only if a session has
+// been opened before: until then the endpoints may be wrong, and lock() would wait for ever.
 bool SessionSource::IsWorthRetrying(const LockDeadline& deadline) const {
   return absl::IsUnavailable(last_open_) && !deadline.is_try() &&
          (deadline.has_limit() || static_cast<bool>(session_));

@@ -25,9 +25,10 @@ class SessionSource : public std::enable_shared_from_this<SessionSource> {
     return client.mutex_sessions_;
   }
 
-  // Waits for the lock until the deadline, in as many sessions as that takes. They all belong
-  // to `cluster`. If that is zero, the first session sets it. A call without a limit returns
-  // kDeadlock if another mutex of the calling thread blocks it for 10 s.
+  // Waits for the lock until the deadline. If the session is lost and reopens() is true, the wait
+  // continues in a new session. All these sessions must belong to `*cluster`; if that id is zero,
+  // the first session sets it. A call without a limit returns kDeadlock if another mutex of the
+  // calling thread blocks it for 10 s.
   AcquireResult Acquire(const LockRequest& request, const LockDeadline& deadline,
                         ClusterId* cluster);
 
@@ -37,7 +38,8 @@ class SessionSource : public std::enable_shared_from_this<SessionSource> {
  private:
   AcquireResult AcquireInAnySession(LockRequest request, const LockDeadline& deadline,
                                     ClusterId* cluster);
-  // Returns a session that has not ended, if reopens() is true. A new one opens in `cluster`.
+  // If reopens() is false, returns the program's session, even if it has ended. Otherwise returns
+  // the live session, or opens a new one, which must be in `cluster` unless that id is zero.
   absl::StatusOr<BlockingSession> GetSession(const LockDeadline& deadline, ClusterId cluster)
       ABSL_LOCKS_EXCLUDED(mutex_);
   [[nodiscard]] bool HasLiveSession() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);

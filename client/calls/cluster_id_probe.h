@@ -1,12 +1,14 @@
-// ClusterIdProbe asks every endpoint for its cluster id before a new client sends any request.
+// ClusterIdProbe asks every endpoint for its cluster id. A client with several endpoints does this
+// before it first uses the cluster, and again after it has failed to reach it (known_cluster.h).
 //
 // A node that was first started without --peers bootstraps a cluster of its own, which grants the
 // same locks as the cluster of the other nodes. If the endpoints belong to several clusters, the
 // client's calls therefore fail.
 //
 // Silent endpoints delay the client only briefly. After the first reply, the others have
-// kStragglerTimeout left, or half the time of that reply if that is longer. The wait for the first
-// reply allows for a round trip of 500 ms, unless the client has already measured its distance.
+// kStragglerTimeout left, or half the time that the first reply took, whichever is longer. The wait
+// for the first reply is based on the client's last handshake. If there has been none, it allows
+// for a round trip of 500 ms.
 //
 // Threading: loop only.
 #ifndef LOCKD_CLIENT_CALLS_CLUSTER_ID_PROBE_H_
@@ -53,8 +55,8 @@ class ClusterIdProbe final : public std::enable_shared_from_this<ClusterIdProbe>
   ClusterIdProbe(const ClusterIdProbe&) = delete;
   ClusterIdProbe& operator=(const ClusterIdProbe&) = delete;
 
-  // Starts the probe, which keeps itself alive until it ends. It records the result in
-  // loop.cluster.
+  // Starts the probe, which keeps itself alive until it ends. Unless it finds several clusters, it
+  // records the result in loop.cluster.
   void Start(const std::vector<std::string>& endpoints, const std::string& client_name);
   [[nodiscard]] bool is_over() const { return is_over_; }
   // Calls `done` when the probe ends. Requires !is_over().

@@ -26,8 +26,8 @@ class PageTaker {
   // Records arrive in no particular order. The next page is requested when this returns, and the
   // time spent here does not count towards the timeout.
   virtual absl::Status Add(std::vector<Record> page) = 0;
-  // Must discard all records so far. Pages are specific to a node, so the list restarts when the
-  // client changes nodes.
+  // Must discard all records that Add has received. Pages are specific to a node, so the list
+  // restarts when the client changes nodes.
   virtual absl::Status StartOver() = 0;
 };
 
@@ -53,7 +53,8 @@ struct SessionPagesCall;
 }  // namespace internal
 
 // void(absl::Status). Completes with OK when `taker`, which must outlive the call, has received
-// every page. The timeout applies to each page. Otherwise it works as Client::ListLocks.
+// every page. The timeout applies to each page, unless the list has had to restart ten times. In
+// other respects, this works like Client::ListLocks.
 template <typename CompletionToken>
 auto ReadLockPages(Client& client, std::string prefix, PageTaker<LockRecord>* taker,
                    ReadOptions options, CompletionToken&& token) {

@@ -29,8 +29,8 @@ struct UnlockCall : ClusterCall {
     NodeReader& reader =
         call.NewReader(ReaderOptionsOf(call.shared(), {.timeout = options.timeout}));
     if (options.token.is_zero()) {
-      // The request is repeated if its reply is lost. The token makes it idempotent: the repetition
-      // cannot end the hold of the next holder.
+      // The unlock request is repeated if its reply is lost. If the lock has a single hold, the
+      // request names that hold's token, so that a repetition cannot end the next holder's hold.
       pb::GetLockRequest which;
       which.set_name(name);
       pb::GetLockReply lock;

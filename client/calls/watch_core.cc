@@ -131,7 +131,8 @@ asio::awaitable<absl::Status> WatchCore::Poll(milliseconds wait,
   if (std::exchange(applied_index_, applied_index) != applied_index) progress_at_ = Clock::now();
   const bool is_quiet = reply.events().empty() && !reply.is_gone();
   if (!is_quiet) co_return absl::OkStatus();
-  // Half the wait, so that every full poll without a new entry is followed by a check.
+  // The limit is half of kPollWait, so that CheckNode follows every full-length poll during which
+  // the node applied no entry.
   const bool has_stalled = Clock::now() - progress_at_ >= kPollWait / 2;
   if (is_current && has_stalled) {
     const absl::Status checked = co_await CheckNode(node);

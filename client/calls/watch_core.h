@@ -25,15 +25,15 @@ namespace lockd::internal {
 
 class WatchCore {
  public:
-  // How long a node may hold back its reply while there is no event. It is short, so that a node
-  // that is stopped or cut off from the cluster is left within 2 s.
+  // How long a node may hold back its reply while there is no event. It is short, so that the watch
+  // needs at most 2 s to leave a node that is stopped or cut off from the cluster.
   static constexpr std::chrono::milliseconds kPollWait{750};
   // How often a quiet watch compares its node with the leader.
   static constexpr std::chrono::milliseconds kConfirmInterval{10'000};
 
   WatchCore(std::shared_ptr<ClientShared> shared, WatchOptions options);
 
-  // Fails with FailedPrecondition if another call is in progress.
+  // Returns the next event, or an error that Watch::Next (watch.h) lists.
   boost::asio::awaitable<absl::StatusOr<LockEvent>> Next(
       std::chrono::milliseconds wait, std::shared_ptr<CallCancellation> cancellation);
   // Called when the last handle is destroyed. Cancels the request in flight.
@@ -49,7 +49,8 @@ class WatchCore {
   boost::asio::awaitable<absl::Status> ReadPage(std::shared_ptr<client::NodeReader> leader);
   boost::asio::awaitable<absl::Status> Poll(std::chrono::milliseconds wait,
                                             std::shared_ptr<CallCancellation> cancellation);
-  // Leaves the node if it knows no leader, because it then learns of no events.
+  // Asks the node for its status. If it knows no leader, it receives no new events, so the watch
+  // moves to another node.
   boost::asio::awaitable<absl::Status> CheckNode(std::shared_ptr<client::NodeReader> node);
   // Reads the leader's commit index, so that a quiet watch notices if its node has fallen behind.
   boost::asio::awaitable<absl::Status> Confirm(std::shared_ptr<CallCancellation> cancellation);

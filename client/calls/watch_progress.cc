@@ -62,7 +62,8 @@ void WatchProgress::OnPage(const pb::ListLocksReply& reply) {
     CollectHolds(ToRecord(lock, reply.stamp(), Age()));
   }
   cursor_ = reply.next_cursor();
-  // Pages are unordered, but observers of an election take the first hold of a lock as its leader.
+  // The holds of a single watched lock are collected until the last page and then sorted. Pages are
+  // unordered, but observers of an election take the first hold as the leader.
   if (is_paging_ && cursor_ != 0) return;
   std::stable_sort(collected_.begin(), collected_.end(),
                    [](const LockEvent& a, const LockEvent& b) { return a.token < b.token; });
@@ -159,7 +160,8 @@ bool WatchProgress::OnEvents(const pb::WatchReply& reply) {
 
 void WatchProgress::OnCommitted(uint64_t index) {
   committed_index_ = index;
-  // The position is beyond the end of this log, so it must come from another log.
+  // If the watch's position is beyond the leader's commit index, it must come from the log of
+  // another cluster.
   if (index < after_index_) StartOver();
 }
 

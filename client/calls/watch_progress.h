@@ -51,10 +51,11 @@ class WatchProgress {
 
   // ---- The events after the state
   [[nodiscard]] pb::WatchRequest EventsRequest(std::chrono::milliseconds wait) const;
-  // Returns false if the caller should try another node, which may have events that this one lacks.
+  // Queues the events of the reply. Returns false if the caller should try another node, because
+  // this node has discarded the next events or is behind the leader.
   [[nodiscard]] bool OnEvents(const pb::WatchReply& reply);
-  // Records the leader's commit index. The node must reach it by its next reply. Otherwise it may
-  // be cut off from the cluster and never see an event, so OnEvents returns false.
+  // Records the leader's commit index. If a later reply has no events and its node has not reached
+  // this index, OnEvents returns false, because that node may be cut off from the cluster.
   void OnCommitted(uint64_t index);
 
  private:

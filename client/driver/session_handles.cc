@@ -26,7 +26,8 @@ const CompletionContext& ContextOf(const SessionOwner& session) {
 
 namespace {
 
-// Returns null if the slot is not connected, so that the call cannot be cancelled.
+// Returns a Cancellation that `slot` triggers. Returns null if the slot is not connected, in which
+// case the call cannot be cancelled.
 std::shared_ptr<SessionCore::Cancellation> CancellationBy(
     asio::cancellation_slot slot, const std::shared_ptr<SessionCore>& core) {
   if (!slot.is_connected()) return nullptr;

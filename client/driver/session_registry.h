@@ -1,6 +1,6 @@
-// A session stores the handlers of its pending operations, and a handler may own the session. To
-// break that cycle, an io_context destroys these handlers when it shuts down, as it does those of
-// its own sockets and timers.
+// A session stores the handlers of its pending operations, and a handler may own the session.
+// SessionRegistry breaks that cycle: when the io_context shuts down, it makes each session destroy
+// its handlers, as Asio does for sockets and timers.
 //
 // Threading: any (locked).
 #ifndef LOCKD_CLIENT_DRIVER_SESSION_REGISTRY_H_

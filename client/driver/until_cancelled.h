@@ -27,7 +27,8 @@ Completion<Result> UntilCancelled(boost::asio::cancellation_slot slot, const cli
     }
   };
   const auto waiting = std::make_shared<Waiting>(Waiting{loop.strand, std::move(done)});
-  // The slot may belong to the handler, and may outlive the io_context.
+  // The slot gets only a weak pointer, because the handler in `waiting` may own the slot, and
+  // because the slot may outlive the io_context.
   slot.assign([weak = std::weak_ptr(waiting),
                cancelled = std::move(cancelled)](boost::asio::cancellation_type) {
     const std::shared_ptr<Waiting> still = weak.lock();

@@ -22,8 +22,8 @@ constexpr int kRounds = 2;
 
 // Each party takes one permit of a semaphore, so all have arrived when all permits are taken. A
 // party that sees this releases its permit and requests a shared lock, which waits for the
-// remaining permits. That waiter shows the other parties that the barrier was complete. Each round
-// needs a name of its own.
+// remaining permits. A party that looks later no longer sees all permits taken, but it sees that
+// waiting request, and so knows that all have arrived. Each round needs a name of its own.
 bool PassBarrier(lockd::BlockingClient& client, const lockd::BlockingSession& session,
                  const std::string& name, std::chrono::milliseconds wait) {
   lockd::AcquireResult place = session.Acquire(name, {.wait = wait, .permits = 1, .of = kParties});

@@ -1,4 +1,4 @@
-// A leader election: each candidate offers its address, and any client can read that of the leader.
+// A leader election: each candidate offers its address, and any client can look up the leader's.
 // leader.cc shows how to lead without LeaderElection, including in a coroutine.
 //
 //   election [--endpoints host:port,...] [--lock NAME]

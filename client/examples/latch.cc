@@ -23,8 +23,8 @@ int Fail(const std::string& what) {
   return 1;
 }
 
-// A finished part takes one permit. With at_least, it counts as taken for an hour despite the
-// release.
+// A finished part takes one permit. Because of `at_least`, the permit counts as taken for an hour,
+// although it is released at once.
 void CountDown(const lockd::BlockingSession& session, const std::string& latch) {
   lockd::AcquireResult done = session.Acquire(
       latch, {.wait = lockd::kTry, .permits = 1, .of = kParts, .at_least = std::chrono::hours(1)});
@@ -32,7 +32,8 @@ void CountDown(const lockd::BlockingSession& session, const std::string& latch) 
   session.Release(std::move(done.lock));
 }
 
-// Reads the latch again after each of its events, until all permits are taken.
+// Reads the latch again after each of its events, and returns true once all permits are taken.
+// Returns false if the watch fails, or has no event for `wait`.
 bool AwaitAll(lockd::BlockingClient& client, const std::string& latch,
               std::chrono::milliseconds wait) {
   const lockd::BlockingWatch watch = client.Watch({.name = latch});

@@ -1,6 +1,6 @@
-// A work queue: several workers share a list of jobs. Only one worker runs a job at a time, and if
-// it dies, another one takes the job over. Here each worker is a thread. In practice, they usually
-// run on different machines.
+// A work queue: several workers share a list of jobs. Each job has at most one worker at a time. If
+// that worker dies, another one takes the job over. Here each worker is a thread. In practice, they
+// usually run on different machines.
 //
 //   work_queue [--endpoints host:port,...] [--lock NAME] [--wait MS]
 #include <array>
@@ -55,8 +55,8 @@ void Work(lockd::BlockingClient& client, const examples::Arguments& arguments, J
   const absl::StatusOr<lockd::BlockingSession> session =
       client.OpenSession({.owner_id = "worker-" + std::to_string(worker)});
   if (!session.ok()) return;
-  // The first pass takes the jobs that are free. The second waits for the others, because their
-  // workers may die.
+  // The first pass takes the jobs that are free. The second waits for the jobs that other workers
+  // are running, because those workers may die.
   for (const std::chrono::milliseconds wait : {lockd::kTry, arguments.wait}) {
     for (size_t job = 0; job < kJobs; ++job) {
       if (table.IsDone(job)) continue;

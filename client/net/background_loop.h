@@ -32,8 +32,8 @@ class BackgroundLoop {
   // one second. Then calls `abandon` to complete the remaining operations, and waits for callbacks.
   void Stop(const std::function<void(std::function<void()> done)>& close,
             const std::function<void()>& abandon);
-  // Call this after submitting a handler. If the I/O thread has ended, it runs the handler in the
-  // calling thread. The caller must own a reference to the loop.
+  // Call this after submitting a handler to context(). If the I/O thread has ended, the pending
+  // handlers run in the calling thread. The caller must own a reference to the loop.
   void RunIfStopped() ABSL_LOCKS_EXCLUDED(poll_mutex_);
   // Aborts the process if the calling thread is the I/O thread, where `action` would deadlock.
   void CheckMayBlock(const char* action);

@@ -17,8 +17,8 @@
 
 namespace lockd::client {
 
-// Clamps a duration of the program to between zero and about 30 years, so that adding it to a time
-// cannot overflow.
+// Clamps a duration that the program has passed to between zero and about 30 years, so that adding
+// it to a time cannot overflow.
 [[nodiscard]] constexpr std::chrono::milliseconds Saturated(std::chrono::milliseconds duration) {
   return std::chrono::milliseconds(std::clamp<int64_t>(duration.count(), 0, kDurationMsMax));
 }

@@ -16,7 +16,8 @@ using RealClock = std::chrono::steady_clock;
 
 constexpr std::chrono::milliseconds kStopDelayMax{50};
 constexpr std::chrono::seconds kSettleTimeMax{3};
-// request_stop() sets the flag before it runs the callbacks, and nothing signals that moment.
+// Waiters poll a stop token at this interval. request_stop() sets the token before it runs the
+// token's callbacks, which may block, and nothing signals that moment.
 constexpr std::chrono::milliseconds kPollInterval{1};
 
 // The object that the calling thread works for, or null.
@@ -71,7 +72,8 @@ void CallbackThread::AwaitCallbacks(std::chrono::milliseconds limit, const std::
   const RealClock::time_point start = RealClock::now();
   const MutexLock lock(&mutex_);
   const uint64_t target = callbacks_posted_;
-  // A parked callback waits for simulated time, which may be the caller's to advance.
+  // Do not wait for a parked callback: it waits for simulated time, which the calling thread may
+  // have to advance.
   while (callbacks_finished_ < target && parked_.empty() && !stop.stop_requested()) {
     const RealClock::time_point until =
         (is_worker_busy_ ? std::min(start, worker_busy_since_) : start) + limit;

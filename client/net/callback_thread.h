@@ -1,7 +1,7 @@
 // CallbackThread runs the program's callbacks for a BlockingClient, so that they cannot delay the
 // I/O thread. Callbacks run in order, on a thread that starts with the first of them.
 //
-// A stop request reports a lost lock, so it must not wait for an unrelated slow callback. While
+// A stop request may report a lost lock, so it must not wait for an unrelated slow callback. While
 // stop requests are pending, a standby thread watches them, and delivers them itself if they make
 // no progress.
 //
@@ -34,7 +34,8 @@ class CallbackThread : public std::enable_shared_from_this<CallbackThread> {
   // be running.
   void AwaitStops() ABSL_LOCKS_EXCLUDED(mutex_);
   // Blocks until all earlier callbacks have returned, or until a stop is requested. Gives up when
-  // this call or the running callback has lasted for `limit`. Does nothing in a callback.
+  // this call or the running callback has lasted for `limit`, or if a callback is parked. Does
+  // nothing in a callback or in a forked child.
   void AwaitCallbacks(std::chrono::milliseconds limit, const std::stop_token& stop)
       ABSL_LOCKS_EXCLUDED(mutex_);
   // Returns whether the caller is one of this object's callbacks.
@@ -46,8 +47,8 @@ class CallbackThread : public std::enable_shared_from_this<CallbackThread> {
 
   // In a callback, blocks until `is_over` returns true. Elsewhere, does nothing.
   static void Park(const std::function<bool()>& is_over);
-  // Blocks until every callback has returned or is parked. If one takes seconds of real time, it is
-  // left running.
+  // Blocks until every callback has returned or is parked. After 3 s of real time, stops waiting
+  // for the callbacks that are still running.
   void Settle() ABSL_LOCKS_EXCLUDED(mutex_);
   // Returns a number that increases whenever a callback returns or parks.
   [[nodiscard]] uint64_t activity() ABSL_LOCKS_EXCLUDED(mutex_);

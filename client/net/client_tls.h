@@ -1,9 +1,9 @@
 // ClientTls is the TLS configuration of a client: its certificate, its CA and its access token.
 //
-// For a configured endpoint, the node's certificate must match that host. The client learns other
-// nodes from the cluster, often as IP addresses. The certificate of such a node must match either
-// the host that the cluster reported, or any configured host. The second case is safe, because a
-// server with such a certificate would also be trusted at that endpoint.
+// For a configured endpoint, the node's certificate must match that host. The cluster also reports
+// the addresses of other nodes, often as IP addresses. The certificate of such a node must match
+// either the host that the cluster reported, or any configured host. Accepting a configured host is
+// safe, because the client would trust the same certificate at that host's endpoint.
 //
 // Threading: any.
 #ifndef LOCKD_CLIENT_NET_CLIENT_TLS_H_
@@ -24,12 +24,13 @@ namespace lockd::client {
 
 class ClientTls {
  public:
-  // Returns null if the options name no TLS files. The client then uses plain TCP.
+  // Returns null if the options name no TLS files; the client then uses plain TCP. Fails if a file
+  // cannot be loaded, or if there is an access token without TLS.
   static absl::StatusOr<std::shared_ptr<const ClientTls>> Make(const ClientOptions& options);
 
   // Returns the codec for a new connection to `host`.
   [[nodiscard]] std::unique_ptr<tls::TlsCodec> Connect(const std::string& host) const;
-  // Returns the names of which the certificate of `host` must match one.
+  // Returns the acceptable names for the node at `host`. Its certificate must match one of them.
   [[nodiscard]] std::vector<std::string> NamesFor(const std::string& host) const;
   // Returns the access token, or an empty string if there is none.
   [[nodiscard]] const std::string& token() const { return token_; }

@@ -38,8 +38,9 @@ class DialQueue : public std::enable_shared_from_this<DialQueue> {
     return start;
   }
 
-  // A spare is a dial that no caller waits for, so it starts after all others. At most kSparesMax
-  // spares to one address are in progress, each until its owner drops the Start and calls Schedule.
+  // A spare is the dial of a standby connection. No caller waits for it, so it starts after all
+  // other dials. At most kSparesMax spares to one address are in progress at a time. A spare counts
+  // until its owner drops the Start and calls Schedule.
   static constexpr size_t kSparesMax = 8;
   [[nodiscard]] Start AddSpare(const std::string& address, std::function<void()> begin) {
     Start start = std::make_shared<std::function<void()>>(std::move(begin));
@@ -48,9 +49,10 @@ class DialQueue : public std::enable_shared_from_this<DialQueue> {
     return start;
   }
 
-  // Taking a standby costs this loop almost nothing, so the node's replies must limit the rate. No
-  // dial starts while kTakenMax taken standbys await a reply. Each counts until its owner drops
-  // `start` and calls Schedule.
+  // A session that takes a standby instead of dialling hardly loads this loop, so a busy loop would
+  // not slow such sessions down. The node's replies limit their rate instead: no dial starts while
+  // kTakenMax taken standbys await a reply. Each counts until its owner drops `start` and calls
+  // Schedule.
   static constexpr size_t kTakenMax = 256;
   void OnStandbyTaken(const Start& start) { taken_.emplace_back(start); }
 

@@ -46,8 +46,9 @@ Registry& TheRegistry() {
   return *registry;
 }
 
-// Runs in the child after a fork, and may make only async-signal-safe calls. The owners of the
-// descriptors will close them later, so each stays open and now refers to an unconnected socket.
+// Runs in the child after a fork, and may make only async-signal-safe calls. It replaces each of
+// the client's sockets with an unconnected one. The descriptors stay open, because their owners
+// will close them later.
 void InChild() {
   fork_count.fetch_add(1, std::memory_order_relaxed);
   Registry& registry = TheRegistry();

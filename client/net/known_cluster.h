@@ -2,9 +2,10 @@
 //
 // The first probe (calls/cluster_id_probe.h) or the first reply selects the cluster. After a call
 // has failed to reach it, the client probes again, because a restore from a backup creates a new
-// cluster id. The client moves to another cluster only if that one has replaced the old one: most
-// endpoints report the new id, and one of them used to report the old id. Endpoints that were down
-// until now prove nothing, because their cluster may run beside the old one.
+// cluster id. The client moves to the new cluster only if that has evidently replaced the old one:
+// either all endpoints report the new id, or a majority does and one of that majority used to
+// report the old id. A majority that was down until now is not enough, because its cluster may run
+// beside the old one.
 //
 // A client with one endpoint never probes. Its id stays zero, and each call uses the cluster that
 // it finds.
@@ -50,7 +51,8 @@ class KnownCluster {
   }
   void OnUnreachable() { is_in_doubt_ = true; }
 
-  // The time from the last successful dial to its hello, which is at least one round trip.
+  // Returns the time from dial to hello, as last measured by a probe or a call without a session.
+  // It is at least one round trip. Returns nullopt before the first measurement.
   [[nodiscard]] std::optional<BootClock::duration> handshake() const { return handshake_; }
   void set_handshake(BootClock::duration handshake) { handshake_ = handshake; }
 

@@ -50,12 +50,14 @@ struct Loop {
     boost::asio::post(strand, std::move(handler));
     if (background != nullptr) background->RunIfStopped();
   }
-  // Stops a token that the program may have callbacks on.
+  // Requests a stop on `source`, whose token may have callbacks of the program. A BlockingClient
+  // does this on its callback thread, so that those callbacks cannot block the I/O thread.
   void RequestStop(std::stop_source source) const {
     if (background != nullptr) return background->callbacks().RequestStop(std::move(source));
     source.request_stop();
   }
-  // The result keeps a BackgroundLoop alive, so the io_context must not store it for long.
+  // For a BlockingClient, the result shares ownership of the BackgroundLoop. A handler in that
+  // loop's own io_context must therefore not keep it for long.
   [[nodiscard]] internal::CompletionContext MakeCompletionContext() const {
     return {.io = {anchor.lock(), &strand.get_inner_executor().context()},
             .background = background};

@@ -45,7 +45,8 @@ class FakeCluster::OtherClient {
     session_.Acquire(name, {}, [&](AcquireResult acquired) { result = std::move(acquired); });
     environment_.Settle();
     // A holder may still be reconnecting to a new leader, or the name may be delayed (at_least,
-    // lock_delay). After that, an earlier waiter may get the lock, so the loop repeats.
+    // lock_delay). When the lock becomes free, an earlier waiter may get it first, so the loop
+    // repeats.
     for (int64_t pause_ms = 10; !result.has_value(); pause_ms *= 2) {
       LOCKD_CHECK(pause_ms < kTimeoutMs, "TakeLock: ", name, " has not become free within hours");
       while (!result.has_value() && EndHoldersOf(name)) environment_.Settle();

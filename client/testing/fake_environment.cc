@@ -185,7 +185,8 @@ void FakeEnvironment::OnHungUp(ConnectionId connection) {
 
 void FakeEnvironment::OnWait(const std::function<bool()>& is_over, LocalTime end) {
   if (std::this_thread::get_id() != thread_) {
-    // The test's thread advances the time. It must not wait for a callback that waits for it.
+    // Only the test's thread advances the time. A callback that waits for the time is parked, so
+    // that the test's thread does not wait for that callback in turn.
     {
       const MutexLock lock(&mutex_);
       wait_ends_.insert(end);

@@ -61,7 +61,8 @@ class FakeEnvironment final : public client::Environment,
   // Exempts the clients of this io_context from SetDelay and SetUnreachable.
   void Exempt(boost::asio::io_context& context);
   // Ends the session, and notifies its client before any other client is granted one of its locks.
-  // Returns false if the session is still alive, because its client cannot be notified now.
+  // Returns whether the session has ended. It stays alive if its client cannot be notified now,
+  // because the cluster is unreachable or the client is not connected to the leader.
   bool EndSession(SessionId session);
 
   // Calls `action` with the nodes, lets them settle, and returns its result.

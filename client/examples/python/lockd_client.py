@@ -25,7 +25,7 @@ def now() -> float:  # This clock counts while the machine sleeps, and NTP does 
 
 
 class Lost(Exception):
-    """The session has ended and its locks are lost, or the cluster has permanently rejected the request."""
+    """The session has ended, no node replied before the lease ran out, or a request was permanently rejected."""
 
 
 class Session:
@@ -54,7 +54,7 @@ class Session:
         self.call(RELEASE, pb.ReleaseRequest(name=name, token=token), pb.ReleaseReply)
 
     def call(self, opcode: int, request: Any, reply: Any) -> Any:
-        """Repeats a request, trying each node in turn, until it gets a reply. The request takes effect only once."""
+        """Tries each node in turn and returns the reply, or raises Lost. A repeated request takes effect only once."""
         if opcode != KEEP_ALIVE:
             request.mutation.sequence, request.mutation.acknowledged_through = self.sequence + 1, self.sequence
             self.sequence += 1

@@ -5,10 +5,11 @@
 //   std::unique_lock guard(resource);
 //   storage.Write(data, resource.token());
 //
-// The time from lock() to unlock() is called a section. If another client requests the lock, it is
-// released at the end of the current section, or at once if there is none. Later sections wait in
-// the cluster's queue. That release takes a round trip, so the first try_lock() of another client
-// can fail although this process is idle. Use try_lock_for() there.
+// The time from lock() to unlock() is called a section. If another client requests the lock, this
+// process releases it at the end of the current section, or at once if there is none. The next
+// section must then wait in the cluster's queue. Because the release takes a round trip, the other
+// client's first try_lock() can fail although this process is idle. Other clients should therefore
+// use try_lock_for().
 //
 // Use CachedLock if one process does most of the work on a resource. If several processes alternate
 // all the time, each section costs as much as with a Lockable.
@@ -16,8 +17,8 @@
 // All sections of one cached hold have the same fencing token, so the resource cannot tell a late
 // write of one section from the writes of the next. Wait for every write to finish before unlock().
 //
-// While the session is in jeopardy, no section begins. Sessions, loss and errors otherwise work as
-// lockable.h describes. Needs a cluster at feature level 2.
+// While the session is in jeopardy, no section begins. Apart from that, sessions, loss and errors
+// work as lockable.h describes. Needs a cluster at feature level 2.
 //
 // Threading: any. The thread that locks must also unlock, or the process aborts.
 #ifndef LOCKD_CLIENT_INCLUDE_LOCKD_CACHED_LOCK_H_

@@ -15,17 +15,19 @@
 //   absl::StatusOr<std::optional<lockd::HoldRecord>> leader = election.Leader();
 //   if (leader.ok() && leader->has_value()) Connect((*leader)->value);
 //
-// An election is a lock with this name, and the leader is its holder. `lockctl elect` and `lockctl
-// observe` take part in the same election. Candidates are elected in order of arrival.
+// An election is an ordinary lock with the election's name, and the leader is its holder. Candidates
+// are elected in order of arrival. `lockctl elect` and `lockctl observe` take part in the same
+// election.
 //
 // Run checks the lock before each step (run_while_held.h), so a paused leader starts no step after
-// its deadline. A pause within a step can only be caught by the resource, so send the fencing token
-// with every write (fence_gate.h).
+// its deadline. If the process is paused within a step, only the resource can reject its late
+// writes, so send the fencing token with every write (fence_gate.h).
 //
-// Each campaign opens a new session at the client's endpoints, so an election continues in a
+// Each campaign opens a new session at the client's endpoints, so an election can continue in a
 // cluster that was restored from a backup. To prevent that, set SessionOptions::cluster_id.
 //
-// A value needs a cluster at feature level 2 (lock_mode.h). The client must outlive the election.
+// Publishing a value needs a cluster at feature level 2 (lock_mode.h). The client must outlive the
+// election.
 //
 // Threading: any, but one Run at a time.
 #ifndef LOCKD_CLIENT_INCLUDE_LOCKD_LEADER_ELECTION_H_
@@ -58,7 +60,8 @@ struct ElectionOptions {
   SessionOptions session{};
   // The pause before the next campaign after a loss, or while the cluster is unreachable.
   std::chrono::milliseconds retry_pause{1'000};
-  // Called with the reason before that pause, for example to log it or to end the process.
+  // Called before each `retry_pause` with the reason why the campaign ended, for example to log it
+  // or to end the process.
   std::function<void(const absl::Status& why)> on_retry{};
 };
 
@@ -84,8 +87,9 @@ class LeaderElection {
 
   // Returns whether this process certainly leads at this moment. It does not use the network.
   [[nodiscard]] bool leads() const;
-  // Replaces the value for this term and later ones. Returns kNotHeld if this process does not
-  // lead; the value then applies from its next election.
+  // Replaces the published value, now and for later elections, and returns the result of SetValue.
+  // If this process does not lead, returns kNotHeld, and the value applies from its next election.
+  // If the value has more than 4,096 bytes, returns kLimit and changes nothing.
   SetValueStatus Proclaim(std::string value) { return ProclaimOrStop(std::move(value), {}); }
   SetValueStatus ProclaimOrStop(std::string value, const std::stop_token& stop);
 

@@ -124,7 +124,7 @@ struct LockRequest {
   // In any order, each name once. At most 128 names, with at most 32,768 bytes together.
   std::vector<Claim> claims;
   // Applies to the whole request. Its `mode`, `permits` and `of` are IGNORED, because each claim
-  // has its own. For() avoids this mistake.
+  // has its own. For(names, options) copies these three into every claim.
   AcquireOptions options{};
   // Visible to every client that reads the lock (GetLock), for example the address of an elected
   // leader. At most 4,096 bytes. With several names, it belongs to the last one in byte order.
@@ -139,8 +139,9 @@ struct LockRequest {
   //   - the search would examine more than 1,000 holds and requests, or the searches of one log
   //     entry more than 10,000 together.
   std::vector<HoldId> waited_for_by{};
-  // If set, a deadlock does not fail the request. The callback receives the cycle once, and the
-  // request keeps waiting. BlockingSession::Acquire runs it in the calling thread.
+  // If set together with `waited_for_by`, a deadlock does not fail the request. The callback
+  // receives the cycle once, and the request keeps waiting. BlockingSession::Acquire runs the
+  // callback in the calling thread.
   std::function<void(const std::string& cycle)> on_deadlock{};
   // As ClientOptions::trace_id, for this request only. Nodes of version 0.1.0 reject it.
   std::string trace_id{};

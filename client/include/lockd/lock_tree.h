@@ -3,8 +3,8 @@
 //   lockd::LockRequest row{.claims = lockd::WithParents({{"shop/orders/42"}})};
 //
 // This requests `shop/orders/42` as kExclusive, and `shop` and `shop/orders` as kIntentExclusive.
-// Writers of different rows do not wait for each other. A request for `shop/orders` waits for all
-// of them, and its hold covers every name below it.
+// Writers of different rows do not wait for each other. An exclusive or shared request for
+// `shop/orders` waits for all of them, and its hold covers every name below it.
 //
 // The cluster treats all names as unrelated, so every program must lock the tree through this
 // function, with the same separator. The parents count towards the limits of a request

@@ -6,9 +6,10 @@
 //
 //   lockd::MultiLock copy(client, {{"source", lockd::LockMode::kShared}, {"target"}});
 //
-// Prefer it to std::scoped_lock over several Lockables. That takes one lock after the other, and
-// releases them all and starts again if one is busy. It makes progress, but each step is a request
-// to the cluster, and it keeps no place in a queue. MultiLock sends one request for all its names.
+// Prefer MultiLock to a std::scoped_lock over several Lockables. A scoped_lock takes one lock after
+// the other, and if one is busy, it releases them all and starts again. It makes progress, but each
+// step is a request to the cluster, and each restart loses its place in the queues. MultiLock sends
+// one request for all its names.
 //
 // Sessions, loss and errors work as lockable.h describes. Needs a cluster at feature level 2.
 //
@@ -40,7 +41,7 @@ class MultiLock : public internal::TimedLockable<MultiLock> {
   MultiLock(BlockingClient& client, std::vector<Claim> claims);
   MultiLock(BlockingClient& client, std::vector<Claim> claims, SessionOptions options);
   MultiLock(BlockingSession session, std::vector<Claim> claims);
-  // The same three with a list of names of any string type, which are all locked exclusively.
+  // The same constructors for a list of names of any string type. All are locked exclusively.
   MultiLock(BlockingClient& client, internal::NameList names);
   MultiLock(BlockingClient& client, internal::NameList names, SessionOptions options);
   MultiLock(BlockingSession session, internal::NameList names);

@@ -21,8 +21,8 @@
 //
 // With `until_done`, schedule the program more often than the job, such as every 10 minutes.
 //
-// `lockctl lock NAME --try --at-least 23h -- COMMAND` does the same from a shell. Needs a cluster
-// at feature level 2 (lock_mode.h).
+// From a shell, `lockctl lock NAME --try --at-least 23h -- COMMAND` works like RunOnce without
+// `until_done`. Both need a cluster at feature level 2 (lock_mode.h).
 //
 // Threading: any. The job runs in the calling thread.
 #ifndef LOCKD_CLIENT_INCLUDE_LOCKD_RUN_ONCE_H_
@@ -49,7 +49,7 @@ enum class RunOnceStatus : uint8_t {
   // The job ran in this process:
   kDone,
   kFailed,  // the job returned false
-  kCutOff,  // the lock was lost before the job ended; with `until_done` it may run again
+  kCutOff,  // the lock was lost, or the run was not recorded; `until_done` may repeat the job
   // The job did not run in this process:
   kAlreadyDone,
   kRunsElsewhere,  // at `owner_id`
@@ -62,15 +62,15 @@ struct RunOnceResult {
   std::string message{};   // human-readable
 };
 
-// Runs the job, unless it has run in this period or is running now. Never waits for another run.
-// `period` must be between 1 ms and 31 days. A long job should return when `lock.lost()` is
-// stopped, because another run may then start.
+// Runs the job, unless it is running now or has run in this period. With `until_done`, only a
+// successful run counts. Never waits for another run. `period` must be between 1 ms and 31 days. A
+// long job should return when `lock.lost()` is stopped, because another run may then start.
 [[nodiscard]] RunOnceResult RunOnce(BlockingClient& client, const std::string& name,
                                     std::chrono::milliseconds period,
                                     const std::function<bool(const DistributedLock& lock)>& job,
                                     const RunOnceOptions& options = {});
-// If `stop` is requested before the job starts, the result is kUnavailable. A stop request does not
-// interrupt the job.
+// If `stop` is requested before the lock is granted, the job does not run, and the result is
+// kUnavailable. A later stop request does not interrupt the job.
 [[nodiscard]] RunOnceResult RunOnceOrStop(
     BlockingClient& client, const std::string& name, std::chrono::milliseconds period,
     const std::function<bool(const DistributedLock& lock)>& job, const RunOnceOptions& options,

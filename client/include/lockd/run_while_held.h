@@ -7,8 +7,9 @@
 //   });
 //
 // A paused process may resume after another client has acquired the lock, and its timers may fire
-// before it is notified of the loss. So this function checks held() right before each step. A pause
-// within a step can only be caught by the resource, so send the fencing token with every write.
+// before it is notified of the loss. So this function checks held() right before each step. If the
+// process is paused within a step, only the resource can reject its late writes, so send the
+// fencing token with every write.
 //
 // LeaderElection (leader_election.h) works in the same way. With coroutines, check `lock.held()`
 // after each wait, as examples/leader.cc does.

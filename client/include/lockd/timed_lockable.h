@@ -19,11 +19,12 @@ namespace lockd::internal {
 // Returns true while a FakeCluster exists.
 bool IsTimeSimulated();
 
-// Calls `attempt` with the time to wait, and again if it times out before `until` has come on its
-// own clock. Returns whether the lock was granted.
+// Calls `attempt` with the time that remains before `until`, and returns whether the lock was
+// granted. If the attempt times out although `Clock` has not reached `until`, it is repeated.
 template <typename Clock, typename Duration, typename Attempt>
 bool TryUntil(std::chrono::time_point<Clock, Duration> until, const Attempt& attempt) {
-  // The real clocks do not follow simulated time, and a test should not have to wait for them.
+  // With a FakeCluster, an attempt is not repeated for these clocks. They do not follow simulated
+  // time, so the test would have to wait in real time.
   constexpr bool kIsRealClock = std::is_same_v<Clock, std::chrono::steady_clock> ||
                                 std::is_same_v<Clock, std::chrono::system_clock>;
   std::chrono::milliseconds wait = lockd::TimeToWait(until);

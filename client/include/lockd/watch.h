@@ -7,13 +7,14 @@
 //   }
 //
 // The stream starts with the current state, as one event for each hold, and continues with the
-// changes. Each event arrives once, in the order of the cluster's log. If a node fails, the watch
-// resumes at another node.
+// changes. If a watched name is free, its state is one event without a token. Each change arrives
+// once, in the order of the cluster's log. If a node fails, the watch resumes at another node.
 //
-// A watch of one name lists the oldest hold first; a watch of a prefix has no order. A large state
-// is read in several steps, so the first changes may already be part of it: a grant may repeat a
-// hold, and a release may name a hold that was not listed. If the leader runs version 0.2.0, the
-// state has at most 100 holds of a name, and for a prefix only the oldest hold of each lock.
+// In the state, a watch of one name lists the oldest hold first; a watch of a prefix has no order.
+// A large state is read in several steps, so the first changes may already be part of it: a grant
+// may repeat a hold, and a release may name a hold that was not listed. If the leader runs version
+// 0.2.0, the state has at most 100 holds of a name, and for a prefix only the oldest hold of each
+// lock.
 //
 // The nodes keep about the last 100,000 events. If a watch falls further behind, or `after_index`
 // is older than that, the stream starts again with the current state.
@@ -74,9 +75,11 @@ class Watch {
   // Internal: used by Client::Watch.
   explicit Watch(std::shared_ptr<internal::WatchOwner> owner) : owner_(std::move(owner)) {}
 
-  // void(absl::StatusOr<LockEvent>). The errors are DeadlineExceeded if there is no event within
-  // `wait`, Unavailable if no node replies or none leads, and Cancelled if the call is cancelled or
-  // the watch is destroyed. No event is lost by an error: the next call resumes the stream.
+  // void(absl::StatusOr<LockEvent>). Completes with the next event. The errors include
+  // DeadlineExceeded if there is no event within `wait`, Unavailable if no node replies or none
+  // leads, Cancelled if the call is cancelled or the watch is destroyed, FailedPrecondition if
+  // another Next is in progress, and InvalidArgument if both `name` and `prefix` are set. No event
+  // is lost by an error: the next call resumes the stream.
   template <typename CompletionToken>
   auto Next(std::chrono::milliseconds wait, CompletionToken&& token) const {
     return boost::asio::async_initiate<CompletionToken, void(absl::StatusOr<LockEvent>)>(

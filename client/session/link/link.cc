@@ -13,7 +13,8 @@ namespace lockd::client {
 namespace {
 
 constexpr int kGiveUpsMax = 6;  // enough doublings for every timeout to reach its maximum
-// A longer time comes from a slow node or a paused process, and not from the network.
+// Measured round trips are capped at this value. A longer time comes from a slow node or a paused
+// process, and not from the network.
 constexpr int64_t kRoundTripNsMax = 600 * kNanosPerMilli;
 constexpr int64_t kMembersAgeNs = 60'000 * kNanosPerMilli;
 
@@ -88,8 +89,9 @@ LocalTime Link::NextWakeup(const Stake& stake) const {
   LOCKD_UNREACHABLE("link state");
 }
 
-// Pings write nothing to the log. They keep the disconnect grace from running out. While the
-// session holds or waits for a lock, they also detect the failure of an idle node.
+// Returns when the next ping is due, or kNeverLocal. Pings write nothing to the log. They keep the
+// disconnect grace from running out. While the session holds or waits for a lock, they also detect
+// the failure of an idle node.
 LocalTime Link::PingAt(const Stake& stake) const {
   LocalTime at = kNeverLocal;
   if (timeouts_.grace_ping_ns > 0) at = pinged_at_ + timeouts_.grace_ping_ns;
@@ -102,8 +104,8 @@ LocalTime Link::PingAt(const Stake& stake) const {
   return at;
 }
 
-// Returns since when the node has sent nothing although a reply is outstanding, or kNeverLocal if
-// none is.
+// Returns the time since which the node has owed a reply and has sent nothing. Returns kNeverLocal
+// if no reply is outstanding.
 LocalTime Link::WaitingSince(const Stake& stake) const {
   LocalTime since = stake.unanswered_since;
   if (!controls_.empty()) since = std::min(since, controls_.front().sent_at);
@@ -156,14 +158,16 @@ void Link::BeginDial(LocalTime now, LinkId link, absl::string_view leader) {
   step_began_at_ = now;
 }
 
-// The duration of the last step counts too, because a new session has no measurement yet.
+// A new session has not measured a round trip yet, so the duration of the step that has just ended
+// serves as the estimate if it is longer.
 void Link::BeginNextStep(LocalTime now, int round_trips) {
   const int64_t step_ns = std::min(now - std::exchange(step_began_at_, now), kRoundTripNsMax);
   if (connect_deadline_ == kNeverLocal) return;
   connect_deadline_ += round_trips * std::max(step_ns, context_.round_trip_ns);
 }
 
-// The minimum leaves out the time that the node needs to commit a request.
+// The estimate is the fastest exchange on this connection, because slower ones include the time
+// that the node needs to commit a request.
 void Link::MeasureRoundTrip(LocalTime now, LocalTime sent_at) {
   fastest_step_ns_ = std::min({fastest_step_ns_, now - sent_at, kRoundTripNsMax});
   context_.round_trip_ns = fastest_step_ns_;

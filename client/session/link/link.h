@@ -8,9 +8,9 @@
 //        └─────────────┴────────────┴─────────────────┴───────────────────┘
 //          closed, refused, silent, or "go to the leader" (then without back-off)
 //
-// Its only knowledge of the operations is their Stake (context.h). SessionFsm passes it every frame
-// that does not belong to an operation. If a frame handler returns false, no correct leader would
-// have sent the frame, and SessionFsm calls Retry.
+// Link knows the session's operations only through their summary, Stake (context.h). SessionFsm
+// passes Link every frame that does not belong to an operation. If a frame handler returns false,
+// no correct leader would have sent the frame, and SessionFsm calls Retry.
 //
 // Threading: pure value.
 #ifndef LOCKD_CLIENT_SESSION_LINK_LINK_H_
@@ -63,6 +63,7 @@ class Link {
   void OnDisconnected(LocalTime now, LinkId link, absl::string_view why);
   void OnBytes(LinkId link, absl::string_view bytes);
   // Extracts the next complete frame. Returns false if there is none, or the connection is closed.
+  // If the data is corrupt, calls Retry and returns false.
   bool NextFrame(LocalTime now, FrameView* frame);
 
   // -- frames --
@@ -73,12 +74,13 @@ class Link {
   bool OnReply(LocalTime now, const FrameView& frame, pb::AttachSessionReply* update);
   // Handles NOT_LEADER or UNAVAILABLE in the reply to any request.
   void OnLeaderError(LocalTime now, const pb::Error& error);
-  // Handles STALE_EPOCH: the session has since been attached on another connection. Returns true,
-  // and ends the session here, if another client did that. Returns false if the cause may be a
-  // delayed attach of this client.
+  // Handles STALE_EPOCH: the session has since been attached on another connection. If only another
+  // client can have attached it, ends the session on this client and returns true. Returns false if
+  // the cause may be a delayed attach of this client.
   bool OnStaleEpoch();
 
-  // Records the step that the node has not completed as the error of its address.
+  // Records a timeout as the error of the current address. The message names the step that the node
+  // has not completed: connecting, the hello, or a request.
   void NoteSilence();
 
   // -- leaving this node --

@@ -137,9 +137,9 @@ bool Link::OnAttachReply(LocalTime now, const Control& control,
   context_.lease.CreditRenewal(control.sent_at, ClusterTime(reply.stamp().cluster_time_ms()));
   context_.lease.CreditPing(control.sent_at);
   OnAttached(now, control.sent_at, ConnectionEpoch(reply.epoch()));
-  // A membership change may have caused the reconnect. After a standby, the request waits for the
-  // next keep-alive, because this node is one of the endpoints, and is busy with reconnecting
-  // clients.
+  // A membership change may have caused the reconnect. The link therefore asks for the member list.
+  // If it has taken a standby, it asks only with the next keep-alive: this node is a configured
+  // endpoint, and is busy with reconnecting clients.
   if (was_standby_) {
     ask_for_members_at_ = now;
   } else {
@@ -162,7 +162,7 @@ void Link::OnAttached(LocalTime now, LocalTime sent_at, ConnectionEpoch epoch) {
 bool Link::OnMembers(const FrameView& frame) {
   if (members_request_id_ == 0 || frame.header.request_id != members_request_id_) return false;
   members_request_id_ = 0;
-  // A node that reports no feature level predates them, and is at level 1.
+  // A node that reports no feature level is older than feature levels, and counts as level 1.
   context_.feature_level = std::max<uint64_t>(context_.feature_level, 1);
   if ((frame.header.flags & kFlagError) != 0) return true;
   pb::StatusReply status;

@@ -1,17 +1,20 @@
 // SessionTimeouts derives from a session's configuration how long it waits for a node.
 //
-// The session is lost one *window* after the last reply. The window is the TTL, or the disconnect
-// grace if that is shorter. lockctl stops its command after half of the window, so by then the
-// client must have detected a dead leader, found its successor, and attached the session there:
+// If the cluster stops replying, the session is lost at most one *window* after the last reply. The
+// window is the TTL, or the disconnect grace if that is shorter. lockctl stops its command after
+// half of the window, so by then the client must have detected a dead leader, found its successor,
+// and attached the session there:
 //
 //   last reply    ping          disconnect    dial, perhaps the dead node again   attached   half
 //       ├── 1/10 ────┼────── 1/6 ──────┼──────────────── 1/10 ───────────────────────┼────────┤
 //
 // The first two steps take at most 500 ms each, even in a long window, because the session's
-// requests are stalled meanwhile. That is long enough for the other nodes to elect a leader.
+// requests are stalled meanwhile. The two steps together leave the other nodes enough time to elect
+// a leader.
 //
-// The timeouts double each time that a node is silent, because it may only be slow. Clients that
-// repeatedly reconnect to an overloaded leader, all at once, would keep it overloaded.
+// The silence and connect timeouts double each time that one expires, because the node may only be
+// slow. Clients that repeatedly reconnect to an overloaded leader, all at once, would keep it
+// overloaded.
 //
 // These times exclude the network. Link adds the round trips that it has measured.
 //
@@ -49,9 +52,10 @@ struct SessionTimeouts {
 
   // How long to wait for a standby's node to announce that it leads, before dialling instead.
   int64_t standby_notice_ns;
-  // How long that node has to attach the session. It serves all clients at once, and leaving it
-  // would cost a handshake. For the same time after the attach, it is neither pinged for being idle
-  // nor left for being silent.
+  // The minimum time that the node of a taken standby gets to attach the session. That node serves
+  // all reconnecting clients at once, and leaving it would cost a new handshake. For the same time
+  // after the attach, the link neither pings the node for being idle nor leaves it for being
+  // silent.
   int64_t standby_busy_ns;
 };
 

@@ -28,7 +28,8 @@ void StandbyPlan::OnAttached(Attachment attachment) {
 void StandbyPlan::OnDetached(LocalTime now) {
   is_attached_ = false;
   wait_until_ = now + notice_ns_;
-  // That node is probably down, and reconnecting sessions should not compete with dials to it.
+  // Postpone the standby to the node that the session has just left. That node is probably down,
+  // and dials to it would compete with the sessions that are reconnecting.
   for (Place& place : places_) {
     if (place.state == State::kAbsent && IsAtOwnNode(place)) Vacate(now, place, kPauseMs);
   }

@@ -52,10 +52,12 @@ class StandbyPlan {
   void OnAttached(Attachment attachment);
   void OnDetached(LocalTime now);
   [[nodiscard]] bool is_attached() const { return is_attached_; }
-  // Vacates and returns the place to use. It prefers `leader`, the address at which another session
-  // has just attached, and then the node that most recently announced that it leads.
+  // Selects a parked connection for the session, vacates its place and returns the index. The first
+  // choice is `leader`, the address at which another session has just attached. The second is the
+  // node that most recently announced that it leads. Returns nullopt if neither is parked.
   [[nodiscard]] std::optional<size_t> Take(LocalTime now, absl::string_view leader);
-  // Returns true if no parked node leads yet, but one of them may be about to be elected.
+  // Returns true if the session should wait for a standby instead of dialling: it was detached less
+  // than standby_notice_ns ago, and it has parked connections, but none to a leader yet.
   [[nodiscard]] bool IsWorthWaiting(LocalTime now) const;
 
   // -- the connections --

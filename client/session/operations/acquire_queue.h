@@ -1,5 +1,6 @@
 // AcquireQueue: the acquires and conversions that have not been sent yet, in the order of their
-// calls. They wait here while the session has no leader or the request window is full.
+// calls. They wait here while the session is not attached, the request window is full or the node
+// applies backpressure, and while the first one needs to know the feature level.
 //
 // Threading: pure value.
 #ifndef LOCKD_CLIENT_SESSION_OPERATIONS_ACQUIRE_QUEUE_H_
@@ -23,7 +24,8 @@ class AcquireQueue {
   AcquireQueue(const SessionContext& context, OperationTable& table)
       : context_(context), table_(table) {}
 
-  // Appends an acquire or a conversion, and starts the timer for its wait.
+  // Appends an acquire or a conversion, and starts its timer. A try gets the operation timeout, and
+  // a limited wait gets that wait plus time for the reply. An unlimited wait has no timer.
   void Push(LocalTime now, Operation& operation);
   // Removes an acquire or a conversion from the table, and from the queue if it is still unsent.
   void Remove(Operation& operation);

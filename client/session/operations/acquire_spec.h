@@ -15,8 +15,8 @@
 
 namespace lockd::client {
 
-// The first feature level that supports more than plain acquires. Below it, servers reject other
-// acquires, and close the connection if they receive a change of a value.
+// The first feature level that supports more than plain acquires (see is_plain). Below it, servers
+// reject all other acquires, and close the connection if they receive a SetValue request.
 inline constexpr uint64_t kModesFeatureLevel = 2;
 
 struct AcquireSpec {
@@ -28,7 +28,8 @@ struct AcquireSpec {
   bool may_deadlock = false;            // on a deadlock, report the cycle and keep waiting
   std::string trace_id{};
 
-  // Returns true if every released server version supports this request.
+  // Returns true for an exclusive lock on one name that uses no feature of level 2. Every server
+  // version supports such a request.
   [[nodiscard]] bool is_plain() const;
   [[nodiscard]] LockMode last_mode() const {
     return also.empty() ? options.mode : also.back().mode;

@@ -124,7 +124,8 @@ void Acquires::SendQueued(LocalTime now) {
 }
 
 // A deadlock warning is optional, and a server below feature level 2 would refuse the whole request
-// because of it. Such a request waits until the level is known, and drops the option if necessary.
+// because of it. Returns true if `spec` asks for the warning and must wait until the level is
+// known. If the level is below 2, removes the warning from `spec`.
 bool Acquires::WaitsForFeatureLevel(AcquireSpec& spec) const {
   if (!spec.may_deadlock || context_.feature_level >= kModesFeatureLevel) return false;
   if (context_.feature_level == 0) return true;
@@ -202,7 +203,8 @@ void Acquires::OnFinalResult(LocalTime now, Operation& operation, const Result& 
       Fail(operation, AcquireStatus::kTimedOut, "");
       return;
     case pb::ACQUIRE_RESULT_CANCELLED:
-      // If this client had cancelled the request, the caller does not see this message.
+      // The message blames an operator. If this client cancelled the request itself, the caller
+      // gets the status of that cancellation instead.
       Fail(operation, AcquireStatus::kCancelled, kUnlockedByOperator);
       return;
     case pb::ACQUIRE_RESULT_LIMIT:
@@ -321,8 +323,8 @@ void Acquires::OnRejected(Request& request, const pb::Error& error) {
        absl::StrCat(error.message(), is_too_new ? kTooNew : ""));
 }
 
-// Called when the final outcome arrives by another way than the reply to the acquire request. That
-// request no longer needs a reply, and the server may forget the outcome.
+// Called when the final outcome arrives in another frame than the reply to the acquire request.
+// That request then no longer needs a reply, and the server may forget the outcome.
 void Acquires::Settle(const Operation& operation) {
   Acknowledge(operation.acquire_id);
   Request* const request = window_.Find(operation.acquire_id);

@@ -5,8 +5,8 @@
 // caller gets its result at once, the request is cancelled at the server, and a grant that arrives
 // anyway is released.
 //
-// Functions that take an `operation` require the state Acquiring or Converting. Functions that
-// return bool return false if the server has violated the protocol.
+// Functions that take an `operation` require the state Acquiring or Converting. The frame handlers
+// that return bool return false if the server has violated the protocol.
 //
 // Threading: pure value.
 #ifndef LOCKD_CLIENT_SESSION_OPERATIONS_ACQUIRES_H_
@@ -56,7 +56,9 @@ class Acquires {
   // Sends queued requests in the order of their calls, as far as the sender allows.
   void SendQueued(LocalTime now);
 
-  // Gives up with this status, unless the operation is already abandoned.
+  // Completes an acquire with `status`, and cancels its request if that has been sent. A conversion
+  // that has been sent completes later (Conversions::Cancel). Does nothing if the operation is
+  // already abandoned.
   void Abandon(Operation& operation, AcquireStatus status, absl::string_view message);
   void OnTimeout(Operation& operation);
   // Reports kSessionLost to the caller and removes the operation.

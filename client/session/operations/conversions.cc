@@ -118,7 +118,8 @@ void Conversions::OnHoldEnded(const Holding& hold) {
     Finish(*conversion, ConvertStatus::kNoHold);
     return;
   }
-  // The server's outcome now matters only to the release, which needs the right acquire id.
+  // The caller gets its result now. The operation remains until the server's outcome arrives,
+  // because the release of the hold must know whether its acquire id has changed.
   context_.actions.conversions.push_back(
       {.conversion = conversion->id, .status = ConvertStatus::kNoHold, .message = {}});
   Cancel(*conversion, ConvertStatus::kCancelled);

@@ -51,13 +51,15 @@ class Conversions {
   void Finish(Operation& conversion, ConvertStatus status, absl::string_view message = "",
               int64_t retry_after_ms = 0);
   // Cancels a conversion that has been sent. The caller must learn which mode it holds, so the
-  // conversion completes only with the server's outcome: with `status` if the cancel succeeded.
+  // conversion completes only when the server's outcome arrives. If the cancel has succeeded, the
+  // result is `status`.
   void Cancel(Operation& conversion, ConvertStatus status);
 
-  // Completes the conversion of a hold that has ended on the client, if there is one.
+  // Call this when a hold ends on the client. If it is being converted, the conversion completes
+  // with kNoHold.
   void OnHoldEnded(const Holding& hold);
   // Call this when the server has not found the hold under `*target`. If the hold may have another
-  // acquire id by now, stores that id and returns true: the request must be repeated.
+  // acquire id by now, stores that id in `*target` and returns true: the request must be repeated.
   [[nodiscard]] bool Retarget(Operation& hold, Sequence* target) const;
 
  private:

@@ -17,7 +17,8 @@
 namespace lockd::client {
 namespace {
 
-// The send time for the holds of a ticket: earlier than anything that this process has sent.
+// Stands in for the unknown time at which another process requested the holds of a ticket. It is
+// earlier than any request of this process.
 constexpr LocalTime kLongAgo{INT64_MIN / 2};
 
 // A correct server sends no time outside this range. Clamping prevents overflows.
@@ -206,7 +207,8 @@ bool Holds::WriteTo(pb::SessionTicket* ticket) const {
       if (!hold->conversion.is_zero()) return false;
       WriteHold(operation, *hold, ticket->add_holds());
     } else if (const auto* const release = operation.as<Releasing>()) {
-      // The reconcile of the next process releases unlisted holds as unused.
+      // An unused release needs no entry: the reconcile of the next process releases every hold
+      // that the ticket does not list as unused.
       if (release->is_unused) continue;
       if (!release->hold.conversion.is_zero()) return false;
       ticket->add_released_acquire_ids(operation.acquire_id.value());

@@ -234,7 +234,7 @@ bool Operations::OnError(LocalTime now, Request& request, const pb::Error& error
       [[fallthrough]];
     case pb::ERROR_CODE_BAD_SEQUENCE:
       // The effect of the request can no longer be determined. The client stops renewing the
-      // session, so its TTL frees whatever the request has left behind.
+      // session, so the session expires, which frees any lock that the request has left behind.
       context_.Lose(absl::StrCat("the cluster refused a request: ", error.message()));
       return true;
     default:

@@ -82,15 +82,15 @@ class Operations {
   void OnTime(LocalTime now);
   // Ends all operations, because the session is over or closing.
   void EndAll();
-  // Completes all operations for their callers, but keeps acquires with `at_least` that may have
-  // been granted. Closing a session releases its holds as used, so such a grant would delay its
-  // names although no work was done. It is released as unused first. Unused releases that are in
-  // progress continue for the same reason.
+  // Called when the session starts to close. Completes all operations for their callers, but keeps
+  // tracking acquires with `at_least` that may have been granted, so that such a grant can be
+  // released as unused. The close itself would release it as used, which would delay its names
+  // although no work was done. Unused releases with `at_least` continue for the same reason.
   void EndAllButGrantsOnTheWay();
 
   // -- Sending --
-  // The session is attached to a node that accepts this many requests at a time. Requests that were
-  // in flight on the last link are sent again.
+  // Called when the session has attached to a node, which accepts `in_flight_max` requests at a
+  // time. Requests that were in flight on the previous connection will be sent again.
   void OnNewLink(size_t in_flight_max);
   // Sends what the limits allow: first the resends, then releases, cancels and value changes, then
   // acquires. Call it only while the session is attached.

@@ -1,6 +1,6 @@
 // Reconciler: after each attach, lists for the server every acquire id that the session still waits
-// for, holds or is releasing. The server drops all others. The client does not lose track of
-// acquires by design, so this is a safety net: a bug in the client cannot leak a lock.
+// for, holds or is releasing. The server drops all others. A correct client never loses track of an
+// acquire, so this is only a safety net: a lock that a bug has leaked is freed at the next attach.
 //
 // Threading: pure value.
 #ifndef LOCKD_CLIENT_SESSION_OPERATIONS_RECONCILER_H_
@@ -26,8 +26,9 @@ class Reconciler {
     std::vector<Sequence> live{};
   };
 
-  // Adds the requests to the window, unless those of an earlier attach are still unanswered. These
-  // can be resent as they are, because the live ids in their ranges have only become fewer.
+  // Adds the reconcile requests to the window. Does nothing if those of an earlier attach are still
+  // unanswered: the earlier requests can be resent unchanged, because the live ids in their ranges
+  // have only become fewer.
   void Prepare(const OperationTable& table, RequestWindow& window);
   // The batches of the last Prepare(), until all of them are answered.
   [[nodiscard]] const std::vector<Batch>& batches() const { return batches_; }

@@ -11,7 +11,8 @@
 namespace lockd::client {
 namespace {
 
-// Acquires leave this much of the window to urgent requests, and these leave some to reconciles.
+// The room in the window that acquires leave for urgent requests, and that urgent requests leave
+// for reconciles.
 constexpr uint64_t kRoomKeptByAcquires = 64;
 constexpr uint64_t kRoomKeptByUrgent = 16;
 
@@ -83,7 +84,7 @@ void RequestSender::Resend(LocalTime now) {
 
 // A cancel can outlive its acquire: the acquire ends in another way, and the link breaks before the
 // cancel is answered. It then makes no difference whether the cancel was executed. While the
-// session closes, the same holds for every request whose operation has ended.
+// session closes, any other request whose operation has ended is obsolete too, except a reconcile.
 bool RequestSender::IsObsolete(const Request& request) const {
   const bool may_outlive = request.kind == RequestKind::kCancel || context_.life != Life::kLive;
   return may_outlive && request.kind != RequestKind::kReconcile &&

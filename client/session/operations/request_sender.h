@@ -2,7 +2,8 @@
 // operation. It enforces the node's limit on requests in flight and its backpressure.
 //
 // Releases, cancels and changes of a value are *urgent*. They have a queue of their own, and
-// acquires leave room for them in the window, so that an acquire never blocks what frees a lock.
+// acquires leave room for them in the window, so that acquires never hold back a request that frees
+// a lock.
 //
 // Threading: pure value.
 #ifndef LOCKD_CLIENT_SESSION_OPERATIONS_REQUEST_SENDER_H_
@@ -50,7 +51,8 @@ class RequestSender {
   // Sends a request of the window now, regardless of the limits.
   void Send(LocalTime now, Request& request);
 
-  // When the earliest pause ends that has held back a request in this round.
+  // Returns the end of the earliest pause that has held back a request since the last Resend(), or
+  // kNeverLocal if there is none.
   [[nodiscard]] LocalTime resume_at() const { return resume_at_; }
 
   void Clear();

@@ -40,7 +40,8 @@ class ValueChanges {
 
   // Returns true if some change waits for the feature level.
   [[nodiscard]] bool has_deferred() const { return !deferred_.empty(); }
-  // If the feature level is known by now, queues or fails the changes that have waited for it.
+  // Once the feature level is known, queues the changes that have waited for it. Below level 2,
+  // they fail with kUnavailable instead.
   void ResolveDeferred();
   // Forgets the deferred changes after all changes have been removed.
   void Clear() { deferred_.clear(); }

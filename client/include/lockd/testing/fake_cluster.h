@@ -66,14 +66,15 @@ class FakeCluster {
 
   // -- locks --
   // TakeLock makes another client hold the lock until GiveBack. It ends the sessions of the current
-  // holders, whose clients have seen the loss when it returns. If the cluster is unreachable, they
-  // cannot be notified, so it advances the time until their sessions have expired.
+  // holders, and returns when their clients have seen the loss. If the cluster is unreachable,
+  // those clients cannot be notified, so TakeLock advances the time until their sessions have
+  // expired. It also advances the time through any `at_least` or `lock_delay` of the lock.
   void TakeLock(const std::string& name);
   void GiveBack(const std::string& name);
   // Makes another client try to acquire the lock. The holder keeps the lock, and is notified if it
-  // has set AcquireOptions::wants_notice.
+  // has set AcquireOptions::wants_notice. If the lock is free, it stays free.
   void WantLock(const std::string& name);
-  // Ends the session and its locks. As with TakeLock, its client has seen the loss on return.
+  // Ends the session and its locks. Like TakeLock, it returns when the client has seen the loss.
   void EndSession(SessionId session);
 
   // -- the network --
