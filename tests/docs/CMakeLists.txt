@@ -1,1 +1,2 @@
 lockd_python_test(manual e2e-extra)
+lockd_python_test(reference e2e-extra)
