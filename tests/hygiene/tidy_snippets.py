@@ -93,6 +93,16 @@ SNIPPETS = {
         ("bad", {"client/a.cc": "// See client/b.h.\n", "server/b.h": ""}),
         ("bad", {"README.md": "#include <lockd/gone.h>\n"}),
     ],
+    "markdown_links": [
+        ("good", {"a/a.md": "[b](../b.md#the---try-flag-c)\n", "b.md": "## The `--try` flag (C++)\n"}),
+        ("good", {"a.md": "# A\n## A\n[first](#a), [second](#a-1), [web](https://example.org/b.md#c)\n"}),
+        ("good", {"a.md": "`f[0](x)`\n```\n[&](x) {}\n```\n"}),
+        ("bad", {"a.md": "[b](gone.svg)\n"}),
+        ("bad", {"a/a.md": "[b](b.md)\n", "b.md": ""}),
+        ("bad", {"a.md": "[b](b.md#gone)\n", "b.md": "# Here\n"}),
+        ("bad", {"a.md": "# A\n[second](#a-1)\n"}),
+        ("bad", {"a.md": "[comment](#b)\n```sh\n# b\n```\n"}),
+    ],
     "comment_width": [
         ("good", {"client/a.cc": "// " + 97 * "a" + "\n"}),
         ("bad", {"client/a.cc": "// " + 98 * "a" + "\n"}),

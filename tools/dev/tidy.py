@@ -287,6 +287,47 @@ def named_files(tree: Tree) -> Findings:
                     yield file.path, number, f"there is no file {name}"
 
 
+def prose_lines(file: SourceFile) -> Iterator[tuple[int, str]]:
+    """Yields the numbered lines of a Markdown file that are outside its code blocks."""
+    is_code = False
+    for number, line in enumerate(file.lines, 1):
+        if line.lstrip().startswith("```"):
+            is_code = not is_code
+        elif not is_code:
+            yield number, line
+
+
+def anchors_of(file: SourceFile) -> set[str]:
+    """Returns the anchors that GitHub gives to the headings of a Markdown file."""
+    anchors: set[str] = set()
+    for _, line in prose_lines(file):
+        if heading := re.match(r"#+ (.*)", line):
+            text = re.sub(r"\]\([^)]*\)", "", heading[1])
+            anchor = first = re.sub(r"[^\w -]", "", text.strip().lower()).replace(" ", "-")
+            repeats = 0
+            while anchor in anchors:
+                repeats += 1
+                anchor = f"{first}-{repeats}"
+            anchors.add(anchor)
+    return anchors
+
+
+@rule
+def markdown_links(tree: Tree) -> Findings:
+    """A relative link in a document leads to a file or folder, and its #anchor to a heading."""
+    anchors = {path: anchors_of(file) for path, file in tree.files.items() if path.endswith(".md")}
+    for path in anchors:
+        for number, line in prose_lines(tree.files[path]):
+            for link in re.findall(r"\]\((?!\w+:)([^)\s]+)\)", re.sub("`[^`]*`", "", line)):
+                name, _, anchor = link.partition("#")
+                target = os.path.normpath(os.path.join(os.path.dirname(path), name)) if name else path
+                # The tree has neither folders nor files such as pictures.
+                if target not in tree.files and not (ROOT / target).exists():
+                    yield path, number, f"the link {link} leads to no file"
+                elif anchor and target in anchors and anchor not in anchors[target]:
+                    yield path, number, f"{target} has no heading for #{anchor}"
+
+
 @rule
 def comment_width(tree: Tree) -> Findings:
     """Comments have at most 100 columns, as code has: the formatter leaves them alone."""
