@@ -64,7 +64,8 @@ void DeclareIdentity(Knobs& knobs, Config& config, Typed& typed) {
 
   knobs.Group("Cluster membership (needed only for a node's first start)");
   knobs.Text("peers", "ID=HOST:PORT,...", &typed.peers,
-             "Peer addresses of all initial members, including this node; omit for a single node");
+             "Peer addresses of the initial members (at most 9), including this node; omit for a "
+             "single node");
   knobs.Address("join", &typed.join,
                 "Peer address of a member of the cluster to join, from lockctl member add");
   knobs.Flag("rejoin", &typed.rejoin,
@@ -341,7 +342,7 @@ absl::StatusOr<std::vector<state::Member>> ParsePeers(absl::string_view text) {
   }
   if (peers.size() > kPeersMax) {
     return absl::InvalidArgumentError(
-        absl::StrCat(peers.size(), " nodes; a cluster has 1 to ", kPeersMax));
+        absl::StrCat(peers.size(), " nodes; a new cluster has 1 to ", kPeersMax));
   }
   return peers;
 }

@@ -52,6 +52,12 @@ class LockFlagsTest(LockctlTest):
         down = self.start("lock", "a", "-nqE0", "--timeout=100ms", "-c", "true", LOCKD_ENDPOINTS=free_address(self))
         self.assertIn("cannot lock a", down.exits(123).err)
 
+    def test_a_script_with_windows_line_endings_gets_a_hint(self) -> None:
+        script = self.cluster.folder / "crlf.sh"
+        script.write_bytes(b"#!/bin/sh\r\ntrue\r\n")
+        script.chmod(0o755)
+        self.assertIn("Windows line endings", self.start("lock", "a", "--", str(script)).exits(127).err)
+
     def test_until_done_repeats_a_job_until_it_succeeds(self) -> None:
         job = ("lock", "job", "--try", *ONCE)
         self.start(*job, "--", "false").exits(1)

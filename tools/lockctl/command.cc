@@ -19,7 +19,7 @@ void AddCommonFlags(CLI::App& app, Arguments* arguments, const std::string& json
   cli::AddClientFlags(app, &arguments->client);
   app.add_flag("--json", arguments->json, json_help);
   cli::AddDuration(app, "--timeout", &arguments->read.timeout, {1, kDayMs},
-                   "how long to wait for a reply from the cluster; default 5s")
+                   "how long to wait for a reply from the cluster (not for a lock); default 5s")
       ->each([arguments](const std::string&) { arguments->has_timeout = true; })
       ->group(cli::kConnectionGroup);
 }

@@ -227,7 +227,8 @@ ParsedCommandLine ParseCommandLine(int argc, const char* const* argv) {
       return cli::Mistake(app, "-c takes one argument: put the whole command in quotes");
     }
   }
-  if (ending.has_value() && !runs_program && separator != end && app.remaining_size(true) > 0) {
+  if (ending.has_value() && !runs_program && separator != end && word < separator &&
+      app.remaining_size(true) > 0) {
     return cli::Mistake(app, "only lock and elect take a command after --");
   }
   if (ending.has_value()) return *std::move(ending);

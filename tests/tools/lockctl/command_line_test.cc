@@ -352,6 +352,7 @@ TEST_F(LockctlCommandLine, MistakesAreExplainedInOneLine) {
       {{"get", R"(a\b)"}, {"NAME"}},
       {{"get", ""}, {"NAME", "1..1024"}},
       {{"get", "a", "--", "b"}, {"only lock and elect take a command"}},
+      {{"lok", "a", "--", "true"}, {"lok", "did you mean lock"}},
       {{"lock", "--", "true"}, {"NAME"}},
       {{"lock", "a"}, {"no command", "--"}},
       {{"lock", "a", "--"}, {"no command"}},

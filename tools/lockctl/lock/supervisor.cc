@@ -1,5 +1,7 @@
 #include "tools/lockctl/lock/supervisor.h"
 
+#include <unistd.h>
+
 #include <algorithm>
 #include <cerrno>
 #include <chrono>
@@ -214,8 +216,15 @@ void Supervisor::ReportEnd(const Child::End& end) const {
                            " was about to be lost: ", DescribeLoss())
             : absl::StrCat("lost ", subject, " before the command had ended: ", DescribeLoss()));
   } else if (end.exec_error != 0) {
-    PrintMessage(
-        absl::StrCat("cannot run ", lock_.command.front(), ": ", std::strerror(end.exec_error)));
+    const std::string& program = lock_.command.front();
+    const bool lacks_interpreter = end.exec_error == ENOENT &&
+                                   program.find('/') != std::string::npos &&
+                                   access(program.c_str(), F_OK) == 0;
+    PrintMessage(absl::StrCat(
+        "cannot run ", program, ": ",
+        lacks_interpreter
+            ? "its interpreter was not found; check the #! line, also for Windows line endings"
+            : std::strerror(end.exec_error)));
   }
 }
 

@@ -288,7 +288,7 @@ std::string ToText(const MemberAnswer& answer) {
   if (record.status != ChangeMembersStatus::kDone) return "";
   if (answer.change.action == MemberAction::kRemove) {
     return absl::StrCat("node ", record.node_id,
-                        " has been removed; its lockd will exit with status 17\n");
+                        " has been removed; if its lockd is running, it exits with status 17\n");
   }
   const MemberRecord* const member = MemberOf(record);
   if (answer.change.action == MemberAction::kUpdate) {
@@ -306,7 +306,8 @@ std::string ToText(const MemberAnswer& answer) {
                   ForShell(line),
                   "\n\n"
                   "You can change --client-listen, the address for clients, and --data-dir, which\n"
-                  "must be an empty or new directory.\n");
+                  "must be an empty or new directory. If the cluster uses TLS, add the new node's\n"
+                  "--certificate, --key and --authority.\n");
   return text;
 }
 
