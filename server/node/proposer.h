@@ -10,7 +10,8 @@
 //   3. a change of the settings;
 //   4. keep-alives and clients' commands, or an empty entry that only advances the time.
 //
-// In each loop iteration, call BeginTurn(), then Propose() any number of times, then EndTurn().
+// In each loop iteration, call BeginTurn(), then Propose() as often as needed, then EndTurn().
+// After each Propose(), start Raft's pending write before calling it again.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_NODE_PROPOSER_H_

@@ -26,7 +26,7 @@ namespace lockd::cli {
 
 // Returns a message that explains why `app` does not accept `word`.
 [[nodiscard]] std::string ExplainUnexpected(const CLI::App& app, const std::string& word);
-// Returns such a message for the first argument that the parser did not consume.
+// Returns a message that explains why `app` rejects the first argument that it did not consume.
 [[nodiscard]] std::string ExplainUnexpected(const CLI::App& app);
 
 // cli::Parse (options.h) puts this byte before arguments such as "[a,b]", which CLI11 would

@@ -139,9 +139,9 @@ struct LockRequest {
   //   - the search would examine more than 1,000 holds and requests, or the searches of one log
   //     entry more than 10,000 together.
   std::vector<HoldId> waited_for_by{};
-  // If set together with `waited_for_by`, a deadlock does not fail the request. The callback
-  // receives the cycle once, and the request keeps waiting. BlockingSession::Acquire runs the
-  // callback in the calling thread.
+  // If set together with `waited_for_by`, a deadlock does not fail the request. The request
+  // keeps waiting. The callback runs at most once, and only for a cycle at the request's first name
+  // in byte order. BlockingSession::Acquire runs the callback in the calling thread.
   std::function<void(const std::string& cycle)> on_deadlock{};
   // As ClientOptions::trace_id, for this request only. Nodes of version 0.1.0 reject it.
   std::string trace_id{};

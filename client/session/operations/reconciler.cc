@@ -24,7 +24,8 @@ bool IsLive(const Operation& operation, const OperationTable& table) {
   if (operation.acquire_id.is_zero()) return false;
   const AcquireProgress* const progress = operation.progress();
   if (progress == nullptr || !progress->is_abandoned) return true;
-  // The server may already know the hold by the id of an abandoned conversion.
+  // The server may have applied an abandoned conversion, which gives the converted hold its id.
+  // That id must stay live while the hold exists, or Reconcile would release the hold.
   const auto* const conversion = operation.as<Converting>();
   return conversion != nullptr && table.Find(conversion->hold) != nullptr;
 }

@@ -5,7 +5,7 @@
 //
 //   runs_:  from 0 [3 4 9 ... 310]   from 311 [311 312 340 ...]   from 977 []
 //
-// A change moves at most the items of one run. Any two adjacent runs together have more than
+// A change moves at most the items of one run. Any two adjacent runs together have at least
 // kRunItemsMax / 2 items, which bounds the unused memory. Only the last run may be empty.
 //
 // The interface follows std::map, but every change invalidates all iterators.

@@ -79,7 +79,8 @@ KeepAlives::KeepAlives(Driver& driver, uint64_t in_flight) : Load(driver) {
   for (uint64_t i = 0; i < in_flight; ++i) RenewNext();
 }
 
-// Skips sessions that still await a reply, because one connection may lag a whole round behind.
+// Sends a keep-alive for the next session in turn. Skips sessions that still await a reply, which
+// happens if one connection is very slow.
 void KeepAlives::RenewNext() {
   do {
     next_ = (next_ + 1) % driver_.options().clients;
