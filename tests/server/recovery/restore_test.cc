@@ -72,7 +72,7 @@ TEST_F(RestoreTest, MakesADirectoryThatStartsWithTheState) {
   EXPECT_THAT(*report, HasSubstr("1=a:1,2=b:1"));
   // The longest TTL, whatever else is due before.
   EXPECT_THAT(*report, HasSubstr("cannot be acquired for " +
-                                 FormatDurationMs(ServerDurationMs(100'000)) + " from"));
+                                 FormatDurationMs(ServerDurationMs(100'000)) + " after"));
 
   const absl::StatusOr<Origin> origin = ReadMembersFile(&disk_, "/data");
   ASSERT_TRUE(origin.ok()) << origin.status();

@@ -100,7 +100,7 @@ TEST_F(SettingChange, ARefusalSaysWhatIsAllowedAndChangesNothing) {
     std::string said;
   };
   const std::vector<Row> rows = {
-      {{}, "no setting is named"},
+      {{}, "names no setting"},
       {{{"locks_max", 5}, {"sessions_max", 0}}, "sessions_max is 0, must be in 1..1073741824"},
       {{{"locks_max", 5}, {"session_max", 7}}, "did you mean sessions_max?"},
       {{{"locks_max", 5}, {"locks_max", 6}}, "locks_max is named twice"},
