@@ -8,7 +8,7 @@ trap 'rm -rf "$without"' EXIT
 
 cmake --preset "$(basename "$with")" -B "$without/build" -DCMAKE_DISABLE_FIND_PACKAGE_GTest=ON \
   -DCMAKE_DISABLE_FIND_PACKAGE_benchmark=ON >"$without/log" || { cat "$without/log"; exit 1; }
-grep -q 'GoogleTest is not installed' "$without/log"
+grep -q 'GoogleTest was not found' "$without/log"
 
 commands() { ninja -C "$1" -t commands lockd lockctl lockbench | grep -v '^ninja: ' | sed "s#$1#BUILD#g"; }
 commands "$with" >"$without/expected"

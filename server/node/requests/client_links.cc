@@ -85,14 +85,14 @@ void ClientLinks::OnHello(ConnectionId id, Connection& connection, const FrameVi
   const ClusterId cluster_id = context_.formation.cluster_id();
   if (hello.cluster_id() != 0 && cluster_id.is_zero()) {
     // It may yet become a node of another cluster, and would then call the client's session ended.
-    Refuse(
-        id, pb::ERROR_CODE_UNAVAILABLE,
-        absl::StrCat("this node belongs to no cluster yet, the client wants ", hello.cluster_id()));
+    Refuse(id, pb::ERROR_CODE_UNAVAILABLE,
+           absl::StrCat("this node belongs to no cluster yet, but the client expects ",
+                        hello.cluster_id()));
     return;
   }
   if (hello.cluster_id() != 0 && ClusterId{hello.cluster_id()} != cluster_id) {
     Refuse(id, pb::ERROR_CODE_WRONG_CLUSTER,
-           absl::StrCat("this node belongs to cluster ", cluster_id, ", the client wants ",
+           absl::StrCat("this node belongs to cluster ", cluster_id, ", but the client expects ",
                         hello.cluster_id()));
     return;
   }
