@@ -112,7 +112,7 @@ std::string ApplyContinues(const Raft& raft, Index) {
 
 std::string WritesExact(const Raft& raft, Index) {
   if (raft.log().AreWritesExact()) return "";
-  return absl::StrCat(raft.log().writes_under_way(), " under way, durable ", raft.durable_index(),
+  return absl::StrCat(raft.log().writes_under_way(), " in flight, durable ", raft.durable_index(),
                       " written ", raft.log().written_index());
 }
 
@@ -235,7 +235,7 @@ std::string FollowersAreTheOthers(const Raft& raft, Index) {
     }
     ++follower;
   }
-  return follower == leader->followers().end() ? "" : "a stranger is tracked";
+  return follower == leader->followers().end() ? "" : "a non-member is tracked";
 }
 
 std::string MatchBelowNext(const Raft& raft, Index) {

@@ -242,7 +242,7 @@ uint64_t RaftLog::WriteHolding(Index index) const {
   for (const Write& write : writes_) {
     if (write.last >= index) return write.id;
   }
-  LOCKD_UNREACHABLE("entry ", index, " is written, not durable, and in no write under way");
+  LOCKD_UNREACHABLE("entry ", index, " is written, not durable, and in no write in flight");
 }
 
 std::optional<Tick> RaftLog::oldest_write_began() const {

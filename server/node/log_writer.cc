@@ -27,7 +27,7 @@ void LogWriter::SaveClusterId() {
 
 void LogWriter::OnDone(const storage::LogWriteDone& done) {
   LOCKD_CHECK(!in_flight_.empty() && in_flight_.front().id == done.id, "write ", done.id,
-              " is done, but is not the one under way");
+              " is done, but is not the one in flight");
   const Write write = std::move(in_flight_.front());
   in_flight_.pop_front();
   context_.latencies.Record(Latency::kSync, done.took_ns);

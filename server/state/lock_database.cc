@@ -386,7 +386,7 @@ void LockDatabase::BeginSnapshot() {
 }
 
 bool LockDatabase::NextSnapshotPiece(size_t bytes_max, std::string* piece) {
-  LOCKD_CHECK(snapshot_ != nullptr, "no snapshot is under way");
+  LOCKD_CHECK(snapshot_ != nullptr, "no snapshot is in progress");
   if (!snapshot_->NextPiece(bytes_max, piece)) return false;
   CancelSnapshot();
   return true;

@@ -153,7 +153,7 @@ class DistributedLock {
     return boost::asio::async_initiate<CompletionToken, void(ConvertResult)>(
         [](auto handler, const internal::CompletionContext& context,
            const std::shared_ptr<internal::HoldState>& hold, LockMode new_mode,
-           ConvertOptions convert_options) {
+           ConvertOptions convert_options) {  // NOLINT(performance-unnecessary-value-param): moved
           if (hold == nullptr) {
             internal::PostResult(std::move(handler),
                                  ConvertResult{.status = ConvertStatus::kNoHold, .message = {}},

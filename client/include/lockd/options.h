@@ -98,6 +98,7 @@ struct HoldId {
   uint64_t session_id = 0;
   uint64_t acquire_id = 0;
   friend bool operator==(const HoldId&, const HoldId&) = default;
+  // NOLINTNEXTLINE(modernize-use-nullptr): the 0 is in compiler-generated code.
   friend auto operator<=>(const HoldId&, const HoldId&) = default;
 };
 

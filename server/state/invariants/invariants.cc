@@ -19,7 +19,7 @@ namespace {
 // ---- Structure
 
 std::string BetweenCommands(const LockDatabase& db) {
-  return db.is_applying() ? "a command is under way" : "";
+  return db.is_applying() ? "a command is in progress" : "";
 }
 
 std::string DeadlinesInOrder(const LockDatabase& db) {

@@ -116,7 +116,7 @@ TEST(DialQueue, BeginsInOrderWhatIsStillWantedAndLetsOthersInBetween) {
           order += name;
           boost::asio::post(loop.strand, [&order] { order += '.'; });
         },
-        /*goes_on=*/name == 'd'));
+        /*is_continuation=*/name == 'd'));
   }
   starts[1] = nullptr;
   context.run();

@@ -203,11 +203,10 @@ void LockRun::OnCommandEnded(const Supervisor::Outcome& outcome) {
 void LockRun::OnLost(bool was_told_to_end, Releaser::Mode mode) {
   const bool must_exit = was_told_to_end || interrupt_.signal() != 0;
   runs_again_ = lock_.again && !must_exit;
-  if (mode == Releaser::Mode::kExpire && !must_exit) {
-    Release(kExitLockLost, mode);
-  } else if (runs_again_) {
+  const bool expires = mode == Releaser::Mode::kExpire;
+  if (runs_again_ && !expires) {
     AcquireAgain();
-  } else if (mode == Releaser::Mode::kExpire || lock_.acquire.lock_delay.count() > 0) {
+  } else if (expires ? must_exit : lock_.acquire.lock_delay.count() > 0) {
     // lockctl exits without closing the session. A close would count as a regular release: the next
     // holder would see "released", and the lock-delay would not apply.
     phase_ = Phase::kReleasing;
