@@ -142,7 +142,7 @@ void Raft::SendSnapshotChunk(NodeId to, SnapshotChunk chunk) {
 
 void Raft::ReplySnapshotChunk(NodeId to, SnapshotChunkReply reply) {
   if (const auto* follower = std::get_if<Follower>(&role_)) {
-    follower->ReplySnapshotChunk(core_, to, std::move(reply));
+    follower->ReplySnapshotChunk(core_, to, reply);
   }
 }
 

@@ -76,12 +76,10 @@ void AddFollowers(const node::Diagnostics& diagnostics, std::string* text) {
 
 std::string PrometheusName(const Metric& metric) {
   absl::string_view name = metric.name;
-  absl::string_view unit;
-  if (metric.unit == MetricUnit::kMicroseconds && absl::ConsumeSuffix(&name, "_us")) {
-    unit = "_seconds";
-  } else if (metric.unit == MetricUnit::kMilliseconds && absl::ConsumeSuffix(&name, "_ms")) {
-    unit = "_seconds";
-  }
+  const bool is_time =
+      (metric.unit == MetricUnit::kMicroseconds && absl::ConsumeSuffix(&name, "_us")) ||
+      (metric.unit == MetricUnit::kMilliseconds && absl::ConsumeSuffix(&name, "_ms"));
+  const absl::string_view unit = is_time ? "_seconds" : "";
   return absl::StrCat("lockd_", name, unit, metric.kind == MetricKind::kCounter ? "_total" : "");
 }
 

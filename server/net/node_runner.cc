@@ -276,7 +276,7 @@ void NodeRunner::CarryOut(std::optional<storage::LogWrite>* own_write) {
   }
   for (storage::SnapshotJob& job : actions.snapshot_jobs) executor_->Submit(std::move(job));
   for (node::Discard& state : actions.discards) executor_->Destroy(std::move(state));
-  for (node::RelayOutput& output : actions.relays) relays_->Carry(std::move(output));
+  for (const node::RelayOutput& output : actions.relays) relays_->Carry(output);
   SendToClients();
   if (actions.has_stopped && on_stopped_) Linger();
   ArmTimer(actions.next_wakeup);

@@ -24,7 +24,7 @@ RelayConnections::~RelayConnections() {
   CloseAll();
 }
 
-void RelayConnections::Carry(node::RelayOutput output) {
+void RelayConnections::Carry(const node::RelayOutput& output) {
   if (!output.address.empty()) Dial(output.relay, output.address);
   const auto found = relays_.find(output.relay);
   if (found == relays_.end()) return;  // closed earlier in this loop iteration
@@ -33,7 +33,7 @@ void RelayConnections::Carry(node::RelayOutput output) {
     Close(output.relay);
   } else if (!relay.connection) {
     relay.unsent += output.bytes;
-  } else if (!relay.connection->Send(std::move(output.bytes))) {
+  } else if (!relay.connection->Send(output.bytes)) {
     Lose(output.relay);
   }
 }

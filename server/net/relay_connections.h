@@ -38,7 +38,7 @@ class RelayConnections final : public FrameConnectionHandler {
   // Enables TLS for relays that are opened from now on.
   void Secure(Handshakes* handshakes) { handshakes_ = handshakes; }
 
-  void Carry(node::RelayOutput output);
+  void Carry(const node::RelayOutput& output);
   void CloseAll();
 
  private:

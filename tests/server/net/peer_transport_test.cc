@@ -46,7 +46,7 @@ class Transport : public testing::Test {
   void Turn() {
     node_.OnTime(NodeRunner::Now(), WallTime(0));
     node::NodeActions actions = node_.TakeActions();
-    for (node::PeerOutput& output : actions.peers) transport_.Carry(std::move(output));
+    for (const node::PeerOutput& output : actions.peers) transport_.Carry(output);
     for (const node::PeerDial& dial : actions.dials) {
       ++dials_;
       transport_.Dial(dial);
