@@ -24,6 +24,7 @@ from .network import Network
 # seconds. Then it logs a warning if the requester is a thread, or raises Deadlock if it is a task.
 _HAND_OFF_GRACE = 2.0
 _FIRST_SLEEP = 0.02
+_BATCH_WAIT = 0.001
 _SLEEP_MAX = 1.0  # Waits are short, because their timeouts do not count while the machine sleeps.
 _CLOSED = Failure(Unavailable, "the client was closed")
 _EXITING = Failure(SystemExit, "the interpreter is exiting")  # ends a daemon thread without a traceback
@@ -179,11 +180,16 @@ class Driver:
 
     def _loop(self) -> None:
         machine, network = self._machine, self._network
-        now, wake_at = 0.0, NEVER
+        now, wake_at, submitted = 0.0, NEVER, 0
         while not (self._last_drain and self._last_drain.is_done):
-            self._is_asleep = True
-            readable = network.wait(0 if self._inbox else None if wake_at == NEVER else min(wake_at - now, _SLEEP_MAX))
-            self._is_asleep = False
+            if submitted > 1:
+                # Several threads are busy, so a reply will probably end this wait. Until then, `submit` does not wake
+                # this thread, and new requests form one batch. That saves context switches and system calls.
+                readable = network.wait(min(wake_at - now, _BATCH_WAIT))
+            else:
+                self._is_asleep = True
+                readable = network.wait(0 if self._inbox else None if wake_at == NEVER else min(wake_at - now, _SLEEP_MAX))
+                self._is_asleep = False
             if self.is_inherited():  # With gevent or eventlet, this loop survives a fork.
                 return
             submitted = len(self._inbox)  # Counted before `now` is read, so no operation is newer than `now`.
