@@ -38,9 +38,11 @@ class LockTimingTest(LockctlTest):
             run.exits(123)
         cancelled.expect("trying again").process.terminate()
         cancelled.exits(143)
+        for run in patient:
+            run.expect("trying again")
         self.cluster.start(0)
         for run in patient:
-            run.exits(0).expect("trying again")
+            run.exits(0)
 
     def test_a_waiter_outlives_its_session(self) -> None:
         holder = self.hold("a")

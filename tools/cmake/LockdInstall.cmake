@@ -78,13 +78,16 @@ if(LOCKD_BUILD_PROGRAMS)
   lockd_build_first(server lockd lockd_man_page)
   install(TARGETS lockd COMPONENT server)
   lockd_make_man_page(server lockd 8 --help "one node of a distributed lock service")
-  # The manual keeps the layout of the source tree, so that its relative links work. Log messages refer to it.
+  # The manual keeps the layout of the source tree, so that its links to pages and examples work. Log messages refer to it.
   set(manual_dir ${CMAKE_INSTALL_DATAROOTDIR}/doc/lockd)
   install(DIRECTORY ${PROJECT_SOURCE_DIR}/docs DESTINATION ${manual_dir} COMPONENT server)
   install(FILES ${PROJECT_SOURCE_DIR}/README.md ${PROJECT_SOURCE_DIR}/CHANGELOG.md DESTINATION ${manual_dir}
     COMPONENT server)
   install(FILES ${PROJECT_SOURCE_DIR}/protocol/lock.proto ${PROJECT_SOURCE_DIR}/protocol/example_frames.txt
     DESTINATION ${manual_dir}/protocol COMPONENT server)
+  install(DIRECTORY ${PROJECT_SOURCE_DIR}/client/examples DESTINATION ${manual_dir}/client COMPONENT server
+    PATTERN CMakeLists.txt EXCLUDE PATTERN __pycache__ EXCLUDE)
+  install(DIRECTORY ${PROJECT_SOURCE_DIR}/tools/package/examples DESTINATION ${manual_dir}/tools/package COMPONENT server)
   lockd_build_first(tools lockctl lockbench wal_dump
     lockctl_man_page lockbench_man_page wal_dump_man_page lockctl_completion)
   install(TARGETS lockctl lockbench wal_dump COMPONENT tools)
