@@ -97,7 +97,7 @@ std::shared_ptr<CallCancellation> CancellationBy(asio::cancellation_slot slot,
   return {call, &call->cancellation};
 }
 
-// The shortest read that there is.
+// Only the stamp of the reply is needed, so this sends the cheapest read: a list of one session.
 Async<uint64_t> ReadCommittedIndex(ClientShared& shared, NodeReader& reader) {
   pb::ListSessionsRequest request;
   request.set_count_max(1);

@@ -14,7 +14,7 @@
 // A header only declares `struct GetThingCall;` and passes it to Client::InitiateCall, so it does
 // not depend on protobuf. The argument types there must match those of the instantiation.
 //
-// Threading: OnLoop, CallStarter and CancellationBy any, the rest loop only.
+// Threading: any thread may use OnLoop, CallStarter and CancellationBy. The rest is loop only.
 #ifndef LOCKD_CLIENT_CALLS_CALL_H_
 #define LOCKD_CLIENT_CALLS_CALL_H_
 
@@ -44,20 +44,25 @@ class Stamp;
 
 namespace lockd::internal {
 
-// Whom a call asks. What only one node is asked, it is asked whatever cluster it belongs to.
+// The target of a call. A kCluster call first waits for the cluster id probe. A kNode call skips
+// the probe, so it works even if the client's endpoints belong to several clusters.
 enum class Asks : uint8_t { kCluster, kNode };
 
-// Before the first call of a client: do its endpoints belong to one cluster? Then, or at once.
+// Calls `then` with the result of the cluster id probe (cluster_id_probe.h), which is an error if
+// the client's endpoints belong to several clusters. Starts a probe unless one is in progress. If
+// the client has only one endpoint, or its cluster is known and not in doubt, calls `then` with OK
+// immediately.
 void WhenSurveyed(ClientShared& shared, client::ClusterIdProbe::Done then);
 
-// Lets whoever has started a call give it up, which then ends with Cancelled.
+// CallCancellation lets the caller cancel a call in progress. The call then fails with Cancelled.
 class CallCancellation {
  public:
   void Request();
-  // What the call is waiting for now. Either is given up at once if that was asked for before.
+  // Registers the reader or the opening session that the call now waits for. If Request has already
+  // been called, Attach cancels that reader or session immediately.
   void Attach(const std::shared_ptr<client::NodeReader>& reader);
   void Attach(const std::shared_ptr<SessionCore>& opening);
-  // It has ended, and is too late to be given up.
+  // Forgets the reader, so that a late Request cannot cancel a reader that outlives the call.
   void Detach() { reader_.reset(); }
 
  private:
@@ -65,11 +70,13 @@ class CallCancellation {
   std::weak_ptr<client::NodeReader> reader_;
   std::weak_ptr<SessionCore> opening_;
 };
-// The slot may be used from any thread. The call keeps the result until it ends.
+// Returns a CallCancellation whose Request runs on the loop when any thread signals `slot`. The
+// slot holds only a weak reference, so the call must keep the returned pointer until it ends.
 [[nodiscard]] std::shared_ptr<CallCancellation> CancellationBy(boost::asio::cancellation_slot slot,
                                                                const client::Loop& loop);
 
-// Starts a call on the loop, or fails it there when the client's options are wrong.
+// Runs `start(shared, done)` on the loop. If the client's options are invalid, the client has
+// ended, or the cluster id probe of a kCluster call fails, passes the error to `done` instead.
 template <Asks asks = Asks::kCluster, typename Result, typename Start>
 void OnLoop(std::shared_ptr<ClientShared> shared, Completion<Result> done, Start start) {
   const client::Loop loop = shared->loop;
@@ -97,7 +104,8 @@ void OnLoop(std::shared_ptr<ClientShared> shared, Completion<Result> done, Start
       });
 }
 
-// `endpoint` not empty: of the node at this very address.
+// Returns the reader options for a call. If `endpoint` is not empty, the reader makes one attempt
+// at that address, follows no leader hint, and does not expect the client's cluster id.
 [[nodiscard]] client::NodeReaderOptions ReaderOptionsOf(ClientShared& shared,
                                                         const ReadOptions& options,
                                                         const std::string& endpoint = {});
@@ -107,11 +115,13 @@ void OnLoop(std::shared_ptr<ClientShared> shared, Completion<Result> done, Start
     const client::Loop& loop, client::NodeReaderOptions options,
     const std::shared_ptr<ClusterId>& cluster_id);
 
-// Whether the answer of a leader may follow what earlier ones have shown.
+// Returns false if `stamp` has a lower term or applied index than an earlier reply from the same
+// cluster. Otherwise records the stamp in `shared` and returns true. If `options.stale` is set,
+// returns true and records nothing.
 [[nodiscard]] bool Accept(ClientShared& shared, const client::NodeReader& reader,
                           const ReadOptions& options, const pb::Stamp& stamp);
 
-// Repeats a read until the reply is at least as new as every earlier reply to this client.
+// Repeats a read until it fails or Accept accepts the reply, so that reads never go back in time.
 template <typename Reply>
 boost::asio::awaitable<absl::Status> ReadMonotonic(ClientShared& shared, client::NodeReader& reader,
                                                    ReadOptions options, Opcode opcode,
@@ -124,8 +134,8 @@ boost::asio::awaitable<absl::Status> ReadMonotonic(ClientShared& shared, client:
   }
 }
 
-// An entry such that all that is committed now is in the state after it. The reader asks the
-// leader.
+// Returns a log index such that the state at that index includes every change that was committed
+// before this call. `reader` must be configured to read from the leader.
 [[nodiscard]] boost::asio::awaitable<absl::StatusOr<uint64_t>> ReadCommittedIndex(
     ClientShared& shared, client::NodeReader& reader);
 

@@ -1,5 +1,5 @@
-// Leader election: of all programs that want the same lock, the one that has it leads. Two
-// candidates of one program take turns here; usually they are on different machines.
+// Leader election: all candidates request the same lock, and its holder is the leader. Candidates
+// usually run on different machines. Here a thread leads first, and then a coroutine.
 //
 //   leader [--endpoints host:port,...] [--lock NAME]
 #include <boost/asio/co_spawn.hpp>
@@ -25,9 +25,9 @@ using namespace std::chrono_literals;
 
 namespace {
 
-constexpr int kTermSteps = 3;  // then it resigns, so that the example ends
+constexpr int kTermSteps = 3;  // the leader then resigns, so that the example ends
 
-// What only the leader does. A real one sends the token with every write.
+// Does one step of the leader's work. A real leader sends the fencing token with every write.
 void Step(const char* who, int number, lockd::FencingToken token) {
   std::printf("%s leads: step %d, token %llu\n", who, number,
               static_cast<unsigned long long>(token.value()));
@@ -54,7 +54,7 @@ int LeadInAThread(const examples::Arguments& arguments) {
   return has_resigned ? 0 : Fail("the lock was lost");
 }
 
-// With coroutines: held() after each wait. A timer does not know that the lock is lost.
+// A coroutine must check held() after each wait, because losing the lock does not cancel a timer.
 asio::awaitable<int> LeadInACoroutine(lockd::Client& client, std::string name) {
   lockd::SessionOptions options{.owner_id = "coroutine"};
   absl::StatusOr<lockd::Session> session =

@@ -1,12 +1,13 @@
-// SessionContext: all that the two halves of a session share. The link (link.h) keeps the session
-// attached to the leader; the operations (operations.h) are what the session is for.
+// SessionContext is the state that the two halves of a session share. Link (link.h) keeps the
+// session attached to the leader, and Operations (operations.h) manages its acquires and holds.
 //
 //   kOpening ──► kLive ──► kClosing ──► kClosed
 //      │           └───────────┴──────► kLost
-//      └─► kOpenFailed; or kClosed, by a close while opening
+//      └─► kOpenFailed, or kClosed if the session is closed while opening
 //
-// Either half may learn that the session is over, and says so here. It then leaves everything as it
-// is and returns: the machine drops the link and ends the operations before it takes another input.
+// If either half finds that the session is over, it calls FailOpen, Lose, FinishClose or OnEnded,
+// and returns without cleaning up. SessionFsm then drops the link and ends the operations before it
+// handles the next input.
 //
 // Threading: pure value.
 #ifndef LOCKD_CLIENT_SESSION_CONTEXT_H_
@@ -34,12 +35,17 @@ class RequestEncoder;
 
 enum class Life : uint8_t { kOpening, kLive, kClosing, kClosed, kLost, kOpenFailed };
 
-// What the operations have at stake on the link, which judges by it how long a node may be silent.
+// A summary of the session's pending work. Link uses it to decide when to ping the node, how long
+// the node may be silent, and whether to request the feature level.
 struct Stake {
-  bool can_be_lost = false;                  // a hold, or a place in a queue
-  LocalTime unanswered_since = kNeverLocal;  // some request has been, without a break
-  LocalTime oldest_sent_at = kNeverLocal;    // the oldest unanswered request, if it is in flight
-  bool needs_feature_level = false;          // something waits for it to be known
+  // Whether the session has an operation outside its local queue, such as a hold or a waiter.
+  bool can_be_lost = false;
+  // Since this time, at least one request has always been in flight. kNeverLocal if none is.
+  LocalTime unanswered_since = kNeverLocal;
+  // When the oldest unanswered request was sent. kNeverLocal if that request is not in flight.
+  LocalTime oldest_sent_at = kNeverLocal;
+  // Whether an operation cannot be sent until the cluster's feature level is known.
+  bool needs_feature_level = false;
 };
 
 struct SessionContext {
@@ -52,11 +58,12 @@ struct SessionContext {
   void FailOpen(OpenStatus status, absl::string_view message);
   void Lose(absl::string_view message);
   void FinishClose(bool acknowledged);
-  // The server says so: what a close waits for, and a loss otherwise.
+  // Handles the server's report that the session has ended. The report completes a close in
+  // progress, fails an open in progress, and otherwise means that the session is lost.
   void OnEnded(absl::string_view message);
 
-  // Of every reply of a leader. False when it is missing or goes backwards: a deposed leader, or a
-  // state of before.
+  // Checks and records the stamp of a leader's reply. Returns false if the stamp is missing, out of
+  // range, or older than one already accepted, as when the reply comes from a deposed leader.
   [[nodiscard]] bool AcceptStamp(const pb::Stamp& stamp);
 
   const SessionConfig config;
@@ -65,10 +72,12 @@ struct SessionContext {
   std::string end_message;  // why the session was lost or could not be opened
   SessionId session_id;     // zero while opening
   Lease lease;
-  std::vector<Sequence> acknowledgements;  // outcomes that the server may forget; any request tells
-  SessionActions actions;                  // of this turn
-  EndpointErrors troubles;                 // since the session was attached last
-  uint64_t feature_level = 0;  // the cluster's, which only goes up, as last heard; 0: not yet
+  // The acquires whose outcomes the server may now forget. They are sent along with later requests.
+  std::vector<Sequence> acknowledgements;
+  SessionActions actions;   // collected until the next SessionFsm::TakeActions
+  EndpointErrors troubles;  // errors since the session was last attached
+  // The highest feature level that the cluster is known to have reached, or 0 if none is known.
+  uint64_t feature_level = 0;
   // The shortest time that a request took on the last connection with a reply; 0 before the first.
   int64_t round_trip_ns = 0;
 

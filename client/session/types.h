@@ -1,4 +1,4 @@
-// What goes into the session machine and what comes out of it (session_fsm.h).
+// The input and output types of the session's state machine, SessionFsm (session_fsm.h).
 //
 // Threading: pure value.
 #ifndef LOCKD_CLIENT_SESSION_TYPES_H_
@@ -17,54 +17,55 @@
 
 namespace lockd::client {
 
-// Names of links within one machine, counted up and never re-used.
+// Identifies a connection within one SessionFsm. Ids increase and are never reused.
 using LinkId = StrongInt<struct LinkIdTag>;
-// Names an acquire, and from its grant on the hold that it made; never re-used within a session.
+// Identifies an operation. A hold keeps the id of its acquire. A session never reuses an id.
 using OperationId = StrongInt<struct OperationIdTag>;
 
 inline constexpr char kUnlockedByOperator[] = "unlocked by an operator";
 
-// What the server has granted. It stays whole from the reply to the caller's lock, as what the
-// caller asked for (acquire_spec.h) does from the call to the request.
+// The details of a grant. They are passed as one value from the server's reply to the caller's
+// lock, just as an AcquireSpec (acquire_spec.h) is passed from the call to the request.
 struct Grant {
   FencingToken token;
   FencingToken fence_floor;
   HoldEnd previous = HoldEnd::kReleased;
-  Sequence acquire{};  // by which the server knows the hold
+  Sequence acquire{};  // the acquire's sequence number, by which the server identifies the hold
 };
 
-// What a client says of itself in each hello.
+// The fields with which a client identifies itself in each hello.
 struct Greeting {
   std::string client_name{};  // for the servers' logs, at most 64 bytes
-  std::string token{};        // secret
+  std::string token{};        // the access token, which is secret
   std::string trace_id{};
 };
 
 struct SessionConfig {
   std::vector<std::string> endpoints;  // host:port of nodes; not empty
-  ClusterId cluster_id{};              // others are not talked to; zero: that of the first node
+  // The session uses only nodes of this cluster. If zero, it adopts the cluster of the first node.
+  ClusterId cluster_id{};
   Greeting greeting;
-  std::string owner_id;  // shown to people, at most 256 bytes
+  std::string owner_id;  // a human-readable label, at most 256 bytes
   int64_t ttl_ms = 10'000;
-  int64_t grace_ms = 0;  // disconnect grace; 0: off, else at least 3,000
-  // How long a call that needs no waiting (open, try, release, close) may go without an answer.
+  int64_t grace_ms = 0;  // grace period after a disconnect: 0 for none, or at least 3,000
+  // The timeout of operations that do not wait for a lock, such as open, try, release and close.
   int64_t operation_timeout_ms = 5'000;
-  // How much longer than its own wait a timed acquire waits for the server to say that the time is
-  // up. The measured round trip is added.
+  // After the wait of a timed acquire has passed, the client allows this much time, plus the
+  // measured round trip, for the server to report the timeout.
   int64_t answer_slack_ms = 500;
   int64_t connect_timeout_ms = 2'000;  // from dialing to attached
   int64_t backoff_ms_min = 20;
   int64_t backoff_ms_max = 1'000;
   size_t pending_operations_max = 65'536;
-  bool has_standbys = false;  // its driver keeps them (standby_plan.h)
+  bool has_standbys = false;  // whether the driver keeps standby connections (standby_plan.h)
 };
 
-// What a machine counts as used up when it starts. Runs that are to cross the wrap of a number
-// begin just below it; everybody else at zero.
+// The initial values of a SessionFsm's counters. They are zero, except in tests and simulations
+// that start just below the point where a counter wraps around.
 struct UsedNumbers {
   Sequence sequence{};
   uint64_t transmission = 0;
-  uint32_t control_id = 0;  // request ids of what is no mutation
+  uint32_t control_id = 0;  // the counter for the ids of requests that are not mutations
 };
 
 using lockd::AcquireStatus;
@@ -74,16 +75,17 @@ using lockd::ReleaseStatus;
 using lockd::SessionState;
 using lockd::SetValueStatus;
 
-// A hold that is granted may be among those that are lost or wanted in the same turn: what came
-// later in the same read is known, too. Whoever is told of the grant is to find that.
+// The result of an acquire. One read from the socket can contain both a grant and a later event, so
+// the same SessionActions may also list the new hold in `lost` or `wanted`. The driver must apply
+// those events to the hold before the caller sees the grant.
 struct AcquireDone {
   OperationId operation;
   AcquireStatus status = AcquireStatus::kUnavailable;
-  // kGranted:
+  // Set if the status is kGranted:
   Grant grant;
-  LocalTime hold_deadline = kNeverLocal;  // maximum hold as this client counts it
-  bool is_wanted = false;                 // somebody waits for it already
-  // kLimit, kInvalid:
+  LocalTime hold_deadline = kNeverLocal;  // when the maximum hold ends, on the client's clock
+  bool is_wanted = false;                 // whether this hold already blocks another request
+  // Set if the status is kLimit or kInvalid:
   std::string message;
   int64_t retry_after_ms = 0;
 };
@@ -96,17 +98,20 @@ struct ReleaseDone {
 struct ConvertDone {
   OperationId conversion;
   ConvertStatus status = ConvertStatus::kConverted;
-  std::string message;  // kLimit, kInvalid
+  std::string message;  // set if the status is kLimit or kInvalid
   int64_t retry_after_ms = 0;
 };
 
-// A request that waits would wait for itself, if those whom it names really wait for it.
+// Reports that a queued request is part of a possible deadlock. The request keeps waiting. The
+// deadlock is real only if each holder in the cycle keeps its lock until its own request is
+// granted.
 struct DeadlockSeen {
   OperationId operation;
-  std::string circle;  // for people
+  std::string circle;  // a human-readable description of the cycle
 };
 
-// How a hold is held from now on, and before anything that is sent in this turn.
+// The new mode and grant of a hold. The driver must show the change to the caller before it writes
+// SessionActions::send, because the requests in `send` may downgrade the hold.
 struct HoldChanged {
   OperationId hold;
   LockMode mode = LockMode::kExclusive;
@@ -122,8 +127,8 @@ enum class OpenStatus : uint8_t {
   kOpened,
   kUnavailable,
   kRefused,
-  kDenied,  // by the cluster's policy
-  // Of a session that is taken over with a ticket:
+  kDenied,  // the cluster's policy does not allow the session
+  // These occur when a session is taken over with a session ticket:
   kTicketWasUsed,
   kHasEnded,
 };
@@ -133,14 +138,14 @@ struct OpenDone {
 };
 
 struct CloseDone {
-  bool acknowledged = false;  // false: no answer in time; the session ends by its TTL
+  bool acknowledged = false;  // if false, the session may remain until its TTL expires
 };
 
-// A hold ended without having been released. After the loss of the session it is reported for each
-// of its holds.
+// Reports that a hold has ended without a release. If the session is lost, each of its holds is
+// reported.
 struct HoldLost {
   OperationId hold;
-  bool is_revoked = false;  // an operator has ended it
+  bool is_revoked = false;  // whether an operator ended the hold
 };
 
 struct Dial {
@@ -156,9 +161,9 @@ struct Attachment {
 };
 
 struct SessionActions {
-  std::vector<LinkId> close;  // no event of these links is expected any more
+  std::vector<LinkId> close;  // links to close; SessionFsm expects no more events from them
   std::optional<Dial> dial;
-  // For the current link, in one write.
+  // The driver writes `send` to `send_link`, the current link, in a single write.
   LinkId send_link;
   std::string send;
   std::optional<OpenDone> opened;
@@ -169,9 +174,9 @@ struct SessionActions {
   std::vector<ConvertDone> conversions;
   std::vector<DeadlockSeen> deadlocks;
   std::vector<HoldLost> lost;
-  std::vector<OperationId> wanted;  // holds for which somebody else waits since
+  std::vector<OperationId> wanted;  // holds that have begun to block another request
   std::optional<CloseDone> closed;
-  bool session_lost = false;  // in the turn in which it happens
+  bool session_lost = false;  // set only once, in the first actions after the loss
   LocalTime next_wakeup = kNeverLocal;
 };
 

@@ -1,4 +1,4 @@
-# The page for people is in the program: a source with each of its files as a string.
+# Embeds the web UI in the program, by generating a source file with one string for each of the UI's files.
 set(embedded)
 foreach(file page.html page.css page.js)
   set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS page/${file})

@@ -19,8 +19,8 @@ namespace {
 namespace asio = boost::asio;
 namespace beast = boost::beast;
 
-// Nothing from elsewhere, and no script or style but our own files: text of users stays text even
-// where a page would forget to treat it so.
+// The Content-Security-Policy allows no resources from other origins, and no inline scripts or
+// styles. Text from users therefore cannot run as a script even if the web UI fails to escape it.
 constexpr char kPolicy[] =
     "default-src 'none'; connect-src 'self'; script-src 'self'; style-src 'self'; img-src data:; "
     "base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
@@ -52,8 +52,9 @@ std::string BytesOf(Response response, bool has_body, bool keep_alive) {
 
 using Parser = beast::http::request_parser<beast::http::empty_body>;
 
-// Takes the head of the next request from `*unread`, and reads more as needed. False: nobody is
-// there any more.
+// Parses the header of the next request from `*unread`, and reads from `channel` as needed. Returns
+// false if the connection closes or times out first. Otherwise returns true, and sets `*error` if
+// the header is malformed or too large.
 asio::awaitable<bool> ReadHead(Channel* channel, std::string* unread, Parser* parser,
                                uint32_t bytes_max, beast::error_code* error) {
   size_t taken = 0;
@@ -102,7 +103,7 @@ asio::awaitable<void> ServeConnection(asio::ip::tcp::socket socket,
                   .asker = channel.credentials()};
       response = co_await site->Respond(std::move(visit));
     }
-    // What follows a request with a body is not looked at.
+    // Bodies are never parsed, so the connection is closed after a request that has one.
     const bool keeps_alive = !error && site != nullptr && request.keep_alive() && parser.is_done();
     const bool has_body = request.method() != beast::http::verb::head;
     channel.SetTimeout(bounds.patience);

@@ -1,4 +1,4 @@
-// Serves one connection of the HTTP port: request by request, each within bounds of size and time.
+// Serves one connection of the HTTP port, one request at a time, with limits on size and time.
 //
 // Threading: HTTP thread only.
 #ifndef LOCKD_SERVER_HTTP_CONNECTION_H_
@@ -17,12 +17,15 @@ namespace lockd::http {
 
 struct ConnectionBounds {
   uint32_t request_bytes_max = 16 * 1024;
-  // To send a request, counted from the end of the one before; and to take the response.
+  // The time that a client has to send a request, counted from the start of the connection or the
+  // end of the previous response. The client has the same time again to receive the response.
   std::chrono::milliseconds patience{30'000};
 };
 
-// Ends when the other side has gone, is too slow, or is no HTTP client. Null `site`: there are too
-// many connections, and this one is told so. Null `context`: no TLS.
+// Serves requests until the client disconnects, times out, sends a malformed or oversized request
+// or one with a body, or does not want keep-alive. If `context` is null, the connection does not
+// use TLS. If the port has too many connections, pass a null `site`: the first request then gets
+// status 503, and the connection is closed.
 [[nodiscard]] boost::asio::awaitable<void> ServeConnection(boost::asio::ip::tcp::socket socket,
                                                            std::shared_ptr<tls::TlsContext> context,
                                                            Site* site, ConnectionBounds bounds);

@@ -1,4 +1,4 @@
-// How clients find the cluster, and what they say when they cannot.
+// Tests how clients find the cluster, and which errors they report when they cannot.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -16,7 +16,8 @@ namespace {
 
 using ::testing::HasSubstr;
 
-// What these commands say on stderr when no leader can be reached over this endpoint.
+// Expects `lockctl lock` and `lockctl get` to fail at `endpoint` and to print `what` on stderr. If
+// `lockctl status --json` fails too, its output must also contain `what`.
 void ExpectEachSays(const std::string& endpoint, const std::string& what) {
   for (const testing::Words& command :
        std::vector<testing::Words>{{"lock", "a", "--", "true"}, {"get", "a"}}) {
@@ -33,7 +34,7 @@ void ExpectEachSays(const std::string& endpoint, const std::string& what) {
   }
 }
 
-// --peers was forgotten at the first start: each node is a cluster, and each grants the same lock.
+// If nodes are first started without --peers, each forms its own cluster and grants the same locks.
 TEST(Reach, EndpointsOfSeveralClustersAreRefused) {
   Cluster one(1);
   Cluster other(1);
@@ -41,7 +42,7 @@ TEST(Reach, EndpointsOfSeveralClustersAreRefused) {
   other.StartAll();
   one.WaitForLeader();
   other.WaitForLeader();
-  // A silent third one holds up nobody.
+  // A third endpoint that never responds must not block the check.
   Cluster silent(1);
   silent.StartAll();
   silent.WaitForLeader();
@@ -51,7 +52,7 @@ TEST(Reach, EndpointsOfSeveralClustersAreRefused) {
   const auto is_refused = [&](const testing::Words& words, int exit_status) {
     testing::Words all = {words.front(), "--endpoints", endpoints, "--timeout", "2s"};
     all.insert(all.end(), words.begin() + 1, words.end());
-    // On a busy machine a node may be too late to be counted.
+    // Retry, because on a busy machine a node may reply too late for the cluster id probe.
     return Eventually([&] {
       const testing::ProcessResult result = testing::RunProcess("lockctl", all);
       return result.exit_status == exit_status &&
@@ -106,7 +107,7 @@ TEST(Reach, NoCommandFollowsAnAdvertisedAddressIntoAnotherCluster) {
 TEST(Reach, EachCommandSaysWhyThereIsNoLeader) {
   Cluster cluster(3);
   ExpectEachSays(cluster.endpoint(0), "connection refused (is lockd running there?)");
-  // It waits for the other two.
+  // Node 0 cannot form the cluster until the other two nodes have started.
   cluster.Start(0);
   ASSERT_TRUE(Eventually([&] {
     return testing::RunProcess("lockctl", {"status", "--endpoints", cluster.endpoint(0)})

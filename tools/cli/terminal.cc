@@ -18,8 +18,8 @@ namespace {
 constexpr size_t kUsualColumns = 80;
 constexpr absl::string_view kEllipsis = "\xe2\x80\xa6";
 
-// While it lives, this thread reads UTF-8, and the C library knows which characters are printed and
-// how wide, whatever the user's locale is.
+// Utf8Locale switches the calling thread to the locale C.UTF-8 for the object's lifetime. The C
+// library can then decode UTF-8 and measure characters, regardless of the user's locale.
 class Utf8Locale {
  public:
   Utf8Locale() : before_(uselocale(Unicode())) {}
@@ -41,7 +41,7 @@ struct Range {
   wchar_t first;
   wchar_t last;
 };
-// Invisible characters that change what stands beside them.
+// Invisible characters that affect how the adjacent text is displayed.
 constexpr Range kInvisible[] = {{0xad, 0xad},     {0x61c, 0x61c},   {0x180e, 0x180e},
                                 {0x200b, 0x200f}, {0x2028, 0x202e}, {0x2060, 0x206f},
                                 {0xfeff, 0xfeff}, {0xfff9, 0xfffb}, {0xe0000, 0xe0fff}};
@@ -50,12 +50,13 @@ struct Character {
   size_t bytes = 0;
   size_t columns = 0;
 };
-// The first one, unless it is no UTF-8 or cannot be shown. Needs a Utf8Locale.
+// Returns the size and width of the first character of `text`, or nullopt if it is invalid UTF-8,
+// unprintable or invisible. The calling thread must have a Utf8Locale.
 std::optional<Character> FirstCharacter(absl::string_view text) {
   wchar_t code = 0;
   std::mbstate_t state{};
   const size_t bytes = std::mbrtowc(&code, text.data(), text.size(), &state);
-  if (bytes == 0 || bytes > text.size()) return std::nullopt;  // errors are the largest numbers
+  if (bytes == 0 || bytes > text.size()) return std::nullopt;  // errors are (size_t)-1 and -2
   const int columns = wcwidth(code);
   const bool is_invisible =
       std::any_of(std::begin(kInvisible), std::end(kInvisible),

@@ -1,5 +1,6 @@
-// What can be shown where output goes. Programs that read it get \xNN for all that is not printable
-// ASCII, and whole lines. People at a terminal get UTF-8 as it is, and tables that fit.
+// Formats text for its destination. In a pipe or file, bytes that are not printable ASCII appear as
+// \xNN, and lines are never cut. A terminal gets printable UTF-8 unchanged, and tables that are
+// fitted to its width.
 //
 // Threading: any.
 #ifndef LOCKD_TOOLS_CLI_TERMINAL_H_
@@ -14,19 +15,22 @@ namespace lockd::cli {
 
 struct Screen {
   bool shows_unicode = false;
-  size_t columns = 0;  // 0: lines may have any length
+  size_t columns = 0;  // the width, or 0 if lines may have any length
 };
 
-// Of a file descriptor. A terminal that does not know its size has 80 columns.
+// Returns the properties of the terminal at `fd`, or a default Screen if `fd` is not a terminal. A
+// terminal that does not report its size is assumed to have 80 columns.
 [[nodiscard]] Screen ScreenOf(int fd);
 
-// Names and other text from outside. UnescapeName reads both forms. Characters that would change
-// other text (control characters, those that change the direction of writing) are never shown.
+// Returns a lock name or other untrusted text in a form that is safe to print on `screen`.
+// Backslashes and characters that could alter other text, such as control characters and
+// bidirectional overrides, are always escaped. UnescapeName restores the original bytes.
 [[nodiscard]] std::string Shown(absl::string_view bytes, const Screen& screen);
 
-// How many columns text from Shown() takes.
+// Returns the width, in terminal columns, of text that Shown() has returned.
 [[nodiscard]] size_t ColumnsOf(absl::string_view shown);
-// The same text in at most so many columns (at least 1), with an ellipsis where it was cut.
+// Returns `shown`, cut to at most `columns` columns. Text that was cut ends with an ellipsis.
+// Requires `columns` >= 1.
 [[nodiscard]] std::string Shortened(const std::string& shown, size_t columns);
 
 }  // namespace lockd::cli

@@ -13,7 +13,7 @@ constexpr uint64_t kDefaultKeysPerClient = 16;
 constexpr uint64_t kDefaultKeysToSpreadOver = 1'000;
 constexpr uint64_t kDefaultInFlightOfOpenLoop = 1'024;
 constexpr uint64_t kThreadsMax = 256;
-// A session can ask to be told of waiters for only so many holds (kMarkedHoldsMax).
+// Stays below kMarkedHoldsMax, the number of holds that one reply can report as wanted.
 constexpr uint64_t kCachedKeysMax = 1'000;
 constexpr uint64_t kIntervalsMax = 100'000;
 

@@ -1,4 +1,4 @@
-// What a run of lockbench is to do, and which of its settings fit together.
+// The settings of a lockbench run, and the check that they are compatible with each other.
 //
 // Threading: pure value.
 #ifndef LOCKD_TOOLS_LOCKBENCH_ARGUMENTS_H_
@@ -17,9 +17,9 @@ namespace lockd::lockbench {
 inline constexpr uint64_t kKeysMax = 10'000'000;
 
 enum class Workload : uint8_t {
-  kUncontended,  // each logical client has keys of its own
-  kContended,    // all logical clients want the same keys
-  kCached,       // the same through CachedLock; each logical client is a thread
+  kUncontended,  // each logical client has its own keys
+  kContended,    // all logical clients compete for the same keys
+  kCached,       // like kContended, but through CachedLock, with a thread per logical client
 };
 [[nodiscard]] absl::string_view ToString(Workload workload);
 
@@ -28,26 +28,29 @@ struct Arguments {
   Workload workload = Workload::kUncontended;
   uint64_t connections = 8;
   uint64_t in_flight = 64;
-  uint64_t keys = 0;  // once complete: enough for a request; uncontended, for one of each client
-  double zipf = 0;    // the exponent; 0: all keys are equally likely
+  // After Complete succeeds, there are enough keys for one request. With kUncontended, there are
+  // enough for one request per logical client.
+  uint64_t keys = 0;
+  double zipf = 0;  // the Zipf exponent; if 0, all keys are equally likely
   uint64_t readers_percent = 0;
   uint64_t locks_per_request = 1;
   std::chrono::milliseconds hold{0};
-  uint64_t rate = 0;  // cycles a second; 0: closed loop
+  uint64_t rate = 0;  // cycles per second, or 0 for a closed loop
   std::chrono::milliseconds backlog{5'000};
   uint64_t seconds = 10;
   std::chrono::milliseconds warmup{1'000};
-  uint64_t held = 0;      // locks that are held all the time
-  bool snapshot = false;  // the nodes take one in the middle of the measurement
+  uint64_t held = 0;      // the number of extra locks that are held throughout the run
+  bool snapshot = false;  // whether the nodes take a snapshot halfway through the measurement
   bool timeline = false;
   std::chrono::milliseconds interval{1'000};
   bool json = false;
 };
 
-// Whether the command line has this flag, such as "--keys".
+// Returns whether the command line contains `flag`, such as "--keys".
 using IsGiven = absl::FunctionRef<bool(const char* flag)>;
 
-// Fills in the defaults that depend on other flags. Returns what does not fit together, or nothing.
+// Fills in the defaults that depend on other flags. Returns a usage error if the settings conflict,
+// and an empty string otherwise.
 [[nodiscard]] std::string Complete(Arguments& arguments, IsGiven is_given);
 
 }  // namespace lockd::lockbench

@@ -12,7 +12,8 @@
 namespace lockd::lockbench {
 namespace {
 
-// The table is part of the report as text. Beside JSON it is only progress.
+// Returns the stream for the timeline table. The table is part of the text report on stdout. With
+// --json, stdout is reserved for the JSON, so the table goes to stderr.
 std::ostream& TableStream(const Arguments& arguments) {
   return arguments.json ? std::cerr : std::cout;
 }

@@ -1,4 +1,5 @@
-// Progress: what is shown while a run goes on. At a terminal, each line replaces the one before.
+// Progress prints status lines to stderr during a run. On a terminal, each line overwrites the
+// previous one. With --timeline, the measurement prints one table row per interval instead.
 //
 // Threading: loop only.
 #ifndef LOCKD_TOOLS_LOCKBENCH_PROGRESS_H_
@@ -22,9 +23,9 @@ class Progress {
 
   void ShowHeld(uint64_t acquired);
   void Begin(Time now);
-  // The rate since the last call; with a timeline, the intervals that have ended since.
+  // Prints the rate since the last call or, with --timeline, the intervals that have ended since.
   void Show(Time now);
-  void End(Time now);  // after the meter's
+  void End(Time now);  // call this after the meter has ended its measurement
 
  private:
   void ShowLine(const std::string& line);

@@ -25,7 +25,8 @@ void AddCommonFlags(CLI::App& app, Arguments* arguments, const std::string& json
 }
 
 void RequireSubcommand(CLI::App& app, const std::string& names) {
-  // Not by the parser, which would ask for one before it names a word that is none.
+  // The callback does the check, because for a mistyped subcommand CLI11's own check would report a
+  // missing subcommand instead of the unknown word.
   app.require_subcommand(0, 1);
   app.callback([&app, names] {
     if (!app.get_subcommands().empty()) return;

@@ -1,8 +1,8 @@
-// What the commands of lockctl have in common. Each declares its flags and runs in one file,
-// *_command.cc, and its type in *_command.h has what its flags have said. command_line.cc has the
-// list of them.
+// The interface and helpers that all lockctl commands share. A command declares its flags and
+// implements Run in its *_command.cc. Its type, in *_command.h, stores the values of those flags.
+// command_line.cc lists all commands.
 //
-// Threading: pure value; Run() has the calling thread, which must be the process's main thread.
+// Threading: pure value. Run() blocks the calling thread, which must be the process's main thread.
 #ifndef LOCKD_TOOLS_LOCKCTL_COMMAND_H_
 #define LOCKD_TOOLS_LOCKCTL_COMMAND_H_
 
@@ -21,7 +21,7 @@ class App;
 
 namespace lockd::lockctl {
 
-// What every command takes.
+// The values of the flags that every command accepts.
 struct Arguments {
   ClientOptions client;
   ReadOptions read{.timeout = std::chrono::seconds(5)};
@@ -31,13 +31,13 @@ struct Arguments {
 
 struct Command {
   virtual ~Command() = default;
-  // Adds it to the commands of lockctl. Its flags fill this object and `arguments`, while the
-  // command line is parsed.
+  // Adds this command to `lockctl`, and returns the new subcommand. Parsing the command line later
+  // stores the values of its flags in this object and in `arguments`.
   virtual CLI::App& AddTo(CLI::App& lockctl, Arguments* arguments) = 0;
-  // Whether what follows `--` is a program for it to run, and not more words for itself.
+  // Returns true if the words after `--` are a program to run, and not this command's arguments.
   [[nodiscard]] virtual bool runs_program() const { return false; }
-  // After that. `program`: its words, if `--` is there. Returns what is wrong with the whole, or
-  // nothing.
+  // Validates the command's arguments as a whole, after parsing. `program` holds the words after
+  // `--` if runs_program() is true and `--` was given. Returns a usage error, or an empty string.
   virtual std::string Complete(const std::optional<std::vector<std::string>>& program);
   // Returns the exit status.
   virtual int Run(const Arguments& arguments) const = 0;
@@ -48,12 +48,13 @@ struct Command {
 inline constexpr int64_t kDayMs = 24 * 3'600'000;
 inline constexpr char kJsonHelp[] = "print JSON, in which tokens and 64-bit ids are strings";
 
-// The flags of every command; they may also stand before it.
+// Adds the flags that every command accepts. Users may also write them before the command's name.
 void AddCommonFlags(CLI::App& app, Arguments* arguments, const std::string& json_help = kJsonHelp);
-// For a command that has commands of its own. Without one of them the command line is wrong;
-// `names` says which there are.
+// Makes it a usage error to run `app` without a subcommand. `names` lists the subcommands for the
+// error message.
 void RequireSubcommand(CLI::App& app, const std::string& names);
-// A lock's name as it is typed. Returns what is wrong with it, or nothing.
+// Unescapes a lock name from the command line into `*name`. Returns a usage error if an escape or
+// the length is invalid, and an empty string otherwise.
 std::string TakeName(const std::string& text, size_t bytes_min, std::string* name);
 
 }  // namespace lockd::lockctl

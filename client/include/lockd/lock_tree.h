@@ -1,6 +1,6 @@
 // WithParents locks names that form a tree, such as a table and its rows.
 //
-//   lockd::LockRequest row{.claims = lockd::WithParents({{"shop/orders/42"}})};
+//   auto row = lockd::LockRequest::For(lockd::WithParents({{"shop/orders/42"}}), 5s);
 //
 // This requests `shop/orders/42` as kExclusive, and `shop` and `shop/orders` as kIntentExclusive.
 // Writers of different rows do not wait for each other. An exclusive or shared request for

@@ -1,4 +1,4 @@
-// A session that learns the members' addresses outlives its endpoints.
+// Tests that a session learns the members' addresses, and so survives the loss of its endpoints.
 #include "client/session/link/leader_finder.h"
 #include "tests/client/session/session_harness.h"
 
@@ -21,7 +21,7 @@ TEST(Members, StandBetweenTheEndpointsAndNotTwice) {
   }
   finder.OnMembers({"c:1", "d:1", "", std::string(1'000, 'x'), "e:1"});
   EXPECT_THAT(NextOnes(finder, 6), ElementsAre("a:1", "d:1", "b:1", "e:1", "c:1", "a:1"));
-  finder.OnMembers({"f:1"});  // all have been replaced
+  finder.OnMembers({"f:1"});  // replaces the previous list of members
   EXPECT_THAT(NextOnes(finder, 4), UnorderedElementsAre("a:1", "b:1", "c:1", "f:1"));
 }
 
@@ -46,7 +46,7 @@ void TellMembers(SessionHarness& harness, const std::vector<std::string>& addres
 TEST(Members, ASessionFindsTheClusterAgainWhenItsOnlyEndpointIsGone) {
   SessionHarness harness;
   harness.Open();
-  EXPECT_EQ(harness.members_request_id(), 0u);  // short sessions need not know
+  EXPECT_EQ(harness.members_request_id(), 0u);  // not requested before the first keep-alive
   harness.AdvanceToWakeup();
   harness.KeepAliveReply(harness.Take<pb::KeepAliveRequest>());
   ASSERT_NE(harness.members_request_id(), 0u);
@@ -70,11 +70,12 @@ TEST(Members, AreAskedForAgainAfterAMove) {
   EXPECT_NE(harness.members_request_id(), 0u);
   TellMembers(harness, {"node-b:1"});
   EXPECT_TRUE(harness.dialed().has_value());
-  TellMembers(harness, {"node-c:1"});  // nobody has asked
+  TellMembers(harness, {"node-c:1"});  // an unsolicited reply
   EXPECT_FALSE(harness.dialed().has_value());
 }
 
-// Nothing depends on the answer.
+// The member list is optional, so the session keeps its connection if the node never sends the
+// list.
 TEST(Members, ANodeThatDoesNotSayIsKept) {
   SessionHarness harness;
   harness.Open();

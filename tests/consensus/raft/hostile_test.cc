@@ -1,6 +1,6 @@
-// One member among nothing but liars: they say anything, with numbers close to what it knows. It
-// may come to believe nonsense, as nobody tells it the truth. But it never ends: its own state
-// stays whole (invariants.h), and no LOCKD_CHECK of the core is within the reach of a message.
+// Feeds one Raft member random messages whose terms and indexes are mostly close to its own. The
+// member may accept false data, because it has no honest peer. However, its invariants
+// (invariants.h) must hold, and no message may trigger a LOCKD_CHECK in the Raft core.
 
 #include <gtest/gtest.h>
 
@@ -99,7 +99,7 @@ class AmongLiars {
   void TakeReady() {
     Ready ready = raft_->TakeReady(random_.Chance(1, 3) ? TakeWrite::kNo : TakeWrite::kYes);
     objections_ += ready.objections.size();
-    // Reads find what is there before the write's base forgets it.
+    // Serve the reads first, because the write may advance the log's base past their entries.
     for (const ReadRequest& read : ready.reads) raft_->ReadCompleted(read.id, disk_.Read(read));
     if (ready.write) disk_.under_way.push_back(*std::move(ready.write));
     if (!ready.committed.empty()) {
@@ -123,7 +123,8 @@ class AmongLiars {
     at_base_ = raft_->configurations().At(applied_.index).change.configuration;
     disk_.snapshot = applied_;
     raft_->Compact(applied_);
-    // The disk learns of it before anything else happens: a crash must find the same base.
+    // Persist the compaction immediately, so that a restart finds the base that `at_base_`
+    // describes.
     Flush();
   }
 
@@ -156,7 +157,7 @@ class AmongLiars {
     while (!disk_.under_way.empty()) CompleteWrite();
   }
 
-  // -- lies --
+  // -- random messages --
   uint64_t Near(uint64_t value) {
     if (random_.Chance(1, 30)) return random_.Next();
     if (random_.Chance(1, 60)) return UINT64_MAX - random_.Below(3);
@@ -166,7 +167,7 @@ class AmongLiars {
     const Index near = random_.Chance(1, 2) ? raft_->last_index() : raft_->commit_index();
     return Index{Near(near.value())};
   }
-  // Mostly the true one, or most appends would be refused.
+  // Usually returns the entry's real term, because the member would otherwise reject most appends.
   Term TermOf(Index index, Term term) {
     const std::optional<Term> known = raft_->log().TermAt(index);
     if (known.has_value() && !random_.Chance(1, 10)) return *known;
@@ -211,7 +212,7 @@ class AmongLiars {
     const Term index_term = TermOf(index, term);
     const bool flag = random_.Chance(1, 2);
     const uint64_t round = random_.Below(12);
-    // So that it comes to lead now and then.
+    // A candidate mostly receives vote replies, so that the member sometimes becomes the leader.
     const Role role = raft_->role();
     const bool campaigns = role == Role::kPreCandidate || role == Role::kCandidate;
     const uint64_t kinds = role == Role::kLeader ? 5 : 9;
@@ -278,7 +279,7 @@ TEST(Hostile, NoMessageEndsAMember) {
     committed += member.has_committed() ? 1 : 0;
     objections += member.objections();
   }
-  // It has come far enough for the lies to matter.
+  // Check that enough runs reached leadership, commits and protocol violations to be meaningful.
   EXPECT_GT(led, kSeeds / 4);
   EXPECT_GT(committed, kSeeds / 4);
   EXPECT_GT(objections, kSeeds);

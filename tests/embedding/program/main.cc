@@ -1,4 +1,5 @@
-// Locks and unlocks, blocking and on an io_context that the program uses itself as well.
+// Acquires and releases a lock with the blocking client. Then reads the lock with the asynchronous
+// client, on an io_context that also runs the program's own work.
 //
 //   program host:port
 #include <boost/asio.hpp>
@@ -16,7 +17,8 @@ namespace asio = boost::asio;
 
 namespace {
 
-// A wrong answer means that program and library have different definitions of Asio's functions.
+// Returns whether a read from a socket whose peer has closed reports end of file. If it does not,
+// the program and the library were built with different definitions of Asio's functions.
 bool ReadsToTheEnd(asio::io_context& context) {
   asio::local::stream_protocol::socket reader(context);
   asio::local::stream_protocol::socket writer(context);

@@ -21,7 +21,7 @@
 namespace lockd::compare {
 namespace {
 
-// More would not fit into the sequence windows of lockd's 8 sessions, nor into etcd's flow control.
+// More requests would exceed the sequence windows of lockd's 8 sessions, and etcd's flow control.
 constexpr uint64_t kInFlightMax = 4'096;
 
 constexpr char kAbout[] =
@@ -43,7 +43,8 @@ constexpr char kStatuses[] =
     "  4      the results could not be written\n"
     "  128+n  interrupted by signal n";
 
-// A list of `names`, as values of their enum, in its order. The default is all.
+// Adds a flag that takes a comma-separated subset of `names`. The matching enum values are stored
+// in `*chosen`, in the order of the enum. By default, all values are chosen.
 template <typename Enum, size_t Count>
 void AddChoices(CLI::App& app, const std::string& flag, absl::string_view what,
                 const std::array<absl::string_view, Count>& names, std::vector<Enum>* chosen) {
@@ -65,7 +66,7 @@ void AddChoices(CLI::App& app, const std::string& flag, absl::string_view what,
                });
 }
 
-// These two return what is wrong with the text, or nothing.
+// TakeInFlight and TakeBuilds parse a flag's value. They return a usage error, or an empty string.
 std::string TakeInFlight(const std::string& list, std::vector<uint64_t>& in_flight) {
   std::set<uint64_t> values;
   for (const absl::string_view text : absl::StrSplit(list, ',')) {

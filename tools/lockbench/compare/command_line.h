@@ -13,9 +13,9 @@
 namespace lockd::compare {
 
 struct Arguments {
-  Settings settings;  // without builds if no flag has named one
+  Settings settings;  // `builds` is empty unless --lockd was given
   std::string out;
-  std::string command;  // as it can be typed again
+  std::string command;  // the command line, quoted so that it can be pasted into a shell
 };
 
 [[nodiscard]] std::variant<Arguments, cli::Ending> ParseCommandLine(int argc,

@@ -1,4 +1,4 @@
-// lockbench-compare: the program behind `lockbench compare`. It is the ceiling's server too.
+// lockbench-compare implements `lockbench compare`. It also runs the ceiling's nodes.
 #include <cstdlib>
 #include <iostream>
 #include <utility>

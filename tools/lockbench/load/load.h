@@ -1,8 +1,8 @@
-// Load: logical clients that lock and unlock, and tell a Meter what happens.
+// A Load runs logical clients that acquire and release locks, and reports the results to a Meter.
 //
 //   Open ─► Start ─► Stop
 //
-// Threading: loop only. Outlives the run of the io_context.
+// Threading: loop only. The object must stay alive until the io_context has stopped running.
 #ifndef LOCKD_TOOLS_LOCKBENCH_LOAD_LOAD_H_
 #define LOCKD_TOOLS_LOCKBENCH_LOAD_LOAD_H_
 
@@ -20,13 +20,15 @@ class Load {
 
   virtual ~Load() = default;
 
-  // Opens all sessions. `done` gets the first error.
+  // Opens all sessions, and calls `done` with OK or with the first error.
   virtual void Open(absl::AnyInvocable<void(absl::Status)> done) = 0;
   virtual void Start() = 0;
-  // Begins nothing more and closes the sessions, which ends what is under way.
+  // Stops starting new cycles and closes the sessions, which ends the requests in flight. Calls
+  // `done` when the sessions are closed.
   virtual void Stop(absl::AnyInvocable<void()> done) = 0;
 
-  // Only an open loop has a schedule. A measurement does not inherit the backlog of the warm-up.
+  // Restarts the schedule at `now`, so that the measurement does not inherit the backlog of the
+  // warm-up. Does nothing in a closed loop, which has no schedule.
   virtual void RestartSchedule(Clock::time_point /*now*/) {}
   [[nodiscard]] virtual ScheduleCounts ScheduleCountsAt(Clock::time_point /*now*/) const {
     return {};

@@ -1,4 +1,5 @@
-// The program's own file, under a path that lockd once had.
+// A header of the embedding program. lockd once had a header with the same path, and must not
+// shadow this one.
 //
 // Threading: pure value.
 #ifndef LOCKD_TESTS_EMBEDDING_PROGRAM_CLIENT_OPTIONS_H_

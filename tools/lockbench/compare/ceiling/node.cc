@@ -21,7 +21,8 @@
 namespace lockd::compare::ceiling {
 namespace {
 
-// A ring in one file. It is written once beforehand, so that no sync has to write metadata.
+// Log is a ring buffer in one file. Create fills the file with zeros, so that later syncs do not
+// have to write metadata.
 class Log {
  public:
   absl::Status Create() {
@@ -50,7 +51,8 @@ class Log {
   size_t end_ = 0;
 };
 
-// All whole batches that have come are one write and one sync.
+// Runs a follower until the leader disconnects. All complete batches that have arrived are stored
+// with one write and one sync, and then acknowledged.
 absl::Status Follow(Stream leader, Log& log) {
   while (leader.Flush() && leader.Fill(0)) {
     absl::string_view rest = leader.in;
@@ -88,7 +90,7 @@ class Leader {
       const int count = epoll_wait(epoll_.fd(), events.data(), events.size(), -1);
       for (int i = 0; i < count; ++i) Read(static_cast<Stream*>(events.data()[i].data.ptr));
       if (!Replicate()) return SystemError("cannot write the log");
-      // The leader has synced all that it has sent. With one follower that is a majority.
+      // The leader has synced every batch that it has sent, so one follower completes a majority.
       for (; applied_index_ < commit_index_; ++applied_index_) {
         Apply(entries_.front());
         entries_.pop_front();
@@ -145,7 +147,7 @@ class Leader {
     size_t at = 0;
     for (; at + sizeof(Request) <= client->in.size(); at += sizeof(Request)) {
       const Entry entry{Get<Request>(&client->in[at]), client};
-      if (entry.request.verb == Verb::kKeepAlive) {  // needs no log
+      if (entry.request.verb == Verb::kKeepAlive) {  // keep-alives are not logged
         Answer(entry, true);
       } else {
         Put(batch_, entry.request);
@@ -208,12 +210,12 @@ class Leader {
   Descriptor listener_;
   Log& log_;
   Descriptor epoll_{epoll_create1(0)};
-  std::deque<Stream> streams_;  // closed ones too: entries point to them
+  std::deque<Stream> streams_;  // includes closed streams, because entries may point to them
   std::vector<Stream*> followers_;
   std::vector<Stream*> answered_;
 
   std::string batch_ = std::string(sizeof(BatchHeader), '\0');
-  std::deque<Entry> entries_;  // after applied_index_
+  std::deque<Entry> entries_;  // the entries after applied_index_
   uint64_t commit_index_ = 0;
   uint64_t applied_index_ = 0;
 

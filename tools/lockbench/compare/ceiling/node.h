@@ -1,11 +1,11 @@
-// The ceiling: the least work that a lock service with three nodes must do if it syncs before it
-// answers. It shows how fast such a service can be on this machine. It is not one itself: it has no
-// election, recovery, expiry or catch-up.
+// The ceiling is a server that does only the work required of a three-node lock service that syncs
+// before it replies. It shows how fast such a service can be on this machine. It is not a usable
+// lock service: it has no election, recovery, expiry or catch-up.
 //
-//   leader     read all sockets -> send one batch -> pwrite, fdatasync -> majority: apply, answer
+//   leader     read all sockets -> send one batch -> pwrite, fdatasync -> majority: apply, reply
 //   follower   recv -> pwrite, fdatasync -> send
 //
-// Each system call that is added here lowers the mark that lockd is measured against.
+// Avoid adding system calls here: a slower ceiling makes lockd look better than it is.
 //
 // Threading: one thread.
 #ifndef LOCKD_TOOLS_LOCKBENCH_COMPARE_CEILING_NODE_H_
@@ -18,11 +18,13 @@
 
 namespace lockd::compare::ceiling {
 
-// The first argument with which this program becomes a node; its port and its followers' follow.
+// If this is the program's first argument, the program runs as a ceiling node. The remaining
+// arguments are the node's port and, for a leader, the ports of its followers.
 inline constexpr char kNodeCommand[] = "ceiling-node";
 
-// Serves until something fails, with a log in the working directory. A node with followers leads;
-// there must be two, which listen already.
+// Runs a node, with its log in the working directory, until an error occurs, and returns the error.
+// If `followers` is not empty, the node is the leader. It then needs exactly two followers, which
+// must already be listening.
 absl::Status RunNode(uint16_t port, const std::vector<uint16_t>& followers);
 
 }  // namespace lockd::compare::ceiling

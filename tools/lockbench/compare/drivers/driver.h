@@ -1,13 +1,13 @@
-// Driver: the clients of one lock service, as workloads see them.
+// Driver is the interface through which workloads control the clients of one lock service.
 //
 //   driver->Open();
 //   driver->OnDone([&](uint32_t client) { ... the client's next call ... });
 //   driver->Try(0, key);
 //   driver->RunFor(1'000);
 //
-// Client c uses connection c % connections and has one call under way at a time. Workloads make
-// only calls that must succeed. So any other answer ends the measurement, and no figure counts
-// errors as work.
+// Client c uses connection c % connections, and has at most one call in flight. Workloads make only
+// calls that must succeed. A failed call therefore ends the measurement, and errors are never
+// counted as completed work.
 //
 // Threading: one thread.
 #ifndef LOCKD_TOOLS_LOCKBENCH_COMPARE_DRIVERS_DRIVER_H_
@@ -27,10 +27,10 @@
 namespace lockd::compare {
 
 struct DriverOptions {
-  std::vector<uint16_t> ports{};  // of all nodes, the leader first
+  std::vector<uint16_t> ports{};  // the ports of all nodes, the leader's first
   uint32_t connections = 1;
   uint32_t clients = 1;
-  // Of the sessions that OpenSession makes. It may also limit how long a lock is held.
+  // The TTL of the sessions that OpenSession creates. Some drivers also use it as the TTL of locks.
   int64_t ttl_ms = 3'600'000;
 };
 
@@ -41,29 +41,31 @@ class Driver {
   Driver& operator=(const Driver&) = delete;
   virtual ~Driver() = default;
 
-  // Connects, and returns when the clients can lock.
+  // Connects to the service, and blocks until the clients are ready to acquire locks.
   virtual absl::Status Open() = 0;
 
-  // Each call ends with the handler of OnDone, from within RunUntil or RunFor.
+  // These functions start a call. When the call completes, RunUntil or RunFor invokes the handler
+  // that was passed to OnDone.
   virtual void Try(uint32_t client, const std::string& key) = 0;
-  // Needs a connection for each client.
+  // Waits for the lock if it is held. Requires a separate connection for each client.
   virtual void Wait(uint32_t client, const std::string& key) = 0;
   virtual void Release(uint32_t client, const std::string& key) = 0;
-  // A session that belongs to this client alone, and one renewal of it. Not all drivers have them.
+  // OpenSession opens a session for this client alone, and KeepAlive renews it once. If the driver
+  // does not support sessions, both make it fail.
   virtual void OpenSession(uint32_t /*client*/) { Fail("this driver has no sessions"); }
   virtual void KeepAlive(uint32_t /*client*/) { Fail("this driver has no sessions"); }
 
   void OnDone(std::function<void(uint32_t client)> handler) { on_done_ = std::move(handler); }
 
-  // Asks `is_over` whenever something has come, and at least every millisecond. Fails if the
-  // driver does, at a stop signal, or if no call has ended for half a minute.
+  // Processes replies until `is_over` returns true, which is checked after each Poll. Returns an
+  // error if the driver fails, a stop signal arrives, or no call completes for 30 seconds.
   absl::Status RunUntil(absl::FunctionRef<bool()> is_over);
   absl::Status RunFor(int64_t ms);
 
   [[nodiscard]] const DriverOptions& options() const { return options_; }
 
  protected:
-  // Sends what is to be sent, waits for at most a millisecond, and handles what has come.
+  // Sends the pending requests, waits for at most a millisecond, and handles any replies.
   virtual void Poll() = 0;
 
   void Done(uint32_t client) {
@@ -71,7 +73,7 @@ class Driver {
     on_done_(client);
   }
   void Fail(absl::string_view why) { status_.Update(absl::UnavailableError(why)); }
-  // For Open(): runs until so many calls have ended.
+  // Runs until `count` more calls have completed. Intended for implementations of Open().
   absl::Status AwaitCalls(uint64_t count);
 
   [[nodiscard]] uint32_t ConnectionOf(uint32_t client) const {
@@ -85,7 +87,7 @@ class Driver {
   absl::Status status_;
 };
 
-// Each has a file of its own, which says how it locks.
+// Each driver has its own source file, which describes how it acquires and releases locks.
 [[nodiscard]] std::unique_ptr<Driver> NewCeilingDriver(DriverOptions options);
 [[nodiscard]] std::unique_ptr<Driver> NewLockdDriver(DriverOptions options);
 [[nodiscard]] std::unique_ptr<Driver> NewLockdRawDriver(DriverOptions options);

@@ -28,7 +28,8 @@ absl::Status Process::Start(std::vector<std::string> command, const std::filesys
   const pid_t child = fork();
   if (child < 0) return SystemError("fork");
   if (child == 0) {
-    // In a group of its own: Ctrl-C reaches only us, and Kill reaches the server's children too.
+    // The server gets its own process group, so that Ctrl-C does not reach it, and so that Kill
+    // also reaches its children.
     setpgid(0, 0);
     prctl(PR_SET_PDEATHSIG, SIGKILL);
     dup2(output.fd(), STDOUT_FILENO);
@@ -37,7 +38,7 @@ absl::Status Process::Start(std::vector<std::string> command, const std::filesys
     if (getppid() == parent && chdir(folder.c_str()) == 0) execv(words[0], words.data());
     _exit(kExitNotRunnable);
   }
-  setpgid(child, child);  // whoever runs first
+  setpgid(child, child);  // both processes call setpgid, because either may run first
   pid_ = child;
   return absl::OkStatus();
 }

@@ -1,7 +1,7 @@
-// Process: a server that this program has started. It is killed when the object goes, and when this
-// program dies, however it does.
+// Process owns a server that this program has started. The server is killed when the object is
+// destroyed, or when this program ends for any reason.
 //
-// Threading: the main thread; Linux ties a child to the thread that started it.
+// Threading: main thread only, because the server is killed when the thread that started it exits.
 #ifndef LOCKD_TOOLS_LOCKBENCH_COMPARE_MEASURE_PROCESS_H_
 #define LOCKD_TOOLS_LOCKBENCH_COMPARE_MEASURE_PROCESS_H_
 
@@ -23,23 +23,24 @@ class Process {
   Process& operator=(const Process&) = delete;
   ~Process() { Kill(); }
 
-  // Runs `command` in `folder` and appends its output to `log`. The program is given by its path.
+  // Starts `command` in `folder`, and appends its output to `log`. The first word of `command` must
+  // be the program's path, because PATH is not searched.
   absl::Status Start(std::vector<std::string> command, const std::filesystem::path& folder,
                      const std::filesystem::path& log);
-  // With SIGKILL and SIGSTOP. Both return when the signal has taken effect.
+  // Kill sends SIGKILL, and Freeze sends SIGSTOP. Both block until the signal has taken effect.
   void Kill();
   void Freeze();
 
   [[nodiscard]] bool is_running() const;
-  // Of all its threads.
+  // Returns the CPU time that all threads of the server have used.
   [[nodiscard]] int64_t CpuNs() const;
   [[nodiscard]] int64_t ResidentBytes() const;
 
  private:
-  pid_t pid_ = 0;  // not reaped yet, so the id is still its own
+  pid_t pid_ = 0;  // 0, or a child that has not been reaped, so its id cannot have been reused
 };
 
-// The path of a program on PATH; empty if there is none.
+// Returns the absolute path of the program `name` on PATH, or an empty string if there is none.
 [[nodiscard]] std::string FindProgram(const std::string& name);
 
 }  // namespace lockd::compare
