@@ -12,18 +12,18 @@ namespace asio = boost::asio;
 using client::NodeReader;
 using client::NodeReaderOptions;
 
-void WhenSurveyed(ClientShared& shared, client::ClusterIdProbe::Done then) {
+void WhenProbed(ClientShared& shared, client::ClusterIdProbe::Done then) {
   if (shared.options.endpoints.size() < 2 || !shared.loop.cluster->needs_probe()) {
     then(absl::OkStatus());
     return;
   }
-  std::shared_ptr<client::ClusterIdProbe> survey = shared.survey.lock();
-  if (survey == nullptr || survey->is_over()) {
-    survey = std::make_shared<client::ClusterIdProbe>(shared.loop);
-    shared.survey = survey;
-    survey->Start(shared.options.endpoints, shared.options.client_name);
+  std::shared_ptr<client::ClusterIdProbe> probe = shared.probe.lock();
+  if (probe == nullptr || probe->is_over()) {
+    probe = std::make_shared<client::ClusterIdProbe>(shared.loop);
+    shared.probe = probe;
+    probe->Start(shared.options.endpoints, shared.options.client_name);
   }
-  survey->Await(std::move(then));
+  probe->Await(std::move(then));
 }
 
 NodeReaderOptions ReaderOptionsOf(ClientShared& shared, const ReadOptions& options,

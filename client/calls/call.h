@@ -52,7 +52,7 @@ enum class Asks : uint8_t { kCluster, kNode };
 // the client's endpoints belong to several clusters. Starts a probe unless one is in progress. If
 // the client has only one endpoint, or its cluster is known and not in doubt, calls `then` with OK
 // immediately.
-void WhenSurveyed(ClientShared& shared, client::ClusterIdProbe::Done then);
+void WhenProbed(ClientShared& shared, client::ClusterIdProbe::Done then);
 
 // CallCancellation lets the caller cancel a call in progress. The call then fails with Cancelled.
 class CallCancellation {
@@ -90,8 +90,8 @@ void OnLoop(std::shared_ptr<ClientShared> shared, Completion<Result> done, Start
           start(std::move(shared), std::move(done));
         } else {
           ClientShared& asked = *shared;
-          WhenSurveyed(asked, [shared = std::move(shared), done = std::move(done),
-                               start = std::move(start)](const absl::Status& status) mutable {
+          WhenProbed(asked, [shared = std::move(shared), done = std::move(done),
+                             start = std::move(start)](const absl::Status& status) mutable {
             if (shared->has_ended) {
               done(absl::UnavailableError(kClientEnded));
             } else if (status.ok()) {

@@ -52,7 +52,7 @@ struct ClientShared {
   bool has_ended = false;  // set by CloseAll; later calls fail
   std::vector<std::weak_ptr<CallCancellation>> calls;
   std::vector<std::weak_ptr<SessionCore>> sessions;
-  std::weak_ptr<client::ClusterIdProbe> survey;  // the last one
+  std::weak_ptr<client::ClusterIdProbe> probe;  // the last one
   // The newest state that a read of the leader has shown.
   ClusterId seen_cluster_id;
   uint64_t seen_term = 0;

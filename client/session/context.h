@@ -74,8 +74,8 @@ struct SessionContext {
   Lease lease;
   // The acquires whose outcomes the server may now forget. They are sent along with later requests.
   std::vector<Sequence> acknowledgements;
-  SessionActions actions;   // collected until the next SessionFsm::TakeActions
-  EndpointErrors troubles;  // errors since the session was last attached
+  SessionActions actions;          // collected until the next SessionFsm::TakeActions
+  EndpointErrors endpoint_errors;  // errors since the session was last attached
   // The highest feature level that the cluster is known to have reached, or 0 if none is known.
   uint64_t feature_level = 0;
   // The shortest time that a request took on the last connection with a reply; 0 before the first.

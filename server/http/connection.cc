@@ -85,7 +85,7 @@ asio::awaitable<void> ServeConnection(asio::ip::tcp::socket socket,
   while (goes_on) {
     Parser parser;
     beast::error_code error;
-    channel.SetTimeout(bounds.patience);
+    channel.SetTimeout(bounds.timeout);
     const bool is_open =
         co_await ReadHead(&channel, &unread, &parser, bounds.request_bytes_max, &error);
     if (!is_open) co_return;
@@ -106,7 +106,7 @@ asio::awaitable<void> ServeConnection(asio::ip::tcp::socket socket,
     // Bodies are never parsed, so the connection is closed after a request that has one.
     const bool keeps_alive = !error && site != nullptr && request.keep_alive() && parser.is_done();
     const bool has_body = request.method() != beast::http::verb::head;
-    channel.SetTimeout(bounds.patience);
+    channel.SetTimeout(bounds.timeout);
     const bool is_sent =
         co_await channel.Write(BytesOf(std::move(response), has_body, keeps_alive));
     goes_on = is_sent && keeps_alive;

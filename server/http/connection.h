@@ -19,7 +19,7 @@ struct ConnectionBounds {
   uint32_t request_bytes_max = 16 * 1024;
   // The time that a client has to send a request, counted from the start of the connection or the
   // end of the previous response. The client has the same time again to receive the response.
-  std::chrono::milliseconds patience{30'000};
+  std::chrono::milliseconds timeout{30'000};
 };
 
 // Serves requests until the client disconnects, times out, sends a malformed or oversized request

@@ -193,7 +193,7 @@ void Link::OnStandbyTaken(LocalTime now, LinkId link, absl::string_view address)
 
 void Link::OnDisconnected(LocalTime now, LinkId link, absl::string_view why) {
   if (link != id_ || state_ == State::kNone) return;
-  context_.troubles.Note(server_address_, why);
+  context_.endpoint_errors.Note(server_address_, why);
   is_closed_ = true;
   Retry(now);
 }
@@ -210,7 +210,8 @@ bool Link::NextFrame(LocalTime now, FrameView* frame) {
   // Only complete frames count. After a corrupt length field, bytes arrive but no frame ever does.
   heard_at_ = now;
   if (result == FrameDecoder::Result::kFrame) return true;
-  context_.troubles.Note(server_address_, is_greeting() ? kNotLockd : decoder_.status().message());
+  context_.endpoint_errors.Note(server_address_,
+                                is_greeting() ? kNotLockd : decoder_.status().message());
   Retry(now);
   return false;
 }
@@ -239,9 +240,10 @@ void Link::Retry(LocalTime now, int64_t at_least_ms) {
 void Link::NoteSilence() {
   if (state_ == State::kNone) return;
   if (state_ == State::kDialing && connect_deadline_ == kNeverLocal) return;  // still queued
-  context_.troubles.NoteSilence(server_address_, state_ == State::kDialing    ? kNoAnswer
-                                                 : state_ == State::kGreeting ? kSilentProcess
-                                                                              : kSlowNode);
+  context_.endpoint_errors.NoteSilence(server_address_, state_ == State::kDialing ? kNoAnswer
+                                                        : state_ == State::kGreeting
+                                                            ? kSilentProcess
+                                                            : kSlowNode);
 }
 
 // Leaves a node that has timed out.
@@ -276,7 +278,7 @@ void Link::NoteNode(const std::string& address, NodeId node) {
 }
 
 void Link::Redirect(LocalTime now, absl::string_view address) {
-  context_.troubles.NoteLeaderElsewhere(server_address_, address);
+  context_.endpoint_errors.NoteLeaderElsewhere(server_address_, address);
   if (!WasJustSilent(now, address) && finder_.OnHint(address)) {
     Drop();
     dial_at_ = now;

@@ -17,24 +17,24 @@ constexpr uint32_t kInFlightMin = 16;
 
 void Link::OnReason(const FrameView& frame) {
   pb::Reason reason;
-  if (Parse(frame, &reason)) context_.troubles.Note(server_address_, reason.message());
+  if (Parse(frame, &reason)) context_.endpoint_errors.Note(server_address_, reason.message());
 }
 
 bool Link::OnHello(LocalTime now, const FrameView& frame) {
   pb::ServerHello hello;
   if (frame.header.opcode != Opcode::kHello || !Parse(frame, &hello) ||
       hello.magic() != kClientMagic) {
-    context_.troubles.Note(server_address_, kNotLockd);
+    context_.endpoint_errors.Note(server_address_, kNotLockd);
     return false;
   }
   // This hello was sent while the connection was still parked. The reply to ours follows it.
   if (was_standby_ && (hello.features() & kClientFeatureStandby) != 0) return true;
   if (hello.version() < kProtocolVersionMin || hello.version() > kProtocolVersionMax) {
-    context_.troubles.Note(server_address_, OtherVersion(hello.version()));
+    context_.endpoint_errors.Note(server_address_, OtherVersion(hello.version()));
     return false;
   }
   if (cluster_id_ != 0 && hello.cluster_id() != 0 && hello.cluster_id() != cluster_id_) {
-    context_.troubles.Note(server_address_, kOtherCluster);
+    context_.endpoint_errors.Note(server_address_, kOtherCluster);
     return false;
   }
   if (cluster_id_ == 0) cluster_id_ = hello.cluster_id();
@@ -153,7 +153,7 @@ void Link::OnAttached(LocalTime now, LocalTime sent_at, ConnectionEpoch epoch) {
   epoch_ = epoch;
   if (!IsSilentNode(server_address_)) give_ups_ = 0;  // the timeouts were those of another node
   finder_.OnAttached();
-  context_.troubles.Clear();
+  context_.endpoint_errors.Clear();
   ScheduleKeepAlive(sent_at);
   pinged_at_ = sent_at;
   busy_until_ = was_standby_ ? now + timeouts_.standby_busy_ns : LocalTime();
@@ -182,7 +182,7 @@ bool Link::OnMembers(const FrameView& frame) {
 }
 
 bool Link::OnError(LocalTime now, const Control& control, const pb::Error& error) {
-  context_.troubles.Note(server_address_, error.message());
+  context_.endpoint_errors.Note(server_address_, error.message());
   const bool is_open = control.opcode == Opcode::kOpenSession;
   switch (error.code()) {
     case pb::ERROR_CODE_NOT_LEADER:

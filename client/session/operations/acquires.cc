@@ -157,7 +157,7 @@ void Acquires::OnTimeout(Operation& operation) {
     return;
   }
   Abandon(operation, AcquireStatus::kUnavailable,
-          overload_message_.empty() ? context_.troubles.Because("no leader answered in time")
+          overload_message_.empty() ? context_.endpoint_errors.Because("no leader answered in time")
                                     : overload_message_);
 }
 

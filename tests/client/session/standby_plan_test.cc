@@ -167,7 +167,7 @@ TEST(TakenStandby, IsLeftInPeaceForATenthOfTheSessionsTime) {
   EXPECT_FALSE(harness.fsm().is_attached());
 }
 
-TEST(TakenStandby, IsGreetedWithPatienceAndLateNewsIsSkipped) {
+TEST(TakenStandby, ToleratesASlowHelloAndSkipsLateUpdates) {
   SessionHarness harness;
   harness.Open();
   MoveToStandby(harness);

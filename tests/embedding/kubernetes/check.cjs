@@ -5,7 +5,7 @@ const path = require("path");
 const typescript = require("typescript");
 const yaml = require("js-yaml");
 
-const mistakes = [];
+const errors = [];
 const sources = [];
 
 function check(manifest, object) {
@@ -13,7 +13,7 @@ function check(manifest, object) {
   try {
     new (require(module)[object.kind])(object).validate();
   } catch (error) {
-    mistakes.push(`${manifest}: ${object.kind}: ${error.message}`);
+    errors.push(`${manifest}: ${object.kind}: ${error.message}`);
   }
   const source = path.join(__dirname, `${sources.length}-${path.basename(manifest)}.ts`);
   fs.writeFileSync(source, `import { I${object.kind} } from "${module}";\n` +
@@ -34,7 +34,7 @@ const program = typescript.createProgram(sources, {
 for (const { file, start, messageText } of typescript.getPreEmitDiagnostics(program)) {
   const line = file ? file.text.slice(0, start).split("\n").length - 1 : 0;
   const where = file ? `${path.basename(file.fileName, ".ts")}: ${file.text.split("\n")[line].trim()}: ` : "";
-  mistakes.push(where + typescript.flattenDiagnosticMessageText(messageText, " "));
+  errors.push(where + typescript.flattenDiagnosticMessageText(messageText, " "));
 }
-for (const mistake of mistakes) console.error(mistake);
-process.exit(mistakes.length > 0 || sources.length === 0 ? 1 : 0);
+for (const message of errors) console.error(message);
+process.exit(errors.length > 0 || sources.length === 0 ? 1 : 0);

@@ -97,7 +97,7 @@ TEST_F(HttpPortTest, TellsOneConnectionTooManyToComeLater) {
 }
 
 TEST_F(HttpPortTest, AConnectionThatAsksNothingIsClosed) {
-  Start({.connection = {.patience = std::chrono::milliseconds(1)}});
+  Start({.connection = {.timeout = std::chrono::milliseconds(1)}});
   tcp::socket socket = Connect();
   EXPECT_EQ(ReadAll(socket), "");
 }
