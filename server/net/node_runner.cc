@@ -222,7 +222,8 @@ void NodeRunner::RunTurn() {
 void NodeRunner::WriteHere(const storage::LogWrite& write) {
   std::optional<storage::LogWriteDone> done;
   stand_in_->Cover([&] { done = executor_->WriteHere(write); });
-  if (done) OnWriteDone(*done);
+  // Only now, or a write that was submitted meanwhile could be reported before this one.
+  if (done && executor_->ReturnLog()) OnWriteDone(*done);
 }
 
 void NodeRunner::OnWriteDone(const storage::LogWriteDone& done) {

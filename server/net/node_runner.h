@@ -7,7 +7,7 @@
 // clients, with one send for each connection. So all that arrives together becomes one batch.
 //
 // A write to a fast disk is the last thing of its turn, and the loop's own thread makes it
-// (fallback_thread.h). Only a leader with many commands leaves it to the WAL thread: it has more to
+// (fallback_thread.h). Only a leader with many commands leaves it to a log thread: it has more to
 // read.
 //
 // After a failover, or when many wait for one entry, a turn answers thousands of clients. It sends
@@ -71,7 +71,7 @@ class NodeRunner {
  public:
   struct Callbacks {
     std::function<void(const node::NodeNote&)> on_note;
-    // The process must end. From the loop (a node's Fatal) or the WAL thread (a failed write or
+    // The process must end. From the loop (a node's Fatal) or a log thread (a failed write or
     // sync): does not return.
     // When a node's state was wrong, nothing touches its snapshots any more.
     std::function<void(const node::Fatal&)> on_fatal;

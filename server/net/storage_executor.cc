@@ -1,6 +1,7 @@
 #include "server/net/storage_executor.h"
 
 #include <boost/asio/post.hpp>
+#include <system_error>
 
 #include "protocol/base/local_clock.h"
 #include "protocol/base/time.h"
@@ -16,7 +17,7 @@ StorageExecutor::StorageExecutor(boost::asio::io_context* io, storage::FileSyste
       callbacks_(std::move(callbacks)),
       store_(std::move(store)),
       snapshots_(std::move(snapshots)) {
-  wal_thread_ = std::thread([this] { WalThread(); });
+  log_threads_.emplace_back([this] { LogThread(); });
   file_thread_ = std::thread([this] { FileThread(); });
 }
 
@@ -25,6 +26,7 @@ StorageExecutor::~StorageExecutor() {
 }
 
 void StorageExecutor::Submit(storage::LogWrite write) {
+  if (++unreported_writes_ > log_threads_.size()) AddLogThread();
   Push(std::move(write));
 }
 
@@ -50,9 +52,11 @@ void StorageExecutor::Stop() {
     MutexLock lock(&mutex_);
     stopping_ = true;
     wal_wake_.NotifyAll();
+    log_returned_.NotifyAll();
     file_wake_.NotifyAll();
   }
-  if (wal_thread_.joinable()) wal_thread_.join();
+  for (std::thread& thread : log_threads_) thread.join();
+  log_threads_.clear();
   if (file_thread_.joinable()) file_thread_.join();
 }
 
@@ -64,70 +68,104 @@ void StorageExecutor::Push(WalJob job) {
   wal_wake_.NotifyOne();  // after the unlock, or the thread wakes up only to wait for it
 }
 
-void StorageExecutor::WalThread() {
-  while (true) {
-    std::optional<WalJob> job;
-    {
-      MutexLock lock(&mutex_);
-      while ((wal_queue_.empty() || is_log_taken_) && !stopping_) wal_wake_.Wait(&mutex_);
-      if (stopping_) return;
-      is_log_taken_ = true;
-      job = std::move(wal_queue_.front());
-      wal_queue_.pop_front();
-    }
-    if (!Carry(*job)) return;
+void StorageExecutor::AddLogThread() {
+  if (!*is_alive_ || log_threads_.size() == storage::kWritesInFlightMax) return;
+  try {
+    log_threads_.emplace_back([this] { LogThread(); });
+  } catch (const std::system_error&) {
+    return;  // The process may have no more threads. The write waits for an existing one.
   }
 }
 
+void StorageExecutor::LogThread() {
+  while (const std::optional<WalJob> job = TakeLogJob()) {
+    if (!std::visit([this](const auto& each) { return Carry(each); }, *job)) return;
+  }
+}
+
+bool StorageExecutor::CanTakeLogJob() const {
+  if (wal_queue_.empty() || is_log_taken_) return false;
+  const WalJob& next = wal_queue_.front();
+  if (const auto* write = std::get_if<storage::LogWrite>(&next)) return store_->CanPlan(*write);
+  if (const auto* read = std::get_if<storage::LogRead>(&next)) return store_->CanRead(*read);
+  return true;
+}
+
+std::optional<StorageExecutor::WalJob> StorageExecutor::TakeLogJob() {
+  const MutexLock lock(&mutex_);
+  while (!stopping_ && !CanTakeLogJob()) wal_wake_.Wait(&mutex_);
+  if (stopping_) return std::nullopt;
+  is_log_taken_ = true;
+  std::optional<WalJob> job = std::move(wal_queue_.front());
+  wal_queue_.pop_front();
+  return job;
+}
+
+bool StorageExecutor::Carry(const storage::LogWrite& write) {
+  const LocalTime begin = LocalClock::Now();
+  std::unique_ptr<storage::WriteJob> job = store_->Plan(write);
+  ReturnLog();
+  job->Run();
+  const int64_t took_ns = LocalClock::Now() - begin;
+  if (!TakeLog()) return false;
+  const absl::Status status = store_->Complete(std::move(job), took_ns);
+  if (status.ok()) return ReturnLog();
+  callbacks_.on_failed(status);
+  return false;
+}
+
+bool StorageExecutor::Carry(const storage::LogRead& read) {
+  absl::StatusOr<std::vector<raft::Entry>> entries = store_->Read(read);
+  if (entries.ok()) return ReturnLog(storage::LogReadDone{read.id, *std::move(entries)});
+  callbacks_.on_failed(entries.status());
+  return false;
+}
+
+bool StorageExecutor::Carry(const FileJobDone& done) {
+  store_->FileJobDone(done.job, done.status);
+  return ReturnLog();
+}
+
+bool StorageExecutor::TakeLog() {
+  const MutexLock lock(&mutex_);
+  while (is_log_taken_ && !stopping_) log_returned_.Wait(&mutex_);
+  return !std::exchange(is_log_taken_, true);
+}
+
+// One critical section keeps the completions in order, and lets the loop find the log free.
+bool StorageExecutor::ReturnLog(std::optional<storage::LogReadDone> read) {
+  bool needs_delivery = false;
+  {
+    const MutexLock lock(&mutex_);
+    is_log_taken_ = false;
+    if (stopping_) return false;
+    const bool has_delivery = !completions_.empty();
+    if (read) completions_.emplace_back(*std::move(read));
+    while (const auto done = store_->TakeAcknowledged()) completions_.emplace_back(*done);
+    needs_delivery = !has_delivery && !completions_.empty();
+    while (std::optional<storage::FileJob> file_job = store_->TakeFileJob()) {
+      file_queue_.push_back(*std::move(file_job));
+      file_wake_.NotifyOne();
+    }
+    log_returned_.NotifyOne();
+    if (CanTakeLogJob()) wal_wake_.NotifyOne();
+  }
+  if (needs_delivery) PostDelivery();
+  return true;
+}
+
 bool StorageExecutor::BorrowLog() {
+  if (unreported_writes_ > 0) return false;
   const MutexLock lock(&mutex_);
   return !stopping_ && wal_queue_.empty() && !std::exchange(is_log_taken_, true);
 }
 
 std::optional<storage::LogWriteDone> StorageExecutor::WriteHere(const storage::LogWrite& write) {
-  const std::optional<storage::LogWriteDone> done = Write(write);
-  return done && ReturnLog() ? done : std::nullopt;
-}
-
-bool StorageExecutor::ReturnLog() {
-  const MutexLock lock(&mutex_);
-  while (std::optional<storage::FileJob> file_job = store_->TakeFileJob()) {
-    file_queue_.push_back(*std::move(file_job));
-    file_wake_.NotifyOne();
-  }
-  is_log_taken_ = false;
-  if (!wal_queue_.empty()) wal_wake_.NotifyOne();
-  return !stopping_;
-}
-
-std::optional<storage::LogWriteDone> StorageExecutor::Write(const storage::LogWrite& write) {
   const LocalTime begin = LocalClock::Now();
   const absl::Status status = store_->Write(write);
   if (status.ok()) return storage::LogWriteDone{write.id, LocalClock::Now() - begin};
   callbacks_.on_failed(status);
   return std::nullopt;
-}
-
-// The log is returned before the completion, so that the loop finds it free.
-bool StorageExecutor::Carry(WalJob& job) {
-  std::optional<Completion> completion;
-  if (auto* write = std::get_if<storage::LogWrite>(&job)) {
-    const std::optional<storage::LogWriteDone> done = Write(*write);
-    if (!done) return false;
-    completion = *done;
-  } else if (auto* read = std::get_if<storage::LogRead>(&job)) {
-    absl::StatusOr<std::vector<raft::Entry>> entries = store_->Read(*read);
-    if (!entries.ok()) {
-      callbacks_.on_failed(entries.status());
-      return false;
-    }
-    completion = storage::LogReadDone{read->id, *std::move(entries)};
-  } else {
-    const auto& done = std::get<FileJobDone>(job);
-    store_->FileJobDone(done.job, done.status);
-  }
-  if (ReturnLog() && completion) Complete(*std::move(completion));
-  return true;
 }
 
 void StorageExecutor::FileThread() {
@@ -185,6 +223,10 @@ void StorageExecutor::Complete(Completion completion) {
     completions_.push_back(std::move(completion));
     if (completions_.size() > 1) return;  // a delivery is on its way
   }
+  PostDelivery();
+}
+
+void StorageExecutor::PostDelivery() {
   boost::asio::post(*io_, [this, is_alive = is_alive_] {
     if (*is_alive) DeliverCompletions();
   });
@@ -198,6 +240,7 @@ void StorageExecutor::DeliverCompletions() {
   }
   for (Completion& completion : completions) {
     if (auto* write = std::get_if<storage::LogWriteDone>(&completion)) {
+      --unreported_writes_;
       callbacks_.on_write_done(*write);
     } else if (auto* read = std::get_if<storage::LogReadDone>(&completion)) {
       callbacks_.on_read_done(std::move(*read));

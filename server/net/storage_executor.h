@@ -1,27 +1,30 @@
-// StorageExecutor: carries out a node's disk jobs on two threads of its own.
+// StorageExecutor: carries out a node's disk jobs on threads of its own.
 //
-//   loop ──Submit──► WAL thread: LogStore::Write, LogStore::Read, in order ──completions──► loop
-//    │                   │  ▲                                                                ▲
-//    │            FileJob│  │done                                                            │
-//    │                   ▼  │                                                                │
-//    └─Submit──────► file thread: zero-fills, recycles and removes segments; snapshots ──────┘
+//   loop ──Submit──► log threads: plan and read in order; write in parallel ──completions──► loop
+//    │                   │  ▲                                                                 ▲
+//    │            FileJob│  │done                                                             │
+//    │                   ▼  │                                                                 │
+//    └─Submit──────► file thread: zero-fills, recycles and removes segments; snapshots ───────┘
+//
+// There is one log thread for each write in flight, started when it is first needed. They take
+// turns using the LogStore, and give it up while they write. Writes are reported in order.
 //
 // The file thread works in slices. The log's files come first, between any two slices of a
 // snapshot: a log that has to wait for its next segment holds up commits. When nothing else is to
 // be done it destroys what the node has discarded.
 //
-// While the WAL thread has nothing to do, the loop may borrow the log and make a write itself.
+// While the log threads have nothing to do, the loop may borrow the log and make a write itself.
 //
-// The threads exchange owned values through queues; nothing else is shared. Completions reach the
-// loop through asio::post, all that became due together in one. The first failed write or sync is
-// handed to `on_failed` on the WAL thread, and nothing completes after it: the process must end (a
-// retried fsync would lie, known bug S-01).
+// Completions reach the loop through asio::post, all that became due together in one. The first
+// failed write or sync is handed to `on_failed`, and no log job completes after it: the process
+// must end (a retried fsync would lie, known bug S-01).
 //
-// Threading: Submit and Stop loop only; callbacks run on the loop, on_failed where it failed.
+// Threading: loop only, except WriteHere; callbacks run on the loop, on_failed where it failed.
 #ifndef LOCKD_SERVER_NET_STORAGE_EXECUTOR_H_
 #define LOCKD_SERVER_NET_STORAGE_EXECUTOR_H_
 
 #include <boost/asio/io_context.hpp>
+#include <cstddef>
 #include <deque>
 #include <functional>
 #include <memory>
@@ -65,11 +68,14 @@ class StorageExecutor {
   void Submit(storage::LogRead read);
   void Submit(storage::SnapshotJob job);
   void Destroy(node::Discard state);
-  // False: the WAL thread needs the log. True: WriteHere follows, and gives it back.
+  // Returns false if a log job is unfinished. Otherwise call WriteHere, and then ReturnLog.
   [[nodiscard]] bool BorrowLog();
-  // On the calling thread, and without a callback. Nothing: it failed, or Stop came meanwhile.
+  // Writes on the calling thread, without a callback. Returns nullopt on failure; the log must not
+  // be returned then.
   [[nodiscard]] std::optional<storage::LogWriteDone> WriteHere(const storage::LogWrite& write);
-  // Finishes the job under way, drops the others (nobody was promised them), and joins both
+  // Lets the log threads continue. Returns false if Stop was called meanwhile.
+  bool ReturnLog() { return ReturnLog(std::nullopt); }
+  // Finishes the jobs under way, drops the others (nobody was promised them), and joins all
   // threads. Nothing completes afterwards.
   void Stop();
 
@@ -82,17 +88,25 @@ class StorageExecutor {
   using Completion =
       std::variant<storage::LogWriteDone, storage::LogReadDone, storage::SnapshotJobDone>;
 
-  void WalThread();
-  // False: the log failed.
-  bool Carry(WalJob& job);
-  [[nodiscard]] std::optional<storage::LogWriteDone> Write(const storage::LogWrite& write);
-  // False: the executor is stopping.
-  bool ReturnLog();
+  void AddLogThread();
+  void LogThread();
+  [[nodiscard]] bool CanTakeLogJob() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  // Takes the log and its next job. Returns nullopt if the executor is stopping.
+  [[nodiscard]] std::optional<WalJob> TakeLogJob();
+  // Each returns the log, or false if the thread must end.
+  bool Carry(const storage::LogWrite& write);
+  bool Carry(const storage::LogRead& read);
+  bool Carry(const FileJobDone& done);
+  // Returns false if the executor is stopping and another thread has the log.
+  [[nodiscard]] bool TakeLog();
+  // Also reports `read` and the acknowledged writes. Returns false if the executor is stopping.
+  bool ReturnLog(std::optional<storage::LogReadDone> read);
   void FileThread();
   void RunFileJob(storage::FileJob job);
   void RunSnapshotSlice(const storage::SnapshotJob& job);
   void Push(WalJob job);
   void Complete(Completion completion);
+  void PostDelivery();
   void DeliverCompletions();
 
   // Constant after construction.
@@ -100,7 +114,7 @@ class StorageExecutor {
   storage::FileSystem* const file_system_;
   const Callbacks callbacks_;
 
-  // Of whoever has set is_log_taken_; for ever, once the log has failed.
+  // Of whoever has set is_log_taken_, for ever once the log has failed. Otherwise under mutex_.
   std::unique_ptr<storage::LogStore> store_;
 
   // File thread only.
@@ -108,11 +122,12 @@ class StorageExecutor {
 
   Mutex mutex_;
   CondVar wal_wake_;
+  CondVar log_returned_;
   CondVar file_wake_;
   bool stopping_ ABSL_GUARDED_BY(mutex_) = false;
   bool is_log_taken_ ABSL_GUARDED_BY(mutex_) = false;
   std::deque<WalJob> wal_queue_
-      ABSL_GUARDED_BY(mutex_);  // bounded by the node: one write, few reads
+      ABSL_GUARDED_BY(mutex_);  // bounded by the node: a few writes and reads
   std::deque<storage::FileJob> file_queue_
       ABSL_GUARDED_BY(mutex_);  // bounded by LogStore::TakeFileJob
   std::deque<storage::SnapshotJob> snapshot_queue_
@@ -123,7 +138,8 @@ class StorageExecutor {
   // only.
   std::shared_ptr<bool> is_alive_ = std::make_shared<bool>(true);
 
-  std::thread wal_thread_;
+  size_t unreported_writes_ = 0;  // loop only
+  std::vector<std::thread> log_threads_;
   std::thread file_thread_;
 };
 

@@ -69,7 +69,8 @@ class DiskJobs : public LoopTest {
                      .index = raft::Index(index),
                      .kind = raft::EntryKind::kCommand,
                      .time = {},
-                     .payload = "a command"}}});
+                     .payload = "a command"}},
+        .needs_format_3 = uses_format_3_});
   }
   // All entries up to `last`.
   void Read(uint64_t last) {
@@ -82,6 +83,7 @@ class DiskJobs : public LoopTest {
 
   TestDisk disk_{&io_};
   Events happened_;
+  bool uses_format_3_ = false;
   bool log_thread_has_ended_ = false;
   std::unique_ptr<StorageExecutor> executor_;
 
@@ -120,6 +122,61 @@ TEST_F(DiskJobs, OfTheLogEndWithTheFirstFailure) {
   Write(3);
   ASSERT_TRUE(RunUntil([this] { return log_thread_has_ended_; }));
   EXPECT_EQ(happened_, (Events{"wrote 1", "failed with 15"}));
+}
+
+// Write 1 is done, the sync of write 2 hangs, and later syncs pass.
+class OverlappingWrites : public DiskJobs {
+ protected:
+  void SetUp() override {
+    uses_format_3_ = true;
+    Write(1);
+    ASSERT_TRUE(RunUntilHappened(1));
+    disk_.Hold(log_file());
+    Write(2);
+    ASSERT_TRUE(RunUntil([this] { return disk_.is_holding(); }));
+    disk_.HoldNoMore();
+  }
+  static std::string log_file() { return storage::SegmentName(2); }
+  [[nodiscard]] auto log_syncs() const { return std::ranges::count(disk_.syncs(), log_file()); }
+};
+
+TEST_F(OverlappingWrites, AreReportedInOrderAndAtMostEightAreInFlight) {
+  const auto before = log_syncs();
+  Events expected{"wrote 1", "wrote 2"};
+  for (uint64_t index = 3; index <= 12; ++index) {
+    Write(index);
+    expected.push_back(absl::StrCat("wrote ", index));
+  }
+  Read(12);
+  expected.emplace_back("read 12");
+  ASSERT_TRUE(RunUntil([&] { return log_syncs() >= before + 7; }));
+  EXPECT_EQ(log_syncs(), before + 7);
+  EXPECT_EQ(happened_, Events{"wrote 1"});
+  EXPECT_FALSE(executor_->BorrowLog());
+  disk_.LetGo();
+  ASSERT_TRUE(RunUntilHappened(expected.size()));
+  EXPECT_EQ(happened_, expected);
+}
+
+TEST_F(OverlappingWrites, AllFailIfALaterOneFails) {
+  disk_.Fail(log_file());
+  Write(3);
+  ASSERT_TRUE(RunUntil([this] { return log_thread_has_ended_; }));
+  disk_.Fail("");
+  disk_.LetGo();
+  executor_->Stop();
+  io_.poll();
+  EXPECT_EQ(happened_, (Events{"wrote 1", "failed with 15"}));
+}
+
+TEST_F(DiskJobs, WaitUntilTheLoopReturnsTheLog) {
+  ASSERT_TRUE(executor_->BorrowLog());
+  Write(1);
+  ASSERT_TRUE(executor_->WriteHere({.id = 7}).has_value());
+  EXPECT_FALSE(executor_->BorrowLog());
+  ASSERT_TRUE(executor_->ReturnLog());
+  ASSERT_TRUE(RunUntilHappened(1));
+  EXPECT_EQ(happened_, Events{"wrote 1"});
 }
 
 TEST_F(DiskJobs, OfTheLogGoOnWhileItsNextFileIsMade) {

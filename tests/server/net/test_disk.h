@@ -63,6 +63,11 @@ class TestDisk final : public storage::PosixFileSystem {
     MutexLock lock(&mutex_);
     held_ = name;
   }
+  // Keeps the syncs that are blocked, but lets later ones pass.
+  void HoldNoMore() {
+    MutexLock lock(&mutex_);
+    holds_more_ = false;
+  }
   void LetGo() {
     MutexLock lock(&mutex_);
     held_.clear();
@@ -129,8 +134,10 @@ class TestDisk final : public storage::PosixFileSystem {
     const std::string name = path.substr(path.rfind('/') + 1);
     boost::asio::post(*io_, [this, name] { syncs_.push_back(name); });
     MutexLock lock(&mutex_);
-    if (Matches(name, held_)) boost::asio::post(*io_, [this] { is_holding_ = true; });
-    while (Matches(name, held_)) let_go_.Wait(&mutex_);
+    if (holds_more_ && Matches(name, held_)) {
+      boost::asio::post(*io_, [this] { is_holding_ = true; });
+      while (Matches(name, held_)) let_go_.Wait(&mutex_);
+    }
     return Matches(name, failing_) ? absl::UnavailableError("the test wants it so")
                                    : absl::OkStatus();
   }
@@ -147,6 +154,7 @@ class TestDisk final : public storage::PosixFileSystem {
   Mutex mutex_;
   CondVar let_go_;
   std::string held_ ABSL_GUARDED_BY(mutex_);
+  bool holds_more_ ABSL_GUARDED_BY(mutex_) = true;
   std::string failing_ ABSL_GUARDED_BY(mutex_);
 };
 
