@@ -11,6 +11,7 @@ lockd_library(lockd_node
     outbox.cc
     proposer.cc
     slow_disk.cc
+    write_depth.cc
     startup.cc
     timing.cc
     access/caller.cc

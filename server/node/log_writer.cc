@@ -22,15 +22,28 @@ void LogWriter::Start(raft::WriteRequest write) {
                         .entries = std::move(write.entries),
                         .cluster_id = {},
                         .base = write.base,
-                        .needs_format_3 = context_.database->feature_level() >= kLogFormat3Level};
+                        .needs_format_3 = uses_format_3()};
   if (has_unsaved_cluster_id()) {
     saved_cluster_id_ = context_.formation.cluster_id();
     job.cluster_id = saved_cluster_id_;
   }
   context_.snapshots.log_disk_bytes += storage::BytesOnDisk(
       job, job.needs_format_3 ? storage::WalFormat::k3 : storage::WalFormat::k2);
-  in_flight_.push_back({write.id, std::move(write.messages_once_durable)});
+  in_flight_.push_back(
+      {write.id, std::move(write.messages_once_durable), depth_.OnStart(context_.now)});
   context_.outbox.StartDisk(std::move(job));
+}
+
+bool LogWriter::uses_format_3() const {
+  return context_.database->feature_level() >= kLogFormat3Level;
+}
+
+LocalTime LogWriter::NextOverlap() const {
+  if (depth_.depth() == 1 || !uses_format_3()) return kNeverLocal;
+  // If a majority has been faster than this disk, more writes to it would speed nothing up.
+  const raft::Raft& raft = *context_.raft;
+  if (raft.commit_index() >= raft.log().written_index()) return kNeverLocal;
+  return depth_.NextOverlap(raft.is_leader());
 }
 
 void LogWriter::SaveClusterId() {
@@ -40,9 +53,10 @@ void LogWriter::SaveClusterId() {
 
 void LogWriter::OnDone(const storage::LogWriteDone& done) {
   LOCKD_CHECK(!in_flight_.empty() && in_flight_.front().id == done.id, "write ", done.id,
-              " is done, but is not the one in flight");
+              " is done, but is not the oldest in flight");
   const Write write = std::move(in_flight_.front());
   in_flight_.pop_front();
+  depth_.OnDone(write.start, done.took_ns);
   context_.latencies.Record(Latency::kSync, done.took_ns);
   context_.slow_disk.OnWriteDone(context_.now, done.took_ns);
   if (OwnJobIds::IsOwn(write.id)) return;

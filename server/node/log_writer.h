@@ -16,9 +16,11 @@
 #include "consensus/raft/types.h"
 #include "consensus/storage/log_job.h"
 #include "protocol/base/ids.h"
+#include "protocol/base/time.h"
 #include "server/node/context.h"
 #include "server/node/own_job_ids.h"
 #include "server/node/peers/peer_links.h"
+#include "server/node/write_depth.h"
 
 namespace lockd::node {
 
@@ -41,6 +43,9 @@ class LogWriter {
   // Call regularly. Notices a write that hangs, and logs when the disk becomes slow or recovers.
   void CheckDisk();
 
+  // Returns the earliest time for a write that overlaps those in flight, or kNeverLocal.
+  [[nodiscard]] LocalTime NextOverlap() const;
+  [[nodiscard]] bool MayStart() const { return is_idle() || NextOverlap() <= context_.now; }
   [[nodiscard]] bool is_idle() const { return in_flight_.empty(); }
   [[nodiscard]] bool has_unsaved_cluster_id() const {
     return saved_cluster_id_ != context_.formation.cluster_id();
@@ -50,11 +55,15 @@ class LogWriter {
   struct Write {
     uint64_t id = 0;
     std::vector<raft::Message> messages_once_durable;
+    WriteDepth::Start start;
   };
+
+  [[nodiscard]] bool uses_format_3() const;
 
   NodeContext& context_;
   PeerLinks& peer_links_;
   OwnJobIds& job_ids_;
+  WriteDepth depth_;
   bool is_logged_as_slow_ = false;
   std::deque<Write> in_flight_;  // oldest first
   ClusterId saved_cluster_id_;   // in the directory, or in a write in flight

@@ -249,7 +249,7 @@ void Node::Impl::Pump() {
       snapshots_.ContinueSending(now_);
     }
     proposer_.Propose(/*has_housekeeping=*/chores_.are_due());
-    const auto take_write = log_writer_.is_idle() ? raft::TakeWrite::kYes : raft::TakeWrite::kNo;
+    const auto take_write = log_writer_.MayStart() ? raft::TakeWrite::kYes : raft::TakeWrite::kNo;
     if (!raft().HasReady(take_write)) break;
     CarryOut(raft().TakeReady(take_write));
     // Before a long apply, the iteration ends, so that the disk and the peers work in parallel.
@@ -439,7 +439,8 @@ LocalTime Node::Impl::NextWakeup() const {
                                    watches_.NextWakeup(), proposer_.NextWakeup()});
   if (!participates()) return next;
   return std::min({next, timing_.TickAfter(ticked_until_, raft().TicksUntilDue()),
-                   snapshots_.NextTakingWakeup()});
+                   snapshots_.NextTakingWakeup(),
+                   raft().HasPendingWrite() ? log_writer_.NextOverlap() : kNeverLocal});
 }
 
 LocalTime Node::Impl::NextChore() const {

@@ -155,7 +155,9 @@ class Node::Impl {
   FeatureLevels feature_levels_{context, connections};
   SettingChanges setting_changes_{context, connections};
   Proposer proposer_{
-      context, {group_commit_, keep_alives_, member_changes_, feature_levels_, setting_changes_}};
+      context,
+      log_writer_,
+      {group_commit_, keep_alives_, member_changes_, feature_levels_, setting_changes_}};
   Snapshots snapshots_{context, connections, gate_};
   Answers answers_{context, connections, tenants_};
   CommandRequests commands_{context, connections, answers_, group_commit_, keep_alives_};

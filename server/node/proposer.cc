@@ -34,7 +34,7 @@ void Proposer::EndTurn() {
 }
 
 void Proposer::Propose(bool has_housekeeping) {
-  if (!context_.leads() || context_.outbox.is_dying() || !MayPropose()) return;
+  if (!context_.leads() || context_.outbox.is_dying() || NextAllowedEntry() > context_.now) return;
   if (context_.database->cluster_id().is_zero()) {
     ProposeBootstrap();
     return;
@@ -152,10 +152,12 @@ std::vector<Waiter> Proposer::TakeWaiters(const raft::Entry& entry,
   return std::move(own->waiters);
 }
 
-bool Proposer::MayPropose() const {
+LocalTime Proposer::NextAllowedEntry() const {
+  if (is_transferring()) return kNeverLocal;
   const ProposalPace pace{.uncommitted_entries = raft().last_index() - raft().commit_index(),
-                          .undurable_bytes = raft().log().undurable_bytes()};
-  return pace.AllowsEntry() && !is_transferring();
+                          .undurable_bytes = raft().log().undurable_bytes(),
+                          .next_overlap = log_writer_.NextOverlap()};
+  return pace.NextEntry(context_.now);
 }
 
 bool Proposer::IsTimeEntryDue() const {
@@ -197,7 +199,13 @@ LocalTime Proposer::NextServingWakeup() const {
     next = context_.now + turn_ms * kNanosPerMilli;
   }
   // A commit, the end of a write and the end of a leadership transfer cause an iteration anyway.
-  if (MayPropose()) next = std::min({next, sources_.keep_alives.due_at(), NextTimeEntry()});
+  const LocalTime allowed = NextAllowedEntry();
+  if (allowed != kNeverLocal) {
+    const LocalTime due = std::min(sources_.keep_alives.due_at(), NextTimeEntry());
+    const bool waits_for_pace = !sources_.commands.empty() || due <= allowed;
+    if (allowed > context_.now && waits_for_pace) return std::min(next, allowed);
+    next = std::min(next, due);
+  }
   // If `next` has already passed, something kept this iteration from proposing the entry. Wait for
   // a millisecond, because an immediate retry would only spin.
   return std::max(next, context_.now + kNanosPerMilli);

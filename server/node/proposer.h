@@ -23,6 +23,7 @@
 #include "server/node/cluster_clock.h"
 #include "server/node/context.h"
 #include "server/node/group_commit.h"
+#include "server/node/log_writer.h"
 #include "server/node/members/feature_levels.h"
 #include "server/node/members/member_changes.h"
 #include "server/node/requests/keep_alive_collector.h"
@@ -44,8 +45,9 @@ class Proposer {
   };
 
   // All references must outlive this object.
-  Proposer(NodeContext& context, const Sources& sources)
+  Proposer(NodeContext& context, const LogWriter& log_writer, const Sources& sources)
       : context_(context),
+        log_writer_(log_writer),
         sources_(sources),
         clock_(context.options.suppress_ms, context.options.turn_advance_ms_max) {}
 
@@ -90,12 +92,13 @@ class Proposer {
   void ProposeCommand(const state::Command& command, Waiter waiter = Nobody{});
   void ProposeEntry(GroupCommit::Draft draft);
 
-  [[nodiscard]] bool MayPropose() const;
+  [[nodiscard]] LocalTime NextAllowedEntry() const;
   [[nodiscard]] bool IsTimeEntryDue() const;
   [[nodiscard]] LocalTime NextTimeEntry() const;
   [[nodiscard]] LocalTime NextServingWakeup() const;
 
   NodeContext& context_;
+  const LogWriter& log_writer_;
   const Sources sources_;
   ClusterClock clock_;
   PendingRequests pending_;

@@ -74,6 +74,46 @@ TEST_F(SlowDisks, TheLeaderGrantsWithoutItsOwnDiskAndKeepsLeadingAtEightMillisec
   EXPECT_FALSE(Reports(leader_, "disk_slow"));
 }
 
+TEST_F(SlowDisks, ARequestDoesNotWaitForTheWritesInFlight) {
+  for (const int count : {1, 3}) {
+    Start(count);
+    SetAllWritesMs(20);
+    AcquireEvery(2, 1'000);
+    for (int i = 1; i <= 20; ++i) {
+      AcquireEvery(1, i);
+      EXPECT_LE(TimeAcquire(), 25) << count;
+    }
+    // Requests still share writes.
+    const int before = env_->writes_started(leader_);
+    AcquireEvery(1, 200);
+    EXPECT_LE(env_->writes_started(leader_) - before, 42) << count;
+    env_->RunFor(100);
+    EXPECT_EQ(TimeAcquire(), 20) << count;
+    client_.reset();
+  }
+}
+
+TEST_F(SlowDisks, WritesDoNotOverlapInLogFormat2) {
+  Start(3, [](NodeOptions& options) { options.feature_level_max = 2; });
+  SetAllWritesMs(20);
+  AcquireEvery(2, 1'000);
+  const int before = env_->writes_started(leader_);
+  AcquireEvery(1, 200);
+  EXPECT_LE(env_->writes_started(leader_) - before, 11);
+}
+
+TEST_F(SlowDisks, WritesDoNotOverlapOnADiskThatNoCommitWaitsFor) {
+  Start(3);
+  for (const int slow : {leader_, OtherThan(leader_)}) {
+    SetAllWritesMs(0);
+    env_->SetWriteMs(slow, 20);
+    AcquireEvery(2, 1'000);
+    const int before = env_->writes_started(slow);
+    AcquireEvery(1, 200);
+    EXPECT_LE(env_->writes_started(slow) - before, 11);
+  }
+}
+
 TEST_F(SlowDisks, GrantsThatNeverReachedTheLeadersDiskSurviveItsCrash) {
   Start(3);
   env_->HoldDisk(leader_);
