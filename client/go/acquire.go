@@ -1,0 +1,300 @@
+package lockd
+
+import (
+	"container/list"
+	"context"
+	"fmt"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"lockd/internal/pb"
+)
+
+const revoked = "an operator has unlocked it"
+
+type stage uint8
+
+const (
+	stageWaiting   stage = iota // A goroutine waits for the result, which may have arrived.
+	stageAbandoned              // That goroutine has left without the lock.
+	stageHeld                   // The application has the lock, or believes so.
+	stageUnlocked               // Unlock was called.
+)
+
+// An acquire is one attempt to lock in one session, and the hold that results from it. Client.mu
+// guards it.
+type acquire struct {
+	session *session
+	request *pb.AcquireRequest
+	wake    chan struct{} // signals a result, and later the end of the release
+	stage   stage
+	place   *list.Element // in session.unsent, or nil
+	id      uint64        // 0 until the request is sent
+	grant   *pb.Grant
+	err     error // why the request failed or the lock was lost
+
+	isQueued, isRevoked, isEvicted bool
+	isOver                         bool                 // The cluster no longer has it, or the session has ended.
+	cancels                        []context.CancelFunc // of the lock's contexts
+}
+
+// fail gives a waiting goroutine its result, unless it already has an error.
+func (a *acquire) fail(err error) {
+	if a.stage == stageWaiting && (a.err == nil || a.err == errRetry) {
+		a.err = err
+		notify(a.wake)
+	}
+}
+
+func (a *acquire) refuse(kind error, cause string) {
+	a.fail(notGranted(kind, a.request, cause))
+}
+
+func notGranted(kind error, request *pb.AcquireRequest, cause string) *failure {
+	return fail(kind, "lock %q was not granted: %s", request.Name, cause)
+}
+
+// lose records that the lock has ended without a release, and cancels its contexts.
+func (a *acquire) lose(why string, cause error) {
+	if a.stage >= stageHeld && a.err == nil {
+		a.err = fail(ErrLost, "lock %q is lost: %s", a.request.Name, why).because(cause)
+		a.cancelContexts()
+	}
+}
+
+func (a *acquire) cancelContexts() {
+	for _, cancel := range a.cancels {
+		cancel()
+	}
+	a.cancels = nil
+}
+
+func (s *session) failWaiters(err error) {
+	for _, a := range s.acquires {
+		a.fail(err)
+	}
+	for each := s.unsent.Front(); each != nil; each = each.Next() {
+		each.Value.(*acquire).fail(err)
+	}
+}
+
+func (s *session) loseHolds(why string, cause error) {
+	for _, a := range s.acquires {
+		if a.stage == stageHeld {
+			a.lose(why, cause)
+		}
+	}
+}
+
+func (s *session) add(request *pb.AcquireRequest) *acquire {
+	a := &acquire{session: s, request: request, wake: make(chan struct{}, 1)}
+	a.place = s.unsent.PushBack(a)
+	s.callers++
+	return a
+}
+
+// claim hands a grant to the application, if the lock is certainly held at this moment.
+func (s *session) claim(a *acquire) bool {
+	if a.grant == nil || a.err != nil || s.checkDeadline() <= 0 {
+		return false
+	}
+	a.stage = stageHeld
+	s.holds++
+	select {
+	case <-a.wake: // The goroutine was woken by its context, and Unlock must not see this signal.
+	default:
+	}
+	return true
+}
+
+// abandon removes a request from the cluster. A grant that is still in flight is released later.
+func (s *session) abandon(a *acquire) {
+	a.stage = stageAbandoned
+	s.callers--
+	switch {
+	case a.place != nil:
+		s.unsent.Remove(a.place)
+	case a.isOver:
+	case a.grant != nil:
+		s.release(a)
+	default:
+		s.window.urgent = append(s.window.urgent, newCancel(a))
+	}
+}
+
+func newCancel(a *acquire) *mutation {
+	m := &mutation{op: opCancel, acquire: a}
+	m.request = &pb.CancelRequest{Mutation: &m.head, AcquireId: a.id}
+	return m
+}
+
+func (s *session) release(a *acquire) {
+	m := &mutation{op: opRelease, acquire: a}
+	// A cluster at feature level 1 accepts only the name and the token, and never needs more.
+	request := &pb.ReleaseRequest{Mutation: &m.head, Name: a.request.GetName(), Token: a.grant.GetToken(),
+		IsUnused: a.stage == stageAbandoned && a.grant.GetPrevious() != 0}
+	if a.isRevoked {
+		request.AcquireId = a.id
+	}
+	m.request = request
+	s.window.urgent = append(s.window.urgent, m)
+}
+
+func (s *session) forget(a *acquire) {
+	a.isOver = true
+	s.window.settle(a.id)
+	delete(s.acquires, a.id)
+	notify(a.wake)
+}
+
+func (s *session) flushMutations(l *link) {
+	w, isPaused := &s.window, !s.pausedUntil.IsZero()
+	if w.hasDue && !isPaused {
+		w.hasDue = false
+		w.each(func(m *mutation) {
+			if m.isDue {
+				s.transmit(l, m)
+			}
+		})
+	}
+	for len(w.urgent) > 0 && w.span() < releaseSpan {
+		m := w.urgent[0]
+		w.urgent[0], w.urgent = nil, w.urgent[1:]
+		w.add(s.id, m)
+		s.transmit(l, m)
+	}
+	for s.unsent.Len() > 0 && w.span() < acquireSpan && !isPaused {
+		a := s.unsent.Remove(s.unsent.Front()).(*acquire)
+		m := &mutation{op: opAcquire, acquire: a, request: a.request}
+		a.request.Mutation = &m.head
+		w.add(s.id, m)
+		a.place, a.id = nil, w.last
+		s.acquires[a.id] = a
+		s.transmit(l, m)
+	}
+}
+
+func (s *session) transmit(l *link, m *mutation) {
+	m.isDue = false
+	l.send(m.op, m.request, func(reply proto.Message) {
+		// The outcome of an acquire can arrive by another way before its reply.
+		if !s.hasEnded && s.window.find(m.head.Sequence) != nil {
+			s.onMutationReply(l, m, reply)
+		}
+	})
+}
+
+func (s *session) onMutationReply(l *link, m *mutation, reply proto.Message) {
+	a := m.acquire
+	switch r := reply.(type) {
+	case *pb.Error:
+		s.onMutationError(l, m, r)
+		return
+	case *pb.AcquireReply:
+		s.overload = ""
+		s.onResult(a, r)
+	case *pb.ReleaseReply:
+		if r.Result != pb.ReleaseResult_RELEASE_RESULT_RELEASED {
+			a.lose(revoked, nil)
+		}
+		s.forget(a)
+	case *pb.CancelReply:
+		if r.Result == pb.CancelResult_CANCEL_RESULT_TOO_LATE {
+			s.onResult(a, r.Outcome)
+		} else if a.grant == nil {
+			a.fail(errRetry) // It has a waiter only after an eviction.
+			s.forget(a)
+		}
+	}
+	s.window.settle(m.head.Sequence)
+}
+
+func (s *session) onMutationError(l *link, m *mutation, refusal *pb.Error) {
+	a, w := m.acquire, &s.window
+	switch {
+	case refusal.Code == pb.ErrorCode_ERROR_CODE_RESOURCE_EXHAUSTED:
+		s.overload, s.pausedUntil = string(refusal.Message), time.Now().Add(retryAfter(refusal))
+		m.isDue, w.hasDue = true, true
+		// A leader with a full disk refuses acquires for a long time. They must not block the
+		// window, which the releases need.
+		if m.op == opAcquire && !a.isEvicted && w.span() >= releaseSpan && w.span() < windowSize {
+			a.isEvicted = true
+			cancel := newCancel(a)
+			w.add(s.id, cancel)
+			s.transmit(l, cancel)
+		}
+	case m.op == opAcquire && kindOf(refusal) != ErrUnavailable:
+		a.refuse(kindOf(refusal), string(refusal.Message))
+		s.forget(a)
+	default: // If the session is still alive, only its end can free the lock now.
+		s.endByCluster(fmt.Sprintf("the cluster ended the session (%s)", refusal.Message))
+	}
+}
+
+// A result is a *pb.AcquireReply or a *pb.AcquireOutcome.
+type result interface {
+	GetResult() pb.AcquireResult
+	GetGrant() *pb.Grant
+	GetLimitName() []byte
+	GetLimitMessage() []byte
+	GetCycle() []*pb.CycleStep
+}
+
+// onResult handles the result of an acquire, which can arrive more than once.
+func (s *session) onResult(a *acquire, r result) {
+	if a.grant != nil || a.isOver {
+		return
+	}
+	switch code := r.GetResult(); {
+	case code == pb.AcquireResult_ACQUIRE_RESULT_QUEUED:
+		a.isQueued = true
+		return
+	case code == pb.AcquireResult_ACQUIRE_RESULT_GRANTED && r.GetGrant().GetToken() != 0:
+		a.grant = r.GetGrant()
+		s.window.settle(a.id)
+		if notify(a.wake); a.stage == stageAbandoned {
+			s.release(a)
+		}
+		return
+	case code == pb.AcquireResult_ACQUIRE_RESULT_BUSY:
+		a.refuse(ErrBusy, "it is held by another owner")
+	case code == pb.AcquireResult_ACQUIRE_RESULT_CANCELLED && a.isEvicted:
+		a.fail(errRetry)
+	case code == pb.AcquireResult_ACQUIRE_RESULT_CANCELLED:
+		a.refuse(ErrUnavailable, "an operator has cancelled the request")
+	case code == pb.AcquireResult_ACQUIRE_RESULT_LIMIT:
+		cause := string(r.GetLimitMessage())
+		setDefault(&cause, fmt.Sprintf("the cluster has reached its limit %s", r.GetLimitName()))
+		a.refuse(ErrUnavailable, cause)
+	case code == pb.AcquireResult_ACQUIRE_RESULT_DEADLOCK:
+		cause := "it would wait for a lock that the caller holds"
+		for _, step := range r.GetCycle() {
+			cause += fmt.Sprintf("; %q waits for %q", step.OwnerId, step.LockId)
+		}
+		a.refuse(ErrDeadlock, cause)
+	default: // The client cannot know what the session holds now.
+		cause := fmt.Sprintf("the node sent the invalid result %v", code)
+		a.refuse(ErrUnavailable, cause)
+		s.end(cause)
+	}
+	s.forget(a)
+}
+
+// onMarks handles revoked holds. The lock passes on when a release confirms the revocation. For a
+// lock that the application has, Unlock sends that release.
+func (s *session) onMarks(marks *pb.HoldMarks) {
+	for _, id := range marks.GetRevokedAcquireIds() {
+		a := s.acquires[id]
+		if a == nil {
+			a = &acquire{session: s, id: id, stage: stageAbandoned, isRevoked: true, grant: &pb.Grant{}}
+			s.acquires[id] = a
+			s.release(a)
+		}
+		a.isRevoked = true
+		a.fail(errRetry)
+		if a.stage == stageHeld {
+			a.lose(revoked, nil)
+		}
+	}
+}

@@ -1,0 +1,372 @@
+// Package lockd is the Go client of lockd, a distributed lock service with fencing tokens.
+//
+// Create one Client for each process, and take locks with Do, Lock or TryLock:
+//
+//	err := client.Do(ctx, "invoices", func(ctx context.Context, lock *lockd.Lock) error {
+//		return send(ctx, lock.Token()) // ctx is cancelled if the lock is lost
+//	})
+//
+// All types are safe for concurrent use. The manual is docs/go.md in lockd's repository.
+package lockd
+
+import (
+	"context"
+	"errors"
+	"math/rand"
+	"sync"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"lockd/internal/pb"
+)
+
+const (
+	idleMax     = time.Minute // after which an unused session and its connection are closed
+	slowdownMax = 8
+)
+
+// A Client takes locks in one cluster. Its locks share a session and a connection, which it renews
+// and repairs in the background. Goroutines that use one Client exclude each other just as
+// different processes do.
+type Client struct {
+	config Config
+	clock  func() time.Duration // leaseClock, except in tests
+	wake   chan struct{}        // wakes the supervisor
+
+	// mu guards the fields below, and the session, links and acquires of this client. It is never
+	// held during I/O or while the application's code runs.
+	mu           sync.Mutex
+	finder       finder
+	link         *link    // to the leader, or nil
+	session      *session // or nil
+	connected    *event   // the end of the next search
+	reads        int      // in progress
+	usedAt       time.Time
+	slowdown     time.Duration // a factor, which keeps the client from redialing a slow leader forever
+	isSupervised bool
+	isClosing    bool
+	closeBy      time.Time
+	closed       event
+}
+
+// An event happens once. err is valid after done is closed.
+type event struct {
+	done chan struct{}
+	err  error
+}
+
+// New returns a client. It reads the TLS files and the access token, but connects only when the
+// first request needs it.
+func New(config Config) (*Client, error) {
+	c := &Client{config: config, clock: leaseClock, wake: make(chan struct{}, 1), slowdown: 1,
+		connected: &event{done: make(chan struct{})}, closed: event{done: make(chan struct{})}}
+	if err := c.config.complete(); err != nil {
+		return nil, err
+	}
+	dialer, err := newDialer(&c.config)
+	if err != nil {
+		return nil, err
+	}
+	c.finder = finder{dialer: dialer, errors: map[string]string{}, random: rand.New(rand.NewSource(time.Now().UnixNano()))}
+	return c, nil
+}
+
+// Close fails all waiting requests with ErrClosed, and cancels the contexts of all locks. It does
+// not release those locks, because their code may still run. Instead it waits, for at most
+// Config.Timeout, until their holders have called Unlock and the cluster has confirmed it.
+//
+// If locks may remain after that, they expire after the TTL, and Close returns an error. Further
+// calls return the same result.
+func (c *Client) Close() error {
+	c.mu.Lock()
+	if !c.isClosing {
+		c.isClosing, c.closeBy = true, time.Now().Add(c.config.Timeout)
+		c.announce(ErrClosed)
+		if s := c.session; s != nil {
+			s.failWaiters(ErrClosed)
+			s.loseHolds("the client was closed", ErrClosed)
+		}
+		c.activate()
+		notify(c.wake)
+	}
+	c.mu.Unlock()
+	<-c.closed.done
+	return c.closed.err
+}
+
+// activate starts the supervisor and the search for the leader, unless they are running.
+func (c *Client) activate() {
+	if !c.isSupervised {
+		c.isSupervised, c.usedAt = true, time.Now()
+		go c.supervise()
+	}
+	if c.link == nil {
+		c.maintainLink()
+	}
+}
+
+// supervise does everything that depends on time, until the client is idle or closed. It polls,
+// because Go's timers do not count the time for which the machine was suspended.
+func (c *Client) supervise() {
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	for isRunning := true; isRunning; {
+		select {
+		case <-timer.C:
+		case <-c.wake:
+		}
+		c.mu.Lock()
+		wait := clamp(c.config.TTL/20, 0, 100*time.Millisecond)
+		if s := c.session; s != nil {
+			wait = clamp(s.tick(), 0, wait)
+		}
+		c.flush()
+		c.maintainLink()
+		isRunning = !c.stopIfDone()
+		c.mu.Unlock()
+		timer.Reset(wait)
+	}
+}
+
+// stopIfDone closes the session and the connection if the client has been idle for long, or is
+// closing. It reports whether both are gone.
+func (c *Client) stopIfDone() bool {
+	s := c.session
+	if c.reads > 0 || (s != nil && s.callers > 0) {
+		c.usedAt = time.Now()
+	}
+	if !c.isClosing && time.Since(c.usedAt) < idleMax {
+		return false
+	}
+	if s != nil && !s.retire() && (!c.isClosing || time.Now().Before(c.closeBy)) {
+		return false
+	}
+	if s != nil {
+		if c.isClosing && s.holds > 0 {
+			c.closed.err = fail(ErrClosed, "Close was called with %d locks held, which expire after the TTL of %v; "+
+				"call Unlock first", s.holds, c.config.TTL)
+		} else if c.isClosing && len(s.acquires) > 0 {
+			c.closed.err = fail(ErrUnavailable, "%d locks or requests may remain for the TTL of %v: %s",
+				len(s.acquires), c.config.TTL, c.describeOutage())
+		}
+		s.end("the client was closed")
+	}
+	c.finder.stop()
+	c.setLink(nil)
+	c.isSupervised = false
+	if c.isClosing {
+		close(c.closed.done)
+	}
+	return true
+}
+
+// flush sends the session's requests that are due.
+func (c *Client) flush() {
+	if c.session != nil && c.link != nil {
+		c.session.flush(c.link)
+	}
+	if c.isClosing && c.link != nil && (c.session == nil || c.session.isEmpty() && !c.session.isBusy) {
+		notify(c.wake)
+	}
+}
+
+// maintainLink searches for the leader if there is work and no link, or if the link's node is late
+// with a reply. A late node keeps its link until the search succeeds, because it may only be slow.
+func (c *Client) maintainLink() {
+	isHealthy := false
+	if l := c.link; l != nil {
+		timeout := clamp(c.config.TTL/6, 250*time.Millisecond, 500*time.Millisecond)*c.slowdown + l.roundTrip
+		isHealthy = !l.isSilent(timeout) && (c.session == nil || !c.session.isRenewalLate(4*timeout))
+	}
+	if isHealthy || (c.session == nil && c.reads == 0) {
+		c.finder.stop()
+	} else if c.finder.search == nil {
+		if c.link != nil {
+			c.finder.errors[c.link.address] = "no response"
+		}
+		go c.runSearch(c.finder.start())
+	}
+}
+
+func (c *Client) onSearchEnd(leader *link, err error) {
+	c.finder.stop()
+	c.announce(err)
+	if err != nil { // The client has never reached a cluster, so its session has only waiters.
+		if s := c.session; s != nil {
+			s.failWaiters(err)
+			s.end("")
+		}
+		return
+	}
+	if c.link != nil && c.link.address == leader.address && c.slowdown < slowdownMax {
+		c.slowdown *= 2
+	}
+	c.finder.follow(leader.address)
+	c.setLink(leader)
+	c.flush()
+}
+
+// announce wakes the reads that wait for a link.
+func (c *Client) announce(err error) {
+	c.connected.err = err
+	close(c.connected.done)
+	c.connected = &event{done: make(chan struct{})}
+}
+
+func (c *Client) setLink(l *link) {
+	if old := c.link; old != nil {
+		close(old.closed)
+		go old.socket.Close() // It waits for the goroutines that use the socket.
+	}
+	c.link = l
+	if c.session != nil {
+		c.session.detach()
+	}
+	if l != nil {
+		l.wake, l.closed = make(chan struct{}, 1), make(chan struct{})
+		l.pending, l.heardAt = map[uint32]request{}, time.Now()
+		go c.readLoop(l)
+		go c.writeLoop(l)
+	}
+}
+
+// disconnect drops a link. The session repeats its unanswered requests on the next one.
+func (c *Client) disconnect(l *link, reason string, hint *pb.LeaderHint) {
+	if c.link != l {
+		return
+	}
+	c.finder.errors[l.address] = reason
+	if leader := parseAddress(string(hint.GetClientAddress())); leader != "" && leader != l.address {
+		c.finder.follow(leader)
+		delete(c.finder.errors, leader)
+	}
+	c.setLink(nil)
+	c.maintainLink()
+}
+
+func (c *Client) onFrame(l *link, f frame) {
+	if f.id != 0 {
+		c.onReply(l, f)
+		return
+	}
+	switch m := f.message.(type) {
+	case *pb.Reason:
+		c.disconnect(l, string(m.Message), nil)
+	case *pb.NotLeader:
+		c.disconnect(l, "the node is no longer the leader", m.Leader)
+	case interface{ GetSessionId() uint64 }:
+		if s := c.session; s != nil && s.id != 0 && s.id == m.GetSessionId() {
+			s.onPush(f.message)
+		}
+	default:
+		c.disconnect(l, "the node sent an unexpected frame", nil)
+	}
+}
+
+func (c *Client) onReply(l *link, f frame) {
+	r, ok := l.take(f)
+	if !ok {
+		c.disconnect(l, "the node sent a reply that matches no request", nil)
+		return
+	}
+	refusal, _ := f.message.(*pb.Error)
+	if refusal != nil && (needsOtherLink(refusal) || c.fallsBack(l, f.op, refusal)) {
+		c.disconnect(l, string(refusal.Message), refusal.Leader)
+		return
+	}
+	if f.op != opPing && (c.finder.backoff > 0 || len(c.finder.errors) > 0) {
+		c.finder.backoff, c.finder.errors = 0, map[string]string{}
+	}
+	r.onReply(f.message)
+	// An open session belongs to a principal, so only its attach proves new credentials.
+	if s := c.session; !l.isAccepted && refusal == nil && (s == nil || s.id == 0 || s.isAttached) {
+		l.isAccepted = true
+		l.identity.ca.accept()
+		l.identity.certificate.accept()
+		l.identity.token.accept()
+	}
+}
+
+// needsOtherLink reports whether the client must reconnect and repeat its requests. That includes
+// STALE_EPOCH: no other process knows the session's nonce, so a late attach of this client caused it.
+func needsOtherLink(refusal *pb.Error) bool {
+	switch refusal.Code {
+	case pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, pb.ErrorCode_ERROR_CODE_PERMISSION_DENIED,
+		pb.ErrorCode_ERROR_CODE_RESOURCE_EXHAUSTED, pb.ErrorCode_ERROR_CODE_SESSION_ENDED,
+		pb.ErrorCode_ERROR_CODE_BAD_SEQUENCE, pb.ErrorCode_ERROR_CODE_WRONG_SECRET:
+		return false
+	}
+	return true
+}
+
+// fallsBack reports whether a denial should be retried with other credentials. An attach tries them
+// until the session's deadline. Other requests fall back only from new credentials, so that the
+// caller learns of a real denial at once.
+func (c *Client) fallsBack(l *link, op opcode, refusal *pb.Error) bool {
+	if l.isAccepted || refusal.Code != pb.ErrorCode_ERROR_CODE_PERMISSION_DENIED {
+		return false
+	}
+	principal := l.identity.principal()
+	retries, hasOther := principal.status()
+	if op == opAttach {
+		retries = hasOther && c.session != nil && c.clock() < c.session.deadline
+	}
+	if retries {
+		principal.refuse(l.address, errors.New(string(refusal.Message)))
+	}
+	return retries
+}
+
+// describeOutage explains why requests get no reply.
+func (c *Client) describeOutage() string {
+	if s := c.session; s != nil && s.overload != "" && c.link != nil {
+		return s.overload
+	}
+	return c.finder.describeErrors()
+}
+
+// read sends a request that needs no session, and repeats it after failovers until ctx ends.
+func (c *Client) read(ctx context.Context, subject string, op opcode, message proto.Message) (proto.Message, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.reads++
+	defer func() { c.reads-- }()
+	overload := ""
+	for ctx.Err() == nil && !c.isClosing {
+		c.activate()
+		connected, replies := c.connected, make(chan proto.Message, 1)
+		if c.link != nil {
+			c.link.send(op, message, func(reply proto.Message) { replies <- reply })
+		}
+		c.mu.Unlock()
+		var reply proto.Message
+		var err error
+		select {
+		case reply = <-replies:
+		case <-connected.done:
+			err = connected.err
+		case <-ctx.Done():
+		}
+		refusal, _ := reply.(*pb.Error)
+		if refusal.GetCode() == pb.ErrorCode_ERROR_CODE_RESOURCE_EXHAUSTED {
+			overload, reply = string(refusal.Message), nil
+			pause(ctx, retryAfter(refusal))
+		} else if refusal != nil {
+			reply, err = nil, fail(kindOf(refusal), "%s: %s", subject, refusal.Message)
+		}
+		c.mu.Lock()
+		if reply != nil || err != nil {
+			return reply, err
+		}
+	}
+	if c.isClosing {
+		return nil, ErrClosed
+	}
+	setDefault(&overload, c.finder.describeErrors())
+	return nil, fail(ErrUnavailable, "%s: %s", subject, overload)
+}
+
+func retryAfter(refusal *pb.Error) time.Duration {
+	return clamp(time.Duration(refusal.RetryAfterMs)*time.Millisecond, 20*time.Millisecond, time.Second)
+}

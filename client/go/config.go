@@ -1,0 +1,145 @@
+package lockd
+
+import (
+	"crypto/tls"
+	"fmt"
+	"log"
+	"net"
+	"net/netip"
+	"os"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Config configures a Client. Every field is optional. The environment variables are those of
+// lockctl.
+type Config struct {
+	// Endpoints are the client addresses of the nodes, such as "node-a:7420". Failover needs at
+	// least two. The default is LOCKD_ENDPOINTS, or else 127.0.0.1:7420.
+	Endpoints []string
+	// TTL is how long the locks of a dead or disconnected process stay held. The default is 10 s.
+	TTL time.Duration
+	// Timeout limits TryLock, Unlock, Election.Leader and Close. The default is 10 s.
+	Timeout time.Duration
+	// Owner is the name that other clients see. The default is the host name and the process id.
+	Owner string
+
+	// CAFile turns TLS on, and has the CA certificates (PEM) that verify the nodes. CertFile and
+	// KeyFile identify the client. The client reads the files again before each dial. The defaults
+	// are LOCKD_AUTHORITY, LOCKD_CERTIFICATE and LOCKD_KEY.
+	CAFile, CertFile, KeyFile string
+	// TLS turns TLS on with your own settings, instead of the three files.
+	TLS *tls.Config
+	// TokenFile has an access token, and needs TLS. The client reads it again before each dial.
+	// The default is LOCKD_TOKEN_FILE.
+	TokenFile string
+
+	// Logf receives warnings, each in its own goroutine. The default is log.Printf.
+	Logf func(format string, args ...any)
+}
+
+const ownerBytesMax = 256
+
+// complete fills in the defaults and checks the values.
+func (c *Config) complete() error {
+	if c.TTL == 0 {
+		c.TTL = 10 * time.Second
+	}
+	if c.Timeout == 0 {
+		c.Timeout = 10 * time.Second
+	}
+	if c.Owner == "" {
+		host, _ := os.Hostname()
+		c.Owner = fmt.Sprintf("%.200s:%d", host, os.Getpid())
+	}
+	if c.Logf == nil {
+		c.Logf = log.Printf
+	}
+	if c.TLS == nil {
+		setDefault(&c.CAFile, os.Getenv("LOCKD_AUTHORITY"))
+	}
+	if c.TLS == nil && c.CertFile == "" && c.KeyFile == "" {
+		c.CertFile, c.KeyFile = os.Getenv("LOCKD_CERTIFICATE"), os.Getenv("LOCKD_KEY")
+	}
+	setDefault(&c.KeyFile, c.CertFile)
+	setDefault(&c.TokenFile, os.Getenv("LOCKD_TOKEN_FILE"))
+	switch {
+	case c.TTL < time.Second:
+		return fail(ErrInvalid, "Config.TTL must be at least 1s, as in 10*time.Second, not %v", c.TTL)
+	case c.Timeout < time.Millisecond:
+		return fail(ErrInvalid, "Config.Timeout must be at least 1ms, as in 10*time.Second, not %v", c.Timeout)
+	case len(c.Owner) > ownerBytesMax:
+		return fail(ErrInvalid, "Config.Owner must have at most %d bytes, not %d", ownerBytesMax, len(c.Owner))
+	case c.TLS != nil && c.CAFile+c.KeyFile != "":
+		return fail(ErrInvalid, "Config.TLS cannot be combined with CAFile, CertFile or KeyFile")
+	case c.KeyFile != "" && c.CertFile == "":
+		return fail(ErrInvalid, "the key %s needs its certificate: set Config.CertFile or LOCKD_CERTIFICATE", c.KeyFile)
+	case c.TLS == nil && c.CAFile == "" && c.CertFile+c.TokenFile != "":
+		return fail(ErrInvalid, "a certificate or an access token needs TLS: set Config.CAFile or LOCKD_AUTHORITY")
+	}
+	c.TTL = c.TTL.Truncate(time.Millisecond)
+	return c.completeEndpoints()
+}
+
+func (c *Config) completeEndpoints() error {
+	list := strings.Join(c.Endpoints, ",")
+	if len(c.Endpoints) == 0 {
+		list = os.Getenv("LOCKD_ENDPOINTS")
+		setDefault(&list, "127.0.0.1")
+	}
+	c.Endpoints = nil
+	for _, text := range strings.Split(list, ",") {
+		address := parseAddress(strings.TrimSpace(text))
+		if address == "" {
+			return fail(ErrInvalid, "the endpoint %q is not an address such as node-a:7420 or [::1]:7420", text)
+		}
+		c.Endpoints = appendNew(c.Endpoints, address)
+	}
+	return nil
+}
+
+var addressPattern = regexp.MustCompile(`^(?:\[([^\[\]]+)\]|([\w.-]+))(?::([0-9]{1,5}))?$`)
+
+// parseAddress returns host:port, or "" if text is not an address.
+func parseAddress(text string) string {
+	match := addressPattern.FindStringSubmatch(text)
+	if match == nil {
+		return ""
+	}
+	ipv6, host, port := match[1], match[2], match[3]
+	setDefault(&port, "7420")
+	if _, err := netip.ParseAddr(ipv6); ipv6 != "" && err != nil {
+		return ""
+	}
+	if number, _ := strconv.Atoi(port); number < 1 || number > 65535 {
+		return ""
+	}
+	return net.JoinHostPort(ipv6+host, port)
+}
+
+func setDefault(field *string, value string) {
+	if *field == "" {
+		*field = value
+	}
+}
+
+// appendNew appends the values that the list does not contain yet, except "".
+func appendNew(list []string, values ...string) []string {
+	for _, value := range values {
+		isNew := value != ""
+		for _, each := range list {
+			isNew = isNew && each != value
+		}
+		if isNew {
+			list = append(list, value)
+		}
+	}
+	return list
+}
+
+// warn logs without blocking, so that a slow logger cannot delay a renewal.
+func (c *Config) warn(format string, args ...any) {
+	go c.Logf("lockd: "+format, args...)
+}

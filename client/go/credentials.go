@@ -1,0 +1,222 @@
+package lockd
+
+import (
+	"bytes"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"reflect"
+	"sync"
+	"time"
+)
+
+const (
+	fileBytesMax  = 1 << 20
+	refusalMemory = 10 * time.Second
+)
+
+// A credential is the CA file, the certificate with its key, or the access token. A new file that
+// loads may still be wrong, and only a node can tell. So the credential also keeps the last version
+// that worked.
+type credential struct {
+	kind   string
+	paths  []string
+	parse  func(files [][]byte) (any, error)
+	config *Config
+
+	mu              sync.Mutex // guards the fields below, and those of the versions
+	newest, working *version
+	loadError       string // the last one that was reported
+}
+
+// A version is one content of a credential's files. It is nil if the credential is not configured.
+type version struct {
+	of         *credential
+	files      [][]byte
+	value      any
+	refusedAt  map[string]time.Time // by the address of the node
+	isReported bool
+}
+
+// newCredential returns nil if the first path is empty.
+func newCredential(config *Config, kind string, parse func([][]byte) (any, error), paths ...string) (*credential, error) {
+	if paths[0] == "" {
+		return nil, nil
+	}
+	c := &credential{kind: kind, parse: parse, config: config}
+	for _, path := range paths {
+		// The program may change its directory. Symbolic links stay, because Kubernetes replaces them.
+		if absolute, err := filepath.Abs(path); err == nil {
+			path = absolute
+		}
+		c.paths = appendNew(c.paths, path)
+	}
+	first, err := c.load()
+	if err != nil {
+		return nil, fail(ErrInvalid, "cannot load the %s %s: %v", kind, paths[0], err).because(err)
+	}
+	c.newest, c.working = first, first
+	return c, nil
+}
+
+func (c *credential) load() (v *version, err error) {
+	v = &version{of: c, refusedAt: map[string]time.Time{}}
+	for _, path := range c.paths {
+		file, err := os.Open(path)
+		if err != nil {
+			return nil, err
+		}
+		content, err := io.ReadAll(io.LimitReader(file, fileBytesMax+1))
+		file.Close()
+		if err != nil {
+			return nil, err
+		}
+		if len(content) > fileBytesMax {
+			return nil, fmt.Errorf("%s is larger than 1 MiB", path)
+		}
+		v.files = append(v.files, content)
+	}
+	v.value, err = c.parse(v.files)
+	return v, err
+}
+
+// reload reads the files again, unless one is a pipe or the like, which could block.
+func (c *credential) reload() {
+	for _, path := range c.paths {
+		if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
+			return
+		}
+	}
+	loaded, err := c.load()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if err != nil {
+		if err.Error() != c.loadError {
+			c.config.warn("cannot reload the %s %s, so the previous one stays in use: %v", c.kind, c.paths[0], err)
+		}
+		c.loadError = err.Error()
+		return
+	}
+	c.loadError = ""
+	if reflect.DeepEqual(loaded.files, c.working.files) {
+		c.newest = c.working
+	} else if !reflect.DeepEqual(loaded.files, c.newest.files) {
+		c.newest = loaded
+	}
+}
+
+// choose returns the version for a dial: the newest, unless it is the one that this node has just
+// refused.
+func (c *credential) choose(address string) *version {
+	if c == nil {
+		return nil
+	}
+	c.reload()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if at := c.newest.refusedAt[address]; time.Since(at) < refusalMemory && at.After(c.working.refusedAt[address]) {
+		return c.working
+	}
+	return c.newest
+}
+
+// refuse records that the version has failed at a node. If reason is nil, the failure may have had
+// another cause, and is not reported.
+func (v *version) refuse(address string, reason error) {
+	if v == nil {
+		return
+	}
+	c := v.of
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for node, at := range v.refusedAt {
+		if time.Since(at) > refusalMemory {
+			delete(v.refusedAt, node)
+		}
+	}
+	v.refusedAt[address] = time.Now()
+	if reason != nil && v != c.working && !v.isReported {
+		v.isReported = true
+		c.config.warn("the new %s %s does not work, so the client falls back to the previous one: %s: %v",
+			c.kind, c.paths[0], address, reason)
+	}
+}
+
+// accept records that the cluster has served a connection with this version.
+func (v *version) accept() {
+	if v == nil {
+		return
+	}
+	v.of.mu.Lock()
+	defer v.of.mu.Unlock()
+	if v == v.of.newest {
+		v.of.working = v
+	}
+}
+
+// status reports whether the version has never worked, and whether there is another one to try.
+func (v *version) status() (isUnproven, hasOther bool) {
+	if v == nil {
+		return false, false
+	}
+	v.of.mu.Lock()
+	defer v.of.mu.Unlock()
+	return v != v.of.working, v != v.of.working || v != v.of.newest
+}
+
+func parseCA(files [][]byte) (any, error) {
+	pool := x509.NewCertPool()
+	if !pool.AppendCertsFromPEM(files[0]) {
+		return nil, errors.New("it contains no PEM certificate")
+	}
+	return pool, nil
+}
+
+func parseCertificate(files [][]byte) (any, error) {
+	certificate, err := tls.X509KeyPair(files[0], files[len(files)-1])
+	return &certificate, err
+}
+
+func parseToken(files [][]byte) (any, error) {
+	token := bytes.TrimSpace(bytes.TrimPrefix(files[0], []byte("\uFEFF")))
+	if len(token) < 16 || len(token) > 256 || bytes.IndexByte(token, 0) >= 0 {
+		return nil, errors.New("an access token is UTF-8 text of 16 to 256 bytes")
+	}
+	return token, nil
+}
+
+// An identity has the versions that one connection uses.
+type identity struct{ ca, certificate, token *version }
+
+// principal returns the version from which the cluster derives the client's principal.
+func (i identity) principal() *version {
+	if i.token != nil {
+		return i.token
+	}
+	return i.certificate
+}
+
+// tlsConfig returns nil for plain TCP.
+func (i identity) tlsConfig(custom *tls.Config, host string) *tls.Config {
+	config := custom.Clone()
+	if i.ca != nil {
+		config = &tls.Config{RootCAs: i.ca.value.(*x509.CertPool)}
+	}
+	if config == nil {
+		return nil
+	}
+	if i.certificate != nil {
+		// With Config.Certificates, Go would send nothing to a node that does not list the issuer,
+		// and the client would silently be anonymous.
+		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+			return i.certificate.value.(*tls.Certificate), nil
+		}
+	}
+	setDefault(&config.ServerName, host)
+	config.MinVersion = tls.VersionTLS13
+	return config
+}

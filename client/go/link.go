@@ -1,0 +1,126 @@
+package lockd
+
+import (
+	"net"
+	"runtime"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+)
+
+// A link is a connection to a node after the hellos. One goroutine reads it, and one writes it.
+type link struct {
+	address   string
+	identity  identity
+	socket    net.Conn // closed instead of stream, because closing a TLS connection can block
+	stream    net.Conn
+	reader    frameReader
+	roundTrip time.Duration // an estimate
+	clusterID uint64
+	isLeader  bool
+	leader    string // the address that the node has named, or ""
+
+	// Client.mu guards these fields.
+	out        []byte
+	wake       chan struct{} // signals that out has bytes
+	closed     chan struct{}
+	lastID     uint32
+	pending    map[uint32]request
+	owed       int // pending requests that the node should answer at once
+	owedSince  time.Time
+	heardAt    time.Time
+	isAccepted bool // The cluster has served a request, so the identity works.
+}
+
+// A request awaits its reply, which is a *pb.Error or has the type in messageOf. If the link
+// closes first, onReply is never called.
+type request struct {
+	op      opcode
+	onReply func(proto.Message)
+}
+
+func (l *link) send(op opcode, message proto.Message, onReply func(proto.Message)) {
+	for isUsed := true; isUsed; {
+		l.lastID++
+		_, isUsed = l.pending[l.lastID]
+		isUsed = isUsed || l.lastID == 0
+	}
+	l.pending[l.lastID] = request{op, onReply}
+	if op != opWatch {
+		if l.owed++; l.owed == 1 {
+			l.owedSince = time.Now()
+		}
+	}
+	if len(l.out) == 0 {
+		notify(l.wake)
+	}
+	l.out = appendFrame(l.out, op, 0, l.lastID, message)
+}
+
+// take removes the request that f replies to.
+func (l *link) take(f frame) (request, bool) {
+	r, ok := l.pending[f.id]
+	if !ok || r.op != f.op {
+		return request{}, false
+	}
+	delete(l.pending, f.id)
+	if r.op != opWatch {
+		l.owed--
+	}
+	return r, true
+}
+
+// isSilent reports whether the node has owed a reply for so long, and has sent nothing meanwhile.
+func (l *link) isSilent(timeout time.Duration) bool {
+	return l.owed > 0 && time.Since(l.owedSince) > timeout && time.Since(l.heardAt) > timeout
+}
+
+func (c *Client) writeLoop(l *link) {
+	var batch []byte
+	for {
+		select {
+		case <-l.wake:
+		case <-l.closed:
+			return
+		}
+		// Goroutines that are ready to run add their requests first, so that one write sends all.
+		runtime.Gosched()
+		c.mu.Lock()
+		batch, l.out = l.out, batch[:0]
+		c.mu.Unlock()
+		if _, err := l.stream.Write(batch); err != nil {
+			c.mu.Lock()
+			c.disconnect(l, err.Error(), nil)
+			c.mu.Unlock()
+			return
+		}
+	}
+}
+
+func (c *Client) readLoop(l *link) {
+	var batch []frame
+	for {
+		batch = batch[:0]
+		var err error
+		for err == nil && (len(batch) == 0 || l.reader.hasFrame()) {
+			var f frame
+			if f, err = l.reader.next(); err == nil {
+				batch = append(batch, f)
+			}
+		}
+		c.mu.Lock()
+		l.heardAt = time.Now()
+		for i := 0; i < len(batch) && c.link == l; i++ {
+			c.onFrame(l, batch[i])
+		}
+		if err != nil {
+			c.disconnect(l, describeNetworkError(err), nil)
+		}
+		c.flush()
+		isCurrent := c.link == l
+		c.mu.Unlock()
+		if !isCurrent {
+			return
+		}
+	}
+}

@@ -1,0 +1,286 @@
+package lockd
+
+import (
+	"context"
+	"errors"
+	"sort"
+	"sync"
+	"time"
+
+	"lockd/internal/pb"
+)
+
+const (
+	requeuePause = 50 * time.Millisecond
+	enclosingMax = 64
+)
+
+// A Lock is one grant. It is held until Unlock is called or it is lost, and cannot be used again.
+// Always call Unlock, even after a loss. Any goroutine may do so.
+type Lock struct {
+	client  *Client
+	acquire *acquire
+	once    sync.Once
+	ctx     context.Context // created on demand
+}
+
+// Lock waits until the lock is granted, in the order of the requests, or until ctx ends. The wait
+// survives failovers and outages. After an error, nothing is held. Once Lock has returned, ctx no
+// longer affects the lock.
+//
+// If ctx ends, the error matches ctx.Err(). After a deadline, it also matches ErrBusy or
+// ErrUnavailable.
+//
+// Locks are not re-entrant. If ctx derives from the context of a lock that blocks the request,
+// even indirectly through other clients, Lock returns ErrDeadlock.
+func (c *Client) Lock(ctx context.Context, name string, options ...Option) (*Lock, error) {
+	return c.lock(ctx, ctx, name, options, -1)
+}
+
+// TryLock is like Lock, but returns ErrBusy instead of waiting for another holder. It waits for the
+// cluster for at most Config.Timeout.
+func (c *Client) TryLock(ctx context.Context, name string, options ...Option) (*Lock, error) {
+	limited, cancel := context.WithTimeout(ctx, c.config.Timeout)
+	defer cancel()
+	return c.lock(ctx, limited, name, options, 0)
+}
+
+// Do takes a lock as Lock does, calls work, and unlocks when work returns or panics. The context of
+// work is cancelled if ctx ends or the lock is lost.
+//
+// Do returns the error of work. If the lock was lost before work returned, the error matches
+// ErrLost as well.
+func (c *Client) Do(ctx context.Context, name string, work func(context.Context, *Lock) error, options ...Option) error {
+	lock, err := c.Lock(ctx, name, options...)
+	if err != nil {
+		return err
+	}
+	err, loss := lock.guard(ctx, work)
+	if loss == nil {
+		return err
+	}
+	if err == nil {
+		return loss
+	}
+	return &failure{text: loss.Error() + "; " + err.Error(), kind: loss, cause: err}
+}
+
+func (l *Lock) guard(ctx context.Context, work func(context.Context, *Lock) error) (err, loss error) {
+	defer func() {
+		if loss = l.Unlock(); loss == ErrUnlocked { // work has unlocked, and has got the result.
+			loss = nil
+		}
+	}()
+	return work(l.newContext(ctx), l), nil
+}
+
+// lock makes attempts until one has a result or `limited` ends, which derives from ctx.
+func (c *Client) lock(ctx, limited context.Context, name string, options []Option, waitMs int64) (*Lock, error) {
+	for {
+		request, err := newRequest(name, options)
+		if err != nil {
+			return nil, err
+		}
+		request.WaitMs = waitMs
+		a, err := c.attempt(limited, request)
+		if err == nil {
+			return &Lock{client: c, acquire: a}, nil
+		}
+		if err != errRetry {
+			return nil, err
+		}
+		if limited.Err() != nil {
+			return nil, c.explainTimeout(ctx.Err(), request, a)
+		}
+		pause(limited, requeuePause)
+	}
+}
+
+// attempt sends a request in the current session. It returns errRetry if ctx or the session ends
+// first, or if the grant is no longer valid.
+func (c *Client) attempt(ctx context.Context, request *pb.AcquireRequest) (*acquire, error) {
+	if ctx.Err() != nil {
+		return nil, errRetry
+	}
+	enclosing, _ := ctx.Value(lockKey{}).(*lockContext)
+	a, err := c.submit(request, enclosing)
+	if err != nil {
+		return nil, err
+	}
+	select {
+	case <-a.wake:
+	case <-ctx.Done():
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if a.session.claim(a) {
+		return a, nil
+	}
+	a.session.abandon(a)
+	c.flush()
+	if a.err != nil {
+		return a, a.err
+	}
+	return a, errRetry
+}
+
+func (c *Client) submit(request *pb.AcquireRequest, enclosing *lockContext) (a *acquire, err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.isClosing {
+		return nil, ErrClosed
+	}
+	if s := c.session; s != nil && s.isBusy && s.isAttached { // The idle session is being closed.
+		s.end("")
+	}
+	if c.session == nil {
+		if c.session, err = newSession(c); err != nil {
+			return nil, err
+		}
+	}
+	if enclosing != nil && request.WaitMs != 0 {
+		request.WaitedForBy = enclosing.holdsIn(c.session)
+	}
+	a = c.session.add(request)
+	c.usedAt = time.Now()
+	c.activate()
+	c.flush()
+	return a, nil
+}
+
+// explainTimeout returns the error for a wait that has ended. cause is nil if Config.Timeout has
+// ended it. a is nil if the last attempt has not started.
+func (c *Client) explainTimeout(cause error, request *pb.AcquireRequest, a *acquire) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch {
+	case errors.Is(cause, context.Canceled):
+		return notGranted(nil, request, cause.Error()).because(cause)
+	case a != nil && a.isQueued && a.session == c.session && a.session.isAttached && c.finder.search == nil:
+		return notGranted(ErrBusy, request, "it is still held by another owner").because(cause)
+	}
+	return notGranted(ErrUnavailable, request, "the cluster has not replied in time: "+c.describeOutage()).because(cause)
+}
+
+// Token returns the fencing token, which is greater than that of every earlier grant. Send it with
+// each write, and let the resource reject tokens below the greatest one that it has seen.
+func (l *Lock) Token() uint64 { return l.acquire.grant.Token }
+
+// FenceFloor returns the lowest token among the lock's holders at the time of the grant. A resource
+// needs it to fence holders that share a lock.
+func (l *Lock) FenceFloor() uint64 { return l.acquire.grant.FenceFloor }
+
+// Abandoned reports whether the previous exclusive holder lost the lock instead of unlocking it.
+// Its work may then be half done.
+func (l *Lock) Abandoned() bool { return l.acquire.grant.Previous != 0 }
+
+// Err returns nil while the lock is certainly held. Afterwards it returns an error that matches
+// ErrLost, or ErrUnlocked. It reads only the local clock, and reports a loss before the cluster can
+// grant the lock to another client.
+func (l *Lock) Err() error {
+	l.client.mu.Lock()
+	defer l.client.mu.Unlock()
+	a := l.acquire
+	if a.stage == stageHeld && a.err == nil {
+		a.session.checkDeadline()
+	}
+	if a.stage == stageUnlocked && a.err == nil {
+		return ErrUnlocked
+	}
+	return a.err
+}
+
+// Context returns a context that is cancelled when the lock is lost or unlocked. Err has the reason.
+func (l *Lock) Context() context.Context {
+	l.once.Do(func() { l.ctx = l.newContext(context.Background()) })
+	return l.ctx
+}
+
+// Unlock cancels the lock's contexts and releases it. It returns nil if the lock was held until the
+// call, an error that matches ErrLost if it was not, and ErrUnlocked if it is not the first call.
+//
+// Unlock waits for the cluster's confirmation for at most Config.Timeout. After that, the client
+// keeps trying in the background.
+func (l *Lock) Unlock() error {
+	c, a := l.client, l.acquire
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if a.stage != stageHeld {
+		return ErrUnlocked
+	}
+	s := a.session
+	s.checkDeadline()
+	a.stage = stageUnlocked
+	a.cancelContexts()
+	s.holds--
+	s.callers--
+	if !a.isOver {
+		s.release(a)
+		c.flush()
+		c.mu.Unlock()
+		timer := time.NewTimer(c.config.Timeout)
+		select {
+		case <-a.wake:
+		case <-timer.C:
+		}
+		timer.Stop()
+		c.mu.Lock()
+	}
+	return a.err
+}
+
+// A lockContext checks the lock's deadline whenever it is asked. A timer alone would be late after
+// a pause of the process or a suspend of the machine.
+type lockContext struct {
+	context.Context
+	lock      *Lock
+	enclosing *lockContext // of the lock from which the parent context derives, or nil
+}
+
+type lockKey struct{}
+
+func (l *Lock) newContext(parent context.Context) context.Context {
+	ctx, cancel := context.WithCancel(parent)
+	enclosing, _ := parent.Value(lockKey{}).(*lockContext)
+	l.client.mu.Lock()
+	defer l.client.mu.Unlock()
+	a := l.acquire
+	if a.cancels = append(a.cancels, cancel); a.stage != stageHeld || a.err != nil {
+		a.cancelContexts()
+	}
+	return &lockContext{ctx, l, enclosing}
+}
+
+func (c *lockContext) Done() <-chan struct{} {
+	c.check()
+	return c.Context.Done()
+}
+
+func (c *lockContext) Err() error {
+	c.check()
+	return c.Context.Err()
+}
+
+func (c *lockContext) Value(key any) any {
+	if key == (lockKey{}) {
+		return c
+	}
+	return c.Context.Value(key)
+}
+
+func (c *lockContext) check() {
+	for ; c != nil; c = c.enclosing {
+		_ = c.lock.Err()
+	}
+}
+
+// holdsIn returns the enclosing locks that this session holds, for the cluster's deadlock detection.
+func (c *lockContext) holdsIn(s *session) (holds []*pb.AcquireName) {
+	for ; c != nil && len(holds) < enclosingMax; c = c.enclosing {
+		if a := c.lock.acquire; a.session == s && a.stage == stageHeld {
+			holds = append(holds, &pb.AcquireName{SessionId: s.id, AcquireId: a.id})
+		}
+	}
+	sort.Slice(holds, func(i, j int) bool { return holds[i].AcquireId < holds[j].AcquireId })
+	return holds
+}

@@ -1,0 +1,261 @@
+package lockd
+
+import (
+	"container/list"
+	"crypto/rand"
+	"fmt"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"lockd/internal/pb"
+)
+
+// A session carries the locks of a client. Client.mu guards it.
+//
+// If its deadline passes while the application holds locks, the session ends here and is left to
+// expire in the cluster, which tells the next holders that their work may be half done. Without
+// holds, the deadline protects nothing. The session then continues if the cluster still has it, so
+// that its waiters keep their places and its cancellations arrive.
+type session struct {
+	client       *Client
+	nonce        [16]byte
+	id, epoch    uint64 // 0 until the session is open
+	isAttached   bool
+	isBusy       bool // An open, attach or close is unanswered.
+	isPinging    bool
+	hasEnded     bool
+	transmission uint64
+	deadline     time.Duration // by Client.clock, as is renewAt
+	renewAt      time.Duration
+	renewalSince time.Time // when the oldest unanswered open, attach or keep-alive was sent, or zero
+	pausedUntil  time.Time // after RESOURCE_EXHAUSTED, or zero
+	overload     string    // the message of that error
+	warnAt       time.Time // of an outage, or zero
+
+	// An acquire stays here until the cluster has confirmed its end. So the cluster has no hold
+	// that is unknown to the client, and Reconcile is not needed.
+	acquires map[uint64]*acquire
+	unsent   list.List // of *acquire
+	window   window
+	holds    int // locks that the application has got, and has not unlocked
+	callers  int // those, plus the waiting requests
+}
+
+func newSession(c *Client) (*session, error) {
+	s := &session{client: c, acquires: map[uint64]*acquire{}}
+	if _, err := rand.Read(s.nonce[:]); err != nil {
+		return nil, fail(ErrUnavailable, "cannot generate the secret of a session: %v", err).because(err)
+	}
+	return s, nil
+}
+
+func (s *session) isEmpty() bool {
+	return s.callers == 0 && len(s.acquires) == 0 && s.window.isSettled()
+}
+
+// checkDeadline returns the time for which the session is certainly alive. If that is over, the
+// session's locks are lost.
+func (s *session) checkDeadline() time.Duration {
+	c := s.client
+	left := s.deadline - c.clock()
+	if left <= 0 && s.holds > 0 {
+		cause := c.describeOutage()
+		if -left > c.config.TTL/4 {
+			cause = fmt.Sprintf("this process did not run for %v or more", -left.Round(time.Millisecond))
+		}
+		s.end(fmt.Sprintf("the session was not renewed within the TTL of %v (%s)", c.config.TTL, cause))
+	}
+	return left
+}
+
+// end reports the loss of all locks, and makes the waiters queue again in a new session.
+func (s *session) end(cause string) {
+	if s.hasEnded {
+		return
+	}
+	s.hasEnded = true
+	s.client.session = nil
+	s.failWaiters(errRetry)
+	s.loseHolds(cause, nil)
+	for _, a := range s.acquires {
+		s.forget(a)
+	}
+}
+
+// endByCluster handles the cluster's report that the session is over.
+func (s *session) endByCluster(cause string) {
+	// If the session has not simply expired, it may have ended before an Unlock that is in progress.
+	if s.checkDeadline() > 0 {
+		for _, a := range s.acquires {
+			a.lose(cause, nil)
+		}
+	}
+	s.end(cause)
+}
+
+// retire closes the session if it is empty. It reports whether nothing is left to wait for.
+func (s *session) retire() bool {
+	c := s.client
+	if s.isEmpty() && s.isAttached && !s.isBusy && s.pausedUntil.IsZero() {
+		s.send(c.link, opClose, &pb.CloseSessionRequest{SessionId: s.id})
+	}
+	isReachable := c.link != nil && c.finder.search == nil
+	return !isReachable && (s.isEmpty() || s.checkDeadline() <= 0)
+}
+
+func (s *session) detach() {
+	s.isAttached, s.isBusy, s.isPinging, s.renewalSince, s.pausedUntil = false, false, false, time.Time{}, time.Time{}
+}
+
+func (s *session) isRenewalLate(timeout time.Duration) bool {
+	return !s.renewalSince.IsZero() && time.Since(s.renewalSince) > timeout
+}
+
+// tick renews the session and probes the leader. It returns the time until the deadline needs the
+// next check.
+func (s *session) tick() time.Duration {
+	c, left := s.client, s.checkDeadline()
+	if s.id == 0 && !s.isBusy && s.isEmpty() {
+		s.end("")
+	}
+	if s.hasEnded {
+		return idleMax
+	}
+	if time.Now().After(s.pausedUntil) {
+		s.pausedUntil = time.Time{}
+	}
+	if s.isAttached || s.callers == 0 {
+		s.warnAt = time.Time{}
+	} else if s.warnAt.IsZero() {
+		s.warnAt = time.Now().Add(c.config.Timeout)
+	} else if time.Now().After(s.warnAt) {
+		s.warnAt = time.Now().Add(time.Minute)
+		c.config.warn("still waiting for the cluster: %s", c.describeOutage())
+	}
+	if s.isAttached && !s.isBusy && s.deadline-left >= s.renewAt {
+		s.transmission++
+		s.send(c.link, opKeepAlive, &pb.KeepAliveRequest{SessionId: s.id, Transmission: s.transmission,
+			AcknowledgedAcquireIds: s.window.takeOutcomes()})
+	}
+	// Pings reveal a silent leader long before the deadline.
+	if s.isAttached && !s.isPinging && !s.isEmpty() &&
+		time.Since(c.link.heardAt) > clamp(c.config.TTL/10, 100*time.Millisecond, 500*time.Millisecond) {
+		s.transmission++
+		s.send(c.link, opPing, &pb.PingRequest{SessionId: s.id, Epoch: s.epoch, Transmission: s.transmission})
+	}
+	if left <= 0 {
+		return idleMax
+	}
+	return left
+}
+
+// flush opens or attaches the session, or else sends the mutations that are due.
+func (s *session) flush(l *link) {
+	config := &s.client.config
+	switch {
+	case s.isAttached:
+		s.flushMutations(l)
+	case s.isBusy || !s.pausedUntil.IsZero():
+	case s.id != 0:
+		s.send(l, opAttach, &pb.AttachSessionRequest{SessionId: s.id, Nonce: s.nonce[:]})
+	case s.callers > 0:
+		s.send(l, opOpen, &pb.OpenSessionRequest{Nonce: s.nonce[:], TtlMs: config.TTL.Milliseconds(), OwnerId: []byte(config.Owner)})
+	}
+}
+
+// send sends a request that is not a mutation. Each transmission has its own request id, so a reply
+// is credited to the right send time.
+func (s *session) send(l *link, op opcode, request proto.Message) {
+	sent := s.client.clock()
+	if op == opPing {
+		s.isPinging = true
+	} else {
+		s.isBusy = op != opKeepAlive
+		// A session that an operator has ended gets no push, so a long TTL must not delay renewals.
+		s.renewAt = sent + clamp(s.client.config.TTL, 0, 10*time.Second)/3
+		if s.renewalSince.IsZero() {
+			s.renewalSince = time.Now()
+		}
+	}
+	l.send(op, request, func(reply proto.Message) {
+		if op == opPing {
+			s.isPinging = false
+		} else {
+			s.isBusy, s.renewalSince = s.isBusy && op == opKeepAlive, time.Time{}
+		}
+		// The deadline comes first, because a late reply must not revive a lock.
+		if s.checkDeadline(); !s.hasEnded {
+			s.onReply(op, reply, sent+s.client.config.TTL)
+		}
+	})
+}
+
+func (s *session) onReply(op opcode, reply proto.Message, deadline time.Duration) {
+	switch m := reply.(type) {
+	case *pb.Error:
+		s.onError(op, m)
+		return
+	case *pb.PingReply:
+		return
+	case *pb.CloseSessionReply:
+		s.end("")
+	case *pb.OpenSessionReply:
+		s.id, s.epoch, s.isAttached, s.overload = m.SessionId, m.Epoch, true, ""
+	case *pb.KeepAliveReply:
+		s.client.slowdown = 1
+		s.onMarks(m.Marks)
+	case *pb.AttachSessionReply:
+		s.epoch, s.isAttached = m.Epoch, true
+		s.window.repeatAll()
+		s.onMarks(m.Marks)
+		for _, outcome := range m.Outcomes {
+			s.onPush(outcome)
+		}
+	}
+	if deadline > s.deadline {
+		s.deadline = deadline
+	}
+}
+
+func (s *session) onError(op opcode, refusal *pb.Error) {
+	if refusal.Code != pb.ErrorCode_ERROR_CODE_RESOURCE_EXHAUSTED {
+		if op == opOpen && refusal.Code != pb.ErrorCode_ERROR_CODE_SESSION_ENDED {
+			s.failWaiters(fail(kindOf(refusal), "cannot open a session: %s", refusal.Message))
+		}
+		s.endByCluster(fmt.Sprintf("the cluster ended the session (%s)", refusal.Message))
+		return
+	}
+	s.overload = string(refusal.Message)
+	wait := clamp(retryAfter(refusal), 0, s.client.config.TTL/6)
+	if op == opKeepAlive {
+		s.renewAt = s.client.clock() + wait
+	} else if op != opPing {
+		s.pausedUntil = time.Now().Add(wait)
+	}
+	if op == opOpen && len(refusal.LimitName) > 0 { // Requests that may wait keep waiting.
+		for each := s.unsent.Front(); each != nil; each = each.Next() {
+			if a := each.Value.(*acquire); a.request.WaitMs == 0 {
+				a.refuse(ErrUnavailable, s.overload)
+			}
+		}
+	}
+}
+
+func (s *session) onPush(push proto.Message) {
+	switch m := push.(type) {
+	case *pb.AcquireOutcome:
+		s.window.outcomes = append(s.window.outcomes, m.AcquireId)
+		if a := s.acquires[m.AcquireId]; a != nil {
+			s.onResult(a, m)
+		}
+	case *pb.HoldMarked:
+		s.onMarks(m.Marks)
+	case *pb.SessionEnded:
+		if m.Reason == pb.SessionEndReason_SESSION_END_REASON_REVOKED {
+			s.endByCluster("an operator ended the session")
+		} else {
+			s.endByCluster("the cluster ended the session")
+		}
+	}
+}
