@@ -1,0 +1,158 @@
+package lockd;
+
+import java.io.ByteArrayOutputStream;
+import java.io.IOException;
+import java.io.OutputStream;
+import java.net.InetAddress;
+import java.net.InetSocketAddress;
+import java.net.Proxy;
+import java.net.Socket;
+import java.net.UnknownHostException;
+import java.security.GeneralSecurityException;
+import java.security.cert.X509Certificate;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.Collections;
+import java.util.List;
+import java.util.concurrent.locks.LockSupport;
+import javax.net.ssl.SSLContext;
+import javax.net.ssl.SSLParameters;
+import javax.net.ssl.SSLPeerUnverifiedException;
+import javax.net.ssl.SSLSocket;
+
+/**
+ * A socket with a thread that connects and reads, and a thread that writes. No method blocks. The application's threads
+ * never touch the socket, so interrupting them cannot close it.
+ */
+final class Connection {
+  private static final int CONNECT_TIMEOUT_MS = 2000;
+  private static final int DNS_NAME = 2; // a type of subject alternative name
+
+  /** Called on the connection's threads, possibly after {@link #close}. */
+  interface Listener {
+    void onFrames(List<Frame> frames);
+
+    void onFailure(Exception error);
+  }
+
+  /** The IP addresses of an endpoint. If DNS fails, the last known ones are used. */
+  static final class Addresses {
+    private volatile List<InetAddress> known;
+
+    List<InetAddress> lookUp(String host) throws UnknownHostException {
+      try {
+        known = List.of(InetAddress.getAllByName(host));
+      } catch (UnknownHostException e) {
+        if (known == null) throw e;
+      }
+      List<InetAddress> addresses = new ArrayList<>(known);
+      Collections.shuffle(addresses); // One name may stand for several nodes, and the first may be frozen.
+      return addresses;
+    }
+  }
+
+  private final Listener listener;
+  private final ByteArrayOutputStream unsent = new ByteArrayOutputStream();
+  private volatile boolean isClosed;
+  private volatile Socket socket;
+  private volatile Thread writer;
+  /** Set once the TCP connection exists. */
+  volatile Credentials.Choice credentials;
+
+  Connection(Listener listener) {
+    this.listener = listener;
+  }
+
+  /** Connects, and sends the hello. */
+  void start(Endpoint endpoint, Addresses addresses, Credentials source, int refusals, long clusterId) {
+    Threads.POOL.execute(() -> {
+      try {
+        Credentials.Choice choice = source.choose(refusals);
+        connect(addresses.lookUp(endpoint.host()), endpoint.port());
+        credentials = choice;
+        Socket stream = choice.tls() == null ? socket : secure(choice.tls(), endpoint);
+        OutputStream out = stream.getOutputStream();
+        out.write(Frame.encode(Frame.HELLO, 0, Requests.hello(clusterId, choice.token())));
+        Threads.POOL.execute(() -> write(out));
+        Frame.Reader reader = new Frame.Reader(stream.getInputStream());
+        while (!isClosed) listener.onFrames(reader.read());
+      } catch (IOException | GeneralSecurityException | RuntimeException e) {
+        listener.onFailure(e);
+      } finally {
+        close();
+      }
+    });
+  }
+
+  /** Buffers a frame until the next {@link #flush}. */
+  void send(byte[] frame) {
+    unsent.writeBytes(frame);
+  }
+
+  void flush() {
+    if (unsent.size() > 0) LockSupport.unpark(writer);
+  }
+
+  void close() {
+    isClosed = true;
+    LockSupport.unpark(writer);
+    try {
+      if (socket != null) socket.close(); // Closing the TLS socket instead would wait for a blocked write.
+    } catch (IOException e) {
+      Threads.warn("cannot close a socket", e);
+    }
+  }
+
+  private void connect(List<InetAddress> addresses, int port) throws IOException {
+    IOException failure = new IOException("the dial was abandoned");
+    for (InetAddress address : addresses) {
+      socket = new Socket(Proxy.NO_PROXY);
+      if (isClosed) break;
+      try {
+        socket.setTcpNoDelay(true);
+        socket.connect(new InetSocketAddress(address, port), CONNECT_TIMEOUT_MS);
+        return;
+      } catch (IOException e) {
+        socket.close();
+        failure = e;
+      }
+    }
+    throw failure;
+  }
+
+  private Socket secure(SSLContext context, Endpoint endpoint) throws IOException, GeneralSecurityException {
+    SSLSocket tls = (SSLSocket) context.getSocketFactory().createSocket(socket, endpoint.host(), endpoint.port(), true);
+    SSLParameters parameters = tls.getSSLParameters();
+    parameters.setProtocols(new String[] {"TLSv1.3"});
+    parameters.setEndpointIdentificationAlgorithm("HTTPS");
+    tls.setSSLParameters(parameters);
+    tls.startHandshake();
+    // Without DNS names, Java would accept a matching common name, which is how a client's certificate names its owner.
+    Collection<List<?>> names = ((X509Certificate) tls.getSession().getPeerCertificates()[0]).getSubjectAlternativeNames();
+    if (!endpoint.isIpAddress() && (names == null || names.stream().noneMatch(name -> name.get(0).equals(DNS_NAME)))) {
+      throw new SSLPeerUnverifiedException("the node's certificate has no DNS name that matches " + endpoint.host());
+    }
+    return tls;
+  }
+
+  private void write(OutputStream out) {
+    writer = Thread.currentThread();
+    try {
+      while (!isClosed) {
+        byte[] batch;
+        synchronized (unsent) {
+          batch = unsent.toByteArray();
+          unsent.reset();
+        }
+        if (batch.length > 0) {
+          out.write(batch);
+        } else {
+          LockSupport.park(this);
+          Thread.interrupted(); // The flag would make every later park return at once.
+        }
+      }
+    } catch (IOException e) {
+      listener.onFailure(e);
+    }
+  }
+}

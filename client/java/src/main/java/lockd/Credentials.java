@@ -1,0 +1,130 @@
+package lockd;
+
+import static java.nio.charset.StandardCharsets.UTF_16;
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import java.io.IOException;
+import java.io.InputStream;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.security.GeneralSecurityException;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import javax.net.ssl.SSLContext;
+
+/**
+ * The TLS files and the access token of a client. They are read again before each dial.
+ *
+ * <p>If a node refuses the new contents, later dials try their combinations with those that last worked. So a wrong CA
+ * file does not block the renewal of the certificate.
+ */
+final class Credentials {
+  private static final int FILE_BYTES_MAX = 1 << 20;
+
+  /** What the application has configured. Each part may be null. */
+  record Sources(SSLContext context, Path authority, Path certificate, Path key, Path tokenFile) {}
+
+  /** The contents of the files. Each part may be null. */
+  private record Version(String authority, String certificate, String key, String token) {}
+
+  /** The credentials of one connection. {@code tls} is null for plain TCP. */
+  record Choice(Version version, SSLContext tls, byte[] token, boolean isNewest, boolean hasAlternatives, boolean mayFallBack) {}
+
+  private final Sources sources;
+  private final Map<Version, SSLContext> contexts = new HashMap<>();
+  private Version newest;
+  private volatile Version working;
+  private String lastWarning = "";
+
+  Credentials(Sources sources) {
+    this.sources = sources;
+    try {
+      newest = working = new Version(read(sources.authority, null), read(sources.certificate, null),
+          read(sources.key, null), readToken(null));
+      context(newest);
+    } catch (IOException | GeneralSecurityException | IllegalArgumentException e) {
+      throw new IllegalArgumentException(describe(e), e);
+    }
+  }
+
+  /** Returns the credentials for a node that has refused so many dials in a row. It blocks while it reads the files. */
+  synchronized Choice choose(int refusals) throws IOException, GeneralSecurityException {
+    reload();
+    Version old = working;
+    List<Version> versions = new ArrayList<>();
+    for (String authority : new String[] {newest.authority, old.authority}) {
+      for (Version identity : List.of(newest, old)) {
+        for (String token : new String[] {newest.token, old.token}) {
+          Version version = new Version(authority, identity.certificate, identity.key, token);
+          if (!versions.contains(version)) versions.add(version);
+        }
+      }
+    }
+    contexts.keySet().retainAll(versions);
+    Version chosen = versions.get(refusals % versions.size());
+    boolean isNewPrincipal = !Objects.equals(chosen.certificate, old.certificate) || !Objects.equals(chosen.token, old.token);
+    return new Choice(chosen, context(chosen), chosen.token == null ? new byte[0] : chosen.token.getBytes(UTF_8),
+        chosen.equals(newest), versions.size() > 1, isNewPrincipal && refusals < versions.size());
+  }
+
+  /** Records that a leader has served a request with these credentials. It never blocks. */
+  void onAccepted(Choice choice) {
+    working = choice.version;
+  }
+
+  /** Each credential that cannot be loaded keeps its last contents. */
+  private void reload() {
+    List<String> problems = new ArrayList<>();
+    for (int part = 0; part < 3; part++) {
+      try {
+        Version version = new Version(part == 0 ? read(sources.authority, newest.authority) : newest.authority,
+            part == 1 ? read(sources.certificate, newest.certificate) : newest.certificate,
+            part == 1 ? read(sources.key, newest.key) : newest.key, part == 2 ? readToken(newest.token) : newest.token);
+        context(version);
+        newest = version;
+      } catch (IOException | GeneralSecurityException | IllegalArgumentException e) {
+        problems.add(describe(e));
+      }
+    }
+    String warning = String.join("; ", problems);
+    if (!warning.isEmpty() && !warning.equals(lastWarning)) Threads.warn(warning + "; using the previous contents", null);
+    lastWarning = warning;
+  }
+
+  private SSLContext context(Version version) throws IOException, GeneralSecurityException {
+    if (version.authority == null) return sources.context;
+    if (!contexts.containsKey(version)) contexts.put(version, Pem.context(version.authority, version.certificate, version.key));
+    return contexts.get(version);
+  }
+
+  private String readToken(String previous) throws IOException {
+    String text = read(sources.tokenFile, previous);
+    if (text == null) return null;
+    String token = text.replace("\uFEFF", "").strip();
+    if (token.contains("\0") || token.contains("\uFFFD")) throw new IOException("the token file is not text");
+    LockRequest.encode("the access token", token, 16, 256);
+    return token;
+  }
+
+  private static String read(Path file, String previous) throws IOException {
+    // A pipe can be read only once, and a second attempt could block.
+    if (file == null || (previous != null && Files.exists(file) && !Files.isRegularFile(file))) return previous;
+    try (InputStream in = Files.newInputStream(file)) {
+      byte[] bytes = in.readNBytes(FILE_BYTES_MAX + 1);
+      if (bytes.length > FILE_BYTES_MAX) throw new IOException(file + " is larger than 1 MiB");
+      boolean hasUtf16Mark = bytes.length > 0 && (bytes[0] & 0xFE) == 0xFE; // Windows PowerShell writes such files.
+      return new String(bytes, hasUtf16Mark ? UTF_16 : UTF_8);
+    }
+  }
+
+  private String describe(Exception e) {
+    List<String> files = new ArrayList<>();
+    for (Path file : new Path[] {sources.authority, sources.certificate, sources.key, sources.tokenFile}) {
+      if (file != null) files.add(file.toString());
+    }
+    return "cannot load the credentials in " + String.join(", ", files) + ": " + e;
+  }
+}

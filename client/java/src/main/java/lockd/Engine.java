@@ -1,0 +1,402 @@
+package lockd;
+
+import static lockd.Clock.MILLISECOND;
+import static lockd.Clock.SECOND;
+import static lockd.LockdException.Reason.CLOSED;
+import static lockd.LockdException.Reason.UNAVAILABLE;
+
+import java.io.IOException;
+import java.net.ProtocolException;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.LockSupport;
+import javax.net.ssl.SSLException;
+
+/**
+ * The state of a client: one link to the leader, its sessions, and the timeouts of requests.
+ *
+ * <p>This object's monitor guards all of that, including LeaderFinder, Link, Session, Locks and Window. Callers, the
+ * connections and a timer thread all enter through {@link #update}. Nothing blocks under the monitor, and no code of the
+ * application runs there.
+ */
+final class Engine {
+  private static final long TICK = 50 * MILLISECOND;
+  private static final long REPLY_SLACK = 500 * MILLISECOND; // for the cluster's own verdict, after the end of a wait
+  private static final long CLOSE_TIMEOUT = 5 * SECOND;
+  private static final long REOPEN_PAUSE = 50 * MILLISECOND;
+  private static final long IDLE_MAX = 10 * SECOND;
+  private static final long WARNING_INTERVAL = 60 * SECOND;
+  private static final int SLOWDOWN_MAX = 8;
+
+  /** A read, which needs no session. */
+  private static final class Call {
+    final CompletableFuture<Reply> result = new CompletableFuture<>();
+    byte[] name;
+    long deadline;
+    long retryAt;
+    Link sentOn;
+    String overload;
+  }
+
+  final Settings settings;
+  final Completions completions = new Completions(this::flush);
+  private final LeaderFinder finder;
+  private final List<Session> sessions = new ArrayList<>(); // Only the last one can take new requests.
+  private final List<Call> calls = new ArrayList<>();
+  private final CompletableFuture<Void> drained = new CompletableFuture<>();
+  private volatile Link link;
+  private long now;
+  private long busyAt;
+  private long dueAt; // when the timer should run next
+  private long stall; // the longest recent time for which the timer did not run
+  private long nextWarningAt;
+  private int slowdown = 1; // grows while the leader is slow, so that the client does not reconnect again and again
+  private boolean isTicking;
+  private boolean isClosed;
+
+  Engine(Settings settings) {
+    this.settings = settings;
+    finder = new LeaderFinder(this, settings);
+  }
+
+  void submit(Waiter waiter) {
+    update(() -> {
+      if (isClosed) {
+        waiter.fail(CLOSED, "the client is closed");
+      } else {
+        currentSession(now).locks.add(waiter);
+      }
+    });
+  }
+
+  /** Withdraws a request whose caller no longer wants it, or releases its grant. */
+  void abandon(Waiter waiter) {
+    update(() -> {
+      if (waiter.hold != null) {
+        waiter.hold.locks.release(waiter.hold, true, now);
+      } else if (waiter.locks != null) {
+        waiter.locks.withdraw(waiter, now);
+      }
+    });
+  }
+
+  void release(Hold hold) {
+    update(() -> hold.locks.release(hold, false, now));
+  }
+
+  void downgrade(Hold hold) {
+    update(() -> hold.locks.downgrade(hold, now));
+  }
+
+  CompletableFuture<Reply> getLock(byte[] name) {
+    Call call = new Call();
+    call.name = name;
+    update(() -> {
+      call.deadline = now + settings.timeout();
+      calls.add(call);
+      if (isClosed) failAll(CLOSED, "the client is closed");
+    });
+    return call.result;
+  }
+
+  /** Returns when the cluster has confirmed the releases and the end of the sessions, or after a timeout. */
+  void close() {
+    update(() -> {
+      isClosed = true;
+      failAll(CLOSED, "the client is closed");
+      for (Session session : sessions) {
+        session.isRetired = true;
+        session.locks.loseOpenHolds("the client was closed");
+      }
+    });
+    flush();
+    drained.completeOnTimeout(null, Math.min(settings.timeout(), CLOSE_TIMEOUT), TimeUnit.NANOSECONDS).join();
+  }
+
+  /** Sends the buffered requests. A thread must call this before it waits for one of them. */
+  void flush() {
+    Link current = link;
+    if (current != null) current.connection.flush();
+  }
+
+  void onFrames(Link from, List<Frame> frames) {
+    update(() -> {
+      from.heardAt = now;
+      try {
+        for (Frame frame : frames) {
+          if (from == link) {
+            onFrame(frame);
+          } else if (finder.isDialing(from)) {
+            finder.onReply(from, frame.reply(), now);
+          }
+        }
+      } catch (ProtocolException e) {
+        disconnect(e.getMessage());
+      }
+      if (from == link && from.isAccepted) finder.onProgress();
+    });
+  }
+
+  void onFailure(Link from, Exception error) {
+    String message = error.getMessage() == null ? error.toString() : error.getMessage();
+    update(() -> {
+      if (from == link) {
+        disconnect(message);
+      } else if (finder.isDialing(from)) {
+        // In TLS 1.3, a refused certificate can look like any broken connection.
+        Credentials.Choice used = from.connection.credentials;
+        boolean hasAlternatives = used != null && used.hasAlternatives();
+        if (hasAlternatives && from.hello == null) from.node.refusals++;
+        boolean isTlsError = error instanceof SSLException && !(error.getCause() instanceof IOException);
+        finder.onFailure(from, isTlsError ? "TLS failed: " + message : message,
+            (isTlsError && !hasAlternatives) || error instanceof ProtocolException, now);
+      }
+    });
+  }
+
+  /** Applies a change, and sends what follows from it. */
+  private void update(Runnable change) {
+    synchronized (this) {
+      now = settings.clock().now();
+      endSessions();
+      change.run();
+      endSessions();
+      maintainLink();
+      for (Session session : sessions) session.step(link, !isClosed, now);
+      if (!calls.isEmpty()) sendCalls();
+      if (isClosed && sessions.stream().allMatch(this::isDrained)) drained.complete(null);
+      if (!isTicking) {
+        Threads.POOL.execute(this::tick);
+        isTicking = true;
+        dueAt = now;
+      }
+    }
+    if (!completions.isInBatch()) flush(); // The requests of a batch of completions share one write.
+  }
+
+  /** The timer thread. It ends when the client has nothing to do, so a client that is dropped leaks nothing. */
+  private void tick() {
+    while (true) {
+      long pause = TICK;
+      try {
+        update(this::expireRequests);
+      } catch (RuntimeException | OutOfMemoryError e) { // The timer must survive, for example a lack of threads.
+        System.getLogger("lockd").log(System.Logger.Level.ERROR, "the timer of a lockd client has failed", e);
+      }
+      synchronized (this) {
+        if (completions.unblock() || !sessions.isEmpty() || !calls.isEmpty()) {
+          busyAt = now;
+        } else if (isClosed || link == null || now >= busyAt + IDLE_MAX) {
+          setLink(null);
+          finder.stop();
+          isTicking = false;
+          return;
+        }
+        for (Session session : sessions) pause = Math.min(pause, session.remaining(now));
+        dueAt = now + pause;
+      }
+      Thread.interrupted();
+      LockSupport.parkNanos(pause);
+    }
+  }
+
+  private Session currentSession(long startAt) {
+    if (sessions.isEmpty() || sessions.get(sessions.size() - 1).isRetired) sessions.add(new Session(this, settings, startAt));
+    return sessions.get(sessions.size() - 1);
+  }
+
+  /** Removes the sessions that are over, and moves their waiters to a new session. */
+  private void endSessions() {
+    if (isTicking) stall = Math.max(stall, now - dueAt);
+    for (int i = 0; i < sessions.size(); i++) {
+      Session session = sessions.get(i);
+      List<Waiter> displaced = List.of();
+      if (session.remaining(now) == 0) {
+        displaced = session.expire("the session was not renewed within its TTL (" + (stall < settings.ttl() / 2
+            ? describeErrors() : "this process did not run for " + stall / MILLISECOND + " ms; use a longer TTL") + ")", now);
+      } else if (session.locks.fatalError != null && !session.hasEnded) {
+        displaced = session.end(now);
+      }
+      if (session.hasEnded) sessions.remove(i--);
+      for (Waiter waiter : displaced) currentSession(now + REOPEN_PAUSE).locks.add(waiter);
+    }
+  }
+
+  /** Without a link, only a release or cancellation in a live session is worth waiting for. */
+  private boolean isDrained(Session session) {
+    if (session.hasEnded) return true;
+    return link == null ? session.locks.isSettled() || session.hasExpired : session.locks.isSettled() && !session.locks.isEmpty();
+  }
+
+  private void expireRequests() {
+    for (Session session : sessions) {
+      session.locks.stopAwaitingReleases(now - settings.timeout());
+      for (Waiter waiter : session.locks.waiters()) expire(waiter, session);
+    }
+    for (Call call : calls) {
+      if (now < call.deadline) continue;
+      call.result.completeExceptionally(new LockdException(UNAVAILABLE, call.overload != null ? call.overload : describeOutage()));
+    }
+  }
+
+  private void expire(Waiter waiter, Session session) {
+    boolean isQueued = waiter.wasQueued && session.isAttached && !finder.isSearching();
+    // Even a short wait gets the whole timeout for its first reply, because the client may have to connect first.
+    long timeoutAt = waiter.submittedAt + settings.timeout();
+    if (now >= waiter.waitUntil + REPLY_SLACK && (waiter.wasQueued || now >= timeoutAt)) {
+      session.locks.withdraw(waiter, now);
+      if (isQueued) {
+        waiter.failAsBusy();
+      } else {
+        waiter.fail(UNAVAILABLE, describeOutage());
+      }
+    } else if (!isQueued && now >= timeoutAt && now >= nextWarningAt) {
+      nextWarningAt = now + WARNING_INTERVAL;
+      Threads.warn("still waiting for " + waiter.request + ": " + describeOutage(), null);
+    }
+  }
+
+  private void failAll(LockdException.Reason reason, String cause) {
+    for (Call call : calls) call.result.completeExceptionally(new LockdException(reason, cause));
+    calls.clear();
+    for (Session session : sessions) {
+      for (Waiter waiter : session.locks.withdrawAll(now)) waiter.fail(reason, cause);
+    }
+  }
+
+  private String describeOutage() {
+    return "the cluster is unavailable: " + describeErrors();
+  }
+
+  private String describeErrors() {
+    for (Session session : sessions) {
+      if (session.isLive() && link != null && !session.locks.window.overload.isEmpty()) return session.locks.window.overload;
+    }
+    String errors = finder.describeErrors();
+    return errors.isEmpty() ? "no node responded" : errors;
+  }
+
+  private void sendCalls() {
+    calls.removeIf(call -> call.result.isDone());
+    for (Call call : calls) {
+      if (link == null || call.sentOn == link || now < call.retryAt || !link.hasRoom()) continue;
+      call.sentOn = link;
+      link.send(Frame.GET_LOCK, Requests.getLock(call.name), now, (reply, time) -> {
+        if (!(reply instanceof Reply.Failure failure)) {
+          call.result.complete(reply);
+        } else if (failure.code() == Reply.Failure.RESOURCE_EXHAUSTED) {
+          call.overload = failure.message();
+          call.retryAt = time + failure.retryAfter();
+          call.sentOn = null;
+        } else {
+          call.result.completeExceptionally(new LockdException(failure.reason(), failure.message()));
+        }
+      });
+    }
+  }
+
+  /**
+   * Searches for the leader if there is work and no link, or if the link's node is late with a reply. A late node keeps
+   * its link until another one reaches a leader, because it may only be slow.
+   */
+  private void maintainLink() {
+    boolean hasWork = !calls.isEmpty();
+    long suspectAt = 0;
+    long timeout = 0;
+    if (link != null) {
+      timeout = Math.min(Math.max(settings.ttl() / 6, 250 * MILLISECOND), 500 * MILLISECOND) * slowdown + link.roundTrip;
+      suspectAt = link.silentSince() + timeout;
+    }
+    for (Session session : sessions) {
+      hasWork |= session.isLive();
+      suspectAt = Math.min(suspectAt, session.renewalSentAt + 4 * timeout);
+    }
+    if (!hasWork || now < suspectAt) {
+      finder.stop();
+      return;
+    }
+    try {
+      Link found = finder.search(now);
+      if (found == null) return;
+      if (link != null && link.node == found.node) slowdown = Math.min(2 * slowdown, SLOWDOWN_MAX);
+      setLink(found);
+    } catch (LockdException e) {
+      finder.stop();
+      failAll(e.reason(), e.getMessage());
+    }
+  }
+
+  private void setLink(Link next) {
+    if (link != null) link.connection.close();
+    link = next;
+    for (Session session : sessions) session.onDisconnected();
+  }
+
+  private void disconnect(String error) {
+    finder.onFailure(link, error, false, now);
+    setLink(null);
+  }
+
+  private void onFrame(Frame frame) throws ProtocolException {
+    Reply reply = frame.reply();
+    if (reply instanceof Reply.Failure failure) {
+      boolean fallsBack = fallsBack(frame.opcode(), failure);
+      if (fallsBack) link.node.refusals++;
+      if (fallsBack || frame.requestId() == 0 || failure.needsReconnect()) {
+        disconnect(failure.message());
+        finder.follow(failure.leaderAddress());
+        return;
+      }
+    }
+    if (frame.requestId() == 0) {
+      onPush(frame);
+      return;
+    }
+    link.dispatch(frame, now);
+    if (reply instanceof Reply.Failure) return;
+    if (frame.opcode() == Frame.KEEP_ALIVE) {
+      slowdown = 1;
+      stall = 0;
+    }
+    if (!link.isAccepted && !hasDetachedSession()) {
+      link.isAccepted = true;
+      settings.credentials().onAccepted(link.connection.credentials);
+      if (!link.connection.credentials.isNewest()) {
+        Threads.warn(link.node.endpoint + " has refused the new TLS files or access token; using the previous ones", null);
+      }
+      link.node.refusals = 0;
+    }
+  }
+
+  private void onPush(Frame frame) throws ProtocolException {
+    if (frame.opcode() != Frame.OUTCOME && frame.opcode() != Frame.HOLD_MARKED && frame.opcode() != Frame.SESSION_ENDED) {
+      throw new ProtocolException("the node sent an unexpected frame with opcode " + frame.opcode());
+    }
+    for (Session session : sessions) {
+      if (session.id() == 0) continue;
+      if (frame.reply() instanceof Reply.Outcome outcome && outcome.sessionId() == session.id()) {
+        session.locks.onOutcome(outcome, now);
+      } else if (frame.reply() instanceof Reply.Marked marked && marked.sessionId() == session.id()) {
+        session.locks.onRevoked(marked.revoked(), now);
+      } else if (frame.reply() instanceof Reply.Ended ended && ended.sessionId() == session.id()) {
+        session.locks.fatalError = (ended.isByOperator() ? "an operator" : "the cluster") + " has ended the session";
+      }
+    }
+  }
+
+  /**
+   * Returns whether other credentials may avoid this failure. A session belongs to its principal, so it tries them until
+   * its lease ends. Other requests try each once, so that the caller learns of a real denial.
+   */
+  private boolean fallsBack(int opcode, Reply.Failure failure) {
+    if (link.isAccepted || failure.code() != Reply.Failure.PERMISSION_DENIED) return false;
+    Credentials.Choice used = link.connection.credentials;
+    return opcode == Frame.ATTACH ? used.hasAlternatives() && hasDetachedSession() : used.mayFallBack();
+  }
+
+  private boolean hasDetachedSession() {
+    return sessions.stream().anyMatch(session -> session.id() != 0 && !session.isAttached && session.isLive());
+  }
+}

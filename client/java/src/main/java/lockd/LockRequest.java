@@ -1,0 +1,157 @@
+package lockd;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import java.util.ArrayList;
+import java.util.List;
+
+/**
+ * What to lock: one or more names, each in a mode. A request is immutable, and can be used many times.
+ *
+ * <p>A name has 1 to 1,024 bytes in UTF-8. The methods throw {@link IllegalArgumentException} if a limit is exceeded.
+ */
+public final class LockRequest {
+  private static final int NAME_BYTES_MAX = 1024;
+  private static final int NAMES_MAX = 128;
+  private static final int ALL_NAMES_BYTES_MAX = 32_768;
+  private static final int VALUE_BYTES_MAX = 4096;
+  private static final int PERMITS_MAX = 1_000_000_000;
+
+  enum Mode {
+    EXCLUSIVE(1), SHARED(2), UPDATE(3), PERMITS(7);
+
+    final int number;
+
+    Mode(int number) {
+      this.number = number;
+    }
+
+    boolean admits(Mode other) {
+      return switch (this) {
+        case EXCLUSIVE -> false;
+        case SHARED -> other == SHARED || other == UPDATE;
+        case UPDATE -> other == SHARED;
+        case PERMITS -> other == PERMITS;
+      };
+    }
+  }
+
+  record Claim(String name, byte[] bytes, Mode mode, int permits, int of) {}
+
+  final List<Claim> claims;
+  final byte[] value;
+
+  private LockRequest(List<Claim> claims, byte[] value) {
+    this.claims = claims;
+    this.value = value;
+  }
+
+  /**
+   * {@return a request that admits no other holder}
+   *
+   * @param name the name of the lock
+   */
+  public static LockRequest exclusive(String name) {
+    return of(name, Mode.EXCLUSIVE, 0, 0);
+  }
+
+  /**
+   * {@return a request that admits other readers and one updater}
+   *
+   * @param name the name of the lock
+   */
+  public static LockRequest shared(String name) {
+    return of(name, Mode.SHARED, 0, 0);
+  }
+
+  /**
+   * {@return a request that admits readers, but no second updater}
+   *
+   * @param name the name of the lock
+   */
+  public static LockRequest update(String name) {
+    return of(name, Mode.UPDATE, 0, 0);
+  }
+
+  /**
+   * {@return a request for permits of a semaphore}
+   *
+   * @param name the name of the semaphore
+   * @param permits how many permits to take
+   * @param of how many permits the semaphore has; give all clients the same number
+   */
+  public static LockRequest permits(String name, int permits, int of) {
+    if (permits < 1 || permits > of || of > PERMITS_MAX) {
+      throw new IllegalArgumentException(
+          "cannot take " + permits + " of " + of + " permits; required: 1 <= permits <= of <= " + PERMITS_MAX);
+    }
+    return of(name, Mode.PERMITS, permits, of);
+  }
+
+  /**
+   * {@return a request for the names of both requests, which are granted together under one token}
+   *
+   * @param other further names; at most 128 distinct names with 32,768 bytes are allowed in total
+   */
+  public LockRequest and(LockRequest other) {
+    List<Claim> all = new ArrayList<>(claims);
+    all.addAll(other.claims);
+    if (all.stream().map(Claim::name).distinct().count() < all.size()) {
+      throw new IllegalArgumentException(this + " and " + other + " have a name in common; list each name once");
+    }
+    int bytes = all.stream().mapToInt(claim -> claim.bytes().length).sum();
+    if (all.size() > NAMES_MAX || bytes > ALL_NAMES_BYTES_MAX) {
+      throw new IllegalArgumentException("the request has " + all.size() + " names with " + bytes + " bytes; allowed: "
+          + NAMES_MAX + " names with " + ALL_NAMES_BYTES_MAX + " bytes");
+    }
+    if (value.length > 0 && other.value.length > 0) {
+      throw new IllegalArgumentException("both requests have a value; call withValue once, on the combined request");
+    }
+    return new LockRequest(List.copyOf(all), value.length > 0 ? value : other.value);
+  }
+
+  /**
+   * {@return a copy of this request with a value, which other clients can read while the lock is held}
+   *
+   * @param value at most 4,096 bytes in UTF-8
+   */
+  public LockRequest withValue(String value) {
+    return new LockRequest(claims, encode("the value", value, 0, VALUE_BYTES_MAX));
+  }
+
+  @Override
+  public String toString() {
+    return "lock '" + claims.get(0).name() + "'" + (claims.size() > 1 ? " with " + (claims.size() - 1) + " more" : "");
+  }
+
+  /** Returns whether this request must wait for as long as the others are held. */
+  boolean isBlockedBy(List<LockRequest> others) {
+    for (Claim claim : claims) {
+      long permits = claim.permits();
+      for (LockRequest other : others) {
+        for (Claim held : other.claims) {
+          if (!held.name().equals(claim.name())) continue;
+          permits += held.permits();
+          if (!held.mode().admits(claim.mode()) || permits > claim.of()) return true;
+        }
+      }
+    }
+    return false;
+  }
+
+  static byte[] encode(String what, String text, int bytesMin, int bytesMax) {
+    byte[] bytes = text.getBytes(UTF_8);
+    if (bytes.length < bytesMin || bytes.length > bytesMax) {
+      throw new IllegalArgumentException(what + " has " + bytes.length + " bytes; allowed: " + bytesMin + " to " + bytesMax);
+    }
+    if (!new String(bytes, UTF_8).equals(text)) {
+      throw new IllegalArgumentException(what + " has an unpaired surrogate, which UTF-8 cannot represent");
+    }
+    return bytes;
+  }
+
+  private static LockRequest of(String name, Mode mode, int permits, int of) {
+    Claim claim = new Claim(name, encode("the lock name", name, 1, NAME_BYTES_MAX), mode, permits, of);
+    return new LockRequest(List.of(claim), new byte[0]);
+  }
+}

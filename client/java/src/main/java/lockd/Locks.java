@@ -1,0 +1,296 @@
+package lockd;
+
+import static lockd.LockdException.Reason.DEADLOCK;
+import static lockd.LockdException.Reason.UNAVAILABLE;
+
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.LinkedHashMap;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import lockd.Window.Mutation;
+
+/**
+ * The waiters and holds of one session.
+ *
+ * <p>An acquire is remembered until the cluster has confirmed its end. The cluster therefore cannot have a hold that is
+ * unknown here, and the client needs no Reconcile request.
+ */
+final class Locks {
+  private static final int RESERVED_ROOM = Window.SIZE / 2; // for releases and cancellations
+  private static final long BLOCKING_MAX = Clock.SECOND;
+  private static final String UNLOCKED = "an operator has unlocked it";
+
+  /** An acquire that was sent in this session. */
+  private static final class Attempt {
+    long id;
+    LockRequest request;
+    Waiter waiter; // null after the grant or the cancellation
+    Hold hold;
+    boolean isRevoked;
+  }
+
+  final Window window = new Window();
+  Lease lease;
+  long clusterId;
+  /** Set if a reply shows that the session is over. */
+  String fatalError;
+
+  private final Engine engine;
+  private final Set<Waiter> unsent = new LinkedHashSet<>();
+  private final Map<Waiter, Attempt> sent = new LinkedHashMap<>();
+  private final Map<Long, Attempt> attempts = new HashMap<>();
+  private final ArrayDeque<Mutation> urgent = new ArrayDeque<>(); // all mutations except those of waiters
+  private final Map<Hold, Long> releasingSince = new LinkedHashMap<>();
+  private final Set<Long> confirming = new HashSet<>(); // revoked ids without an attempt
+  private long unblockingId;
+
+  Locks(Engine engine) {
+    this.engine = engine;
+  }
+
+  boolean isEmpty() {
+    return attempts.isEmpty() && isSettled();
+  }
+
+  boolean isSettled() {
+    return unsent.isEmpty() && urgent.isEmpty() && window.isEmpty();
+  }
+
+  /** Returns whether the application may still be working under a hold. */
+  boolean hasOpenHolds() {
+    return attempts.values().stream().anyMatch(attempt -> attempt.hold != null && !attempt.hold.isClosed);
+  }
+
+  /** Returns a copy, oldest first. */
+  List<Waiter> waiters() {
+    List<Waiter> all = new ArrayList<>(sent.keySet());
+    all.addAll(unsent);
+    return all;
+  }
+
+  void add(Waiter waiter) {
+    waiter.locks = this;
+    unsent.add(waiter);
+  }
+
+  /** Cancels a request. If its grant is already on the way, it will be released. */
+  void withdraw(Waiter waiter, long now) {
+    unsent.remove(waiter);
+    Attempt attempt = sent.remove(waiter);
+    if (attempt == null) return;
+    attempt.waiter = null;
+    urgent.add(cancellation(attempt, now));
+  }
+
+  List<Waiter> withdrawAll(long now) {
+    List<Waiter> all = waiters();
+    for (Waiter waiter : all) withdraw(waiter, now);
+    return all;
+  }
+
+  /** {@code isUnused} means that no code has run under the hold. */
+  void release(Hold hold, boolean isUnused, long now) {
+    if (!hold.markClosed() || hold.released.isDone()) return;
+    // The flag passes `previous` on to the next holder. A cluster at feature level 1 knows neither.
+    boolean keepsPrevious = isUnused && hold.previous() != Hold.Previous.RELEASED;
+    releasingSince.put(hold, now);
+    urgent.add(new Mutation(Frame.RELEASE, now, head -> Requests.release(head, hold.firstName(), hold.token(), keepsPrevious),
+        (reply, time) -> {
+          if (isFatal(reply)) return;
+          if (!((Reply.Released) reply).wasHeld()) hold.lose(UNLOCKED);
+          attempts.remove(hold.acquireId);
+          releasingSince.remove(hold);
+          hold.released.complete(null);
+        }));
+  }
+
+  /** Makes an exclusive hold shared. If the cluster refuses, the hold stays exclusive, which is safe. */
+  void downgrade(Hold hold, long now) {
+    long oldId = hold.acquireId;
+    Attempt attempt = attempts.get(oldId);
+    if (attempt == null || !hold.isHeld()) return;
+    long[] newId = {0};
+    urgent.add(new Mutation(Frame.ACQUIRE, now, head -> {
+      newId[0] = window.nextSequence();
+      attempts.put(newId[0], attempt); // A revocation of the new id can overtake the reply.
+      return Requests.downgrade(head, hold.firstName(), oldId);
+    }, (reply, time) -> {
+      boolean isDone = reply instanceof Reply.Outcome outcome && outcome.result() == Reply.Result.GRANTED;
+      boolean isReleased = !attempts.containsKey(oldId);
+      if (isDone || isReleased) attempts.remove(oldId);
+      if (!isDone || isReleased) attempts.remove(newId[0]);
+      if (isDone) hold.acquireId = attempt.id = newId[0];
+    }));
+  }
+
+  /** Lets callers stop waiting for releases that began before this time. The releases themselves continue. */
+  void stopAwaitingReleases(long before) {
+    releasingSince.entrySet().removeIf(entry -> {
+      if (entry.getValue() < before) entry.getKey().released.complete(null);
+      return entry.getValue() < before;
+    });
+  }
+
+  /** Reports the loss of all open holds. */
+  void loseOpenHolds(String cause) {
+    for (Attempt attempt : attempts.values()) {
+      if (attempt.hold != null && !attempt.hold.isClosed) attempt.hold.lose(cause);
+    }
+  }
+
+  /** Ends all holds. If the session {@code wasTakenAway}, that may have happened before a pending release began. */
+  void endHolds(String cause, boolean wasTakenAway) {
+    for (Attempt attempt : attempts.values()) {
+      if (attempt.hold == null) continue;
+      if (wasTakenAway || !attempt.hold.isClosed) attempt.hold.lose(cause);
+      attempt.hold.released.complete(null);
+    }
+  }
+
+  /** Sends the mutations that are due. */
+  void send(Link link, long now) {
+    window.sendRepeats(link, now);
+    while (!urgent.isEmpty() && window.room() > 1) window.send(link, urgent.poll(), now); // `unblock` needs the last number.
+    while (!unsent.isEmpty() && !window.isPaused(now) && window.room() > RESERVED_ROOM && link.hasRoom()) {
+      sendAcquire(link, unsent.iterator().next(), now);
+    }
+    if (!window.overload.isEmpty() && window.room() <= RESERVED_ROOM) unblock(link, now);
+  }
+
+  /** Handles the outcome of a queued acquire. It can arrive more than once. */
+  void onOutcome(Reply.Outcome outcome, long now) {
+    window.acknowledge(outcome.acquireId());
+    Attempt attempt = attempts.get(outcome.acquireId());
+    if (attempt != null) onResult(attempt, outcome, now);
+  }
+
+  void onRevoked(List<Long> acquireIds, long now) {
+    for (long id : acquireIds) {
+      Attempt attempt = attempts.get(id);
+      if (attempt != null) {
+        attempt.isRevoked = true;
+        if (attempt.hold != null && !attempt.hold.isClosed) attempt.hold.lose(UNLOCKED);
+      } else if (confirming.add(id)) { // The cluster repeats the mark until a release names its id.
+        urgent.add(new Mutation(Frame.RELEASE, now, head -> Requests.confirmRevocation(head, id), (reply, time) -> {
+          if (!isFatal(reply)) confirming.remove(id);
+        }));
+      }
+    }
+  }
+
+  private void sendAcquire(Link link, Waiter waiter, long sentAt) {
+    Attempt attempt = new Attempt();
+    attempt.id = window.nextSequence();
+    attempt.request = waiter.request;
+    attempt.waiter = waiter;
+    unsent.remove(waiter);
+    sent.put(waiter, attempt);
+    attempts.put(attempt.id, attempt);
+    long waitMs = waiter.waitUntil >= Clock.NEVER ? -1 : Clock.millisRoundedUp(Math.max(0, waiter.waitUntil - sentAt));
+    List<Requests.HoldId> keeps = waiter.keeps.isEmpty() ? List.of() : waiter.keeps.stream()
+        .filter(hold -> hold.locks.clusterId == clusterId && hold.isHeld())
+        .map(hold -> new Requests.HoldId(hold.locks.window.sessionId, hold.acquireId))
+        .sorted(Comparator.comparingLong(Requests.HoldId::sessionId).thenComparingLong(Requests.HoldId::acquireId)).toList();
+    window.send(link, new Mutation(Frame.ACQUIRE, sentAt, head -> Requests.acquire(head, waiter.request, waitMs, keeps),
+        (reply, now) -> {
+          if (reply instanceof Reply.Failure failure) {
+            onRefused(attempt, failure, !keeps.isEmpty());
+          } else {
+            onResult(attempt, (Reply.Outcome) reply, now);
+          }
+        }), sentAt);
+  }
+
+  private Mutation cancellation(Attempt attempt, long createdAt) {
+    return new Mutation(Frame.CANCEL, createdAt, head -> Requests.cancel(head, attempt.id), (reply, now) -> {
+      if (reply instanceof Reply.Outcome outcome) {
+        onResult(attempt, outcome, now);
+      } else if (!isFatal(reply) && attempt.hold == null) {
+        forget(attempt);
+      }
+    });
+  }
+
+  /** An overloaded leader can reject one acquire for ever. Cancelling it lets the window advance for the releases. */
+  private void unblock(Link link, long now) {
+    Mutation oldest = window.oldest();
+    Attempt attempt = attempts.get(oldest.sequence);
+    if (attempt == null || attempt.hold != null || now < oldest.createdAt + BLOCKING_MAX || window.room() == 0) return;
+    if (attempt.id == unblockingId) return;
+    unblockingId = attempt.id;
+    if (attempt.waiter != null) add(detach(attempt));
+    window.send(link, cancellation(attempt, now), now);
+  }
+
+  private void onRefused(Attempt attempt, Reply.Failure failure, boolean listedHolds) {
+    if (!failure.isRefusal()) {
+      isFatal(failure);
+      return;
+    }
+    Waiter waiter = forget(attempt);
+    if (waiter == null) return;
+    if (listedHolds && failure.code() == Reply.Failure.INVALID_ARGUMENT) { // Feature level 1 has no deadlock detection.
+      waiter.keeps = List.of();
+      add(waiter);
+    } else {
+      waiter.fail(failure.reason(), failure.message());
+    }
+  }
+
+  private void onResult(Attempt attempt, Reply.Outcome outcome, long now) {
+    if (attempt.hold != null || !attempts.containsKey(attempt.id)) return;
+    if (outcome.result() == Reply.Result.GRANTED) {
+      onGranted(attempt, outcome.grant(), now);
+    } else if (outcome.result() == Reply.Result.QUEUED) {
+      if (attempt.waiter != null) attempt.waiter.wasQueued = true;
+    } else {
+      Waiter waiter = forget(attempt);
+      if (waiter == null) return;
+      switch (outcome.result()) {
+        case BUSY, TIMED_OUT -> waiter.failAsBusy();
+        case LIMIT -> waiter.fail(UNAVAILABLE, outcome.limit());
+        case DEADLOCK -> waiter.fail(DEADLOCK, "waiting would complete a cycle of waiters; take locks in a fixed order");
+        default -> waiter.fail(UNAVAILABLE, "an operator has cancelled the request");
+      }
+    }
+  }
+
+  private void onGranted(Attempt attempt, Reply.Grant grant, long now) {
+    window.settle(attempt.id);
+    Waiter waiter = detach(attempt);
+    attempt.hold = new Hold(engine, this, attempt.request, attempt.id, grant);
+    if (waiter != null && !attempt.isRevoked) {
+      waiter.hold = attempt.hold;
+      waiter.result.complete(attempt.hold);
+      return;
+    }
+    release(attempt.hold, true, now);
+    if (waiter != null) add(waiter);
+  }
+
+  /** After any error in the reply to a release or cancellation, only the end of the session can free the lock. */
+  private boolean isFatal(Reply reply) {
+    if (!(reply instanceof Reply.Failure failure)) return false;
+    fatalError = "the session has ended (" + failure.message() + ")";
+    return true;
+  }
+
+  private Waiter forget(Attempt attempt) {
+    window.settle(attempt.id);
+    attempts.remove(attempt.id);
+    return detach(attempt);
+  }
+
+  private Waiter detach(Attempt attempt) {
+    Waiter waiter = attempt.waiter;
+    attempt.waiter = null;
+    sent.remove(waiter);
+    return waiter;
+  }
+}

@@ -1,0 +1,200 @@
+package lockd;
+
+import com.google.protobuf.ByteString;
+import com.google.protobuf.CodedInputStream;
+import com.google.protobuf.WireFormat;
+import java.io.IOException;
+import java.net.ProtocolException;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+
+/** The messages that a node sends. The numbers are those of protocol/lock.proto. */
+sealed interface Reply {
+  record Hello(long clusterId, boolean isLeader, String leaderAddress, long inFlightMax) implements Reply {}
+
+  /** An Error, a Reason, or a NotLeader push. */
+  record Failure(long code, String message, String leaderAddress, long retryAfter, boolean isLimit) implements Reply {
+    static final int INVALID_ARGUMENT = 1;
+    static final int NOT_LEADER = 2;
+    static final int RESOURCE_EXHAUSTED = 3;
+    static final int SESSION_ENDED = 4;
+    static final int BAD_SEQUENCE = 7;
+    static final int WRONG_SECRET = 8;
+    static final int PROTOCOL = 10;
+    static final int WRONG_CLUSTER = 11;
+    static final int PERMISSION_DENIED = 14;
+
+    boolean isRefusal() {
+      return code == INVALID_ARGUMENT || code == PERMISSION_DENIED;
+    }
+
+    /** Returns whether the client must reconnect and repeat its requests. That includes unknown codes. */
+    boolean needsReconnect() {
+      return !isRefusal() && code != RESOURCE_EXHAUSTED && code != SESSION_ENDED && code != BAD_SEQUENCE
+          && code != WRONG_SECRET;
+    }
+
+    LockdException.Reason reason() {
+      if (code == RESOURCE_EXHAUSTED) return LockdException.Reason.UNAVAILABLE;
+      return code == PERMISSION_DENIED ? LockdException.Reason.DENIED : LockdException.Reason.REFUSED;
+    }
+  }
+
+  /** The reply to an open, an attach or a keep-alive. Fields that it does not have are 0 or empty. */
+  record Renewal(long sessionId, long epoch, List<Outcome> outcomes, List<Long> revoked) implements Reply {}
+
+  /** In the order of AcquireResult, from 1. */
+  enum Result { GRANTED, QUEUED, BUSY, TIMED_OUT, CANCELLED, LIMIT, DEADLOCK, NO_HOLD }
+
+  /** The result of an acquire. The two ids are 0 in a direct reply. */
+  record Outcome(long sessionId, long acquireId, Result result, Grant grant, String limit) implements Reply {}
+
+  record Grant(long token, long fenceFloor, Hold.Previous previous) {}
+
+  record Released(boolean wasHeld) implements Reply {}
+
+  record Marked(long sessionId, List<Long> revoked) implements Reply {}
+
+  record Ended(long sessionId, boolean isByOperator) implements Reply {}
+
+  record Holder(Optional<Election.Leader> leader) implements Reply {}
+
+  /** A reply without content that matters. */
+  record Done() implements Reply {}
+
+  static Reply parse(int opcode, boolean isError, ByteString payload) throws IOException {
+    Fields it = new Fields(payload);
+    if (isError || opcode == Frame.REASON) {
+      long retryAfter = Math.min(Math.max(it.number(4), 20), 1000) * Clock.MILLISECOND;
+      return new Failure(it.number(1), it.text(2), it.message(3).text(2), retryAfter, !it.text(45).isEmpty());
+    }
+    return switch (opcode) {
+      case Frame.HELLO -> hello(it);
+      case Frame.NOT_LEADER ->
+          new Failure(Failure.NOT_LEADER, "the node is no longer the leader", it.message(2).text(2), 0, false);
+      case Frame.OPEN -> new Renewal(it.id(2), it.number(3), List.of(), List.of());
+      case Frame.ATTACH -> attached(it);
+      case Frame.KEEP_ALIVE -> new Renewal(0, 0, List.of(), it.message(3).numbers(1));
+      case Frame.ACQUIRE -> outcome(0, 0, it, 2, 5);
+      case Frame.OUTCOME -> outcome(it);
+      case Frame.RELEASE -> new Released(it.choice(2, 2) == 1);
+      case Frame.CANCEL -> it.choice(2, 3) == 2 ? outcome(it.message(3)) : new Done(); // 2 is TOO_LATE
+      case Frame.HOLD_MARKED -> new Marked(it.id(2), it.message(3).numbers(1));
+      case Frame.SESSION_ENDED -> new Ended(it.id(2), it.number(3) == 4);
+      case Frame.GET_LOCK -> holder(it.message(2));
+      case Frame.CLOSE, Frame.PING -> new Done();
+      default -> throw new ProtocolException("the node sent a frame with the unexpected opcode " + opcode);
+    };
+  }
+
+  private static Hello hello(Fields it) throws IOException {
+    if (it.number(1) != Frame.MAGIC || it.number(2) != 1) throw new ProtocolException(Frame.NOT_LOCKD);
+    Fields leader = it.message(8);
+    return new Hello(it.number(4), leader.number(1) == it.number(5), leader.text(2), it.number(7));
+  }
+
+  private static Renewal attached(Fields it) throws IOException {
+    List<Outcome> outcomes = new ArrayList<>();
+    for (Fields each : it.messages(3)) outcomes.add(outcome(each));
+    return new Renewal(0, it.number(2), outcomes, it.message(4).numbers(1));
+  }
+
+  private static Outcome outcome(Fields it) throws IOException {
+    return outcome(it.number(2), it.number(3), it, 4, 7);
+  }
+
+  /** In both kinds of message, the grant is the field after the result. */
+  private static Outcome outcome(long sessionId, long acquireId, Fields it, int resultField, int limitField)
+      throws IOException {
+    Result result = Result.values()[it.choice(resultField, Result.values().length) - 1];
+    Grant grant = null;
+    String limit = "";
+    if (result == Result.GRANTED) {
+      Fields fields = it.message(resultField + 1);
+      Hold.Previous[] ends = Hold.Previous.values();
+      long end = fields.number(6);
+      grant = new Grant(fields.id(1), fields.number(3), end >= 0 && end < ends.length ? ends[(int) end] : Hold.Previous.UNKNOWN);
+    } else if (result == Result.LIMIT) {
+      limit = it.text(45).isEmpty() ? "the cluster has reached its limit " + it.text(limitField) : it.text(45);
+    }
+    return new Outcome(sessionId, acquireId, result, grant, limit);
+  }
+
+  private static Holder holder(Fields lock) throws IOException {
+    for (Fields hold : lock.messages(10)) {
+      boolean hasEnded = hold.number(9) != 0 || hold.number(10) != 0; // is_closed, is_revoked
+      if (hold.number(3) != 0 && !hasEnded) {
+        return new Holder(Optional.of(new Election.Leader(hold.text(8), hold.text(2), hold.id(3))));
+      }
+    }
+    return new Holder(Optional.empty());
+  }
+
+  /** Reads the fields of one message by number, and skips unknown ones. A missing field is 0 or empty. */
+  record Fields(ByteString bytes) {
+    long number(int field) throws IOException {
+      long value = 0;
+      CodedInputStream in = bytes.newCodedInput();
+      for (int type = seek(in, field); type >= 0; type = seek(in, field)) {
+        value = type == WireFormat.WIRETYPE_FIXED64 ? in.readFixed64() : in.readUInt64();
+      }
+      return value;
+    }
+
+    /** Ids and tokens are below 2^63, so they are positive as a long. */
+    long id(int field) throws IOException {
+      long id = number(field);
+      if (id <= 0) throw new ProtocolException("the node sent the invalid id or token " + Long.toUnsignedString(id));
+      return id;
+    }
+
+    int choice(int field, int max) throws IOException {
+      long value = number(field);
+      if (value < 1 || value > max) throw new ProtocolException("the node sent the unknown result " + value);
+      return (int) value;
+    }
+
+    List<Long> numbers(int field) throws IOException {
+      List<Long> values = new ArrayList<>();
+      CodedInputStream in = bytes.newCodedInput();
+      for (int type = seek(in, field); type >= 0; type = seek(in, field)) {
+        if (type == WireFormat.WIRETYPE_VARINT) {
+          values.add(in.readUInt64());
+        } else {
+          for (CodedInputStream packed = in.readBytes().newCodedInput(); !packed.isAtEnd(); ) values.add(packed.readUInt64());
+        }
+      }
+      return values;
+    }
+
+    List<Fields> messages(int field) throws IOException {
+      List<Fields> values = new ArrayList<>();
+      for (CodedInputStream in = bytes.newCodedInput(); seek(in, field) >= 0; ) values.add(new Fields(in.readBytes()));
+      return values;
+    }
+
+    Fields message(int field) throws IOException {
+      CodedInputStream in = bytes.newCodedInput();
+      return new Fields(seek(in, field) >= 0 ? in.readBytes() : ByteString.EMPTY);
+    }
+
+    String text(int field) throws IOException {
+      return message(field).bytes.toStringUtf8();
+    }
+
+    /** Moves to the next value of a field. Returns its wire type, or -1 at the end. */
+    private static int seek(CodedInputStream in, int field) throws IOException {
+      for (int tag = in.readTag(); tag != 0; tag = in.readTag()) {
+        int type = WireFormat.getTagWireType(tag);
+        // proto3 has no groups, and skipping nested ones could overflow the stack.
+        if (type == WireFormat.WIRETYPE_START_GROUP || type == WireFormat.WIRETYPE_END_GROUP) {
+          throw new ProtocolException("the node sent a malformed message");
+        }
+        if (WireFormat.getTagFieldNumber(tag) == field) return type;
+        in.skipField(tag);
+      }
+      return -1;
+    }
+  }
+}

@@ -1,0 +1,178 @@
+package lockd;
+
+import static lockd.Clock.MILLISECOND;
+import static lockd.Clock.NEVER;
+import static lockd.Clock.SECOND;
+
+import java.security.SecureRandom;
+import java.util.List;
+
+/** The life cycle of one session: open, attach, renew and close. */
+final class Session {
+  private static final long IDLE_MAX = 60 * SECOND;
+  private static final long LIMIT_RETRY = 500 * MILLISECOND;
+  private static final SecureRandom RANDOM = new SecureRandom();
+
+  final Locks locks;
+  boolean isAttached;
+  /** It takes no new requests, and is closed when its locks have ended. */
+  boolean isRetired;
+  /** Its lease is over. It remains only to remove its requests from the cluster. */
+  boolean hasExpired;
+  boolean hasEnded;
+  /** When the oldest unanswered open, attach or keep-alive was sent. */
+  long renewalSentAt = NEVER;
+
+  private final Settings settings;
+  private final byte[] nonce = new byte[16];
+  private long epoch;
+  private long transmission;
+  private boolean isChanging; // An open, attach or close is in flight.
+  private boolean isPinging;
+  private long retryAt;
+  private long renewAt = NEVER;
+  private long idleSince = NEVER;
+
+  Session(Engine engine, Settings settings, long startAt) {
+    this.settings = settings;
+    locks = new Locks(engine);
+    retryAt = startAt;
+    RANDOM.nextBytes(nonce);
+  }
+
+  long id() {
+    return locks.window.sessionId;
+  }
+
+  boolean isLive() {
+    return !hasExpired && !hasEnded;
+  }
+
+  /** Returns the nanoseconds until {@link #expire} is due. */
+  long remaining(long now) {
+    return locks.lease != null && isLive() ? locks.lease.remaining(now) : NEVER;
+  }
+
+  /** Handles the end of the lease. Returns the waiters, which need another session. */
+  List<Waiter> expire(String cause, long now) {
+    // If code may still run under a hold, the session is left to expire in the cluster, because only an expiry sets
+    // `previous`. If it has only requests, they are cancelled, so that none of them is granted later.
+    hasEnded = locks.hasOpenHolds() || locks.isEmpty();
+    hasExpired = isRetired = true;
+    locks.endHolds(cause, false);
+    return locks.withdrawAll(now);
+  }
+
+  /** Handles the cluster's report that the session is over. Returns the waiters, which need another session. */
+  List<Waiter> end(long now) {
+    hasEnded = isRetired = true;
+    locks.endHolds(locks.fatalError, !hasExpired);
+    return locks.withdrawAll(now);
+  }
+
+  void onDisconnected() {
+    isAttached = isChanging = isPinging = false;
+    renewalSentAt = NEVER;
+  }
+
+  /** Sends what is due. {@code link} may be null. */
+  void step(Link link, boolean mayRenew, long now) {
+    boolean isEmpty = locks.isEmpty();
+    idleSince = isEmpty ? Math.min(idleSince, now) : NEVER;
+    if (now >= idleSince + IDLE_MAX) isRetired = true;
+    if (isEmpty && id() == 0 && !isChanging) hasEnded = isRetired = true;
+    if (link == null || hasEnded) return;
+    if (!isAttached || (isRetired && isEmpty)) {
+      if (!isChanging && now >= retryAt) attachOrClose(link, now);
+      return;
+    }
+    locks.send(link, now);
+    if (hasExpired || !mayRenew) return;
+    if (now >= renewAt) {
+      renewAt = now + renewalInterval();
+      send(link, Frame.KEEP_ALIVE, Requests.keepAlive(id(), ++transmission, locks.window.takeReceivedOutcomes()), now);
+    }
+    // Pings reveal a silent leader long before the lease ends.
+    long pingAfter = Math.min(Math.max(settings.ttl() / 10, 100 * MILLISECOND), 500 * MILLISECOND);
+    if (!isEmpty && !isPinging && now >= link.heardAt + pingAfter) {
+      isPinging = true;
+      send(link, Frame.PING, Requests.ping(id(), epoch, ++transmission), now);
+    }
+  }
+
+  private void attachOrClose(Link link, long now) {
+    isChanging = true;
+    if (isAttached) {
+      send(link, Frame.CLOSE, Requests.close(id()), now);
+    } else if (id() != 0) {
+      send(link, Frame.ATTACH, Requests.attach(id(), nonce), now);
+    } else {
+      send(link, Frame.OPEN, Requests.open(nonce, Clock.millisRoundedUp(settings.ttl()), settings.owner()), now);
+    }
+  }
+
+  /** The client learns only at a renewal that an operator has ended its session. The cap bounds that delay. */
+  private long renewalInterval() {
+    return Math.min(settings.ttl(), 10 * SECOND) * 3 / 10;
+  }
+
+  private void send(Link link, int opcode, byte[] payload, long sentAt) {
+    if (opcode != Frame.PING) renewalSentAt = Math.min(renewalSentAt, sentAt);
+    link.send(opcode, payload, sentAt, (reply, now) -> {
+      if (opcode == Frame.PING) {
+        isPinging = false;
+      } else {
+        renewalSentAt = NEVER;
+        if (opcode != Frame.KEEP_ALIVE) isChanging = false;
+      }
+      if (hasEnded) return;
+      if (reply instanceof Reply.Failure failure) {
+        onFailure(opcode, failure, now);
+      } else if (reply instanceof Reply.Renewal renewal) {
+        onRenewal(link, opcode, renewal, sentAt, now);
+      } else if (opcode == Frame.CLOSE) {
+        hasEnded = true;
+      }
+    });
+  }
+
+  private void onRenewal(Link link, int opcode, Reply.Renewal reply, long sentAt, long now) {
+    if (opcode == Frame.OPEN) {
+      Lease lease = new Lease(settings.ttl(), sentAt);
+      if (lease.remaining(now) == 0) return; // The open is repeated.
+      locks.lease = lease;
+      locks.clusterId = link.hello.clusterId();
+      locks.window.sessionId = reply.sessionId();
+      locks.window.overload = "";
+    }
+    // Marks come first: the renewal must not extend a revoked hold, and a revoked grant must not be delivered.
+    locks.onRevoked(reply.revoked(), now);
+    locks.lease.renew(sentAt, now);
+    if (opcode == Frame.KEEP_ALIVE) return;
+    for (Reply.Outcome outcome : reply.outcomes()) locks.onOutcome(outcome, now);
+    isAttached = true;
+    epoch = reply.epoch();
+    renewAt = sentAt + renewalInterval();
+    locks.window.onAttached();
+  }
+
+  private void onFailure(int opcode, Reply.Failure failure, long now) {
+    boolean isOverloaded = failure.code() == Reply.Failure.RESOURCE_EXHAUSTED;
+    if (opcode == Frame.OPEN) {
+      for (Waiter waiter : locks.waiters()) {
+        // At a limit of sessions, requests that may still wait keep waiting.
+        if (failure.isRefusal() || (failure.isLimit() && now >= waiter.waitUntil + LIMIT_RETRY)) {
+          locks.withdraw(waiter, now);
+          waiter.fail(failure.reason(), failure.message());
+        }
+      }
+    }
+    if (isOverloaded) {
+      locks.window.overload = failure.message();
+      retryAt = now + Math.min(failure.retryAfter(), settings.ttl() / 6);
+      if (opcode == Frame.KEEP_ALIVE) renewAt = retryAt;
+    } else {
+      locks.fatalError = "the session has ended (" + failure.message() + ")";
+    }
+  }
+}

@@ -1,0 +1,24 @@
+package lockd;
+
+import java.util.concurrent.Executor;
+import java.util.concurrent.SynchronousQueue;
+import java.util.concurrent.ThreadPoolExecutor;
+import java.util.concurrent.TimeUnit;
+
+/** The daemon threads of all clients. Each task starts at once, so no task can block another. */
+final class Threads {
+  static final Executor POOL =
+      new ThreadPoolExecutor(0, Integer.MAX_VALUE, 5, TimeUnit.SECONDS, new SynchronousQueue<>(), task -> {
+        Thread thread = new Thread(null, task, "lockd", 0, false);
+        thread.setDaemon(true);
+        thread.setPriority(Thread.NORM_PRIORITY);
+        return thread;
+      });
+
+  private Threads() {}
+
+  /** Logs in another thread, because a log handler may block. {@code cause} may be null. */
+  static void warn(String message, Throwable cause) {
+    POOL.execute(() -> System.getLogger("lockd").log(System.Logger.Level.WARNING, message, cause));
+  }
+}

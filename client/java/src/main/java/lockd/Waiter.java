@@ -1,0 +1,40 @@
+package lockd;
+
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeoutException;
+
+/** A request for a lock, until it has a result. It can move from an expired session to a new one. */
+final class Waiter {
+  final LockRequest request;
+  final long submittedAt;
+  final long waitUntil;
+  /** Completed under the engine's mutex, so the application's code must not be attached to it directly. */
+  final CompletableFuture<Hold> result = new CompletableFuture<>();
+  /** The holds that the caller keeps while it waits, for the cluster's deadlock detection. */
+  List<Hold> keeps;
+  boolean wasQueued;
+  Locks locks;
+  volatile Hold hold;
+
+  Waiter(LockRequest request, long submittedAt, long waitUntil, List<Hold> keeps) {
+    this.request = request;
+    this.submittedAt = submittedAt;
+    this.waitUntil = waitUntil;
+    this.keeps = keeps;
+  }
+
+  /** Returns a new waiter with the same time limit. */
+  Waiter again() {
+    return new Waiter(request, submittedAt, waitUntil, keeps);
+  }
+
+  void fail(LockdException.Reason reason, String cause) {
+    result.completeExceptionally(new LockdException(reason, request + " was not granted: " + cause));
+  }
+
+  void failAsBusy() {
+    long millis = (waitUntil - submittedAt) / Clock.MILLISECOND;
+    result.completeExceptionally(new TimeoutException(request + " is busy" + (millis > 0 ? " after " + millis + " ms" : "")));
+  }
+}
