@@ -38,6 +38,10 @@ constexpr size_t kClientOptionsSizeMin =
 constexpr size_t kAcquireOptionsSizeMin = offsetof(lockd_acquire_options, cancel) + sizeof(void*);
 // A larger size is taken for uninitialized memory.
 constexpr size_t kOptionsSizeMax = 1024;
+// The ranges that lockd.h documents. A cluster's settings may be stricter.
+constexpr int64_t kTtlMsMin = 1'000;
+constexpr int64_t kTtlMsMax = 3'600'000;
+constexpr int64_t kGraceMsMin = 3'000;
 
 template <typename Options>
 Outcome CopyOptions(const Options* given, size_t size_min, Options* options) {
@@ -62,6 +66,27 @@ std::string TextOr(const char* given, const std::string& otherwise) {
   return given == nullptr ? otherwise : given;
 }
 
+// The client opens its session later, so the cluster would report these mistakes far from their
+// cause.
+Outcome CheckSessionFields(const lockd_client_options& options) {
+  if (options.ttl_ms < 0 || options.grace_ms < 0 || options.timeout_ms < 0) {
+    return {LOCKD_INVALID, "ttl_ms, grace_ms and timeout_ms must not be negative"};
+  }
+  if (options.ttl_ms != 0 && (options.ttl_ms < kTtlMsMin || options.ttl_ms > kTtlMsMax)) {
+    return {LOCKD_INVALID, absl::StrCat("ttl_ms is ", options.ttl_ms, "; pass ", kTtlMsMin, " to ",
+                                        kTtlMsMax, " milliseconds, or 0 for the default")};
+  }
+  if (options.grace_ms != 0 && options.grace_ms < kGraceMsMin) {
+    return {LOCKD_INVALID, absl::StrCat("grace_ms is ", options.grace_ms, "; pass at least ",
+                                        kGraceMsMin, " milliseconds, or 0 for no grace")};
+  }
+  if (const size_t bytes = TextOr(options.owner, "").size(); bytes > kOwnerIdBytesMax) {
+    return {LOCKD_INVALID,
+            absl::StrCat("owner has ", bytes, " bytes; pass at most ", kOwnerIdBytesMax)};
+  }
+  return {};
+}
+
 }  // namespace
 
 Outcome ReadClientOptions(const lockd_client_options* given, ClientOptions* client,
@@ -70,9 +95,7 @@ Outcome ReadClientOptions(const lockd_client_options* given, ClientOptions* clie
   if (Outcome copied = CopyOptions(given, kClientOptionsSizeMin, &options); !copied.ok()) {
     return copied;
   }
-  if (options.ttl_ms < 0 || options.grace_ms < 0 || options.timeout_ms < 0) {
-    return {LOCKD_INVALID, "ttl_ms, grace_ms and timeout_ms must not be negative"};
-  }
+  if (Outcome checked = CheckSessionFields(options); !checked.ok()) return checked;
   if (options.endpoints == nullptr) {
     client->endpoints = EndpointsFrom("");
   } else {  // An empty list is an error, so that it cannot lead to another cluster.

@@ -369,14 +369,20 @@ TEST_F(CApi, RejectsWrongClientOptions) {
   expect_invalid(&lockd_client_options::endpoints, "", "must not be empty");
   expect_invalid(&lockd_client_options::endpoints, "no port", "no port");
   expect_invalid(&lockd_client_options::ttl_ms, -1, "negative");
+  expect_invalid(&lockd_client_options::ttl_ms, 30, "ttl_ms is 30; pass 1000 to 3600000 millis");
+  expect_invalid(&lockd_client_options::ttl_ms, 3'600'001, "ttl_ms is 3600001");
+  expect_invalid(&lockd_client_options::grace_ms, 2'999, "grace_ms is 2999; pass at least 3000");
+  expect_invalid(&lockd_client_options::owner, std::string(257, 'x').c_str(), "at most 256");
   expect_invalid(&lockd_client_options::authority, "missing.crt", "missing.crt");
-  expect_invalid(&lockd_client_options::token_file, "a.token", "needs TLS");
+  expect_invalid(&lockd_client_options::token_file, "a.token",
+                 "needs TLS: set the client's authority option");
 
   lockd_client_close(c_);
   lockd_client_options options = ClientDefaults();
-  options.ttl_ms = 10;  // as if it were in seconds
+  options.ttl_ms = 3'600'000;
+  options.grace_ms = 3'000;
   ASSERT_EQ(lockd_client_new(&options, &c_), LOCKD_OK);
-  ExpectError(Fail("a", LOCKD_FOREVER), LOCKD_INVALID, "ttl");
+  EXPECT_EQ(lockd_held(Lock("a")), 1);
 }
 
 TEST_F(CApi, AcceptsTheOptionsOfALaterVersionUnlessTheyAreUsed) {
