@@ -49,7 +49,8 @@ absl::StatusOr<std::shared_ptr<ClientTls>> ClientTls::Make(const ClientOptions& 
   if (files.is_empty() && token_file.empty()) return nullptr;
   if (files.is_empty()) {
     return absl::InvalidArgumentError(
-        "an access token needs TLS: pass the CA certificate with --authority or LOCKD_AUTHORITY");
+        "an access token needs TLS: set the client's authority option, or LOCKD_AUTHORITY, to the "
+        "CA certificate");
   }
   const absl::StatusOr<std::string> token =
       token_file.empty() ? std::string() : tls::ReadTokenFile(token_file);
@@ -207,8 +208,8 @@ bool ClientTls::HasOtherPrincipal(const DialCredentials& dial) const {
 
 std::string ExplainTls(const absl::Status& failure) {
   if (absl::IsFailedPrecondition(failure)) {
-    return "does not use TLS (start that node with --certificate, --key and --authority, or "
-           "connect without --authority and LOCKD_AUTHORITY)";
+    return "does not use TLS (start that node with a certificate, or connect without the "
+           "authority option and LOCKD_AUTHORITY)";
   }
   return std::string(failure.message());
 }

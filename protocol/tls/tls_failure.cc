@@ -10,7 +10,7 @@ namespace lockd::tls {
 
 std::string DescribeCertificate(long verification) {
   if (IsOfAnotherAuthority(verification)) {
-    return "has a certificate from an untrusted CA (check --authority)";
+    return "has a certificate from an untrusted CA (check the authority option)";
   }
   switch (verification) {
     case X509_V_ERR_CERT_HAS_EXPIRED:
@@ -53,7 +53,7 @@ std::string DescribeTlsFailure(unsigned long error, long verification) {
     case SSL_R_TLSV1_ALERT_PROTOCOL_VERSION:
       return "does not speak TLS 1.3, which lockd requires";
     case SSL_R_TLSV13_ALERT_CERTIFICATE_REQUIRED:
-      return "requires a certificate (--certificate and --key)";
+      return "requires a certificate (set the certificate and key options)";
     case SSL_R_TLSV1_ALERT_UNKNOWN_CA:
       return "refuses this program's certificate: it does not trust the CA";
     case SSL_R_SSLV3_ALERT_CERTIFICATE_EXPIRED:

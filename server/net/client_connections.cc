@@ -41,15 +41,15 @@ void ClientConnections::Admit(SecuredSocket socket) {
              !handshakes_->settings().accepts_plain) {
     reason.set_code(pb::ERROR_CODE_PROTOCOL);
     reason.set_message(
-        "this node speaks only TLS: give --authority, --certificate and --key, or set "
+        "this node speaks only TLS: set the client's authority, certificate and key options, or "
         "LOCKD_AUTHORITY, LOCKD_CERTIFICATE and LOCKD_KEY");
   } else if (socket.codec != nullptr && !socket.codec->peer().has_certificate &&
              handshakes_->settings().wants_client_certificates) {
     reason.set_code(pb::ERROR_CODE_PROTOCOL);
     reason.set_message(
-        "this node serves only clients with a certificate: give --certificate and --key, or set "
-        "LOCKD_CERTIFICATE and LOCKD_KEY (to accept an access token alone, lockd needs "
-        "--client-certificates optional)");
+        "this node serves only clients with a certificate: set the client's certificate and key "
+        "options, or LOCKD_CERTIFICATE and LOCKD_KEY (to accept an access token alone, start lockd "
+        "with --client-certificates optional)");
   }
   if (!reason.message().empty()) {
     Refuse(std::move(socket), reason);

@@ -270,6 +270,8 @@ class FirstContactTest(unittest.TestCase):
             done = self.lockctl(endpoints, folder, *words)
             self.assertEqual(done.returncode, status, done.stderr)
             self.assertRegex(done.stderr, pattern)
+            # Programs in C and C++ get the same message, and have no such flags.
+            self.assertNotRegex(done.stderr, "--(authority|certificate|key)")
         with python_client(endpoints, folder) as client:
             self.assertRaisesRegex(lockd.Unavailable, pattern, client.lock, "a")
             self.assertRaisesRegex(lockd.Unavailable, pattern, client.get, "a")

@@ -97,7 +97,7 @@ TEST(SecureCluster, ServesWhoeverHasACertificateOfItsAuthority) {
 
   ClientOptions options = cluster.client_options();
   options.tls = {};
-  EXPECT_THAT(FailureOf(options), HasSubstr("speaks only TLS: give --authority"));
+  EXPECT_THAT(FailureOf(options), HasSubstr("speaks only TLS: set the client's authority"));
   options.tls = {.authority = files.Path("authority.crt")};
   EXPECT_THAT(FailureOf(options), HasSubstr("only clients with a certificate"));
   const Files others;
