@@ -23,6 +23,16 @@ using google::protobuf::MessageLite;
 
 constexpr absl::string_view kRateQuotaName = "quota.requests_per_s";
 
+namespace {
+
+// A reader that has attached a session receives these. Its replies have the same information.
+bool IsSessionPush(Opcode opcode) {
+  return opcode == Opcode::kAcquireOutcome || opcode == Opcode::kSessionEnded ||
+         opcode == Opcode::kHoldMarked || opcode == Opcode::kNotLeader;
+}
+
+}  // namespace
+
 absl::Status OlderVersion(const std::string& address) {
   return absl::UnimplementedError(absl::StrCat(
       address,
@@ -126,14 +136,14 @@ asio::awaitable<NodeReader::Attempt> NodeReader::TryOnce(Opcode opcode, const Me
   const uint32_t request_id = last_request_id_ = NextRequestId(last_request_id_);
   std::string bytes;
   AppendFrame(bytes, {.opcode = opcode, .group = GroupId(0), .request_id = request_id}, request);
+  asked_at_ = BootClock::now();
   connection_->Send(bytes);
   asked_ = opcode;
-  const BootClock::time_point asked_at = BootClock::now();
   BeginStep();
   attempt_deadline_ += news_wait_;
   FrameView frame;
   const bool is_received = co_await Receive(&frame);
-  deadline_ += std::min<BootClock::duration>(BootClock::now() - asked_at, news_wait_);
+  deadline_ += std::min<BootClock::duration>(BootClock::now() - asked_at_, news_wait_);
   if (!is_received) co_return refusal_.ok() ? Attempt::kFailed : Attempt::kFinal;
   if (frame.header.opcode != opcode || frame.header.request_id != request_id ||
       (frame.header.flags & kFlagReply) == 0) {
@@ -167,6 +177,16 @@ NodeReader::Attempt NodeReader::OnError(absl::string_view payload) {
       retry_after_ = std::chrono::milliseconds(RetryAfterMs(error.retry_after_ms()));
       if (error.limit_name() == kRateQuotaName) return Attempt::kThrottled;
       return error.limit_name().empty() ? Attempt::kFailed : Attempt::kFinal;
+    case pb::ERROR_CODE_SESSION_ENDED:
+      refusal_ = absl::NotFoundError(error.message());
+      return Attempt::kFinal;
+    case pb::ERROR_CODE_WRONG_SECRET:
+      refusal_ = absl::UnauthenticatedError(error.message());
+      return Attempt::kFinal;
+    case pb::ERROR_CODE_NOT_ATTACHED:
+    case pb::ERROR_CODE_STALE_EPOCH:
+      refusal_ = absl::AbortedError(error.message());
+      return Attempt::kFinal;
     default:
       if (options_.any_node) return Attempt::kFailed;
       hint_ = error.leader().client_address();
@@ -232,6 +252,7 @@ asio::awaitable<bool> NodeReader::Receive(FrameView* frame) {
       co_return Fail(is_greeted_ ? decoder_.status().message() : kNotLockd);
     }
     if (result == FrameDecoder::Result::kFrame) {
+      if (IsSessionPush(frame->header.opcode)) continue;
       if (frame->header.opcode != Opcode::kReason) co_return true;
       co_return OnReason(frame->payload);
     }

@@ -73,7 +73,9 @@ class NodeReader final : public std::enable_shared_from_this<NodeReader>,
   NodeReader(const NodeReader&) = delete;
   NodeReader& operator=(const NodeReader&) = delete;
 
-  // `request` and `reply` must live until it has completed.
+  // `request` and `reply` must live until it has completed. A request that names a session fails
+  // with NotFound if the session has ended, with Unauthenticated if its nonce is wrong, and with
+  // Aborted if the session is not attached to the current connection.
   boost::asio::awaitable<absl::Status> Read(Opcode opcode,
                                             const google::protobuf::MessageLite& request,
                                             google::protobuf::MessageLite* reply);
@@ -87,6 +89,8 @@ class NodeReader final : public std::enable_shared_from_this<NodeReader>,
   // The last answer is not good enough (it goes backwards): close, and try another node next time.
   void Reject() { Close(); }
   [[nodiscard]] const std::string& address() const { return address_; }
+  // Returns a time just before the transmission that the last successful Read got its reply for.
+  [[nodiscard]] BootClock::time_point asked_at() const { return asked_at_; }
   [[nodiscard]] ClusterId cluster_id() const { return *options_.cluster_id; }
 
  private:
@@ -131,6 +135,7 @@ class NodeReader final : public std::enable_shared_from_this<NodeReader>,
   LeaderFinder finder_;
   BootClock::time_point deadline_;
   BootClock::time_point attempt_deadline_;
+  BootClock::time_point asked_at_;
   std::shared_ptr<Connection> connection_;  // null: none, or it has been closed
   BootTimer news_;                          // cancelled when something has happened to it
   FrameDecoder decoder_;

@@ -12,6 +12,7 @@
 #ifndef LOCKD_CLIENT_SESSION_LEASE_H_
 #define LOCKD_CLIENT_SESSION_LEASE_H_
 
+#include <algorithm>
 #include <array>
 #include <cstddef>
 #include <cstdint>
@@ -19,6 +20,15 @@
 #include "protocol/base/time.h"
 
 namespace lockd::client {
+
+// Stands in for the unknown time at which another process requested the holds of a ticket. It is
+// earlier than any request of this process.
+inline constexpr LocalTime kLongAgo{INT64_MIN / 2};
+
+// A correct server sends no time outside this range. Clamping prevents overflows.
+[[nodiscard]] inline ClusterTime ToClusterTime(int64_t ms) {
+  return ClusterTime(std::clamp<int64_t>(ms, 0, int64_t{1} << 62));
+}
 
 class Lease {
  public:

@@ -5,6 +5,7 @@
 #include <utility>
 #include <variant>
 
+#include "client/session/lease.h"
 #include "client/session/operations/ticket.h"
 #include "client/session/request_encoder.h"
 #include "protocol/base/reach.h"
@@ -16,15 +17,6 @@
 
 namespace lockd::client {
 namespace {
-
-// Stands in for the unknown time at which another process requested the holds of a ticket. It is
-// earlier than any request of this process.
-constexpr LocalTime kLongAgo{INT64_MIN / 2};
-
-// A correct server sends no time outside this range. Clamping prevents overflows.
-ClusterTime ToClusterTime(int64_t ms) {
-  return ClusterTime(std::clamp<int64_t>(ms, 0, int64_t{1} << 62));
-}
 
 Holding HoldingOf(const pb::Grant& grant, Sequence acquire_id) {
   return {.grant = {.token = FencingToken(grant.token()),
