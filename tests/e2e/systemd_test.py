@@ -187,6 +187,23 @@ class SystemdTest(unittest.TestCase):
         self.assertTrue(eventually(lambda: shown("MainPID") not in (stuck, "0")), self.log())
         self.await_shown("StatusText", "node 1 is the leader")
 
+    def test_the_lease_recipe_holds_its_lock_while_the_job_runs(self):
+        recipe = (PACKAGE.parents[1] / "docs/recipes.md").read_text().split("```ini")[1].split("```")[0].partition("\n")[2]
+        (UNITS / "reindex.service").write_text(recipe.replace("/usr/local/bin/", "/run/home/")
+                                               + "Environment=LOCKD_ENDPOINTS=127.0.0.1:7420\n")
+        self.configure()
+        self.boot()
+        self.await_shown("StatusText", "node 1 is the leader")
+        # The last job loses its lock, which must fail the unit.
+        for job, result in (("true", "success"), ("false", "exit-code"), ("lockctl unlock search-index", "exit-code")):
+            for script, line in (("fetch-documents", "lockctl get search-index --json >/run/home/seen"), ("build-index", job)):
+                run("install", "-D", "/dev/null", f"/run/home/{script}")
+                Path(f"/run/home/{script}").write_text(f"#!/bin/sh\n{line}\n")
+            systemctl("start", "reindex", check=False)
+            self.assertEqual(shown("Result", "reindex"), result)
+            self.assertIn('"status":"held"', Path("/run/home/seen").read_text())
+            self.assertEqual(run("lockctl", "list", "--json"), "[]\n")
+
     def test_logrotate_loses_no_audit_line(self):
         self.configure(f"audit = {AUDIT}\n")
         run("install", "-D", "-m", "0644", PACKAGE / "lockd.logrotate", "/run/home/lockd")

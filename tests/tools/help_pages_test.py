@@ -47,6 +47,8 @@ class HelpPagesTest(unittest.TestCase):
                             ("lock nightly --gr", ["--grace"]),
                             ("lock nightly -w", ["-w"]),
                             ("elect primary --conf", ["--conflict-exit-code"]),
+                            ("acquire deploy --lea", ["--lease-file"]),
+                            ("acquire deploy --gr", []),
                             ("status --gr", []),
                             ("lock nightly -- --gr", [])):
             self.assertEqual(complete(line), words, line)

@@ -129,6 +129,7 @@ std::unique_ptr<TestNode> Tools::node_;
 
 TEST_F(Tools, LockctlExitStatuses) {
   const std::string silent = SilentEndpoint();
+  const std::string lease = ::testing::TempDir() + "lease-" + std::to_string(getpid());
   Process holder = Hold("statuses/held");
   struct Row {
     Words words;
@@ -164,6 +165,8 @@ TEST_F(Tools, LockctlExitStatuses) {
       {{"member", "add"}, 2},
       {{"lock", "statuses/a"}, 2},
       {{"lock", "statuses/a", "statuses/a", "--", "true"}, 2},
+      {{"acquire", "statuses/a"}, 2},
+      {{"acquire", "statuses/a", "--lease-file", lease, "--grace", "5s"}, 2},
       {{"observe"}, 2},
       {{"unlock"}, 2},
       {{"session", "end"}, 2},
@@ -198,7 +201,14 @@ TEST_F(Tools, LockctlExitStatuses) {
       {Shell({"lock", "statuses/a"}, "kill -KILL $$"), 128 + SIGKILL},
       {{"lock", "statuses/a", "--", "/etc/passwd"}, 126},
       {{"lock", "statuses/a", "--", "no-such-command-anywhere"}, 127},
+      // A lease, row by row.
+      {{"acquire", "statuses/lease", "--lease-file", lease, "--ttl", "10m"}, 0},
+      {{"renew", "--lease-file", lease, "--endpoints", silent, "--timeout", "200ms"}, 123},
+      {{"renew", "--lease-file", lease}, 0},
+      {{"release", "--lease-file", lease}, 0},
+      {{"release", "--lease-file", lease}, 122},
       // Not acquired.
+      {{"acquire", "statuses/held", "--lease-file", lease, "--try"}, 124},
       {{"lock", "statuses/held", "--try", "--", "true"}, 124},
       {{"lock", "statuses/held", "--wait", "100ms", "--", "true"}, 124},
       // Lost: the maximum hold is over.

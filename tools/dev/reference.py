@@ -165,7 +165,9 @@ def lockctl_page(program: Path) -> str:
             for flag in flags:
                 if flag not in common:
                     users.setdefault(flag, []).append(name)
-    runners = {"lock and elect": ["lock", "elect"], "lock only": ["lock"], "elect only": ["elect"]}
+    runners = {"lock, elect and acquire": ["lock", "elect", "acquire"], "lock and elect": ["lock", "elect"],
+               "lock and acquire": ["lock", "acquire"], "lock only": ["lock"], "elect only": ["elect"],
+               "acquire only": ["acquire"]}
     groups = {heading: [flag for flag in users if users[flag] == names] for heading, names in runners.items()}
     others = [(", ".join(names), *flag.row()) for flag, names in users.items() if names not in runners.values()]
     return page("lockctl commands and flags",
@@ -242,7 +244,8 @@ def exit_statuses_page() -> str:
               for heading, rows in constants(path, source(path)).items()]
     return page("Exit statuses",
                 "`lockctl lock` and `lockctl elect` exit with their command's status, unless a case under "
-                "[lockctl lock](#lockctl-lock) applies. `lockbench` exits with 1 if a lock had two owners at once. If "
+                "[lockctl lock](#lockctl-lock) applies. `lockctl acquire`, `renew` and `release` use those cases "
+                "[too](../lockctl.md#leases). `lockbench` exits with 1 if a lock had two owners at once. If "
                 "a node exits, see [Troubleshooting](../operations/troubleshooting.md).", *blocks)
 
 

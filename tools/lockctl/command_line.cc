@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "protocol/base/printed_command.h"
@@ -26,6 +27,8 @@
 #include "tools/lockctl/commands/top_command.h"
 #include "tools/lockctl/commands/unlock_command.h"
 #include "tools/lockctl/commands/usage_command.h"
+#include "tools/lockctl/lease/lease_command.h"
+#include "tools/lockctl/lease/lease_file.h"
 #include "tools/lockctl/snapshot/snapshot_command.h"
 #include "tools/lockctl/watch/watch_command.h"
 
@@ -37,6 +40,10 @@ constexpr char kAbout[] =
     "Run a command:\n"
     "  lockctl lock NAME -- CMD...   run CMD while holding a lock\n"
     "  lockctl elect NAME -- CMD...  run CMD while leading an election\n\n"
+    "Hold a lock across several commands, with --lease-file FILE:\n"
+    "  lockctl acquire NAME          take a lock as a lease, and print its token\n"
+    "  lockctl renew                 extend the lease by its TTL\n"
+    "  lockctl release               end the lease\n\n"
     "Inspect locks:\n"
     "  lockctl get NAME              show one lock\n"
     "  lockctl list [PREFIX]         list held and delayed locks\n"
@@ -67,7 +74,7 @@ constexpr char kAbout[] =
     "/usr/share/doc/lockd/docs/lockctl.md.";
 constexpr char kVersion[] = "lockctl " LOCKD_VERSION;
 constexpr char kStatuses[] =
-    "Exit status (`lock` and `elect` have their own):\n"
+    "Exit status (`lock`, `elect` and the lease commands have their own):\n"
     "  0  success\n"
     "  1  not found\n"
     "  2  usage error\n"
@@ -83,6 +90,9 @@ std::vector<std::unique_ptr<Command>> MakeCommands() {
   std::vector<std::unique_ptr<Command>> commands;
   commands.push_back(std::make_unique<LockCommand>());
   commands.push_back(std::make_unique<ElectCommand>());
+  commands.push_back(std::make_unique<AcquireCommand>());
+  commands.push_back(std::make_unique<RenewCommand>());
+  commands.push_back(std::make_unique<ReleaseCommand>());
   commands.push_back(std::make_unique<ObserveCommand>());
   commands.push_back(std::make_unique<GetCommand>());
   commands.push_back(std::make_unique<ExplainCommand>());
@@ -185,6 +195,25 @@ std::string WithSeparator(const CLI::App& command, const char* const* argv,
   return ForShell(words);
 }
 
+// Returns a usage error for a lease command that the parser would miss, or would report with a
+// secret in it. Otherwise returns an empty string.
+std::string CheckLeaseWords(const std::string& command, const char* const* word,
+                            const char* const* end) {
+  if (command != "acquire" && command != "renew" && command != "release") return "";
+  for (; word < end; ++word) {
+    if (absl::StrContains(*word, absl::StrCat(kLeasePrefix, "lockd"))) {
+      return "pass the path of the lease file with --lease-file, and not its content, which is "
+             "secret";
+    }
+    // The words of the command would be taken for lock names.
+    if (command == "acquire" && std::string(*word) == "--") {
+      return "acquire runs no command, so use lockctl lock NAME -- CMD; in a name, write a leading "
+             "- as \\x2d";
+    }
+  }
+  return "";
+}
+
 }  // namespace
 
 ParsedCommandLine ParseCommandLine(int argc, const char* const* argv) {
@@ -214,6 +243,8 @@ ParsedCommandLine ParseCommandLine(int argc, const char* const* argv) {
     std::optional<cli::Ending> made = Made(app, {word, end});
     if (made.has_value()) return *std::move(made);
   }
+  const std::string misuse = CheckLeaseWords(command_name, word, end);
+  if (!misuse.empty()) return cli::Mistake(app, misuse);
 
   // What follows the first -- is the program's that `lock` runs, untouched; for other commands
   // these are words, never flags.

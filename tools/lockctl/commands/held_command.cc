@@ -40,14 +40,20 @@ const char kHeldStatuses[] =
 void HeldCommand::AddHeldFlags(CLI::App& app, Arguments* arguments, const std::string& name_help) {
   app.footer(kHeldStatuses);
   app.add_option("NAME", names, name_help)->required();
-  cli::AddText(app, "--command,-c", "COMMAND",
-               "run this line with $SHELL -c (or /bin/sh -c) instead of a command after --",
-               [this](const std::string& text) {
-                 shell_line_ = text;
-                 return "";
-               });
+  if (runs_program()) {
+    cli::AddText(app, "--command,-c", "COMMAND",
+                 "run this line with $SHELL -c (or /bin/sh -c) instead of a command after --",
+                 [this](const std::string& text) {
+                   shell_line_ = text;
+                   return "";
+                 });
+  }
   AddWaitFlags(app);
-  AddHoldFlags(app);
+  if (runs_program()) {
+    AddHoldFlags(app);
+  } else {
+    AddLeaseFlags(app);
+  }
   CLI::Option* const verbose = app.add_flag(
       "--verbose", lock.verbose,
       "report on stderr who holds the lock while waiting; default: only at a terminal");
@@ -61,7 +67,9 @@ void HeldCommand::AddHeldFlags(CLI::App& app, Arguments* arguments, const std::s
                  return TakeText(text, kOwnerIdBytesMax, &lock.session.owner_id);
                })
       ->group(kMetadataGroup);
-  AddCommonFlags(app, arguments, "print the grant as one line of JSON on stderr");
+  AddCommonFlags(app, arguments,
+                 runs_program() ? "print the grant as one line of JSON on stderr"
+                                : "print the lease as JSON, without its secret");
 }
 
 void HeldCommand::AddWaitFlags(CLI::App& app) {
@@ -101,13 +109,30 @@ void HeldCommand::AddHoldFlags(CLI::App& app) {
                    "longest time to hold the lock; the command gets KILL just before the end, and "
                    "TERM --kill-after earlier; default 0s: no limit")
       ->group(kTimingGroup);
-  cli::AddDuration(app, "--lock-delay", &lock.acquire.lock_delay, {1, kClosedMsMax, true},
-                   "how long to delay the next grant if the lock is lost, so that late writes "
-                   "arrive first; default 0s")
-      ->group(kTimingGroup);
+  AddLockDelay(app);
   cli::AddDuration(app, "--kill-after", &lock.kill_after, {1, kDayMs},
                    "time from TERM, or another signal that ended the command, until its process "
                    "group gets KILL; default: KILL only to protect the lock")
+      ->group(kTimingGroup);
+}
+
+void HeldCommand::AddLeaseFlags(CLI::App& app) {
+  cli::AddDuration(app, "--ttl", &lock.session.ttl, {1'000, kYearMs},
+                   "how long the lease lasts without a renewal; the cluster allows 1h unless its "
+                   "session_ttl_ms_max is raised; default 10s")
+      ->each([this](const std::string&) { lock.has_ttl = true; })
+      ->group(kTimingGroup);
+  cli::AddDuration(
+      app, "--max-hold", &lock.acquire.max_hold, {1, kYearMs, true},
+      "longest time to hold the lock, even if the lease is renewed; default 0s: no limit")
+      ->group(kTimingGroup);
+  AddLockDelay(app);
+}
+
+void HeldCommand::AddLockDelay(CLI::App& app) {
+  cli::AddDuration(app, "--lock-delay", &lock.acquire.lock_delay, {1, kClosedMsMax, true},
+                   "how long to delay the next grant if the lock is lost, so that late writes "
+                   "arrive first; default 0s")
       ->group(kTimingGroup);
 }
 

@@ -1,4 +1,5 @@
-// HeldCommand is the base of `lock` and `elect`, which both run a program while they hold locks.
+// HeldCommand is the base of `lock`, `elect` and `acquire`, which all wait for locks. The first two
+// then run a program.
 //
 // Threading: see command.h.
 #ifndef LOCKD_TOOLS_LOCKCTL_COMMANDS_HELD_COMMAND_H_
@@ -23,7 +24,7 @@ struct HeldCommand : Command {
   std::vector<std::string> names;  // The NAME arguments, still escaped.
 
  protected:
-  // Adds the NAME argument and all flags that `lock` and `elect` share.
+  // Adds the NAME argument and the shared flags. Some depend on runs_program().
   void AddHeldFlags(CLI::App& app, Arguments* arguments, const std::string& name_help);
   void AddValue(CLI::App& app, const std::string& help);
   // Sets `lock.command` from `program` or from -c. Returns an error message, or an empty string on
@@ -33,6 +34,8 @@ struct HeldCommand : Command {
  private:
   void AddWaitFlags(CLI::App& app);
   void AddHoldFlags(CLI::App& app);
+  void AddLeaseFlags(CLI::App& app);
+  void AddLockDelay(CLI::App& app);
 
   std::optional<std::string> shell_line_;  // -c
 };

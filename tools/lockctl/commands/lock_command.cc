@@ -114,6 +114,12 @@ std::string WhyNotTogether(const std::vector<Claim>& claims) {
 
 CLI::App& LockCommand::AddTo(CLI::App& lockctl, Arguments* arguments) {
   CLI::App& app = *lockctl.add_subcommand("lock", kLockAbout);
+  AddLockFlags(app, arguments);
+  app.footer(absl::StrCat(kLockNotes, kHeldStatuses));
+  return app;
+}
+
+void LockCommand::AddLockFlags(CLI::App& app, Arguments* arguments) {
   cli::AddText(app, "--mode", "MODE",
                absl::StrCat("lock mode, by default exclusive; one of ", AllowedModes()),
                [this](const std::string& text) {
@@ -143,20 +149,20 @@ CLI::App& LockCommand::AddTo(CLI::App& lockctl, Arguments* arguments) {
                 "grant the request only if at most N permits are then in use")
       ->group(kModeGroup);
   cli::AddDuration(app, "--at-least", &lock.acquire.at_least, {1, kAtLeastMsMax, true},
-                   "keep other clients out for this long after the grant, even if the command ends "
-                   "earlier; default 0s")
+                   "keep other clients out for this long after the grant, even if the lock is "
+                   "released earlier; default 0s")
       ->group(kPeriodGroup);
-  app.add_flag("--until-done", lock.until_done,
-               "apply --at-least only if the command succeeds, so that a failed job is retried; "
-               "all clients of the lock need this flag")
-      ->group(kPeriodGroup);
+  if (runs_program()) {
+    app.add_flag("--until-done", lock.until_done,
+                 "apply --at-least only if the command succeeds, so that a failed job is retried; "
+                 "all clients of the lock need this flag")
+        ->group(kPeriodGroup);
+  }
   AddValue(
       app,
       "text that lockctl get shows with the lock (with several locks, the last in byte order)");
   AddHeldFlags(app, arguments,
                "name of the lock; several locks are acquired together or not at all");
-  app.footer(absl::StrCat(kLockNotes, kHeldStatuses));
-  return app;
 }
 
 std::string LockCommand::CompleteMode(Claim* pattern) const {
@@ -216,11 +222,15 @@ std::string LockCommand::AddClaims(const Claim& pattern) {
   return WhyNotTogether(lock.claims);
 }
 
-std::string LockCommand::Complete(const std::optional<std::vector<std::string>>& program) {
+std::string LockCommand::CompleteClaims() {
   Claim pattern;
   std::string wrong = CompleteMode(&pattern);
   if (wrong.empty() && lock.until_done) wrong = CompleteUntilDone(&pattern);
-  if (wrong.empty()) wrong = AddClaims(pattern);
+  return wrong.empty() ? AddClaims(pattern) : wrong;
+}
+
+std::string LockCommand::Complete(const std::optional<std::vector<std::string>>& program) {
+  const std::string wrong = CompleteClaims();
   return wrong.empty() ? TakeProgram(program) : wrong;
 }
 

@@ -25,6 +25,12 @@ struct LockCommand : HeldCommand {
   uint64_t permits = 0;
   uint64_t of = 0;
 
+ protected:
+  // Adds the NAME argument and the flags, which `acquire` shares.
+  void AddLockFlags(CLI::App& app, Arguments* arguments);
+  // Sets `lock.claims`. Returns a usage error, or an empty string.
+  std::string CompleteClaims();
+
  private:
   // How each NAME is to be held. Returns what is wrong with the flags, or nothing.
   std::string CompleteMode(Claim* pattern) const;

@@ -7,6 +7,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/string_view.h"
 #include "client/session/link/endpoint_errors.h"
 #include "protocol/base/exit_status.h"
 #include "protocol/base/text.h"
@@ -24,6 +25,17 @@ constexpr milliseconds kRetryPauseMax{2'000};
 constexpr milliseconds kHealthPollInterval{20};
 // No further open is started if less than this remains of --timeout.
 constexpr milliseconds kOpenTimeMin{250};
+
+// The cluster reports a TTL outside its range as "ttl_ms is 30, must be in 1000..3600000".
+absl::Status WithTtlAdvice(const absl::Status& status, milliseconds ttl) {
+  const size_t range = status.message().find("ttl_ms is ");
+  if (!absl::IsInvalidArgument(status) || range == absl::string_view::npos) return status;
+  return absl::InvalidArgumentError(absl::StrCat(
+      "the cluster does not allow --ttl ", FormatDurationMs(ttl.count()), " (",
+      status.message().substr(range),
+      "); choose a --ttl in that range, or change session_ttl_ms_max or session_ttl_ms_min with "
+      "lockctl settings set"));
+}
 
 }  // namespace
 
@@ -82,7 +94,8 @@ void Acquirer::OnOpened(absl::StatusOr<Session> opened) {
   }
   connect_error_ = absl::OkStatus();
   if (!opened.ok()) {
-    Fail(opened.status(), absl::IsPermissionDenied(opened.status()) ? kExitRefused : kExitFailure);
+    Fail(WithTtlAdvice(opened.status(), lock_.session.ttl),
+         absl::IsPermissionDenied(opened.status()) ? kExitRefused : kExitFailure);
     return;
   }
   hold_.session = *std::move(opened);

@@ -1,4 +1,4 @@
-// LockArguments holds the parsed command line of `lockctl lock` or `lockctl elect`.
+// LockArguments holds the parsed command line of `lockctl lock`, `elect` or `acquire`.
 //
 // Threading: pure value.
 #ifndef LOCKD_TOOLS_LOCKCTL_LOCK_LOCK_ARGUMENTS_H_
@@ -14,7 +14,7 @@
 
 namespace lockd::lockctl {
 
-// The largest value of --ttl and --grace.
+// The largest value of --ttl and --grace for a command.
 inline constexpr std::chrono::milliseconds kSessionTimeMax = std::chrono::hours(1);
 
 struct LockArguments {
@@ -28,7 +28,7 @@ struct LockArguments {
   bool again = false;                       // After a loss, acquires the lock and runs again.
   bool until_done = false;  // `acquire.at_least` applies only if the command succeeds.
   int conflict_exit_status = kExitNotAcquired;
-  std::vector<std::string> command;  // Not empty.
+  std::vector<std::string> command;  // Empty only for `acquire`.
   // Whether the command line has --ttl and --grace.
   bool has_ttl = false;
   bool has_grace = false;

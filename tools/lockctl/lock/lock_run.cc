@@ -4,7 +4,6 @@
 
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/steady_timer.hpp>
-#include <chrono>
 #include <csignal>
 #include <cstdint>
 #include <iostream>
@@ -16,7 +15,6 @@
 #include <lockd/client.h>
 #include "absl/strings/str_cat.h"
 #include "protocol/base/exit_status.h"
-#include "protocol/view/text_keys.h"
 #include "tools/lockctl/lock/acquirer.h"
 #include "tools/lockctl/lock/descriptors.h"
 #include "tools/lockctl/lock/hold.h"
@@ -31,12 +29,6 @@
 
 namespace lockd::lockctl {
 namespace {
-
-// How long lockctl still waits for the cluster if a signal arrives during a cancellation or a
-// release. Signals often come in pairs: `timeout` sends one to its child and one to its process
-// group. If the second one ended lockctl at once, a request could stay in the queue and be granted
-// later.
-constexpr std::chrono::milliseconds kLastWait{500};
 
 // LockRun moves through the phases of one run, and routes each signal to the current phase.
 //
@@ -177,12 +169,7 @@ void LockRun::StartCommand() {
 }
 
 void LockRun::PrintGrant() const {
-  const std::vector<std::string> names = EscapedNames(lock_.claims);
-  const Json grant = {{"lock_id", names.front()},
-                      {"token", absl::StrCat(hold_.lock.token())},
-                      {"session_id", absl::StrCat(hold_.session.id())},
-                      {"lock_ids", names}};
-  std::cerr << WithTextKeys(grant).dump() << '\n';
+  std::cerr << GrantJson(lock_.claims, hold_.lock.token(), hold_.session.id()).dump() << '\n';
 }
 
 void LockRun::OnCommandEnded(const Supervisor::Outcome& outcome) {

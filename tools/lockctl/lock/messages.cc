@@ -8,12 +8,19 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "protocol/base/text.h"
+#include "protocol/view/text_keys.h"
 
 namespace lockd::lockctl {
 
 void PrintMessage(const std::string& message) {
   // A single write keeps the line apart from the command's own output.
   std::cerr << absl::StrCat("lockctl: ", message, "\n");
+}
+
+void PrintUnconfirmedRelease(const LockArguments& lock) {
+  PrintMessage(absl::StrCat("the cluster has not confirmed the release of ",
+                            ShownNames(lock.claims), ": it is free after ",
+                            FormatDurationMs(lock.session.ttl.count()), " at the latest"));
 }
 
 bool ReportsProgress(const Arguments& arguments, const LockArguments& lock) {
@@ -34,6 +41,15 @@ std::string ShownNames(const std::vector<Claim>& claims) {
   names.resize(names.size() - others);
   return absl::StrCat(absl::StrJoin(names, ", "),
                       others > 0 ? absl::StrCat(" and ", others, " more") : "");
+}
+
+Json GrantJson(const std::vector<Claim>& claims, FencingToken token, SessionId session) {
+  const std::vector<std::string> names = EscapedNames(claims);
+  const Json grant = {{"lock_id", names.front()},
+                      {"token", absl::StrCat(token)},
+                      {"session_id", absl::StrCat(session)},
+                      {"lock_ids", names}};
+  return WithTextKeys(grant);
 }
 
 }  // namespace lockd::lockctl

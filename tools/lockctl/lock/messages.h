@@ -1,4 +1,4 @@
-// Helpers for the messages that `lockctl lock` writes to stderr.
+// Helpers for the messages that `lockctl lock` and `acquire` write to stderr.
 //
 // Threading: any.
 #ifndef LOCKD_TOOLS_LOCKCTL_LOCK_MESSAGES_H_
@@ -8,6 +8,8 @@
 #include <vector>
 
 #include <lockd/lock_request.h>
+#include "protocol/base/ids.h"
+#include "protocol/view/json.h"
 #include "tools/lockctl/command.h"
 #include "tools/lockctl/lock/lock_arguments.h"
 
@@ -15,12 +17,15 @@ namespace lockd::lockctl {
 
 // Writes "lockctl: MESSAGE" as one line to stderr.
 void PrintMessage(const std::string& message);
+void PrintUnconfirmedRelease(const LockArguments& lock);
 // Returns true with --verbose, and at a terminal unless --quiet or --json is given.
 [[nodiscard]] bool ReportsProgress(const Arguments& arguments, const LockArguments& lock);
 
 [[nodiscard]] std::vector<std::string> EscapedNames(const std::vector<Claim>& claims);
 // Returns "a", "a, b" or "a, b and 3 more".
 [[nodiscard]] std::string ShownNames(const std::vector<Claim>& claims);
+[[nodiscard]] Json GrantJson(const std::vector<Claim>& claims, FencingToken token,
+                             SessionId session);
 
 }  // namespace lockd::lockctl
 

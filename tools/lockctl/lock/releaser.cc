@@ -107,11 +107,7 @@ void Releaser::OnLockRead(const absl::StatusOr<LockRecord>& lock) {
 
 void Releaser::CloseSession(bool ok) {
   hold_.session.Close([this, ok](const absl::Status& closed) {
-    if (!closed.ok()) {
-      PrintMessage(absl::StrCat("the cluster has not confirmed the release of ",
-                                ShownNames(lock_.claims), ": it is free after ",
-                                FormatDurationMs(lock_.session.ttl.count()), " at the latest"));
-    }
+    if (!closed.ok()) PrintUnconfirmedRelease(lock_);
     done_(ok);
   });
 }

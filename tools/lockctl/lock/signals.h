@@ -9,6 +9,7 @@
 #include <array>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/posix/stream_descriptor.hpp>
+#include <chrono>
 #include <csignal>
 
 #include "absl/functional/any_invocable.h"
@@ -25,6 +26,12 @@ struct TakenSignals {
 
 // The signals that ask a job to end.
 inline constexpr std::array kTerminatingSignals = {SIGHUP, SIGINT, SIGQUIT, SIGTERM};
+
+// How long lockctl still waits for the cluster if a signal arrives during a cancellation or a
+// release. Signals often come in pairs: `timeout` sends one to its child and one to its process
+// group. If the second one ended lockctl at once, a request could stay in the queue and be granted
+// later.
+inline constexpr std::chrono::milliseconds kLastWait{500};
 
 // Returns false for signals that by default are ignored, or only stop or continue a process.
 [[nodiscard]] bool EndsByDefault(int signal);
