@@ -34,6 +34,8 @@ type acquire struct {
 	grant   *pb.Grant
 	err     error // why the request failed or the lock was lost
 
+	unlockedAt time.Duration // by Client.clock
+
 	isQueued, isRevoked, isEvicted bool
 	isOver                         bool                 // The cluster no longer has it, or the session has ended.
 	cancels                        []context.CancelFunc // of the lock's contexts
@@ -59,15 +61,15 @@ func notGranted(kind error, request *pb.AcquireRequest, cause string) *failure {
 func (a *acquire) lose(why string, cause error) {
 	if a.stage >= stageHeld && a.err == nil {
 		a.err = fail(ErrLost, "lock %q is lost: %s", a.request.Name, why).because(cause)
-		a.cancelContexts()
+		go cancelAll(a.cancels) // Cancelling calls the parent contexts, which may need Client.mu.
+		a.cancels = nil
 	}
 }
 
-func (a *acquire) cancelContexts() {
-	for _, cancel := range a.cancels {
+func cancelAll(cancels []context.CancelFunc) {
+	for _, cancel := range cancels {
 		cancel()
 	}
-	a.cancels = nil
 }
 
 func (s *session) failWaiters(err error) {
@@ -141,6 +143,19 @@ func (s *session) release(a *acquire) {
 	s.window.urgent = append(s.window.urgent, m)
 }
 
+// timeOutUnlocks wakes the calls of Unlock that have waited for too long. Their releases continue.
+func (s *session) timeOutUnlocks() {
+	check := func(m *mutation) {
+		if a := m.acquire; a.stage == stageUnlocked && s.checkedAt-a.unlockedAt > s.client.config.Timeout {
+			notify(a.wake)
+		}
+	}
+	s.window.each(check)
+	for _, m := range s.window.urgent {
+		check(m)
+	}
+}
+
 func (s *session) forget(a *acquire) {
 	a.isOver = true
 	s.window.settle(a.id)
@@ -177,6 +192,7 @@ func (s *session) flushMutations(l *link) {
 
 func (s *session) transmit(l *link, m *mutation) {
 	m.isDue = false
+	m.copies++
 	l.send(m.op, m.request, func(reply proto.Message) {
 		// The outcome of an acquire can arrive by another way before its reply.
 		if !s.hasEnded && s.window.find(m.head.Sequence) != nil {
@@ -226,7 +242,10 @@ func (s *session) onMutationError(l *link, m *mutation, refusal *pb.Error) {
 		}
 	case m.op == opAcquire && kindOf(refusal) != ErrUnavailable:
 		a.refuse(kindOf(refusal), string(refusal.Message))
-		s.forget(a)
+		// An earlier copy may have been executed before the policy changed. Then a cancel must follow.
+		if w.settle(a.id); m.copies == 1 {
+			s.forget(a)
+		}
 	default: // If the session is still alive, only its end can free the lock now.
 		s.endByCluster(fmt.Sprintf("the cluster ended the session (%s)", refusal.Message))
 	}

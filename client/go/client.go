@@ -97,8 +97,9 @@ func (c *Client) Close() error {
 
 // activate starts the supervisor and the search for the leader, unless they are running.
 func (c *Client) activate() {
+	c.usedAt = time.Now()
 	if !c.isSupervised {
-		c.isSupervised, c.usedAt = true, time.Now()
+		c.isSupervised = true
 		go c.supervise()
 	}
 	if c.link == nil {
@@ -165,9 +166,6 @@ func (c *Client) stopIfDone() bool {
 func (c *Client) flush() {
 	if c.session != nil && c.link != nil {
 		c.session.flush(c.link)
-	}
-	if c.isClosing && c.link != nil && (c.session == nil || c.session.isEmpty() && !c.session.isBusy) {
-		notify(c.wake)
 	}
 }
 
@@ -241,6 +239,7 @@ func (c *Client) disconnect(l *link, reason string, hint *pb.LeaderHint) {
 		c.finder.follow(leader)
 		delete(c.finder.errors, leader)
 	}
+	c.finder.nextPause() // The next dial is delayed, so that a failing leader causes no busy loop.
 	c.setLink(nil)
 	c.maintainLink()
 }
@@ -328,43 +327,48 @@ func (c *Client) describeOutage() string {
 
 // read sends a request that needs no session, and repeats it after failovers until ctx ends.
 func (c *Client) read(ctx context.Context, subject string, op opcode, message proto.Message) (proto.Message, error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.reads++
-	defer func() { c.reads-- }()
-	overload := ""
-	for ctx.Err() == nil && !c.isClosing {
-		c.activate()
-		connected, replies := c.connected, make(chan proto.Message, 1)
-		if c.link != nil {
-			c.link.send(op, message, func(reply proto.Message) { replies <- reply })
-		}
-		c.mu.Unlock()
-		var reply proto.Message
-		var err error
-		select {
-		case reply = <-replies:
-		case <-connected.done:
-			err = connected.err
-		case <-ctx.Done():
-		}
-		refusal, _ := reply.(*pb.Error)
-		if refusal.GetCode() == pb.ErrorCode_ERROR_CODE_RESOURCE_EXHAUSTED {
-			overload, reply = string(refusal.Message), nil
+	cause := ""
+	for ctx.Err() == nil {
+		reply, err := c.readOnce(ctx, op, message)
+		if refusal, _ := reply.(*pb.Error); refusal.GetCode() == pb.ErrorCode_ERROR_CODE_RESOURCE_EXHAUSTED {
+			cause = string(refusal.Message)
 			pause(ctx, retryAfter(refusal))
 		} else if refusal != nil {
-			reply, err = nil, fail(kindOf(refusal), "%s: %s", subject, refusal.Message)
-		}
-		c.mu.Lock()
-		if reply != nil || err != nil {
+			return nil, fail(kindOf(refusal), "%s: %s", subject, refusal.Message)
+		} else if reply != nil || err != nil {
 			return reply, err
 		}
 	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	setDefault(&cause, c.finder.describeErrors())
+	return nil, fail(ErrUnavailable, "%s: %s", subject, cause)
+}
+
+// readOnce returns neither a reply nor an error if ctx ends or the client gets a new link first.
+func (c *Client) readOnce(ctx context.Context, op opcode, message proto.Message) (reply proto.Message, err error) {
+	c.mu.Lock()
 	if c.isClosing {
+		c.mu.Unlock()
 		return nil, ErrClosed
 	}
-	setDefault(&overload, c.finder.describeErrors())
-	return nil, fail(ErrUnavailable, "%s: %s", subject, overload)
+	c.reads++
+	c.activate()
+	connected, replies := c.connected, make(chan proto.Message, 1)
+	if c.link != nil {
+		c.link.send(op, message, func(reply proto.Message) { replies <- reply })
+	}
+	c.mu.Unlock()
+	select {
+	case reply = <-replies:
+	case <-connected.done:
+		err = connected.err
+	case <-ctx.Done():
+	}
+	c.mu.Lock()
+	c.reads--
+	c.mu.Unlock()
+	return reply, err
 }
 
 func retryAfter(refusal *pb.Error) time.Duration {

@@ -128,15 +128,20 @@ func setDefault(field *string, value string) {
 // appendNew appends the values that the list does not contain yet, except "".
 func appendNew(list []string, values ...string) []string {
 	for _, value := range values {
-		isNew := value != ""
-		for _, each := range list {
-			isNew = isNew && each != value
-		}
-		if isNew {
+		if value != "" && !contains(list, value) {
 			list = append(list, value)
 		}
 	}
 	return list
+}
+
+func contains(list []string, value string) bool {
+	for _, each := range list {
+		if each == value {
+			return true
+		}
+	}
+	return false
 }
 
 // warn logs without blocking, so that a slow logger cannot delay a renewal.

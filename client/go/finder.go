@@ -199,6 +199,10 @@ func (f *finder) evaluate(s *search, r dialResult) *link {
 		f.hasWarned = true
 		f.dialer.config.warn("skipping %s: %v; check the endpoints and the nodes' --client-advertise", r.address, r.err)
 	}
+	if !contains(f.hints, r.address) && !contains(f.dialer.config.Endpoints, r.address) {
+		delete(s.isTried, r.address) // Newer hints have replaced it.
+		return nil
+	}
 	f.errors[r.address] = describeNetworkError(r.err)
 	s.due[r.address] = time.Now().Add(f.nextPause())
 	if delete(s.permanent, r.address); r.isPermanent {

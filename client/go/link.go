@@ -116,7 +116,9 @@ func (c *Client) readLoop(l *link) {
 		if err != nil {
 			c.disconnect(l, describeNetworkError(err), nil)
 		}
-		c.flush()
+		if c.flush(); c.isClosing {
+			notify(c.wake)
+		}
 		isCurrent := c.link == l
 		c.mu.Unlock()
 		if !isCurrent {

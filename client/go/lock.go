@@ -67,7 +67,8 @@ func (c *Client) Do(ctx context.Context, name string, work func(context.Context,
 
 func (l *Lock) guard(ctx context.Context, work func(context.Context, *Lock) error) (err, loss error) {
 	defer func() {
-		if loss = l.Unlock(); loss == ErrUnlocked { // work has unlocked, and has got the result.
+		_ = l.Unlock() // Err has the result even if work has called Unlock itself.
+		if loss = l.Err(); loss == ErrUnlocked {
 			loss = nil
 		}
 	}()
@@ -142,7 +143,6 @@ func (c *Client) submit(request *pb.AcquireRequest, enclosing *lockContext) (a *
 		request.WaitedForBy = enclosing.holdsIn(c.session)
 	}
 	a = c.session.add(request)
-	c.usedAt = time.Now()
 	c.activate()
 	c.flush()
 	return a, nil
@@ -154,7 +154,7 @@ func (c *Client) explainTimeout(cause error, request *pb.AcquireRequest, a *acqu
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
-	case errors.Is(cause, context.Canceled):
+	case errors.Is(cause, context.Canceled), cause != nil && a == nil:
 		return notGranted(nil, request, cause.Error()).because(cause)
 	case a != nil && a.isQueued && a.session == c.session && a.session.isAttached && c.finder.search == nil:
 		return notGranted(ErrBusy, request, "it is still held by another owner").because(cause)
@@ -210,20 +210,20 @@ func (l *Lock) Unlock() error {
 	}
 	s := a.session
 	s.checkDeadline()
-	a.stage = stageUnlocked
-	a.cancelContexts()
+	a.stage, a.unlockedAt = stageUnlocked, s.checkedAt
 	s.holds--
 	s.callers--
+	if cancels := a.cancels; cancels != nil {
+		a.cancels = nil
+		c.mu.Unlock()
+		cancelAll(cancels)
+		c.mu.Lock()
+	}
 	if !a.isOver {
 		s.release(a)
 		c.flush()
 		c.mu.Unlock()
-		timer := time.NewTimer(c.config.Timeout)
-		select {
-		case <-a.wake:
-		case <-timer.C:
-		}
-		timer.Stop()
+		<-a.wake // A timer for each call would be slow, so the supervisor enforces the timeout.
 		c.mu.Lock()
 	}
 	return a.err
@@ -233,6 +233,7 @@ func (l *Lock) Unlock() error {
 // a pause of the process or a suspend of the machine.
 type lockContext struct {
 	context.Context
+	cancel    context.CancelFunc
 	lock      *Lock
 	enclosing *lockContext // of the lock from which the parent context derives, or nil
 }
@@ -244,11 +245,8 @@ func (l *Lock) newContext(parent context.Context) context.Context {
 	enclosing, _ := parent.Value(lockKey{}).(*lockContext)
 	l.client.mu.Lock()
 	defer l.client.mu.Unlock()
-	a := l.acquire
-	if a.cancels = append(a.cancels, cancel); a.stage != stageHeld || a.err != nil {
-		a.cancelContexts()
-	}
-	return &lockContext{ctx, l, enclosing}
+	l.acquire.cancels = append(l.acquire.cancels, cancel) // If it is too late for that, check cancels.
+	return &lockContext{ctx, cancel, l, enclosing}
 }
 
 func (c *lockContext) Done() <-chan struct{} {
@@ -270,7 +268,9 @@ func (c *lockContext) Value(key any) any {
 
 func (c *lockContext) check() {
 	for ; c != nil; c = c.enclosing {
-		_ = c.lock.Err()
+		if c.lock.Err() != nil {
+			c.cancel()
+		}
 	}
 }
 

@@ -26,7 +26,8 @@ type session struct {
 	isPinging    bool
 	hasEnded     bool
 	transmission uint64
-	deadline     time.Duration // by Client.clock, as is renewAt
+	deadline     time.Duration // by Client.clock, as are the next two
+	checkedAt    time.Duration
 	renewAt      time.Duration
 	renewalSince time.Time // when the oldest unanswered open, attach or keep-alive was sent, or zero
 	pausedUntil  time.Time // after RESOURCE_EXHAUSTED, or zero
@@ -57,12 +58,13 @@ func (s *session) isEmpty() bool {
 // checkDeadline returns the time for which the session is certainly alive. If that is over, the
 // session's locks are lost.
 func (s *session) checkDeadline() time.Duration {
-	c := s.client
-	left := s.deadline - c.clock()
-	if left <= 0 && s.holds > 0 {
+	c, now := s.client, s.client.clock()
+	left, gap := s.deadline-now, now-s.checkedAt
+	s.checkedAt = now
+	if left <= 0 && s.holds > 0 && !s.hasEnded {
 		cause := c.describeOutage()
-		if -left > c.config.TTL/4 {
-			cause = fmt.Sprintf("this process did not run for %v or more", -left.Round(time.Millisecond))
+		if gap > c.config.TTL/2 {
+			cause = fmt.Sprintf("this process did not run for %v", gap.Round(time.Millisecond))
 		}
 		s.end(fmt.Sprintf("the session was not renewed within the TTL of %v (%s)", c.config.TTL, cause))
 	}
@@ -122,6 +124,7 @@ func (s *session) tick() time.Duration {
 	if s.hasEnded {
 		return idleMax
 	}
+	s.timeOutUnlocks()
 	if time.Now().After(s.pausedUntil) {
 		s.pausedUntil = time.Time{}
 	}
@@ -133,7 +136,7 @@ func (s *session) tick() time.Duration {
 		s.warnAt = time.Now().Add(time.Minute)
 		c.config.warn("still waiting for the cluster: %s", c.describeOutage())
 	}
-	if s.isAttached && !s.isBusy && s.deadline-left >= s.renewAt {
+	if s.isAttached && !s.isBusy && s.checkedAt >= s.renewAt && !s.isRenewalLate(c.config.TTL) {
 		s.transmission++
 		s.send(c.link, opKeepAlive, &pb.KeepAliveRequest{SessionId: s.id, Transmission: s.transmission,
 			AcknowledgedAcquireIds: s.window.takeOutcomes()})
@@ -203,7 +206,9 @@ func (s *session) onReply(op opcode, reply proto.Message, deadline time.Duration
 	case *pb.OpenSessionReply:
 		s.id, s.epoch, s.isAttached, s.overload = m.SessionId, m.Epoch, true, ""
 	case *pb.KeepAliveReply:
-		s.client.slowdown = 1
+		if s.client.slowdown = 1; s.pausedUntil.IsZero() {
+			s.overload = ""
+		}
 		s.onMarks(m.Marks)
 	case *pb.AttachSessionReply:
 		s.epoch, s.isAttached = m.Epoch, true

@@ -24,6 +24,7 @@ type mutation struct {
 	head    pb.Mutation
 	request proto.Message // points to head
 	isDue   bool          // It must be sent again.
+	copies  int           // how often it was sent
 }
 
 // A window has the mutations of a session that have no final reply yet.
