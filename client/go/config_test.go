@@ -1,0 +1,97 @@
+package lockd
+
+import (
+	"crypto/tls"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestInvalidConfigs(t *testing.T) {
+	short := filepath.Join(t.TempDir(), "short")
+	expect(t, os.WriteFile(short, []byte("secret"), 0o600))
+	for text, config := range map[string]Config{
+		"not 10ns":           {TTL: 10},
+		"Config.Timeout":     {Timeout: -time.Second},
+		"not 257":            {Owner: strings.Repeat("o", 257)},
+		`endpoint ""`:        {Endpoints: []string{""}},
+		`"http://a"`:         {Endpoints: []string{"http://a"}},
+		`"a:70000"`:          {Endpoints: []string{"b", "a:70000"}},
+		`"::1"`:              {Endpoints: []string{"::1"}},
+		`"[a]"`:              {Endpoints: []string{"[a]"}},
+		"needs TLS":          {TokenFile: short},
+		"needs its cert":     {CAFile: short, KeyFile: short},
+		"cannot be combined": {TLS: &tls.Config{}, CAFile: short},
+		"no such file":       {CAFile: short + "er"},
+		"no PEM certificate": {CAFile: short},
+		"16 to 256 bytes":    {TLS: &tls.Config{}, TokenFile: short},
+	} {
+		expectText(t, errorOf(New(config)), ErrInvalid, text)
+	}
+}
+
+func TestEndpointsFromTheEnvironment(t *testing.T) {
+	t.Setenv("LOCKD_ENDPOINTS", "a, b:1,[::1],a:7420")
+	var config Config
+	expect(t, config.complete())
+	if list := fmt.Sprint(config.Endpoints); list != "[a:7420 b:1 [::1]:7420]" {
+		t.Error(list)
+	}
+}
+
+func TestCredentialFallsBack(t *testing.T) {
+	path, warnings := filepath.Join(t.TempDir(), "token"), make(chan string, 10)
+	write := func(text string) { expect(t, os.WriteFile(path, []byte(strings.Repeat(text, 16)+"\n"), 0o600)) }
+	write("1")
+	config := &Config{Logf: func(format string, args ...any) { warnings <- fmt.Sprintf(format, args...) }}
+	token, err := newCredential(config, "token file", parseToken, path)
+	expect(t, err)
+	choose := func(node string, wanted byte) *version {
+		t.Helper()
+		v := token.choose(node)
+		if got := v.value.([]byte); got[0] != wanted || len(got) != 16 {
+			t.Fatalf("got %q for node %s", got, node)
+		}
+		return v
+	}
+	expectWarning := func(text string) {
+		t.Helper()
+		if warning := receive(t, warnings); !strings.Contains(warning, text) {
+			t.Error(warning)
+		}
+	}
+
+	write("")
+	choose("a", '1')
+	expectWarning("cannot reload")
+	write("2")
+	choose("a", '2').refuse("a", os.ErrPermission)
+	expectWarning("falls back")
+	choose("b", '2')
+	choose("a", '1').refuse("a", os.ErrPermission)
+	choose("a", '2').accept()
+	choose("a", '2').refuse("a", os.ErrPermission)
+	choose("a", '2')
+}
+
+func TestSleepCounterCountsOnlyForwardJumps(t *testing.T) {
+	var counter sleepCounter
+	for _, step := range [][3]time.Duration{{1, 1, 1}, {2, 62, 62}, {3, 63, 63}, {4, -100, 64}, {5, -99, 65}, {6, -88, 76}} {
+		got := counter.read(func() (_, _ time.Duration) { return step[0] * time.Second, step[1] * time.Second })
+		if got != step[2]*time.Second {
+			t.Errorf("got %v for %d", got, step)
+		}
+	}
+}
+
+func TestLeaseClockKeepsPaceWithTheMonotonicClock(t *testing.T) {
+	outer := time.Now()
+	start := leaseClock()
+	time.Sleep(100 * time.Millisecond)
+	if passed := leaseClock() - start; passed < 85*time.Millisecond || passed > time.Since(outer)*115/100 {
+		t.Errorf("%v have passed, of %v", passed, time.Since(outer))
+	}
+}
