@@ -22,6 +22,10 @@ bool GroupCommit::Admits(Admission admission, size_t bytes, size_t uncommitted_b
 
 void GroupCommit::Add(const state::Command& command, size_t bytes, Waiter waiter,
                       size_t clean_up_bytes) {
+  const auto* const acquire = empty() ? std::get_if<state::Acquire>(&command) : nullptr;
+  has_lone_waiting_acquire_ =
+      acquire != nullptr && acquire->wait_ms != 0 && acquire->spec.mode == LockMode::kExclusive;
+  if (has_lone_waiting_acquire_) lone_name_ = acquire->name;
   const size_t before = envelopes_.size();
   state::AppendEnvelope(&envelopes_, command);
   pending_.push_back({bytes, clean_up_bytes, envelopes_.size() - before, std::move(waiter)});

@@ -47,6 +47,11 @@ class GroupCommit {
 
   [[nodiscard]] bool empty() const { return first_ == pending_.size(); }
   [[nodiscard]] size_t pending_bytes() const { return pending_bytes_; }
+  // If the only pending command is an exclusive acquire that may wait, returns the name of its
+  // lock. Otherwise returns null.
+  [[nodiscard]] const std::string* lone_waiting_acquire() const {
+    return has_lone_waiting_acquire_ && !empty() ? &lone_name_ : nullptr;
+  }
 
   struct Draft {
     std::string payload;
@@ -77,6 +82,8 @@ class GroupCommit {
   size_t first_byte_ = 0;
   size_t pending_bytes_ = 0;          // sum over those that are not taken
   bool is_owed_to_commands_ = false;  // the next entry
+  bool has_lone_waiting_acquire_ = false;
+  std::string lone_name_;
 };
 
 }  // namespace lockd::node

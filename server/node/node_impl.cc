@@ -300,6 +300,7 @@ void Node::Impl::Apply(const raft::Entry& entry) {
   raft().Applied(entry.index);
   snapshots_.OnApplied(entry.size_bytes());
   if (!superseded.empty()) answers_.FailAll(std::move(superseded));
+  if (!result.queue_waits_ms.empty()) proposer_.OnLockHandedOver();
   answers_.OnApplied(waiters, result);
   // This includes entries that the previous leader proposed and this one commits.
   if (context.leads() && entry.index > audited_through_) {

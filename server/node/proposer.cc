@@ -10,12 +10,15 @@
 #include "server/node/proposal_pace.h"
 #include "server/state/command.h"
 #include "server/state/refounding.h"
+#include "server/state/tables/lock_table.h"
 
 namespace lockd::node {
 namespace {
 
 // How often a leader checks whether the wall clock lets it start a restored cluster.
 constexpr int64_t kWallClockPollMs = 100;
+// For how long after a hand-over the leader expects the new holder's release.
+constexpr int64_t kExpectedReleaseMs = 2;
 
 }  // namespace
 
@@ -33,6 +36,10 @@ void Proposer::EndTurn() {
   if (context_.leads()) clock_.EndTurn(raft().last_index(), raft().commit_index());
 }
 
+void Proposer::OnLockHandedOver() {
+  expects_release_until_ = context_.now + kExpectedReleaseMs * kNanosPerMilli;
+}
+
 void Proposer::Propose(bool has_housekeeping) {
   if (!context_.leads() || context_.outbox.is_dying() || NextAllowedEntry() > context_.now) return;
   if (context_.database->cluster_id().is_zero()) {
@@ -43,7 +50,7 @@ void Proposer::Propose(bool has_housekeeping) {
   is_member_check_due_ = has_housekeeping;
   if (is_transferring()) return;  // ProposeMembers() may have started a transfer.
   if (ProposeSettings()) return;
-  const bool has_work = !sources_.commands.empty() ||
+  const bool has_work = CommandsDueAt() <= context_.now ||
                         sources_.keep_alives.due_at() <= context_.now || IsTimeEntryDue();
   if (!has_work) return;
   if (raft().uncommitted_bytes() > 2 * context_.options.uncommitted_bytes_max) return;
@@ -160,6 +167,23 @@ LocalTime Proposer::NextAllowedEntry() const {
   return pace.NextEntry(context_.now);
 }
 
+// When a lock passes quickly from one client to the next, the previous holder's new acquire arrives
+// at about the same time as the new holder's release. The acquire can only join the queue, and a
+// write of its own would delay that release or the next. So it waits for another command.
+//
+// Returns kNeverLocal if no command is pending, or if an entry has to be applied first.
+LocalTime Proposer::CommandsDueAt() const {
+  if (sources_.commands.empty()) return kNeverLocal;
+  const std::string* const name = sources_.commands.lone_waiting_acquire();
+  if (name == nullptr || proposed_at_ >= expects_release_until_) return context_.now;
+  const state::LockTable& locks = context_.database->tables().locks;
+  const state::LockSlot lock = locks.Find(*name);
+  if (lock == state::kNoRecord) return context_.now;
+  if (raft().applied_index() == raft().last_index()) return expects_release_until_;
+  // The entry in flight is probably a release. If the queue is empty, that frees the lock.
+  return locks[lock].waiter_count > 0 ? kNeverLocal : context_.now;
+}
+
 bool Proposer::IsTimeEntryDue() const {
   // Each entry works off a part of the cleanup backlog, so the next entry is due as soon as the
   // previous one is applied.
@@ -202,9 +226,10 @@ LocalTime Proposer::NextServingWakeup() const {
   const LocalTime allowed = NextAllowedEntry();
   if (allowed != kNeverLocal) {
     const LocalTime due = std::min(sources_.keep_alives.due_at(), NextTimeEntry());
-    const bool waits_for_pace = !sources_.commands.empty() || due <= allowed;
+    const LocalTime commands_due = CommandsDueAt();
+    const bool waits_for_pace = std::min(due, commands_due) <= allowed;
     if (allowed > context_.now && waits_for_pace) return std::min(next, allowed);
-    next = std::min(next, due);
+    next = std::min({next, due, commands_due > context_.now ? commands_due : kNeverLocal});
   }
   // If `next` has already passed, something kept this iteration from proposing the entry. Wait for
   // a millisecond, because an immediate retry would only spin.

@@ -64,6 +64,8 @@ class Proposer {
   // iteration that does housekeeping.
   void Propose(bool has_housekeeping);
   void EndTurn();
+  // Call when an applied entry has granted a lock to a waiter.
+  void OnLockHandedOver();
 
   // Call for each entry that is about to be applied. Returns the requests that wait for the results
   // of its commands, or an empty vector if this node did not propose the entry. Adds the waiters of
@@ -93,6 +95,7 @@ class Proposer {
   void ProposeEntry(GroupCommit::Draft draft);
 
   [[nodiscard]] LocalTime NextAllowedEntry() const;
+  [[nodiscard]] LocalTime CommandsDueAt() const;
   [[nodiscard]] bool IsTimeEntryDue() const;
   [[nodiscard]] LocalTime NextTimeEntry() const;
   [[nodiscard]] LocalTime NextServingWakeup() const;
@@ -104,6 +107,7 @@ class Proposer {
   PendingRequests pending_;
   WallTime wall_now_;
   LocalTime proposed_at_;  // of the last entry, or of the election
+  LocalTime expects_release_until_;
   bool is_member_check_due_ = true;
   std::string bootstrap_obstacle_;
 };

@@ -15,12 +15,19 @@
 #include "absl/container/flat_hash_map.h"
 #include "protocol/base/check.h"
 #include "protocol/base/crc32c.h"
+#include "protocol/base/time.h"
 #include "tools/lockbench/compare/ceiling/log.h"
 #include "tools/lockbench/compare/ceiling/messages.h"
 #include "tools/lockbench/compare/drivers/system.h"
 
 namespace lockd::compare::ceiling {
 namespace {
+
+constexpr int kExpectedReleaseMs = 2;  // after a hand-over
+
+absl::string_view KeyOf(const Request& request) {
+  return {request.key, strnlen(request.key, sizeof request.key)};
+}
 
 class Follower {
  public:
@@ -76,7 +83,7 @@ class Leader {
     if (!status.ok()) return status;
     std::array<epoll_event, 256> events;
     while (true) {
-      const int count = epoll_wait(epoll_.fd(), events.data(), events.size(), -1);
+      const int count = epoll_wait(epoll_.fd(), events.data(), events.size(), TimeoutMs());
       for (int i = 0; i < count; ++i) Read(static_cast<Stream*>(events.data()[i].data.ptr));
       const bool has_batch = SendBatch();
       Commit();  // before the write, which may block
@@ -95,6 +102,8 @@ class Leader {
     uint64_t owner;
     uint64_t token;
     std::unique_ptr<std::deque<Entry>> waiters{};
+
+    [[nodiscard]] bool has_waiters() const { return waiters != nullptr && !waiters->empty(); }
   };
 
   absl::Status Start(uint16_t port, const std::vector<uint16_t>& followers) {
@@ -159,17 +168,34 @@ class Leader {
     client->in.erase(0, at);
   }
 
-  // Returns false if no request has arrived since the last batch.
+  // As in lockd, a lone request that can only join a queue waits for the holder's release.
+  [[nodiscard]] bool AwaitsRelease() const {
+    if (batch_.size() != sizeof(BatchHeader) + sizeof(Request)) return false;
+    const Request& request = entries_.back().request;
+    if (request.verb != Verb::kWait) return false;
+    const auto found = locks_.find(KeyOf(request));
+    if (found == locks_.end()) return false;
+    if (entries_.size() == 1) return NowNs() < expects_release_until_ns_;
+    return found->second.has_waiters();
+  }
+
+  [[nodiscard]] int TimeoutMs() const {
+    if (batch_.size() == sizeof(BatchHeader)) return -1;
+    return AwaitsRelease() ? kExpectedReleaseMs : 0;
+  }
+
+  // Returns false if no batch is due.
   bool SendBatch() {
     const absl::string_view requests = absl::string_view(batch_).substr(sizeof(BatchHeader));
-    if (!requests.empty()) {
+    const bool is_due = !requests.empty() && !AwaitsRelease();
+    if (is_due) {
       const BatchHeader header{static_cast<uint32_t>(requests.size() / sizeof(Request)),
                                Crc32c(requests), applied_index_ + entries_.size()};
       std::memcpy(batch_.data(), &header, sizeof header);
       for (Stream* follower : followers_) follower->out += batch_;
     }
     for (Stream* follower : followers_) follower->Flush();
-    return !requests.empty();
+    return is_due;
   }
 
   // Applies and answers the entries that any two of the three nodes have synced.
@@ -186,7 +212,7 @@ class Leader {
 
   void Apply(const Entry& entry) {
     const Request& request = entry.request;
-    const absl::string_view key(request.key, strnlen(request.key, sizeof request.key));
+    const absl::string_view key = KeyOf(request);
     const auto found = locks_.find(key);
     if (request.verb == Verb::kRelease) {
       const bool is_owner = found != locks_.end() && found->second.owner == request.owner;
@@ -205,11 +231,12 @@ class Leader {
   }
 
   bool HandOver(Lock& lock) {
-    if (lock.waiters == nullptr || lock.waiters->empty()) return false;
+    if (!lock.has_waiters()) return false;
     lock.owner = lock.waiters->front().request.owner;
     lock.token = ++last_token_;
     Answer(lock.waiters->front(), true);
     lock.waiters->pop_front();
+    expects_release_until_ns_ = NowNs() + kExpectedReleaseMs * kNanosPerMilli;
     return true;
   }
 
@@ -234,6 +261,7 @@ class Leader {
 
   absl::flat_hash_map<std::string, Lock> locks_;
   uint64_t last_token_ = 0;
+  int64_t expects_release_until_ns_ = 0;
 };
 
 }  // namespace
