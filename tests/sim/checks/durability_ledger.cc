@@ -97,6 +97,9 @@ void DurabilityLedger::WriteCompleted(NodeId node) {
   LOCKD_CHECK(!disk.under_way.empty(), "node ", node, " completes a write that never began");
   const Write write = std::move(disk.under_way.front());
   disk.under_way.pop_front();
+  if (write.hard_state.has_value() && write.hard_state->term > disk.hard_state.term) {
+    disk.earlier_terms[disk.hard_state.term] = {disk.hard_state.voted_for, disk.image.terms.size()};
+  }
   if (write.hard_state.has_value()) disk.hard_state = *write.hard_state;
   disk.image.Apply(write);
 }
@@ -169,9 +172,11 @@ std::string DurabilityLedger::Recovered(NodeId node, const raft::RecoveredLog& l
   Disk& disk = disks_[node];
   std::string broken = CheckRecovered(node, disk, log);
   // From here on what was recovered is what there is. The tail says it itself. Below it stands what
-  // leads to the tail's first entry: the image as it was, or as the writes under way made it.
-  if (!log.tail.empty() && !disk.image.Holds(log.tail.front().index, log.tail.front().term)) {
-    disk.image = disk.planned;
+  // leads to the tail's first entry: the image as it was, or as a prefix of the writes under way
+  // made it.
+  for (const Write& write : disk.under_way) {
+    if (log.tail.empty() || disk.image.Holds(log.tail.front().index, log.tail.front().term)) break;
+    disk.image.Apply(write);
   }
   disk.image.BeginAfter(log.base_index, log.base_term);
   disk.image.terms.resize(log.last_index.value());
@@ -181,15 +186,27 @@ std::string DurabilityLedger::Recovered(NodeId node, const raft::RecoveredLog& l
   disk.planned = disk.image;
   disk.hard_state = log.hard_state;
   disk.under_way.clear();
+  disk.earlier_terms.clear();
   return broken;
 }
 
 // ---- Promises
 
+std::optional<DurabilityLedger::TermState> DurabilityLedger::StateIn(const Disk& disk,
+                                                                     raft::Term term) {
+  if (term == disk.hard_state.term) {
+    return TermState{disk.hard_state.voted_for, disk.image.terms.size()};
+  }
+  const auto found = disk.earlier_terms.find(term);
+  if (found == disk.earlier_terms.end()) return std::nullopt;
+  return found->second;
+}
+
 std::string DurabilityLedger::Sent(const raft::Message& message) const {
   const Disk& disk = Of(message.from);
   const auto has_vote = [&](raft::Term term, NodeId candidate) {
-    return disk.hard_state.term == term && disk.hard_state.voted_for == candidate;
+    const std::optional<TermState> state = StateIn(disk, term);
+    return state.has_value() && state->vote == candidate;
   };
   const auto on_disk = [&disk] {
     return absl::StrCat(", with term ", disk.hard_state.term, " and vote ",
@@ -206,8 +223,8 @@ std::string DurabilityLedger::Sent(const raft::Message& message) const {
                         request->campaign_term, on_disk());
   }
   if (const auto* ack = std::get_if<raft::AppendReply>(&message.body)) {
-    if (!ack->accepted || (ack->match_index.value() <= disk.image.terms.size() &&
-                           disk.hard_state.term >= message.term)) {
+    const std::optional<TermState> state = StateIn(disk, message.term);
+    if (!ack->accepted || (state.has_value() && ack->match_index.value() <= state->entries)) {
       return "";
     }
     return absl::StrCat("AppendAckAfterSync: node ", message.from, " acknowledges ",

@@ -16,6 +16,9 @@
 //   InstalledAfterSync     (I-13) the word that a snapshot is installed leaves once the log on disk
 //                          has got as far as it
 //
+// If several writes complete together, a message of one may leave when the next has already raised
+// the term. That equals a delayed message, so it is judged by what was durable in its own term.
+//
 // An image is a vector of terms by index: an entry is known by (index, term), which LogChain ties
 // to its content. What a log's base covers is held: BaseIsCovered sees to it.
 //
@@ -91,15 +94,22 @@ class DurabilityLedger {
     void BeginAfter(raft::Index index, raft::Term term);
     void Apply(const Write& write);
   };
+  // What was durable in a term.
+  struct TermState {
+    NodeId vote;
+    uint64_t entries = 0;
+  };
   struct Disk {
     raft::HardState hard_state;
     Log image;
     Log planned;  // once all that is under way is done
     std::deque<Write> under_way;
-    raft::Index covered;   // by two snapshots
-    raft::Index restored;  // by the leader's
+    std::map<raft::Term, TermState> earlier_terms;  // of this life, as each ended
+    raft::Index covered;                            // by two snapshots
+    raft::Index restored;                           // by the leader's
   };
 
+  [[nodiscard]] static std::optional<TermState> StateIn(const Disk& disk, raft::Term term);
   [[nodiscard]] static uint64_t SurelySurvives(const Disk& disk);
   [[nodiscard]] static bool IsReplaced(const Disk& disk, const raft::RecoveredLog& log);
   [[nodiscard]] static bool WasWritten(const Disk& disk, const raft::Entry& entry);

@@ -116,6 +116,17 @@ TEST_F(DurabilityLedgerTest, AVoteLeavesOnceItIsDurable) {
   EXPECT_THAT(ledger_.Sent(vote), Holds());
 }
 
+TEST_F(DurabilityLedgerTest, ALateMessageIsJudgedByItsOwnTerm) {
+  Write(kA, Hard(2, kB), Entries(1, {1, 2, 2}));
+  Write(kA, Hard(4, kC), Entries(2, {4}));
+  EXPECT_THAT(ledger_.Sent({kA, kB, Term(2), raft::VoteReply{false, Term(2), true}}), Holds());
+  EXPECT_THAT(ledger_.Sent({kA, kC, Term(2), raft::VoteReply{false, Term(2), true}}),
+              Trips("VoteReplyAfterSync"));
+  EXPECT_THAT(ledger_.Sent(Ack(kA, 2, 3)), Holds());
+  EXPECT_THAT(ledger_.Sent(Ack(kA, 2, 4)), Trips("AppendAckAfterSync"));
+  EXPECT_THAT(ledger_.Sent(Ack(kA, 3, 1)), Trips("AppendAckAfterSync"));
+}
+
 TEST_F(DurabilityLedgerTest, ACandidateAsksOnceItsOwnVoteIsDurable) {
   const raft::Message campaign{kA, kB, Term(2),
                                raft::VoteRequest{false, Term(2), Index(0), Term(0)}};
@@ -246,6 +257,15 @@ TEST_F(DurabilityLedgerTest, BelowAShortTailStandsWhatLedToIt) {
   Write(kA, Hard(1), Entries(1, {1, 1, 1}));
   Write(kB, Hard(2), Entries(1, {1, 2, 2}));
   EXPECT_THAT(ledger_.WriteBegins(kA, Hard(2), Entries(2, {2, 2})), Holds());
+  EXPECT_THAT(ledger_.Recovered(kA, Log(2, 3, {2})), Holds());
+  EXPECT_THAT(ledger_.Committed(Index(2), Term(2)), Holds());
+}
+
+TEST_F(DurabilityLedgerTest, AWriteBehindTheSurvivingPrefixLeavesNoTrace) {
+  Write(kA, Hard(1), Entries(1, {1}));
+  Write(kB, Hard(2), Entries(1, {1, 2, 2}));
+  EXPECT_THAT(ledger_.WriteBegins(kA, Hard(2), Entries(2, {2, 2})), Holds());
+  EXPECT_THAT(ledger_.WriteBegins(kA, Hard(3), Entries(2, {3, 3})), Holds());
   EXPECT_THAT(ledger_.Recovered(kA, Log(2, 3, {2})), Holds());
   EXPECT_THAT(ledger_.Committed(Index(2), Term(2)), Holds());
 }
