@@ -46,6 +46,10 @@ class DiskShadow {
   }
   // The oldest write in flight was acknowledged.
   void OnWriteDone(const storage::LogWrite& write) {
+    if (!write.hard_state && !write.base && !write.cluster_id && write.entries.empty()) {
+      if (!under_way_.empty()) under_way_.pop_front();  // It has no batch.
+      return;
+    }
     // Its batch proves that all writes were durable, except those in flight when it started.
     const size_t unproven = under_way_.empty() ? 0 : under_way_.front().earlier_in_flight;
     while (before_.size() > unproven) before_.pop_front();
@@ -109,12 +113,16 @@ class DiskShadow {
   }
 
   // Judges a start that refused the disk, after damage in so many places of log and snapshots that
-  // no start had met before. Returns "Name: details" of what is broken, or nothing.
+  // no start had met before. Damage that must be harmless does not count for `was_ever_damaged`.
+  // Returns "Name: details" of what is broken, or nothing.
   [[nodiscard]] std::string OnRefused(bool was_ever_damaged, int log_damages,
                                       int snapshot_damages) const {
-    if (!was_ever_damaged) return "SoundDiskAccepted: a disk is refused that nobody has damaged";
+    if (!was_ever_damaged && log_damages == 0) {
+      return "SoundDiskAccepted: a disk is refused that nobody has damaged";
+    }
     const int tolerated = tolerates_last_damage_ ? 1 : 0;
-    if (log_damages > tolerated || snapshot_damages > 1 || !CanSpareASnapshot()) return "";
+    const bool may_refuse = log_damages > tolerated || snapshot_damages > 1 || !CanSpareASnapshot();
+    if (was_ever_damaged && may_refuse) return "";
     if (log_damages > 0) return "OneBlockCostsNothing: a log is refused with one damaged block";
     return "OlderSnapshotUsed: a disk is refused with damage to one of two snapshots";
   }
@@ -142,6 +150,8 @@ class DiskShadow {
   }
   void Forget() { *this = DiskShadow(first_base_); }  // the disk was replaced
 
+  // Returns true if a write was acknowledged since the last start.
+  [[nodiscard]] bool knows_last_write() const { return !before_.empty(); }
   [[nodiscard]] const raft::HardState& hard_state() const { return image_.hard_state; }
   [[nodiscard]] raft::Index last_index() const { return image_.base.index + image_.entries.size(); }
   // In the log or in a snapshot.

@@ -194,6 +194,15 @@ TEST_F(DiskShadowTest, ARefusalIsAllowedOnlyWhenOneSnapshotIsNotEnough) {
   EXPECT_EQ(shadow_.OnRefused(true, 0, 1), "");
 }
 
+TEST_F(DiskShadowTest, HarmlessDamageNeverExplainsARefusal) {
+  EXPECT_TRUE(absl::StartsWith(shadow_.OnRefused(false, 1, 0), "OneBlockCostsNothing: "));
+}
+
+TEST_F(DiskShadowTest, AnEmptyWriteDoesNotProveThePreviousOne) {
+  shadow_.OnWriteDone({});
+  EXPECT_EQ(Judge(LogOf(1, {EntryAt(1, 1), EntryAt(2, 1)})), Verdict::kLostLastWrite);
+}
+
 TEST_F(DiskShadowTest, AnotherPayloadIsWrong) {
   EXPECT_EQ(Judge(LogOf(3, {EntryAt(1, 1), EntryAt(2, 3, "another")})), Verdict::kWrong);
 }

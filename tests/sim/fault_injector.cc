@@ -48,10 +48,11 @@ void FaultInjector::After(Time delay, std::function<void()> action) {
 void FaultInjector::Inject(Fault fault) {
   if (trace_) trace_(absl::StrCat("fault: ", FaultName(fault)));
   // Each of these knows some of the kinds.
-  for (const auto inject : {&FaultInjector::InjectNetwork, &FaultInjector::InjectPartition,
-                            &FaultInjector::InjectProcess, &FaultInjector::InjectMembers,
-                            &FaultInjector::InjectBackups, &FaultInjector::InjectDisk,
-                            &FaultInjector::InjectClient, &FaultInjector::InjectRevocation}) {
+  for (const auto inject :
+       {&FaultInjector::InjectNetwork, &FaultInjector::InjectPartition,
+        &FaultInjector::InjectProcess, &FaultInjector::InjectMembers, &FaultInjector::InjectBackups,
+        &FaultInjector::InjectDisk, &FaultInjector::InjectLog, &FaultInjector::InjectClient,
+        &FaultInjector::InjectRevocation}) {
     const Effect effect = (this->*inject)(fault);
     if (effect == Effect::kStruck) world_.faults->Happened(fault);
     if (effect != Effect::kOther) return;
@@ -260,7 +261,7 @@ FaultInjector::Effect FaultInjector::InjectProcess(Fault fault) {
       for (auto& each : nodes) {
         struck |= each->is_up();
         if (in_write) {
-          each->CrashInNextWrite();
+          each->InjectInLog(Fault::kCrashInWrite);
         } else {
           Crash(*each, Pick(20 * kMillis, 2 * kSeconds));
         }
@@ -271,7 +272,7 @@ FaultInjector::Effect FaultInjector::InjectProcess(Fault fault) {
       if (random_.Chance(1, 4)) {
         node.CrashInNextSnapshotJob();
       } else {
-        node.CrashInNextWrite();
+        node.InjectInLog(fault);
       }
       return Effect::kNone;  // counts when it happens
     case Fault::kMajorityCrash:
@@ -424,7 +425,8 @@ bool FaultInjector::ComesUpFirst(const SimNode& node) const {
 }
 
 bool FaultInjector::DamageDisk(SimNode& node, SimNode::Damage damage) {
-  if (node.is_lost() || node.is_spare() || node.is_removed() || !MayDamage(node)) return false;
+  if (node.is_lost() || node.is_spare() || node.is_removed()) return false;
+  if (!SimNode::IsHarmless(damage) && !MayDamage(node)) return false;
   node.Crash();
   const bool struck = node.DamageDisk(damage);
   After(Pick(20 * kMillis, 2 * kSeconds), [&node] {
@@ -451,11 +453,11 @@ FaultInjector::Effect FaultInjector::InjectDisk(Fault fault) {
       After(Pick(kSeconds, 10 * kSeconds), [&node] { node.set_disk_is_low(false); });
       return Effect::kStruck;
     case Fault::kDiskSlow:
-      node.set_disk_is_slow(true);
-      After(Pick(100 * kMillis, 4 * kSeconds), [&node] { node.set_disk_is_slow(false); });
+      node.disk_timing().is_slow = true;
+      After(Pick(100 * kMillis, 4 * kSeconds), [&node] { node.disk_timing().is_slow = false; });
       return Effect::kStruck;
     case Fault::kSyncStall:
-      node.StallDisk(Pick(200 * kMillis, 6 * kSeconds));
+      node.disk_timing().stall = Pick(200 * kMillis, 6 * kSeconds);
       return Effect::kStruck;
     case Fault::kBitRot:
       return StruckIf(DamageDisk(node, SimNode::Damage::kBitRot));

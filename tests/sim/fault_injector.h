@@ -3,7 +3,8 @@
 // Every kind that the swarm gave a rate happens again and again, at random times with that mean.
 // Within a budget: no more than a minority of the nodes ever has its disk damaged, so that a
 // majority of true logs remains and recovery is a fair demand. Where members change, one disk alone
-// may be damaged, and three voters stay. Everything else may hit everybody.
+// may be damaged, and three voters stay. Everything else may hit everybody, including damage to a
+// single block of a log in format 3, which must cost nothing.
 //
 // Threading: one thread.
 #ifndef LOCKD_TESTS_SIM_FAULT_INJECTOR_H_
@@ -71,6 +72,7 @@ class FaultInjector {
   Effect InjectMembers(Fault fault);
   Effect InjectBackups(Fault fault);
   Effect InjectDisk(Fault fault);
+  Effect InjectLog(Fault fault);
   Effect InjectClient(Fault fault);
   Effect InjectRevocation(Fault fault);
   // Asks each leader for a floor that a correct clock allows, or for one that is decades ahead.
@@ -89,6 +91,8 @@ class FaultInjector {
   bool ChangeVersion();
   // These say whether they found something to do.
   bool Crash(SimNode& node, Time down_for);
+  bool ChangeSyncLatency();
+  bool SlowDownLeaders(bool hangs);
   bool AddMember();
   bool RemoveMember(bool prefers_lost);
   // In the committed log; null: no member.

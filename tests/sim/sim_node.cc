@@ -130,7 +130,9 @@ void SimNode::Start() {
   network_->SetUp(options_.host, true);
   network_->SetPeerSilence(
       options_.host, node::LinkTimeoutsFor(options_.swarm.election_ms_max).silence_ms * kMillis);
-  StartFileJobs();
+  if (std::exchange(has_gap_, false) && faults_->Chooses(Fault::kCrashAfterGap)) {
+    log_.Arm(Fault::kCrashAfterGap);
+  }
   MeasureDisk();
 }
 
@@ -141,7 +143,7 @@ void SimNode::Join(std::string contact_address) {
 }
 
 void SimNode::MakeNode(storage::OpenedStorage opened) {
-  store_ = std::move(opened.log.store);
+  log_.Open(disk_.get(), std::move(opened.log.store));
   snapshots_ = std::move(opened.snapshots);
   node::NodeOptions node_options;
   node_options.node_id = options_.node_id;
@@ -206,22 +208,6 @@ void SimNode::Crash() {
   EndProcess(DrawUnsynced());
 }
 
-void SimNode::CrashInNextWrite() {
-  if (is_up()) crashes_in_write_ = true;
-}
-
-// The power goes before, between or after the steps of this write: it fails somewhere, or it is
-// whole and was never acknowledged.
-void SimNode::CrashIn(const storage::LogWrite& write) {
-  Trace("crashes in a write");
-  faults_->Happened(Fault::kCrashInWrite);
-  disk_->CutPowerAt(random_.Between(1, 3));
-  shadow_.OnWriteStarted(write);
-  (void)store_->Write(write);
-  EndProcess(DrawUnsynced());
-  options_.on_exit(*this);
-}
-
 void SimNode::TakeSnapshot() {
   InProcess([this] {
     node_->TakeSnapshot();
@@ -245,10 +231,9 @@ void SimNode::Leave() {
 
 void SimNode::EndProcess(storage::MemFileSystem::Unsynced unsynced) {
   node_.reset();
-  store_.reset();
+  log_.Close();
   snapshots_.reset();
   connections_.clear();
-  disk_jobs_.clear();
   snapshot_jobs_.clear();
   snapshot_job_has_begun_ = false;
   failed_drafts_.clear();
@@ -260,7 +245,6 @@ void SimNode::EndProcess(storage::MemFileSystem::Unsynced unsynced) {
   timer_at_ = SimClock::kNever;
   clock_.GoOn();
   due_.clear();
-  crashes_in_write_ = false;
   crashes_in_snapshot_job_ = false;
   is_stopping_ = false;
   ++life_;  // what is scheduled for the old life finds another one
@@ -302,14 +286,13 @@ void SimNode::Heal() {
   set_disk_is_low(false);
   disk_->ForgetFaults();
   due_.clear();
-  crashes_in_write_ = false;
   crashes_in_snapshot_job_ = false;
-  disk_is_slow_ = false;
   is_slow_ = false;
-  disk_stall_ = 0;
-  StartNextDiskJob();  // what is under way takes no longer than it would now
+  timing_ = {};
+  log_.Heal();
   Resume();
-  if (is_stopping_) EndProcess(storage::MemFileSystem::Unsynced::kKept);  // somebody is quick
+  // A process that is about to exit is restarted at once.
+  if (is_stopping_ || log_.has_error()) EndProcess(storage::MemFileSystem::Unsynced::kKept);
   if (!is_up()) Start();
 }
 
@@ -390,16 +373,14 @@ void SimNode::CarryOut(node::NodeActions actions) {
     snapshots_received_ = node_->snapshots_received();
     if (!is_wiped_) options_.on_restored(options_.node_id, node_->raft().log().base());
   }
-  const bool disk_was_idle = disk_jobs_.empty();
   for (node::DiskJob& job : actions.disk) {
     if (const auto* write = std::get_if<storage::LogWrite>(&job); write != nullptr) {
       // Wiped while it waited to join, it has forgotten nothing, and is a member like any other.
       if (!std::exchange(has_written_, true) && options_.is_spare) is_wiped_ = false;
       if (!is_wiped_) options_.on_write_begins(options_.node_id, *write);
     }
-    disk_jobs_.push_back(std::move(job));
+    log_.Submit(std::move(job));
   }
-  if (disk_was_idle) StartNextDiskJob();
   const bool file_thread_was_idle = snapshot_jobs_.empty();
   for (storage::SnapshotJob& job : actions.snapshot_jobs) snapshot_jobs_.push_back(std::move(job));
   if (file_thread_was_idle) StartSnapshotSlice();
@@ -421,82 +402,6 @@ void SimNode::ArmTimer(LocalTime wakeup) {
     timer_at_ = SimClock::kNever;
     InProcess([this] { ScheduleTurn(); });
   });
-}
-
-// ---- Disk
-
-Time SimNode::DiskLatency() {
-  Time latency = static_cast<Time>(random_.Between(80, 400)) * kMicros;
-  if (random_.Chance(1, 200)) latency += static_cast<Time>(random_.Between(1, 20)) * kMillis;
-  if (disk_is_slow_) latency += static_cast<Time>(random_.Between(50, 1'000)) * kMillis;
-  return latency;
-}
-
-void SimNode::StartNextDiskJob() {
-  if (disk_jobs_.empty()) return;
-  // The disk goes on while the process is paused; only the completion waits.
-  scheduler_->After(DiskLatency() + std::exchange(disk_stall_, 0),
-                    [this, life = life_, job = ++disk_jobs_begun_] {
-                      if (life == life_ && job == disk_jobs_begun_) FinishDiskJob();
-                    });
-}
-
-void SimNode::FinishDiskJob() {
-  node::DiskJob job = std::move(disk_jobs_.front());
-  disk_jobs_.pop_front();
-  if (auto* write = std::get_if<storage::LogWrite>(&job)) {
-    if (crashes_in_write_) {
-      CrashIn(*write);
-      return;
-    }
-    shadow_.OnWriteStarted(*write);
-    const absl::Status status = store_->Write(*write);
-    if (!status.ok()) {
-      const std::string why(status.message());
-      LOCKD_CHECK(IsExplained(why), "write failed: ", why);
-      Exit(why);
-      return;
-    }
-    shadow_.OnWriteDone(*write);
-    if (!is_wiped_) options_.on_durable(options_.node_id, *write);
-    InProcess([this, id = write->id] {
-      node_->OnWriteDone({id});
-      // As NodeRunner: a follower acknowledges without a turn.
-      const bool follows = node_->raft().role() == raft::Role::kFollower;
-      if (follows && !is_turn_scheduled_) {
-        TakeActions();
-      } else {
-        ScheduleTurn();
-      }
-    });
-  } else {
-    const auto& read = std::get<storage::LogRead>(job);
-    absl::StatusOr<std::vector<raft::Entry>> entries = store_->Read(read);
-    if (!entries.ok()) {
-      const std::string why(entries.status().message());
-      LOCKD_CHECK(IsExplained(why), "read failed: ", why);
-      Exit(why);
-      return;
-    }
-    InProcess([this, done = storage::LogReadDone{read.id, *std::move(entries)}]() mutable {
-      node_->OnReadDone(std::move(done));
-      ScheduleTurn();
-    });
-  }
-  StartFileJobs();
-  StartNextDiskJob();
-}
-
-void SimNode::StartFileJobs() {
-  while (std::optional<storage::FileJob> job = store_->TakeFileJob()) {
-    scheduler_->After(DiskLatency(), [this, life = life_, job = *std::move(job)]() mutable {
-      if (life != life_) return;
-      absl::StatusOr<bool> done = false;
-      while (done.ok() && !*done) done = storage::RunFileJobSlice(disk_.get(), &job);
-      store_->FileJobDone(job, done.status());
-      StartFileJobs();
-    });
-  }
 }
 
 }  // namespace lockd::sim

@@ -29,9 +29,11 @@
 #include "protocol/frame_decoder.h"
 #include "server/node/node.h"
 #include "tests/sim/disk_shadow.h"
+#include "tests/sim/disk_timing.h"
 #include "tests/sim/fault_book.h"
 #include "tests/sim/scheduler.h"
 #include "tests/sim/sim_clock.h"
+#include "tests/sim/sim_log.h"
 #include "tests/sim/sim_network.h"
 #include "tests/support/mem_file_system.h"
 
@@ -88,9 +90,7 @@ class SimNode : public Host {
   void Join(std::string contact_address);
   // Power off, or only the process; what the disk keeps is drawn from the swarm.
   void Crash();
-  // The same within the disk write that it begins next; then it should be started again.
-  void CrashInNextWrite();
-  // The same within the next piece of work on a snapshot file.
+  // The same within the next piece of work on a snapshot file; then it should be started again.
   void CrashInNextSnapshotJob();
   // An orderly stop: a leader hands over, what the node says last is sent, then it is gone, to be
   // started again.
@@ -105,9 +105,9 @@ class SimNode : public Host {
   void TakeSnapshot();
 
   // -- disk and clocks --
-  void set_disk_is_slow(bool slow) { disk_is_slow_ = slow; }
-  // The job that is begun next takes so much longer.
-  void StallDisk(Time stall) { disk_stall_ = stall; }
+  [[nodiscard]] DiskTiming& disk_timing() { return timing_; }
+  // See SimLog::Arm. The process ends by the fault, and should be started again.
+  void InjectInLog(Fault fault);
   // The next call of that kind fails; the fault counts when the process ends by it.
   void FailNext(Fault fault);  // kWriteError, kSyncError, kReadError
   // Files still grow, but the reserve of free space is gone.
@@ -118,8 +118,21 @@ class SimNode : public Host {
   // Everything that is wrong with process and machine is over, but for what is lost; it runs.
   void Heal();
   // Damage at rest; only while the node is down. True if there was something to damage.
-  enum class Damage : uint8_t { kBitRot, kUnreadable, kMisdirected, kStaleFile, kWiped };
+  enum class Damage : uint8_t {
+    kBitRot,
+    kUnreadable,
+    kMisdirected,
+    kStaleFile,
+    kWiped,
+    // These affect recently written blocks of a log in format 3 that has no other damage.
+    kBothCopies,
+    kHeadBlock,
+    kBatchBlock,
+    kSealBlock,
+  };
   bool DamageDisk(Damage damage);
+  // Returns true if the node must recover from this damage without any loss.
+  [[nodiscard]] static bool IsHarmless(Damage damage) { return damage >= Damage::kHeadBlock; }
   // Remembers one file as it is now, for kStaleFile.
   void CopyAFile();
   void StepWallClock(int64_t by_ms) { wall_offset_ms_ += by_ms; }
@@ -189,7 +202,7 @@ class SimNode : public Host {
   // The end of an orderly stop.
   void Leave();
   void EndProcess(storage::MemFileSystem::Unsynced unsynced);
-  void CrashIn(const storage::LogWrite& write);
+  void CrashInLog(Fault fault);
   void CrashInSnapshotJob();
   // The process ends by itself.
   void Exit(const std::string& why);
@@ -215,16 +228,15 @@ class SimNode : public Host {
   // It is gone, or was never made: the node hears of it.
   void LoseRelay(LinkId link);
   void Drop(LinkId link);
-  void StartNextDiskJob();
-  void FinishDiskJob();
-  void StartFileJobs();
-  // The file thread's other work: a slice of the first job, then of the next.
+  SimLog::Listeners LogListeners();
+  void OnWriteAcknowledged(const storage::LogWrite& write, storage::LogWriteDone done);
+  // The file thread's work on snapshots: a slice of the first job, then of the next.
   void StartSnapshotSlice();
   void RunSnapshotSlice();
   void OnSnapshotJobDone(const storage::SnapshotJob& job, storage::SnapshotJobDone done);
   // As server/net does it now and then.
   void MeasureDisk();
-  Time DiskLatency();
+  bool DamageLogBlocks(Damage damage);
   // Files in this directory whose names begin so, with their paths.
   [[nodiscard]] std::vector<std::string> Files(const char* directory, const char* prefix);
   void Trace(const std::string& text) const;
@@ -240,11 +252,11 @@ class SimNode : public Host {
   int64_t wall_offset_ms_ = options_.wall_start_ms;
   std::unique_ptr<storage::MemFileSystem> disk_ = std::make_unique<storage::MemFileSystem>();
   DiskShadow shadow_{options_.log_base};
-  bool disk_is_slow_ = false;
+  DiskTiming timing_;
   bool disk_is_full_ = false;
   bool disk_is_low_ = false;
-  Time disk_stall_ = 0;
-  std::set<Fault> due_;  // errors of the disk that no call has met yet
+  bool has_gap_ = false;  // in its log, from the last crash
+  std::set<Fault> due_;   // errors of the disk that no call has met yet
   bool was_damaged_ = false;
   int damages_ = 0;           // places in the log that no start has met
   int snapshot_damages_ = 0;  // the same, in snapshots
@@ -265,16 +277,13 @@ class SimNode : public Host {
   // The process: gone at a crash.
   uint64_t life_ = 0;
   bool is_paused_ = false;
-  bool crashes_in_write_ = false;
   bool crashes_in_snapshot_job_ = false;
   bool is_stopping_ = false;
   bool is_slow_ = false;
   std::unique_ptr<node::Node> node_;
-  std::unique_ptr<storage::LogStore> store_;
+  SimLog log_{scheduler_, faults_, &random_, &timing_, LogListeners()};
   std::unique_ptr<storage::SnapshotStore> snapshots_;
   std::map<LinkId, Connection> connections_;
-  std::deque<node::DiskJob> disk_jobs_;  // the front one is under way
-  uint64_t disk_jobs_begun_ = 0;
   std::deque<storage::SnapshotJob> snapshot_jobs_;  // the front one is under way
   bool snapshot_job_has_begun_ = false;
   std::set<uint64_t> failed_drafts_;

@@ -1,32 +1,79 @@
-// What happens to a SimNode's disk: snapshots, errors, lack of space, damage at rest.
+// What happens to a SimNode's disk: its log, snapshots, errors, lack of space, damage at rest.
+#include <algorithm>
 #include <utility>
 #include <variant>
+#include <vector>
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "consensus/storage/wal_format.h"
-#include "protocol/base/bytes.h"
+#include "consensus/storage/file_system.h"
 #include "protocol/base/check.h"
 #include "server/recovery/restored_log.h"
 #include "server/recovery/snapshot_file.h"
+#include "tests/sim/log_blocks.h"
 #include "tests/sim/sim_node.h"
 
 namespace lockd::sim {
-namespace {
 
-bool IsInFormat3(absl::string_view file) {
-  return file.size() >= storage::kHeadBytes && absl::StartsWith(file, storage::kWalMagic) &&
-         LoadLittle<uint32_t>(file.data() + storage::head_at::kVersion) ==
-             static_cast<uint32_t>(storage::WalFormat::k3);
+// ---- The log
+
+SimLog::Listeners SimNode::LogListeners() {
+  return {
+      .on_planned = [this](const storage::LogWrite& write) { shadow_.OnWriteStarted(write); },
+      .on_acknowledged = [this](const storage::LogWrite& write,
+                                storage::LogWriteDone done) { OnWriteAcknowledged(write, done); },
+      .on_read =
+          [this](storage::LogReadDone read) {
+            InProcess([this, done = std::move(read)]() mutable {
+              node_->OnReadDone(std::move(done));
+              ScheduleTurn();
+            });
+          },
+      .on_error =
+          [this](const std::string& why) {
+            LOCKD_CHECK(IsExplained(why), "the log failed: ", why);
+          },
+      .on_failed = [this](const std::string& why) { Exit(why); },
+      .on_crash = [this](Fault fault) { CrashInLog(fault); }};
 }
 
-}  // namespace
+void SimNode::OnWriteAcknowledged(const storage::LogWrite& write, storage::LogWriteDone done) {
+  shadow_.OnWriteDone(write);
+  if (!is_wiped_) options_.on_durable(options_.node_id, write);
+  InProcess([this, done] {
+    node_->OnWriteDone(done);
+    // As NodeRunner: a follower acknowledges without a turn.
+    const bool follows = node_->raft().role() == raft::Role::kFollower;
+    if (follows && !is_turn_scheduled_) {
+      TakeActions();
+    } else {
+      ScheduleTurn();
+    }
+  });
+}
+
+void SimNode::InjectInLog(Fault fault) {
+  if (is_up()) log_.Arm(fault);
+}
+
+void SimNode::CrashInLog(Fault fault) {
+  using Unsynced = storage::MemFileSystem::Unsynced;
+  Trace(absl::StrCat("crashes: ", FaultName(fault)));
+  faults_->Happened(fault);
+  has_gap_ = fault == Fault::kGapInWindow;
+  if (fault == Fault::kCrashInWrite) {
+    EndProcess(DrawUnsynced());
+  } else {
+    EndProcess(random_.Chance(1, 2) ? Unsynced::kRandom : Unsynced::kRandomGarbled);
+  }
+  options_.on_exit(*this);
+}
 
 // ---- Snapshots
 
 void SimNode::StartSnapshotSlice() {
   if (snapshot_jobs_.empty()) return;
-  scheduler_->After(DiskLatency(), [this, life = life_] {
+  scheduler_->After(timing_.Draw(&random_), [this, life = life_] {
     if (life == life_) RunSnapshotSlice();
   });
 }
@@ -159,8 +206,38 @@ void SimNode::CopyAFile() {
   copied_contents_ = disk_->Contents(copied_path_);
 }
 
+bool SimNode::DamageLogBlocks(Damage damage) {
+  // The loss of the last batch can only be judged if the shadow knows what it contained.
+  if (damages_ > 0 || is_wiped_ || (!IsHarmless(damage) && !shadow_.knows_last_write())) {
+    return false;
+  }
+  LogPart part = LogPart::kBatch;
+  if (damage == Damage::kHeadBlock) part = LogPart::kHead;
+  if (damage == Damage::kSealBlock) part = LogPart::kSeal;
+  const std::vector<LogBlocks> all = FindLogBlocks(*disk_, Files(kWalDirectory, "wal-"), part);
+  if (all.empty()) return false;
+  const LogBlocks& target = all[all.size() - 1 - random_.Below(std::min<size_t>(all.size(), 4))];
+  const auto hit = [&](uint64_t block) {
+    const auto kind = static_cast<storage::MemFileSystem::BlockDamage>(random_.Below(4));
+    Trace(absl::StrCat("has damage of kind ", static_cast<int>(kind), " in block ", block, " of ",
+                       target.path));
+    disk_->DamageBlock(target.path, block, kind);
+    ++damages_;
+  };
+  if (IsHarmless(damage)) {
+    hit(target.first + random_.Below(target.count));
+  } else {
+    hit(target.first);
+    hit(target.first + target.count / 2);
+    was_damaged_ = true;
+  }
+  shadow_.OnLogDamaged(/*is_in_format_3=*/true);
+  return true;
+}
+
 bool SimNode::DamageDisk(Damage damage) {
   LOCKD_CHECK(!is_up(), "damage at rest only");
+  if (damage >= Damage::kBothCopies) return DamageLogBlocks(damage);
   std::vector<std::string> files = Files(kWalDirectory, "wal-");
   const std::vector<std::string> snapshots = Files(kSnapshotDirectory, "snap-");
   if (files.empty()) return false;
@@ -216,6 +293,8 @@ bool SimNode::DamageDisk(Damage damage) {
       is_restored_ = false;
       shadow_.Forget();
       break;
+    default:
+      LOCKD_UNREACHABLE("damage ", static_cast<int>(damage));
   }
   was_damaged_ = true;
   if (!is_of_snapshot) shadow_.OnLogDamaged(hits_format_3);
@@ -233,8 +312,8 @@ void SimNode::Retire() {
 SimNode::Restored SimNode::Restore(const std::string& backup, int64_t wall_error_ms) {
   LOCKD_CHECK(is_retired_, "a machine is replaced that is in use");
   disk_ = std::make_unique<storage::MemFileSystem>();
-  disk_is_slow_ = disk_is_full_ = disk_is_low_ = false;
-  disk_stall_ = 0;
+  disk_is_full_ = disk_is_low_ = has_gap_ = false;
+  timing_ = {};
   damages_ = snapshot_damages_ = 0;
   was_damaged_ = is_wiped_ = is_lost_ = is_retired_ = is_slow_ = false;
   copied_path_.clear();

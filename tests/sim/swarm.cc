@@ -79,6 +79,18 @@ constexpr std::array<FaultSpec, kFaultCount> kSpecs = {{
     {"misdirected-write", kTimed, 30_s, 120_s},
     {"stale-file", kTimed, 30_s, 120_s},
     {"disk-wiped", kTimed, 60_s, 200_s},
+    {"sync-latency", kTimed, 5_s, 20_s},
+    {"write-overtaken", kOccasion, 2, 30},
+    {"crash-in-window", kTimed, 2_s, 10_s},
+    {"gap-in-window", kOccasion, 40, 80},
+    {"crash-after-gap", kOccasion, 30, 70},
+    {"error-in-window", kTimed, 2_s, 10_s},
+    {"leader-disk-slow", kTimed, 10_s, 40_s},
+    {"leader-disk-hangs", kTimed, 10_s, 40_s},
+    {"head-block-damaged", kTimed, 8_s, 30_s},
+    {"batch-block-damaged", kTimed, 4_s, 20_s},
+    {"seal-block-damaged", kTimed, 8_s, 30_s},
+    {"batch-destroyed", kTimed, 30_s, 120_s},
     {"clock-offset", kOccasion, 100, 100},
     {"clock-drift", kOccasion, 100, 100},
     {"wall-step-forward", kTimed, 10_s, 60_s},
@@ -114,6 +126,7 @@ constexpr uint64_t kApartForNests = 0x6e657374656421ULL;
 constexpr uint64_t kApartForTickets = 0x7469636b65747321ULL;
 constexpr uint64_t kApartForElections = 0x656c656374656421ULL;
 constexpr uint64_t kApartForTokenFloors = 0x666c6f6f72732121ULL;
+constexpr uint64_t kApartForLogFaults = 0x666f726d61742033ULL;
 constexpr Fault kDrawnApart[] = {
     Fault::kNodeUpgraded,     Fault::kBackupSaved,       Fault::kClusterRestored,
     Fault::kLongCut,          Fault::kConnectionStalled, Fault::kDeathUntold,
@@ -123,6 +136,7 @@ constexpr Fault kDrawnApart[] = {
 };
 
 bool IsDrawnApart(Fault fault) {
+  if (Fault::kSyncLatency <= fault && fault <= Fault::kBatchDestroyed) return true;
   return std::find(std::begin(kDrawnApart), std::end(kDrawnApart), fault) != std::end(kDrawnApart);
 }
 
@@ -222,6 +236,27 @@ void Swarm::DrawTokenFloors(uint64_t seed) {
   DrawRate(&random, Fault::kTokenFloorRaised, is_on);
 }
 
+// Nodes keep several writes in flight only on disks that are not fast.
+void Swarm::DrawLogFaults(uint64_t seed) {
+  Random random(seed ^ kApartForLogFaults);
+  const bool has_windows = random.Chance(1, 3);
+  DrawRate(&random, Fault::kSyncLatency, has_windows);
+  DrawRate(&random, Fault::kWriteOvertaken, has_windows);
+  const bool crashes = random.Chance(3, 4) && has_windows;
+  for (const Fault fault : {Fault::kCrashInWindow, Fault::kGapInWindow, Fault::kCrashAfterGap}) {
+    DrawRate(&random, fault, crashes);
+  }
+  DrawRate(&random, Fault::kErrorInWindow, random.Chance(2, 3) && has_windows);
+  DrawRate(&random, Fault::kLeaderDiskSlow, random.Chance(1, 5));
+  DrawRate(&random, Fault::kLeaderDiskHangs, random.Chance(1, 5));
+  const bool damages_blocks = random.Chance(1, 4);
+  for (const Fault fault :
+       {Fault::kHeadBlockDamaged, Fault::kBatchBlockDamaged, Fault::kSealBlockDamaged}) {
+    DrawRate(&random, fault, damages_blocks);
+  }
+  DrawRate(&random, Fault::kBatchDestroyed, random.Chance(1, 5));
+}
+
 Time Swarm::LongestSession() const {
   return std::max(ttl_ms * 101 / 100 + grace_ms, simple_ttl_ms * 101 / 100) * kMillis;
 }
@@ -278,6 +313,7 @@ Swarm Swarm::Draw(Random* random, uint64_t seed) {
   swarm.DrawTickets(seed);
   swarm.DrawElections(seed);
   swarm.DrawTokenFloors(seed);
+  swarm.DrawLogFaults(seed);
   return swarm;
 }
 

@@ -81,6 +81,20 @@ enum class Fault : uint8_t {
   kMisdirectedWrite,  // a sector is where another one should be
   kStaleFile,         // an older copy of a file is back
   kDiskWiped,         // an empty disk under an old name
+  // The log: writes in flight.
+  kSyncLatency,      // the syncs of most disks take milliseconds
+  kWriteOvertaken,   // a write is held back, and a later one completes first
+  kCrashInWindow,    // the power goes with several writes in flight, and tears their blocks
+  kGapInWindow,      // the same, and a write is missing while a later one is durable
+  kCrashAfterGap,    // the power goes again in the first write after that
+  kErrorInWindow,    // one of several writes in flight fails
+  kLeaderDiskSlow,   // for seconds
+  kLeaderDiskHangs,  // no write completes for seconds
+  // The log: 4 KiB blocks in format 3 are zeroed, torn, garbled or unreadable.
+  kHeadBlockDamaged,
+  kBatchBlockDamaged,
+  kSealBlockDamaged,
+  kBatchDestroyed,  // both copies of a recent batch
   // Clocks.
   kClockOffset,  // of every machine
   kClockDrift,   // rates differ, within the bound that lockd is built on
@@ -186,6 +200,7 @@ struct Swarm {
   void DrawTickets(uint64_t seed);
   void DrawElections(uint64_t seed);
   void DrawTokenFloors(uint64_t seed);
+  void DrawLogFaults(uint64_t seed);
 };
 
 }  // namespace lockd::sim
