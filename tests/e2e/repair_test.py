@@ -18,14 +18,8 @@ BLOCK = 4096
 SMALL = "--segment-bytes=1MiB"
 
 
-def newest_segment(cluster):
-    """Returns the last file whose head has the number in its name."""
-    return max(path for path in (cluster.folder / "0/wal").glob("wal-*")
-               if int.from_bytes(path.read_bytes()[16:24], "little") == int(path.name[4:]))
-
-
 def log_format(cluster):
-    return newest_segment(cluster).read_bytes()[12]
+    return cluster.newest_segment(0).read_bytes()[12]
 
 
 def zero(segment, block):
@@ -43,7 +37,7 @@ class RepairTest(unittest.TestCase):
                 tokens = {name: [stack.enter_context(client.lock(name)).token] for name in names}
                 cluster.nodes[0].kill()
                 cluster.nodes[0].wait()
-                segment = newest_segment(cluster)
+                segment = cluster.newest_segment(0)
                 zero(segment, (len(segment.read_bytes().rstrip(b"\0")) - 1) // BLOCK)
                 cluster.start(0)
                 found = {name: json.loads(cluster.lockctl("get", name, "--json").stdout)["holders"] for name in names}
@@ -53,7 +47,7 @@ class RepairTest(unittest.TestCase):
         cluster = Cluster(self, 1, SMALL, "--log-format=json")
         cluster.ask("settings", "set", "locks_max=4711")
         cluster.stop(0)
-        segment = newest_segment(cluster)
+        segment = cluster.newest_segment(0)
         for block in range(4):  # both copies of the head and of the first batch
             zero(segment, block)
             cluster.start(0)

@@ -69,6 +69,8 @@ class Cluster:
                  f"--peer-listen={self.peers[node]}", f"--http-listen={self.sites[node]}", f"--audit=audit{node}",
                  "--peers=" + ",".join(f"{k + 1}={peer}" for k, peer in enumerate(self.peers)), *self._flags, *flags]
         by_name = {word.split("=")[0]: word for word in words}
+        if "--join" in by_name:
+            del by_name["--peers"]
         with open(self.folder / f"log{node}", "ab") as log, open(self.folder / f"output{node}", "ab") as output:
             self.nodes[node] = subprocess.Popen([(programs or BIN) / "lockd", *by_name.values()], stdout=output, stderr=log,
                                                 cwd=self.folder)
@@ -81,6 +83,11 @@ class Cluster:
 
     def log(self, node: int) -> str:
         return (self.folder / f"log{node}").read_text()
+
+    def newest_segment(self, node: int) -> Path:
+        """Returns the last file of the node's write-ahead log whose head has the number in its name."""
+        return max(path for path in (self.folder / f"{node}/wal").glob("wal-*")
+                   if int.from_bytes(path.read_bytes()[16:24], "little") == int(path.name[4:]))
 
     def audit(self, event: str) -> list[dict[str, str]]:
         """Returns the complete audit lines of all nodes for this event."""
