@@ -247,7 +247,7 @@ void SimLog::InjectInWindow() {
   }
 }
 
-// Each write gets as far as it likes. With a gap, one is not started and the newest is durable.
+// Each write stops at a random stage. With a gap, one is not started and the newest is durable.
 void SimLog::CrashInWindow() {
   const auto missing = std::find_if(window_.begin(), window_.end() - 1, [](const Write& write) {
     return write.stage == Stage::kPlanned;

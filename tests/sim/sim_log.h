@@ -14,6 +14,7 @@
 #ifndef LOCKD_TESTS_SIM_SIM_LOG_H_
 #define LOCKD_TESTS_SIM_SIM_LOG_H_
 
+#include <cstddef>
 #include <cstdint>
 #include <deque>
 #include <functional>
@@ -61,6 +62,7 @@ class SimLog {
   void Heal();
   // Returns true if a write has failed, and the process has not noticed it yet.
   [[nodiscard]] bool has_error() const { return has_error_; }
+  [[nodiscard]] size_t writes_in_flight() const { return window_.size(); }
 
  private:
   enum class Stage : uint8_t { kPlanned, kStarted, kRun, kComplete };

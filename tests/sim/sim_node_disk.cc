@@ -58,13 +58,15 @@ void SimNode::InjectInLog(Fault fault) {
 
 void SimNode::CrashInLog(Fault fault) {
   using Unsynced = storage::MemFileSystem::Unsynced;
-  Trace(absl::StrCat("crashes: ", FaultName(fault)));
+  Trace(
+      absl::StrCat("crashes: ", FaultName(fault), ", writes in flight: ", log_.writes_in_flight()));
   faults_->Happened(fault);
   has_gap_ = fault == Fault::kGapInWindow;
   if (fault == Fault::kCrashInWrite) {
     EndProcess(DrawUnsynced());
   } else {
-    EndProcess(random_.Chance(1, 2) ? Unsynced::kRandom : Unsynced::kRandomGarbled);
+    const bool garbles = fault != Fault::kCrashAfterGap && random_.Chance(1, 2);
+    EndProcess(garbles ? Unsynced::kRandomGarbled : Unsynced::kRandom);
   }
   options_.on_exit(*this);
 }
