@@ -11,7 +11,7 @@ set(embedded_page ${CMAKE_CURRENT_BINARY_DIR}/embedded_page.cc)
 file(CONFIGURE OUTPUT ${embedded_page} @ONLY CONTENT "@embedded@  return nullptr;\n}\n")
 
 lockd_library(lockd_http
-  SOURCES allowed_hosts.cc channel.cc connection.cc folder_merge.cc http_port.cc metrics_text.cc page_files.cc
-    node_querier.cc router.cc samples.cc site.cc ui_data.cc url.cc
+  SOURCES allowed_hosts.cc channel.cc connection.cc folder_merge.cc http_port.cc lock_reads.cc message.cc
+    metrics_text.cc page_files.cc node_querier.cc router.cc samples.cc site.cc ui_data.cc url.cc
   DEPS lockd_net lockd_view absl::str_format absl::time)
 target_sources(lockd_http PRIVATE ${embedded_page})

@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
 #include "protocol/base/text.h"
+#include "server/http/url.h"
 
 namespace lockd::http {
 namespace {
@@ -53,6 +54,16 @@ std::optional<Response> AllowedHosts::Check(absl::string_view authority) const {
   return Refusal(421, absl::StrCat("this node does not serve the host name \"", EscapeName(host),
                                    "\". If the name is yours, add it to lockd's --http-hosts. "
                                    "Otherwise, use the node's IP address."));
+}
+
+std::optional<Response> AllowedHosts::CheckRequest(absl::string_view target,
+                                                   const std::vector<std::string>& hosts,
+                                                   bool requires_host) const {
+  if (hosts.size() > 1 || (hosts.empty() && requires_host)) {
+    return Refusal(400, "the request must have exactly one Host header");
+  }
+  const absl::string_view header = hosts.empty() ? absl::string_view() : hosts.front();
+  return Check(SplitTarget(target).authority.value_or(header));
 }
 
 }  // namespace lockd::http

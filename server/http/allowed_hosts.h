@@ -26,6 +26,10 @@ struct AllowedHosts {
   // Returns an error response if `authority`, which is HOST or HOST:PORT, is malformed or unknown.
   // The port is ignored, because tunnels and proxies change it.
   [[nodiscard]] std::optional<Response> Check(absl::string_view authority) const;
+  // The same for a request with this target and these Host headers (RFC 9112, section 3.2).
+  [[nodiscard]] std::optional<Response> CheckRequest(absl::string_view target,
+                                                     const std::vector<std::string>& hosts,
+                                                     bool requires_host) const;
 };
 
 }  // namespace lockd::http

@@ -3,9 +3,10 @@
 #include <array>
 #include <boost/asio/as_tuple.hpp>
 #include <boost/asio/buffer.hpp>
+#include <boost/asio/steady_timer.hpp>
 #include <boost/asio/use_awaitable.hpp>
-#include <boost/asio/write.hpp>
 #include <tuple>
+#include <utility>
 
 #include "server/net/listener.h"
 
@@ -14,29 +15,92 @@ namespace {
 
 namespace asio = boost::asio;
 using Transferred = std::tuple<boost::system::error_code, size_t>;
+using ReadBuffer = std::array<char, 4096>;
+using SteadyClock = std::chrono::steady_clock;
 
 constexpr std::chrono::seconds kLingerTimeout{1};
 constexpr auto kNoThrow = asio::as_tuple(asio::use_awaitable);
 
 }  // namespace
 
+// Cancels the socket's operations at the deadline. Moving the deadline to a later time leaves the
+// timer alone, so a busy connection rarely touches it.
+struct Channel::TimedSocket : std::enable_shared_from_this<TimedSocket> {
+  explicit TimedSocket(asio::ip::tcp::socket connected)
+      : socket(std::move(connected)), timer(socket.get_executor()) {}
+
+  void Arm() {
+    armed_for = deadline;
+    timer.expires_at(deadline);
+    timer.async_wait([weak = weak_from_this()](boost::system::error_code error) {
+      const std::shared_ptr<TimedSocket> self = weak.lock();
+      if (error || self == nullptr) return;
+      self->armed_for = SteadyClock::time_point::max();
+      if (SteadyClock::now() < self->deadline) {
+        self->Arm();
+      } else {
+        self->socket.cancel(error);
+      }
+    });
+  }
+
+  asio::ip::tcp::socket socket;
+  asio::steady_timer timer;
+  SteadyClock::time_point deadline = SteadyClock::time_point::max();
+  SteadyClock::time_point armed_for = SteadyClock::time_point::max();
+};
+
+Channel::Channel(asio::ip::tcp::socket socket, CurrentTls current_tls)
+    : timed_(std::make_shared<TimedSocket>(std::move(socket))),
+      current_tls_(std::move(current_tls)),
+      context_(current_tls_ ? current_tls_() : nullptr) {
+  boost::system::error_code ignored;
+  timed_->socket.non_blocking(true, ignored);
+  timed_->socket.set_option(asio::ip::tcp::no_delay(true), ignored);
+}
+
+void Channel::SetTimeout(std::chrono::milliseconds timeout) {
+  timed_->deadline = SteadyClock::now() + timeout;
+  if (timed_->deadline < timed_->armed_for) timed_->Arm();
+}
+
+bool Channel::has_timed_out() const {
+  return SteadyClock::now() >= timed_->deadline;
+}
+
 asio::awaitable<bool> Channel::Read(std::string* plaintext) {
   const bool is_open = co_await Receive(&received_);
   if (!is_open) co_return false;
+  const bool is_understood = Decode(plaintext);
+  if (codec_ == nullptr) co_return true;
+  const bool is_sent = co_await Send(codec_->TakeOutput());
+  co_return is_understood ? is_sent : false;
+}
+
+bool Channel::Decode(std::string* plaintext) {
   if (context_ != nullptr) {
     const tls::FirstBytes first = tls::Recognize(received_);
-    if (first == tls::FirstBytes::kTooFew) co_return true;
+    if (first == tls::FirstBytes::kTooFew) return true;
     if (first == tls::FirstBytes::kTls) codec_ = tls::TlsCodec::Accept(context_, {});
     context_ = nullptr;
   }
   const std::string bytes = std::exchange(received_, {});
-  if (codec_ == nullptr) {
-    *plaintext += bytes;
-    co_return true;
-  }
-  const bool is_understood = codec_->Feed(bytes, plaintext).ok();
-  const bool is_sent = co_await Send(codec_->TakeOutput());
-  co_return is_understood ? is_sent : false;
+  if (codec_ != nullptr) return codec_->Feed(bytes, plaintext).ok();
+  *plaintext += bytes;
+  return true;
+}
+
+void Channel::WhenReadable(std::function<void()> done) {
+  timed_->socket.async_wait(asio::socket_base::wait_read,
+                            [call = std::move(done)](boost::system::error_code) { call(); });
+}
+
+// Any output of the codec leaves with the next write.
+bool Channel::ReadAvailable(std::string* plaintext) {
+  ReadBuffer buffer{};
+  boost::system::error_code error;
+  received_.append(buffer.data(), timed_->socket.read_some(asio::buffer(buffer), error));
+  return error ? error == asio::error::would_block : Decode(plaintext);
 }
 
 asio::awaitable<bool> Channel::Write(std::string plaintext) {
@@ -55,7 +119,7 @@ asio::awaitable<void> Channel::Close() {
     is_open = co_await Send(codec_->TakeOutput());
   }
   boost::system::error_code ignored;
-  stream_.socket().shutdown(asio::ip::tcp::socket::shutdown_send, ignored);
+  timed_->socket.shutdown(asio::ip::tcp::socket::shutdown_send, ignored);
   while (is_open) {
     received_.clear();
     is_open = co_await Receive(&received_);
@@ -63,7 +127,7 @@ asio::awaitable<void> Channel::Close() {
 }
 
 node::Credentials Channel::credentials() const {
-  node::Credentials credentials{.address = net::RemoteAddressOf(stream_.socket()),
+  node::Credentials credentials{.address = net::RemoteAddressOf(timed_->socket),
                                 .is_encrypted = codec_ != nullptr};
   if (codec_ != nullptr) credentials.SetNames(codec_->peer().common_name, codec_->peer().name);
   return credentials;
@@ -78,16 +142,23 @@ bool Channel::IsStillTrusted() {
 }
 
 asio::awaitable<bool> Channel::Receive(std::string* bytes) {
-  std::array<char, 4096> buffer{};
-  const Transferred read = co_await stream_.async_read_some(asio::buffer(buffer), kNoThrow);
+  if (has_timed_out()) co_return false;
+  ReadBuffer buffer{};
+  const Transferred read = co_await timed_->socket.async_read_some(asio::buffer(buffer), kNoThrow);
   bytes->append(buffer.data(), std::get<1>(read));
   co_return !std::get<0>(read);
 }
 
+// The timer cancels only a write that is in progress, so each step checks the deadline.
 asio::awaitable<bool> Channel::Send(std::string bytes) {
-  if (bytes.empty()) co_return true;
-  const Transferred sent = co_await asio::async_write(stream_, asio::buffer(bytes), kNoThrow);
-  co_return !std::get<0>(sent);
+  for (size_t done = 0; done < bytes.size();) {
+    if (has_timed_out()) co_return false;
+    const asio::const_buffer rest = asio::buffer(bytes) + done;
+    const Transferred sent = co_await timed_->socket.async_write_some(rest, kNoThrow);
+    if (std::get<0>(sent)) co_return false;
+    done += std::get<1>(sent);
+  }
+  co_return true;
 }
 
 }  // namespace lockd::http

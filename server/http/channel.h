@@ -1,19 +1,17 @@
-// Channel is the byte stream of one connection to the HTTP port. If the node has a certificate,
-// Channel detects TLS from the first bytes, so that health probes over plain HTTP and users over
-// HTTPS can share the port.
+// Channel is the byte stream of one HTTP connection. If the node has a certificate, Channel detects
+// TLS from the first bytes, so that health probes over plain HTTP and users over HTTPS can share a
+// port.
 //
-// Threading: HTTP thread only.
+// Threading: the thread of its port only.
 #ifndef LOCKD_SERVER_HTTP_CHANNEL_H_
 #define LOCKD_SERVER_HTTP_CHANNEL_H_
 
 #include <boost/asio/awaitable.hpp>
 #include <boost/asio/ip/tcp.hpp>
-#include <boost/beast/core/tcp_stream.hpp>
 #include <chrono>
 #include <functional>
 #include <memory>
 #include <string>
-#include <utility>
 
 #include "protocol/tls/tls_codec.h"
 #include "server/node/access/credentials.h"
@@ -25,30 +23,40 @@ using CurrentTls = std::function<std::shared_ptr<tls::TlsContext>()>;
 
 class Channel {
  public:
-  Channel(boost::asio::ip::tcp::socket socket, CurrentTls current_tls)
-      : stream_(std::move(socket)),
-        current_tls_(std::move(current_tls)),
-        context_(current_tls_ ? current_tls_() : nullptr) {}
+  Channel(boost::asio::ip::tcp::socket socket, CurrentTls current_tls);
 
-  // Sets a deadline `timeout` from now. All following reads and writes share this deadline.
-  void SetTimeout(std::chrono::milliseconds timeout) { stream_.expires_after(timeout); }
+  // Sets a deadline `timeout` from now. All following reads and writes share this deadline. After
+  // a read has timed out, the caller can set a new deadline and write a last response.
+  void SetTimeout(std::chrono::milliseconds timeout);
+  [[nodiscard]] bool has_timed_out() const;
   // Read appends the next bytes to `plaintext`, possibly none. Read and Write return false if the
   // connection is no longer usable.
   [[nodiscard]] boost::asio::awaitable<bool> Read(std::string* plaintext);
   [[nodiscard]] boost::asio::awaitable<bool> Write(std::string plaintext);
   [[nodiscard]] boost::asio::awaitable<void> Close();
 
+  // These two notice a peer that hangs up while no Read is in progress. WhenReadable calls `done`
+  // once, when there may be input, and possibly after this object has been destroyed. ReadAvailable
+  // is like Read, but never waits.
+  void WhenReadable(std::function<void()> done);
+  [[nodiscard]] bool ReadAvailable(std::string* plaintext);
+
   // Returns the peer's credentials. Call this only after Read has produced plaintext, because the
   // TLS handshake may be incomplete before that.
   [[nodiscard]] node::Credentials credentials() const;
+  [[nodiscard]] bool has_certificate() const { return codec_ && codec_->peer().has_certificate; }
   // Returns false if the node's current CAs or revocation lists reject the peer's certificate.
   [[nodiscard]] bool IsStillTrusted();
 
  private:
+  struct TimedSocket;
+
+  // Moves `received_` to `plaintext`. Returns false if TLS has failed.
+  bool Decode(std::string* plaintext);
   boost::asio::awaitable<bool> Receive(std::string* bytes);
   boost::asio::awaitable<bool> Send(std::string bytes);
 
-  boost::beast::tcp_stream stream_;
+  const std::shared_ptr<TimedSocket> timed_;  // shared only with the handler of its timer
   const CurrentTls current_tls_;
   std::shared_ptr<tls::TlsContext> context_;  // kept until the first bytes arrive
   std::shared_ptr<tls::TlsContext> verified_with_;

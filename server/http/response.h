@@ -4,6 +4,7 @@
 #ifndef LOCKD_SERVER_HTTP_RESPONSE_H_
 #define LOCKD_SERVER_HTTP_RESPONSE_H_
 
+#include <cstdint>
 #include <string>
 #include <utility>
 
@@ -18,7 +19,8 @@ struct Response {
   int status = 200;
   std::string content_type = kPlainText;
   std::string body;
-  std::string next{};  // the URL path of the next page of a long list, if any
+  std::string next{};          // the URL path of the next page of a long list, if any
+  uint32_t retry_after_s = 1;  // sent with the statuses 429 and 503
 };
 
 // Returns an error response whose body is the single line `why`.

@@ -49,41 +49,12 @@ absl::Status ReadParameter(absl::string_view key, absl::string_view encoded, Rou
   if (key == "prefix" || key == "name") return ReadName(value, &route->text);
   if (key == "after") return ReadName(value, &route->after);
   if (key == "search") return ReadName(value, &route->search);
-  if (value && absl::SimpleAtoi(*value, key == "cursor" ? &route->cursor : &route->session)) {
-    return absl::OkStatus();
-  }
+  uint64_t* const number = key == "cursor" ? &route->cursor
+                           : key == "term" ? &route->term
+                                           : &route->session;
+  if (value && absl::SimpleAtoi(*value, number)) return absl::OkStatus();
   return absl::InvalidArgumentError(
       absl::StrCat(key, " must be a whole number, not \"", EscapeName(encoded), "\""));
-}
-
-Found WithQuery(Page page, const Target& target, std::initializer_list<absl::string_view> keys) {
-  Route route{.page = page};
-  for (const absl::string_view part : absl::StrSplit(target.query, '&', absl::SkipEmpty())) {
-    const std::pair<absl::string_view, absl::string_view> field =
-        absl::StrSplit(part, absl::MaxSplits('=', 1));
-    const std::string key = DecodeQueryPart(field.first).value_or("");
-    if (std::find(keys.begin(), keys.end(), key) == keys.end()) {
-      return Refusal(400, absl::StrCat(target.path, " has no parameter \"", EscapeName(field.first),
-                                       "\"; it accepts ", absl::StrJoin(keys, ", ")));
-    }
-    const absl::Status status = ReadParameter(key, field.second, &route);
-    if (!status.ok()) return Refusal(400, status.message());
-  }
-  return route;
-}
-
-// Finds the page of one lock. Its name is `in_path`, or else the parameter `name`. Browsers and
-// proxies rewrite paths, so a name such as ".." arrives only as a parameter.
-Found WithName(Page page, const Target& target, absl::string_view in_path = {}) {
-  Found found = in_path.empty() ? WithQuery(page, target, {"name"}) : Found(Route{.page = page});
-  auto* const route = std::get_if<Route>(&found);
-  if (route == nullptr) return found;
-  if (!in_path.empty()) {
-    const absl::Status status = ReadName(DecodePath(in_path), &route->text);
-    if (!status.ok()) return Refusal(400, status.message());
-  }
-  if (route->text.empty()) return Refusal(400, "the name of the lock is missing");
-  return found;
 }
 
 Found FindPage(const Target& target) {
@@ -111,6 +82,34 @@ Found FindPage(const Target& target) {
 }
 
 }  // namespace
+
+Found WithQuery(Page page, const Target& target, std::initializer_list<absl::string_view> keys) {
+  Route route{.page = page};
+  for (const absl::string_view part : absl::StrSplit(target.query, '&', absl::SkipEmpty())) {
+    const std::pair<absl::string_view, absl::string_view> field =
+        absl::StrSplit(part, absl::MaxSplits('=', 1));
+    const std::string key = DecodeQueryPart(field.first).value_or("");
+    if (std::find(keys.begin(), keys.end(), key) == keys.end()) {
+      return Refusal(400, absl::StrCat(target.path, " has no parameter \"", EscapeName(field.first),
+                                       "\"; it accepts ", absl::StrJoin(keys, ", ")));
+    }
+    const absl::Status status = ReadParameter(key, field.second, &route);
+    if (!status.ok()) return Refusal(400, status.message());
+  }
+  return route;
+}
+
+Found WithName(Page page, const Target& target, absl::string_view in_path) {
+  Found found = in_path.empty() ? WithQuery(page, target, {"name"}) : Found(Route{.page = page});
+  auto* const route = std::get_if<Route>(&found);
+  if (route == nullptr) return found;
+  if (!in_path.empty()) {
+    const absl::Status status = ReadName(DecodePath(in_path), &route->text);
+    if (!status.ok()) return Refusal(400, status.message());
+  }
+  if (route->text.empty()) return Refusal(400, "the name of the lock is missing");
+  return found;
+}
 
 std::variant<Route, Response> FindRoute(absl::string_view method, absl::string_view target) {
   if (method == "GET" || method == "HEAD") return FindPage(SplitTarget(target));

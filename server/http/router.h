@@ -5,11 +5,13 @@
 #define LOCKD_SERVER_HTTP_ROUTER_H_
 
 #include <cstdint>
+#include <initializer_list>
 #include <string>
 #include <variant>
 
 #include "absl/strings/string_view.h"
 #include "server/http/response.h"
+#include "server/http/url.h"
 
 namespace lockd::http {
 
@@ -34,6 +36,7 @@ struct Route {
   std::string after{};
   std::string search{};
   uint64_t session = 0;
+  uint64_t term = 0;  // API port only: the Raft term in which `cursor` is valid
 };
 
 // Returns the route for the `target` of a request line, an error response, or the response to
@@ -41,6 +44,15 @@ struct Route {
 // \xNN, as lockctl prints them.
 [[nodiscard]] std::variant<Route, Response> FindRoute(absl::string_view method,
                                                       absl::string_view target);
+
+// Returns the route to `page` with the parameters in the target's query, or an error response if
+// one of them is malformed or not in `keys`.
+[[nodiscard]] std::variant<Route, Response> WithQuery(
+    Page page, const Target& target, std::initializer_list<absl::string_view> keys);
+// The same for the page of one lock. Its name is `in_path`, or else the parameter `name`. Browsers
+// and proxies rewrite paths, so a name such as ".." arrives only as a parameter.
+[[nodiscard]] std::variant<Route, Response> WithName(Page page, const Target& target,
+                                                     absl::string_view in_path = {});
 
 // Returns the access token in an Authorization header: the Bearer token, or the password of Basic
 // authentication. Returns "" if there is none.

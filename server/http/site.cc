@@ -1,6 +1,5 @@
 #include "server/http/site.h"
 
-#include <algorithm>
 #include <iterator>
 #include <optional>
 #include <utility>
@@ -17,23 +16,17 @@
 #include "protocol/view/lock_json.h"
 #include "protocol/view/node_json.h"
 #include "protocol/view/record_wire.h"
+#include "server/http/lock_reads.h"
 #include "server/http/metrics_text.h"
 #include "server/http/page_files.h"
 #include "server/http/replies.h"
-#include "server/http/url.h"
 
 namespace lockd::http {
 namespace {
 
 namespace asio = boost::asio;
 
-constexpr uint32_t kLocksPerQuery = 100;
-// The maximum number of queries for one response. If few locks match the prefix, the node examines
-// 16,384 locks per query, so this limit covers 16 million locks.
-constexpr int kQueriesMax = 1'000;
 constexpr uint32_t kContendedShown = 20;
-constexpr uint32_t kQueueShown = 100;  // the most that a node returns
-constexpr uint32_t kEndsShown = 5;     // the same as lockctl explain
 
 Response HealthResponse(bool is_serving, NodeId leader_id, const std::string& reason,
                         const std::vector<NodeProblem>& problems) {
@@ -96,11 +89,7 @@ Json OverviewToJson(const NodeStatus& node, const node::Diagnostics& diagnostics
 std::optional<Response> CheckHost(const Visit& visit, Page page, const AllowedHosts& allowed) {
   // Probes use any name, and these pages contain no secrets.
   if (page == Page::kHealth || page == Page::kLive || page == Page::kMetrics) return std::nullopt;
-  if (visit.hosts.size() > 1 || (visit.hosts.empty() && visit.requires_host)) {
-    return Refusal(400, "the request must have exactly one Host header");
-  }
-  const absl::string_view header = visit.hosts.empty() ? absl::string_view() : visit.hosts.front();
-  return allowed.Check(SplitTarget(visit.target).authority.value_or(header));
+  return allowed.CheckRequest(visit.target, visit.hosts, visit.requires_host);
 }
 
 }  // namespace
@@ -186,55 +175,25 @@ asio::awaitable<Response> Site::Metrics(Asker asker) {
                      .body = MetricsText(*status, answer.diagnostics)};
 }
 
-asio::awaitable<absl::StatusOr<Site::LockPage>> Site::ReadLocks(Asker asker, std::string prefix,
-                                                                uint64_t cursor, size_t count_max) {
-  LockPage page{.locks = {}, .next_cursor = cursor};
-  int queries = 0;
-  do {
-    pb::ListLocksRequest request;
-    request.set_prefix(prefix);
-    request.set_cursor(page.next_cursor);
-    request.set_count_max(kLocksPerQuery);
-    request.set_stale(true);
+asio::awaitable<Response> Site::Locks(Asker asker, std::string prefix, uint64_t cursor) {
+  LockListing listing(std::move(prefix), cursor, options_.locks_max, /*is_stale=*/true);
+  for (;;) {
+    const pb::ListLocksRequest request = listing.NextRequest();
     const QueryResult answer =
         co_await querier_.Query(*asker, Opcode::kListLocks, request.SerializeAsString());
     const absl::StatusOr<pb::ListLocksReply> reply = Parsed<pb::ListLocksReply>(answer);
-    if (!reply.ok()) co_return reply.status();
-    const Age age = AgeOf(/*is_stale=*/true, reply->age_ms());
-    for (const pb::LockRecord& lock : reply->locks()) {
-      page.locks.push_back(ToRecord(lock, reply->stamp(), age));
-    }
-    page.next_cursor = reply->next_cursor();
-  } while (page.next_cursor != 0 && page.locks.size() < count_max && ++queries < kQueriesMax);
-  co_return page;
-}
-
-asio::awaitable<Response> Site::Locks(Asker asker, std::string prefix, uint64_t cursor) {
-  absl::StatusOr<LockPage> page = co_await ReadLocks(asker, prefix, cursor, options_.locks_max);
-  if (!page.ok()) co_return Failure(page.status());
-  std::sort(page->locks.begin(), page->locks.end(),
-            [](const LockRecord& a, const LockRecord& b) { return a.lock_id < b.lock_id; });
-  Json locks = Json::array();
-  for (const LockRecord& lock : page->locks) locks.push_back(ToJson(lock));
-  Response response = JsonResponse(locks);
-  if (page->next_cursor != 0) {
-    response.next = absl::StrCat("/locks?prefix=", PercentEncode(EscapeName(prefix)),
-                                 "&cursor=", page->next_cursor);
+    if (!reply.ok()) co_return Failure(reply.status());
+    if (listing.Add(*reply)) co_return listing.Finish("/locks");
   }
-  co_return response;
 }
 
 asio::awaitable<Response> Site::Explain(Asker asker, std::string name) {
-  pb::GetLockRequest request;
-  request.set_name(name);
-  request.set_queue_max(kQueueShown);
-  request.set_ends_max(kEndsShown);
-  request.set_stale(true);
+  const pb::GetLockRequest request = ExplainRequest(name, /*is_stale=*/true);
   const QueryResult answer =
       co_await querier_.Query(*asker, Opcode::kGetLock, request.SerializeAsString());
   const absl::StatusOr<pb::GetLockReply> reply = Parsed<pb::GetLockReply>(answer);
   if (!reply.ok()) co_return Failure(reply.status());
-  co_return JsonResponse(ToJson(ExplainedLock{ToRecord(*reply, /*is_stale=*/true)}));
+  co_return ExplainResponse(*reply, /*is_stale=*/true);
 }
 
 asio::awaitable<Response> Site::Overview(Asker asker) {

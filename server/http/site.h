@@ -15,8 +15,6 @@
 #include <utility>
 #include <vector>
 
-#include "absl/status/statusor.h"
-#include "protocol/view/records.h"
 #include "server/http/allowed_hosts.h"
 #include "server/http/node_querier.h"
 #include "server/http/response.h"
@@ -51,11 +49,6 @@ class Site {
   [[nodiscard]] boost::asio::awaitable<void> KeepSampling() { return ui_data_.KeepSampling(); }
 
  private:
-  struct LockPage {
-    std::vector<LockRecord> locks;
-    uint64_t next_cursor = 0;  // zero if there are no more locks
-  };
-
   // The credentials must outlive the call that receives them.
   using Asker = const node::Credentials*;
 
@@ -66,9 +59,6 @@ class Site {
   boost::asio::awaitable<Response> Locks(Asker asker, std::string prefix, uint64_t cursor);
   boost::asio::awaitable<Response> Explain(Asker asker, std::string name);
   boost::asio::awaitable<Response> Overview(Asker asker);
-
-  boost::asio::awaitable<absl::StatusOr<LockPage>> ReadLocks(Asker asker, std::string prefix,
-                                                             uint64_t cursor, size_t count_max);
 
   NodeQuerier& querier_;
   const SiteOptions options_;
