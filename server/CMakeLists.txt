@@ -2,6 +2,7 @@ add_subdirectory(state)
 add_subdirectory(node)
 add_subdirectory(net)
 add_subdirectory(http)
+add_subdirectory(api)
 
 lockd_library(lockd_policy_file SOURCES config/policy_file.cc DEPS lockd_base)
 target_link_libraries(lockd_policy_file PRIVATE tomlplusplus::tomlplusplus)
@@ -18,6 +19,6 @@ lockd_library(lockd_server
   SOURCES logging/audit_log.cc descriptor_budget.cc draw_id.cc known_log.cc logging/log.cc logging/log_writer.cc origin_file.cc
     program.cc recovery/rejoin.cc config/reload.cc recovery/restore.cc recovery/salvage.cc server.cc service_manager.cc
     start_checks.cc start_retry.cc waiting_port.cc
-  DEPS lockd_certificates lockd_config lockd_http lockd_net lockd_output lockd_snapshot_file absl::time spdlog::spdlog nlohmann_json::nlohmann_json)
+  DEPS lockd_api lockd_certificates lockd_config lockd_http lockd_net lockd_output lockd_snapshot_file absl::time spdlog::spdlog nlohmann_json::nlohmann_json)
 lockd_program(lockd SOURCES main.cc DEPS lockd_server)
-lockd_seldom_run(lockd_policy_file lockd_config lockd_certificates lockd_http lockd_server)
+lockd_seldom_run(lockd_policy_file lockd_config lockd_certificates lockd_http lockd_api lockd_server)

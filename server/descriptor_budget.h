@@ -22,12 +22,16 @@ struct DescriptorBudget {
   uint64_t client_lingering = 0;  // refused, and not closed yet
   uint64_t peer_links = 0;        // accepted; as many may linger, and begin TLS
   uint64_t http_connections = 0;  // none without an HTTP port
+  uint64_t api_connections = 0;
+  uint64_t api_refused = 0;  // beyond those, and open until they have their 503
 };
 
-// Of at least kDescriptorsMin.
+// Of at least kDescriptorsMin. If they do not suffice, the client port and the API port can each
+// claim half, because a follower needs a client connection to relay for an API connection.
 [[nodiscard]] DescriptorBudget ShareDescriptors(uint64_t descriptors,
                                                 uint64_t client_connections_wanted,
-                                                bool has_http_port = false);
+                                                bool has_http_port = false,
+                                                uint64_t api_connections_wanted = 0);
 
 }  // namespace lockd
 

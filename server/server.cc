@@ -47,13 +47,16 @@ absl::StatusOr<DescriptorBudget> BudgetDescriptors(const Config& config) {
                                                       " files; lockd needs at least ",
                                                       kDescriptorsMin, " (ulimit -n)"));
   }
+  const uint64_t api_connections = config.api_listen ? config.api_connections_max : 0;
   const DescriptorBudget budget = ShareDescriptors(limit.rlim_cur, config.client_connections_max,
-                                                   config.http_listen.has_value());
-  if (budget.client_connections < config.client_connections_max) {
-    LogWarning(absl::StrCat("at most ", budget.client_connections,
-                            " client connections instead of ", config.client_connections_max,
+                                                   config.http_listen.has_value(), api_connections);
+  const auto warn_if_short = [&limit](const char* port, uint64_t granted, uint64_t wanted) {
+    if (granted == wanted) return;
+    LogWarning(absl::StrCat("at most ", granted, " ", port, " connections instead of ", wanted,
                             ": this process may open only ", limit.rlim_cur, " files (ulimit -n)"));
-  }
+  };
+  warn_if_short("client", budget.client_connections, config.client_connections_max);
+  warn_if_short("API", budget.api_connections, api_connections);
   return budget;
 }
 
@@ -95,16 +98,26 @@ std::string ServiceStatus(const node::Node& node) {
   return leader == self ? name + " is the leader" : absl::StrCat(name, " follows node ", leader);
 }
 
-// Returns the names under which the HTTP port is served, except those in the certificate.
-std::vector<std::string> HttpHostNames(const Config& config) {
-  std::vector<std::string> names = config.http_hosts;
-  for (const HostPort& own : {*config.http_listen, config.client_listen, config.client_advertise,
+// Returns the names under which an HTTP port at `listen` is served. `identity` is null without TLS.
+http::AllowedHosts AllowedHostsOf(const Config& config, const HostPort& listen,
+                                  const net::TlsIdentity* identity) {
+  http::AllowedHosts hosts{.names = config.http_hosts};
+  for (const HostPort& own : {listen, config.client_listen, config.client_advertise,
                               config.peer_listen, config.peer_advertise}) {
-    names.push_back(own.host);
+    hosts.names.push_back(own.host);
   }
   char machine[256] = {};
-  if (gethostname(machine, sizeof(machine) - 1) == 0) names.emplace_back(machine);
-  return names;
+  if (gethostname(machine, sizeof(machine) - 1) == 0) hosts.names.emplace_back(machine);
+  if (identity == nullptr) return hosts;
+  hosts.is_in_certificate = [identity](const std::string& host) {
+    return tls::IsValidForHost(*identity->context(), host);
+  };
+  return hosts;
+}
+
+http::CurrentTls CurrentTlsOf(const net::TlsIdentity* identity) {
+  if (identity == nullptr) return {};
+  return [identity] { return identity->context(); };
 }
 
 }  // namespace
@@ -168,8 +181,10 @@ std::optional<Exit> Server::Start() {
                        ": clients at ", runner_->client_listener().ToString(), ", peers at ",
                        runner_->peer_listener().ToString(),
                        http_port_ ? ", HTTP at " + http_port_->listener().ToString() : "",
+                       api_port_ ? ", API at " + api_port_->listener().ToString() : "",
                        ", data in ", config_.data_dir));
   if (http_port_) http_port_->Start();
+  if (api_port_) api_port_->Start(&runner_->inner_client());
   WarnOfOpenPorts();
   service_manager_.OnListening([this] { return ServiceStatus(runner_->node()); });
   return std::nullopt;
@@ -252,7 +267,10 @@ void Server::WarnOfOpenPorts() const {
     }
     return;
   }
-  if (runner_->client_listener().is_loopback() && runner_->peer_listener().is_loopback()) return;
+  if (runner_->client_listener().is_loopback() && runner_->peer_listener().is_loopback() &&
+      (api_port_ == nullptr || api_port_->listener().is_loopback())) {
+    return;
+  }
   LogWarning(
       "without TLS, anyone who can reach these ports can take locks and join the cluster; keep "
       "them on a trusted network, or use --certificate (see lockd certificates --help)");
@@ -293,7 +311,9 @@ absl::Status Server::TryToListen(const DescriptorBudget& descriptors) {
     waiting_port_.reset();
     status = ListenForHttp(descriptors.http_connections);
   }
+  if (status.ok()) status = ListenForApi(descriptors);
   if (!status.ok()) {
+    api_port_.reset();
     http_port_.reset();
     runner_.reset();
   }
@@ -305,13 +325,8 @@ absl::Status Server::ListenForHttp(size_t connections_max) {
   http::HttpPortOptions options;
   options.refused_max = connections_max / 5;
   options.connections_max = connections_max - options.refused_max;
-  options.hosts.names = HttpHostNames(config_);
-  if (const net::TlsIdentity* const identity = runner_->identity()) {
-    options.hosts.is_in_certificate = [identity](const std::string& host) {
-      return tls::IsValidForHost(*identity->context(), host);
-    };
-    options.tls_context = [identity] { return identity->context(); };
-  }
+  options.hosts = AllowedHostsOf(config_, *config_.http_listen, runner_->identity());
+  options.tls_context = CurrentTlsOf(runner_->identity());
   const auto ask = [this](const node::Credentials& asker, Opcode opcode, const std::string& request,
                           const auto& done) {
     runner_->inner_client().Ask(
@@ -323,6 +338,21 @@ absl::Status Server::ListenForHttp(size_t connections_max) {
   };
   http_port_ = std::make_unique<http::HttpPort>(io_, ask, options);
   return http_port_->Listen(*config_.http_listen);
+}
+
+absl::Status Server::ListenForApi(const DescriptorBudget& descriptors) {
+  if (!config_.api_listen) return absl::OkStatus();
+  const net::TlsIdentity* const identity = runner_->identity();
+  api::ApiOptions options;
+  options.connections_max = descriptors.api_connections;
+  options.refused_max = descriptors.api_refused;
+  options.request_timeout = std::chrono::milliseconds(config_.api_request_timeout_ms);
+  options.hosts = AllowedHostsOf(config_, *config_.api_listen, identity);
+  options.tls_context = CurrentTlsOf(identity);
+  options.requires_tls = identity != nullptr && !identity->settings().accepts_plain;
+  options.requires_certificate = config_.client_certificates == "required";
+  api_port_ = std::make_unique<api::ApiPort>(io_, std::move(options));
+  return api_port_->Listen(*config_.api_listen);
 }
 
 absl::StatusOr<Origin> Server::StartingOrigin(const storage::OpenedLog& opened) {
@@ -419,9 +449,16 @@ void Server::SetAside(raft::Index last_right) {
 
 void Server::Stop(std::function<void()> done) {
   service_manager_.OnStopping();
+  if (api_port_ == nullptr) return StopNode(std::move(done));
+  // The API port needs a serving node to withdraw its waiting requests.
+  api_port_->Drain([this, done = std::move(done)] { StopNode(done); });
+}
+
+void Server::StopNode(std::function<void()> done) {
   // Until the end it tells load balancers that this node stops.
   runner_->Stop([this, done = std::move(done)] {
     if (http_port_) http_port_->Stop();
+    if (api_port_) api_port_->Stop();
     done();
   });
 }

@@ -17,6 +17,7 @@
 #include "consensus/storage/data_directory.h"
 #include "consensus/storage/posix_file_system.h"
 #include "consensus/storage/start.h"
+#include "server/api/api_port.h"
 #include "server/config/config.h"
 #include "server/descriptor_budget.h"
 #include "server/http/http_port.h"
@@ -68,6 +69,8 @@ class Server {
   absl::Status TryToListen(const DescriptorBudget& descriptors);
   // Opens the HTTP port, if there is to be one.
   absl::Status ListenForHttp(size_t connections_max);
+  absl::Status ListenForApi(const DescriptorBudget& descriptors);
+  void StopNode(std::function<void()> done);
   node::NodeOptions MakeNodeOptions(const storage::OpenedStorage& opened, Origin origin) const;
 
   boost::asio::io_context* const io_;
@@ -79,6 +82,7 @@ class Server {
   std::optional<storage::DataDirectory> directory_;
   std::unique_ptr<AuditLog> audit_;            // null: there is none
   std::unique_ptr<http::HttpPort> http_port_;  // null: there is none
+  std::unique_ptr<api::ApiPort> api_port_;     // null: there is none
   std::unique_ptr<net::NodeRunner> runner_;
   std::optional<WaitingPort> waiting_port_;  // only between attempts to listen
 };

@@ -34,6 +34,7 @@ std::vector<ListenFlag> ListenFlags(const Config& config) {
   std::vector<ListenFlag> flags = {{"--client-listen", config.client_listen},
                                    {"--peer-listen", config.peer_listen}};
   if (config.http_listen) flags.push_back({"--http-listen", *config.http_listen});
+  if (config.api_listen) flags.push_back({"--api-listen", *config.api_listen});
   return flags;
 }
 

@@ -36,6 +36,7 @@ struct Typed {
   std::string peers{};     // empty: not given
   HostPort join{};         // no host: not given
   HostPort http_listen{};  // likewise
+  HostPort api_listen{};   // likewise
   std::string http_hosts{};
   bool rejoin = false;
   std::string log_format = "text";
@@ -63,9 +64,11 @@ void DeclareIdentity(Knobs& knobs, Config& config, Typed& typed) {
                 "Address at which other nodes reach this node, if it differs from --peer-listen");
   knobs.Address("http-listen", &typed.http_listen,
                 "Address for health checks, metrics and the web UI; off unless set");
+  knobs.Address("api-listen", &typed.api_listen,
+                "Address for the HTTP API, which takes and releases locks; off unless set");
   knobs.Text("http-hosts", "NAME,...", &typed.http_hosts,
-             "Host names for the web UI besides IP addresses and this node's own names, such as "
-             "that of a proxy; * allows all");
+             "Host names for the web UI and the HTTP API besides IP addresses and this node's own "
+             "names, such as that of a proxy; * allows all");
   knobs.Duration("start-retry", &config.start_retry_ms, 0, int64_t{8'760} * 3'600'000,
                  "How long a script or container waits for a listen address or the TLS files");
 
@@ -122,6 +125,10 @@ void DeclareLimits(Knobs& knobs, Config& config) {
   knobs.Group("Connections and backpressure");
   knobs.Count("client-connections-max", &config.client_connections_max, 1, 1'000'000,
               "Maximum number of open client connections");
+  knobs.Count("api-connections-max", &config.api_connections_max, 1, 1'000'000,
+              "Maximum number of open connections to the HTTP API");
+  knobs.Duration("api-request-timeout", &config.api_request_timeout_ms, 100, 3'600'000,
+                 "Time allowed for a client of the HTTP API to send a request or read a response");
   knobs.Bytes("output-bytes-max", &config.output_bytes_max, 64 * kKiB, 1 * kGiB,
               "Maximum unsent output per client before the client is disconnected");
   knobs.Duration("hello-timeout", &config.hello_timeout_ms, 10, 600'000,
@@ -304,6 +311,7 @@ absl::Status Complete(Config& config, const Typed& typed, const Knobs& knobs) {
     config.node_identities.emplace_back(absl::StripAsciiWhitespace(name));
   }
   if (!typed.http_listen.host.empty()) config.http_listen = typed.http_listen;
+  if (!typed.api_listen.host.empty()) config.api_listen = typed.api_listen;
   config.log_json = typed.log_format == "json";
   if (config.rejoin && typed.join.host.empty()) {
     return Invalid("--rejoin", "needs --join and --node-id; lockctl member add prints both");

@@ -30,7 +30,8 @@ struct Config {
   HostPort client_advertise;  // after parsing: always set
   HostPort peer_advertise;
   std::optional<HostPort> http_listen;
-  std::vector<std::string> http_hosts;  // further names of the HTTP port
+  std::optional<HostPort> api_listen;
+  std::vector<std::string> http_hosts;  // further names of these two ports
   // How an empty directory comes to a cluster; a used one remembers it (origin_file.h). Founders:
   // ascending by id, with this node, client addresses not known here. This node alone when neither
   // --peers nor --join is given; empty with --join.
@@ -73,6 +74,8 @@ struct Config {
 
   // Local limits.
   uint64_t client_connections_max = 10'000;
+  uint64_t api_connections_max = 8'192;
+  int64_t api_request_timeout_ms = 10'000;
   uint64_t output_bytes_max = 4 * 1024 * 1024;
   int64_t hello_timeout_ms = 5'000;
   int64_t frame_timeout_ms = 30'000;

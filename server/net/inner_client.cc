@@ -35,25 +35,50 @@ absl::StatusOr<std::string> ReplyIn(const FrameView& frame) {
 
 }  // namespace
 
-void InnerClient::Ask(node::Credentials asker, Opcode opcode, absl::string_view request,
-                      OnReply on_reply) {
+node::ConnectionId InnerClient::Greet(node::Credentials credentials, uint64_t features) {
   const node::ConnectionId connection = ++next_;
-  waiting_.emplace(connection, std::move(on_reply));
-  asker.is_in_process = true;
-  node_->OnClientConnected(connection, std::move(asker));
+  node_->OnClientConnected(connection, std::move(credentials));
   pb::ClientHello hello;
   hello.set_magic(kClientMagic);
   hello.set_version_min(kProtocolVersionMin);
   hello.set_version_max(kProtocolVersionMax);
-  hello.set_features(kClientFeatureDenials);
-  node_->OnClientFrame(
-      connection, {.header = {.opcode = Opcode::kHello}, .payload = hello.SerializeAsString()});
-  node_->OnClientFrame(connection,
-                       {.header = {.opcode = opcode, .request_id = 1}, .payload = request});
+  hello.set_features(features);
+  Send(connection, {.header = {.opcode = Opcode::kHello}, .payload = hello.SerializeAsString()});
+  return connection;
+}
+
+void InnerClient::Ask(node::Credentials asker, Opcode opcode, absl::string_view request,
+                      OnReply on_reply) {
+  asker.is_in_process = true;
+  const node::ConnectionId connection = Greet(std::move(asker), kClientFeatureDenials);
+  waiting_.emplace(connection, std::move(on_reply));
+  Send(connection, {.header = {.opcode = opcode, .request_id = 1}, .payload = request});
+}
+
+node::ConnectionId InnerClient::Connect(node::Credentials credentials, uint64_t features,
+                                        OnOutput on_output) {
+  const node::ConnectionId connection = Greet(std::move(credentials), features);
+  lasting_.emplace(connection, std::move(on_output));
+  return connection;
+}
+
+void InnerClient::Send(node::ConnectionId connection, const FrameView& frame) {
+  node_->OnClientFrame(connection, frame);
+  on_input_();
+}
+
+void InnerClient::Close(node::ConnectionId connection) {
+  lasting_.erase(connection);
+  node_->OnClientClosed(connection);
   on_input_();
 }
 
 void InnerClient::Carry(const node::ClientOutput& output) {
+  if (const auto lasting = lasting_.find(output.connection); lasting != lasting_.end()) {
+    lasting->second(output);
+    if (output.close) lasting_.erase(lasting);
+    return;
+  }
   FrameDecoder decoder(kClientFrameBytesMax);
   decoder.Feed(output.bytes);
   FrameView frame;

@@ -2,7 +2,8 @@
 // so the node needs only one code path for replies and access checks.
 //
 // It uses no socket: it passes requests to the node and takes replies from the node's actions. Each
-// request gets its own connection, with the credentials of the requester.
+// connection has the credentials of the requester. Ask uses one for a single request, and Connect
+// opens one that lasts.
 //
 // Threading: loop only.
 #ifndef LOCKD_SERVER_NET_INNER_CLIENT_H_
@@ -37,6 +38,16 @@ class InnerClient {
   // Sends `request`, the payload of a frame with `opcode`. Calls `on_reply` once, in a later loop
   // iteration, unless the process exits first.
   void Ask(node::Credentials asker, Opcode opcode, absl::string_view request, OnReply on_reply);
+
+  // Receives whole frames. After an output with `close`, the connection no longer exists. It must
+  // not call this object.
+  using OnOutput = std::function<void(const node::ClientOutput&)>;
+  // Opens a connection whose hello asks for `features`. Like a socket, it counts for quotas.
+  [[nodiscard]] node::ConnectionId Connect(node::Credentials credentials, uint64_t features,
+                                           OnOutput on_output);
+  void Send(node::ConnectionId connection, const FrameView& frame);
+  void Close(node::ConnectionId connection);
+
   // Delivers the node's output for a connection for which Owns returns true.
   void Carry(const node::ClientOutput& output);
 
@@ -44,10 +55,13 @@ class InnerClient {
   // Socket connections are numbered from 1, so they never reach this range.
   static constexpr node::ConnectionId kFirst{uint64_t{1} << 63};
 
+  node::ConnectionId Greet(node::Credentials credentials, uint64_t features);
+
   node::Node* const node_;
   const std::function<void()> on_input_;
   node::ConnectionId next_ = kFirst;
   absl::btree_map<node::ConnectionId, OnReply> waiting_;
+  absl::btree_map<node::ConnectionId, OnOutput> lasting_;
 };
 
 }  // namespace lockd::net

@@ -71,6 +71,8 @@ class NewNodeTest(unittest.TestCase):
                 ("--policy-override=policy.toml", "policy.toml", 2),
                 (f"--peer-listen={self.clients}", "use the same port", 2),
                 (f"--http-listen=0.0.0.0:{port}", "use the same port", 2),
+                (f"--api-listen=0.0.0.0:{port}", "use the same port", 2),
+                (f"--api-listen={taken}", f"port in use: {taken}", 13),
                 (f"--http-listen={taken}", f"port in use: {taken}", 13),
                 ("--data-dir=none/data", "none/data cannot be created", 12),
                 ("--data-dir=read-only/data", "read-only/data cannot be created", 12),

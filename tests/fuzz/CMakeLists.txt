@@ -20,3 +20,5 @@ lockd_fuzzer(fuzz_session_fsm SOURCES fuzz_session_fsm.cc DEPS lockd_session_fsm
 lockd_fuzzer(fuzz_tls_codec SOURCES fuzz_tls_codec.cc DEPS lockd_tls lockd_certificates)
 lockd_fuzzer(fuzz_policy SOURCES fuzz_policy.cc DEPS lockd_policy_file lockd_protocol)
 lockd_fuzzer(fuzz_http_request SOURCES fuzz_http_request.cc DEPS lockd_http)
+lockd_fuzzer(fuzz_api_request SOURCES fuzz_api_request.cc DEPS lockd_api)
+lockd_fuzzer(fuzz_api_body SOURCES fuzz_api_body.cc DEPS lockd_api)

@@ -114,6 +114,17 @@ FOLDERS = {
         ),
         ("absl", "asio", "protobuf", "posix"),
     ),
+    # Also a client of its own node. It reaches the node only through InnerClient.
+    "server/api/": Folder(
+        (
+            "protocol/",
+            "server/http/",
+            "server/net/inner_client.h",
+            "server/net/listener.h",
+            "server/node/access/credentials.h",
+        ),
+        ("absl", "asio", "protobuf"),
+    ),
     "server/": Folder(
         ("protocol/", "consensus/", "server/"),
         ("absl", "asio", "protobuf", "spdlog", "cli11", "json", "posix"),

@@ -1,0 +1,86 @@
+// AcquireExchange serves POST /v1/leases.
+//
+//   open ──► acquire, with keep-alives beside it ──► granted: 201
+//              ▲        │ the leader is gone     ├─► refused: close, 409 or 429
+//              │        ▼                        └─► hang-up: withdraw
+//           attach ◄── ping ──► a retry has the session: 503
+//
+// Requests with the same secret share a session, and all send their acquire with sequence 1. The
+// cluster therefore executes it once, and gives each of them the same result. But every open or
+// attach takes the session away from the other requests, the *rivals*, and increments its epoch.
+// Any rival may have told its caller that it holds the lock. Hence these rules:
+//
+//  - A session that may hold a lock is closed only if all its epochs were this request's own.
+//    Otherwise a withdrawal first cancels the acquire, and stops there if it was granted. The node
+//    refuses both commands if a rival has come meanwhile.
+//  - After a hang-up, the request never opens or attaches.
+//  - The leader reports the end of a wait only to the request that sent the acquire last. A request
+//    that has been displaced by a rival gives up, because its caller has presumably retried.
+//  - The queued acquire has the timeout of the request that sent it first. A request with an
+//    earlier deadline cancels it then.
+//
+// Threading: pure value.
+#ifndef LOCKD_SERVER_API_ACQUIRE_EXCHANGE_H_
+#define LOCKD_SERVER_API_ACQUIRE_EXCHANGE_H_
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "server/api/exchange.h"
+#include "server/api/lease.h"
+
+namespace lockd::api {
+
+class AcquireExchange final : public Exchange {
+ public:
+  // `random_nonce` is used if the request has no secret.
+  AcquireExchange(LinkState* link, LeaseRequest request, std::string random_nonce);
+
+  [[nodiscard]] bool may_wait() const override { return wait_ms_ != 0; }
+
+ private:
+  void Begin() override;
+  void OnReply(Opcode opcode, absl::string_view payload) override;
+  void OnError(Opcode opcode, const pb::Error& error) override;
+  void OnInterrupted(Interruption why) override;
+  void GiveUp(http::Response response) override;
+
+  void OnIdentified(absl::string_view payload);
+  void OnOpened(absl::string_view payload);
+  void OnAttached(absl::string_view payload);
+  // `Outcome` is pb::AcquireReply or pb::AcquireOutcome.
+  template <typename Outcome>
+  void OnOutcome(const Outcome& outcome);
+  void OnCancelled(absl::string_view payload);
+  void OnStaleEpoch(Opcode opcode);
+
+  // Forgets the session, and returns the request that opens or finds it.
+  [[nodiscard]] pb::OpenSessionRequest StartOver();
+  void Acquire();
+  void Resume();
+  // Schedules the next keep-alive, or the end of the wait if that comes first.
+  void KeepAliveIn(int64_t delay_ms);
+  // Finds out whether there is a leader or a rival. Unlike an attach, a ping has no effect.
+  void Probe();
+  void Withdraw();
+  void CancelAt(LocalTime time);
+  void Close();
+  void NoteRival();
+  [[nodiscard]] bool has_secret() const { return !request_.secret.empty(); }
+
+  LeaseRequest request_;
+  const int64_t wait_ms_;
+  LocalTime wait_until_;
+  LeaseHandle lease_;  // its session id is zero until the session is open
+  uint64_t epoch_ = 0;
+  uint64_t attaches_ = 0;      // sent since `epoch_` was confirmed
+  bool is_sole_ = false;       // no other request has ever had the session
+  bool has_rival_ = false;     // another one has had it since this one last made progress
+  bool has_acquired_ = false;  // the acquire has been sent for this session
+  std::optional<http::Response> ending_;  // the response, once only clean-up remains
+};
+
+}  // namespace lockd::api
+
+#endif  // LOCKD_SERVER_API_ACQUIRE_EXCHANGE_H_

@@ -1,0 +1,34 @@
+// The settings and fixed limits of the API port.
+//
+// Threading: pure value.
+#ifndef LOCKD_SERVER_API_API_OPTIONS_H_
+#define LOCKD_SERVER_API_API_OPTIONS_H_
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+
+#include "server/http/allowed_hosts.h"
+#include "server/http/channel.h"
+
+namespace lockd::api {
+
+inline constexpr uint32_t kHeadBytesMax = 16 * 1024;
+inline constexpr uint32_t kBodyBytesMax = 64 * 1024;
+
+struct ApiOptions {
+  size_t connections_max = 8'192;
+  size_t refused_max = 64;  // further connections, which get a 503; any beyond are just closed
+  // The time to send a request, counted from its first byte or from the start of the connection.
+  // The client has the same time again to receive the response.
+  std::chrono::milliseconds request_timeout{10'000};
+  std::chrono::milliseconds idle_timeout{60'000};  // between two requests
+  http::AllowedHosts hosts{};
+  http::CurrentTls tls_context{};
+  bool requires_tls = false;
+  bool requires_certificate = false;  // of clients that use TLS
+};
+
+}  // namespace lockd::api
+
+#endif  // LOCKD_SERVER_API_API_OPTIONS_H_

@@ -1,0 +1,105 @@
+#include "server/api/api_port.h"
+
+#include <algorithm>
+#include <boost/asio/co_spawn.hpp>
+#include <boost/asio/executor_work_guard.hpp>
+#include <boost/asio/post.hpp>
+#include <exception>
+#include <utility>
+
+#include "protocol/base/system.h"
+#include "server/api/api_connection.h"
+#include "server/api/node_links.h"
+
+namespace lockd::api {
+namespace {
+
+constexpr std::chrono::seconds kDrainTimeout{2};
+constexpr std::chrono::milliseconds kStepPause{5};
+constexpr std::chrono::milliseconds kSweepPause{500};
+constexpr int kSweptPerStep = 16;  // each costs a signature verification
+
+}  // namespace
+
+ApiPort::ApiPort(boost::asio::io_context* loop, ApiOptions options)
+    : loop_(loop), options_(std::move(options)) {}
+
+ApiPort::~ApiPort() {
+  Stop();
+}
+
+void ApiPort::Start(net::InnerClient* client) {
+  links_ = std::make_unique<NodeLinks>(&io_, loop_, client);
+  thread_ = std::thread([this] {
+    const auto work = boost::asio::make_work_guard(io_);
+    listener_.Start([this](boost::asio::ip::tcp::socket socket) { Accept(std::move(socket)); });
+    if (options_.tls_context) SweepTrust();
+    io_.run();
+  });
+}
+
+void ApiPort::Drain(std::function<void()> done) {
+  boost::asio::post(io_, [this, call = std::move(done)] {
+    listener_.Close();
+    for (const auto& [id, connection] : connections_) connection->Stop();
+    AwaitDrained(std::chrono::steady_clock::now() + kDrainTimeout, call);
+  });
+}
+
+void ApiPort::AwaitDrained(std::chrono::steady_clock::time_point deadline,
+                           std::function<void()> done) {
+  const bool is_busy = std::any_of(connections_.begin(), connections_.end(),
+                                   [](const auto& each) { return each.second->is_busy(); });
+  if (!is_busy || std::chrono::steady_clock::now() >= deadline) {
+    boost::asio::post(*loop_, std::move(done));
+    return;
+  }
+  drain_timer_.expires_after(kStepPause);
+  drain_timer_.async_wait([this, deadline, call = std::move(done)](boost::system::error_code) {
+    AwaitDrained(deadline, call);
+  });
+}
+
+void ApiPort::Stop() {
+  io_.stop();
+  if (thread_.joinable()) thread_.join();
+}
+
+void ApiPort::Accept(boost::asio::ip::tcp::socket socket) {
+  const bool is_extra = connections_.size() - extra_connections_ >= options_.connections_max;
+  if (is_extra && extra_connections_ >= options_.refused_max) return;  // closes it
+  if (is_extra) ++extra_connections_;
+  // The machine of a caller that waits can disappear without closing the connection.
+  sys::ProbeIdleSocket(socket.native_handle(), /*idle_s=*/15, /*interval_s=*/5, /*count=*/3);
+  const uint64_t id = ++last_connection_;
+  const auto connection =
+      std::make_shared<ApiConnection>(std::move(socket), &options_, links_.get(), is_extra);
+  connections_.emplace(id, connection);
+  boost::asio::co_spawn(io_, connection->Serve(),
+                        [this, id, is_extra](const std::exception_ptr& error) {
+                          if (error)
+                            std::rethrow_exception(error);  // a bug, which ends the process
+                          connections_.erase(id);
+                          if (is_extra) --extra_connections_;
+                        });
+}
+
+void ApiPort::SweepTrust() {
+  if (std::shared_ptr<tls::TlsContext> current = options_.tls_context(); current != swept_with_) {
+    swept_with_ = std::move(current);
+    swept_through_ = 0;
+  }
+  auto next = connections_.upper_bound(swept_through_);
+  for (int i = 0; i < kSweptPerStep && next != connections_.end(); ++i, ++next) {
+    next->second->CheckTrust();
+    swept_through_ = next->first;
+  }
+  const bool is_done = next == connections_.end();
+  if (is_done) swept_through_ = UINT64_MAX;
+  sweep_timer_.expires_after(is_done ? kSweepPause : kStepPause);
+  sweep_timer_.async_wait([this](boost::system::error_code error) {
+    if (!error) SweepTrust();
+  });
+}
+
+}  // namespace lockd::api

@@ -1,0 +1,142 @@
+// Exchange is the state machine that serves one HTTP request. It acts as a simple client
+// (docs/reference/protocol.md) on a *link*: the in-process connection to the node that belongs to
+// the request's HTTP connection.
+//
+//   exchange.Start(now);
+//   while (!exchange.response()) {
+//     send exchange.TakeRequests() on the link, and exchange.TakeStream() to the caller
+//     wait for a frame, a hang-up or next_wakeup(), and pass it in
+//   }
+//
+// This base class runs one *call* at a time, with retries and a timeout. Subclasses decide which.
+//
+// Threading: pure value.
+#ifndef LOCKD_SERVER_API_EXCHANGE_H_
+#define LOCKD_SERVER_API_EXCHANGE_H_
+
+#include <algorithm>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/string_view.h"
+#include "protocol/base/random.h"
+#include "protocol/base/time.h"
+#include "protocol/frame.h"
+#include "protocol/lock.pb.h"
+#include "server/http/response.h"
+
+namespace lockd::api {
+
+// The features in the hello of a link.
+inline constexpr uint64_t kLinkFeatures =
+    kClientFeatureSimple | kClientFeatureMarks | kClientFeatureDenials;
+// An exchange fails with 503 if a call has had no successful reply for this long.
+inline constexpr int64_t kCallTimeoutMs = 5'000;
+
+// What the successive exchanges on one link share.
+struct LinkState {
+  bool has_credentials = false;            // a certificate or an access token
+  std::optional<std::string> principal{};  // once an exchange has asked the node
+  uint32_t last_request_id = 0;
+  Random random{0};  // for jitter
+};
+
+struct NodeRequest {
+  FrameHeader header{};
+  std::string payload{};
+};
+
+enum class Interruption : uint8_t { kHangUp, kStop };
+
+class Exchange {
+ public:
+  // `link` must outlive this object.
+  explicit Exchange(LinkState* link) : link_(*link) {}
+  virtual ~Exchange() = default;
+  Exchange(const Exchange&) = delete;
+  Exchange& operator=(const Exchange&) = delete;
+
+  // Inputs. Those that come after the response has been set are ignored.
+  void Start(LocalTime now);
+  void OnFrame(const FrameView& frame, LocalTime now);
+  void OnTime(LocalTime now);
+  // Has an effect only if may_wait() is true. May be called repeatedly.
+  void Interrupt(Interruption why, LocalTime now);
+
+  // Returns true if the exchange can last indefinitely. All others run to their end.
+  [[nodiscard]] virtual bool may_wait() const { return false; }
+  [[nodiscard]] LocalTime next_wakeup() const { return std::min(send_at_, give_up_at_); }
+  [[nodiscard]] std::vector<NodeRequest> TakeRequests() { return std::exchange(requests_, {}); }
+  // Returns the next server-sent events.
+  [[nodiscard]] std::string TakeStream() { return std::exchange(stream_, {}); }
+  // After a 503, requests may still be in flight, so the caller must close the link.
+  [[nodiscard]] const std::optional<http::Response>& response() const { return response_; }
+
+ protected:
+  using Message = google::protobuf::MessageLite;
+
+  virtual void Begin() = 0;
+  virtual void OnReply(Opcode opcode, absl::string_view payload) = 0;
+  // Repeats the call if the error is temporary, and otherwise finishes with it.
+  virtual void OnError(Opcode opcode, const pb::Error& error);
+  virtual void OnInterrupted(Interruption /*why*/) {}
+  // Called after a timeout, and if the node closes the link.
+  virtual void GiveUp(http::Response response) { Finish(std::move(response)); }
+
+  // Each of these replaces the current call, whose reply is then ignored. The node may take
+  // `wait_ms` longer than usual to reply. Retry waits for a backoff first, and gives up if it is
+  // called too often without a ResetBackoff.
+  void Call(Opcode opcode, const Message& message, int64_t wait_ms = 0);
+  void CallAt(LocalTime time, Opcode opcode, const Message& message, int64_t wait_ms = 0);
+  void Retry(Opcode opcode, const Message& message);
+  // Sends the current call again: after a backoff, or when the limit in `error` allows it.
+  void Repeat();
+  void RepeatAfterLimit(const pb::Error& error);
+  void ResetBackoff() { retries_ = 0; }
+  [[nodiscard]] bool IsInFlight(Opcode opcode) const {
+    return call_id_ != 0 && call_.header.opcode == opcode;
+  }
+
+  // A *parked* request runs beside the calls, and has no timeout.
+  void Park(Opcode opcode, const Message& message);
+  void ForgetParked() { parked_id_ = 0; }
+  [[nodiscard]] bool has_parked() const { return parked_id_ != 0; }
+
+  void Stream(const std::string& events) { stream_ += events; }
+  void Finish(http::Response response);
+
+  // Returns true if the request may have taken effect, and should be sent again.
+  [[nodiscard]] static bool IsTemporary(const pb::Error& error);
+  [[nodiscard]] http::Response ResponseTo(const pb::Error& error) const;
+  // If the payload is malformed, finishes the exchange and returns false.
+  [[nodiscard]] bool Parse(absl::string_view payload, Message* message);
+
+  [[nodiscard]] LocalTime now() const { return now_; }
+  [[nodiscard]] LinkState& link() { return link_; }
+
+ private:
+  void Schedule(LocalTime time);
+  uint32_t Send(NodeRequest request);
+
+  LinkState& link_;
+  LocalTime now_;
+  NodeRequest call_;
+  int64_t call_wait_ms_ = 0;
+  uint32_t call_id_ = 0;  // zero unless the call is in flight
+  uint32_t parked_id_ = 0;
+  LocalTime send_at_ = kNeverLocal;
+  LocalTime give_up_at_ = kNeverLocal;
+  int retries_ = 0;
+  std::string last_error_;  // since the last successful call
+
+  std::vector<NodeRequest> requests_;
+  std::string stream_;
+  std::optional<http::Response> response_;
+};
+
+}  // namespace lockd::api
+
+#endif  // LOCKD_SERVER_API_EXCHANGE_H_

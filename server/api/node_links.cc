@@ -1,0 +1,105 @@
+#include "server/api/node_links.h"
+
+#include <boost/asio/post.hpp>
+#include <cstddef>
+#include <utility>
+
+namespace lockd::api {
+namespace {
+
+// One loop iteration gets inputs up to this weight: 64 small ones, or a fraction of its budget. A
+// burst of HTTP requests therefore cannot stall the clients of the binary protocol.
+constexpr size_t kFedBytesMax = 20 * 1024;
+constexpr size_t kInputOverheadBytes = 320;
+
+}  // namespace
+
+NodeLinks::Id NodeLinks::Open(node::Credentials credentials, OnFrames on_frames) {
+  const Id link = ++last_link_;
+  receivers_.emplace(link, std::move(on_frames));
+  Push({.kind = Input::Kind::kOpen,
+        .link = link,
+        .credentials = std::make_unique<node::Credentials>(std::move(credentials))});
+  return link;
+}
+
+void NodeLinks::Send(Id link, NodeRequest request) {
+  Push({.kind = Input::Kind::kSend, .link = link, .request = std::move(request)});
+}
+
+void NodeLinks::Close(Id link) {
+  if (receivers_.erase(link) > 0) Push({.kind = Input::Kind::kClose, .link = link});
+}
+
+void NodeLinks::Push(Input input) {
+  {
+    const MutexLock lock(&mutex_);
+    inputs_.push_back(std::move(input));
+    if (inputs_.size() > 1) return;
+  }
+  // The detour lets the handlers that are ready on this thread add their inputs first.
+  boost::asio::post(*here_, [this] { boost::asio::post(*loop_, [this] { FeedInputs(); }); });
+}
+
+void NodeLinks::FeedInputs() {
+  std::vector<Input> batch;
+  bool has_more = false;
+  {
+    const MutexLock lock(&mutex_);
+    for (size_t bytes = 0; bytes < kFedBytesMax && !inputs_.empty(); inputs_.pop_front()) {
+      bytes += kInputOverheadBytes + inputs_.front().request.payload.size();
+      batch.push_back(std::move(inputs_.front()));
+    }
+    has_more = !inputs_.empty();
+  }
+  for (Input& input : batch) Feed(input);
+  // This runs after the iteration that the batch has scheduled.
+  if (has_more) boost::asio::post(*loop_, [this] { FeedInputs(); });
+}
+
+void NodeLinks::Feed(Input& input) {
+  const Id link = input.link;
+  if (input.kind == Input::Kind::kOpen) {
+    const auto on_output = [this, link](const node::ClientOutput& output) {
+      OnOutput(link, output);
+    };
+    connections_.emplace(link,
+                         client_->Connect(std::move(*input.credentials), kLinkFeatures, on_output));
+    return;
+  }
+  const auto found = connections_.find(link);
+  if (found == connections_.end()) return;  // The node has closed it.
+  if (input.kind == Input::Kind::kSend) {
+    client_->Send(found->second,
+                  {.header = input.request.header, .payload = input.request.payload});
+  } else {
+    client_->Close(found->second);
+    connections_.erase(found);
+  }
+}
+
+void NodeLinks::OnOutput(Id link, const node::ClientOutput& output) {
+  if (output.close) connections_.erase(link);
+  {
+    const MutexLock lock(&mutex_);
+    outputs_.push_back({.link = link, .frames = output.bytes, .is_closed = output.close});
+    if (outputs_.size() > 1) return;
+  }
+  boost::asio::post(*here_, [this] { DeliverOutputs(); });
+}
+
+void NodeLinks::DeliverOutputs() {
+  std::vector<Output> outputs;
+  {
+    const MutexLock lock(&mutex_);
+    outputs.swap(outputs_);
+  }
+  for (const Output& output : outputs) {
+    const auto receiver = receivers_.find(output.link);
+    if (receiver == receivers_.end()) continue;
+    receiver->second(output.frames, output.is_closed);
+    if (output.is_closed) receivers_.erase(receiver);
+  }
+}
+
+}  // namespace lockd::api

@@ -1,0 +1,85 @@
+// NodeLinks carries frames between the API thread and the node, which runs on the event loop.
+//
+// Each link is one client connection of the node. Sessions are attached to connections, so a
+// command on one link can never run under an epoch that was raised on another.
+//
+// Each direction has one queue, and wakes the other thread only if that queue was empty. Neither
+// needs a limit of its own, because a link has at most two requests in flight.
+//
+// Threading: API thread only, except where noted.
+#ifndef LOCKD_SERVER_API_NODE_LINKS_H_
+#define LOCKD_SERVER_API_NODE_LINKS_H_
+
+#include <boost/asio/io_context.hpp>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "absl/base/thread_annotations.h"
+#include "absl/container/flat_hash_map.h"
+#include "protocol/base/mutex.h"
+#include "server/api/exchange.h"
+#include "server/net/inner_client.h"
+#include "server/node/access/credentials.h"
+
+namespace lockd::api {
+
+class NodeLinks {
+ public:
+  using Id = uint64_t;  // never zero
+  // Receives whole frames. If `is_closed` is set, the node has closed the link. Must not call this
+  // object.
+  using OnFrames = std::function<void(const std::string& frames, bool is_closed)>;
+
+  // All pointers must stay valid while `here` or `loop` runs. `here` belongs to the API thread.
+  NodeLinks(boost::asio::io_context* here, boost::asio::io_context* loop, net::InnerClient* client)
+      : here_(here), loop_(loop), client_(client) {}
+
+  [[nodiscard]] Id Open(node::Credentials credentials, OnFrames on_frames);
+  void Send(Id link, NodeRequest request);
+  void Close(Id link);
+
+ private:
+  struct Input {
+    enum class Kind : uint8_t { kOpen, kSend, kClose };
+    Kind kind = Kind::kSend;
+    Id link = 0;
+    std::unique_ptr<node::Credentials> credentials{};
+    NodeRequest request{};
+  };
+  struct Output {
+    Id link = 0;
+    std::string frames{};
+    bool is_closed = false;
+  };
+
+  void Push(Input input);
+  void DeliverOutputs();
+
+  // These run on the loop.
+  void FeedInputs();
+  void Feed(Input& input);
+  void OnOutput(Id link, const node::ClientOutput& output);
+
+  boost::asio::io_context* const here_;
+  boost::asio::io_context* const loop_;
+  net::InnerClient* const client_;
+
+  // API thread only.
+  Id last_link_ = 0;
+  absl::flat_hash_map<Id, OnFrames> receivers_;
+
+  // Loop only.
+  absl::flat_hash_map<Id, node::ConnectionId> connections_;
+
+  Mutex mutex_;
+  std::deque<Input> inputs_ ABSL_GUARDED_BY(mutex_);
+  std::vector<Output> outputs_ ABSL_GUARDED_BY(mutex_);
+};
+
+}  // namespace lockd::api
+
+#endif  // LOCKD_SERVER_API_NODE_LINKS_H_

@@ -1,0 +1,148 @@
+#include "server/api/routes.h"
+
+#include <string>
+#include <utility>
+
+#include "absl/status/statusor.h"
+#include "absl/strings/ascii.h"
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/strip.h"
+#include "protocol/base/system.h"
+#include "protocol/limits.h"
+#include "server/api/acquire_exchange.h"
+#include "server/api/errors.h"
+#include "server/api/lease_exchanges.h"
+#include "server/api/read_exchanges.h"
+#include "server/api/request_body.h"
+#include "server/api/watch_exchange.h"
+#include "server/http/router.h"
+#include "server/http/url.h"
+
+namespace lockd::api {
+namespace {
+
+using http::Request;
+using http::Target;
+using FoundRoute = std::variant<http::Route, http::Response>;
+
+constexpr char kLockPath[] = "/v1/locks/";
+
+ExchangeOrResponse MakeAcquire(const Request& request, const Target& /*target*/, LinkState* link) {
+  absl::StatusOr<LeaseRequest> parsed = ParseLeaseRequest(request.body);
+  if (!parsed.ok()) return InvalidResponse(parsed.status().message());
+  std::string nonce = parsed->secret.empty() ? sys::RandomBytes(kNonceBytes) : "";
+  return std::make_unique<AcquireExchange>(link, *std::move(parsed), std::move(nonce));
+}
+
+template <typename Kind>
+ExchangeOrResponse MakeForHandle(const Request& request, const Target& /*target*/,
+                                 LinkState* link) {
+  absl::StatusOr<LeaseHandle> handle = ParseHandleRequest(request.body);
+  if (!handle.ok()) return InvalidResponse(handle.status().message());
+  return std::make_unique<Kind>(link, *std::move(handle));
+}
+
+ExchangeOrResponse MakeExplain(const Request& /*request*/, const Target& target, LinkState* link) {
+  const absl::string_view in_path = absl::StripPrefix(target.path, kLockPath);
+  if (!in_path.empty() && !target.query.empty()) {
+    return InvalidResponse("this route has no parameters; write a ? in a lock name as %3F");
+  }
+  const FoundRoute found = http::WithName(http::Page::kExplain, target, in_path);
+  if (const auto* const refusal = std::get_if<http::Response>(&found))
+    return ErrorResponse(*refusal);
+  return std::make_unique<ExplainExchange>(link, std::get<http::Route>(found).text);
+}
+
+ExchangeOrResponse MakeList(const Request& /*request*/, const Target& target, LinkState* link) {
+  const FoundRoute found =
+      http::WithQuery(http::Page::kLocks, target, {"prefix", "cursor", "term"});
+  if (const auto* const refusal = std::get_if<http::Response>(&found))
+    return ErrorResponse(*refusal);
+  const auto& route = std::get<http::Route>(found);
+  return std::make_unique<ListExchange>(link, route.text, route.cursor, route.term);
+}
+
+ExchangeOrResponse MakeWatch(const Request& request, const Target& target, LinkState* link) {
+  const bool is_name = absl::StartsWith(target.query, "name=");
+  const FoundRoute found = is_name ? http::WithName(http::Page::kExplain, target)
+                                   : http::WithQuery(http::Page::kLocks, target, {"prefix"});
+  if (const auto* const refusal = std::get_if<http::Response>(&found))
+    return ErrorResponse(*refusal);
+  const std::optional<EventId> after =
+      request.last_event_id.empty() ? EventId() : ParseEventId(request.last_event_id);
+  if (!after) return InvalidResponse("Last-Event-ID must be the id of an event of this watch");
+  pb::WatchRequest filter;
+  *(is_name ? filter.mutable_name() : filter.mutable_prefix()) = std::get<http::Route>(found).text;
+  return std::make_unique<WatchExchange>(link, std::move(filter), *after);
+}
+
+ExchangeOrResponse MakeOpenApi(const Request& /*request*/, const Target& /*target*/,
+                               LinkState* /*link*/) {
+  return http::Response{.content_type = http::kJsonText, .body = OpenApiDocument()};
+}
+
+struct ApiRoute {
+  absl::string_view method;
+  absl::string_view path;
+  ExchangeOrResponse (*make)(const Request&, const Target&, LinkState*);
+};
+
+constexpr ApiRoute kRoutes[] = {
+    {"POST", "/v1/leases", MakeAcquire},
+    {"POST", "/v1/leases/renew", MakeForHandle<RenewExchange>},
+    {"POST", "/v1/leases/release", MakeForHandle<ReleaseExchange>},
+    {"GET", kLockPath, MakeExplain},
+    {"GET", "/v1/locks", MakeList},
+    {"GET", "/v1/watch", MakeWatch},
+    {"GET", "/v1/openapi.json", MakeOpenApi},
+};
+
+const ApiRoute* RouteOf(absl::string_view path) {
+  if (absl::StartsWith(path, kLockPath)) path = kLockPath;
+  for (const ApiRoute& route : kRoutes) {
+    if (route.path == path) return &route;
+  }
+  return nullptr;
+}
+
+bool IsJsonType(absl::string_view content_type) {
+  const absl::string_view type = content_type.substr(0, content_type.find(';'));
+  return absl::EqualsIgnoreCase(absl::StripAsciiWhitespace(type), http::kJsonText);
+}
+
+}  // namespace
+
+absl::string_view MethodOf(absl::string_view target) {
+  const ApiRoute* const route = RouteOf(http::SplitTarget(target).path);
+  return route == nullptr ? "" : route->method;
+}
+
+std::optional<http::Response> CheckRoute(const Request& request) {
+  const Target target = http::SplitTarget(request.target);
+  const ApiRoute* const route = RouteOf(target.path);
+  if (route == nullptr) {
+    return ErrorResponse(404, "not_found", "no such route; GET /v1/openapi.json lists the routes");
+  }
+  if (request.method != route->method) {
+    return ErrorResponse(405, "method_not_allowed",
+                         absl::StrCat("this route allows only ", route->method));
+  }
+  if (route->method != "POST") return std::nullopt;
+  // A browser sends this type to another origin only after a preflight request, which fails here.
+  if (!IsJsonType(request.content_type)) {
+    return ErrorResponse(415, "unsupported_media_type",
+                         "the request needs the header Content-Type: application/json");
+  }
+  if (!target.query.empty()) {
+    return InvalidResponse("this route has no parameters; put all fields into the JSON body");
+  }
+  return std::nullopt;
+}
+
+ExchangeOrResponse MakeExchange(const Request& request, LinkState* link) {
+  const Target target = http::SplitTarget(request.target);
+  return RouteOf(target.path)->make(request, target, link);
+}
+
+}  // namespace lockd::api

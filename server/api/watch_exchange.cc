@@ -1,0 +1,115 @@
+#include "server/api/watch_exchange.h"
+
+#include <utility>
+
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
+#include "protocol/limits.h"
+#include "protocol/view/event_json.h"
+#include "protocol/view/json.h"
+#include "protocol/view/record_wire.h"
+#include "server/api/errors.h"
+
+namespace lockd::api {
+namespace {
+
+// A quiet stream gets a block this often, so that proxies keep it open.
+constexpr uint32_t kPollMs = 10'000;
+
+}  // namespace
+
+std::string FormatEventId(const EventId& id) {
+  return id.events == 0 ? absl::StrCat(id.index) : absl::StrCat(id.index, ".", id.events);
+}
+
+std::optional<EventId> ParseEventId(absl::string_view text) {
+  const std::pair<absl::string_view, absl::string_view> parts =
+      absl::StrSplit(text, absl::MaxSplits('.', 1));
+  EventId id;
+  const bool are_numbers = absl::SimpleAtoi(parts.first, &id.index) &&
+                           (parts.second.empty() || absl::SimpleAtoi(parts.second, &id.events));
+  if (!are_numbers || id.index > kIdMax || FormatEventId(id) != text) return std::nullopt;
+  return id;
+}
+
+WatchExchange::WatchExchange(LinkState* link, pb::WatchRequest filter, EventId after)
+    : Exchange(link), poll_(std::move(filter)), position_(after), resumed_(after) {
+  poll_.set_after_index(after.index);
+}
+
+// The first poll does not wait, so that the caller gets its status at once.
+void WatchExchange::Begin() {
+  poll_.set_wait_ms(has_begun_ ? kPollMs : 0);
+  Call(Opcode::kWatch, poll_, poll_.wait_ms());
+}
+
+void WatchExchange::OnReply(Opcode opcode, absl::string_view payload) {
+  if (opcode == Opcode::kStatus) return OnStatus(payload);
+  pb::WatchReply reply;
+  if (!Parse(payload, &reply)) return;
+  // The node has applied nothing yet, so it has no position from which to continue.
+  if (reply.through_index() == 0) return Repeat();
+  ResetBackoff();
+  const bool is_first = !std::exchange(has_begun_, true);
+  if (poll_.after_index() == 0) position_ = {.index = reply.through_index()};
+  if (is_first) SendBlock();
+  SendEvents(reply);
+  if (reply.through_index() > position_.index) position_ = {.index = reply.through_index()};
+  poll_.set_after_index(reply.through_index());
+  poll_.set_after_events(reply.through_events());
+  if (reply.is_gone()) {
+    SendBlock(absl::StrCat(R"({"index":)", reply.through_index(), R"(,"event":"gap"})"));
+  } else if (!is_first && reply.events().empty()) {
+    SendBlock();
+    return Call(Opcode::kStatus, pb::StatusRequest());
+  }
+  Begin();
+}
+
+// A node that is cut off from the cluster sees no events. Its caller must not take that for calm.
+void WatchExchange::OnStatus(absl::string_view payload) {
+  pb::StatusReply status;
+  if (!Parse(payload, &status)) return;
+  if (status.leader_id() != 0) return Begin();
+  Finish(UnavailableResponse("this node has no leader; resume the watch at another node"));
+}
+
+void WatchExchange::SendEvents(const pb::WatchReply& reply) {
+  for (int i = 0; i < reply.events_size(); ++i) {
+    const uint64_t index = reply.events(i).index();
+    if (index == resumed_.index + 1 && resumed_.events > 0) {
+      --resumed_.events;
+      continue;
+    }
+    const bool ends_entry = i + 1 < reply.events_size() ? reply.events(i + 1).index() != index
+                                                        : index <= reply.through_index();
+    const uint64_t earlier = position_.index + 1 == index ? position_.events : 0;
+    position_ = ends_entry ? EventId{index, 0} : EventId{index - 1, earlier + 1};
+    if (std::optional<LockEvent> event = ToRecord(reply.events(i))) {
+      event->ends_entry = ends_entry;
+      SendBlock(ToJson(*event).dump());
+    }
+  }
+}
+
+void WatchExchange::SendBlock(const std::string& data) {
+  Stream(
+      absl::StrCat("id: ", FormatEventId(position_), data.empty() ? "" : "\ndata: ", data, "\n\n"));
+}
+
+// Each poll counts for the quota `requests_per_s`, which slows a stream down but does not end it.
+void WatchExchange::OnError(Opcode opcode, const pb::Error& error) {
+  const bool is_throttled =
+      error.code() == pb::ERROR_CODE_RESOURCE_EXHAUSTED && !error.limit_name().empty();
+  if (is_throttled && has_begun_) return RepeatAfterLimit(error);
+  Exchange::OnError(opcode, error);
+}
+
+void WatchExchange::OnInterrupted(Interruption why) {
+  Finish(why == Interruption::kStop
+             ? StoppingResponse()
+             : ErrorResponse(400, "withdrawn", "the client closed its side of the connection"));
+}
+
+}  // namespace lockd::api
