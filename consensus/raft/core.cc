@@ -189,7 +189,7 @@ void Core::EndWrites(uint64_t id) {
   if (id <= last_durable_) return;
   if (term_ != handed_.term) LOCKD_REACH(kCompletionOfAWriteOfAnOlderTerm);
   last_durable_ = id;
-  log_.EndWrites(id);
+  log_.EndWrites(id, now_);
   const auto still_waiting =
       std::stable_partition(deferred_.begin(), deferred_.end(),
                             [id](const Deferred& deferred) { return deferred.write_id <= id; });

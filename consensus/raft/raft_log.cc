@@ -230,10 +230,11 @@ std::vector<Entry> RaftLog::BeginWrite(uint64_t id, Tick now) {
   return entries;
 }
 
-void RaftLog::EndWrites(uint64_t id) {
+void RaftLog::EndWrites(uint64_t id, Tick now) {
   while (!writes_.empty() && writes_.front().id <= id) {
     DurableTo(writes_.front().last);
     writes_.pop_front();
+    if (!writes_.empty()) writes_.front().began = now;
   }
   EvictTail();
 }

@@ -136,10 +136,10 @@ class RaftLog {
   // Copies of the entries not yet handed to the disk, now part of the write with this id.
   [[nodiscard]] std::vector<Entry> BeginWrite(uint64_t id, Tick now);
   // The write with this id and all before it are durable.
-  void EndWrites(uint64_t id);
+  void EndWrites(uint64_t id, Tick now);
   // The write under way that makes `index` (<= written_index()) durable; zero: it is durable.
   [[nodiscard]] uint64_t WriteHolding(Index index) const;
-  // When the oldest write under way began.
+  // When the oldest write under way began, not counting the time it spent behind earlier writes.
   [[nodiscard]] std::optional<Tick> oldest_write_began() const;
   [[nodiscard]] size_t writes_under_way() const { return writes_.size(); }
   // Writes under way are in order and vouch for exactly what is written and not durable

@@ -175,11 +175,25 @@ TEST(RaftLog, SeveralWritesMayBeUnderWayAndCompleteInOrder) {
   EXPECT_THAT(IndexesOf(log.BeginWrite(2, Tick{0})), ElementsAre(3));
   EXPECT_EQ(log.WriteHolding(Index{2}), 1u);
   EXPECT_EQ(log.WriteHolding(Index{3}), 2u);
-  log.EndWrites(1);
+  log.EndWrites(1, Tick{0});
   EXPECT_EQ(log.durable_index(), Index{2});
   EXPECT_EQ(log.WriteHolding(Index{2}), 0u);
-  log.EndWrites(2);
+  log.EndWrites(2, Tick{0});
   EXPECT_EQ(log.durable_index(), Index{3});
+}
+
+// A disk that serializes several writes makes progress, and must not look stalled.
+TEST(RaftLog, TheAgeOfAWriteExcludesTheTimeBehindEarlierOnes) {
+  RaftLog log(RecoveredLog{}, kNoLimit);
+  for (uint64_t i = 1; i <= 2; ++i) {
+    log.Append(MakeEntry(1, i));
+    EXPECT_EQ(log.BeginWrite(i, Tick{i}).size(), 1u);
+  }
+  EXPECT_EQ(log.oldest_write_began(), Tick{1});
+  log.EndWrites(1, Tick{30});
+  EXPECT_EQ(log.oldest_write_began(), Tick{30});
+  log.EndWrites(2, Tick{60});
+  EXPECT_EQ(log.oldest_write_began(), std::nullopt);
 }
 
 TEST(RaftLog, OneCompletionCoversAllWritesBeforeIt) {
@@ -188,7 +202,7 @@ TEST(RaftLog, OneCompletionCoversAllWritesBeforeIt) {
     log.Append(MakeEntry(1, i));
     EXPECT_EQ(log.BeginWrite(i, Tick{0}).size(), 1u);
   }
-  log.EndWrites(2);
+  log.EndWrites(2, Tick{0});
   EXPECT_EQ(log.durable_index(), Index{2});
 }
 
@@ -203,13 +217,13 @@ TEST(RaftLog, ACompletionDoesNotVouchForWhatReplacedItsEntries) {
   EXPECT_THAT(IndexesOf(log.BeginWrite(1, Tick{0})), ElementsAre(2));
   log.Merge(MakeEntries(2, {3}));
   EXPECT_THAT(IndexesOf(log.BeginWrite(2, Tick{0})), ElementsAre(2));
-  log.EndWrites(1);
+  log.EndWrites(1, Tick{0});
   EXPECT_EQ(log.durable_index(), Index{1});
   log.Merge(MakeEntries(2, {4}));
   EXPECT_THAT(IndexesOf(log.BeginWrite(3, Tick{0})), ElementsAre(2));
-  log.EndWrites(2);
+  log.EndWrites(2, Tick{0});
   EXPECT_EQ(log.durable_index(), Index{1});
-  log.EndWrites(3);
+  log.EndWrites(3, Tick{0});
   EXPECT_EQ(log.durable_index(), Index{2});
 }
 
@@ -221,7 +235,7 @@ TEST(RaftLog, AWriteCutInTheMiddleVouchesForItsBeginning) {
   log.Merge(MakeEntries(2, {2, 2, 2}));
   EXPECT_THAT(IndexesOf(log.BeginWrite(1, Tick{0})), ElementsAre(2, 3, 4));
   log.Merge(MakeEntries(4, {3, 3}));
-  log.EndWrites(1);
+  log.EndWrites(1, Tick{0});
   EXPECT_EQ(log.durable_index(), Index{3});
   EXPECT_THAT(IndexesOf(log.BeginWrite(2, Tick{0})), ElementsAre(4, 5));
 }
@@ -249,7 +263,7 @@ TEST(RaftLog, OnlyWhatIsDurableCommittedAndAppliedLeavesMemory) {
   for (uint64_t i = 1; i <= 4; ++i) log.Append(MakeEntry(1, i));
   EXPECT_EQ(log.BeginWrite(1, Tick{0}).size(), 4u);
   EXPECT_EQ(log.tail_first_index(), Index{1});
-  log.EndWrites(1);
+  log.EndWrites(1, Tick{0});
   EXPECT_EQ(log.tail_first_index(), Index{1});
   log.CommitTo(Index{3});
   EXPECT_EQ(log.tail_first_index(), Index{1});
@@ -267,7 +281,7 @@ TEST(RaftLog, BehindAReaderFromDiskMemoryIsBoundedToo) {
   RaftLog log(std::move(recovered), 0);
   for (uint64_t i = 11; i <= 20; ++i) log.Append(MakeEntry(1, i));
   EXPECT_EQ(log.BeginWrite(1, Tick{0}).size(), 10u);
-  log.EndWrites(1);
+  log.EndWrites(1, Tick{0});
   log.CommitTo(Index{20});
   EXPECT_EQ(log.applied_index(), Index{0});
   EXPECT_EQ(log.tail_first_index(), Index{20});
@@ -414,7 +428,7 @@ TEST(RaftLogFree, WhatIsForgottenGoesFirstWhenMemoryIsShort) {
   for (uint64_t i = kMany + 4; i <= 3 * kMany; ++i) {
     log.Append(MakeEntry(1, i));
     (void)log.BeginWrite(i, Tick{0});
-    log.EndWrites(i);
+    log.EndWrites(i, Tick{0});
     log.CommitTo(Index{i});
     log.AppliedTo(Index{i});
     const bool is_full = i > kMany + kMany + 3;
@@ -433,10 +447,10 @@ TEST(RaftLogRestore, WritesUnderWayVouchForNothingThatIsGone) {
   log.Restore(MakeBase(4, 7), kMembers);
   log.Merge(MakeEntries(8, {4, 4}));
   EXPECT_TRUE(log.AreWritesExact());
-  log.EndWrites(2);
+  log.EndWrites(2, Tick{0});
   EXPECT_EQ(log.durable_index(), Index{7});
   EXPECT_THAT(IndexesOf(log.BeginWrite(3, Tick{0})), ElementsAre(8, 9));
-  log.EndWrites(3);
+  log.EndWrites(3, Tick{0});
   EXPECT_EQ(log.durable_index(), Index{9});
 }
 
@@ -452,7 +466,7 @@ TEST(RaftLogRestore, WritesUnderWayVouchForWhatIsKept) {
   EXPECT_TRUE(log.AreWritesExact());
   EXPECT_EQ(log.durable_index(), Index{7});
   EXPECT_EQ(log.WriteHolding(Index{8}), 2u);
-  log.EndWrites(2);
+  log.EndWrites(2, Tick{0});
   EXPECT_EQ(log.durable_index(), Index{8});
   EXPECT_THAT(IndexesOf(log.BeginWrite(3, Tick{0})), ElementsAre(9));
 }
