@@ -38,7 +38,7 @@ constexpr size_t kClientOptionsSizeMin =
 constexpr size_t kAcquireOptionsSizeMin = offsetof(lockd_acquire_options, cancel) + sizeof(void*);
 // A larger size is taken for uninitialized memory.
 constexpr size_t kOptionsSizeMax = 1024;
-// The ranges that lockd.h documents. A cluster's settings may be stricter.
+// The ranges that lockd.h documents. A cluster's settings may differ.
 constexpr int64_t kTtlMsMin = 1'000;
 constexpr int64_t kTtlMsMax = 3'600'000;
 constexpr int64_t kGraceMsMin = 3'000;

@@ -127,6 +127,16 @@ TEST_F(HotLock, AcquiresThatDoNotQueueAreAnsweredAtOnce) {
   EXPECT_NE(ResultOf(SendAcquire("a", /*wait_ms=*/0)), std::nullopt);
 }
 
+TEST_F(HotLock, WaiterForACachedLockIsQueuedAtOnce) {
+  TestClient::Session holder = client->Open();
+  pb::AcquireRequest cached = TestClient::AcquireOf(holder, "cached", 0);
+  cached.set_wants_notice(true);
+  ASSERT_EQ(client->Call<pb::AcquireReply>(Opcode::kAcquire, cached).result(),
+            pb::ACQUIRE_RESULT_GRANTED);
+  HandOverToFirstOf(1);
+  EXPECT_EQ(ResultOf(SendAcquire("cached")), pb::ACQUIRE_RESULT_QUEUED);
+}
+
 TEST_F(HotLock, WaiterIsQueuedAtOnceWithoutARecentHandOver) {
   HandOverToFirstOf(1);
   env.RunFor(2);
