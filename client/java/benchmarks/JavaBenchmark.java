@@ -17,7 +17,7 @@ import lockd.LockdClient;
 /** Runs lockbench's uncontended workload: each worker locks and releases one of its own 16 names, again and again. */
 public final class JavaBenchmark {
   private static final String USAGE = "usage: JavaBenchmark [--endpoints HOST:PORT,...] [--in-flight 64] [--seconds 5] "
-      + "[--warm-up 5] [--api async|threads]";
+      + "[--warm-up 15] [--api async|threads]";
   private static final int NAMES_PER_WORKER = 16;
 
   private final LockdClient client;
@@ -36,7 +36,8 @@ public final class JavaBenchmark {
       int inFlight = Integer.parseInt(flags.get("--in-flight"));
       double seconds = Double.parseDouble(flags.get("--seconds"));
       double warmUp = Double.parseDouble(flags.get("--warm-up"));
-      if (inFlight < 1 || !(seconds > 0) || !(warmUp >= 0) || !List.of("async", "threads").contains(flags.get("--api"))) {
+      if (inFlight < 1 || !(seconds > 0) || !(warmUp >= 0)
+          || !List.of("async", "threads").contains(flags.get("--api"))) {
         throw new IllegalArgumentException("a value is out of range");
       }
       try (LockdClient client = builder.build()) {
@@ -53,19 +54,23 @@ public final class JavaBenchmark {
 
   private static Map<String, String> parse(String[] arguments) {
     Map<String, String> flags = new HashMap<>(
-        Map.of("--endpoints", "", "--in-flight", "64", "--seconds", "5", "--warm-up", "5", "--api", "async"));
+        Map.of("--endpoints", "", "--in-flight", "64", "--seconds", "5", "--warm-up", "15", "--api", "async"));
     for (int i = 0; i < arguments.length; i++) {
       String[] parts = arguments[i].split("=", 2);
       if (!flags.containsKey(parts[0])) throw new IllegalArgumentException("unknown flag " + parts[0]);
-      if (parts.length == 1 && i + 1 == arguments.length) throw new IllegalArgumentException(parts[0] + " needs a value");
+      if (parts.length == 1 && i + 1 == arguments.length) {
+        throw new IllegalArgumentException(parts[0] + " needs a value");
+      }
       flags.put(parts[0], parts.length == 2 ? parts[1] : arguments[++i]);
     }
     return flags;
   }
 
-  private void run(String api, int inFlight, double warmUp, double seconds) throws InterruptedException, ExecutionException {
+  private void run(String api, int inFlight, double warmUp, double seconds)
+      throws InterruptedException, ExecutionException {
     String prefix = "bench/" + ProcessHandle.current().pid() + "/";
-    client.acquireAsync(LockRequest.exclusive(prefix), Duration.ZERO).thenCompose(Hold::closeAsync).get(); // Fails early.
+    // Fails early.
+    client.acquireAsync(LockRequest.exclusive(prefix), Duration.ZERO).thenCompose(Hold::closeAsync).get();
     CompletableFuture<?>[] workers = new CompletableFuture<?>[inFlight];
     for (int worker = 0; worker < inFlight; worker++) {
       List<String> names = new ArrayList<>();
@@ -91,7 +96,8 @@ public final class JavaBenchmark {
     double cpuMicros = (cpuNanos() - cpuBefore) / 1e3;
     isStopping = true;
     CompletableFuture.allOf(workers).get();
-    System.out.printf(Locale.ROOT, "{\"client\": \"java\", \"api\": \"%s\", \"in_flight\": %d, \"seconds\": %.3f, \"cycles\": %d, "
+    System.out.printf(Locale.ROOT,
+        "{\"client\": \"java\", \"api\": \"%s\", \"in_flight\": %d, \"seconds\": %.3f, \"cycles\": %d, "
         + "\"cycles_per_s\": %.1f, \"client_cpu_us_per_cycle\": %.2f}%n",
         api, inFlight, elapsed, count, count / elapsed, cpuMicros / Math.max(count, 1));
   }
@@ -122,7 +128,8 @@ public final class JavaBenchmark {
     return LockRequest.exclusive(names.get(ThreadLocalRandom.current().nextInt(names.size())));
   }
 
-  private static void pause(CompletableFuture<Object> failure, double seconds) throws InterruptedException, ExecutionException {
+  private static void pause(CompletableFuture<Object> failure, double seconds)
+      throws InterruptedException, ExecutionException {
     try {
       failure.get((long) (seconds * 1e9), TimeUnit.NANOSECONDS);
     } catch (TimeoutException expected) {

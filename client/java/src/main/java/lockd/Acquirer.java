@@ -6,7 +6,6 @@ import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
-import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeoutException;
 
 /**
@@ -32,11 +31,12 @@ final class Acquirer {
     for (Waiter waiter = blockingWaiter(request, wait); ; waiter = waiter.again()) {
       submit(waiter);
       try {
-        if (adopt(waiter, waiter.result.get())) return waiter.hold;
+        Threads.await(waiter.result, Clock.NEVER);
+        if (adopt(waiter, waiter.result.join())) return waiter.hold;
       } catch (InterruptedException e) {
         engine.abandon(waiter);
         throw e;
-      } catch (ExecutionException e) {
+      } catch (CompletionException e) {
         throw rethrow(e);
       }
     }
@@ -54,6 +54,7 @@ final class Acquirer {
   Hold uninterruptibly(LockRequest request, long wait) {
     for (Waiter waiter = blockingWaiter(request, wait); ; waiter = waiter.again()) {
       submit(waiter);
+      Threads.awaitUninterruptibly(waiter.result);
       try {
         if (adopt(waiter, waiter.result.join())) return waiter.hold;
       } catch (CompletionException e) {
@@ -104,7 +105,8 @@ final class Acquirer {
     List<Hold> keeps = wait < Clock.NEVER ? List.of() : List.copyOf(THREAD_HOLDS.get());
     if (!keeps.isEmpty() && request.isBlockedBy(
         keeps.stream().filter(hold -> hold.engine == engine && hold.isHeld()).map(hold -> hold.request).toList())) {
-      throw new LockdException(LockdException.Reason.DEADLOCK, request + " was not granted: this thread would wait for its own "
+      throw new LockdException(LockdException.Reason.DEADLOCK,
+          request + " was not granted: this thread would wait for its own "
           + "hold; use getLock for a re-entrant lock, or acquireAsync for a hold that another thread closes");
     }
     return waiter(request, wait, keeps);
@@ -125,7 +127,7 @@ final class Acquirer {
   }
 
   /** Gives the cause the caller's stack trace. Returns it if it is a timeout, and throws it otherwise. */
-  private static TimeoutException rethrow(Exception wrapper) {
+  private static TimeoutException rethrow(CompletionException wrapper) {
     Throwable cause = wrapper.getCause().fillInStackTrace();
     if (cause instanceof TimeoutException timeout) return timeout;
     throw (LockdException) cause;

@@ -10,25 +10,26 @@ import java.util.function.LongSupplier;
 /**
  * A monotonic clock, in nanoseconds, that keeps counting while the machine sleeps.
  *
- * <p>System.nanoTime stops during sleep, but the wall clock does not. A change in their difference therefore means sleep
- * or a step of the wall clock. On Linux, /proc/uptime tells which. Elsewhere, every forward step counts as sleep, which
- * can end a lease early but never late.
+ * <p>System.nanoTime stops during sleep, but the wall clock does not. A change in their difference therefore means
+ * sleep or a step of the wall clock. On Linux, /proc/uptime tells which. Elsewhere, every forward step counts as sleep,
+ * which can end a lease early but never late.
  */
 final class Clock {
   static final long MILLISECOND = 1_000_000;
   static final long SECOND = 1000 * MILLISECOND;
   /** Later than any real time. Adding a few of these does not overflow. */
   static final long NEVER = Long.MAX_VALUE / 4;
-  static final Clock SYSTEM = new Clock(System::nanoTime, () -> System.currentTimeMillis() * MILLISECOND, Clock::readUptime);
+  static final Clock SYSTEM =
+      new Clock(System::nanoTime, () -> System.currentTimeMillis() * MILLISECOND, Clock::readUptime);
 
-  private static final long JITTER = 3 * MILLISECOND;
+  private static final long JITTER = 20 * MILLISECOND; // The wall clock of Windows advances in steps of 16 ms.
+  private static final long UNREADABLE = Long.MIN_VALUE;
   private static final Duration LONGEST = Duration.ofMillis(1_000_000_000_000L); // the protocol's longest wait
 
   private final LongSupplier monotonic;
   private final LongSupplier wall;
   private final LongSupplier uptime;
   private final long origin;
-  private final boolean hasUptime;
   private final long uptimeOffset;
   private volatile long wallOffset;
   private volatile long asleep;
@@ -39,7 +40,6 @@ final class Clock {
     this.wall = wall;
     this.uptime = uptime;
     origin = monotonic.getAsLong();
-    hasUptime = uptime.getAsLong() >= 0;
     uptimeOffset = offsetOf(uptime);
     wallOffset = offsetOf(wall);
   }
@@ -62,16 +62,19 @@ final class Clock {
   private synchronized void measureSleep() {
     long offset = offsetOf(wall);
     if (Math.abs(offset - wallOffset) <= JITTER) return; // The caller was preempted between its two readings.
-    boolean isReadable = hasUptime && uptime.getAsLong() >= 0; // Reading fails if there is no free file descriptor.
-    asleep = Math.max(asleep, isReadable ? offsetOf(uptime) - uptimeOffset : asleep + offset - wallOffset);
+    long current = uptimeOffset == UNREADABLE ? UNREADABLE : offsetOf(uptime);
+    asleep = Math.max(asleep, current == UNREADABLE ? asleep + offset - wallOffset : current - uptimeOffset);
     wallOffset = offset; // This comes last, so that a thread that sees it also sees the sleep.
   }
 
-  /** Returns how far a clock is ahead of the monotonic one. It repeats readings during which the thread was preempted. */
+  /**
+   * Returns how far a clock is ahead of the monotonic one. It repeats readings during which the thread was preempted.
+   */
   private long offsetOf(LongSupplier other) {
     for (int attempt = 1; ; attempt++) {
       long before = monotonic.getAsLong();
       long time = other.getAsLong();
+      if (time < 0) return UNREADABLE;
       if (monotonic.getAsLong() - before < MILLISECOND || attempt == 10) return time - before;
     }
   }

@@ -21,8 +21,8 @@ import javax.net.ssl.SSLPeerUnverifiedException;
 import javax.net.ssl.SSLSocket;
 
 /**
- * A socket with a thread that connects and reads, and a thread that writes. No method blocks. The application's threads
- * never touch the socket, so interrupting them cannot close it.
+ * A socket with a thread that connects and reads, and a thread that writes. The application's threads never touch the
+ * socket, so they never block on it, and interrupting them cannot close it.
  */
 final class Connection {
   private static final int CONNECT_TIMEOUT_MS = 2000;
@@ -53,6 +53,8 @@ final class Connection {
 
   private final Listener listener;
   private final ByteArrayOutputStream unsent = new ByteArrayOutputStream();
+  private final Object writeMutex = new Object();
+  private volatile OutputStream out;
   private volatile boolean isClosed;
   private volatile Socket socket;
   private volatile Thread writer;
@@ -71,9 +73,9 @@ final class Connection {
         connect(addresses.lookUp(endpoint.host()), endpoint.port());
         credentials = choice;
         Socket stream = choice.tls() == null ? socket : secure(choice.tls(), endpoint);
-        OutputStream out = stream.getOutputStream();
+        out = stream.getOutputStream();
         out.write(Frame.encode(Frame.HELLO, 0, Requests.hello(clusterId, choice.token())));
-        Threads.POOL.execute(() -> write(out));
+        Threads.POOL.execute(this::runWriter);
         Frame.Reader reader = new Frame.Reader(stream.getInputStream());
         while (!isClosed) listener.onFrames(reader.read());
       } catch (IOException | GeneralSecurityException | RuntimeException e) {
@@ -91,6 +93,22 @@ final class Connection {
 
   void flush() {
     if (unsent.size() > 0) LockSupport.unpark(writer);
+  }
+
+  /** Sends the buffered frames in the calling thread, which must be one of the client's own. It may block. */
+  void write() {
+    try {
+      synchronized (writeMutex) {
+        byte[] batch;
+        synchronized (unsent) {
+          batch = unsent.toByteArray();
+          unsent.reset();
+        }
+        if (batch.length > 0) out.write(batch);
+      }
+    } catch (IOException e) {
+      listener.onFailure(e);
+    }
   }
 
   void close() {
@@ -128,31 +146,20 @@ final class Connection {
     tls.setSSLParameters(parameters);
     tls.startHandshake();
     // Without DNS names, Java would accept a matching common name, which is how a client's certificate names its owner.
-    Collection<List<?>> names = ((X509Certificate) tls.getSession().getPeerCertificates()[0]).getSubjectAlternativeNames();
+    Collection<List<?>> names = ((X509Certificate) tls.getSession().getPeerCertificates()[0])
+        .getSubjectAlternativeNames();
     if (!endpoint.isIpAddress() && (names == null || names.stream().noneMatch(name -> name.get(0).equals(DNS_NAME)))) {
       throw new SSLPeerUnverifiedException("the node's certificate has no DNS name that matches " + endpoint.host());
     }
     return tls;
   }
 
-  private void write(OutputStream out) {
+  private void runWriter() {
     writer = Thread.currentThread();
-    try {
-      while (!isClosed) {
-        byte[] batch;
-        synchronized (unsent) {
-          batch = unsent.toByteArray();
-          unsent.reset();
-        }
-        if (batch.length > 0) {
-          out.write(batch);
-        } else {
-          LockSupport.park(this);
-          Thread.interrupted(); // The flag would make every later park return at once.
-        }
-      }
-    } catch (IOException e) {
-      listener.onFailure(e);
+    while (!isClosed) {
+      write();
+      if (unsent.size() == 0 && !isClosed) LockSupport.park(this);
+      Thread.interrupted(); // The flag would make every later park return at once.
     }
   }
 }

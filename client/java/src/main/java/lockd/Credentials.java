@@ -31,7 +31,8 @@ final class Credentials {
   private record Version(String authority, String certificate, String key, String token) {}
 
   /** The credentials of one connection. {@code tls} is null for plain TCP. */
-  record Choice(Version version, SSLContext tls, byte[] token, boolean isNewest, boolean hasAlternatives, boolean mayFallBack) {}
+  record Choice(Version version, SSLContext tls, byte[] token, boolean isNewest, boolean hasAlternatives,
+      boolean mayFallBack) {}
 
   private final Sources sources;
   private final Map<Version, SSLContext> contexts = new HashMap<>();
@@ -65,7 +66,8 @@ final class Credentials {
     }
     contexts.keySet().retainAll(versions);
     Version chosen = versions.get(refusals % versions.size());
-    boolean isNewPrincipal = !Objects.equals(chosen.certificate, old.certificate) || !Objects.equals(chosen.token, old.token);
+    boolean isNewPrincipal = !Objects.equals(chosen.certificate, old.certificate)
+        || !Objects.equals(chosen.token, old.token);
     return new Choice(chosen, context(chosen), chosen.token == null ? new byte[0] : chosen.token.getBytes(UTF_8),
         chosen.equals(newest), versions.size() > 1, isNewPrincipal && refusals < versions.size());
   }
@@ -90,13 +92,17 @@ final class Credentials {
       }
     }
     String warning = String.join("; ", problems);
-    if (!warning.isEmpty() && !warning.equals(lastWarning)) Threads.warn(warning + "; using the previous contents", null);
+    if (!warning.isEmpty() && !warning.equals(lastWarning)) {
+      Threads.warn(warning + "; using the previous contents", null);
+    }
     lastWarning = warning;
   }
 
   private SSLContext context(Version version) throws IOException, GeneralSecurityException {
     if (version.authority == null) return sources.context;
-    if (!contexts.containsKey(version)) contexts.put(version, Pem.context(version.authority, version.certificate, version.key));
+    if (!contexts.containsKey(version)) {
+      contexts.put(version, Pem.context(version.authority, version.certificate, version.key));
+    }
     return contexts.get(version);
   }
 

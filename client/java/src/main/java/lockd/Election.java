@@ -2,7 +2,7 @@ package lockd;
 
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ExecutionException;
+import java.util.concurrent.CompletionException;
 
 /** Elects one leader among processes. It is an exclusive lock whose value is usually the leader's address. */
 public final class Election {
@@ -78,9 +78,10 @@ public final class Election {
   public Optional<Leader> leader() throws InterruptedException {
     CompletableFuture<Reply> reply = engine.getLock(request.claims.get(0).bytes());
     engine.flush();
+    Threads.await(reply, Clock.NEVER);
     try {
-      return ((Reply.Holder) reply.get()).leader();
-    } catch (ExecutionException e) {
+      return ((Reply.Holder) reply.join()).leader();
+    } catch (CompletionException e) {
       LockdException cause = (LockdException) e.getCause();
       throw new LockdException(cause.reason(), "cannot read " + request + ": " + cause.getMessage());
     }

@@ -18,8 +18,8 @@ import javax.net.ssl.SSLException;
  * The state of a client: one link to the leader, its sessions, and the timeouts of requests.
  *
  * <p>This object's monitor guards all of that, including LeaderFinder, Link, Session, Locks and Window. Callers, the
- * connections and a timer thread all enter through {@link #update}. Nothing blocks under the monitor, and no code of the
- * application runs there.
+ * connections and a timer thread all enter through {@link #update}. Nothing blocks under the monitor, and no code of
+ * the application runs there.
  */
 final class Engine {
   private static final long TICK = 50 * MILLISECOND;
@@ -41,7 +41,7 @@ final class Engine {
   }
 
   final Settings settings;
-  final Completions completions = new Completions(this::flush);
+  final Completions completions = new Completions(this::write);
   private final LeaderFinder finder;
   private final List<Session> sessions = new ArrayList<>(); // Only the last one can take new requests.
   private final List<Call> calls = new ArrayList<>();
@@ -112,13 +112,20 @@ final class Engine {
       }
     });
     flush();
-    drained.completeOnTimeout(null, Math.min(settings.timeout(), CLOSE_TIMEOUT), TimeUnit.NANOSECONDS).join();
+    Threads.awaitUninterruptibly(
+        drained.completeOnTimeout(null, Math.min(settings.timeout(), CLOSE_TIMEOUT), TimeUnit.NANOSECONDS));
   }
 
   /** Sends the buffered requests. A thread must call this before it waits for one of them. */
   void flush() {
     Link current = link;
     if (current != null) current.connection.flush();
+  }
+
+  /** Sends the buffered requests without waking the writer thread. */
+  private void write() {
+    Link current = link;
+    if (current != null) current.connection.write();
   }
 
   void onFrames(Link from, List<Frame> frames) {
@@ -186,12 +193,13 @@ final class Engine {
         System.getLogger("lockd").log(System.Logger.Level.ERROR, "the timer of a lockd client has failed", e);
       }
       synchronized (this) {
-        if (completions.unblock() || !sessions.isEmpty() || !calls.isEmpty()) {
+        if (completions.unblock() || hasWork()) {
           busyAt = now;
         } else if (isClosed || link == null || now >= busyAt + IDLE_MAX) {
           setLink(null);
           finder.stop();
           isTicking = false;
+          if (isClosed) drained.complete(null);
           return;
         }
         for (Session session : sessions) pause = Math.min(pause, session.remaining(now));
@@ -203,7 +211,9 @@ final class Engine {
   }
 
   private Session currentSession(long startAt) {
-    if (sessions.isEmpty() || sessions.get(sessions.size() - 1).isRetired) sessions.add(new Session(this, settings, startAt));
+    if (sessions.isEmpty() || sessions.get(sessions.size() - 1).isRetired) {
+      sessions.add(new Session(this, settings, startAt));
+    }
     return sessions.get(sessions.size() - 1);
   }
 
@@ -214,8 +224,7 @@ final class Engine {
       Session session = sessions.get(i);
       List<Waiter> displaced = List.of();
       if (session.remaining(now) == 0) {
-        displaced = session.expire("the session was not renewed within its TTL (" + (stall < settings.ttl() / 2
-            ? describeErrors() : "this process did not run for " + stall / MILLISECOND + " ms; use a longer TTL") + ")", now);
+        displaced = session.expire(describeExpiry(), now);
       } else if (session.locks.fatalError != null && !session.hasEnded) {
         displaced = session.end(now);
       }
@@ -227,7 +236,8 @@ final class Engine {
   /** Without a link, only a release or cancellation in a live session is worth waiting for. */
   private boolean isDrained(Session session) {
     if (session.hasEnded) return true;
-    return link == null ? session.locks.isSettled() || session.hasExpired : session.locks.isSettled() && !session.locks.isEmpty();
+    if (link == null) return session.locks.isSettled() || session.hasExpired;
+    return session.locks.isSettled() && !session.locks.isEmpty(); // An empty session is about to be closed.
   }
 
   private void expireRequests() {
@@ -237,7 +247,8 @@ final class Engine {
     }
     for (Call call : calls) {
       if (now < call.deadline) continue;
-      call.result.completeExceptionally(new LockdException(UNAVAILABLE, call.overload != null ? call.overload : describeOutage()));
+      call.result.completeExceptionally(
+          new LockdException(UNAVAILABLE, call.overload != null ? call.overload : describeOutage()));
     }
   }
 
@@ -266,13 +277,21 @@ final class Engine {
     }
   }
 
+  private String describeExpiry() {
+    long pause = Math.max(stall, settings.clock().now() - dueAt); // The pause may have begun during this update.
+    return "the session was not renewed within its TTL (" + (pause < settings.ttl() / 2
+        ? describeErrors() : "this process did not run for " + pause / MILLISECOND + " ms; use a longer TTL") + ")";
+  }
+
   private String describeOutage() {
     return "the cluster is unavailable: " + describeErrors();
   }
 
   private String describeErrors() {
     for (Session session : sessions) {
-      if (session.isLive() && link != null && !session.locks.window.overload.isEmpty()) return session.locks.window.overload;
+      if (session.isLive() && link != null && !session.locks.window.overload.isEmpty()) {
+        return session.locks.window.overload;
+      }
     }
     String errors = finder.describeErrors();
     return errors.isEmpty() ? "no node responded" : errors;
@@ -302,18 +321,15 @@ final class Engine {
    * its link until another one reaches a leader, because it may only be slow.
    */
   private void maintainLink() {
-    boolean hasWork = !calls.isEmpty();
     long suspectAt = 0;
     long timeout = 0;
     if (link != null) {
-      timeout = Math.min(Math.max(settings.ttl() / 6, 250 * MILLISECOND), 500 * MILLISECOND) * slowdown + link.roundTrip;
+      timeout = Math.min(Math.max(settings.ttl() / 6, 250 * MILLISECOND), 500 * MILLISECOND) * slowdown
+          + link.roundTrip;
       suspectAt = link.silentSince() + timeout;
     }
-    for (Session session : sessions) {
-      hasWork |= session.isLive();
-      suspectAt = Math.min(suspectAt, session.renewalSentAt + 4 * timeout);
-    }
-    if (!hasWork || now < suspectAt) {
+    for (Session session : sessions) suspectAt = Math.min(suspectAt, session.renewalSentAt + 4 * timeout);
+    if (now < suspectAt || !hasWork()) {
       finder.stop();
       return;
     }
@@ -326,6 +342,11 @@ final class Engine {
       finder.stop();
       failAll(e.reason(), e.getMessage());
     }
+  }
+
+  /** An expired session is cleaned up only while there is a link for other reasons. */
+  private boolean hasWork() {
+    return !calls.isEmpty() || sessions.stream().anyMatch(Session::isLive);
   }
 
   private void setLink(Link next) {
@@ -364,14 +385,16 @@ final class Engine {
       link.isAccepted = true;
       settings.credentials().onAccepted(link.connection.credentials);
       if (!link.connection.credentials.isNewest()) {
-        Threads.warn(link.node.endpoint + " has refused the new TLS files or access token; using the previous ones", null);
+        Threads.warn(link.node.endpoint + " did not accept the new TLS files or access token; using the previous ones",
+            null);
       }
-      link.node.refusals = 0;
+      finder.forgetRefusals();
     }
   }
 
   private void onPush(Frame frame) throws ProtocolException {
-    if (frame.opcode() != Frame.OUTCOME && frame.opcode() != Frame.HOLD_MARKED && frame.opcode() != Frame.SESSION_ENDED) {
+    if (frame.opcode() != Frame.OUTCOME && frame.opcode() != Frame.HOLD_MARKED
+        && frame.opcode() != Frame.SESSION_ENDED) {
       throw new ProtocolException("the node sent an unexpected frame with opcode " + frame.opcode());
     }
     for (Session session : sessions) {
@@ -387,8 +410,8 @@ final class Engine {
   }
 
   /**
-   * Returns whether other credentials may avoid this failure. A session belongs to its principal, so it tries them until
-   * its lease ends. Other requests try each once, so that the caller learns of a real denial.
+   * Returns whether other credentials may avoid this failure. A session belongs to its principal, so it tries them
+   * until its lease ends. Other requests try each once, so that the caller learns of a real denial.
    */
   private boolean fallsBack(int opcode, Reply.Failure failure) {
     if (link.isAccepted || failure.code() != Reply.Failure.PERMISSION_DENIED) return false;

@@ -158,7 +158,9 @@ public final class FencedLock implements Lock {
 
   private Ownership requireOwnership() {
     Ownership own = ownership();
-    if (own == null || count(own, 0) == 0) throw new IllegalMonitorStateException("this thread does not hold the " + this);
+    if (own == null || count(own, 0) == 0) {
+      throw new IllegalMonitorStateException("this thread does not hold the " + this);
+    }
     return own;
   }
 

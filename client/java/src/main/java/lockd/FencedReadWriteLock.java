@@ -5,8 +5,8 @@ import java.util.concurrent.locks.ReadWriteLock;
 /**
  * A fair, re-entrant, distributed {@link ReadWriteLock}.
  *
- * <p>A writer may take the read lock, and downgrades by then unlocking the write lock. A reader cannot upgrade: the write
- * lock's {@code tryLock} returns false at once, and its {@code lock} throws {@link LockdException}.
+ * <p>A writer may take the read lock, and downgrades by then unlocking the write lock. A reader cannot upgrade: the
+ * write lock's {@code tryLock} returns false at once, and its {@code lock} throws {@link LockdException}.
  */
 public final class FencedReadWriteLock implements ReadWriteLock {
   private final FencedLock read;

@@ -4,9 +4,8 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ExecutionException;
+import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.TimeoutException;
 
 /**
  * A granted request. Use it in a try-with-resources statement; any thread may close it.
@@ -33,9 +32,9 @@ public final class Hold implements AutoCloseable {
 
   final Engine engine;
   final Locks locks;
-  final LockRequest request;
   /** Completed when there is no longer a reason to wait for the release. */
   final CompletableFuture<Void> released = new CompletableFuture<>();
+  volatile LockRequest request; // A downgrade changes this and the id.
   volatile long acquireId;
   volatile boolean isClosed;
   /** The list of the thread that acquired it, or null. */
@@ -43,8 +42,8 @@ public final class Hold implements AutoCloseable {
 
   private final Reply.Grant grant;
   private final Lease lease;
-  /** Completed when the hold is lost (true) or closed (false), whichever comes first. */
-  private final CompletableFuture<Boolean> ended = new CompletableFuture<>();
+  private final CountDownLatch ended = new CountDownLatch(1);
+  private final CompletableFuture<Void> lostWhileOpen = new CompletableFuture<>();
   private volatile String loss;
 
   Hold(Engine engine, Locks locks, LockRequest request, long acquireId, Reply.Grant grant) {
@@ -61,7 +60,9 @@ public final class Hold implements AutoCloseable {
     return grant.token();
   }
 
-  /** {@return the smallest token among the lock's holders at the grant, which a resource needs to fence shared holders} */
+  /**
+   * {@return the smallest token among the lock's holders at the grant, which a resource needs to fence shared holders}
+   */
   public long fenceFloor() {
     return grant.fenceFloor();
   }
@@ -83,9 +84,7 @@ public final class Hold implements AutoCloseable {
    */
   public void onLost(Runnable callback) {
     Objects.requireNonNull(callback);
-    ended.thenAccept(isLost -> {
-      if (isLost) Threads.POOL.execute(callback);
-    });
+    lostWhileOpen.thenRun(() -> Threads.POOL.execute(callback));
   }
 
   /**
@@ -96,12 +95,7 @@ public final class Hold implements AutoCloseable {
    * @throws InterruptedException if the thread is interrupted; the hold does not change
    */
   public boolean awaitEnd(Duration timeout) throws InterruptedException {
-    try {
-      ended.get(Clock.nanos(timeout), TimeUnit.NANOSECONDS);
-      return true;
-    } catch (TimeoutException | ExecutionException e) {
-      return !isHeld();
-    }
+    return ended.await(Clock.nanos(timeout), TimeUnit.NANOSECONDS) || !isHeld();
   }
 
   /**
@@ -115,7 +109,7 @@ public final class Hold implements AutoCloseable {
     if (isClosed) return;
     engine.release(this);
     engine.flush();
-    released.join();
+    Threads.awaitUninterruptibly(released);
     throwIfLost();
   }
 
@@ -143,7 +137,7 @@ public final class Hold implements AutoCloseable {
   boolean markClosed() {
     if (isClosed) return false;
     isClosed = true;
-    ended.complete(false);
+    ended.countDown();
     if (threadHolds != null) threadHolds.remove(this);
     return true;
   }
@@ -151,7 +145,8 @@ public final class Hold implements AutoCloseable {
   /** Only the engine calls this. */
   void lose(String cause) {
     if (loss == null) loss = cause;
-    ended.complete(true);
+    ended.countDown();
+    if (!isClosed) lostWhileOpen.complete(null);
   }
 
   /** Describes a loss that {@link #isHeld} has reported. */

@@ -22,7 +22,8 @@ final class LeaderFinder {
   private static final long BACKOFF_MIN = 20 * MILLISECOND;
   private static final long BACKOFF_MAX = 500 * MILLISECOND;
   private static final long PROBE_GRACE = 300 * MILLISECOND; // for the other endpoints, after the first hello
-  private static final long ROUND_TRIP_MAX = 600 * MILLISECOND; // A longer time comes from a slow node, not the network.
+  // A longer time comes from a slow node, not the network.
+  private static final long ROUND_TRIP_MAX = 600 * MILLISECOND;
   private static final int HINTS_MAX = 8;
 
   static final class Node {
@@ -86,7 +87,8 @@ final class LeaderFinder {
         return dial;
       } else {
         follow(dial.hello.leaderAddress());
-        onFailure(dial, hint == null ? "the node knows no leader" : "redirects to the leader at " + hint.endpoint, false, now);
+        String error = hint == null ? "the node knows no leader" : "redirects to the leader at " + hint.endpoint;
+        onFailure(dial, error, false, now);
       }
     }
     if (now >= nextDialAt) {
@@ -142,6 +144,11 @@ final class LeaderFinder {
     for (Node node : nodes) node.error = null;
   }
 
+  /** Makes the next dials start with the newest credentials again. */
+  void forgetRefusals() {
+    for (Node node : nodes) node.refusals = 0;
+  }
+
   /** Prefers this address for the next dial. It is empty if the node knows no leader. */
   void follow(String leaderAddress) {
     Endpoint endpoint = Endpoint.parse(leaderAddress);
@@ -161,7 +168,8 @@ final class LeaderFinder {
     List<Link> replied = dials().stream().filter(dial -> dial.hello != null).toList();
     if (replied.isEmpty()) {
       if (nodes.stream().allMatch(node -> node.isMisconfigured)) {
-        throw new LockdException(LockdException.Reason.UNAVAILABLE, "cannot connect with these settings: " + describeErrors());
+        throw new LockdException(LockdException.Reason.UNAVAILABLE,
+            "cannot connect with these settings: " + describeErrors());
       }
       probeEndsAt = NEVER;
       for (Node node : nodes) {
@@ -173,7 +181,8 @@ final class LeaderFinder {
     if (replied.stream().mapToLong(dial -> dial.hello.clusterId()).distinct().count() > 1) {
       throw new LockdException(LockdException.Reason.REFUSED, replied.stream()
           .map(dial -> dial.node.endpoint + " is in cluster " + Long.toUnsignedString(dial.hello.clusterId()))
-          .collect(Collectors.joining(", ", "the endpoints belong to several clusters, each of which would grant the same lock: ",
+          .collect(Collectors.joining(", ",
+              "the endpoints belong to several clusters, each of which would grant the same lock: ",
               "; give endpoints of one cluster only")));
     }
     clusterId = replied.get(0).hello.clusterId();
@@ -192,6 +201,7 @@ final class LeaderFinder {
   }
 
   private String describeOtherCluster() {
-    return "the node is not in cluster " + Long.toUnsignedString(clusterId) + "; check the endpoints and --client-advertise";
+    return "the node is not in cluster " + Long.toUnsignedString(clusterId)
+        + "; check the endpoints and --client-advertise";
   }
 }

@@ -142,7 +142,8 @@ public final class LockRequest {
   static byte[] encode(String what, String text, int bytesMin, int bytesMax) {
     byte[] bytes = text.getBytes(UTF_8);
     if (bytes.length < bytesMin || bytes.length > bytesMax) {
-      throw new IllegalArgumentException(what + " has " + bytes.length + " bytes; allowed: " + bytesMin + " to " + bytesMax);
+      throw new IllegalArgumentException(
+          what + " has " + bytes.length + " bytes; allowed: " + bytesMin + " to " + bytesMax);
     }
     if (!new String(bytes, UTF_8).equals(text)) {
       throw new IllegalArgumentException(what + " has an unpaired surrogate, which UTF-8 cannot represent");

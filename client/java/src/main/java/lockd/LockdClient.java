@@ -54,8 +54,9 @@ public final class LockdClient implements AutoCloseable {
   }
 
   /**
-   * Waits without a limit. Holds are not re-entrant: if the request would wait for a hold that this thread has acquired,
-   * it fails with {@link LockdException.Reason#DEADLOCK}. So use {@link #acquireAsync} for holds that other threads close.
+   * Waits without a limit. Holds are not re-entrant: if the request would wait for a hold that this thread has
+   * acquired, it fails with {@link LockdException.Reason#DEADLOCK}. So use {@link #acquireAsync} for holds that other
+   * threads close.
    *
    * @param request what to lock
    * @return the hold, which the caller must close
@@ -80,8 +81,8 @@ public final class LockdClient implements AutoCloseable {
 
   /**
    * Requests a lock without blocking. Cancelling or completing the returned future withdraws the request; cancelling a
-   * stage that depends on it does not. Stages run in a thread of the client. A slow one delays other stages by about
-   * 100 ms, but never a renewal.
+   * stage that depends on it does not. Stages run in a thread of the client. One that blocks delays other stages by
+   * about 100 ms, but never a renewal.
    *
    * @param request what to lock
    * @return the future hold, which the caller must close
@@ -261,11 +262,13 @@ public final class LockdClient implements AutoCloseable {
         Path certificate = variable("LOCKD_CERTIFICATE");
         Path key = variable("LOCKD_KEY");
         if (key != null && certificate == null) throw new IllegalArgumentException("LOCKD_KEY needs LOCKD_CERTIFICATE");
-        it = new Credentials.Sources(null, variable("LOCKD_AUTHORITY"), certificate, key != null ? key : certificate, null);
+        it = new Credentials.Sources(null, variable("LOCKD_AUTHORITY"), certificate,
+            key != null ? key : certificate, null);
       }
       Path token = tokenFile != null ? tokenFile : variable("LOCKD_TOKEN_FILE");
       if (it.context() == null && it.authority() == null && (token != null || it.certificate() != null)) {
-        throw new IllegalArgumentException("an access token or a certificate needs TLS: call tls(), or set LOCKD_AUTHORITY");
+        throw new IllegalArgumentException(
+            "an access token or a certificate needs TLS: call tls(), or set LOCKD_AUTHORITY");
       }
       return new Credentials.Sources(it.context(), it.authority(), it.certificate(), it.key(), token);
     }
@@ -280,7 +283,8 @@ public final class LockdClient implements AutoCloseable {
       for (String address : addresses.split(",", -1)) {
         Endpoint endpoint = Endpoint.parse(address);
         if (endpoint == null) {
-          throw new IllegalArgumentException("'" + address + "' is not the address of a node, such as node-a:7420 or [::1]:7420");
+          throw new IllegalArgumentException(
+              "'" + address + "' is not the address of a node, such as node-a:7420 or [::1]:7420");
         }
         if (!parsed.contains(endpoint)) parsed.add(endpoint);
       }
@@ -289,7 +293,9 @@ public final class LockdClient implements AutoCloseable {
 
     private static long positive(String what, Duration duration) {
       long nanos = Clock.nanos(duration);
-      if (nanos < Clock.MILLISECOND) throw new IllegalArgumentException(what + " is " + duration + ", but must be at least 1 ms");
+      if (nanos < Clock.MILLISECOND) {
+        throw new IllegalArgumentException(what + " is " + duration + ", but must be at least 1 ms");
+      }
       return nanos;
     }
 

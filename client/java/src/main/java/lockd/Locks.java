@@ -100,7 +100,10 @@ final class Locks {
     // The flag passes `previous` on to the next holder. A cluster at feature level 1 knows neither.
     boolean keepsPrevious = isUnused && hold.previous() != Hold.Previous.RELEASED;
     releasingSince.put(hold, now);
-    urgent.add(new Mutation(Frame.RELEASE, now, head -> Requests.release(head, hold.firstName(), hold.token(), keepsPrevious),
+    boolean isRevoked = attempts.get(hold.acquireId).isRevoked;
+    urgent.add(new Mutation(Frame.RELEASE, now,
+        head -> isRevoked ? Requests.confirmRevocation(head, hold.acquireId)
+            : Requests.release(head, hold.firstName(), hold.token(), keepsPrevious),
         (reply, time) -> {
           if (isFatal(reply)) return;
           if (!((Reply.Released) reply).wasHeld()) hold.lose(UNLOCKED);
@@ -115,6 +118,7 @@ final class Locks {
     long oldId = hold.acquireId;
     Attempt attempt = attempts.get(oldId);
     if (attempt == null || !hold.isHeld()) return;
+    hold.request = LockRequest.shared(hold.request.claims.get(0).name());
     long[] newId = {0};
     urgent.add(new Mutation(Frame.ACQUIRE, now, head -> {
       newId[0] = window.nextSequence();
@@ -156,7 +160,8 @@ final class Locks {
   /** Sends the mutations that are due. */
   void send(Link link, long now) {
     window.sendRepeats(link, now);
-    while (!urgent.isEmpty() && window.room() > 1) window.send(link, urgent.poll(), now); // `unblock` needs the last number.
+    // `unblock` needs the last number.
+    while (!urgent.isEmpty() && window.room() > 1) window.send(link, urgent.poll(), now);
     while (!unsent.isEmpty() && !window.isPaused(now) && window.room() > RESERVED_ROOM && link.hasRoom()) {
       sendAcquire(link, unsent.iterator().next(), now);
     }
@@ -196,7 +201,8 @@ final class Locks {
     List<Requests.HoldId> keeps = waiter.keeps.isEmpty() ? List.of() : waiter.keeps.stream()
         .filter(hold -> hold.locks.clusterId == clusterId && hold.isHeld())
         .map(hold -> new Requests.HoldId(hold.locks.window.sessionId, hold.acquireId))
-        .sorted(Comparator.comparingLong(Requests.HoldId::sessionId).thenComparingLong(Requests.HoldId::acquireId)).toList();
+        .sorted(Comparator.comparingLong(Requests.HoldId::sessionId).thenComparingLong(Requests.HoldId::acquireId))
+        .toList();
     window.send(link, new Mutation(Frame.ACQUIRE, sentAt, head -> Requests.acquire(head, waiter.request, waitMs, keeps),
         (reply, now) -> {
           if (reply instanceof Reply.Failure failure) {
@@ -222,7 +228,7 @@ final class Locks {
     Mutation oldest = window.oldest();
     Attempt attempt = attempts.get(oldest.sequence);
     if (attempt == null || attempt.hold != null || now < oldest.createdAt + BLOCKING_MAX || window.room() == 0) return;
-    if (attempt.id == unblockingId) return;
+    if (attempt.id == unblockingId) return; // Its cancellation is in flight.
     unblockingId = attempt.id;
     if (attempt.waiter != null) add(detach(attempt));
     window.send(link, cancellation(attempt, now), now);
@@ -255,7 +261,8 @@ final class Locks {
       switch (outcome.result()) {
         case BUSY, TIMED_OUT -> waiter.failAsBusy();
         case LIMIT -> waiter.fail(UNAVAILABLE, outcome.limit());
-        case DEADLOCK -> waiter.fail(DEADLOCK, "waiting would complete a cycle of waiters; take locks in a fixed order");
+        case DEADLOCK ->
+            waiter.fail(DEADLOCK, "waiting would complete a cycle of waiters; take locks in a fixed order");
         default -> waiter.fail(UNAVAILABLE, "an operator has cancelled the request");
       }
     }

@@ -31,7 +31,8 @@ final class Pem {
   private Pem() {}
 
   /** {@code certificate} and {@code key} are null for a client without a certificate. */
-  static SSLContext context(String authority, String certificate, String key) throws GeneralSecurityException, IOException {
+  static SSLContext context(String authority, String certificate, String key)
+      throws GeneralSecurityException, IOException {
     KeyStore anchors = KeyStore.getInstance("PKCS12");
     anchors.load(null, null);
     for (X509Certificate each : certificates(authority, "CA")) anchors.setCertificateEntry("ca" + anchors.size(), each);
@@ -57,7 +58,8 @@ final class Pem {
   private static X509Certificate[] certificates(String text, String file) throws GeneralSecurityException {
     List<X509Certificate> all = new ArrayList<>();
     for (byte[] block : blocks(text, "CERTIFICATE")) {
-      all.add((X509Certificate) CertificateFactory.getInstance("X.509").generateCertificate(new ByteArrayInputStream(block)));
+      all.add((X509Certificate) CertificateFactory.getInstance("X.509")
+          .generateCertificate(new ByteArrayInputStream(block)));
     }
     if (all.isEmpty()) throw new GeneralSecurityException("the " + file + " file has no certificate in PEM format");
     return all.toArray(new X509Certificate[0]);
@@ -68,7 +70,8 @@ final class Pem {
     for (byte[] traditional : blocks(text, "(?:RSA|EC) PRIVATE KEY")) keys.add(toPkcs8(traditional, owner));
     if (keys.isEmpty()) {
       throw new GeneralSecurityException(text.contains("ENCRYPTED")
-          ? "the key needs a passphrase; decrypt it, or pass an SSLContext" : "the key file has no private key in PEM format");
+          ? "the key needs a passphrase; decrypt it, or pass an SSLContext"
+          : "the key file has no private key in PEM format");
     }
     String algorithm = owner.getAlgorithm();
     PrivateKey key = KeyFactory.getInstance(algorithm).generatePrivate(new PKCS8EncodedKeySpec(keys.get(0)));

@@ -114,7 +114,8 @@ sealed interface Reply {
       Fields fields = it.message(resultField + 1);
       Hold.Previous[] ends = Hold.Previous.values();
       long end = fields.number(6);
-      grant = new Grant(fields.id(1), fields.number(3), end >= 0 && end < ends.length ? ends[(int) end] : Hold.Previous.UNKNOWN);
+      Hold.Previous previous = end >= 0 && end < ends.length ? ends[(int) end] : Hold.Previous.UNKNOWN;
+      grant = new Grant(fields.id(1), fields.number(3), previous);
     } else if (result == Result.LIMIT) {
       limit = it.text(45).isEmpty() ? "the cluster has reached its limit " + it.text(limitField) : it.text(45);
     }
@@ -122,7 +123,11 @@ sealed interface Reply {
   }
 
   private static Holder holder(Fields lock) throws IOException {
-    for (Fields hold : lock.messages(10)) {
+    List<Fields> holds = lock.messages(10);
+    if (holds.isEmpty() && lock.number(6) != 0) { // Nodes before 0.2.0 list no holds.
+      return new Holder(Optional.of(new Election.Leader("", lock.text(2), lock.id(6))));
+    }
+    for (Fields hold : holds) {
       boolean hasEnded = hold.number(9) != 0 || hold.number(10) != 0; // is_closed, is_revoked
       if (hold.number(3) != 0 && !hasEnded) {
         return new Holder(Optional.of(new Election.Leader(hold.text(8), hold.text(2), hold.id(3))));
@@ -162,7 +167,9 @@ sealed interface Reply {
         if (type == WireFormat.WIRETYPE_VARINT) {
           values.add(in.readUInt64());
         } else {
-          for (CodedInputStream packed = in.readBytes().newCodedInput(); !packed.isAtEnd(); ) values.add(packed.readUInt64());
+          for (CodedInputStream packed = in.readBytes().newCodedInput(); !packed.isAtEnd(); ) {
+            values.add(packed.readUInt64());
+          }
         }
       }
       return values;

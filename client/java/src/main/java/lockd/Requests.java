@@ -69,7 +69,8 @@ final class Requests {
   }
 
   static byte[] downgrade(byte[] head, byte[] name, long acquireId) {
-    return new Message().bytes(1, head).bytes(2, name).number(3, LockRequest.Mode.SHARED.number).number(13, acquireId).build();
+    return new Message().bytes(1, head).bytes(2, name).number(3, LockRequest.Mode.SHARED.number).number(13, acquireId)
+        .build();
   }
 
   static byte[] release(byte[] head, byte[] name, long token, boolean isUnused) {
@@ -119,7 +120,9 @@ final class Requests {
     }
 
     private Message append(int length, Write write) {
-      if (size + length + OVERHEAD_MAX > buffer.length) buffer = Arrays.copyOf(buffer, 2 * (size + length + OVERHEAD_MAX));
+      if (size + length + OVERHEAD_MAX > buffer.length) {
+        buffer = Arrays.copyOf(buffer, 2 * (size + length + OVERHEAD_MAX));
+      }
       CodedOutputStream out = CodedOutputStream.newInstance(buffer, size, buffer.length - size);
       try {
         write.to(out);

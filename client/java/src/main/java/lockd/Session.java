@@ -80,7 +80,7 @@ final class Session {
     boolean isEmpty = locks.isEmpty();
     idleSince = isEmpty ? Math.min(idleSince, now) : NEVER;
     if (now >= idleSince + IDLE_MAX) isRetired = true;
-    if (isEmpty && id() == 0 && !isChanging) hasEnded = isRetired = true;
+    if (isEmpty && id() == 0 && (!isChanging || now >= idleSince + settings.ttl())) hasEnded = isRetired = true;
     if (link == null || hasEnded) return;
     if (!isAttached || (isRetired && isEmpty)) {
       if (!isChanging && now >= retryAt) attachOrClose(link, now);

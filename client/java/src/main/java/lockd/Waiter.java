@@ -35,6 +35,7 @@ final class Waiter {
 
   void failAsBusy() {
     long millis = (waitUntil - submittedAt) / Clock.MILLISECOND;
-    result.completeExceptionally(new TimeoutException(request + " is busy" + (millis > 0 ? " after " + millis + " ms" : "")));
+    result.completeExceptionally(
+        new TimeoutException(request + " is busy" + (millis > 0 ? " after " + millis + " ms" : "")));
   }
 }
