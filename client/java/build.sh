@@ -1,14 +1,22 @@
 #!/usr/bin/env bash
-# usage: client/java/build.sh
+# usage: client/java/build.sh [--test | --full]
 # Builds the Java client without a network, from Debian's packages (tools/install_packages java), into build/java:
 #   lockd-client.jar  the library, which needs protobuf-java
 #   tools.jar         the conformance adapter and the benchmark
+# --test also builds the Javadoc, and runs the tests and the quick conformance scenarios. --full runs all scenarios.
+# The tests use lockd and lockctl in LOCKD_BIN, by default build/release/bin.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
+mode=${1:-}
+if [[ $# -gt 1 || ! $mode =~ ^(--test|--full|)$ ]]; then
+  echo "usage: client/java/build.sh [--test | --full]" >&2
+  exit 2
+fi
 protobuf=/usr/share/java/protobuf.jar
-if ! command -v javac >/dev/null || [[ ! -f $protobuf ]]; then
-  echo "build.sh: the JDK or $protobuf is missing; run tools/install_packages java" >&2
+junit=/usr/share/java/junit4.jar
+if ! command -v javac >/dev/null || [[ ! -f $protobuf || ($mode && ! -f $junit) ]]; then
+  echo "build.sh: the JDK, $protobuf or $junit is missing; run tools/install_packages java, or build with Maven" >&2
   exit 1
 fi
 
@@ -22,6 +30,26 @@ compile() {
 rm -rf "$out"
 mkdir -p "$out"
 compile classes "$protobuf" -Xdoclint:all/protected client/java/src/main/java/lockd/*.java
-jar "${short[@]/#/-J}" --create --file "$out/lockd-client.jar" --manifest <(echo "Automatic-Module-Name: lockd") -C "$out/classes" .
+jar "${short[@]/#/-J}" --create --file "$out/lockd-client.jar" \
+  --manifest <(echo "Automatic-Module-Name: lockd") -C "$out/classes" .
 compile tools "$out/lockd-client.jar" client/java/benchmarks/*.java tests/conformance/adapters/*.java
-jar "${short[@]/#/-J}" --create --file "$out/tools.jar" --manifest <(echo "Class-Path: lockd-client.jar $protobuf") -C "$out/tools" .
+jar "${short[@]/#/-J}" --create --file "$out/tools.jar" \
+  --manifest <(echo "Class-Path: lockd-client.jar $protobuf") -C "$out/tools" .
+[[ $mode ]] || exit 0
+
+LOCKD_BIN=$(realpath "${LOCKD_BIN:-build/release/bin}")
+export LOCKD_BIN PYTHONDONTWRITEBYTECODE=1
+javadoc "${short[@]/#/-J}" -quiet -Werror -encoding UTF-8 -d "$out/javadoc" -cp "$protobuf" \
+  client/java/src/main/java/lockd/*.java
+
+libraries=$PWD/$out/lockd-client.jar:$protobuf:$junit
+compile tests "$libraries" client/java/src/test/java/lockd/*.java
+mapfile -t tests < <(basename -s .java client/java/src/test/java/lockd/*Test.java)
+(cd client/java && java "${short[@]}" -cp "../../$out/tests:$libraries" org.junit.runner.JUnitCore "${tests[@]/#/lockd.}")
+
+PYTHONPATH=client/python:tests/client/python /usr/bin/python3 tests/client/java/programs_test.py
+
+scenarios=('exclusion_*' 'cancel*' timed_out_wait operator_unlock_now tls_identities denials endpoints_of_two_clusters)
+if [[ $mode == --full ]]; then scenarios=('*'); fi
+tests/conformance/run.py java=tests/conformance/adapters/java.sh python=tests/conformance/adapters/python_blocking.py \
+  "${scenarios[@]/#/--scenario=}"

@@ -16,7 +16,9 @@ import lockd.LockRequest;
 import lockd.LockdClient;
 import lockd.LockdException;
 
-/** The adapter for the Java client. Each request is a thread with a try-with-resources block. Interruption cancels it. */
+/**
+ * The adapter for the Java client. Each request is a thread with a try-with-resources block. Interruption cancels it.
+ */
 public final class JavaAdapter {
   private JavaAdapter() {}
 

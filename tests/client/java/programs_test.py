@@ -1,0 +1,79 @@
+"""Programs outside the checkout use the jar that client/java/build.sh has built: the manual's examples and the benchmark."""
+import json
+import os
+import re
+import shutil
+import subprocess
+import tempfile
+import unittest
+from pathlib import Path
+
+import nodes
+
+ROOT = Path(__file__).resolve().parents[3]
+MANUAL = (ROOT / "docs/java.md").read_text()
+SHORT = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"]
+# It neither closes its client nor releases its last lock, so the JVM exits only if all threads are daemons.
+EXAMPLES = """
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.concurrent.*;
+import lockd.*;
+
+public class Examples {
+  static void write(long token) { System.out.println("wrote with token " + token); }
+
+  public static void main(String[] args) throws Exception {
+    LockdClient client = LockdClient.builder().build();
+    %s
+    client.acquire("left open");
+  }
+}
+"""
+
+
+class Programs(unittest.TestCase):
+    def run_program(self, *words, **options):
+        done = subprocess.run(words, capture_output=True, text=True, timeout=4 * nodes.TIMEOUT, **options)
+        self.assertEqual((done.returncode, done.stderr), (0, ""), done.stdout)
+        return done.stdout
+
+    def test_the_examples_of_the_manual_run(self):
+        folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        cluster = nodes.SecureCluster(self, 1)
+        (folder / "tls").mkdir()
+        for name in ("authority.crt", "billing-1.crt", "billing-1.key"):
+            shutil.copy(cluster.folder / name, folder / "tls" / name.replace("-1", ""))
+        shutil.copy(ROOT / "build/java/lockd-client.jar", folder)
+        program, *fragments = re.findall(r"```java\n(.*?)```", MANUAL, re.DOTALL)
+        (folder / "Invoices.java").write_text(program)
+        (folder / "Examples.java").write_text(EXAMPLES % "".join(
+            f'{{\n{fragment}}}\nSystem.out.println("----");\n' for fragment in fragments))
+
+        self.run_program("javac", *(f"-J{flag}" for flag in SHORT), "-Xlint:all", "-Werror", "-cp", "lockd-client.jar",
+                         "Invoices.java", "Examples.java", cwd=folder)
+        java = ["java", *SHORT, "-cp", ".:lockd-client.jar:/usr/share/java/protobuf.jar"]
+        environment = {**os.environ, "LOCKD_ENDPOINTS": cluster.endpoints[0], **cluster.identity("admin")}
+        self.assertRegex(self.run_program(*java, "Invoices", cwd=folder, env=environment), r"^locked with token \d{15,}\n$")
+        outputs = self.run_program(*java, "Examples", cwd=folder, env=environment).split("----\n")[:-1]
+        self.assertEqual(["wrote with token" in output for output in outputs], [True] * len(fragments))
+        self.assertIn("the leader is 10.0.0.1:5432", "".join(outputs))
+
+    def test_the_benchmark_reports_a_rate(self):
+        cluster = nodes.Cluster(self, 1)
+        for api in ("async", "threads"):
+            result = json.loads(self.run_program("java", *SHORT, "-cp", ROOT / "build/java/tools.jar", "JavaBenchmark",
+                                                 "--endpoints", cluster.endpoints[0], "--in-flight=4", "--seconds=0.5",
+                                                 "--warm-up=0", "--api", api))
+            self.assertEqual(result["in_flight"], 4)
+            self.assertAlmostEqual(result["cycles_per_s"] * result["seconds"], result["cycles"],
+                                   delta=1 + result["cycles"] / 100)
+
+    def test_the_version_is_that_of_the_project(self):
+        version = re.search(r"project\(lockd VERSION (\S+)", (ROOT / "CMakeLists.txt").read_text())[1]
+        for text in (MANUAL, (ROOT / "client/java/pom.xml").read_text()):
+            self.assertEqual(re.search(r"lockd-client</artifactId>\s*<version>(.*?)<", text)[1], version)
+
+
+if __name__ == "__main__":
+    unittest.main()
