@@ -28,8 +28,8 @@ type Lock struct {
 // survives failovers and outages. After an error, nothing is held. Once Lock has returned, ctx no
 // longer affects the lock.
 //
-// If ctx ends, the error matches ctx.Err(). After a deadline, it also matches ErrBusy or
-// ErrUnavailable.
+// If ctx ends, the error matches ctx.Err(). If its deadline passes during the wait, the error also
+// matches ErrBusy or ErrUnavailable.
 //
 // Locks are not re-entrant. If ctx derives from the context of a lock that blocks the request,
 // even indirectly through other clients, Lock returns ErrDeadlock.
@@ -77,6 +77,7 @@ func (l *Lock) guard(ctx context.Context, work func(context.Context, *Lock) erro
 
 // lock makes attempts until one has a result or `limited` ends, which derives from ctx.
 func (c *Client) lock(ctx, limited context.Context, name string, options []Option, waitMs int64) (*Lock, error) {
+	var last *acquire
 	for {
 		request, err := newRequest(name, options)
 		if err != nil {
@@ -90,8 +91,11 @@ func (c *Client) lock(ctx, limited context.Context, name string, options []Optio
 		if err != errRetry {
 			return nil, err
 		}
+		if a != nil {
+			last = a
+		}
 		if limited.Err() != nil {
-			return nil, c.explainTimeout(ctx.Err(), request, a)
+			return nil, c.explainTimeout(ctx.Err(), request, last)
 		}
 		pause(limited, requeuePause)
 	}
@@ -149,7 +153,7 @@ func (c *Client) submit(request *pb.AcquireRequest, enclosing *lockContext) (a *
 }
 
 // explainTimeout returns the error for a wait that has ended. cause is nil if Config.Timeout has
-// ended it. a is nil if the last attempt has not started.
+// ended it. a is the last attempt, or nil if none has started.
 func (c *Client) explainTimeout(cause error, request *pb.AcquireRequest, a *acquire) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

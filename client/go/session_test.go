@@ -307,6 +307,13 @@ func TestUnlockStopsWaitingAndTheReleaseContinues(t *testing.T) {
 	received[*pb.ReleaseRequest](t, node, 2)
 }
 
+func TestQuotaOfSessionsEndsATryAtOnce(t *testing.T) {
+	t.Parallel()
+	node := newFakeNode(t, replies[*pb.OpenSessionRequest](&pb.Error{Code: pb.ErrorCode_ERROR_CODE_RESOURCE_EXHAUSTED,
+		LimitName: []byte("quota.sessions"), Message: []byte("the quota is 2")}))
+	expectText(t, errorOf(node.client.TryLock(background, "a")), ErrUnavailable, "the quota is 2")
+}
+
 func TestStaleReleaseIsALoss(t *testing.T) {
 	t.Parallel()
 	node := newFakeNode(t, replies[*pb.ReleaseRequest](&pb.ReleaseReply{Result: pb.ReleaseResult_RELEASE_RESULT_STALE}))
