@@ -8,9 +8,10 @@ import subprocess
 import threading
 from collections.abc import Callable, Sequence
 
+from . import api_ports
 from .verdicts import TIMEOUT, Rule, Violation
 
-FEATURES = frozenset({"cancel", "pause", "tls"})
+FEATURES = frozenset({"cancel", "cluster-id", "pause", "reload", "tls"})
 
 # Receives the event and the fields after the id, on the adapter's reader thread.
 Listener = Callable[[str, list[str]], None]
@@ -37,7 +38,10 @@ class Adapter:
         except queue.Empty:
             greeting = []
         self.unsupported = frozenset(greeting[1:])
-        if greeting[:1] != ["ready"] or not self.unsupported <= FEATURES:
+        self.speaks_http = greeting[:1] == ["ready-http"]
+        if self.speaks_http:
+            api_ports.enable()
+        if greeting[:1] not in (["ready"], ["ready-http"]) or not self.unsupported <= FEATURES:
             self.stop()
             raise Violation(Rule.PROTOCOL, f"the first line of {name} is {' '.join(greeting)!r}; expected 'ready', "
                                            f"followed by any of {', '.join(sorted(FEATURES))}")

@@ -4,6 +4,7 @@ import threading
 import time
 from collections.abc import Callable, Mapping, Sequence
 
+from . import api_ports
 from .adapter import Adapter
 from .locks import Lock
 from .verdicts import TIMEOUT, Inconclusive, Rule, Violation
@@ -57,6 +58,8 @@ class Client:
         files = [identity.get(field, "-") for field in _TLS_FIELDS]
         if any(len(file.split()) != 1 for file in files):
             raise ValueError(f"the line protocol cannot carry the paths {files}; set TMPDIR to a path without spaces")
+        if adapter.speaks_http:
+            endpoints = [api_ports.address_of(endpoint) for endpoint in endpoints]
         adapter.send("open", self.id, ",".join(endpoints), round(ttl * 1000), round(timeout * 1000), *files)
 
     def request(self, lock: Lock, wait: float | None = None, cancellable: bool = False) -> "Request":

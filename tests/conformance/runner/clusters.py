@@ -10,6 +10,7 @@ from typing import Any
 
 import nodes
 
+from . import api_ports
 from .proxy import Proxy
 from .verdicts import poll
 
@@ -38,6 +39,10 @@ class Cluster(nodes.Cluster):
         monitor.start()
         scope.addCleanup(monitor.join)
         scope.addCleanup(stopped.set)
+
+    def start(self, node: int, *flags: str) -> None:
+        api = api_ports.reserve(self.scope, self.endpoints[node])
+        super().start(node, *flags, *([f"--api-listen={api}"] if api else []))
 
     def leader(self) -> int:
         """Waits until all nodes that are up follow one of them, and returns it."""
@@ -73,6 +78,10 @@ class Cluster(nodes.Cluster):
     def restart(self, node: int) -> None:
         self._down.add(node)
         self.stop(node)
+        self.revive(node)
+
+    def revive(self, node: int) -> None:
+        """Starts a node again that has exited."""
         self.start(node)
         self._down.remove(node)
 
@@ -154,6 +163,8 @@ class DistantTlsCluster(DistantCluster, nodes.SecureCluster):
 
 
 def start_proxy(scope: unittest.TestCase, target: str, round_trip: float) -> Proxy:
-    proxy = Proxy(nodes.free_address(scope), target, round_trip)
+    address = nodes.free_address(scope)
+    has_api = api_ports.reserve(scope, address) and api_ports.reserve(scope, target)
+    proxy = Proxy(address, target, round_trip, bool(has_api))
     scope.addCleanup(proxy.close)
     return proxy

@@ -7,6 +7,8 @@ import sys
 import threading
 from pathlib import Path
 
+from . import api_ports
+
 _mutex = threading.Lock()
 
 
@@ -20,10 +22,14 @@ def _server() -> "subprocess.Popen[str]":
 
 
 class Proxy:
-    """Forwards connections from `address` to `target`, with a round trip in seconds. Any thread may use it."""
+    """Forwards connections from `address` to `target`, with a round trip in seconds. Any thread may use it.
 
-    def __init__(self, address: str, target: str, round_trip: float) -> None:
+    With `has_api`, it does the same between the API ports of these addresses.
+    """
+
+    def __init__(self, address: str, target: str, round_trip: float, has_api: bool) -> None:
         self.address = address
+        self._has_api = has_api
         self._call("start", target, round_trip)
 
     def cut(self) -> None:
@@ -41,10 +47,12 @@ class Proxy:
     def close(self) -> None:
         self._call("close")
 
-    def _call(self, method: str, *arguments: object) -> None:
-        with _mutex:
-            server = _server()
-            assert server.stdin and server.stdout
-            print(json.dumps([self.address, method, *arguments]), file=server.stdin)
-            if not server.stdout.readline():
-                raise RuntimeError(f"the proxy server exited during '{method}' of {self.address}")
+    def _call(self, method: str, target: str = "", *more: object) -> None:
+        for port_of in (str, api_ports.address_of) if self._has_api else (str,):
+            arguments = [port_of(target), *more] if target else []
+            with _mutex:
+                server = _server()
+                assert server.stdin and server.stdout
+                print(json.dumps([port_of(self.address), method, *arguments]), file=server.stdin)
+                if not server.stdout.readline():
+                    raise RuntimeError(f"the proxy server exited during '{method}' of {self.address}")

@@ -17,7 +17,7 @@ def expect_not_granted_by(other: Cluster, request: Request) -> None:
         raise Violation(Rule.WRONG_CLUSTER, f"{request} was granted by the other cluster")
 
 
-@scenario(cluster=TunnelledNode)
+@scenario(cluster=TunnelledNode, needs=["cluster-id"])
 def endpoint_moves_to_other_cluster(run: Run) -> None:
     """If the address of a waiter starts to lead to another cluster, even its next session does not lock there."""
     other = start_other_cluster(run)
@@ -64,7 +64,7 @@ def redirect_to_other_cluster(run: Run) -> None:
     request.expect_failed("unavailable", "error")
 
 
-@scenario()
+@scenario(needs=["cluster-id"])
 def endpoints_of_two_clusters(run: Run) -> None:
     """A client refuses a list of endpoints that belong to two clusters."""
     endpoints = run.cluster.endpoints + start_other_cluster(run).endpoints

@@ -26,13 +26,13 @@ def hold_through(run: Run, change: Callable[[PolicyNode], None]) -> None:
         hold.release()
 
 
-@scenario(cluster=PolicyNode, own_cluster=True, needs=["tls"])
+@scenario(cluster=PolicyNode, own_cluster=True, needs=["tls", "reload"])
 def renewed_certificates(run: Run) -> None:
     """A client reads its certificate and its CA file again when it reconnects."""
     hold_through(run, PolicyNode.replace_ca)
 
 
-@scenario(cluster=PolicyNode, own_cluster=True, needs=["tls"])
+@scenario(cluster=PolicyNode, own_cluster=True, needs=["tls", "reload"])
 def wrong_new_credentials(run: Run) -> None:
     """If the new files load but do not work, a client reconnects with the previous ones."""
     def spoil(cluster: PolicyNode) -> None:

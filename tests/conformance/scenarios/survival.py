@@ -14,7 +14,7 @@ def three_nodes(scope: unittest.TestCase) -> Cluster:
     return Cluster(scope, 3)
 
 
-def survive(run: Run, endpoints: Sequence[str], fault: Callable[[], None]) -> None:
+def survive(run: Run, endpoints: Sequence[str], fault: Callable[[], None], keeps_places: bool = True) -> None:
     """The subject holds and waits for every kind of lock from before the fault until a whole TTL after it."""
     client = run.client(endpoints)
     holds = run.hold_all(client, run.new_locks())
@@ -35,7 +35,7 @@ def survive(run: Run, endpoints: Sequence[str], fault: Callable[[], None]) -> No
         hold.expect_held()
         run.expect_recorded(hold)
     for waiter, session in zip(waiters, sessions):
-        if run.await_queued(waiter) != session:
+        if run.await_queued(waiter) != session and keeps_places:
             raise Violation(Rule.GAVE_UP, f"{waiter} lost its place in the queue", TTL / 3)
     run.hand_over(blocker, waiters)
     for hold in holds:
@@ -117,4 +117,5 @@ def short_outage(run: Run) -> None:
         time.sleep(2)
         proxy.restore()
 
-    survive(run, [proxy.address], interrupt)
+    # The HTTP API withdraws a waiter whose connection closes, so that waiter has to queue again.
+    survive(run, [proxy.address], interrupt, keeps_places=not run.subject.speaks_http)

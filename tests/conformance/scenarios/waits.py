@@ -40,6 +40,8 @@ def waiter_outlives_session(run: Run) -> None:
     blocker = run.block_all(locks)
     waiters = run.queue_all(client, locks[::2]) + run.queue_all(client, locks[1::2], wait=600)
     proxy.cut()
+    if run.subject.speaks_http:  # The node keeps an HTTP waiter alive until its connection closes.
+        proxy.reconnect(run.cluster.endpoints[0])
     deadline = time.monotonic() + SHORT_TTL + 2 * SHORT_CALL_TIMEOUT
     for waiter in waiters:
         await_expiry(run, waiter)

@@ -1,0 +1,93 @@
+"""What the JavaScript example promises beyond the conformance scenarios. It needs Node.js."""
+import signal
+import subprocess
+import unittest
+from pathlib import Path
+
+from api import Cluster, SharedClusterTest
+from nodes import TIMEOUT, free_address
+
+EXAMPLE = Path(__file__).resolve().parents[2] / "client/examples/javascript/lockd.mjs"
+
+
+class Example(SharedClusterTest):
+    def start(self, program, ttl_ms=60_000, endpoints=()):
+        """Runs a program that can use `withLock`, `cluster`, `name`, `once` and `assert`."""
+        urls = [f"http://{address}" for address in endpoints or self.cluster.apis]
+        head = (f'import {{withLock}} from "{EXAMPLE.as_uri()}"; import assert from "node:assert/strict";'
+                'import {once} from "node:events";'
+                f'const cluster = {{endpoints: {urls}, ttl_ms: {ttl_ms}}}, name = "{self.name}";')
+        process = self.enterContext(subprocess.Popen(["node", "--input-type=module", "-e", head + program], text=True,
+                                                     stdout=subprocess.PIPE, stderr=subprocess.STDOUT))
+        self.addCleanup(process.kill)
+        return process
+
+    def finish(self, process):
+        """The program must exit by itself, long before a TTL of a minute, and without a warning."""
+        self.assertEqual((process.communicate(timeout=TIMEOUT / 2)[0], process.returncode), ("", 0))
+
+    def test_it_is_shorter_than_100_lines(self):
+        lines = EXAMPLE.read_text().splitlines()
+        self.assertLess(len(lines), 100)
+        self.assertLessEqual(max(map(len, lines)), 120)
+
+    def test_results_and_exceptions_pass_through_and_the_lock_is_released(self):
+        self.finish(self.start("""
+            const lock = await withLock(cluster, {name}, async (lock) => {
+              await assert.rejects(withLock(cluster, {name, wait_ms: 50}, assert.fail), {code: "busy"});
+              assert(lock.held() && !lock.signal.aborted);
+              return lock;
+            });
+            assert(!lock.held() && lock.signal.aborted);
+            await assert.rejects(withLock(cluster, {name}, () => { throw new RangeError(); }), RangeError);
+            await assert.rejects(withLock(cluster, {name, mode: "wrong"}, assert.fail), {code: "invalid", message: /mode/});
+            await assert.rejects(withLock({endpoints: cluster.endpoints}, {name}, assert.fail), /ttl_ms/);
+            assert(BigInt(await withLock(cluster, {name}, ({token}) => token)) > BigInt(lock.token));
+        """, endpoints=[free_address(self), *self.cluster.apis]))
+        self.assertEqual(self.leader.holders(self.name), [])
+
+    def test_an_unreachable_cluster_is_reported_with_its_cause(self):
+        self.finish(self.start("""
+            const error = await withLock(cluster, {name}, assert.fail).catch((error) => error);
+            assert.deepEqual([error.code, error.cause.cause.code], ["unavailable", "ECONNREFUSED"]);
+        """, ttl_ms=2000, endpoints=[free_address(self)]))
+
+    def test_the_signal_reports_a_loss_without_the_network(self):
+        cluster = Cluster(self, 1)
+        process = self.start("""
+            await assert.rejects(withLock(cluster, {name}, async (lock) => {
+              console.log("held");
+              await once(lock.signal, "abort");
+              assert(!lock.held());
+            }), {code: "lost"});
+        """, ttl_ms=2000, endpoints=cluster.apis)
+        self.assertEqual(process.stdout.readline(), "held\n")
+        cluster.nodes[0].send_signal(signal.SIGSTOP)
+        self.finish(process)
+
+    def test_the_refusal_of_a_proxy_is_not_a_renewal(self):
+        self.finish(self.start("""
+            await assert.rejects(withLock(cluster, {name}, async (lock) => {
+              globalThis.fetch = async () => new Response('{"message": "slow down"}', {status: 429});
+              await once(lock.signal, "abort");
+            }), {code: "lost"});
+        """, ttl_ms=4000))
+
+    def test_the_deadline_counts_from_the_request_not_from_the_response(self):
+        """Each response is 20 s late, and then the machine sleeps. The program imitates both with the wall clock."""
+        self.finish(self.start("""
+            const {fetch} = globalThis, {now} = Date;
+            let skipped = 0;
+            Date.now = () => now() + skipped;
+            globalThis.fetch = (...words) => fetch(...words).finally(() => skipped += 20_000);
+            await assert.rejects(withLock(cluster, {name}, (lock) => {
+              assert(lock.held());
+              skipped += 40_000;
+              assert(!lock.held() && lock.signal.aborted);
+              skipped = 0;
+              assert(!lock.held());
+            }), {code: "lost"});
+        """))
+
+
+unittest.main()
