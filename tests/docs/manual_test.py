@@ -30,6 +30,9 @@ ROOT = Path(__file__).resolve().parents[2]
 # For each page, whether every section is an example of its own.
 PAGES = {"docs/tutorial.md": False, "docs/recipes.md": True, "docs/concepts.md": True, "docs/lockctl.md": True,
          "README.md": False}
+# It needs Node.js, curl and jq, so it runs only if it is named.
+HTTP_PAGE = "docs/http.md"
+DOCUMENTED_API = "127.0.0.1:7423"
 DOCUMENTED_ENDPOINTS = re.compile(r"(?:127\.0\.0\.1|localhost):74([234])0")
 
 
@@ -58,8 +61,9 @@ def copy_tools_run(owner: unittest.TestCase, folder: Path) -> list[str]:
 class Runner:
     """Runs one example in a folder of its own."""
 
-    def __init__(self, owner: unittest.TestCase, example: Example, shared: Cluster) -> None:
+    def __init__(self, owner: unittest.TestCase, example: Example, shared: Cluster, api: str) -> None:
         self.example = example
+        self._api = api
         self.stale: list[Step] = []
         self.failure = ""  # A problem that rewriting cannot correct.
         self._folder = Path(owner.enterContext(tempfile.TemporaryDirectory()))
@@ -67,6 +71,7 @@ class Runner:
         self._endpoints = copy_tools_run(owner, self._folder) if has_own_cluster else shared.endpoints * 3
         (self._folder / "build/release").mkdir(parents=True)
         (self._folder / "build/release/bin").symlink_to(BIN.resolve())
+        (self._folder / "client").symlink_to(ROOT / "client")
         write_program(self._folder / "bin/python3", f'#!/bin/sh\nexec {sys.executable} "$@"\n')
         for name, text in example.files.items():
             write_program(self._folder / name, self._with_real_endpoints(text))
@@ -75,6 +80,7 @@ class Runner:
                              "PYTHONPATH": str(ROOT / "client/python"), "SHELL": "/bin/sh", "LC_ALL": "C.UTF-8"}
 
     def _with_real_endpoints(self, text: str) -> str:
+        text = text.replace(DOCUMENTED_API, self._api)
         return DOCUMENTED_ENDPOINTS.sub(lambda match: self._endpoints[int(match[1]) - 2], text)
 
     def run(self) -> None:
@@ -123,14 +129,16 @@ class Runner:
 
 
 def main() -> int:
-    examples = [example for name in sys.argv[1:] or PAGES for example in pages.read_examples(ROOT / name, PAGES[name])]
+    examples = [example for name in sys.argv[1:] or PAGES
+                for example in pages.read_examples(ROOT / name, name == HTTP_PAGE or PAGES[name])]
     for example in examples:
         for note in example.skipped:
             print(f"not run: {note}")
     owner = unittest.TestCase()
     try:
-        shared = Cluster(owner, 1, "--segment-bytes=1MiB")
-        runners = [Runner(owner, example, shared) for example in examples if example.steps]
+        api = free_address(owner)
+        shared = Cluster(owner, 1, "--segment-bytes=1MiB", *([f"--api-listen={api}"] if HTTP_PAGE in sys.argv else []))
+        runners = [Runner(owner, example, shared, api) for example in examples if example.steps]
         with concurrent.futures.ThreadPoolExecutor(len(runners) or 1) as pool:
             list(pool.map(Runner.run, runners))
     finally:

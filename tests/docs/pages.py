@@ -31,6 +31,7 @@ VARYING = [(re.compile(pattern), mask) for pattern, mask in (
     (r"\b\d+(\.\d+){3}:\d+", "<address>"),
     (r"\b[A-Za-z][\w.-]*:\d+\b", "<owner>"),
     (r"\b(\d+(\.\d+)? ?(ms|s|m|h))+\b", "<duration>"),
+    (r"\blease_[0-9a-f]+", "<lease>"),
     (r"\bnode \d+", "node <number>"),
     (r"^\d{1,14} (?=\S+: )", "<index> "),
     (r"\s+", " "),
