@@ -14,6 +14,14 @@ constexpr size_t kInputOverheadBytes = 320;
 
 }  // namespace
 
+NodeLinks::NodeLinks(boost::asio::io_context* here, boost::asio::io_context* loop,
+                     net::InnerClient* client)
+    : here_(here), loop_(loop), client_(client) {
+  client_->set_on_batch_end([this] {
+    boost::asio::post(*here_, [this, batch = std::exchange(outputs_, {})] { Deliver(batch); });
+  });
+}
+
 NodeLinks::Id NodeLinks::Open(node::Credentials credentials, OnFrames on_frames) {
   const Id link = ++last_link_;
   receivers_.emplace(link, std::move(on_frames));
@@ -80,20 +88,10 @@ void NodeLinks::Feed(Input& input) {
 
 void NodeLinks::OnOutput(Id link, const node::ClientOutput& output) {
   if (output.close) connections_.erase(link);
-  {
-    const MutexLock lock(&mutex_);
-    outputs_.push_back({.link = link, .frames = output.bytes, .is_closed = output.close});
-    if (outputs_.size() > 1) return;
-  }
-  boost::asio::post(*here_, [this] { DeliverOutputs(); });
+  outputs_.push_back({.link = link, .frames = output.bytes, .is_closed = output.close});
 }
 
-void NodeLinks::DeliverOutputs() {
-  std::vector<Output> outputs;
-  {
-    const MutexLock lock(&mutex_);
-    outputs.swap(outputs_);
-  }
+void NodeLinks::Deliver(const std::vector<Output>& outputs) {
   for (const Output& output : outputs) {
     const auto receiver = receivers_.find(output.link);
     if (receiver == receivers_.end()) continue;

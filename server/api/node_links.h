@@ -3,8 +3,8 @@
 // Each link is one client connection of the node. Sessions are attached to connections, so a
 // command on one link can never run under an epoch that was raised on another.
 //
-// Each direction has one queue, and wakes the other thread only if that queue was empty. Neither
-// needs a limit of its own, because a link has at most two requests in flight.
+// Both directions pass frames in batches, so that a thread is woken once for many. Neither needs a
+// limit of its own, because a link has only a few requests in flight.
 //
 // Threading: API thread only, except where noted.
 #ifndef LOCKD_SERVER_API_NODE_LINKS_H_
@@ -35,8 +35,8 @@ class NodeLinks {
   using OnFrames = std::function<void(const std::string& frames, bool is_closed)>;
 
   // All pointers must stay valid while `here` or `loop` runs. `here` belongs to the API thread.
-  NodeLinks(boost::asio::io_context* here, boost::asio::io_context* loop, net::InnerClient* client)
-      : here_(here), loop_(loop), client_(client) {}
+  // Call this on the loop.
+  NodeLinks(boost::asio::io_context* here, boost::asio::io_context* loop, net::InnerClient* client);
 
   [[nodiscard]] Id Open(node::Credentials credentials, OnFrames on_frames);
   void Send(Id link, NodeRequest request);
@@ -57,7 +57,7 @@ class NodeLinks {
   };
 
   void Push(Input input);
-  void DeliverOutputs();
+  void Deliver(const std::vector<Output>& outputs);
 
   // These run on the loop.
   void FeedInputs();
@@ -74,10 +74,10 @@ class NodeLinks {
 
   // Loop only.
   absl::flat_hash_map<Id, node::ConnectionId> connections_;
+  std::vector<Output> outputs_;  // of the current batch
 
   Mutex mutex_;
   std::deque<Input> inputs_ ABSL_GUARDED_BY(mutex_);
-  std::vector<Output> outputs_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace lockd::api

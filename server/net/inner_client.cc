@@ -75,6 +75,7 @@ void InnerClient::Close(node::ConnectionId connection) {
 
 void InnerClient::Carry(const node::ClientOutput& output) {
   if (const auto lasting = lasting_.find(output.connection); lasting != lasting_.end()) {
+    has_batch_ = true;
     lasting->second(output);
     if (output.close) lasting_.erase(lasting);
     return;

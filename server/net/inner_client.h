@@ -12,6 +12,7 @@
 #include <cstdint>
 #include <functional>
 #include <string>
+#include <utility>
 
 #include "absl/container/btree_map.h"
 #include "absl/status/status.h"
@@ -50,6 +51,14 @@ class InnerClient {
 
   // Delivers the node's output for a connection for which Owns returns true.
   void Carry(const node::ClientOutput& output);
+  // The runner calls this after a series of outputs. If one of them went to an OnOutput, it calls
+  // `on_batch_end`, which can then wake another thread once for all of them.
+  void EndBatch() {
+    if (std::exchange(has_batch_, false) && on_batch_end_) on_batch_end_();
+  }
+  void set_on_batch_end(std::function<void()> on_batch_end) {
+    on_batch_end_ = std::move(on_batch_end);
+  }
 
  private:
   // Socket connections are numbered from 1, so they never reach this range.
@@ -62,6 +71,8 @@ class InnerClient {
   node::ConnectionId next_ = kFirst;
   absl::btree_map<node::ConnectionId, OnReply> waiting_;
   absl::btree_map<node::ConnectionId, OnOutput> lasting_;
+  std::function<void()> on_batch_end_;
+  bool has_batch_ = false;
 };
 
 }  // namespace lockd::net

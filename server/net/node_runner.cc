@@ -277,6 +277,7 @@ void NodeRunner::SendToClients() {
   std::vector<node::ClientOutput>& outputs = actions_.clients;
   if (owed_.empty() && outputs.size() <= options_.sends_at_once_max) {
     for (const node::ClientOutput& output : outputs) SendToClient(output);
+    inner_client_->EndBatch();
     return;
   }
   std::move(outputs.begin(), outputs.end(), std::back_inserter(owed_));
@@ -299,6 +300,7 @@ void NodeRunner::SendOwed(size_t sends_max) {
     SendToClient(owed_.front());
     owed_.pop_front();
   }
+  inner_client_->EndBatch();
   if (owed_.empty() || std::exchange(is_sending_on_, true)) return;
   asio::post(*io_, [this] {
     is_sending_on_ = false;

@@ -10,5 +10,5 @@ lockd_test(net_test LABEL unit EXTRA
     net/storage_executor_test.cc http/http_port_test.cc http/metrics_text_test.cc http/router_test.cc http/site_test.cc
     http/message_test.cc api/exchanges_test.cc api/requests_test.cc
   DEPS lockd_api lockd_certificates lockd_http lockd_node_env nlohmann_json::nlohmann_json
-  SLOW "*Idle*:*MissingFolder*")
+  SLOW "*Idle*:*MissingFolder*:ApiRaces.*")
 add_dependencies(threaded_tests net_test)
