@@ -205,6 +205,14 @@ class CoreTest(unittest.TestCase):
         self.assertEqual(waiter.token, 43)
         self.assertEqual([each for request in self.sent(wire.KEEP_ALIVE) for each in request.acknowledged_acquire_ids], [1])
 
+    def test_a_denied_acquire_loses_no_acknowledgement(self) -> None:
+        self.nodes["a"][wire.ACQUIRE] = QUEUED
+        self.acquire()
+        self.grant(1)
+        self.nodes["a"][wire.ACQUIRE] = pb.Error(code=pb.ERROR_CODE_PERMISSION_DENIED, message=b"may not")
+        self.assert_fails(self.acquire(TTL), lockd.Denied, "may not")
+        self.assertEqual([each for request in self.sent(wire.KEEP_ALIVE) for each in request.acknowledged_acquire_ids], [1])
+
     # ---- The window of sequence numbers
 
     def test_a_rejected_acquire_does_not_block_releases(self) -> None:

@@ -222,6 +222,8 @@ class Locks:
         self.window.settle(mutation.sequence)
         subject, cause = mutation.subject, wire.text(error.message)
         if mutation.opcode == wire.ACQUIRE:
+            # The cluster has ignored these acknowledgements, and counts their outcomes towards its limits on waiters.
+            self.window.received_outcomes += pb.AcquireRequest.FromString(mutation.payload).mutation.acknowledged_acquire_ids
             if acquire := self._forget(subject):
                 self._outputs.complete(acquire, not_granted(refusal(error), acquire, cause))
         elif mutation.opcode == wire.SET_VALUE:
