@@ -62,7 +62,6 @@ func (a *acquire) lose(why string, cause error) {
 	if a.stage >= stageHeld && a.err == nil {
 		a.err = fail(ErrLost, "lock %q is lost: %s", a.request.Name, why).because(cause)
 		go cancelAll(a.cancels) // Cancelling calls the parent contexts, which may need Client.mu.
-		a.cancels = nil
 	}
 }
 
@@ -192,7 +191,6 @@ func (s *session) flushMutations(l *link) {
 
 func (s *session) transmit(l *link, m *mutation) {
 	m.isDue = false
-	m.copies++
 	l.send(m.op, m.request, func(reply proto.Message) {
 		// The outcome of an acquire can arrive by another way before its reply.
 		if !s.hasEnded && s.window.find(m.head.Sequence) != nil {
@@ -228,6 +226,7 @@ func (s *session) onMutationReply(l *link, m *mutation, reply proto.Message) {
 
 func (s *session) onMutationError(l *link, m *mutation, refusal *pb.Error) {
 	a, w := m.acquire, &s.window
+	w.returnOutcomes(&m.head.AcknowledgedAcquireIds)
 	switch {
 	case refusal.Code == pb.ErrorCode_ERROR_CODE_RESOURCE_EXHAUSTED:
 		s.overload, s.pausedUntil = string(refusal.Message), time.Now().Add(retryAfter(refusal))
@@ -242,10 +241,7 @@ func (s *session) onMutationError(l *link, m *mutation, refusal *pb.Error) {
 		}
 	case m.op == opAcquire && kindOf(refusal) != ErrUnavailable:
 		a.refuse(kindOf(refusal), string(refusal.Message))
-		// An earlier copy may have been executed before the policy changed. Then a cancel must follow.
-		if w.settle(a.id); m.copies == 1 {
-			s.forget(a)
-		}
+		s.forget(a) // If an earlier copy had been executed, the node would have sent its result.
 	default: // If the session is still alive, only its end can free the lock now.
 		s.endByCluster(fmt.Sprintf("the cluster ended the session (%s)", refusal.Message))
 	}
@@ -272,7 +268,8 @@ func (s *session) onResult(a *acquire, r result) {
 	case code == pb.AcquireResult_ACQUIRE_RESULT_GRANTED && r.GetGrant().GetToken() != 0:
 		a.grant = r.GetGrant()
 		s.window.settle(a.id)
-		if notify(a.wake); a.stage == stageAbandoned {
+		notify(a.wake)
+		if a.stage == stageAbandoned {
 			s.release(a)
 		}
 		return

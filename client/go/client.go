@@ -24,6 +24,7 @@ import (
 const (
 	idleMax     = time.Minute // after which an unused session and its connection are closed
 	slowdownMax = 8
+	pendingMax  = 2048 // Further reads wait, so that mutations fit into a node's default limit of 4,096.
 )
 
 // A Client takes locks in one cluster. Its locks share a session and a connection, which it renews
@@ -172,20 +173,29 @@ func (c *Client) flush() {
 // maintainLink searches for the leader if there is work and no link, or if the link's node is late
 // with a reply. A late node keeps its link until the search succeeds, because it may only be slow.
 func (c *Client) maintainLink() {
-	isHealthy := false
-	if l := c.link; l != nil {
-		timeout := clamp(c.config.TTL/6, 250*time.Millisecond, 500*time.Millisecond)*c.slowdown + l.roundTrip
-		isHealthy = !l.isSilent(timeout) && (c.session == nil || !c.session.isRenewalLate(4*timeout))
-	}
-	if isHealthy || (c.session == nil && c.reads == 0) {
+	hasWork := c.session != nil || c.reads > 0
+	// A search outlasts its callers. Otherwise calls with short deadlines might never get a link.
+	if c.isLinkHealthy() || (!hasWork && time.Since(c.usedAt) > dialTimeout) {
 		c.finder.stop()
-	} else if c.finder.search == nil {
+	} else if hasWork && c.finder.search == nil {
 		if c.link != nil {
 			c.finder.errors[c.link.address] = "no response"
 		}
 		go c.runSearch(c.finder.start())
 	}
 }
+
+func (c *Client) isLinkHealthy() bool {
+	l := c.link
+	if l == nil {
+		return false
+	}
+	timeout := clamp(c.config.TTL/6, 250*time.Millisecond, 500*time.Millisecond)*c.slowdown + l.roundTrip
+	return !l.isSilent(timeout) && (c.session == nil || !c.session.isRenewalLate(4*timeout))
+}
+
+// isReachable reports whether the client has a link, and is not looking for a better one.
+func (c *Client) isReachable() bool { return c.link != nil && c.finder.search == nil }
 
 func (c *Client) onSearchEnd(leader *link, err error) {
 	c.finder.stop()
@@ -355,8 +365,11 @@ func (c *Client) readOnce(ctx context.Context, op opcode, message proto.Message)
 	c.reads++
 	c.activate()
 	connected, replies := c.connected, make(chan proto.Message, 1)
-	if c.link != nil {
-		c.link.send(op, message, func(reply proto.Message) { replies <- reply })
+	if l := c.link; l != nil && len(l.pending) < pendingMax {
+		l.send(op, message, func(reply proto.Message) { replies <- reply })
+	} else if l != nil {
+		replies <- &pb.Error{Code: pb.ErrorCode_ERROR_CODE_RESOURCE_EXHAUSTED, RetryAfterMs: 100,
+			Message: []byte(l.address + " has not replied to this client's earlier requests")}
 	}
 	c.mu.Unlock()
 	select {

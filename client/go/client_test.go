@@ -158,6 +158,32 @@ func TestNestedLocksDetectDeadlocks(t *testing.T) {
 	expect(t, receive(t, waiter))
 }
 
+func TestNestedLocksWorkAtFeatureLevel1(t *testing.T) {
+	t.Parallel()
+	client := newCluster(t, 1, "--feature-level-max=1").client()
+	outer := hold(t, client, "outer").Context()
+	expect(t, receive(t, start(outer, client, "inner")))
+	expect(t, errorOf(client.Lock(outer, "inner", Shared)), ErrInvalid)
+}
+
+// The cluster counts an outcome as a waiter until a request that it executes acknowledges it.
+func TestRefusedRequestsLeaveNoOutcomesBehind(t *testing.T) {
+	t.Parallel()
+	nodes := newCluster(t, 1)
+	nodes.lockctl("settings", "set", "waiters_per_session_max=2")
+	client := nodes.client()
+	hold(t, client, "a")
+	for i := 0; i < 3; i++ {
+		ctx, cancel := context.WithCancel(background)
+		waiter := start(ctx, client, "a")
+		nodes.awaitWaiters("a", 1)
+		cancel()
+		expect(t, receive(t, waiter), context.Canceled)
+		nodes.awaitWaiters("a", 0)
+		expect(t, errorOf(client.Lock(background, "b", Also(Shared, "b"))), ErrInvalid)
+	}
+}
+
 func TestRevokedLockPassesOnAfterWorkReturns(t *testing.T) {
 	t.Parallel()
 	nodes := newCluster(t, 1)

@@ -40,7 +40,7 @@ func (e *Election) Run(ctx context.Context, value string, lead func(context.Cont
 		if err != nil {
 			return err
 		}
-		if err, loss := lock.guard(ctx, lead); loss == nil {
+		if err := lock.guard(ctx, lead); lock.Err() == ErrUnlocked {
 			return err
 		}
 	}

@@ -205,7 +205,8 @@ func (f *finder) evaluate(s *search, r dialResult) *link {
 	}
 	f.errors[r.address] = describeNetworkError(r.err)
 	s.due[r.address] = time.Now().Add(f.nextPause())
-	if delete(s.permanent, r.address); r.isPermanent {
+	delete(s.permanent, r.address)
+	if r.isPermanent {
 		s.permanent[r.address] = true
 	}
 	return nil

@@ -116,7 +116,11 @@ func (c *Client) readLoop(l *link) {
 		if err != nil {
 			c.disconnect(l, describeNetworkError(err), nil)
 		}
-		if c.flush(); c.isClosing {
+		if c.finder.search != nil { // The node may only have been slow.
+			c.maintainLink()
+		}
+		c.flush()
+		if c.isClosing {
 			notify(c.wake)
 		}
 		isCurrent := c.link == l

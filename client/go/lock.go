@@ -55,8 +55,9 @@ func (c *Client) Do(ctx context.Context, name string, work func(context.Context,
 	if err != nil {
 		return err
 	}
-	err, loss := lock.guard(ctx, work)
-	if loss == nil {
+	err = lock.guard(ctx, work)
+	loss := lock.Err()
+	if loss == ErrUnlocked {
 		return err
 	}
 	if err == nil {
@@ -65,28 +66,29 @@ func (c *Client) Do(ctx context.Context, name string, work func(context.Context,
 	return &failure{text: loss.Error() + "; " + err.Error(), kind: loss, cause: err}
 }
 
-func (l *Lock) guard(ctx context.Context, work func(context.Context, *Lock) error) (err, loss error) {
-	defer func() {
-		_ = l.Unlock() // Err has the result even if work has called Unlock itself.
-		if loss = l.Err(); loss == ErrUnlocked {
-			loss = nil
-		}
-	}()
-	return work(l.newContext(ctx), l), nil
+// guard calls work and unlocks. Afterwards Err reports a loss, even if work has called Unlock itself.
+func (l *Lock) guard(ctx context.Context, work func(context.Context, *Lock) error) error {
+	defer l.Unlock()
+	return work(l.newContext(ctx), l)
 }
 
 // lock makes attempts until one has a result or `limited` ends, which derives from ctx.
 func (c *Client) lock(ctx, limited context.Context, name string, options []Option, waitMs int64) (*Lock, error) {
 	var last *acquire
+	enclosing, _ := ctx.Value(lockKey{}).(*lockContext)
 	for {
 		request, err := newRequest(name, options)
 		if err != nil {
 			return nil, err
 		}
 		request.WaitMs = waitMs
-		a, err := c.attempt(limited, request)
+		a, err := c.attempt(limited, request, enclosing)
 		if err == nil {
 			return &Lock{client: c, acquire: a}, nil
+		}
+		if len(request.WaitedForBy) > 0 && errors.Is(err, ErrInvalid) {
+			enclosing = nil // A cluster at feature level 1 refuses deadlock detection.
+			continue
 		}
 		if err != errRetry {
 			return nil, err
@@ -103,11 +105,10 @@ func (c *Client) lock(ctx, limited context.Context, name string, options []Optio
 
 // attempt sends a request in the current session. It returns errRetry if ctx or the session ends
 // first, or if the grant is no longer valid.
-func (c *Client) attempt(ctx context.Context, request *pb.AcquireRequest) (*acquire, error) {
+func (c *Client) attempt(ctx context.Context, request *pb.AcquireRequest, enclosing *lockContext) (*acquire, error) {
 	if ctx.Err() != nil {
 		return nil, errRetry
 	}
-	enclosing, _ := ctx.Value(lockKey{}).(*lockContext)
 	a, err := c.submit(request, enclosing)
 	if err != nil {
 		return nil, err
@@ -160,7 +161,7 @@ func (c *Client) explainTimeout(cause error, request *pb.AcquireRequest, a *acqu
 	switch {
 	case errors.Is(cause, context.Canceled), cause != nil && a == nil:
 		return notGranted(nil, request, cause.Error()).because(cause)
-	case a != nil && a.isQueued && a.session == c.session && a.session.isAttached && c.finder.search == nil:
+	case a != nil && a.isQueued && a.session == c.session && a.session.isAttached && c.isReachable():
 		return notGranted(ErrBusy, request, "it is still held by another owner").because(cause)
 	}
 	return notGranted(ErrUnavailable, request, "the cluster has not replied in time: "+c.describeOutage()).because(cause)

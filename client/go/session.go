@@ -102,8 +102,7 @@ func (s *session) retire() bool {
 	if s.isEmpty() && s.isAttached && !s.isBusy && s.pausedUntil.IsZero() {
 		s.send(c.link, opClose, &pb.CloseSessionRequest{SessionId: s.id})
 	}
-	isReachable := c.link != nil && c.finder.search == nil
-	return !isReachable && (s.isEmpty() || s.checkDeadline() <= 0)
+	return !c.isReachable() && (s.isEmpty() || s.checkDeadline() <= 0)
 }
 
 func (s *session) detach() {
@@ -128,7 +127,7 @@ func (s *session) tick() time.Duration {
 	if time.Now().After(s.pausedUntil) {
 		s.pausedUntil = time.Time{}
 	}
-	if s.isAttached || s.callers == 0 {
+	if (s.isAttached && c.isReachable()) || s.callers == 0 {
 		s.warnAt = time.Time{}
 	} else if s.warnAt.IsZero() {
 		s.warnAt = time.Now().Add(c.config.Timeout)
@@ -187,8 +186,11 @@ func (s *session) send(l *link, op opcode, request proto.Message) {
 		} else {
 			s.isBusy, s.renewalSince = s.isBusy && op == opKeepAlive, time.Time{}
 		}
-		// The deadline comes first, because a late reply must not revive a lock.
-		if s.checkDeadline(); !s.hasEnded {
+		if _, isRefused := reply.(*pb.Error); isRefused && op == opKeepAlive {
+			s.window.returnOutcomes(&request.(*pb.KeepAliveRequest).AcknowledgedAcquireIds)
+		}
+		s.checkDeadline() // It comes first, because a late reply must not revive a lock.
+		if !s.hasEnded {
 			s.onReply(op, reply, sent+s.client.config.TTL)
 		}
 	})
@@ -206,7 +208,8 @@ func (s *session) onReply(op opcode, reply proto.Message, deadline time.Duration
 	case *pb.OpenSessionReply:
 		s.id, s.epoch, s.isAttached, s.overload = m.SessionId, m.Epoch, true, ""
 	case *pb.KeepAliveReply:
-		if s.client.slowdown = 1; s.pausedUntil.IsZero() {
+		s.client.slowdown = 1
+		if s.pausedUntil.IsZero() {
 			s.overload = ""
 		}
 		s.onMarks(m.Marks)

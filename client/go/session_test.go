@@ -181,6 +181,17 @@ func TestSuspendWakesWaitersAndLeavesTheSessionToExpire(t *testing.T) {
 	}
 }
 
+func TestUnlockOfALostLockReturnsAfterItsContextsAreCancelled(t *testing.T) {
+	t.Parallel()
+	node := newFakeNode(t, usual)
+	lock := hold(t, node.client, "a")
+	derived, cancel := context.WithCancel(lock.Context())
+	defer cancel()
+	node.suspend(node.client.config.TTL)
+	expect(t, lock.Unlock(), ErrLost)
+	expect(t, derived.Err(), context.Canceled)
+}
+
 func TestDeadlineCountsFromSending(t *testing.T) {
 	t.Parallel()
 	var node *fakeNode
@@ -259,18 +270,6 @@ func TestRetriesKeepTheirSequence(t *testing.T) {
 	}
 	if hello := received[*pb.ClientHello](t, node, 6)[5]; hello.ClusterId != 5 {
 		t.Error(hello)
-	}
-}
-
-func TestDeniedRetryCancelsTheFirstCopy(t *testing.T) {
-	t.Parallel()
-	tooLate := &pb.CancelReply{Result: pb.CancelResult_CANCEL_RESULT_TOO_LATE,
-		Outcome: &pb.AcquireOutcome{Result: pb.AcquireResult_ACQUIRE_RESULT_GRANTED, Grant: &pb.Grant{Token: 7}}}
-	node := newFakeNode(t, replies[*pb.AcquireRequest](hangUp, refusal(pb.ErrorCode_ERROR_CODE_PERMISSION_DENIED)).
-		and(replies[*pb.CancelRequest](tooLate)))
-	expect(t, receive(t, start(background, node.client, "a")), ErrDenied)
-	if release := received[*pb.ReleaseRequest](t, node, 1)[0]; release.Token != 7 {
-		t.Error(release)
 	}
 }
 

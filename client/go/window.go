@@ -24,7 +24,6 @@ type mutation struct {
 	head    pb.Mutation
 	request proto.Message // points to head
 	isDue   bool          // It must be sent again.
-	copies  int           // how often it was sent
 }
 
 // A window has the mutations of a session that have no final reply yet.
@@ -76,6 +75,12 @@ func (w *window) each(visit func(*mutation)) {
 func (w *window) repeatAll() {
 	w.hasDue = true
 	w.each(func(m *mutation) { m.isDue = true })
+}
+
+// returnOutcomes takes the acknowledgements out of a refused request, so that a later one carries
+// them. The cluster counts unacknowledged outcomes towards its limits on waiters.
+func (w *window) returnOutcomes(ids *[]uint64) {
+	w.outcomes, *ids = append(w.outcomes, *ids...), nil
 }
 
 func (w *window) takeOutcomes() []uint64 {
