@@ -121,13 +121,14 @@ func measure(connections []*connection, cycle func(*connection, int), warmup, du
 	running.Wait()
 }
 
-func wait(connections []*connection, name string) {
-	for _, c := range connections {
+// A node closes a connection that stays silent, so each request follows its dial at once.
+func wait(hosts []string, count int, name string) {
+	for i := 0; i < count; i++ {
 		go func(c *connection) {
 			c.post("/v1/leases", fmt.Sprintf(`{"name":%q,"ttl_ms":10000,"wait_ms":300000}`, name), 201)
 			log.Fatalf("%s was granted, but another client should hold it", name)
-		}(c)
-		time.Sleep(400 * time.Microsecond)
+		}(dial(hosts[i%len(hosts)]))
+		time.Sleep(200 * time.Microsecond)
 	}
 	_, err := io.Copy(io.Discard, os.Stdin)
 	check(err)
@@ -150,13 +151,13 @@ func main() {
 	}
 
 	hosts := strings.Split(*endpoints, ",")
+	if cycle == nil {
+		wait(hosts, *inFlight, *name)
+		return
+	}
 	connections := make([]*connection, *inFlight)
 	for i := range connections {
 		connections[i] = dial(hosts[i%len(hosts)])
 	}
-	if cycle == nil {
-		wait(connections, *name)
-	} else {
-		measure(connections, cycle, *warmup, time.Duration(*seconds*float64(time.Second)))
-	}
+	measure(connections, cycle, *warmup, time.Duration(*seconds*float64(time.Second)))
 }
