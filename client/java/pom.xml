@@ -12,6 +12,7 @@
   <properties>
     <maven.compiler.release>17</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
+    <!-- To build offline with Debian's packages, set these two to 3.21.12 and 2.22.3. -->
     <protobuf.version>3.25.5</protobuf.version>
     <surefire.version>2.22.2</surefire.version>
   </properties>

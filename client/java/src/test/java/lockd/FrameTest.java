@@ -30,7 +30,7 @@ import lockd.Reply.Result;
 import org.junit.BeforeClass;
 import org.junit.Test;
 
-/** Checks the field numbers against the protocol's test vectors, and fuzzes the reader with mutations of those. */
+/** Checks whole frames against the protocol's test vectors, and fuzzes the reader with mutations of those. */
 public class FrameTest {
   private static final Map<String, byte[]> VECTORS = new HashMap<>(); // by message and request id
   private static final Map<String, Reply> REPLIES = new LinkedHashMap<>();

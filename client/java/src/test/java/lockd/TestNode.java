@@ -37,7 +37,7 @@ public final class TestNode extends ExternalResource {
 
   @Override
   protected void before() throws IOException {
-    // A small file system lets a test fill it by reserving 1 TiB, and syncs in memory are fast.
+    // Syncs in memory are fast.
     Path memory = Path.of("/dev/shm");
     folder = Files.createTempDirectory(Files.isWritable(memory)
         ? memory : Path.of(System.getProperty("java.io.tmpdir")), "lockd");

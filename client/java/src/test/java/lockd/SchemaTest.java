@@ -1,0 +1,139 @@
+package lockd;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+import static lockd.LockRequest.exclusive;
+import static lockd.LockRequest.permits;
+import static lockd.LockRequest.update;
+import static org.junit.Assert.assertEquals;
+
+import com.google.protobuf.DescriptorProtos.FileDescriptorSet;
+import com.google.protobuf.Descriptors.FileDescriptor;
+import com.google.protobuf.DynamicMessage;
+import com.google.protobuf.TextFormat;
+import java.io.IOException;
+import java.lang.reflect.Field;
+import java.lang.reflect.Modifier;
+import java.util.List;
+import java.util.Optional;
+import lockd.Reply.Result;
+import org.junit.BeforeClass;
+import org.junit.Test;
+
+/** Checks every field number and enum value that the client uses against lock.proto. It needs protoc. */
+public class SchemaTest {
+  private static final String HEAD =
+      "mutation { session_id: 1 sequence: 3 acknowledged_through: 2 acknowledged_acquire_ids: [4, 5] } ";
+  private static final String GRANT =
+      "result: ACQUIRE_RESULT_GRANTED grant { token: 9 fence_floor: 8 previous: HOLD_END_MAX_HOLD } ";
+  private static final String OUTCOME = "session_id: 1 acquire_id: 2 " + GRANT;
+  private static final String MARKS = "marks { revoked_acquire_ids: [4, 5] wanted_acquire_ids: 6 } ";
+  private static final String LEADER = "leader { node_id: 2 client_address: 'a:1' } ";
+  private static FileDescriptor schema;
+
+  @BeforeClass
+  public static void compileSchema() throws Exception {
+    Process protoc = new ProcessBuilder("protoc", "-I../../protocol", "-o/dev/stdout", "lock.proto").start();
+    FileDescriptorSet files = FileDescriptorSet.parseFrom(protoc.getInputStream());
+    assertEquals(new String(protoc.getErrorStream().readAllBytes(), UTF_8), 0, protoc.waitFor());
+    schema = FileDescriptor.buildFrom(files.getFile(0), new FileDescriptor[0]);
+  }
+
+  @Test
+  public void requests() throws IOException {
+    byte[] a = {'a'};
+    byte[] head = Requests.mutation(1, 3, 2, List.of(4L, 5L));
+    assertRequest(Requests.hello(7, a), "ClientHello", "magic: 0x314C43444B434F4C version_min: 1 version_max: 1 "
+        + "features: 6 cluster_id: 7 client_name: 'lockd-java' token: 'a'");
+    assertRequest(Requests.open(a, 2, new byte[] {'b'}), "OpenSessionRequest", "nonce: 'a' ttl_ms: 2 owner_id: 'b'");
+    assertRequest(Requests.attach(1, a), "AttachSessionRequest", "session_id: 1 nonce: 'a'");
+    assertRequest(Requests.keepAlive(1, 2, List.of(3L)), "KeepAliveRequest",
+        "session_id: 1 transmission: 2 acknowledged_acquire_ids: 3");
+    assertRequest(Requests.ping(1, 2, 3), "PingRequest", "session_id: 1 epoch: 2 transmission: 3");
+    assertRequest(Requests.close(1), "CloseSessionRequest", "session_id: 1");
+    assertRequest(Requests.getLock(a), "GetLockRequest", "name: 'a'");
+    LockRequest all = permits("a", 2, 3).and(permits("b", 4, 5)).and(update("c")).and(exclusive("d")).withValue("v");
+    assertRequest(Requests.acquire(head, all, -1, List.of(new Requests.HoldId(6, 7))), "AcquireRequest", HEAD
+        + "name: 'a' mode: LOCK_MODE_PERMITS permits: 2 of: 3 wait_ms: -1 value: 'v' "
+        + "also { name: 'b' mode: LOCK_MODE_PERMITS permits: 4 of: 5 } also { name: 'c' mode: LOCK_MODE_UPDATE } "
+        + "also { name: 'd' mode: LOCK_MODE_EXCLUSIVE } waited_for_by { session_id: 6 acquire_id: 7 }");
+    assertRequest(Requests.downgrade(head, a, 6), "AcquireRequest",
+        HEAD + "name: 'a' mode: LOCK_MODE_SHARED converts_acquire_id: 6");
+    assertRequest(Requests.release(head, a, 6, true), "ReleaseRequest", HEAD + "name: 'a' token: 6 is_unused: true");
+    assertRequest(Requests.confirmRevocation(head, 6), "ReleaseRequest", HEAD + "acquire_id: 6");
+    assertRequest(Requests.cancel(head, 6), "CancelRequest", HEAD + "acquire_id: 6");
+  }
+
+  @Test
+  public void repliesAboutSessions() throws IOException {
+    assertReply(new Reply.Hello(7, true, "a:1", 99), Frame.HELLO, "ServerHello",
+        "magic: 0x314C43444B434F4C version: 1 cluster_id: 7 node_id: 2 requests_in_flight_max: 99 " + LEADER);
+    assertReply(new Reply.Failure(3, "m", "a:1", 50 * Clock.MILLISECOND, true), Frame.OPEN, "Error",
+        "code: ERROR_CODE_RESOURCE_EXHAUSTED message: 'm' retry_after_ms: 50 limit_name: 'l' " + LEADER);
+    assertReply(new Reply.Renewal(1, 2, List.of(), List.of()), Frame.OPEN, "OpenSessionReply",
+        "session_id: 1 epoch: 2");
+    assertReply(new Reply.Renewal(0, 3, List.of(granted(1, 2)), List.of(4L, 5L)), Frame.ATTACH, "AttachSessionReply",
+        "epoch: 3 outcomes { " + OUTCOME + "} " + MARKS);
+    assertReply(new Reply.Renewal(0, 0, List.of(), List.of(4L, 5L)), Frame.KEEP_ALIVE, "KeepAliveReply", MARKS);
+    assertReply(new Reply.Marked(1, List.of(4L, 5L)), Frame.HOLD_MARKED, "HoldMarked", "session_id: 1 " + MARKS);
+    assertReply(new Reply.Ended(1, true), Frame.SESSION_ENDED, "SessionEnded",
+        "session_id: 1 reason: SESSION_END_REASON_REVOKED");
+  }
+
+  @Test
+  public void repliesAboutLocks() throws IOException {
+    assertReply(granted(0, 0), Frame.ACQUIRE, "AcquireReply", GRANT);
+    assertReply(granted(1, 2), Frame.OUTCOME, "AcquireOutcome", OUTCOME);
+    for (int opcode : new int[] {Frame.ACQUIRE, Frame.OUTCOME}) {
+      String type = opcode == Frame.ACQUIRE ? "AcquireReply" : "AcquireOutcome";
+      String limit = "result: ACQUIRE_RESULT_LIMIT limit_name: 'l' ";
+      assertReply(new Reply.Outcome(0, 0, Result.LIMIT, null, "the cluster has reached its limit l"),
+          opcode, type, limit);
+      assertReply(new Reply.Outcome(0, 0, Result.LIMIT, null, "m"), opcode, type, limit + "limit_message: 'm'");
+    }
+    assertReply(granted(1, 2), Frame.CANCEL, "CancelReply",
+        "result: CANCEL_RESULT_TOO_LATE outcome { " + OUTCOME + "}");
+    assertReply(new Reply.Done(), Frame.CANCEL, "CancelReply", "result: CANCEL_RESULT_ENDED");
+    assertReply(new Reply.Released(true), Frame.RELEASE, "ReleaseReply", "result: RELEASE_RESULT_RELEASED");
+    assertReply(new Reply.Released(false), Frame.RELEASE, "ReleaseReply", "result: RELEASE_RESULT_STALE");
+    assertReply(new Reply.Holder(Optional.of(new Election.Leader("v", "o", 3))), Frame.GET_LOCK, "GetLockReply",
+        "lock { holds { token: 1 is_closed: true } holds { token: 2 is_revoked: true } holds { owner_id: 'reserved' } "
+        + "holds { token: 3 owner_id: 'o' value: 'v' } }");
+  }
+
+  @Test
+  public void enumValues() throws IllegalAccessException {
+    for (Result result : Result.values()) {
+      assertEquals(number("AcquireResult", "ACQUIRE_RESULT_" + result), result.ordinal() + 1);
+    }
+    for (Hold.Previous end : Hold.Previous.values()) {
+      assertEquals(number("HoldEnd", "HOLD_END_" + (end == Hold.Previous.RELEASED ? "UNSPECIFIED" : end)),
+          end.ordinal());
+    }
+    for (Field code : Reply.Failure.class.getDeclaredFields()) {
+      if (!Modifier.isStatic(code.getModifiers())) continue;
+      assertEquals(code.getName(), number("ErrorCode", "ERROR_CODE_" + code.getName()), code.getInt(null));
+    }
+  }
+
+  private static int number(String type, String value) {
+    return schema.findEnumTypeByName(type).findValueByName(value).getNumber();
+  }
+
+  private static Reply.Outcome granted(long sessionId, long acquireId) {
+    return new Reply.Outcome(sessionId, acquireId, Result.GRANTED, new Reply.Grant(9, 8, Hold.Previous.MAX_HOLD), "");
+  }
+
+  private static DynamicMessage message(String type, String text) throws IOException {
+    DynamicMessage.Builder builder = DynamicMessage.newBuilder(schema.findMessageTypeByName(type));
+    TextFormat.merge(text, builder);
+    return builder.build();
+  }
+
+  private static void assertRequest(byte[] payload, String type, String text) throws IOException {
+    assertEquals(message(type, text), DynamicMessage.parseFrom(schema.findMessageTypeByName(type), payload));
+  }
+
+  private static void assertReply(Reply expected, int opcode, String type, String text) throws IOException {
+    assertEquals(expected, Reply.parse(opcode, type.equals("Error"), message(type, text).toByteString()));
+  }
+}
