@@ -20,6 +20,16 @@ final class Acquirer {
   private static final ThreadLocal<List<Hold>> THREAD_HOLDS =
       ThreadLocal.withInitial(() -> Collections.synchronizedList(new ArrayList<>()));
 
+  /** A stage that is cancelled or times out never runs, so it could not close its hold. It cancels the request. */
+  private static final class FutureHold extends CompletableFuture<Hold> {
+    @Override
+    public <T> CompletableFuture<T> newIncompleteFuture() {
+      CompletableFuture<T> stage = new CompletableFuture<>();
+      if (!isDone()) stage.handle((value, error) -> isDone() || cancel(false));
+      return stage;
+    }
+  }
+
   private final Engine engine;
 
   Acquirer(Engine engine) {
@@ -29,9 +39,9 @@ final class Acquirer {
   Hold interruptibly(LockRequest request, long wait) throws InterruptedException, TimeoutException {
     if (Thread.interrupted()) throw new InterruptedException();
     for (Waiter waiter = blockingWaiter(request, wait); ; waiter = waiter.again()) {
-      submit(waiter);
+      engine.submit(waiter);
       try {
-        Threads.await(waiter.result, Clock.NEVER);
+        engine.wakeups.await(waiter.result);
         if (adopt(waiter, waiter.result.join())) return waiter.hold;
       } catch (InterruptedException e) {
         engine.abandon(waiter);
@@ -53,8 +63,8 @@ final class Acquirer {
   /** Keeps the thread's interrupt status and its place in the queue. Returns null if the lock stays busy. */
   Hold uninterruptibly(LockRequest request, long wait) {
     for (Waiter waiter = blockingWaiter(request, wait); ; waiter = waiter.again()) {
-      submit(waiter);
-      Threads.awaitUninterruptibly(waiter.result);
+      engine.submit(waiter);
+      engine.wakeups.awaitUninterruptibly(waiter.result);
       try {
         if (adopt(waiter, waiter.result.join())) return waiter.hold;
       } catch (CompletionException e) {
@@ -66,7 +76,7 @@ final class Acquirer {
   }
 
   CompletableFuture<Hold> async(LockRequest request, long wait) {
-    CompletableFuture<Hold> future = new CompletableFuture<>();
+    CompletableFuture<Hold> future = new FutureHold();
     complete(future, waiter(request, wait, List.of()));
     return future;
   }
@@ -88,11 +98,6 @@ final class Acquirer {
       if (hold == null || hold != waiter.hold) engine.abandon(waiter);
       return null;
     });
-  }
-
-  private void submit(Waiter waiter) {
-    engine.submit(waiter);
-    if (engine.completions.isInBatch()) engine.flush();
   }
 
   private Waiter waiter(LockRequest request, long wait, List<Hold> keeps) {

@@ -77,8 +77,7 @@ public final class Election {
    */
   public Optional<Leader> leader() throws InterruptedException {
     CompletableFuture<Reply> reply = engine.getLock(request.claims.get(0).bytes());
-    engine.flush();
-    Threads.await(reply, Clock.NEVER);
+    engine.wakeups.await(reply);
     try {
       return ((Reply.Holder) reply.join()).leader();
     } catch (CompletionException e) {

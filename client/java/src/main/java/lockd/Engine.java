@@ -10,7 +10,6 @@ import java.net.ProtocolException;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
 import javax.net.ssl.SSLException;
 
@@ -42,6 +41,7 @@ final class Engine {
 
   final Settings settings;
   final Completions completions = new Completions(this::write);
+  final Wakeups wakeups = new Wakeups(this::flush, completions);
   private final LeaderFinder finder;
   private final List<Session> sessions = new ArrayList<>(); // Only the last one can take new requests.
   private final List<Call> calls = new ArrayList<>();
@@ -52,6 +52,7 @@ final class Engine {
   private long dueAt; // when the timer should run next
   private long stall; // the longest recent time for which the timer did not run
   private long nextWarningAt;
+  private long closeReturnsAt = Clock.NEVER;
   private int slowdown = 1; // grows while the leader is slow, so that the client does not reconnect again and again
   private boolean isTicking;
   private boolean isClosed;
@@ -105,19 +106,18 @@ final class Engine {
   void close() {
     update(() -> {
       isClosed = true;
+      closeReturnsAt = Math.min(closeReturnsAt, now + Math.min(settings.timeout(), CLOSE_TIMEOUT));
       failAll(CLOSED, "the client is closed");
       for (Session session : sessions) {
         session.isRetired = true;
         session.locks.loseOpenHolds("the client was closed");
       }
     });
-    flush();
-    Threads.awaitUninterruptibly(
-        drained.completeOnTimeout(null, Math.min(settings.timeout(), CLOSE_TIMEOUT), TimeUnit.NANOSECONDS));
+    wakeups.awaitUninterruptibly(drained);
   }
 
-  /** Sends the buffered requests. A thread must call this before it waits for one of them. */
-  void flush() {
+  /** Makes the writer thread send the buffered requests. */
+  private void flush() {
     Link current = link;
     if (current != null) current.connection.flush();
   }
@@ -173,41 +173,49 @@ final class Engine {
       maintainLink();
       for (Session session : sessions) session.step(link, !isClosed, now);
       if (!calls.isEmpty()) sendCalls();
-      if (isClosed && sessions.stream().allMatch(this::isDrained)) drained.complete(null);
+      if (isClosed && (now >= closeReturnsAt || sessions.stream().allMatch(this::isDrained))) drained.complete(null);
       if (!isTicking) {
         Threads.POOL.execute(this::tick);
         isTicking = true;
         dueAt = now;
       }
     }
-    if (!completions.isInBatch()) flush(); // The requests of a batch of completions share one write.
+    wakeups.wakeAll();
+    if (!completions.isInBatch() && !wakeups.willFlush()) flush(); // Otherwise, a batch of requests shares one write.
   }
 
   /** The timer thread. It ends when the client has nothing to do, so a client that is dropped leaks nothing. */
   private void tick() {
-    while (true) {
-      long pause = TICK;
-      try {
-        update(this::expireRequests);
-      } catch (RuntimeException | OutOfMemoryError e) { // The timer must survive, for example a lack of threads.
-        System.getLogger("lockd").log(System.Logger.Level.ERROR, "the timer of a lockd client has failed", e);
-      }
-      synchronized (this) {
-        if (completions.unblock() || hasWork()) {
-          busyAt = now;
-        } else if (isClosed || link == null || now >= busyAt + IDLE_MAX) {
-          setLink(null);
-          finder.stop();
-          isTicking = false;
-          if (isClosed) drained.complete(null);
-          return;
-        }
-        for (Session session : sessions) pause = Math.min(pause, session.remaining(now));
-        dueAt = now + pause;
-      }
+    for (long pause = 0; pause >= 0; ) {
       Thread.interrupted();
       LockSupport.parkNanos(pause);
+      try {
+        update(this::expireRequests);
+        flush(); // A renewal must not depend on the thread that ends a batch.
+        pause = planNextTick();
+      } catch (RuntimeException | OutOfMemoryError e) { // The timer must survive, for example a lack of threads.
+        System.getLogger("lockd").log(System.Logger.Level.ERROR, "the timer of a lockd client has failed", e);
+        pause = TICK;
+      }
     }
+    wakeups.wakeAll();
+  }
+
+  /** Returns how long the timer sleeps, or -1 if it ends. */
+  private synchronized long planNextTick() {
+    if (completions.unblock() || hasWork()) {
+      busyAt = now;
+    } else if (isClosed || link == null || now >= busyAt + IDLE_MAX) {
+      setLink(null);
+      finder.stop();
+      isTicking = false;
+      if (isClosed) drained.complete(null);
+      return -1;
+    }
+    long pause = TICK;
+    for (Session session : sessions) pause = Math.min(pause, session.remaining(now));
+    dueAt = now + pause;
+    return pause;
   }
 
   private Session currentSession(long startAt) {

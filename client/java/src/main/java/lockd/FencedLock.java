@@ -11,7 +11,8 @@ import java.util.concurrent.locks.Lock;
  * A fair, re-entrant, distributed {@link Lock} with a fencing token. It is the read or the write lock of one name.
  *
  * <p>The lock belongs to a thread. All objects that one client returns for a name are the same lock. Each owning thread
- * has its own hold in the cluster, and re-entering needs no network.
+ * has its own hold in the cluster, and re-entering needs no network. Among the threads of one client, an unlock
+ * happens-before the next successful lock.
  *
  * <p>If the lock is lost, {@link #getFence}, every {@link #unlock} and the next attempt to re-enter throw {@link
  * LockLostException}. Once the thread has been notified of the loss, locking acquires the lock anew.

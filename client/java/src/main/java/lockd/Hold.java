@@ -108,8 +108,7 @@ public final class Hold implements AutoCloseable {
   public void close() {
     if (isClosed) return;
     engine.release(this);
-    engine.flush();
-    Threads.awaitUninterruptibly(released);
+    engine.wakeups.awaitUninterruptibly(released);
     throwIfLost();
   }
 

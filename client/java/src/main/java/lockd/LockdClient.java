@@ -80,9 +80,10 @@ public final class LockdClient implements AutoCloseable {
   }
 
   /**
-   * Requests a lock without blocking. Cancelling or completing the returned future withdraws the request; cancelling a
-   * stage that depends on it does not. Stages run in a thread of the client. One that blocks delays other stages by
-   * about 100 ms, but never a renewal.
+   * Requests a lock without blocking. If the returned future, or a stage that is attached directly to it, is cancelled,
+   * times out or is otherwise completed before the grant, the request is withdrawn.
+   *
+   * <p>Stages run in a thread of the client. One that blocks delays other stages by about 100 ms, but never a renewal.
    *
    * @param request what to lock
    * @return the future hold, which the caller must close

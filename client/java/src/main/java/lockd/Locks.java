@@ -29,10 +29,11 @@ final class Locks {
   /** An acquire that was sent in this session. */
   private static final class Attempt {
     long id;
+    long downgradeId; // 0 if there is none. The hold is known by both ids until its release.
     LockRequest request;
     Waiter waiter; // null after the grant or the cancellation
     Hold hold;
-    boolean isRevoked;
+    long revokedId; // 0 unless an operator has ended the hold
   }
 
   final Window window = new Window();
@@ -100,14 +101,15 @@ final class Locks {
     // The flag passes `previous` on to the next holder. A cluster at feature level 1 knows neither.
     boolean keepsPrevious = isUnused && hold.previous() != Hold.Previous.RELEASED;
     releasingSince.put(hold, now);
-    boolean isRevoked = attempts.get(hold.acquireId).isRevoked;
+    Attempt attempt = attempts.get(hold.acquireId);
     urgent.add(new Mutation(Frame.RELEASE, now,
-        head -> isRevoked ? Requests.confirmRevocation(head, hold.acquireId)
+        head -> attempt.revokedId != 0 ? Requests.confirmRevocation(head, attempt.revokedId)
             : Requests.release(head, hold.firstName(), hold.token(), keepsPrevious),
         (reply, time) -> {
           if (isFatal(reply)) return;
           if (!((Reply.Released) reply).wasHeld()) hold.lose(UNLOCKED);
-          attempts.remove(hold.acquireId);
+          attempts.remove(attempt.id);
+          attempts.remove(attempt.downgradeId);
           releasingSince.remove(hold);
           hold.released.complete(null);
         }));
@@ -115,21 +117,17 @@ final class Locks {
 
   /** Makes an exclusive hold shared. If the cluster refuses, the hold stays exclusive, which is safe. */
   void downgrade(Hold hold, long now) {
-    long oldId = hold.acquireId;
-    Attempt attempt = attempts.get(oldId);
-    if (attempt == null || !hold.isHeld()) return;
+    if (!hold.isHeld()) return;
+    Attempt attempt = attempts.get(hold.acquireId);
     hold.request = LockRequest.shared(hold.request.claims.get(0).name());
-    long[] newId = {0};
     urgent.add(new Mutation(Frame.ACQUIRE, now, head -> {
-      newId[0] = window.nextSequence();
-      attempts.put(newId[0], attempt); // A revocation of the new id can overtake the reply.
-      return Requests.downgrade(head, hold.firstName(), oldId);
+      attempt.downgradeId = window.nextSequence();
+      attempts.put(attempt.downgradeId, attempt); // A revocation of the new id can overtake the reply.
+      return Requests.downgrade(head, hold.firstName(), attempt.id);
     }, (reply, time) -> {
-      boolean isDone = reply instanceof Reply.Outcome outcome && outcome.result() == Reply.Result.GRANTED;
-      boolean isReleased = !attempts.containsKey(oldId);
-      if (isDone || isReleased) attempts.remove(oldId);
-      if (!isDone || isReleased) attempts.remove(newId[0]);
-      if (isDone) hold.acquireId = attempt.id = newId[0];
+      if (reply instanceof Reply.Outcome outcome && outcome.result() == Reply.Result.GRANTED) {
+        hold.acquireId = attempt.downgradeId;
+      }
     }));
   }
 
@@ -179,7 +177,7 @@ final class Locks {
     for (long id : acquireIds) {
       Attempt attempt = attempts.get(id);
       if (attempt != null) {
-        attempt.isRevoked = true;
+        attempt.revokedId = id;
         if (attempt.hold != null && !attempt.hold.isClosed) attempt.hold.lose(UNLOCKED);
       } else if (confirming.add(id)) { // The cluster repeats the mark until a release names its id.
         urgent.add(new Mutation(Frame.RELEASE, now, head -> Requests.confirmRevocation(head, id), (reply, time) -> {
@@ -226,12 +224,19 @@ final class Locks {
   /** An overloaded leader can reject one acquire for ever. Cancelling it lets the window advance for the releases. */
   private void unblock(Link link, long now) {
     Mutation oldest = window.oldest();
+    if (oldest.opcode != Frame.ACQUIRE || now < oldest.createdAt + BLOCKING_MAX || window.room() == 0) return;
+    if (oldest.sequence == unblockingId) return; // Its cancellation is in flight.
+    unblockingId = oldest.sequence;
     Attempt attempt = attempts.get(oldest.sequence);
-    if (attempt == null || attempt.hold != null || now < oldest.createdAt + BLOCKING_MAX || window.room() == 0) return;
-    if (attempt.id == unblockingId) return; // Its cancellation is in flight.
-    unblockingId = attempt.id;
-    if (attempt.waiter != null) add(detach(attempt));
-    window.send(link, cancellation(attempt, now), now);
+    if (attempt != null && attempt.hold == null) {
+      if (attempt.waiter != null) add(detach(attempt));
+      window.send(link, cancellation(attempt, now), now);
+    } else { // It is a downgrade.
+      long id = oldest.sequence;
+      window.send(link, new Mutation(Frame.CANCEL, now, head -> Requests.cancel(head, id), (reply, time) -> {
+        if (!isFatal(reply)) window.settle(id);
+      }), now);
+    }
   }
 
   private void onRefused(Attempt attempt, Reply.Failure failure, boolean listedHolds) {
@@ -272,7 +277,7 @@ final class Locks {
     window.settle(attempt.id);
     Waiter waiter = detach(attempt);
     attempt.hold = new Hold(engine, this, attempt.request, attempt.id, grant);
-    if (waiter != null && !attempt.isRevoked) {
+    if (waiter != null && attempt.revokedId == 0) {
       waiter.hold = attempt.hold;
       waiter.result.complete(attempt.hold);
       return;

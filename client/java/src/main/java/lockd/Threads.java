@@ -1,7 +1,5 @@
 package lockd;
 
-import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.Executor;
 import java.util.concurrent.SynchronousQueue;
 import java.util.concurrent.ThreadPoolExecutor;
@@ -18,35 +16,6 @@ final class Threads {
       });
 
   private Threads() {}
-
-  /**
-   * Returns whether the future is done after at most this time. In the common pool, the future's own get and join may
-   * run other tasks in the waiting thread, and those could then re-enter the thread's locks.
-   */
-  static boolean await(CompletableFuture<?> future, long nanos) throws InterruptedException {
-    if (future.isDone()) return true;
-    CountDownLatch done = new CountDownLatch(1);
-    future.handle((value, error) -> {
-      done.countDown();
-      return null;
-    });
-    if (nanos < Clock.NEVER) return done.await(nanos, TimeUnit.NANOSECONDS);
-    done.await();
-    return true;
-  }
-
-  /** Waits until the future is done, and keeps the thread's interrupt status. */
-  static void awaitUninterruptibly(CompletableFuture<?> future) {
-    boolean wasInterrupted = false;
-    while (!future.isDone()) {
-      try {
-        await(future, Clock.NEVER);
-      } catch (InterruptedException e) {
-        wasInterrupted = true;
-      }
-    }
-    if (wasInterrupted) Thread.currentThread().interrupt();
-  }
 
   /** Logs in another thread, because a log handler may block. {@code cause} may be null. */
   static void warn(String message, Throwable cause) {

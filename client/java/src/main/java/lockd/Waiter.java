@@ -9,7 +9,7 @@ final class Waiter {
   final LockRequest request;
   final long submittedAt;
   final long waitUntil;
-  /** Completed under the engine's mutex, so the application's code must not be attached to it directly. */
+  /** Completed under the engine's monitor, so the application's code must not be attached to it directly. */
   final CompletableFuture<Hold> result = new CompletableFuture<>();
   /** The holds that the caller keeps while it waits, for the cluster's deadlock detection. */
   List<Hold> keeps;

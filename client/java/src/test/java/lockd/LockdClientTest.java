@@ -19,6 +19,7 @@ import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Semaphore;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.stream.IntStream;
@@ -221,6 +222,37 @@ public class LockdClientTest {
   }
 
   @Test
+  public void releasesGetPastADowngradeThatTheLeaderKeepsRejecting() throws Exception {
+    node.start();
+    FencedReadWriteLock lock = client.getReadWriteLock("config");
+    lock.writeLock().lock();
+    lock.readLock().lock();
+    List<CompletableFuture<Hold>> holds = IntStream.range(0, 1100)
+        .mapToObj(i -> client.acquireAsync(exclusive("n" + i))).toList();
+    holds.forEach(CompletableFuture::join);
+    node.start("--disk-reserve=1024GiB");
+    eventually(() -> node.lockctl("status", "--json").contains("\"disk_is_low\":true"));
+    lock.writeLock().unlock();
+    holds.forEach(hold -> hold.join().closeAsync());
+    lock.readLock().unlock();
+    eventually(() -> node.lockctl("list", "--json").strip().equals("[]"));
+  }
+
+  @Test
+  public void endingTheStageThatWouldCloseAHoldWithdrawsTheRequest() throws Exception {
+    node.start();
+    Hold blocker = other.acquire("a");
+    CompletableFuture<Void> cancelled = client.acquireAsync(exclusive("a")).thenAcceptAsync(Hold::close);
+    CompletableFuture<Void> timedOut = client.acquireAsync(exclusive("a")).thenCompose(Hold::closeAsync);
+    node.awaitWaiters("a", 2);
+    cancelled.cancel(false);
+    timedOut.orTimeout(1, TimeUnit.MILLISECONDS);
+    node.awaitWaiters("a", 0);
+    blocker.close();
+    assertTrue(isAvailable(other, exclusive("a")));
+  }
+
+  @Test
   public void atTheLimitOfSessionsATryFailsAndAWaitContinues() throws Exception {
     node.start();
     node.lockctl("settings", "set", "sessions_max=1");
@@ -245,16 +277,22 @@ public class LockdClientTest {
 
   @Test
   public void invalidArgumentsFailAtOnce() {
-    List<ThrowingRunnable> mistakes = List.of(() -> exclusive(""), () -> exclusive("\u00e4".repeat(513)),
-        () -> exclusive("\ud800"), () -> permits("a", 0, 1), () -> permits("a", 2, 1), () ->
-            exclusive("a").and(shared("a")),
+    List<ThrowingRunnable> mistakes = List.of(
+        () -> exclusive(""),
+        () -> exclusive("\u00e4".repeat(513)),
+        () -> exclusive("\ud800"),
+        () -> permits("a", 0, 1),
+        () -> permits("a", 2, 1),
+        () -> exclusive("a").and(shared("a")),
         () -> exclusive("a").withValue("v".repeat(4097)),
         () -> IntStream.range(0, 129).mapToObj(i -> exclusive("n" + i)).reduce(LockRequest::and),
         () -> IntStream.range(10, 50).mapToObj(i -> exclusive("n".repeat(1000) + i)).reduce(LockRequest::and),
-        () -> node.client().endpoints(""), () -> node.client().endpoints("http://a:1"), () ->
-            node.client().endpoints("a:0"),
-        () -> node.client().endpoints("::1"), () -> node.client().ttl(Duration.ZERO), () ->
-            node.client().owner("o".repeat(257)),
+        () -> node.client().endpoints(""),
+        () -> node.client().endpoints("http://a:1"),
+        () -> node.client().endpoints("a:0"),
+        () -> node.client().endpoints("::1"),
+        () -> node.client().ttl(Duration.ZERO),
+        () -> node.client().owner("o".repeat(257)),
         () -> node.client().tokenFile(node.folder.resolve("token")).build());
     for (ThrowingRunnable mistake : mistakes) assertThrows(IllegalArgumentException.class, mistake);
     assertEquals(new Endpoint("::1", 7420), Endpoint.parse(" [::1]"));
