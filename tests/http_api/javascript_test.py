@@ -73,6 +73,23 @@ class Example(SharedClusterTest):
             }), {code: "lost"});
         """, ttl_ms=4000))
 
+    def test_a_call_that_is_already_cancelled_sends_nothing(self):
+        self.finish(self.start("""
+            let requests = 0;
+            globalThis.fetch = async () => { requests++; return new Response("{}", {status: 400}); };
+            await assert.rejects(withLock(cluster, {name}, assert.fail, AbortSignal.abort()), {name: "AbortError"});
+            assert.equal(requests, 0);
+        """))
+
+    def test_a_lease_whose_first_renewal_is_refused_is_released(self):
+        self.finish(self.start("""
+            const {fetch} = globalThis, refusals = ["denied", "lost"];
+            globalThis.fetch = async (url, init) => url.endsWith("/renew") && refusals.length > 0
+              ? new Response(JSON.stringify({error: refusals.pop()}), {status: 400}) : fetch(url, init);
+            await assert.rejects(withLock(cluster, {name}, assert.fail), {code: "denied"});
+        """))
+        self.assertEqual(self.leader.holders(self.name), [])
+
     def test_the_deadline_counts_from_the_request_not_from_the_response(self):
         """Each response is 20 s late, and then the machine sleeps. The program imitates both with the wall clock."""
         self.finish(self.start("""

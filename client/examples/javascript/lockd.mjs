@@ -25,8 +25,7 @@ async function post(cluster, path, body, limit, stop) {
   const headers = new Headers(cluster.init?.headers);
   headers.set("Content-Type", "application/json");
   const init = {...cluster.init, method: "POST", headers, signal};
-  let /** @type {any} */ reply, lastError;
-  let attempts = 0;
+  let /** @type {any} */ reply, lastError, attempts = 0;
   for (let node = cluster.last ?? 0; !signal.aborted && elapsed() < limit; node++, attempts++) {
     const age = stopwatch(); // A lease counts from the moment at which its request was sent.
     const url = `${cluster.endpoints[node % cluster.endpoints.length]}/v1/leases${path}`;
@@ -47,23 +46,23 @@ async function post(cluster, path, body, limit, stop) {
 
 /** @type {(cluster: Cluster, request: LockRequest, cancel?: AbortSignal) => Promise<any>} */
 async function acquire(cluster, {wait_ms = 0, ...request}, cancel) {
-  const {ttl_ms} = cluster;
+  const {ttl_ms} = cluster, waited = stopwatch();
   if (!(ttl_ms > 0)) throw new TypeError("cluster.ttl_ms must be a positive number, such as 10000");
-  const waited = stopwatch();
   const left = () => (wait_ms === -1 ? -1 : Math.max(0, Math.ceil(wait_ms - waited())));
   const limit = () => (wait_ms === -1 ? Infinity : wait_ms + ttl_ms - waited());
   for (;;) {
+    cancel?.throwIfAborted();
     const body = {...request, ttl_ms, secret: randomUUID(), get wait_ms() { return left(); }};
+    const granted = post(cluster, "", body, limit(), cancel);
     try {
-      const grant = await post(cluster, "", body, limit(), cancel);
-      const {age} = await post(cluster, "/renew", {lease: grant.lease}, limit(), cancel);
-      if (age() < ttl_ms) return {...grant, age};
+      const {age} = await post(cluster, "/renew", {lease: (await granted).lease}, limit(), cancel);
+      if (age() < ttl_ms) return {...await granted, age};
     } catch (/** @type {any} */ error) {
-      if (error?.code === "lost") continue;
       // An attempt without a reply may have got the lock. A retry finds that lease.
-      if (error?.attempts !== 1) post(cluster, "", {...body, wait_ms: 0}, ttl_ms)
-        .then(({lease}) => post(cluster, "/release", {lease}, ttl_ms)).catch(() => {});
-      throw error;
+      const found = granted.catch(() => error?.attempts !== 1 && post(cluster, "", {...body, wait_ms: 0}, ttl_ms));
+      const undone = found.then((it) => it && post(cluster, "/release", {lease: it.lease}, ttl_ms)).catch(() => {});
+      if (error?.code !== "lost") throw error;
+      await undone;
     }
   }
 }
