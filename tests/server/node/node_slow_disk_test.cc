@@ -7,7 +7,9 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/string_view.h"
 #include "gtest/gtest.h"
+#include "protocol/metrics.h"
 #include "server/node/proposal_pace.h"
 #include "tests/server/node/node_env.h"
 
@@ -129,6 +131,27 @@ TEST_F(SlowDisks, GrantsThatNeverReachedTheLeadersDiskSurviveItsCrash) {
   env_->RunFor(200);
   EXPECT_EQ(env_->node(leader_).database().lock_count(), 10u);
   env_->ExpectSameState();
+}
+
+TEST_F(SlowDisks, TheMetricDurableIndexTrailsTheCommitIndexWhileADiskLags) {
+  Start(3);
+  const auto metric = [this](int id, absl::string_view wanted) {
+    uint64_t found = 0;
+    ReadMetrics(
+        TestClient(*env_, id).Call<pb::StatusReply>(Opcode::kStatus, pb::StatusRequest()),
+        [&](absl::string_view name, uint64_t value) { found = name == wanted ? value : found; });
+    return found;
+  };
+  const uint64_t before = metric(leader_, "commit_index");
+  env_->HoldDisk(leader_);
+  for (int i = 0; i < 3; ++i) ASSERT_EQ(TimeAcquire(), 0);
+  const uint64_t after = metric(leader_, "commit_index");
+  EXPECT_GE(after, before + 3);
+  EXPECT_EQ(metric(leader_, "durable_index"), before);
+  EXPECT_EQ(metric(OtherThan(leader_), "durable_index"), after);
+  env_->ReleaseDisk(leader_);
+  env_->Settle();
+  EXPECT_EQ(metric(leader_, "durable_index"), metric(leader_, "commit_index"));
 }
 
 TEST_F(SlowDisks, TheLeadersDiskLagsByABoundedAmount) {
