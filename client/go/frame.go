@@ -81,10 +81,15 @@ func appendFrame(out []byte, op opcode, flags byte, id uint32, message proto.Mes
 }
 
 // A frameReader decodes the frames that a node sends. After an error, it is unusable.
-type frameReader struct{ in *bufio.Reader }
+type frameReader struct {
+	in *bufio.Reader
+	// The two most frequent replies reuse their memory, so they are valid only until the next frame.
+	acquired *pb.AcquireReply
+	released *pb.ReleaseReply
+}
 
 func newFrameReader(in io.Reader) frameReader {
-	return frameReader{bufio.NewReaderSize(in, frameBytesMax)}
+	return frameReader{bufio.NewReaderSize(in, frameBytesMax), &pb.AcquireReply{}, &pb.ReleaseReply{}}
 }
 
 // hasFrame reports whether next can return a frame without blocking.
@@ -94,6 +99,21 @@ func (r frameReader) hasFrame() bool {
 	}
 	head, _ := r.in.Peek(4)
 	return binary.LittleEndian.Uint32(head) <= uint32(r.in.Buffered())
+}
+
+// newMessage returns a message that is empty, apart from a stamp that nothing reads.
+func (r frameReader) newMessage(op opcode, flags byte) proto.Message {
+	switch {
+	case flags&flagError != 0:
+		return &pb.Error{}
+	case op == opAcquire:
+		*r.acquired = pb.AcquireReply{Stamp: r.acquired.Stamp}
+		return r.acquired
+	case op == opRelease:
+		*r.released = pb.ReleaseReply{Stamp: r.released.Stamp}
+		return r.released
+	}
+	return messageOf[op].ProtoReflect().New().Interface()
 }
 
 func (r frameReader) next() (frame, error) {
@@ -117,11 +137,7 @@ func (r frameReader) next() (frame, error) {
 	if messageOf[f.op] == nil || flags&^(flagReply|flagError) != 0 || whole[10]|whole[11] != 0 {
 		return frame{}, fmt.Errorf("%w: a frame with opcode %d has an invalid header", errProtocol, f.op)
 	}
-	if flags&flagError != 0 {
-		f.message = &pb.Error{}
-	} else {
-		f.message = messageOf[f.op].ProtoReflect().New().Interface()
-	}
+	f.message = r.newMessage(f.op, flags)
 	if err := (proto.UnmarshalOptions{Merge: true}).Unmarshal(whole[headerBytes:], f.message); err != nil {
 		return frame{}, fmt.Errorf("%w: a frame with opcode %d cannot be parsed", errProtocol, f.op)
 	}

@@ -98,20 +98,16 @@ func (c *Client) writeLoop(l *link) {
 }
 
 func (c *Client) readLoop(l *link) {
-	var batch []frame
 	for {
-		batch = batch[:0]
-		var err error
-		for err == nil && (len(batch) == 0 || l.reader.hasFrame()) {
-			var f frame
-			if f, err = l.reader.next(); err == nil {
-				batch = append(batch, f)
-			}
-		}
+		f, err := l.reader.next()
 		c.mu.Lock()
 		l.heardAt = time.Now()
-		for i := 0; i < len(batch) && c.link == l; i++ {
-			c.onFrame(l, batch[i])
+		for err == nil && c.link == l {
+			c.onFrame(l, f)
+			if !l.reader.hasFrame() {
+				break
+			}
+			f, err = l.reader.next()
 		}
 		if err != nil {
 			c.disconnect(l, describeNetworkError(err), nil)
