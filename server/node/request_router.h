@@ -27,6 +27,7 @@
 #include "server/node/access/quota_gate.h"
 #include "server/node/context.h"
 #include "server/node/requests/client_links.h"
+#include "server/node/requests/command_requests.h"
 #include "server/node/requests/keep_alive_collector.h"
 #include "server/node/requests/payload_scan.h"
 #include "server/node/types.h"
@@ -126,7 +127,13 @@ class RequestRouter {
                         "the request has fields that this node does not know");
       return;
     }
-    if (!quota_gate_.Admits(frame, request, wire) || !gate_.Admits(frame, &request, &wire)) return;
+    if (!quota_gate_.Admits(frame, request, wire)) return;
+    if (!gate_.Admits(frame, &request, &wire)) {
+      if constexpr (requires { wire.mutation(); }) {
+        std::get<CommandRequests&>(parts_).SubmitAcknowledgements(connection, wire.mutation());
+      }
+      return;
+    }
     static_assert((Takes<Parts, Request> + ...) == 1);
     std::apply([&](Parts&... parts) { (Offer(parts, request, wire, frame.payload.size()), ...); },
                parts_);

@@ -241,11 +241,12 @@ void CommandRequests::SubmitMutation(const RequestRef& request, const Request& w
         context_.database->OutcomesThrough(session, mutation.acknowledged_through);
     bytes += mutation.acknowledged_acquires.size() * sizeof(Sequence);
   }
-  Submit(request, command, bytes, admission, clean_up_bytes);
+  Submit(request, command, bytes, admission, clean_up_bytes, &wire.mutation());
 }
 
 void CommandRequests::Submit(const RequestRef& request, const state::Command& command, size_t bytes,
-                             Admission admission, size_t clean_up_bytes) {
+                             Admission admission, size_t clean_up_bytes,
+                             const pb::Mutation* mutation) {
   if (!context_.is_serving) {
     links_.ReplyNotServing(request);
     return;
@@ -253,6 +254,7 @@ void CommandRequests::Submit(const RequestRef& request, const state::Command& co
   const absl::Status valid = state::ValidateCommand(command, context_.database->settings(),
                                                     context_.database->feature_level());
   if (!valid.ok()) {
+    if (mutation != nullptr) SubmitAcknowledgements(request.connection, *mutation);
     links_.ReplyError(request, pb::ERROR_CODE_INVALID_ARGUMENT, std::string(valid.message()));
     return;
   }

@@ -52,7 +52,8 @@ class CommandRequests {
 
   // Into the next entry, or refused. `clean_up_bytes`: see GroupCommit.
   void Submit(const RequestRef& request, const state::Command& command, size_t bytes,
-              Admission admission, size_t clean_up_bytes = 0);
+              Admission admission, size_t clean_up_bytes = 0,
+              const pb::Mutation* mutation = nullptr);
 
   // Logs only the acknowledgements of a mutation that is refused before it reaches the log. The
   // client does not send them again, and unacknowledged outcomes count against its limits.

@@ -190,6 +190,30 @@ TEST_F(Quotas, ARefusedRequestStillAcknowledgesOutcomes) {
   EXPECT_EQ(ann.Call<pb::AttachSessionReply>(Opcode::kAttachSession, attach).outcomes_size(), 0);
 }
 
+TEST_F(Quotas, ADeniedOrInvalidRequestStillAcknowledgesOutcomes) {
+  TestClient ann = As("ann");
+  Session session = ann.Open();
+  ann.Acquire(session, "a");
+  ann.Acquire(session, "a", 10);
+  ann.Acquire(session, "a", 10);
+  env_.RunFor(200);
+  const auto outcomes_after = [&](const std::string& name, uint64_t id, pb::ErrorCode expected) {
+    pb::AcquireRequest refused = TestClient::AcquireOf(session, name, 0);
+    refused.mutable_mutation()->add_acknowledged_acquire_ids(id);
+    EXPECT_EQ(ann.CallAny(Opcode::kAcquire, refused).As<pb::Error>().code(), expected);
+    pb::AttachSessionRequest attach;
+    attach.set_session_id(session.id);
+    attach.set_nonce(session.nonce);
+    return ann.Call<pb::AttachSessionReply>(Opcode::kAttachSession, attach).outcomes_size();
+  };
+  EXPECT_EQ(outcomes_after(std::string(2'000, 'n'), 2, pb::ERROR_CODE_INVALID_ARGUMENT), 1);
+  pb::SetPolicyRequest request;
+  FillPolicy({.rules = {{{"admin"}, {Verb::kPolicy}, {""}}, {{"ann"}, {Verb::kLock}, {"a"}}}},
+             request.mutable_policy());
+  As("admin").Call<pb::SetPolicyReply>(Opcode::kSetPolicy, request);
+  EXPECT_EQ(outcomes_after("b", 3, pb::ERROR_CODE_PERMISSION_DENIED), 0);
+}
+
 TEST_F(Quotas, ARelayedClientCountsAsItsOwnPrincipal) {
   TestClient ann = As("ann", OtherThan(leader_), kClientFeatureSimple);
   Session session = ann.Open(60'000);
