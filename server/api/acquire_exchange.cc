@@ -13,9 +13,10 @@
 namespace lockd::api {
 namespace {
 
-// No reply is ever acknowledged, so the cluster keeps both for as long as the session lives.
+// Only a withdrawal acknowledges a reply, so the cluster keeps them for retries.
 constexpr uint64_t kAcquireSequence = 1;
 constexpr uint64_t kCancelSequence = 2;
+constexpr uint64_t kReconcileSequence = 3;
 // The acquire has no timeout. An early keep-alive notices a leader that does not respond.
 constexpr int64_t kFirstKeepAliveMs = 1'000;
 // Keep-alives are sent at multiples of this time, so that those of many waiters share a wake-up of
@@ -72,6 +73,8 @@ void AcquireExchange::OnReply(Opcode opcode, absl::string_view payload) {
       return;
     case Opcode::kCancel:
       return OnCancelled(payload);
+    case Opcode::kReconcile:
+      return Close();
     case Opcode::kPing:
       return Resume();
     case Opcode::kKeepAlive:
@@ -151,7 +154,12 @@ void AcquireExchange::OnError(Opcode opcode, const pb::Error& error) {
   const bool is_new_work = opcode == Opcode::kOpenSession || opcode == Opcode::kAcquire;
   if (code == pb::ERROR_CODE_RESOURCE_EXHAUSTED && !is_new_work && !ending_) return Repeat();
   if (ending_) return Finish(*ending_);  // The session expires instead.
+  if (opcode == Opcode::kOpenSession && code == pb::ERROR_CODE_SESSION_ENDED) {
+    return Finish(RevokedResponse());
+  }
   if (lease_.session_id == 0) return Exchange::OnError(opcode, error);
+  // A rival has given the lock back, but has not closed the session.
+  if (code == pb::ERROR_CODE_BAD_SEQUENCE) return Close();
   if (opcode == Opcode::kCloseSession) return Retry(Opcode::kOpenSession, StartOver());
   if (code == pb::ERROR_CODE_STALE_EPOCH) return OnStaleEpoch(opcode);
   if (code == pb::ERROR_CODE_NOT_ATTACHED && opcode == Opcode::kPing) {
@@ -248,9 +256,21 @@ void AcquireExchange::Probe() {
 }
 
 void AcquireExchange::Withdraw() {
-  if (lease_.session_id != 0 && is_sole_) return Close();
+  if (lease_.session_id != 0 && is_sole_) return has_acquired_ ? GiveBack() : Close();
   if (!has_acquired_ || has_rival_) return Finish(*ending_);
   CancelAt(now());
+}
+
+// A close would count as an ordinary release, and the next holder would not learn how the previous
+// one ended. The acknowledgement discards the stored grant in the same step, so that a retry which
+// comes before the close cannot report it.
+void AcquireExchange::GiveBack() {
+  pb::ReconcileRequest request;
+  request.mutable_mutation()->set_session_id(lease_.session_id);
+  request.mutable_mutation()->set_sequence(kReconcileSequence);
+  request.mutable_mutation()->set_acknowledged_through(kAcquireSequence);
+  request.set_watermark(kAcquireSequence);
+  Call(Opcode::kReconcile, request);
 }
 
 void AcquireExchange::CancelAt(LocalTime time) {

@@ -64,6 +64,8 @@ class AcquireExchange final : public Exchange {
   // Finds out whether there is a leader or a rival. Unlike an attach, a ping has no effect.
   void Probe();
   void Withdraw();
+  // Cancels the acquire, or releases its hold as unused.
+  void GiveBack();
   void CancelAt(LocalTime time);
   void Close();
   void NoteRival();

@@ -1,5 +1,8 @@
 #include "server/api/lease.h"
 
+#include <algorithm>
+#include <vector>
+
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
@@ -21,9 +24,12 @@ void AppendField(absl::string_view text, std::string* to) {
 }
 
 template <typename Claim>
-void AppendClaim(const Claim& claim, std::string* to) {
-  AppendField(claim.name(), to);
-  absl::StrAppend(to, static_cast<int>(claim.mode()), ",", claim.permits(), ",", claim.of(), ",");
+std::string TextOfClaim(const Claim& claim) {
+  std::string text;
+  AppendField(claim.name(), &text);
+  absl::StrAppend(&text, static_cast<int>(claim.mode()), ",", claim.permits(), ",", claim.of(),
+                  ",");
+  return text;
 }
 
 }  // namespace
@@ -36,8 +42,10 @@ std::string DeriveNonce(absl::string_view principal, const LeaseRequest& request
   AppendField(request.secret, &text);
   AppendField(request.owner, &text);
   AppendField(acquire.value(), &text);
-  AppendClaim(acquire, &text);
-  for (const pb::Claim& claim : acquire.also()) AppendClaim(claim, &text);
+  std::vector<std::string> claims = {TextOfClaim(acquire)};
+  for (const pb::Claim& claim : acquire.also()) claims.push_back(TextOfClaim(claim));
+  std::sort(claims.begin(), claims.end());  // Their order means nothing.
+  for (const std::string& claim : claims) text += claim;
   return tls::Sha256(text).substr(0, kNonceBytes);
 }
 

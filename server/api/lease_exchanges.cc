@@ -6,7 +6,8 @@
 namespace lockd::api {
 
 http::Response RevokedResponse() {
-  return ErrorResponse(410, "lost", "an operator has revoked the lease");
+  return ErrorResponse(410, "lost",
+                       "an operator has revoked the lease; to acquire again, use a new secret");
 }
 
 void RenewExchange::Begin() {

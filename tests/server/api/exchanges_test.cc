@@ -279,8 +279,8 @@ TEST_F(ApiExchanges, ALateHangUpDoesNotFreeTheLockOfARetry) {
   HangUp(first);
   first.is_frozen = false;
   EXPECT_EQ(Await(first), 400);
-  EXPECT_THAT(first.sent, ::testing::ElementsAre(Opcode::kOpenSession, Opcode::kAcquire,
-                                                 Opcode::kCloseSession));
+  EXPECT_THAT(first.sent,
+              ::testing::ElementsAre(Opcode::kOpenSession, Opcode::kAcquire, Opcode::kReconcile));
   EXPECT_EQ(absl::StrCat(Lock().token()), retry.Field("token"));
 }
 
@@ -331,6 +331,24 @@ TEST_F(ApiExchanges, ARetryThatMeetsAWithdrawalStartsOver) {
   EXPECT_EQ(Await(second), 400);
   EXPECT_EQ(Await(Use(leader_, "release", blocker)), 200);
   EXPECT_EQ(Await(third), 201);
+}
+
+TEST_F(ApiExchanges, AGrantThatIsGivenBackIsNeitherReportedNorCountedAsARelease) {
+  ASSERT_EQ(Await(Acquire(leader_, R"("name":"a","ttl_ms":1000)")), 201);
+  Pass(1'600);
+  HttpCall& first = Idempotent(leader_, -1);
+  Pass(20);
+  first.is_frozen = true;
+  const uint64_t unused_token = Lock().token();
+  ASSERT_NE(unused_token, 0u);
+  HangUp(first);
+  Step(first);  // It gives the lock back, but does not get to close the session.
+  Pass(20);
+  HttpCall& retry = Idempotent(follower_, 0);
+  ASSERT_EQ(Await(retry), 201);
+  EXPECT_GT(Lock().token(), unused_token);
+  EXPECT_EQ(retry.Field("token"), absl::StrCat(Lock().token()));
+  EXPECT_EQ(retry.Field("previous"), "expired");
 }
 
 TEST_F(ApiExchanges, ConcurrentRetriesAllGetTheSameLease) {

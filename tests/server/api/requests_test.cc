@@ -105,6 +105,8 @@ TEST(ApiLease, TheNonceDependsOnThePrincipalAndOnAllButTheWait) {
     EXPECT_TRUE(nonces.insert(NonceOf(fields)).second) << fields;
   }
   EXPECT_EQ(NonceOf(R"("wait_ms":5,"locks":[{"name":"a"}])"), NonceOf(R"("name":"a")"));
+  EXPECT_EQ(NonceOf(R"("locks":[{"name":"b"},{"name":"a"}])"),
+            NonceOf(R"("locks":[{"name":"a"},{"name":"b"}])"));
   // Nodes of different versions must agree.
   EXPECT_EQ(NonceOf(R"("name":"a")"), "4413c6aedad34949534368e614c59210");
 }
