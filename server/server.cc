@@ -351,6 +351,11 @@ absl::Status Server::ListenForApi(const DescriptorBudget& descriptors) {
   options.tls_context = CurrentTlsOf(identity);
   options.requires_tls = identity != nullptr && !identity->settings().accepts_plain;
   options.requires_certificate = config_.client_certificates == "required";
+  // The followers together leave a quarter of the leader's client connections to other clients.
+  options.relays_max = [this, share = descriptors.client_connections * 3 / 4]() -> size_t {
+    const node::Node& node = runner_->node();
+    return node.is_serving() ? SIZE_MAX : share / std::max<size_t>(node.peers().size(), 1);
+  };
   api_port_ = std::make_unique<api::ApiPort>(io_, std::move(options));
   return api_port_->Listen(*config_.api_listen);
 }

@@ -26,6 +26,7 @@ using http::RequestParser;
 
 // An extra connection must make room for the next one soon.
 constexpr std::chrono::milliseconds kExtraTimeout{1'000};
+constexpr std::chrono::seconds kIdleRelayTimeout{1};
 // The most that a client may pipeline behind a request that waits. More counts as a hang-up.
 constexpr size_t kPipelinedBytesMax = kHeadBytesMax + kBodyBytesMax;
 
@@ -53,6 +54,7 @@ ApiConnection::ApiConnection(asio::ip::tcp::socket socket, const ApiOptions* opt
       links_(*links),
       is_extra_(is_extra),
       timer_(socket.get_executor()),
+      idle_timer_(socket.get_executor()),
       channel_(std::move(socket), options->tls_context) {}
 
 asio::awaitable<void> ApiConnection::Serve() {
@@ -63,6 +65,8 @@ asio::awaitable<void> ApiConnection::Serve() {
     is_busy_ = false;
     is_idle_ = true;
     channel_.SetTimeout(options_.idle_timeout);
+    if (is_dropped_) break;
+    RefreshLinkWhenIdle();
   }
   CloseLink();
   co_await channel_.Close();
@@ -127,8 +131,11 @@ asio::awaitable<bool> ApiConnection::Write(std::string bytes) {
 
 asio::awaitable<bool> ApiConnection::Respond(const RequestParser* parser, http::Response response) {
   const http::Request& request = parser->request();
+  // A client that the node does not serve must not take up the connections of others.
+  const bool is_unwanted =
+      is_extra_ || is_dropped_ || link_state_.is_over_quota || response.status == 401;
   const bool keeps_alive =
-      request.keeps_alive && parser->is_whole() && !is_extra_ && !is_stopping_ && !has_hung_up_;
+      request.keeps_alive && parser->is_whole() && !is_unwanted && !is_stopping_ && !has_hung_up_;
   std::string headers;
   if (response.status == 401) headers = "WWW-Authenticate: Bearer realm=\"lockd\"\r\n";
   if (response.status == 405) headers = absl::StrCat("Allow: ", MethodOf(request.target), "\r\n");
@@ -254,8 +261,25 @@ void ApiConnection::OpenLink(const std::string& authorization) {
                  .random = Random(sys::RandomNumber())};
   link_ = links_.Open(std::move(credentials), [this](const std::string& frames, bool is_closed) {
     frames_ += frames;
-    if (is_closed) link_ = 0;
+    if (is_closed) OnLinkClosed();
     Wake();
+  });
+}
+
+void ApiConnection::OnLinkClosed() {
+  link_ = 0;
+  is_dropped_ = true;
+  if (is_idle_ && !is_busy_) channel_.SetTimeout(std::chrono::milliseconds(0));
+}
+
+// The new link keeps the connection within the quota `connections`.
+void ApiConnection::RefreshLinkWhenIdle() {
+  idle_timer_.expires_after(kIdleRelayTimeout);
+  idle_timer_.async_wait([weak = weak_from_this()](boost::system::error_code error) {
+    const std::shared_ptr<ApiConnection> self = weak.lock();
+    if (error || self == nullptr || self->is_busy_ || self->link_ == 0) return;
+    self->CloseLink();
+    self->OpenLink(self->link_authorization_);
   });
 }
 

@@ -51,6 +51,9 @@ class ApiConnection : public std::enable_shared_from_this<ApiConnection> {
   // Opens a link, unless there is one for this Authorization header.
   void OpenLink(const std::string& authorization);
   void CloseLink();
+  void OnLinkClosed();
+  // Replaces the link if no request comes soon. At a follower, that ends its relay to the leader.
+  void RefreshLinkWhenIdle();
   // Passes all that has happened to the exchange, and sends its requests.
   void Advance(Exchange* exchange);
   void WatchCaller();
@@ -60,6 +63,7 @@ class ApiConnection : public std::enable_shared_from_this<ApiConnection> {
   NodeLinks& links_;
   const bool is_extra_;
   boost::asio::steady_timer timer_;  // the exchange waits on it
+  boost::asio::steady_timer idle_timer_;
   http::Channel channel_;
   node::Credentials credentials_;  // of the TLS handshake; read at the first request
   std::string unread_;
@@ -72,6 +76,7 @@ class ApiConnection : public std::enable_shared_from_this<ApiConnection> {
   bool is_idle_ = false;  // the idle timeout applies
   bool is_busy_ = false;
   bool is_stopping_ = false;
+  bool is_dropped_ = false;  // the node has closed the link
   bool has_hung_up_ = false;
   bool awaits_input_ = false;  // a WhenReadable is pending
   bool may_have_input_ = false;

@@ -7,6 +7,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 
 #include "server/http/allowed_hosts.h"
 #include "server/http/channel.h"
@@ -23,6 +24,8 @@ struct ApiOptions {
   // The client has the same time again to receive the response.
   std::chrono::milliseconds request_timeout{10'000};
   std::chrono::milliseconds idle_timeout{60'000};  // between two requests
+  // Returns how many connections to the leader the port may use. Called on the event loop.
+  std::function<size_t()> relays_max{};
   http::AllowedHosts hosts{};
   http::CurrentTls tls_context{};
   bool requires_tls = false;

@@ -42,6 +42,7 @@ void Exchange::OnFrame(const FrameView& frame, LocalTime now) {
     pb::Error error;
     if (!Parse(frame.payload, &error)) return;
     last_error_ = error.message();
+    if (error.limit_name() == "quota.connections") link_.is_over_quota = true;
     OnError(header.opcode, error);
     return;
   }

@@ -40,6 +40,7 @@ inline constexpr int64_t kCallTimeoutMs = 5'000;
 struct LinkState {
   bool has_credentials = false;            // a certificate or an access token
   std::optional<std::string> principal{};  // once an exchange has asked the node
+  bool is_over_quota = false;              // the principal has too many connections
   uint32_t last_request_id = 0;
   Random random{0};  // for jitter
 };

@@ -1,8 +1,11 @@
 #include "server/api/node_links.h"
 
+#include <algorithm>
 #include <boost/asio/post.hpp>
 #include <cstddef>
 #include <utility>
+
+#include "absl/strings/str_cat.h"
 
 namespace lockd::api {
 namespace {
@@ -15,8 +18,8 @@ constexpr size_t kInputOverheadBytes = 320;
 }  // namespace
 
 NodeLinks::NodeLinks(boost::asio::io_context* here, boost::asio::io_context* loop,
-                     net::InnerClient* client)
-    : here_(here), loop_(loop), client_(client) {
+                     net::InnerClient* client, std::function<size_t()> relays_max)
+    : here_(here), loop_(loop), client_(client), relays_max_(std::move(relays_max)) {
   client_->set_on_batch_end([this] {
     boost::asio::post(*here_, [this, batch = std::exchange(outputs_, {})] { Deliver(batch); });
   });
@@ -78,16 +81,47 @@ void NodeLinks::Feed(Input& input) {
   const auto found = connections_.find(link);
   if (found == connections_.end()) return;  // The node has closed it.
   if (input.kind == Input::Kind::kSend) {
+    if (!ReserveRelay(link, input.request.header)) return;
     client_->Send(found->second,
                   {.header = input.request.header, .payload = input.request.payload});
   } else {
     client_->Close(found->second);
     connections_.erase(found);
+    relayed_.erase(link);
   }
 }
 
+bool NodeLinks::ReserveRelay(Id link, const FrameHeader& request) {
+  const Opcode opcode = request.opcode;
+  const size_t limit = std::max<size_t>(relays_max_(), 2);
+  if (limit == SIZE_MAX || opcode == Opcode::kWatch || opcode == Opcode::kStatus) return true;
+  // An open may start a wait, so it cannot keep a reserved relay that an earlier request got.
+  const size_t others = relayed_.size() - relayed_.count(link);
+  const bool keeps_relay = relayed_.contains(link) && opcode != Opcode::kOpenSession;
+  const size_t room = opcode == Opcode::kAttachSession ? limit : limit - (limit + 7) / 8;
+  if (keeps_relay || others < room) {
+    relayed_.insert(link);
+    return true;
+  }
+  pb::Error error;
+  error.set_code(pb::ERROR_CODE_RESOURCE_EXHAUSTED);
+  error.set_message(absl::StrCat("this follower relays at most ", room,
+                                 " such requests at once; try another node, or raise "
+                                 "--client-connections-max on all nodes"));
+  std::vector<Output> refusal = {{.link = link}};
+  AppendFrame(
+      refusal[0].frames,
+      {.opcode = opcode, .flags = kFlagReply | kFlagError, .request_id = request.request_id},
+      error);
+  boost::asio::post(*here_, [this, batch = std::move(refusal)] { Deliver(batch); });
+  return false;
+}
+
 void NodeLinks::OnOutput(Id link, const node::ClientOutput& output) {
-  if (output.close) connections_.erase(link);
+  if (output.close) {
+    connections_.erase(link);
+    relayed_.erase(link);
+  }
   outputs_.push_back({.link = link, .frames = output.bytes, .is_closed = output.close});
 }
 

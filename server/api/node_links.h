@@ -6,11 +6,15 @@
 // Both directions pass frames in batches, so that a thread is woken once for many. Neither needs a
 // limit of its own, because a link has only a few requests in flight.
 //
+// At a follower, each link that needs the leader takes one of the leader's client connections. At
+// most `relays_max` links may do so, and the last eighth is reserved for renewals and releases.
+//
 // Threading: API thread only, except where noted.
 #ifndef LOCKD_SERVER_API_NODE_LINKS_H_
 #define LOCKD_SERVER_API_NODE_LINKS_H_
 
 #include <boost/asio/io_context.hpp>
+#include <cstddef>
 #include <cstdint>
 #include <deque>
 #include <functional>
@@ -20,6 +24,7 @@
 
 #include "absl/base/thread_annotations.h"
 #include "absl/container/flat_hash_map.h"
+#include "absl/container/flat_hash_set.h"
 #include "protocol/base/mutex.h"
 #include "server/api/exchange.h"
 #include "server/net/inner_client.h"
@@ -36,7 +41,8 @@ class NodeLinks {
 
   // All pointers must stay valid while `here` or `loop` runs. `here` belongs to the API thread.
   // Call this on the loop.
-  NodeLinks(boost::asio::io_context* here, boost::asio::io_context* loop, net::InnerClient* client);
+  NodeLinks(boost::asio::io_context* here, boost::asio::io_context* loop, net::InnerClient* client,
+            std::function<size_t()> relays_max);
 
   [[nodiscard]] Id Open(node::Credentials credentials, OnFrames on_frames);
   void Send(Id link, NodeRequest request);
@@ -62,11 +68,14 @@ class NodeLinks {
   // These run on the loop.
   void FeedInputs();
   void Feed(Input& input);
+  // Returns false, and replies with an error, if the request needs a relay and there is no room.
+  [[nodiscard]] bool ReserveRelay(Id link, const FrameHeader& request);
   void OnOutput(Id link, const node::ClientOutput& output);
 
   boost::asio::io_context* const here_;
   boost::asio::io_context* const loop_;
   net::InnerClient* const client_;
+  const std::function<size_t()> relays_max_;
 
   // API thread only.
   Id last_link_ = 0;
@@ -74,6 +83,7 @@ class NodeLinks {
 
   // Loop only.
   absl::flat_hash_map<Id, node::ConnectionId> connections_;
+  absl::flat_hash_set<Id> relayed_;
   std::vector<Output> outputs_;  // of the current batch
 
   Mutex mutex_;

@@ -75,7 +75,7 @@ class Access(ApiTest):
         self.start()
         for caller in self.at_leader_and_follower("anonymous"):
             connection = caller.connect()
-            for token, outcome in [(self.cluster.token(), "201"), (None, "401 unauthenticated")] * 2:
+            for token, outcome in [(self.cluster.token(), "201")] * 2 + [(None, "401 unauthenticated")]:
                 connection.send(caller.encode("POST", "/v1/leases", {"name": "billing/1", "mode": "shared"},
                                               {"Authorization": token and f"Bearer {token}"}))
                 self.expect(connection.response(), outcome)
@@ -143,6 +143,25 @@ class Access(ApiTest):
         self.expect(caller.acquire(name="billing/3"), "429 limit", "connections")
         self.expect(caller.renew(grant), "200")
         self.expect(caller.release(grant), "200")
+
+    def test_a_refused_principal_keeps_no_connection(self):
+        self.start(policy='[[quota]]\nwho = ["billing-2"]\nconnections = 1\n')
+        caller = self.at_leader_and_follower("billing-2")[0]
+        grant = caller.hold(name="billing/1")
+        admin = self.caller(self.cluster, self.order[0], "admin")
+        caller.start_wait(name="billing/1")  # It uses up the quota.
+        self.expect_soon(lambda: len(admin.queue("billing/1")), 1)
+        for who, outcome in (("billing-2", "429 limit"), ("nobody", "401 unauthenticated")):
+            connection = self.at_leader_and_follower(who)[0].start_wait(name="billing/2")
+            response = connection.response()
+            self.expect(response, outcome)
+            self.assertEqual(response.headers["Connection"], "close")
+            self.assertTrue(connection.awaits_close())
+        # A renewal passes above the quota. The node then closes its connection long before the idle timeout.
+        renewal = caller.start("POST", "/v1/leases/renew", {"lease": grant["lease"]})
+        self.expect(renewal.response(), "200")
+        renewal.socket.settimeout(40)
+        self.assertTrue(renewal.awaits_close())
 
     def test_logs_contain_no_secret_handle_or_access_token(self):
         self.start("--audit-grants=on", "--log-level=debug")

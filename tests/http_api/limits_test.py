@@ -188,6 +188,23 @@ class Connections(ApiTest):
         for waiter in waiters:
             self.expect(waiter.response(), "201")
 
+    def test_relays_leave_room_for_renewals_and_for_other_clients(self):
+        cluster = Cluster(self, 3, "--client-connections-max=20")  # 7 relays for each follower, 6 for new work
+        leader, *followers = self.callers(cluster)
+        grant = leader.hold(name="a")
+        for follower in followers:
+            for _ in range(12):  # Idle connections give up their relays.
+                connection = follower.connect()
+                read = follower.encode("GET", "/v1/locks/a")
+                self.expect_soon(lambda: connection.send(read).response().status, 200)
+        time.sleep(2)
+        for follower in followers:
+            waiters = [follower.start_wait(name="a") for _ in range(10)]
+            self.expect_soon(lambda: sum(not waiter.is_silent() for waiter in waiters) >= 4, True)
+            self.expect(next(waiter for waiter in waiters if not waiter.is_silent()).response(), "429 limit", "relays")
+            self.expect_soon(lambda: follower.renew(grant).status, 200)
+        cluster.ask("lock", "b", "--", "true")
+
     def test_a_limit_of_the_cluster_is_reported(self):
         cluster = Cluster(self, 3)
         follower = self.callers(cluster)[1]
