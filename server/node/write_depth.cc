@@ -10,8 +10,10 @@ namespace lockd::node {
 static_assert(2 * WriteDepth::kDepthMax <= storage::kWritesInFlightMax);
 
 LocalTime WriteDepth::NextOverlap(bool is_leader) const {
-  // The gap normally keeps about depth() writes in flight. The limit applies when the disk stalls.
-  if (depth() == 1 || in_flight_ == 0 || in_flight_ >= 2 * depth_) return kNeverLocal;
+  // The gap keeps about depth() writes in flight. A proven depth gets room for jitter, while an
+  // attempt on a disk that serializes its syncs must not build a queue.
+  const size_t in_flight_max = score_ > 0 ? 2 * depth_ : depth_;
+  if (depth() == 1 || in_flight_ == 0 || in_flight_ >= in_flight_max) return kNeverLocal;
   const int64_t gap_ns = std::max(typical_ns_ / static_cast<int64_t>(depth_), kGapMinNs);
   return started_at_ + (is_leader ? gap_ns : gap_ns * 2 / 3);
 }
@@ -57,7 +59,7 @@ void WriteDepth::Reduce() {
   score_ = static_cast<int>(2 * in_flight_);
   // Two reductions in a row have one cause, so they share a pause.
   if (pause_left_ > 0) return;
-  pause_left_ = std::exchange(next_pause_, std::min(4 * next_pause_, kPauseMax));
+  pause_left_ = std::exchange(next_pause_, std::min(8 * next_pause_, kPauseMax));
 }
 
 }  // namespace lockd::node

@@ -71,7 +71,7 @@ TEST(WriteDepth, SpacesOverlappingWrites) {
   EXPECT_FALSE(policy.OnStart(now).overlaps);
   EXPECT_NEAR(static_cast<double>(policy.NextOverlap(/*is_leader=*/true) - now), 3e6, 1e3);
   EXPECT_NEAR(static_cast<double>(policy.NextOverlap(/*is_leader=*/false) - now), 2e6, 1e3);
-  for (int i = 0; i < 3; ++i) EXPECT_TRUE(policy.OnStart(now).overlaps);
+  EXPECT_TRUE(policy.OnStart(now).overlaps);
   EXPECT_EQ(policy.NextOverlap(true), kNeverLocal);
 }
 
@@ -95,8 +95,8 @@ TEST(WriteDepth, ReachesTheMaximumOnAParallelDiskAndKeepsItThroughStalls) {
 TEST(WriteDepth, RarelyProbesADiskThatSerializesItsSyncs) {
   ModelDisk disk;
   disk.Set(1, 3'000);
-  EXPECT_LT(disk.Run(1'000), 0.03);
-  EXPECT_LT(disk.Run(30'000), 0.002);
+  EXPECT_LT(disk.Run(1'000), 0.015);
+  EXPECT_LT(disk.Run(30'000), 0.001);
 }
 
 TEST(WriteDepth, SettlesAtWhatTheDiskCanDo) {
