@@ -191,7 +191,7 @@ TEST_F(Quotas, ARefusedRequestStillAcknowledgesOutcomes) {
 }
 
 TEST_F(Quotas, ADeniedOrInvalidRequestStillAcknowledgesOutcomes) {
-  TestClient ann = As("ann");
+  TestClient ann = As("ann", leader_, kClientFeatureDenials);
   Session session = ann.Open();
   ann.Acquire(session, "a");
   ann.Acquire(session, "a", 10);
