@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
+#include "consensus/storage/data_directory.h"
 #include "protocol/base/text.h"
 
 namespace lockd {
@@ -95,6 +96,19 @@ absl::StatusOr<Origin> ReadMembersFile(storage::FileSystem* file_system,
   }
   return absl::DataLossError(
       absl::StrCat(path, " at offset 0: expected a list of initial members or `join`; ", kMend));
+}
+
+// The members file is always written after the log has been created.
+absl::Status CheckLogIsNotLost(storage::FileSystem* file_system, const std::string& directory) {
+  const absl::StatusOr<Origin> origin = ReadMembersFile(file_system, directory);
+  if (!origin.ok() || origin->founders.size() != 1) return absl::OkStatus();
+  const std::string wal = storage::DataDirectory::WalPath(directory);
+  const absl::StatusOr<std::vector<std::string>> files = file_system->List(wal);
+  if (files.ok() ? !files->empty() : !absl::IsNotFound(files.status())) return absl::OkStatus();
+  return absl::DataLossError(absl::StrCat(
+      wal, " at offset 0: there is no log, although this directory has been used; nothing was ",
+      "changed. Starting without it could grant held locks again. Restore the log or a backup. "
+      "To start without any locks, stop all holders and use an empty directory"));
 }
 
 }  // namespace lockd

@@ -146,6 +146,9 @@ std::optional<Exit> Server::Start() {
   if (std::optional<Exit> exit = Listen(*descriptors)) return exit;
 
   service_manager_.OnStarting("reading the log");
+  if (const absl::Status lost = CheckLogIsNotLost(&file_system_, directory_->path()); !lost.ok()) {
+    return Exit{kExitDamaged, std::string(lost.message())};
+  }
   storage::StorageOptions options;
   options.log.directory = directory_->wal_path();
   options.log.node_id = config_.node_id;

@@ -93,4 +93,21 @@ class Level2Test(Level3Test):
     level = 2
 
 
+class LostLogTest(unittest.TestCase):
+    def test_a_single_node_does_not_start_again_without_its_log(self):
+        cluster = Cluster(self, 1, "--segment-bytes=1MiB")
+        cluster.ask("lock", "a", "--", "true")
+        cluster.stop(0)
+        wal = cluster.folder / "0/wal"
+        shutil.move(wal, cluster.folder / "saved")
+        for _ in ("missing", "empty"):
+            cluster.start(0)
+            self.assertEqual(cluster.nodes[0].wait(TIMEOUT), 14)
+            wal.mkdir(exist_ok=True)
+        self.assertEqual(cluster.log(0).count("there is no log"), 2)
+        shutil.copytree(cluster.folder / "saved", wal, dirs_exist_ok=True)
+        cluster.start(0)
+        cluster.ask("lock", "a", "--", "true")
+
+
 unittest.main()
