@@ -64,9 +64,12 @@ absl::StatusOr<DataDirectory> DataDirectory::Open(FileSystem* file_system, const
                      "; stop that process or use another directory"));
   }
   if (!lock.ok()) {
-    return MakeFailure(Failure::kUnusable,
-                       absl::StrCat("data directory ", path, " cannot be written: ",
-                                    lock.status().message(), "; check owner and permissions"));
+    const bool is_full = absl::IsResourceExhausted(lock.status());
+    return MakeFailure(
+        Failure::kUnusable,
+        absl::StrCat(
+            "data directory ", path, " cannot be written: ", lock.status().message(),
+            is_full ? "; check free space, quotas and limits" : "; check owner and permissions"));
   }
   // Also when it was there already: whoever made it may have died before this.
   absl::Status synced = file_system->SyncDirectory(ParentPath(path));

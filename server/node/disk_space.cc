@@ -28,10 +28,13 @@ void DiskSpace::OnFreeBytes(uint64_t free_bytes, Outbox* outbox) {
 }
 
 std::string DiskSpace::Refusal() const {
-  return absl::StrCat("the leader's disk has ", Shown(free_bytes_.value_or(0)),
-                      " free, less than its reserve of ", Shown(reserve_bytes_),
-                      ": new sessions and acquires are refused until space is freed; releases and "
-                      "keep-alives still work");
+  const uint64_t free_bytes = free_bytes_.value_or(0);
+  return absl::StrCat(
+      "the leader's disk has ", Shown(free_bytes), " free, less than its reserve of ",
+      Shown(reserve_bytes_),
+      free_bytes < reserve_bytes_ ? "" : " plus the quarter that it needs to resume",
+      ": new sessions and acquires are refused until space is freed; releases and "
+      "keep-alives still work");
 }
 
 }  // namespace lockd::node

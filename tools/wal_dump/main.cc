@@ -12,7 +12,7 @@ namespace {
 int Main(int argc, char** argv) {
   CLI::App app(
       "wal_dump: prints and verifies the log and the snapshots of a lockd node.\n\n"
-      "It applies the same checks as the node does at startup, and never writes.\n"
+      "It checks these files as the node does at startup, and never writes.\n"
       "You can run it while the node is running, but the last write may then\n"
       "appear torn.\n\n"
       "  wal_dump lockd-data              all records and blocks\n"

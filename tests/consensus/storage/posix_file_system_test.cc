@@ -185,6 +185,19 @@ TEST_F(PosixTest, ADataDirectoryIsHeldByOneAtATime) {
   EXPECT_TRUE(DataDirectory::Open(&file_system_, At("data"), "process 8").ok());
 }
 
+TEST_F(PosixTest, ADataDirectoryOnAFullDiskAsksForSpace) {
+  ASSERT_TRUE(file_system_.CreateDirectory(At("data")).ok());
+  struct FullDisk : PosixFileSystem {
+    absl::StatusOr<std::unique_ptr<FileLock>> LockFile(const std::string& path,
+                                                       absl::string_view /*note*/) override {
+      return absl::ErrnoToStatus(ENOSPC, path);
+    }
+  } full;
+  const absl::Status refused = DataDirectory::Open(&full, At("data"), "").status();
+  EXPECT_EQ(ExitStatusOf(refused), 12);
+  EXPECT_THAT(std::string(refused.message()), ::testing::HasSubstr("check free space"));
+}
+
 TEST_F(PosixTest, ADataDirectoryThatCannotBeOneIsUnusable) {
   std::ofstream(At("file")) << "x";
   EXPECT_EQ(ExitStatusOf(DataDirectory::Open(&file_system_, At("file"), "").status()), 12);

@@ -93,7 +93,9 @@ TEST_F(DiskReserve, ComesBackByItselfWithAQuarterMore) {
   Measure(leader, kReserve / 2);
   Measure(leader, kReserve + kReserve / 4 - 1);
   const auto acquire = TestClient::AcquireOf(session, "a", 0);
-  EXPECT_EQ(client.CallError(Opcode::kAcquire, acquire).code(), pb::ERROR_CODE_RESOURCE_EXHAUSTED);
+  const pb::Error refused = client.CallError(Opcode::kAcquire, acquire);
+  EXPECT_EQ(refused.code(), pb::ERROR_CODE_RESOURCE_EXHAUSTED);
+  EXPECT_THAT(refused.message(), HasSubstr("plus the quarter that it needs to resume"));
   Measure(leader, kReserve + kReserve / 4);
   EXPECT_EQ(client.Call<pb::AcquireReply>(Opcode::kAcquire, acquire).result(),
             pb::ACQUIRE_RESULT_GRANTED);
