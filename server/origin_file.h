@@ -47,7 +47,7 @@ struct Origin {
 // NotFound, which names the file; DataLoss when it is not what was written.
 [[nodiscard]] absl::StatusOr<Origin> ReadMembersFile(storage::FileSystem* file_system,
                                                      const std::string& directory);
-// Returns DataLoss if the directory has founded a cluster alone, and its log is gone. The node would
+// Returns DataLoss if the directory has founded a cluster alone and its log is gone. The node would
 // found another one and grant held locks again. Among several founders, the others refuse it.
 [[nodiscard]] absl::Status CheckLogIsNotLost(storage::FileSystem* file_system,
                                              const std::string& directory);
