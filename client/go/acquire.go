@@ -34,6 +34,9 @@ type acquire struct {
 	grant   *pb.Grant
 	err     error // why the request failed or the lock was lost
 
+	outer   []outerHold // the locks that the caller keeps while it waits
+	follows *mutation   // a cancel whose reply must arrive before the request is sent, or nil
+
 	unlockedAt time.Duration // by Client.clock
 
 	isQueued, isRevoked, isEvicted bool
@@ -90,6 +93,11 @@ func (s *session) loseHolds(why string, cause error) {
 
 func (s *session) add(request *pb.AcquireRequest) *acquire {
 	a := &acquire{session: s, request: request, wake: make(chan struct{}, 1)}
+	// A cancel can be too late, and the release then follows its reply. A try that overtook this
+	// release would find the lock busy.
+	if request.WaitMs == 0 {
+		a.follows = s.lastCancel
+	}
 	a.place = s.unsent.PushBack(a)
 	s.callers++
 	return a
@@ -120,7 +128,8 @@ func (s *session) abandon(a *acquire) {
 	case a.grant != nil:
 		s.release(a)
 	default:
-		s.window.urgent = append(s.window.urgent, newCancel(a))
+		s.lastCancel = newCancel(a)
+		s.window.urgent = append(s.window.urgent, s.lastCancel)
 	}
 }
 
@@ -179,11 +188,16 @@ func (s *session) flushMutations(l *link) {
 		s.transmit(l, m)
 	}
 	for s.unsent.Len() > 0 && w.span() < acquireSpan && !isPaused {
-		a := s.unsent.Remove(s.unsent.Front()).(*acquire)
+		a := s.unsent.Front().Value.(*acquire)
+		if a.follows != nil && !w.isAnswered(a.follows) {
+			break
+		}
+		s.unsent.Remove(a.place)
+		a.request.WaitedForBy = namesIn(l.clusterID, a.outer)
 		m := &mutation{op: opAcquire, acquire: a, request: a.request}
 		a.request.Mutation = &m.head
 		w.add(s.id, m)
-		a.place, a.id = nil, w.last
+		a.place, a.follows, a.outer, a.id = nil, nil, nil, w.last
 		s.acquires[a.id] = a
 		s.transmit(l, m)
 	}

@@ -14,6 +14,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"lockd/internal/pb"
 )
 
 func TestModes(t *testing.T) {
@@ -156,6 +158,61 @@ func TestNestedLocksDetectDeadlocks(t *testing.T) {
 	expectText(t, receive(t, start(y.Context(), other, "x")), ErrDeadlock, `waits for "y"`)
 	expect(t, y.Unlock())
 	expect(t, receive(t, waiter))
+}
+
+func TestDeadlocksAreDetectedThroughLockContextsAndClients(t *testing.T) {
+	t.Parallel()
+	nodes := newCluster(t, 1)
+	client, other := nodes.client(), nodes.client()
+	a := hold(t, client, "a")
+	expect(t, receive(t, start(a.Context(), other, "a")), ErrDeadlock) // It has not connected yet.
+	b, err := other.Lock(a.Context(), "b")
+	expect(t, err)
+	defer b.Unlock()
+	expect(t, receive(t, start(b.Context(), client, "a")), ErrDeadlock)
+	expect(t, receive(t, start(b.Context(), client, "b")), ErrDeadlock)
+	expect(t, a.Unlock())
+	expect(t, receive(t, start(b.Context(), client, "a")))
+}
+
+func TestLocksOfAnotherClusterAreNotListed(t *testing.T) {
+	t.Parallel()
+	foreign, node := hold(t, newCluster(t, 1).client(), "a"), newFakeNode(t, usual)
+	expect(t, receive(t, start(foreign.Context(), node.client, "a")))
+	if listed := received[*pb.AcquireRequest](t, node, 1)[0].WaitedForBy; len(listed) != 0 {
+		t.Errorf("the request lists %v", listed)
+	}
+}
+
+func TestTryAfterACancelledRequestFindsTheLockFree(t *testing.T) {
+	t.Parallel()
+	client := newCluster(t, 1).client()
+	expect(t, hold(t, client, "a").Unlock())
+	for i := 0; i < 20; i++ {
+		request, err := newRequest("a", nil)
+		expect(t, err)
+		client.mu.Lock() // The request is abandoned before its reply can arrive.
+		a := client.session.add(request)
+		client.flush()
+		client.session.abandon(a)
+		client.mu.Unlock()
+		lock, err := client.TryLock(background, "a")
+		expect(t, err)
+		expect(t, lock.Unlock())
+	}
+}
+
+func TestOnlyAnExclusiveHolderLeads(t *testing.T) {
+	t.Parallel()
+	client := newCluster(t, 1).client()
+	hold(t, client, "shared", Shared, Value("v"))
+	hold(t, client, "z", Also(Exclusive, "a"), Value("v"))
+	for name, value := range map[string]string{"shared": "", "z": "v", "a": ""} {
+		leader, err := client.Election(name).Leader(background)
+		if err != nil || leader.Value != value || (leader == Leader{}) != (name == "shared") {
+			t.Error(name, leader, err)
+		}
+	}
 }
 
 func TestNestedLocksWorkAtFeatureLevel1(t *testing.T) {

@@ -103,7 +103,8 @@ func (e *Election) read(ctx context.Context) (Leader, uint64, error) {
 	reply, _ := message.(*pb.GetLockReply)
 	index := reply.GetStamp().GetAppliedIndex()
 	for _, hold := range reply.GetLock().GetHolds() {
-		if hold.Token != 0 && !hold.IsClosed { // Other records are reservations and delays.
+		// Records without a token are reservations, and closed ones are delays.
+		if hold.Mode == pb.LockMode_LOCK_MODE_EXCLUSIVE && hold.Token != 0 && !hold.IsClosed {
 			return Leader{string(hold.Value), string(hold.OwnerId), hold.Token}, index, nil
 		}
 	}

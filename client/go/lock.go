@@ -20,6 +20,7 @@ const (
 type Lock struct {
 	client  *Client
 	acquire *acquire
+	outer   []outerHold // when it was requested
 	once    sync.Once
 	ctx     context.Context // created on demand
 }
@@ -75,19 +76,19 @@ func (l *Lock) guard(ctx context.Context, work func(context.Context, *Lock) erro
 // lock makes attempts until one has a result or `limited` ends, which derives from ctx.
 func (c *Client) lock(ctx, limited context.Context, name string, options []Option, waitMs int64) (*Lock, error) {
 	var last *acquire
-	enclosing, _ := ctx.Value(lockKey{}).(*lockContext)
+	outer := outerHolds(ctx)
 	for {
 		request, err := newRequest(name, options)
 		if err != nil {
 			return nil, err
 		}
 		request.WaitMs = waitMs
-		a, err := c.attempt(limited, request, enclosing)
+		a, err := c.attempt(limited, request, outer)
 		if err == nil {
-			return &Lock{client: c, acquire: a}, nil
+			return &Lock{client: c, acquire: a, outer: outer}, nil
 		}
 		if len(request.WaitedForBy) > 0 && errors.Is(err, ErrInvalid) {
-			enclosing = nil // A cluster at feature level 1 refuses deadlock detection.
+			outer = nil // A cluster at feature level 1 refuses deadlock detection.
 			continue
 		}
 		if err != errRetry {
@@ -105,11 +106,11 @@ func (c *Client) lock(ctx, limited context.Context, name string, options []Optio
 
 // attempt sends a request in the current session. It returns errRetry if ctx or the session ends
 // first, or if the grant is no longer valid.
-func (c *Client) attempt(ctx context.Context, request *pb.AcquireRequest, enclosing *lockContext) (*acquire, error) {
+func (c *Client) attempt(ctx context.Context, request *pb.AcquireRequest, outer []outerHold) (*acquire, error) {
 	if ctx.Err() != nil {
 		return nil, errRetry
 	}
-	a, err := c.submit(request, enclosing)
+	a, err := c.submit(request, outer)
 	if err != nil {
 		return nil, err
 	}
@@ -130,7 +131,7 @@ func (c *Client) attempt(ctx context.Context, request *pb.AcquireRequest, enclos
 	return a, errRetry
 }
 
-func (c *Client) submit(request *pb.AcquireRequest, enclosing *lockContext) (a *acquire, err error) {
+func (c *Client) submit(request *pb.AcquireRequest, outer []outerHold) (a *acquire, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.isClosing {
@@ -144,10 +145,10 @@ func (c *Client) submit(request *pb.AcquireRequest, enclosing *lockContext) (a *
 			return nil, err
 		}
 	}
-	if enclosing != nil && request.WaitMs != 0 {
-		request.WaitedForBy = enclosing.holdsIn(c.session)
-	}
 	a = c.session.add(request)
+	if request.WaitMs != 0 {
+		a.outer = outer
+	}
 	c.activate()
 	c.flush()
 	return a, nil
@@ -279,13 +280,48 @@ func (c *lockContext) check() {
 	}
 }
 
-// holdsIn returns the enclosing locks that this session holds, for the cluster's deadlock detection.
-func (c *lockContext) holdsIn(s *session) (holds []*pb.AcquireName) {
-	for ; c != nil && len(holds) < enclosingMax; c = c.enclosing {
-		if a := c.lock.acquire; a.session == s && a.stage == stageHeld {
-			holds = append(holds, &pb.AcquireName{SessionId: s.id, AcquireId: a.id})
+// An outerHold is a lock from whose context the context of a request derives. It may belong to
+// another client.
+type outerHold struct {
+	acquire   *acquire
+	clusterID uint64
+}
+
+// outerHolds returns the lock of ctx and the locks under which that was taken, as far as they are
+// still held. The caller must hold no Client.mu.
+func outerHolds(ctx context.Context) (holds []outerHold) {
+	c, _ := ctx.Value(lockKey{}).(*lockContext)
+	if c == nil {
+		return nil
+	}
+	add := func(a *acquire) {
+		client := a.session.client
+		client.mu.Lock()
+		defer client.mu.Unlock()
+		if a.stage == stageHeld && !a.isOver && len(holds) < enclosingMax {
+			holds = append(holds, outerHold{a, client.finder.clusterID})
 		}
 	}
-	sort.Slice(holds, func(i, j int) bool { return holds[i].AcquireId < holds[j].AcquireId })
+	add(c.lock.acquire)
+	for _, hold := range c.lock.outer {
+		add(hold.acquire)
+	}
 	return holds
+}
+
+// namesIn lists the holds in one cluster for its deadlock detection. The ids of a hold never change,
+// so reading them needs no mutex.
+func namesIn(clusterID uint64, holds []outerHold) (names []*pb.AcquireName) {
+	for _, hold := range holds {
+		if hold.clusterID == clusterID {
+			names = append(names, &pb.AcquireName{SessionId: hold.acquire.session.id, AcquireId: hold.acquire.id})
+		}
+	}
+	if len(names) > 1 {
+		sort.Slice(names, func(i, j int) bool {
+			a, b := names[i], names[j]
+			return a.SessionId < b.SessionId || (a.SessionId == b.SessionId && a.AcquireId < b.AcquireId)
+		})
+	}
+	return names
 }

@@ -71,7 +71,8 @@ func Also(mode Mode, names ...string) Option {
 	})
 }
 
-// Value attaches up to 4,096 bytes to the lock, which other clients can read.
+// Value attaches up to 4,096 bytes to the lock, which other clients can read. Names that Also adds
+// get no value.
 func Value(value string) Option {
 	return optionFunc(func(request *pb.AcquireRequest) error {
 		if len(value) > valueBytesMax {

@@ -41,6 +41,8 @@ type session struct {
 	window   window
 	holds    int // locks that the application has got, and has not unlocked
 	callers  int // those, plus the waiting requests
+
+	lastCancel *mutation // of an abandoned acquire, or nil
 }
 
 func newSession(c *Client) (*session, error) {

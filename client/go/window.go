@@ -54,6 +54,10 @@ func (w *window) find(sequence uint64) *mutation {
 	return w.slots[sequence%windowSize]
 }
 
+func (w *window) isAnswered(m *mutation) bool {
+	return m.head.Sequence != 0 && w.find(m.head.Sequence) == nil
+}
+
 func (w *window) settle(sequence uint64) {
 	if w.find(sequence) != nil {
 		w.slots[sequence%windowSize] = nil
