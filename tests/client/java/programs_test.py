@@ -21,6 +21,8 @@ import java.util.concurrent.*;
 import lockd.*;
 
 public class Examples {
+  static Executor pool = ForkJoinPool.commonPool();
+
   static void write(long token) { System.out.println("wrote with token " + token); }
 
   public static void main(String[] args) throws Exception {
@@ -29,6 +31,17 @@ public class Examples {
     client.acquire("left open");
   }
 }
+"""
+# The example must release its lock if the pool rejects the task.
+REJECTED = """
+pool = task -> { throw new RejectedExecutionException(); };
+try {
+  %s
+  throw new AssertionError("the pool has run the task");
+} catch (CompletionException e) {
+  if (!(e.getCause() instanceof RejectedExecutionException)) throw e;
+}
+client.acquire(LockRequest.exclusive("report"), Duration.ofSeconds(30)).close();
 """
 
 
@@ -47,8 +60,9 @@ class Programs(unittest.TestCase):
         shutil.copy(ROOT / "build/java/lockd-client.jar", folder)
         program, *fragments = re.findall(r"```java\n(.*?)```", MANUAL, re.DOTALL)
         (folder / "Invoices.java").write_text(program)
-        (folder / "Examples.java").write_text(EXAMPLES % "".join(
-            f'{{\n{fragment}}}\nSystem.out.println("----");\n' for fragment in fragments))
+        [with_pool] = [fragment for fragment in fragments if "pool" in fragment]
+        (folder / "Examples.java").write_text(EXAMPLES % ("".join(
+            f'{{\n{fragment}}}\nSystem.out.println("----");\n' for fragment in fragments) + REJECTED % with_pool))
 
         self.run_program("javac", *(f"-J{flag}" for flag in SHORT), "-Xlint:all", "-Werror", "-cp", "lockd-client.jar",
                          "Invoices.java", "Examples.java", cwd=folder)

@@ -87,8 +87,11 @@ final class Engine {
     update(() -> hold.locks.release(hold, false, now));
   }
 
+  /** Returns when the cluster has replied or the session has ended, or after a timeout. */
   void downgrade(Hold hold) {
-    update(() -> hold.locks.downgrade(hold, now));
+    CompletableFuture<Void> done = new CompletableFuture<>();
+    update(() -> hold.locks.downgrade(hold, done, now));
+    wakeups.awaitUninterruptibly(done);
   }
 
   CompletableFuture<Reply> getLock(byte[] name) {

@@ -15,7 +15,8 @@ import java.util.concurrent.locks.Lock;
  * happens-before the next successful lock.
  *
  * <p>If the lock is lost, {@link #getFence}, every {@link #unlock} and the next attempt to re-enter throw {@link
- * LockLostException}. Once the thread has been notified of the loss, locking acquires the lock anew.
+ * LockLostException}. Once the thread has been notified of the loss, locking acquires the lock anew. The unlocks
+ * that belong to the lost hold still throw.
  *
  * <p>The methods that lock throw {@link LockdException} if the request fails for another reason than a busy lock.
  */
@@ -26,6 +27,8 @@ public final class FencedLock implements Lock {
     private long reads;
     private long writes;
     private boolean wasLossReported;
+    /** The lost ownership that this one has replaced, or null. Outer code may still unlock it. */
+    private Ownership lost;
 
     private Ownership(Hold hold) {
       this.hold = hold;
@@ -87,7 +90,8 @@ public final class FencedLock implements Lock {
   }
 
   /**
-   * Undoes one lock call. If a writer still has the read lock afterwards, other readers are admitted.
+   * Undoes one lock call. If a writer still has the read lock afterwards, other readers are admitted. It waits for the
+   * cluster's confirmation of a release or downgrade, at most for the client's timeout.
    *
    * @throws LockLostException if the lock was lost; the call still counts
    * @throws IllegalMonitorStateException if this thread has not locked it
@@ -97,8 +101,9 @@ public final class FencedLock implements Lock {
     Ownership own = requireOwnership();
     count(own, -1);
     if (own.reads == 0 && own.writes == 0) {
-      ownerships.get().remove(name);
+      forget(own);
       own.hold.close();
+      if (own.wasLossReported) throw own.hold.lossException(); // A second close does not throw.
       return;
     }
     requireHeld(own);
@@ -159,10 +164,21 @@ public final class FencedLock implements Lock {
 
   private Ownership requireOwnership() {
     Ownership own = ownership();
+    if (own != null && count(own, 0) == 0) own = own.lost;
     if (own == null || count(own, 0) == 0) {
       throw new IllegalMonitorStateException("this thread does not hold the " + this);
     }
     return own;
+  }
+
+  private void forget(Ownership own) {
+    if (own != ownership()) {
+      ownership().lost = null;
+    } else if (own.lost != null) {
+      ownerships.get().put(name, own.lost);
+    } else {
+      ownerships.get().remove(name);
+    }
   }
 
   private long count(Ownership own, int change) {
@@ -184,7 +200,6 @@ public final class FencedLock implements Lock {
     Ownership own = ownership();
     if (own == null) return false;
     if (own.wasLossReported) { // `if (lock.isLockedByCurrentThread()) lock.unlock()` leaves this state behind.
-      ownerships.get().remove(name);
       own.hold.engine.release(own.hold);
       return false;
     }
@@ -202,14 +217,21 @@ public final class FencedLock implements Lock {
   }
 
   private boolean isUpgrade() {
-    return isWrite && ownership() != null && ownership().writes == 0;
+    Ownership own = ownership();
+    return isWrite && own != null && !own.wasLossReported && own.writes == 0;
   }
 
   private boolean own(Hold hold) {
     if (hold == null) return false;
     Ownership own = new Ownership(hold);
     count(own, 1);
-    ownerships.get().put(name, own);
+    Ownership lost = ownerships.get().put(name, own);
+    if (lost != null && lost.lost != null) { // Merging keeps the chain short.
+      lost.reads += lost.lost.reads;
+      lost.writes += lost.lost.writes;
+      lost.lost = null;
+    }
+    own.lost = lost;
     return true;
   }
 }

@@ -111,7 +111,8 @@ public final class LockRequest {
   }
 
   /**
-   * {@return a copy of this request with a value, which other clients can read while the lock is held}
+   * {@return a copy of this request with a value, which other clients can read while the lock is held} Of
+   * several names, only the first gets the value.
    *
    * @param value at most 4,096 bytes in UTF-8
    */

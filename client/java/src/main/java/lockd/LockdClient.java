@@ -84,6 +84,7 @@ public final class LockdClient implements AutoCloseable {
    * times out or is otherwise completed before the grant, the request is withdrawn.
    *
    * <p>Stages run in a thread of the client. One that blocks delays other stages by about 100 ms, but never a renewal.
+   * If an executor rejects the stage that would close the hold, the lock stays held.
    *
    * @param request what to lock
    * @return the future hold, which the caller must close
@@ -180,7 +181,7 @@ public final class LockdClient implements AutoCloseable {
     }
 
     /**
-     * Limits reads, releases, and the time until the first reply to a limited wait. The default is 10 seconds.
+     * Limits reads, releases, downgrades, and the wait for the first reply to a limited wait. The default is 10 s.
      *
      * @param timeout at least 1 ms
      * @return this builder

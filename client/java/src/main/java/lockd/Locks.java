@@ -13,6 +13,7 @@ import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.concurrent.CompletableFuture;
 import lockd.Window.Mutation;
 
 /**
@@ -47,9 +48,10 @@ final class Locks {
   private final Map<Waiter, Attempt> sent = new LinkedHashMap<>();
   private final Map<Long, Attempt> attempts = new HashMap<>();
   private final ArrayDeque<Mutation> urgent = new ArrayDeque<>(); // all mutations except those of waiters
-  private final Map<Hold, Long> releasingSince = new LinkedHashMap<>();
+  private final Map<CompletableFuture<Void>, Long> awaitedSince = new LinkedHashMap<>(); // releases and downgrades
   private final Set<Long> confirming = new HashSet<>(); // revoked ids without an attempt
   private long unblockingId;
+  private Mutation lastCancellation; // of a withdrawn request, or null
 
   Locks(Engine engine) {
     this.engine = engine;
@@ -77,6 +79,9 @@ final class Locks {
 
   void add(Waiter waiter) {
     waiter.locks = this;
+    // A cancellation can be too late, and the release then follows its reply. A limited wait that overtook this
+    // release could find the lock busy.
+    waiter.follows = waiter.waitUntil < Clock.NEVER ? lastCancellation : null;
     unsent.add(waiter);
   }
 
@@ -86,7 +91,8 @@ final class Locks {
     Attempt attempt = sent.remove(waiter);
     if (attempt == null) return;
     attempt.waiter = null;
-    urgent.add(cancellation(attempt, now));
+    lastCancellation = cancellation(attempt, now);
+    urgent.add(lastCancellation);
   }
 
   List<Waiter> withdrawAll(long now) {
@@ -100,7 +106,7 @@ final class Locks {
     if (!hold.markClosed() || hold.released.isDone()) return;
     // The flag passes `previous` on to the next holder. A cluster at feature level 1 knows neither.
     boolean keepsPrevious = isUnused && hold.previous() != Hold.Previous.RELEASED;
-    releasingSince.put(hold, now);
+    awaitedSince.put(hold.released, now);
     Attempt attempt = attempts.get(hold.acquireId);
     urgent.add(new Mutation(Frame.RELEASE, now,
         head -> attempt.revokedId != 0 ? Requests.confirmRevocation(head, attempt.revokedId)
@@ -110,14 +116,17 @@ final class Locks {
           if (!((Reply.Released) reply).wasHeld()) hold.lose(UNLOCKED);
           attempts.remove(attempt.id);
           attempts.remove(attempt.downgradeId);
-          releasingSince.remove(hold);
-          hold.released.complete(null);
+          stopAwaiting(hold.released);
         }));
   }
 
   /** Makes an exclusive hold shared. If the cluster refuses, the hold stays exclusive, which is safe. */
-  void downgrade(Hold hold, long now) {
-    if (!hold.isHeld()) return;
+  void downgrade(Hold hold, CompletableFuture<Void> done, long now) {
+    if (!hold.isHeld()) {
+      done.complete(null);
+      return;
+    }
+    awaitedSince.put(done, now);
     Attempt attempt = attempts.get(hold.acquireId);
     hold.request = LockRequest.shared(hold.request.claims.get(0).name());
     urgent.add(new Mutation(Frame.ACQUIRE, now, head -> {
@@ -128,13 +137,14 @@ final class Locks {
       if (reply instanceof Reply.Outcome outcome && outcome.result() == Reply.Result.GRANTED) {
         hold.acquireId = attempt.downgradeId;
       }
+      stopAwaiting(done);
     }));
   }
 
-  /** Lets callers stop waiting for releases that began before this time. The releases themselves continue. */
+  /** Lets callers stop waiting for releases and downgrades that began before this time. The requests continue. */
   void stopAwaitingReleases(long before) {
-    releasingSince.entrySet().removeIf(entry -> {
-      if (entry.getValue() < before) entry.getKey().released.complete(null);
+    awaitedSince.entrySet().removeIf(entry -> {
+      if (entry.getValue() < before) entry.getKey().complete(null);
       return entry.getValue() < before;
     });
   }
@@ -153,6 +163,7 @@ final class Locks {
       if (wasTakenAway || !attempt.hold.isClosed) attempt.hold.lose(cause);
       attempt.hold.released.complete(null);
     }
+    stopAwaitingReleases(Clock.NEVER);
   }
 
   /** Sends the mutations that are due. */
@@ -161,7 +172,9 @@ final class Locks {
     // `unblock` needs the last number.
     while (!urgent.isEmpty() && window.room() > 1) window.send(link, urgent.poll(), now);
     while (!unsent.isEmpty() && !window.isPaused(now) && window.room() > RESERVED_ROOM && link.hasRoom()) {
-      sendAcquire(link, unsent.iterator().next(), now);
+      Waiter next = unsent.iterator().next();
+      if (next.follows != null && !window.isAnswered(next.follows)) break;
+      sendAcquire(link, next, now);
     }
     if (!window.overload.isEmpty() && window.room() <= RESERVED_ROOM) unblock(link, now);
   }
@@ -185,6 +198,11 @@ final class Locks {
         }));
       }
     }
+  }
+
+  private void stopAwaiting(CompletableFuture<Void> done) {
+    awaitedSince.remove(done);
+    done.complete(null);
   }
 
   private void sendAcquire(Link link, Waiter waiter, long sentAt) {

@@ -129,7 +129,7 @@ sealed interface Reply {
     }
     for (Fields hold : holds) {
       boolean hasEnded = hold.number(9) != 0 || hold.number(10) != 0; // is_closed, is_revoked
-      if (hold.number(3) != 0 && !hasEnded) {
+      if (hold.number(3) != 0 && hold.number(4) == LockRequest.Mode.EXCLUSIVE.number && !hasEnded) {
         return new Holder(Optional.of(new Election.Leader(hold.text(8), hold.text(2), hold.id(3))));
       }
     }

@@ -13,6 +13,8 @@ final class Waiter {
   final CompletableFuture<Hold> result = new CompletableFuture<>();
   /** The holds that the caller keeps while it waits, for the cluster's deadlock detection. */
   List<Hold> keeps;
+  /** A cancellation whose reply must arrive before this request is sent, or null. */
+  Window.Mutation follows;
   boolean wasQueued;
   Locks locks;
   volatile Hold hold;

@@ -44,6 +44,10 @@ final class Window {
     return unanswered.isEmpty();
   }
 
+  boolean isAnswered(Mutation mutation) {
+    return mutation.sequence != 0 && !unanswered.containsKey(mutation.sequence);
+  }
+
   boolean isPaused(long now) {
     return now < pausedUntil;
   }

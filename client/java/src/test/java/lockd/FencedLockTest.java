@@ -111,7 +111,7 @@ public class FencedLockTest {
     lock.readLock().lock();
     assertFalse(isAvailable(other, shared("downgrade")));
     lock.writeLock().unlock();
-    eventually(() -> isAvailable(other, shared("downgrade")));
+    assertTrue(isAvailable(other, shared("downgrade")));
     assertTrue(isAvailable(client, shared("downgrade")));
     assertFalse(isAvailable(other, exclusive("downgrade")));
     assertEquals(token, lock.readLock().getFence());
@@ -119,6 +119,18 @@ public class FencedLockTest {
     eventually(() -> !lock.readLock().isLockedByCurrentThread());
     assertThrows(LockLostException.class, lock.readLock()::unlock);
     assertTrue(isAvailable(other, exclusive("downgrade")));
+  }
+
+  @Test
+  public void aDowngradeHasTakenEffectWhenUnlockReturns() throws Exception {
+    FencedReadWriteLock lock = client.getReadWriteLock("prompt");
+    for (int round = 0; round < 30; round++) {
+      lock.writeLock().lock();
+      lock.readLock().lock();
+      lock.writeLock().unlock();
+      assertTrue(isAvailable(other, shared("prompt")));
+      lock.readLock().unlock();
+    }
   }
 
   @Test
@@ -164,6 +176,27 @@ public class FencedLockTest {
     assertTrue(lock.lockAndGetFence() > token);
     lock.unlock();
     assertTrue(isAvailable(other, exclusive("anew")));
+  }
+
+  @Test
+  public void outerUnlocksReportALossAfterNestedCodeHasLockedAnew() throws Exception {
+    FencedLock lock = client.getLock("nested");
+    FencedLock read = client.getReadWriteLock("nested").readLock();
+    for (int depth = 0; depth < 2; depth++) {
+      lock.lock();
+      NODE.lockctl("unlock", "nested");
+      eventually(() -> !lock.isLockedByCurrentThread());
+    }
+    lock.lock();
+    lock.unlock();
+    assertThrows(LockLostException.class, lock::getFence);
+    assertThrows(LockLostException.class, lock::unlock);
+    read.lock();
+    assertThrows(LockLostException.class, lock::unlock);
+    assertTrue(read.isLockedByCurrentThread());
+    read.unlock();
+    assertEquals(IllegalMonitorStateException.class, assertThrows(RuntimeException.class, lock::unlock).getClass());
+    assertTrue(isAvailable(other, exclusive("nested")));
   }
 
   @Test

@@ -91,6 +91,28 @@ public class LockdClientTest {
   }
 
   @Test
+  public void onlyAnExclusiveHolderLeads() throws Exception {
+    node.start();
+    try (Hold hold = client.acquire(exclusive("z").and(exclusive("a").withValue("v")))) {
+      assertEquals(Optional.of(new Election.Leader("v", "test", hold.token())), other.election("z").leader());
+      assertEquals("", other.election("a").leader().orElseThrow().value());
+    }
+    Hold reader = client.acquire(shared("z").withValue("v"));
+    assertEquals(Optional.empty(), other.election("z").leader());
+    reader.close();
+  }
+
+  @Test
+  public void aTryAfterACancelledRequestFindsTheLockFree() throws Exception {
+    node.start();
+    for (int round = 0; round < 20; round++) {
+      CompletableFuture<Hold> request = client.acquireAsync(exclusive("a"));
+      if (!request.cancel(true)) request.join().close();
+      assertTrue(isAvailable(client, exclusive("a")));
+    }
+  }
+
+  @Test
   public void moreRequestsThanTheWindowAreGrantedAndCancelled() throws Exception {
     node.start();
     List<CompletableFuture<Hold>> holds = IntStream.range(0, 2500)
@@ -224,6 +246,7 @@ public class LockdClientTest {
   @Test
   public void releasesGetPastADowngradeThatTheLeaderKeepsRejecting() throws Exception {
     node.start();
+    client = node.client().timeout(Duration.ofMillis(300)).build(); // It limits the wait for the downgrade.
     FencedReadWriteLock lock = client.getReadWriteLock("config");
     lock.writeLock().lock();
     lock.readLock().lock();

@@ -7,9 +7,9 @@ import static lockd.TestNode.eventually;
 import static lockd.TestNode.isAvailable;
 import static org.junit.Assert.assertFalse;
 import static org.junit.Assert.assertThrows;
-import static org.junit.Assert.assertTrue;
 
 import java.nio.file.Files;
+import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.Stream;
 import lockd.LockdException.Reason;
@@ -66,6 +66,10 @@ public class LostReplyTest {
 
   @Test
   public void aDowngradedLockIsLostBeforeItsRevocationIsConfirmed() throws Exception {
+    bystander.close();
+    app.close();
+    // The timeout limits the wait for the downgrade.
+    app = client("app").endpoints(relay.endpoint()).timeout(Duration.ofMillis(300)).build();
     FencedReadWriteLock lock = app.getReadWriteLock("config");
     lock.writeLock().lock();
     lock.readLock().lock();
@@ -78,7 +82,7 @@ public class LostReplyTest {
     eventually(() -> !lock.readLock().isLockedByCurrentThread());
     assertFalse(isAvailable(admin, exclusive("config")));
     assertThrows(LockLostException.class, lock.readLock()::unlock);
-    assertTrue(isAvailable(admin, exclusive("config")));
+    eventually(() -> isAvailable(admin, exclusive("config")));
   }
 
   private void denyAndReconnect() throws Exception {

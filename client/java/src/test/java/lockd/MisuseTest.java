@@ -61,11 +61,7 @@ public class MisuseTest {
           }
           assertEquals("seed " + seed, !model.isWriteLocked() && model.getReadLockCount() == 0,
               isAvailable(observer, exclusive(name)));
-          if (model.isWriteLocked()) {
-            assertFalse("seed " + seed, isAvailable(observer, shared(name)));
-          } else {
-            eventually(() -> isAvailable(observer, shared(name))); // A downgrade takes effect in the background.
-          }
+          assertEquals("seed " + seed, !model.isWriteLocked(), isAvailable(observer, shared(name)));
         }
       }
     } finally {

@@ -96,8 +96,9 @@ public class SchemaTest {
     assertReply(new Reply.Released(true), Frame.RELEASE, "ReleaseReply", "result: RELEASE_RESULT_RELEASED");
     assertReply(new Reply.Released(false), Frame.RELEASE, "ReleaseReply", "result: RELEASE_RESULT_STALE");
     assertReply(new Reply.Holder(Optional.of(new Election.Leader("v", "o", 3))), Frame.GET_LOCK, "GetLockReply",
-        "lock { holds { token: 1 is_closed: true } holds { token: 2 is_revoked: true } holds { owner_id: 'reserved' } "
-        + "holds { token: 3 owner_id: 'o' value: 'v' } }");
+        "lock { holds { token: 1 mode: 1 is_closed: true } holds { token: 2 mode: 1 is_revoked: true } "
+        + "holds { owner_id: 'reserved' mode: 1 } holds { token: 4 mode: LOCK_MODE_SHARED } "
+        + "holds { token: 3 mode: LOCK_MODE_EXCLUSIVE owner_id: 'o' value: 'v' } }");
   }
 
   @Test
