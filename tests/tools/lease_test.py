@@ -183,6 +183,30 @@ class LeaseTest(LockctlTest):
         self.cluster.ask("session", "end", json.loads(self.acquire("a", "--json"))["session_id"])
         self.ends(122, "renew", says="revoked")
 
+    def test_a_revoked_lease_is_not_replaced_while_it_blocks_the_lock(self):
+        self.use()
+        again = ("acquire", "a", "--ttl=10m", "--wait=3s")
+        self.acquire("a")
+        self.cluster.ask("unlock", "a")
+        self.ends(2, *again, says="stop its work, and then run lockctl release")
+        self.ends(122, "release")
+        session = json.loads(self.ends(0, *again, "--json").stdout)["session_id"]
+        text = self.file.read_text()
+        self.cluster.ask("session", "end", session)
+        self.ends(2, *again, says=f"lockctl session end {session} --now")
+        self.assertEqual(self.file.read_text(), text)
+        self.cluster.ask("session", "end", session, "--now")
+        self.ends(0, *again)
+
+    def test_a_wait_that_ends_during_an_outage_does_not_report_busy(self):
+        cluster = self.use(Cluster(self, 3, "--segment-bytes=1MiB"))
+        leader = cluster.leader()
+        followers = [cluster.nodes[(leader + step) % 3] for step in (1, 2)]
+        waiter = self.waiter("--wait=10s", "--timeout=5s")
+        for node in followers:
+            node.kill()
+        waiter.exits(123).expect("may still be granted")
+
     def test_max_hold_ends_a_lease_that_is_renewed(self):
         self.use()
         self.assertLessEqual(json.loads(self.acquire("a", "--max-hold=6s", "--lock-delay=10m", "--json"))["valid_ms"], 6_000)
@@ -315,6 +339,7 @@ class LeaseTest(LockctlTest):
             self.acquire(name, file=name)
             self.assertEqual((folder / name).stat().st_mode & 0o777, 0o600)
         self.ends(0, "release", file="link")
+        self.assertTrue((folder / "link").exists())  # Both the link and its target stay.
         self.assertEqual(self.read("get", "a")["status"], "free")
 
     def test_a_lease_is_neither_lost_nor_replaced_at_another_cluster_or_during_an_outage(self):

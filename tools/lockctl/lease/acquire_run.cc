@@ -17,6 +17,7 @@
 #include <lockd/client.h>
 #include "absl/strings/str_cat.h"
 #include "client/calls/lease_calls.h"
+#include "client/calls/principal_calls.h"
 #include "protocol/base/exit_status.h"
 #include "protocol/base/output.h"
 #include "protocol/base/text.h"
@@ -37,7 +38,8 @@ namespace {
 //
 //   checking ─► acquiring ─► publishing ─► exit with the lock
 //                   │            │
-//                   └────────────┴─► releasing ─► exit without it
+//                   ├────────────┴─► releasing ───► exit without it
+//                   └──────────────► withdrawing ─► exit without it
 //
 // Publishing detaches the session, writes the file, renews the lease and prints the token. The
 // renewal comes late, so that neither the wait nor a slow disk shortens the TTL.
@@ -51,18 +53,25 @@ class AcquireRun {
   [[nodiscard]] const Interrupt& interrupt() const { return interrupt_; }
 
  private:
-  enum class Phase : uint8_t { kChecking, kAcquiring, kPublishing, kReleasing };
+  enum class Phase : uint8_t { kChecking, kAcquiring, kWithdrawing, kPublishing, kReleasing };
 
   void OnSignal(int signal);
   void CheckOldLease(const LeaseRecord& old);
+  // A revoked lease is lost, but blocks its lock until it is released or expires.
+  void CheckOldHold(const LeaseRecord& old, const absl::StatusOr<LockRecord>& lock);
+  void FailCheck(const absl::Status& status);
   void Acquire();
   void OnAcquired(Hold hold, std::optional<int> failure);
+  // Closes a session whose request was not granted, and then exits.
+  void Withdraw(Hold hold);
   void OnTicket(const absl::StatusOr<std::string>& ticket);
   void OnRenewed(const absl::StatusOr<BootClock::time_point>& valid_until);
   void PrintLease(BootClock::time_point valid_until);
   // Releases `lease_`, and then exits.
   void Undo(int exit_status);
   void ExitSoon(int exit_status);
+  // Warns that the cluster has not confirmed the withdrawal or release, and exits.
+  void ExitUnconfirmed(int exit_status);
   void Fail(const absl::Status& status, int exit_status);
   void Exit(int exit_status);
 
@@ -122,6 +131,8 @@ void AcquireRun::OnSignal(int signal) {
       if (acquirer_.is_cancelling()) {
         ExitSoon(kExitSignalBase + signal);
       } else if (const std::optional<int> exit_status = acquirer_.Cancel(signal)) {
+        // "Busy" is reported only after the cluster has confirmed the withdrawal.
+        if (*exit_status == lock_.conflict_exit_status) return ExitSoon(*exit_status);
         Exit(*exit_status);
       }
       return;
@@ -129,6 +140,7 @@ void AcquireRun::OnSignal(int signal) {
       cancelled_by_ = signal;
       cancel_renewal_.emit(boost::asio::cancellation_type::all);
       return;
+    case Phase::kWithdrawing:
     case Phase::kReleasing:
       ExitSoon(exit_status_);
       return;
@@ -140,20 +152,44 @@ void AcquireRun::CheckOldLease(const LeaseRecord& old) {
   if (!arguments_.has_timeout && lock_.acquire.wait != kWaitWithoutLimit) {
     options.timeout = std::max(options.timeout, lock_.acquire.wait);  // as in Acquirer
   }
-  const std::string shown = ShownLease(old);
-  MayLeaseBeHeld(client_, old, options, [this, shown](const absl::StatusOr<bool>& may_be_held) {
+  const auto on_checked = [this, old, options](const absl::StatusOr<bool>& may_be_held) {
     if (!may_be_held.ok()) {
-      PrintMessage(absl::StrCat("cannot check the old lease in ", EscapeName(path_), ": ",
-                                EscapeName(may_be_held.status().message())));
-      Exit(kExitFailure);
+      FailCheck(may_be_held.status());
     } else if (*may_be_held) {
-      PrintMessage(absl::StrCat(EscapeName(path_), " still has a live lease on ", shown,
+      PrintMessage(absl::StrCat(EscapeName(path_), " still has a live lease on ", ShownLease(old),
                                 "; end it with lockctl release, or use another --lease-file"));
       Exit(kExitUsage);
     } else {
-      Acquire();
+      PeekLock(client_, old.claims.front().name, options,
+               [this, old](const absl::StatusOr<LockRecord>& lock) { CheckOldHold(old, lock); });
     }
-  });
+  };
+  MayLeaseBeHeld(client_, old, options, on_checked);
+}
+
+void AcquireRun::CheckOldHold(const LeaseRecord& old, const absl::StatusOr<LockRecord>& lock) {
+  if (absl::IsPermissionDenied(lock.status())) return Acquire();
+  if (!lock.ok()) return FailCheck(lock.status());
+  for (const HoldRecord& hold : lock->holders) {
+    if (hold.session_id != old.session_id || hold.is_closed) continue;
+    // After `session end`, unlike after `unlock`, the owner cannot confirm the loss.
+    PrintMessage(absl::StrCat(
+        EscapeName(path_), " has a revoked lease that still blocks ", ShownLease(old),
+        "; stop its work, and then run lockctl release",
+        hold.is_revoked
+            ? ""
+            : absl::StrCat(". Its session was ended, so the lock is free only after the "
+                           "TTL, or after lockctl session end ",
+                           old.session_id.value(), " --now")));
+    return Exit(kExitUsage);
+  }
+  Acquire();
+}
+
+void AcquireRun::FailCheck(const absl::Status& status) {
+  PrintMessage(absl::StrCat("cannot check the old lease in ", EscapeName(path_), ": ",
+                            EscapeName(status.message())));
+  Exit(kExitFailure);
 }
 
 void AcquireRun::Acquire() {
@@ -170,6 +206,7 @@ void AcquireRun::OnAcquired(Hold hold, std::optional<int> failure) {
   if (failure.has_value()) {
     phase_ = Phase::kReleasing;
     exit_status_ = *failure;
+    if (hold.session && !hold.lock.held()) return Withdraw(std::move(hold));
     releaser_.Start(std::move(hold), Releaser::Mode::kUnused);
     return;
   }
@@ -177,6 +214,15 @@ void AcquireRun::OnAcquired(Hold hold, std::optional<int> failure) {
   hold_ = std::move(hold);
   hold_.session.WriteTicket(
       [this](const absl::StatusOr<std::string>& ticket) { OnTicket(ticket); });
+}
+
+void AcquireRun::Withdraw(Hold hold) {
+  phase_ = Phase::kWithdrawing;
+  hold_ = std::move(hold);
+  hold_.session.Close([this](const absl::Status& closed) {
+    if (!closed.ok()) return ExitUnconfirmed(exit_status_);
+    Exit(exit_status_);
+  });
 }
 
 void AcquireRun::OnTicket(const absl::StatusOr<std::string>& ticket) {
@@ -249,9 +295,20 @@ void AcquireRun::ExitSoon(int exit_status) {
   if (exit_timer_.has_value()) return;
   exit_timer_.emplace(context_, kLastWait);
   exit_timer_->async_wait([this, exit_status](const boost::system::error_code& /*error*/) {
-    PrintUnconfirmedRelease(lock_);
-    Exit(exit_status);
+    ExitUnconfirmed(exit_status);
   });
+}
+
+void AcquireRun::ExitUnconfirmed(int exit_status) {
+  if (phase_ == Phase::kReleasing) {
+    PrintUnconfirmedRelease(lock_);
+    return Exit(exit_status);
+  }
+  PrintMessage(absl::StrCat(
+      "warning: the cluster has not confirmed the withdrawal, so the request for ",
+      ShownNames(lock_.claims), " may still be granted, and then blocks the lock for up to ",
+      FormatDurationMs(lock_.session.ttl.count()), "; lockctl unlock --now ends such a hold"));
+  Exit(exit_status == lock_.conflict_exit_status ? kExitFailure : exit_status);
 }
 
 void AcquireRun::Fail(const absl::Status& status, int exit_status) {

@@ -32,10 +32,11 @@ constexpr char kAcquireNotes[] =
     "stops your work when a lease ends, so give each step a time limit below --ttl, and pass the "
     "token to the protected resource. For a single command, `lockctl lock` is safer.\n\n"
     "FILE is a secret that can renew and release the lock on any machine. lockctl replaces an "
-    "existing FILE only if it is empty, or has a lease that is damaged or has ended.\n\n"
+    "existing FILE only if it is empty, or has a lease that is damaged or no longer blocks the "
+    "lock.\n\n"
     "Exit status:\n"
     "  0      the lock is held\n"
-    "  2      usage error, or FILE cannot be written or has a live lease\n"
+    "  2      usage error, or FILE cannot be written or has a live or revoked lease\n"
     "  4      the request was refused, or the token could not be printed\n"
     "  122    the lock was lost before lockctl exited\n"
     "  123    lockctl or the cluster failed\n"
@@ -47,7 +48,8 @@ constexpr char kRenewAbout[] =
     "counted from the start of this command, unless --max-hold ends it earlier. A lease that has "
     "ended cannot be renewed.";
 constexpr char kReleaseAbout[] =
-    "Releases a lease from `lockctl acquire`, and removes its file. Success proves that the lock "
+    "Releases a lease from `lockctl acquire`, and removes FILE if it is a regular file. Success "
+    "proves that the lock "
     "was held until now. If the cluster is unavailable, the file stays for another attempt.";
 constexpr char kLeaseStatuses[] =
     "Exit status:\n"
