@@ -73,6 +73,42 @@ class Example(SharedClusterTest):
             }), {code: "lost"});
         """, ttl_ms=4000))
 
+    def test_a_renewal_is_repeated_after_408_and_429_but_an_acquire_reports_a_limit(self):
+        self.finish(self.start("""
+            const {fetch} = globalThis, refusals = [408, 429];
+            await withLock(cluster, {name}, (lock) => new Promise((resolve) => {
+              lock.signal.onabort = resolve;
+              globalThis.fetch = async (url, init) => refusals.length > 0
+                ? new Response("{}", {status: refusals.pop()}) : fetch(url, init).finally(resolve);
+            }));
+            globalThis.fetch = async () => new Response('{"error": "limit"}', {status: 429});
+            await assert.rejects(withLock(cluster, {name}, assert.fail), {code: "limit"});
+        """, ttl_ms=12_000))
+
+    def test_a_wait_is_repeated_before_fetch_hangs_up(self):
+        """The program makes every timer a thousand times as fast. fetch hangs up after 300 s without a response."""
+        self.finish(self.start("""
+            import timers from "node:timers/promises";
+            import {syncBuiltinESMExports} from "node:module";
+            const {setTimeout} = timers, pauses = [];
+            timers.setTimeout = (ms, ...words) => pauses.push(ms) && setTimeout(ms / 1000, ...words);
+            syncBuiltinESMExports();
+            globalThis.fetch = async () => pauses.length > 0
+              ? new Response('{"error": "busy"}', {status: 409}) : new Promise(() => {});
+            await assert.rejects(withLock(cluster, {name, wait_ms: -1}, assert.fail), {code: "busy"});
+            assert.equal(pauses[0], 60_000);
+        """, ttl_ms=1_800_000))
+
+    def test_a_wrong_request_is_refused_at_once(self):
+        self.finish(self.start("""
+            for (const [key, values] of Object.entries({ttl_ms: [5000], secret: ["x"], wait_ms: ["5s", NaN, null, -2]})) {
+              for (const value of values) {
+                await assert.rejects(withLock(cluster, {name, [key]: value}, assert.fail),
+                                     {name: "TypeError", message: RegExp(key)});
+              }
+            }
+        """))
+
     def test_a_call_that_is_already_cancelled_sends_nothing(self):
         self.finish(self.start("""
             let requests = 0;

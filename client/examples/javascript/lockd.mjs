@@ -19,23 +19,22 @@ function stopwatch(steady = performance.now(), wall = Date.now()) {
  * @type {(cluster: Cluster, path: string, body: object, limit: number, stop?: AbortSignal) => Promise<any>}
  */
 async function post(cluster, path, body, limit, stop) {
-  const elapsed = stopwatch();
-  const done = new AbortController();
+  const elapsed = stopwatch(), done = new AbortController();
   const signal = AbortSignal.any([done.signal, stop ?? done.signal]);
-  const headers = new Headers(cluster.init?.headers);
-  headers.set("Content-Type", "application/json");
-  const init = {...cluster.init, method: "POST", headers, signal};
+  const init = {...cluster.init, method: "POST", headers: new Headers(cluster.init?.headers), signal};
+  init.headers.set("Content-Type", "application/json");
   let /** @type {any} */ reply, lastError, attempts = 0;
   for (let node = cluster.last ?? 0; !signal.aborted && elapsed() < limit; node++, attempts++) {
     const age = stopwatch(); // A lease counts from the moment at which its request was sent.
     const url = `${cluster.endpoints[node % cluster.endpoints.length]}/v1/leases${path}`;
     const attempt = fetch(url, {...init, body: JSON.stringify(body)}).then(async (response) => {
-      if (response.status >= 500) throw new Error(`${url}: ${await response.text()}`);
+      const isTemporary = response.status >= 500 || response.status === 408 || (response.status === 429 && path !== "");
+      if (isTemporary) throw new Error(`${url}: ${await response.text()}`);
       reply = await response.json().then((json) => reply ?? {...json, ok: response.ok, age});
       cluster.last = node;
       done.abort();
     }).catch((error) => sleep(100, lastError = error));
-    const timeout = Math.min(cluster.ttl_ms / 5, limit - elapsed());
+    const timeout = Math.min(cluster.ttl_ms / 5, limit - elapsed(), 60_000); // fetch hangs up after 300 s.
     await Promise.race([attempt, sleep(timeout, null, {signal}).catch(() => {})]);
   }
   done.abort();
@@ -48,6 +47,8 @@ async function post(cluster, path, body, limit, stop) {
 async function acquire(cluster, {wait_ms = 0, ...request}, cancel) {
   const {ttl_ms} = cluster, waited = stopwatch();
   if (!(ttl_ms > 0)) throw new TypeError("cluster.ttl_ms must be a positive number, such as 10000");
+  if ("ttl_ms" in request || "secret" in request) throw new TypeError("omit ttl_ms and secret; set cluster.ttl_ms");
+  if (!Number.isFinite(wait_ms) || wait_ms < -1) throw new TypeError("wait_ms must be a number of milliseconds, or -1");
   const left = () => (wait_ms === -1 ? -1 : Math.max(0, Math.ceil(wait_ms - waited())));
   const limit = () => (wait_ms === -1 ? Infinity : wait_ms + ttl_ms - waited());
   for (;;) {
@@ -72,8 +73,7 @@ async function acquire(cluster, {wait_ms = 0, ...request}, cancel) {
  * @type {<T>(cluster: Cluster, request: LockRequest, work: (lock: Lock) => T, cancel?: AbortSignal) => Promise<T>}
  */
 export async function withLock(cluster, request, work, cancel) {
-  const grant = await acquire(cluster, request, cancel);
-  const ended = new AbortController();
+  const grant = await acquire(cluster, request, cancel), ended = new AbortController();
   const end = (/** @type {unknown} */ cause) => ended.abort(failure("lost", "the lock was lost", cause));
   const held = () => {
     if (grant.age() >= cluster.ttl_ms) end("the lease has expired");
