@@ -99,6 +99,7 @@ void AcquireExchange::OnOpened(absl::string_view payload) {
   if (!Parse(payload, &reply)) return;
   lease_.session_id = reply.session_id();
   epoch_ = reply.epoch();
+  term_ = reply.stamp().term();
   is_sole_ = !reply.found() || !has_secret();
   if (ending_) return Withdraw();
   Acquire();
@@ -111,6 +112,7 @@ void AcquireExchange::OnAttached(absl::string_view payload) {
   if (reply.epoch() != epoch_ + 1 && has_secret()) is_sole_ = false;
   if (reply.epoch() > epoch_ + std::exchange(attaches_, 0)) NoteRival();
   epoch_ = reply.epoch();
+  term_ = reply.stamp().term();
   if (ending_) return Withdraw();
   if (!reply.marks().revoked_acquire_ids().empty()) return Finish(RevokedResponse());
   if (has_parked()) return KeepAliveIn(request_.ttl_ms / 3);
@@ -167,7 +169,11 @@ void AcquireExchange::OnError(Opcode opcode, const pb::Error& error) {
     return Call(Opcode::kAttachSession, AttachRequestFor(lease_));
   }
   if (code == pb::ERROR_CODE_NOT_ATTACHED || IsTemporary(error)) return Probe();
-  ending_ = ResponseTo(error);
+  // A ping follows an interrupted wait. If the leader is still the same, a rival has displaced this
+  // request, and has already closed the session.
+  const bool is_closed_by_rival = opcode == Opcode::kPing && code == pb::ERROR_CODE_SESSION_ENDED &&
+                                  has_secret() && error.stamp().term() == term_;
+  ending_ = is_closed_by_rival ? SupersededResponse() : ResponseTo(error);
   ForgetParked();
   if (opcode == Opcode::kAcquire && is_sole_) return Close();
   Finish(*ending_);

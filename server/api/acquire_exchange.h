@@ -76,6 +76,7 @@ class AcquireExchange final : public Exchange {
   LocalTime wait_until_;
   LeaseHandle lease_;  // its session id is zero until the session is open
   uint64_t epoch_ = 0;
+  uint64_t term_ = 0;          // in which `epoch_` was confirmed
   uint64_t attaches_ = 0;      // sent since `epoch_` was confirmed
   bool is_sole_ = false;       // no other request has ever had the session
   bool has_rival_ = false;     // another one has had it since this one last made progress

@@ -28,6 +28,8 @@ constexpr size_t kKeysMax = 32;  // of one object; finding a key takes linear ti
 constexpr size_t kSecretBytesMin = 16;
 constexpr size_t kSecretBytesMax = 256;
 constexpr size_t kQuotedBytesMax = 32;
+// Only the leader can check the range, because it is a setting.
+constexpr char kTtlRange[] = "the range that the cluster allows, by default 1000..3600000";
 
 std::string Quoted(absl::string_view text) {
   return absl::StrCat("\"", EscapeName(text.substr(0, kQuotedBytesMax)),
@@ -130,7 +132,9 @@ class FieldReader {
   }
 
   // A double is exact for all numbers in range. Some languages write 1000 as 1000.0.
-  std::optional<int64_t> Number(const char* key, int64_t min, int64_t max) {
+  // `range` replaces `min` and `max` in the message.
+  std::optional<int64_t> Number(const char* key, int64_t min, int64_t max,
+                                const char* range = nullptr) {
     const Json* const field = Find(key);
     if (field == nullptr) return std::nullopt;
     if (field->is_number()) {
@@ -138,7 +142,8 @@ class FieldReader {
       const bool fits = number >= static_cast<double>(min) && number <= static_cast<double>(max);
       if (fits && std::trunc(number) == number) return static_cast<int64_t>(number);
     }
-    Fail(key, absl::StrCat(" must be a whole number in ", min, "..", max));
+    Fail(key, absl::StrCat(" must be a whole number in ",
+                           range != nullptr ? std::string(range) : absl::StrCat(min, "..", max)));
     return std::nullopt;
   }
 
@@ -242,7 +247,7 @@ absl::StatusOr<LeaseRequest> ParseLeaseRequest(absl::string_view body) {
   acquire.set_wait_ms(fields.Number("wait_ms", -1, kDurationMsMax).value_or(0));
   acquire.set_lock_delay_ms(fields.Number("lock_delay_ms", 0, kClosedMsMax).value_or(0));
   acquire.set_value(fields.Text("value", 0, kValueBytesMax).value_or(""));
-  request.ttl_ms = fields.Number("ttl_ms", 1, kDurationMsMax).value_or(request.ttl_ms);
+  request.ttl_ms = fields.Number("ttl_ms", 1, kDurationMsMax, kTtlRange).value_or(request.ttl_ms);
   request.owner = fields.Text("owner", 0, kOwnerIdBytesMax).value_or(request.owner);
   request.secret = fields.Text("secret", kSecretBytesMin, kSecretBytesMax).value_or("");
   if (!status.ok()) return status;

@@ -1,5 +1,7 @@
 #include "server/api/routes.h"
 
+#include <optional>
+#include <set>
 #include <string>
 #include <utility>
 
@@ -7,8 +9,10 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
 #include "protocol/base/system.h"
+#include "protocol/base/text.h"
 #include "protocol/limits.h"
 #include "server/api/acquire_exchange.h"
 #include "server/api/errors.h"
@@ -111,6 +115,15 @@ bool IsJsonType(absl::string_view content_type) {
   return absl::EqualsIgnoreCase(absl::StripAsciiWhitespace(type), http::kJsonText);
 }
 
+std::optional<std::string> FindRepeatedParameter(absl::string_view query) {
+  std::set<std::string> keys;
+  for (const absl::string_view part : absl::StrSplit(query, '&', absl::SkipEmpty())) {
+    std::optional<std::string> key = http::DecodeQueryPart(part.substr(0, part.find('=')));
+    if (key && !keys.insert(*key).second) return key;
+  }
+  return std::nullopt;
+}
+
 }  // namespace
 
 absl::string_view MethodOf(absl::string_view target) {
@@ -142,6 +155,9 @@ std::optional<http::Response> CheckRoute(const Request& request) {
 
 ExchangeOrResponse MakeExchange(const Request& request, LinkState* link) {
   const Target target = http::SplitTarget(request.target);
+  if (const std::optional<std::string> key = FindRepeatedParameter(target.query)) {
+    return InvalidResponse(absl::StrCat("the parameter \"", EscapeName(*key), "\" appears twice"));
+  }
   return RouteOf(target.path)->make(request, target, link);
 }
 

@@ -17,6 +17,11 @@ namespace {
 // A quiet stream gets a block this often, so that proxies keep it open.
 constexpr uint32_t kPollMs = 10'000;
 
+// Returns the last log entry of which the caller has seen something.
+uint64_t LastEntryOf(const EventId& id) {
+  return id.index + (id.events > 0 ? 1 : 0);
+}
+
 }  // namespace
 
 std::string FormatEventId(const EventId& id) {
@@ -46,23 +51,42 @@ void WatchExchange::Begin() {
 
 void WatchExchange::OnReply(Opcode opcode, absl::string_view payload) {
   if (opcode == Opcode::kStatus) return OnStatus(payload);
+  if (opcode == Opcode::kGetSettings) return OnLogEnd(payload);
   pb::WatchReply reply;
   if (!Parse(payload, &reply)) return;
   // The node has applied nothing yet, so it has no position from which to continue.
   if (reply.through_index() == 0) return Repeat();
   ResetBackoff();
+  // Either this node lags, or the id is from another log. A linearizable read shows which.
+  if (!has_asked_leader_ && reply.stamp().applied_index() < LastEntryOf(resumed_)) {
+    has_asked_leader_ = true;
+    return Call(Opcode::kGetSettings, pb::GetSettingsRequest());
+  }
   const bool is_first = !std::exchange(has_begun_, true);
-  if (poll_.after_index() == 0) position_ = {.index = reply.through_index()};
+  const bool is_gap = std::exchange(is_beyond_log_, false) || reply.is_gone();
+  if (poll_.after_index() == 0 && !is_gap) position_ = {.index = reply.through_index()};
   if (is_first) SendBlock();
   SendEvents(reply);
-  if (reply.through_index() > position_.index) position_ = {.index = reply.through_index()};
+  if (is_gap || reply.through_index() > position_.index)
+    position_ = {.index = reply.through_index()};
   poll_.set_after_index(reply.through_index());
   poll_.set_after_events(reply.through_events());
-  if (reply.is_gone()) {
+  if (is_gap) {
     SendBlock(absl::StrCat(R"({"index":)", reply.through_index(), R"(,"event":"gap"})"));
   } else if (!is_first && reply.events().empty()) {
     SendBlock();
     return Call(Opcode::kStatus, pb::StatusRequest());
+  }
+  Begin();
+}
+
+void WatchExchange::OnLogEnd(absl::string_view payload) {
+  pb::GetSettingsReply reply;
+  if (!Parse(payload, &reply)) return;
+  if (reply.stamp().applied_index() < LastEntryOf(resumed_)) {
+    is_beyond_log_ = true;
+    resumed_ = {};
+    poll_.set_after_index(0);
   }
   Begin();
 }
@@ -102,7 +126,7 @@ void WatchExchange::SendBlock(const std::string& data) {
 void WatchExchange::OnError(Opcode opcode, const pb::Error& error) {
   const bool is_throttled =
       error.code() == pb::ERROR_CODE_RESOURCE_EXHAUSTED && !error.limit_name().empty();
-  if (is_throttled && has_begun_) return RepeatAfterLimit(error);
+  if (is_throttled && (has_begun_ || has_asked_leader_)) return RepeatAfterLimit(error);
   Exchange::OnError(opcode, error);
 }
 

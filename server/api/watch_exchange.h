@@ -39,6 +39,7 @@ class WatchExchange final : public Exchange {
   void OnError(Opcode opcode, const pb::Error& error) override;
   void OnInterrupted(Interruption why) override;
 
+  void OnLogEnd(absl::string_view payload);
   void OnStatus(absl::string_view payload);
   void SendEvents(const pb::WatchReply& reply);
   // Sends a block with the current position. Without `data`, it is not an event.
@@ -48,6 +49,8 @@ class WatchExchange final : public Exchange {
   EventId position_;
   EventId resumed_;  // its events are those that must still be skipped
   bool has_begun_ = false;
+  bool has_asked_leader_ = false;  // whether the cluster's log reaches `resumed_`
+  bool is_beyond_log_ = false;     // it does not, and the gap has not been reported yet
 };
 
 }  // namespace lockd::api

@@ -270,7 +270,7 @@ class Retries(SharedClusterTest):
         for caller, wait_ms in itertools.product((self.leader, self.other), (0, 300)):
             old = self.follower.queue_up(**request)
             self.expect(caller.acquire(**request, wait_ms=wait_ms), "409 busy")
-            self.assertIn(old.response().outcome, ("503 superseded", "409 busy", "410 lost"))
+            self.expect(old.response(), "503 superseded")
             self.assertEqual(self.leader.queue(self.name), [])
         old = self.follower.queue_up(**request)
         self.leader.release(blocker)

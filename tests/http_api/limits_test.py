@@ -54,6 +54,10 @@ class Bodies(SharedClusterTest):
                     self.expect(self.follower.acquire(**{"name": self.name, key: value}), "400 invalid", key)
         self.assertEqual(self.leader.holders(self.name), [])
 
+    def test_a_wrong_ttl_is_refused_with_the_range_of_the_cluster(self):
+        for ttl_ms in (0, 999, "1s"):
+            self.expect(self.follower.acquire(name=self.name, ttl_ms=ttl_ms), "400 invalid", "1000..3600000")
+
     def test_wrong_combinations_are_refused(self):
         one = {"name": self.name}
         for body in ({}, {"locks": []}, {"locks": [one, one]}, {"locks": [self.name]}, {"locks": [{}]}, {"locks": one},

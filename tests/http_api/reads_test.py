@@ -1,6 +1,7 @@
 """Reads and watches over HTTP, and the separation of the API from the monitoring port."""
 import json
 import re
+import signal
 import subprocess
 import tempfile
 import unittest
@@ -45,6 +46,10 @@ class Reads(SharedClusterTest):
                 self.assertEqual(shown["token"], token)
                 self.assertEqual(self.follower.get(f"/v1/locks/?name={quote(shown['lock_id'], safe='')}").json["token"], token)
                 self.assertIn(token, [lock["token"] for lock in self.follower.get(f"/v1/locks?prefix={quote(name)}").json])
+
+    def test_a_repeated_parameter_is_refused(self):
+        for path in ("locks?prefix=a&prefix=x", "locks?prefix&%70refix=x", "locks/?name=a&name=x", "watch?name=a&name=x"):
+            self.expect(self.follower.get(f"/v1/{path}"), "400 invalid", "appears twice")
 
     def test_the_pages_of_a_long_list_contain_each_lock_once(self):
         names = [f"{self.name}/ &{number:04}" for number in range(20 * 128)]
@@ -97,6 +102,33 @@ class Watches(SharedClusterTest):
     def test_a_malformed_position_is_refused(self):
         for position in ("x", "-1", "1.", "1.2.3", "9" * 30):
             self.expect(self.follower.call("GET", "/v1/watch", headers={"Last-Event-ID": position}), "400 invalid")
+
+    def test_a_position_beyond_the_log_is_a_gap(self):
+        for caller, position in ((self.leader, "99999999"), (self.follower, "99999999.2")):
+            watch = caller.watch(f"name={self.name}", position)
+            gap = watch.events(1)[0]
+            self.assertEqual((gap["event"], gap["id"]), ("gap", str(gap["index"])))
+            self.assertLess(gap["index"], 99999999)
+            grant = self.leader.hold(name=self.name)
+            self.assertEqual(watch.events(1)[0]["token"], grant["token"])
+            self.leader.release(grant)
+            self.name += "x"
+
+    def test_a_node_that_lags_reports_no_gap(self):
+        cluster = Cluster(self, 3)
+        leader, follower, _ = self.callers(cluster)
+        process = cluster.nodes[cluster.apis.index(follower.address)]
+        watch = leader.watch("name=a")
+        process.send_signal(signal.SIGSTOP)
+        self.addCleanup(process.send_signal, signal.SIGCONT)
+        for number in range(50):
+            leader.hold(name=f"other/{number}")
+        grant = leader.hold(name="a")
+        resumed = follower.start("GET", "/v1/watch?name=a", headers={"Last-Event-ID": watch.events(1)[0]["id"]})
+        process.send_signal(signal.SIGCONT)
+        self.assertEqual(resumed.response().status, 200)
+        leader.release(grant)
+        self.assertEqual(resumed.events(1)[0]["event"], "released")
 
     def test_a_watch_reports_events_that_the_node_has_forgotten(self):
         cluster = Cluster(self, 1)
