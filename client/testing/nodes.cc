@@ -33,6 +33,7 @@ node::NodeOptions OptionsOf(uint64_t id) {
   options.cluster_id_draw = ClusterId(id);
   options.version = "test";
   options.seed = id;
+  options.expected_release_ms = 0;  // A request must not need the fake clock to advance.
   return options;
 }
 

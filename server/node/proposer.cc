@@ -17,8 +17,6 @@ namespace {
 
 // How often a leader checks whether the wall clock lets it start a restored cluster.
 constexpr int64_t kWallClockPollMs = 100;
-// For how long after a hand-over the leader expects the new holder's release.
-constexpr int64_t kExpectedReleaseMs = 2;
 
 }  // namespace
 
@@ -37,7 +35,7 @@ void Proposer::EndTurn() {
 }
 
 void Proposer::OnLockHandedOver() {
-  expects_release_until_ = context_.now + kExpectedReleaseMs * kNanosPerMilli;
+  expects_release_until_ = AddMs(context_.now, context_.options.expected_release_ms);
 }
 
 void Proposer::Propose(bool has_housekeeping) {

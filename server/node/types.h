@@ -115,6 +115,8 @@ struct NodeOptions {
   int64_t time_entry_ms = 500;
   // After an entry with keep-alives, further ones wait so long for company (KeepAliveCollector).
   int64_t keep_alive_pause_ms = 10;
+  // After a hand-over, a new waiter waits this long for the new holder's release (Proposer).
+  int64_t expected_release_ms = 2;
   // Cluster time stands still while the oldest uncommitted entry is older.
   int64_t suppress_ms = 500;
   // Most cluster time that one turn adds. While deadlines are armed a leader wakes twice as often
