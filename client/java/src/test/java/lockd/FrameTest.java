@@ -61,8 +61,7 @@ public class FrameTest {
     REPLIES.put("CancelReply 11", new Reply.Done());
     REPLIES.put("HoldMarked 0", new Reply.Marked(17, List.of(9L)));
     REPLIES.put("GetLockReply 12", new Reply.Holder(Optional.of(new Election.Leader("", "host-a/4711", 101))));
-    REPLIES.put("GetLockReply 24",
-        new Reply.Holder(Optional.of(new Election.Leader("10.0.0.8:80", "host-a/4711", 102))));
+    REPLIES.put("GetLockReply 24", new Reply.Holder(Optional.empty())); // Its hold is not exclusive.
   }
 
   @Test
