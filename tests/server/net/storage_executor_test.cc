@@ -118,7 +118,7 @@ TEST_F(DiskJobs, OfTheLogEndWithTheFirstFailure) {
   ASSERT_TRUE(RunUntilHappened(1));
   disk_.Fail(storage::SegmentName(1));
   Write(2);
-  Read(1);
+  Read(2);
   Write(3);
   ASSERT_TRUE(RunUntil([this] { return log_thread_has_ended_; }));
   EXPECT_EQ(happened_, (Events{"wrote 1", "failed with 15"}));
