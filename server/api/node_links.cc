@@ -27,7 +27,7 @@ NodeLinks::NodeLinks(boost::asio::io_context* here, boost::asio::io_context* loo
 
 NodeLinks::Id NodeLinks::Open(node::Credentials credentials, OnFrames on_frames) {
   const Id link = ++last_link_;
-  receivers_.emplace(link, std::move(on_frames));
+  receivers_[link] = std::move(on_frames);
   Push({.kind = Input::Kind::kOpen,
         .link = link,
         .credentials = std::make_unique<node::Credentials>(std::move(credentials))});
