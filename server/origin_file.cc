@@ -67,7 +67,7 @@ absl::Status WriteMembersFile(storage::FileSystem* file_system, const std::strin
                               const Origin& origin) {
   const std::string path = storage::JoinPath(directory, kName);
   const std::string temp = storage::JoinPath(directory, kTempName);
-  const absl::Status removed = file_system->Unlink(temp);  // of a start that was cut off
+  absl::Status removed = file_system->Unlink(temp);  // of a start that was cut off
   if (!removed.ok() && !absl::IsNotFound(removed)) return removed;
   auto file = file_system->Open(temp, storage::FileSystem::OpenMode::kCreate);
   if (!file.ok()) return file.status();

@@ -25,6 +25,7 @@ std::vector<uint64_t> TermsOf(const RaftLog& log) {
 
 std::vector<uint64_t> IndexesOf(const std::vector<Entry>& entries) {
   std::vector<uint64_t> indexes;
+  indexes.reserve(entries.size());
   for (const Entry& entry : entries) indexes.push_back(entry.index.value());
   return indexes;
 }

@@ -14,6 +14,7 @@ using raft::Term;
 // Entries from index `first` on with these terms.
 std::vector<Entry> Entries(uint64_t first, const std::vector<uint64_t>& terms) {
   std::vector<Entry> entries;
+  entries.reserve(terms.size());
   for (const uint64_t term : terms) {
     entries.push_back({Term(term), Index(first++), raft::EntryKind::kCommand, ClusterTime(0), ""});
   }
