@@ -99,9 +99,9 @@ absl::StatusOr<Origin> ReadMembersFile(storage::FileSystem* file_system,
 }
 
 // The members file is always written after the log has been created.
-absl::Status CheckLogIsNotLost(storage::FileSystem* file_system, const std::string& directory) {
-  const absl::StatusOr<Origin> origin = ReadMembersFile(file_system, directory);
-  if (!origin.ok() || origin->founders.size() != 1) return absl::OkStatus();
+absl::Status CheckLogIsNotLost(storage::FileSystem* file_system, const std::string& directory,
+                               const absl::StatusOr<Origin>& written) {
+  if (!written.ok() || written->founders.size() != 1) return absl::OkStatus();
   const std::string wal = storage::DataDirectory::WalPath(directory);
   const absl::StatusOr<std::vector<std::string>> files = file_system->List(wal);
   if (files.ok() ? !files->empty() : !absl::IsNotFound(files.status())) return absl::OkStatus();

@@ -49,8 +49,10 @@ struct Origin {
                                                      const std::string& directory);
 // Returns DataLoss if the directory has founded a cluster alone and its log is gone. The node would
 // found another one and grant held locks again. Among several founders, the others refuse it.
+// `written` is the result of ReadMembersFile.
 [[nodiscard]] absl::Status CheckLogIsNotLost(storage::FileSystem* file_system,
-                                             const std::string& directory);
+                                             const std::string& directory,
+                                             const absl::StatusOr<Origin>& written);
 
 }  // namespace lockd
 

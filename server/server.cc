@@ -146,9 +146,9 @@ std::optional<Exit> Server::Start() {
   if (std::optional<Exit> exit = Listen(*descriptors)) return exit;
 
   service_manager_.OnStarting("reading the log");
-  if (const absl::Status lost = CheckLogIsNotLost(&file_system_, directory_->path()); !lost.ok()) {
-    return Exit{kExitDamaged, std::string(lost.message())};
-  }
+  const absl::StatusOr<Origin> written = ReadMembersFile(&file_system_, directory_->path());
+  const absl::Status lost = CheckLogIsNotLost(&file_system_, directory_->path(), written);
+  if (!lost.ok()) return Exit{kExitDamaged, std::string(lost.message())};
   storage::StorageOptions options;
   options.log.directory = directory_->wal_path();
   options.log.node_id = config_.node_id;
@@ -167,7 +167,7 @@ std::optional<Exit> Server::Start() {
   if (opened->log.tail_was_torn)
     LogWarning("discarded an incomplete write at the end of the log; it had not been acknowledged");
 
-  absl::StatusOr<Origin> origin = StartingOrigin(opened->log);
+  absl::StatusOr<Origin> origin = StartingOrigin(opened->log, written);
   if (!origin.ok()) {
     return absl::IsDataLoss(origin.status())
                ? Exit{kExitDamaged, std::string(origin.status().message())}
@@ -363,11 +363,11 @@ absl::Status Server::ListenForApi(const DescriptorBudget& descriptors) {
   return api_port_->Listen(*config_.api_listen);
 }
 
-absl::StatusOr<Origin> Server::StartingOrigin(const storage::OpenedLog& opened) {
+absl::StatusOr<Origin> Server::StartingOrigin(const storage::OpenedLog& opened,
+                                              const absl::StatusOr<Origin>& written) {
   const bool is_unused =
       opened.log.last_index.is_zero() && opened.log.hard_state == raft::HardState{};
-  absl::StatusOr<Origin> origin =
-      ChooseOrigin(config_, ReadMembersFile(&file_system_, directory_->path()), is_unused);
+  absl::StatusOr<Origin> origin = ChooseOrigin(config_, written, is_unused);
   if (!origin.ok()) return origin;
   if (is_unused) {
     const absl::Status status = WriteMembersFile(&file_system_, directory_->path(), *origin);

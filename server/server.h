@@ -62,7 +62,8 @@ class Server {
   void SetAside(raft::Index last_right);
   void WarnOfOpenPorts() const;
   // How this directory comes to its cluster; kept in it from now on.
-  absl::StatusOr<Origin> StartingOrigin(const storage::OpenedLog& opened);
+  absl::StatusOr<Origin> StartingOrigin(const storage::OpenedLog& opened,
+                                        const absl::StatusOr<Origin>& written);
   // Loads the TLS files and opens all ports. Treats temporary failures as start_retry.h describes.
   std::optional<Exit> Listen(const DescriptorBudget& descriptors);
   // One attempt. If it fails, only `waiting_port_` can stay open.

@@ -170,7 +170,7 @@ class SystemdTest(unittest.TestCase):
     def test_a_slow_start_is_not_killed_but_a_stuck_node_is(self):
         self.configure("peers = 1=127.0.0.1:7421\n")  # so that the content of `members` does not matter
         (UNITS / "lockd.service.d/quick.conf").write_text("[Service]\nWatchdogSec=2s\nWatchdogSignal=SIGKILL\n")
-        # The node reads `members` just after its log. As a named pipe, it blocks the node like a slow disk.
+        # The node reads `members` just before its log. As a named pipe, it blocks the node like a slow disk.
         members = Path("/var/lib/lockd/node/members")
         run("install", "-d", "-o", "lockd", "-m", "0700", members.parent)
         os.mkfifo(members, 0o644)
