@@ -122,7 +122,8 @@ void Ledgers::FollowLog(const SimNode& node) {
   for (raft::Index index = known + 1; index <= raft.last_index(); ++index) {
     const raft::Entry& entry = raft.log().At(index);
     Demand(logs_.Holds(id, entry));
-    if (raft.is_leader() && entry.term == raft.term() && IsStamped(entry)) {
+    // The first node to hold an entry has appended it, even if it stepped down in the same step.
+    if (IsStamped(entry) && (raft.is_leader() || index > raft.commit_index())) {
       clocks_.Stamped(index, entry.term, scheduler_->now());
     }
   }

@@ -300,7 +300,9 @@ bool SimNode::DamageDisk(Damage damage) {
   }
   was_damaged_ = true;
   if (!is_of_snapshot) shadow_.OnLogDamaged(hits_format_3);
-  (is_of_snapshot ? snapshot_damages_ : damages_) += damage == Damage::kStaleFile ? 2 : 1;
+  // A power cut can undo part of a wipe, and leave snapshots without a log.
+  const bool hits_many_blocks = damage == Damage::kStaleFile || damage == Damage::kWiped;
+  (is_of_snapshot ? snapshot_damages_ : damages_) += hits_many_blocks ? 2 : 1;
   return true;
 }
 

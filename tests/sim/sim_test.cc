@@ -32,6 +32,11 @@ TEST(Simulation, SlowEveryKindOfFaultIsInjected) {
   }
 }
 
+// In 1456, a leader appends an entry and steps down at once. In 1945, half of a wipe is undone.
+TEST(Simulation, SlowTheChecksAcceptRareButCorrectRuns) {
+  for (const uint64_t seed : {1456u, 1945u}) EXPECT_GT(RunSeed(seed).grants, 100u) << seed;
+}
+
 TEST(Simulation, TheSameSeedGivesTheSameRun) {
   for (const uint64_t seed : {3u, 14u}) {
     const SimReport first = RunSeed(seed);
