@@ -400,7 +400,7 @@ class LeaseTest(LockctlTest):
         self.ends(2, "acquire", "a", "--grace=5s", says="a lease has no connection")
         self.ends(2, "acquire", "a", "--", "true", says="use lockctl lock")
         self.ends(2, "acquire", "a", "--at-least=1h", "--until-done", says="--until-done")
-        self.ends(123, "acquire", "a", "--ttl=2h", says="session_ttl_ms_max")
+        self.ends(2, "acquire", "a", "--ttl=2h", says="session_ttl_ms_max")
         self.assert_nothing_left()
         cluster.ask("settings", "set", "session_ttl_ms_max=7200000")
         self.acquire("a", "--ttl=2h")

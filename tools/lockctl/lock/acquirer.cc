@@ -37,6 +37,13 @@ absl::Status WithTtlAdvice(const absl::Status& status, milliseconds ttl) {
       "lockctl settings set"));
 }
 
+int OpenFailureExitStatus(const absl::Status& status, const LockArguments& lock) {
+  if (absl::IsPermissionDenied(status)) return kExitRefused;
+  // Scripts retry a lease after kExitFailure. `lock` keeps that status for compatibility.
+  const bool is_lease = lock.command.empty();
+  return is_lease && absl::IsInvalidArgument(status) ? kExitUsage : kExitFailure;
+}
+
 }  // namespace
 
 Acquirer::Acquirer(boost::asio::io_context& context, Client& client, const Arguments& arguments,
@@ -95,7 +102,7 @@ void Acquirer::OnOpened(absl::StatusOr<Session> opened) {
   connect_error_ = absl::OkStatus();
   if (!opened.ok()) {
     Fail(WithTtlAdvice(opened.status(), lock_.session.ttl),
-         absl::IsPermissionDenied(opened.status()) ? kExitRefused : kExitFailure);
+         OpenFailureExitStatus(opened.status(), lock_));
     return;
   }
   hold_.session = *std::move(opened);
