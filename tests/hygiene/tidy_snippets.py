@@ -104,11 +104,6 @@ SNIPPETS = {
         ("bad", {"a.md": "# A\n[second](#a-1)\n"}),
         ("bad", {"a.md": "[comment](#b)\n```sh\n# b\n```\n"}),
     ],
-    "comment_width": [
-        ("good", {"client/a.cc": "// " + 97 * "a" + "\n"}),
-        ("bad", {"client/a.cc": "// " + 98 * "a" + "\n"}),
-        ("good", {"client/a.cc": 'Say("' + 98 * "a" + '");\n'}),
-    ],
     "own_header_first": [
         ("good", include("client/a.cc", '"client/a.h"', "<vector>") | {"client/a.h": ""}),
         ("bad", include("client/a.cc", "<vector>", '"client/a.h"') | {"client/a.h": ""}),
@@ -121,18 +116,6 @@ SNIPPETS = {
         ("good", header("client/a.h", "int a();")),
         ("bad", {"client/a.h": "#ifndef A_H\n#define A_H\n#endif\n"}),
         ("bad", {"client/a.h": "#pragma once\nint a();\n"}),
-    ],
-    "threading_line": [
-        ("good", {"client/a.h": "// Threading: pure value.\nclass A {\n};\n"}),
-        ("good", {"client/a.h": "class A;\nint a();\n"}),
-        ("bad", {"client/a.h": "class A {\n};\n"}),
-        ("bad", {"client/a.h": "struct A final {\n};\n"}),
-    ],
-    "file_length": [
-        ("good", {"client/a.cc": "int a;\n" * 600}),
-        ("bad", {"client/a.cc": "int a;\n" * 601}),
-        ("good", {"client/a.cc": "// Long because: a table.\n" + "int a;\n" * 600}),
-        ("bad", {"tools/a.py": "a = 1\n" * 601}),
     ],
     "todo": [
         ("good", {"client/a.cc": "// TODO(issue): members cannot change yet.\n"}),

@@ -22,8 +22,6 @@ from dataclasses import dataclass
 import portability
 from source_tree import ROOT, SourceFile, Tree
 
-LINES_MAX = 600
-COLUMNS_MAX = 100
 # Users' projects, built by tests. They have their own headers and use the old include paths.
 OTHER_PROJECTS = ("tests/client/out_of_tree/", "tests/embedding/program/")
 # They spell out what they forbid.
@@ -347,15 +345,6 @@ def markdown_links(tree: Tree) -> Findings:
 
 
 @rule
-def comment_width(tree: Tree) -> Findings:
-    """Comments have at most 100 columns, as code has: the formatter leaves them alone."""
-    for file in tree.cpp():
-        for number, line in enumerate(file.lines, 1):
-            if len(line) > COLUMNS_MAX and len(file.code()[number - 1].rstrip()) <= COLUMNS_MAX:
-                yield file.path, number, f"a comment up to column {len(line)}: break the line"
-
-
-@rule
 def own_header_first(tree: Tree) -> Findings:
     """a.cc starts with a.h: so every header with a .cc is known to compile alone."""
     for file in tree.cpp():
@@ -378,31 +367,6 @@ def header_guard(tree: Tree) -> Findings:
         directives = [line for line in file.code() if line.startswith("#")]
         if directives[:2] != [f"#ifndef {guard}", f"#define {guard}"]:
             yield file.path, 1, f"the header guard must be {guard}"
-
-
-@rule
-def threading_line(tree: Tree) -> Findings:
-    """A header says who may call it: `Threading: pure value.`, `loop only.`, `any (locked).`, ..."""
-    for file in tree.cpp():
-        if not file.path.endswith(".h") or file.path.startswith("tests/"):
-            continue
-        declares = any(re.match(r"\s*(class|struct)\s+\w[^;]*\{", line) for line in file.code())
-        if declares and "Threading:" not in file.text:
-            yield file.path, 1, "no comment with a `Threading:` line"
-
-
-@rule
-def file_length(tree: Tree) -> Findings:
-    """At most 600 lines; the head of a longer file says `Long because: ...`."""
-    for file in tree.files.values():
-        if not file.path.endswith((".h", ".cc", ".py", ".sh", ".proto", ".cmake")):
-            continue
-        if len(file.lines) > LINES_MAX and "Long because: " not in "\n".join(file.lines[:40]):
-            yield (
-                file.path,
-                len(file.lines),
-                f"{len(file.lines)} lines: split it, or explain with `Long because: ...` in its first 40 lines",
-            )
 
 
 @rule

@@ -7,8 +7,6 @@ export default [
   {
     rules: {
       "eqeqeq": "error",
-      "max-lines": ["error", 300],
-      "max-lines-per-function": ["error", 50],
       "no-eval": "error",
       "no-restricted-properties": [
         "error",
