@@ -29,10 +29,15 @@ class Repository:
             shutil.copy(ROOT / name, self.path / name)
         self.write(".gitignore", "build/\n.mypy_cache/\n")
         self.compile("any.cc")
+        self.commit(ancient_cc=BAD, ancient_sh="#!/bin/sh\necho $1\n")
+        self.git("tag", "FIRST_LINTED")
+        self.git("tag", "LAST_RELEASE")
+        script = (self.path / "tools/dev/lint").read_text()
+        self.write("tools/dev/lint", re.sub(r'(?m)^(FIRST_LINTED|LAST_RELEASE) = "\w+"', r'\1 = "\1"', script))
 
     def compile(self, *files: str) -> None:
         """Says in the compilation database that these are compiled, all with the same options."""
-        self.write("build/release/compile_commands.json", json.dumps(
+        self.write("build/lint/compile_commands.json", json.dumps(
             [{"directory": str(self.path), "command": f"c++ -std=c++20 -Wall -I. -c {file}", "file": file}
              for file in files]))
 
@@ -88,22 +93,35 @@ class Lint(unittest.TestCase):
         self.repository.write("tests/untyped.py", "import os\ndef helper(argument):\n    return argument\n")
         self.assertIn("==== pyflakes3 tests/untyped.py", self.expect(1, "1 with findings", "HEAD"))
 
-    def test_moves_includes_and_comments_are_no_new_code(self) -> None:
-        self.repository.commit(a_cc='#include "x.h"\n' + BAD + GOOD, x_h="", y_h="")
-        self.repository.git("mv", "a.cc", "b.cc")
-        self.repository.commit(b_cc='// Moved.\n#include "y.h"\n' + BAD + GOOD)
-        self.repository.commit(b_cc='#include "y.h"\n' + GOOD, c_cc=BAD)
-        self.expect(0, "0 checks", "HEAD~2")
-        self.repository.write("b.cc", GOOD + BAD.replace("Nothing", "Changed"))
-        self.expect(1, "clang-tidy-14 b.cc", "HEAD~2")
+    def test_by_default_every_change_since_the_release_counts(self) -> None:
+        self.repository.commit(released_cc=BAD, touched_cc=BAD)
+        self.repository.git("tag", "-f", "LAST_RELEASE")
+        self.repository.commit(touched_cc=BAD + "// Only a comment is new.\n")
+        for number in range(50):
+            self.repository.commit(notes_txt=str(number))
+        self.assertEqual(self.places(self.expect(1, "1 checks")), ["touched.cc:2:10"])
+        self.assertCountEqual(self.places(self.expect(1, "2 checks", "--all")), ["released.cc:2:10", "touched.cc:2:10"])
+        self.assertEqual(self.places(self.expect(1, "1 checks", "--all", "--only=rel")), ["released.cc:2:10"])
+
+    def test_an_old_file_stays_old_if_it_is_moved_and_changed(self) -> None:
+        self.repository.git("mv", "ancient.cc", "moved.cc")
+        self.repository.commit()
+        self.repository.commit(moved_cc=BAD + GOOD + PATH % "Long")
+        self.expect(0, "0 checks", "--all")
+        self.repository.commit(ancient_cc=BAD + "// Another file with the old name.\n")
+        self.expect(1, "==== clang-tidy-14 ancient.cc")
+
+    def test_c_is_checked(self) -> None:
+        self.repository.commit(new_c="int First(int a) {\n  if (a);\n    return 1;\n}\n")
+        self.expect(1, "bugprone-suspicious-semicolon")
 
     def test_files_of_one_batch_are_checked_at_once_and_no_others_of_it(self) -> None:
-        self.repository.compile("alone.cc", "build/release/batch_1.cc")
-        self.repository.write("build/release/batch_1.cc", '#include "old.cc"\n#include "one.cc"\n#include "two.cc"\n')
+        self.repository.compile("alone.cc", "build/lint/batch_1.cc")
+        self.repository.write("build/lint/batch_1.cc", '#include "old.cc"\n#include "one.cc"\n#include "two.cc"\n')
         header = "#pragma once\ninline " + PATH
         self.repository.commit(old_cc=BAD + PATH % "Old", old_h=header % "InOldHeader")
         self.repository.commit(one_cc='#include "old.h"\n' + PATH % "One", two_cc=PATH % "Two", alone_cc=GOOD)
-        output = self.expect(1, "2 checks", "HEAD~1")
+        output = self.expect(1, "2 checks", "--analyzer", "HEAD~1")
         self.assertCountEqual(self.places(output), ["one.cc:3:30", "two.cc:2:30"], output)
 
     def test_a_header_is_checked_through_a_source_that_includes_it(self) -> None:
@@ -112,7 +130,7 @@ class Lint(unittest.TestCase):
                                                         "  return Shared(number);\n}\n" + BAD)
         self.repository.commit(shared_h="#pragma once\ninline " + PATH % "Shared",
                                unused_h="inline " + BAD.replace("Nothing", "Unused"))
-        output = self.expect(1, "1 checks", "HEAD~1")
+        output = self.expect(1, "1 checks", "--analyzer", "HEAD~1")
         self.assertCountEqual(self.places(output), ["shared.h:3:30", "unused.h:2:10"], output)
 
     def test_warnings_of_the_compiler_are_findings(self) -> None:
@@ -120,21 +138,13 @@ class Lint(unittest.TestCase):
         self.repository.commit(a_cc="int Twice(int number) {\n  int unused;\n  return 2 * number;\n}\n")
         self.expect(1, "clang-diagnostic-unused-variable", "HEAD~1")
 
-    def test_without_time_it_names_what_it_left_out(self) -> None:
-        self.repository.commit(a_cc=GOOD)
-        self.repository.commit(b_cc=BAD)
-        output = self.expect(0, "no time for", "--newest", "--minutes", "0")
-        self.assertLess(output.index("b.cc"), output.index("a.cc"), "the newest comes first")
-
-    def test_the_newest_work_of_short_and_shallow_histories(self) -> None:
-        self.repository.commit(a_cc=BAD)
-        self.expect(1, "clang-tidy-14 a.cc", "--newest")
+    def test_a_shallow_clone_is_an_error(self) -> None:
         self.repository.commit(a_cc=GOOD)
         with tempfile.TemporaryDirectory() as clone:
             self.repository.git("clone", "-q", "--depth", "1", f"file://{self.repository.path}", clone)
             self.repository.path = Path(clone)
             self.repository.compile("any.cc")
-            self.expect(0, "0 with findings", "--newest")
+            self.expect(2, "git fetch --unshallow")
 
 
 if __name__ == "__main__":
