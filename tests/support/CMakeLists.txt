@@ -31,14 +31,3 @@ target_compile_definitions(lockd_test_process PRIVATE LOCKD_BIN_DIR="${CMAKE_RUN
 
 add_subdirectory(history)
 add_subdirectory(raft_script)
-
-# Declared in every preset, so that the linter knows it.
-set(status_unref _ZN4absl7debian36Status15UnrefNonInlinedEm)
-add_library(lockd_tsan_status STATIC EXCLUDE_FROM_ALL tsan_status.cc)
-target_compile_definitions(lockd_tsan_status PRIVATE LOCKD_STATUS_UNREF="${status_unref}")
-target_link_libraries(lockd_tsan_status PRIVATE absl::status)
-target_link_options(lockd_tsan_status INTERFACE LINKER:--wrap=${status_unref},--undefined=__wrap_${status_unref})
-if(LOCKD_SANITIZE MATCHES "thread")
-  target_link_libraries(lockd_options INTERFACE $<BUILD_INTERFACE:lockd_tsan_status>)
-  target_link_libraries(lockd_client_library INTERFACE $<BUILD_INTERFACE:lockd_tsan_status>)
-endif()

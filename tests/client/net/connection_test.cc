@@ -93,7 +93,7 @@ class ConnectionTest : public ::testing::Test, public Connection::Listener {
   std::string received_;
 };
 
-// As every error does that the loop hands to a blocking call. See tsan_status.cc.
+// As every error does that the loop hands to a blocking call. See tsan_suppressions.txt.
 TEST(Status, IsFreedByTheThreadThatHasItLast) {
   std::atomic<bool> is_dropped = false;  // relaxed: it must not be what orders the two
   std::optional<absl::Status> status = absl::UnavailableError(std::string(100, 'x'));
