@@ -34,10 +34,11 @@ build_preset() {
   cmake --build --preset "$preset" -j "$cores" "${targets[@]}"
 }
 
-# run_tests PRESET CTEST-ARGUMENT...: runs tests of a built preset and sets `passed` and `failed`. A test that
-# did not run counts as failed, and so does an empty set. Never fails itself: the caller looks at `failed`.
+# run_tests PRESET CTEST-ARGUMENT...: runs tests of a built preset and sets `passed`, `failed` and `skipped`. A test that
+# could not start counts as failed, and so does an empty set. Never fails itself: the caller looks at `failed`.
 passed=0
 failed=0
+skipped=0
 run_tests() {
   local preset=$1
   shift
@@ -45,16 +46,23 @@ run_tests() {
   rm -f "$report"
   ctest --test-dir "build/$preset" -j "$cores" --output-on-failure --no-tests=error \
     --output-junit "$report" "$@" </dev/null || true
-  read -r passed failed < <(count_tests "$report")
+  read -r passed failed skipped < <(count_tests "$report")
 }
 
 count_tests() {
-  python3 - "$1" <<'PYTHON' || echo "0 1"
+  python3 - "$1" <<'PYTHON' || echo "0 1 0"
 import sys
 import xml.etree.ElementTree
 
 cases = xml.etree.ElementTree.parse(sys.argv[1]).getroot().findall("testcase")
 passed = sum(case.get("status") == "run" for case in cases)
-print(passed, len(cases) - passed or (0 if passed else 1))
+skipped = [case for case in cases if case.find("skipped[@message='SKIP_REGULAR_EXPRESSION_MATCHED']") is not None]
+for case in skipped:
+    print(f"{case.get('name')}: {case.findtext('system-out').strip()}", file=sys.stderr)
+print(passed, len(cases) - passed - len(skipped) if cases else 1, len(skipped))
 PYTHON
+}
+
+say_counts() {
+  if ((skipped > 0)); then say "$passed passed, $failed failed, $skipped skipped"; else say "$passed passed, $failed failed"; fi
 }

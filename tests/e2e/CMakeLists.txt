@@ -15,7 +15,8 @@ add_dependencies(e2e_test lockd lockctl e2e_holder)
 set(promtool ${PROJECT_SOURCE_DIR}/build/prometheus/usr/bin/promtool)  # from Debian's package, which is only unpacked
 set(sources backup_test.cc examples_test.cc exit_status_test.cc hand_over_test.cc lockctl_watch_test.cc membership_test.cc
   restore_drill_test.cc restore_test.cc secure_cluster_test.cc service_test.cc simple_client_test.cc upgrade_test.cc)
-if(EXISTS ${promtool})
+lockd_require(can_run operations_test/Prometheus e2e-extra ${promtool})
+if(can_run)
   list(APPEND sources prometheus_test.cc)
 endif()
 set(slow ExitStatus.* HandOver.Planned* HandOver.TheDeath* HandOver.ToANode* HandOver.ALeaderThat* RestoreCluster.Twice*
@@ -31,10 +32,11 @@ set(sources hostile_bytes_test.cc hostile_flood_test.cc hostile_test.cc limits_t
   turn_time_test.cc)
 if(NOT LOCKD_SANITIZE)  # A sanitizer must be the first library in a process, and so must the shim.
   list(APPEND sources disk_trouble_test.cc)
-  if(user_id EQUAL 0)  # Only root can make network namespaces.
+  lockd_require(can_run faults_test/NetworkFaults e2e-slow namespaces ip nft wirefilter)
+  if(can_run)
     list(APPEND sources lost_packets_test.cc machines.cc silence_runs_test.cc)
-    lockd_python_test(own_machine e2e-extra)
   endif()
+  lockd_python_test(own_machine e2e-extra NEEDS namespaces)
 endif()
 lockd_test(faults_test LABEL e2e TIMEOUT 300 SOURCES ${sources} DEPS lockd_e2e SLOW "*")
 add_dependencies(faults_test lockd lockctl)
@@ -45,20 +47,10 @@ if(NOT LOCKD_SANITIZE)
   add_dependencies(faults_test disk_shim)
 endif()
 
-if(EXISTS ${promtool})
-  lockd_python_test(secure_metrics e2e-extra ${promtool})
-  lockd_python_test(alerts e2e-extra ${promtool})
-  lockd_python_test(dying_nodes e2e-slow ${PROJECT_SOURCE_DIR}/build/prometheus/usr/bin/prometheus)
-else()
-  message(STATUS "no promtool: no tests with it (tools/install_packages ci)")
-endif()
-
-# Of the packages for .ci/run. Sanitizers make system calls that the service may not.
-find_program(SYSTEMD_ANALYZE_PROGRAM systemd-analyze)
-if(SYSTEMD_ANALYZE_PROGRAM AND NOT LOCKD_SANITIZE)
-  lockd_python_test(system_calls e2e-extra ${SYSTEMD_ANALYZE_PROGRAM})
-endif()
-
+set(prometheus ${PROJECT_SOURCE_DIR}/build/prometheus/usr/bin/prometheus)
+lockd_python_test(secure_metrics e2e-extra ${promtool} NEEDS ${promtool})
+lockd_python_test(alerts e2e-extra ${promtool} NEEDS ${promtool})
+lockd_python_test(dying_nodes e2e-slow ${prometheus} NEEDS ${prometheus})
 lockd_python_test(policy e2e-extra)
 lockd_python_test(large_policy e2e-slow)
 lockd_python_test(move_prefix e2e-slow)
@@ -77,26 +69,12 @@ lockd_python_test(late_certificate e2e-extra)
 lockd_python_test(check_config e2e-extra)
 lockd_python_test(printed_commands e2e-extra)
 
-# These need namespaces, cgroups and mounts, and packages for .ci/run.
-if(can_mount AND NOT LOCKD_SANITIZE)
-  find_program(LOGROTATE_PROGRAM logrotate PATHS /usr/sbin)
-  find_program(BINDFS_PROGRAM bindfs)
+if(NOT LOCKD_SANITIZE)  # Sanitizers make system calls that the service may not.
   execute_process(COMMAND findmnt --first-only --noheadings --types cgroup2 --options rw --output TARGET
     OUTPUT_VARIABLE cgroups OUTPUT_STRIP_TRAILING_WHITESPACE)
-  execute_process(COMMAND unshare --mount mount --no-mtab -t overlay -o lowerdir=/etc:/usr/bin none /etc
-    RESULT_VARIABLE lacks_overlays ERROR_QUIET)
-  if(EXISTS /lib/systemd/systemd AND LOGROTATE_PROGRAM AND cgroups AND NOT lacks_overlays)
-    lockd_python_test(systemd e2e-slow ${cgroups})
-  else()
-    message(STATUS "no systemd, logrotate, writable cgroup2 or overlayfs: no test of the unit")
-  endif()
-  # In a container, the device can exist although it may not be opened.
-  execute_process(COMMAND sh -c "test -c /dev/fuse && true <>/dev/fuse" RESULT_VARIABLE lacks_fuse ERROR_QUIET)
-  if(BINDFS_PROGRAM AND NOT lacks_fuse)
-    lockd_python_test(open_mount e2e-extra)
-  else()
-    message(STATUS "no bindfs or FUSE: no test on a file system without permissions")
-  endif()
+  lockd_python_test(systemd e2e-slow ${cgroups} NEEDS namespaces overlayfs cgroup2 /lib/systemd/systemd logrotate)
+  lockd_python_test(system_calls e2e-extra systemd-analyze NEEDS systemd-analyze)
+  lockd_python_test(open_mount e2e-extra NEEDS namespaces fuse bindfs)
 endif()
 
 # The client in Python, with messages that are made for it.

@@ -1,12 +1,6 @@
-"""Moves a prefix between two clusters under load with the commands of docs/operations/several-clusters.md.
-
-If LOCKD_RELEASED_BIN names a folder with lockd 0.2.0, the errors are also tested against that version.
-"""
-import os
-
-RELEASED = os.environ.get("LOCKD_RELEASED_BIN")  # Importing `nodes` removes the variable.
-
+"""Moves a prefix between two clusters under load with the commands of docs/operations/several-clusters.md."""
 import json
+import os
 import re
 import shutil
 import subprocess
@@ -37,11 +31,6 @@ class ClusterWithSameAuthority(SecureCluster):
         for pattern in ("*.crt", "*.key"):
             for file in self.other.folder.glob(pattern):
                 shutil.copy(file, self.folder)
-
-
-class ReleasedCluster(Cluster):
-    def start(self, node, *flags, programs=None):
-        super().start(node, *flags, programs=Path(RELEASED))
 
 
 class Resource:
@@ -165,15 +154,6 @@ class TokenFloorTest(unittest.TestCase):
     def test_below_feature_level_three(self):
         cluster = Cluster(self, 1, "--feature-level-max=2")
         self.assert_refused(cluster.lockctl("raise-token-floor", "5"), "needs feature level 3")
-
-    @unittest.skipUnless(RELEASED, "LOCKD_RELEASED_BIN is not set")
-    def test_released_nodes(self):
-        cluster = ReleasedCluster(self, 3)
-        self.assert_refused(cluster.lockctl("raise-token-floor", "5"), "older version of lockd.*upgrade it")
-        dead, alive = (node for node in range(3) if node != cluster.leader())
-        cluster.stop(dead)
-        self.assert_refused(cluster.lockctl("member", "remove", str(alive + 1)), f"without a majority.*node {dead + 1}")
-        cluster.ask("member", "remove", str(dead + 1))
 
 
 unittest.main()

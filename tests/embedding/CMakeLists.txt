@@ -11,9 +11,5 @@ target_compile_definitions(embedding_test PRIVATE LOCKD_CMAKE="${CMAKE_COMMAND}"
   LOCKD_CXX="${CMAKE_CXX_COMPILER}" LOCKD_CXX_LAUNCHER="$<$<BOOL:${CCACHE_PROGRAM}>:${CCACHE_PROGRAM}>")
 add_dependencies(embedding_test lockd lockctl lockbench wal_dump lockd_client_library)
 
-execute_process(COMMAND /usr/bin/python3 -c "import yaml" RESULT_VARIABLE lacks_yaml ERROR_QUIET)
-if(can_mount AND NOT lacks_yaml)
-  add_test(NAME embedding/pods
-    COMMAND unshare --mount --net ${CMAKE_CURRENT_SOURCE_DIR}/pods_on_host.sh $<TARGET_FILE_DIR:lockd>)
-  set_tests_properties(embedding/pods PROPERTIES LABELS e2e-slow TIMEOUT 300)
-endif()
+lockd_script_test(embedding/pods e2e-slow
+  unshare --mount --net ${CMAKE_CURRENT_SOURCE_DIR}/pods_on_host.sh $<TARGET_FILE_DIR:lockd> NEEDS namespaces python3-yaml)

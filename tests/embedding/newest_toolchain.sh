@@ -35,5 +35,5 @@ if (($# > 0)); then exit 0; fi
 
 # The hygiene tests check the sources, not what was built.
 run_tests newest -LE 'slow|extra|hygiene' -E '_NOT_BUILT$'
-say "$passed passed, $failed failed"
+say_counts
 ((failed == 0))

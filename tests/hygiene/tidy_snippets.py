@@ -179,7 +179,7 @@ SNIPPETS = {
     ],
     "no_disabled_test": [
         ("bad", {"tests/a_test.cc": "TEST(Lock, DISABLED_Waits) {\n"}),
-        ("bad", {"tests/a_test.cc": "  GTEST_SKIP();\n"}),
+        ("good", {"tests/a_test.cc": "  GTEST_SKIP();\n"}),
         ("good", {"tests/a_test.cc": "TEST(Lock, Waits) {\n"}),
     ],
     "no_machine_path": [

@@ -216,7 +216,9 @@ class LockFlagsTest(LockctlTest):
             unit = configparser.ConfigParser(interpolation=None)
             unit.read_string(text)
             self.assertEqual(unit["Service"]["KillMode"], "mixed")
-            if shutil.which("systemd-analyze"):
+            with self.subTest(file.name):
+                if not shutil.which("systemd-analyze"):
+                    self.skipTest("systemd-analyze is missing")
                 copy = self.cluster.folder / file.name
                 copy.write_text(text)
                 verified = subprocess.run(["systemd-analyze", "verify", copy], capture_output=True, text=True, check=False)

@@ -261,14 +261,7 @@ function(lockd_discover_tests name filter label timeout)
     PROPERTIES LABELS ${label} TIMEOUT ${timeout})
 endfunction()
 
-# lockd_python_test(NAME LABEL ARGUMENT...): NAME_test.py of this folder, with the Python client from the sources.
-function(lockd_python_test name label)
-  cmake_path(GET CMAKE_CURRENT_SOURCE_DIR FILENAME folder)
-  set(path ${PROJECT_SOURCE_DIR}/client/python:${PROJECT_SOURCE_DIR}/tests/client/python)
-  add_test(NAME ${folder}/${name} COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py ${ARGN})
-  set_tests_properties(${folder}/${name} PROPERTIES LABELS ${label} TIMEOUT 300 ENVIRONMENT
-    "PYTHONPATH=${path};PYTHONDONTWRITEBYTECODE=1;LOCKD_BIN=$<TARGET_FILE_DIR:lockd>")
-endfunction()
+include(LockdScriptTests)
 
 # lockd_fuzzer(NAME SOURCES ... DEPS ...): a libFuzzer program, built only by the asan presets (target
 # `fuzzers` builds all). Its seeds are the files below tests/fuzz/seeds/NAME/, if there are any.

@@ -456,10 +456,11 @@ def coroutine_lambda(tree: Tree) -> Findings:
 
 @rule
 def no_disabled_test(tree: Tree) -> Findings:
-    """No test is switched off: one that does not run is documentation that lies."""
+    """No test is switched off: one that does not run is documentation that lies. A test that lacks a tool may
+    use GTEST_SKIP, which is counted, and which fails in CI."""
     for file in tree.cpp():
         for number, line in enumerate(file.code(), 1):
-            if re.search(r"\bDISABLED_|\bGTEST_SKIP\b", line):
+            if re.search(r"\bDISABLED_", line):
                 yield file.path, number, "a test is disabled: fix it or remove it"
 
 

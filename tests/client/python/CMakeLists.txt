@@ -13,9 +13,5 @@ lockd_python_test(process e2e-extra)
 lockd_python_test(misuse e2e-extra)
 lockd_python_test(costs e2e-extra)
 lockd_python_test(install e2e-extra)
-find_program(MYPY_PROGRAM mypy)  # of the packages for .ci/run
-if(MYPY_PROGRAM)
-  add_test(NAME python/types COMMAND ${MYPY_PROGRAM} --strict --cache-dir=${PROJECT_BINARY_DIR}/mypy lockd
-    WORKING_DIRECTORY ${PROJECT_SOURCE_DIR}/client/python)
-  set_tests_properties(python/types PROPERTIES LABELS hygiene TIMEOUT 300)
-endif()
+lockd_script_test(python/types hygiene mypy --strict --cache-dir=${PROJECT_BINARY_DIR}/mypy lockd NEEDS mypy)
+set_tests_properties(python/types PROPERTIES WORKING_DIRECTORY ${PROJECT_SOURCE_DIR}/client/python)

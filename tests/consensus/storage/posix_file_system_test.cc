@@ -139,7 +139,7 @@ TEST_F(PosixTest, AccessOfOthersToADataDirectoryIsARisk) {
   std::filesystem::rename(At("wal"), At("elsewhere"));
   std::filesystem::create_directory_symlink("elsewhere", At("wal"));
   EXPECT_THAT(AccessRisks(directory_), ::testing::ElementsAre(::testing::HasSubstr("is a link")));
-  if (::geteuid() != 0) return;  // only root can give a directory away
+  if (::geteuid() != 0) GTEST_SKIP() << "only root can give a directory away";
   ASSERT_EQ(::chown(directory_.c_str(), 12'345, 12'345), 0);
   EXPECT_THAT(AccessRisks(directory_), ::testing::Contains(::testing::HasSubstr("user 12345")));
 }
@@ -202,9 +202,11 @@ TEST_F(PosixTest, ADataDirectoryThatCannotBeOneIsUnusable) {
   std::ofstream(At("file")) << "x";
   EXPECT_EQ(ExitStatusOf(DataDirectory::Open(&file_system_, At("file"), "").status()), 12);
   EXPECT_EQ(ExitStatusOf(DataDirectory::Open(&file_system_, At("no/parent"), "").status()), 12);
-  if (::geteuid() == 0) return;  // root may write anywhere
   ASSERT_EQ(::mkdir(At("closed").c_str(), 0500), 0);
+  const uid_t user = ::geteuid();
+  ASSERT_EQ(::seteuid(user == 0 ? 65'534 : user), 0);  // root may write anywhere
   EXPECT_EQ(ExitStatusOf(DataDirectory::Open(&file_system_, At("closed"), "").status()), 12);
+  ASSERT_EQ(::seteuid(user), 0);
 }
 
 // A folder of somebody else's that may be passed through but not read, such as the parent of a data

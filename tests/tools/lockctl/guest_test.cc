@@ -162,7 +162,7 @@ TEST_F(Guest, AWaitGoesOnWhenTheTerminalChangesItsSize) {
 }
 
 TEST_F(Guest, ACommandOfAnotherUserIsSaidToGoOn) {
-  if (geteuid() != 0) return;  // Only root can start a process as another user.
+  if (geteuid() != 0) GTEST_SKIP() << "only root can start a process as another user";
   // Without this capability, root cannot signal the processes of other users.
   Process holder = Process::Start(
       "/usr/bin/setpriv",
@@ -178,7 +178,7 @@ TEST_F(Guest, ACommandOfAnotherUserIsSaidToGoOn) {
 
 // When the lock is lost, lockctl can kill the script, but not a program that it runs with sudo.
 TEST_F(Guest, AScriptsCommandOfAnotherUserIsSaidToGoOn) {
-  if (geteuid() != 0) return;
+  if (geteuid() != 0) GTEST_SKIP() << "only root can start a process as another user";
   Process holder =
       Process::Start("/usr/bin/setpriv",
                      {"--bounding-set", "-kill", ProgramPath("lockctl"), "lock", "script",

@@ -1,0 +1,30 @@
+"""Today's lockctl against nodes of version 0.2.0, from the folder LOCKD_RELEASED_BIN. `.ci/run --full upgrades` runs it."""
+import os
+
+RELEASED = os.environ["LOCKD_RELEASED_BIN"]  # Importing `nodes` removes the variable.
+
+import unittest
+from pathlib import Path
+
+from nodes import Cluster
+
+
+class ReleasedCluster(Cluster):
+    def start(self, node, *flags, programs=None):
+        super().start(node, *flags, programs=Path(RELEASED))
+
+
+class ReleasedNodesTest(unittest.TestCase):
+    def test_refusals(self):
+        cluster = ReleasedCluster(self, 3)
+        dead, alive = (node for node in range(3) if node != cluster.leader())
+        cluster.stop(dead)
+        for command, message in (("raise-token-floor 5", "older version of lockd.*upgrade it"),
+                                 (f"member remove {alive + 1}", f"without a majority.*node {dead + 1}")):
+            done = cluster.lockctl(*command.split())
+            self.assertEqual((done.returncode, done.stdout), (4, ""), done.stderr)
+            self.assertRegex(done.stderr, message)
+        cluster.ask("member", "remove", str(dead + 1))
+
+
+unittest.main()

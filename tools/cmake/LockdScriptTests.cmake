@@ -1,0 +1,48 @@
+# Tests that are scripts, and tests that need something which a machine may lack.
+
+# lockd_require(RESULT TEST LABEL NEED...): sets RESULT to whether this machine meets all needs. If it does not, adds a
+# test with the name TEST that is reported as skipped, which .ci/run counts as a failure. A NEED is the name of a program,
+# an absolute path, or a capability for which tests/CMakeLists.txt has set the variable has_NEED.
+function(lockd_require result test label)
+  set(missing)
+  foreach(need IN LISTS ARGN)
+    unset(program)
+    if(DEFINED has_${need})
+      set(program ${has_${need}})
+    elseif(IS_ABSOLUTE ${need} AND EXISTS ${need})
+      set(program ${need})
+    else()
+      find_program(program ${need} PATHS /usr/sbin NO_CACHE)
+    endif()
+    if(NOT program)
+      list(APPEND missing ${need})
+    endif()
+  endforeach()
+  set(${result} ON PARENT_SCOPE)
+  if(missing)
+    set(${result} OFF PARENT_SCOPE)
+    add_test(NAME ${test} COMMAND ${CMAKE_COMMAND} -E echo "skipped, needs:" ${missing})
+    set_tests_properties(${test} PROPERTIES LABELS ${label} SKIP_REGULAR_EXPRESSION "^skipped")
+  endif()
+endfunction()
+
+# lockd_script_test(NAME LABEL COMMAND... [NEEDS need...]). If Python's unittest skips a case and no other case fails, the
+# whole test counts as skipped.
+function(lockd_script_test name label)
+  cmake_parse_arguments(arg "" "" NEEDS ${ARGN})
+  lockd_require(can_run ${name} ${label} ${arg_NEEDS})
+  if(can_run)
+    add_test(NAME ${name} COMMAND ${arg_UNPARSED_ARGUMENTS})
+    set_tests_properties(${name} PROPERTIES LABELS ${label} TIMEOUT 300 SKIP_REGULAR_EXPRESSION "\nOK \\(skipped=")
+  endif()
+endfunction()
+
+# lockd_python_test(NAME LABEL ARGUMENT... [NEEDS need...]): NAME_test.py of this folder, with the Python client from the
+# sources.
+function(lockd_python_test name label)
+  cmake_path(GET CMAKE_CURRENT_SOURCE_DIR FILENAME folder)
+  set(path ${PROJECT_SOURCE_DIR}/client/python:${PROJECT_SOURCE_DIR}/tests/client/python)
+  lockd_script_test(${folder}/${name} ${label} /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py ${ARGN})
+  set_tests_properties(${folder}/${name} PROPERTIES ENVIRONMENT
+    "PYTHONPATH=${path};PYTHONDONTWRITEBYTECODE=1;LOCKD_BIN=$<TARGET_FILE_DIR:lockd>")
+endfunction()
