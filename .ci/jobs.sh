@@ -1,0 +1,202 @@
+# shellcheck shell=bash disable=SC2034,SC2154
+# The jobs of `.ci/run --full`. Each installs and builds what it needs. Split a job before it takes an hour on two cores.
+jobs=(default long searches mutants simulation simulation2 simulation3 simulation4 hashes
+  asan asan_sim asan_e2e tsan fuzz analyzer analyzer_tests analyzer_client_tests workflow
+  go java http upgrades browser compare crowd manifests
+  checkout alone newest versions debian debian12 debian13 release)
+
+# build PRESET [TARGET...]
+build() {
+  tools/install_packages ci
+  with_huge_pages build_preset "$@"
+}
+build_programs() { build release lockd lockctl lockbench wal_dump "$@"; }
+
+job_default() { counted .ci/run; }
+
+job_long() {
+  build release
+  tests release -R "$long_tests" -L e2e
+}
+
+# The slow tests that need no processes, with four times as many seeds.
+job_searches() {
+  build release
+  FULL_SEARCH=1 tests release -L '(unit|scenario|sim)-slow'
+}
+
+job_mutants() {
+  build release sim_mutants
+  build/release/bin/sim_mutants --all --jobs "$cores"
+}
+
+build_and_simulate() {
+  build release sim
+  simulate "$@"
+}
+job_simulation() { build_and_simulate 1 "${LOCKD_CI_SIM_SEEDS:-500}" --coverage; }
+job_simulation2() { build_and_simulate 501 1000; }
+job_simulation3() { build_and_simulate 1001 1500; }
+job_simulation4() { build_and_simulate 1501 2000; }
+
+job_hashes() {
+  build release sim
+  tests/sim/event_hashes.sh build/release/bin
+}
+
+# sanitize PRESET TARGET LABELS: repeats the tests with these labels that are not slow.
+sanitize() {
+  build "$1" "$2"
+  tests "$1" -L "$3" -LE slow -E '_NOT_BUILT$'
+}
+job_asan() { sanitize asan short_tests 'unit|scenario'; }
+job_asan_sim() { sanitize asan short_tests sim; }
+job_asan_e2e() { sanitize asan short_tests e2e; }
+job_tsan() {
+  export TSAN_OPTIONS="suppressions='$root/tests/support/tsan_suppressions.txt'"
+  sanitize tsan threaded_tests 'unit|scenario|e2e'
+}
+
+job_fuzz() {
+  build asan fuzzers
+  LOCKD_FUZZ_SECONDS=${LOCKD_FUZZ_SECONDS:-60} tests asan -L '^fuzz$'
+}
+
+analyze() {
+  tools/install_packages ci
+  with_huge_pages tools/dev/lint --analyzer --only "$1"
+}
+job_analyzer() { analyze '(?!tests/)'; }
+job_analyzer_tests() { analyze 'tests/(?!client/)'; }
+job_analyzer_client_tests() { analyze tests/client/; }
+
+job_workflow() {
+  command -v micromamba >/dev/null || die 2 "micromamba is missing; it installs actionlint from conda-forge"
+  micromamba create --quiet --yes --prefix "$root/build/actionlint" --override-channels --channel conda-forge actionlint=1.7.12
+  build/actionlint/bin/actionlint
+}
+
+# These three run the whole conformance suite.
+job_go() {
+  tools/install_packages go
+  build_programs
+  LOCKD_FUZZ_SECONDS=${LOCKD_FUZZ_SECONDS:-60} tests/client/go/run build conformance platforms fuzz
+}
+
+job_java() {
+  tools/install_packages java
+  build_programs
+  client/java/build.sh --full
+}
+
+job_http() {
+  tools/install_packages http
+  build_programs
+  tests/http_api/run conformance
+}
+
+# Tests against the real programs of version 0.2.0. In the default job, a lower feature level stands in for them.
+job_upgrades() {
+  local source=$root/build/ci/0.2.0
+  build_programs
+  mkdir -p "$source"
+  git archive 0b1cdbd | tar -x -C "$source"
+  (cd "$source" && build_preset release lockd lockctl)
+  export LOCKD_RELEASED_BIN=$source/build/release/bin
+  tests release -R '^(e2e/large_policy|e2e/repair|tools/lease)$'
+  python_test tests/e2e/released_nodes_test.py
+}
+
+# The web UI in Chromium. To keep screenshots, set SCREENSHOTS to a folder.
+job_browser() {
+  tools/install_packages browser
+  build_programs
+  python_test tests/e2e/web_ui_test.py
+}
+
+job_compare() {
+  local group
+  for group in compare go java; do tools/install_packages "$group"; done
+  build_programs lockbench-compare
+  tests/tools/lockbench/compare/resume.sh build/release/bin
+  tests/tools/lockbench/compare/profiles.sh build/release/bin
+  tools/lockbench/languages/compare.py build/release/bin --rounds=1 --waiters=500 --java-warmup=1
+}
+
+# 10,000 sessions with TLS and standby connections lose their leader, and none loses its lock. Prints how long it took.
+job_crowd() {
+  build release operations_test
+  LOCKD_CROWD=10000 build/release/bin/operations_test --gtest_filter='SecureCrowd.WithStandbys*'
+}
+
+job_manifests() {
+  tools/install_packages ci
+  tests/embedding/kubernetes_manifests.sh
+}
+
+# Another checkout of the same files, in another folder, compiles next to nothing: the compiler cache has it.
+job_checkout() {
+  local copy=$root/build/ci/checkout/elsewhere
+  build release
+  rm -rf "$copy"
+  mkdir -p "$copy"
+  tar -c --exclude=./build --exclude=./.git . | tar -x -C "$copy"
+  (
+    cd "$copy" || exit
+    export CCACHE_STATSLOG=$copy/ccache.log
+    build_preset release
+  )
+  CCACHE_STATSLOG=$copy/ccache.log ccache --show-log-stats
+  python3 - "$copy/ccache.log" <<'EOF'
+import sys
+results = [line.strip() for line in open(sys.argv[1]) if not line.startswith("#")]
+hits = sum(result in ("direct_cache_hit", "preprocessed_cache_hit") for result in results)
+misses = results.count("cache_miss")
+assert hits + misses >= 50 and hits >= 0.95 * (hits + misses), f"{hits} hits, {misses} misses"
+EOF
+  rm -rf "$copy"
+}
+
+# No file lives on what another one includes before it: the preset dev has no batches. To find that out, the
+# compiler need not make code, which is most of its time. Some files wait for a library or a program: nothing is
+# there to link, so that step does nothing.
+job_alone() {
+  tools/install_packages ci
+  cmake --preset dev -B build/alone -DCMAKE_CXX_FLAGS_DEBUG=-fsyntax-only \
+    -DCMAKE_CXX_CREATE_STATIC_LIBRARY=true -DCMAKE_CXX_LINK_EXECUTABLE=true >build/configure-alone.log
+  ninja -C build/alone -t targets all | sed -n 's/\.o: CXX_COMPILER.*/.o/p' | xargs ninja -C build/alone -j "$cores" -k 0
+}
+
+job_newest() {
+  tools/install_packages ci
+  counted tests/embedding/newest_toolchain.sh
+}
+
+# Programs with the newest Boost, Abseil and protobuf use the packaged C library, and fail to link the C++ library.
+job_versions() {
+  build release lockd lockctl lockd_client_library lockd_c_packaged
+  tests/embedding/newest_toolchain.sh lockd_c_library # also installs those versions
+  PACKAGED=1 OTHER_PREFIX=${XDG_CACHE_HOME:-${HOME:-$root/build}/.cache}/lockd/newest-toolchain \
+    python_test tests/client/c/library_test.py
+}
+
+job_debian() {
+  build_programs
+  tests/embedding/debian_packages.sh build/release
+}
+# The two commands of the README, on an empty system.
+try_checkout() {
+  tools/install_packages ci
+  LOCKD_DEBIAN_SUITE=$1 tests/embedding/debian_checkout.sh
+}
+job_debian12() { try_checkout bookworm; }
+job_debian13() { try_checkout trixie; }
+
+# The archives with static programs, for both architectures, and the container image.
+job_release() {
+  tools/install_packages ci
+  tools/release
+  unshare --net /usr/bin/python3 -B tests/embedding/release_test.py
+  tools/install_packages image
+  tests/embedding/containers.sh
+}

@@ -1,0 +1,107 @@
+# shellcheck shell=bash disable=SC2034,SC2154
+# The stages of the default job, in order. Those after `build` use what it has built.
+#
+# End-to-end tests mostly wait, and leave the processors idle. A stage can therefore have a function prepare_STAGE for work
+# that only computes. After the first stage, these functions run in the background at idle priority. Each stage waits for
+# its own.
+stages=(packages run test build extra costs go java http languages mutants lint asan fuzz simulation)
+
+# These tests run only in the job `long`.
+long_tests='^embedding_test/'
+
+stage_packages() {
+  local group
+  for group in ci go java http; do tools/install_packages "$group"; done
+  tools/dev/npm_install
+}
+
+stage_run() {
+  tools/run --demo
+  tools/run --demo --secure
+}
+
+stage_test() { counted tools/test; }
+
+stage_build() { build_preset release; }
+
+stage_extra() { tests release -L 'slow|extra' -E "$long_tests"; }
+
+python_test() {
+  LOCKD_BIN=$root/build/release/bin PYTHONPATH=$root/client/python:$root/tests/client/python /usr/bin/python3 -B "$@"
+}
+
+# Instructions and system calls for a lock, against their budgets. The tests have counted its allocations.
+stage_costs() { python_test tests/costs/budgets.py; }
+
+stage_go() { tests/client/go/run; }
+
+stage_java() { client/java/build.sh --test; }
+
+stage_http() { tests/http_api/run; }
+
+# Clients of all languages share one counter. The stages go and java have built their adapters.
+stage_languages() {
+  local adapters=tests/conformance/adapters
+  python_test tests/conformance/counter_test.py cpp=build/release/bin/conformance_cpp_blocking \
+    "c=$adapters/c_ffi.py build/release/lib/liblockd-c.so" python=$adapters/python_blocking.py lockctl=$adapters/lockctl.py \
+    "javascript=node $adapters/javascript.mjs" go=build/go/bin/conformance_go java=$adapters/java.sh
+}
+
+# Bugs put back into the product, one at a time: random simulation finds each.
+stage_mutants() { grep -v '^#' tests/sim/mutants/quick.txt | xargs -n 1 -P "$cores" build/release/bin/sim_mutants --mutation; }
+
+# clang is a tenth faster if malloc asks for huge pages.
+with_huge_pages() { GLIBC_TUNABLES=glibc.malloc.hugetlb=1 "$@"; }
+
+prepare_lint() { with_huge_pages tools/dev/lint; }
+stage_lint() { :; }
+
+# AddressSanitizer and UndefinedBehaviorSanitizer. The compiler is clang, which adds -Wthread-safety and a second set of
+# warnings. The fuzzers use the same build.
+prepare_asan() {
+  with_huge_pages build_preset asan-quick fast_tests client_cluster_test client_e2e_test net_test oracle_test server_test \
+    tools_e2e_test tools_test fuzzers
+}
+stage_asan() { tests asan-quick -LE 'slow|hygiene|fuzz|search' -E '_NOT_BUILT$|^(docs|python|tools|client|compat_client.*)/'; }
+
+stage_fuzz() { tests asan-quick -L '^fuzz$'; }
+
+# What a simulated second costs, all checks on. In instructions: in seconds, machines of one kind differ by a factor of
+# two, which hides a simulator that has become slower and blames one that has not.
+simulation_is_fast() {
+  rm -rf build/ci/speed
+  mkdir build/ci/speed
+  valgrind --quiet --tool=cachegrind --cache-sim=no --cachegrind-out-file=build/ci/speed/%p.out \
+    build/release/bin/sim --seeds 1..3 --jobs 1 --json >build/ci/speed/sim.json
+  python3 - build/ci/speed/sim.json build/ci/speed/*.out <<'EOF'
+import json, sys
+seconds = json.load(open(sys.argv[1]))["simulated_hours"] * 3600
+millions = sum(int(open(name).read().split("\nsummary:")[1]) for name in sys.argv[2:]) / 1e6 / seconds
+print(f"{millions:.1f} million instructions a simulated second")
+assert millions > 1, "the process that simulates was not counted"
+assert millions <= 40, "more than 40 million: the simulator or the product has become slower"
+EOF
+}
+
+# simulate FIRST_SEED LAST_SEED [FLAG...]: fails after a violation, or if the seeds were too short or had too few faults.
+simulate() {
+  build/release/bin/sim --seeds "$1..$2" --jobs "$cores" --json "${@:3}" >build/ci/sim.json
+  python3 - $(($2 - $1 + 1)) build/ci/sim.json <<'EOF'
+import json, sys
+seeds, it = int(sys.argv[1]), json.load(open(sys.argv[2]))
+hours, speed = it["simulated_hours"], it["simulated_hours"] * 3600 / it["cpu_s"]
+print(f"{it['seeds']} seeds, {hours:.1f} simulated hours, {speed:.0f} times real time on a core, "
+      f"{it['operations'] / hours / 3600:.1f} operations a second, "
+      f"{len(it['faults'])} kinds of faults, {len(it['marks'])} marks")
+assert it["violations"] == 0 and it["seeds"] == seeds
+assert len(it["faults"]) >= 40
+assert hours >= 100 * seeds / 2000, "too few simulated hours"
+EOF
+}
+
+prepare_simulation() {
+  await_stage build
+  simulation_is_fast
+  simulate 1 "${LOCKD_CI_SIM_SEEDS:-200}" --coverage
+}
+stage_simulation() { :; }

@@ -1,0 +1,96 @@
+#!/usr/bin/env python3
+""".ci/run and tools/test on a tiny project: no kind of failure ends in a green run."""
+
+import os
+import re
+import shutil
+import subprocess
+import tempfile
+import unittest
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+PROJECT = """cmake_minimum_required(VERSION 3.25)
+project(tiny NONE)
+enable_testing()
+include(tools/cmake/LockdScriptTests.cmake)
+add_custom_target(fast_tests)
+lockd_script_test(plain unit true)
+"""
+SKIPS = """import unittest
+class Cases(unittest.TestCase):
+    def test_skipped(self): self.skipTest("no tool")
+    def test_other(self): assert %s
+unittest.main()
+"""
+
+
+class Ci(unittest.TestCase):
+    def setUp(self):
+        self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        for name in (".ci/run", "tools/lib.sh", "tools/test", "tools/cmake/LockdScriptTests.cmake", "CMakePresets.json"):
+            self.write(name, (ROOT / name).read_text())
+        self.write("tools/install_packages", "#!/bin/sh\n")
+        self.write(".ci/stages.sh", "stages=(test again); stage_test() { counted tools/test; }; stage_again() { tests release; }")
+        self.write(".ci/jobs.sh", "jobs=(default); job_default() { counted .ci/run; }")
+
+    def write(self, name, text):
+        path = self.folder / name
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(text)
+        path.chmod(0o755)
+
+    def expect(self, command, status, last_line):
+        done = subprocess.run(command.split(), cwd=self.folder, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                              env=os.environ | {"PATH": f"{self.folder}/bin:{os.environ['PATH']}"})
+        self.assertEqual((done.returncode, done.stdout.splitlines()[-1]), (status, last_line), done.stdout)
+        return done.stdout
+
+    def test_a_removed_tool_is_skipped_by_tools_test_and_fails_in_ci(self):
+        self.write("CMakeLists.txt", PROJECT + "lockd_script_test(special unit rare-tool NEEDS sh rare-tool)")
+        self.write("bin/rare-tool", "#!/bin/sh\n")
+        self.expect(".ci/run", 0, "4 passed, 0 failed")
+        shutil.rmtree(self.folder / "bin")
+        self.assertIn("special: skipped, needs: rare-tool\n", self.expect("tools/test", 0, "1 passed, 0 failed, 1 skipped"))
+        self.expect(".ci/run", 1, "2 passed, 2 failed")
+        self.expect(".ci/run --full", 1, "2 passed, 2 failed")
+
+    def test_a_skipped_python_case_is_counted_and_hides_no_failure(self):
+        self.write("CMakeLists.txt", PROJECT + "lockd_script_test(cases unit python3 ../../cases.py)")
+        self.write("cases.py", SKIPS % True)
+        self.expect("tools/test", 0, "1 passed, 0 failed, 1 skipped")
+        self.write("cases.py", SKIPS % False)
+        self.expect("tools/test", 1, "1 passed, 1 failed")
+
+    def test_a_test_that_cannot_start_fails(self):
+        self.write("CMakeLists.txt", PROJECT + "lockd_script_test(broken unit no-such-program)")
+        self.expect("tools/test", 1, "1 passed, 1 failed")
+
+    def test_a_job_stops_at_its_first_error_and_the_others_still_report(self):
+        self.write(".ci/jobs.sh", """jobs=(error exits silent liar empty good)
+            job_error() { false; true; }
+            job_exits() { exit 3; }
+            job_silent() { counted true; }
+            job_liar() { counted sh -c 'echo 5 passed, 0 failed; exit 1'; }
+            job_empty() { tests release; }
+            job_good() { true; }""")
+        output = self.expect(".ci/run --full", 1, "6 passed, 5 failed")
+        self.assertEqual(re.findall(r"FAILED  (\w+)", output), ["error", "exits", "silent", "liar", "empty"])
+        self.expect(".ci/run --full good", 0, "1 passed, 0 failed")
+
+    def test_a_failed_preparation_fails_its_stage(self):
+        self.write(".ci/stages.sh", """stages=(first bad good)
+            stage_first() { :; }; stage_bad() { :; }; stage_good() { test -e prepared; }
+            prepare_bad() { echo a finding; false; true; }
+            prepare_good() { touch prepared; }""")
+        self.assertIn("a finding", self.expect(".ci/run", 1, "2 passed, 1 failed"))
+        self.assertIn("a finding", self.expect(".ci/run bad", 1, "0 passed, 1 failed"))
+
+    def test_every_real_job_and_stage_is_listed(self):
+        jobs = subprocess.check_output([ROOT / ".ci/run", "--list"], text=True).split()
+        self.assertCountEqual(jobs, re.findall(r"(?m)^job_(\w+)\(\)", (ROOT / ".ci/jobs.sh").read_text()))
+        stages = (ROOT / ".ci/stages.sh").read_text()
+        self.assertCountEqual(re.search(r"stages=\(([^)]*)", stages)[1].split(), re.findall(r"(?m)^stage_(\w+)\(\)", stages))
+
+
+unittest.main()
