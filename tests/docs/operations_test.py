@@ -110,7 +110,7 @@ class Operator(unittest.TestCase):
         self.wait_for("curl -sf http://10.0.0.1:7422/health")
         self.wait_for(self.block("deployment", "lockctl lock hello"))
         self.wait_for_voters(3)
-        self.paste("deployment", "--check-config", self.nodes[1])
+        self.nodes[1].run(self.block("deployment", "--check-config").splitlines()[0])  # It also works on a running node.
 
     def set_policy(self):
         self.paste("certificates", "--clients billing-1")
@@ -130,7 +130,7 @@ class Operator(unittest.TestCase):
         self.assertIn("billing-1", self.desk.run(billing + self.block("quotas", "lockctl whoami")))
         self.assertIn("billing-1", self.paste("quotas", "lockctl usage"))
         self.assertIn("sessions_max", self.paste("sizing", "settings set"))
-        self.paste("certificates", "modern_principals=1")
+        self.paste("upgrades", "modern_principals=1")
         lock, search = self.block("security", "--trace-id").splitlines()
         self.desk.run(lock)
         self.wait_for(search, self.leader())
