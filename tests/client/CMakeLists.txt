@@ -15,15 +15,16 @@ lockd_test(client_cluster_test LABEL scenario EXTRA
   DEPS lockd_c_api lockd_node_env lockd_testing)
 add_dependencies(threaded_tests client_cluster_test)
 
-# The compiler warns about each of the four mistakes in this file.
+# The compiler warns about each of the three mistakes in this file, and about nothing else.
 add_test(NAME client/dropped_lock_warnings
-  COMMAND ${CMAKE_CXX_COMPILER} -std=c++20 -fsyntax-only -isystem ${PROJECT_SOURCE_DIR}/client/include
+  COMMAND ${CMAKE_CXX_COMPILER} -std=c++20 -fsyntax-only -Wall -Wextra -Werror -Wno-error=deprecated-declarations
+          -isystem ${PROJECT_SOURCE_DIR}/client/include
           -isystem ${PROJECT_BINARY_DIR}/include ${CMAKE_CURRENT_SOURCE_DIR}/api/dropped_lock_warnings.cc)
 set(warning "warning: [^\n]*the lock is released at the end of this expression.*")
 set(pair_warning "warning: [^\n]*two pointers are the ends of ONE name.*")
 set_tests_properties(client/dropped_lock_warnings PROPERTIES LABELS unit-extra TIMEOUT 300
-  PASS_REGULAR_EXPRESSION "${warning}${warning}${pair_warning}${pair_warning}"
-  FAIL_REGULAR_EXPRESSION "error:|warning: [^\n]*ToStatus")
+  PASS_REGULAR_EXPRESSION "${warning}${pair_warning}${pair_warning}"
+  FAIL_REGULAR_EXPRESSION "error:")
 
 # The public interface over sockets, against scripted nodes, a node in this process, and lockd processes.
 lockd_test(client_e2e_test LABEL e2e EXTRA TIMEOUT 300

@@ -237,21 +237,9 @@ class DistributedLock {
   std::shared_ptr<internal::HoldState> hold_;
 };
 
-#define LOCKD_DROPS_THE_LOCK \
-  deprecated("the lock is released at the end of this expression; store the result in a variable")
-// Clang leaves a function with enable_if out of the overloads when a program takes their address.
-#ifdef __clang__
-#pragma clang diagnostic push
-#pragma clang diagnostic ignored "-Wgcc-compat"
-#define LOCKD_ONLY_IN_CALLS(condition) __attribute__((enable_if(condition, "")))
-#else
-#define LOCKD_ONLY_IN_CALLS(condition)
-#endif
-
 // The result owns the lock, so keep it for as long as the lock is needed. Testing a temporary, as
-// in `if (session.Acquire("a").granted())`, causes a compiler warning. To only find out whether a
-// lock was available, compare `status`. The warning needs an overload, so g++ cannot deduce the
-// type of &AcquireResult::granted. Cast it to `bool (AcquireResult::*)() const`, or use a lambda.
+// in `if (session.Acquire("a"))`, causes a compiler warning. To only find out whether a lock was
+// available, call granted().
 struct AcquireResult {
   AcquireStatus status = AcquireStatus::kUnavailable;
   DistributedLock lock;                      // set with kGranted
@@ -259,24 +247,18 @@ struct AcquireResult {
   std::chrono::milliseconds retry_after{0};  // set with kLimit
 
   [[nodiscard]] bool granted() const { return status == AcquireStatus::kGranted; }
-  // Without the parameter, C++20 would require a reference qualifier on the function above.
-  [[nodiscard, LOCKD_DROPS_THE_LOCK]] bool granted([[maybe_unused]] int unused = 0) &&
-      LOCKD_ONLY_IN_CALLS(unused == 0) {
-    return status == AcquireStatus::kGranted;
-  }
   explicit operator bool() const& { return granted(); }
-  [[LOCKD_DROPS_THE_LOCK]] explicit operator bool() const&& { return granted(); }
+  [[deprecated(
+      "the lock is released at the end of this expression; store the result in a "
+      "variable")]] explicit
+  operator bool() const&& {
+    return granted();
+  }
   // Returns OK if granted, and otherwise AlreadyExists (busy), DeadlineExceeded (timed out),
   // Cancelled, Unavailable, Aborted (session lost, deadlock), ResourceExhausted, PermissionDenied
   // or InvalidArgument.
   [[nodiscard]] absl::Status ToStatus() const;
 };
-
-#ifdef __clang__
-#pragma clang diagnostic pop
-#endif
-#undef LOCKD_ONLY_IN_CALLS
-#undef LOCKD_DROPS_THE_LOCK
 
 }  // namespace lockd
 

@@ -6,7 +6,6 @@
 
 void WorkWithoutTheLock(const lockd::BlockingSession& session, void (&work)()) {
   // NOLINTBEGIN(clang-diagnostic-deprecated-declarations): the warnings are the point.
-  if (session.Acquire("a").granted()) work();
   if (session.Acquire("a")) work();
   // NOLINTEND(clang-diagnostic-deprecated-declarations)
 }
@@ -19,7 +18,20 @@ lockd::AcquireResult MistakeARangeForTwoNames(const lockd::BlockingSession& sess
   // NOLINTEND(clang-diagnostic-deprecated-declarations)
 }
 
-// This is correct, and must not cause a warning.
+// Released programs use the following forms, so they must compile without a warning.
+#pragma GCC diagnostic error "-Wdeprecated-declarations"
+
+bool IsFree(const lockd::BlockingSession& session) {
+  return session.Acquire("a").granted();
+}
+
+bool IsGranted(const lockd::AcquireResult& result) {
+  const auto deduced = &lockd::AcquireResult::granted;
+  const auto cast =
+      static_cast<bool (lockd::AcquireResult::*)() const>(&lockd::AcquireResult::granted);
+  return result && (result.*deduced)() && (result.*cast)();
+}
+
 absl::Status Report(lockd::AcquireResult result) {
   return std::move(result).ToStatus();
 }
