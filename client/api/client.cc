@@ -3,7 +3,6 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <boost/version.hpp>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -114,21 +113,6 @@ Completion<Result> Keeping(std::shared_ptr<internal::CallCancellation> cancellat
 // ---- What calls share
 
 namespace internal {
-
-// Makes the link fail if any file of the program uses a much newer Asio than this library, even a
-// file that includes no header of lockd (for those that do, see same_build.h). The linker would
-// merge the inline functions of both versions, and the program would crash.
-//
-// From Boost 1.87, the code that constructs an io_context defines the type name of the class
-// asio::config_service. With an older Boost, this defines that symbol as thread-local, and
-// linkers reject the contradiction. GNU ld prints the name of the section in its message.
-#if BOOST_VERSION < 108700 && defined(__ELF__)
-// clang-format off
-[[gnu::used, gnu::weak, gnu::visibility("hidden"),
-  gnu::section(".tdata.lockd_and_the_program_must_be_built_with_the_same_Boost_version")]]
-thread_local char newer_asio_marker __asm__("_ZTSN5boost4asio14config_serviceE") = 1;
-// clang-format on
-#endif
 
 std::string DefaultOwnerId() {
   char host[256] = {};

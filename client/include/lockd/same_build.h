@@ -1,9 +1,9 @@
-// Makes the link fail if a file of the program and the static library were compiled with versions
-// or settings that give their shared types different layouts. Such a program would crash instead.
+// Makes the link fail if a file of the program and the library were compiled with versions or
+// settings that give their shared types different layouts. Such a program would crash instead.
 //
-// For each setting, every file defines a symbol whose name is the error message. The definition is
-// in a COMDAT group whose name contains the setting's value. The linker keeps one group of each
-// name, so it sees a second definition exactly if two files disagree. This adds no code or data.
+// For each setting, every file calls an empty function whose parameter type contains the setting's
+// value. The library defines only the overload for its own value, so a mismatch is an undefined
+// reference, and the function's name is the error message.
 //
 // Internal: included by the public headers that use Asio.
 #ifndef LOCKD_CLIENT_INCLUDE_LOCKD_SAME_BUILD_H_
@@ -14,83 +14,89 @@
 
 #include "absl/base/config.h"
 
-#if defined(__ELF__) && defined(__GNUC__)
+namespace lockd::internal::build {
 
-// clang-format off
-#define LOCKD_INTERNAL_TEXT(value) #value
-#define LOCKD_INTERNAL_RECORD(setting, value)                                                    \
-  __asm__(".ifndef .Llockd." #setting "." LOCKD_INTERNAL_TEXT(value) "\n"                        \
-          ".pushsection .lockd." #setting "." LOCKD_INTERNAL_TEXT(value) ",\"G\",%progbits,"     \
-              "lockd." #setting "." LOCKD_INTERNAL_TEXT(value) ",comdat\n"                       \
-          ".Llockd." #setting "." LOCKD_INTERNAL_TEXT(value) ":\n"                               \
-          ".globl lockd_and_the_program_must_be_built_with_the_same_" #setting "\n"              \
-          ".hidden lockd_and_the_program_must_be_built_with_the_same_" #setting "\n"             \
-          "lockd_and_the_program_must_be_built_with_the_same_" #setting ":\n"                    \
-          ".popsection\n"                                                                        \
-          ".endif")
-// clang-format on
+template <int>
+struct Number;
 
-namespace lockd::internal {
+using BoostVersion = Number<BOOST_VERSION>;
 
-// Never called. Link-time optimization would not recognize the groups outside a function.
-[[gnu::used]] static void RecordBuildSettings() {
-  LOCKD_INTERNAL_RECORD(Boost_version, BOOST_VERSION);
-#ifdef ABSL_LTS_RELEASE_VERSION
-  LOCKD_INTERNAL_RECORD(Abseil_version, ABSL_LTS_RELEASE_VERSION);
+#if defined(ABSL_LTS_RELEASE_VERSION)
+using AbseilVersion = Number<ABSL_LTS_RELEASE_VERSION>;
 #else
-  LOCKD_INTERNAL_RECORD(Abseil_version, head);
+using AbseilVersion = struct Head;
 #endif
 
 #if !defined(__GLIBCXX__)
-  LOCKD_INTERNAL_RECORD(standard_library_ABI, other);
+using LibraryAbi = struct Other;
 #elif !_GLIBCXX_USE_CXX11_ABI
-  LOCKD_INTERNAL_RECORD(standard_library_ABI, GLIBCXX_USE_CXX11_ABI_0);
+using LibraryAbi = struct GlibcxxOldAbi;
 #elif defined(_GLIBCXX_DEBUG)
-  LOCKD_INTERNAL_RECORD(standard_library_ABI, GLIBCXX_DEBUG);
+using LibraryAbi = struct GlibcxxDebug;
 #else
-  LOCKD_INTERNAL_RECORD(standard_library_ABI, GLIBCXX);
+using LibraryAbi = struct Glibcxx;
 #endif
 
 #if defined(BOOST_ASIO_HAS_IO_URING_AS_DEFAULT)
-  LOCKD_INTERNAL_RECORD(Asio_backend, io_uring);
+using Backend = struct IoUring;
 #elif defined(BOOST_ASIO_HAS_IO_URING)
-  LOCKD_INTERNAL_RECORD(Asio_backend, epoll_and_io_uring);
+using Backend = struct EpollAndIoUring;
 #elif defined(BOOST_ASIO_HAS_EPOLL)
-  LOCKD_INTERNAL_RECORD(Asio_backend, epoll);
+using Backend = struct Epoll;
 #else
-  LOCKD_INTERNAL_RECORD(Asio_backend, other);
+using Backend = struct Other;
 #endif
 
-#ifdef BOOST_ASIO_HAS_THREADS
-  LOCKD_INTERNAL_RECORD(Asio_thread_support, on);
+#if defined(BOOST_ASIO_HAS_THREADS)
+using ThreadSupport = struct On;
 #else
-  LOCKD_INTERNAL_RECORD(Asio_thread_support, off);
+using ThreadSupport = struct Off;
 #endif
 
 #if defined(BOOST_ASIO_CUSTOM_HANDLER_TRACKING)
-  LOCKD_INTERNAL_RECORD(Asio_handler_tracking, custom);
+using HandlerTracking = struct Custom;
 #elif defined(BOOST_ASIO_ENABLE_HANDLER_TRACKING)
-  LOCKD_INTERNAL_RECORD(Asio_handler_tracking, on);
+using HandlerTracking = struct On;
 #else
-  LOCKD_INTERNAL_RECORD(Asio_handler_tracking, off);
+using HandlerTracking = struct Off;
 #endif
 
-#ifdef BOOST_ASIO_USE_TS_EXECUTOR_AS_DEFAULT
-  LOCKD_INTERNAL_RECORD(Asio_default_executor, ts);
+#if defined(BOOST_ASIO_USE_TS_EXECUTOR_AS_DEFAULT)
+using DefaultExecutor = struct NetworkingTs;
 #else
-  LOCKD_INTERNAL_RECORD(Asio_default_executor, standard);
+using DefaultExecutor = struct Standard;
 #endif
 
-#ifdef BOOST_ASIO_RECYCLING_ALLOCATOR_CACHE_SIZE
-  LOCKD_INTERNAL_RECORD(Asio_allocator_cache_size, BOOST_ASIO_RECYCLING_ALLOCATOR_CACHE_SIZE);
+#if defined(BOOST_ASIO_RECYCLING_ALLOCATOR_CACHE_SIZE)
+using CacheSize = Number<BOOST_ASIO_RECYCLING_ALLOCATOR_CACHE_SIZE>;
+#else
+using CacheSize = struct Standard;
 #endif
-}
 
-}  // namespace lockd::internal
+// NOLINTBEGIN(readability-identifier-naming): the names are messages.
+void lockd_and_the_program_must_be_built_with_the_same_Boost_version(BoostVersion*);
+void lockd_and_the_program_must_be_built_with_the_same_Abseil_version(AbseilVersion*);
+void lockd_and_the_program_must_be_built_with_the_same_standard_library_ABI(LibraryAbi*);
+void lockd_and_the_program_must_be_built_with_the_same_Asio_backend(Backend*);
+void lockd_and_the_program_must_be_built_with_the_same_Asio_thread_support(ThreadSupport*);
+void lockd_and_the_program_must_be_built_with_the_same_Asio_handler_tracking(HandlerTracking*);
+void lockd_and_the_program_must_be_built_with_the_same_Asio_default_executor(DefaultExecutor*);
+void lockd_and_the_program_must_be_built_with_the_same_Asio_allocator_cache_size(CacheSize*);
+// NOLINTEND(readability-identifier-naming)
 
-#undef LOCKD_INTERNAL_RECORD
-#undef LOCKD_INTERNAL_TEXT
+// Not inline, because the linker would then keep the calls of only one file.
+[[maybe_unused]] static const bool kIsChecked = [] {
+  lockd_and_the_program_must_be_built_with_the_same_Boost_version(nullptr);
+  lockd_and_the_program_must_be_built_with_the_same_Abseil_version(nullptr);
+  lockd_and_the_program_must_be_built_with_the_same_standard_library_ABI(nullptr);
+  lockd_and_the_program_must_be_built_with_the_same_Asio_backend(nullptr);
+  lockd_and_the_program_must_be_built_with_the_same_Asio_thread_support(nullptr);
+  lockd_and_the_program_must_be_built_with_the_same_Asio_handler_tracking(nullptr);
+  lockd_and_the_program_must_be_built_with_the_same_Asio_default_executor(nullptr);
+  lockd_and_the_program_must_be_built_with_the_same_Asio_allocator_cache_size(nullptr);
+  return true;
+}();
 
-#endif
+}  // namespace lockd::internal::build
 
 #endif  // LOCKD_CLIENT_INCLUDE_LOCKD_SAME_BUILD_H_

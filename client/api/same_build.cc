@@ -1,0 +1,14 @@
+#include <lockd/same_build.h>
+
+namespace lockd::internal::build {
+
+void lockd_and_the_program_must_be_built_with_the_same_Boost_version(BoostVersion*) {}
+void lockd_and_the_program_must_be_built_with_the_same_Abseil_version(AbseilVersion*) {}
+void lockd_and_the_program_must_be_built_with_the_same_standard_library_ABI(LibraryAbi*) {}
+void lockd_and_the_program_must_be_built_with_the_same_Asio_backend(Backend*) {}
+void lockd_and_the_program_must_be_built_with_the_same_Asio_thread_support(ThreadSupport*) {}
+void lockd_and_the_program_must_be_built_with_the_same_Asio_handler_tracking(HandlerTracking*) {}
+void lockd_and_the_program_must_be_built_with_the_same_Asio_default_executor(DefaultExecutor*) {}
+void lockd_and_the_program_must_be_built_with_the_same_Asio_allocator_cache_size(CacheSize*) {}
+
+}  // namespace lockd::internal::build
