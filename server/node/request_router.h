@@ -22,7 +22,6 @@
 #include "protocol/frame_kinds.h"
 #include "protocol/limits.h"
 #include "protocol/lock.pb.h"
-#include "protocol/parse_again.h"
 #include "server/node/access/gate.h"
 #include "server/node/access/quota_gate.h"
 #include "server/node/context.h"
@@ -82,15 +81,6 @@ class RequestRouter {
       std::is_same_v<Request, pb::AcquireRequest> || std::is_same_v<Request, pb::ReleaseRequest>;
 
   template <typename Request>
-  [[nodiscard]] static bool Parse(absl::string_view payload, Request* wire) {
-    if constexpr (kIsKept<Request>) {
-      return ParseAgain(payload, wire);
-    } else {
-      return wire->ParseFromArray(payload.data(), static_cast<int>(payload.size()));
-    }
-  }
-
-  template <typename Request>
   void Handle(ConnectionId connection, const FrameView& frame) {
     if constexpr (kIsKept<Request>) {
       Handle(connection, frame, std::get<Request>(kept_));
@@ -105,7 +95,9 @@ class RequestRouter {
     if (frame.payload.size() >= kScannedPayloadBytesMin) [[unlikely]] {
       if (RefuseBeforeParsing(connection, frame, *Request::descriptor())) return;
     }
-    if (!Parse(frame.payload, &wire)) return RefuseMalformed(connection, frame);
+    if (!wire.ParseFromArray(frame.payload.data(), static_cast<int>(frame.payload.size()))) {
+      return RefuseMalformed(connection, frame);
+    }
     context_.budget.Spend(ExtraInstructionsOf(frame, wire));
     RequestRef request{.connection = connection,
                        .request_id = frame.header.request_id,

@@ -3,7 +3,6 @@
 #include "absl/strings/str_cat.h"
 #include "client/session/replies.h"
 #include "protocol/base/check.h"
-#include "protocol/parse_again.h"
 #include "protocol/ticket.pb.h"
 
 namespace lockd::client {
@@ -153,12 +152,12 @@ bool Operations::OnReply(LocalTime now, Request& request, const FrameView& frame
   switch (request.kind) {
     case RequestKind::kAcquire: {
       pb::AcquireReply& reply = acquire_reply_;
-      return frame.header.opcode == Opcode::kAcquire && ParseAgain(frame.payload, &reply) &&
+      return frame.header.opcode == Opcode::kAcquire && Parse(frame, &reply) &&
              context_.AcceptStamp(reply.stamp()) && acquires_.OnReply(now, request, reply);
     }
     case RequestKind::kRelease: {
       pb::ReleaseReply& reply = release_reply_;
-      return frame.header.opcode == Opcode::kRelease && ParseAgain(frame.payload, &reply) &&
+      return frame.header.opcode == Opcode::kRelease && Parse(frame, &reply) &&
              context_.AcceptStamp(reply.stamp()) && OnReleaseReply(request, reply);
     }
     case RequestKind::kCancel: {
