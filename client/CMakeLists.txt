@@ -7,7 +7,7 @@ lockd_library(lockd_session_fsm
           session/operations/holds.cc session/operations/operation_table.cc session/operations/reconciler.cc
           session/operations/request_sender.cc session/operations/value_changes.cc
           session/operations/request_window.cc session/link/standby_plan.cc
-  DEPS lockd_records absl::btree absl::flat_hash_map absl::span absl::strings)
+  DEPS lockd_records absl::btree absl::cord absl::flat_hash_map absl::span absl::status absl::strings)
 
 # What programs link: the machine above on sockets, clock and timers.
 lockd_library(lockd_client

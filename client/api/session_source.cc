@@ -5,7 +5,6 @@
 #include <string>
 #include <utility>
 
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "client/api/blocking_call.h"
 #include "client/api/locking_thread.h"
@@ -172,8 +171,7 @@ bool SessionSource::HasLiveSession() const {
 // has ended before its timeout, as it does at a quota or a limit, and only until `first_open`.
 bool SessionSource::IsWorthRetrying(const LockDeadline& deadline,
                                     const LockDeadline& first_open) const {
-  if (absl::StartsWith(last_open_.message(), client::kCannotConnect)) return false;
-  if (!absl::IsUnavailable(last_open_) || deadline.is_try()) return false;
+  if (!client::IsTransient(last_open_) || deadline.is_try()) return false;
   if (deadline.has_limit() || static_cast<bool>(session_)) return true;
   return !open_timeout_.has_passed() && !first_open.has_passed();
 }

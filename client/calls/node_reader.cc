@@ -6,11 +6,11 @@
 #include <optional>
 #include <utility>
 
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "client/session/replies.h"
 #include "client/session/request_encoder.h"
 #include "protocol/base/text.h"
+#include "protocol/error_causes.h"
 #include "protocol/frame.h"
 #include "protocol/lock.pb.h"
 
@@ -138,7 +138,6 @@ asio::awaitable<NodeReader::Attempt> NodeReader::TryOnce(Opcode opcode, const Me
   AppendFrame(bytes, {.opcode = opcode, .group = GroupId(0), .request_id = request_id}, request);
   asked_at_ = BootClock::now();
   connection_->Send(bytes);
-  asked_ = opcode;
   BeginStep();
   attempt_deadline_ += news_wait_;
   FrameView frame;
@@ -278,14 +277,11 @@ bool NodeReader::Fail(absl::string_view why, Permanence permanence) {
   return false;
 }
 
-// Every version refuses a request that it does not know with its opcode. Another node may know it,
-// and lead.
+// If a follower does not support the request, the leader still may.
 bool NodeReader::OnReason(absl::string_view payload) {
   pb::Reason reason;
   if (!reason.ParseFromArray(payload.data(), static_cast<int>(payload.size()))) reason.Clear();
-  const bool is_older =
-      is_greeted_ && reason.code() == pb::ERROR_CODE_PROTOCOL &&
-      absl::StartsWith(reason.message(), absl::StrCat("opcode ", static_cast<int>(asked_), " "));
+  const bool is_older = is_greeted_ && IsUnknownOpcode(reason);
   if (!is_older) return Fail(reason.message(), PermanenceOf(reason, !is_greeted_));
   Fail("runs an older version of lockd that does not support the request");
   if (is_leader_ || options_.any_node || options_.once) refusal_ = OlderVersion(address_);

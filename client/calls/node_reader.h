@@ -149,7 +149,6 @@ class NodeReader final : public std::enable_shared_from_this<NodeReader>,
   bool has_fallen_back_ = false;
   DialCredentials credentials_;  // of the latest connection
   bool is_leader_ = false;       // the node that greeted
-  Opcode asked_ = Opcode::kHello;
   uint32_t last_request_id_ = 0;
 };
 

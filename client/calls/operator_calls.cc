@@ -7,11 +7,11 @@
 
 #include <lockd/client.h>
 #include "absl/status/statusor.h"
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "client/calls/call.h"
 #include "client/calls/token_floor_call.h"
 #include "protocol/base/policy_chunks.h"
+#include "protocol/error_causes.h"
 #include "protocol/lock.pb.h"
 #include "protocol/policy_wire.h"
 #include "protocol/view/record_wire.h"
@@ -22,13 +22,6 @@ namespace asio = boost::asio;
 using client::NodeReader;
 
 namespace {
-
-// A node that predates kUpdate rejects it as an invalid action. The other actions are as old as the
-// request itself.
-bool IsUnknownAction(const MemberChange& change, const absl::Status& status) {
-  return change.action == MemberAction::kUpdate && absl::IsInvalidArgument(status) &&
-         absl::StartsWith(status.message(), "action ");
-}
 
 asio::awaitable<absl::StatusOr<Policy>> ReadPolicyChunks(NodeReader& reader) {
   Policy policy;
@@ -198,7 +191,7 @@ struct ChangeMembersCall : ClusterCall {
     pb::ChangeMembersReply reply;
     NodeReader& reader = call.NewReader(ReaderOptionsOf(call.shared(), options));
     const absl::Status status = co_await reader.Read(Opcode::kChangeMembers, request, &reply);
-    if (IsUnknownAction(change, status)) co_return client::OlderVersion(reader.address());
+    if (IsUnknownMemberAction(status)) co_return client::OlderVersion(reader.address());
     if (!status.ok()) co_return status;
     co_return ToRecord(reply);
   }

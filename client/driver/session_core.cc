@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "client/session/link/endpoint_errors.h"
 #include "client/session/operations/ticket.h"
 #include "protocol/ticket.pb.h"
 
@@ -469,6 +470,10 @@ void SessionCore::CompleteOpen(client::OpenDone& opened) {
       loop_.cluster->OnUnreachable();
       done(absl::UnavailableError(opened.message));
       return;
+    case client::OpenStatus::kMisconfigured:
+      loop_.cluster->OnUnreachable();
+      done(client::MisconfiguredError(opened.message));
+      return;
     case client::OpenStatus::kDenied:
       done(absl::PermissionDeniedError(opened.message));
       return;
@@ -476,7 +481,9 @@ void SessionCore::CompleteOpen(client::OpenDone& opened) {
     case client::OpenStatus::kHasEnded:
     case client::OpenStatus::kRefused:
       done(absl::InvalidArgumentError(
-          absl::StrCat("the cluster refused to open the session: ", opened.message)));
+          absl::StrCat("the cluster refused to open the session: ", opened.message,
+                       "; choose a TTL and grace that it allows, or change session_ttl_ms_min, "
+                       "session_ttl_ms_max or grace_ms_min with lockctl settings set")));
       return;
   }
 }
@@ -490,6 +497,7 @@ void SessionCore::CompleteResume(const client::OpenDone& opened) {
       done(ResumedSession{.session = Session(Owner()), .locks = std::exchange(resumed_, {})});
       return;
     case client::OpenStatus::kUnavailable:
+    case client::OpenStatus::kMisconfigured:
       done(absl::UnavailableError(opened.message));
       return;
     case client::OpenStatus::kDenied:

@@ -142,6 +142,7 @@ struct SetValueDone {
 enum class OpenStatus : uint8_t {
   kOpened,
   kUnavailable,
+  kMisconfigured,  // every endpoint gave a permanent error
   kRefused,
   kDenied,  // the cluster's policy does not allow the session
   // These occur when a session is taken over with a session ticket:

@@ -1,8 +1,8 @@
 #include "server/api/exchange.h"
 
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "protocol/base/text.h"
+#include "protocol/error_causes.h"
 #include "server/api/errors.h"
 
 namespace lockd::api {
@@ -12,8 +12,6 @@ constexpr int64_t kBackoffMsMin = 10;
 constexpr int kBackoffDoublingsMax = 5;
 // Bounds the loops in which some calls succeed, so that the timeout starts again.
 constexpr int kRetriesMax = 50;
-// The node reports an unknown access token only in the text of its denial.
-constexpr char kUnknownTokenDenial[] = "permission denied: a client with an unknown token may not";
 
 }  // namespace
 
@@ -142,7 +140,7 @@ http::Response Exchange::ResponseTo(const pb::Error& error) const {
     case pb::ERROR_CODE_INVALID_ARGUMENT:
       return InvalidResponse(message);
     case pb::ERROR_CODE_PERMISSION_DENIED:
-      return link_.has_credentials && !absl::StartsWith(message, kUnknownTokenDenial)
+      return link_.has_credentials && !IsUnknownToken(error)
                  ? ErrorResponse(403, "denied", message)
                  : ErrorResponse(401, "unauthenticated", message);
     case pb::ERROR_CODE_RESOURCE_EXHAUSTED:

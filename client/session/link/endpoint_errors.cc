@@ -2,10 +2,23 @@
 
 #include <algorithm>
 
+#include "absl/strings/cord.h"
 #include "absl/strings/str_cat.h"
 #include "protocol/lock.pb.h"
 
 namespace lockd::client {
+
+constexpr char kPermanentPayload[] = "lockd.permanent";
+
+absl::Status MisconfiguredError(absl::string_view message) {
+  absl::Status status = absl::UnavailableError(message);
+  status.SetPayload(kPermanentPayload, absl::Cord("true"));
+  return status;
+}
+
+bool IsTransient(const absl::Status& status) {
+  return absl::IsUnavailable(status) && !status.GetPayload(kPermanentPayload).has_value();
+}
 
 std::string OtherVersion(uint32_t protocol_version) {
   return absl::StrCat("supports protocol version ", protocol_version,

@@ -15,6 +15,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/status/status.h"
 #include "absl/strings/string_view.h"
 #include "client/session/types.h"
 
@@ -37,6 +38,10 @@ inline constexpr char kOtherCluster[] = "belongs to another cluster";
 
 // Starts the message of a call that has failed because all endpoints gave permanent errors.
 inline constexpr char kCannotConnect[] = "cannot connect with these settings";
+// Returns the status of such an open. Its code is Unavailable, and a payload marks it as permanent.
+[[nodiscard]] absl::Status MisconfiguredError(absl::string_view message);
+// Returns true if an open that has failed with this status may succeed when it is repeated.
+[[nodiscard]] bool IsTransient(const absl::Status& status);
 
 // Classifies the reason with which a node has closed a connection.
 [[nodiscard]] Permanence PermanenceOf(const pb::Reason& reason, bool is_before_hello);

@@ -208,7 +208,7 @@ void Link::NoteClose(absl::string_view why, Permanence permanence) {
   errors.Note(server_address_, why, permanence);
   if (context_.config.fails_fast && context_.session_id.is_zero() &&
       errors.AreAllPermanent(context_.config.endpoints)) {
-    context_.FailOpen(OpenStatus::kUnavailable, errors.Because(kCannotConnect));
+    context_.FailOpen(OpenStatus::kMisconfigured, errors.Because(kCannotConnect));
   }
 }
 

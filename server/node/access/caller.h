@@ -27,6 +27,7 @@ class Caller {
   [[nodiscard]] const std::string& principal() const { return principal_; }
   // Returns a human-readable name for messages and logs.
   [[nodiscard]] absl::string_view name() const;
+  [[nodiscard]] bool has_unknown_token() const { return has_unknown_token_; }
   [[nodiscard]] const Rights& rights() const { return rights_; }
 
  private:

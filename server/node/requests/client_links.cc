@@ -55,7 +55,8 @@ bool ClientLinks::OnFrame(ConnectionId id, const FrameView& frame) {
   } else if (!IsClientRequest(header.opcode)) {
     Refuse(id, pb::ERROR_CODE_PROTOCOL,
            absl::StrCat("opcode ", static_cast<int>(header.opcode),
-                        " is not a request of the client port"));
+                        " is not a request of the client port"),
+           pb::ERROR_CAUSE_UNKNOWN_OPCODE);
   } else if (header.flags != 0 || !header.group.is_zero()) {
     Refuse(id, pb::ERROR_CODE_PROTOCOL, "flags and group of a request must be 0");
   } else if (connection.is_parked && !is_hello) {
@@ -242,9 +243,11 @@ std::string ClientLinks::NameOf(ConnectionId id) const {
   return connection == nullptr ? std::string() : connection->name;
 }
 
-void ClientLinks::Refuse(ConnectionId id, pb::ErrorCode code, absl::string_view message) {
+void ClientLinks::Refuse(ConnectionId id, pb::ErrorCode code, absl::string_view message,
+                         pb::ErrorCause cause) {
   pb::Reason reason;
   reason.set_code(code);
+  reason.set_cause(cause);
   reason.set_message(std::string(message));
   Push(id, Opcode::kReason, reason);
   context_.outbox.CloseClient(id);
@@ -349,6 +352,10 @@ void ClientLinks::ReplyError(const RequestRef& request, pb::ErrorCode code,
   if (!End(request)) return;
   pb::Error error;
   error.set_code(code);
+  if (code == pb::ERROR_CODE_PERMISSION_DENIED &&
+      CallerOf(request.connection).has_unknown_token()) {
+    error.set_cause(pb::ERROR_CAUSE_UNKNOWN_TOKEN);
+  }
   error.set_message(std::string(message));
   error.set_retry_after_ms(retry_after_ms);
   if (!limit_name.empty()) error.set_limit_name(std::string(limit_name));

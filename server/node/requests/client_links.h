@@ -79,7 +79,8 @@ class ClientLinks {
   // Those that are gone since the last call.
   [[nodiscard]] std::vector<ConnectionId> TakeClosed() { return std::exchange(closed_, {}); }
   // Says why, closes, forgets.
-  void Refuse(ConnectionId id, pb::ErrorCode code, absl::string_view message);
+  void Refuse(ConnectionId id, pb::ErrorCode code, absl::string_view message,
+              pb::ErrorCause cause = pb::ERROR_CAUSE_UNSPECIFIED);
   // Like Refuse, but starts no disconnect grace: the connection's sessions run to their deadline.
   void Distrust(ConnectionId id, absl::string_view message);
   void RefuseAll(pb::ErrorCode code, absl::string_view message);

@@ -65,8 +65,15 @@ TEST(EndpointErrors, AnOpenFailsFastOnlyIfEveryEndpointRefusesIt) {
   EXPECT_FALSE(harness.opened().has_value());
   refuse(Permanence::kPermanent);
   ASSERT_TRUE(harness.opened().has_value());
-  EXPECT_EQ(harness.opened()->status, OpenStatus::kUnavailable);
+  EXPECT_EQ(harness.opened()->status, OpenStatus::kMisconfigured);
   EXPECT_THAT(harness.opened()->message, StartsWith(kCannotConnect));
+}
+
+TEST(EndpointErrors, TheMessageDoesNotDecideWhetherAnOpenIsRepeated) {
+  EXPECT_TRUE(IsTransient(absl::UnavailableError(kCannotConnect)));
+  EXPECT_FALSE(IsTransient(absl::PermissionDeniedError("any text")));
+  EXPECT_FALSE(IsTransient(MisconfiguredError("any text")));
+  EXPECT_TRUE(absl::IsUnavailable(MisconfiguredError("any text")));
 }
 
 TEST(EndpointErrors, AnOpenSessionOutlastsPermanentErrors) {

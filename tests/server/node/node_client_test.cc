@@ -121,6 +121,14 @@ TEST_F(OneNode, ClosesWithAReasonOnWhatIsNoRequest) {
             pb::ERROR_CODE_PROTOCOL);
 }
 
+TEST_F(OneNode, ReportsAnUnknownOpcodeAsTheCause) {
+  Start();
+  const pb::Reason reason = ReasonFor(HeaderOf(static_cast<Opcode>(255), 1), "", true);
+  EXPECT_EQ(reason.cause(), pb::ERROR_CAUSE_UNKNOWN_OPCODE);
+  EXPECT_TRUE(reason.message().starts_with("opcode 255 "));  // released clients rely on this text
+  EXPECT_EQ(ReasonFor(HeaderOf(Opcode::kStatus, 0), "", true).cause(), pb::ERROR_CAUSE_UNSPECIFIED);
+}
+
 TEST_F(OneNode, AnswersEveryRequestIdUnderThatIdButZero) {
   Start();
   TestClient client(*env, 1);

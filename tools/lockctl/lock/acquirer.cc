@@ -5,9 +5,7 @@
 #include <string>
 #include <utility>
 
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/string_view.h"
 #include "client/session/link/endpoint_errors.h"
 #include "protocol/base/exit_status.h"
 #include "protocol/base/text.h"
@@ -25,17 +23,6 @@ constexpr milliseconds kRetryPauseMax{2'000};
 constexpr milliseconds kHealthPollInterval{20};
 // No further open is started if less than this remains of --timeout.
 constexpr milliseconds kOpenTimeMin{250};
-
-// The cluster reports a TTL outside its range as "ttl_ms is 30, must be in 1000..3600000".
-absl::Status WithTtlAdvice(const absl::Status& status, milliseconds ttl) {
-  const size_t range = status.message().find("ttl_ms is ");
-  if (!absl::IsInvalidArgument(status) || range == absl::string_view::npos) return status;
-  return absl::InvalidArgumentError(absl::StrCat(
-      "the cluster does not allow --ttl ", FormatDurationMs(ttl.count()), " (",
-      status.message().substr(range),
-      "); choose a --ttl in that range, or change session_ttl_ms_max or session_ttl_ms_min with "
-      "lockctl settings set"));
-}
 
 int OpenFailureExitStatus(const absl::Status& status, const LockArguments& lock) {
   if (absl::IsPermissionDenied(status)) return kExitRefused;
@@ -84,8 +71,7 @@ void Acquirer::OpenSession() {
 void Acquirer::OnOpened(absl::StatusOr<Session> opened) {
   if (has_connect_timed_out_) return;
   connect_deadline_.cancel();
-  const bool may_pass = absl::IsUnavailable(opened.status()) &&
-                        !absl::StartsWith(opened.status().message(), client::kCannotConnect);
+  const bool may_pass = client::IsTransient(opened.status());
   if (may_pass && waits_since_.has_value() && TimeLeft() != kTry) {
     ReportRetry(opened.status());
     Reconnect(opened.status());
@@ -101,8 +87,7 @@ void Acquirer::OnOpened(absl::StatusOr<Session> opened) {
   }
   connect_error_ = absl::OkStatus();
   if (!opened.ok()) {
-    Fail(WithTtlAdvice(opened.status(), lock_.session.ttl),
-         OpenFailureExitStatus(opened.status(), lock_));
+    Fail(opened.status(), OpenFailureExitStatus(opened.status(), lock_));
     return;
   }
   hold_.session = *std::move(opened);

@@ -9,6 +9,7 @@
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "protocol/base/policy_chunks.h"
+#include "protocol/error_causes.h"
 #include "protocol/frame_kinds.h"
 #include "protocol/policy_wire.h"
 #include "protocol/tls/token.h"
@@ -218,6 +219,25 @@ TEST_F(Access, ATokenCountsOverTlsAndWhileThePolicyHasIt) {
   policy_.tokens.clear();
   Enact();
   EXPECT_FALSE(MayRead(client, "a/1"));
+}
+
+TEST_F(Access, OnlyTheDenialOfAnUnknownTokenHasACause) {
+  const auto denial = [this](const std::string& token) {
+    pb::ClientHello hello = HelloWith(kClientFeatureSimple);
+    hello.set_token(token);
+    pb::GetLockRequest request;
+    request.set_name("secret");
+    return As("", OtherThan(leader_), hello).CallError(Opcode::kGetLock, request);
+  };
+  EXPECT_EQ(denial("secret").code(), pb::ERROR_CODE_PERMISSION_DENIED);
+  EXPECT_FALSE(IsUnknownToken(denial("secret")));
+  pb::Error cause_only = denial("wrong");
+  cause_only.clear_message();
+  EXPECT_TRUE(IsUnknownToken(cause_only));
+  // A 0.3.0 node sends only the text, and its HTTP API relies on the text of a newer leader.
+  pb::Error text_only = denial("wrong");
+  text_only.clear_cause();
+  EXPECT_TRUE(IsUnknownToken(text_only));
 }
 
 TEST_F(Access, OnlyAMemberSpeaksForAClient) {
