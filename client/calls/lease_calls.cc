@@ -55,7 +55,9 @@ class LeaseRequests {
   // Must come first, because another cluster would report that the session has ended.
   AsyncStatus CheckCluster() {
     const absl::StatusOr<uint64_t> index = co_await ReadCommittedIndex(shared_, reader_);
-    if (!index.ok() || reader_.cluster_id().value() == ticket_.cluster_id()) {
+    // Version 0.3.0 wrote the id 0 if the cluster formed during the acquire.
+    if (!index.ok() || ticket_.cluster_id() == 0 ||
+        reader_.cluster_id().value() == ticket_.cluster_id()) {
       co_return index.status();
     }
     co_return absl::FailedPreconditionError(absl::StrCat(

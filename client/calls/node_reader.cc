@@ -154,6 +154,12 @@ asio::awaitable<NodeReader::Attempt> NodeReader::TryOnce(Opcode opcode, const Me
     Fail("sent a reply that cannot be parsed");
     co_return Attempt::kFailed;
   }
+  // The cluster may have formed since the hello, and only another hello reveals its id.
+  if (!options_.once && cluster_id().is_zero()) {
+    Close();
+    const bool is_connected = co_await Connect();
+    if (!is_connected) co_return Attempt::kFailed;
+  }
   co_return Attempt::kAnswered;
 }
 

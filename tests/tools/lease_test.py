@@ -6,6 +6,7 @@ import os
 
 RELEASED = os.environ.get("LOCKD_RELEASED_BIN")  # Importing `nodes` removes the variable.
 
+import base64
 import concurrent.futures
 import contextlib
 import json
@@ -19,9 +20,10 @@ import time
 from pathlib import Path
 
 from lockctl_runs import LockctlTest, Run, run_side_by_side
+from lockd.core.wire import crc32c
 from nodes import BIN, TIMEOUT, Cluster, SecureCluster, eventually
 
-ATTACH, CLOSE = 17, 19  # opcodes
+HELLO, ATTACH, CLOSE = 1, 17, 19  # opcodes
 RECIPES = (Path(__file__).resolve().parents[2] / "docs/recipes.md").read_text()
 
 
@@ -61,6 +63,22 @@ class Relay(socketserver.ThreadingTCPServer):
                     break
         with contextlib.suppress(OSError):
             target.shutdown(socket.SHUT_RDWR)
+
+
+class FormingRelay(Relay):
+    """Sets the cluster id in the node's first hello to 0, as if the cluster formed just afterwards."""
+
+    def __init__(self, test):
+        super().__init__(test, HELLO, is_executed=True)
+
+    def forward(self, source, target, is_reply):
+        if is_reply and not self.has_struck.is_set():
+            self.has_struck.set()
+            size = int.from_bytes(source.recv(8, socket.MSG_WAITALL)[:4], "little")
+            rest = source.recv(size - 8, socket.MSG_WAITALL) + b"\x20\0"  # The last value of field 4 counts.
+            length = (8 + len(rest)).to_bytes(4, "little")
+            target.sendall(length + crc32c(length + rest).to_bytes(4, "little") + rest)
+        super().forward(source, target, is_reply)
 
 
 class OldCluster(Cluster):
@@ -354,6 +372,25 @@ class LeaseTest(LockctlTest):
             self.ends(123, *words, "--timeout=200ms", says="no leader was reached")
         self.cluster.start(0)
         self.ends(0, "release")
+
+    def test_a_cluster_may_form_after_the_hello(self):
+        other = Cluster(self, 1, "--segment-bytes=1MiB")
+        self.use()
+        self.acquire("a", FormingRelay(self).flag)
+        self.ends(123, "renew", f"--endpoints={other.endpoints[0]}", says="the lease belongs to cluster")
+        self.ends(0, "release", FormingRelay(self).flag)
+        self.assert_nothing_left()
+
+    def test_a_lease_file_of_0_3_0_may_have_the_cluster_id_0(self):
+        self.use()
+        self.acquire("a")
+        prefix, dot, text = self.file.read_bytes().strip().rpartition(b".")
+        ticket = base64.urlsafe_b64decode(text + b"==")[4:] + b"\x08\0"  # The last value of field 1 counts.
+        text = base64.urlsafe_b64encode(crc32c(ticket).to_bytes(4, "little") + ticket).rstrip(b"=")
+        self.file.write_bytes(prefix + dot + text)
+        self.ends(0, "renew")
+        self.ends(0, "release")
+        self.assert_nothing_left()
 
     def test_concurrent_renewals_and_a_failover(self):
         cluster = self.use(Cluster(self, 3, "--segment-bytes=1MiB"))

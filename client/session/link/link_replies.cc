@@ -71,6 +71,10 @@ bool Link::OnReply(LocalTime now, const FrameView& frame, pb::AttachSessionReply
     pb::Error error;
     return Parse(frame, &error) && OnError(now, control, error);
   }
+  // The cluster has formed since the hello, and only another hello reveals its id. The repeated
+  // request then finds the same session. The first one was sent because its error would have
+  // explained what the cluster waits for.
+  if (cluster_id_ == 0) return false;
   switch (control.opcode) {
     case Opcode::kOpenSession: {
       pb::OpenSessionReply reply;

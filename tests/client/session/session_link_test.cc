@@ -222,6 +222,25 @@ TEST(SessionLink, DoesNotTalkToAnotherCluster) {
   EXPECT_FALSE(harness.dialed().has_value());
 }
 
+TEST(SessionLink, LearnsTheIdOfAClusterThatFormsAfterTheHello) {
+  SessionHarness harness;
+  harness.Connect();
+  harness.Take<pb::ClientHello>();
+  pb::ServerHello unformed;
+  unformed.set_magic(kClientMagic);
+  unformed.set_version(1);
+  harness.Reply(Opcode::kHello, 0, unformed);
+  harness.OpenReply();
+  ASSERT_FALSE(harness.opened().has_value());
+  harness.AdvanceToWakeup();
+  harness.Connect();
+  harness.Take<pb::ClientHello>();
+  harness.Hello();
+  harness.OpenReply(/*epoch=*/2, /*found=*/true);
+  ASSERT_EQ(harness.state(), SessionState::kHealthy);
+  EXPECT_EQ(harness.fsm().attachment().cluster_id, ClusterId(SessionHarness::kCluster));
+}
+
 TEST(SessionLink, ANotLeaderPushMovesIt) {
   SessionHarness harness;
   harness.Open();
