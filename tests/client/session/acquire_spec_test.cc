@@ -2,11 +2,16 @@
 #include "client/session/operations/acquire_spec.h"
 
 #include <gmock/gmock.h>
+#include <google/protobuf/text_format.h>
 #include <gtest/gtest.h>
 
 #include <chrono>
+#include <map>
+#include <set>
+#include <string>
 
 #include "client/session/operations/request_window.h"
+#include "client/session/operations/ticket.h"
 #include "client/session/request_encoder.h"
 #include "protocol/frame.h"
 #include "protocol/frame_decoder.h"
@@ -64,6 +69,63 @@ TEST(AcquireSpec, OnlyAnExclusiveLockWithNothingElseIsPlain) {
   EXPECT_FALSE(MakeAcquireSpec("a", {.lock_delay = 1ms}).is_plain());
   EXPECT_FALSE(MakeAcquireSpec(LockRequest{.claims = {{"a"}, {"b"}}}).is_plain());
   EXPECT_FALSE(MakeAcquireSpec(LockRequest{.claims = {{"a"}}, .value = "v"}).is_plain());
+}
+
+// Returns the value or the first element of a field, or "" if the field is not set.
+std::string TextOfField(const pb::AcquireRequest& wire,
+                        const google::protobuf::FieldDescriptor* field) {
+  const auto* const reflection = pb::AcquireRequest::GetReflection();
+  std::string text;
+  if (field->is_repeated() ? reflection->FieldSize(wire, field) > 0
+                           : reflection->HasField(wire, field)) {
+    google::protobuf::TextFormat::PrintFieldValueToString(wire, field,
+                                                          field->is_repeated() ? 0 : -1, &text);
+  }
+  return text;
+}
+
+// The encoder, is_plain() and the ticket reader would compile if they lacked a new option.
+TEST(AcquireSpec, EveryFieldOfTheRequestIsSentClassifiedAndReadFromATicket) {
+  const std::map<std::string, AcquireSpec> examples = {
+      {"name", {.name = "a"}},
+      {"mode", MakeAcquireSpec("a", {.mode = LockMode::kShared})},
+      {"wait_ms", MakeAcquireSpec("a", {.wait = 1s})},
+      {"max_hold_ms", MakeAcquireSpec("a", {.max_hold = 1s})},
+      {"permits", MakeAcquireSpec("a", {.permits = 2, .of = 3})},
+      {"of", MakeAcquireSpec("a", {.permits = 2, .of = 3})},
+      {"also", {.name = "a", .also = {{"b", LockMode::kPermits, 2, 3}}}},
+      {"at_least_ms", MakeAcquireSpec("a", {.at_least = 1s})},
+      {"lock_delay_ms", MakeAcquireSpec("a", {.lock_delay = 1s})},
+      {"value", {.name = "a", .value = "v"}},
+      {"wants_notice", MakeAcquireSpec("a", {.wants_notice = true})},
+      {"waited_for_by", {.name = "a", .waited_for_by = {{1, 2}}}},
+      {"is_inherited", {.name = "a", .waited_for_by = {{1, 2}}, .may_deadlock = true}},
+      {"trace_id", {.name = "a", .trace_id = "t"}},
+  };
+  const std::set<std::string> not_options = {"mutation", "converts_acquire_id"};
+  const std::set<std::string> plain = {"name", "wait_ms", "max_hold_ms", "trace_id"};
+  const std::set<std::string> unused_after_grant = {"wait_ms", "value", "waited_for_by",
+                                                    "is_inherited", "trace_id"};
+
+  for (int i = 0; i < pb::AcquireRequest::descriptor()->field_count(); ++i) {
+    const auto* const field = pb::AcquireRequest::descriptor()->field(i);
+    const std::string name(field->name());
+    if (not_options.contains(name)) continue;
+    SCOPED_TRACE(name);
+    ASSERT_TRUE(examples.contains(name)) << "add an example that sets this field";
+    const AcquireSpec& spec = examples.at(name);
+    EXPECT_EQ(spec.is_plain(), plain.contains(name));
+    std::string bytes;
+    RequestEncoder().Acquire(bytes, kHead, spec, spec.options.wait);
+    const auto sent = Decode<pb::AcquireRequest>(bytes);
+    EXPECT_NE(TextOfField(sent, field), "");
+    pb::AcquireRequest resumed;
+    FillAsked(MakeAcquireSpec(sent), &resumed);
+    EXPECT_EQ(TextOfField(resumed, field),
+              unused_after_grant.contains(name) ? "" : TextOfField(sent, field));
+  }
+  EXPECT_EQ(pb::Claim::descriptor()->field_count(), 4)
+      << "set the new field in the example for `also`";
 }
 
 TEST(AcquireSpec, WhatNoServerTakesIsRefusedWithItsReason) {

@@ -1,6 +1,7 @@
 // What the HTTP API accepts: bodies, handles, event ids and routes.
 #include <gmock/gmock.h>
 
+#include <map>
 #include <set>
 #include <string>
 #include <utility>
@@ -109,6 +110,30 @@ TEST(ApiLease, TheNonceDependsOnThePrincipalAndOnAllButTheWait) {
             NonceOf(R"("locks":[{"name":"a"},{"name":"b"}])"));
   // Nodes of different versions must agree.
   EXPECT_EQ(NonceOf(R"("name":"a")"), "4413c6aedad34949534368e614c59210");
+}
+
+// Otherwise a request with another option would get the lease of an earlier one.
+TEST(ApiLease, EveryFieldOfAnAcquireChangesTheNonceOrIsNotInTheApi) {
+  const std::string base = R"("name":"a")";
+  const std::map<std::string, std::pair<std::string, std::string>> differing_bodies = {
+      {"name", {base, R"("name":"b")"}},
+      {"mode", {base, base + R"(,"mode":"shared")"}},
+      {"permits", {base + R"(,"of":2)", base + R"(,"of":2,"permits":2)"}},
+      {"of", {base + R"(,"of":2)", base + R"(,"of":3)"}},
+      {"also", {base, R"("locks":[{"name":"a"},{"name":"b"}])"}},
+      {"lock_delay_ms", {base, base + R"(,"lock_delay_ms":1)"}},
+      {"value", {base, base + R"(,"value":"v")"}},
+  };
+  for (int i = 0; i < pb::AcquireRequest::descriptor()->field_count(); ++i) {
+    const std::string name(pb::AcquireRequest::descriptor()->field(i)->name());
+    if (const auto bodies = differing_bodies.find(name); bodies != differing_bodies.end()) {
+      EXPECT_NE(NonceOf(bodies->second.first), NonceOf(bodies->second.second)) << name;
+    } else if (name != "wait_ms") {  // A retry may send what remains of it.
+      const auto request = ParseLeaseRequest(absl::StrCat("{", base, ",\"", name, "\":1}"));
+      EXPECT_THAT(request.status().ToString(), ::testing::HasSubstr("is not a known key"))
+          << "add " << name << " to DeriveNonce and to this test";
+    }
+  }
 }
 
 TEST(ApiLease, AnAlteredHandleIsRefused) {
