@@ -10,6 +10,10 @@ source "$(dirname "${BASH_SOURCE[0]}")/new_debian.sh"
 make_packages "$build"
 cp -r "$build"/packages/*.deb "$source_root/tests/embedding/program" "$system/tmp/"
 
+# The C library has private copies of these.
+depends=$(dpkg-deb --field "$build"/packages/liblockd-c1_*.deb Depends)
+run test -z "$(grep -E 'protobuf|absl|stdc' <<<"$depends")"
+
 install=(apt-get install -y -q --no-install-recommends)
 # Minimal systems can configure dpkg to skip /usr/share/doc. The last matching filter wins.
 echo 'path-include=/usr/share/doc/lockd*' >"$system/etc/dpkg/dpkg.cfg.d/zz-lockd-manual"

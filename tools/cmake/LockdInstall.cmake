@@ -67,13 +67,13 @@ foreach(file lockd-c.pc lockd-c-config.cmake)
 endforeach()
 write_basic_package_version_file(${PROJECT_BINARY_DIR}/lockd-c-config-version.cmake COMPATIBILITY AnyNewerVersion)
 
-# lockd_install_c(RUNTIME_COMPONENT DEVELOPMENT_COMPONENT [EXCLUDE_FROM_ALL])
-function(lockd_install_c runtime development)
-  lockd_build_first(${runtime} lockd_c_library)
+# lockd_install_c(TARGET RUNTIME_COMPONENT DEVELOPMENT_COMPONENT [EXCLUDE_FROM_ALL])
+function(lockd_install_c target runtime development)
+  lockd_build_first(${runtime} ${target})
   if(NOT development STREQUAL runtime)
-    lockd_build_first(${development} lockd_c_library)
+    lockd_build_first(${development} ${target})
   endif()
-  install(TARGETS lockd_c_library LIBRARY COMPONENT ${runtime} NAMELINK_COMPONENT ${development} ${ARGN})
+  install(TARGETS ${target} LIBRARY COMPONENT ${runtime} NAMELINK_COMPONENT ${development} ${ARGN})
   install(FILES ${LOCKD_CLIENT_INCLUDE_DIR}/lockd/lockd.h DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/lockd
     COMPONENT ${development} ${ARGN})
   install(FILES ${PROJECT_BINARY_DIR}/lockd-c.pc DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig
@@ -81,7 +81,7 @@ function(lockd_install_c runtime development)
   install(FILES ${PROJECT_BINARY_DIR}/lockd-c-config.cmake ${PROJECT_BINARY_DIR}/lockd-c-config-version.cmake
     DESTINATION ${CMAKE_INSTALL_LIBDIR}/cmake/lockd-c COMPONENT ${development} ${ARGN})
 endfunction()
-lockd_install_c(c c)
+lockd_install_c(lockd_c_library c c)
 
 if(LOCKD_BUILD_PROGRAMS)
   # Made by the programs themselves.

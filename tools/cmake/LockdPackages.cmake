@@ -2,7 +2,7 @@
 #
 #   lockd              the programs, the manual, systemd units for the node and its backups, sample configurations
 #   lockd-client-dev   the C++ client library
-#   liblockd-c1        the C library
+#   liblockd-c1        the C library, with private copies of protobuf and Abseil
 #   liblockd-c-dev     its header
 #   python3-lockd      the client in Python
 #
@@ -22,7 +22,11 @@ install(FILES ${PROJECT_BINARY_DIR}/made/completion.zsh DESTINATION /usr/share/z
   COMPONENT service EXCLUDE_FROM_ALL)
 install(DIRECTORY ${PROJECT_SOURCE_DIR}/client/python/lockd DESTINATION /usr/lib/python3/dist-packages COMPONENT python
   EXCLUDE_FROM_ALL PATTERN __pycache__ EXCLUDE)
-lockd_install_c(c_runtime c_development EXCLUDE_FROM_ALL)
+lockd_install_c(lockd_c_packaged c_runtime c_development EXCLUDE_FROM_ALL)
+foreach(package libabsl-dev libprotobuf-dev)
+  install(FILES ${PROJECT_BINARY_DIR}/client/c/private_copies/sources/${package}/debian/copyright RENAME ${package}
+    DESTINATION share/doc/liblockd-c${c_abi_version}/licenses COMPONENT c_runtime EXCLUDE_FROM_ALL)
+endforeach()
 foreach(package lockd lockd-client-dev liblockd-c${c_abi_version} liblockd-c-dev python3-lockd)
   set(component service)
   if(package STREQUAL "lockd-client-dev")
@@ -34,7 +38,7 @@ foreach(package lockd lockd-client-dev liblockd-c${c_abi_version} liblockd-c-dev
   elseif(package STREQUAL "python3-lockd")
     set(component python)
   endif()
-  install(FILES ${PROJECT_SOURCE_DIR}/LICENSE DESTINATION /usr/share/doc/${package} RENAME copyright
+  install(FILES ${PROJECT_SOURCE_DIR}/LICENSE DESTINATION share/doc/${package} RENAME copyright
     COMPONENT ${component} EXCLUDE_FROM_ALL)
 endforeach()
 

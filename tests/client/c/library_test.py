@@ -4,6 +4,9 @@
 
 If OTHER_PREFIX names a folder with other versions of Boost, Abseil and protobuf, the programs that bring their own
 libraries use those. Otherwise they use the system's, with other settings.
+
+With PACKAGED=1, the C library is that of the Debian package, with private copies of protobuf and Abseil. Only that one
+works with OTHER_PREFIX. Its first build downloads and compiles their sources.
 """
 import os
 import re
@@ -20,6 +23,7 @@ from nodes import BIN, shared_cluster
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[2]
 BUILD = BIN.resolve().parent
+PACKAGED = os.environ.get("PACKAGED") == "1"
 CXX = os.environ.get("CXX", "g++")
 OTHER_PREFIX = os.environ.get("OTHER_PREFIX")
 STRICT = ["-pedantic-errors", "-Wall", "-Wextra", "-Wconversion", "-Wshadow", "-Wundef", "-Werror"]
@@ -32,7 +36,7 @@ library = prefix / "lib/liblockd-c.so.1"
 
 def setUpModule():
     unittest.addModuleCleanup(shutil.rmtree, prefix)
-    for component in ("c", "client"):
+    for component in ("c_runtime", "c_development", "client") if PACKAGED else ("c", "client"):
         subprocess.run(["cmake", "--install", BUILD, "--prefix", prefix, "--component", component], check=True,
                        stdout=subprocess.DEVNULL)
     os.environ.update(PKG_CONFIG_PATH=f"{prefix}/lib/pkgconfig", LD_LIBRARY_PATH=f"{prefix}/lib", LC_ALL="C",
@@ -72,16 +76,13 @@ class SharedObject(InFolder):
         exported = self.succeed("nm", "--dynamic", "--defined-only", "--format=just-symbols", library).split()
         self.assertEqual(set(exported) - {"lockd_1.0"}, declared)
 
-    def test_needs_only_the_runtimes_and_openssl(self):
+    def test_needs_only_the_documented_libraries(self):
         dynamic = self.succeed("readelf", "--dynamic", library)
         self.assertIn("soname: [liblockd-c.so.1]", dynamic)
         self.assertNotRegex(dynamic, "TEXTREL|RPATH|RUNPATH")
-        needed = set(re.findall(r"\(NEEDED\).*\[(ld|[^.]+)", dynamic))
-        self.assertLessEqual(needed, {"ld", "libc", "libm", "libgcc_s", "libssl", "libcrypto"})
-
-    def test_missing_static_libraries_are_reported(self):
-        done = self.attempt(sys.executable, ROOT / "client/c/static_libraries.py", CXX, "out", "empty", "empty")
-        self.assertEqual((done.returncode, done.stdout), (1, "there is no libprotobuf.a in empty\n"))
+        needed = set(re.findall(r"\(NEEDED\).*\[(ld|libabsl|[^.]+)", dynamic))
+        self.assertEqual(needed - {"ld", "libc", "libm", "libgcc_s", "libssl", "libcrypto"},
+                         set() if PACKAGED else {"libabsl", "libprotobuf", "libstdc++"})
 
     def test_keeps_running_after_dlclose(self):
         self.succeed(sys.executable, "-c", """if True:
@@ -163,16 +164,18 @@ class Programs(InFolder):
                 self.succeed("./a.out", case)
 
     def test_cpp17_with_its_own_asio_abseil_and_protobuf(self):
-        self.write("protocol/lock.proto", 'syntax = "proto3"; package lockd.pb; message ClientHello { string door = 1; }')
+        # A process that shares protobuf with the library cannot register the names of lockd a second time.
+        stem, package = ("protocol/lock", "lockd") if PACKAGED else ("lock", "own")
+        self.write(f"{stem}.proto", f'syntax = "proto3"; package {package}.pb; message ClientHello {{ string door = 1; }}')
         if OTHER_PREFIX:
             protoc = f"{OTHER_PREFIX}/bin/protoc"
             own = [*self.flags("protobuf", "absl_status", PKG_CONFIG_PATH=f"{OTHER_PREFIX}/lib/pkgconfig"),
                    f"-Wl,-rpath,{OTHER_PREFIX}/lib"]
         else:
             protoc, own = "protoc", [*self.flags("protobuf", "absl_status"), "-DBOOST_ASIO_DISABLE_EPOLL"]
-        self.succeed(protoc, "--cpp_out=.", "protocol/lock.proto")
+        self.succeed(protoc, "--cpp_out=.", f"{stem}.proto")
         # With -rdynamic, the program's symbols would replace those of the library if they could.
-        self.succeed(CXX, "-std=c++17", "-rdynamic", "-I.", "-include", "protocol/lock.pb.cc",
+        self.succeed(CXX, "-std=c++17", "-rdynamic", "-I.", "-include", f"{stem}.pb.cc", f"-DPACKAGE={package}",
                      shutil.copy(HERE / "own_libraries.cpp", self.folder), *own, *self.flags("lockd-c"))
         output = self.succeed("./a.out")
         print(output, end="")

@@ -1,5 +1,5 @@
 // A C++17 program that holds a lock while it uses its own Asio, Abseil and protobuf. The test
-// generates its message, whose name and file are those of a different message of lockd.
+// generates its message, includes the generated code, and defines PACKAGE.
 #include <lockd/lockd.h>
 
 #include <boost/asio/io_context.hpp>
@@ -9,7 +9,6 @@
 #include <iostream>
 
 #include "absl/status/status.h"
-#include "protocol/lock.pb.h"
 
 int main() {
   lockd_client_options options{};
@@ -26,8 +25,8 @@ int main() {
   boost::asio::io_context context;
   boost::asio::steady_timer timer(context, std::chrono::milliseconds(1));
   timer.async_wait([&](const boost::system::error_code&) {
-    lockd::pb::ClientHello sent;
-    lockd::pb::ClientHello received;
+    PACKAGE::pb::ClientHello sent;
+    PACKAGE::pb::ClientHello received;
     sent.set_door("front");
     if (!received.ParseFromString(sent.SerializeAsString()) || !lockd_held(lock)) return;
     std::cout << absl::NotFoundError(received.door()).message() << ' '
