@@ -36,7 +36,7 @@ endif()
 # TLS without sockets.
 lockd_library(lockd_tls
   SOURCES tls/node_certificate.cc tls/node_files.cc tls/revocations.cc tls/tls_codec.cc tls/tls_context.cc tls/tls_failure.cc
-          tls/tls_peer.cc tls/tls_tickets.cc tls/token.cc tls/x509.cc
+          tls/openssl_use.cc tls/tls_peer.cc tls/tls_tickets.cc tls/token.cc tls/x509.cc
   DEPS lockd_base OpenSSL::SSL absl::status absl::statusor absl::strings)
 
 # Asio, compiled once. Pure parts do not link it, so that straying into it fails to link.

@@ -104,6 +104,10 @@ std::string Connection::Greet() {
     // Not before: its keys would be drawn for each dial to a dead node, too.
     if (loop_.tls != nullptr) {
       codec_ = tls::TlsCodec::Connect(std::move(context_), {.hosts = loop_.tls->NamesFor(host_)});
+      if (!codec_->status().ok()) {
+        Fail(std::string(codec_->status().message()));
+        return "";
+      }
     }
     listener_->OnConnected(*this);
   }
@@ -153,7 +157,9 @@ void Connection::Send(absl::string_view bytes) {
   if (wire_ != nullptr) {
     wire_->Send(std::string(bytes));
   } else if (codec_ != nullptr) {
+    const bool was_ok = codec_->status().ok();
     codec_->Write(bytes);
+    if (was_ok && !codec_->status().ok()) FailLater(codec_->status().message());
     Transmit(codec_->TakeOutput());
   } else {
     Transmit(bytes);

@@ -11,8 +11,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "protocol/base/check.h"
 #include "protocol/base/text.h"
+#include "protocol/tls/openssl_use.h"
 #include "protocol/tls/tls_failure.h"
 #include "protocol/tls/tls_tickets.h"
 #include "protocol/tls/x509.h"
@@ -54,19 +54,21 @@ std::unique_ptr<TlsCodec> TlsCodec::Accept(std::shared_ptr<TlsContext> context, 
 }
 
 std::unique_ptr<TlsCodec> TlsCodec::Connect(std::shared_ptr<TlsContext> context, TlsRules rules) {
-  std::unique_ptr<TlsCodec> codec(new TlsCodec(std::move(context), std::move(rules), true));
-  const absl::Status begun = codec->Handshake();
-  LOCKD_CHECK(begun.ok(), "a TLS client cannot begin: ", begun.ToString());
-  return codec;
+  return std::unique_ptr<TlsCodec>(new TlsCodec(std::move(context), std::move(rules), true));
 }
 
 TlsCodec::TlsCodec(std::shared_ptr<TlsContext> context, TlsRules rules, bool is_client)
-    : context_(std::move(context)),
-      rules_(std::move(rules)),
-      is_client_(is_client),
-      connection_(SSL_new(context_->get())) {
-  LOCKD_CHECK(connection_ != nullptr, "OpenSSL makes no connection");
+    : context_(std::move(context)), rules_(std::move(rules)), is_client_(is_client) {
+  const OpensslUse use;
+  if (!use.ok() || !SetUp()) status_ = use.SetupError();
+}
+
+bool TlsCodec::SetUp() {
+  ClearErrors();
+  connection_ = SSL_new(context_->get());
+  if (connection_ == nullptr || Memory() == nullptr) return false;
   BIO* const memory = BIO_new(Memory());
+  if (memory == nullptr) return false;
   BIO_set_data(memory, this);
   BIO_set_init(memory, 1);
   SSL_set_bio(connection_, memory, memory);  // takes ownership
@@ -78,21 +80,25 @@ TlsCodec::TlsCodec(std::shared_ptr<TlsContext> context, TlsRules rules, bool is_
   int verification = SSL_VERIFY_PEER;
   if (rules_.wants_node) verification |= SSL_VERIFY_FAIL_IF_NO_PEER_CERT;
   SSL_set_verify(connection_, verification, OnCertificate);
-  if (!is_client) {
+  if (!is_client_) {
     const absl::string_view port = rules_.wants_node ? "lockd peers" : "lockd clients";
     SSL_set_session_id_context(connection_, reinterpret_cast<const unsigned char*>(port.data()),
                                static_cast<unsigned>(port.size()));
     // Nodes connect to each other rarely, so every such connection gets a full handshake.
     SSL_set_num_tickets(connection_, rules_.wants_node ? 0 : 1);
     SSL_set_accept_state(connection_);
-    return;
+    return true;
   }
   SSL_set_connect_state(connection_);
   if (!rules_.hosts.empty()) SendServerName(connection_, rules_.hosts.front());
   if (!rules_.wants_node) context_->OfferTicket(connection_, rules_.hosts);
+  ClearErrors();
+  return SSL_get_error(connection_, SSL_do_handshake(connection_)) == SSL_ERROR_WANT_READ;
 }
 
 TlsCodec::~TlsCodec() {
+  const OpensslUse use;
+  if (!use.ok()) return;
   // If a connection ends without close_notify, OpenSSL invalidates its TLS session tickets. Keep
   // them valid unless the peer failed authentication.
   if (is_established_ && !absl::IsUnauthenticated(status_)) {
@@ -106,6 +112,7 @@ TlsCodec::~TlsCodec() {
 const BIO_METHOD* TlsCodec::Memory() {
   static const BIO_METHOD* const method = [] {
     BIO_METHOD* const made = BIO_meth_new(BIO_get_new_index() | BIO_TYPE_SOURCE_SINK, "lockd");
+    if (made == nullptr) return made;
     BIO_meth_set_read(made, ReadInput);
     BIO_meth_set_write(made, WriteOutput);
     BIO_meth_set_ctrl(made, [](BIO*, int command, long, void*) -> long {
@@ -203,6 +210,8 @@ void TlsCodec::OnMessage(int is_written, int /*version*/, int type, const void* 
 
 absl::Status TlsCodec::Feed(absl::string_view network, std::string* plaintext) {
   if (!status_.ok() || network.empty()) return status_;
+  const OpensslUse use;
+  if (!use.ok()) return status_ = use.SetupError();
   if (received_bytes_ == 0 && Recognize(network) == FirstBytes::kOther) {
     // A server that rejects the ClientHello replies with an alert, which is TLS too.
     constexpr char kAlert = 21;
@@ -266,6 +275,11 @@ void TlsCodec::Write(absl::string_view plaintext) {
     return;
   }
   if (!status_.ok() || plaintext.empty()) return;
+  const OpensslUse use;
+  if (!use.ok()) {
+    status_ = use.SetupError();
+    return;
+  }
   ClearErrors();
   size_t written = 0;
   const int result = SSL_write_ex(connection_, plaintext.data(), plaintext.size(), &written);

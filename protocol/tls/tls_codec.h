@@ -54,6 +54,7 @@ class TlsCodec {
   // The most bytes that a peer may send before the handshake completes.
   static constexpr size_t kHandshakeBytesMax = 64 * 1024;
 
+  // If OpenSSL cannot set up the connection, status() and every Feed return the error.
   static std::unique_ptr<TlsCodec> Accept(std::shared_ptr<TlsContext> context, TlsRules rules);
   static std::unique_ptr<TlsCodec> Connect(std::shared_ptr<TlsContext> context, TlsRules rules);
   ~TlsCodec();
@@ -72,6 +73,7 @@ class TlsCodec {
   // unless `current` is the context of the handshake.
   [[nodiscard]] absl::Status Reverify(const TlsContext& current) const;
 
+  [[nodiscard]] const absl::Status& status() const { return status_; }
   [[nodiscard]] bool is_established() const { return is_established_; }
   [[nodiscard]] bool is_resumed() const;  // from a TLS session ticket
   // Valid once is_established() is true.
@@ -80,6 +82,8 @@ class TlsCodec {
  private:
   TlsCodec(std::shared_ptr<TlsContext> context, TlsRules rules, bool is_client);
 
+  // Creates `connection_`, and writes a client's ClientHello. Returns false if OpenSSL fails.
+  bool SetUp();
   absl::Status Handshake();
   absl::Status OnEstablished();
   absl::Status Read(std::string* plaintext);
@@ -99,7 +103,7 @@ class TlsCodec {
   const std::shared_ptr<TlsContext> context_;
   const TlsRules rules_;
   const bool is_client_;
-  ssl_st* const connection_;
+  ssl_st* connection_ = nullptr;
 
   absl::Status status_;
   bool is_established_ = false;

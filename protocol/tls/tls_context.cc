@@ -15,7 +15,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "protocol/base/check.h"
+#include "protocol/tls/openssl_use.h"
 #include "protocol/tls/tls_peer.h"
 #include "protocol/tls/tls_tickets.h"
 #include "protocol/tls/x509.h"
@@ -166,8 +166,10 @@ absl::StatusOr<std::shared_ptr<TlsContext>> TlsContext::Load(const TlsFiles& fil
 absl::StatusOr<std::shared_ptr<TlsContext>> TlsContext::Make(const TlsTexts& texts,
                                                              const TlsFiles& files,
                                                              NodeTrust trust) {
-  std::shared_ptr<TlsContext> made(new TlsContext(std::move(trust)));
-  SSL_CTX* const context = made->context_;
+  const OpensslUse use;
+  SSL_CTX* const context = use.ok() ? SSL_CTX_new(TLS_method()) : nullptr;
+  if (context == nullptr) return use.SetupError();
+  std::shared_ptr<TlsContext> made(new TlsContext(context, std::move(trust)));
   absl::Status status = UseAuthority(context, texts, files);
   if (status.ok() && !files.certificate.empty()) {
     status = UseCertificate(context, texts, files, made->trust_.accepts_own_expiry);
@@ -180,9 +182,8 @@ absl::StatusOr<std::shared_ptr<TlsContext>> TlsContext::Make(const TlsTexts& tex
   return made;
 }
 
-TlsContext::TlsContext(NodeTrust trust)
-    : context_(SSL_CTX_new(TLS_method())), trust_(std::move(trust)) {
-  LOCKD_CHECK(context_ != nullptr, "OpenSSL makes no context");
+TlsContext::TlsContext(SSL_CTX* context, NodeTrust trust)
+    : context_(context), trust_(std::move(trust)) {
   SSL_CTX_set_min_proto_version(context_, TLS1_3_VERSION);
   SSL_CTX_set_max_proto_version(context_, TLS1_3_VERSION);
   // Idle connections release their buffers. A read returns after each record without application
@@ -196,6 +197,8 @@ TlsContext::TlsContext(NodeTrust trust)
 }
 
 TlsContext::~TlsContext() {
+  const OpensslUse use;
+  if (!use.ok()) return;
   SSL_SESSION_free(ticket_);
   SSL_CTX_free(context_);
 }

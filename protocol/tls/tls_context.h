@@ -94,7 +94,7 @@ class TlsContext {
       ABSL_LOCKS_EXCLUDED(mutex_);
 
  private:
-  explicit TlsContext(NodeTrust trust);
+  TlsContext(ssl_ctx_st* context, NodeTrust trust);
   static int OnTicket(ssl_st* connection, ssl_session_st* ticket);
 
   ssl_ctx_st* const context_;

@@ -18,7 +18,7 @@ import tempfile
 import unittest
 from pathlib import Path
 
-from nodes import BIN, shared_cluster
+from nodes import BIN, SecureCluster, shared_cluster
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[2]
@@ -154,6 +154,42 @@ class Manual(InFolder):
 
     def test_the_foreign_function_interface(self):
         self.assertRegex(self.succeed(sys.executable, "-c", blocks("python")[0]), r"^locked with token [1-9]\d*\n$")
+
+
+class Tls(InFolder):
+    def setUp(self):
+        super().setUp()
+        cluster = SecureCluster(self, 1, "--segment-bytes=1MiB")
+        self.settings = cluster.identity("admin") | {"LOCKD_ENDPOINTS": cluster.endpoints[0]}
+
+    def test_c_locks_during_exit(self):
+        self.succeed(*C99, "-pthread", HERE / "processes.c", *self.flags("lockd-c"))
+        self.succeed("./a.out", "exit", **self.settings)
+
+    def test_cpp_connects_during_exit(self):
+        self.write("main.cc", """#include <lockd/blocking_client.h>
+            #include <cstdlib>
+            void Connect() {
+              lockd::BlockingClient client({.endpoints = lockd::EndpointsFrom(""), .tls = lockd::TlsFrom()});
+              if (!client.OpenSession({.operation_timeout = std::chrono::minutes(1)}).ok()) std::_Exit(1);
+            }
+            int main() { std::atexit(Connect); Connect(); }""")
+        self.succeed(CXX, "-std=c++20", "main.cc", *self.flags("lockd"))
+        self.succeed("./a.out", **self.settings)
+
+    def test_calls_fail_after_the_program_has_cleaned_openssl_up(self):
+        self.succeed(*C99, "-pthread", HERE / "own_openssl.c", *self.flags("lockd-c", "openssl"))
+        self.assertIn("OpenSSL has been shut down", self.succeed("./a.out", **self.settings))
+
+    def test_a_failed_setup_is_an_error(self):
+        self.succeed(*C99, self.write("main.c", blocks("c")[0]), *self.flags("lockd-c"))
+        for call, text in (("lockd_client_new", "providers = a\n[a]\nnull = b\n[b]\nactivate = 1"),
+                           ("lockd_acquire", "ssl_conf = a\n[a]\nsystem_default = b\n[b]\nCiphersuites =")):
+            with self.subTest(call):
+                self.write("openssl.cnf", f"openssl_conf = init\n[init]\n{text}\n")
+                failed = self.attempt("./a.out", OPENSSL_CONF="openssl.cnf", **self.settings)
+                self.assertEqual(failed.returncode, 1, failed.stdout)
+                self.assertRegex(failed.stdout, f"{call}: .*cannot set up TLS")
 
 
 class Programs(InFolder):

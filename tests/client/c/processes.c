@@ -146,6 +146,9 @@ static void lock_at_exit(void) {
   EXPECT(lockd_release(take("exit")) == LOCKD_OK);
   EXPECT(lockd_release(NULL) == LOCKD_INVALID && strstr(lockd_last_error(), "NULL"));
   lockd_client_close(client);
+  open_client();
+  EXPECT(lockd_release(take("exit")) == LOCKD_OK);
+  lockd_client_close(client);
 }
 
 static void test_exit(void) {
