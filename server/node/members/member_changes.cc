@@ -174,55 +174,61 @@ MemberChanges::Step MemberChanges::StepOfRemove(Waiting& waiting) {
     return waiting.has_begun ? pb::CHANGE_MEMBERS_RESULT_DONE
                              : pb::CHANGE_MEMBERS_RESULT_NO_SUCH_MEMBER;
   }
-  const raft::Configuration& now = context_.raft->configuration();
-  raft::Configuration to = now;
+  raft::Configuration to = context_.raft->configuration();
   if (member->role == state::MemberRole::kLearner) {
     to.learners = Without(std::move(to.learners), id);
     return Change{std::move(to), {}};
   }
-  if (now.voters.size() == 1) return pb::CHANGE_MEMBERS_RESULT_LAST_VOTER;
+  if (to.voters.size() == 1) return pb::CHANGE_MEMBERS_RESULT_LAST_VOTER;
   to.voters = Without(std::move(to.voters), id);
-  if (const absl::Status majority = CheckMajority(to.voters); !majority.ok()) {
-    // A new leader may not have heard from a healthy follower yet.
-    if (!waiting.refuse_at)
-      waiting.refuse_at = AddMs(context_.now, context_.options.election_ms_max);
-    if (context_.now < *waiting.refuse_at) return Wait{};
-    return absl::FailedPreconditionError(
-        absl::StrCat("removing node ", id, " ", majority.message()));
-  }
+  absl::StatusOr<Change> change = ChangeVoters(to);
+  if (!change.ok()) return WaitOrRefuse(waiting, "removing", change.status());
   // Once: if nobody takes over, the core hands it over when the change is committed.
   if (id == context_.options.node_id && !std::exchange(waiting.has_handed_over, true) &&
       hand_over_.Begin()) {
     return Wait{};
   }
-  return Change{raft::EnterJoint(now, to), {}};
+  return *std::move(change);
 }
 
-absl::Status MemberChanges::CheckMajority(const Ids& voters) const {
+absl::StatusOr<MemberChanges::Change> MemberChanges::ChangeVoters(
+    const raft::Configuration& to) const {
   std::vector<std::string> down;
-  for (const NodeId voter : voters) {
+  for (const NodeId voter : to.voters) {
     const bool is_up = voter == context_.options.node_id ||
                        (peer_links_.HasAnyLink(voter) && context_.raft->HasHeardOf(voter));
     if (!is_up) down.push_back(absl::StrCat("node ", voter));
   }
-  if (2 * down.size() < voters.size()) return absl::OkStatus();
+  if (2 * down.size() < to.voters.size()) {
+    return Change{raft::EnterJoint(context_.raft->configuration(), to), {}};
+  }
   return absl::FailedPreconditionError(absl::StrCat(
       "would leave the cluster without a majority; first start or remove the members that are "
       "down: ",
       absl::StrJoin(down, ", ")));
 }
 
-MemberChanges::Step MemberChanges::StepOfPromote(const Waiting& waiting) const {
+MemberChanges::Step MemberChanges::WaitOrRefuse(Waiting& waiting, absl::string_view action,
+                                                const absl::Status& reason) const {
+  // A new leader may not have heard from a healthy follower yet.
+  if (!waiting.refuse_at) waiting.refuse_at = AddMs(context_.now, context_.options.election_ms_max);
+  if (context_.now < *waiting.refuse_at) return Wait{};
+  return absl::FailedPreconditionError(
+      absl::StrCat(action, " node ", waiting.wire.node_id(), " ", reason.message()));
+}
+
+MemberChanges::Step MemberChanges::StepOfPromote(Waiting& waiting) const {
   const NodeId id{waiting.wire.node_id()};
   const state::Member* const member = MemberOf(id);
   if (member == nullptr) return pb::CHANGE_MEMBERS_RESULT_NO_SUCH_MEMBER;
   if (member->role != state::MemberRole::kLearner) return pb::CHANGE_MEMBERS_RESULT_DONE;
   if (member->incarnation.is_zero()) return pb::CHANGE_MEMBERS_RESULT_NOT_JOINED;
-  const raft::Configuration& now = context_.raft->configuration();
-  raft::Configuration to = now;
+  raft::Configuration to = context_.raft->configuration();
   to.learners = Without(std::move(to.learners), id);
   to.voters = With(std::move(to.voters), id);
-  return Change{raft::EnterJoint(now, to), {}};
+  absl::StatusOr<Change> change = ChangeVoters(to);
+  if (!change.ok()) return WaitOrRefuse(waiting, "promoting", change.status());
+  return *std::move(change);
 }
 
 // This is no change of the configuration: NextRegistration has the command for it.
@@ -255,7 +261,9 @@ std::optional<MemberChanges::Change> MemberChanges::Promotion() const {
     to.voters = With(std::move(to.voters), id);
   }
   if (to == raft.configuration()) return std::nullopt;
-  return Change{raft::EnterJoint(raft.configuration(), to), {}};
+  absl::StatusOr<Change> change = ChangeVoters(to);
+  if (!change.ok()) return std::nullopt;
+  return *std::move(change);
 }
 
 // ---- Joining

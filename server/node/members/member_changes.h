@@ -12,7 +12,7 @@
 // leader that began it, and a request asked again finds it done. A leader that is to be removed
 // first hands its leadership over, and the request is asked again of the next one.
 //
-// A removal is refused if the remaining voters have no majority that responds. The cluster could
+// A change of voters is refused if the new voters have no majority that responds. The cluster could
 // neither complete nor undo it, and would be down until the missing nodes return.
 //
 // Threading: pure value.
@@ -27,6 +27,8 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "absl/strings/string_view.h"
 #include "consensus/raft/configuration.h"
 #include "consensus/raft/types.h"
 #include "protocol/base/time.h"
@@ -76,7 +78,7 @@ class MemberChanges {
     pb::ChangeMembersRequest wire;
     bool has_begun = false;                // a step towards it has been proposed
     bool has_handed_over = false;          // tried it, to be removed itself
-    std::optional<LocalTime> refuse_at{};  // of a removal that waits for silent voters
+    std::optional<LocalTime> refuse_at{};  // of a change that waits for silent voters
   };
   struct Change {
     raft::Configuration to;
@@ -89,9 +91,12 @@ class MemberChanges {
   [[nodiscard]] Step StepOf(Waiting& waiting);
   [[nodiscard]] Step StepOfAdd(Waiting& waiting) const;
   [[nodiscard]] Step StepOfRemove(Waiting& waiting);
-  // Returns an error unless a majority of `voters` is connected and has replied recently.
-  [[nodiscard]] absl::Status CheckMajority(const std::vector<NodeId>& voters) const;
-  [[nodiscard]] Step StepOfPromote(const Waiting& waiting) const;
+  [[nodiscard]] Step StepOfPromote(Waiting& waiting) const;
+  // Returns the first step of any change of voters. Fails unless a majority of the voters in `to`
+  // is connected and has replied recently.
+  [[nodiscard]] absl::StatusOr<Change> ChangeVoters(const raft::Configuration& to) const;
+  [[nodiscard]] Step WaitOrRefuse(Waiting& waiting, absl::string_view action,
+                                  const absl::Status& reason) const;
   // Wait: it is to be registered, or something is being registered.
   [[nodiscard]] Step StepOfUpdate(const Waiting& waiting) const;
   [[nodiscard]] std::optional<Change> Promotion() const;

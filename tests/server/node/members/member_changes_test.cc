@@ -101,6 +101,17 @@ struct Cluster {
     env.AddJoiner(id, env.leader());
     env.Start(id);
   }
+  // Adds a node that is cut off once it has registered, so that it remains a learner.
+  void AddIsolatedLearner(int id) {
+    AddAndStart(id);
+    env.after_turn = [&](int) {
+      const state::Member& added = env.node(env.leader()).database().members().back();
+      if (!added.incarnation.is_zero()) env.Isolate(id);
+    };
+    env.RunFor(1'000);
+    env.after_turn = nullptr;
+    EXPECT_EQ(InRole(env, env.leader(), state::MemberRole::kLearner), NodeSet{id});
+  }
   NodeEnv env;
 };
 
@@ -274,6 +285,72 @@ TEST(Join, BySnapshotAndRestartFromIt) {
   env.RunFor(1'000);
   for (int id = 1; id <= 4; ++id) ExpectVoters(env, id, {1, 2, 3, 4});
   env.ExpectSameState();
+}
+
+// ---- Promotion
+
+TEST(PromoteMember, IsRefusedIfTheNewVotersWouldHaveNoMajority) {
+  for (const int size : {1, 3}) {
+    SCOPED_TRACE(size);
+    Cluster cluster(size);
+    NodeEnv& env = cluster.env;
+    const int leader = env.leader();
+    const int learner = size + 1;
+    cluster.AddIsolatedLearner(learner);
+    if (size == 3) env.Crash(OtherThan(leader));
+    TestClient admin(env, leader);
+    const uint32_t request = admin.Send(Opcode::kChangeMembers, Promote(learner));
+    env.RunFor(3'000);
+    ASSERT_EQ(env.leader(), leader);
+    const std::optional<Received> reply = admin.ReplyTo(request);
+    ASSERT_TRUE(reply.has_value() && reply->is_error());
+    EXPECT_EQ(reply->As<pb::Error>().code(), pb::ERROR_CODE_INVALID_ARGUMENT);
+    EXPECT_EQ(reply->As<pb::Error>().message(),
+              absl::StrCat("promoting node ", learner, " would leave the cluster without a ",
+                           "majority; first start or remove the members that are down: node ",
+                           size == 3 ? absl::StrCat(OtherThan(leader), ", node ") : "", learner));
+    // The cluster grows as soon as the learner is back.
+    env.Rejoin(learner);
+    EXPECT_TRUE(env.RunUntil([&] { return Voters(env, leader).contains(learner); }));
+  }
+}
+
+TEST(PromoteMember, ADeadLearnerIsPromotedIfAMajorityRemains) {
+  Cluster cluster(3);
+  cluster.AddIsolatedLearner(4);
+  EXPECT_EQ(Change(cluster.env, Promote(4)).result(), pb::CHANGE_MEMBERS_RESULT_DONE);
+  EXPECT_TRUE(AwaitVoters(cluster.env, {1, 2, 3, 4}));
+}
+
+TEST(PromoteMember, AnAutomaticPromotionKeepsTheMajorityToo) {
+  Cluster cluster(3);
+  NodeEnv& env = cluster.env;
+  const int leader = env.leader();
+  cluster.AddIsolatedLearner(4);
+  env.Crash(Follower(env));
+  // The learner catches up and dies while another change delays its promotion.
+  env.HoldDisk(Follower(env));
+  TestClient(env, leader).Send(Opcode::kChangeMembers, Add(5));
+  env.Rejoin(4);
+  ASSERT_TRUE(env.RunUntil([&] { return env.node(leader).raft().HasHeardOf(NodeId(4)); }));
+  env.Crash(4);
+  env.ReleaseDisk(Follower(env));
+  env.RunFor(3'000);
+  ASSERT_EQ(env.leader(), leader);
+  ExpectVoters(env, leader, {1, 2, 3});
+}
+
+TEST(UpdateMember, AWrongAddressDoesNotCostTheMajority) {
+  Cluster cluster(3);
+  NodeEnv& env = cluster.env;
+  const int leader = env.leader();
+  env.Crash(Follower(env));
+  for (const int id : {Follower(env), leader}) {
+    pb::ChangeMembersRequest update = About(pb::MEMBER_ACTION_UPDATE, id);
+    update.set_peer_address(absl::StrCat("nowhere:", id));
+    EXPECT_EQ(Change(env, update).result(), pb::CHANGE_MEMBERS_RESULT_DONE);
+    EXPECT_FALSE(env.RunUntil([&] { return env.leader() != leader; }));
+  }
 }
 
 // ---- Removal
