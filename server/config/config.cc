@@ -506,6 +506,9 @@ absl::Status CheckTask(const ParsedCommandLine& parsed, const Typed& typed) {
         "--join",
         "cannot be used with restore: a joining node gets its state from the other nodes");
   }
+  if (parsed.salvage_file == "-") {
+    return Invalid("salvage", "cannot write to stdout; give the name of a file");
+  }
   if (parsed.salvage_file && !typed.accepts_lost_grants) {
     return Invalid("salvage",
                    "grants that the lost nodes acknowledged may be lost, and there is no way to "

@@ -111,12 +111,7 @@ absl::StatusOr<std::string> Restore(storage::FileSystem* file_system, const Conf
   }
   if (!backup.ok()) return backup.status();
   const ClusterId old_cluster = backup->database->cluster_id();
-  if (old_cluster.is_zero()) {
-    return MakeFailure(Failure::kUnusable,
-                       absl::StrCat(file,
-                                    ": this snapshot was created by a restore and is not a backup; "
-                                    "give the original backup file"));
-  }
+  if (absl::Status status = CheckIsBackup(*backup, file); !status.ok()) return status;
   if (absl::Status status = CheckIsEmpty(file_system, config.data_dir); !status.ok()) return status;
   const absl::StatusOr<storage::DataDirectory> directory = storage::DataDirectory::Open(
       file_system, config.data_dir, absl::StrCat("process ", getpid()));

@@ -72,10 +72,15 @@ absl::StatusOr<LoadedSnapshot> LoadSnapshotFile(FileSystem* file_system, const s
                                                 const state::HashKey& hash_key) {
   const absl::StatusOr<std::unique_ptr<File>> file = Open(file_system, path);
   if (!file.ok()) return file.status();
-  const absl::StatusOr<SnapshotOutline> outline = ReadOutline(file->get(), path);
+  return LoadSnapshot(file->get(), path, hash_key);
+}
+
+absl::StatusOr<LoadedSnapshot> LoadSnapshot(File* file, const std::string& path,
+                                            const state::HashKey& hash_key) {
+  const absl::StatusOr<SnapshotOutline> outline = ReadOutline(file, path);
   if (!outline.ok()) return outline.status();
 
-  SnapshotVerifier verifier(file->get(), *outline);
+  SnapshotVerifier verifier(file, *outline);
   state::SnapshotLoader loader(hash_key);
   for (bool is_last = false; !is_last;) {
     const absl::StatusOr<bool> slice = verifier.RunSlice();
@@ -88,6 +93,14 @@ absl::StatusOr<LoadedSnapshot> LoadSnapshotFile(FileSystem* file_system, const s
   absl::StatusOr<std::unique_ptr<state::LockDatabase>> database = loader.Finish();
   if (!database.ok()) return RefusedContent(path, database.status());
   return LoadedSnapshot{.head = outline->head, .id = outline->id, .database = *std::move(database)};
+}
+
+absl::Status CheckIsBackup(const LoadedSnapshot& snapshot, const std::string& path) {
+  if (!snapshot.database->cluster_id().is_zero()) return absl::OkStatus();
+  return MakeFailure(Failure::kUnusable,
+                     absl::StrCat(path,
+                                  ": this snapshot was created by a restore and is not a backup; "
+                                  "give the original backup file"));
 }
 
 }  // namespace lockd

@@ -8,6 +8,7 @@
 #include <memory>
 #include <string>
 
+#include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "consensus/raft/types.h"
 #include "consensus/storage/file_system.h"
@@ -32,6 +33,13 @@ struct LoadedSnapshot {
 [[nodiscard]] absl::StatusOr<LoadedSnapshot> LoadSnapshotFile(storage::FileSystem* file_system,
                                                               const std::string& path,
                                                               const state::HashKey& hash_key = {});
+// The same for an open file. `path` only names it in errors.
+[[nodiscard]] absl::StatusOr<LoadedSnapshot> LoadSnapshot(storage::File* file,
+                                                          const std::string& path,
+                                                          const state::HashKey& hash_key = {});
+
+// Returns an error if `lockd restore` cannot create a cluster from this snapshot.
+[[nodiscard]] absl::Status CheckIsBackup(const LoadedSnapshot& snapshot, const std::string& path);
 
 }  // namespace lockd
 

@@ -151,6 +151,7 @@ class Operator(unittest.TestCase):
     def back_up(self):
         self.token = self.hold("kept", "admin", "60s")["token"]
         self.paste("backups", "snapshot save backup")
+        self.assertIn("verified", self.paste("backups", "snapshot verify"))
         node = self.nodes[1]
         self.desk.copy_to(node, "tls/backup.crt", "tls/backup.key")
         node.run("install -o lockd -m 0600 backup.crt backup.key /etc/lockd/\n"

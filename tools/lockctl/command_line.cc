@@ -64,6 +64,7 @@ constexpr char kAbout[] =
     "Manage the cluster:\n"
     "  lockctl member ...            list, add, remove, promote or update members\n"
     "  lockctl snapshot save FILE    back up the state of the cluster\n"
+    "  lockctl snapshot verify FILE  check a backup\n"
     "  lockctl settings get|set      show or change the limits of the cluster\n"
     "  lockctl policy get|set|check  show, change or test the access policy (ACL)\n"
     "  lockctl transfer-leadership   make another node the leader\n"

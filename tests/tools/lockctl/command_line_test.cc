@@ -433,7 +433,7 @@ TEST_F(LockctlCommandLine, MistakesAreExplainedInOneLine) {
       {{"settings", "set", "=5"}, {"is not KEY=VALUE"}},
       {{"settings", "set", "locks_max=5", "waiters_max=-5"}, {"waiters_max", "\"-5\"", "whole"}},
       {{"settings", "get", "a", "b"}, {"b"}},
-      {{"snapshot"}, {"snapshot: a subcommand", "save or take", "lockctl snapshot --help"}},
+      {{"snapshot"}, {"snapshot: a subcommand", "save, verify or take", "lockctl snapshot --help"}},
       {{"snapshot", "frobnicate"}, {"frobnicate"}},
       {{"snapshot", "save"}, {"FILE", "lockctl snapshot save --help"}},
       {{"snapshot", "save", ""}, {"FILE", "empty"}},

@@ -19,8 +19,8 @@ nlohmann::ordered_json ToJson(const SnapshotAnswer& answer) {
                                  {"content_bytes", snapshot.bytes},
                                  {"cluster_id", absl::StrCat(snapshot.cluster_id)},
                                  {"cluster_name", EscapeName(snapshot.cluster_name)},
-                                 {"node_id", absl::StrCat(snapshot.node_id)},
-                                 {"client_address", EscapeName(answer.address)}};
+                                 {"node_id", absl::StrCat(snapshot.node_id)}};
+  if (!answer.address.empty()) json["client_address"] = EscapeName(answer.address);
   if (!answer.file.empty()) {
     json["file"] = EscapeName(answer.file);
     json["file_bytes"] = answer.file_bytes;
@@ -42,7 +42,8 @@ std::string ToText(const SnapshotAnswer& answer) {
                   "\nbytes     ", snapshot.bytes,                                   //
                   "\ncluster   ", EscapeName(snapshot.cluster_name), ", id ",
                   snapshot.cluster_id,  //
-                  "\nnode      ", snapshot.node_id, " at ", EscapeName(answer.address), "\n");
+                  "\nnode      ", snapshot.node_id, answer.address.empty() ? "" : " at ",
+                  EscapeName(answer.address), "\n");
   return text;
 }
 

@@ -16,7 +16,7 @@ namespace lockd::lockctl {
 
 struct SnapshotAnswer {
   SnapshotRecord snapshot;
-  std::string address;  // of the node
+  std::string address;  // of the node; empty if no node was involved
   std::string file;     // empty: it was taken, and saved nowhere else
   uint64_t file_bytes = 0;
 };

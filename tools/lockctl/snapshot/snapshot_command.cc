@@ -24,9 +24,11 @@
 #include "protocol/base/exit_status.h"
 #include "protocol/base/text.h"
 #include "server/recovery/backup_file.h"
+#include "server/state/digest_text.h"
 #include "tools/cli/options.h"
 #include "tools/lockctl/call.h"
 #include "tools/lockctl/snapshot/backup_rotation.h"
+#include "tools/lockctl/snapshot/backup_stream.h"
 #include "tools/lockctl/snapshot/snapshot_answer.h"
 #include "tools/lockctl/view/render.h"
 
@@ -37,13 +39,15 @@ using std::chrono::steady_clock;
 
 constexpr char kSnapshotAbout[] =
     "Takes a snapshot of the cluster's locks, sessions and members.\n\n"
-    "  lockctl snapshot save FILE   save a verified backup in FILE\n"
-    "  lockctl snapshot take        make a node write a snapshot to its own disk\n\n"
+    "  lockctl snapshot save FILE     save a verified backup in FILE\n"
+    "  lockctl snapshot save - | ...  write it to stdout, and the summary to stderr\n"
+    "  lockctl snapshot verify FILE   check a backup; needs no cluster\n"
+    "  lockctl snapshot take          make a node write a snapshot to its own disk\n\n"
     "lockctl tries the endpoints in order until one succeeds. A snapshot from any node contains "
     "all changes made before the command. To keep the load off the leader, pass a follower to "
     "--endpoints.\n\n"
-    "FILE contains the secrets of all sessions, so only its owner can read it. `wal_dump FILE "
-    "--verify` checks it, and `lockd restore FILE` creates a new cluster from it.";
+    "FILE contains the secrets of all sessions, so only its owner can read it. "
+    "`lockd restore FILE` creates a new cluster from it.";
 constexpr char kSnapshotStatuses[] =
     "Exit status:\n"
     "  0  success\n"
@@ -51,6 +55,12 @@ constexpr char kSnapshotStatuses[] =
     "  3  no node is reachable, there is no leader, or all nodes are behind\n"
     "  4  a node refused the request, or FILE could not be written\n\n"
     "A failed command leaves no new file, and does not change an existing FILE.";
+constexpr char kVerifyStatuses[] =
+    "Exit status:\n"
+    "  0  the backup can be restored\n"
+    "  1  FILE does not exist\n"
+    "  2  usage error\n"
+    "  4  FILE is damaged, unreadable, not a backup, or from a newer version";
 
 // A snapshot that was dropped while it was read is taken anew so often.
 constexpr int kRoundsMax = 3;
@@ -142,6 +152,38 @@ storage::SnapshotHead HeadOf(const SnapshotRecord& snapshot) {
                    .time = ClusterTime(snapshot.cluster_time_ms)}};
 }
 
+bool IsStdout(const std::string& file) {
+  return file == "-" || file == "/dev/stdout" || file == "/dev/fd/1" || file == "/proc/self/fd/1";
+}
+
+// Copies the snapshot that `attempt` has taken to a BackupFile or a StdoutBackup.
+template <typename Backup>
+Attempt Download(const Arguments& arguments, Attempt attempt, Backup& backup,
+                 const HeldSignals* held) {
+  const SnapshotRecord& snapshot = attempt.answer.snapshot;
+  Progress progress(snapshot.bytes);
+  absl::Status written;
+  Client::SnapshotSink sink = [&](absl::string_view content) {
+    if (held != nullptr && held->has_one()) return absl::CancelledError("ended by a signal");
+    progress.OnBytes(content.size());
+    return written = backup.Add(content);
+  };
+  attempt.status = Await<absl::Status>(arguments, [&](Client& client, auto done) {
+    client.ReadSnapshot(attempt.answer.address, snapshot, std::move(sink), arguments.read,
+                        std::move(done));
+  });
+  if (!written.ok()) return FailedHere(written);
+  if (!attempt.status.ok()) return attempt;
+
+  const absl::StatusOr<LoadedSnapshot> loaded = backup.Verify();
+  if (!loaded.ok()) return FailedHere(loaded.status());
+  attempt.status = CheckLoaded(*loaded->database, snapshot);
+  if (!attempt.status.ok()) return attempt;
+  attempt.answer.file_bytes = storage::SnapshotFileBytes(snapshot.bytes);
+  if (absl::Status status = backup.Keep(); !status.ok()) return FailedHere(std::move(status));
+  return attempt;
+}
+
 Attempt SaveFrom(const Arguments& arguments, const SnapshotCommand& save,
                  const std::string& endpoint) {
   Attempt attempt = TakeFrom(arguments, endpoint);
@@ -152,31 +194,16 @@ Attempt SaveFrom(const Arguments& arguments, const SnapshotCommand& save,
     return attempt;
   }
 
+  attempt.answer.file = save.file;
+  if (IsStdout(save.file)) {
+    StdoutBackup backup(HeadOf(snapshot));
+    return Download(arguments, std::move(attempt), backup, /*held=*/nullptr);
+  }
   const HeldSignals held;
   storage::PosixFileSystem file_system;
   const auto file = BackupFile::Create(&file_system, save.file, save.existing, HeadOf(snapshot));
   if (!file.ok()) return FailedHere(file.status());
-  Progress progress(snapshot.bytes);
-  absl::Status written;
-  Client::SnapshotSink sink = [&](absl::string_view content) {
-    if (held.has_one()) return absl::CancelledError("ended by a signal");
-    progress.OnBytes(content.size());
-    return written = (*file)->Add(content);
-  };
-  attempt.status = Await<absl::Status>(arguments, [&](Client& client, auto done) {
-    client.ReadSnapshot(endpoint, snapshot, std::move(sink), arguments.read, std::move(done));
-  });
-  if (!written.ok()) return FailedHere(written);
-  if (!attempt.status.ok()) return attempt;
-
-  const absl::StatusOr<LoadedSnapshot> loaded = (*file)->Verify();
-  if (!loaded.ok()) return FailedHere(loaded.status());
-  attempt.status = CheckLoaded(*loaded->database, snapshot);
-  if (!attempt.status.ok()) return attempt;
-  attempt.answer.file = save.file;
-  attempt.answer.file_bytes = storage::SnapshotFileBytes(snapshot.bytes);
-  if (absl::Status status = (*file)->Keep(); !status.ok()) return FailedHere(std::move(status));
-  return attempt;
+  return Download(arguments, std::move(attempt), **file, &held);
 }
 
 // One endpoint after the other.
@@ -187,7 +214,8 @@ int RunAtAny(const Arguments& arguments, const char* failure,
   for (const std::string& endpoint : arguments.client.endpoints) {
     const Attempt attempt = run(endpoint);
     if (attempt.status.ok()) {
-      Print(arguments, attempt.answer);
+      (IsStdout(attempt.answer.file) ? std::cerr : std::cout)
+          << (arguments.json ? ToJson(attempt.answer).dump() + '\n' : ToText(attempt.answer));
       return kExitOk;
     }
     const std::string problem = EscapeName(attempt.status.message());
@@ -211,16 +239,14 @@ int RunAtAny(const Arguments& arguments, const char* failure,
 
 // What is wrong with FILE, before anything is asked of the cluster.
 absl::Status CheckTarget(const SnapshotCommand& save) {
-  storage::PosixFileSystem file_system;
-  absl::Status status = BackupFile::CheckPath(&file_system, save.file, save.existing);
-  if (!status.ok()) return status;
+  if (IsStdout(save.file)) return StdoutBackup::CheckStdout();
   std::error_code ignored;
-  const auto kind = std::filesystem::status(save.file, ignored).type();
-  if (kind == std::filesystem::file_type::regular ||
-      kind == std::filesystem::file_type::not_found) {
-    return absl::OkStatus();
+  if (std::filesystem::is_other(save.file, ignored)) {
+    return absl::FailedPreconditionError(
+        absl::StrCat(save.file, " is not a regular file; use - and redirect stdout to it"));
   }
-  return absl::FailedPreconditionError(absl::StrCat(save.file, " is not a regular file"));
+  storage::PosixFileSystem file_system;
+  return BackupFile::CheckPath(&file_system, save.file, save.existing);
 }
 
 int TakeSnapshot(const Arguments& arguments) {
@@ -247,6 +273,10 @@ int SaveSnapshot(const Arguments& arguments, const SnapshotCommand& save) {
 }
 
 int SaveInRotation(const Arguments& arguments, SnapshotCommand save) {
+  if (IsStdout(save.file)) {
+    std::cerr << "lockctl: --keep needs a directory, and " << save.file << " is stdout\n";
+    return kExitUsage;
+  }
   const std::string directory = save.file;
   storage::PosixFileSystem file_system;
   // The parents are not created, so that a missing volume is noticed.
@@ -270,21 +300,52 @@ int SaveInRotation(const Arguments& arguments, SnapshotCommand save) {
   return kExitRefused;
 }
 
+int VerifyBackup(const Arguments& arguments, const std::string& file) {
+  const absl::StatusOr<LoadedSnapshot> backup = ReadBackup(file);
+  const absl::Status status = backup.ok() ? CheckIsBackup(*backup, file) : backup.status();
+  if (!status.ok()) {
+    std::cerr << "lockctl: " << EscapeName(status.message()) << '\n';
+    if (absl::IsInvalidArgument(status)) return kExitUsage;
+    return absl::IsNotFound(status) ? kExitNoSuch : kExitRefused;
+  }
+  const auto& [head, id, database] = *backup;
+  const SnapshotRecord snapshot{.index = id.base.index.value(),
+                                .term = id.base.term.value(),
+                                .cluster_time_ms = id.base.time.value(),
+                                .bytes = id.bytes,
+                                .checksum = id.checksum,
+                                .locks = database->lock_count(),
+                                .sessions = database->session_count(),
+                                .digest = state::ToText(database->digest()),
+                                .node_id = head.identity.node_id,
+                                .cluster_id = database->cluster_id(),
+                                .cluster_name = head.identity.cluster_name};
+  Print(arguments, SnapshotAnswer{.snapshot = snapshot,
+                                  .address = {},
+                                  .file = file,
+                                  .file_bytes = storage::SnapshotFileBytes(id.bytes)});
+  return kExitOk;
+}
+
 }  // namespace
 
 CLI::App& SnapshotCommand::AddTo(CLI::App& lockctl, Arguments* arguments) {
   CLI::App& app = *lockctl.add_subcommand("snapshot", kSnapshotAbout);
   app.footer(kSnapshotStatuses);
-  RequireSubcommand(app, "save or take");
+  RequireSubcommand(app, "save, verify or take");
   CLI::App& take = *app.add_subcommand("take", "Makes a node write a snapshot to its own disk.");
   CLI::App& save = *app.add_subcommand("save", "Saves a new snapshot in FILE, and verifies it.");
-  cli::AddText(save, "FILE", "FILE", "file to create, or the directory for --keep",
-               [this](const std::string& text) -> std::string {
-                 if (text.empty()) return "is empty; give the name of a file";
-                 file = text;
-                 return "";
-               })
+  CLI::App& verify = *app.add_subcommand("verify", "Checks a backup, without a cluster.");
+  verify.footer(kVerifyStatuses)->callback([this] { is_verify = true; });
+  const auto take_file = [this](const std::string& text) {
+    file = text;
+    return text.empty() ? "is empty; give the name of a file" : "";
+  };
+  cli::AddText(save, "FILE", "FILE", "file to create, - for stdout, or the directory for --keep",
+               take_file)
       ->required();
+  cli::AddText(verify, "FILE", "FILE", "backup to check, or - for stdin", take_file)->required();
+  AddCommonFlags(verify, arguments);
   save.add_flag_callback(
       "--force", [this] { existing = BackupFile::Existing::kReplaced; },
       "replace an existing FILE once the new snapshot is verified");
@@ -300,6 +361,7 @@ CLI::App& SnapshotCommand::AddTo(CLI::App& lockctl, Arguments* arguments) {
 }
 
 int SnapshotCommand::Run(const Arguments& arguments) const {
+  if (is_verify) return VerifyBackup(arguments, file);
   if (keep > 0) return SaveInRotation(arguments, *this);
   return file.empty() ? TakeSnapshot(arguments) : SaveSnapshot(arguments, *this);
 }

@@ -1,4 +1,5 @@
 // lockctl snapshot take, save: asks the endpoints in turn until one has done it.
+// lockctl snapshot verify: checks a backup without a cluster.
 //
 // Threading: as command.h says.
 #ifndef LOCKD_TOOLS_LOCKCTL_SNAPSHOT_SNAPSHOT_COMMAND_H_
@@ -17,6 +18,7 @@ struct SnapshotCommand : Command {
   int Run(const Arguments& arguments) const override;
 
   std::string file;  // empty: take
+  bool is_verify = false;
   BackupFile::Existing existing = BackupFile::Existing::kRefused;
   uint64_t keep = 0;  // not 0: `file` is a directory of backups, and so many stay
 };
