@@ -439,7 +439,12 @@ stores its data in ./lockd-data.
 
 Each setting can be a flag (--node-id 1), an environment variable
 (LOCKD_NODE_ID=1) or a line in the --config file (node-id = 1), in that order
-of precedence.)";
+of precedence.
+
+Commands:
+  restore       Create a node of a new cluster from a backup
+  salvage       Save the state of a stopped node as a backup
+  certificates  Create a CA and TLS certificates for nodes and clients)";
 
 constexpr char kFooter[] = R"(Examples:
   Start node 1 of a three-node cluster, and nodes 2 and 3 in the same way. The
@@ -475,9 +480,7 @@ Exit status:
 
 void DeclareAll(CLI::App& app, Knobs& knobs, ParsedCommandLine& parsed, Typed& typed) {
   // Subcommands copy the formatter, the footer and the current group when they are added.
-  app.formatter_fn([](const CLI::App* command, const std::string&, CLI::AppFormatMode) {
-    return HelpText(*command);
-  });
+  UseHelpLayout(app);
   app.set_help_flag("-h,--help", "Print this help and exit");
   DeclareTasks(app, parsed, typed);
   app.footer(kFooter);
@@ -546,6 +549,7 @@ ParsedCommandLine ParseCommandLine(int argc, const char* const* argv) {
   } catch (const CLI::CallForHelp&) {
     knobs.ShowVariables();
     parsed.text = app.help();
+    parsed.text.pop_back();  // The caller ends the last line.
     return parsed;
   } catch (const CLI::CallForVersion&) {
     parsed.text = absl::StrCat("lockd ", kVersion, "\n");

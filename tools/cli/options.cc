@@ -14,7 +14,7 @@
 #include "absl/strings/str_replace.h"
 #include "protocol/base/environment.h"
 #include "protocol/base/text.h"
-#include "tools/cli/help.h"
+#include "server/config/help_text.h"
 #include "tools/cli/usage_errors.h"
 
 namespace lockd::cli {

@@ -105,28 +105,14 @@ def entries(section: str) -> list[str]:
     return re.findall(r"(?m)^  (\S.*\n(?:   .*\n)*)", section)
 
 
-def node_flags(text: str) -> dict[str, list[Flag]]:
+def help_flags(text: str, with_arguments: bool = False) -> dict[str, list[Flag]]:
     """Parses the format of server/config/help_text.cc, in which a description starts on its own line."""
     groups: dict[str, list[Flag]] = {}
     for heading, section in help_sections(text).items():
-        for entry in entries(section) if section.startswith("  -") or heading == "Arguments" else []:
+        for entry in entries(section) if section.startswith("  -") or (with_arguments and heading == "Arguments") else []:
             first, description = entry.split("\n", 1)
             names = first.split("[env:")[0].strip()
             description = re.sub(r" \[default: (.*)\]$", r"; default `\1`", " ".join(description.split()))
-            if names != "-h, --help":
-                groups.setdefault(heading, []).append(Flag(names, description))
-    return groups
-
-
-def tool_flags(text: str) -> dict[str, list[Flag]]:
-    """Parses the format of tools/cli/help.cc, in which a description starts in column 28 or on the next line."""
-    groups: dict[str, list[Flag]] = {}
-    for heading, section in help_sections(text[text.index("\nUsage: ") :]).items():
-        for entry in entries(section) if section.startswith("  -") else []:
-            first = entry.split("\n")[0]
-            end = 26 if re.match(r"\S+(?: \S+)? +$", first[:26]) else len(first)
-            names = entry[:end].strip().replace(",-", ", -")
-            description = " ".join(entry[end:].split())
             if not description:
                 raise SourceError(f"found no description of {names}")
             if names != "-h, --help":
@@ -141,9 +127,10 @@ def flag_sections(groups: dict[str, list[Flag]]) -> list[str]:
 
 def lockd_page(program: Path) -> str:
     text = run(program, "--help")
-    blocks = flag_sections(node_flags(text))
+    blocks = flag_sections(help_flags(text))
     for command, summary in (entry.split(maxsplit=1) for entry in entries(help_sections(text)["Commands"])):
-        rows = [flag.row() for flags in node_flags(run(program, command, "--help")).values() for flag in flags]
+        groups = help_flags(run(program, command, "--help"), with_arguments=True)
+        rows = [flag.row() for flags in groups.values() for flag in flags]
         blocks += [f"## lockd {command}", summary.strip() + ".", table(["argument", "description"], rows)]
     return page("lockd flags",
                 "`lockd` runs one node. Each node flag with a value is also a [variable](variables.md) and, except "
@@ -151,7 +138,7 @@ def lockd_page(program: Path) -> str:
 
 
 def lockctl_page(program: Path) -> str:
-    common = [flag for flags in tool_flags(run(program, "--help")).values() for flag in flags]
+    common = [flag for flags in help_flags(run(program, "--help")).values() for flag in flags]
     commands = []
     users: dict[Flag, list[str]] = {}
     # `lockctl manual` has a usage line for every command.
@@ -161,7 +148,7 @@ def lockctl_page(program: Path) -> str:
         text = run(program, *name.split(), "--help")
         summary = re.split(r"(?<=\.) ", " ".join(text.split("\n\n")[0].split()))[0]
         commands.append((f"`{name}{arguments}`", markdown(summary)))
-        for flags in tool_flags(text).values():
+        for flags in help_flags(text).values():
             for flag in flags:
                 if flag not in common:
                     users.setdefault(flag, []).append(name)
@@ -179,8 +166,8 @@ def lockctl_page(program: Path) -> str:
 
 
 def lockbench_page(program: Path, lockctl: Path) -> str:
-    shared = [flag for flags in tool_flags(run(lockctl, "--help")).values() for flag in flags]
-    groups = {heading: own for heading, flags in tool_flags(run(program, "--help")).items()
+    shared = [flag for flags in help_flags(run(lockctl, "--help")).values() for flag in flags]
+    groups = {heading: own for heading, flags in help_flags(run(program, "--help")).items()
               if (own := [flag for flag in flags if flag not in shared])}
     return page("lockbench flags",
                 "`lockbench` [measures a cluster](../internals/benchmarking.md) in cycles of one acquire and its "

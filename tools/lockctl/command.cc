@@ -7,7 +7,7 @@
 #include "protocol/base/policy.h"
 #include "protocol/base/text.h"
 #include "protocol/limits.h"
-#include "tools/cli/help.h"
+#include "server/config/help_text.h"
 #include "tools/cli/options.h"
 
 namespace lockd::lockctl {
@@ -22,7 +22,7 @@ void AddCommonFlags(CLI::App& app, Arguments* arguments, const std::string& json
   cli::AddDuration(app, "--timeout", &arguments->read.timeout, {1, kDayMs},
                    "how long to wait for a reply from the cluster (not for a lock); default 5s")
       ->each([arguments](const std::string&) { arguments->has_timeout = true; })
-      ->group(cli::kConnectionGroup);
+      ->group(kConnectionGroup);
 }
 
 void RequireSubcommand(CLI::App& app, const std::string& names) {

@@ -5,6 +5,7 @@
 
 #include "consensus/storage/posix_file_system.h"
 #include "protocol/base/output.h"
+#include "server/config/help_text.h"
 #include "tools/wal_dump/dump.h"
 
 namespace {
@@ -17,10 +18,9 @@ int Main(int argc, char** argv) {
       "appear torn.\n\n"
       "  wal_dump lockd-data              all records and blocks\n"
       "  wal_dump --verify lockd-data     one line for each file\n"
-      "  wal_dump --json lockd-data/wal/wal-000000000001\n",
+      "  wal_dump --json lockd-data/wal/wal-000000000001",
       "wal_dump");
-  app.get_formatter()->column_width(24);
-  app.get_formatter()->label("Positionals", "Arguments");
+  lockd::UseHelpLayout(app);
   app.footer(
       "Exit status:\n"
       "  0  the files are intact\n"
@@ -31,7 +31,7 @@ int Main(int argc, char** argv) {
   std::string path;
   lockd::wal_dump::DumpOptions options;
   app.add_option("PATH", path,
-                 "a data directory, its wal or snapshots directory,\none file in them, or a backup")
+                 "a data directory, its wal or snapshots directory, one file in them, or a backup")
       ->required();
   app.add_flag("--verify", options.verify, "check everything, but omit records and blocks");
   app.add_flag("--json", options.json, "print one JSON object instead of text");

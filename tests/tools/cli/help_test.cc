@@ -1,6 +1,6 @@
 #include <gtest/gtest.h>
 
-#include "tools/cli/help.h"
+#include "server/config/help_text.h"
 
 namespace lockd::cli {
 namespace {
