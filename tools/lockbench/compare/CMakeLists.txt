@@ -1,6 +1,6 @@
 # Nothing here is built unless it is asked for: the first two libraries by their tests, the rest by the target lockbench-compare.
 lockd_library(lockd_compare_results
-  SOURCES goals.cc plan.cc profiles.cc results.cc report/charts.cc report/page.cc report/plots.cc report/tables.cc
+  SOURCES ratios.cc plan.cc profiles.cc results.cc report/charts.cc report/page.cc report/plots.cc report/tables.cc
   DEPS lockd_base absl::str_format nlohmann_json::nlohmann_json)
 lockd_seldom_run(lockd_compare_results)
 

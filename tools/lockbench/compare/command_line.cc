@@ -30,7 +30,7 @@ constexpr char kAbout[] =
     "It starts and stops all servers itself, on loopback, and alternates between the targets. If "
     "it is interrupted, run the same command again to resume.\n\n"
     "  lockbench compare --out all\n"
-    "  lockbench compare --out goals --goals\n"
+    "  lockbench compare --out short --goals\n"
     "  lockbench compare --out cloud --targets lockd,etcd --profiles slow-disks\n"
     "  lockbench compare --out tuning --targets lockd-raw --workloads uncontended \\\n"
     "      --lockd old=/tmp/lockd --lockd new=build/release/bin/lockd";
@@ -123,9 +123,9 @@ std::variant<Arguments, cli::Ending> ParseCommandLine(int argc, const char* cons
   AddChoices(app, "--workloads", "workloads to run", kWorkloadNames, &settings.workloads);
   AddChoices(app, "--profiles", "delays to add to disks or the network", kProfileNames,
              &settings.profiles);
-  app.add_flag("--goals", settings.only_goals,
-               "measure only the main goals: lockd, or the --targets, and what each goal compares "
-               "them with; servers are reused within a round");
+  app.add_flag("--goals", settings.is_short_run,
+               "a short run that measures only the main ratios, for lockd or the --targets; "
+               "servers are reused within a round");
   cli::AddText(app, "--lockd", "[NAME=]PATH",
                "lockd executable to measure; repeat the flag to compare builds; default: the lockd "
                "next to this program",
@@ -151,7 +151,7 @@ std::variant<Arguments, cli::Ending> ParseCommandLine(int argc, const char* cons
   std::optional<cli::Ending> ending = cli::Parse(app, argc, argv, "lockbench " LOCKD_VERSION);
   if (ending.has_value()) return *std::move(ending);
   if (arguments.out.empty()) return cli::Mistake(app, "--out DIR is missing");
-  if (settings.only_goals) {
+  if (settings.is_short_run) {
     for (const char* flag : {"--workloads", "--profiles", "--in-flight"}) {
       if (app.count(flag) == 0) continue;
       return cli::Mistake(app, absl::StrCat("--goals cannot be combined with ", flag));

@@ -35,7 +35,7 @@ void Say(const Parts&... parts) {
 
 // Removes the targets that are not installed, and resolves the paths of the lockd builds.
 absl::Status FitToMachine(Settings& settings) {
-  if (settings.only_goals && !MissingPackages(Kind::kRedis).empty()) {
+  if (settings.is_short_run && !MissingPackages(Kind::kRedis).empty()) {
     return absl::NotFoundError("--goals needs redis-server (tools/install_packages compare)");
   }
   std::erase_if(settings.kinds, [](Kind kind) {

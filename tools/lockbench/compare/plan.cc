@@ -8,7 +8,7 @@
 #include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
 #include "protocol/base/check.h"
-#include "tools/lockbench/compare/goals.h"
+#include "tools/lockbench/compare/ratios.h"
 
 namespace lockd::compare {
 namespace {
@@ -102,14 +102,14 @@ Round RoundOfWorkloads(const Settings& settings) {
   return round;
 }
 
-Round RoundOfGoals(const Settings& settings) {
+Round RoundOfRatios(const Settings& settings) {
   Round round;
-  for (const Goal& goal : MainGoals()) {
-    for (const auto& [load, limit] : goal.limits) {
-      for (const Target& target : TargetsOf(goal.workload, settings)) {
-        const Step step{goal.workload, load, target, 0, goal.profile};
+  for (const Ratio& ratio : MainRatios()) {
+    for (const uint64_t load : ratio.loads) {
+      for (const Target& target : TargetsOf(ratio.workload, settings)) {
+        const Step step{ratio.workload, load, target, 0, ratio.profile};
         AddStep(round, step);
-        AddStep(round, BaselineOf(step, goal.against, settings.builds.front()).value_or(step));
+        AddStep(round, BaselineOf(step, ratio.against, settings.builds.front()).value_or(step));
       }
     }
   }
@@ -170,7 +170,7 @@ absl::string_view WhyNotUnder(Profile profile, Workload workload) {
 }
 
 std::vector<Step> Plan(const Settings& settings) {
-  const Round each = settings.only_goals ? RoundOfGoals(settings) : RoundOfWorkloads(settings);
+  const Round each = settings.is_short_run ? RoundOfRatios(settings) : RoundOfWorkloads(settings);
   std::vector<Step> steps;
   for (uint64_t round = 1; round <= settings.rounds; ++round) {
     for (const auto& [what, targets] : each) {
@@ -189,7 +189,7 @@ uint64_t EstimatedSeconds(const std::vector<Step>& steps, const Settings& settin
   std::set<std::string> running;
   Step previous;
   for (const Step& step : steps) {
-    if (!settings.only_goals || !step.CanShareServersWith(previous)) running.clear();
+    if (!settings.is_short_run || !step.CanShareServersWith(previous)) running.clear();
     ms += EstimatedMs(step, settings, running.insert(step.ServersName()).second);
     previous = step;
   }

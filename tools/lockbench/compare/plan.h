@@ -66,7 +66,7 @@ struct Settings {
   std::vector<Workload> workloads{};
   std::vector<uint64_t> in_flight = {1, 8, 64, 256, 1'024};
   std::vector<Profile> profiles = {Profile::kNone};
-  bool only_goals = false;  // MainGoals() replaces the workloads, loads and profiles
+  bool is_short_run = false;  // MainRatios() replaces the workloads, loads and profiles
   std::chrono::milliseconds warm_up{1'000};
   std::chrono::milliseconds measured{3'000};
   uint64_t rounds = 5;
@@ -74,7 +74,7 @@ struct Settings {
   uint64_t locks = 1'000'000;
 };
 
-// One measurement. It has servers of its own, except with `Settings::only_goals`.
+// One measurement. It has servers of its own, except with `Settings::is_short_run`.
 struct Step {
   Workload workload = Workload::kUncontended;
   uint64_t load = 0;  // what the workload varies: requests in flight, waiters, sessions, locks

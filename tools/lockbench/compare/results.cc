@@ -50,7 +50,7 @@ Conditions ConditionsOf(const Settings& settings) {
           {"--workloads", absl::StrJoin(settings.workloads, ",", by_name)},
           {"--in-flight", absl::StrJoin(settings.in_flight, ",")},
           {"--profiles", absl::StrJoin(settings.profiles, ",", by_name)},
-          {"--goals", settings.only_goals ? "given" : "absent"},
+          {"--goals", settings.is_short_run ? "given" : "absent"},
           {"--warmup", absl::StrCat(settings.warm_up.count(), "ms")},
           {"--seconds", absl::StrCat(static_cast<double>(settings.measured.count()) / 1e3)},
           {"--rounds", absl::StrCat(settings.rounds)},

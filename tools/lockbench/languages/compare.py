@@ -54,8 +54,8 @@ def medians(contestants: dict[str, Callable[[], Figures]], rounds: int) -> dict[
     return results
 
 
-def print_ratio(label: str, ratio: float, goal: str, is_met: Callable[[float], bool]) -> None:
-    print(f"  {label}: {ratio:.2f} (goal: {goal}; {'met' if is_met(ratio) else 'NOT MET'})", flush=True)
+def print_ratio(label: str, ratio: float) -> None:
+    print(f"  {label}: {ratio:.2f}", flush=True)
 
 
 class Bench:
@@ -112,7 +112,7 @@ class Bench:
                            "etcd, all nodes": functools.partial(load, "etcd", etcd)}, self.options.rounds)
         for where in ("leader", "all nodes"):
             ratio = results[f"lockd, {where}"]["cycles_per_s"] / results[f"etcd, {where}"]["cycles_per_s"]
-            print_ratio(f"lockd / etcd, {where}", ratio, "at least 2", lambda ratio: ratio >= 2)
+            print_ratio(f"lockd / etcd, {where}", ratio)
 
     @contextlib.contextmanager
     def waiting(self, count: int) -> Iterator[None]:
@@ -142,7 +142,7 @@ class Bench:
             without, loaded = medians({"no HTTP waiters": functools.partial(latency, 0),
                                        f"{count:,} HTTP waiters": functools.partial(latency, count)},
                                       self.options.rounds).values()
-        print_ratio("p99 with / without", loaded["p99_us"] / without["p99_us"], "at most 1.2", lambda ratio: ratio <= 1.2)
+        print_ratio("p99 with / without", loaded["p99_us"] / without["p99_us"])
 
     def clients(self) -> None:
         def rate(*command: str | Path) -> Figures:
@@ -158,7 +158,7 @@ class Bench:
                                                      "--warm-up", str(self.options.java_warmup))}, self.options.rounds)
         best = max(figures["cycles_per_s"] for name, figures in results.items() if name.startswith("C++"))
         for name in ("Go", "Java"):
-            print_ratio(f"{name} / the faster C++", results[name]["cycles_per_s"] / best, "at least 0.7", lambda ratio: ratio >= 0.7)
+            print_ratio(f"{name} / the faster C++", results[name]["cycles_per_s"] / best)
 
 
 def build(benchmarks: list[str]) -> None:

@@ -95,29 +95,29 @@ TEST(ComparePlan, AProfileSkipsWhatItCannotDelay) {
   EXPECT_EQ(Turns(Plan(settings)), "1:1500:lockd ");
 }
 
-TEST(ComparePlan, GoalsMeasureEveryCellOfTheirTableAndNothingElse) {
+TEST(ComparePlan, TheShortRunMeasuresEveryCellOfItsTableAndNothingElse) {
   const Settings settings{
-      .kinds = {Kind::kLockd}, .builds = {{"old"}, {"new"}}, .only_goals = true, .rounds = 1};
+      .kinds = {Kind::kLockd}, .builds = {{"old"}, {"new"}}, .is_short_run = true, .rounds = 1};
   Results results;
   for (const Step& step : Plan(settings)) {
     results.measurements.push_back(
         {PointOf(step), 1, {{kRate, 1}, {"acquire_p50_us", 1}, {"hand_over_p50_us", 1}}});
   }
-  const Table table = GoalsTable(results);
+  const Table table = RatiosTable(results);
   ASSERT_EQ(table.size(), 1 + 14);
-  ASSERT_EQ(table[0][3], "lockd@new");
-  for (size_t row = 1; row < table.size(); ++row) EXPECT_THAT(table[row][3], StartsWith("1"));
+  ASSERT_EQ(table[0][2], "lockd@new");
+  for (size_t row = 1; row < table.size(); ++row) EXPECT_THAT(table[row][2], StartsWith("1"));
   for (size_t i = 0; i < results.measurements.size(); ++i) {
     Results fewer = results;
     fewer.measurements.erase(fewer.measurements.begin() + static_cast<ptrdiff_t>(i));
-    EXPECT_NE(GoalsTable(fewer), table) << "step " << i << " is not needed";
+    EXPECT_NE(RatiosTable(fewer), table) << "step " << i << " is not needed";
   }
 }
 
-TEST(ComparePlan, FiveShortRoundsOfTheGoalsWithTwoBuildsFitInSixMinutes) {
+TEST(ComparePlan, FiveShortRoundsOfTheRatiosWithTwoBuildsFitInSixMinutes) {
   const Settings settings{.kinds = {Kind::kLockd},
                           .builds = {{"old"}, {"new"}},
-                          .only_goals = true,
+                          .is_short_run = true,
                           .warm_up = std::chrono::milliseconds(200),
                           .measured = std::chrono::milliseconds(800)};
   EXPECT_LE(EstimatedSeconds(Plan(settings), settings), 360);
@@ -224,23 +224,20 @@ TEST(CompareReport, Numbers) {
   for (const auto& [value, text] : rows) EXPECT_EQ(FormatNumber(value), text);
 }
 
-TEST(CompareReport, GoalsAreJudgedInBothDirectionsAndOnlyWhereMeasured) {
+TEST(CompareReport, RatiosAreShownOnlyWhereMeasured) {
   Results results;
   Add(results, At64("ceiling"), kRate, {100});
   Add(results, At64("lockd-raw"), kRate, {85});
   Add(results, At64("lockd"), kRate, {60});
   Add(results, {"freeze", 0, "lockd"}, "first_lock_ms", {2'017});
-  Add(results, {"kill", 100'000, "lockd"}, "first_lock_ms", {53});
-  Add(results, {"restart", 1'000, "lockd-raw"}, "first_lock_ms", {5});  // too few locks to count
-  EXPECT_EQ(ToMarkdown(GoalsTable(results)),
-            "| figure | goal | lockd | lockd-raw |\n"
-            "| --- | --- | --- | --- |\n"
-            "| rate against the ceiling, 64 in flight | ≥ 0.85 | 0.6 (missed) | 0.85 |\n"
-            "| kill -9 of the leader to the first lock, 100,000 sessions, ms | ≤ 150 | 53 | – |\n"
-            "| frozen leader to the first lock, ms | ≤ 900 | 2,017 (missed) | – |\n");
+  EXPECT_EQ(ToMarkdown(RatiosTable(results)),
+            "| figure | lockd | lockd-raw |\n"
+            "| --- | --- | --- |\n"
+            "| rate against the ceiling, 64 in flight | 0.6 | 0.85 |\n");
+  EXPECT_THAT(ToMarkdown(results), ContainsRegex("## freeze[^#]*2,017"));
 }
 
-TEST(CompareReport, GoalsUnderAProfileHaveTheirOwnBaselines) {
+TEST(CompareReport, RatiosUnderAProfileHaveTheirOwnBaselines) {
   constexpr char kP50[] = "acquire_p50_us";
   Results results;
   Add(results, {"uncontended", 1, "lockd"}, kP50, {1});
@@ -248,11 +245,11 @@ TEST(CompareReport, GoalsUnderAProfileHaveTheirOwnBaselines) {
   Add(results, {"uncontended", 1, "lockd", "slow-leader"}, kP50, {9'000});
   Add(results, {"uncontended", 1, "lockd", "slow-disks"}, kP50, {4'000});
   Add(results, {"rate", 1'500, "lockd", "slow-disks"}, kP50, {4'400});
-  EXPECT_EQ(ToMarkdown(GoalsTable(results)),
-            "| figure | goal | lockd |\n"
-            "| --- | --- | --- |\n"
-            "| acquire p50 with a slow leader against a healthy one | ≤ 1.3 | 18 (missed) |\n"
-            "| acquire p50 on slow disks, 1,500 a second against one client | ≤ 1.2 | 1.1 |\n");
+  EXPECT_EQ(ToMarkdown(RatiosTable(results)),
+            "| figure | lockd |\n"
+            "| --- | --- |\n"
+            "| acquire p50 with a slow leader against a healthy one | 18 |\n"
+            "| acquire p50 on slow disks, 1,500 a second against one client | 1.1 |\n");
   EXPECT_THAT(ToMarkdown(results), ContainsRegex("## uncontended, slow-leader[^#]*8 ms[^#]*9,000"));
   EXPECT_THAT(ToHtml(results), HasSubstr("<h2>rate, slow-disks</h2>"));
 }

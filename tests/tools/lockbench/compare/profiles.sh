@@ -54,6 +54,6 @@ has log "did not stay the leader"
 
 measure --out "$folder/goals" --goals
 for row in "with a slow leader" "on slow disks" "Redis, 8 in flight" "raw protocol, 256 connections" "64 waiters"; do
-  has stdout "$row.* \| [≤≥] [0-9.]+ \| [0-9]"
+  has stdout "$row.* \| [0-9]"
 done
 [[ ! -e $folder/goals/data ]] || fail "the data of the servers is left"

@@ -71,7 +71,7 @@ expect 2 "--seconds was 1 and is now 2" "${compare[@]}" --seconds 2
 expect 2 "is not empty" "${compare[@]}" --out "$folder"
 expect 0 "2 of 3 measurements to make" "${compare[@]}"
 grep -qF "$first" "$out/results.csv" || fail "the ceiling was measured again"
-grep -qF '| rate against Redis, 64 in flight |' "$folder/stdout" || fail "no table of goals"
+grep -qF '| rate against Redis, 64 in flight |' "$folder/stdout" || fail "no table of ratios"
 grep -qF '<svg' "$out/report.html" || fail "no plot"
 expect 0 "0 of 3 measurements to make" "${compare[@]}"
 

@@ -277,7 +277,7 @@ absl::StatusOr<Figures> Measurer::Measure(const Step& step, const std::filesyste
   if (!figures.ok() && StopSignal() == 0) {
     std::filesystem::rename(found->second.log(), kept_log, ignored);
   }
-  if (!figures.ok() || !settings_.only_goals) servers_.erase(found);
+  if (!figures.ok() || !settings_.is_short_run) servers_.erase(found);
   return figures;
 }
 

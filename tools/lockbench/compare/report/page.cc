@@ -2,7 +2,6 @@
 
 #include <vector>
 
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "tools/lockbench/compare/report/charts.h"
 #include "tools/lockbench/compare/report/plots.h"
@@ -18,9 +17,9 @@ constexpr char kHead[] = R"(<!doctype html>
 <meta http-equiv="Content-Security-Policy" content="default-src 'none'; style-src 'unsafe-inline'">
 <title>lockd beside other lock services</title>
 <style>
-:root { color-scheme: light dark; --paper: #fff; --ink: #1c2127; --rule: #d9dee4; --bad: #b42318 }
+:root { color-scheme: light dark; --paper: #fff; --ink: #1c2127; --rule: #d9dee4 }
 @media (prefers-color-scheme: dark) {
-  :root { --paper: #15181c; --ink: #e3e7ec; --rule: #363d46; --bad: #ff9187 }
+  :root { --paper: #15181c; --ink: #e3e7ec; --rule: #363d46 }
 }
 body { background: var(--paper); color: var(--ink); font: 15px/1.5 system-ui, sans-serif;
        max-width: 1100px; margin: 2em auto; padding: 0 1em }
@@ -36,7 +35,6 @@ table { border-collapse: collapse; font-size: 14px; font-variant-numeric: tabula
 th, td { border-bottom: 1px solid var(--rule); padding: .2em .8em; text-align: right;
          white-space: nowrap }
 tr > :first-child { text-align: left; padding-left: 0 }
-.missed { color: var(--bad) }
 text { fill: var(--ink); font-size: 12px }
 circle { fill: currentColor }
 .line { stroke: currentColor; stroke-width: 1.8 }
@@ -61,9 +59,7 @@ std::string HtmlTable(const Table& table) {
     const char* const tag = &row == &table.front() ? "th" : "td";
     html += "<tr>";
     for (const std::string& cell : row) {
-      absl::StrAppend(&html, "<", tag,
-                      absl::EndsWith(cell, "(missed)") ? " class=\"missed\">" : ">", Escaped(cell),
-                      "</", tag, ">");
+      absl::StrAppend(&html, "<", tag, ">", Escaped(cell), "</", tag, ">");
     }
     html += "</tr>\n";
   }
@@ -75,8 +71,8 @@ std::string HtmlTable(const Table& table) {
 std::string ToHtml(const Results& results) {
   std::string html = absl::StrCat(kHead, "<p>", Escaped(Caption(results)), "</p>\n<p><code>",
                                   Escaped(results.command), "</code></p>\n", kLegend);
-  const Table goals = GoalsTable(results);
-  if (goals.size() > 1) absl::StrAppend(&html, "<h2>Goals</h2>\n", HtmlTable(goals));
+  const Table ratios = RatiosTable(results);
+  if (ratios.size() > 1) absl::StrAppend(&html, "<h2>Ratios</h2>\n", HtmlTable(ratios));
 
   const std::vector<std::string> targets = TargetsOf(results);
   const std::vector<Chart> charts = ChartsOf(results);

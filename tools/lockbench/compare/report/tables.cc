@@ -10,7 +10,7 @@
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
-#include "tools/lockbench/compare/goals.h"
+#include "tools/lockbench/compare/ratios.h"
 
 namespace lockd::compare {
 namespace {
@@ -24,19 +24,12 @@ Target TargetNamed(const std::string& name) {
   return {kind, {.name = parts.second}};
 }
 
-std::optional<Spread> GoalValue(const Results& results, const Goal& goal, const Step& step,
-                                const Build& first_build) {
-  if (goal.against == Against::kNothing) return SpreadOf(results, PointOf(step), goal.figure);
-  const std::optional<Step> baseline = BaselineOf(step, goal.against, first_build);
-  if (!baseline.has_value()) return std::nullopt;
-  return RatioOf(results, PointOf(step), goal.figure, PointOf(*baseline));
-}
-
-std::string GoalCell(const std::optional<Spread>& spread, const Goal& goal, double limit) {
-  if (!spread.has_value()) return kNothing;
-  const bool is_met =
-      goal.bound == Bound::kAtLeast ? spread->median >= limit : spread->median <= limit;
-  return absl::StrCat(FormatNumber(spread->median), is_met ? "" : " (missed)");
+std::string RatioCell(const Results& results, const Ratio& ratio, const Step& step,
+                      const Build& first_build) {
+  const std::optional<Step> baseline = BaselineOf(step, ratio.against, first_build);
+  if (!baseline.has_value()) return kNothing;
+  const auto spread = RatioOf(results, PointOf(step), ratio.figure, PointOf(*baseline));
+  return spread.has_value() ? FormatNumber(spread->median) : kNothing;
 }
 
 std::string SpreadCell(const std::optional<Spread>& spread) {
@@ -65,20 +58,19 @@ std::string KindOf(const std::string& target) {
 
 }  // namespace
 
-Table GoalsTable(const Results& results) {
+Table RatiosTable(const Results& results) {
   std::vector<std::string> targets = TargetsOf(results);
   std::erase_if(targets, [](const auto& target) { return !absl::StartsWith(target, "lockd"); });
-  Table table = {{"figure", "goal"}};
+  Table table = {{"figure"}};
   table[0].insert(table[0].end(), targets.begin(), targets.end());
-  for (const Goal& goal : AllGoals()) {
-    for (const auto& [load, limit] : goal.limits) {
+  for (const Ratio& ratio : AllRatios()) {
+    for (const uint64_t load : ratio.loads) {
       std::vector<std::string> row = {
-          absl::StrReplaceAll(goal.title, {{"$", FormatNumber(static_cast<double>(load))}}),
-          absl::StrCat(goal.bound == Bound::kAtLeast ? "≥ " : "≤ ", FormatNumber(limit))};
+          absl::StrReplaceAll(ratio.title, {{"$", FormatNumber(static_cast<double>(load))}})};
       for (const std::string& target : targets) {
-        const Step step{goal.workload, load, TargetNamed(target), 0, goal.profile};
+        const Step step{ratio.workload, load, TargetNamed(target), 0, ratio.profile};
         const Build first_build = TargetNamed(targets.front()).build;
-        row.push_back(GoalCell(GoalValue(results, goal, step, first_build), goal, limit));
+        row.push_back(RatioCell(results, ratio, step, first_build));
       }
       if (absl::c_count(row, kNothing) < std::ssize(targets)) table.push_back(std::move(row));
     }
@@ -137,8 +129,8 @@ std::string ToMarkdown(const Results& results) {
     }
     absl::StrAppend(&text, ToMarkdown(ChartTable(results, chart)), "\n");
   }
-  const Table goals = GoalsTable(results);
-  if (goals.size() > 1) absl::StrAppend(&text, "## Goals\n\n", ToMarkdown(goals), "\n");
+  const Table ratios = RatiosTable(results);
+  if (ratios.size() > 1) absl::StrAppend(&text, "## Ratios\n\n", ToMarkdown(ratios), "\n");
   return absl::StrCat(text, Caption(results), "\n\n    ", results.command, "\n");
 }
 

@@ -15,8 +15,8 @@ namespace lockd::compare {
 // The first row is the header.
 using Table = std::vector<std::vector<std::string>>;
 
-// Compares lockd with each goal that was measured, in one column per build and driver.
-[[nodiscard]] Table GoalsTable(const Results& results);
+// Returns each ratio that was measured, in one column per build and driver.
+[[nodiscard]] Table RatiosTable(const Results& results);
 // Returns the median and range over the rounds for each target and load. If there are several lockd
 // builds, each build after the first gets an extra row with its ratio to the first.
 [[nodiscard]] Table ChartTable(const Results& results, const Chart& chart);
@@ -25,7 +25,7 @@ using Table = std::vector<std::vector<std::string>>;
 [[nodiscard]] std::string Caption(const Results& results);
 
 [[nodiscard]] std::string ToMarkdown(const Table& table);
-// Renders the table of each chart. The goals come last, so that they stay visible in a terminal.
+// Renders the table of each chart. The ratios come last, so that they stay visible in a terminal.
 [[nodiscard]] std::string ToMarkdown(const Results& results);
 
 }  // namespace lockd::compare

@@ -1,12 +1,11 @@
-// The goals that the report compares lockd with.
+// The ratios between measurements that summarize a report.
 //
 // Threading: pure value.
-#ifndef LOCKD_TOOLS_LOCKBENCH_COMPARE_GOALS_H_
-#define LOCKD_TOOLS_LOCKBENCH_COMPARE_GOALS_H_
+#ifndef LOCKD_TOOLS_LOCKBENCH_COMPARE_RATIOS_H_
+#define LOCKD_TOOLS_LOCKBENCH_COMPARE_RATIOS_H_
 
 #include <cstdint>
 #include <optional>
-#include <utility>
 #include <vector>
 
 #include "tools/lockbench/compare/plan.h"
@@ -14,9 +13,8 @@
 
 namespace lockd::compare {
 
-// The measurement by which a goal's figure is divided.
+// The measurement by which a ratio's figure is divided.
 enum class Against : uint8_t {
-  kNothing,  // the limit is absolute
   kCeiling,
   kRedis,
   kRawDriver,      // the same build without the client library
@@ -25,26 +23,23 @@ enum class Against : uint8_t {
   kIdleClient,     // the same target and profile with one request in flight
 };
 
-enum class Bound : uint8_t { kAtLeast, kAtMost };
-
-struct Goal {
+struct Ratio {
   const char* title;  // $ stands for the load
   Profile profile;
   Workload workload;
   const char* figure;
   Against against;
-  Bound bound;
-  std::vector<std::pair<uint64_t, double>> limits;  // by load
+  std::vector<uint64_t> loads;
 };
 
-// Returns the goals that --goals measures.
-[[nodiscard]] std::vector<Goal> MainGoals();
-// Returns the main goals, followed by those that only a longer comparison measures.
-[[nodiscard]] std::vector<Goal> AllGoals();
+// Returns the ratios that --goals measures.
+[[nodiscard]] std::vector<Ratio> MainRatios();
+// Returns the main ratios, followed by those that only a longer comparison measures.
+[[nodiscard]] std::vector<Ratio> AllRatios();
 
 // Returns the step that `step` is compared with, or nullopt if there is none for its target.
 [[nodiscard]] std::optional<Step> BaselineOf(Step step, Against against, const Build& first_build);
 
 }  // namespace lockd::compare
 
-#endif  // LOCKD_TOOLS_LOCKBENCH_COMPARE_GOALS_H_
+#endif  // LOCKD_TOOLS_LOCKBENCH_COMPARE_RATIOS_H_
