@@ -11,19 +11,17 @@
 #include <cstdint>
 #include <limits>
 #include <memory>
+#include <optional>
 #include <string>
-#include <utility>
-#include <variant>
-#include <vector>
 
 #include "consensus/raft/invariants.h"
 #include "google/protobuf/message.h"
 #include "protocol/base/check.h"
 #include "protocol/frame.h"
-#include "protocol/frame_decoder.h"
 #include "protocol/lock.pb.h"
 #include "server/node/node.h"
 #include "tests/fuzz/choices.h"
+#include "tests/server/node/node_env.h"
 
 namespace lockd::node {
 namespace {
@@ -170,28 +168,19 @@ class Filler {
 class Harness {
  public:
   explicit Harness(Choices& choices) : choices_(choices), filler_(choices) {
-    NodeOptions options;
-    options.node_id = NodeId(1);
-    options.cluster_name = "fuzz";
-    options.client_address = "client:1";
-    options.peer_address = "peer:1";
-    options.incarnation = Incarnation(7);
-    options.bootstrap_members = {{.node_id = NodeId(1), .peer_address = "peer:1"}};
-    options.cluster_id_draw = ClusterId(9);
-    options.requests_in_flight_max = 32;
-    options.sessions_per_connection_max = 4;
-    node_ = std::make_unique<Node>(std::move(options), raft::RecoveredLog{}, now_);
-    for (int turn = 0; turn < 50 && !node_->is_serving(); ++turn) Turn(10);
-    LOCKD_CHECK(node_->is_serving());
-    for (uint64_t client = 0; client < kClients; ++client) Connect(client);
+    env_.options(1).requests_in_flight_max = 32;
+    env_.options(1).sessions_per_connection_max = 4;
+    env_.AllowSnapshotJobs(1, 0);
+    env_.StartAll();
+    env_.AwaitLeader();
     Populate();
   }
 
   void Run() {
     for (int step = 0; step < kStepsMax && !choices_.AtEnd(); ++step) Step();
     Turn(100);
-    node_->database().CheckInvariants();
-    raft::CheckInvariants(node_->raft());
+    env_.node(1).database().CheckInvariants();
+    raft::CheckInvariants(env_.node(1).raft());
   }
 
  private:
@@ -202,8 +191,7 @@ class Harness {
         Turn(static_cast<int64_t>(choices_.Below(4'000)));
         break;
       case 1:
-        if (connections_[client].value() != 0) node_->OnClientClosed(connections_[client]);
-        connections_[client] = ConnectionId(0);
+        clients_[client]->Disconnect();
         break;
       case 2: {
         const auto opcode = static_cast<Opcode>(choices_.Below(256));
@@ -231,7 +219,7 @@ class Harness {
       open.set_ttl_ms(10'000);
       open.set_nonce(std::string(16, static_cast<char>('1' + client)));
       open.set_owner_id("fuzz");
-      Send(client, Opcode::kOpenSession, open.SerializeAsString());
+      Connected(client).Send(Opcode::kOpenSession, open);
       Turn(0);
     }
     for (uint64_t client = 0; client < kClients; ++client) {
@@ -242,78 +230,39 @@ class Harness {
         acquire.set_mode(pb::LOCK_MODE_EXCLUSIVE);
         acquire.set_name(sequence == 1 ? "a" : "b");
         acquire.set_wait_ms(5'000);
-        Send(client, Opcode::kAcquire, acquire.SerializeAsString());
+        Connected(client).Send(Opcode::kAcquire, acquire);
       }
       Turn(0);
     }
-    LOCKD_CHECK(node_->database().lock_count() == 2 && node_->database().waiter_count() == 4,
-                "the node was to have locks and waiters");
+    LOCKD_CHECK(
+        env_.node(1).database().lock_count() == 2 && env_.node(1).database().waiter_count() == 4,
+        "the node was to have locks and waiters");
   }
 
-  void Connect(uint64_t client) {
-    connections_[client] = ConnectionId(++last_connection_);
-    node_->OnClientConnected(connections_[client]);
-    pb::ClientHello hello;
-    hello.set_magic(kClientMagic);
-    hello.set_version_min(kProtocolVersionMin);
-    hello.set_version_max(kProtocolVersionMax);
-    Deliver(connections_[client], {.opcode = Opcode::kHello}, hello.SerializeAsString());
-  }
-  void Send(uint64_t client, Opcode opcode, const std::string& payload) {
-    Send(client, {.opcode = opcode, .request_id = ++last_request_}, payload);
+  // Returns the client, with a new connection if its last one is closed.
+  TestClient& Connected(uint64_t number) {
+    std::optional<TestClient>& client = clients_[number];
+    if (!client || client->WasClosed()) client.emplace(env_, 1);
+    return *client;
   }
   // Now and then with the id that no request has.
   void SendAny(uint64_t client, Opcode opcode, const std::string& payload) {
     const uint32_t id = choices_.Below(64) == 63 ? 0 : ++last_request_;
-    Send(client, {.opcode = opcode, .request_id = id}, payload);
-  }
-  void Send(uint64_t client, const FrameHeader& header, const std::string& payload) {
-    if (connections_[client].value() == 0) Connect(client);
-    Deliver(connections_[client], header, payload);
-  }
-  void Deliver(ConnectionId connection, const FrameHeader& header, const std::string& payload) {
-    if (payload.size() + kFrameHeaderBytes > node_->ClientFrameBytesMax(connection)) return;
-    node_->OnClientFrame(connection, {header, payload});
+    Connected(client).SendFrame({.opcode = opcode, .request_id = id}, payload);
   }
 
   // Everything that the node asks for is done, and `ms` go by.
   void Turn(int64_t ms) {
-    now_ += ms * kNanosPerMilli;
-    for (int again = 0; again < 8; ++again) {
-      node_->OnTime(now_, WallTime(now_.value() / kNanosPerMilli));
-      NodeActions actions = node_->TakeActions();
-      LOCKD_CHECK(!actions.fatal.has_value(), actions.fatal ? actions.fatal->message : "");
-      for (const ClientOutput& output : actions.clients) OnOutput(output);
-      for (const DiskJob& job : actions.disk) {
-        const auto* write = std::get_if<storage::LogWrite>(&job);
-        LOCKD_CHECK(write != nullptr, "the whole log is in memory");
-        node_->OnWriteDone({write->id});
-      }
-      now_ += kNanosPerMilli;
-      if (actions.disk.empty()) break;
-    }
-  }
-  // What a node says must be frames that a client takes.
-  void OnOutput(const ClientOutput& output) {
-    FrameDecoder decoder(kClientFrameBytesMax);
-    decoder.Feed(output.bytes);
-    FrameView frame;
-    FrameDecoder::Result result = FrameDecoder::Result::kFrame;
-    while ((result = decoder.Next(&frame)) == FrameDecoder::Result::kFrame) {
-    }
-    LOCKD_CHECK(result == FrameDecoder::Result::kNeedMore && decoder.buffered_bytes() == 0);
-    for (ConnectionId& connection : connections_) {
-      if (output.close && connection == output.connection) connection = ConnectionId(0);
-    }
+    env_.Jump(ms);
+    env_.RunFor(1);
+    LOCKD_CHECK(env_.IsUp(1), env_.fatal(1)->message);
   }
 
   Choices& choices_;
   Filler filler_;
-  LocalTime now_{1'000'000'000};
-  std::unique_ptr<Node> node_;
-  std::array<ConnectionId, kClients> connections_{};
-  uint64_t last_connection_ = 0;
-  uint32_t last_request_ = 0;
+  NodeEnv env_{1};
+  std::array<std::optional<TestClient>, kClients> clients_;
+  uint32_t last_request_ = 100;  // above the ids that Populate uses
 };
 
 }  // namespace
@@ -322,5 +271,6 @@ class Harness {
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   lockd::Choices choices(absl::string_view(reinterpret_cast<const char*>(data), size));
   lockd::node::Harness(choices).Run();
+  LOCKD_CHECK(!testing::Test::HasFailure(), "a check in NodeEnv has failed");
   return 0;
 }

@@ -28,6 +28,7 @@ std::vector<Received> Decode(FrameDecoder& decoder) {
     frames.push_back({frame.header, std::string(frame.payload)});
   }
   EXPECT_EQ(result, FrameDecoder::Result::kNeedMore) << decoder.status();
+  EXPECT_EQ(decoder.buffered_bytes(), 0u) << "a node sends only whole frames";
   return frames;
 }
 
@@ -292,6 +293,7 @@ std::optional<DiskJob> NodeEnv::TakeDiskJob(Machine& machine) {
 void NodeEnv::CompleteSnapshotJobs(int id) {
   Machine& machine = machines_.at(id);
   while (!machine.snapshot_jobs.empty() && machine.snapshot_jobs_allowed != 0) {
+    ASSERT_NE(machine.snapshots, nullptr) << "snapshots need a disk";
     if (machine.snapshot_jobs_allowed) --*machine.snapshot_jobs_allowed;
     const storage::SnapshotJob job = std::move(machine.snapshot_jobs.front());
     machine.snapshot_jobs.pop_front();
@@ -361,7 +363,6 @@ void NodeEnv::Carry(int id, NodeActions actions) {
     machine.disk_jobs.push_back(std::move(job));
   }
   for (storage::SnapshotJob& job : actions.snapshot_jobs) {
-    ASSERT_NE(machine.snapshots, nullptr) << "snapshots need a disk";
     machine.snapshot_jobs.push_back(std::move(job));
   }
   if (!machine.fatal) return;
