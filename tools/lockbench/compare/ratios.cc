@@ -6,63 +6,30 @@ std::vector<Ratio> MainRatios() {
   using enum Profile;
   using enum Workload;
   using enum Against;
+  // clang-format off
   return {
       {"acquire p50 with a slow leader against a healthy one",
-       kSlowLeader,
-       kUncontended,
-       "acquire_p50_us",
-       kHealthyLeader,
-       {1}},
+       kSlowLeader, kUncontended, "acquire_p50_us", kHealthyLeader, {1}},
       {"acquire p50 on slow disks, $ a second against one client",
-       kSlowDisks,
-       kRate,
-       "acquire_p50_us",
-       kIdleClient,
-       {kCyclesPerS}},
+       kSlowDisks, kRate, "acquire_p50_us", kIdleClient, {kCyclesPerS}},
       {"rate against Redis, $ in flight",
-       kNone,
-       kUncontended,
-       "cycles_per_s",
-       kRedis,
-       {8, 64, 256, 1'024}},
-      {"rate against Redis, $ connections", kNone, kConnections, "cycles_per_s", kRedis, {256}},
+       kNone, kUncontended, "cycles_per_s", kRedis, {8, 64, 256, 1'024}},
+      {"rate against Redis, $ connections",
+       kNone, kConnections, "cycles_per_s", kRedis, {256}},
       {"rate against the raw protocol, $ in flight",
-       kNone,
-       kUncontended,
-       "cycles_per_s",
-       kRawDriver,
-       {1'024}},
+       kNone, kUncontended, "cycles_per_s", kRawDriver, {1'024}},
       {"rate against the raw protocol, $ connections",
-       kNone,
-       kConnections,
-       "cycles_per_s",
-       kRawDriver,
-       {256}},
+       kNone, kConnections, "cycles_per_s", kRawDriver, {256}},
       {"hand-over p50 against the ceiling, $ waiters",
-       kNone,
-       kContended,
-       "hand_over_p50_us",
-       kCeiling,
-       {16, 64}},
+       kNone, kContended, "hand_over_p50_us", kCeiling, {16, 64}},
       {"acquire p50 on serial disks against the first build, $ in flight",
-       kSerialDisks,
-       kUncontended,
-       "acquire_p50_us",
-       kFirstBuild,
-       {1}},
+       kSerialDisks, kUncontended, "acquire_p50_us", kFirstBuild, {1}},
       {"acquire p50 on serial disks against the first build, $ a second",
-       kSerialDisks,
-       kRate,
-       "acquire_p50_us",
-       kFirstBuild,
-       {kCyclesPerS}},
+       kSerialDisks, kRate, "acquire_p50_us", kFirstBuild, {kCyclesPerS}},
       {"rate on serial disks against the first build, $ in flight",
-       kSerialDisks,
-       kUncontended,
-       "cycles_per_s",
-       kFirstBuild,
-       {64}},
+       kSerialDisks, kUncontended, "cycles_per_s", kFirstBuild, {64}},
   };
+  // clang-format on
 }
 
 std::vector<Ratio> AllRatios() {
@@ -70,26 +37,16 @@ std::vector<Ratio> AllRatios() {
   using enum Workload;
   using enum Against;
   std::vector<Ratio> ratios = MainRatios();
+  // clang-format off
   ratios.insert(ratios.end(), {
-                                  {"rate against the ceiling, $ in flight",
-                                   kNone,
-                                   kUncontended,
-                                   "cycles_per_s",
-                                   kCeiling,
-                                   {1, 8, 64, 256, 1'024}},
-                                  {"server CPU against the ceiling, $ in flight",
-                                   kNone,
-                                   kUncontended,
-                                   "server_cpu_per_1000_ms",
-                                   kCeiling,
-                                   {1, 64, 1'024}},
-                                  {"rate against the ceiling, $ connections",
-                                   kNone,
-                                   kConnections,
-                                   "cycles_per_s",
-                                   kCeiling,
-                                   {256}},
-                              });
+      {"rate against the ceiling, $ in flight",
+       kNone, kUncontended, "cycles_per_s", kCeiling, {1, 8, 64, 256, 1'024}},
+      {"server CPU against the ceiling, $ in flight",
+       kNone, kUncontended, "server_cpu_per_1000_ms", kCeiling, {1, 64, 1'024}},
+      {"rate against the ceiling, $ connections",
+       kNone, kConnections, "cycles_per_s", kCeiling, {256}},
+  });
+  // clang-format on
   return ratios;
 }
 
