@@ -153,7 +153,7 @@ storage::SnapshotHead HeadOf(const SnapshotRecord& snapshot) {
 }
 
 bool IsStdout(const std::string& file) {
-  return file == "-" || file == "/dev/stdout" || file == "/dev/fd/1" || file == "/proc/self/fd/1";
+  return file == "-" || file == "/dev/stdout" || file == "/dev/fd/1";
 }
 
 // Copies the snapshot that `attempt` has taken to a BackupFile or a StdoutBackup.
