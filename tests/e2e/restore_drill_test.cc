@@ -122,9 +122,9 @@ TEST_F(RestoreDrill, ALockMayEndMeanwhile) {
 // Simulates a backup that contains more than the restored node reports.
 TEST_F(RestoreDrill, LostLocksAreNoticed) {
   ASSERT_EQ(Save("1", backups_).exit_status, 0);
-  Replace("lockctl",
-          "if [ $1 != snapshot ]; then exec $real \"$@\"; fi\n"
-          "$real \"$@\" | sed 's/^locks .*/locks 500/'\n");
+  Replace("lockd",
+          "if [ $1 != restore ]; then exec $real \"$@\"; fi\n"
+          "$real \"$@\" | sed 's/, 0 held locks$/, 500 held locks/'\n");
   const testing::ProcessResult drill = Drill(backups_);
   EXPECT_EQ(drill.exit_status, 1);
   EXPECT_THAT(drill.error, HasSubstr("has 500 locks, and the restored node 0"));
