@@ -103,16 +103,7 @@ inline constexpr size_t kBlock = 32;     // u32, where the first copy begins, in
 inline constexpr size_t kInFlight = 36;  // u32, earlier batches that were not yet acknowledged
 }  // namespace batch_at
 
-// Offsets of fields in a record header.
-namespace record_at {
-inline constexpr size_t kKind = 0;          // u8, RecordKind
-inline constexpr size_t kDetail = 1;        // u8
-inline constexpr size_t kGroup = 2;         // u16, GroupId
-inline constexpr size_t kPayloadBytes = 4;  // u32
-inline constexpr size_t kIndex = 8;         // u64
-inline constexpr size_t kTerm = 16;         // u64
-inline constexpr size_t kValue = 24;        // u64
-}  // namespace record_at
+// u8 RecordKind, u8 detail, u16 GroupId, u32 payload bytes, u64 index, u64 term, u64 value.
 inline constexpr size_t kRecordHeaderBytes = 32;
 
 // What the fields of a record mean; those not named are zero.

@@ -123,7 +123,7 @@ void RepairSegment(std::string& segment, uint32_t* chain) {
     StoreLittle<uint32_t>(batch + batch_at::kChain, last);
     last = ExtendCrc32c(seed, bytes.substr(at + batch_at::kLength, length - batch_at::kLength));
     StoreLittle<uint32_t>(batch + batch_at::kChecksum, last);
-    const auto kind = static_cast<RecordKind>(batch[layout.batch_header_bytes + record_at::kKind]);
+    const auto kind = static_cast<RecordKind>(batch[layout.batch_header_bytes]);
     if (kind != RecordKind::kSeal) *chain = last;
     at += layout.Pad(length);
     if (at + length > segment.size()) return;
