@@ -1,7 +1,6 @@
 """Validation of the arguments of the public API. Each error names the argument and its correct form."""
 import math
 import numbers
-import operator
 import os
 import socket
 import uuid
@@ -49,9 +48,7 @@ def time_limit(argument: str, given: object) -> float:
     """Returns a duration in seconds. None and very long durations give NEVER, which means no limit."""
     if given is None:
         return NEVER
-    if given is True:
-        raise TypeError(f"{argument} must be a number of seconds or a timedelta, not True; None waits without a limit")
-    result = seconds(argument, 0 if given is False else given)
+    result = seconds(argument, int(given) if isinstance(given, bool) else given)
     return NEVER if result > _WAIT_MAX else result
 
 
@@ -88,11 +85,11 @@ def owner_bytes(given: object) -> bytes:
 
 
 def _count(argument: str, given: Any) -> int:
-    if isinstance(given, bool) or not hasattr(given, "__index__"):
+    if not hasattr(given, "__index__"):
         raise TypeError(f"{argument} must be an integer, not {given!r}")
     if not 0 <= given <= _PERMITS_MAX:
         raise ValueError(f"{argument} must be 1 to {_PERMITS_MAX}, not {given}")
-    return operator.index(given)
+    return int(given)
 
 
 def _claims(names: object, mode: int) -> tuple[tuple[bytes, int], ...]:

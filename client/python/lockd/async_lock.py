@@ -241,9 +241,6 @@ class AsyncLock(BaseLock):
     def __exit__(self, *_: object) -> NoReturn:
         self.__enter__()
 
-    def __call__(self, function: NoReturn) -> NoReturn:
-        raise TypeError("lock() is not a decorator: use @client.locked(name)")
-
 
 class _Nesting:
     """The blocks of a re-entrant lock that one task has entered."""

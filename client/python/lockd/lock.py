@@ -143,22 +143,10 @@ class Lock(BaseLock):
             self._driver.wait(started[0])
             self._finish_release(hold, started[1])
 
-    # The following methods catch misuses, such as `await client.lock(...)`. `Client.lock` has already acquired the lock
-    # by then, so they release it before they raise TypeError.
-
-    def __call__(self, function: NoReturn) -> NoReturn:
-        self._reject("lock() is not a decorator: use @client.locked(name)")
-
-    def __await__(self) -> NoReturn:
-        self._reject("the lock of a blocking Client cannot be awaited: use lockd.AsyncClient")
-
     def __aenter__(self) -> NoReturn:
-        self._reject("the lock of a blocking Client does not support `async with`: use lockd.AsyncClient")
+        if hold := self._discard_unclaimed():  # `Client.lock` has already acquired the lock.
+            self._driver.wait(Release(hold))
+        raise TypeError("the lock of a blocking Client does not support `async with`: use lockd.AsyncClient")
 
     def __aexit__(self, *_: object) -> NoReturn:
         self.__aenter__()
-
-    def _reject(self, message: str) -> NoReturn:
-        if hold := self._discard_unclaimed():
-            self._driver.wait(Release(hold))
-        raise TypeError(message)

@@ -1,6 +1,7 @@
 """The features of the blocking client, and its reaction to mistakes. Runs against a real node."""
 import contextlib
 import copy
+import inspect
 import json
 import sys
 import threading
@@ -117,8 +118,16 @@ class FeaturesTest(WithClients):
         for function in (generate, coroutine):
             self.assertRaisesRegex(TypeError, "cannot protect", self.client.locked("a"), function)
             self.assertRaisesRegex(TypeError, "cannot protect", self.client.locked("a")(lambda: function()))
-        self.assertRaisesRegex(TypeError, r"@client\.locked", self.client.lock("a"), generate)
         self.assertEqual(self.tokens(), [])
+
+    def test_a_lock_is_a_plain_value_for_frameworks(self) -> None:
+        """Django's templates call every callable, and many libraries await every awaitable."""
+        with self.client.lock("a") as lock:
+            self.assertEqual((callable(lock), inspect.isawaitable(lock)), (False, False))
+
+    def test_true_counts_as_one_second_or_one_permit(self) -> None:
+        with self.client.lock("a", wait=True, permits=True, of=2), self.client.lock("a", wait=False, permits=True, of=2):
+            self.assertRaises(lockd.TimedOut, self.rival.lock, "a", wait=True, permits=True, of=2)
 
     def test_a_reentrant_lock_excludes_other_threads_and_reports_a_loss(self) -> None:
         with self.assertRaises(lockd.LockLost), self.client.rlock("a") as outer:
@@ -248,8 +257,8 @@ class ArgumentsTest(WithClients):
     def test_errors_name_the_argument(self) -> None:
         rows: list[tuple[Any, str, list[Any]]] = [
             (self.client.lock, "name", [7, None, "", "x" * 1025, "\ud800", [], [7], map(str, range(129)), {"a": "read"}]),
-            (self.client.lock, "wait", [True, "5", -1, float("nan"), timedelta(seconds=-1)]),
-            (self.client.lock, "permits", [2, -1, 1.5, True]),
+            (self.client.lock, "wait", ["5", -1, float("nan"), timedelta(seconds=-1)]),
+            (self.client.lock, "permits", [2, -1, 1.5]),
             (self.client.lock, "of", [-1, "3", 10**10]),
             (self.client.lock, "value", [7, b"x" * 4097]),
             (self.client.lock, "at_least", [-1, timedelta(days=32)]),

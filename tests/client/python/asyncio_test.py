@@ -205,15 +205,13 @@ class AsyncioTest(unittest.IsolatedAsyncioTestCase):
 
         for function in (generate, lambda: None):
             self.assertRaisesRegex(TypeError, "async def", self.client.locked("a"), function)
-        self.assertRaisesRegex(TypeError, r"client\.locked", self.client.lock("a"), generate)
+        self.assertFalse(callable(self.client.lock("a")))
         self.assertRaisesRegex(TypeError, "async with", self.client.lock("a").__enter__)
         self.assertRaisesRegex(RuntimeError, "not been acquired", lambda: self.client.lock("a").token)
         with lockd.Client(self.cluster.endpoints) as blocking:
             with self.assertRaisesRegex(TypeError, "AsyncClient"):
                 async with blocking.lock("a"):
                     self.fail("the block ran")
-            with self.assertRaisesRegex(TypeError, "AsyncClient"):
-                await blocking.lock("a")
             self.assertEqual(blocking.get("a").status, "free")
 
     async def test_decorators_reject_results_whose_code_runs_later(self) -> None:
