@@ -78,6 +78,7 @@ class AsyncClient(BaseClient):
         If another task is inside an `async with` block, its lock counts as lost at once, but is released only when that
         block ends.
         """
+        self._is_closed = True
         if not self._driver.is_inherited():
             close = Close(current_task())
             try:

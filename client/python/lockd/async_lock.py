@@ -107,6 +107,7 @@ class AsyncLock(BaseLock):
         return self._acquire(current_task())  # asyncio.wait_for runs the coroutine in another task than the caller's.
 
     async def _acquire(self, caller: Owner) -> "AsyncLock":
+        self._check_process()
         if self._is_in_block(caller) or (self._explicit and not self._explicit.is_given_up):
             raise RuntimeError(f"lock '{self.name}' is already in use: call lock() for each acquisition, or share the "
                                "object through `async with`")
@@ -152,7 +153,7 @@ class AsyncLock(BaseLock):
         """
         if not callable(callback):
             raise TypeError(f"callback must be a function without arguments, not {callback!r}")
-        loop, driver = asyncio.get_running_loop(), self._driver
+        loop, driver = asyncio.get_running_loop(), self._client._driver
 
         def run() -> None:
             if inspect.isawaitable(result := callback()):

@@ -1,6 +1,8 @@
 """The parts of a client and of a lock that never wait. The blocking and the asyncio front end derive from them."""
 import contextvars
+import os
 import ssl
+import sys
 import warnings
 from collections.abc import Iterable
 from typing import Any
@@ -29,17 +31,28 @@ class BaseClient:
         `token_file`: a file with an access token. The default is LOCKD_TOKEN_FILE.
         `timeout`: how long to wait for the cluster to reply. It does not limit the wait for a busy lock.
         """
-        identity = find_identity(tls, token_file)
-        config = Config(parse_endpoints(endpoints), arguments.seconds("ttl", ttl, 1, 3600),
-                        arguments.seconds("timeout", timeout, 0.1, 86400), arguments.owner_bytes(owner))
+        self._identity, self._given_owner = find_identity(tls, token_file), owner
+        self._config = Config(parse_endpoints(endpoints), arguments.seconds("ttl", ttl, 1, 3600),
+                              arguments.seconds("timeout", timeout, 0.1, 86400), arguments.owner_bytes(owner))
         self._nestings: dict[object, Any] = {}  # the open blocks of re-entrant locks
-        self._driver = Driver(config, identity)
-        self._driver.start()
+        self._is_closed = False
+        self._successors: dict[Driver, Driver] = {}
+        self._last_driver = Driver(self._config, self._identity)
+
+    @property
+    def _driver(self) -> Driver:
+        """The driver of this process. A forked child starts its own at the first use, and so gets its own session."""
+        while (driver := self._last_driver).is_inherited() and not self._is_closed and not sys.is_finalizing():
+            new = Driver(self._config._replace(owner=arguments.owner_bytes(self._given_owner)), self._identity)
+            self._last_driver = self._successors.setdefault(driver, new)  # A mutex could be inherited while it is locked.
+            if self._last_driver is not new:
+                new.abandon()
+        return driver
 
     def __del__(self) -> None:
         # Locks and watches refer to their client, so none of them is left at this point.
-        if hasattr(self, "_driver"):
-            self._driver.abandon()
+        if hasattr(self, "_last_driver"):
+            self._last_driver.abandon()
 
     def __reduce__(self) -> Any:
         raise TypeError("a lockd client cannot be copied or pickled: create one in each process")
@@ -132,7 +145,7 @@ class BaseLock:
 
     @property
     def held(self) -> bool:
-        """Whether the lock is still held. Reads only the clock. Always false in a forked process."""
+        """Whether the lock is still held. Reads only the clock. False in a child that was forked after the grant."""
         return self.remaining > 0
 
     def __repr__(self) -> str:
@@ -162,7 +175,9 @@ class BaseLock:
 
     def _check_process(self) -> None:
         if self._driver.is_inherited():
-            raise LockLost(f"lock '{self.name}' belongs to the process that this one was forked from")
+            if self._latest:
+                raise LockLost(f"lock '{self.name}' belongs to the process that this one was forked from: call lock() again")
+            self._driver = self._client._driver  # The object was created before the fork, but never acquired.
 
     def _loss(self, hold: Hold) -> LockLost:
         return LockLost(f"lock '{self.name}' is lost: {hold.loss or 'the session was not renewed in time'}")
@@ -289,7 +304,7 @@ class BaseRLock:
 
     def _key(self, scope: object) -> object:
         """Returns the key in `_nestings` for this lock's open block in `scope`, which is a stack frame or a task."""
-        return scope, self._spec.claims, self._spec.permits, self._spec.of
+        return os.getpid(), scope, self._spec.claims, self._spec.permits, self._spec.of
 
     def _check_enclosing(self, lock: BaseLock) -> None:
         if not lock.held:

@@ -115,6 +115,7 @@ class Client(BaseClient):
         confirm the releases. If another thread is inside a `with` block, its lock counts as lost at once, but is
         released only when that block ends.
         """
+        self._is_closed = True
         if not self._driver.is_inherited():
             try:
                 self._driver.wait_for_callbacks()

@@ -79,14 +79,13 @@ class Driver:
         self._is_closed = self._is_abandoned = self._is_exiting = False
         self._last_drain: Drain | None = None
 
-    # ---- For any thread
-
-    def start(self) -> None:
         self._thread.start()
         _DRIVERS.add(self)
 
+    # ---- For any thread
+
     def is_inherited(self) -> bool:
-        """Returns whether this process is a fork of the one that created the client."""
+        """Returns whether this process is a fork of the one that created the driver."""
         return os.getpid() != self._process
 
     def can_wait(self) -> bool:
@@ -100,10 +99,10 @@ class Driver:
     def submit(self, operation: Operation) -> None:
         """Hands an operation to the driver's thread, which calls the operation's `notify` on completion.
 
-        Never blocks. Raises Unavailable in a forked process.
+        Never blocks. Raises Unavailable in a forked process, where only a closed client keeps its parent's driver.
         """
         if self.is_inherited():
-            raise Unavailable("this client belongs to the process that this one was forked from: create a new client")
+            raise Unavailable(_CLOSED.message)
         self._inbox.append(operation)
         if self._end:
             self._reject_inbox(self._end)
@@ -438,4 +437,11 @@ def _perform_in_all_drivers(make: Callable[[], Operation]) -> None:
         gate.acquire(timeout=10)
 
 
+def _disown_drivers() -> None:
+    for driver in _DRIVERS:
+        driver._process = 0  # After the parent's exit, a descendant can get its process id.
+
+
 atexit.register(_ExitHandler())
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=_disown_drivers)

@@ -212,12 +212,11 @@ class ClientTest(unittest.TestCase):
     @staticmethod
     def errors_of_fork(client: lockd.Client, lock: lockd.Lock) -> int:
         errors = int(lock.held)
-        for forbidden in (lock.release, lambda: client.lock("b")):
-            try:
-                forbidden()
-                errors += 1
-            except lockd.LockdError:
-                pass
+        try:
+            lock.release()
+            errors += 1
+        except lockd.LockLost:
+            pass
         client.close()
         return errors
 

@@ -1,0 +1,85 @@
+"""A client that is created before a fork, as under gunicorn --preload or Celery. Runs against a real node."""
+import asyncio
+import multiprocessing
+import os
+import threading
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+from unittest import mock
+
+import lockd
+from nodes import TIMEOUT, shared_cluster
+
+
+class ForkTest(unittest.TestCase):
+    def setUp(self):
+        self.client = self.enterContext(lockd.Client(shared_cluster().endpoints, ttl=TIMEOUT, timeout=TIMEOUT))
+
+    def in_child(self, function):
+        child = multiprocessing.get_context("fork").Process(target=function)
+        child.start()
+        self.addCleanup(child.kill)
+        child.join(TIMEOUT)
+        self.assertEqual(child.exitcode, 0)
+
+    def holder(self, name):
+        [holder] = self.client.get(name).holders
+        return holder
+
+    def test_a_decorated_function_works_in_children_and_grandchildren(self):
+        @self.client.locked("a")
+        def job():
+            self.assertEqual(self.holder("a").token, lockd.current_lock().token)
+            self.assertRegex(self.holder("a").owner, f":{os.getpid()}$")
+
+        self.in_child(lambda: (job(), self.in_child(job), job()))
+        job()
+
+    def test_a_child_has_its_own_session_and_none_of_the_locks(self):
+        def child():
+            with self.client.lock("b"):
+                self.assertNotEqual(self.holder("b").session_id, self.holder("a").session_id)
+            self.assertFalse(lock.held)
+            self.assertRaises(lockd.LockLost, lock.release)
+            self.assertRaises(lockd.TimedOut, self.client.rlock("a", wait=0).__enter__)
+            kept = self.client.lock("b")
+            self.client.close()
+            self.assertFalse(kept.held)
+
+        with self.client.rlock("a") as lock:
+            self.in_child(child)
+            self.assertEqual((self.holder("a").token, self.client.get("b").status), (lock.token, "free"))
+
+    def test_threads_that_race_for_the_first_use_share_one_session(self):
+        def session_of(name):
+            start.wait()
+            with self.client.lock(name):
+                return self.holder(name).session_id
+
+        start = threading.Barrier(4)
+        self.in_child(lambda: self.assertEqual(len(set(ThreadPoolExecutor(4).map(session_of, "abcd"))), 1))
+
+    def test_a_descendant_may_get_the_process_id_of_the_creator(self):
+        with self.client.lock("a") as lock, mock.patch("os.getpid", return_value=os.getpid()):
+            self.in_child(lambda: (self.assertFalse(lock.held), self.client.lock("b").release()))
+
+    def test_a_closed_client_stays_closed(self):
+        def is_closed():
+            self.assertRaisesRegex(lockd.Unavailable, "closed", self.client.lock, "a")
+
+        self.in_child(lambda: (self.client.close(), is_closed()))
+        self.client.close()
+        self.in_child(is_closed)
+
+    def test_asyncio_locks_that_were_never_acquired_work_in_the_child(self):
+        client = lockd.AsyncClient(shared_cluster().endpoints, ttl=TIMEOUT, timeout=TIMEOUT, owner="web")
+        entered, awaited = client.lock("a"), client.lock("b")
+
+        async def child():
+            async with client, entered, await awaited:
+                self.assertEqual([self.holder(name).owner for name in "ab"], ["web", "web"])
+
+        self.in_child(lambda: asyncio.run(child()))
+
+
+unittest.main()
