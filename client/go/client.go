@@ -31,9 +31,10 @@ const (
 // and repairs in the background. Goroutines that use one Client exclude each other just as
 // different processes do.
 type Client struct {
-	config Config
-	clock  func() time.Duration // leaseClock, except in tests
-	wake   chan struct{}        // wakes the supervisor
+	config     Config
+	clock      func() time.Duration // leaseClock, except in tests
+	isClockRaw bool                 // NTP does not slew it
+	wake       chan struct{}        // wakes the supervisor
 
 	// mu guards the fields below, and the session, links and acquires of this client. It is never
 	// held during I/O or while the application's code runs.
@@ -60,7 +61,7 @@ type event struct {
 // New returns a client. It reads the TLS files and the access token, but connects only when the
 // first request needs it.
 func New(config Config) (*Client, error) {
-	c := &Client{config: config, clock: leaseClock, wake: make(chan struct{}, 1), slowdown: 1,
+	c := &Client{config: config, clock: leaseClock, isClockRaw: isLeaseClockRaw, wake: make(chan struct{}, 1), slowdown: 1,
 		connected: &event{done: make(chan struct{})}, closed: event{done: make(chan struct{})}}
 	if err := c.config.complete(); err != nil {
 		return nil, err

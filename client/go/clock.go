@@ -6,6 +6,15 @@ import (
 	"time"
 )
 
+// leaseLength returns how long a renewal lasts by the client's clock. Unless that clock is raw, NTP
+// can slow it by up to a tenth.
+func leaseLength(ttl time.Duration, isClockRaw bool) time.Duration {
+	if isClockRaw {
+		return ttl
+	}
+	return ttl / 10 * 9
+}
+
 // A sleepCounter makes a lease clock on systems where Go has no access to a clock that counts
 // suspend. It takes every forward jump of the wall clock for a suspend. A wrong guess ends a lease
 // early, which is safe.

@@ -7,6 +7,8 @@ import (
 	"unsafe"
 )
 
+const isLeaseClockRaw = true
+
 const (
 	clockMonotonicRaw = 4
 	clockBoottime     = 7

@@ -4,6 +4,8 @@ package lockd
 
 import "time"
 
+const isLeaseClockRaw = false
+
 var (
 	clockOrigin = time.Now()
 	clock       sleepCounter

@@ -193,7 +193,7 @@ func (s *session) send(l *link, op opcode, request proto.Message) {
 		}
 		s.checkDeadline() // It comes first, because a late reply must not revive a lock.
 		if !s.hasEnded {
-			s.onReply(op, reply, sent+s.client.config.TTL)
+			s.onReply(op, reply, sent+leaseLength(s.client.config.TTL, s.client.isClockRaw))
 		}
 	})
 }

@@ -212,6 +212,30 @@ func TestDeadlineCountsFromSending(t *testing.T) {
 	node.mu.Unlock()
 }
 
+func TestDeadlineAllowsForSlewingWithoutARawClock(t *testing.T) {
+	t.Parallel()
+	node := newFakeNode(t, func(request proto.Message) proto.Message {
+		if _, ok := request.(*pb.KeepAliveRequest); ok {
+			return silence
+		}
+		return nil
+	})
+	node.client.isClockRaw = false
+	lock := hold(t, node.client, "a")
+	node.suspend(node.client.config.TTL / 10 * 9)
+	expect(t, lock.Err(), ErrLost)
+}
+
+func TestNodeWithoutAClusterIDIsDialedAgain(t *testing.T) {
+	t.Parallel()
+	node := newFakeNode(t, replies[*pb.ClientHello](
+		&pb.ServerHello{Magic: magic, Version: 1, NodeId: 1, Leader: &pb.LeaderHint{NodeId: 1}}))
+	expect(t, hold(t, node.client, "a").Unlock())
+	if hellos := received[*pb.ClientHello](t, node, 1); len(hellos) < 2 {
+		t.Error("the client has used a node without a cluster id")
+	}
+}
+
 func TestLateRenewalRevivesNoLock(t *testing.T) {
 	t.Parallel()
 	node := newFakeNode(t, usual)

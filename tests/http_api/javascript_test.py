@@ -142,5 +142,18 @@ class Example(SharedClusterTest):
             }), {code: "lost"});
         """))
 
+    def test_the_lock_ends_within_the_ttl_although_both_clocks_are_slewed(self):
+        """The clocks stand still until the grant. Then they show what is left of 60 s if NTP slows them by a tenth."""
+        self.finish(self.start("""
+            let time = 0;
+            Date.now = performance.now = () => time;
+            await assert.rejects(withLock(cluster, {name}, (lock) => {
+              time = 53_999;
+              assert(lock.held());
+              time = 54_000;
+              assert(!lock.held() && lock.signal.aborted);
+            }), {code: "lost"});
+        """))
+
 
 unittest.main()

@@ -6,6 +6,7 @@ import {setTimeout as sleep} from "node:timers/promises";
 /** @typedef {{wait_ms?: number, [member: string]: unknown}} LockRequest */
 /** @typedef {{token: string, signal: AbortSignal, held: () => boolean}} Lock */
 
+const USABLE = 0.9; // The part of the TTL that a holder may use, because NTP can slow both clocks by up to a tenth.
 /** @type {(code: string, message: string, cause?: unknown) => Error} */
 const failure = (code, message, cause) => Object.assign(new Error(message, {cause}), {code});
 
@@ -57,7 +58,7 @@ async function acquire(cluster, {wait_ms = 0, ...request}, cancel) {
     const granted = post(cluster, "", body, limit(), cancel);
     try {
       const {age} = await post(cluster, "/renew", {lease: (await granted).lease}, limit(), cancel);
-      if (age() < ttl_ms) return {...await granted, age};
+      if (age() < USABLE * ttl_ms) return {...await granted, age};
     } catch (/** @type {any} */ error) {
       // An attempt without a reply may have got the lock. A retry finds that lease.
       const found = granted.catch(() => error?.attempts !== 1 && post(cluster, "", {...body, wait_ms: 0}, ttl_ms));
@@ -73,16 +74,16 @@ async function acquire(cluster, {wait_ms = 0, ...request}, cancel) {
  * @type {<T>(cluster: Cluster, request: LockRequest, work: (lock: Lock) => T, cancel?: AbortSignal) => Promise<T>}
  */
 export async function withLock(cluster, request, work, cancel) {
-  const grant = await acquire(cluster, request, cancel), ended = new AbortController();
+  const grant = await acquire(cluster, request, cancel), ended = new AbortController(), life = USABLE * cluster.ttl_ms;
   const end = (/** @type {unknown} */ cause) => ended.abort(failure("lost", "the lock was lost", cause));
   const held = () => {
-    if (grant.age() >= cluster.ttl_ms) end("the lease has expired");
+    if (grant.age() >= life) end("the lease has expired");
     return !ended.signal.aborted;
   };
   (async () => {
     while (held()) {
       await sleep(Math.max(0, cluster.ttl_ms / 3 - grant.age()), null, {signal: ended.signal});
-      const renewal = await post(cluster, "/renew", {lease: grant.lease}, cluster.ttl_ms - grant.age(), ended.signal);
+      const renewal = await post(cluster, "/renew", {lease: grant.lease}, life - grant.age(), ended.signal);
       if (held()) grant.age = renewal.age;
     }
   })().catch(end);

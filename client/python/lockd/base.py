@@ -33,7 +33,7 @@ class BaseClient:
         """
         self._identity, self._given_owner = find_identity(tls, token_file), owner
         self._config = Config(parse_endpoints(endpoints), arguments.seconds("ttl", ttl, 1, 3600),
-                              arguments.seconds("timeout", timeout, 0.1, 86400), arguments.owner_bytes(owner))
+                              arguments.seconds("timeout", timeout, 0.1, 86400), arguments.owner_bytes(owner), clock.RATE_MIN)
         self._nestings: dict[object, Any] = {}  # the open blocks of re-entrant locks
         self._is_closed = False
         self._successors: dict[Driver, Driver] = {}

@@ -25,3 +25,4 @@ def choose_clock(platform: str) -> Callable[[], float]:
 
 
 now = choose_clock(sys.platform)
+RATE_MIN = 0.9 if now is time.monotonic else 1.0  # NTP can slow a clock that is not raw.

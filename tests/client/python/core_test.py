@@ -134,6 +134,14 @@ class CoreTest(unittest.TestCase):
         self.nodes.clear()
         self.assertTrue(self.do(Drain()).is_done)
 
+    def test_a_node_is_not_used_before_it_has_a_cluster_id(self) -> None:
+        self.nodes["a"][wire.HELLO] = pb.ServerHello(magic=wire.MAGIC, version=1, node_id=1, leader=pb.LeaderHint(node_id=1))
+        hold = self.acquire(1)
+        self.assertEqual(self.sent(wire.OPEN), [])
+        self.nodes["a"].clear()
+        self.run_for(2)
+        self.assertTrue(hold.token and self.machine.cluster_id)
+
     # ---- Waiting
 
     def test_a_waiter_outlives_its_session_and_removes_it(self) -> None:

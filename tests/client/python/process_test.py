@@ -209,12 +209,12 @@ class ProcessTest(unittest.TestCase):
                 self.assertEqual((output, self.client.get(library).status), ("in True " * 3, "free"))
 
     def test_a_system_without_linux_clocks_poll_and_fork(self) -> None:
-        output = self.run_script("print(client.lock('windows').held)", before_import=textwrap.dedent("""
+        output = self.run_script("print(client.lock('windows').remaining)", before_import=textwrap.dedent("""
             import os, select, time
             del time.CLOCK_BOOTTIME, time.CLOCK_MONOTONIC_RAW, time.clock_gettime, select.poll, select.epoll
             del os.fork, os.register_at_fork
             """))
-        self.assertEqual(output, "True\n")
+        self.assertTrue(0.8 * 3600 < float(output) <= 0.9 * 3600, f"{output} must allow for a slewed clock")
 
     def test_the_clocks_of_linux_and_macos_count_sleep(self) -> None:
         for platform, counting_sleep in (("linux", time.CLOCK_BOOTTIME), ("darwin", time.CLOCK_MONOTONIC_RAW)):

@@ -16,6 +16,7 @@ class Config(NamedTuple):
     ttl: float
     timeout: float  # for operations that do not wait for a lock
     owner: bytes
+    clock_rate_min: float = 1.0  # A lease lasts for this part of the TTL.
 
 
 class Spec(NamedTuple):

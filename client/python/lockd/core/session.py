@@ -144,9 +144,10 @@ class Session:
         elif opcode == wire.CLOSE:
             self.has_ended = True
         elif opcode == wire.OPEN:
-            if now < sent + self._config.ttl:  # Otherwise the open is repeated.
+            lease = Lease(self._config.ttl * self._config.clock_rate_min, sent)
+            if lease.remaining(now):  # Otherwise the open is repeated.
                 self.id = self.locks.session_id = reply.session_id
-                self.locks.lease = Lease(self._config.ttl, sent)
+                self.locks.lease = lease
                 self.locks.overload = ""
                 self._on_attached(link, reply.epoch, sent)
         elif opcode != wire.PING:
