@@ -45,7 +45,8 @@ javadoc "${short[@]/#/-J}" -quiet -Werror -encoding UTF-8 -d "$out/javadoc" -cp 
 libraries=$PWD/$out/lockd-client.jar:$protobuf:$junit
 compile tests "$libraries" client/java/src/test/java/lockd/*.java
 mapfile -t tests < <(basename -s .java client/java/src/test/java/lockd/*Test.java)
-(cd client/java && java "${short[@]}" -cp "../../$out/tests:$libraries" org.junit.runner.JUnitCore "${tests[@]/#/lockd.}")
+libraries+=:$PWD/$out/tests
+(cd client/java && java "${short[@]}" -cp "$libraries" org.junit.runner.JUnitCore "${tests[@]/#/lockd.}")
 
 PYTHONPATH=client/python:tests/client/python /usr/bin/python3 tests/client/java/programs_test.py
 

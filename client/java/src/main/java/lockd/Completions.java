@@ -38,8 +38,7 @@ final class Completions implements Executor {
   }
 
   private void startRunner() {
-    Threads.POOL.execute(this::run);
-    hasRunner = hasProgressed = true;
+    hasRunner = hasProgressed = Threads.tryStart(this::run);
   }
 
   private void run() {

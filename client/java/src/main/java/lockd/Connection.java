@@ -108,6 +108,9 @@ final class Connection {
       }
     } catch (IOException e) {
       listener.onFailure(e);
+    } catch (Error e) { // The batch may be lost, and only a new connection repeats it.
+      close();
+      throw e;
     }
   }
 

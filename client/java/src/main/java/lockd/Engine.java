@@ -11,6 +11,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.locks.LockSupport;
+import java.util.function.Consumer;
 import javax.net.ssl.SSLException;
 
 /**
@@ -42,11 +43,15 @@ final class Engine {
   final Settings settings;
   final Completions completions = new Completions(this::write);
   final Wakeups wakeups = new Wakeups(this::flush, completions);
+  /** The callbacks of lost holds. Each stays here until a thread could be started for it. */
+  final List<Runnable> dueCallbacks = new ArrayList<>();
   private final LeaderFinder finder;
   private final List<Session> sessions = new ArrayList<>(); // Only the last one can take new requests.
   private final List<Call> calls = new ArrayList<>();
   private final CompletableFuture<Void> drained = new CompletableFuture<>();
+  private final Consumer<Waiter> moveWaiter = waiter -> currentSession(this.now + REOPEN_PAUSE).locks.add(waiter);
   private volatile Link link;
+  private Throwable updateError; // what the last update has thrown, or null
   private long now;
   private long busyAt;
   private long dueAt; // when the timer should run next
@@ -169,13 +174,22 @@ final class Engine {
   /** Applies a change, and sends what follows from it. */
   private void update(Runnable change) {
     synchronized (this) {
-      now = settings.clock().now();
-      endSessions();
-      change.run();
-      endSessions();
-      maintainLink();
-      for (Session session : sessions) session.step(link, !isClosed, now);
-      if (!calls.isEmpty()) sendCalls();
+      try {
+        now = settings.clock().now();
+        endSessions();
+        if (updateError != null) recover();
+        change.run();
+        endSessions();
+        maintainLink();
+        for (Session session : sessions) session.step(link, !isClosed, now);
+        if (!calls.isEmpty()) sendCalls();
+      } catch (RuntimeException | Error e) {
+        updateError = e;
+        throw e;
+      } finally {
+        int last = dueCallbacks.size() - 1;
+        while (last >= 0 && Threads.tryStart(dueCallbacks.get(last))) dueCallbacks.remove(last--);
+      }
       if (isClosed && (now >= closeReturnsAt || sessions.stream().allMatch(this::isDrained))) drained.complete(null);
       if (!isTicking) {
         Threads.POOL.execute(this::tick);
@@ -187,17 +201,30 @@ final class Engine {
     if (!completions.isInBatch() && !wakeups.willFlush()) flush(); // Otherwise, a batch of requests shares one write.
   }
 
+  /**
+   * Continues after an update that has thrown. Frames may be lost, so the link is replaced. A request may be half
+   * recorded, so {@link #endSessions} has already given up each session that had one in flight.
+   */
+  private void recover() {
+    setLink(null);
+    finder.stop();
+    Throwable cause = updateError;
+    updateError = null;
+    if (now < nextWarningAt) return;
+    nextWarningAt = now + WARNING_INTERVAL;
+    Threads.warn("the client reconnects after an error in this process", cause);
+  }
+
   /** The timer thread. It ends when the client has nothing to do, so a client that is dropped leaks nothing. */
   private void tick() {
     for (long pause = 0; pause >= 0; ) {
-      Thread.interrupted();
-      LockSupport.parkNanos(pause);
       try {
+        Thread.interrupted();
+        LockSupport.parkNanos(pause);
         update(this::expireRequests);
         flush(); // A renewal must not depend on the thread that ends a batch.
         pause = planNextTick();
-      } catch (RuntimeException | OutOfMemoryError e) { // The timer must survive, for example a lack of threads.
-        System.getLogger("lockd").log(System.Logger.Level.ERROR, "the timer of a lockd client has failed", e);
+      } catch (Throwable e) { // The heap may be full, so this block must not allocate. `recover` logs the error.
         pause = TICK;
       }
     }
@@ -206,7 +233,7 @@ final class Engine {
 
   /** Returns how long the timer sleeps, or -1 if it ends. */
   private synchronized long planNextTick() {
-    if (completions.unblock() || hasWork()) {
+    if (completions.unblock() || hasWork() || !dueCallbacks.isEmpty()) {
       busyAt = now;
     } else if (isClosed || link == null || now >= busyAt + IDLE_MAX) {
       setLink(null);
@@ -233,14 +260,15 @@ final class Engine {
     if (isTicking) stall = Math.max(stall, now - dueAt);
     for (int i = 0; i < sessions.size(); i++) {
       Session session = sessions.get(i);
-      List<Waiter> displaced = List.of();
+      if (updateError != null && session.locks.fatalError == null && !session.locks.isAtRest()) {
+        session.locks.fatalError = "an error in this process, such as a lack of memory, has interrupted a request";
+      }
       if (session.remaining(now) == 0) {
-        displaced = session.expire(describeExpiry(), now);
+        session.expire(describeExpiry(), moveWaiter, now);
       } else if (session.locks.fatalError != null && !session.hasEnded) {
-        displaced = session.end(now);
+        session.end(moveWaiter, now);
       }
       if (session.hasEnded) sessions.remove(i--);
-      for (Waiter waiter : displaced) currentSession(now + REOPEN_PAUSE).locks.add(waiter);
     }
   }
 
@@ -268,12 +296,12 @@ final class Engine {
     // Even a short wait gets the whole timeout for its first reply, because the client may have to connect first.
     long timeoutAt = waiter.submittedAt + settings.timeout();
     if (now >= waiter.waitUntil + REPLY_SLACK && (waiter.wasQueued || now >= timeoutAt)) {
-      session.locks.withdraw(waiter, now);
       if (isQueued) {
         waiter.failAsBusy();
       } else {
         waiter.fail(UNAVAILABLE, describeOutage());
       }
+      session.locks.withdraw(waiter, now);
     } else if (!isQueued && now >= timeoutAt && now >= nextWarningAt) {
       nextWarningAt = now + WARNING_INTERVAL;
       Threads.warn("still waiting for " + waiter.request + ": " + describeOutage(), null);
@@ -289,6 +317,7 @@ final class Engine {
   }
 
   private String describeExpiry() {
+    if (updateError != null) return "an error in this process, such as a lack of memory, has stopped the renewals";
     long pause = Math.max(stall, settings.clock().now() - dueAt); // The pause may have begun during this update.
     return "the session was not renewed within its TTL (" + (pause < settings.ttl() / 2
         ? describeErrors() : "this process did not run for " + pause / MILLISECOND + " ms; use a longer TTL") + ")";

@@ -1,6 +1,7 @@
 package lockd;
 
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
@@ -43,7 +44,8 @@ public final class Hold implements AutoCloseable {
   private final Reply.Grant grant;
   private final Lease lease;
   private final CountDownLatch ended = new CountDownLatch(1);
-  private final CompletableFuture<Void> lostWhileOpen = new CompletableFuture<>();
+  private final List<Runnable> callbacks = new ArrayList<>(); // Its monitor also guards the next field.
+  private boolean wasLostWhileOpen;
   private volatile String loss;
 
   Hold(Engine engine, Locks locks, LockRequest request, long acquireId, Reply.Grant grant) {
@@ -84,7 +86,13 @@ public final class Hold implements AutoCloseable {
    */
   public void onLost(Runnable callback) {
     Objects.requireNonNull(callback);
-    lostWhileOpen.thenRun(() -> Threads.POOL.execute(callback));
+    synchronized (callbacks) {
+      if (wasLostWhileOpen) {
+        Threads.POOL.execute(callback);
+      } else {
+        callbacks.add(callback);
+      }
+    }
   }
 
   /**
@@ -141,11 +149,16 @@ public final class Hold implements AutoCloseable {
     return true;
   }
 
-  /** Only the engine calls this. */
+  /** Only the engine calls this, and again if the call has thrown. */
   void lose(String cause) {
     if (loss == null) loss = cause;
     ended.countDown();
-    if (!isClosed) lostWhileOpen.complete(null);
+    if (isClosed) return;
+    synchronized (callbacks) {
+      wasLostWhileOpen = true;
+      engine.dueCallbacks.addAll(callbacks);
+      callbacks.clear();
+    }
   }
 
   /** Describes a loss that {@link #isHeld} has reported. */

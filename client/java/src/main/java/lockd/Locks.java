@@ -33,6 +33,7 @@ final class Locks {
     long downgradeId; // 0 if there is none. The hold is known by both ids until its release.
     LockRequest request;
     Waiter waiter; // null after the grant or the cancellation
+    boolean isQueued;
     Hold hold;
     long revokedId; // 0 unless an operator has ended the hold
   }
@@ -40,7 +41,7 @@ final class Locks {
   final Window window = new Window();
   Lease lease;
   long clusterId;
-  /** Set if a reply shows that the session is over. */
+  /** Set if the session is over, or cannot be continued. */
   String fatalError;
 
   private final Engine engine;
@@ -65,6 +66,15 @@ final class Locks {
     return unsent.isEmpty() && urgent.isEmpty() && window.isEmpty();
   }
 
+  /** Returns whether it has only open holds and queued requests. An attach then repeats all that may be missing. */
+  boolean isAtRest() {
+    for (Attempt attempt : attempts.values()) {
+      boolean isQueued = attempt.waiter != null && attempt.isQueued;
+      if (attempt.hold != null ? attempt.hold.isClosed : !isQueued) return false;
+    }
+    return urgent.isEmpty() && window.isEmpty();
+  }
+
   /** Returns whether the application may still be working under a hold. */
   boolean hasOpenHolds() {
     return attempts.values().stream().anyMatch(attempt -> attempt.hold != null && !attempt.hold.isClosed);
@@ -78,6 +88,7 @@ final class Locks {
   }
 
   void add(Waiter waiter) {
+    if (waiter.result.isDone()) return; // It has failed, but an error has kept it in its previous session.
     waiter.locks = this;
     // A cancellation can be too late, and the release then follows its reply. A limited wait that overtook this
     // release could find the lock busy.
@@ -210,9 +221,9 @@ final class Locks {
     attempt.id = window.nextSequence();
     attempt.request = waiter.request;
     attempt.waiter = waiter;
-    unsent.remove(waiter);
-    sent.put(waiter, attempt);
     attempts.put(attempt.id, attempt);
+    sent.put(waiter, attempt);
+    unsent.remove(waiter);
     long waitMs = waiter.waitUntil >= Clock.NEVER ? -1 : Clock.millisRoundedUp(Math.max(0, waiter.waitUntil - sentAt));
     List<Requests.HoldId> keeps = waiter.keeps.isEmpty() ? List.of() : waiter.keeps.stream()
         .filter(hold -> hold.locks.clusterId == clusterId && hold.isHeld())
@@ -277,10 +288,11 @@ final class Locks {
     if (outcome.result() == Reply.Result.GRANTED) {
       onGranted(attempt, outcome.grant(), now);
     } else if (outcome.result() == Reply.Result.QUEUED) {
-      if (attempt.waiter != null) attempt.waiter.wasQueued = true;
+      if (attempt.waiter != null) attempt.waiter.wasQueued = attempt.isQueued = true;
+    } else if (attempt.waiter == null) {
+      forget(attempt);
     } else {
-      Waiter waiter = forget(attempt);
-      if (waiter == null) return;
+      Waiter waiter = attempt.waiter;
       switch (outcome.result()) {
         case BUSY, TIMED_OUT -> waiter.failAsBusy();
         case LIMIT -> waiter.fail(UNAVAILABLE, outcome.limit());
@@ -288,13 +300,14 @@ final class Locks {
             waiter.fail(DEADLOCK, "waiting would complete a cycle of waiters; take locks in a fixed order");
         default -> waiter.fail(UNAVAILABLE, "an operator has cancelled the request");
       }
+      forget(attempt); // This comes last, so that an error above does not leave the caller waiting for ever.
     }
   }
 
   private void onGranted(Attempt attempt, Reply.Grant grant, long now) {
     window.settle(attempt.id);
-    Waiter waiter = detach(attempt);
     attempt.hold = new Hold(engine, this, attempt.request, attempt.id, grant);
+    Waiter waiter = detach(attempt);
     if (waiter != null && attempt.revokedId == 0) {
       waiter.hold = attempt.hold;
       waiter.result.complete(attempt.hold);

@@ -5,7 +5,7 @@ import static lockd.Clock.NEVER;
 import static lockd.Clock.SECOND;
 
 import java.security.SecureRandom;
-import java.util.List;
+import java.util.function.Consumer;
 
 /** The life cycle of one session: open, attach, renew and close. */
 final class Session {
@@ -53,21 +53,31 @@ final class Session {
     return locks.lease != null && isLive() ? locks.lease.remaining(now) : NEVER;
   }
 
-  /** Handles the end of the lease. Returns the waiters, which need another session. */
-  List<Waiter> expire(String cause, long now) {
+  /**
+   * Handles the end of the lease. The waiters need another session, and are passed to {@code move}. The flags are set
+   * last, so that the engine repeats a call that has thrown.
+   */
+  void expire(String cause, Consumer<Waiter> move, long now) {
+    retire(cause, false, move, now);
     // If code may still run under a hold, the session is left to expire in the cluster, because only an expiry sets
     // `previous`. If it has only requests, they are cancelled, so that none of them is granted later.
     hasEnded = locks.hasOpenHolds() || locks.isEmpty();
-    hasExpired = isRetired = true;
-    locks.endHolds(cause, false);
-    return locks.withdrawAll(now);
+    hasExpired = true;
   }
 
-  /** Handles the cluster's report that the session is over. Returns the waiters, which need another session. */
-  List<Waiter> end(long now) {
-    hasEnded = isRetired = true;
-    locks.endHolds(locks.fatalError, !hasExpired);
-    return locks.withdrawAll(now);
+  /** Like {@link #expire}, but for a session with a fatal error. */
+  void end(Consumer<Waiter> move, long now) {
+    retire(locks.fatalError, !hasExpired, move, now);
+    hasEnded = true;
+  }
+
+  private void retire(String cause, boolean wasTakenAway, Consumer<Waiter> move, long now) {
+    isRetired = true;
+    locks.endHolds(cause, wasTakenAway);
+    for (Waiter waiter : locks.waiters()) {
+      move.accept(waiter);
+      locks.withdraw(waiter, now);
+    }
   }
 
   void onDisconnected() {

@@ -17,8 +17,18 @@ final class Threads {
 
   private Threads() {}
 
+  /** Returns false if the process lacks the memory or the thread for the task. */
+  static boolean tryStart(Runnable task) {
+    try {
+      POOL.execute(task);
+      return true;
+    } catch (OutOfMemoryError e) {
+      return false;
+    }
+  }
+
   /** Logs in another thread, because a log handler may block. {@code cause} may be null. */
   static void warn(String message, Throwable cause) {
-    POOL.execute(() -> System.getLogger("lockd").log(System.Logger.Level.WARNING, message, cause));
+    tryStart(() -> System.getLogger("lockd").log(System.Logger.Level.WARNING, message, cause));
   }
 }

@@ -49,7 +49,7 @@ final class Wakeups {
     try {
       while (!future.isDone()) {
         if (Thread.interrupted()) throw new InterruptedException();
-        LockSupport.park(future);
+        LockSupport.parkNanos(future, Clock.SECOND); // If the heap is full, the handler above can fail.
       }
     } finally {
       if (isOver.getAndSet(true) && resuming.decrementAndGet() <= 0) flush.run();
