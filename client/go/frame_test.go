@@ -30,7 +30,7 @@ func readVectors(t testing.TB) (vectors []vector) {
 		t.Fatal(err)
 	}
 	for _, block := range regexp.MustCompile("(?s)```frame\n\\S+ (\\S+) [^\n]*\n(.*?)----\n(.*?)```").FindAllStringSubmatch(string(text), -1) {
-		kind, unknown := protoregistry.GlobalTypes.FindMessageByName(protoreflect.FullName("lockd.pb." + block[1]))
+		kind, unknown := protoregistry.GlobalTypes.FindMessageByName(protoreflect.FullName("lockd.internal.pb." + block[1]))
 		whole, _ := hex.DecodeString(strings.Join(strings.Fields(block[3]), ""))
 		if unknown == nil && messageOf[whole[8]] != nil {
 			message := kind.New().Interface()
@@ -102,4 +102,19 @@ func FuzzFrameReader(f *testing.F) {
 			}
 		}
 	})
+}
+
+// Protobuf panics at the start of a program that registers a path or a full name twice. A program
+// may have a lock.proto of its own, or code that was generated from lockd's.
+func TestProtobufNamesAreLeftToTheProgram(t *testing.T) {
+	for _, path := range []string{"lock.proto", "protocol/lock.proto", "lockd/lock.proto"} {
+		if _, err := protoregistry.GlobalFiles.FindFileByPath(path); err == nil {
+			t.Error("the client has registered the file", path)
+		}
+	}
+	for _, name := range []protoreflect.FullName{"", "pb", "lockd", "lockd.pb"} {
+		if protoregistry.GlobalFiles.NumFilesByPackage(name) > 0 {
+			t.Error("the client has registered types in the package", name)
+		}
+	}
 }
