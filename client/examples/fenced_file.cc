@@ -1,61 +1,105 @@
 // A fenced file: it stores the token of the last write, and rejects writes with a smaller token. A
 // holder that was paused, and has lost its lock meanwhile, therefore cannot damage the file.
 //
-//   fenced_file [--endpoints host:port,...] [--lock NAME] [--wait MS]
+//   fenced_file [--endpoints host:port,...] [--lock NAME] [--wait MS] [FILE]
 #include <fcntl.h>
 #include <sys/file.h>
 #include <unistd.h>
 
+#include <cerrno>
 #include <chrono>
 #include <cstdint>
+#include <cstdio>
 #include <cstdlib>
 #include <filesystem>
-#include <fstream>
 #include <iostream>
 #include <string>
-#include <utility>
+#include <string_view>
+#include <system_error>
 
+#include "absl/status/statusor.h"
+#include "absl/strings/numbers.h"
 #include "client/examples/arguments.h"
 
 #include <lockd/blocking_client.h>
-#include <lockd/fence_gate.h>
 
 namespace {
+
+// Closes a file descriptor at the end of its scope.
+struct File {
+  File(const std::string& path, int flags) : fd(open(path.c_str(), flags | O_CLOEXEC, 0666)) {}
+  File(const File&) = delete;
+  File& operator=(const File&) = delete;
+  ~File() {
+    if (fd >= 0) close(fd);
+  }
+  const int fd;
+};
+
+absl::Status IoError(const char* verb, const std::string& path) {
+  const std::string cause = std::generic_category().message(errno);
+  return absl::UnavailableError(std::string("cannot ") + verb + " " + path + ": " + cause);
+}
 
 // The first line is the token; the text follows.
 class FencedFile {
  public:
-  explicit FencedFile(std::string path) : path_(std::move(path)) {}
-
-  // The check and the write are atomic: flock excludes other processes on this machine, and rename
-  // replaces the whole file.
-  [[nodiscard]] bool Write(const std::string& text, lockd::FencingToken token) const {
-    const int turn = open((path_ + ".turn").c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-    if (turn < 0) return false;
-    const bool is_written = flock(turn, LOCK_EX) == 0 && WriteInTurn(text, token);
-    close(turn);
-    return is_written;
-  }
-  [[nodiscard]] std::string Read() const {
-    std::ifstream file(path_);
-    std::string token;
+  struct Content {
+    uint64_t token = 0;
     std::string text;
-    std::getline(file, token);
-    std::getline(file, text, '\0');
-    return text;
+  };
+
+  explicit FencedFile(const std::string& path) : path_(std::filesystem::absolute(path)) {}
+
+  // Returns FailedPrecondition if a newer holder has written. The check and the write are atomic,
+  // because flock excludes other processes on this machine.
+  absl::Status Write(const std::string& text, lockd::FencingToken token) const {
+    const File mutex(path_ + ".turn", O_RDWR | O_CREAT);
+    if (mutex.fd < 0 || flock(mutex.fd, LOCK_EX) != 0) return IoError("lock", path_);
+    const absl::StatusOr<Content> last = Read();
+    if (!last.ok()) return last.status();
+    if (token.value() < last->token) {
+      return absl::FailedPreconditionError("a newer holder has written " + path_);
+    }
+    return Replace(std::to_string(token.value()) + '\n' + text);
+  }
+
+  // Only a missing file has the token 0. If an unreadable one had it too, late writes would pass.
+  absl::StatusOr<Content> Read() const {
+    const File file(path_, O_RDONLY);
+    if (file.fd < 0 && errno == ENOENT) return Content{};
+    if (file.fd < 0) return IoError("open", path_);
+    std::string bytes;
+    char buffer[4096];
+    while (const ssize_t count = read(file.fd, buffer, sizeof buffer)) {
+      if (count < 0) return IoError("read", path_);
+      bytes.append(buffer, static_cast<size_t>(count));
+    }
+    const size_t end = bytes.find('\n');
+    uint64_t token = 0;
+    if (end == std::string::npos || !absl::SimpleAtoi(bytes.substr(0, end), &token)) {
+      return absl::DataLossError(path_ + " does not start with a token");
+    }
+    return Content{token, bytes.substr(end + 1)};
   }
 
  private:
-  [[nodiscard]] bool WriteInTurn(const std::string& text, lockd::FencingToken token) const {
-    uint64_t number = 0;
-    std::ifstream(path_) >> number;
-    const lockd::FencingToken last(number);
-    lockd::FenceGate gate(last, last, {});
-    if (!gate.Admit(token)) return false;
-    std::ofstream file(path_ + ".new");
-    file << token << '\n' << text;
-    file.close();
-    return file.good() && std::rename((path_ + ".new").c_str(), path_.c_str()) == 0;
+  // Without the first sync, a power cut could leave an empty file. Without the second, it could
+  // bring back the old file, with its old token.
+  absl::Status Replace(std::string_view bytes) const {
+    const std::string temporary = path_ + ".new";
+    const File file(temporary, O_WRONLY | O_CREAT | O_TRUNC);
+    if (file.fd < 0) return IoError("create", temporary);
+    while (!bytes.empty()) {
+      const ssize_t count = write(file.fd, bytes.data(), bytes.size());
+      if (count < 0) return IoError("write", temporary);
+      bytes.remove_prefix(static_cast<size_t>(count));
+    }
+    if (fsync(file.fd) != 0) return IoError("sync", temporary);
+    if (std::rename(temporary.c_str(), path_.c_str()) != 0) return IoError("replace", path_);
+    const File folder(std::filesystem::path(path_).parent_path(), O_RDONLY | O_DIRECTORY);
+    if (folder.fd < 0 || fsync(folder.fd) != 0) return IoError("sync the folder of", path_);
+    return absl::OkStatus();
   }
 
   const std::string path_;
@@ -75,21 +119,28 @@ int WriteAsTwoHolders(const examples::Arguments& arguments, const FencedFile& fi
   const lockd::AcquireResult first = session->Acquire(
       arguments.lock, {.wait = arguments.wait, .max_hold = std::chrono::milliseconds(200)});
   if (!first.granted()) return Fail(first.ToStatus().ToString());
-  if (!file.Write("by the first", first.lock.token())) return Fail("the first write was refused");
+  absl::Status written = file.Write("by the first", first.lock.token());
+  if (!written.ok()) return Fail(written.ToString());
   // Suppose that the first holder is paused here. Its max_hold ends, and the lock is granted again.
   const lockd::AcquireResult second = session->Acquire(arguments.lock, {.wait = arguments.wait});
   if (!second.granted()) return Fail(second.ToStatus().ToString());
-  if (!file.Write("by the second", second.lock.token())) return Fail("the second was refused");
+  written = file.Write("by the second", second.lock.token());
+  if (!written.ok()) return Fail(written.ToString());
   // The first holder resumes, unaware that it has lost the lock.
-  if (file.Write("too late", first.lock.token())) return Fail("a late write got through");
-  std::cout << "the late write was refused, the file says \"" << file.Read() << "\"\n";
+  written = file.Write("too late", first.lock.token());
+  if (!absl::IsFailedPrecondition(written)) return Fail("the late write: " + written.ToString());
+  const absl::StatusOr<FencedFile::Content> content = file.Read();
+  if (!content.ok()) return Fail(content.status().ToString());
+  std::cout << "the late write was refused, the file says \"" << content->text << "\"\n";
   return 0;
 }
 
 }  // namespace
 
 int main(int argc, char** argv) {
-  const examples::Arguments arguments(argc, argv);
+  const bool has_file = argc % 2 == 0 && argv[argc - 1][0] != '-';
+  const examples::Arguments arguments(has_file ? argc - 1 : argc, argv);
+  if (has_file) return WriteAsTwoHolders(arguments, FencedFile(argv[argc - 1]));
   std::string folder = std::filesystem::temp_directory_path() / "fenced-XXXXXX";
   if (mkdtemp(folder.data()) == nullptr) return Fail("no folder for the file");
   const int status = WriteAsTwoHolders(arguments, FencedFile(folder + "/text"));

@@ -1,5 +1,6 @@
 // A fenced row: a column stores the token of the last write, and an UPDATE with a smaller token
-// matches no row. This works in any SQL database. The example uses SQLite in memory.
+// matches no row. The example uses SQLite in memory. The column is a BIGINT, because INTEGER has
+// only 32 bits in PostgreSQL and MySQL.
 //
 //   fenced_sqlite [--endpoints host:port,...] [--lock NAME] [--wait MS]
 #include <sqlite3.h>
@@ -20,7 +21,8 @@ class Database {
   Database() {
     sqlite3_open(":memory:", &database_);
     sqlite3_exec(database_,
-                 "CREATE TABLE accounts (id INTEGER PRIMARY KEY, balance INTEGER, token INTEGER);"
+                 "CREATE TABLE accounts (id INTEGER PRIMARY KEY, balance INTEGER,"
+                 "                       token BIGINT NOT NULL);"
                  "INSERT INTO accounts VALUES (1, 100, 0)",
                  nullptr, nullptr, nullptr);
   }
@@ -28,7 +30,7 @@ class Database {
   Database& operator=(const Database&) = delete;
   ~Database() { sqlite3_close(database_); }
 
-  // One statement both checks and writes. Tokens are below 2^63, so they fit into an SQL integer.
+  // One statement both checks and writes. Tokens are below 2^63, so they fit into a BIGINT.
   bool SetBalance(int64_t balance, lockd::FencingToken token) {
     sqlite3_stmt* update = nullptr;
     sqlite3_prepare_v2(database_,
