@@ -15,6 +15,7 @@ import java.util.zip.CRC32C;
 /** A frame that a node has sent. docs/reference/protocol.md describes the format. */
 record Frame(int opcode, int requestId, Reply reply) {
   static final long MAGIC = 0x314C43444B434F4CL;
+  static final int VERSION = 1;
   static final String NOT_LOCKD = "this is not the client port of a lockd node, or it needs TLS";
 
   static final int HELLO = 1;

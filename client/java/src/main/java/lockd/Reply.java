@@ -9,7 +9,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 
-/** The messages that a node sends. The numbers are those of protocol/lock.proto. */
+/** The messages that a node sends. */
 sealed interface Reply {
   record Hello(long clusterId, boolean isLeader, String leaderAddress, long inFlightMax) implements Reply {}
 
@@ -65,72 +65,96 @@ sealed interface Reply {
 
   static Reply parse(int opcode, boolean isError, ByteString payload) throws IOException {
     Fields it = new Fields(payload);
-    if (isError || opcode == Frame.REASON) {
-      long retryAfter = Math.min(Math.max(it.number(4), 20), 1000) * Clock.MILLISECOND;
-      return new Failure(it.number(1), it.text(2), it.message(3).text(2), retryAfter, !it.text(45).isEmpty());
-    }
+    if (isError) return error(it);
     return switch (opcode) {
       case Frame.HELLO -> hello(it);
-      case Frame.NOT_LEADER ->
-          new Failure(Failure.NOT_LEADER, "the node is no longer the leader", it.message(2).text(2), 0, false);
-      case Frame.OPEN -> new Renewal(it.id(2), it.number(3), List.of(), List.of());
+      case Frame.REASON -> error(it); // A Reason has the first two fields of an Error.
+      case Frame.NOT_LEADER -> new Failure(Failure.NOT_LEADER, "the node is no longer the leader",
+          it.message(Pb.NotLeader.LEADER).text(Pb.LeaderHint.CLIENT_ADDRESS), 0, false);
+      case Frame.OPEN -> new Renewal(it.id(Pb.OpenSessionReply.SESSION_ID), it.number(Pb.OpenSessionReply.EPOCH),
+          List.of(), List.of());
       case Frame.ATTACH -> attached(it);
-      case Frame.KEEP_ALIVE -> new Renewal(0, 0, List.of(), it.message(3).numbers(1));
-      case Frame.ACQUIRE -> outcome(0, 0, it, 2, 5);
+      case Frame.KEEP_ALIVE -> new Renewal(0, 0, List.of(), revoked(it.message(Pb.KeepAliveReply.MARKS)));
+      case Frame.ACQUIRE -> outcome(0, 0, it, Pb.AcquireReply.RESULT, Pb.AcquireReply.GRANT,
+          Pb.AcquireReply.LIMIT_NAME, Pb.AcquireReply.LIMIT_MESSAGE);
       case Frame.OUTCOME -> outcome(it);
-      case Frame.RELEASE -> new Released(it.choice(2, 2) == 1);
-      case Frame.CANCEL -> it.choice(2, 3) == 2 ? outcome(it.message(3)) : new Done(); // 2 is TOO_LATE
-      case Frame.HOLD_MARKED -> new Marked(it.id(2), it.message(3).numbers(1));
-      case Frame.SESSION_ENDED -> new Ended(it.id(2), it.number(3) == 4);
-      case Frame.GET_LOCK -> holder(it.message(2));
+      case Frame.RELEASE ->
+          new Released(it.choice(Pb.ReleaseReply.RESULT, Pb.ReleaseResult.STALE) == Pb.ReleaseResult.RELEASED);
+      case Frame.CANCEL -> it.choice(Pb.CancelReply.RESULT, Pb.CancelResult.ENDED) == Pb.CancelResult.TOO_LATE
+          ? outcome(it.message(Pb.CancelReply.OUTCOME)) : new Done();
+      case Frame.HOLD_MARKED -> new Marked(it.id(Pb.HoldMarked.SESSION_ID), revoked(it.message(Pb.HoldMarked.MARKS)));
+      case Frame.SESSION_ENDED -> new Ended(it.id(Pb.SessionEnded.SESSION_ID),
+          it.number(Pb.SessionEnded.REASON) == Pb.SessionEndReason.REVOKED);
+      case Frame.GET_LOCK -> holder(it.message(Pb.GetLockReply.LOCK));
       case Frame.CLOSE, Frame.PING -> new Done();
       default -> throw new ProtocolException("the node sent a frame with the unexpected opcode " + opcode);
     };
   }
 
+  private static Failure error(Fields it) throws IOException {
+    long retryAfter = Math.min(Math.max(it.number(Pb.Error.RETRY_AFTER_MS), 20), 1000) * Clock.MILLISECOND;
+    String leaderAddress = it.message(Pb.Error.LEADER).text(Pb.LeaderHint.CLIENT_ADDRESS);
+    return new Failure(it.number(Pb.Error.CODE), it.text(Pb.Error.MESSAGE), leaderAddress, retryAfter,
+        !it.text(Pb.Error.LIMIT_NAME).isEmpty());
+  }
+
   private static Hello hello(Fields it) throws IOException {
-    if (it.number(1) != Frame.MAGIC || it.number(2) != 1) throw new ProtocolException(Frame.NOT_LOCKD);
-    Fields leader = it.message(8);
-    return new Hello(it.number(4), leader.number(1) == it.number(5), leader.text(2), it.number(7));
+    if (it.number(Pb.ServerHello.MAGIC) != Frame.MAGIC || it.number(Pb.ServerHello.VERSION) != Frame.VERSION) {
+      throw new ProtocolException(Frame.NOT_LOCKD);
+    }
+    Fields leader = it.message(Pb.ServerHello.LEADER);
+    boolean isLeader = leader.number(Pb.LeaderHint.NODE_ID) == it.number(Pb.ServerHello.NODE_ID);
+    return new Hello(it.number(Pb.ServerHello.CLUSTER_ID), isLeader, leader.text(Pb.LeaderHint.CLIENT_ADDRESS),
+        it.number(Pb.ServerHello.REQUESTS_IN_FLIGHT_MAX));
   }
 
   private static Renewal attached(Fields it) throws IOException {
     List<Outcome> outcomes = new ArrayList<>();
-    for (Fields each : it.messages(3)) outcomes.add(outcome(each));
-    return new Renewal(0, it.number(2), outcomes, it.message(4).numbers(1));
+    for (Fields each : it.messages(Pb.AttachSessionReply.OUTCOMES)) outcomes.add(outcome(each));
+    return new Renewal(0, it.number(Pb.AttachSessionReply.EPOCH), outcomes,
+        revoked(it.message(Pb.AttachSessionReply.MARKS)));
+  }
+
+  private static List<Long> revoked(Fields marks) throws IOException {
+    return marks.numbers(Pb.HoldMarks.REVOKED_ACQUIRE_IDS);
   }
 
   private static Outcome outcome(Fields it) throws IOException {
-    return outcome(it.number(2), it.number(3), it, 4, 7);
+    return outcome(it.number(Pb.AcquireOutcome.SESSION_ID), it.number(Pb.AcquireOutcome.ACQUIRE_ID), it,
+        Pb.AcquireOutcome.RESULT, Pb.AcquireOutcome.GRANT, Pb.AcquireOutcome.LIMIT_NAME,
+        Pb.AcquireOutcome.LIMIT_MESSAGE);
   }
 
-  /** In both kinds of message, the grant is the field after the result. */
-  private static Outcome outcome(long sessionId, long acquireId, Fields it, int resultField, int limitField)
-      throws IOException {
+  private static Outcome outcome(long sessionId, long acquireId, Fields it, int resultField, int grantField,
+      int limitNameField, int limitMessageField) throws IOException {
     Result result = Result.values()[it.choice(resultField, Result.values().length) - 1];
     Grant grant = null;
     String limit = "";
     if (result == Result.GRANTED) {
-      Fields fields = it.message(resultField + 1);
+      Fields fields = it.message(grantField);
       Hold.Previous[] ends = Hold.Previous.values();
-      long end = fields.number(6);
+      long end = fields.number(Pb.Grant.PREVIOUS);
       Hold.Previous previous = end >= 0 && end < ends.length ? ends[(int) end] : Hold.Previous.UNKNOWN;
-      grant = new Grant(fields.id(1), fields.number(3), previous);
+      grant = new Grant(fields.id(Pb.Grant.TOKEN), fields.number(Pb.Grant.FENCE_FLOOR), previous);
     } else if (result == Result.LIMIT) {
-      limit = it.text(45).isEmpty() ? "the cluster has reached its limit " + it.text(limitField) : it.text(45);
+      limit = it.text(limitMessageField);
+      if (limit.isEmpty()) limit = "the cluster has reached its limit " + it.text(limitNameField);
     }
     return new Outcome(sessionId, acquireId, result, grant, limit);
   }
 
   private static Holder holder(Fields lock) throws IOException {
-    List<Fields> holds = lock.messages(10);
-    if (holds.isEmpty() && lock.number(6) != 0) { // Nodes before 0.2.0 list no holds.
-      return new Holder(Optional.of(new Election.Leader("", lock.text(2), lock.id(6))));
+    List<Fields> holds = lock.messages(Pb.LockRecord.HOLDS);
+    if (holds.isEmpty() && lock.number(Pb.LockRecord.TOKEN) != 0) { // Nodes before 0.2.0 list no holds.
+      return new Holder(
+          Optional.of(new Election.Leader("", lock.text(Pb.LockRecord.OWNER_ID), lock.id(Pb.LockRecord.TOKEN))));
     }
     for (Fields hold : holds) {
-      boolean hasEnded = hold.number(9) != 0 || hold.number(10) != 0; // is_closed, is_revoked
-      if (hold.number(3) != 0 && hold.number(4) == LockRequest.Mode.EXCLUSIVE.number && !hasEnded) {
-        return new Holder(Optional.of(new Election.Leader(hold.text(8), hold.text(2), hold.id(3))));
+      boolean hasEnded = hold.number(Pb.HoldRecord.IS_CLOSED) != 0 || hold.number(Pb.HoldRecord.IS_REVOKED) != 0;
+      boolean isExclusive = hold.number(Pb.HoldRecord.MODE) == LockRequest.Mode.EXCLUSIVE.number;
+      if (hold.number(Pb.HoldRecord.TOKEN) != 0 && isExclusive && !hasEnded) {
+        return new Holder(Optional.of(new Election.Leader(
+            hold.text(Pb.HoldRecord.VALUE), hold.text(Pb.HoldRecord.OWNER_ID), hold.id(Pb.HoldRecord.TOKEN))));
       }
     }
     return new Holder(Optional.empty());

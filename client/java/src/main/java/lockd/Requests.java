@@ -8,7 +8,7 @@ import java.io.UncheckedIOException;
 import java.util.Arrays;
 import java.util.List;
 
-/** The messages that the client sends. The numbers are those of protocol/lock.proto. */
+/** The messages that the client sends. */
 final class Requests {
   private static final int FEATURES = 2 | 4; // hold marks and denials
 
@@ -18,71 +18,85 @@ final class Requests {
   private Requests() {}
 
   static byte[] hello(long clusterId, byte[] accessToken) {
-    return new Message().fixed(1, Frame.MAGIC).number(2, 1).number(3, 1).number(4, FEATURES).number(5, clusterId)
-        .bytes(6, "lockd-java".getBytes(UTF_8)).bytes(8, accessToken).build();
+    return new Message().fixed(Pb.ClientHello.MAGIC, Frame.MAGIC).number(Pb.ClientHello.VERSION_MIN, Frame.VERSION)
+        .number(Pb.ClientHello.VERSION_MAX, Frame.VERSION).number(Pb.ClientHello.FEATURES, FEATURES)
+        .number(Pb.ClientHello.CLUSTER_ID, clusterId).bytes(Pb.ClientHello.CLIENT_NAME, "lockd-java".getBytes(UTF_8))
+        .bytes(Pb.ClientHello.TOKEN, accessToken).build();
   }
 
   static byte[] open(byte[] nonce, long ttlMs, byte[] owner) {
-    return new Message().bytes(1, nonce).number(2, ttlMs).bytes(4, owner).build();
+    return new Message().bytes(Pb.OpenSessionRequest.NONCE, nonce).number(Pb.OpenSessionRequest.TTL_MS, ttlMs)
+        .bytes(Pb.OpenSessionRequest.OWNER_ID, owner).build();
   }
 
   static byte[] attach(long sessionId, byte[] nonce) {
-    return new Message().number(1, sessionId).bytes(2, nonce).build();
+    return new Message().number(Pb.AttachSessionRequest.SESSION_ID, sessionId)
+        .bytes(Pb.AttachSessionRequest.NONCE, nonce).build();
   }
 
   static byte[] keepAlive(long sessionId, long transmission, List<Long> receivedOutcomes) {
-    return new Message().number(1, sessionId).number(2, transmission).numbers(3, receivedOutcomes).build();
+    return new Message().number(Pb.KeepAliveRequest.SESSION_ID, sessionId)
+        .number(Pb.KeepAliveRequest.TRANSMISSION, transmission)
+        .numbers(Pb.KeepAliveRequest.ACKNOWLEDGED_ACQUIRE_IDS, receivedOutcomes).build();
   }
 
   static byte[] ping(long sessionId, long epoch, long transmission) {
-    return new Message().number(1, sessionId).number(2, epoch).number(3, transmission).build();
+    return new Message().number(Pb.PingRequest.SESSION_ID, sessionId).number(Pb.PingRequest.EPOCH, epoch)
+        .number(Pb.PingRequest.TRANSMISSION, transmission).build();
   }
 
   static byte[] close(long sessionId) {
-    return new Message().number(1, sessionId).build();
+    return new Message().number(Pb.CloseSessionRequest.SESSION_ID, sessionId).build();
   }
 
   static byte[] getLock(byte[] name) {
-    return new Message().bytes(1, name).build();
+    return new Message().bytes(Pb.GetLockRequest.NAME, name).build();
   }
 
   /** Returns the head that the following requests start with. */
   static byte[] mutation(long sessionId, long sequence, long answeredThrough, List<Long> receivedOutcomes) {
-    return new Message().number(1, sessionId).number(2, sequence).number(3, answeredThrough)
-        .numbers(4, receivedOutcomes).build();
+    return new Message().number(Pb.Mutation.SESSION_ID, sessionId).number(Pb.Mutation.SEQUENCE, sequence)
+        .number(Pb.Mutation.ACKNOWLEDGED_THROUGH, answeredThrough)
+        .numbers(Pb.Mutation.ACKNOWLEDGED_ACQUIRE_IDS, receivedOutcomes).build();
   }
 
   static byte[] acquire(byte[] head, LockRequest request, long waitMs, List<HoldId> waitedForBy) {
     LockRequest.Claim first = request.claims.get(0);
-    Message message = new Message().bytes(1, head).bytes(2, first.bytes()).number(3, first.mode().number)
-        .number(4, waitMs).number(6, first.permits()).number(7, first.of());
+    Message message = new Message().bytes(Pb.AcquireRequest.MUTATION, head).bytes(Pb.AcquireRequest.NAME, first.bytes())
+        .number(Pb.AcquireRequest.MODE, first.mode().number).number(Pb.AcquireRequest.WAIT_MS, waitMs)
+        .number(Pb.AcquireRequest.PERMITS, first.permits()).number(Pb.AcquireRequest.OF, first.of());
     for (int i = 1; i < request.claims.size(); i++) {
       LockRequest.Claim claim = request.claims.get(i);
-      message.bytes(8, new Message().bytes(1, claim.bytes()).number(2, claim.mode().number).number(3, claim.permits())
-          .number(4, claim.of()).build());
+      message.bytes(Pb.AcquireRequest.ALSO, new Message().bytes(Pb.Claim.NAME, claim.bytes())
+          .number(Pb.Claim.MODE, claim.mode().number).number(Pb.Claim.PERMITS, claim.permits())
+          .number(Pb.Claim.OF, claim.of()).build());
     }
-    message.bytes(11, request.value);
+    message.bytes(Pb.AcquireRequest.VALUE, request.value);
     for (HoldId hold : waitedForBy) {
-      message.bytes(14, new Message().number(1, hold.sessionId()).number(2, hold.acquireId()).build());
+      message.bytes(Pb.AcquireRequest.WAITED_FOR_BY, new Message().number(Pb.AcquireName.SESSION_ID, hold.sessionId())
+          .number(Pb.AcquireName.ACQUIRE_ID, hold.acquireId()).build());
     }
     return message.build();
   }
 
   static byte[] downgrade(byte[] head, byte[] name, long acquireId) {
-    return new Message().bytes(1, head).bytes(2, name).number(3, LockRequest.Mode.SHARED.number).number(13, acquireId)
-        .build();
+    return new Message().bytes(Pb.AcquireRequest.MUTATION, head).bytes(Pb.AcquireRequest.NAME, name)
+        .number(Pb.AcquireRequest.MODE, LockRequest.Mode.SHARED.number)
+        .number(Pb.AcquireRequest.CONVERTS_ACQUIRE_ID, acquireId).build();
   }
 
   static byte[] release(byte[] head, byte[] name, long token, boolean isUnused) {
-    return new Message().bytes(1, head).bytes(2, name).number(3, token).number(5, isUnused ? 1 : 0).build();
+    return new Message().bytes(Pb.ReleaseRequest.MUTATION, head).bytes(Pb.ReleaseRequest.NAME, name)
+        .number(Pb.ReleaseRequest.TOKEN, token).number(Pb.ReleaseRequest.IS_UNUSED, isUnused ? 1 : 0).build();
   }
 
   static byte[] confirmRevocation(byte[] head, long acquireId) {
-    return new Message().bytes(1, head).number(4, acquireId).build();
+    return new Message().bytes(Pb.ReleaseRequest.MUTATION, head).number(Pb.ReleaseRequest.ACQUIRE_ID, acquireId)
+        .build();
   }
 
   static byte[] cancel(byte[] head, long acquireId) {
-    return new Message().bytes(1, head).number(2, acquireId).build();
+    return new Message().bytes(Pb.CancelRequest.MUTATION, head).number(Pb.CancelRequest.ACQUIRE_ID, acquireId).build();
   }
 
   /** Writes fields by number, and omits those that are 0 or empty. */

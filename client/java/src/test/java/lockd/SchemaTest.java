@@ -7,6 +7,7 @@ import static lockd.LockRequest.update;
 import static org.junit.Assert.assertEquals;
 
 import com.google.protobuf.DescriptorProtos.FileDescriptorSet;
+import com.google.protobuf.Descriptors.Descriptor;
 import com.google.protobuf.Descriptors.FileDescriptor;
 import com.google.protobuf.DynamicMessage;
 import com.google.protobuf.TextFormat;
@@ -14,6 +15,7 @@ import java.io.IOException;
 import java.lang.reflect.Field;
 import java.lang.reflect.Modifier;
 import java.util.List;
+import java.util.Locale;
 import java.util.Optional;
 import lockd.Reply.Result;
 import org.junit.BeforeClass;
@@ -113,6 +115,20 @@ public class SchemaTest {
     for (Field code : Reply.Failure.class.getDeclaredFields()) {
       if (!Modifier.isStatic(code.getModifiers())) continue;
       assertEquals(code.getName(), number("ErrorCode", "ERROR_CODE_" + code.getName()), code.getInt(null));
+    }
+  }
+
+  @Test
+  public void namedConstants() throws IllegalAccessException {
+    for (Class<?> type : Pb.class.getClasses()) {
+      String name = type.getSimpleName();
+      Descriptor message = schema.findMessageTypeByName(name);
+      String enumPrefix = name.replaceAll("\\B[A-Z]", "_$0").toUpperCase(Locale.ROOT) + "_";
+      for (Field constant : type.getFields()) {
+        int expected = message == null ? number(name, enumPrefix + constant.getName())
+            : message.findFieldByName(constant.getName().toLowerCase(Locale.ROOT)).getNumber();
+        assertEquals(name + "." + constant.getName(), expected, constant.getInt(null));
+      }
     }
   }
 
