@@ -42,6 +42,9 @@ export LOCKD_BIN PYTHONDONTWRITEBYTECODE=1
 javadoc "${short[@]/#/-J}" -quiet -Werror -encoding UTF-8 -d "$out/javadoc" -cp "$protobuf" \
   client/java/src/main/java/lockd/*.java
 
+# The programs of earlier releases run elsewhere. Here they are only checked for warnings.
+find tests/client/compat -name '*.java' | while read -r program; do compile compat "$out/lockd-client.jar" "$program"; done
+
 libraries=$PWD/$out/lockd-client.jar:$protobuf:$junit
 compile tests "$libraries" client/java/src/test/java/lockd/*.java
 mapfile -t tests < <(basename -s .java client/java/src/test/java/lockd/*Test.java)
