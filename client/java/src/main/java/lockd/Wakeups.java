@@ -44,12 +44,17 @@ final class Wakeups {
     future.handle((value, error) -> {
       if (isOver.getAndSet(true)) return null;
       resuming.incrementAndGet();
-      return due.add(thread);
+      try {
+        due.add(thread);
+      } catch (OutOfMemoryError e) { // The future would swallow it, and the thread would never wake.
+        LockSupport.unpark(thread);
+      }
+      return null;
     });
     try {
       while (!future.isDone()) {
         if (Thread.interrupted()) throw new InterruptedException();
-        LockSupport.parkNanos(future, Clock.SECOND); // If the heap is full, the handler above can fail.
+        LockSupport.park(future);
       }
     } finally {
       if (isOver.getAndSet(true) && resuming.decrementAndGet() <= 0) flush.run();
