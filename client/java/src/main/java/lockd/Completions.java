@@ -38,7 +38,7 @@ final class Completions implements Executor {
   }
 
   private void startRunner() {
-    hasRunner = hasProgressed = Threads.tryStart(this::run);
+    hasRunner = hasProgressed = Threads.tryStart(Threads.POOL, this::run); // If it never runs, `unblock` retries.
   }
 
   private void run() {

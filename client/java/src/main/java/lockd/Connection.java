@@ -67,7 +67,7 @@ final class Connection {
 
   /** Connects, and sends the hello. */
   void start(Endpoint endpoint, Addresses addresses, Credentials source, int refusals, long clusterId) {
-    Threads.POOL.execute(() -> {
+    Threads.NEW.execute(() -> {
       try {
         Credentials.Choice choice = source.choose(refusals);
         connect(addresses.lookUp(endpoint.host()), endpoint.port());
@@ -75,7 +75,7 @@ final class Connection {
         Socket stream = choice.tls() == null ? socket : secure(choice.tls(), endpoint);
         out = stream.getOutputStream();
         out.write(Frame.encode(Frame.HELLO, 0, Requests.hello(clusterId, choice.token())));
-        Threads.POOL.execute(this::runWriter);
+        Threads.NEW.execute(this::runWriter);
         Frame.Reader reader = new Frame.Reader(stream.getInputStream());
         while (!isClosed) listener.onFrames(reader.read());
       } catch (IOException | GeneralSecurityException | RuntimeException e) {

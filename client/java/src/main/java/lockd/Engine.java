@@ -188,11 +188,11 @@ final class Engine {
         throw e;
       } finally {
         int last = dueCallbacks.size() - 1;
-        while (last >= 0 && Threads.tryStart(dueCallbacks.get(last))) dueCallbacks.remove(last--);
+        while (last >= 0 && Threads.tryStart(Threads.NEW, dueCallbacks.get(last))) dueCallbacks.remove(last--);
       }
       if (isClosed && (now >= closeReturnsAt || sessions.stream().allMatch(this::isDrained))) drained.complete(null);
       if (!isTicking) {
-        Threads.POOL.execute(this::tick);
+        Threads.NEW.execute(this::tick);
         isTicking = true;
         dueAt = now;
       }

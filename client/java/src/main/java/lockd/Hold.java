@@ -88,7 +88,7 @@ public final class Hold implements AutoCloseable {
     Objects.requireNonNull(callback);
     synchronized (callbacks) {
       if (wasLostWhileOpen) {
-        Threads.POOL.execute(callback);
+        Threads.NEW.execute(callback);
       } else {
         callbacks.add(callback);
       }
