@@ -38,12 +38,12 @@ struct Machine {
 
 class LocalClockTest : public ::testing::Test {
  protected:
-  LocalClockTest() { machine = Machine(); }
+  LocalClockTest() { machine_ = Machine(); }
 
-  static ClockReadings Read() { return machine.Read(); }
-  static Machine machine;
+  static ClockReadings Read() { return machine_.Read(); }
+  static Machine machine_;
 };
-Machine LocalClockTest::machine;
+Machine LocalClockTest::machine_;
 
 TEST_F(LocalClockTest, BeginsWithTheTimeSinceTheBoot) {
   LocalClock clock(&Read);
@@ -62,25 +62,25 @@ TEST_F(LocalClockTest, CountsWhatHasPassedWhateverSlewingAndSleepDo) {
                          Row{"asleep while slewed", -83, 90 * kSecond}}) {
     LocalClock clock(&Read);
     const LocalTime before = clock.Read();
-    machine.Pass(10 * kSecond, row.slewed_per_mille);
-    machine.asleep_ns += row.slept_ns;
+    machine_.Pass(10 * kSecond, row.slewed_per_mille);
+    machine_.asleep_ns += row.slept_ns;
     EXPECT_EQ(clock.Read() - before, 10 * kSecond + row.slept_ns) << row.what;
-    machine.Pass(10 * kSecond, row.slewed_per_mille);
+    machine_.Pass(10 * kSecond, row.slewed_per_mille);
     EXPECT_EQ(clock.Read() - before, 20 * kSecond + row.slept_ns) << row.what;
   }
 }
 
 // Otherwise a server's clock would run ahead, and sessions would expire early.
 TEST_F(LocalClockTest, APauseBetweenTwoReadingsIsNotCountedTwice) {
-  machine.pauses_ns = {400 * kMs};  // at the very start
+  machine_.pauses_ns = {400 * kMs};  // at the very start
   LocalClock clock(&Read);
   const LocalTime before = clock.Read();
-  machine.pauses_ns = {300 * kMs};
+  machine_.pauses_ns = {300 * kMs};
   EXPECT_EQ(clock.Read(), before);
   EXPECT_EQ(clock.Read() - before, 300 * kMs);
   // After a suspend, pause both in the reading that detects it and in the next one.
-  machine.asleep_ns += 60 * kSecond;
-  machine.pauses_ns = {200 * kMs, 100 * kMs};
+  machine_.asleep_ns += 60 * kSecond;
+  machine_.pauses_ns = {200 * kMs, 100 * kMs};
   EXPECT_GE(clock.Read() - before, 60 * kSecond);
   EXPECT_EQ(clock.Read() - before, 60 * kSecond + 600 * kMs);
 }

@@ -39,7 +39,7 @@ class SiteTest : public ::testing::Test {
           done(AnswerTo(opcode, request));
         },
         std::chrono::milliseconds(is_silent_ ? 1 : 60'000));
-    Site site(&querier, options);
+    Site site(&querier, std::move(options));
     std::optional<Response> response;
     boost::asio::co_spawn(io_, site.Respond({"GET", target}),
                           [&response](const std::exception_ptr& error, Response got) {

@@ -60,7 +60,7 @@ class Clients : public LoopTest {
     clients_.ResumePaused();
     node_.OnTime(NodeRunner::Now(), WallTime(0));
     node::NodeActions actions = node_.TakeActions();
-    for (node::ClientOutput& output : actions.clients) clients_.Carry(std::move(output));
+    for (const node::ClientOutput& output : actions.clients) clients_.Carry(output);
   }
 
   tcp::acceptor acceptor_{io_, {boost::asio::ip::address_v4::loopback(), 0}};

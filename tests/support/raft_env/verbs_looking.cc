@@ -96,7 +96,7 @@ class Grid {
  public:
   explicit Grid(size_t width) : width_(width) {}
 
-  void Cell(std::string text, char after) {
+  void Cell(const std::string& text, char after) {
     absl::StrAppend(&row_, std::string(width_ - std::min(width_, text.size()), ' '), text,
                     std::string(1, after));
   }

@@ -38,6 +38,7 @@ absl::Status Duplicate(RaftEnv& env, datadriven::Arguments& args) {
   const std::vector<size_t> positions = selection.Apply(network.in_flight());
   if (positions.empty()) env.Print("no such message is in flight");
   std::vector<raft::Message> copies;
+  copies.reserve(positions.size());
   for (const size_t position : positions) copies.push_back(network.in_flight()[position]);
   for (raft::Message& copy : copies) {
     env.Trace("again: ", raft::Describe(copy));

@@ -60,7 +60,7 @@ std::string OutageAdvice(const SessionOptions& session) {
   const std::chrono::milliseconds window = OutageWindow(session);
   const std::chrono::milliseconds better =
       std::min(std::max({session.ttl, session.grace, 4 * window}), kSessionTimeMax);
-  const std::string cause =
+  std::string cause =
       absl::StrCat("the cluster did not reply within half of ", LimitingFlag(session));
   if (better == window) return cause;
   return absl::StrCat(cause, "; ", FlagsForWindow(session, better), " would allow up to ",

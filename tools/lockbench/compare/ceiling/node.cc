@@ -32,7 +32,7 @@ absl::string_view KeyOf(const Request& request) {
 class Follower {
  public:
   absl::Status Run(uint16_t port) {
-    const absl::Status status = log_.Create([this] { Acknowledge(); });
+    absl::Status status = log_.Create([this] { Acknowledge(); });
     if (!status.ok()) return status;
     const absl::StatusOr<Descriptor> listener = Listen(port);
     if (!listener.ok()) return listener.status();
@@ -79,7 +79,7 @@ class Follower {
 class Leader {
  public:
   absl::Status Run(uint16_t port, const std::vector<uint16_t>& followers) {
-    const absl::Status status = Start(port, followers);
+    absl::Status status = Start(port, followers);
     if (!status.ok()) return status;
     std::array<epoll_event, 256> events;
     while (true) {
@@ -107,7 +107,7 @@ class Leader {
   };
 
   absl::Status Start(uint16_t port, const std::vector<uint16_t>& followers) {
-    const absl::Status status = log_.Create([this] { eventfd_write(written_.socket.fd(), 1); });
+    absl::Status status = log_.Create([this] { eventfd_write(written_.socket.fd(), 1); });
     if (!status.ok()) return status;
     absl::StatusOr<Descriptor> listener = Listen(port);
     if (!listener.ok()) return listener.status();

@@ -17,8 +17,9 @@ constexpr size_t kRelayedBytesMax = 16 << 20;
 
 absl::Status SlowNetwork::AddRoute(uint16_t from, uint16_t to) {
   absl::StatusOr<Descriptor> listener = Listen(from);
-  if (listener.ok()) routes_.push_back({*std::move(listener), to});
-  return listener.status();
+  if (!listener.ok()) return listener.status();
+  routes_.push_back({*std::move(listener), to});
+  return absl::OkStatus();
 }
 
 absl::Status SlowNetwork::Serve() {

@@ -101,7 +101,7 @@ absl::Status Servers::FindLeader() {
 
 // Looks for the leader again, because it may have changed while the servers were idle.
 absl::Status Servers::AssignDelays() {
-  const absl::Status status = Retry(50, [this] { return FindLeader(); });
+  absl::Status status = Retry(50, [this] { return FindLeader(); });
   for (size_t node = 0; node < disks_.size(); ++node) {
     disks_[node].SetDelay(node == leader_ ? delays_.leader_sync_us : delays_.follower_sync_us);
   }
