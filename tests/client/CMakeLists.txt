@@ -44,7 +44,12 @@ if(benchmark_FOUND)
 endif()
 
 # What a release promised: each table in compat/ is a test, see compat_test.py. Those files are never edited.
+# Further arguments name what the test needs.
 function(lockd_compat_test target label table)
+  lockd_require(can_run ${target}/${table} ${label} ${ARGN})
+  if(NOT can_run)
+    return()
+  endif()
   add_test(NAME ${target}/${table} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR}
     COMMAND tests/client/compat_test.py ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} tests/client/compat/${table}.txt)
   set_tests_properties(${target}/${table} PROPERTIES LABELS ${label} TIMEOUT 300
@@ -87,14 +92,20 @@ if(NOT LOCKD_SANITIZE)  # other tests take these ways through the programs, too
   lockd_compat_test(compat_tables e2e-slow 0b1cdbd/lockbench)
   lockd_compat_test(compat_tables e2e-slow 0b1cdbd/lockctl)
   lockd_compat_test(compat_tables e2e-slow 0b1cdbd/security)
+  set(needs_http curl)
+  set(needs_lockd curl)
+  set(needs_javascript node)
+  set(needs_c cc readelf)
+  set(needs_go go /usr/share/gocode/src/google.golang.org/protobuf)
+  set(needs_java javac /usr/share/java/protobuf.jar)
   foreach(table http javascript lockctl lockd python security)
-    lockd_compat_test(compat_tables e2e-extra 60d6f0d/${table})
+    lockd_compat_test(compat_tables e2e-extra 60d6f0d/${table} ${needs_${table}})
   endforeach()
   add_custom_target(compat_programs DEPENDS lockd lockctl lockd_c_library)
-  foreach(table 60d6f0d/c 60d6f0d/go 60d6f0d/java)
-    add_test(NAME compat_programs/${table} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR}
-      COMMAND tests/client/compat_program.sh ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} tests/client/compat/${table}.txt)
-    set_tests_properties(compat_programs/${table} PROPERTIES LABELS e2e-extra TIMEOUT 300)
+  foreach(table c go java)
+    lockd_script_test(compat_programs/60d6f0d/${table} e2e-extra tests/client/compat_program.sh
+      ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} tests/client/compat/60d6f0d/${table}.txt NEEDS ${needs_${table}})
+    set_tests_properties(compat_programs/60d6f0d/${table} PROPERTIES WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
   endforeach()
   add_custom_target(compat_simulation DEPENDS raft_script sim)
   lockd_compat_test(compat_simulation sim-slow eeee169/simulation)

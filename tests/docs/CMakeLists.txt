@@ -1,4 +1,4 @@
-lockd_python_test(fencing e2e-extra)
+lockd_python_test(fencing e2e-extra NEEDS strace)
 lockd_python_test(manual e2e-extra)
 lockd_python_test(reference e2e-extra)
 lockd_python_test(operations e2e-slow NEEDS namespaces)

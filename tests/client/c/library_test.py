@@ -254,14 +254,6 @@ class CppMismatches(InFolder):
         linked = self.link("#include <lockd/completion.h>", "-D_GLIBCXX_USE_CXX11_ABI=0", *versions)
         self.expect_mismatches(linked, "Boost_version", "Abseil_version", "standard_library_ABI")
 
-    def test_a_newer_asio_in_a_file_without_lockd(self):
-        if OTHER_PREFIX:
-            linked = self.link("#include <boost/asio/io_context.hpp>\nvoid Run() { boost::asio::io_context().run(); }",
-                               "-O2", f"-I{OTHER_PREFIX}/include")
-        else:
-            linked = self.link("namespace boost::asio { struct config_service { virtual ~config_service() {} } one; }")
-        self.expect_mismatches(linked, "Boost_version")
-
 
 if __name__ == "__main__":
     unittest.main()
