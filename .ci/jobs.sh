@@ -46,7 +46,7 @@ job_hashes() {
 
 # sanitize PRESET TARGET LABELS: repeats the tests with these labels that are not slow.
 sanitize() {
-  build "$1" "$2"
+  build "$1" "$2" lockbench wal_dump
   tests "$1" -L "$3" -LE slow -E '_NOT_BUILT$'
 }
 job_asan() { sanitize asan short_tests 'unit|scenario'; }
