@@ -111,7 +111,8 @@ if(LOCKD_BUILD_PROGRAMS)
   # The manual keeps the layout of the source tree, so that its links to pages and examples work. Log messages refer to it.
   set(manual_dir ${CMAKE_INSTALL_DATAROOTDIR}/doc/lockd)
   install(DIRECTORY ${PROJECT_SOURCE_DIR}/docs DESTINATION ${manual_dir} COMPONENT server)
-  install(FILES ${PROJECT_SOURCE_DIR}/README.md ${PROJECT_SOURCE_DIR}/CHANGELOG.md DESTINATION ${manual_dir}
+  install(FILES ${PROJECT_SOURCE_DIR}/README.md ${PROJECT_SOURCE_DIR}/CHANGELOG.md ${PROJECT_SOURCE_DIR}/SECURITY.md
+    DESTINATION ${manual_dir}
     COMPONENT server)
   install(FILES ${PROJECT_SOURCE_DIR}/protocol/lock.proto ${PROJECT_SOURCE_DIR}/protocol/example_frames.txt
     DESTINATION ${manual_dir}/protocol COMPONENT server)
