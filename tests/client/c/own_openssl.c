@@ -5,13 +5,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-static const lockd_client_options impatient = {.size = sizeof impatient, .timeout_ms = 300};
+static const lockd_client_options kImpatient = {.size = sizeof kImpatient, .timeout_ms = 300};
 static lockd_client* connected;
 static pthread_t thread;
 
 static void* keep_connecting(void* unused) {
   lockd_client* client = NULL;
-  while (lockd_client_new(&impatient, &client) == LOCKD_OK) {
+  while (lockd_client_new(&kImpatient, &client) == LOCKD_OK) {
     const lockd_status ignored = lockd_client_connect(client, NULL);
     (void)ignored;
     lockd_client_close(client);
@@ -24,12 +24,12 @@ static void after_cleanup(void) {
   if (lockd_acquire(connected, "own openssl", LOCKD_TRY, NULL, &lock) == LOCKD_OK) abort();
   lockd_client_close(connected);
   pthread_join(thread, NULL);
-  if (lockd_client_new(&impatient, &connected) != LOCKD_OK) puts(lockd_last_error());
+  if (lockd_client_new(&kImpatient, &connected) != LOCKD_OK) puts(lockd_last_error());
 }
 
 int main(void) {
   atexit(after_cleanup);
-  if (OPENSSL_init_ssl(0, NULL) != 1 || lockd_client_new(&impatient, &connected) != LOCKD_OK) abort();
+  if (OPENSSL_init_ssl(0, NULL) != 1 || lockd_client_new(&kImpatient, &connected) != LOCKD_OK) abort();
   if (pthread_create(&thread, NULL, keep_connecting, NULL) != 0) abort();
   while (lockd_client_connect(connected, NULL) == LOCKD_UNAVAILABLE) {
   }
