@@ -39,6 +39,11 @@ class SnapshotTest(LockctlTest):
             self.assertEqual({**verified, "file": "-"}, saved, file)
         self.assertRegex(self.shell(f"{VERIFY} backup").stdout, r"(?s)verified\n.*locks +80\n.*node +1\n$")
 
+    def test_a_slow_reader_of_a_non_blocking_pipe_gets_everything(self):
+        for holder in range(10):
+            self.hold(*(f"{holder}/{number}/".ljust(1000, "x") for number in range(10)))
+        self.shell(f"(dd oflag=nonblock count=0 && {SAVE} -) | dd bs=1 | {VERIFY} -")
+
     def test_other_names_of_stdout_and_a_dead_first_endpoint(self):
         self.shell(f"{SAVE} /dev/stdout | {VERIFY} -")
         self.shell(f"{SAVE} /dev/fd/1 --force >backup && {VERIFY} backup")

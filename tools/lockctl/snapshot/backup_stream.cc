@@ -1,5 +1,6 @@
 #include "tools/lockctl/snapshot/backup_stream.h"
 
+#include <poll.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -63,6 +64,10 @@ absl::Status StdoutBackup::Keep() {
   std::signal(SIGPIPE, SIG_IGN);  // A backup that is cut short must not end in silence.
   for (absl::string_view rest = bytes_; !rest.empty();) {
     const ssize_t written = write(STDOUT_FILENO, rest.data(), rest.size());
+    if (written < 0 && errno == EAGAIN) {  // The parent has made the pipe non-blocking.
+      pollfd out{STDOUT_FILENO, POLLOUT, 0};
+      if (poll(&out, 1, -1) > 0) continue;
+    }
     if (written < 0) return absl::ErrnoToStatus(errno, "cannot write to stdout");
     rest.remove_prefix(static_cast<size_t>(written));
   }
