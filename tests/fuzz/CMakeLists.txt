@@ -11,9 +11,9 @@ lockd_fuzzer(fuzz_start SOURCES fuzz_start.cc DEPS lockd_storage lockd_mem_file_
 lockd_fuzzer(fuzz_lock_database SOURCES fuzz_lock_database.cc DEPS lockd_state_oracle)
 lockd_fuzzer(fuzz_raft_group
   SOURCES fuzz_raft_group.cc ${CMAKE_SOURCE_DIR}/tests/consensus/raft/group.cc
-  DEPS lockd_raft)
+  DEPS lockd_raft_checks)
 lockd_fuzzer(fuzz_peer_frame SOURCES fuzz_peer_frame.cc DEPS lockd_node)
-lockd_fuzzer(fuzz_node_client SOURCES fuzz_node_client.cc DEPS lockd_node_env)
+lockd_fuzzer(fuzz_node_client SOURCES fuzz_node_client.cc DEPS lockd_node_env lockd_raft_checks)
 lockd_fuzzer(fuzz_command_line SOURCES fuzz_command_line.cc DEPS lockd_config lockd_lockctl lockd_lockbench)
 lockd_fuzzer(fuzz_snapshot_loader SOURCES fuzz_snapshot_loader.cc DEPS lockd_state)
 lockd_fuzzer(fuzz_session_fsm SOURCES fuzz_session_fsm.cc DEPS lockd_session_fsm)

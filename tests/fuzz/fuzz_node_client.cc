@@ -14,7 +14,6 @@
 #include <optional>
 #include <string>
 
-#include "consensus/raft/invariants.h"
 #include "google/protobuf/message.h"
 #include "protocol/base/check.h"
 #include "protocol/frame.h"
@@ -22,6 +21,7 @@
 #include "server/node/node.h"
 #include "tests/fuzz/choices.h"
 #include "tests/server/node/node_env.h"
+#include "tests/support/raft/invariants.h"
 
 namespace lockd::node {
 namespace {

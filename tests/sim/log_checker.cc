@@ -6,13 +6,13 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
-#include "consensus/raft/invariants.h"
 #include "protocol/base/check.h"
 #include "server/node/members/configurations.h"
 #include "server/state/command.h"
 #include "server/state/invariants/invariants.h"
 #include "server/state/lock_changes.h"
 #include "tests/support/describe_state.h"
+#include "tests/support/raft/invariants.h"
 
 namespace lockd::sim {
 namespace {

@@ -14,7 +14,7 @@
 //   MonotoneMarks       (I-5)  term, base, commit and applied index never go back within a life
 //   BaseIsCommitted     (I-3)  what a log begins after is the committed entry of that index
 //   AppliedAfterCommit  (I-5)  nothing is applied that nobody committed, and there is no gap
-//   RaftInvariants             those of consensus/raft/invariants.h
+//   RaftInvariants             those of tests/support/raft/invariants.h
 //   StateInvariants     (I-14..I-26) those of LockDatabase, after every entry
 //   OracleAgrees               NaiveLockDatabase, written independently, says the same of each
 //                              entry

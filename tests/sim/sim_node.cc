@@ -5,9 +5,9 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "consensus/raft/describe.h"
 #include "protocol/base/check.h"
 #include "server/node/peers/dial_policy.h"
+#include "tests/support/raft/describe.h"
 
 namespace lockd::sim {
 namespace {

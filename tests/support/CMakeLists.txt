@@ -1,5 +1,8 @@
 lockd_library(lockd_mem_file_system SOURCES mem_file_system.cc DEPS lockd_storage absl::btree)
 
+# The invariants of the Raft core, and its messages as text.
+lockd_library(lockd_raft_checks SOURCES raft/describe.cc raft/invariants.cc DEPS lockd_raft)
+
 # The oracle of server/state and the streams of commands that it is compared on.
 lockd_library(lockd_state_oracle
   SOURCES command_stream.cc command_stream_cluster.cc describe_state.cc naive_lock_database.cc naive_lock_database_deadlocks.cc naive_lock_database_locks.cc
@@ -17,7 +20,7 @@ lockd_test_library(lockd_raft_env
     raft_env/verb.cc raft_env/verbs.cc
     raft_env/verbs_cluster.cc raft_env/verbs_faults.cc raft_env/verbs_inputs.cc raft_env/verbs_looking.cc
     raft_env/verbs_messages.cc raft_env/verbs_outputs.cc raft_env/verbs_snapshots.cc
-  DEPS lockd_test_support lockd_raft)
+  DEPS lockd_test_support lockd_raft_checks)
 
 lockd_test(support_test LABEL unit EXTRA
   SOURCES datadriven/datadriven_test.cc raft_env/raft_env_test.cc raft_script/raft_script_test.cc

@@ -8,10 +8,10 @@
 #include <utility>
 #include <vector>
 
-#include "consensus/raft/describe.h"
 #include "consensus/raft/quorum.h"
 #include "consensus/raft/raft_log.h"
 #include "tests/consensus/raft/member.h"
+#include "tests/support/raft/describe.h"
 
 namespace lockd::raft {
 

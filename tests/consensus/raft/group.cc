@@ -4,10 +4,10 @@
 #include <iterator>
 
 #include "consensus/raft/configuration.h"
-#include "consensus/raft/describe.h"
-#include "consensus/raft/invariants.h"
 #include "protocol/base/check.h"
 #include "tests/consensus/raft/member.h"
+#include "tests/support/raft/describe.h"
+#include "tests/support/raft/invariants.h"
 
 namespace lockd::raft {
 

@@ -1,6 +1,6 @@
 // Every invariant of the core trips: a healthy member is broken by hand, in one place, and exactly
 // that rule is named.
-#include "consensus/raft/invariants.h"
+#include "tests/support/raft/invariants.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

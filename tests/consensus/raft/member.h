@@ -18,12 +18,12 @@
 #include <vector>
 
 #include "consensus/raft/configuration.h"
-#include "consensus/raft/describe.h"
-#include "consensus/raft/invariants.h"
 #include "consensus/raft/quorum.h"
 #include "consensus/raft/raft.h"
 #include "consensus/raft/types.h"
 #include "protocol/base/check.h"
+#include "tests/support/raft/describe.h"
+#include "tests/support/raft/invariants.h"
 
 namespace lockd::raft {
 

@@ -5,9 +5,9 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "consensus/raft/describe.h"
 #include "protocol/base/random.h"
 #include "tests/consensus/raft/group.h"
+#include "tests/support/raft/describe.h"
 
 namespace lockd::raft {
 namespace {

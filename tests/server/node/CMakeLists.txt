@@ -52,4 +52,4 @@ lockd_test(node_test LABEL unit SEARCHES Time.WithALongHeartbeatAYearIsFewTurns
     write_policy_test.cc
     access/gate_test.cc
     access/quota_gate_test.cc
-  DEPS lockd_node_env lockd_snapshot_file)
+  DEPS lockd_node_env lockd_raft_checks lockd_snapshot_file)

@@ -7,8 +7,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "consensus/raft/describe.h"
 #include "tests/support/datadriven/arguments.h"
+#include "tests/support/raft/describe.h"
 #include "tests/support/raft_env/verb.h"
 
 namespace lockd::raft_env {

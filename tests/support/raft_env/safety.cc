@@ -6,8 +6,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "consensus/raft/configuration.h"
-#include "consensus/raft/invariants.h"
 #include "consensus/raft/quorum.h"
+#include "tests/support/raft/invariants.h"
 
 namespace lockd::raft_env {
 

@@ -1,6 +1,6 @@
 // What must hold in every scenario, whatever its script does: watched from outside the core, over
 // all members at once, with a memory that survives their crashes. (What must hold inside of one
-// core is checked beside it, by consensus/raft/invariants.h.)
+// core is checked beside it, by tests/support/raft/invariants.h.)
 //
 //   election safety     at most one leader in a term (thesis figure 3.2)
 //   one vote            a member votes for at most one candidate in a term, also across crashes

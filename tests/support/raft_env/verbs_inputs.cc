@@ -7,7 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "consensus/raft/configuration.h"
-#include "consensus/raft/describe.h"
+#include "tests/support/raft/describe.h"
 
 namespace lockd::raft_env {
 namespace {

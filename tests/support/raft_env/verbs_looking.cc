@@ -12,7 +12,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
-#include "consensus/raft/describe.h"
+#include "tests/support/raft/describe.h"
 
 namespace lockd::raft_env {
 namespace {

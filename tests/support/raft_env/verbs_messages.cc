@@ -2,7 +2,7 @@
 #include "tests/support/raft_env/verbs.h"
 
 #include "absl/strings/str_cat.h"
-#include "consensus/raft/describe.h"
+#include "tests/support/raft/describe.h"
 
 namespace lockd::raft_env {
 namespace {

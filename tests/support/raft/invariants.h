@@ -50,8 +50,8 @@
 //                          grown since
 //
 // Threading: pure value.
-#ifndef LOCKD_CONSENSUS_RAFT_INVARIANTS_H_
-#define LOCKD_CONSENSUS_RAFT_INVARIANTS_H_
+#ifndef LOCKD_TESTS_SUPPORT_RAFT_INVARIANTS_H_
+#define LOCKD_TESTS_SUPPORT_RAFT_INVARIANTS_H_
 
 #include <string>
 #include <vector>
@@ -73,4 +73,4 @@ void CheckInvariants(const Raft& raft);
 
 }  // namespace lockd::raft
 
-#endif  // LOCKD_CONSENSUS_RAFT_INVARIANTS_H_
+#endif  // LOCKD_TESTS_SUPPORT_RAFT_INVARIANTS_H_

@@ -6,8 +6,8 @@
 //   1->2 t3 append prev=(2,16) commit=15 round=4 [(3,17) ...]    a message, with its sender's term
 //
 // Threading: pure value.
-#ifndef LOCKD_CONSENSUS_RAFT_DESCRIBE_H_
-#define LOCKD_CONSENSUS_RAFT_DESCRIBE_H_
+#ifndef LOCKD_TESTS_SUPPORT_RAFT_DESCRIBE_H_
+#define LOCKD_TESTS_SUPPORT_RAFT_DESCRIBE_H_
 
 #include <string>
 
@@ -34,4 +34,4 @@ namespace lockd::raft {
 
 }  // namespace lockd::raft
 
-#endif  // LOCKD_CONSENSUS_RAFT_DESCRIBE_H_
+#endif  // LOCKD_TESTS_SUPPORT_RAFT_DESCRIBE_H_

@@ -1,4 +1,4 @@
-#include "consensus/raft/invariants.h"
+#include "tests/support/raft/invariants.h"
 
 #include <algorithm>
 #include <array>

@@ -1,4 +1,4 @@
-#include "consensus/raft/describe.h"
+#include "tests/support/raft/describe.h"
 
 #include <optional>
 #include <variant>
