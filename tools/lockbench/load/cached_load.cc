@@ -6,7 +6,6 @@
 #include <system_error>
 #include <utility>
 
-#include "absl/strings/match.h"
 #include "tools/lockbench/load/key_chooser.h"
 #include "tools/lockbench/load/sessions.h"
 
@@ -20,8 +19,7 @@ absl::Status TryToLock(CachedLock& lock) {
     lock.lock();
     return absl::OkStatus();
   } catch (const std::system_error& error) {
-    // The exception has the status only as text.
-    const bool is_denied = absl::StartsWith(error.what(), "PERMISSION_DENIED");
+    const bool is_denied = error.code() == std::errc::permission_denied;
     return {is_denied ? absl::StatusCode::kPermissionDenied : absl::StatusCode::kUnavailable,
             error.what()};
   }
