@@ -36,6 +36,7 @@ build_preset() {
 
 # run_tests PRESET CTEST-ARGUMENT...: runs tests of a built preset and sets `passed`, `failed` and `skipped`. A test that
 # could not start counts as failed, and so does an empty set. Never fails itself: the caller looks at `failed`.
+# The last lines of each test that did not pass are appended to the file FAILED_TESTS_LOG, if that is set.
 passed=0
 failed=0
 skipped=0
@@ -51,6 +52,7 @@ run_tests() {
 
 count_tests() {
   python3 - "$1" <<'PYTHON' || echo "0 1 0"
+import os
 import sys
 import xml.etree.ElementTree
 
@@ -59,6 +61,11 @@ passed = sum(case.get("status") == "run" for case in cases)
 skipped = [case for case in cases if case.find("skipped[@message='SKIP_REGULAR_EXPRESSION_MATCHED']") is not None]
 for case in skipped:
     print(f"{case.get('name')}: {case.findtext('system-out').strip()}", file=sys.stderr)
+with open(os.environ.get("FAILED_TESTS_LOG", os.devnull), "a") as log:
+    for case in cases:
+        if case.get("status") != "run":
+            print("----", case.get("name"), file=log)
+            print(*case.findtext("system-out", "").splitlines()[-25:], sep="\n", file=log)
 print(passed, len(cases) - passed - len(skipped) if cases else 1, len(skipped))
 PYTHON
 }

@@ -42,7 +42,7 @@ class Ci(unittest.TestCase):
 
     def expect(self, command, status, last_line):
         done = subprocess.run(command.split(), cwd=self.folder, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                              env=os.environ | {"PATH": f"{self.folder}/bin:{os.environ['PATH']}"})
+                              env=os.environ | {"PATH": f"{self.folder}/bin:{os.environ['PATH']}", "FAILED_TESTS_LOG": os.devnull})
         self.assertEqual((done.returncode, done.stdout.splitlines()[-1]), (status, last_line), done.stdout)
         return done.stdout
 
@@ -65,6 +65,11 @@ class Ci(unittest.TestCase):
     def test_a_test_that_cannot_start_fails(self):
         self.write("CMakeLists.txt", PROJECT + "lockd_script_test(broken unit no-such-program)")
         self.expect("tools/test", 1, "1 passed, 1 failed")
+
+    def test_the_output_ends_with_the_failed_tests_of_every_stage(self):
+        self.write("CMakeLists.txt", PROJECT + "lockd_script_test(broken unit cat no-such-file)")
+        end = self.expect(".ci/run", 1, "2 passed, 2 failed").split("==== again FAILED")[1]
+        self.assertEqual(len(re.findall(r"---- broken\n.*no-such-file", end)), 2, end)
 
     def test_a_job_stops_at_its_first_error_and_the_others_still_report(self):
         self.write(".ci/jobs.sh", """jobs=(error exits silent liar empty good)
