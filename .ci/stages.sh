@@ -64,7 +64,7 @@ prepare_asan() {
 }
 stage_asan() { tests asan-quick -LE 'slow|hygiene|fuzz|search' -E '_NOT_BUILT$|^(docs|python|tools|client|compat_client.*)/'; }
 
-stage_fuzz() { FUZZ_SEED=1 LOCKD_FUZZ_SECONDS=${LOCKD_FUZZ_SECONDS:-5} tests asan-quick -L '^fuzz$'; }
+stage_fuzz() { tests asan-quick -L '^fuzz$'; }
 
 # What a simulated second costs, all checks on. In instructions: in seconds, machines of one kind differ by a factor of
 # two, which hides a simulator that has become slower and blames one that has not.

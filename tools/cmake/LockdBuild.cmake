@@ -263,10 +263,10 @@ endfunction()
 
 include(LockdScriptTests)
 
-# lockd_fuzzer(NAME SOURCES ... DEPS ...): a libFuzzer program, built only by the asan presets (target
+# lockd_fuzzer(NAME RUNS count SOURCES ... DEPS ...): a libFuzzer program, built only by the asan presets (target
 # `fuzzers` builds all). Its seeds are the files below tests/fuzz/seeds/NAME/, if there are any.
 function(lockd_fuzzer name)
-  cmake_parse_arguments(arg "" "" "SOURCES;DEPS" ${ARGN})
+  cmake_parse_arguments(arg "" "RUNS" "SOURCES;DEPS" ${ARGN})
   add_executable(${name} ${arg_SOURCES})
   target_link_libraries(${name} PRIVATE lockd_options lockd_warnings ${arg_DEPS})
   target_link_options(${name} PRIVATE -fsanitize=fuzzer)
@@ -275,7 +275,7 @@ function(lockd_fuzzer name)
   endif()
   add_dependencies(fuzzers ${name})
   add_test(NAME fuzz/${name} WORKING_DIRECTORY ${PROJECT_BINARY_DIR}
-    COMMAND ${PROJECT_SOURCE_DIR}/tests/fuzz/smoke.sh $<TARGET_FILE:${name}> ${PROJECT_SOURCE_DIR}/tests/fuzz/seeds/${name})
+    COMMAND ${PROJECT_SOURCE_DIR}/tests/fuzz/smoke.sh $<TARGET_FILE:${name}> ${PROJECT_SOURCE_DIR}/tests/fuzz/seeds/${name} ${arg_RUNS})
   set_tests_properties(fuzz/${name} PROPERTIES LABELS fuzz TIMEOUT 300)
 endfunction()
 
