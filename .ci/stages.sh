@@ -6,8 +6,8 @@
 # its own.
 stages=(packages run test build extra costs go java http languages mutants lint asan fuzz simulation)
 
-# These tests run only in the job `long`.
-long_tests='^embedding_test/'
+# These tests run only in the jobs `long` and `searches`.
+long_tests='^embedding_test/|\.Slow(FourHundredDays|EveryKindOfFaultIsInjected|NoCrashOfAllNodes)'
 
 stage_packages() {
   local group
@@ -58,11 +58,11 @@ stage_lint() { :; }
 
 # AddressSanitizer and UndefinedBehaviorSanitizer. The compiler is clang, which adds -Wthread-safety and a second set of
 # warnings. The fuzzers use the same build.
-prepare_asan() {
-  with_huge_pages build_preset asan-quick fast_tests client_cluster_test client_e2e_test net_test oracle_test server_test \
-    tools_e2e_test tools_test fuzzers
+# The jobs asan, asan_sim and asan_e2e have the other test programs and the scripts.
+prepare_asan() { with_huge_pages build_preset asan-quick fast_tests client_cluster_test net_test fuzzers; }
+stage_asan() {
+  tests asan-quick -LE 'slow|hygiene|fuzz|search' -E '_NOT_BUILT$|^(docs|python|tools|client|programs|e2e|http_api|compat_client.*)/'
 }
-stage_asan() { tests asan-quick -LE 'slow|hygiene|fuzz|search' -E '_NOT_BUILT$|^(docs|python|tools|client|compat_client.*)/'; }
 
 stage_fuzz() { tests asan-quick -L '^fuzz$'; }
 
