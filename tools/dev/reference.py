@@ -222,7 +222,8 @@ def variables_page() -> str:
               for heading, rows in constants(path, source(path)).items()]
     return page("Environment variables",
                 "A flag overrides its variable. A node reads one variable for each [flag](lockd.md) with a value: "
-                "`--node-id` becomes `LOCKD_NODE_ID`.", *blocks)
+                "`--node-id` becomes `LOCKD_NODE_ID`.",
+                "The [Python client](../python.md#taking-a-lock) also reads `LOCKD_CONNECT_TIMEOUT`.", *blocks)
 
 
 def exit_statuses_page() -> str:

@@ -5,13 +5,13 @@
             write(data, token=lock.token)
 """
 from .async_client import AsyncClient, AsyncElection, AsyncWatch
-from .async_lock import AsyncLock, AsyncRLock
+from .async_lock import AsyncLock
 from .base import current_lock
 from .client import Client, Election, Watch
 from .errors import Deadlock, Denied, LockdError, LockLost, Refused, TimedOut, Unavailable
 from .lock import Lock
 from .records import Event, Holder, LockInfo
-from .rlock import RLock
+from .rlock import AsyncRLock, RLock
 from .tls_files import tls_context
 
 __all__ = [

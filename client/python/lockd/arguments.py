@@ -2,6 +2,7 @@
 import math
 import numbers
 import os
+import re
 import socket
 import uuid
 from collections.abc import Iterable, Mapping
@@ -25,6 +26,8 @@ _PERMITS_MAX = 10**9
 _WAIT_MAX = 100_000_000  # seconds; a longer wait has no limit
 _AT_LEAST_MAX = 31 * 24 * 3600
 _LOCK_DELAY_MAX = 3600
+_MAX_HOLD_MAX = 10**9
+_UNITS = {"ms": 0.001, "s": 1, "m": 60, "h": 3600, None: 1}
 _MODES = {"exclusive": pb.LOCK_MODE_EXCLUSIVE, "shared": pb.LOCK_MODE_SHARED, "update": pb.LOCK_MODE_UPDATE}
 
 
@@ -50,6 +53,18 @@ def time_limit(argument: str, given: object) -> float:
         return NEVER
     result = seconds(argument, int(given) if isinstance(given, bool) else given)
     return NEVER if result > _WAIT_MAX else result
+
+
+def connect_timeout(given: object) -> float:
+    argument = "connect_timeout"
+    if given is None:
+        argument = "LOCKD_CONNECT_TIMEOUT"
+        if not (text := os.environ.get(argument, "").strip()):
+            return NEVER
+        if not (match := re.fullmatch(r"(\d+(?:\.\d+)?)(ms|s|m|h)?", text)):
+            raise ValueError(f"{argument} must be a duration such as 500ms, 10s or 5m, not {text!r}")
+        given = float(match[1]) * _UNITS[match[2]]
+    return seconds(argument, given, 0.1)
 
 
 def _bytes(argument: str, given: object, least: int, most: int, forms: str = "str or bytes") -> bytes:
@@ -118,7 +133,7 @@ def _milliseconds(argument: str, given: object, most: float) -> int:
 
 
 def lock_spec(name: Names, wait: Duration | None, shared: bool, permits: int, of: int, value: Value,
-              at_least: Duration | None, lock_delay: Duration | None) -> Spec:
+              at_least: Duration | None, lock_delay: Duration | None, max_hold: Duration | None) -> Spec:
     mode = pb.LOCK_MODE_SHARED if shared else pb.LOCK_MODE_EXCLUSIVE
     if permits or of:
         permits, of, mode = _count("permits", permits or 1), _count("of", of or 0), pb.LOCK_MODE_PERMITS
@@ -127,4 +142,5 @@ def lock_spec(name: Names, wait: Duration | None, shared: bool, permits: int, of
         if not of:
             raise ValueError(f"permits={permits} needs of, the size of the semaphore, as in permits=1, of=3")
     return Spec(_claims(name, mode), time_limit("wait", wait), permits, of, value_bytes(value),
-                _milliseconds("at_least", at_least, _AT_LEAST_MAX), _milliseconds("lock_delay", lock_delay, _LOCK_DELAY_MAX))
+                _milliseconds("at_least", at_least, _AT_LEAST_MAX), _milliseconds("lock_delay", lock_delay, _LOCK_DELAY_MAX),
+                _milliseconds("max_hold", max_hold, _MAX_HOLD_MAX))

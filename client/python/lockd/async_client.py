@@ -6,12 +6,13 @@ from typing import Any, ParamSpec, TypeVar
 
 from . import arguments, lazy
 from .arguments import Duration, Name, Names, Value
-from .async_lock import AsyncLock, AsyncRLock, current_task, perform, wait_for_callbacks
+from .async_lock import AsyncLock, current_task, perform, wait_for_callbacks
 from .base import CURRENT_LOCK, BaseClient, BaseWatch
 from .core import reads
 from .driver import Close
 from .errors import LockLost
 from .records import Event, Holder, LockInfo
+from .rlock import AsyncRLock
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -21,20 +22,23 @@ class AsyncClient(BaseClient):
     """A client of one cluster for asyncio. It can be created outside an event loop, and used in any loop."""
 
     def lock(self, name: Names, *, wait: Duration | None = None, shared: bool = False, permits: int = 0, of: int = 0,
-             value: Value = b"", at_least: Duration | None = None, lock_delay: Duration | None = None) -> AsyncLock:
+             value: Value = b"", at_least: Duration | None = None, lock_delay: Duration | None = None,
+             max_hold: Duration | None = None) -> AsyncLock:
         """Returns a lock that is not acquired yet. Use it with `async with`, or `await` it and release it later."""
-        return AsyncLock(self, arguments.lock_spec(name, wait, shared, permits, of, value, at_least, lock_delay))
+        return AsyncLock(self, arguments.lock_spec(name, wait, shared, permits, of, value, at_least, lock_delay, max_hold))
 
     def rlock(self, name: Names, *, wait: Duration | None = None, shared: bool = False, permits: int = 0, of: int = 0,
-              value: Value = b"", at_least: Duration | None = None, lock_delay: Duration | None = None) -> AsyncRLock:
+              value: Value = b"", at_least: Duration | None = None, lock_delay: Duration | None = None,
+              max_hold: Duration | None = None) -> AsyncRLock:
         """Returns a lock for `async with` that the same task can enter again."""
-        return AsyncRLock(self, arguments.lock_spec(name, wait, shared, permits, of, value, at_least, lock_delay))
+        return AsyncRLock(self, arguments.lock_spec(name, wait, shared, permits, of, value, at_least, lock_delay, max_hold))
 
     def locked(self, name: Names, *, wait: Duration | None = None, shared: bool = False, permits: int = 0, of: int = 0,
                value: Value = b"", at_least: Duration | None = None, lock_delay: Duration | None = None,
+               max_hold: Duration | None = None,
                reentrant: bool = False) -> Callable[[Callable[P, Awaitable[T]]], Callable[P, Coroutine[Any, Any, T]]]:
         """Returns a decorator that holds the lock during each call of a coroutine function."""
-        spec = arguments.lock_spec(name, wait, shared, permits, of, value, at_least, lock_delay)
+        spec = arguments.lock_spec(name, wait, shared, permits, of, value, at_least, lock_delay, max_hold)
 
         def decorate(function: Callable[P, Awaitable[T]]) -> Callable[P, Coroutine[Any, Any, T]]:
             if not any(map(inspect.iscoroutinefunction, (function, inspect.unwrap(function)))):
@@ -43,12 +47,16 @@ class AsyncClient(BaseClient):
             @functools.wraps(function)
             async def call(*args: P.args, **kwargs: P.kwargs) -> T:
                 guard: AsyncLock | AsyncRLock = AsyncRLock(self, spec) if reentrant else AsyncLock(self, spec)
-                async with guard as lock:
-                    before = CURRENT_LOCK.set(lock)
-                    try:
-                        result = await function(*args, **kwargs)
-                    finally:
-                        CURRENT_LOCK.reset(before)
+                try:
+                    async with guard as lock:
+                        before = CURRENT_LOCK.set(lock)
+                        try:
+                            result = await function(*args, **kwargs)
+                        finally:
+                            CURRENT_LOCK.reset(before)
+                except BaseException:
+                    guard._abort()
+                    raise
                 lazy.check_result(function, result, is_blocking=False)
                 return result
 
@@ -151,13 +159,13 @@ class AsyncElection:
     async def run(self, lead: Callable[[AsyncLock], Awaitable[T]], value: Value = b"") -> T:
         """Waits until this client is elected, awaits `lead(lock)`, resigns, and returns the result of `lead`.
 
-        If the lock was lost before `lead` returned, the result is discarded. The client then campaigns again, and
-        awaits `lead` again.
+        If the lock was lost before `lead` ended, its result is discarded, or its exception logged. The client then
+        campaigns again, and awaits `lead` again.
         """
         while True:
-            is_lost = True
+            lock, is_lost = self.campaign(value), True
             try:
-                async with self.campaign(value) as lock:
+                async with lock:
                     try:
                         result = await lead(lock)
                     except LockLost:
@@ -167,10 +175,14 @@ class AsyncElection:
             except LockLost:
                 if not is_lost:
                     raise
+            except Exception:
+                if not lock._excuse_lost_term():
+                    raise
+            finally:
+                lock._abort()
 
     async def leader(self) -> Holder | None:
-        holders = (await self._client.get(self._name)).holders
-        return holders[0] if holders else None
+        return await self._client._read(reads.leader(self._name))
 
     async def observe(self) -> AsyncGenerator[Holder | None, None]:
         """Yields the current leader or None, and then again whenever the leader or its value has changed."""

@@ -1,8 +1,6 @@
 """The locks of the asyncio front end."""
 import asyncio
-import contextvars
 import inspect
-import sys
 import threading
 import weakref
 from collections.abc import Callable, Coroutine, Generator
@@ -11,14 +9,13 @@ from typing import Any, NoReturn
 
 from . import arguments, callbacks, clock
 from .arguments import Duration, Value
-from .base import BaseClient, BaseLock, BaseRLock
-from .core.operations import Operation, Release, SetValue, Spec
+from .base import BaseLock
+from .core.operations import Operation, Release, SetValue
 from .driver import Driver, Flush
 from .errors import LockLost
-from .holds import Block, Hold, Owner
+from .holds import Block, Callback, Hold, Owner
 
 _CALLBACK_TASKS: dict["asyncio.Future[Any]", Driver] = {}  # An event loop keeps only weak references to its tasks.
-_TASK_CHAIN: contextvars.ContextVar[tuple[Owner, ...]] = contextvars.ContextVar("lockd.task_chain", default=())
 
 
 def current_task() -> Owner:
@@ -32,19 +29,6 @@ def current_task() -> Owner:
 def _has_ended(owner: Owner) -> bool:
     task = owner()
     return not isinstance(task, asyncio.Task) or task.done()
-
-
-def _record_task() -> tuple[Owner, ...]:
-    """Records the current task in its context, which the tasks that it starts inherit.
-
-    Returns the recorded ancestors of the current task, oldest first, followed by the task itself. Ancestors that had
-    already ended when the task was recorded are left out.
-    """
-    chain, task = _TASK_CHAIN.get(), current_task()
-    if task not in chain[-1:]:
-        chain = tuple(each for each in (*chain, task) if not _has_ended(each))
-        _TASK_CHAIN.set(chain)
-    return chain
 
 
 def _future() -> tuple["asyncio.Future[None]", Callable[[], object]]:
@@ -92,18 +76,12 @@ class AsyncLock(BaseLock):
     """
 
     _owner = staticmethod(current_task)
-    _acquired_by: Owner  # the task that has last called `acquire`
-
-    def __init__(self, client: BaseClient, spec: Spec) -> None:
-        super().__init__(client, spec)
-        _record_task()
 
     def acquire(self) -> Coroutine[Any, Any, "AsyncLock"]:
         """Acquires the lock, which stays held until `release`. `await lock` does the same.
 
         If the caller is cancelled while it waits, the request is withdrawn, and a grant that still arrives is released.
         """
-        _record_task()
         return self._acquire(current_task())  # asyncio.wait_for runs the coroutine in another task than the caller's.
 
     async def _acquire(self, caller: Owner) -> "AsyncLock":
@@ -111,9 +89,8 @@ class AsyncLock(BaseLock):
         if self._is_in_block(caller) or (self._explicit and not self._explicit.is_given_up):
             raise RuntimeError(f"lock '{self.name}' is already in use: call lock() for each acquisition, or share the "
                                "object through `async with`")
-        hold = self._explicit = Hold(self._spec, current_task())
-        hold.tasks = _record_task()
-        self._acquired_by = caller
+        hold = self._explicit = Hold(self._spec, current_task(), self)
+        hold.caller = caller
         try:
             await perform(self._driver, hold)
             hold.raise_failure()
@@ -127,7 +104,12 @@ class AsyncLock(BaseLock):
 
     def _may_take_over(self, hold: Hold, owner: Owner) -> bool:
         # While the task that has awaited the lock is running, it may be working under it.
-        return hold is self._latest and (owner == self._acquired_by or _has_ended(self._acquired_by))
+        if owner == hold.caller or _has_ended(hold.caller):
+            return hold is self._latest
+        if hold.token and not hold.is_given_up and not hold.block:
+            callbacks.LOG.warning("lock '%s' belongs to the task that awaited it, so this block acquires it again. To "
+                                  "pass a hold to another task, call hand_on() first", self.name)
+        return False
 
     def _hold(self) -> Hold | None:
         # asyncio.wait_for and asyncio.gather acquire the lock in a helper task. If the caller has already released its
@@ -137,7 +119,7 @@ class AsyncLock(BaseLock):
             for hold in (self._explicit, self._latest):
                 if hold and hold.token and not hold.is_given_up:
                     block = hold.block
-                    if _has_ended(block.owner if block else self._acquired_by):
+                    if _has_ended(block.owner if block else hold.caller):
                         self._set_own(current_task(), hold)
                         return hold
         return own
@@ -151,6 +133,13 @@ class AsyncLock(BaseLock):
         A callback registered inside a block applies only to that block. One registered outside applies to the current
         grant, if there is one, and to all later grants.
         """
+        self._add_on_lost(self._in_loop(callback))
+
+    def on_jeopardy(self, callback: Callable[[], object]) -> None:
+        """Like `on_lost`, but calls `callback` whenever the session enters jeopardy. The lock is still held then."""
+        self._add_on_jeopardy(self._in_loop(callback))
+
+    def _in_loop(self, callback: Callback) -> Callback:
         if not callable(callback):
             raise TypeError(f"callback must be a function without arguments, not {callback!r}")
         loop, driver = asyncio.get_running_loop(), self._client._driver
@@ -161,7 +150,7 @@ class AsyncLock(BaseLock):
                 _CALLBACK_TASKS[task] = driver
                 task.add_done_callback(_CALLBACK_TASKS.pop)
 
-        self._add_on_lost(lambda: loop.is_closed() or loop.call_soon_threadsafe(run))
+        return lambda: loop.is_closed() or loop.call_soon_threadsafe(run)
 
     async def wait_until_lost(self, timeout: Duration | None = None) -> bool:
         """Waits until the lock is lost or released, and returns True. Returns False if `timeout` passes first."""
@@ -206,11 +195,10 @@ class AsyncLock(BaseLock):
         block = Block(current_task())
         try:
             hold = self._choose_hold(block)
-            hold.tasks = _record_task()
             if not hold.is_done:
                 await perform(self._driver, hold)
                 hold.raise_failure()
-            if not self._start_block(block, hold):
+            if not self._start_block(block, hold, []):
                 await perform(self._driver, Release(hold, is_unused=True))  # The driver also records the cause.
                 raise self._loss(hold)
             return self
@@ -241,61 +229,3 @@ class AsyncLock(BaseLock):
 
     def __exit__(self, *_: object) -> NoReturn:
         self.__enter__()
-
-
-class _Nesting:
-    """The blocks of a re-entrant lock that one task has entered."""
-
-    def __init__(self, key: object, lock: AsyncLock) -> None:
-        self.key, self.lock = key, lock
-        self.depth = 0
-
-
-class _Entry:
-    """One block of a re-entrant lock. `scopes` are the frame and the task that have entered it."""
-
-    def __init__(self, nesting: _Nesting, scopes: tuple[object, ...]) -> None:
-        self.nesting, self.scopes = nesting, scopes
-
-
-class AsyncRLock(BaseRLock):
-    """A re-entrant lock, as returned by `AsyncClient.rlock`. A task's blocks share a grant until the last one ends."""
-
-    def __init__(self, client: BaseClient, spec: Spec) -> None:
-        super().__init__(client, spec)
-        self._entries: dict[object, list[_Entry]] = {}  # by scope, oldest first
-
-    async def __aenter__(self) -> AsyncLock:
-        task = current_task()
-        scopes, key = (sys._getframe().f_back or task, task), self._key(task)
-        nesting: _Nesting | None = self._nestings.get(key)
-        if nesting:
-            self._check_enclosing(nesting.lock)
-        else:
-            nesting = self._nestings[key] = _Nesting(key, await AsyncLock(self._client, self._spec).__aenter__())
-        nesting.depth += 1
-        entry = _Entry(nesting, scopes)
-        for scope in scopes:
-            self._entries.setdefault(scope, []).append(entry)
-        return nesting.lock
-
-    async def __aexit__(self, *exception: Any) -> None:
-        entry = self._ending_entry(sys._getframe().f_back)
-        for scope in entry.scopes:
-            self._entries[scope].remove(entry)
-            if not self._entries[scope]:
-                del self._entries[scope]
-        nesting = entry.nesting
-        nesting.depth -= 1
-        if not nesting.depth:
-            del self._nestings[nesting.key]
-            await nesting.lock.__aexit__(*exception)
-
-    def _ending_entry(self, frame: object) -> _Entry:
-        # The event loop closes an abandoned generator in a new task, so the frame comes first.
-        if entries := self._entries.get(frame) or self._entries.get(current_task()):
-            return entries[-1]
-        entries = [entry for each in list(self._entries.values()) for entry in each]
-        if len({entry.nesting for entry in entries}) != 1:
-            raise RuntimeError(f"re-entrant lock '{self._spec.name}' must be left by the task that entered it")
-        return entries[-1]

@@ -1,27 +1,30 @@
 """The parts of a client and of a lock that never wait. The blocking and the asyncio front end derive from them."""
 import contextvars
-import os
 import ssl
 import sys
 import warnings
 from collections.abc import Iterable
-from typing import Any
+from typing import Any, TypeVar
 
-from . import arguments, clock, records
+from . import arguments, callbacks, clock, records
 from .arguments import Duration, Name
 from .core.operations import Config, Release, Spec
 from .core.reads import Read, WatchCursor
-from .driver import Driver
+from .driver import Driver, Warn
 from .endpoints import parse_endpoints
 from .errors import LockLost
-from .holds import Block, Callback, Hold, Owner
+from .holds import Block, Callback, Hold, Owner, nobody
 from .identity import find_identity
+from .stacks import Place
 from .tls_files import File
+
+L = TypeVar("L", bound="BaseLock")
 
 
 class BaseClient:
     def __init__(self, endpoints: str | Iterable[str] | None = None, *, ttl: Duration = 10.0, owner: str = "",
-                 tls: ssl.SSLContext | None = None, token_file: File | None = None, timeout: Duration = 10.0) -> None:
+                 tls: ssl.SSLContext | None = None, token_file: File | None = None, timeout: Duration = 10.0,
+                 grace: Duration | None = None, connect_timeout: Duration | None = None) -> None:
         """Creates a client. It connects when it is first used.
 
         `endpoints`: addresses of some or all nodes. The default is LOCKD_ENDPOINTS, or else 127.0.0.1:7420.
@@ -30,10 +33,15 @@ class BaseClient:
         `tls`: see `tls_context`. The default comes from LOCKD_AUTHORITY, LOCKD_CERTIFICATE and LOCKD_KEY.
         `token_file`: a file with an access token. The default is LOCKD_TOKEN_FILE.
         `timeout`: how long to wait for the cluster to reply. It does not limit the wait for a busy lock.
+        `grace`: if the connection closes, as in a crash, the locks are free after this time (normally 3 seconds or more).
+        `connect_timeout`: how long a lock request waits if no node has ever replied. The default is
+        LOCKD_CONNECT_TIMEOUT, or else no limit.
         """
         self._identity, self._given_owner = find_identity(tls, token_file), owner
         self._config = Config(parse_endpoints(endpoints), arguments.seconds("ttl", ttl, 1, 3600),
-                              arguments.seconds("timeout", timeout, 0.1, 86400), arguments.owner_bytes(owner), clock.RATE_MIN)
+                              arguments.seconds("timeout", timeout, 0.1, 86400), arguments.owner_bytes(owner), clock.RATE_MIN,
+                              0 if grace is None else arguments.seconds("grace", grace, 0, 3600),
+                              arguments.connect_timeout(connect_timeout))
         self._nestings: dict[object, Any] = {}  # the open blocks of re-entrant locks
         self._is_closed = False
         self._successors: dict[Driver, Driver] = {}
@@ -43,7 +51,7 @@ class BaseClient:
     def _driver(self) -> Driver:
         """The driver of this process. A forked child starts its own at the first use, and so gets its own session."""
         while (driver := self._last_driver).is_inherited() and not self._is_closed and not sys.is_finalizing():
-            new = Driver(self._config._replace(owner=arguments.owner_bytes(self._given_owner)), self._identity)
+            new = Driver(self._config._replace(owner=arguments.owner_bytes(self._given_owner)), self._identity, driver)
             self._last_driver = self._successors.setdefault(driver, new)  # A mutex could be inherited while it is locked.
             if self._last_driver is not new:
                 new.abandon()
@@ -99,8 +107,9 @@ class BaseLock:
         self._client, self._driver, self._spec = client, client._driver, spec
         self._own: dict[Owner, Hold] = {}
         self._own_max = 16
-        self._in_block: dict[Hold, object] = {}  # The values keep `Block.frames` alive.
+        self._in_block: dict[Hold, list[Place]] = {}  # In the Hold, the frames would keep a dropped Lock alive.
         self._on_lost: list[Callback] = []  # for all future holds
+        self._on_jeopardy: list[Callback] = []
 
     @staticmethod
     def _owner() -> Owner:
@@ -148,6 +157,24 @@ class BaseLock:
         """Whether the lock is still held. Reads only the clock. False in a child that was forked after the grant."""
         return self.remaining > 0
 
+    @property
+    def in_jeopardy(self) -> bool:
+        """Whether work should wind down: renewals have failed for half of the time that they may, or the hold is over."""
+        return not self.held or self._acquired_hold().is_in_jeopardy(clock.now())
+
+    def hand_on(self: L) -> L:
+        """Gives up the ownership of the hold, and returns the lock. Call it before you pass the lock to other code.
+
+        Any thread or task may then release the hold, or take it over with a block. The caller's next request for the
+        same name waits like any other. Raises RuntimeError if a block runs under the hold.
+        """
+        hold = self._acquired_hold()
+        if hold.block:
+            raise RuntimeError(f"lock '{self.name}' cannot be handed on, because the end of its block will release it: "
+                               "acquire it without a `with` statement")
+        hold.owner = hold.caller = nobody
+        return self
+
     def __repr__(self) -> str:
         hold = self._hold()
         return f"<lockd.{type(self).__name__} {self.name!r} {f'token={hold.token}' if hold and self.held else 'not held'}>"
@@ -158,8 +185,11 @@ class BaseLock:
     def __del__(self) -> None:
         hold = getattr(self, "_latest", None)
         if hold and not hold.is_release_started and self._remaining(hold):
-            warnings.warn(f"lock '{self.name}' was dropped without release(); it stays held until its client is closed",
-                          ResourceWarning, stacklevel=2)
+            message = f"lock '{self.name}' was dropped without release(); it stays held until its client is closed"
+            if not sys.is_finalizing():
+                self._driver.submit(Warn(f"{message}. As a decorator and under time limits, use @client.locked(); with "
+                                         "`await`, use AsyncClient"))
+            warnings.warn(message, ResourceWarning, stacklevel=2)
 
     def _hold(self) -> Hold | None:
         return self._own.get(self._owner(), self._latest) if self._own else self._latest
@@ -182,6 +212,13 @@ class BaseLock:
     def _loss(self, hold: Hold) -> LockLost:
         return LockLost(f"lock '{self.name}' is lost: {hold.loss or 'the session was not renewed in time'}")
 
+    def _excuse_lost_term(self) -> bool:
+        """If this lock of an election was lost, logs the exception that is being handled, and returns True."""
+        if not (self._latest and self._latest.loss) or self._client._is_closed:
+            return False
+        callbacks.LOG.exception("the leader of '%s' failed after the end of its term; campaigning again", self.name)
+        return True
+
     def _is_in_block(self, owner: Owner) -> bool:
         hold = self._own.get(owner)
         block = hold.block if hold else None
@@ -192,6 +229,12 @@ class BaseLock:
             self._on_lost.append(callback)
         if hold := self._hold():
             _call_when_lost(hold, callback)
+
+    def _add_on_jeopardy(self, callback: Callback) -> None:
+        if not self._is_in_block(self._owner()):
+            self._on_jeopardy.append(callback)
+        if (hold := self._hold()) and self.held:
+            _call_in_jeopardy(hold, callback)
 
     def _set_own(self, owner: Owner, hold: Hold) -> None:
         if len(self._own) >= self._own_max:
@@ -205,6 +248,8 @@ class BaseLock:
         self._latest = hold
         for callback in list(self._on_lost):
             _call_when_lost(hold, callback)
+        for callback in list(self._on_jeopardy):
+            _call_in_jeopardy(hold, callback)
 
     # ---- Blocks
 
@@ -219,7 +264,7 @@ class BaseLock:
             block.hold = hold
             if hold.claim(block):
                 return hold
-        hold = block.hold = Hold(self._spec, block.owner)
+        hold = block.hold = Hold(self._spec, block.owner, self)
         hold.claim(block)
         return hold
 
@@ -227,10 +272,10 @@ class BaseLock:
         """Returns whether a block of `owner` may run under the hold that was acquired outside a `with` statement."""
         return True
 
-    def _start_block(self, block: Block, hold: Hold) -> bool:
+    def _start_block(self, block: Block, hold: Hold, places: list[Place]) -> bool:
         """Records that `block` runs under `hold`. Returns False if the hold is lost, so that the block must not run."""
         self._set_own(block.owner, hold)
-        self._in_block[hold] = block.frames
+        self._in_block[hold] = places
         if hold is not self._explicit:
             self._adopt(hold)
         return self._remaining(hold) > 0
@@ -240,6 +285,16 @@ class BaseLock:
         if block.hold and block.hold.block is block:
             self._end_block(block.hold)
             self._driver.discard(block.hold, is_unused=True)
+
+    def _abort(self) -> None:
+        """Ends all blocks of an object that has a single user.
+
+        A signal handler can raise an exception before the first statement of `__exit__`. Only code around the `with`
+        statement can then release the lock.
+        """
+        for hold in list(self._in_block):
+            self._end_block(hold)
+            self._driver.discard(hold, is_unused=False)
 
     def _hold_of_ending_block(self) -> Hold:
         # A block can end in another thread or task than it began in, for example in a generator or an ExitStack.
@@ -292,23 +347,10 @@ def _call_when_lost(hold: Hold, callback: Callback) -> None:
         callback()
 
 
-class BaseRLock:
-    """The base of RLock and AsyncRLock.
-
-    Blocks of different objects can be nested in each other if the objects have the same client, names, modes and
-    permits.
-    """
-
-    def __init__(self, client: BaseClient, spec: Spec) -> None:
-        self._client, self._nestings, self._spec = client, client._nestings, spec
-
-    def _key(self, scope: object) -> object:
-        """Returns the key in `_nestings` for this lock's open block in `scope`, which is a stack frame or a task."""
-        return os.getpid(), scope, self._spec.claims, self._spec.permits, self._spec.of
-
-    def _check_enclosing(self, lock: BaseLock) -> None:
-        if not lock.held:
-            raise LockLost(f"lock '{self._spec.name}' of the enclosing block is no longer held")
+def _call_in_jeopardy(hold: Hold, callback: Callback) -> None:
+    hold.on_jeopardy.append(callback)
+    if hold.is_in_jeopardy(clock.now()):
+        callback()
 
 
 CURRENT_LOCK: contextvars.ContextVar[BaseLock] = contextvars.ContextVar("lockd.current_lock")

@@ -1,12 +1,10 @@
 """The blocking front end."""
 import functools
 import inspect
-import sys
-import weakref
 from collections.abc import Callable, Generator
 from typing import ParamSpec, TypeVar
 
-from . import arguments, lazy, stacks
+from . import arguments, lazy
 from .arguments import Duration, Name, Names, Value
 from .base import CURRENT_LOCK, BaseClient, BaseWatch
 from .core import reads
@@ -25,7 +23,8 @@ class Client(BaseClient):
     """A client of one cluster. Any thread may use it. All its locks share one session, connection and background thread."""
 
     def lock(self, name: Names, *, wait: Duration | None = None, shared: bool = False, permits: int = 0, of: int = 0,
-             value: Value = b"", at_least: Duration | None = None, lock_delay: Duration | None = None) -> Lock:
+             value: Value = b"", at_least: Duration | None = None, lock_delay: Duration | None = None,
+             max_hold: Duration | None = None) -> Lock:
         """Waits until the lock is granted, and returns it. Release it with a `with` statement or with `release`.
 
         `name`: one name, or several that are granted together. A mapping gives each name a mode.
@@ -35,33 +34,31 @@ class Client(BaseClient):
         `value`: data that other clients can read while the lock is held.
         `at_least`: conflicting requests stay blocked for this time after the grant, even if the lock is released.
         `lock_delay`: if the session expires, conflicting requests stay blocked for this time.
+        `max_hold`: the lock is lost this long after the grant, even if the session lives.
 
         Raises TimedOut, Unavailable or Refused.
         """
-        lock = Lock(self, arguments.lock_spec(name, wait, shared, permits, of, value, at_least, lock_delay))
-        if stacks.is_entered_next(sys._getframe().f_back):
-            # `__enter__` acquires the lock. A KeyboardInterrupt before its first statement then finds nothing held.
-            return lock
-        hold = lock._explicit = lock._latest = Hold(lock._spec, current_thread())
-        hold.lock = weakref.ref(lock)
+        lock = Lock(self, arguments.lock_spec(name, wait, shared, permits, of, value, at_least, lock_delay, max_hold))
+        hold = lock._explicit = lock._latest = Hold(lock._spec, current_thread(), lock)
         try:
-            self._driver.wait(hold)
-            hold.raise_failure()
+            lock._acquire(hold)
             return lock
         except BaseException:  # After KeyboardInterrupt, a grant may still be on its way.
             self._driver.discard(hold, is_unused=True)
             raise
 
     def rlock(self, name: Names, *, wait: Duration | None = None, shared: bool = False, permits: int = 0, of: int = 0,
-              value: Value = b"", at_least: Duration | None = None, lock_delay: Duration | None = None) -> RLock:
+              value: Value = b"", at_least: Duration | None = None, lock_delay: Duration | None = None,
+              max_hold: Duration | None = None) -> RLock:
         """Returns a re-entrant lock for `with` statements. It is not acquired yet. The arguments are those of `lock`."""
-        return RLock(self, arguments.lock_spec(name, wait, shared, permits, of, value, at_least, lock_delay))
+        return RLock(self, arguments.lock_spec(name, wait, shared, permits, of, value, at_least, lock_delay, max_hold))
 
     def locked(self, name: Names, *, wait: Duration | None = None, shared: bool = False, permits: int = 0, of: int = 0,
                value: Value = b"", at_least: Duration | None = None, lock_delay: Duration | None = None,
+               max_hold: Duration | None = None,
                reentrant: bool = False) -> Callable[[Callable[P, T]], Callable[P, T]]:
         """Returns a decorator that holds the lock during each call. Inside, `lockd.current_lock()` returns the lock."""
-        spec = arguments.lock_spec(name, wait, shared, permits, of, value, at_least, lock_delay)
+        spec = arguments.lock_spec(name, wait, shared, permits, of, value, at_least, lock_delay, max_hold)
 
         def decorate(function: Callable[P, T]) -> Callable[P, T]:
             if inspect.iscoroutinefunction(function):
@@ -72,12 +69,16 @@ class Client(BaseClient):
             @functools.wraps(function)
             def call(*args: P.args, **kwargs: P.kwargs) -> T:
                 guard: Lock | RLock = RLock(self, spec) if reentrant else Lock(self, spec)
-                with guard as lock:
-                    before = CURRENT_LOCK.set(lock)
-                    try:
-                        result = function(*args, **kwargs)
-                    finally:
-                        CURRENT_LOCK.reset(before)
+                try:
+                    with guard as lock:
+                        before = CURRENT_LOCK.set(lock)
+                        try:
+                            result = function(*args, **kwargs)
+                        finally:
+                            CURRENT_LOCK.reset(before)
+                except BaseException:
+                    guard._abort()
+                    raise
                 lazy.check_result(function, result, is_blocking=True)
                 return result
 
@@ -181,8 +182,8 @@ class Election:
     def run(self, lead: Callable[[Lock], T], value: Value = b"") -> T:
         """Waits until this client is elected, calls `lead(lock)`, resigns, and returns the result of `lead`.
 
-        If the lock was lost before `lead` returned, the result is discarded. The client then campaigns again, and calls
-        `lead` again.
+        If the lock was lost before `lead` ended, its result is discarded, or its exception logged. The client then
+        campaigns again, and calls `lead` again.
         """
         if inspect.iscoroutinefunction(lead) or inspect.isgeneratorfunction(lead):
             raise TypeError(f"lead must be a plain function, not {lead!r}")
@@ -199,10 +200,14 @@ class Election:
             except LockLost:
                 if not is_lost:
                     raise
+            except Exception:
+                if not lock._excuse_lost_term():
+                    raise
+            finally:
+                lock._abort()
 
     def leader(self) -> Holder | None:
-        holders = self._client.get(self._name).holders
-        return holders[0] if holders else None
+        return self._client._read(reads.leader(self._name))
 
     def observe(self) -> Generator[Holder | None, None, None]:
         """Yields the current leader or None, and then again whenever the leader or its value has changed."""

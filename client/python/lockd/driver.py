@@ -3,26 +3,22 @@
 Both front ends use it. So neither KeyboardInterrupt nor a cancelled task can leave the protocol state half updated, and
 a blocked event loop does not stop renewals.
 """
-import atexit
-import functools
 import os
 import sys
 import threading
 from collections import deque
 from collections.abc import Callable
 
-from . import callbacks, clock, deadlocks
+from . import callbacks, clock, exits
 from .core.machine import Machine
 from .core.operations import NEVER, Acquire, Call, Config, Drain, Failure, Operation, Release
 from .errors import Deadlock, TimedOut, Unavailable
-from .holds import INDEX, Hold, Owner
+from .holds import Callback, Hold, Owner, nobody
 from .identity import Identity
 from .network import Network
 
-# A thread or task that requests a lock which it already holds is not always deadlocked: it may have passed the lock to
-# another thread or task, which is about to release it. Unless the deadlock is certain, the driver waits this many
-# seconds. Then it logs a warning if the requester is a thread, or raises Deadlock if it is a task.
-_HAND_OFF_GRACE = 2.0
+_WAIT_CHECK_INTERVAL = 2.0  # In this time, another task can release a hold that it got without `hand_on`.
+_LONG_WAIT = 10.0
 _FIRST_SLEEP = 0.02
 _BATCH_WAIT = 0.001
 _SLEEP_MAX = 1.0  # Waits are short, because their timeouts do not count while the machine sleeps.
@@ -42,18 +38,18 @@ class Close(Drain):
 
 
 class _Exit(Drain):
-    """Releases all locks at the interpreter's exit, except those with an open block or of a running daemon thread."""
+    """Releases all locks at the interpreter's exit, except those that a block or a daemon thread may still use."""
 
 
 class Flush(Operation):
     """Completes when the callbacks of all losses up to now have been started."""
 
 
-class _Stuck(Operation):
-    """Reports that these holds cannot end while the request's thread is waiting."""
+class Warn(Operation):
+    """Logs a warning for a finalizer, which may have interrupted a log handler."""
 
-    def __init__(self, request: Hold, holds: set[Hold]) -> None:
-        self.request, self.holds = request, holds
+    def __init__(self, message: str) -> None:
+        self.message = message
 
 
 class _Abandon(Operation):
@@ -61,20 +57,23 @@ class _Abandon(Operation):
 
 
 class Driver:
-    def __init__(self, config: Config, identity: Identity) -> None:
+    def __init__(self, config: Config, identity: Identity, parent: "Driver | None" = None) -> None:
+        """`parent` is the same client's driver in the process that this one was forked from."""
         self._process = os.getpid()
-        self._ttl = config.ttl
+        self._config = config
         self._machine = Machine(config, os.urandom(32))
         self._network = Network(self._machine, config.endpoints, identity)
         self._inbox: deque[Operation] = deque()
         self._is_asleep = False
         self._end: Failure | None = None  # set when the thread has ended
         self._thread = threading.Thread(target=self._run, name="lockd", daemon=True)
+        self._holds_by_name: dict[bytes, set[Hold]] = {}  # Only the driver's thread changes it.
 
         # Only the driver's thread uses the rest.
         self._pending: set[Operation] = set()
         self._holds: set[Hold] = set()
-        self._suspects: deque[tuple[float, Hold]] = deque()  # requests that may be waiting for their own thread
+        self._names_of_parent: set[bytes] = set(parent._holds_by_name) if parent else set()
+        self._waits: deque[tuple[float, Hold]] = deque()  # queued requests, each with the time of its next check
         self._revoked: deque[tuple[float, Hold]] = deque()  # each with a time when any `remaining` it reported is over
         self._is_closed = self._is_abandoned = self._is_exiting = False
         self._last_drain: Drain | None = None
@@ -95,6 +94,13 @@ class Driver:
         that thread. After the driver has shut down, the result is True, because operations then fail at once.
         """
         return threading.get_ident() != self._thread.ident and not sys.is_finalizing() or self._end is not None
+
+    def own_holds(self, request: Hold) -> set[Hold]:
+        """Returns the holds that the request's thread or task has of its names, through any client of the cluster."""
+        return {hold for driver in list(_DRIVERS)
+                if driver._machine.cluster_id == self._machine.cluster_id and not driver.is_inherited()
+                for name, _ in request.spec.claims for hold in list(driver._holds_by_name.get(name, ()))
+                if hold.is_used_by(request.owner) and not hold.is_release_started and not hold.loss}
 
     def submit(self, operation: Operation) -> None:
         """Hands an operation to the driver's thread, which calls the operation's `notify` on completion.
@@ -121,8 +127,8 @@ class Driver:
         if not self.is_inherited() and not sys.is_finalizing():
             self.submit(_Abandon())
 
-    def wait(self, operation: Operation) -> None:
-        """Submits an operation and blocks until it is complete.
+    def wait(self, operation: Operation, check: Callback | None = None) -> None:
+        """Submits an operation and blocks until it is complete. Meanwhile, it calls `check` now and then.
 
         If `can_wait` is false, a Release or Drain is only submitted, and any other operation raises Unavailable.
         """
@@ -135,9 +141,8 @@ class Driver:
                 # Without a timeout, signal handlers would not run on Windows, or if another thread got the signal.
                 timeout = _FIRST_SLEEP
                 while not gate.acquire(True, timeout):
-                    if isinstance(operation, Hold) and (blockers := operation.blockers):
-                        if stuck := deadlocks.stuck_holds(blockers):
-                            self.submit(_Stuck(operation, stuck))
+                    if check:
+                        check()
                     timeout = min(2 * timeout, _SLEEP_MAX)
             except BaseException:
                 if not self.is_inherited():
@@ -171,7 +176,8 @@ class Driver:
             self._loop()
         except BaseException as error:
             end = Failure(Unavailable, f"the client's background thread has ended with {error!r}")
-            raise
+            if not self.is_inherited():
+                raise
         finally:
             _DRIVERS.discard(self)
             if not self.is_inherited():
@@ -196,8 +202,8 @@ class Driver:
             network.receive(readable, now)
             for _ in range(submitted):
                 self._accept(self._inbox.popleft(), now)
-            while self._suspects and self._suspects[0][0] <= now:
-                self._check_deadlock(self._suspects.popleft()[1], now, is_grace_over=True)
+            while self._waits and self._waits[0][0] <= now:
+                self._check_wait(self._waits.popleft()[1], now, is_new=False)
             while self._revoked and self._revoked[0][0] <= now:
                 if not (hold := self._revoked.popleft()[1]).block:  # The application may never release it.
                     machine.submit(Release(hold), now)
@@ -206,7 +212,7 @@ class Driver:
                 wake_at = now
             if self._report(now):
                 wake_at = now
-            for timers in (self._suspects, self._revoked):
+            for timers in (self._waits, self._revoked):
                 if timers:
                     wake_at = min(wake_at, timers[0][0])
 
@@ -214,15 +220,15 @@ class Driver:
         if isinstance(operation, _Abandon):
             self._is_abandoned = True
             return
-        if isinstance(operation, _Stuck):
-            if INDEX.own_blockers(self._machine.cluster_id, operation.request, among=operation.holds):
-                self._fail_as_deadlock(operation.request)
+        if isinstance(operation, Warn):
+            self._machine.outputs.warnings.append(operation.message)
             return
         self._pending.add(operation)
         if isinstance(operation, Flush):
             self._machine.outputs.complete(operation)
             return
         if isinstance(operation, (Hold, Call)):
+            exits.at_end_of_worker(_close_idle_sessions, self._process)
             if self._is_closed:
                 self._machine.outputs.complete(operation, _CLOSED)
                 return
@@ -263,7 +269,7 @@ class Driver:
             # The green threads of eventlet are not listed, and are not instances of Thread.
             is_in_use = thread.daemon and (thread in running or not isinstance(thread, threading.Thread))
             # A finalizer can still run code in an open block. The claim keeps a daemon thread from starting one now.
-            if not is_in_use and hold.claim(None):
+            if not is_in_use and hold.owner is not nobody and hold.claim(None):
                 if not hold.is_release_started:
                     hold.loss = hold.loss or "it was released because the interpreter is exiting"
                 self._machine.submit(Release(hold), now)
@@ -276,10 +282,18 @@ class Driver:
 
     def _report(self, now: float) -> bool:
         """Passes the core's results to the application. Returns whether the core has received new input."""
-        outputs, cluster_id = self._machine.outputs, self._machine.cluster_id
+        outputs = self._machine.outputs
         has_input = False
         while outputs.queued:
-            has_input |= self._check_deadlock(outputs.queued.pop(), now, is_grace_over=False)
+            if isinstance(request := outputs.queued.pop(), Hold):
+                self._check_wait(request, now, is_new=True)
+                has_input |= request.is_done
+        if outputs.warnings:
+            callbacks.warn(outputs.warnings, self)
+            outputs.warnings = []
+        if outputs.in_jeopardy:
+            callbacks.report_jeopardy([hold for hold in outputs.in_jeopardy if isinstance(hold, Hold)], self)
+            outputs.in_jeopardy = []
         if outputs.lost:  # This precedes the completions, so that close() knows which callbacks to wait for.
             lost = [hold for hold in outputs.lost if isinstance(hold, Hold)]
             outputs.lost = []
@@ -289,82 +303,59 @@ class Driver:
                 # A revoked hold is not released yet. The release would confirm the operator's unlock, and the next
                 # waiter would get the lock while the application still relies on an earlier `remaining`.
                 if hold.lease:
-                    self._revoked.append((now + self._ttl, hold))
+                    self._revoked.append((now + self._config.ttl, hold))
         completed, outputs.completed = outputs.completed, []
         for operation in completed:
             if isinstance(operation, Hold):
-                self._on_acquire_done(operation, cluster_id)
+                self._on_acquire_done(operation)
             if operation is not self._last_drain:  # Its caller also waits for the sockets to be closed.
                 self._pending.discard(operation)
                 self._notify(operation)
         while outputs.released:
             if isinstance(ended := outputs.released.pop(), Hold):
                 self._holds.remove(ended)
-                INDEX.remove(cluster_id, ended)
+                for name, _ in ended.spec.claims:
+                    self._holds_by_name[name].remove(ended)
+                    if not self._holds_by_name[name]:
+                        del self._holds_by_name[name]
                 self._wake_observers(ended)
-        while outputs.warnings:
-            callbacks.spawn(functools.partial(callbacks.LOG.warning, "%s", outputs.warnings.pop()))
         if (self._is_closed or self._is_abandoned) and not (self._holds or self._pending or self._last_drain):
             self._last_drain = Drain()
             self._machine.submit(self._last_drain, now)
             has_input = True
         return has_input
 
-    def _on_acquire_done(self, hold: Hold, cluster_id: int) -> None:
-        hold.blockers = ()
+    def _on_acquire_done(self, hold: Hold) -> None:
         if not hold.failure:
             self._holds.add(hold)
-            INDEX.add(cluster_id, hold)
-        elif hold.failure.kind is TimedOut and INDEX.own_blockers(cluster_id, hold):
-            hold.failure = Failure(TimedOut, f"lock '{hold.spec.name}' is held by this same {_kind_of(hold.owner)}; "
-                                             "use rlock() to nest it")
+            for name, _ in hold.spec.claims:
+                self._holds_by_name.setdefault(name, set()).add(hold)
+                self._names_of_parent.discard(name)
+        elif hold.failure.kind is TimedOut and hold.is_blocked_by(self.own_holds(hold)):
+            hold.failure = Failure(TimedOut, f"lock '{hold.spec.name}' is held by this same {hold.owner_kind}. {hold.advice()}")
 
-    def _check_deadlock(self, request: Acquire, now: float, is_grace_over: bool) -> bool:
-        """Checks whether a queued request without a time limit waits for a hold of its own thread or task.
-
-        Such a request gets a warning, fails with Deadlock, or is checked again after _HAND_OFF_GRACE. Returns True if
-        this call has failed the request.
-        """
-        if request.is_done or request.spec.wait != NEVER or not isinstance(request, Hold):
-            return False
-        blockers = INDEX.own_blockers(self._machine.cluster_id, request)
-        if not blockers:
-            self._check_ancestors(request, now, is_grace_over)
-            return False
-        if _kind_of(request.owner) == "thread":
-            request.blockers = blockers  # The waiting thread examines them, because that needs its stack.
-        elif is_grace_over or any(hold.block for hold in blockers):
-            self._fail_as_deadlock(request)
-            return True
-        if is_grace_over:
-            self._machine.outputs.warnings.append(
-                f"still waiting for lock '{request.spec.name}', which this thread acquired earlier ({request.thread.name}). "
-                "Unless another thread releases it, the request waits forever. Release it first, or nest `with` blocks of "
-                "rlock(). If the wait is intended, as in a thread pool, pass wait= to avoid this warning")
-        else:
-            self._suspects.append((now + _HAND_OFF_GRACE, request))
-        return False
-
-    def _check_ancestors(self, request: Hold, now: float, is_grace_over: bool) -> None:
-        """Warns if a task waits for a lock that one of its ancestors holds.
-
-        The request does not fail, because this is a deadlock only if the ancestor also waits for the task.
-        """
-        if not request.tasks or not INDEX.own_blockers(self._machine.cluster_id, request, with_ancestors=True):
+    def _check_wait(self, request: Hold, now: float, is_new: bool) -> None:
+        """Fails a task that waits for its own hold, or warns once of a wait for this client. Threads fail themselves."""
+        if request.is_done:
             return
-        if is_grace_over:
-            self._machine.outputs.warnings.append(
-                f"still waiting for lock '{request.spec.name}', which was acquired for this task or for a task that "
-                "started it. If that task waits for this request, it waits forever: rlock() does not extend to tasks of "
-                "gather(), wait_for() or create_task(). If the wait is intended, pass wait= to avoid this warning")
+        names, waited = dict(request.spec.claims).keys(), now - request.submitted_at
+        own = self.own_holds(request) if request.spec.wait == NEVER else set()
+        is_own = request.is_blocked_by(own)
+        if is_own and request.owner_kind == "task" and (not is_new or any(hold.block for hold in own)):
+            self._machine.fail(request, Failure(Deadlock, request.describe_deadlock()))
+            return
+        if is_own:
+            holder = f"this thread acquired earlier, with this client or another. {request.advice()}"
+        elif names & self._names_of_parent:
+            holder = "this client held in the parent process at the fork; if the parent waits for this one, that is a deadlock"
+        elif waited >= _LONG_WAIT and names & self._holds_by_name.keys():
+            holder = "this client itself holds; if the holder waits for this request, that is a deadlock"
         else:
-            self._suspects.append((now + _HAND_OFF_GRACE, request))
-
-    def _fail_as_deadlock(self, request: Hold) -> None:
-        kind = _kind_of(request.owner)
-        self._machine.fail(request, Failure(Deadlock, (
-            f"lock '{request.spec.name}' is already held by this {kind}, so the request would wait forever. Use rlock() "
-            f"to nest it, or pass wait= if another {kind} will release it")))
+            holder = ""
+        if holder and not is_new:
+            self._machine.outputs.warnings.append(f"still waiting for lock '{request.spec.name}', which {holder}")
+        else:
+            self._waits.append((now + _WAIT_CHECK_INTERVAL, request))
 
     def _notify(self, operation: Operation) -> None:
         notify, operation.notify = operation.notify, None
@@ -384,44 +375,33 @@ class Driver:
                 pass
 
     def _shut_down(self, end: Failure) -> None:
-        self._network.close()
-        lost = [hold for hold in self._holds if not hold.loss and not hold.is_release_started]
+        lost = [hold for hold in self._holds if not hold.is_loss_reported and not hold.is_release_started]
         for hold in lost:
-            hold.loss = end.message
+            hold.loss = hold.loss or end.message
         for hold in self._holds:
             hold.lease = None
-            INDEX.remove(self._machine.cluster_id, hold)
             self._wake_observers(hold)
-        self._end = end
-        self._inbox.extendleft(self._pending)
-        self._reject_inbox(end)
-        callbacks.report_losses(lost, self)
-
-
-def _kind_of(owner: Owner) -> str:
-    return "task" if hasattr(owner(), "get_coro") else "thread"
+        try:
+            self._network.close()
+        finally:
+            self._end = end
+            self._inbox.extendleft(self._pending)
+            self._reject_inbox(end)
+            if not self._is_closed:
+                callbacks.report_losses(lost, self)
 
 
 _DRIVERS: set[Driver] = set()
 
 
-class _ExitHandler:
-    """Releases locks after all other exit handlers have run, because those may still work under the locks.
+def _end_process(make: Callable[[], Drain]) -> None:
+    _perform_in_all_drivers(Flush)
+    callbacks.join(None, clock.now() + callbacks.WAIT_MAX)
+    _perform_in_all_drivers(make)
 
-    `__call__` is too early: handlers that were registered before this module was imported run after it. So `__del__`
-    does the work. `atexit` drops its handlers when all of them have run, and before the interpreter stops the drivers'
-    threads.
-    """
-    _was_called = False  # atexit._clear() drops the handlers without an exit.
 
-    def __call__(self) -> None:
-        self._was_called = True
-
-    def __del__(self) -> None:
-        if self._was_called and not sys.is_finalizing():
-            _perform_in_all_drivers(Flush)
-            callbacks.join(None, clock.now() + callbacks.WAIT_MAX)
-            _perform_in_all_drivers(_Exit)
+def _close_idle_sessions() -> None:
+    _end_process(Drain)  # It releases nothing, because the other threads are still running.
 
 
 def _perform_in_all_drivers(make: Callable[[], Operation]) -> None:
@@ -440,8 +420,10 @@ def _perform_in_all_drivers(make: Callable[[], Operation]) -> None:
 def _disown_drivers() -> None:
     for driver in _DRIVERS:
         driver._process = 0  # After the parent's exit, a descendant can get its process id.
+        if driver._config.grace:  # It starts only when all copies of the connection are closed.
+            driver._network.close_inherited()
 
 
-atexit.register(_ExitHandler())
+exits.after_exit_handlers(lambda: _end_process(_Exit))
 if hasattr(os, "register_at_fork"):
     os.register_at_fork(after_in_child=_disown_drivers)

@@ -13,8 +13,8 @@ class Unavailable(LockdError):
     """The request has failed, and has acquired no lock.
 
     Usually the cluster did not respond in time or has reached a limit. It is also raised if an operator has cancelled
-    the request, if the cluster has failed it to break a deadlock, or if the client is closed or was inherited through a
-    fork. After `set_value` has raised it, the value may still have been set.
+    the request, if the cluster has failed it to break a deadlock, or if the client is closed.
+    After `set_value` has raised it, the value may still have been set.
     """
 
 

@@ -1,6 +1,5 @@
 """The locks of the blocking front end."""
 import inspect
-import sys
 import threading
 import weakref
 from collections.abc import Callable
@@ -10,13 +9,29 @@ from typing import NoReturn
 from . import arguments, clock, stacks
 from .arguments import Duration, Value
 from .base import BaseLock
-from .core.operations import Release, SetValue
-from .errors import LockLost
-from .holds import Block, Frames, Hold, Owner
+from .core.operations import NEVER, Release, SetValue
+from .errors import Deadlock, LockLost
+from .holds import Block, Callback, Hold, Owner
 
 
 def current_thread() -> Owner:
     return weakref.ref(threading.current_thread())
+
+
+def _plain(callback: Callback) -> Callback:
+    if not callable(callback) or inspect.iscoroutinefunction(callback):
+        raise TypeError(f"callback must be a plain function without arguments, not {callback!r}")
+    return callback
+
+
+def _is_stuck(hold: Hold) -> bool:
+    """Returns whether it is certain that this hold of the calling thread cannot end while the thread waits."""
+    if stacks.is_only_thread():
+        return True
+    if not hold.block:
+        return stacks.is_private(hold.lock)
+    lock = hold.lock()
+    return lock is not None and any(map(stacks.is_blocked_by_caller, lock._in_block.get(hold, ())))
 
 
 class Lock(BaseLock):
@@ -38,9 +53,14 @@ class Lock(BaseLock):
         `with` block applies only to that block. One registered outside applies to the current grant and to all later
         blocks. It runs once for each lost grant, possibly a moment after `held` turns false.
         """
-        if not callable(callback) or inspect.iscoroutinefunction(callback):
-            raise TypeError(f"callback must be a plain function without arguments, not {callback!r}")
-        self._add_on_lost(callback)
+        self._add_on_lost(_plain(callback))
+
+    def on_jeopardy(self, callback: Callable[[], object]) -> None:
+        """Calls `callback` whenever the session enters jeopardy, and at once if it is in jeopardy now.
+
+        The lock is still held then. Threads and blocks are treated as by `on_lost`.
+        """
+        self._add_on_jeopardy(_plain(callback))
 
     def wait_until_lost(self, timeout: Duration | None = None) -> bool:
         """Waits until the lock is lost or released, and returns True. Returns False if `timeout` passes first."""
@@ -96,13 +116,11 @@ class Lock(BaseLock):
         """
         block = None
         try:
-            frames = Frames(stacks.entering_frames(sys._getframe()))
-            block = Block(current_thread(), frames)
+            block = Block(current_thread())
             hold = self._choose_hold(block)
             if not hold.is_done:
-                self._driver.wait(hold)
-                hold.raise_failure()
-            if not self._start_block(block, hold):
+                self._acquire(hold)
+            if not self._start_block(block, hold, stacks.entering_places()):
                 self._driver.wait(Release(hold, is_unused=True))  # The driver also records the cause.
                 raise self._loss(hold)
             return self
@@ -125,6 +143,17 @@ class Lock(BaseLock):
             self._driver.discard(hold, is_unused=False)
             if error is None or not isinstance(failure, LockLost):  # The block's own exception takes precedence.
                 raise
+
+    def _acquire(self, request: Hold) -> None:
+        def check_deadlock() -> None:
+            if request.was_queued and request.spec.wait == NEVER:
+                stuck = list(filter(_is_stuck, self._driver.own_holds(request)))
+                # Another thread may have released a hold, and then ended or dropped its Lock.
+                if request.is_blocked_by(hold for hold in stuck if not hold.is_release_started) and not request.is_done:
+                    raise Deadlock(request.describe_deadlock())
+
+        self._driver.wait(request, check_deadlock)
+        request.raise_failure()
 
     def _discard_unclaimed(self) -> Hold | None:
         """Starts to release the grant from `Client.lock`, unless a block has claimed it or it is already released.

@@ -10,7 +10,7 @@ from .addresses import Addresses
 from .core.machine import Machine
 from .endpoints import Endpoint
 from .identity import Credentials, Identity
-from .transport import Transport, explain, is_plain_node
+from .transport import Transport, explain, is_plain_node, is_wrong_host
 
 _CONNECT_TIMEOUT = 2.0  # seconds for each address of a node
 
@@ -21,6 +21,9 @@ class Network:
     def __init__(self, machine: Machine, endpoints: list[Endpoint], identity: Identity) -> None:
         self._machine, self._identity = machine, identity
         self._addresses = {endpoint: Addresses(endpoint) for endpoint in endpoints}
+        self._configured_hosts = list(dict.fromkeys(endpoint.host for endpoint in endpoints))
+        # For each dialed host, the hosts that its certificate may cover. A handshake can check only the first.
+        self._tls_hosts = {host: deque([host]) for host in self._configured_hosts}
         self._transports: dict[int, Transport] = {}
         self._credentials: dict[int, Credentials] = {}  # has the same keys
         self._dialed: deque[tuple[int, socket.socket | OSError]] = deque()
@@ -104,6 +107,12 @@ class Network:
         self._wake_writer.close()
         self._wake_reader.close()
 
+    def close_inherited(self) -> None:
+        """Closes a forked child's copies of the connections. They stay open in the parent."""
+        for transport in self._transports.values():
+            if transport.socket:
+                transport.socket.close()
+
     def _report_verdicts(self, now: float) -> None:
         outputs = self._machine.outputs
         for link_id in outputs.accepted:
@@ -137,7 +146,8 @@ class Network:
             if self._is_closed:
                 self._discard_dialed()
 
-        self._transports[link_id], self._credentials[link_id] = Transport(endpoint.host, context), used
+        hosts = self._tls_hosts.setdefault(endpoint.host, deque([endpoint.host, *self._configured_hosts]))
+        self._transports[link_id], self._credentials[link_id] = Transport(hosts[0], context), used
         try:
             threading.Thread(target=connect, name="lockd dial", daemon=True).start()
         except RuntimeError as error:  # The process cannot start another thread.
@@ -185,6 +195,9 @@ class Network:
             return False
         if is_plain_node(error):
             return True
+        if is_wrong_host(error) and len(hosts := self._tls_hosts[used.endpoint.host]) > 1:
+            hosts.rotate(-1)
+            return False
         on_refused = self._identity.on_certificate_refused if transport.is_secured else self._identity.on_node_untrusted
         return not on_refused(used, explain(error), now)
 

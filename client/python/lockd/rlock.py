@@ -1,92 +1,120 @@
-"""The re-entrant lock of the blocking front end."""
-import sys
-from types import FrameType
-from typing import Any
+"""The re-entrant locks of both front ends."""
+from collections.abc import Iterable
+from typing import Any, Generic, TypeVar
 
 from . import stacks
-from .base import BaseClient, BaseRLock
+from .async_lock import AsyncLock, current_task
+from .base import BaseClient, BaseLock
 from .core.operations import Spec
+from .errors import LockLost
 from .lock import Lock, current_thread
 
-
-class _Entry:
-    """One block of a re-entrant lock."""
-
-    def __init__(self, outer: "_Entry | None", lock: Lock, frames: list[FrameType]) -> None:
-        self.lock, self.frames, self.owner = lock, frames, current_thread()
-        self.sharers: set[_Entry] = outer.sharers if outer else set()  # the open blocks under this grant
-        self.keys: list[object] = []  # Inner blocks find this one under these keys.
+L = TypeVar("L", bound=BaseLock)
 
 
-class RLock(BaseRLock):
+class _Entry(Generic[L]):
+    """One block of a re-entrant lock. The keys of `scopes` are the stack frames and the task that have entered it."""
+
+    def __init__(self, outer: "_Entry[L] | None", lock: L, scopes: dict[Any, Any]) -> None:
+        if outer and not lock.held:
+            raise LockLost(f"lock '{lock.name}' of the enclosing block is no longer held")
+        self.lock, self.scopes, self.thread = lock, scopes, current_thread()
+        self.sharers: set[_Entry[L]] = outer.sharers if outer else set()  # the open blocks under this grant
+
+
+class _BaseRLock(Generic[L]):
+    """Blocks of different objects can be nested if the objects have the same client, names, modes and permits."""
+
+    def __init__(self, client: BaseClient, spec: Spec) -> None:
+        self._client, self._spec, self._key = client, spec, (spec.claims, spec.permits, spec.of)
+        self._entries: dict[_Entry[L], None] = {}  # oldest first
+
+    def _open_in(self, scopes: Iterable[object]) -> list[tuple[object, _Entry[L]]]:
+        """Returns the open blocks of this process in these scopes, the newest of each scope first."""
+        return [(scope, entry) for scope in scopes for entry in list(self._client._nestings.get((scope, self._key), ()))[::-1]
+                if not entry.lock._driver.is_inherited()]
+
+    def _ending(self, scopes: Iterable[object]) -> list[_Entry[L]]:
+        """Returns the blocks that an exit in these scopes may belong to, oldest first."""
+        entries = ([entry for _, entry in self._open_in(scopes) if entry in self._entries][:1]
+                   or [entry for entry in list(self._entries) if entry.lock._in_block])
+        if not entries:
+            raise RuntimeError(f"re-entrant lock '{self._spec.name}' has no block that could end")
+        return entries
+
+    def _add(self, entry: _Entry[L]) -> None:
+        self._entries[entry] = None
+        entry.sharers.add(entry)
+        for scope in entry.scopes:
+            self._client._nestings.setdefault((scope, self._key), {})[entry] = None
+
+    def _remove(self, entry: _Entry[L]) -> bool:
+        """Returns whether the grant has no other block. It can be repeated after an interrupt."""
+        for scope in entry.scopes:
+            entries = self._client._nestings.get((scope, self._key), {})
+            entries.pop(entry, None)
+            if not entries:
+                self._client._nestings.pop((scope, self._key), None)
+        entry.sharers.discard(entry)
+        self._entries.pop(entry, None)
+        return not entry.sharers
+
+    def _abort(self, *entries: _Entry[L]) -> None:
+        """Ends these blocks, or else all blocks of this object, without waiting."""
+        for entry in entries or list(self._entries):
+            if self._remove(entry):
+                entry.lock._abort()
+
+
+class RLock(_BaseRLock[Lock]):
     """A re-entrant lock, as returned by `Client.rlock`. The outermost `with` block acquires and releases it.
 
     A new block counts as nested if the function that entered an open block is on the current call stack. Running in the
     same thread is not enough, because the jobs of a thread pool must exclude each other.
     """
 
-    def __init__(self, client: BaseClient, spec: Spec) -> None:
-        super().__init__(client, spec)
-        self._entries: dict[_Entry, None] = {}  # oldest first
-
     def __enter__(self) -> Lock:
-        outer = self._enclosing_entry()
-        if outer:
-            self._check_enclosing(outer.lock)
+        outer = None
+        for frame, entry in self._open_in(stacks.callers()):
+            if not outer and (entry.scopes[frame].is_by_name or entry.scopes[frame].is_in_with()):
+                outer = entry
         lock = outer.lock if outer else Lock(self._client, self._spec)
-        entry = _Entry(outer, lock, stacks.entering_frames(sys._getframe(), with_calls=True))
-        entry.keys = [key for key in map(self._key, entry.frames) if key not in self._nestings]
+        entry = _Entry(outer, lock, {place.frame: place for place in stacks.entering_places()})
         try:
-            self._entries[entry] = None
-            entry.sharers.add(entry)
-            self._nestings.update(dict.fromkeys(entry.keys, entry))
-            if not outer:
-                lock.__enter__()  # No call follows it, so KeyboardInterrupt cannot be raised before the return.
+            self._add(entry)
+            return lock if outer else lock.__enter__()
         except BaseException:
-            self._forget(entry)
+            self._abort(entry)
             raise
-        return lock
 
     def __exit__(self, *exception: Any) -> None:
+        entry = None
         try:
-            entry = self._ending_entry()
-        except RuntimeError:
-            raise
+            if self._remove(entry := self._ending_entry()):
+                entry.lock.__exit__(*exception)
         except BaseException:  # KeyboardInterrupt must not skip the release.
-            self.__exit__(*exception)
-            raise
-        try:
-            self._leave(entry, *exception)
-        except BaseException as error:
-            self._leave(entry, type(error), error, None)  # does nothing unless the first call was interrupted
+            self._abort(entry or self._ending_entry())
             raise
 
-    def _enclosing_entry(self) -> _Entry | None:
-        for frame in stacks.callers():
-            entry: _Entry | None = self._nestings.get(self._key(frame))
-            if entry:
-                return entry
-        return None
+    def _ending_entry(self) -> _Entry[Lock]:
+        entries = self._ending(stacks.callers())
+        return ([entry for entry in entries if entry.thread == current_thread()] or entries)[-1]
 
-    def _ending_entry(self) -> _Entry:
-        entries = [entry for entry in list(self._entries) if entry.lock._in_block]
-        by_frame = {frame: entry for entry in entries for frame in entry.frames}
-        for frame in stacks.callers():
-            if frame in by_frame:
-                return by_frame[frame]
-        if not entries:
-            raise RuntimeError(f"re-entrant lock '{self._spec.name}' has no block that could end")
-        owner = current_thread()
-        return ([entry for entry in entries if entry.owner == owner] or entries)[-1]
 
-    def _leave(self, entry: _Entry, *exception: Any) -> None:
-        self._forget(entry)
-        if not entry.sharers:
-            entry.lock.__exit__(*exception)
+class AsyncRLock(_BaseRLock[AsyncLock]):
+    """A re-entrant lock, as returned by `AsyncClient.rlock`. A task's blocks share a grant until the last one ends."""
 
-    def _forget(self, entry: _Entry) -> None:
-        for key in entry.keys:
-            self._nestings.pop(key, None)
-        entry.keys, entry.frames = [], []
-        self._entries.pop(entry, None)
-        entry.sharers.discard(entry)
+    async def __aenter__(self) -> AsyncLock:
+        scopes = dict.fromkeys([*stacks.callers()[:1], current_task()])
+        outer = next((entry for _, entry in self._open_in([current_task()])), None)
+        lock = outer.lock if outer else await AsyncLock(self._client, self._spec).__aenter__()
+        self._add(_Entry(outer, lock, scopes))
+        return lock
+
+    async def __aexit__(self, *exception: Any) -> None:
+        # The event loop closes an abandoned generator in a new task, so the frame comes first.
+        entries = self._ending([*stacks.callers()[:1], current_task()])
+        if len({entry.lock for entry in entries}) > 1:
+            raise RuntimeError(f"re-entrant lock '{self._spec.name}' must be left by the task that entered it")
+        if self._remove(entries[-1]):
+            await entries[-1].lock.__aexit__(*exception)

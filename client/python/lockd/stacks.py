@@ -1,59 +1,80 @@
-"""Inspects the calling thread's stack to find out whether it is inside a block.
+"""The only module that looks at the application's call stack.
 
-The identity of the thread cannot answer that: a pool runs unrelated jobs in one thread, and a job can leave a block open
-in a suspended generator.
+A pool runs unrelated jobs in one thread, and programs pass locks to other threads without `hand_on`. So the thread alone
+does not show whether a request is nested in a hold. In doubt, the answer here is no: the request waits, with a warning.
 """
-import dis
 import inspect
+import itertools
 import sys
+import threading
+from collections.abc import Callable
 from types import FrameType
+from typing import NamedTuple
 
-_ENTERING = frozenset({"__enter__", "enter_context", "_enter_context", "enterContext"})
-_CACHE = dis.opmap.get("CACHE")
-_BEFORE_WITH = dis.opmap.get("BEFORE_WITH")  # up to Python 3.13
-_LOAD_SPECIAL = dis.opmap.get("LOAD_SPECIAL")  # Later versions load `__enter__` with it, and then call that.
+_ENTERING = ("__enter__", "enter_context", "_enter_context", "enterContext")
+_COMPREHENSIONS = ("<listcomp>", "<setcomp>", "<dictcomp>")  # They have frames only in Python 3.11.
+
+
+class Place(NamedTuple):
+    """Where a function has entered a block."""
+    frame: FrameType
+    position: int
+    is_by_name: bool  # The function calls one of _ENTERING itself, so the block can outlive it.
+
+    def is_in_with(self) -> bool:
+        """Returns whether the function is in the body of a `with` statement, and is not a pool that has called a job.
+
+        The function must be at another source position now, and its code must come back to this one for the exit.
+        """
+        positions = list(self.frame.f_code.co_positions())[self.position // 2:]
+        has_moved_on = len(set(positions[:max(0, self.frame.f_lasti - self.position) // 2 + 1])) > 1
+        return has_moved_on and positions[0] in itertools.dropwhile(positions[0].__eq__, positions)
 
 
 def callers() -> list[FrameType]:
     """Returns the frames of the calling function's callers, innermost first."""
-    frames = []
-    frame = sys._getframe(1).f_back
+    frames, frame = [], sys._getframe(1).f_back
     while frame:
         frames.append(frame)
         frame = frame.f_back
     return frames
 
 
-def entering_frames(frame: FrameType | None, with_calls: bool = False) -> list[FrameType]:
-    """Given the frame of an `__enter__`, returns the frames whose `with` statements are entering the block.
-
-    There are several if a context manager wraps the block. With `with_calls`, a function that calls `__enter__` or
-    `enter_context` by name also counts. The loop of a pool, which calls whatever it is given, never counts.
-    """
-    frames, callee = [], ""
-    while frame:
-        code = frame.f_code
-        is_wrapper = code.co_name in _ENTERING
-        if _is_at_with(frame) or (with_calls and not is_wrapper and callee in _ENTERING and callee in code.co_names):
-            frames.append(frame)
-        if not is_wrapper and not code.co_flags & inspect.CO_GENERATOR:
+def entering_places() -> list[Place]:
+    """Returns where the calling `__enter__` is entered. There are several places if a context manager wraps it."""
+    places, callee = [], sys._getframe(1)
+    while frame := callee.f_back:
+        name = callee.f_code.co_name
+        if name in _ENTERING:
+            is_by_name = name in frame.f_code.co_names
+            while frame.f_code.co_name in _COMPREHENSIONS and frame.f_back:
+                frame = frame.f_back
+            if not (is_by_name and frame.f_code.co_name in _ENTERING):
+                places.append(Place(frame, frame.f_lasti, is_by_name))
+        elif not callee.f_code.co_flags & inspect.CO_GENERATOR:
             break
-        frame, callee = frame.f_back, code.co_name
-    return frames
+        callee = frame
+    return places
 
 
-def is_entered_next(caller: FrameType | None) -> bool:
-    """Returns whether `caller` passes the result of the running function directly to a `with` statement.
-
-    In doubt, returns False. The test relies on Python 3.11, where `f_lasti` points at the last cache entry of a call
-    only if the call goes directly to a Python function, without a C function in between.
-    """
-    if caller is None:
-        return False
-    code, offset = caller.f_code.co_code, caller.f_lasti
-    return code[offset] == _CACHE and code[offset + 2] == _BEFORE_WITH
+def is_blocked_by_caller(place: Place) -> bool:
+    """Returns whether this is a `with` statement of a caller, or of a coroutine whose event loop the caller blocks."""
+    is_coroutine = bool(place.frame.f_code.co_flags & inspect.CO_COROUTINE)
+    return not place.is_by_name and (is_coroutine or place.frame in callers()) and place.is_in_with()
 
 
-def _is_at_with(frame: FrameType) -> bool:
-    code, offset = frame.f_code.co_code, frame.f_lasti
-    return code[offset] == _BEFORE_WITH or code[offset - 2] == _LOAD_SPECIAL
+def is_only_thread() -> bool:
+    others = {thread.name for thread in threading.enumerate() if thread is not threading.current_thread()}
+    return others <= {"lockd", "lockd dial", "lockd look-up"} and "greenlet" not in sys.modules
+
+
+def is_private(lock: Callable[[], object]) -> bool:
+    """Returns whether only local variables of the callers of `Client.lock` refer to a weakly referenced Lock."""
+    references = 0
+    for frame in callers():
+        code = frame.f_code
+        if code.co_flags & inspect.CO_OPTIMIZED and {"lock", "campaign"}.intersection(code.co_names):
+            variables = frame.f_locals  # Up to Python 3.12 this is a copy, with references of its own.
+            count = sum(variables.get(name) is lock() for name in code.co_varnames if name not in code.co_cellvars)
+            references += 2 * count if isinstance(variables, dict) else count
+    return lock() is None or (hasattr(sys, "getrefcount") and sys.getrefcount(lock()) - 1 == references)

@@ -3,6 +3,7 @@ import socket
 import ssl
 
 _READ_BYTES = 65536
+_HOST_MISMATCHES = (62, 64)  # X509_V_ERR_HOSTNAME_MISMATCH and X509_V_ERR_IP_ADDRESS_MISMATCH
 _NO_TLS = "does not use TLS (start that node with a certificate, or connect without tls= and LOCKD_AUTHORITY)"
 _TLS_ERRORS = {
     "WRONG_VERSION_NUMBER": _NO_TLS,
@@ -23,6 +24,10 @@ def explain(error: OSError) -> str:
 
 def is_plain_node(error: OSError) -> bool:
     return _TLS_ERRORS.get(getattr(error, "reason", None) or "") == _NO_TLS
+
+
+def is_wrong_host(error: OSError) -> bool:
+    return isinstance(error, ssl.SSLCertVerificationError) and error.verify_code in _HOST_MISMATCHES
 
 
 class Transport:

@@ -239,7 +239,7 @@ class SelfDeadlockTest(WithClients):
         lock = self.client.lock("a")
         self.assertRaises(lockd.Deadlock, self.client.lock, "a")  # There is no other thread yet.
         self.assertTrue(eventually(lambda: not self.rival.get("a").waiters))
-        with mock.patch("lockd.driver._HAND_OFF_GRACE", TIMEOUT):
+        with mock.patch("lockd.driver._WAIT_CHECK_INTERVAL", TIMEOUT):
             self.threads.submit(lambda: eventually(lambda: self.rival.get("a").waiters) and lock.release())
             self.client.lock("a").release()
 
@@ -263,6 +263,9 @@ class ArgumentsTest(WithClients):
             (self.client.lock, "value", [7, b"x" * 4097]),
             (self.client.lock, "at_least", [-1, timedelta(days=32)]),
             (self.client.lock, "lock_delay", [3601, "1s"]),
+            (self.client.lock, "max_hold", [-1, "1s", float("inf")]),
+            (lockd.Client, "grace", [-1, "5s", True]),
+            (lockd.Client, "connect_timeout", [0, "5s"]),
             (lockd.Client, "endpoints", [7420, ("node-a", 7420), b"node-a"]),
             (lockd.Client, "ttl", [0.5, "10", None, timedelta(hours=2)]),
             (lockd.Client, "owner", ["x" * 300, 7]),

@@ -106,10 +106,38 @@ class AsyncioTest(unittest.IsolatedAsyncioTestCase):
 
     async def test_a_block_of_another_task_does_not_take_over_an_awaited_lock(self) -> None:
         lock = await self.client.lock("a", wait=0)
-        with self.assertRaises(lockd.TimedOut):
+        with self.assertLogs("lockd") as logs, self.assertRaises(lockd.TimedOut):
             await asyncio.create_task(lock.__aenter__())
+        self.assertIn("hand_on()", logs.output[0])
         self.assertEqual((lock.held, await self.tokens()), (True, [lock.token]))
         await lock.release()
+
+    async def test_a_dispatcher_waits_for_a_permit_that_it_has_handed_on(self) -> None:
+        async def work() -> int:
+            await self.wait_for_waiters(1)
+            await asyncio.sleep(0.1)
+            async with lock:
+                return lock.token
+
+        self.enterContext(mock.patch("lockd.driver._WAIT_CHECK_INTERVAL", 0.01))
+        lock = await self.client.lock("a", of=1)
+        with self.assertRaisesRegex(lockd.Deadlock, "hand_on"):
+            await self.client.lock("a", of=1)
+        await self.wait_for_waiters(0)
+        token, worker = lock.hand_on().token, asyncio.create_task(work())
+        async with self.client.lock("a", of=1):
+            self.assertEqual(await worker, token)
+
+    async def test_a_leader_that_fails_campaigns_again_only_after_a_loss(self) -> None:
+        async def lead(lock: lockd.AsyncLock) -> None:
+            if lock.previous != "revoked":
+                self.cluster.ask("unlock", "failing", "--now")
+            raise KeyError(lock.previous)
+
+        with self.assertLogs("lockd", "ERROR"), self.assertRaisesRegex(KeyError, "revoked"):
+            await self.client.election("failing").run(lead)
+        async with self.client.lock("failing", shared=True):
+            self.assertIsNone(await self.client.election("failing").leader())
 
     async def test_tasks_that_share_a_lock_take_turns(self) -> None:
         lock = self.client.lock("a")
@@ -271,12 +299,13 @@ class AsyncioTest(unittest.IsolatedAsyncioTestCase):
                 pass
 
         async def expect_warning(request):
-            with mock.patch("lockd.driver._HAND_OFF_GRACE", 0.01), self.assertLogs("lockd", "WARNING") as logs:
+            with (mock.patch.multiple("lockd.driver", _WAIT_CHECK_INTERVAL=0.01, _LONG_WAIT=0.01),
+                  self.assertLogs("lockd", "WARNING") as logs):
                 task = asyncio.ensure_future(request)
                 async with asyncio.timeout(TIMEOUT):
                     while not logs.output:
                         await asyncio.sleep(0.005)
-            self.assertRegex(logs.output[0], "lock 'a'.*task")
+            self.assertRegex(logs.output[0], "lock 'a', which this client itself holds")
             return task
 
         async with self.client.rlock("a"):

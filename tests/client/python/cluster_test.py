@@ -9,6 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
 import lockd
+from lockd import lock_pb2 as pb
 from lockd.addresses import Addresses
 from nodes import TIMEOUT, Cluster, SecureCluster, eventually
 
@@ -74,6 +75,24 @@ class ClusterTest(unittest.TestCase):
             with self.assertRaisesRegex(lockd.Refused, "permits"):
                 client.lock("b", permits=4, of=3)
         self.assertEqual(json.loads(cluster.ask("sessions", "--json")), [])
+
+    def test_a_learned_address_may_have_the_certificate_of_a_configured_host(self) -> None:
+        cluster = SecureCluster(self, 1, "--segment-bytes=1MiB")
+        host, port = cluster.endpoints[0].split(":")
+
+        def connect(addresses: Addresses, timeout: float) -> socket.socket:
+            if addresses._endpoint.host != "leader.test":
+                raise ConnectionRefusedError
+            return socket.create_connection((host, int(port)))
+
+        self.enterContext(mock.patch.object(Addresses, "connect", connect))
+        for endpoints, is_accepted in (("localhost", True), ("other.test", False), ("localhost,leader.test", False)):
+            with lockd.Client(endpoints, tls=cluster.tls("shop"), timeout=TIMEOUT if is_accepted else 0.5) as client:
+                client._driver._machine._finder.follow(pb.LeaderHint(client_address=b"leader.test"), 0)
+                if is_accepted:
+                    self.assertEqual(client.get("a").status, "free")
+                else:
+                    self.assertRaises(lockd.Unavailable, client.get, "a")
 
     def test_speaks_tls(self) -> None:
         cluster = SecureCluster(self, 1, "--segment-bytes=1MiB")

@@ -26,9 +26,9 @@ class CoreTest(unittest.TestCase):
     def setUp(self) -> None:
         self.start("a")
 
-    def start(self, endpoints: str) -> None:
-        self.machine = Machine(Config(parse_endpoints(endpoints), TTL, 10, b"test"), b"secret")
-        self.now, self.round_trip = 0.0, 0.001
+    def start(self, endpoints: str, **options: float) -> None:
+        self.machine = Machine(Config(parse_endpoints(endpoints), TTL, 10, b"test", **options), b"secret")
+        self.now, self.round_trip, self.commit_time = 0.0, 0.001, 0.0
         self.nodes: dict[str, dict[int, Any]] = {"a": {}}
         self.links: dict[int, str] = {}
         self.requests: list[tuple[str, int, Any]] = []
@@ -63,6 +63,7 @@ class CoreTest(unittest.TestCase):
         reply = self.nodes[host].get(opcode) if host in self.nodes else HANG_UP
         reply = (reply(request) if callable(reply) else reply) or REPLIES[opcode]
         delay = self.round_trip * (3 if opcode == wire.HELLO else 1)  # TCP and TLS come first.
+        delay += 0 if opcode in (wire.HELLO, wire.PING, wire.WATCH, wire.STATUS) else self.commit_time
         if reply is HANG_UP:
             self.later(delay, self.machine.disconnected, link, "connection refused")
         elif reply is not SILENT:
@@ -142,6 +143,43 @@ class CoreTest(unittest.TestCase):
         self.run_for(2)
         self.assertTrue(hold.token and self.machine.cluster_id)
 
+    def test_each_jeopardy_is_reported_once(self) -> None:
+        hold = self.acquire(TTL + 0.1)
+        for count in range(2):
+            self.nodes.clear()
+            self.run_for(hold.remaining(self.now) - TTL / 2 - 0.01)
+            self.assertEqual((hold.is_in_jeopardy(self.now), self.machine.outputs.in_jeopardy), (False, [hold] * count))
+            self.run_for(0.02)
+            self.assertEqual((hold.is_in_jeopardy(self.now), len(self.machine.outputs.in_jeopardy)), (True, count + 1))
+            self.nodes["a"] = {}
+            self.run_for(1)
+
+    def test_only_pings_of_the_current_epoch_extend_the_grace(self) -> None:
+        self.start("a", grace=3)
+        hold = self.acquire()
+        for _ in range(50):  # Other traffic must not replace the pings.
+            self.do(Release(self.acquire()), 0.1)
+        self.assertTrue(2.5 < hold.remaining(self.now) <= 3)
+        self.nodes["a"][wire.PING] = pb.PingReply(epoch=9)
+        self.run_for(3)
+        self.assertRegex(hold.loss, "grace period of 3 s")
+        self.assertEqual(self.sent(wire.OPEN)[0].grace_ms, 3000)
+
+    def test_the_maximum_hold_time_counts_from_the_grant_and_spares_other_holds(self) -> None:
+        other = self.acquire()
+        self.nodes["a"] = {wire.ACQUIRE: QUEUED, wire.RELEASE: pb.ReleaseReply(result=pb.RELEASE_RESULT_STALE),
+                           wire.KEEP_ALIVE: lambda _: pb.KeepAliveReply(stamp={"cluster_time_ms": int(self.now * 1000) + 1})}
+        hold = self.acquire(62, max_hold_ms=5000)
+        grant = pb.Grant(token=43, granted_time_ms=int(self.now * 1000))
+        self.run_for(1)  # The push is late.
+        self.push(wire.OUTCOME, pb.AcquireOutcome(session_id=17, acquire_id=2, result=pb.ACQUIRE_RESULT_GRANTED, grant=grant))
+        self.assertTrue(3.9 < hold.remaining(self.now) < 3.99)
+        self.assertEqual(hold.remaining(self.now + 4), 0)
+        self.run_for(4)
+        self.do(Release(hold))
+        self.assertRegex(hold.loss, "maximum hold time of 5 s")
+        self.assertEqual((self.machine.outputs.lost, other.loss), ([hold], ""))
+
     # ---- Waiting
 
     def test_a_waiter_outlives_its_session_and_removes_it(self) -> None:
@@ -170,6 +208,29 @@ class CoreTest(unittest.TestCase):
         self.nodes["a"] = {}
         self.run_for(1)
         self.assertTrue(waiter.token)
+
+    def test_the_connect_timeout_applies_only_before_the_first_contact(self) -> None:
+        self.start("a", connect_timeout=2)
+        self.nodes.clear()
+        self.assert_fails(self.acquire(2.01), lockd.Unavailable, "connection refused")
+        self.nodes["a"] = {}
+        self.do(Release(self.acquire(1)))
+        self.nodes.clear()
+        self.assertFalse(self.acquire(60).is_done)
+
+    def test_waits_fail_while_all_endpoints_report_another_cluster(self) -> None:
+        self.start("a,b")
+        self.do(Release(self.acquire()))
+        restored = {wire.HELLO: pb.Reason(code=pb.ERROR_CODE_WRONG_CLUSTER), wire.ACQUIRE: HANG_UP}
+        self.nodes = {"a": restored}
+        waiter = self.acquire(2 * TTL)
+        self.assertFalse(waiter.is_done)
+        self.nodes["b"] = restored
+        self.run_for(1)
+        for each in (waiter, self.acquire(1)):
+            self.assert_fails(each, lockd.Unavailable, "all endpoints now belong to another cluster")
+        self.nodes["a"] = {}
+        self.assertTrue(self.acquire(1).token)
 
     def test_a_wait_without_limit_ends_if_no_endpoint_can_ever_work(self) -> None:
         self.nodes["a"][wire.HELLO] = pb.Reason(code=pb.ERROR_CODE_PROTOCOL, message=b"this is the peer port")
@@ -279,6 +340,32 @@ class CoreTest(unittest.TestCase):
         self.nodes = {"a": dict.fromkeys(REPLIES, SILENT), "b": {wire.HELLO: hello(leader="c")}, "c": {}}
         self.run_for(1.5)
         self.assertEqual((len(self.sent(wire.ATTACH, "c")), list(self.links.values())), (1, ["c"]))
+
+    def test_a_leader_with_slow_syncs_keeps_its_connection(self) -> None:
+        for options in ({}, {"grace": 3}):
+            self.start("a", **options)
+            self.commit_time = 4
+            self.nodes["a"][wire.PING] = lambda ping: None if ping.session_id else pb.Error(code=pb.ERROR_CODE_NOT_ATTACHED)
+            hold = self.acquire(6 * TTL, wait=0)
+            self.assertEqual((hold.token, hold.loss, len(self.sent(wire.HELLO))), (42, "", 1))
+
+    def test_a_frozen_follower_hardly_delays_the_first_lock(self) -> None:
+        self.start("c,b,a")
+        self.nodes |= {"b": {wire.HELLO: hello(leader="a")}, "c": {wire.HELLO: SILENT}}
+        self.assertTrue(self.acquire(0.11).token)
+
+    def test_a_follower_relays_until_the_leader_is_reachable_again(self) -> None:
+        for offered, used in ((0xFF, wire.FEATURE_RELAY), (0x0F, wire.FEATURE_SIMPLE)):
+            self.start("a,b", grace=3)
+            self.nodes["b"] = {wire.HELLO: lambda request: hello(leader="a", features=request.features & offered)}
+            hold = self.acquire()
+            self.nodes["a"] = dict.fromkeys(REPLIES, SILENT)
+            self.run_for(6 * TTL)
+            self.assertEqual((hold.loss, len(self.sent(wire.ATTACH, "b"))), ("", 1))
+            self.assertEqual(self.sent(wire.HELLO, "b")[-1].features & (wire.FEATURE_RELAY | wire.FEATURE_SIMPLE), used)
+            self.nodes["a"] = {}
+            self.run_for(30)
+            self.assertEqual((hold.loss, list(self.links.values())), ("", ["a"]))
 
     def test_a_distant_leader_keeps_its_connection(self) -> None:
         self.round_trip = 0.6

@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
 import lockd
-from nodes import TIMEOUT, shared_cluster
+from nodes import TIMEOUT, capture_log, eventually, shared_cluster
 
 
 class ForkTest(unittest.TestCase):
@@ -62,6 +62,36 @@ class ForkTest(unittest.TestCase):
     def test_a_descendant_may_get_the_process_id_of_the_creator(self):
         with self.client.lock("a") as lock, mock.patch("os.getpid", return_value=os.getpid()):
             self.in_child(lambda: (self.assertFalse(lock.held), self.client.lock("b").release()))
+
+    def test_a_child_that_waits_for_the_lock_of_its_parent_warns(self):
+        def child():
+            log = capture_log(self)
+            waiter = ThreadPoolExecutor().submit(self.client.rlock("a").__enter__)
+            self.assertTrue(eventually(lambda: "parent process" in str(log)))
+            self.client.close()
+            self.assertRaises(lockd.Unavailable, waiter.result)
+
+        with self.client.rlock("a"), mock.patch("lockd.driver._WAIT_CHECK_INTERVAL", 0.01):
+            self.in_child(child)
+
+    def test_the_session_of_a_child_ends_with_it(self):
+        with lockd.Client(shared_cluster().endpoints, ttl=3600, owner="short-lived") as client:
+            self.in_child(lambda: client.lock("a").release())
+        self.assertNotIn("short-lived", shared_cluster().ask("sessions", "--json"))
+
+    def test_a_child_does_not_keep_the_grace_of_its_dead_parent_from_starting(self):
+        def parent():
+            with lockd.Client(shared_cluster().endpoints, ttl=3600, grace=3).lock("crashed"):
+                if os.fork() == 0:
+                    os.close(writer)
+                    os.read(reader, 1)
+                os._exit(0)
+
+        reader, writer = os.pipe()
+        for descriptor in (reader, writer):
+            self.addCleanup(os.close, descriptor)
+        multiprocessing.get_context("fork").Process(target=parent).start()
+        self.assertTrue(eventually(lambda: self.client.get("crashed").previous == "disconnected"))
 
     def test_a_closed_client_stays_closed(self):
         def is_closed():

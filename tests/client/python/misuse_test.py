@@ -16,6 +16,7 @@ The seed determines the programs but not the scheduling of threads, so a replay 
 import asyncio
 import contextlib
 import faulthandler
+import logging
 import os
 import random
 import re
@@ -26,6 +27,7 @@ import time
 import traceback
 import unittest
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from datetime import timedelta
 from typing import Any, NamedTuple
 
@@ -40,10 +42,11 @@ FIRST_SEED = int(sys.argv[1]) if len(sys.argv) > 1 else 0
 COUNT = int(sys.argv[2]) if len(sys.argv) > 2 else 1 if len(sys.argv) > 1 else 24
 NAMES = "abc"
 HARMLESS_ACTIONS = {"block": 10, "shared object": 10, "rlock": 4, "decorator": 4, "plain": 4, "abort": 8, "raise": 2,
-                    "set value": 2, "callback": 2, "cut": 1}
+                    "set value": 2, "callback": 2, "cut": 1, "hand on": 4}
 HARMFUL_ACTIONS = {"release": 3, "unlock": 3, "end session": 1, "close": 1}  # only for odd seeds
 UNLOCK, END_SESSION = 71, 72
 wire._FROM_NODE |= {UNLOCK: pb.UnlockReply, END_SESSION: pb.EndSessionReply}  # for RawConnection
+logging.getLogger("lockd").setLevel(logging.ERROR)
 
 
 class Step(NamedTuple):
@@ -293,6 +296,10 @@ class BlockingRun(Run):
                 finally:
                     lock.release()
                     lock.release()
+            case "hand on":
+                lock = client.lock(**arguments).hand_on()
+                with ThreadPoolExecutor(1) as worker:
+                    worker.submit(block, lock).result()
             case "abort":
                 interrupt_at(step.number, empty_block)
             case "release" if self.objects:
@@ -370,6 +377,14 @@ class AsyncRun(Run):
                 finally:
                     await lock.release()
                     await lock.release()
+            case "hand on":
+                lock = (await client.lock(**arguments)).hand_on()
+                try:
+                    await asyncio.create_task(block(lock))
+                except asyncio.CancelledError:  # The task may never have started.
+                    with contextlib.suppress(lockd.LockLost):
+                        await lock.release()
+                    raise
             case "abort":
                 task = asyncio.create_task(self.perform([step._replace(action="block")], None))
                 await asyncio.sleep(step.number / 30_000)

@@ -2,6 +2,7 @@
 import functools
 import http.client
 import json
+import logging
 import os
 import random
 import socket
@@ -28,6 +29,19 @@ def eventually(is_so: Callable[[], object]) -> bool:
             return False
         time.sleep(0.02)
     return True
+
+
+def capture_log(test: unittest.TestCase) -> list[str]:
+    """Returns a list that receives the client's log messages until the end of the test."""
+    messages: list[str] = []
+
+    class Handler(logging.Handler):
+        def emit(self, record: logging.LogRecord) -> None:
+            messages.append(record.getMessage())
+
+    logging.getLogger("lockd").addHandler(handler := Handler())
+    test.addCleanup(logging.getLogger("lockd").removeHandler, handler)
+    return messages
 
 
 def free_address(test: unittest.TestCase) -> str:

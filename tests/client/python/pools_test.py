@@ -1,7 +1,7 @@
 """A thread pool runs unrelated jobs in one thread, so a thread does not identify a holder. Runs against a real node."""
 import asyncio
 import contextlib
-import logging
+import functools
 import queue
 import unittest
 from concurrent.futures import ThreadPoolExecutor
@@ -10,7 +10,7 @@ from multiprocessing.pool import ThreadPool
 from unittest import mock
 
 import lockd
-from nodes import TIMEOUT, eventually, shared_cluster
+from nodes import TIMEOUT, capture_log, eventually, shared_cluster
 
 
 class PoolTest(unittest.TestCase):
@@ -21,11 +21,8 @@ class PoolTest(unittest.TestCase):
         # Each starts a job, and returns a function that waits for its result. The second pool calls all jobs from one frame.
         self.starters = (lambda job, *arguments: executor.submit(job, *arguments).result,
                          lambda job, *arguments: pool.apply_async(job, arguments).get)
-        self.enterContext(mock.patch("lockd.driver._HAND_OFF_GRACE", 0.2))
-        self.warnings = []
-        handler = logging.Handler()
-        handler.emit = lambda record: self.warnings.append(record.getMessage())
-        self.enterContext(mock.patch.object(logging.getLogger("lockd"), "handlers", [handler]))
+        self.enterContext(mock.patch("lockd.driver._WAIT_CHECK_INTERVAL", 0.2))
+        self.warnings = capture_log(self)
 
     def tokens(self) -> list[int]:
         return [holder.token for holder in self.client.get("a").holders]
@@ -150,6 +147,46 @@ class PoolTest(unittest.TestCase):
                     self.assertIs(inner, outer)
                 self.assertEqual(self.tokens(), [outer.token])
             self.assertEqual(self.tokens(), [])
+
+    def test_a_loop_that_calls_jobs_from_several_places_keeps_them_apart(self) -> None:
+        def run(jobs):
+            for job, keywords in jobs:
+                if keywords is None:
+                    job()
+                else:
+                    job(**keywords)
+
+        rlock = self.client.rlock("a", wait=0)
+        jobs = [(rlock.__enter__, None), (functools.partial(rlock.__enter__), None), (rlock.__enter__, {})]
+        for first in jobs:
+            for second in jobs:
+                self.assertRaises(lockd.TimedOut, run, [first, second])
+                rlock.__exit__(None, None, None)
+
+    def test_a_reentrant_lock_nests_in_comprehensions_loops_and_handlers(self) -> None:
+        rlock = self.client.rlock("a", wait=0)
+        with contextlib.ExitStack() as stack:
+            locks = [stack.enter_context(rlock) for _ in range(2)]
+            with rlock as inner:
+                self.assertEqual(locks, [inner, inner])
+        for _ in range(100):  # The interpreter optimizes code that runs often.
+            try:
+                raise KeyError
+            except KeyError:
+                with rlock as outer:
+                    try:
+                        raise KeyError
+                    except KeyError:
+                        with rlock as inner:
+                            self.assertIs(inner, outer)
+
+    def test_the_error_explains_why_a_block_of_a_finished_function_does_not_nest(self) -> None:
+        def begin():
+            stack.enter_context(self.client.rlock("a", wait=0))
+
+        with contextlib.ExitStack() as stack:
+            begin()
+            self.assertRaisesRegex(lockd.TimedOut, "inside the function that has entered the outer block", begin)
 
     def test_a_reentrant_lock_follows_its_generator_to_another_thread(self) -> None:
         def steps():

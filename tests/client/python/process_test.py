@@ -1,9 +1,10 @@
 """Interrupts, interpreter exit, dropped objects, green threads and other platforms. Runs against a real node."""
-import contextlib
 import functools
 import gc
+import importlib.util
 import itertools
 import os
+import re
 import subprocess
 import sys
 import textwrap
@@ -18,7 +19,7 @@ from unittest import mock
 import lockd
 from interrupts import interrupt_at, interrupt_before
 from lockd import clock
-from nodes import BIN, TIMEOUT, eventually, shared_cluster
+from nodes import BIN, TIMEOUT, capture_log, eventually, shared_cluster
 
 
 class ProcessTest(unittest.TestCase):
@@ -31,9 +32,11 @@ class ProcessTest(unittest.TestCase):
         return self.run_python("-c", source)
 
     def run_python(self, *arguments: str | Path) -> str:
-        done = subprocess.run([sys.executable, *arguments], capture_output=True, text=True, timeout=TIMEOUT, check=False,
+        done = subprocess.run([sys.executable, "-Wignore:This process", *arguments],  # the warning of fork()
+                              capture_output=True, text=True, timeout=TIMEOUT, check=False,
                               env={**os.environ, "LOCKD_ENDPOINTS": self.cluster.endpoints[0], "EVENTLET_NO_GREENDNS": "yes"})
-        self.assertEqual((done.returncode, done.stderr), (0, ""))
+        errors = [line for line in done.stderr.splitlines() if not re.match("lost the lock |lock '.*' was dropped", line)]
+        self.assertEqual((done.returncode, errors), (0, []))
         return done.stdout
 
     def test_examples(self) -> None:
@@ -41,6 +44,15 @@ class ProcessTest(unittest.TestCase):
         self.assertRegex(self.run_python(folder / "locked_counter.py", self.cluster.folder / "counter"), "^count 1, ")
         self.assertEqual(len(self.run_python(folder / "async_workers.py").splitlines()), 6)
         self.assertRegex(self.run_python(folder / "leader.py", "me", "1"), "^step 0, ")
+
+    def test_the_programs_of_the_guide(self) -> None:
+        guide = (Path(__file__).resolve().parents[3] / "docs/python.md").read_text()
+        programs = re.findall(r"```python\n(.*?)```", guide, re.DOTALL)
+        self.assertGreater(len(programs), 5)
+        for program in programs:
+            with self.subTest(program):
+                start = "" if "import lockd" in program else "import lockd\nclient = lockd.Client()\n"
+                self.assertTrue(self.run_python("-c", start + program))
 
     def test_an_interrupt_at_any_point_leaves_nothing_held(self) -> None:
         def block(make: Callable[[], lockd.Lock | lockd.RLock]) -> Callable[[], None]:
@@ -67,28 +79,12 @@ class ProcessTest(unittest.TestCase):
                     break
             self.assertGreater(point, 20)
 
-    @unittest.skipUnless(sys.version_info[:2] == (3, 11), "needs the frame layout of Python 3.11")
-    def test_an_interrupt_between_lock_and_its_with_statement_leaves_nothing_held(self) -> None:
-        def program() -> None:
-            with self.client.lock("between", wait=TIMEOUT):
-                self.fail("the block has started")
-
-        interrupt_before("__enter__", program)
-        self.assertEqual(self.client.get("between").status, "free")
-
-    def test_a_lock_that_a_c_function_requests_for_a_with_statement_is_held_at_once(self) -> None:
-        locks: list[lockd.Lock] = []
-
-        def keep(lock: lockd.Lock) -> contextlib.nullcontext[None]:
-            locks.append(lock)
-            return contextlib.nullcontext()
-
-        with keep(*map(self.client.lock, ["through C"])):
-            self.assertTrue(locks[0].held)
-        with next(map(keep, map(self.client.lock, ["also through C"]))):
-            self.assertTrue(locks[1].held)
-        for lock in locks:
-            lock.release()
+    def test_a_decorated_function_releases_despite_an_interrupt_before_enter_or_exit(self) -> None:
+        for reentrant, method in itertools.product((False, True), ("__enter__", "__exit__")):
+            interrupt_before(method, self.client.locked("limit", reentrant=reentrant)(lambda: None))
+            self.client.lock("limit", wait=TIMEOUT / 10).release()
+        interrupt_before("__exit__", lambda: self.client.election("limit").run(lambda lock: None))
+        self.client.lock("limit", wait=TIMEOUT / 10).release()
 
     def test_a_lock_that_an_interrupt_keeps_from_being_released_warns(self) -> None:
         def program(name: str) -> None:
@@ -96,10 +92,13 @@ class ProcessTest(unittest.TestCase):
             with lock:
                 pass
 
+        log = capture_log(self)
         for method in ("__enter__", "__exit__"):
             with self.subTest(method), self.assertWarnsRegex(ResourceWarning, f"'{method}' was dropped"):
                 interrupt_before(method, functools.partial(program, method))
                 gc.collect()
+            self.assertTrue(eventually(lambda: f"'{method}' was dropped" in str(log)))
+            self.assertEqual(self.client.get(method).status, "held")
 
     def test_a_dropped_lock_warns_and_stays_held_although_its_client_is_dropped(self) -> None:
         threads = set(threading.enumerate())
@@ -136,6 +135,7 @@ class ProcessTest(unittest.TestCase):
                     yield
 
             client.lock("exit/plain")
+            handed_on = client.lock("exit/handed on").hand_on()
             lockd.Client(ttl=3600).lock("exit/dropped client")
             next(suspended := generate())
             threading.Thread(target=stay_inside, daemon=True).start()
@@ -152,9 +152,9 @@ class ProcessTest(unittest.TestCase):
             parent = 0
             atexit.register(lambda: parent and print(client.lock("exit/late handler").release()))
             """))
-        self.assertEqual(output.split(), ["4", "None"])
+        self.assertEqual(output.split(), ["5", "None"])
         self.assertEqual([(each.name, each.waiters) for each in self.client.list("exit/")],
-                         [("exit/daemon", 0), ("exit/generator", 0)])
+                         [("exit/daemon", 0), ("exit/generator", 0), ("exit/handed on", 0)])
 
     def test_exit_handlers_run_under_their_locks(self) -> None:
         output = self.run_script("""
@@ -191,6 +191,7 @@ class ProcessTest(unittest.TestCase):
                 print("deadlock")
             """), "deadlock\n")
 
+    @unittest.skipUnless(all(map(importlib.util.find_spec, ("eventlet", "gevent"))), "needs eventlet and gevent")
     def test_green_threads(self) -> None:
         for library, patch in (("eventlet", "import eventlet; eventlet.monkey_patch()"),
                                ("gevent", "import gevent.monkey; gevent.monkey.patch_all()")):

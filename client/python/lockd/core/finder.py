@@ -13,7 +13,8 @@ _STAGGER = 0.1  # seconds until the next node is dialed while earlier dials are 
 _DIAL_TIMEOUT = 5.0
 _BACKOFF_MIN, _BACKOFF_MAX = 0.02, 0.5
 _PROBE_GRACE = 0.3  # seconds that the other endpoints have after the first reply to the cluster id probe
-_RELAY_AFTER = 1.0  # seconds for which followers must name an unreachable leader before one of them is used as a relay
+_RELAY_AFTER = 0.5  # seconds for which followers must name an unreachable leader before one of them is used as a relay
+_RETURN_MIN, _RETURN_MAX = 2.0, 30.0  # seconds between dials to the leader while a follower relays
 _HINTS_MAX = 8
 _ROUND_TRIP_MAX = 0.6  # A longer time comes from a slow node or a paused process, and not from the network.
 
@@ -39,10 +40,12 @@ class LeaderFinder:
         self._hint_since = NEVER
         self._next_dial_at = -NEVER
         self._probe_ends_at = NEVER
+        self._return_at, self._return_pause = NEVER, _RETURN_MIN
         self._backoff = _BACKOFF_MIN
         self._errors: dict[Endpoint, str] = {}
         self._misconfigured: set[Endpoint] = set()
         self._foreign: set[Endpoint] = set()
+        self._replaced: set[Endpoint] = set()  # Their last dial in this search has reached another cluster.
 
     def describe_errors(self) -> str:
         return "; ".join(f"{endpoint}: {error}" for endpoint, error in self._errors.items())
@@ -53,6 +56,13 @@ class LeaderFinder:
         Once the cluster has been reached, the result is always False.
         """
         return not self.cluster_id and self._misconfigured.issuperset(self._config.endpoints)
+
+    def take_replacement(self) -> bool:
+        """Returns whether every endpoint has reported another cluster since this method last returned True."""
+        is_replaced = self._replaced.issuperset(self._config.endpoints)
+        if is_replaced:
+            self._replaced.clear()
+        return is_replaced
 
     def on_progress(self) -> None:
         """Records that a leader has served a request."""
@@ -67,9 +77,8 @@ class LeaderFinder:
 
     def follow(self, leader: Any, now: float) -> None:
         """Prefers the address in a pb.LeaderHint for the next dial."""
-        try:
-            [hint] = parse_endpoints([wire.text(leader.client_address)])
-        except ValueError:  # The node knows no leader.
+        hint = _address_of(leader)
+        if hint is None:
             self._hint = None
             return
         if hint != self._hint:
@@ -84,14 +93,13 @@ class LeaderFinder:
             self._close(link)
         self._hint = None
         self._misconfigured.clear()
+        self._replaced.clear()
         self._probe_ends_at = NEVER
         self._next_dial_at = -NEVER
 
     def search(self, now: float) -> float:
         """Starts the dials that are due. Returns the time of the next step."""
-        for link in list(self.links.values()):
-            if not link.hello and now >= link.dialed_at + _DIAL_TIMEOUT:
-                self.on_failure(link, "no response", now)
+        self._end_overdue_dials(now)
         if not self.cluster_id:
             self._probe(now)
         if self.found or self.conflict:
@@ -99,9 +107,21 @@ class LeaderFinder:
         wake_at = self._dial_next(now) if self.cluster_id else min(self._next_dial_at, self._probe_ends_at)
         return min([wake_at, *(link.dialed_at + _DIAL_TIMEOUT for link in self.links.values() if not link.hello)])
 
+    def try_direct_path(self, relay: Link, now: float) -> float:
+        """Dials the leader now and then while `relay` works. Returns the time of the next step."""
+        self._end_overdue_dials(now)
+        self._hint = None  # If a dial reaches a follower, it must not become another relay.
+        if now >= self._return_at:
+            self._return_pause = min(2 * self._return_pause, _RETURN_MAX)
+            self._return_at = now + self._return_pause
+            if leader := _address_of(relay.hello.leader):
+                self._dial(leader, now)
+        return self._return_at
+
     def on_failure(self, link: Link, error: str, now: float, is_misconfigured: bool = False) -> None:
         self._close(link)
         self.on_error(link.endpoint, error, now)
+        self._replaced.discard(link.endpoint)
         if is_misconfigured:
             self._misconfigured.add(link.endpoint)
         else:
@@ -125,10 +145,18 @@ class LeaderFinder:
                 self._evaluate(link, now)
             else:
                 self._next_dial_at = NEVER
-                self._probe_ends_at = min(self._probe_ends_at, now + max(_PROBE_GRACE, now - link.dialed_at))
+                # Clients with the same endpoints cannot find majorities in two clusters, so the rest matters less.
+                has_majority = 2 * sum(bool(each.hello) for each in self.links.values()) > len(self._config.endpoints)
+                grace = _PROBE_GRACE / 3 if has_majority else _PROBE_GRACE
+                self._probe_ends_at = min(self._probe_ends_at, now + max(grace, now - link.dialed_at))
+
+    def _end_overdue_dials(self, now: float) -> None:
+        for link in list(self.links.values()):
+            if not link.hello and now >= link.dialed_at + _DIAL_TIMEOUT:
+                self.on_failure(link, "no response", now)
 
     def _pause(self) -> float:
-        self._backoff = min(self._backoff * 1.3, _BACKOFF_MAX, self._config.ttl / 10)
+        self._backoff = min(self._backoff * 1.3, _BACKOFF_MAX, self._config.silence_max / 10)
         return self._backoff * self._random.uniform(0.5, 1)
 
     def _idle_endpoints(self) -> list[Endpoint]:
@@ -145,14 +173,14 @@ class LeaderFinder:
             self._next_dial_at = now + _STAGGER
         return max(self._next_dial_at, min((self._retry_at[endpoint] for endpoint in idle), default=NEVER))
 
-    def _dial(self, endpoint: Endpoint, now: float, is_relay: bool = False) -> None:
-        link = Link(next(self._link_ids), endpoint, is_relay, now, self._outputs)
+    def _dial(self, endpoint: Endpoint, now: float, relay_feature: int = 0) -> None:
+        link = Link(next(self._link_ids), endpoint, relay_feature, now, self._outputs)
         self.links[link.id] = link
         self._outputs.dial.append((link.id, endpoint))
 
     def greet(self, link: Link, identity: LinkIdentity) -> None:
         link.identity = identity
-        features = wire.FEATURE_MARKS | wire.FEATURE_DENIALS | (wire.FEATURE_SIMPLE if link.is_relay else 0)
+        features = wire.FEATURE_MARKS | wire.FEATURE_DENIALS | link.relay_feature
         hello = pb.ClientHello(magic=wire.MAGIC, version_min=1, version_max=1, features=features, cluster_id=self.cluster_id,
                                client_name=b"python3-lockd", token=identity.access_token)
         self._outputs.send.append((link.id, wire.frame(wire.HELLO, 0, hello.SerializeToString())))
@@ -187,7 +215,10 @@ class LeaderFinder:
             self._reject_foreign(link, f"its cluster id is {hello.cluster_id}", now)
             return
         self._foreign.discard(link.endpoint)
-        if hello.leader.node_id == hello.node_id or (link.is_relay and hello.features & wire.FEATURE_SIMPLE):
+        is_leader = hello.leader.node_id == hello.node_id
+        if is_leader or (hello.leader.node_id and hello.features & link.relay_feature):
+            link.is_relay = link.is_simple or not is_leader
+            self._return_at, self._return_pause = now + _RETURN_MIN, _RETURN_MIN
             self.found = self.links.pop(link.id)
             self.stop()
             return
@@ -195,8 +226,8 @@ class LeaderFinder:
         self.on_failure(link, f"redirects to the leader at {self._hint}" if self._hint else "the node knows no leader",
                         now)
         # The leader's advertised address can be unreachable from here, for example behind a port forwarding.
-        if self._hint and not link.is_relay and now - self._hint_since > _RELAY_AFTER + 2 * (now - link.dialed_at):
-            self._dial(link.endpoint, now, is_relay=True)
+        if self._hint and not link.is_simple and now - self._hint_since > _RELAY_AFTER + 2 * (now - link.dialed_at):
+            self._dial(link.endpoint, now, wire.FEATURE_SIMPLE if link.relay_feature else wire.FEATURE_RELAY)
 
     def _reject_foreign(self, link: Link, detail: str, now: float) -> None:
         error = f"this node belongs to another cluster, but the client expects {self.cluster_id} ({detail})"
@@ -206,6 +237,16 @@ class LeaderFinder:
             self._outputs.warnings.append(f"skipping {link.endpoint}: {error}")
         self.on_failure(link, error, now)
         self._foreign.add(link.endpoint)
+        self._replaced.add(link.endpoint)
+
+
+def _address_of(leader: Any) -> Endpoint | None:
+    """Returns the address in a pb.LeaderHint, or None if the node knows no leader."""
+    try:
+        [address] = parse_endpoints([wire.text(leader.client_address)])
+    except ValueError:
+        return None
+    return address
 
 
 def _describe_conflict(links: list[Link]) -> str:

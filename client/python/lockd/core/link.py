@@ -28,9 +28,11 @@ class LinkIdentity(NamedTuple):
 class Link:
     """Matches replies to requests, and tracks since when the node has owed a reply."""
 
-    def __init__(self, link_id: int, endpoint: Endpoint, is_relay: bool, now: float, outputs: Outputs) -> None:
+    def __init__(self, link_id: int, endpoint: Endpoint, relay_feature: int, now: float, outputs: Outputs) -> None:
         self.id, self.endpoint = link_id, endpoint
-        self.is_relay = is_relay  # The node forwards requests to the leader, and sends no pushes.
+        self.relay_feature = relay_feature  # the bit with which the hello asks for a relay, or 0
+        self.is_simple = relay_feature == wire.FEATURE_SIMPLE  # the relay of nodes up to 0.3.0, which has no pushes
+        self.is_relay = False  # The node forwards requests to the leader.
         self.dialed_at = self.heard_at = now
         self.hello: Any = None
         self.identity = LinkIdentity()
@@ -41,6 +43,7 @@ class Link:
         self.pending: dict[int, Pending] = {}
         self._outputs = outputs
         self._request_id = 0
+        self._pinged_at = NEVER  # when the first ping since `heard_at` was sent
         self._prompt_count = 0  # pending requests that the node should answer at once
         self._sent_at = now  # when the node began to owe a reply: any reply, or later a prompt one
 
@@ -52,6 +55,8 @@ class Link:
              may_wait: bool = False) -> None:
         if not self.pending or not (may_wait or self._prompt_count):
             self._sent_at = now
+        if opcode == wire.PING:
+            self._pinged_at = min(self._pinged_at, now)
         self._prompt_count += not may_wait
         self._request_id = self._request_id % 0xFFFFFFFF + 1
         self.pending[self._request_id] = Pending(opcode, handler, context, may_wait)
@@ -65,8 +70,22 @@ class Link:
         self._prompt_count -= not pending.may_wait
         return pending
 
-    def silent_since(self) -> float:
-        """Returns the time since which the node should have sent something, or NEVER if it owes no reply."""
-        if not self.pending:
-            return NEVER
-        return max(self.heard_at, self._sent_at) + (0 if self._prompt_count else LONG_POLL)
+    def on_heard(self, now: float) -> None:
+        self.heard_at, self._pinged_at = now, NEVER
+
+    def check_liveness(self, timeout: float, now: float) -> float:
+        """Returns the time of the next check. If that is not in the future, the node has ignored a ping for `timeout`.
+
+        A late reply only causes a ping, because a commit can take seconds. The leader answers any ping at once, if
+        only with an error.
+        """
+        if self.pending and self._pinged_at == NEVER:
+            ping_at = max(self.heard_at, self._sent_at) + (0 if self._prompt_count else LONG_POLL) + timeout / 2
+            if now < ping_at:
+                return ping_at
+            self.send(wire.PING, b"", now, lambda context, reply, now: None, None)
+        return self._pinged_at + timeout
+
+    def is_liveness_check(self, request_id: int) -> bool:
+        pending = self.pending.get(request_id)
+        return pending is not None and pending.context is None

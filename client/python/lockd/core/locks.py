@@ -5,7 +5,7 @@ from typing import Any
 from .. import lock_pb2 as pb
 from ..errors import Denied, LockdError, LockLost, Refused, TimedOut, Unavailable
 from . import window, wire
-from .lease import Lease
+from .lease import HoldClock, Lease
 from .link import Link
 from .operations import NEVER, Acquire, Failure, Outputs, Release, SetValue
 from .window import Mutation, Window
@@ -34,11 +34,11 @@ class _Attempt:
     id = 0
     token = 0
     is_revoked = False
-    is_probe = False  # sent to a relay without a wait, to learn whether the real request will be queued
+    is_probe = False  # sent to a simple relay without a wait, to learn whether the real request will be queued
     releases: list[Release] | None = None  # not None once the release has started
 
-    def __init__(self, acquire: Acquire) -> None:
-        self.spec = acquire.spec
+    def __init__(self, acquire: Acquire, sent_at: float) -> None:
+        self.spec, self.sent_at = acquire.spec, sent_at
         self.acquire: Acquire | None = acquire  # None if the application no longer wants the result
 
 
@@ -49,13 +49,15 @@ class Locks:
     hold that is unknown here, and the client needs no Reconcile request.
     """
 
-    def __init__(self, outputs: Outputs) -> None:
+    def __init__(self, outputs: Outputs, hold_clock: HoldClock) -> None:
         self.window = Window()
         self.session_id = 0
         self.lease: Lease | None = None
         self.overload = ""  # the last RESOURCE_EXHAUSTED message
         self.fatal_error = ""  # set if a reply shows that the session is over
-        self._outputs = outputs
+        self.next_hold_end = NEVER  # when `end_overdue_holds` must be called
+        self._outputs, self._hold_clock = outputs, hold_clock
+        self._hold_ends: dict[_Attempt, float] = {}  # of the holds with a maximum hold time
         self._unsent: OrderedDict[Acquire, None] = OrderedDict()
         self._urgent: deque[tuple[int, Any, Any]] = deque()  # opcode, request and subject of all other mutations
         self._repeats: list[int] = []
@@ -75,6 +77,10 @@ class Locks:
 
     def has_holds(self) -> bool:
         return any(attempt.token and attempt.releases is None for attempt in self._attempts.values())
+
+    def holds(self) -> list[Acquire]:
+        return [acquire for acquire, attempt in self._attempt_of.items()
+                if attempt.token and attempt.releases is None and not acquire.loss]
 
     # ---- Operations
 
@@ -105,6 +111,13 @@ class Locks:
             self.withdraw(acquire)
             self._outputs.complete(acquire, not_granted(Unavailable, acquire, cause))
 
+    def end_overdue_holds(self, now: float) -> None:
+        for attempt in [each for each, end in self._hold_ends.items() if end <= now]:
+            del self._hold_ends[attempt]
+            if attempt.releases is None:
+                self._lose(attempt, f"its maximum hold time of {attempt.spec.max_hold_ms / 1000:g} s is over", False)
+        self.next_hold_end = min(self._hold_ends.values(), default=NEVER)
+
     def take_waiters(self) -> list[Acquire]:
         """Withdraws and returns all acquires that have not been granted, oldest first."""
         waiters = [acquire for acquire in self._attempt_of if not acquire.is_done] + list(self._unsent)
@@ -129,7 +142,7 @@ class Locks:
     def on_attached(self, link: Link) -> None:
         self._repeats = list(self.window.unanswered)
         self._paused_until = -NEVER
-        if link.is_relay:  # A relay pushes no outcomes, so queued requests must be sent anew.
+        if link.is_simple:  # A simple relay pushes no outcomes, so queued requests must be sent anew.
             for acquire, attempt in list(self._attempt_of.items()):
                 if not acquire.is_done and attempt.id not in self.window.unanswered:
                     self.withdraw(acquire)
@@ -155,8 +168,8 @@ class Locks:
     def _send_acquire(self, link: Link, acquire: Acquire, now: float) -> None:
         request = acquire.spec.to_request()
         request.wait_ms = -1 if acquire.wait_until == NEVER else max(0, int((acquire.wait_until - now) * 1000 + 0.999))
-        attempt = _Attempt(acquire)
-        if link.is_relay and request.wait_ms and not acquire.was_queued:  # A relay does not report that a request is queued.
+        attempt = _Attempt(acquire, now)
+        if link.is_simple and request.wait_ms and not acquire.was_queued:  # It would not report QUEUED.
             attempt.is_probe, request.wait_ms = True, 0
         mutation = self.window.add(self.session_id, wire.ACQUIRE, request, attempt, now)
         attempt.id = mutation.sequence
@@ -165,16 +178,16 @@ class Locks:
 
     def _transmit(self, link: Link, mutation: Mutation, now: float) -> None:
         link.send(mutation.opcode, mutation.payload, now, self._on_reply, mutation,
-                  link.is_relay and mutation.opcode == wire.ACQUIRE)
+                  link.is_simple and mutation.opcode == wire.ACQUIRE)
 
     def _unblock(self, link: Link, now: float) -> float:
         """Cancels the oldest mutation and queues it anew, if it is an acquire that keeps the window from advancing.
 
-        An acquire can stay unanswered for long: a relay replies only with the outcome, and an overloaded leader rejects
-        the acquire again and again. Returns the time of the next check, or NEVER.
+        An acquire can stay unanswered for long: a simple relay replies only with the outcome, and an overloaded leader
+        rejects the acquire again and again. Returns the time of the next check, or NEVER.
         """
         oldest = self.window.oldest()
-        if oldest.opcode != wire.ACQUIRE or not (link.is_relay or self.overload) or not self.window.room():
+        if oldest.opcode != wire.ACQUIRE or not (link.is_simple or self.overload) or not self.window.room():
             return NEVER
         if now < oldest.created_at + _BLOCKING_MAX:
             return oldest.created_at + _BLOCKING_MAX
@@ -243,7 +256,7 @@ class Locks:
             self.overload = ""
             self._on_result(subject, reply, now)
         elif opcode == wire.RELEASE:
-            self._on_released(subject, reply.result == pb.RELEASE_RESULT_RELEASED)
+            self._on_released(subject, reply.result == pb.RELEASE_RESULT_RELEASED, now)
         elif opcode == wire.SET_VALUE:
             self._on_value_set(subject, reply)
         elif reply.result == pb.CANCEL_RESULT_TOO_LATE:
@@ -282,8 +295,9 @@ class Locks:
                 self._outputs.complete(acquire, not_granted(Unavailable, acquire, cause) if cause else busy(acquire))
 
     def _on_queued(self, acquire: Acquire) -> None:
-        acquire.was_queued = True
-        self._outputs.queued.append(acquire)
+        if not acquire.was_queued:
+            acquire.was_queued = True
+            self._outputs.queued.append(acquire)
 
     def _on_granted(self, attempt: _Attempt, grant: Any, now: float) -> None:
         if not grant.token:
@@ -293,6 +307,10 @@ class Locks:
         acquire = attempt.acquire
         if acquire and not attempt.is_revoked and self.lease and self.lease.remaining(now):
             acquire.token, acquire.fence_floor, acquire.previous = attempt.token, grant.fence_floor, grant.previous
+            if max_hold_ms := attempt.spec.max_hold_ms:
+                acquire.ends_at = self._hold_clock.end_of(attempt.sent_at, grant.granted_time_ms, max_hold_ms)
+                self._hold_ends[attempt] = acquire.ends_at
+                self.next_hold_end = min(self.next_hold_end, acquire.ends_at)
             acquire.lease = self.lease
             self._outputs.complete(acquire)
             return
@@ -302,11 +320,11 @@ class Locks:
             del self._attempt_of[acquire]
             self.add(acquire)
 
-    def _on_released(self, subject: _Attempt | int, was_held: bool) -> None:
+    def _on_released(self, subject: _Attempt | int, was_held: bool, now: float) -> None:
         if isinstance(subject, int):
             self._confirming.discard(subject)
             return
-        if not was_held:
+        if not was_held and subject.acquire and now < subject.acquire.ends_at:
             self._lose(subject, _UNLOCKED, True)
         if acquire := self._forget(subject):
             self._report_end(acquire, subject)
@@ -339,6 +357,7 @@ class Locks:
     def _forget(self, attempt: _Attempt) -> Acquire | None:
         self.window.settle(attempt.id)
         self._attempts.pop(attempt.id, None)
+        self._hold_ends.pop(attempt, None)
         acquire, attempt.acquire = attempt.acquire, None
         if acquire:
             del self._attempt_of[acquire]

@@ -19,6 +19,7 @@ _REPLY_SLACK = 0.5  # seconds after the end of a wait in which the cluster's own
 _DRAIN_TIMEOUT = 5.0
 _REOPEN_PAUSE = 0.05
 _SLOWDOWN_MAX = 8
+_LEADER_ERRORS = {pb.ERROR_CODE_NOT_LEADER, pb.ERROR_CODE_UNAVAILABLE}
 # After any other error, the client reconnects and repeats its requests.
 _REQUEST_ERRORS = {pb.ERROR_CODE_INVALID_ARGUMENT, pb.ERROR_CODE_PERMISSION_DENIED, pb.ERROR_CODE_RESOURCE_EXHAUSTED,
                    pb.ERROR_CODE_SESSION_ENDED, pb.ERROR_CODE_BAD_SEQUENCE, pb.ERROR_CODE_WRONG_SECRET}
@@ -36,6 +37,7 @@ class Machine:
         self._numbers = itertools.count()
         self._finder = LeaderFinder(config, Random(self._draw()), self.outputs)
         self._link: Link | None = None
+        self._is_searching = False
         self._sessions: list[Session] = []  # Only the last one can take new requests.
         self._calls: set[Call] = set()
         self._unsent_calls: OrderedDict[Call, None] = OrderedDict()
@@ -60,7 +62,7 @@ class Machine:
         if isinstance(operation, Acquire):
             operation.submitted_at, operation.wait_until = now, now + operation.spec.wait
             self._open_session(now).locks.add(operation)
-            timeout = min(timeout, operation.spec.wait + _REPLY_SLACK)
+            timeout = min(timeout, operation.spec.wait + _REPLY_SLACK, self._config.connect_timeout)
         elif isinstance(operation, Release):
             self._release(operation)
         elif isinstance(operation, SetValue):
@@ -97,7 +99,8 @@ class Machine:
         if link is None:
             return
         self._check_leases(now)
-        link.heard_at = now
+        if not link.is_relay:
+            link.on_heard(now)
         try:
             for opcode, request_id, message in link.decoder.feed(data):
                 if link is self._link:
@@ -162,6 +165,8 @@ class Machine:
         for session in self._sessions:
             if now > self._wake_at:
                 session.stall = max(session.stall, now - self._wake_at)
+            if now >= session.locks.next_hold_end:
+                session.locks.end_overdue_holds(now)
             if session.is_overdue(now):
                 session.expire(self._describe_errors())
             if session.locks.fatal_error and not session.has_ended:
@@ -234,13 +239,15 @@ class Machine:
 
     def _on_acquire_timeout(self, acquire: Acquire, cause: str, now: float) -> None:
         session = self._session_of(acquire)
-        is_served = session is not None and session.is_attached and not self._finder.links
+        is_served = session is not None and session.is_attached and not self._is_searching
         is_waiting = is_served and acquire.was_queued
         # Even a short wait gets the whole timeout for its first reply: the client may have to connect first.
         timeout_at = acquire.submitted_at + self._config.timeout
         give_up_at = acquire.wait_until + _REPLY_SLACK
         if not acquire.was_queued:
             give_up_at = max(give_up_at, timeout_at)
+        if not self.cluster_id:
+            give_up_at = min(give_up_at, acquire.submitted_at + self._config.connect_timeout)
         if now >= give_up_at:
             self.fail(acquire, busy(acquire) if is_waiting else not_granted(Unavailable, acquire, cause))
             return
@@ -273,24 +280,27 @@ class Machine:
             self._set_link(found)
 
     def _maintain_link(self, now: float) -> float:
-        """Searches for the leader if work is pending and there is no link, or the link's node is late with a reply.
+        """Searches for the leader if work is pending and there is no link, or the link's node is silent.
 
-        A late node keeps its link until another connection reaches a leader, because the node may only be slow. Returns
+        That node keeps its link until another connection reaches a leader, because the node may only be slow. Returns
         the time of the next step.
         """
         link, finder = self._link, self._finder
         suspect_at = -NEVER
         if link:
-            timeout = min(max(self._config.ttl / 6, 0.25), 0.5) * self._slowdown + link.round_trip
-            suspect_at = link.silent_since() + timeout
-            for session in self._sessions:
-                suspect_at = min(suspect_at, session.renewal_sent_at + 4 * timeout)
-            if link.is_relay and not self._sessions and not self._calls:
-                self._set_link(None)  # The next request tries the leader again.
-        if now < suspect_at or not (self._calls or any(not session.has_expired for session in self._sessions)):
-            if finder.links:
+            timeout = min(max(self._config.silence_max / 6, 0.25), 0.5) * self._slowdown + link.round_trip
+            suspect_at = link.check_liveness(2 * timeout if link.is_relay else timeout, now)  # A relay has two hops.
+        has_work = bool(self._calls) or any(not session.has_expired for session in self._sessions)
+        was_searching, self._is_searching = self._is_searching, has_work and now >= suspect_at
+        if not self._is_searching:
+            if was_searching:
                 finder.stop()
-            return suspect_at if now < suspect_at else NEVER
+            wake_at = suspect_at if now < suspect_at else NEVER
+            return min(wake_at, finder.try_direct_path(link, now)) if link and link.is_relay and has_work else wake_at
+        if finder.take_replacement():
+            self._fail_all(Unavailable, "all endpoints now belong to another cluster, as after a restore; create a new "
+                                        f"client to use it ({finder.describe_errors()})")
+            return now
         if finder.is_misconfigured():
             finder.stop()
             self._fail_all(Unavailable, f"cannot connect with these settings: {finder.describe_errors()}")
@@ -326,7 +336,12 @@ class Machine:
         return any(each.id and not (each.is_attached or each.has_expired or each.has_ended) for each in self._sessions)
 
     def _on_message(self, link: Link, opcode: int, request_id: int, message: Any, now: float) -> None:
-        if request_id:
+        if link.is_relay and opcode not in (wire.WATCH, wire.STATUS):  # A follower answers those itself.
+            link.on_heard(now)
+        if opcode == wire.PING and link.is_liveness_check(request_id) and not (
+                isinstance(message, pb.Error) and message.code in _LEADER_ERRORS):
+            link.take(opcode, request_id)
+        elif request_id:
             if isinstance(message, pb.Error) and message.code not in _REQUEST_ERRORS:
                 self.disconnected(link.id, wire.text(message.message), now)
                 self._finder.follow(message.leader, now)

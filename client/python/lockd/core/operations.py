@@ -17,6 +17,13 @@ class Config(NamedTuple):
     timeout: float  # for operations that do not wait for a lock
     owner: bytes
     clock_rate_min: float = 1.0  # A lease lasts for this part of the TTL.
+    grace: float = 0.0  # the disconnect grace; 0 turns it off
+    connect_timeout: float = NEVER  # for lock requests, until a node has replied for the first time
+
+    @property
+    def silence_max(self) -> float:
+        """The longest time that a session survives without any reply."""
+        return min(self.ttl, self.grace or NEVER)
 
 
 class Spec(NamedTuple):
@@ -28,6 +35,7 @@ class Spec(NamedTuple):
     value: bytes = b""
     at_least_ms: int = 0
     lock_delay_ms: int = 0
+    max_hold_ms: int = 0
 
     @property
     def name(self) -> str:
@@ -40,6 +48,8 @@ class Spec(NamedTuple):
             request.permits, request.of = self.permits, self.of
         if self.value or self.at_least_ms or self.lock_delay_ms:
             request.value, request.at_least_ms, request.lock_delay_ms = self.value, self.at_least_ms, self.lock_delay_ms
+        if self.max_hold_ms:
+            request.max_hold_ms = self.max_hold_ms
         for name, mode in self.claims[1:]:
             request.also.add(name=name, mode=mode, permits=self.permits, of=self.of)
         return request
@@ -74,6 +84,7 @@ class Acquire(Operation):
     fence_floor = 0
     previous = 0  # a pb.HoldEnd
     lease: Lease | None = None  # set by the grant, and cleared when the hold ends
+    ends_at = NEVER  # when the maximum hold time is over
     loss = ""  # why the hold ended without a release
     was_taken_away = False  # The cluster ended the hold while the lease was still valid.
 
@@ -83,7 +94,11 @@ class Acquire(Operation):
     def remaining(self, now: float) -> float:
         """Returns the seconds for which the lock is certainly held. Any thread may call it."""
         lease = self.lease
-        return lease.remaining(now) if lease and not self.loss else 0.0
+        return max(0.0, min(lease.remaining(now), self.ends_at - now)) if lease and not self.loss else 0.0
+
+    def is_in_jeopardy(self, now: float) -> bool:
+        lease = self.lease
+        return lease is not None and now >= lease.jeopardy_at
 
 
 class Release(Operation):
@@ -132,6 +147,7 @@ class Outputs:
         self.denied: list[tuple[int, str]] = []  # The next link should have other credentials than these.
         self.completed: list[Operation] = []
         self.queued: list[Acquire] = []  # These requests have started to wait behind another hold.
+        self.in_jeopardy: list[Acquire] = []
         self.lost: list[Acquire] = []  # A revoked hold stays known until a Release confirms the loss.
         self.released: list[Acquire] = []
         self.warnings: list[str] = []

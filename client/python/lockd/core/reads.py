@@ -120,6 +120,11 @@ class WatchCursor:
         return _call(wire.WATCH, request, f"the watch of '{wire.text(self._name or self._prefix)}' has failed")
 
 
+def leader(name: bytes) -> Read[Holder | None]:
+    holders = (yield from get(name)).holders
+    return next((holder for holder in holders if holder.mode == "exclusive"), None)
+
+
 def is_same_leader(a: Holder | None, b: Holder | None) -> bool:
     # `since` is left out, because each node converts it to its own wall clock.
     return (a and (a.token, a.value)) == (b and (b.token, b.value))

@@ -3,7 +3,7 @@ from typing import Any
 
 from .. import lock_pb2 as pb
 from . import wire
-from .lease import Lease
+from .lease import HoldClock, Lease
 from .link import Link
 from .locks import Locks, not_granted, refusal
 from .operations import NEVER, Acquire, Config, Outputs
@@ -16,7 +16,8 @@ class Session:
     """A session, with the locks that share it."""
 
     def __init__(self, config: Config, nonce: bytes, start_at: float, outputs: Outputs) -> None:
-        self.locks = Locks(outputs)
+        self._hold_clock = HoldClock(config.clock_rate_min)
+        self.locks = Locks(outputs, self._hold_clock)
         self.id = 0
         self.is_attached = False
         self.is_retired = False  # It takes no new requests, and is closed when its locks have ended.
@@ -24,7 +25,6 @@ class Session:
         self.has_ended = False
         self.displaced: list[Acquire] = []  # waiters that need another session
         self.stall = 0.0  # the longest time for which this process did not run since the last renewal
-        self.renewal_sent_at = NEVER  # of the oldest unanswered open, attach or keep-alive
         self._config, self._nonce, self._outputs = config, nonce, outputs
         self._epoch = 0
         self._transmission = 0
@@ -34,7 +34,9 @@ class Session:
         self._has_warned_of_limit = False
         self._renew_at = NEVER
         self._idle_since = NEVER
-        self._ping_after = min(max(config.ttl / 10, 0.1), 0.5)
+        self._ping_after = min(max(config.silence_max / 10, 0.1), 0.5)
+        self._pinged_at = -NEVER
+        self._is_in_jeopardy = False
 
     def is_overdue(self, now: float) -> bool:
         """Returns whether the lease has run out, and `expire` must be called."""
@@ -43,7 +45,9 @@ class Session:
 
     def expire(self, errors: str) -> None:
         cause = f"the session was not renewed within the TTL of {self._config.ttl:g} s"
-        if self.stall >= self._config.ttl / 2:
+        if self._config.grace:
+            cause += f" or the grace period of {self._config.grace:g} s"
+        if self.stall >= self._config.silence_max / 2:
             cause += (f", because this process did not run for {self.stall:.1f} s or more. It was suspended, or a long "
                       "call kept other threads from running. Use a longer ttl")
         else:
@@ -66,7 +70,6 @@ class Session:
 
     def on_disconnected(self) -> None:
         self.is_attached = False
-        self.renewal_sent_at = NEVER
         self._in_flight.clear()
 
     def step(self, link: Link | None, now: float) -> float:
@@ -79,24 +82,39 @@ class Session:
             self.has_ended = self.is_retired = True
             return now
         lease = self.locks.lease
-        wake_at = lease.deadline if lease and not self.has_expired else NEVER
+        wake_at = self._check_jeopardy(lease, now) if lease and not self.has_expired else NEVER
+        wake_at = min(wake_at, self.locks.next_hold_end)
         if link is None:
             return wake_at
         if not self.is_attached or (self.is_retired and is_empty):
             return min(wake_at, self._attach_or_close(link, now))
-        wake_at = min(wake_at, self.locks.send(link, now))
+        if lease and lease.is_usable:
+            wake_at = min(wake_at, self.locks.send(link, now))
         if self.has_expired:
             return wake_at
         if now >= self._renew_at:
             self._send_keep_alive(link, now)
-        if not is_empty and wire.PING not in self._in_flight:  # Pings reveal a silent leader long before the lease ends.
-            if now < link.heard_at + self._ping_after:
-                wake_at = min(wake_at, link.heard_at + self._ping_after)
-            else:
-                self._transmission += 1
-                self._send(link, wire.PING, pb.PingRequest(session_id=self.id, epoch=self._epoch,
-                                                           transmission=self._transmission), now)
+        if (self._config.grace or not is_empty) and wire.PING not in self._in_flight:
+            wake_at = min(wake_at, self._ping(link, now))
         return min(wake_at, self._renew_at)
+
+    def _check_jeopardy(self, lease: Lease, now: float) -> float:
+        """Reports the start of jeopardy. Returns when the state of the lease changes next."""
+        was_in_jeopardy, self._is_in_jeopardy = self._is_in_jeopardy, now >= lease.jeopardy_at
+        if self._is_in_jeopardy and not was_in_jeopardy:
+            self._outputs.in_jeopardy += self.locks.holds()
+        return lease.deadline if self._is_in_jeopardy else lease.jeopardy_at
+
+    def _ping(self, link: Link, now: float) -> float:
+        """Pings reveal a silent leader long before the lease ends. A grace needs them even on a busy connection."""
+        due_at = (self._pinged_at if self._config.grace else link.heard_at) + self._ping_after
+        if now < due_at:
+            return due_at
+        self._transmission += 1
+        self._pinged_at = now
+        request = pb.PingRequest(session_id=self.id, epoch=self._epoch, transmission=self._transmission)
+        self._send(link, wire.PING, request, now)
+        return NEVER
 
     def _attach_or_close(self, link: Link, now: float) -> float:
         opcode = wire.CLOSE if self.is_attached else wire.ATTACH if self.id else wire.OPEN
@@ -110,7 +128,7 @@ class Session:
             request = pb.AttachSessionRequest(session_id=self.id, nonce=self._nonce)
         else:
             request = pb.OpenSessionRequest(nonce=self._nonce, ttl_ms=int(self._config.ttl * 1000 + 0.999),
-                                            owner_id=self._config.owner)
+                                            grace_ms=int(self._config.grace * 1000 + 0.999), owner_id=self._config.owner)
         self._send(link, opcode, request, now)
         return NEVER
 
@@ -128,15 +146,11 @@ class Session:
 
     def _send(self, link: Link, opcode: int, request: Any, now: float) -> None:
         self._in_flight.add(opcode)
-        if opcode != wire.PING:
-            self.renewal_sent_at = min(self.renewal_sent_at, now)
         link.send(opcode, request.SerializeToString(), now, self._on_reply, (link, opcode, now))
 
     def _on_reply(self, context: tuple[Link, int, float], reply: Any, now: float) -> None:
         link, opcode, sent = context
         self._in_flight.discard(opcode)
-        if opcode != wire.PING:
-            self.renewal_sent_at = NEVER
         if self.has_ended:
             return
         if isinstance(reply, pb.Error):
@@ -144,13 +158,19 @@ class Session:
         elif opcode == wire.CLOSE:
             self.has_ended = True
         elif opcode == wire.OPEN:
-            lease = Lease(self._config.ttl * self._config.clock_rate_min, sent)
+            rate = self._config.clock_rate_min
+            lease = Lease(self._config.ttl * rate, sent, self._config.grace * rate)
             if lease.remaining(now):  # Otherwise the open is repeated.
                 self.id = self.locks.session_id = reply.session_id
                 self.locks.lease = lease
                 self.locks.overload = ""
-                self._on_attached(link, reply.epoch, sent)
-        elif opcode != wire.PING:
+                self._hold_clock.on_renewal(sent, reply.stamp.cluster_time_ms)
+                self._on_attached(link, reply.epoch, sent, now)
+        elif opcode == wire.PING:
+            if self.locks.lease and reply.epoch == self._epoch:
+                self.locks.lease.confirm(sent, now)
+        else:
+            self._hold_clock.on_renewal(sent, reply.stamp.cluster_time_ms)
             # Marks come first: the renewal must not extend a revoked hold, and a revoked grant must not be delivered.
             self.locks.on_marks(reply.marks)
             if self.locks.lease:
@@ -160,9 +180,11 @@ class Session:
             if opcode == wire.ATTACH:
                 for outcome in reply.outcomes:
                     self.locks.on_outcome(outcome, now)
-                self._on_attached(link, reply.epoch, sent)
+                self._on_attached(link, reply.epoch, sent, now)
 
-    def _on_attached(self, link: Link, epoch: int, sent: float) -> None:
+    def _on_attached(self, link: Link, epoch: int, sent: float, now: float) -> None:
+        if self.locks.lease:
+            self.locks.lease.confirm(sent, now)
         self.is_attached, self._epoch = True, epoch
         self._renew_at = sent + self._renewal_interval()
         self.locks.on_attached(link)
