@@ -16,6 +16,7 @@ class Open(NamedTuple):
     certificate: str | None
     key: str | None
     token_file: str | None
+    grace_ms: int
 
 
 class Acquire(NamedTuple):
@@ -27,6 +28,17 @@ class Acquire(NamedTuple):
     of: int
     wait_ms: int | None
     is_cancellable: bool
+    max_hold_ms: int = 0
+    at_least_ms: int = 0
+    lock_delay_ms: int = 0
+    nested: str | None = None
+    hand_on: str | None = None
+    next_term: str | None = None
+
+    def second(self) -> "Acquire | None":
+        """Returns the second request that this command starts, if any."""
+        second_id = self.nested or self.hand_on or self.next_term
+        return self._replace(id=second_id, nested=None, hand_on=None, next_term=None) if second_id else None
 
 
 class Command(NamedTuple):
@@ -39,13 +51,21 @@ class Command(NamedTuple):
 def read_commands() -> Iterator[Open | Acquire | Command]:
     for line in sys.stdin:
         match line.split():
-            case ["open", client, endpoints, ttl_ms, timeout_ms, *files]:
-                yield Open(client, endpoints, int(ttl_ms), int(timeout_ms),
-                           *(None if file == "-" else file for file in files))
-            case ["acquire", request, client, names, mode, wait_ms, cancellable]:
+            case ["open", client, endpoints, ttl_ms, timeout_ms, *rest]:
+                ca, certificate, key, token_file = (None if file == "-" else file for file in rest[:4])
+                options = dict(field.split("=") for field in rest[4:])
+                yield Open(client, endpoints, int(ttl_ms), int(timeout_ms), ca, certificate, key, token_file,
+                           int(options.get("grace", 0)))
+            case ["acquire", request, client, names, mode, wait_ms, cancellable, *rest]:
                 mode, permits, of = mode.split(":") if ":" in mode else (mode, "0", "0")
+                options = dict(field.split("=") for field in rest)
                 yield Acquire(request, client, names.split(","), mode, int(permits), int(of),
-                              None if wait_ms == "-" else int(wait_ms), cancellable == "1")
+                              None if wait_ms == "-" else int(wait_ms), cancellable == "1",
+                              int(options.get("max-hold", 0)), int(options.get("at-least", 0)),
+                              int(options.get("lock-delay", 0)),
+                              options.get("nested"), options.get("hand-on"), options.get("next-term"))
+            case ["exit", _]:
+                return
             case ["cancel" | "check" | "release" | "close" as verb, target]:
                 yield Command(verb, target)
             case _:

@@ -1,27 +1,43 @@
 """Translates between the line protocol and the Python client, for its blocking and its asyncio adapter."""
-import logging
 from typing import Any
 
 import lockd
 from line_protocol import Acquire, Open, emit
 
-_REASONS = ((lockd.TimedOut, "timeout"), (lockd.Denied, "denied"), (lockd.Unavailable, "unavailable"))
+_REASONS = ((lockd.TimedOut, "timeout"), (lockd.Denied, "denied"), (lockd.Unavailable, "unavailable"),
+            (lockd.Deadlock, "deadlock"), (lockd.Refused, "invalid"), (ValueError, "invalid"))
 
-logging.getLogger("lockd").setLevel(logging.ERROR)  # The scenarios cause outages, and the warnings would hide failures.
+
+def _durations(**milliseconds: int) -> dict[str, float]:
+    return {name: value / 1000 for name, value in milliseconds.items() if value}
 
 
 def client_arguments(command: Open) -> dict[str, Any]:
     tls = lockd.tls_context(command.ca, command.certificate, command.key) if command.ca else None
     return {"endpoints": command.endpoints, "ttl": command.ttl_ms / 1000, "timeout": command.timeout_ms / 1000,
-            "owner": command.id, "tls": tls, "token_file": command.token_file}
+            "owner": command.id, "tls": tls, "token_file": command.token_file, **_durations(grace=command.grace_ms)}
 
 
 def lock_arguments(command: Acquire) -> dict[str, Any]:
     arguments: dict[str, Any] = {"name": command.names[0] if len(command.names) == 1 else command.names,
                                  "wait": None if command.wait_ms is None else command.wait_ms / 1000}
+    arguments |= _durations(max_hold=command.max_hold_ms, at_least=command.at_least_ms, lock_delay=command.lock_delay_ms)
     if command.mode == "update":
         return arguments | {"name": dict.fromkeys(command.names, "update")}
     return arguments | {"shared": command.mode == "shared", "permits": command.permits, "of": command.of}
+
+
+def emit_grant(command: Acquire, lock: Any) -> None:
+    emit("granted", command.id, lock.token)
+    lock.on_lost(lambda: emit("lost", command.id))
+    lock.on_jeopardy(lambda: emit("jeopardy", command.id))
+
+
+def end_term(command: Acquire, lock: Any) -> None:
+    is_held = lock.held
+    emit("released", command.id, "ok" if is_held else "lost")
+    if not is_held:
+        raise lockd.LockLost("the term is over")
 
 
 def emit_failure(command: Acquire, error: Exception) -> None:

@@ -4,15 +4,18 @@ import asyncio
 
 import lockd
 from line_protocol import Acquire, Command, Open, emit, read_commands
-from python_api import client_arguments, emit_failure, lock_arguments
+from python_api import client_arguments, emit_failure, emit_grant, end_term, lock_arguments
 
 
 class Request:
     def __init__(self, client: lockd.AsyncClient, command: Acquire) -> None:
         self.commands: asyncio.Queue[str] = asyncio.Queue()
-        self._id = command.id
+        self._client, self.command = client, command
+        self.second: Request | None = Request(client, second) if (second := command.second()) else None
         self._has_started = False
-        self._task = asyncio.create_task(self._run(client, command))
+
+    def start(self) -> None:
+        self._task = asyncio.create_task(self._run())
         self._task.add_done_callback(self._report_cancellation)
 
     def cancel(self) -> None:
@@ -21,22 +24,39 @@ class Request:
 
     def _report_cancellation(self, task: "asyncio.Task[None]") -> None:
         if task.cancelled():
-            emit("failed", self._id, "cancelled")
+            emit("failed", self.command.id, "cancelled")
 
-    async def _run(self, client: lockd.AsyncClient, command: Acquire) -> None:
+    async def _run(self, handed_on: lockd.AsyncLock | None = None) -> None:
         try:
-            async with client.lock(**lock_arguments(command)) as lock:
-                self._has_started = True
-                emit("granted", self._id, lock.token)
-                lock.on_lost(lambda: emit("lost", self._id))
-                while await self.commands.get() == "check":
-                    emit("checked", self._id, "held" if lock.held else "lost")
-            emit("released", self._id, "ok")
+            lock = handed_on or self._client.lock(**lock_arguments(self.command))
+            if self.second and self.command.next_term:
+                terms = iter((self, self.second))
+                await self._client.election(self.command.names[0]).run(lambda term: next(terms)._lead(term))
+            elif self.second and self.command.hand_on and not handed_on:
+                worker = asyncio.create_task(self._run((await lock).hand_on()))
+                await self.second._run()
+                await worker
+            else:
+                async with lock:
+                    await self._work(lock)
+                emit("released", self.command.id, "ok")
         except Exception as error:
             if self._has_started and isinstance(error, lockd.LockLost):
-                emit("released", self._id, "lost")
+                emit("released", self.command.id, "lost")
             else:
-                emit_failure(command, error)
+                emit_failure(self.command, error)
+
+    async def _work(self, lock: lockd.AsyncLock) -> None:
+        self._has_started = True
+        emit_grant(self.command, lock)
+        if self.second and self.command.nested:
+            await self.second._run()
+        while await self.commands.get() == "check":
+            emit("checked", self.command.id, "held" if lock.held else "lost")
+
+    async def _lead(self, lock: lockd.AsyncLock) -> None:
+        await self._work(lock)
+        end_term(self.command, lock)
 
 
 async def close(client: lockd.AsyncClient, client_id: str) -> None:
@@ -48,14 +68,17 @@ async def main() -> None:
     clients: dict[str, lockd.AsyncClient] = {}
     requests: dict[str, Request] = {}
     commands = read_commands()
-    emit("ready")
+    emit("ready", "exit")  # asyncio.run ends all blocks before the process exits.
     async with asyncio.TaskGroup() as closing:
         while command := await asyncio.to_thread(lambda: next(commands, None)):
             match command:
                 case Open():
                     clients[command.id] = lockd.AsyncClient(**client_arguments(command))
                 case Acquire():
-                    requests[command.id] = Request(clients[command.client], command)
+                    request = requests[command.id] = Request(clients[command.client], command)
+                    if request.second:
+                        requests[request.second.command.id] = request.second
+                    request.start()
                 case Command("cancel"):
                     requests[command.id].cancel()
                 case Command("close"):

@@ -9,22 +9,30 @@ from typing import Any
 
 import lockd
 from line_protocol import Acquire, Command, Open, emit, read_commands
-from python_api import client_arguments, emit_failure, lock_arguments
+from python_api import client_arguments, emit_failure, emit_grant, end_term, lock_arguments
 
 
 class Request:
     def __init__(self, client: Any, command: Acquire) -> None:
         self.commands: queue.SimpleQueue[str] = queue.SimpleQueue()
         self._client = client
-        self._command = command
+        self.command = command
         self._is_waiting = False
         self._is_cancelled = False
         self._has_result = threading.Event()
+        self.second: Request | None = Request(client, second) if (second := command.second()) else None
 
     def run(self) -> None:
         """Acquires the lock and runs the block, in the calling thread."""
-        if lock := self._acquire():
-            self._guard(lock)
+        if self.second and self.command.next_term:
+            terms = iter((self, self.second))
+            self._client.election(self.command.names[0]).run(lambda lock: next(terms)._lead(lock))
+        elif lock := self._acquire():
+            if self.second and self.command.hand_on:
+                threading.Thread(target=self._guard, args=(lock.hand_on(),), daemon=True).start()
+                self.second.run()
+            else:
+                self._guard(lock)
 
     def run_interruptibly(self) -> None:
         """Acquires the lock in the main thread, which alone receives signals, and runs the block in a new thread."""
@@ -49,7 +57,7 @@ class Request:
             raise KeyboardInterrupt
 
     def _acquire(self) -> Any:
-        arguments = lock_arguments(self._command)
+        arguments = lock_arguments(self.command)
         try:
             self._is_waiting = True
             try:
@@ -57,29 +65,37 @@ class Request:
             finally:
                 self._is_waiting = False
         except KeyboardInterrupt:
-            emit("failed", self._command.id, "cancelled")
+            emit("failed", self.command.id, "cancelled")
         except Exception as error:
-            emit_failure(self._command, error)
+            emit_failure(self.command, error)
         finally:
             self._has_result.set()
         return None
 
+    def _work(self, lock: Any) -> None:
+        emit_grant(self.command, lock)
+        if self.second and self.command.nested:
+            self.second.run()
+        while self.commands.get() == "check":
+            emit("checked", self.command.id, "held" if lock.held else "lost")
+
+    def _lead(self, lock: Any) -> None:
+        self._work(lock)
+        end_term(self.command, lock)
+
     def _guard(self, lock: Any) -> None:
-        request_id = self._command.id
+        request_id = self.command.id
         has_started = False
         try:
             with lock:
                 has_started = True
-                emit("granted", request_id, lock.token)
-                lock.on_lost(lambda: emit("lost", request_id))
-                while self.commands.get() == "check":
-                    emit("checked", request_id, "held" if lock.held else "lost")
+                self._work(lock)
             emit("released", request_id, "ok")
         except lockd.LockLost as error:
             if has_started:
                 emit("released", request_id, "lost")
             else:
-                emit_failure(self._command, error)
+                emit_failure(self.command, error)
 
 
 def close(client: Any, client_id: str) -> None:
@@ -101,6 +117,8 @@ def serve(make_client: Callable[..., Any]) -> None:
                         clients[command.id] = make_client(**client_arguments(command))
                     case Acquire():
                         request = requests[command.id] = Request(clients[command.client], command)
+                        if request.second:
+                            requests[request.second.command.id] = request.second
                         if command.is_cancellable:
                             for_main_thread.put(request)
                         else:
