@@ -2,7 +2,7 @@
 # The jobs of `.ci/run --full`. Each installs and builds what it needs. Split a job before it takes an hour on two cores.
 jobs=(default long searches mutants simulation simulation2 simulation3 simulation4 hashes
   asan asan_sim asan_e2e tsan fuzz analyzer analyzer_tests analyzer_client_tests workflow
-  go java http upgrades browser compare crowd manifests
+  go java http python upgrades browser compare crowd manifests
   checkout alone newest versions debian debian12 debian13 release)
 
 # build PRESET [TARGET...]
@@ -93,6 +93,15 @@ job_http() {
   tools/install_packages http
   build_programs
   tests/http_api/run conformance
+}
+
+# The Python client under Celery and gunicorn, and on the newest interpreter.
+job_python() {
+  command -v micromamba >/dev/null || die 2 "micromamba is missing; it installs Python from conda-forge"
+  tools/install_packages python
+  build_programs
+  python_test tests/client/python/hosts_test.py
+  LOCKD_BIN=$root/build/release/bin tests/client/python/newest_python.sh
 }
 
 # Tests against the real programs of version 0.2.0. In the default job, a lower feature level stands in for them.

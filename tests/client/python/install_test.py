@@ -9,6 +9,8 @@ import venv
 import zipfile
 from pathlib import Path
 
+from nodes import shared_cluster
+
 SOURCES = Path(__file__).resolve().parents[3] / "client/python"
 
 
@@ -25,12 +27,13 @@ class InstallTest(unittest.TestCase):
         return done.stdout
 
     def install(self, *requirement: str | Path) -> Path:
-        """Installs into a new virtual environment, and returns the folder from which it imports lockd."""
+        """Installs into a new virtual environment, takes a lock, and returns the folder from which it imports lockd."""
         venv.create(self.folder / "venv", system_site_packages=True, symlinks=True)
         python = self.folder / "venv/bin/python"
         self.run_program(python, "-m", "pip", "install", "--no-index", "--no-build-isolation", "--no-deps", "--no-compile",
                          "--disable-pip-version-check", "--ignore-installed", *requirement)
-        return Path(self.run_program(python, "-Bc", "import lockd; print(lockd.__file__)").strip()).parent
+        program = "import lockd, sys\nwith lockd.Client(sys.argv[1]).lock('a', wait=60): print(lockd.__file__)"
+        return Path(self.run_program(python, "-Bc", program, shared_cluster().endpoints[0]).strip()).parent
 
     def test_wheel(self) -> None:
         self.run_program(sys.executable, "-m", "build", "--no-isolation", self.project)  # builds it from the sdist

@@ -1,0 +1,70 @@
+"""hosted_app.py under real Celery, gunicorn and multiprocessing. The job `python` of `.ci/run --full` runs this."""
+import contextlib
+import http.client
+import importlib
+import json
+import multiprocessing
+import os
+import socket
+import subprocess
+import sys
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+
+from nodes import TIMEOUT, shared_cluster
+
+
+class HostsTest(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        os.environ["HOSTED_APP_ENDPOINT"] = shared_cluster().endpoints[0]
+        cls.enterClassContext(contextlib.chdir(shared_cluster().folder))
+        os.mkdir("queue")
+        cls.app = importlib.import_module("hosted_app")
+        cls.addClassCleanup(cls.app.client.close)
+
+    def start(self, *words, **options):
+        host = subprocess.Popen([sys.executable, "-m", *words], **options)
+        self.addCleanup(host.kill)
+        self.addCleanup(host.wait, TIMEOUT)
+        self.addCleanup(host.terminate)
+
+    def test_celery_prefork_with_time_limits(self):
+        def run_jobs():
+            self.assertEqual(len({result.get(2 * TIMEOUT) for result in [self.app.task.delay() for _ in range(4)]}), 4)
+
+        self.start("celery", "--quiet", "--app=hosted_app", "worker", "--pool=prefork", "--concurrency=2",
+                   "--loglevel=critical", "--without-mingle", "--without-gossip", "--without-heartbeat")
+        run_jobs()
+        for task, error in ((self.app.exceed_soft_limit, "SoftTimeLimitExceeded"),
+                            (self.app.exceed_hard_limit, "TimeLimitExceeded")):
+            self.assertEqual(type(task.delay().get(TIMEOUT, propagate=False)).__name__, error)
+            run_jobs()
+
+    def test_gunicorn_with_preload(self):
+        def get(_):
+            with contextlib.closing(http.client.HTTPConnection(*listener.getsockname(), timeout=TIMEOUT)) as connection:
+                connection.request("GET", "/")
+                return int(connection.getresponse().read())
+
+        listener = self.enterContext(socket.create_server(("127.0.0.1", 0)))
+        self.start("gunicorn", "--preload", "--workers=2", "--max-requests=3", "--log-level=warning",
+                   f"--bind=fd://{listener.fileno()}", "hosted_app:site", pass_fds=[listener.fileno()])
+        with ThreadPoolExecutor(4) as threads:
+            self.assertEqual(len(set(threads.map(get, range(12)))), 12)
+
+    def test_multiprocessing_leaves_no_sessions(self):
+        def sessions():
+            return {each["session_id"] for each in json.loads(shared_cluster().ask("sessions", "--json"))}
+
+        before = sessions()
+        for method in ("fork", "forkserver", "spawn"):
+            with self.subTest(method), multiprocessing.get_context(method).Pool(2) as pool:
+                self.assertEqual(len(set(pool.map(self.app.job, range(8)))), 8)
+                pool.close()
+                pool.join()
+                self.assertLessEqual(sessions(), before)
+
+
+if __name__ == "__main__":
+    unittest.main()
