@@ -43,6 +43,7 @@ def main() -> int:
     os.environ["LOCKD_BIN"] = os.path.abspath(os.environ["LOCKD_BIN"])
     os.environ["PYTHONPATH"] = str(ROOT / "client/python")
     sys.path += [str(ROOT / "client/python"), str(ROOT / "tests/client/python")]
+    from runner.adapter import OPTIONAL_FEATURES
     from runner.suite import Job, Status, Suite
     from runner.verdicts import Violation
     from scenarios import SCENARIOS
@@ -61,8 +62,8 @@ def main() -> int:
     try:
         suite = Suite(scope, arguments.commands)
         for name, adapter in suite.adapters.items():
-            if adapter.unsupported and name not in arguments.partial:
-                print(f"{name} lacks {', '.join(sorted(adapter.unsupported))}; the adapter of a library must support "
+            if (lacks := adapter.unsupported - OPTIONAL_FEATURES) and name not in arguments.partial:
+                print(f"{name} lacks {', '.join(sorted(lacks))}; the adapter of a library must support "
                       f"everything. For other adapters, pass --partial {name}", file=sys.stderr)
                 return 1
         results = suite.run(jobs)
@@ -75,6 +76,9 @@ def main() -> int:
     for result in results:
         if arguments.verbose or result.status is not Status.PASSED:
             print(result)
+    for name in sorted({result.adapter for result in results if result.status is Status.FAILED}):
+        if tail := suite.adapters[name].log_tail():
+            print(f"the log of {name} ends with:{tail}", file=sys.stderr)
     counts = Counter(result.status for result in results)
     print(", ".join(f"{counts[status]} {status.value.lower()}" for status in Status))
     return 1 if counts[Status.FAILED] or counts[Status.INCONCLUSIVE] else 0

@@ -4,19 +4,24 @@
 The adapter for the blocking Python client, with one deliberate fault. broken_adapters_test.py shows that the suite
 catches each of them.
 """
+import atexit
 import contextlib
 import itertools
+import logging
 import os
 import socket
 import ssl
+import subprocess
 import sys
 import threading
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from types import SimpleNamespace
 from typing import Any
 
 import lockd
+from lockd.lock_pb2 import ServerHello
 from python_blocking import serve
 
 
@@ -56,6 +61,7 @@ class GrantsLocally(Client):
     def lock(self, **arguments: Any) -> Any:
         guard: Any = Guard(contextlib.nullcontext())
         guard.token, guard.held, guard.on_lost = next(self._tokens), True, lambda callback: None
+        guard.on_jeopardy = guard.on_lost
         return guard
 
 
@@ -196,6 +202,117 @@ class HidesDenial(Client):
             return self.real.lock(**arguments)
         except lockd.Denied:
             raise lockd.TimedOut("the lock is busy") from None
+
+
+def greet(endpoint: str) -> ServerHello:
+    """Sends the example hello of docs/reference/protocol.md, and returns the reply."""
+    host, port = endpoint.split(":")
+    with socket.create_connection((host, int(port))) as connection, connection.makefile("rb") as replies:
+        connection.sendall(bytes.fromhex("26000000c23e2ebd0100000000000000094c4f434b44434c311001180132076578616d706c65"))
+        header = replies.read(16)
+        return ServerHello.FromString(replies.read(int.from_bytes(header[:4], "little") - len(header)))
+
+
+def is_leader(endpoint: str) -> bool:
+    hello = greet(endpoint)
+    return hello.leader.node_id == hello.node_id
+
+
+class UsesOnlyLeader(Client):
+    def __init__(self, **options: Any) -> None:
+        super().__init__(**options | {"endpoints": list(filter(is_leader, options["endpoints"].split(",")))})
+
+
+class RefusesRelay(Client):
+    def lock(self, **arguments: Any) -> Any:
+        if not is_leader(self.options["endpoints"]):
+            raise lockd.Refused("the endpoint is not the leader")
+        return self.real.lock(**arguments)
+
+
+class IgnoresOptions(Client):
+    def __init__(self, grace: float = 0, **options: Any) -> None:
+        super().__init__(**options)
+
+    def lock(self, **arguments: Any) -> Any:
+        return self.real.lock(arguments["name"], wait=arguments["wait"])
+
+
+class HidesJeopardy(Client):
+    def lock(self, **arguments: Any) -> Any:
+        guard: Any = Guard(self.real.lock(**arguments))
+        guard.on_jeopardy = lambda callback: None
+        return guard
+
+
+class TakesJeopardyForLoss(Client):
+    def lock(self, **arguments: Any) -> Any:
+        guard: Any = Guard(self.real.lock(**arguments))
+        guard.on_jeopardy(lambda: setattr(guard, "held", False))
+        return guard
+
+
+class LogsNothing(Client):
+    def __init__(self, **options: Any) -> None:
+        logging.disable()
+        super().__init__(**options)
+
+
+class TakesOutageForBusy(Client):
+    def lock(self, **arguments: Any) -> Any:
+        try:
+            return self.real.lock(**arguments)
+        except lockd.Unavailable:
+            raise lockd.TimedOut("the lock is busy") from None
+
+
+class TakesDeadlockForBusy(Client):
+    def lock(self, **arguments: Any) -> Any:
+        return self.real.lock(**arguments | {"wait": 1})
+
+
+class IgnoresHandingOn(Client):
+    _owner: threading.Thread | None = None
+
+    def lock(self, **arguments: Any) -> Any:
+        if self._owner is threading.current_thread():
+            raise lockd.Deadlock("this thread has acquired the lock")
+        self._owner = threading.current_thread()
+        return self.real.lock(**arguments)
+
+
+class ShowsNewestHold(Client):
+    """Lets all guards describe the client's latest grant."""
+
+    class SharedGuard(Guard):
+        client: "ShowsNewestHold"
+
+        @property
+        def held(self) -> bool:
+            return bool(self.client.newest.held)
+
+    def lock(self, **arguments: Any) -> Any:
+        self.newest = self.real.lock(**arguments)
+        guard = self.SharedGuard(self.newest)
+        guard.client = self
+        return guard
+
+
+class CampaignsOnce(Client):
+    def election(self, name: str) -> Any:
+        def run(task: Callable[[Any], None], *arguments: Any, **options: Any) -> None:
+            with contextlib.suppress(lockd.LockLost), self.real.lock(name) as term:
+                task(term)
+
+        return SimpleNamespace(run=run)
+
+
+class ReleasesAllAtExit(Client):
+    def lock(self, **arguments: Any) -> Any:
+        atexit.register(subprocess.run, [os.path.join(os.environ["LOCKD_BIN"], "lockctl"), "unlock", "--now",
+                                         "--endpoints", self.options["endpoints"], arguments["name"]],
+                        capture_output=True)
+        return self.real.lock(**arguments)
 
 
 class Crashes(Client):

@@ -10,7 +10,9 @@ import {withLock} from "../../../client/examples/javascript/lockd.mjs";
 const {Agent} = createRequire(new URL("../../../build/js/", import.meta.url))("undici");
 
 /** @type {Record<string, string>} */
-const REASONS = {busy: "timeout", denied: "denied", unauthenticated: "denied", unavailable: "unavailable"};
+const REASONS = {
+  busy: "timeout", denied: "denied", unauthenticated: "denied", unavailable: "unavailable", invalid: "invalid",
+};
 /** @type {Map<string, Cluster>} */
 const clients = new Map();
 /** @type {Map<string, Request>} */
@@ -33,7 +35,9 @@ function open([id, endpoints, ttl, , ...files]) {
 }
 
 /** @param {string[]} fields */
-async function acquire([id, owner, names, kind, wait]) {
+async function acquire([id, owner, names, kind, wait, ...rest]) {
+  const options = Object.fromEntries(rest.map((field) => field.split("="))
+    .map(([key, time]) => [`${key.replace("-", "_")}_ms`, Number(time)]));
   const [mode, permits, of] = kind.split(":");
   const locks = names.split(",").map((name) => (of ? {name, permits: Number(permits), of: Number(of)} : {name, mode}));
   const cancel = new AbortController();
@@ -42,7 +46,7 @@ async function acquire([id, owner, names, kind, wait]) {
   requests.set(id, request);
   try {
     const cluster = /** @type {Cluster} */ (clients.get(owner));
-    await withLock(cluster, {locks, owner, wait_ms: wait === "-" ? -1 : Number(wait)}, async (lock) => {
+    await withLock(cluster, {...options, locks, owner, wait_ms: wait === "-" ? -1 : Number(wait)}, async (lock) => {
       request.check = () => emit("checked", id, lock.held() ? "held" : "lost");
       lock.signal.onabort = () => emit("lost", id);
       emit("granted", id, lock.token);
@@ -57,7 +61,9 @@ async function acquire([id, owner, names, kind, wait]) {
 }
 
 // An HTTP request names no cluster, and the example leaves TLS files and access tokens to its caller.
-emit("ready-http", "cluster-id", "reload");
+// It has no warnings and no election helper, and a lease has no owning task and only the option lock-delay.
+emit("ready-http", "cluster-id", "reload", "jeopardy", "recovery", "log", "election", "exit", "ownership", "grace",
+  "max-hold", "at-least");
 for await (const line of createInterface({input: process.stdin})) {
   const [verb, ...fields] = line.split(" ");
   if (verb === "open") open(fields);

@@ -5,23 +5,27 @@ import os
 import queue
 import signal
 import subprocess
+import sys
 import threading
 
 from line_protocol import Acquire, Command, Open, emit, read_commands
 
-# The command prints its token and then echoes its input, which shows whether it still runs. It ignores TERM, so
-# lockctl has to kill it before the next grant.
-_COMMAND = ["sh", "-c", 'trap "" TERM; echo "$LOCKD_TOKEN"; exec cat']
+# The command prints its token and then echoes its input, which shows whether it still runs. It answers TERM with
+# a "J" and continues, so lockctl has to kill it before the next grant.
+_COMMAND = ["sh", "-c", 'trap "" TERM; echo "$LOCKD_TOKEN"; exec 3<&0; cat <&3 & '
+                        'trap "printf J" TERM; until wait; do :; done']
 _LOCK_LOST = 122
-_REASONS = {4: "denied", 123: "unavailable", 124: "timeout",
+_REASONS = {2: "invalid", 4: "denied", 123: "unavailable", 124: "timeout",
             128 + signal.SIGINT: "cancelled", -signal.SIGINT: "cancelled"}
 
 
 def command_line(client: Open, request: Acquire) -> list[str]:
     flags = {"endpoints": client.endpoints, "ttl": f"{client.ttl_ms}ms", "timeout": f"{client.timeout_ms}ms",
-             "grace": "0s", "owner": client.id, "authority": client.ca, "certificate": client.certificate,
-             "key": client.key, "token-file": client.token_file}
+             "grace": f"{client.grace_ms}ms", "owner": client.id, "authority": client.ca,
+             "certificate": client.certificate, "key": client.key, "token-file": client.token_file}
     flags |= {"permits": str(request.permits), "of": str(request.of)} if request.permits else {"mode": request.mode}
+    times = {"max-hold": request.max_hold_ms, "at-least": request.at_least_ms, "lock-delay": request.lock_delay_ms}
+    flags |= {flag: f"{time_ms}ms" for flag, time_ms in times.items() if time_ms}
     words = [f"--{flag}={value}" for flag, value in flags.items() if value]
     if request.wait_ms is not None:
         words.append(f"--wait={request.wait_ms}ms" if request.wait_ms else "--try")
@@ -67,10 +71,14 @@ class Request:
             emit("released", self._id, "lost" if process.wait() == _LOCK_LOST else "ok")
 
     def _read_echoes(self) -> None:
-        assert self._process.stdout
-        while self._process.stdout.read(1):
-            self._echoes.put(True)
+        assert self._process.stdout and self._process.stderr
+        while byte := self._process.stdout.read(1):
+            if byte == b"J":
+                emit("jeopardy", self._id)
+            else:
+                self._echoes.put(True)
         self._echoes.put(False)
+        sys.stderr.write(self._process.stderr.read().decode(errors="replace"))
         if self._process.wait() == _LOCK_LOST:
             emit("lost", self._id)
 
@@ -80,7 +88,8 @@ def main() -> None:
     signal.signal(signal.SIGINT, signal.default_int_handler)
     clients: dict[str, Open] = {}
     requests: dict[str, Request] = {}
-    emit("ready", "pause")  # A stopped lockctl cannot stop its command.
+    # Each hold has its own process. A stopped lockctl cannot stop its command, and TERM cannot be taken back.
+    emit("ready", "election", "exit", "ownership", "pause", "recovery")
     for command in read_commands():
         match command:
             case Open():

@@ -9,9 +9,11 @@ import threading
 from collections.abc import Callable, Sequence
 
 from . import api_ports
-from .verdicts import TIMEOUT, Rule, Violation
+from .verdicts import TIMEOUT, Rule, Violation, poll
 
-FEATURES = frozenset({"cancel", "cluster-id", "pause", "reload", "tls"})
+OPTIONAL_FEATURES = frozenset({"election", "exit"})  # Even a library may lack these.
+FEATURES = OPTIONAL_FEATURES | {"at-least", "cancel", "cluster-id", "grace", "jeopardy", "log", "max-hold", "ownership",
+                                "pause", "recovery", "reload", "tls"}
 
 # Receives the event and the fields after the id, on the adapter's reader thread.
 Listener = Callable[[str, list[str]], None]
@@ -25,12 +27,15 @@ class Adapter:
     def __init__(self, name: str, command: Sequence[str]) -> None:
         self.name = name
         self.command = command
+        self.log: list[str] = []  # the lines of its stderr
         self._listeners: dict[str, Listener] = {}
         self._write_mutex = threading.Lock()
         self._failure = ""
         self._greeting: queue.SimpleQueue[list[str]] = queue.SimpleQueue()
-        self._process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=1,
-                                         text=True, errors="replace", start_new_session=True)
+        self._process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
+                                         bufsize=1, text=True, errors="replace", start_new_session=True)
+        self._log_reader = threading.Thread(target=self._read_log, daemon=True)
+        self._log_reader.start()
         self._reader = threading.Thread(target=self._read, daemon=True)
         self._reader.start()
         try:
@@ -44,7 +49,7 @@ class Adapter:
         if greeting[:1] not in (["ready"], ["ready-http"]) or not self.unsupported <= FEATURES:
             self.stop()
             raise Violation(Rule.PROTOCOL, f"the first line of {name} is {' '.join(greeting)!r}; expected 'ready', "
-                                           f"followed by any of {', '.join(sorted(FEATURES))}")
+                                           f"followed by any of {', '.join(sorted(FEATURES))}{self._last_words()}")
 
     def register(self, letter: str, listener: Listener) -> str:
         """Returns a new id. The listener receives its events, and the event "broken" if the adapter fails."""
@@ -68,6 +73,16 @@ class Adapter:
     def resume(self) -> None:
         os.killpg(self._process.pid, signal.SIGCONT)
 
+    def exit(self) -> None:
+        """Lets the adapter exit without closing its clients, and expects status 0."""
+        self.send("exit", "-")
+        end = poll(lambda: os.waitid(os.P_PID, self._process.pid, os.WEXITED | os.WNOHANG | os.WNOWAIT))
+        if not end:
+            raise Violation(Rule.LATE, f"{self.name} did not exit within {TIMEOUT} s", TIMEOUT / 4)
+        if end.si_status != 0:
+            raise Violation(Rule.WRONG_RESULT,
+                            f"{self.name} ended with status or signal {end.si_status}{self._last_words()}")
+
     def stop(self) -> None:
         """Kills the adapter's process group."""
         assert self._process.stdin
@@ -86,7 +101,20 @@ class Adapter:
                     self._fail(f"the adapter wrote {line!r}, which names no known id")
                 else:
                     self._listeners[fields[1]](fields[0], fields[2:])
-        self._fail("the adapter has exited")
+        self._fail(f"the adapter has exited{self._last_words()}")
+
+    def _read_log(self) -> None:
+        assert self._process.stderr
+        with self._process.stderr as lines:
+            for line in lines:
+                self.log.append(line.rstrip())
+
+    def log_tail(self) -> str:
+        return "".join(f"\n    {line}" for line in self.log[-30:])
+
+    def _last_words(self) -> str:
+        self._log_reader.join(1)
+        return self.log_tail()
 
     def _fail(self, message: str) -> None:
         self._failure = message

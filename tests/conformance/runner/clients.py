@@ -10,8 +10,8 @@ from .locks import Lock
 from .verdicts import TIMEOUT, Inconclusive, Rule, Violation
 
 _TLS_FIELDS = ("LOCKD_AUTHORITY", "LOCKD_CERTIFICATE", "LOCKD_KEY", "LOCKD_TOKEN_FILE")
-_EVENTS = {"granted": r"\d+", "failed": r"(timeout|cancelled|denied|unavailable|error|unspecified)( .*)?",
-           "checked": "held|lost", "lost": "", "released": "ok|lost"}
+_EVENTS = {"granted": r"\d+", "failed": r"(timeout|cancelled|denied|unavailable|invalid|deadlock|error)( .*)?",
+           "checked": "held|lost", "jeopardy": "", "lost": "", "released": "ok|lost"}
 
 
 class Oracle:
@@ -44,13 +44,13 @@ class Client:
     """One client object in an adapter. The cluster shows its id as the owner of its sessions."""
 
     def __init__(self, adapter: Adapter, oracle: Oracle, endpoints: Sequence[str], ttl: float, timeout: float,
-                 identity: Mapping[str, str], reconnect_time: float) -> None:
+                 identity: Mapping[str, str], reconnect_time: float, grace: float = 0) -> None:
         self.adapter = adapter
         self.oracle = oracle
         self.ttl = ttl
         # A client renews its session after a third of the TTL, and lockctl stops its command when half of the rest
         # has passed. So every client has a third of the TTL for an outage and for reconnecting.
-        self.tolerated_outage = ttl / 3 - reconnect_time
+        self.tolerated_outage = (grace or ttl) / 3 - reconnect_time
         self.requests: list[Request] = []
         self._closed = threading.Event()
         self._last_event = ""
@@ -60,16 +60,27 @@ class Client:
             raise ValueError(f"the line protocol cannot carry the paths {files}; set TMPDIR to a path without spaces")
         if adapter.speaks_http:
             endpoints = [api_ports.address_of(endpoint) for endpoint in endpoints]
-        adapter.send("open", self.id, ",".join(endpoints), round(ttl * 1000), round(timeout * 1000), *files)
+        adapter.send("open", self.id, ",".join(endpoints), round(ttl * 1000), round(timeout * 1000), *files,
+                     *([f"grace={round(grace * 1000)}"] if grace else []))
 
-    def request(self, lock: Lock, wait: float | None = None, cancellable: bool = False) -> "Request":
+    def request(self, lock: Lock, wait: float | None = None, cancellable: bool = False,
+                options: Sequence[str] = ()) -> "Request":
         """Starts to acquire the lock, and returns at once."""
-        self.requests.append(Request(self, lock, wait, cancellable))
-        return self.requests[-1]
+        request = Request(self, lock)
+        self.requests.append(request)
+        self.adapter.send("acquire", request.id, self.id, lock, "-" if wait is None else round(wait * 1000),
+                          int(cancellable), *options)
+        return request
 
-    def acquire(self, lock: Lock, wait: float | None = None) -> "Request":
+    def acquire_and_repeat(self, lock: Lock, option: str) -> tuple["Request", "Request"]:
+        """Acquires a free lock. Returns the hold, and the second request that `option` makes the adapter start."""
+        second = Request(self, lock)
+        self.requests.append(second)
+        return self.acquire(lock, options=[f"{option}={second.id}"]), second
+
+    def acquire(self, lock: Lock, wait: float | None = None, options: Sequence[str] = ()) -> "Request":
         """Acquires a lock that is free, or will be in a moment."""
-        request = self.request(lock, wait)
+        request = self.request(lock, wait, options=options)
         request.expect_granted()
         return request
 
@@ -89,7 +100,7 @@ class Client:
 class Request:
     """One attempt to lock, and the hold that may result from it. The `expect` methods raise Violation."""
 
-    def __init__(self, client: Client, lock: Lock, wait: float | None, cancellable: bool) -> None:
+    def __init__(self, client: Client, lock: Lock) -> None:
         self.client = client
         self.lock = lock
         self.result = ""  # "granted", or the reason of the failure
@@ -97,6 +108,7 @@ class Request:
         self.was_queued = False  # set when a scenario has seen the request in the cluster's queue
         self.rivals: list[tuple[Request, int]] = []  # holds that were open at the grant, each with a check's index
         self.duration = 0.0  # from the command to the result, which is at least as long as the client took
+        self.was_in_jeopardy = False
         self._message = ""
         self._protocol_error = ""
         self._checks_sent = 0
@@ -107,8 +119,6 @@ class Request:
         self.id = client.adapter.register("r", self._on_event)
         self.token_floor = self._oracle.highest_token
         self.started = time.monotonic()
-        client.adapter.send("acquire", self.id, client.id, lock, "-" if wait is None else round(wait * 1000),
-                            int(cancellable))
 
     def __str__(self) -> str:
         return f"{self.client.adapter.name}'s request {self.id} ({self.lock})"
@@ -130,8 +140,7 @@ class Request:
     def expect_failed(self, *reasons: str) -> None:
         if self.await_result() == "granted":
             self.expect_granted()  # Reports an overlap, if there is one.
-        is_plausible = self.result == "unspecified" and ("timeout" in reasons or "unavailable" in reasons)
-        if self.result not in reasons and not is_plausible:
+        if self.result not in reasons:
             raise self._unexpected_result(" or ".join(reasons))
 
     def expect_waiting(self) -> None:
@@ -146,6 +155,11 @@ class Request:
     def expect_held(self) -> None:
         if not self.await_check(self.send_check()) or self._was_notified:
             raise self._false_loss()
+
+    def expect_jeopardy(self) -> None:
+        self._await(lambda: self.was_in_jeopardy or self._was_notified, "signal jeopardy", Rule.WARNING)
+        if not self.was_in_jeopardy:
+            raise Violation(Rule.WARNING, f"{self} was lost without a jeopardy signal", self.client.ttl / 6)
 
     def expect_lost(self) -> None:
         """Expects the loss notification, after which the client must not claim the lock."""
@@ -197,7 +211,7 @@ class Request:
 
     def _unexpected_result(self, expected: str, rule: Rule = Rule.WRONG_RESULT) -> Exception:
         message = f"{self}: expected {expected}, got {self.result} after {self.duration:.1f} s {self._message}"
-        if self.result in ("unavailable", "unspecified") and not self.was_queued:
+        if self.result == "unavailable" and not self.was_queued:
             return Inconclusive(message)  # A client may give up on a cluster that it has never reached.
         return Violation(rule, message)
 
@@ -227,6 +241,8 @@ class Request:
                     self.result, _, self._message = text.partition(" ")
             elif event == "checked":
                 self._checks.append(text)
+            elif event == "jeopardy":
+                self.was_in_jeopardy = True
             elif event == "lost":
                 self._was_notified = True
             else:

@@ -139,23 +139,30 @@ class PolicyNode(Cluster, nodes.SecureCluster):
         self.restart(0)
 
 
-class DistantCluster(Cluster):
-    """Three nodes, 300 ms away. They advertise their proxies, so redirects are delayed too."""
+class ProxiedCluster(Cluster):
+    """Three nodes that advertise their proxies, so that redirects lead through the proxies too."""
 
-    reconnect_time = 8.0
+    round_trip = 0.0
 
     def __init__(self, scope: unittest.TestCase) -> None:
-        self._proxies: dict[int, Proxy] = {}
+        self.proxies: dict[int, Proxy] = {}
         super().__init__(scope, 3)
 
     def start(self, node: int, *flags: str) -> None:
-        if node not in self._proxies:
-            self._proxies[node] = start_proxy(self.scope, self.endpoints[node], round_trip=0.3)
-        super().start(node, f"--client-advertise={self._proxies[node].address}", *flags)
+        if node not in self.proxies:
+            self.proxies[node] = start_proxy(self.scope, self.endpoints[node], self.round_trip)
+        super().start(node, f"--client-advertise={self.proxies[node].address}", *flags)
 
     def addresses(self, first: int = 0) -> list[str]:
-        addresses = [proxy.address for proxy in self._proxies.values()]
+        addresses = [proxy.address for proxy in self.proxies.values()]
         return addresses[first:] + addresses[:first]
+
+
+class DistantCluster(ProxiedCluster):
+    """Three nodes, 300 ms away."""
+
+    reconnect_time = 8.0
+    round_trip = 0.3
 
 
 class DistantTlsCluster(DistantCluster, nodes.SecureCluster):

@@ -5,6 +5,7 @@ import json
 import subprocess
 import sys
 import threading
+from collections.abc import Sequence
 from pathlib import Path
 
 from . import api_ports
@@ -30,26 +31,30 @@ class Proxy:
     def __init__(self, address: str, target: str, round_trip: float, has_api: bool) -> None:
         self.address = address
         self._has_api = has_api
-        self._call("start", target, round_trip)
+        self._call("start", [target], round_trip)
 
     def cut(self) -> None:
         """Holds back all data, as a network does that drops packets. Connections stay open."""
         self._call("cut")
 
+    def hide(self) -> None:
+        """Cuts the connections of clients, but not those of other nodes. It does not work with TLS."""
+        self._call("hide")
+
     def restore(self) -> None:
         """Delivers the data that was held back, and resumes forwarding."""
         self._call("restore")
 
-    def reconnect(self, target: str) -> None:
-        """Closes the current connections, and forwards new ones to `target`."""
-        self._call("reconnect", target)
+    def reconnect(self, *targets: str) -> None:
+        """Closes the current connections, and forwards new ones to each of `targets` in turn."""
+        self._call("reconnect", targets)
 
     def close(self) -> None:
         self._call("close")
 
-    def _call(self, method: str, target: str = "", *more: object) -> None:
+    def _call(self, method: str, targets: Sequence[str] = (), *more: object) -> None:
         for port_of in (str, api_ports.address_of) if self._has_api else (str,):
-            arguments = [port_of(target), *more] if target else []
+            arguments = [[port_of(target) for target in targets], *more] if targets else []
             with _mutex:
                 server = _server()
                 assert server.stdin and server.stdout

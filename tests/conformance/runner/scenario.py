@@ -100,12 +100,12 @@ class Run:
         self.clients: list[Client] = []
 
     def client(self, endpoints: Sequence[str] = (), ttl: float = TTL, timeout: float = CALL_TIMEOUT,
-               identity: dict[str, str] | None = None, adapter: Adapter | None = None) -> Client:
+               identity: dict[str, str] | None = None, adapter: Adapter | None = None, grace: float = 0) -> Client:
         """Returns a new client of the subject."""
         if identity is None:
             identity = self.cluster.identity("billing-1")
         self.clients.append(Client(adapter or self.subject, self.group.oracle, endpoints or self.cluster.addresses(),
-                                   ttl, timeout, identity, self.cluster.reconnect_time))
+                                   ttl, timeout, identity, self.cluster.reconnect_time, grace))
         return self.clients[-1]
 
     def rival(self) -> Client:

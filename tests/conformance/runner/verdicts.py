@@ -17,6 +17,8 @@ class Rule(enum.Enum):
     HIDDEN_LOSS = "hidden loss"
     LEFTOVER = "leftover"
     GAVE_UP = "gave up"
+    EARLY = "early"
+    WARNING = "warning"
     LATE = "late"
     WRONG_RESULT = "wrong result"
     WRONG_CLUSTER = "wrong cluster"

@@ -39,7 +39,7 @@ def endpoint_moves_to_other_cluster(run: Run) -> None:
         waiter.expect_granted()
         waiter.release()
     else:
-        waiter.expect_failed("unavailable", "error")
+        waiter.expect_failed("unavailable", "invalid", "error")
 
 
 class MisdirectingCluster(Cluster):
@@ -61,7 +61,7 @@ def redirect_to_other_cluster(run: Run) -> None:
         expect_not_granted_by(run.cluster.other, request)
         run.expect_recorded(request)
         raise Inconclusive("the follower became the leader")
-    request.expect_failed("unavailable", "error")
+    request.expect_failed("unavailable", "invalid", "error")
 
 
 @scenario(needs=["cluster-id"])
@@ -72,7 +72,7 @@ def endpoints_of_two_clusters(run: Run) -> None:
     for _ in range(8):
         request = run.client(endpoints, timeout=SHORT_CALL_TIMEOUT).request(run.new_lock(), wait=0)
         if request.await_result() != "granted":
-            request.expect_failed("unavailable", "error")
+            request.expect_failed("unavailable", "invalid", "error")
             return
         request.release()
         time.sleep(0.5)

@@ -3,6 +3,7 @@ import time
 
 from runner.clients import Request
 from runner.clusters import TunnelledNode
+from runner.locks import Lock
 from runner.scenario import SHORT_CALL_TIMEOUT, SHORT_TTL, Run, scenario
 from runner.verdicts import Inconclusive, Rule, Violation, poll, sleep_until
 
@@ -86,6 +87,20 @@ def paused_waiter(run: Run) -> None:
     run.subject.resume()
     run.await_queued(waiter)
     run.hand_over(successor, [waiter])
+
+
+@scenario(cluster=TunnelledNode)
+def failures_differ(run: Run) -> None:
+    """A try shows whether the lock is busy, the request is invalid, or the cluster is unreachable."""
+    lock = run.new_lock()
+    blocker = run.rival().acquire(lock)
+    client = run.client()
+    client.request(lock, wait=0).expect_failed("timeout")
+    client.request(Lock((run.new_prefix().ljust(2000, "x"),)), wait=0).expect_failed("invalid")
+    blocker.release()
+    proxy = run.proxy()
+    proxy.cut()
+    run.client([proxy.address], SHORT_TTL, SHORT_CALL_TIMEOUT).request(lock, wait=0).expect_failed("unavailable")
 
 
 @scenario()
