@@ -80,6 +80,7 @@ client::SessionConfig MakeConfig(const ClientShared& shared, const SessionOption
   config.owner_id = session.owner_id.empty() ? internal::DefaultOwnerId() : session.owner_id;
   config.ttl_ms = client::Saturated(session.ttl).count();
   config.grace_ms = client::Saturated(session.grace).count();
+  config.keep_alive_ms = session.keep_alive_interval.count();
   config.operation_timeout_ms = client::Saturated(session.operation_timeout).count();
   config.connect_timeout_ms = options.connect_timeout.count();
   config.backoff_ms_min = options.backoff_min.count();

@@ -2,6 +2,7 @@
 
 #include <cstdlib>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_split.h"
 
 namespace lockd {
@@ -10,6 +11,7 @@ std::vector<std::string> EndpointsFrom(const std::string& list) {
   const char* variable = std::getenv("LOCKD_ENDPOINTS");
   const std::string text = !list.empty() ? list : variable != nullptr ? variable : "";
   std::vector<std::string> endpoints = absl::StrSplit(text, ',', absl::SkipWhitespace());
+  for (std::string& endpoint : endpoints) absl::StripAsciiWhitespace(&endpoint);
   if (endpoints.empty()) endpoints.push_back(kDefaultEndpoint);
   return endpoints;
 }

@@ -58,7 +58,8 @@ struct SessionConfig {
   Greeting greeting;
   std::string owner_id;  // a human-readable label, at most 256 bytes
   int64_t ttl_ms = 10'000;
-  int64_t grace_ms = 0;  // grace period after a disconnect: 0 for none, or at least 3,000
+  int64_t grace_ms = 0;       // grace period after a disconnect: 0 for none, or at least 3,000
+  int64_t keep_alive_ms = 0;  // if positive, an upper limit for the interval of keep-alives
   // The timeout of operations that do not wait for a lock, such as open, try, release and close.
   int64_t operation_timeout_ms = 5'000;
   // After the wait of a timed acquire has passed, the client allows this much time, plus the

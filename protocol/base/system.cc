@@ -26,6 +26,7 @@
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
 #include "protocol/base/bytes.h"
 #include "protocol/base/check.h"
 
@@ -189,7 +190,11 @@ void DisableCoreDump() {
 }
 
 void DieWithParent() {
-  prctl(PR_SET_PDEATHSIG, SIGKILL);
+  SignalAtParentDeath(SIGKILL);
+}
+
+void SignalAtParentDeath(int signal) {
+  prctl(PR_SET_PDEATHSIG, signal);
 }
 
 void AdoptOrphans() {
@@ -233,27 +238,50 @@ std::string SignalName(int signal) {
   return absl::StrCat("signal ", signal);
 }
 
-std::vector<pid_t> VisibleMembersOfGroup(pid_t group) {
-  std::vector<pid_t> members;
-  DIR* const processes = opendir("/proc");
-  if (processes == nullptr) return members;
-  while (const dirent* const entry = readdir(processes)) {
-    pid_t pid = 0;
-    if (absl::SimpleAtoi(entry->d_name, &pid) && getpgid(pid) == group) members.push_back(pid);
+namespace {
+
+// Parses "PID (NAME) STATE PARENT GROUP ...", in which the name may contain any character.
+std::optional<ProcessEntry> ReadProcessEntry(const char* folder) {
+  const int file = open(absl::StrCat("/proc/", folder, "/stat").c_str(), O_RDONLY | O_CLOEXEC);
+  if (file < 0) return std::nullopt;
+  std::array<char, 1024> buffer{};
+  const ssize_t count = read(file, buffer.data(), buffer.size());
+  close(file);
+  const absl::string_view line(buffer.data(), count > 0 ? static_cast<size_t>(count) : 0);
+  const size_t name_start = line.find('(');
+  const size_t name_end = line.rfind(") ");
+  if (name_end == absl::string_view::npos) return std::nullopt;
+  const std::vector<absl::string_view> fields = absl::StrSplit(line.substr(name_end + 2), ' ');
+  constexpr size_t kThreadsField = 17;
+  ProcessEntry process;
+  if (fields.size() <= kThreadsField ||
+      !absl::SimpleAtoi(line.substr(0, name_start), &process.pid) ||
+      !absl::SimpleAtoi(fields[1], &process.parent) ||
+      !absl::SimpleAtoi(fields[2], &process.group)) {
+    return std::nullopt;
   }
-  closedir(processes);
-  return members;
+  process.name = std::string(line.substr(name_start + 1, name_end - name_start - 1));
+  // A process whose main thread has exited has the state Z too, but its other threads still run.
+  process.is_zombie = fields[0] == "Z" && fields[kThreadsField] == "1";
+  return process;
 }
 
-bool IsZombie(pid_t pid) {
-  // A process whose main thread has exited has the state Z too, but its other threads still run.
-  std::ifstream status(absl::StrCat("/proc/", pid, "/status"));
-  bool has_state_z = false;
-  for (std::string line; std::getline(status, line);) {
-    if (line.starts_with("State:\tZ")) has_state_z = true;
-    if (line == "Threads:\t1") return has_state_z;
+}  // namespace
+
+std::vector<ProcessEntry> VisibleProcesses() {
+  std::vector<ProcessEntry> processes;
+  // In the /proc of another pid namespace, the same numbers mean other processes.
+  const std::optional<ProcessEntry> self = ReadProcessEntry("self");
+  if (!self.has_value() || self->pid != getpid()) return processes;
+  DIR* const folder = opendir("/proc");
+  if (folder == nullptr) return processes;
+  while (const dirent* const entry = readdir(folder)) {
+    pid_t pid = 0;
+    if (!absl::SimpleAtoi(entry->d_name, &pid)) continue;
+    if (auto process = ReadProcessEntry(entry->d_name)) processes.push_back(*std::move(process));
   }
-  return false;
+  closedir(folder);
+  return processes;
 }
 
 }  // namespace lockd::sys

@@ -99,6 +99,8 @@ void SetProcessName(const char* name);
 void DisableCoreDump();
 // Requests SIGKILL when the parent dies. The caller must then check that it has not died already.
 void DieWithParent();
+// The same with another signal.
+void SignalAtParentDeath(int signal);
 // Makes this process the parent of its descendants whose own parent dies.
 void AdoptOrphans();
 // Searches PATH for `argv[0]` and executes it. Returns only on failure.
@@ -122,10 +124,15 @@ struct ReceivedSignal {
 // Returns a name such as "TERM", or "signal 40" for a signal without a portable name.
 [[nodiscard]] std::string SignalName(int signal);
 
-// Returns the members of a process group. The system may hide some or all of them.
-[[nodiscard]] std::vector<pid_t> VisibleMembersOfGroup(pid_t group);
-// Returns true if all threads of the process have exited, and its parent has not reaped it.
-[[nodiscard]] bool IsZombie(pid_t pid);
+struct ProcessEntry {
+  pid_t pid = 0;
+  pid_t parent = 0;
+  pid_t group = 0;
+  std::string name;
+  bool is_zombie = false;  // All its threads have exited, and its parent has not reaped it.
+};
+// Lists the processes. The system may hide some or all of them.
+[[nodiscard]] std::vector<ProcessEntry> VisibleProcesses();
 
 }  // namespace lockd::sys
 

@@ -26,6 +26,22 @@ class LockFlagsTest(LockctlTest):
             with self.subTest(line):
                 self.start(*line.split(), "-c", "exit 9").exits(status)
 
+    def test_a_doubtful_name_is_locked_with_a_warning(self) -> None:
+        for line, name in (("job env nobody", "env"), ("job /bin/sh", "/bin/sh"), ("job --try 2h", "2h"), ("-n 3 job", "3")):
+            with self.subTest(line):
+                run = self.start("lock", *line.split(), "--", "printenv", "LOCKD_LOCKS").exits(0)
+                self.assertIn(name, run.out.split())
+                self.assertIn(f'warning: "{name}" is taken as a lock name', run.err)
+        self.start("acquire", "b", "--try", "1h", "--lease-file=lease").exits(0).expect('warning: "1h"')
+        for line in ("env", "-n 3", "17 42", "job /etc /etc/passwd", "job --also exclusive:env"):
+            with self.subTest(line):
+                self.assertEqual(self.start("lock", *line.split(), "--", "true").exits(0).err, "")
+
+    def test_spaces_around_endpoints_are_ignored(self) -> None:
+        endpoints = f"{free_address(self)} , {self.cluster.endpoints[0]} "
+        self.start("lock", "a", "--endpoints", endpoints, "--", "true").exits(0)
+        self.start("lock", "a", "--", "true", LOCKD_ENDPOINTS=endpoints).exits(0)
+
     def test_c_runs_a_line_with_the_shell_of_the_user(self) -> None:
         line = "[ 1 ] && echo $0 | cat"
         self.assertEqual(self.start("lock", "a", "-c", line).exits(0).out, "/bin/sh\n")

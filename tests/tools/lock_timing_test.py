@@ -1,4 +1,5 @@
 """lockctl lock and elect while time runs out: outages, late clusters, lost sessions and --max-hold."""
+import os
 import signal
 import time
 
@@ -88,6 +89,30 @@ class LockTimingTest(LockctlTest):
         time.sleep(8.1)  # More than half of the grace, after which a running command gets TERM.
         waiter.process.send_signal(signal.SIGCONT)
         waiter.exits(0)
+
+    def test_a_pause_that_leaves_time_to_renew_does_not_stop_the_command(self) -> None:
+        holder = self.hold("a", "--grace=24s")
+        holder.process.send_signal(signal.SIGSTOP)
+        time.sleep(12.1)  # TERM is due after 12 s, and KILL after 18 s.
+        holder.process.send_signal(signal.SIGCONT)
+        time.sleep(1)
+        holder.close_input().exits(0)
+
+    def test_a_pause_that_loses_the_lock_is_named_as_the_cause(self) -> None:
+        holder = self.start("lock", "a", *SHORT, "--", "sh", "-c", "kill -STOP $PPID; echo $PPID up; exec cat").expect("up\n")
+        self.start("lock", "a", *STEADY, *PREVIOUS).expect("previous=expired")
+        os.kill(int(holder.out.split()[0]), signal.SIGCONT)
+        holder.exits(122).expect("lockctl itself was paused")
+
+    def test_a_short_ttl_is_renewed_often_enough_to_leave_time_for_a_failover(self) -> None:
+        self.start("elect", "a", "--again", "--ttl=3s", "--grace=0s", "--", "cat")
+        ends = set()
+
+        def has_close_renewals() -> bool:
+            ends.add(int(self.read("get", "a")["expiration_time"] or 0))
+            return any(100 < later - earlier < 700 for later in ends for earlier in ends)
+
+        self.assertTrue(eventually(has_close_renewals))
 
     def test_max_hold_leaves_time_to_clean_up(self) -> None:
         script = "trap 'sleep 1; echo cleaned; exit 0' TERM; echo up; sleep 300 & wait"

@@ -1,6 +1,7 @@
-"""After a terminating signal, lockctl keeps the lock until the command's process group is empty."""
+"""After a terminating signal, lockctl keeps the lock until all descendants of the command have ended."""
 import contextlib
 import ctypes
+import itertools
 import json
 import os
 import signal
@@ -26,6 +27,9 @@ pathlib.Path("done").touch()
 """
 RUN_TOOL = f"{sys.executable} -S tool.py"
 JOB = f"{RUN_TOOL} & wait"
+# The ways in which a tool leaves the command's process group. The last one also loses its parent and environment.
+DAEMON = f"env -i setsid --fork {RUN_TOOL}; sleep 300"
+ESCAPES = (f"timeout 300 {RUN_TOOL}; true", f"exec bash -c 'set -m; {JOB}'", DAEMON)
 
 
 def state_of(pid: int) -> str:
@@ -135,13 +139,60 @@ class ProcessGroupTest(unittest.TestCase):
         holder.kill()
         self.assertTrue(eventually(lambda: state_of(self.tool) == "Z"))
 
-    def test_a_zombie_whose_parent_has_left_the_group_does_not_keep_the_lock(self) -> None:
-        holder = self.start(f"({RUN_TOOL} & exec setsid sh -c 'echo $$ >parent; touch left; exec sleep 300') & wait")
-        self.await_file("left")
-        self.addCleanup(kill_if_running, int((self.folder / "parent").read_text()))
+    def test_term_reaches_and_awaits_other_groups(self) -> None:
+        for script in ESCAPES:
+            with self.subTest(script):
+                holder = self.start(script)
+                holder.terminate()
+                self.assert_waits_for_the_tool(holder, 143)
+                self.assertTrue((self.folder / "cleaning").exists())
+
+    def test_ctrl_c_reaches_other_groups_again_and_again(self) -> None:
+        holder = self.start(DAEMON.replace("sleep", "exec sleep"), at_terminal=True)
+        os.write(self.keyboard, CTRL_C)
+        self.await_file("cleaning")
+        eventually(lambda: "keeping a until" in self.errors())
+        (self.folder / "cleaning").unlink()
+        os.write(self.keyboard, CTRL_C)
+        self.await_file("cleaning")
+        self.assert_waits_for_the_tool(holder, -signal.SIGINT)
+
+    def test_a_loss_kills_other_groups(self) -> None:
+        for script in ESCAPES:
+            with self.subTest(script):
+                holder = self.start(script)
+                self.cluster.ask("unlock", "a")
+                self.assertEqual(holder.wait(TIMEOUT), 122)
+                self.assertEqual(state_of(self.tool), "Z")
+
+    def test_other_groups_die_if_lockctl_or_its_guard_is_killed(self) -> None:
+        for script, kills_guard, at_terminal in itertools.product(ESCAPES, (False, True), (False, True)):
+            with self.subTest(script, kills_guard=kills_guard, at_terminal=at_terminal):
+                holder = self.start(f"echo $PPID >guard; {script}", "--shared", "--ttl=120s", "--grace=0s",
+                                    at_terminal=at_terminal)
+                os.kill(int((self.folder / "guard").read_text()) if kills_guard else -holder.pid, signal.SIGKILL)
+                self.assertIn(holder.wait(TIMEOUT), (-signal.SIGKILL, 137))
+                self.assertTrue(eventually(lambda: state_of(self.tool) == "Z"))
+
+    def test_a_child_that_lockctl_has_inherited_is_not_part_of_the_job(self) -> None:
+        for number in ("TERM", "KILL"):
+            with self.subTest(number):
+                script = f"sleep 300 >&- & echo $!; exec \"$@\" -- sh -c 'kill -{number} $PPID; exec sleep 300'"
+                done = subprocess.run(["sh", "-c", script, "sh", BIN / "lockctl", "lock", number, "--endpoints",
+                                       self.cluster.endpoints[0]], stdout=subprocess.PIPE, timeout=TIMEOUT)
+                os.kill(int(done.stdout), signal.SIGUSR1)
+                self.assertEqual(os.waitpid(int(done.stdout), 0)[1], signal.SIGUSR1)
+
+    def test_the_job_of_a_nested_lockctl_gets_term_only_from_that_lockctl(self) -> None:
+        # The inner lockctl ignores TERM, and so forwards none.
+        holder = self.start(f"env --ignore-signal=TERM {BIN}/lockctl lock b --ttl=120s --grace=0s "
+                            f"--endpoints {self.cluster.endpoints[0]} -- {JOB}")
         holder.terminate()
-        self.assert_waits_for_the_tool(holder, 143)
-        self.assertTrue(Path(f"/proc/{self.tool}").exists(), "the tool was reaped")
+        self.assertTrue(eventually(lambda: "keeping a until" in self.errors()))
+        self.cluster.ask("unlock", "a")
+        self.assertEqual(holder.wait(TIMEOUT), 122)
+        self.assertEqual(state_of(self.tool), "Z")
+        self.assertFalse((self.folder / "cleaning").exists())
 
     def test_a_normal_exit_releases_at_once_and_spares_a_daemon(self) -> None:
         for at_terminal in (False, True):

@@ -69,6 +69,9 @@ struct SessionOptions {
   // If not zero, the session opens only in this cluster, and nodes of other clusters count as
   // unreachable. To continue a wait after a loss, pass Session::cluster_id() of the lost session.
   ClusterId cluster_id{};
+  // If positive, the session is renewed at least this often, and not only after a third of its TTL.
+  // More of a short TTL is then left when an outage begins. Each renewal is a write to the log.
+  std::chrono::milliseconds keep_alive_interval{0};
 };
 
 // Special values of AcquireOptions::wait: do not wait, and wait without a limit.

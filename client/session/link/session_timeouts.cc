@@ -16,6 +16,9 @@ SessionTimeouts::SessionTimeouts(const SessionConfig& config) {
   const int64_t base_timeout_ms = std::clamp<int64_t>(ttl_ms / 4, 250, 2'000);
 
   keep_alive_ns = ttl_ms * kNanosPerMilli / 3;
+  if (config.keep_alive_ms > 0 && config.keep_alive_ms < ttl_ms / 3) {
+    keep_alive_ns = config.keep_alive_ms * kNanosPerMilli;
+  }
   grace_ping_ns = grace_ms / 10 * kNanosPerMilli;
   quiet_ping_ns = std::clamp<int64_t>(window_ms / 10, 100, 500) * kNanosPerMilli;
   silence_ns = std::clamp<int64_t>(window_ms / 6, 250, 500) * kNanosPerMilli;

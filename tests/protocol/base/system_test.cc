@@ -63,12 +63,18 @@ TEST(System, ClosesOnlyTheDescriptorsFromTheFirst) {
 
 TEST(System, FindsAZombieInItsGroup) {
   const pid_t child = fork();
-  if (child == 0) _exit(setpgid(0, 0));
+  if (child == 0) {
+    SetProcessName("a) R 1 (b");
+    _exit(setpgid(0, 0));
+  }
   siginfo_t info{};
   ASSERT_EQ(waitid(P_PID, static_cast<id_t>(child), &info, WEXITED | WNOWAIT), 0);
-  EXPECT_THAT(VisibleMembersOfGroup(child), ::testing::ElementsAre(child));
-  EXPECT_TRUE(IsZombie(child));
-  EXPECT_FALSE(IsZombie(getpid()));
+  using ::testing::_;
+  using ::testing::Contains;
+  using ::testing::FieldsAre;
+  const std::vector<ProcessEntry> processes = VisibleProcesses();
+  EXPECT_THAT(processes, Contains(FieldsAre(child, getpid(), child, "a) R 1 (b", true)));
+  EXPECT_THAT(processes, Contains(FieldsAre(getpid(), getppid(), getpgrp(), _, false)));
   waitpid(child, nullptr, 0);
 }
 

@@ -108,9 +108,8 @@ TEST_F(Guest, AtATerminalWhatAScriptHasStartedDiesWithTheJob) {
 TEST_F(Guest, TheGuardKeepsOnlyItsPipeOpen) {
   const ProcessResult result =
       Run(Lock("guard",
-               "for p in $(cat /proc/$PPID/task/$PPID/children); do [ $p = $$ ] || guard=$p; done;"
-               "until [ \"$(ls /proc/$guard/fd)\" = 0 ]; do sleep 0.05; done;"
-               "readlink /proc/$guard/fd/0"));
+               "until [ \"$(ls /proc/$PPID/fd)\" = 0 ]; do sleep 0.05; done;"
+               "readlink /proc/$PPID/fd/0"));
   EXPECT_EQ(result.exit_status, 0) << result.error;
   EXPECT_THAT(result.output, HasSubstr("pipe:"));
 }

@@ -7,6 +7,7 @@
 #include "protocol/base/text.h"
 #include "protocol/limits.h"
 #include "tools/cli/options.h"
+#include "tools/lockctl/commands/doubtful_names.h"
 #include "tools/lockctl/commands/shell_line.h"
 
 namespace lockd::lockctl {
@@ -36,6 +37,12 @@ const char kHeldStatuses[] =
     "  126    the command cannot be run\n"
     "  127    the command was not found\n"
     "  128+N  signal N killed the command, or ended lockctl while it waited";
+
+int HeldCommand::Run(const Arguments& arguments) const {
+  // With --json, scripts parse stderr.
+  if (!arguments.json) WarnOfDoubtfulName(names, runs_program());
+  return RunLock(arguments, lock);
+}
 
 void HeldCommand::AddHeldFlags(CLI::App& app, Arguments* arguments, const std::string& name_help) {
   app.footer(kHeldStatuses);
@@ -111,8 +118,8 @@ void HeldCommand::AddHoldFlags(CLI::App& app) {
       ->group(kTimingGroup);
   AddLockDelay(app);
   cli::AddDuration(app, "--kill-after", &lock.kill_after, {1, kDayMs},
-                   "time from TERM, or another signal that ended the command, until its process "
-                   "group gets KILL; default: KILL only to protect the lock")
+                   "time from TERM, or another signal that ended the command, until the whole "
+                   "job gets KILL; default: KILL only to protect the lock")
       ->group(kTimingGroup);
 }
 

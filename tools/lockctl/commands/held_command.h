@@ -18,7 +18,7 @@ inline constexpr int64_t kYearMs = 365 * kDayMs;
 
 struct HeldCommand : Command {
   [[nodiscard]] bool runs_program() const override { return true; }
-  int Run(const Arguments& arguments) const override { return RunLock(arguments, lock); }
+  int Run(const Arguments& arguments) const override;
 
   LockArguments lock;
   std::vector<std::string> names;  // The NAME arguments, still escaped.

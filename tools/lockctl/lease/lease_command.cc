@@ -13,6 +13,7 @@
 #include "protocol/base/text.h"
 #include "tools/cli/options.h"
 #include "tools/lockctl/call.h"
+#include "tools/lockctl/commands/doubtful_names.h"
 #include "tools/lockctl/lease/acquire_run.h"
 #include "tools/lockctl/lease/lease_file.h"
 #include "tools/lockctl/lease/lease_view.h"
@@ -99,6 +100,7 @@ std::string AcquireCommand::Complete(const std::optional<std::vector<std::string
 }
 
 int AcquireCommand::Run(const Arguments& arguments) const {
+  WarnOfDoubtfulName(names, runs_program());
   return RunAcquire(arguments, lock, lease_file);
 }
 

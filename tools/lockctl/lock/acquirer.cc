@@ -12,6 +12,7 @@
 #include "tools/lockctl/call.h"
 #include "tools/lockctl/lock/holds_around.h"
 #include "tools/lockctl/lock/messages.h"
+#include "tools/lockctl/lock/stop_times.h"
 
 namespace lockd::lockctl {
 namespace {
@@ -62,6 +63,7 @@ std::optional<int> Acquirer::Cancel(int signal) {
 
 void Acquirer::OpenSession() {
   SessionOptions options = lock_.session;
+  options.keep_alive_interval = KeepAliveInterval(options.ttl);
   options.operation_timeout = arguments_.read.timeout;
   options.cluster_id = cluster_id_;
   client_.OpenSession(options,

@@ -1,5 +1,6 @@
 #include "tools/lockctl/lock/child.h"
 
+#include <poll.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -11,6 +12,8 @@
 #include "absl/strings/str_cat.h"
 #include "protocol/base/exit_status.h"
 #include "protocol/base/system.h"
+#include "tools/lockctl/lock/descendants.h"
+#include "tools/lockctl/lock/guard.h"
 #include "tools/lockctl/lock/signals.h"
 
 namespace lockd::lockctl {
@@ -58,21 +61,17 @@ bool IsForGroup(int signal) {
   }
 }
 
-// The child's side of fork: only calls that are safe there. Does not return.
-[[noreturn]] void BecomeCommand(char* const* argv, char* const* envp, pid_t parent, int terminal,
-                                int exec_error_pipe, const Guard& guard, const sigset_t& mask) {
-  setpgid(0, 0);
-  if (terminal >= 0) tcsetpgrp(terminal, getpid());
-  sys::DieWithParent();
-  // The parent may have died before the line above.
-  if (getppid() != parent || !guard.Enroll()) _exit(kExitFailure);
-  sigprocmask(SIG_SETMASK, &mask, nullptr);
-  sys::Execute(argv, envp);
-  const int error = errno;
-  // Whether it could be written decides only about the message.
-  const ssize_t written = write(exec_error_pipe, &error, sizeof(error));
-  static_cast<void>(written);
-  _exit(error == ENOENT ? kExitNotFound : kExitNotRunnable);
+bool HasChildren() {
+  siginfo_t info{};
+  return waitid(P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT) == 0;
+}
+
+// A stopped process handles the signal only after it has been continued.
+void SignalAndContinue(const std::set<pid_t>& recipients, int signal) {
+  for (const pid_t recipient : recipients) {
+    kill(recipient, signal);
+    kill(recipient, SIGCONT);
+  }
 }
 
 }  // namespace
@@ -85,8 +84,8 @@ absl::StatusOr<Child> Child::Start(
   const std::vector<std::string> environment = EnvironmentWith(variables);
   const std::vector<char*> argv = Pointers(command);
   const std::vector<char*> envp = Pointers(environment);
-  absl::StatusOr<Guard> guard = Guard::Start();
-  if (!guard.ok()) return guard.status();
+  Child child;
+  if (HasChildren()) child.unrelated_ = Descendants(getpid());
   int pipe_ends[2];
   if (!sys::OpenNonBlockingPipe(pipe_ends)) {
     return absl::ErrnoToStatus(errno, "cannot make a pipe");
@@ -95,75 +94,147 @@ absl::StatusOr<Child> Child::Start(
   const pid_t parent = getpid();
   const pid_t pid = fork();
   const int fork_error = errno;
-  if (pid == 0) {
-    BecomeCommand(argv.data(), envp.data(), parent, terminal, pipe_ends[1], *guard, mask);
-  }
+  if (pid == 0) BecomeGuard(parent, pipe_ends[1], {argv.data(), envp.data(), terminal, mask});
   close(pipe_ends[1]);
-  if (pid < 0) {
-    close(pipe_ends[0]);
-    return absl::ErrnoToStatus(fork_error, "cannot start another process");
-  }
-  // In both processes: whoever is first, the group exists from here on.
-  setpgid(pid, pid);
-  Child child(pid, pipe_ends[0], *std::move(guard));
-  if (has_terminal) child.witness_.Start(pid);
+  child.reports_ = pipe_ends[0];
+  if (pid < 0) return absl::ErrnoToStatus(fork_error, "cannot start another process");
+  child.guard_ = pid;
+  if (absl::Status started = child.AwaitStart(); !started.ok()) return started;
+  if (has_terminal) child.witness_.Start(child.group_);
   return child;
 }
 
+absl::Status Child::AwaitStart() {
+  pollfd readable{.fd = reports_, .events = POLLIN, .revents = 0};
+  while (poll(&readable, 1, -1) < 0 && errno == EINTR) {
+  }
+  GuardReport report{};
+  if (read(reports_, &report, sizeof(report)) == sizeof(report)) {
+    if (report.kind == GuardReport::Kind::kForkFailed) {
+      return absl::ErrnoToStatus(report.value, "cannot start another process");
+    }
+    if (report.kind == GuardReport::Kind::kStarted) group_ = report.value;
+  }
+  return group_ != 0 ? absl::OkStatus()
+                     : absl::AbortedError("a signal prevented the start of the command");
+}
+
 Child::Child(Child&& other) noexcept
-    : pid_(other.pid_),
-      exec_error_pipe_(std::exchange(other.exec_error_pipe_, -1)),
-      guard_(std::move(other.guard_)),
+    : guard_(std::exchange(other.guard_, 0)),
+      group_(other.group_),
+      reports_(std::exchange(other.reports_, -1)),
+      unrelated_(std::move(other.unrelated_)),
       witness_(std::move(other.witness_)),
       was_asked_to_end_(other.was_asked_to_end_),
+      has_signalled_other_groups_(other.has_signalled_other_groups_),
+      stopped_by_(other.stopped_by_),
+      exec_error_(other.exec_error_),
       end_(other.end_) {}
 
 Child::~Child() {
-  if (exec_error_pipe_ >= 0) close(exec_error_pipe_);
+  if (guard_ != 0) {
+    kill(guard_, SIGKILL);
+    waitpid(guard_, nullptr, 0);
+  }
+  if (reports_ >= 0) close(reports_);
 }
 
 int Child::Signal(int signal) {
-  if (end_.has_value() && !IsForGroup(signal)) return 0;
+  if (!IsForGroup(signal)) return end_.has_value() || kill(group_, signal) == 0 ? 0 : errno;
   const bool asks_to_end = std::ranges::count(kTerminatingSignals, signal) > 0;
-  const int error = kill(IsForGroup(signal) ? -pid_ : pid_, signal) == 0 ? 0 : errno;
-  // A stopped process handles the signal only after it has been continued.
-  if (asks_to_end) kill(-pid_, SIGCONT);
+  // HUP often means "reload". The other groups are listed first, so that the signal does not hit a
+  // program that the command starts in order to clean up.
+  const bool is_for_job = asks_to_end && signal != SIGHUP;
+  const std::set<pid_t> others = is_for_job ? OtherGroups() : std::set<pid_t>();
+  const int error = SignalGroup(signal);
   if (!asks_to_end && signal != SIGKILL) return error;
+  if (asks_to_end) SignalGroup(SIGCONT);
+  SignalAndContinue(others, signal);
+  if (signal == SIGKILL && guard_ != 0) KillDescendants(guard_);
+  if (is_for_job) has_signalled_other_groups_ = true;
   was_asked_to_end_ = true;
   // The witness has nothing more to report, and as a recipient it hides EPERM.
   witness_.Finish();
-  return kill(-pid_, 0) != 0 && errno == EPERM ? EPERM : error;
+  return SignalGroup(0) == EPERM ? EPERM : error;
 }
 
-int Child::TakeStop() const {
-  siginfo_t info{};
-  const idtype_t which = end_.has_value() ? P_PGID : P_PID;
-  const bool is_stopped =
-      waitid(which, static_cast<id_t>(pid_), &info, WSTOPPED | WNOHANG) == 0 && info.si_pid != 0;
-  return is_stopped ? info.si_status : 0;
+void Child::TerminateOtherGroups() {
+  if (!std::exchange(has_signalled_other_groups_, true)) SignalAndContinue(OtherGroups(), SIGTERM);
+}
+
+int Child::SignalGroup(int signal) const {
+  if (group_ == 0) return ESRCH;
+  return kill(-group_, signal) == 0 ? 0 : errno;
+}
+
+std::set<pid_t> Child::OtherGroups() const {
+  return guard_ != 0 ? RecipientsOutside(group_, guard_) : std::set<pid_t>();
+}
+
+std::set<pid_t> Child::Recipients() const {
+  std::set<pid_t> recipients = OtherGroups();
+  if (group_ != 0) recipients.insert(-group_);
+  return recipients;
+}
+
+bool Child::HasOnlyOtherUsers() const {
+  if (guard_ == 0) return false;
+  const std::set<pid_t> visible = Descendants(guard_);
+  if (visible.empty()) return SignalGroup(0) == EPERM;
+  return std::ranges::all_of(visible,
+                             [](pid_t pid) { return kill(pid, 0) != 0 && errno == EPERM; });
 }
 
 void Child::ReapAll(std::optional<Child>& child) {
+  if (child.has_value()) child->WaitWhileGuardIsStopped();
   for (;;) {
     int wait_status = 0;
     const pid_t pid = waitpid(-1, &wait_status, WNOHANG);
-    if (pid <= 0) return;
+    if (pid <= 0) break;
     if (child.has_value()) child->OnReaped(pid, wait_status);
   }
+  if (child.has_value()) child->ReadReports();
 }
 
 void Child::OnReaped(pid_t pid, int wait_status) {
-  guard_.OnReaped(pid);
   witness_.OnReaped(pid, wait_status);
-  if (pid != pid_ || end_.has_value()) return;
+  unrelated_.erase(pid);
+  if (pid != guard_) return;
+  guard_ = 0;
+  if (wait_status == 0) return;
+  // To the command, the guard stands for lockctl, as in `kill -9 $PPID`.
+  SignalGroup(SIGKILL);
+  KillDescendants(getpid(), unrelated_);
+  DieBy(SIGKILL);
+}
+
+// Makes `kill -STOP $PPID` pause lockctl. If it stopped itself instead, it could miss the SIGCONT.
+void Child::WaitWhileGuardIsStopped() const {
+  siginfo_t info{};
+  const auto guard = static_cast<id_t>(guard_);
+  if (guard_ != 0 && waitid(P_PID, guard, &info, WSTOPPED | WNOHANG) == 0 && info.si_pid != 0) {
+    waitid(P_PID, guard, &info, WCONTINUED | WEXITED | WNOWAIT);
+  }
+}
+
+void Child::ReadReports() {
+  GuardReport report{};
+  while (read(reports_, &report, sizeof(report)) == sizeof(report)) {
+    if (report.kind == GuardReport::Kind::kExecFailed) exec_error_ = report.value;
+    if (report.kind == GuardReport::Kind::kStopped) stopped_by_ = report.value;
+    if (report.kind == GuardReport::Kind::kEnded) OnEnded(report.value);
+  }
+  if (end_.has_value() && SignalGroup(0) == ESRCH) group_ = 0;
+}
+
+void Child::OnEnded(int wait_status) {
   End end;
   end.killed_by = WIFSIGNALED(wait_status) ? WTERMSIG(wait_status) : 0;
   end.exit_status = end.killed_by != 0 ? kExitSignalBase + end.killed_by : WEXITSTATUS(wait_status);
   end.was_interrupted = witness_.Finish() || was_asked_to_end_ || end.killed_by != 0;
-  int error = 0;
-  if (read(exec_error_pipe_, &error, sizeof(error)) == sizeof(error)) end.exec_error = error;
-  close(std::exchange(exec_error_pipe_, -1));
+  end.exec_error = exec_error_;
   end_ = end;
+  stopped_by_ = 0;
 }
 
 }  // namespace lockd::lockctl

@@ -1,7 +1,7 @@
 // Child: the command that runs under a lock, in a process group of its own.
 //
-// When this process dies, the kernel kills the child, and the guard (guard.h) its whole group.
-// This process adopts the command's orphans, so it can reap them even where init does not.
+// The command and all its descendants form the job. They run below a guard process (guard.h). If
+// either this process or the guard is killed, the other one kills the job.
 //
 // Threading: the thread that starts it must live as long as the child may: its end counts as this
 // process's death.
@@ -12,12 +12,12 @@
 
 #include <csignal>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "tools/lockctl/lock/guard.h"
 #include "tools/lockctl/lock/signal_witness.h"
 
 namespace lockd::lockctl {
@@ -35,17 +35,26 @@ class Child {
 
   Child(Child&& other) noexcept;
   Child& operator=(Child&&) = delete;
-  ~Child();
+  ~Child();  // What is left of the job keeps running.
 
-  // Signals that end, stop or continue a job, or come from its terminal, go to the whole group. The
-  // others mean something only to the child, and would end the programs that it has started.
+  // INT, QUIT, TERM and KILL go to the whole job. HUP and the signals of job control go to the
+  // command's group. The others mean something only to the command, and would end its children.
   // Returns errno, which is EPERM if all recipients belong to another user.
   [[nodiscard]] int Signal(int signal);
+  // Sends TERM to the processes outside the command's group, unless they have been signalled.
+  void TerminateOtherGroups();
 
-  [[nodiscard]] pid_t group() const { return pid_; }
-  // Call after SIGCHLD. Returns the signal that has stopped the command, once, or 0. After the
+  // Returns 0 once the group is empty, because the kernel may then reuse its id.
+  [[nodiscard]] pid_t group() const { return group_; }
+  // Call after ReapAll. Returns the signal that has stopped the command, once, or 0. After the
   // command's end, it reports on the processes that are left in the group.
-  [[nodiscard]] int TakeStop() const;
+  [[nodiscard]] int TakeStop() { return std::exchange(stopped_by_, 0); }
+
+  [[nodiscard]] bool has_job_ended() const { return guard_ == 0; }
+  // Returns true if processes are left, but this process may signal none of them.
+  [[nodiscard]] bool HasOnlyOtherUsers() const;
+  // Returns the arguments for kill() that reach the job.
+  [[nodiscard]] std::set<pid_t> Recipients() const;
 
   struct End {
     int exit_status = 0;  // 128+N when signal N killed it
@@ -61,16 +70,27 @@ class Child {
   static void ReapAll(std::optional<Child>& child);
 
  private:
-  Child(pid_t pid, int exec_error_pipe, Guard guard)
-      : pid_(pid), exec_error_pipe_(exec_error_pipe), guard_(std::move(guard)) {}
+  Child() = default;
 
+  [[nodiscard]] absl::Status AwaitStart();
+  [[nodiscard]] std::set<pid_t> OtherGroups() const;
+  // Returns errno.
+  int SignalGroup(int signal) const;
   void OnReaped(pid_t pid, int wait_status);
+  void WaitWhileGuardIsStopped() const;
+  void ReadReports();
+  void OnEnded(int wait_status);
 
-  pid_t pid_;  // Also the id of the group, which the kernel does not reuse while it has members.
-  int exec_error_pipe_;
-  Guard guard_;
+  pid_t guard_ = 0;  // 0 after it has ended
+  pid_t group_ = 0;  // also the id of the command
+  int reports_ = -1;
+  // Descendants from before the job, such as the `tee` of `exec lockctl ... > >(tee log)`.
+  std::set<pid_t> unrelated_;
   SignalWitness witness_;
   bool was_asked_to_end_ = false;
+  bool has_signalled_other_groups_ = false;
+  int stopped_by_ = 0;
+  int exec_error_ = 0;
   std::optional<End> end_;
 };
 

@@ -11,7 +11,7 @@
 namespace lockd::lockctl {
 namespace {
 
-// The event loop needs 3, the signals and the alarm 2, the connection 1, and starting a command 3.
+// The event loop needs 3, the signals and the alarm 2, the connection 1, and running a command 3.
 constexpr size_t kDescriptorsNeeded = 9;
 
 }  // namespace

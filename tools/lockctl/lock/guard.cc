@@ -1,87 +1,121 @@
 #include "tools/lockctl/lock/guard.h"
 
+#include <poll.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
-#include <csignal>
-#include <utility>
 
+#include "protocol/base/exit_status.h"
 #include "protocol/base/system.h"
+#include "tools/lockctl/lock/descendants.h"
 
 namespace lockd::lockctl {
 namespace {
 
-// Returns false at the end of the input. A pid is never split, because pipe writes of up to
-// PIPE_BUF bytes are atomic.
-bool ReadGroup(int pipe, pid_t* group) {
-  ssize_t count = -1;
-  do {
-    count = read(pipe, group, sizeof(*group));
-  } while (count < 0 && errno == EINTR);
-  return count == sizeof(*group);
+// A report is never split, because pipe writes of up to PIPE_BUF bytes are atomic.
+bool SendReport(int pipe, GuardReport::Kind kind, int value) {
+  const GuardReport report{kind, value};
+  return write(pipe, &report, sizeof(report)) == sizeof(report);
 }
 
-// Runs in the guard process after fork, so it may make only async-signal-safe calls.
-[[noreturn]] void WatchOver(int pipe) {
-  sigset_t all;
-  sigfillset(&all);
-  sigprocmask(SIG_SETMASK, &all, nullptr);
-  setsid();
-  sys::SetProcessName("lock-guard");
-  dup2(pipe, STDIN_FILENO);
-  // The guard closes all inherited descriptors except its own pipe. A copy of lockctl's connection
-  // would hide lockctl's death from the cluster. A copy of stdout would keep a reader from seeing
-  // the end of the command's output.
-  sys::CloseDescriptorsFrom(STDIN_FILENO + 1);
-  pid_t group = 0;
-  pid_t more = 0;
-  if (!ReadGroup(STDIN_FILENO, &group)) _exit(0);
-  while (ReadGroup(STDIN_FILENO, &more)) {
+[[noreturn]] void BecomeCommand(pid_t guard, int pipe, const GuardedCommand& command) {
+  setpgid(0, 0);
+  if (command.terminal >= 0) tcsetpgrp(command.terminal, getpid());
+  sys::DieWithParent();
+  // The guard may have died before the line above.
+  if (getppid() != guard || !SendReport(pipe, GuardReport::Kind::kStarted, getpid())) {
+    _exit(kExitFailure);
   }
-  kill(-group, SIGKILL);
-  _exit(0);
+  sigprocmask(SIG_SETMASK, &command.mask, nullptr);
+  sys::Execute(command.argv, command.environment);
+  const int error = errno;
+  SendReport(pipe, GuardReport::Kind::kExecFailed, error);
+  _exit(error == ENOENT ? kExitNotFound : kExitNotRunnable);
 }
+
+class Guard {
+ public:
+  Guard(pid_t lockctl, int pipe, pid_t command)
+      : lockctl_(lockctl), pipe_(pipe), command_(command) {}
+
+  void Run(const sigset_t& signals) {
+    for (;;) {
+      const int signal = sigwaitinfo(&signals, nullptr);
+      if (getppid() != lockctl_) break;
+      if (signal > 0 && signal != SIGCHLD) kill(lockctl_, signal);
+      if (signal == SIGCHLD && !Reap()) return;
+    }
+    KillJob();
+  }
+
+ private:
+  // Returns false if no child is left.
+  bool Reap() {
+    for (;;) {
+      int status = 0;
+      const pid_t pid = waitpid(-1, &status, WNOHANG | WUNTRACED);
+      if (pid <= 0) return pid == 0;
+      if (WIFSTOPPED(status)) {
+        if (has_ended_ ? getpgid(pid) == command_ : pid == command_) {
+          Notify(GuardReport::Kind::kStopped, WSTOPSIG(status));
+        }
+      } else if (pid == command_ && !has_ended_) {
+        has_ended_ = true;
+        Notify(GuardReport::Kind::kEnded, status);
+      }
+    }
+  }
+
+  void Notify(GuardReport::Kind kind, int value) const {
+    if (SendReport(pipe_, kind, value)) kill(lockctl_, SIGCHLD);
+  }
+
+  void KillJob() {
+    // This works without a list of processes. A child in the group proves that its id is still ours.
+    siginfo_t info{};
+    if (waitid(P_PGID, static_cast<id_t>(command_), &info, WEXITED | WNOHANG | WNOWAIT) == 0) {
+      kill(-command_, SIGKILL);
+    }
+    for (int pause_ms = 1; Reap(); pause_ms = std::min(2 * pause_ms, 1'000)) {
+      KillDescendants(getpid());  // It allocates, which glibc and musl allow after a fork.
+      poll(nullptr, 0, pause_ms);
+    }
+  }
+
+  const pid_t lockctl_;
+  const int pipe_;
+  const pid_t command_;
+  bool has_ended_ = false;
+};
 
 }  // namespace
 
-absl::StatusOr<Guard> Guard::Start() {
-  int ends[2];
-  if (!sys::OpenPipe(ends)) return absl::ErrnoToStatus(errno, "cannot make a pipe");
+void BecomeGuard(pid_t lockctl, int pipe, const GuardedCommand& command) {
+  sigset_t all;
+  sigfillset(&all);
+  sigprocmask(SIG_SETMASK, &all, nullptr);
+  // In a new session, the guard would orphan the command's group, which would then ignore Ctrl-Z.
+  setpgid(0, 0);
+  sys::SetProcessName("lock-guard");
+  sys::AdoptOrphans();
+  sys::SignalAtParentDeath(SIGCONT);  // This signal also wakes a stopped guard.
+  if (getppid() != lockctl) _exit(0);
+  const pid_t guard = getpid();
   const pid_t pid = fork();
-  const int fork_error = errno;
-  if (pid == 0) WatchOver(ends[0]);
-  close(ends[0]);
+  if (pid == 0) BecomeCommand(guard, pipe, command);
   if (pid < 0) {
-    close(ends[1]);
-    return absl::ErrnoToStatus(fork_error, "cannot start another process");
+    SendReport(pipe, GuardReport::Kind::kForkFailed, errno);
+    _exit(0);
   }
-  return Guard(pid, ends[1]);
-}
-
-Guard::Guard(Guard&& other) noexcept
-    : pid_(std::exchange(other.pid_, 0)), pipe_(std::exchange(other.pipe_, -1)) {}
-
-Guard::~Guard() {
-  Dismiss();
-}
-
-bool Guard::Enroll() const {
-  const pid_t group = getpid();
-  return write(pipe_, &group, sizeof(group)) == sizeof(group);
-}
-
-void Guard::Dismiss() {
-  if (pid_ != 0) {
-    kill(pid_, SIGKILL);
-    waitpid(pid_, nullptr, 0);
-    pid_ = 0;
-  }
-  if (pipe_ >= 0) close(std::exchange(pipe_, -1));
-}
-
-void Guard::OnReaped(pid_t pid) {
-  if (pid == pid_) pid_ = 0;
+  // The guard closes all inherited descriptors except its own pipe. A copy of lockctl's connection
+  // would hide lockctl's death from the cluster. A copy of stdout would keep a reader from seeing
+  // the end of the command's output.
+  dup2(pipe, STDIN_FILENO);
+  sys::CloseDescriptorsFrom(STDIN_FILENO + 1);
+  Guard(lockctl, STDIN_FILENO, pid).Run(all);
+  _exit(0);
 }
 
 }  // namespace lockd::lockctl

@@ -1,13 +1,17 @@
-// Guard is a helper process that kills the command's process group if lockctl dies abruptly (`kill
-// -9`, the OOM killer). Without it, the kernel would kill only the command, and not the programs
-// that the command has started.
+// The guard is a helper process between lockctl and the command.
 //
-//   lockctl ───────── guard        in its own session, so signals to a group miss it
-//      └── command      │
-//            └── ...    └ waits until lockctl's end of a pipe closes
+//   lockctl ─── guard ─┬─ command ─── ...
+//                      └─ orphans of the job
 //
-// The pipe is the guard's only open file. The process is named lock-guard, so that `pkill -9
-// lockctl` does not match it. It cannot kill processes of other users.
+// It adopts the job's orphans, so the job consists of exactly the guard's descendants. It exits
+// when the last of them has ended. If lockctl dies (`kill -9`, the OOM killer), it kills them all,
+// except those of other users.
+//
+// Scripts use $PPID to signal lockctl, so the guard forwards all signals to it. Child handles the
+// two that cannot be forwarded, KILL and STOP.
+//
+// The guard has its own process group and the name lock-guard, so that it survives `kill -9 %1`
+// and `pkill -9 lockctl`.
 //
 // Threading: as Child.
 #ifndef LOCKD_TOOLS_LOCKCTL_LOCK_GUARD_H_
@@ -15,34 +19,32 @@
 
 #include <sys/types.h>
 
-#include "absl/status/statusor.h"
+#include <csignal>
 
 namespace lockd::lockctl {
 
-class Guard {
- public:
-  static absl::StatusOr<Guard> Start();
-  // Ends the guard process without killing the group.
-  ~Guard();
-  Guard(Guard&& other) noexcept;
-  Guard& operator=(Guard&&) = delete;
-
-  // Registers the caller's process group with the guard. The group leader calls this between fork
-  // and exec. Returns false if the guard is gone.
-  [[nodiscard]] bool Enroll() const;
-
-  void Dismiss();
-
-  // Must be called for each reaped child. If the child was the guard, its pid may be reused and
-  // must not be signalled again.
-  void OnReaped(pid_t pid);
-
- private:
-  Guard(pid_t pid, int pipe) : pid_(pid), pipe_(pipe) {}
-
-  pid_t pid_;  // 0 if there is no guard process.
-  int pipe_;
+// A message to lockctl. The first is kStarted or kForkFailed. SIGCHLD follows kStopped and kEnded.
+struct GuardReport {
+  enum class Kind : int {
+    kStarted,     // The value is the id of the command and of its process group.
+    kForkFailed,  // errno
+    kExecFailed,  // errno
+    kStopped,     // the signal that stopped the command or, after its end, a member of its group
+    kEnded,       // the command's wait status
+  };
+  Kind kind;
+  int value;
 };
+
+struct GuardedCommand {
+  char* const* argv;
+  char* const* environment;
+  int terminal;   // The command starts in its foreground. -1 if there is none.
+  sigset_t mask;  // the command's blocked signals
+};
+
+// Turns a forked child of `lockctl` into the guard, which starts the command and reports to `pipe`.
+[[noreturn]] void BecomeGuard(pid_t lockctl, int pipe, const GuardedCommand& command);
 
 }  // namespace lockd::lockctl
 

@@ -67,4 +67,11 @@ std::string OutageAdvice(const SessionOptions& session) {
                       FormatDurationMs(better.count() / 2));
 }
 
+std::string PauseAdvice(const SessionOptions& session, std::chrono::nanoseconds pause) {
+  return absl::StrCat("lockctl itself was paused for up to ",
+                      FormatDurationMs(std::chrono::ceil<std::chrono::milliseconds>(pause).count()),
+                      ", which is too long for ", LimitingFlag(session),
+                      "; look for SIGSTOP, a suspend or an overloaded machine");
+}
+
 }  // namespace lockd::lockctl

@@ -22,6 +22,9 @@ namespace lockd::lockctl {
 // For a command that was stopped during an outage, names the flag that set the limit and a value
 // that tolerates a longer outage.
 [[nodiscard]] std::string OutageAdvice(const SessionOptions& session);
+// The same for a command that was stopped because lockctl did not run for `pause`.
+[[nodiscard]] std::string PauseAdvice(const SessionOptions& session,
+                                      std::chrono::nanoseconds pause);
 
 }  // namespace lockd::lockctl
 

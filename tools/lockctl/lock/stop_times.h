@@ -30,6 +30,20 @@ struct StopTimes {
   return {deadline - remains / 2, deadline - remains / 4};
 }
 
+// Returns the stop times if lockctl itself did not run until `resumed`. It could not renew the
+// session meanwhile, so the cluster gets half of the time that is left until KILL.
+[[nodiscard]] constexpr StopTimes AfterPause(StopTimes times, BootClock::time_point resumed) {
+  return {std::clamp(resumed + (times.kill - resumed) / 2, times.term, times.kill), times.kill};
+}
+
+// Returns how often to renew a session. An outage may begin just before a renewal, so only half of
+// the TTL minus this interval is left until TERM. That should be enough for a failover.
+[[nodiscard]] constexpr std::chrono::milliseconds KeepAliveInterval(std::chrono::milliseconds ttl) {
+  constexpr std::chrono::milliseconds kFailover{1'500};
+  constexpr std::chrono::milliseconds kShortest{200};
+  return std::min(ttl / 3, std::max(ttl / 2 - kFailover, kShortest));
+}
+
 // Returns how long before the end of --max-hold the command gets KILL, if --kill-after fits.
 [[nodiscard]] constexpr std::chrono::milliseconds KillMargin(std::chrono::milliseconds max_hold) {
   return std::min(max_hold / 4, std::chrono::milliseconds(250));

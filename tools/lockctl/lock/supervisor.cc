@@ -9,19 +9,19 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "protocol/base/system.h"
 #include "protocol/base/text.h"
 #include "tools/lockctl/lock/command_environment.h"
 #include "tools/lockctl/lock/messages.h"
-#include "tools/lockctl/lock/process_group.h"
 #include "tools/lockctl/lock/stop_advice.h"
 
 namespace lockd::lockctl {
 namespace {
 
-// Processes that are not children of lockctl end without a SIGCHLD, so their group is polled.
-constexpr std::chrono::milliseconds kGroupPollInterval{100};
-constexpr std::chrono::milliseconds kGroupNoticeDelay{1'000};
+// While draining, lockctl checks this often what is left of the job.
+constexpr std::chrono::milliseconds kJobPollInterval{100};
+constexpr std::chrono::milliseconds kJobNoticeDelay{1'000};
 
 }  // namespace
 
@@ -32,7 +32,7 @@ Supervisor::Supervisor(boost::asio::io_context& context, const LockArguments& lo
       command_mask_(command_mask),
       done_(std::move(done)),
       alarm_(context, [this] { EnforceDeadlines(); }),
-      group_poll_(context) {}
+      job_poll_(context) {}
 
 absl::Status Supervisor::Start(const Hold& hold) {
   absl::StatusOr<Child> child =
@@ -44,6 +44,9 @@ absl::Status Supervisor::Start(const Hold& hold) {
   max_hold_end_ = hold.granted_at + lock_.acquire.max_hold;
   loss_ = Loss::kNone;
   was_told_to_end_ = false;
+  had_terminal_ = false;
+  last_check_ = BootClock::now();
+  pause_.reset();
   first_term_.reset();
   job_.OnCommandStarted(child_->group());
   EnforceDeadlines();
@@ -66,6 +69,7 @@ void Supervisor::Forward(int signal) {
 void Supervisor::EnforceDeadlines() {
   if (!child_.has_value()) return;
   const BootClock::time_point now = BootClock::now();
+  if (loss_ == Loss::kNone) TrackPauses(now);
   StopTimes times = CurrentStopTimes();
   if (now >= times.term && loss_ == Loss::kNone) {
     loss_ = CauseOfLoss(now);
@@ -84,14 +88,25 @@ void Supervisor::EnforceDeadlines() {
     SignalCommand(SIGKILL);
     return;
   }
-  alarm_.Set(loss_ != Loss::kNone ? times.kill : std::min(times.term, times.kill));
+  const BootClock::time_point next_check = now + OutageWindow(lock_.session) / 10;
+  alarm_.Set(loss_ != Loss::kNone ? times.kill : std::min({times.term, times.kill, next_check}));
+}
+
+void Supervisor::TrackPauses(BootClock::time_point now) {
+  const BootClock::duration gap = now - std::exchange(last_check_, now);
+  if (gap >= OutageWindow(lock_.session) / 4) {
+    pause_ = Pause{.end = now, .length = gap};
+  } else if (pause_.has_value() && hold_->session.validity().last_answer >= pause_->end) {
+    pause_.reset();
+  }
 }
 
 StopTimes Supervisor::CurrentStopTimes() {
   const SessionValidity session = hold_->session.validity();
   const BootClock::time_point deadline = hold_->lock.safe_until();
   if (!hold_->lock.held()) return {};  // Both are overdue.
-  const StopTimes outage = ComputeStopTimes(session.last_answer, session.safe_until);
+  StopTimes outage = ComputeStopTimes(session.last_answer, session.safe_until);
+  if (pause_.has_value()) outage = AfterPause(outage, pause_->end);
   if (lock_.acquire.max_hold.count() == 0) return outage;
   // max_hold_end_ starts as an estimate. The lock's deadline is the earlier of the session's
   // deadline and the end of --max-hold, so it reveals the exact end only once that comes first.
@@ -111,9 +126,10 @@ StopTimes Supervisor::MaxHoldTimes() const {
 
 Supervisor::Loss Supervisor::CauseOfLoss(BootClock::time_point now) const {
   if (lock_.acquire.max_hold.count() > 0 && now >= MaxHoldTimes().term) return Loss::kMaxHold;
-  const bool is_silent =
-      now - hold_->session.validity().last_answer >= OutageWindow(lock_.session) / 2;
-  return hold_->lock.held() || is_silent ? Loss::kOutage : Loss::kRevoked;
+  const SessionValidity session = hold_->session.validity();
+  const BootClock::duration window = OutageWindow(lock_.session);
+  if (!hold_->lock.held() && now - session.last_answer < window / 2) return Loss::kRevoked;
+  return pause_.has_value() && pause_->end == now ? Loss::kPause : Loss::kOutage;
 }
 
 void Supervisor::SignalCommand(int signal) {
@@ -140,47 +156,49 @@ void Supervisor::OnChildChanged() {
   if (end.has_value() && !draining_.has_value() && (end->was_interrupted || is_in_danger)) {
     StartDraining();
   }
-  if (end.has_value() && !MustWaitForGroup()) {
+  if (end.has_value() && !MustWaitForJob()) {
     Finish(*end);
     return;
   }
-  const int stopped_by = job_.has_terminal() ? child_->TakeStop() : 0;
-  if (stopped_by != 0) job_.OnCommandStopped(stopped_by);
+  // An empty group must not keep the terminal, because Ctrl-C would reach no process.
+  if (child_->group() == 0 && job_.OnCommandEnded()) had_terminal_ = true;
+  const int stopped_by = child_->TakeStop();
+  if (stopped_by != 0 && child_->group() != 0) job_.OnCommandStopped(stopped_by);
 }
 
 void Supervisor::StartDraining() {
   const BootClock::time_point now = BootClock::now();
-  draining_ = Draining{.notice_at = now + kGroupNoticeDelay};
+  draining_ = Draining{.notice_at = now + kJobNoticeDelay};
   if (!first_term_.has_value()) first_term_ = now;  // --kill-after also follows other signals.
   SignalCommand(SIGCONT);  // A signal from the terminal is still pending in stopped processes.
+  child_->TerminateOtherGroups();
   EnforceDeadlines();
-  PollGroup();
+  PollJob();
 }
 
-void Supervisor::PollGroup() {
-  group_poll_.expires_after(kGroupPollInterval);
-  group_poll_.async_wait([this](const boost::system::error_code& error) {
+void Supervisor::PollJob() {
+  job_poll_.expires_after(kJobPollInterval);
+  job_poll_.async_wait([this](const boost::system::error_code& error) {
     if (error || !draining_.has_value()) return;
-    PollGroup();
+    PollJob();
+    EnforceDeadlines();  // Repeats a KILL that a new process has escaped.
     OnChildChanged();
   });
 }
 
-bool Supervisor::MustWaitForGroup() {
-  if (!draining_.has_value()) return false;
-  const GroupState state = StateOfGroup(child_->group());
-  if (state == GroupState::kEmpty) return false;
+bool Supervisor::MustWaitForJob() {
+  if (!draining_.has_value() || child_->has_job_ended()) return false;
   const std::string& command = lock_.command.front();
-  if (state == GroupState::kOnlyOtherUsers && loss_ != Loss::kNone && draining_->was_killed) {
+  if (loss_ != Loss::kNone && draining_->was_killed && child_->HasOnlyOtherUsers()) {
     WarnOfOtherUser(absl::StrCat("cannot kill what ", command, " has started"));
     return false;
   }
   if (BootClock::now() >= draining_->notice_at) {
     draining_->notice_at = BootClock::time_point::max();
     PrintMessage(absl::StrCat(command, " has ended; keeping ", ShownNames(lock_.claims),
-                              " until the rest of its process group has ended too (to force that: "
-                              "kill -KILL -",
-                              child_->group(), ")"));
+                              " until all that it has started has ended too (to force that: "
+                              "kill -KILL ",
+                              absl::StrJoin(child_->Recipients(), " "), ")"));
   }
   return true;
 }
@@ -194,12 +212,13 @@ void Supervisor::Finish(const Child::End& end) {
   const Outcome outcome{.end = end,
                         .loss = loss_,
                         .was_told_to_end = was_told_to_end_,
-                        .had_terminal = job_.OnCommandEnded()};
+                        .had_terminal = job_.OnCommandEnded() || had_terminal_};
   ReportEnd(end);
   done_(outcome);
 }
 
 std::string Supervisor::DescribeLoss() const {
+  if (loss_ == Loss::kPause) return PauseAdvice(lock_.session, pause_->length);
   if (loss_ == Loss::kOutage) return OutageAdvice(lock_.session);
   if (loss_ == Loss::kRevoked) return std::string(hold_->lock.ToStatus().message());
   return absl::StrCat("the hold is limited by --max-hold ",

@@ -2,7 +2,7 @@
 // before the lock can pass to another holder (stop_times.h).
 //
 // If the command was interrupted, or ends while the lock is lost or about to be lost, the
-// supervisor does not finish until the command's process group is empty. This phase is called
+// supervisor does not finish until all its descendants have ended. This phase is called
 // draining. It ends early only if the remaining processes belong to another user, so that lockctl
 // has failed to kill them after a loss.
 //
@@ -36,6 +36,7 @@ class Supervisor {
   enum class Loss : uint8_t {
     kNone,
     kOutage,   // The cluster did not reply in time.
+    kPause,    // lockctl itself did not run until it was too late.
     kMaxHold,  // --max-hold was about to end the hold.
     kRevoked,  // An operator or the cluster has ended the hold or the session.
   };
@@ -63,6 +64,7 @@ class Supervisor {
  private:
   // Sends the signals that are due, and sets the alarm for the next one.
   void EnforceDeadlines();
+  void TrackPauses(BootClock::time_point now);
   // Returns the earlier of the stop times for an outage and for --max-hold.
   [[nodiscard]] StopTimes CurrentStopTimes();
   [[nodiscard]] StopTimes MaxHoldTimes() const;
@@ -71,9 +73,9 @@ class Supervisor {
   void SignalCommand(int signal);
   void WarnOfOtherUser(const std::string& problem);
   void StartDraining();
-  void PollGroup();
-  // Returns true if the release of the lock has to wait for a process of the group.
-  [[nodiscard]] bool MustWaitForGroup();
+  void PollJob();
+  // Returns true if the release of the lock has to wait for a process of the job.
+  [[nodiscard]] bool MustWaitForJob();
   void Finish(const Child::End& end);
   [[nodiscard]] std::string DescribeLoss() const;
   void ReportEnd(const Child::End& end) const;
@@ -83,7 +85,7 @@ class Supervisor {
   const sigset_t command_mask_;
   const Done done_;
   BootAlarm alarm_;
-  boost::asio::steady_timer group_poll_;
+  boost::asio::steady_timer job_poll_;
   bool has_warned_of_other_user_ = false;
 
   // The remaining members describe the current run.
@@ -93,6 +95,14 @@ class Supervisor {
   BootClock::time_point max_hold_end_;  // meaningless without --max-hold
   Loss loss_ = Loss::kNone;
   bool was_told_to_end_ = false;
+  bool had_terminal_ = false;
+  BootClock::time_point last_check_;
+  // The latest long gap between two checks, if the cluster has not replied since.
+  struct Pause {
+    BootClock::time_point end;
+    BootClock::duration length;
+  };
+  std::optional<Pause> pause_;
   std::optional<BootClock::time_point> first_term_;
   struct Draining {
     BootClock::time_point notice_at;

@@ -1,0 +1,17 @@
+// Finds words that became lock names, but were probably meant as a command or as a flag's value.
+//
+// Threading: any.
+#ifndef LOCKD_TOOLS_LOCKCTL_COMMANDS_DOUBTFUL_NAMES_H_
+#define LOCKD_TOOLS_LOCKCTL_COMMANDS_DOUBTFUL_NAMES_H_
+
+#include <string>
+#include <vector>
+
+namespace lockd::lockctl {
+
+// Prints a warning for the first doubtful word among the NAME arguments.
+void WarnOfDoubtfulName(const std::vector<std::string>& names, bool runs_program);
+
+}  // namespace lockd::lockctl
+
+#endif  // LOCKD_TOOLS_LOCKCTL_COMMANDS_DOUBTFUL_NAMES_H_
