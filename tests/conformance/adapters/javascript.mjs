@@ -35,7 +35,7 @@ function open([id, endpoints, ttl, , ...files]) {
 }
 
 /** @param {string[]} fields */
-async function acquire([id, owner, names, kind, wait, ...rest]) {
+async function acquire([id, owner, names, kind, wait, , ...rest]) {
   const options = Object.fromEntries(rest.map((field) => field.split("="))
     .map(([key, time]) => [`${key.replace("-", "_")}_ms`, Number(time)]));
   const [mode, permits, of] = kind.split(":");

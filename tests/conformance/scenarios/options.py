@@ -7,6 +7,7 @@ from runner.scenario import SHORT_TTL, Run, scenario
 from runner.verdicts import Rule, Violation, sleep_until
 
 from .losses import expect_taken_over
+from .relays import PrivateCluster, followers
 
 _DURATION = 8  # of each option, in seconds
 _SUCCESSOR_WAIT = 2 * _DURATION
@@ -42,6 +43,11 @@ def expect_grace(run: Run, endpoint: str) -> None:
 @scenario(cluster=TunnelledNode, needs=["grace"])
 def grace(run: Run) -> None:
     expect_grace(run, run.cluster.endpoints[0])
+
+
+@scenario(cluster=PrivateCluster, own_cluster=True, needs=["grace"])
+def grace_through_follower(run: Run) -> None:
+    expect_grace(run, followers(run)[0])
 
 
 @scenario(cluster=TunnelledNode)

@@ -7,8 +7,6 @@ from runner.clusters import Cluster, ProxiedCluster
 from runner.scenario import TTL, Run, scenario
 from runner.verdicts import Inconclusive, Rule, Violation
 
-from .options import expect_grace
-
 
 class PrivateCluster(ProxiedCluster):
     """Only nodes can reach the advertised addresses. Rivals use the addresses behind them."""
@@ -64,8 +62,3 @@ def load_balancer(run: Run) -> None:
     balancer = run.proxy()
     balancer.reconnect(*followers(run))
     expect_full_service(run, [balancer.address], lambda: run.cluster.kill(run.cluster.leader()))
-
-
-@scenario(cluster=PrivateCluster, own_cluster=True, needs=["grace"])
-def grace_through_follower(run: Run) -> None:
-    expect_grace(run, followers(run)[0])
