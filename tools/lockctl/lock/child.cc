@@ -140,7 +140,7 @@ Child::~Child() {
 }
 
 int Child::Signal(int signal) {
-  if (!IsForGroup(signal)) return end_.has_value() || kill(group_, signal) == 0 ? 0 : errno;
+  if (!IsForGroup(signal)) return SignalCommand(signal);
   const bool asks_to_end = std::ranges::count(kTerminatingSignals, signal) > 0;
   // HUP often means "reload". The other groups are listed first, so that the signal does not hit a
   // program that the command starts in order to clean up.
@@ -153,13 +153,17 @@ int Child::Signal(int signal) {
   if (signal == SIGKILL && guard_ != 0) KillDescendants(guard_);
   if (is_for_job) has_signalled_other_groups_ = true;
   was_asked_to_end_ = true;
-  // The witness has nothing more to report, and as a recipient it hides EPERM.
-  witness_.Finish();
-  return SignalGroup(0) == EPERM ? EPERM : error;
+  witness_.Finish();  // It has nothing more to report.
+  return SignalCommand(0);
 }
 
 void Child::TerminateOtherGroups() {
   if (!std::exchange(has_signalled_other_groups_, true)) SignalAndContinue(OtherGroups(), SIGTERM);
+}
+
+int Child::SignalCommand(int signal) const {
+  if (end_.has_value()) return ESRCH;
+  return kill(group_, signal) == 0 ? 0 : errno;
 }
 
 int Child::SignalGroup(int signal) const {

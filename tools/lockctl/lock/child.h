@@ -39,7 +39,7 @@ class Child {
 
   // INT, QUIT, TERM and KILL go to the whole job. HUP and the signals of job control go to the
   // command's group. The others mean something only to the command, and would end its children.
-  // Returns errno, which is EPERM if all recipients belong to another user.
+  // Returns errno, which is EPERM if the command belongs to another user.
   [[nodiscard]] int Signal(int signal);
   // Sends TERM to the processes outside the command's group, unless they have been signalled.
   void TerminateOtherGroups();
@@ -74,7 +74,8 @@ class Child {
 
   [[nodiscard]] absl::Status AwaitStart();
   [[nodiscard]] std::set<pid_t> OtherGroups() const;
-  // Returns errno.
+  // Both return errno.
+  int SignalCommand(int signal) const;
   int SignalGroup(int signal) const;
   void OnReaped(pid_t pid, int wait_status);
   void WaitWhileGuardIsStopped() const;
