@@ -30,19 +30,36 @@ X509* FindSigner(X509_CRL* list, const Certificates& issuers) {
   return signer == issuers.end() ? nullptr : signer->get();
 }
 
-std::set<std::string> SerialsIn(X509_CRL* list) {
+bool IsLifted(const X509_REVOKED* entry) {
+  const std::unique_ptr<ASN1_ENUMERATED, FreeWith<ASN1_ENUMERATED_free>> reason(
+      static_cast<ASN1_ENUMERATED*>(
+          X509_REVOKED_get_ext_d2i(entry, NID_crl_reason, nullptr, nullptr)));
+  return reason != nullptr && ASN1_ENUMERATED_get(reason.get()) == CRL_REASON_REMOVE_FROM_CRL;
+}
+
+std::set<std::string> SerialsIn(X509_CRL* list, bool lifted) {
   std::set<std::string> serials;
   const STACK_OF(X509_REVOKED)* const entries = X509_CRL_get_REVOKED(list);
   for (int i = 0; i < sk_X509_REVOKED_num(entries); ++i) {
-    serials.insert(TextOf(X509_REVOKED_get0_serialNumber(sk_X509_REVOKED_value(entries, i))));
+    const X509_REVOKED* const entry = sk_X509_REVOKED_value(entries, i);
+    if (IsLifted(entry) == lifted) serials.insert(TextOf(X509_REVOKED_get0_serialNumber(entry)));
   }
   return serials;
 }
 
-std::string NumberOf(const X509_CRL* list) {
+std::string NumberOf(const X509_CRL* list, int extension) {
   const std::unique_ptr<ASN1_INTEGER, FreeWith<ASN1_INTEGER_free>> number(
-      static_cast<ASN1_INTEGER*>(X509_CRL_get_ext_d2i(list, NID_crl_number, nullptr, nullptr)));
+      static_cast<ASN1_INTEGER*>(X509_CRL_get_ext_d2i(list, extension, nullptr, nullptr)));
   return TextOf(number.get());
+}
+
+bool IsLowerNumber(const std::string& a, const std::string& b) {
+  return a.size() != b.size() ? a.size() < b.size() : a < b;
+}
+
+std::string ScopeOf(const X509_CRL* list) {
+  const int at = X509_CRL_get_ext_by_NID(list, NID_issuing_distribution_point, -1);
+  return at < 0 ? "" : TextOf(X509_EXTENSION_get_data(X509_CRL_get_ext(list, at)));
 }
 
 std::string PublicKeyOf(const X509* certificate) {
@@ -54,8 +71,31 @@ std::string PublicKeyOf(const X509* certificate) {
 // A CA numbers its full and delta lists in one sequence (RFC 5280, section 5.2.3).
 bool Revocations::List::IsOlderThan(const List& other) const {
   if (number.empty() || other.number.empty()) return this_update < other.this_update;
-  if (number.size() != other.number.size()) return number.size() < other.number.size();
-  return number < other.number;
+  return IsLowerNumber(number, other.number);
+}
+
+// RFC 5280, section 5.2.4. If the full list is older than a delta's base, the delta still revokes
+// certificates, but lifts nothing.
+std::vector<Revocations::List> Revocations::Combine(const std::vector<List>& lists) {
+  std::vector<List> current;
+  for (const List& list : lists) {
+    const auto replaces = [&list](const List& other) {
+      return !other.is_delta && list.IsUpdatedBy(other);
+    };
+    if (std::none_of(lists.begin(), lists.end(), replaces)) current.push_back(list);
+  }
+  for (const List& delta : current) {
+    const auto is_base = [&delta](const List& full) {
+      return !full.is_delta && full.IsUpdatedBy(delta) &&
+             !IsLowerNumber(full.number, delta.base_number);
+    };
+    if (std::none_of(current.begin(), current.end(), is_base)) continue;
+    for (List& older : current) {
+      if (!older.IsUpdatedBy(delta)) continue;
+      for (const std::string& serial : delta.lifted) older.serials.erase(serial);
+    }
+  }
+  return current;
 }
 
 absl::Status Revocations::RemoveOutdated(std::vector<List>* lists) const {
@@ -94,12 +134,16 @@ absl::Status Revocations::Update(const std::string& file, const std::string& iss
     lists.push_back({.issuer = absl::AsciiStrToLower(NameText(X509_get_subject_name(signer))),
                      .key_id = TextOf(X509_get0_subject_key_id(signer)),
                      .public_key = PublicKeyOf(signer),
-                     .number = NumberOf(crl.get()),
+                     .number = NumberOf(crl.get(), NID_crl_number),
                      .this_update = SecondsOf(X509_CRL_get0_lastUpdate(crl.get())),
-                     .serials = SerialsIn(crl.get()),
+                     .serials = SerialsIn(crl.get(), /*lifted=*/false),
                      .next_update = due == nullptr ? kNever : SecondsOf(due),
-                     .is_delta = X509_CRL_get_ext_by_NID(crl.get(), NID_delta_crl, -1) >= 0});
+                     .is_delta = X509_CRL_get_ext_by_NID(crl.get(), NID_delta_crl, -1) >= 0,
+                     .base_number = NumberOf(crl.get(), NID_delta_crl),
+                     .lifted = SerialsIn(crl.get(), /*lifted=*/true),
+                     .scope = ScopeOf(crl.get())});
   }
+  lists = Combine(lists);
   const auto has_full_list = [&lists](const List& of) {
     return std::any_of(lists.begin(), lists.end(), [&of](const List& list) {
       return !list.is_delta && list.HasSameIssuer(of);

@@ -55,15 +55,23 @@ class Revocations {
     int64_t this_update = 0;
     std::set<std::string> serials{};
     int64_t next_update = kNever;
-    bool is_delta = false;  // lists only the changes since another list
+    bool is_delta = false;           // lists only the changes since another list
+    std::string base_number{};       // of that other list
+    std::set<std::string> lifted{};  // serials with the reason removeFromCRL
+    std::string scope{};             // the issuing distribution point, if the CA splits its list
 
     [[nodiscard]] bool HasSameIssuer(const List& other) const {
       return issuer == other.issuer && public_key == other.public_key;
     }
     [[nodiscard]] bool IsOlderThan(const List& other) const;
+    [[nodiscard]] bool IsUpdatedBy(const List& other) const {
+      return HasSameIssuer(other) && scope == other.scope && IsOlderThan(other);
+    }
     friend bool operator==(const List&, const List&) = default;
   };
 
+  // Returns the lists that no newer full list replaces, without the serials that a delta lifts.
+  [[nodiscard]] static std::vector<List> Combine(const std::vector<List>& lists);
   // Removes the lists of each CA whose newest list in `lists` is older than one that is in effect.
   [[nodiscard]] absl::Status RemoveOutdated(std::vector<List>* lists) const;
 

@@ -222,6 +222,48 @@ class RevocationTest(unittest.TestCase):
         cluster.await_problem("tls_files_rejected")
 
 
+class DeltaListTest(unittest.TestCase):
+    def test_lists_combine_as_in_openssl(self) -> None:
+        cluster = PkiCluster(self, 1)
+        points = [x509.DistributionPoint([x509.UniformResourceIdentifier(f"urn:list:{name}")], None, None, None) for name in "ab"]
+        ca, hold, lift = cluster.ca, x509.ReasonFlags.certificate_hold, x509.ReasonFlags.remove_from_crl
+        client = ca.client("alice", extensions=[(x509.FreshestCRL(points[:1]), False),
+                                                (x509.CRLDistributionPoints(points[:1]), False)]).save(cluster.folder, "alice")
+
+        def delta(base, reason):
+            number = x509.load_pem_x509_crl(base).extensions.get_extension_for_class(x509.CRLNumber).value.crl_number
+            return ca.crl(client, reason=reason, extensions=[(x509.DeltaCRLIndicator(number), True)])
+
+        def part(point, *revoked):
+            scope = x509.IssuingDistributionPoint(point.full_name, None, False, False, None, False, False)
+            return ca.crl(*revoked, extensions=[(scope, True)])
+
+        def check(is_revoked, *lists):
+            cluster.install_lists(b"".join(lists))
+            done = subprocess.run(["openssl", "verify", "-crl_check", "-use_deltas", "-extended_crl", "-CAfile", "authority.crt",
+                                   "-CRLfile", "authority.crl", "alice.crt"],
+                                  cwd=cluster.folder, capture_output=True, text=True, check=False)
+            self.assertIn("certificate revoked" if is_revoked else "alice.crt: OK", done.stdout + done.stderr)
+            if is_revoked:
+                self.assertRaisesRegex(OSError, "REVOKED", cluster.connect, client)
+            else:
+                self.assertTrue(is_open(cluster.connect(client)))
+
+        held = ca.crl(client, reason=hold, age=600)
+        check(True, held)
+        lifted = delta(held, lift)
+        check(False, held, lifted)
+        held_again = delta(held, hold)
+        check(True, held_again, lifted, held)
+        check(False, held, ca.crl())
+        empty = ca.crl()
+        check(False, held_again, empty)  # The delta is outdated.
+        check(True, empty, delta(empty, hold))
+        check(True, held, delta(empty, lift))  # The base of the delta is missing.
+        check(True, ca.crl(client), lifted)
+        check(True, part(points[0], client), part(points[1]))
+
+
 class WrongFilesTest(unittest.TestCase):
     def test_a_wrong_list_keeps_the_previous_one(self) -> None:
         cluster = PkiCluster(self, 1)

@@ -112,7 +112,8 @@ class Authority(Certificate):
     def client(self, name, **options) -> Certificate:
         return self.issue(name, usages=(CLIENT,), **options)
 
-    def crl(self, *revoked: Certificate, seconds: float = DAY, age: float = 60, encoding=PEM, extensions=()) -> bytes:
+    def crl(self, *revoked: Certificate, seconds: float = DAY, age: float = 60, encoding=PEM, extensions=(),
+            reason: x509.ReasonFlags | None = None) -> bytes:
         """Returns a revocation list. Each list has a higher number than the one before."""
         self._crl_number += 1
         builder = x509.CertificateRevocationListBuilder(self.x509.subject).last_update(_from_now(-age))
@@ -121,6 +122,8 @@ class Authority(Certificate):
                                     (x509.AuthorityKeyIdentifier.from_issuer_public_key(self.key.public_key()), False)]:
             builder = builder.add_extension(extension, critical)
         for certificate in revoked:
-            builder = builder.add_revoked_certificate(
-                x509.RevokedCertificateBuilder(certificate.x509.serial_number, _from_now(-age)).build())
+            entry = x509.RevokedCertificateBuilder(certificate.x509.serial_number, _from_now(-age))
+            if reason:
+                entry = entry.add_extension(x509.CRLReason(reason), False)
+            builder = builder.add_revoked_certificate(entry.build())
         return builder.sign(self.key, hashes.SHA256()).public_bytes(encoding)
