@@ -59,7 +59,7 @@ inline constexpr size_t kSendBytesPerTurn = 256 * 1024;
 enum class AuditLevel : uint8_t {
   kOff,
   kChanges,  // by operators; denials; ends of holds that were no release
-  kGrants,   // ... and each grant
+  kGrants,   // ... and each grant and release
 };
 
 struct NodeOptions {

@@ -40,6 +40,7 @@ class AuditTest(unittest.TestCase):
         traced = {"trace_id": "job-18", "name": "billing/b", "result": "granted", "node": "1"}
         self.assertTrue(any(traced.items() <= json.loads(line).items() for line in cluster.log(0).splitlines()))
         self.assertIn('"term":"', cluster.log(0))
+        self.assertEqual(cluster.audit("released"), [])
         written = cluster.log(0) + (cluster.folder / "audit0").read_text()
         key = (cluster.folder / "node.key").read_text().splitlines()[1]
         for secret in (cluster.token(), hashlib.sha256(cluster.token().encode()).hexdigest(), key, "sha256", "nonce", "private"):
@@ -73,6 +74,7 @@ class AuditTest(unittest.TestCase):
         cluster = SecureCluster(self, 1, "--audit-grants=on")
         cluster.ask("lock", "before", "--", "true", who="shop")
         self.audited(cluster, "granted", principal="shop", name="before", mode="exclusive")
+        self.audited(cluster, "released", name="before", token=cluster.audit("granted")[0]["token"])
         file = cluster.folder / "audit0"
         file.rename(cluster.folder / "rotated")
         cluster.nodes[0].send_signal(signal.SIGHUP)
@@ -83,7 +85,8 @@ class AuditTest(unittest.TestCase):
         cluster.start(0)
         cluster.ask("lock", "after", "--", "true")
         cluster.stop(0)
-        self.assertEqual([line["name"] for line in cluster.audit("granted")], ["between", "after"])
+        for event in ("granted", "released"):
+            self.assertEqual([line["name"] for line in cluster.audit(event)], ["between", "after"])
 
     def test_a_dash_is_standard_output_which_has_nothing_else(self) -> None:
         cluster = SecureCluster(self, 1, "--audit=-")
@@ -111,7 +114,7 @@ class AuditTest(unittest.TestCase):
         cluster.ask("settings", "set", "locks_max=99")
         os.set_blocking(reader.fileno(), True)
         events = iter(lambda: json.loads(reader.readline())["event"], "dropped")
-        self.assertEqual(set(events), {"granted", "change-settings"})
+        self.assertEqual(set(events), {"granted", "released", "change-settings"})
         cluster.ask("lock", *names, "--", "true")  # the pipe is full again
         cluster.stop(0)
 

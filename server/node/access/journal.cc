@@ -83,14 +83,15 @@ void Journal::OnApplied(raft::Index index, absl::string_view changes) {
     const bool is_end = change.kind == state::LockChangeKind::kEnded;
     const bool is_grant = change.kind == state::LockChangeKind::kGranted ||
                           change.kind == state::LockChangeKind::kConverted;
-    if (!is_end && !(is_grant && wants_grants)) continue;
+    const bool is_release = change.kind == state::LockChangeKind::kReleased;
+    if (!is_end && !(wants_grants && (is_grant || is_release))) continue;
     Fields fields;
     const absl::string_view principal = context_.database->PrincipalOf(change.session);
     if (!principal.empty()) fields.emplace_back("principal", principal);
     pb::LockEvent event;
     FillEvent(index, change, &event);
     AddMessageFields(event, &fields);
-    Audit(is_end ? "ended" : "granted", std::move(fields));
+    Audit(is_end ? "ended" : is_release ? "released" : "granted", std::move(fields));
   }
 }
 
