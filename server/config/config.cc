@@ -2,6 +2,8 @@
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
+#include <filesystem>
+#include <system_error>
 #include <utility>
 
 #include "absl/strings/ascii.h"
@@ -108,7 +110,7 @@ void DeclareAccess(Knobs& knobs, Config& config, Typed& typed) {
   knobs.Text("audit", "FILE", &config.audit,
              "JSON log of operator changes, denials and lost locks; - means standard output");
   knobs.Choice("audit-grants", &config.audit_grants, {"off", "on"},
-               "Whether the audit log also records every grant");
+               "Whether the audit log also records every grant and release");
 }
 
 void DeclareTiming(Knobs& knobs, Config& config) {
@@ -262,7 +264,7 @@ void DeclareTasks(CLI::App& app, ParsedCommandLine& parsed, Typed& typed) {
   CLI::App* restore = app.add_subcommand("restore", kRestoreHelp);
   restore
       ->add_option("FILE", parsed.restore_file,
-                   "Backup from lockctl snapshot save or lockd salvage")
+                   "Backup from lockctl snapshot save or lockd salvage, or - for stdin")
       ->required();
   restore->fallthrough();
 
@@ -503,14 +505,20 @@ void DeclareAll(CLI::App& app, Knobs& knobs, ParsedCommandLine& parsed, Typed& t
                "Lowest severity that is logged");
 }
 
+bool IsStream(const std::string& path) {
+  std::error_code ignored;
+  return path == "-" || path == "/dev/stdout" || std::filesystem::is_other(path, ignored);
+}
+
 absl::Status CheckTask(const ParsedCommandLine& parsed, const Typed& typed) {
   if (parsed.restore_file && parsed.config.join) {
     return Invalid(
         "--join",
         "cannot be used with restore: a joining node gets its state from the other nodes");
   }
-  if (parsed.salvage_file == "-") {
-    return Invalid("salvage", "cannot write to stdout; give the name of a file");
+  if (parsed.salvage_file && IsStream(*parsed.salvage_file)) {
+    return Invalid("salvage",
+                   "cannot write to stdout, a pipe or a device; give the name of a file");
   }
   if (parsed.salvage_file && !typed.accepts_lost_grants) {
     return Invalid("salvage",
@@ -575,6 +583,11 @@ ParsedCommandLine ParseCommandLine(int argc, const char* const* argv) {
   if (!status.ok()) {
     refuse(knobs.WithPlace(status.message()));
     return parsed;
+  }
+  if (knobs.IsLeftEmpty("peers") && !parsed.config.join) {
+    parsed.warnings.emplace_back(
+        "peers is empty, so a new node forms a cluster alone; list all "
+        "initial members, or remove the setting");
   }
   typed.peers = FormatPeers(parsed.config.peers);
   parsed.settings = knobs.Effective();

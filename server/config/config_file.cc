@@ -6,6 +6,7 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
@@ -71,6 +72,15 @@ bool BeginsList(absl::string_view text) {
          text.substr(0, end).find_first_of("='\", \t") != absl::string_view::npos;
 }
 
+// Returns true for a comment such as "; 2=b:7421".
+bool LooksLikeNextPeer(absl::string_view comment) {
+  if (!absl::ConsumePrefix(&comment, ";")) return false;
+  const std::pair<absl::string_view, absl::string_view> peer =
+      absl::StrSplit(comment.substr(0, comment.find_first_of(",;#")), absl::MaxSplits('=', 1));
+  uint64_t id = 0;
+  return absl::SimpleAtoi(peer.first, &id) && ParseHostPort(Trimmed(peer.second)).ok();
+}
+
 class ConfigReader {
  public:
   ConfigReader(absl::string_view path, absl::string_view text)
@@ -126,6 +136,13 @@ class ConfigReader {
     absl::StatusOr<std::string> value = ReadValue();
     if (!value.ok()) return value.status();
     setting.value = *std::move(value);
+    const bool is_one_peer =
+        setting.name == "peers" && std::count(setting.value.begin(), setting.value.end(), '=') == 1;
+    if (is_one_peer && LooksLikeNextPeer(rest_)) {
+      return Wrong(
+          "peers: ; starts a comment, so this node would form a cluster alone; separate "
+          "the nodes with commas, or start the comment with #");
+    }
     return setting;
   }
 

@@ -278,8 +278,10 @@ absl::Status Knobs::SettleOne(Knob& knob, const std::vector<FileSetting>& file) 
     knob.place = line->place;
     knob.prefix = absl::StrCat(line->place, ": ", knob.name);
   } else {
+    knob.is_left_empty = line != file.end();
     return absl::OkStatus();
   }
+  knob.is_left_empty = text.empty();
   const std::string wrong = knob.take(text);
   if (wrong.empty()) return absl::OkStatus();
   return absl::InvalidArgumentError(absl::StrCat(knob.prefix, ": ", wrong));
@@ -320,6 +322,11 @@ std::vector<std::string> Knobs::Names() const {
 bool Knobs::IsGiven(const std::string& name) const {
   const Knob* const knob = Find(name);
   return knob != nullptr && !knob->place.empty();
+}
+
+bool Knobs::IsLeftEmpty(const std::string& name) const {
+  const Knob* const knob = Find(name);
+  return knob != nullptr && knob->is_left_empty;
 }
 
 std::vector<EffectiveSetting> Knobs::Effective() const {

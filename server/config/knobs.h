@@ -73,6 +73,8 @@ class Knobs {
   [[nodiscard]] absl::Status Settle();
   // Returns true if a flag, a variable or the file sets `name`.
   [[nodiscard]] bool IsGiven(const std::string& name) const;
+  // Returns true if a flag or the file names the setting, but with an empty value.
+  [[nodiscard]] bool IsLeftEmpty(const std::string& name) const;
   // Returns the warnings that Settle has collected about input that is probably unintended, such as
   // an unknown LOCKD_ variable.
   [[nodiscard]] const std::vector<std::string>& warnings() const { return warnings_; }
@@ -102,6 +104,7 @@ class Knobs {
     std::optional<std::string> typed{};
     std::string place{};   // "--node-id", "LOCKD_NODE_ID", "lockd.conf:3"; empty: the default
     std::string prefix{};  // the prefix of error messages about this setting
+    bool is_left_empty = false;
   };
 
   void Add(const std::string& name, const std::string& type, const std::string& help,

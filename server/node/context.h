@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -61,6 +62,8 @@ struct NodeContext {
   // The state of before the start is being read from its snapshot: `database` is nothing yet, and
   // the node takes part in nothing.
   bool is_loading = false;
+  // If not empty, this node is a sole voter that serves no sessions for this reason (membership.h).
+  std::string sole_voter_refusal;
 
   // Installs `loaded`, which is the state after the entry `base`. Returns the previous database.
   std::unique_ptr<state::LockDatabase> ReplaceDatabase(std::unique_ptr<state::LockDatabase> loaded,

@@ -49,6 +49,7 @@ Node::Impl::Impl(NodeOptions options, raft::RecoveredLog recovered, LocalTime no
 
 void Node::Impl::OnStartupDone() {
   audited_through_ = raft().last_index();
+  membership_.set_replayed_through(raft().last_index());
   ReportPeerTerms();
   if (context.formation.participates()) BeginParticipating();
 }
@@ -296,6 +297,7 @@ void Node::Impl::Apply(const raft::Entry& entry) {
               "the state refuses the change of members of entry ", entry.index);
   const raft::LogBase previous = std::exchange(
       context.applied, {.index = entry.index, .term = entry.term, .time = entry.time});
+  if (changes_members) membership_.LogChanges();
   digests_.OnApplied(previous);
   raft().Applied(entry.index);
   snapshots_.OnApplied(entry.size_bytes());
@@ -338,6 +340,7 @@ void Node::Impl::DoChoresAfterPump() {
   }
   peer_links.OnTime(now_);
   LogWaitingReason();
+  CheckSoleVoter();
   chores_.OnDone(NextChore());
 }
 
@@ -359,6 +362,20 @@ void Node::Impl::LogWaitingReason() {
   if (reason == logged_waiting_reason_) return;
   logged_waiting_reason_ = reason;
   context.outbox.Note(reason.empty() ? "now an active member of the cluster" : std::move(reason));
+}
+
+// Waits until the node serves, because the replay of a log passes through earlier memberships.
+void Node::Impl::CheckSoleVoter() {
+  if (!context.is_serving || context.sole_voter_refusal == logged_sole_voter_refusal_) return;
+  logged_sole_voter_refusal_ = context.sole_voter_refusal;
+  if (context.sole_voter_refusal.empty()) {
+    context.outbox.Note("this node grants locks again");
+    return;
+  }
+  context.outbox.Warn(context.sole_voter_refusal);
+  // If the cluster has just shrunk, waiters are still attached, and would receive their grants.
+  answers_.FailQueued();
+  connections.UnbindAll();
 }
 
 // ---- Leadership

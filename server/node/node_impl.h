@@ -119,6 +119,7 @@ class Node::Impl {
   void DoChoresAfterPump();
   void PublishProgress();
   void LogWaitingReason();
+  void CheckSoleVoter();
   [[nodiscard]] LocalTime NextWakeup() const;
   [[nodiscard]] LocalTime NextChore() const;
 
@@ -186,6 +187,7 @@ class Node::Impl {
   bool must_fail_requests_ = false;  // leadership is lost, and clients have not been notified yet
   bool is_stop_requested_ = false;
   std::string logged_waiting_reason_;
+  std::string logged_sole_voter_refusal_;
 };
 
 }  // namespace lockd::node

@@ -63,6 +63,8 @@ void HealthMonitor::FindLeaderProblems(Problems* problems) const {
     const std::string reason = context_.formation.WaitsFor();
     problems->Set("not_joined", absl::StrCat("this node has not joined a cluster yet",
                                              reason.empty() ? "" : ": ", reason));
+  } else if (raft.is_leader() && !context_.sole_voter_refusal.empty()) {
+    problems->Set("not_joined", context_.sole_voter_refusal);
   } else if (raft.is_leader()) {
     // A follower whose disk hangs still answers heartbeats, so the leader does not step down.
     if (stalled_since_ && raft.commit_index() == sampled_commit_ &&

@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "protocol/base/text.h"
+#include "protocol/limits.h"
 #include "server/node/members/configurations.h"
 #include "server/node/requests/status.h"
 #include "server/state/command.h"
@@ -161,6 +162,12 @@ MemberChanges::Step MemberChanges::StepOfAdd(Waiting& waiting) const {
   if (!wanted.is_zero() && wanted <= last) return pb::CHANGE_MEMBERS_RESULT_ID_USED;
   if (members.size() >= kMembersMax) return pb::CHANGE_MEMBERS_RESULT_TOO_MANY;
   const NodeId id = wanted.is_zero() ? last + 1 : wanted;
+  // No node could start with such an id, and lockctl could not remove it.
+  if (id.value() > kNodeIdMax) {
+    return absl::FailedPreconditionError(
+        absl::StrCat("node id ", id, " is above the limit of ", kNodeIdMax,
+                     "; ids only increase, and only a restore from a backup starts them again"));
+  }
   raft::Configuration to = context_.raft->configuration();
   to.learners = With(std::move(to.learners), id);
   return Change{std::move(to),

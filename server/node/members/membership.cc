@@ -1,17 +1,61 @@
 #include "server/node/members/membership.h"
 
+#include <algorithm>
 #include <cstdint>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "protocol/base/check.h"
 #include "protocol/base/exit_status.h"
 #include "server/node/members/configurations.h"
+#include "server/state/members.h"
 
 namespace lockd::node {
+namespace {
+
+const state::Member* MemberWithId(const std::vector<state::Member>& members, NodeId id) {
+  const auto found = std::find_if(members.begin(), members.end(),
+                                  [id](const auto& member) { return member.node_id == id; });
+  return found == members.end() ? nullptr : &*found;
+}
+
+// The state has no list of former members, but each added node gets a higher id than all before it.
+// An id that `member add` has skipped therefore counts as that of a former member.
+bool WasNeverMember(const NodeContext& context, NodeId id) {
+  if (MemberWithId(context.database->members(), id) != nullptr) return false;
+  if (id > context.database->last_node_id()) return true;
+  const std::vector<state::Member>& initial = context.options.bootstrap_members;
+  return !initial.empty() && id < initial.back().node_id && MemberWithId(initial, id) == nullptr;
+}
+
+std::string SoleVoterRefusal(const NodeContext& context) {
+  const NodeId self = context.options.node_id;
+  for (const state::Member& member : context.database->members()) {
+    if (member.node_id != self && member.role != state::MemberRole::kLearner) return "";
+  }
+  std::vector<std::string> unknown;
+  for (const state::Member& peer : context.options.address_hints) {
+    if (WasNeverMember(context, peer.node_id)) unknown.push_back(absl::StrCat(peer.node_id));
+  }
+  if (unknown.empty()) return "";
+  return absl::StrCat(
+      "node ", self,
+      " grants no locks: it is the only voter of its cluster, but --peers names "
+      "nodes that were never members (",
+      absl::StrJoin(unknown, ", "),
+      "), which may grant the same locks. To form one cluster, start all nodes with empty data "
+      "directories. To keep this node's data, add the others with lockctl member add. To run "
+      "alone, remove them from --peers");
+}
+
+}  // namespace
 
 bool Membership::AdoptFromState() {
   adopted_ = context_.database->members();
+  adopted_last_id_ = context_.database->last_node_id();
+  LogChanges();
+  context_.sole_voter_refusal = SoleVoterRefusal(context_);
   const Verdict verdict = context_.formation.SetApplied(context_.database->cluster_id(), adopted_,
                                                         context_.database->last_node_id());
   switch (verdict.kind) {
@@ -29,7 +73,8 @@ bool Membership::AdoptFromState() {
 void Membership::OnStateChanged() {
   const ClusterId cluster_id = context_.database->cluster_id();
   if (cluster_id.is_zero()) return;
-  if (cluster_id == context_.formation.cluster_id() && context_.database->members() == adopted_) {
+  if (cluster_id == context_.formation.cluster_id() && context_.database->members() == adopted_ &&
+      context_.database->last_node_id() == adopted_last_id_) {
     return;
   }
   if (!AdoptFromState()) return;
@@ -55,6 +100,28 @@ void Membership::FollowLog() {
     for (state::Member& member : AddedBy(placed.change)) added.push_back(std::move(member));
   }
   context_.formation.SetAddedInLog(std::move(added));
+}
+
+void Membership::LogChanges() {
+  const std::vector<state::Member> before = std::exchange(logged_, context_.database->members());
+  if (before.empty() || context_.applied.index <= replayed_through_) return;
+  const auto note = [this](const state::Member& member, absl::string_view change) {
+    context_.outbox.Note(absl::StrCat("membership change: node ", member.node_id, " at ",
+                                      member.peer_address, " ", change));
+  };
+  for (const state::Member& member : logged_) {
+    const state::Member* const old = MemberWithId(before, member.node_id);
+    const char* const role = state::RoleName(member.role);
+    if (old == nullptr) {
+      note(member, absl::StrCat("was added with the role ", role));
+      continue;
+    }
+    if (old->role != member.role) note(member, absl::StrCat("now has the role ", role));
+    if (old->peer_address != member.peer_address) note(*old, "is now at " + member.peer_address);
+  }
+  for (const state::Member& member : before) {
+    if (MemberWithId(logged_, member.node_id) == nullptr) note(member, "was removed");
+  }
 }
 
 void Membership::ExitIfExcluded() {

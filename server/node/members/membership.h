@@ -1,6 +1,11 @@
 // Membership: keeps `context.formation`, and with it the peer links, in step with the members in
 // the applied state and in the log. It also makes the node exit if it cannot remain a member.
 //
+// Nodes that are first started or restored without --peers each bootstrap a cluster, and these
+// clusters would grant the same locks even after the flag is corrected. So while a sole voter's
+// --peers names a node that was never a member, `context.sole_voter_refusal` is set. The node then
+// serves only operators' requests, which let it grow.
+//
 // Threading: pure value.
 #ifndef LOCKD_SERVER_NODE_MEMBERS_MEMBERSHIP_H_
 #define LOCKD_SERVER_NODE_MEMBERS_MEMBERSHIP_H_
@@ -31,6 +36,11 @@ class Membership {
   // the vote of such a member.
   void FollowLog();
 
+  // Logs how the applied members differ from those at the previous call.
+  void LogChanges();
+  // Entries up to `index` are replayed from an earlier run, so their changes are not logged again.
+  void set_replayed_through(raft::Index index) { replayed_through_ = index; }
+
   // Call at the start of each loop iteration. Exits if this node was removed, or if the cluster's
   // feature level is above the highest one that this node may run.
   void ExitIfExcluded();
@@ -41,6 +51,9 @@ class Membership {
  private:
   NodeContext& context_;
   std::vector<state::Member> adopted_;
+  NodeId adopted_last_id_;
+  std::vector<state::Member> logged_;
+  raft::Index replayed_through_;
   // A removed node exits one iteration later, so that its last messages and replies are sent.
   std::optional<std::string> removal_message_;
 };

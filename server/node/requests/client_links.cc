@@ -360,6 +360,8 @@ void ClientLinks::ReplyError(const RequestRef& request, pb::ErrorCode code,
   error.set_retry_after_ms(retry_after_ms);
   if (!limit_name.empty()) error.set_limit_name(std::string(limit_name));
   FillLeaderHint(context_, error.mutable_leader());
+  // With a hint, clients would come straight back, and report a redirect instead of the message.
+  if (context_.is_serving && !context_.sole_voter_refusal.empty()) error.clear_leader();
   FillStamp(context_, error.mutable_stamp());
   context_.outbox.SendToClient(request.connection,
                                {.opcode = request.opcode,

@@ -187,7 +187,15 @@ void CommandRequests::On(const RequestRef& request, const pb::RaiseTokenFloorReq
   Submit(request, state::RaiseTokenFloor{wire.token()}, bytes, Admission::kWindDown);
 }
 
+bool CommandRequests::ServesSessions(const RequestRef& request) {
+  if (context_.sole_voter_refusal.empty() || !context_.is_serving) return true;
+  links_.ReplyError(request, pb::ERROR_CODE_UNAVAILABLE, context_.sole_voter_refusal,
+                    context_.options.retry_after_ms);
+  return false;
+}
+
 bool CommandRequests::MayBindOneMore(const RequestRef& request) {
+  if (!ServesSessions(request)) return false;
   if (links_.SessionCount(request.connection) <= context_.options.sessions_per_connection_max) {
     return true;
   }
@@ -204,6 +212,7 @@ std::optional<ConnectionEpoch> CommandRequests::BoundEpoch(const RequestRef& req
     links_.ReplyNotServing(request);
     return std::nullopt;
   }
+  if (!ServesSessions(request)) return std::nullopt;
   const std::optional<ConnectionEpoch> epoch = links_.EpochOn(request.connection, session);
   if (epoch) return epoch;
   // A serving leader has applied every open and attach that was ever answered, and what has ended

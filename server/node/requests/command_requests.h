@@ -68,6 +68,7 @@ class CommandRequests {
   [[nodiscard]] size_t CleanUpBytesOf(ConnectionId connection, SessionId session,
                                       Sequence acquire) const;
   // Each of these answers the request when it returns false or nothing.
+  [[nodiscard]] bool ServesSessions(const RequestRef& request);
   [[nodiscard]] bool MayBindOneMore(const RequestRef& request);
   [[nodiscard]] std::optional<ConnectionEpoch> BoundEpoch(const RequestRef& request,
                                                           SessionId session);

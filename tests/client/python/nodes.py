@@ -5,6 +5,7 @@ import json
 import logging
 import os
 import random
+import shutil
 import socket
 import ssl
 import subprocess
@@ -78,12 +79,12 @@ class Cluster:
         return {}
 
     def start(self, node: int, *flags: str, programs: Path | None = None) -> None:
-        """Starts a node. Each of `flags` overrides an earlier flag with the same name."""
+        """Starts a node. Each of `flags` overrides an earlier flag with the same name, and "--peers=" omits that flag."""
         words = [f"--node-id={node + 1}", f"--data-dir={node}", f"--client-listen={self.endpoints[node]}",
                  f"--peer-listen={self.peers[node]}", f"--http-listen={self.sites[node]}", f"--audit=audit{node}",
                  "--peers=" + ",".join(f"{k + 1}={peer}" for k, peer in enumerate(self.peers)), *self._flags, *flags]
         by_name = {word.split("=")[0]: word for word in words}
-        if "--join" in by_name:
+        if "--join" in by_name or "--peers=" in flags:
             del by_name["--peers"]
         with open(self.folder / f"log{node}", "ab") as log, open(self.folder / f"output{node}", "ab") as output:
             self.nodes[node] = subprocess.Popen([(programs or BIN) / "lockd", *by_name.values()], stdout=output, stderr=log,
@@ -94,6 +95,16 @@ class Cluster:
     def stop(self, node: int) -> None:
         self.nodes[node].terminate()
         self._test.assertEqual(self.nodes[node].wait(TIMEOUT), 0, self.log(node))
+
+    def restore(self, node: int, backup: str) -> str:
+        """Replaces a single node with a restored one, and returns the report of the restore."""
+        self.stop(node)
+        shutil.rmtree(self.folder / str(node))
+        report = subprocess.run([BIN / "lockd", "restore", backup, f"--data-dir={node}", f"--peer-listen={self.peers[node]}",
+                                 "--segment-bytes=1MiB"], cwd=self.folder, capture_output=True, text=True, check=True).stdout
+        self.start(node)
+        self.leader()
+        return report
 
     def log(self, node: int) -> str:
         return (self.folder / f"log{node}").read_text()

@@ -1,0 +1,153 @@
+"""Nodes that have bootstrapped alone by mistake grant nothing once their --peers name each other."""
+import json
+import shutil
+import subprocess
+import unittest
+
+from nodes import BIN, TIMEOUT, Cluster, eventually, free_address
+
+SMALL = "--segment-bytes=1MiB"
+
+
+class Machines(Cluster):
+    """Three machines, of which only the first runs a node, without peers."""
+
+    def __init__(self, test):
+        super().__init__(test, 1, SMALL)
+        for addresses in (self.endpoints, self.peers, self.sites):
+            addresses += [free_address(test), free_address(test)]
+
+    def at(self, node, *words):
+        return self.ask("--endpoints", self.endpoints[node], *words)
+
+    def restart(self, node, *flags):
+        if node in self.nodes:
+            self.stop(node)
+        self.start(node, *flags)
+        self.at(node, "get", "job")
+
+    def join(self, node, member, node_id):
+        self.at(member, "member", "add", self.peers[node])
+        self.start(node, f"--node-id={node_id}", f"--join={self.peers[member]}")
+        self._test.assertTrue(eventually(lambda: all(
+            each["role"] == "voter" for each in json.loads(self.at(member, "member", "list", "--json")))))
+
+    def lockd(self, *words):
+        return subprocess.run([BIN / "lockd", SMALL, *words], cwd=self.folder, capture_output=True, text=True, check=False,
+                              timeout=TIMEOUT)
+
+
+class SoleVoterTest(unittest.TestCase):
+    def setUp(self):
+        self.machines = Machines(self)
+
+    def assert_refuses(self, node, ids):
+        machines, reason = self.machines, f"never members ({ids})"
+        status, body = machines.get(node, "/health")
+        self.assertEqual(status, 503)
+        self.assertIn(reason, body)
+        self.assertTrue(eventually(lambda: reason in machines.log(node)))
+        self.assertEqual(machines.lockctl("health", "--endpoints", machines.endpoints[node]).returncode, 3)
+
+        def reports_the_reason():
+            done = machines.lockctl("lock", "free", "--try", "--timeout=300ms", "--endpoints", machines.endpoints[node], "--", "true")
+            self.assertEqual(done.returncode, 123, done.stderr)
+            return reason in done.stderr
+
+        self.assertTrue(eventually(reports_the_reason))
+
+    def assert_grants(self, node):
+        self.machines.at(node, "lock", "free", "--", "true")
+        self.assertEqual(self.machines.get(node, "/health")[0], 200)
+
+    def test_three_clusters_of_one_become_one_cluster(self):
+        machines = self.machines
+        for node, others in enumerate(("2, 3", "1, 3", "1, 2")):
+            machines.restart(node, "--peers=")
+            if node == 2:
+                machines.at(node, "snapshot", "take")
+            machines.restart(node)
+            self.assert_refuses(node, others)
+        for node in range(3):
+            machines.stop(node)
+            shutil.rmtree(machines.folder / str(node))
+        for node in range(3):
+            machines.start(node)
+        self.assert_grants(machines.leader())
+
+    def test_a_holder_cannot_renew_until_the_peers_are_corrected(self):
+        machines = self.machines
+        machines.at(0, "acquire", "job", "--ttl=1h", "--lease-file=lease")
+        machines.restart(0)
+        done = machines.lockctl("renew", "--lease-file=lease", "--timeout=300ms", "--endpoints", machines.endpoints[0])
+        self.assertEqual(done.returncode, 123, done.stderr)
+        machines.restart(0, f"--peers=1={machines.peers[0]}")
+        machines.at(0, "renew", "--lease-file=lease")
+
+    def test_a_restore_without_peers(self):
+        machines = self.machines
+        machines.at(0, "snapshot", "save", "backup")
+        self.assertEqual(machines.lockd("restore", "backup", "--node-id=3", "--data-dir=2").returncode, 0)
+        machines.restart(2)
+        self.assert_refuses(2, "1, 2")
+
+    def test_growing_and_shrinking(self):
+        machines = self.machines
+        machines.restart(0)
+        machines.at(0, "member", "add", machines.peers[1])
+        self.assert_refuses(0, "3")  # A learner is no second voter.
+        machines.join(1, 0, 2)
+        self.assert_grants(0)
+        machines.at(0, "member", "remove", "2")
+        self.assert_refuses(0, "3")
+        machines.join(2, 0, 3)
+        machines.at(0, "member", "remove", "3")
+        self.assert_grants(0)
+        warnings = machines.log(0).count("never members")
+        for _ in ("from the log", "from a snapshot"):
+            machines.restart(0)
+            self.assert_grants(0)
+            machines.at(0, "snapshot", "take")
+        self.assertEqual(machines.log(0).count("never members"), warnings)
+
+    def test_former_initial_members_stop_nothing_and_each_node_logs_their_removal(self):
+        cluster = Cluster(self, 3, SMALL)
+        first, second = free_address(self), free_address(self)
+        cluster.ask("member", "add", first)
+        cluster.ask("member", "update", "4", "--peer", second)
+        cluster.leader()
+        cluster.ask("member", "remove", "4")
+        changes = [f"node 4 at {first} was added with the role learner", f"node 4 at {first} is now at {second}",
+                   f"node 4 at {second} was removed"]
+        self.assertTrue(eventually(lambda: all(change in cluster.log(node) for node in range(3) for change in changes)),
+                        cluster.log(0))
+        cluster.ask("transfer-leadership", "2")
+        for node_id in "13":
+            cluster.ask("member", "remove", node_id)
+        cluster.stop(1)
+        cluster.start(1)
+        cluster.ask("lock", "free", "--", "true")
+        cluster.stop(1)
+        for change in (*changes, f"node 1 at {cluster.peers[0]} was removed"):
+            self.assertEqual(cluster.log(1).count(change), 1, change)
+
+    def test_no_member_gets_an_id_with_which_it_cannot_start(self):
+        machines = self.machines
+        machines.at(0, "member", "add", machines.peers[1], "--node-id=1000000")
+        done = machines.lockctl("member", "add", machines.peers[2])
+        self.assertEqual(done.returncode, 4, done.stdout)
+        self.assertIn("above the limit", done.stderr)
+
+    def test_peers_in_a_file(self):
+        machines = self.machines
+        for value, status, message in (("", 0, "peers is empty"), ("1=a:1 ; 2=b:1 ; 3=c:1", 2, "separate the nodes with commas"),
+                                       ('"1=a:1"; 2=b:1', 2, "with commas"), ("1=a:1;2=b:1", 2, "not host:port"),
+                                       ("1=a:1 ; 1=Paris", 0, ""), ("1=a:1,2=b:1 ; 3=c:1", 0, ""), ("1=a:1 # 2=b:1", 0, "")):
+            (machines.folder / "conf").write_text(f"peers = {value}\n")
+            done = machines.lockd("--check-config", "--config=conf", f"--client-listen={machines.endpoints[1]}",
+                                  f"--peer-listen={machines.peers[1]}")
+            self.assertEqual(done.returncode, status, f"{value}: {done.stderr}")
+            self.assertIn(message, done.stderr)
+
+
+unittest.main()
