@@ -35,6 +35,8 @@ inline constexpr uint64_t kClientFeatureStandby = 8;
 // Bits of PeerHello.features: what a node understands beyond its version.
 inline constexpr uint64_t kPeerFeatureDigests = 1;  // digest-report, digest-verdict
 inline constexpr uint64_t kPeerFeatureOnlyTls = 2;  // it refuses plain connections
+// Its HTTP API accepts event ids that name a cluster.
+inline constexpr uint64_t kPeerFeatureWatchClusters = 64;
 
 // A request and its reply have the same opcode; a reply carries kFlagReply. Numbers never change
 // meaning and are never re-used.

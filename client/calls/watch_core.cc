@@ -37,7 +37,11 @@ asio::awaitable<absl::StatusOr<LockEvent>> WatchCore::Next(
   const absl::Status status = co_await Learn(wait, cancellation);
   is_busy_ = false;
   cancellation->Detach();
-  if (status.ok()) co_return progress_.Take();
+  if (status.ok()) {
+    LockEvent event = progress_.Take();
+    event.cluster_id = *cluster_id_;
+    co_return event;
+  }
   // If only the wait has ended, the connections are intact and are kept.
   if (!absl::IsDeadlineExceeded(status)) node_ = leader_ = nullptr;
   co_return status;
@@ -125,6 +129,7 @@ asio::awaitable<absl::Status> WatchCore::Poll(milliseconds wait,
   pb::WatchReply reply;
   const absl::Status status = co_await node->Read(Opcode::kWatch, request, &reply);
   if (!status.ok()) co_return status;
+  if (!progress_.CheckCluster(*cluster_id_)) co_return absl::OkStatus();
   const bool is_current = progress_.OnEvents(reply);
   if (!is_current) node->Reject();
   const uint64_t applied_index = reply.stamp().applied_index();

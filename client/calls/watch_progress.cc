@@ -18,7 +18,8 @@ WatchProgress::WatchProgress(WatchOptions options, size_t nodes)
     : options_(std::move(options)),
       nodes_(nodes),
       needs_state_(options_.after_index == 0),
-      after_index_(options_.after_index) {}
+      after_index_(options_.after_index),
+      expected_cluster_(needs_state_ ? ClusterId() : options_.after_cluster_id) {}
 
 LockEvent WatchProgress::Take() {
   LOCKD_CHECK(!events_.empty(), "no event to take");
@@ -132,6 +133,13 @@ pb::WatchRequest WatchProgress::EventsRequest(std::chrono::milliseconds wait) co
   request.set_after_events(after_events_);
   request.set_wait_ms(static_cast<uint32_t>(wait.count()));
   return request;
+}
+
+bool WatchProgress::CheckCluster(ClusterId cluster_id) {
+  const ClusterId expected = std::exchange(expected_cluster_, ClusterId());
+  if (expected.is_zero() || expected == cluster_id) return true;
+  StartOver();
+  return false;
 }
 
 bool WatchProgress::OnEvents(const pb::WatchReply& reply) {

@@ -51,6 +51,8 @@ class WatchProgress {
 
   // ---- The events after the state
   [[nodiscard]] pb::WatchRequest EventsRequest(std::chrono::milliseconds wait) const;
+  // Call before OnEvents. If the position is from another cluster, starts over and returns false.
+  [[nodiscard]] bool CheckCluster(ClusterId cluster_id);
   // Queues the events of the reply. Returns false if the caller should try another node, because
   // this node has discarded the next events or is behind the leader.
   [[nodiscard]] bool OnEvents(const pb::WatchReply& reply);
@@ -76,7 +78,8 @@ class WatchProgress {
   bool can_list_holds_ = true;   // false until the end of this state if a node has refused that
 
   uint64_t after_index_;
-  uint32_t after_events_ = 0;  // the events of the next entry that were already received
+  ClusterId expected_cluster_;  // zero if there is none, or once it has been checked
+  uint32_t after_events_ = 0;   // the events of the next entry that were already received
   uint64_t committed_index_ = 0;
   size_t nodes_without_ = 0;  // consecutive nodes that no longer had the next events
 };

@@ -35,20 +35,24 @@ const char* EventName(LockEventKind kind) {
 
 Json ToJson(const LockEvent& event) {
   const bool has_owner = event.kind != LockEventKind::kState || !event.token.is_zero();
-  return WithTextKeys({{"index", event.index},
-                       {"event", EventName(event.kind)},
-                       {"lock_id", TextOrNull(!event.lock_id.empty(), EscapeName(event.lock_id))},
-                       {"token", TextOrNull(!event.token.is_zero(), absl::StrCat(event.token))},
-                       {"mode", TextOrNull(has_owner, std::string(ToString(event.mode)))},
-                       {"session_id", TextOrNull(has_owner, absl::StrCat(event.session_id))},
-                       {"owner_id", TextOrNull(has_owner, EscapeName(event.owner_id))},
-                       {"value", TextOrNull(!event.value.empty(), EscapeName(event.value))},
-                       {"reason", TextOrNull(event.kind == LockEventKind::kEnded,
-                                             std::string(ToString(event.reason)))},
-                       {"permits", NumberOrNull(has_owner && event.mode == LockMode::kPermits,
-                                                static_cast<int64_t>(event.permits))},
-                       {"ends_entry", event.ends_entry},
-                       {"starts_over", event.starts_over}});
+  Json json =
+      WithTextKeys({{"index", event.index},
+                    {"event", EventName(event.kind)},
+                    {"lock_id", TextOrNull(!event.lock_id.empty(), EscapeName(event.lock_id))},
+                    {"token", TextOrNull(!event.token.is_zero(), absl::StrCat(event.token))},
+                    {"mode", TextOrNull(has_owner, std::string(ToString(event.mode)))},
+                    {"session_id", TextOrNull(has_owner, absl::StrCat(event.session_id))},
+                    {"owner_id", TextOrNull(has_owner, EscapeName(event.owner_id))},
+                    {"value", TextOrNull(!event.value.empty(), EscapeName(event.value))},
+                    {"reason", TextOrNull(event.kind == LockEventKind::kEnded,
+                                          std::string(ToString(event.reason)))},
+                    {"permits", NumberOrNull(has_owner && event.mode == LockMode::kPermits,
+                                             static_cast<int64_t>(event.permits))},
+                    {"ends_entry", event.ends_entry},
+                    {"starts_over", event.starts_over}});
+  if (!event.cluster_id.is_zero())
+    json["position"] = absl::StrCat(event.index, "@", event.cluster_id);
+  return json;
 }
 
 }  // namespace lockd

@@ -124,6 +124,7 @@ struct LockEvent {
   bool starts_over = false;
   // The last event of its log entry: a watch that begins after `index` misses nothing.
   bool ends_entry = false;
+  ClusterId cluster_id{};  // in whose log `index` counts; set only by a Watch
 };
 
 struct SessionRecord {

@@ -261,6 +261,7 @@ void ApiConnection::OpenLink(const std::string& authorization) {
                  .random = Random(sys::RandomNumber())};
   link_ = links_.Open(std::move(credentials), [this](const std::string& frames, bool is_closed) {
     frames_ += frames;
+    link_state_.cluster = links_.cluster();
     if (is_closed) OnLinkClosed();
     Wake();
   });

@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <functional>
 
+#include "server/api/exchange.h"
 #include "server/http/allowed_hosts.h"
 #include "server/http/channel.h"
 
@@ -26,6 +27,7 @@ struct ApiOptions {
   std::chrono::milliseconds idle_timeout{60'000};  // between two requests
   // Returns how many connections to the leader the port may use. Called on the event loop.
   std::function<size_t()> relays_max{};
+  std::function<ClusterInfo()> cluster_info{};  // also called on the event loop
   http::AllowedHosts hosts{};
   http::CurrentTls tls_context{};
   bool requires_tls = false;

@@ -29,7 +29,8 @@ ApiPort::~ApiPort() {
 }
 
 void ApiPort::Start(net::InnerClient* client) {
-  links_ = std::make_unique<NodeLinks>(&io_, loop_, client, options_.relays_max);
+  links_ =
+      std::make_unique<NodeLinks>(&io_, loop_, client, options_.relays_max, options_.cluster_info);
   thread_ = std::thread([this] {
     const auto work = boost::asio::make_work_guard(io_);
     listener_.Start([this](boost::asio::ip::tcp::socket socket) { Accept(std::move(socket)); });

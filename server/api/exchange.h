@@ -22,6 +22,7 @@
 #include <vector>
 
 #include "absl/strings/string_view.h"
+#include "protocol/base/ids.h"
 #include "protocol/base/random.h"
 #include "protocol/base/time.h"
 #include "protocol/frame.h"
@@ -36,13 +37,20 @@ inline constexpr uint64_t kLinkFeatures =
 // An exchange fails with 503 if a call has had no successful reply for this long.
 inline constexpr int64_t kCallTimeoutMs = 5'000;
 
+struct ClusterInfo {
+  ClusterId id{};  // zero until the node has applied the cluster's first command
+  // False while a node up to version 0.3.0 is connected, which would refuse such an event id.
+  bool is_in_event_ids = false;
+};
+
 // What the successive exchanges on one link share.
 struct LinkState {
   bool has_credentials = false;            // a certificate or an access token
   std::optional<std::string> principal{};  // once an exchange has asked the node
   bool is_over_quota = false;              // the principal has too many connections
   uint32_t last_request_id = 0;
-  Random random{0};  // for jitter
+  Random random{0};       // for jitter
+  ClusterInfo cluster{};  // as of the node's latest frames
 };
 
 struct NodeRequest {

@@ -18,10 +18,14 @@ constexpr size_t kInputOverheadBytes = 320;
 }  // namespace
 
 NodeLinks::NodeLinks(boost::asio::io_context* here, boost::asio::io_context* loop,
-                     net::InnerClient* client, std::function<size_t()> relays_max)
+                     net::InnerClient* client, std::function<size_t()> relays_max,
+                     std::function<ClusterInfo()> cluster_info)
     : here_(here), loop_(loop), client_(client), relays_max_(std::move(relays_max)) {
-  client_->set_on_batch_end([this] {
-    boost::asio::post(*here_, [this, batch = std::exchange(outputs_, {})] { Deliver(batch); });
+  client_->set_on_batch_end([this, read_info = std::move(cluster_info)] {
+    boost::asio::post(*here_, [this, batch = std::exchange(outputs_, {}), info = read_info()] {
+      cluster_ = info;
+      Deliver(batch);
+    });
   });
 }
 

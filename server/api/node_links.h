@@ -35,14 +35,17 @@ namespace lockd::api {
 class NodeLinks {
  public:
   using Id = uint64_t;  // never zero
-  // Receives whole frames. If `is_closed` is set, the node has closed the link. Must not call this
-  // object.
+  // Receives whole frames. If `is_closed` is set, the node has closed the link. Must not change
+  // this object.
   using OnFrames = std::function<void(const std::string& frames, bool is_closed)>;
 
   // All pointers must stay valid while `here` or `loop` runs. `here` belongs to the API thread.
   // Call this on the loop.
   NodeLinks(boost::asio::io_context* here, boost::asio::io_context* loop, net::InnerClient* client,
-            std::function<size_t()> relays_max);
+            std::function<size_t()> relays_max, std::function<ClusterInfo()> cluster_info);
+
+  // Is at least as recent as the frames that have been delivered.
+  [[nodiscard]] const ClusterInfo& cluster() const { return cluster_; }
 
   [[nodiscard]] Id Open(node::Credentials credentials, OnFrames on_frames);
   void Send(Id link, NodeRequest request);
@@ -78,6 +81,7 @@ class NodeLinks {
   const std::function<size_t()> relays_max_;
 
   // API thread only.
+  ClusterInfo cluster_;
   Id last_link_ = 0;
   absl::flat_hash_map<Id, OnFrames> receivers_;
 

@@ -25,15 +25,21 @@ uint64_t LastEntryOf(const EventId& id) {
 }  // namespace
 
 std::string FormatEventId(const EventId& id) {
-  return id.events == 0 ? absl::StrCat(id.index) : absl::StrCat(id.index, ".", id.events);
+  std::string text = absl::StrCat(id.index);
+  if (id.events != 0) absl::StrAppend(&text, ".", id.events);
+  if (id.cluster != 0) absl::StrAppend(&text, "@", id.cluster);
+  return text;
 }
 
 std::optional<EventId> ParseEventId(absl::string_view text) {
+  const size_t at = text.find('@');
   const std::pair<absl::string_view, absl::string_view> parts =
-      absl::StrSplit(text, absl::MaxSplits('.', 1));
+      absl::StrSplit(text.substr(0, at), absl::MaxSplits('.', 1));
   EventId id;
-  const bool are_numbers = absl::SimpleAtoi(parts.first, &id.index) &&
-                           (parts.second.empty() || absl::SimpleAtoi(parts.second, &id.events));
+  const bool are_numbers =
+      absl::SimpleAtoi(parts.first, &id.index) &&
+      (parts.second.empty() || absl::SimpleAtoi(parts.second, &id.events)) &&
+      (at == absl::string_view::npos || absl::SimpleAtoi(text.substr(at + 1), &id.cluster));
   if (!are_numbers || id.index > kIdMax || FormatEventId(id) != text) return std::nullopt;
   return id;
 }
@@ -55,15 +61,17 @@ void WatchExchange::OnReply(Opcode opcode, absl::string_view payload) {
   pb::WatchReply reply;
   if (!Parse(payload, &reply)) return;
   // The node has applied nothing yet, so it has no position from which to continue.
-  if (reply.through_index() == 0) return Repeat();
+  if (reply.through_index() == 0 || link().cluster.id.is_zero()) return Repeat();
   ResetBackoff();
+  if (resumed_.cluster != 0 && resumed_.cluster != link().cluster.id.value())
+    return SkipToPresent();
   // Either this node lags, or the id is from another log. A linearizable read shows which.
   if (!has_asked_leader_ && reply.stamp().applied_index() < LastEntryOf(resumed_)) {
     has_asked_leader_ = true;
     return Call(Opcode::kGetSettings, pb::GetSettingsRequest());
   }
   const bool is_first = !std::exchange(has_begun_, true);
-  const bool is_gap = std::exchange(is_beyond_log_, false) || reply.is_gone();
+  const bool is_gap = std::exchange(has_skipped_, false) || reply.is_gone();
   if (poll_.after_index() == 0 && !is_gap) position_ = {.index = reply.through_index()};
   if (is_first) SendBlock();
   SendEvents(reply);
@@ -83,11 +91,14 @@ void WatchExchange::OnReply(Opcode opcode, absl::string_view payload) {
 void WatchExchange::OnLogEnd(absl::string_view payload) {
   pb::GetSettingsReply reply;
   if (!Parse(payload, &reply)) return;
-  if (reply.stamp().applied_index() < LastEntryOf(resumed_)) {
-    is_beyond_log_ = true;
-    resumed_ = {};
-    poll_.set_after_index(0);
-  }
+  if (reply.stamp().applied_index() < LastEntryOf(resumed_)) return SkipToPresent();
+  Begin();
+}
+
+void WatchExchange::SkipToPresent() {
+  has_skipped_ = true;
+  resumed_ = {};
+  poll_.set_after_index(0);
   Begin();
 }
 
@@ -118,6 +129,9 @@ void WatchExchange::SendEvents(const pb::WatchReply& reply) {
 }
 
 void WatchExchange::SendBlock(const std::string& data) {
+  // The first block repeats the caller's id, and must not hide that it is from another cluster.
+  const ClusterInfo& cluster = link().cluster;
+  if (position_.cluster == 0 && cluster.is_in_event_ids) position_.cluster = cluster.id.value();
   Stream(
       absl::StrCat("id: ", FormatEventId(position_), data.empty() ? "" : "\ndata: ", data, "\n\n"));
 }

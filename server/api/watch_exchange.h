@@ -16,13 +16,14 @@ namespace lockd::api {
 
 // The id of a server-sent event. It means the same at every node.
 struct EventId {
-  uint64_t index = 0;   // all events up to this log entry have been sent; zero: from now on
-  uint64_t events = 0;  // and so many of the next entry's events that match the watch
+  uint64_t index = 0;    // all events up to this log entry have been sent; zero: from now on
+  uint64_t events = 0;   // and so many of the next entry's events that match the watch
+  uint64_t cluster = 0;  // in whose log `index` counts; zero: not stated
 
   friend bool operator==(const EventId&, const EventId&) = default;
 };
 
-// "INDEX", or "INDEX.EVENTS" within an entry.
+// "INDEX", or "INDEX.EVENTS" within an entry, and then "@CLUSTER" if that is stated.
 [[nodiscard]] std::string FormatEventId(const EventId& id);
 [[nodiscard]] std::optional<EventId> ParseEventId(absl::string_view text);
 
@@ -39,6 +40,8 @@ class WatchExchange final : public Exchange {
   void OnError(Opcode opcode, const pb::Error& error) override;
   void OnInterrupted(Interruption why) override;
 
+  // Continues from the present, because the caller's id belongs to another log.
+  void SkipToPresent();
   void OnLogEnd(absl::string_view payload);
   void OnStatus(absl::string_view payload);
   void SendEvents(const pb::WatchReply& reply);
@@ -50,7 +53,7 @@ class WatchExchange final : public Exchange {
   EventId resumed_;  // its events are those that must still be skipped
   bool has_begun_ = false;
   bool has_asked_leader_ = false;  // whether the cluster's log reaches `resumed_`
-  bool is_beyond_log_ = false;     // it does not, and the gap has not been reported yet
+  bool has_skipped_ = false;       // the gap after SkipToPresent has not been reported yet
 };
 
 }  // namespace lockd::api

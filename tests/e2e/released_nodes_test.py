@@ -3,10 +3,11 @@ import os
 
 RELEASED = os.environ["LOCKD_RELEASED_BIN"]  # Importing `nodes` removes the variable.
 
+import http.client
 import unittest
 from pathlib import Path
 
-from nodes import Cluster
+from nodes import TIMEOUT, Cluster, eventually, free_address
 
 
 class ReleasedCluster(Cluster):
@@ -15,6 +16,24 @@ class ReleasedCluster(Cluster):
 
 
 class ReleasedNodesTest(unittest.TestCase):
+    def test_event_ids_name_the_cluster_only_after_the_last_upgrade(self):
+        cluster = ReleasedCluster(self, 3)
+        apis = [free_address(self) for _ in range(3)]
+
+        def names_the_cluster():
+            connection = http.client.HTTPConnection(apis[0], timeout=TIMEOUT)
+            connection.request("GET", "/v1/watch")
+            with connection.getresponse() as response:
+                line = response.readline()
+            self.assertRegex(line, rb"^id: ")
+            return b"@" in line
+
+        for node in range(3):
+            cluster.stop(node)
+            Cluster.start(cluster, node, f"--api-listen={apis[node]}")
+            cluster.leader()
+            self.assertTrue(eventually(lambda: names_the_cluster() == (node == 2)))
+
     def test_refusals(self):
         cluster = ReleasedCluster(self, 3)
         dead, alive = (node for node in range(3) if node != cluster.leader())

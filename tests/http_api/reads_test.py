@@ -100,19 +100,38 @@ class Watches(SharedClusterTest):
         self.assertEqual(resumed.events(1)[0]["token"], token)
 
     def test_a_malformed_position_is_refused(self):
-        for position in ("x", "-1", "1.", "1.2.3", "9" * 30):
+        for position in ("x", "-1", "1.", "1.2.3", "1@", "1@0", "@1", "1@2.3", "9" * 30):
             self.expect(self.follower.call("GET", "/v1/watch", headers={"Last-Event-ID": position}), "400 invalid")
 
     def test_a_position_beyond_the_log_is_a_gap(self):
         for caller, position in ((self.leader, "99999999"), (self.follower, "99999999.2")):
             watch = caller.watch(f"name={self.name}", position)
             gap = watch.events(1)[0]
-            self.assertEqual((gap["event"], gap["id"]), ("gap", str(gap["index"])))
+            self.assertEqual((gap["event"], gap["id"].split("@")[0]), ("gap", str(gap["index"])))
             self.assertLess(gap["index"], 99999999)
             grant = self.leader.hold(name=self.name)
             self.assertEqual(watch.events(1)[0]["token"], grant["token"])
             self.leader.release(grant)
             self.name += "x"
+
+    def test_a_position_from_before_a_restore_is_a_gap(self):
+        cluster = Cluster(self, 1)
+        caller = self.caller(cluster, 0)
+        cluster.ask("snapshot", "save", "backup")
+        caller.hold(name="a")
+        position = caller.watch("name=a").position
+        index = position.split("@")[0]
+        cluster.restore(0, "backup")
+        while caller.explain("a")["applied_index"] <= int(index):
+            caller.release(caller.hold(name="b"))
+        watch = caller.watch("name=a", position)
+        token = caller.hold(name="a")["token"]
+        gap = watch.events(1)[0]
+        self.assertEqual(gap["event"], "gap")
+        # A caller that has received only the first block must not miss the gap either.
+        self.assertEqual(caller.watch("name=a", watch.position).events(1)[0]["event"], "gap")
+        for resumed in (watch, caller.watch("name=a", gap["id"]), caller.watch("name=a", index)):
+            self.assertEqual(resumed.events(1)[0]["token"], token)
 
     def test_a_node_that_lags_reports_no_gap(self):
         cluster = Cluster(self, 3)

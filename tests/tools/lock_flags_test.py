@@ -199,7 +199,7 @@ class LockFlagsTest(LockctlTest):
             self.hold("pool", "--permits=1", "--of=3", f"--value={value}")
         for target in ("pool", "--prefix=po"):
             with self.subTest(target):
-                lines = self.start("watch", target, "--json").expect('"value_text":"second"}\n').out.splitlines()
+                lines = self.start("watch", target, "--json").expect('"value_text":"second"').out.splitlines()
                 self.assertEqual([(each["event"], each["value"], each["starts_over"]) for each in map(json.loads, lines)],
                                  [("state", "first", True), ("state", "second", False)])
 

@@ -22,8 +22,9 @@
 // A watch stays with the cluster that it reached first. If a new cluster replaces that one, Next
 // fails with Unavailable, and the program needs a new watch.
 //
-// To resume in another process, store the index of an event with `ends_entry`, and pass it as
-// `after_index`.
+// To resume in another process, store `index` and `cluster_id` of an event with `ends_entry`, and
+// pass them as `after_index` and `after_cluster_id`. If the watch then reaches another cluster,
+// such as a restored one, it starts with the current state.
 //
 // A watch needs no session. Programs without an event loop use BlockingClient::Watch.
 //
@@ -57,6 +58,8 @@ struct WatchOptions {
   uint64_t after_index = 0;
   // Next fails if no node replies for this long.
   std::chrono::milliseconds timeout{5'000};
+  // If not zero, the cluster to which `after_index` belongs.
+  ClusterId after_cluster_id{};
 };
 
 namespace internal {

@@ -7,7 +7,10 @@
 #include <iostream>
 #include <nlohmann/json.hpp>
 
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "protocol/base/text.h"
+#include "protocol/limits.h"
 #include "tools/cli/options.h"
 #include "tools/cli/terminal.h"
 #include "tools/lockctl/watch/event_stream.h"
@@ -29,7 +32,8 @@ constexpr char kWatchAbout[] =
     "needs older ones, it restarts with the current state and reports that on stderr.\n\n"
     "With --json, `starts_over` is true for the first event of such a state: discard what you knew "
     "about the locks before it. `ends_entry` is true for the last event of a log entry. Resume "
-    "only from the index of such an event.\n\n"
+    "only from such an event, and prefer its `position` to its index: it names the cluster, so a "
+    "restore counts as a gap.\n\n"
     "If the cluster becomes unavailable, lockctl reports that on stderr and keeps trying.";
 constexpr char kObserveAbout[] =
     "Prints the leader of an election, and another line whenever the leader or its value changes, "
@@ -46,6 +50,23 @@ constexpr char kFollowStatuses[] =
 constexpr char kEventJsonHelp[] =
     "print one line of JSON for each event, with null for keys that do not apply";
 
+std::string TakePosition(const std::string& text, WatchOptions* watch) {
+  const size_t at = text.find('@');
+  uint64_t index = 0;
+  uint64_t cluster = 0;
+  const bool is_valid = absl::SimpleAtoi(text.substr(0, at), &index) && index >= 1 &&
+                        index <= kIdMax &&
+                        (at == std::string::npos ||
+                         (absl::SimpleAtoi(text.substr(at + 1), &cluster) && cluster != 0));
+  if (!is_valid) {
+    return absl::StrCat("\"", EscapeName(text), "\" is not INDEX@CLUSTER, or an index in 1..",
+                        kIdMax);
+  }
+  watch->after_index = index;
+  watch->after_cluster_id = ClusterId(cluster);
+  return "";
+}
+
 }  // namespace
 
 // ---- watch
@@ -60,8 +81,8 @@ CLI::App& WatchCommand::AddTo(CLI::App& lockctl, Arguments* arguments) {
                "watch only names with this prefix; cannot be combined with NAME",
                [this](const std::string& text) { return TakeName(text, 0, &watch.prefix); })
       ->excludes(name);
-  cli::AddCount(app, "--from", &watch.after_index, 1, UINT64_MAX >> 1,
-                "resume with the events after this log index");
+  cli::AddText(app, "--from", "POSITION", "resume after this position (INDEX@CLUSTER) or log index",
+               [this](const std::string& text) { return TakePosition(text, &watch); });
   AddCommonFlags(app, arguments, kEventJsonHelp);
   return app;
 }
