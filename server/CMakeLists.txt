@@ -15,7 +15,7 @@ lockd_library(lockd_certificates
   DEPS lockd_tls OpenSSL::Crypto)
 lockd_library(lockd_snapshot_file
   SOURCES recovery/backup_file.cc recovery/restored_log.cc recovery/snapshot_file.cc
-  DEPS lockd_storage lockd_state)
+  DEPS lockd_storage lockd_state absl::cleanup)
 lockd_library(lockd_server
   SOURCES logging/audit_log.cc descriptor_budget.cc draw_id.cc known_log.cc logging/log.cc logging/log_writer.cc origin_file.cc
     program.cc recovery/rejoin.cc config/reload.cc recovery/restore.cc recovery/salvage.cc server.cc service_manager.cc

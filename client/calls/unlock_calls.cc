@@ -1,4 +1,6 @@
 // The calls with which operators end the holds and sessions of other clients.
+#include "client/calls/unlock_calls.h"
+
 #include <string>
 #include <utility>
 
@@ -55,6 +57,52 @@ struct UnlockCall : ClusterCall {
   }
 };
 template struct CallStarter<UnlockCall, absl::StatusOr<UnlockRecord>, std::string, UnlockOptions>;
+
+struct UnlockThroughCall : ClusterCall {
+  static Async<uint64_t> Run(CallContext& call, UnlockOptions options) {
+    NodeReader& reader =
+        call.NewReader(ReaderOptionsOf(call.shared(), {.timeout = options.timeout}));
+    pb::ListLocksRequest list;
+    list.set_each_hold(true);
+    pb::ListLocksReply page;
+    pb::UnlockRequest request;
+    request.set_is_now(true);
+    request.set_by(options.by);
+    request.set_reason(options.reason);
+    pb::UnlockReply reply;
+    uint64_t ended = 0;
+    for (;;) {
+      const uint64_t term = page.stamp().term();
+      reader.RenewDeadline();
+      absl::Status status = co_await reader.Read(Opcode::kListLocks, list, &page);
+      if (!status.ok()) co_return status;
+      if (page.is_filtered()) {
+        co_return absl::PermissionDeniedError("this needs the right to unlock all names");
+      }
+      for (const pb::LockRecord& lock : page.locks()) {
+        if (lock.holds().empty() || lock.holds(0).is_closed()) continue;
+        const uint64_t token = lock.holds(0).token();
+        if (token == 0 || token > options.token.value()) continue;
+        request.set_name(lock.lock_id());
+        request.set_token(token);
+        reader.RenewDeadline();
+        status = co_await reader.Read(Opcode::kUnlock, request, &reply);
+        if (!status.ok()) co_return status;
+        if (reply.result() == pb::UNLOCK_RESULT_TOO_MANY) {
+          co_return absl::ResourceExhaustedError(
+              "a live session has too many unconfirmed revocations; end it with lockctl session "
+              "end");
+        }
+        if (reply.result() == pb::UNLOCK_RESULT_FREED) ++ended;
+      }
+      // A cursor is valid only at the leader that returned it.
+      const bool starts_over = list.cursor() != 0 && page.stamp().term() != term;
+      if (!starts_over && page.next_cursor() == 0) co_return ended;
+      list.set_cursor(starts_over ? 0 : page.next_cursor());
+    }
+  }
+};
+template struct CallStarter<UnlockThroughCall, absl::StatusOr<uint64_t>, UnlockOptions>;
 
 struct EndSessionCall : ClusterCall {
   static Async<EndSessionRecord> Run(CallContext& call, SessionId session,

@@ -3,6 +3,8 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <filesystem>
+#include <system_error>
 #include <utility>
 #include <vector>
 
@@ -47,6 +49,17 @@ storage::StorageOptions MakeStorageOptions(const storage::DataDirectory& directo
   return options;
 }
 
+std::string DelayAdvice(const state::LockDatabase& database, ClusterTime delayed_until) {
+  if (database.lock_count() == 0) return "";
+  return absl::StrCat(
+      "These locks cannot be acquired for ", FormatDurationMs(delayed_until - database.time()),
+      " after the new cluster starts. That is the longest TTL in\n"
+      "the backup, for which clients of the old cluster may keep working. Once you have stopped\n"
+      "them all, you can end the delay in the new cluster:\n\n"
+      "  lockctl unlock --now --through-token ",
+      database.last_number(), "\n\n");
+}
+
 std::string Report(const Config& config, const std::string& file, const LoadedSnapshot& backup,
                    ClusterId old_cluster, ClusterTime delayed_until) {
   const state::LockDatabase& database = *backup.database;
@@ -54,14 +67,8 @@ std::string Report(const Config& config, const std::string& file, const LoadedSn
       "restored ", config.data_dir, " for node ", config.node_id, " of a new cluster ",
       config.cluster_name, " from ", file, ": the state of cluster ", old_cluster, " after entry ",
       backup.id.base.index, ", ", database.lock_count(), " held locks\n",
-      database.lock_count() == 0
-          ? ""
-          : absl::StrCat("These locks cannot be acquired for ",
-                         FormatDurationMs(delayed_until - database.time()),
-                         " after the new cluster starts, because their holders may not know yet "
-                         "that all sessions have ended\n"),
-      "Restore the same file for each of the nodes ", FormatPeers(config.peers),
-      ", and start them all.\n");
+      DelayAdvice(database, delayed_until), "Restore the same file for each of the nodes ",
+      FormatPeers(config.peers), ", and start them all.\n");
 }
 
 std::string StartAdvice(const Config& config, bool has_policy, std::vector<std::string> command) {
@@ -105,7 +112,10 @@ std::vector<std::string> RestoredNodeCommand(const ParsedCommandLine& restore) {
 absl::StatusOr<std::string> Restore(storage::FileSystem* file_system, const Config& config,
                                     const std::string& file, Incarnation incarnation_draw,
                                     std::vector<std::string> start_command) {
-  absl::StatusOr<LoadedSnapshot> backup = LoadSnapshotFile(file_system, file);
+  std::error_code ignored;
+  const bool is_stream = file == "-" || std::filesystem::is_other(file, ignored);
+  absl::StatusOr<LoadedSnapshot> backup =
+      is_stream ? ReadBackup(file) : LoadSnapshotFile(file_system, file);
   if (absl::IsNotFound(backup.status())) {
     return MakeFailure(Failure::kUnusable, absl::StrCat(file, ": there is no such file"));
   }

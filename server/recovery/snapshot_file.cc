@@ -1,11 +1,18 @@
 #include "server/recovery/snapshot_file.h"
 
+#include <unistd.h>
+
+#include <cerrno>
 #include <cstdint>
+#include <cstdio>
 #include <utility>
 
+#include "absl/cleanup/cleanup.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "consensus/storage/failure.h"
 #include "consensus/storage/snapshot/snapshot_file_reader.h"
+#include "server/recovery/string_file.h"
 #include "server/state/snapshot/snapshot_loader.h"
 
 namespace lockd {
@@ -43,6 +50,21 @@ absl::StatusOr<std::unique_ptr<File>> Open(FileSystem* file_system, const std::s
   return MakeFailure(Failure::kUnusable, file.status().message());
 }
 
+// Returns the program that has compressed the file, or nullptr.
+const char* CompressorOf(File* file) {
+  constexpr std::pair<const char*, const char*> kSignatures[] = {{"gzip", "\x1f\x8b"},
+                                                                 {"zstd", "\x28\xb5\x2f\xfd"},
+                                                                 {"xz", "\xfd\x37zXZ"},
+                                                                 {"bzip2", "BZh"},
+                                                                 {"lz4", "\x04\x22\x4d\x18"}};
+  char start[8];
+  const size_t count = file->Read(0, sizeof(start), start).value_or(size_t{0});
+  for (const auto& [program, signature] : kSignatures) {
+    if (absl::StartsWith(absl::string_view(start, count), signature)) return program;
+  }
+  return nullptr;
+}
+
 absl::StatusOr<SnapshotOutline> ReadOutline(File* file, const std::string& path) {
   absl::StatusOr<SnapshotOutline> outline = storage::ReadSnapshotOutline(file);
   if (!outline.ok()) return Unreadable(path, outline.status());
@@ -50,6 +72,11 @@ absl::StatusOr<SnapshotOutline> ReadOutline(File* file, const std::string& path)
     case SnapshotOutline::State::kReadable:
       return outline;
     case SnapshotOutline::State::kDamaged:
+      if (const char* const program = CompressorOf(file)) {
+        return MakeFailure(Failure::kDamaged,
+                           absl::StrCat(path, " is compressed; pipe it through `", program,
+                                        " -d`, and give - as the file"));
+      }
       return Damaged(path, outline->damage);
     case SnapshotOutline::State::kUnknownVersion:
       break;
@@ -93,6 +120,26 @@ absl::StatusOr<LoadedSnapshot> LoadSnapshot(File* file, const std::string& path,
   absl::StatusOr<std::unique_ptr<state::LockDatabase>> database = loader.Finish();
   if (!database.ok()) return RefusedContent(path, database.status());
   return LoadedSnapshot{.head = outline->head, .id = outline->id, .database = *std::move(database)};
+}
+
+absl::StatusOr<LoadedSnapshot> ReadBackup(const std::string& path) {
+  const std::string name = path == "-" ? "stdin" : path;
+  std::FILE* const input = path == "-" ? stdin : std::fopen(path.c_str(), "rb");
+  if (input == nullptr) return absl::ErrnoToStatus(errno, name);
+  const absl::Cleanup close_input = [input] { std::fclose(input); };
+  if (isatty(fileno(input)) == 1) {
+    return absl::InvalidArgumentError(name + " is a terminal; give a file or a pipe");
+  }
+  std::string bytes;
+  // Input that does not begin like a backup may be endless, and its start is enough to reject it.
+  do {
+    char chunk[64 * 1024];
+    const size_t count = std::fread(chunk, 1, sizeof(chunk), input);
+    if (std::ferror(input) != 0) return absl::ErrnoToStatus(errno, name);
+    bytes.append(chunk, count);
+  } while (std::feof(input) == 0 && absl::StartsWith(bytes, storage::kSnapshotMagic));
+  StringFile file(&bytes);
+  return LoadSnapshot(&file, name);
 }
 
 absl::Status CheckIsBackup(const LoadedSnapshot& snapshot, const std::string& path) {

@@ -38,6 +38,10 @@ struct LoadedSnapshot {
                                                           const std::string& path,
                                                           const state::HashKey& hash_key = {});
 
+// Reads and verifies the backup at `path`, which may be a pipe, or "-" for stdin. Returns NotFound
+// if there is no such file, and InvalidArgument for a terminal.
+absl::StatusOr<LoadedSnapshot> ReadBackup(const std::string& path);
+
 // Returns an error if `lockd restore` cannot create a cluster from this snapshot.
 [[nodiscard]] absl::Status CheckIsBackup(const LoadedSnapshot& snapshot, const std::string& path);
 

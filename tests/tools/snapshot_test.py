@@ -1,6 +1,7 @@
-"""Tests `lockctl snapshot save -` and `lockctl snapshot verify` in shell pipelines."""
+"""Tests backups in shell pipelines, and lockctl after a restore."""
 import json
 import os
+import re
 import subprocess
 import unittest
 
@@ -39,6 +40,55 @@ class SnapshotTest(LockctlTest):
             self.assertEqual({**verified, "file": "-"}, saved, file)
         self.assertRegex(self.shell(f"{VERIFY} backup").stdout, r"(?s)verified\n.*locks +80\n.*node +1\n$")
 
+    def test_restore_reads_pipes_and_names_a_compressed_file(self):
+        self.shell(f"{SAVE} backup && gzip -k backup")
+        restore = "lockd restore --segment-bytes 1MiB --data-dir restored"
+        for file in ("- <backup", "- < <(gzip -d <backup.gz)", "/dev/stdin <backup", "<(cat backup)"):
+            self.assertIn("0 held locks", self.shell(f"{restore} {file} && rm -r restored").stdout)
+        for file in ("backup.gz", "- <backup.gz"):
+            self.fails(f"{VERIFY} {file}", 4, "is compressed.*gzip -d")
+            self.fails(f"{restore} {file}", 14, "is compressed.*gzip -d")
+        self.fails(f"head -c -1 backup | {restore} -", 14, "stdin at offset")
+        self.assertFalse((self.cluster.folder / "restored").exists())
+
+    def test_the_printed_command_ends_only_the_delays_of_the_restore(self):
+        self.cluster.ask("lock", "done", "--at-least=1h", "--", "true")
+        for holder in range(5):  # The holds fill more than one page.
+            self.cluster.ask("acquire", "common", *(f"{holder}/{number}" for number in range(30)), "--shared", "--ttl=1h",
+                             f"--lease-file=lease{holder}")
+        self.shell(f"{SAVE} backup")
+        report = self.cluster.restore(0, "backup")
+        self.assertIn("the longest TTL", report)
+        command = re.search(r"(?m)^  (lockctl .*)$", report)[1]
+        self.hold("common", "--shared")
+        waiter = self.start("lock", "4/0", "--", "true")
+        self.await_waiters(1)
+        self.fails(command.replace("--now", ""), 2, "needs --now")
+        self.fails(f"{command} common", 2, "cannot be combined")
+        self.assertEqual(self.shell(command).stdout, "ended 5 holds\n")
+        waiter.exits(0)
+        self.assertEqual([(lock["lock_id"], lock["status"]) for lock in self.read("list")], [("common", "held"), ("done", "delayed")])
+        self.assertEqual(json.loads(self.shell(f"{command} --json").stdout), {"holds_ended": 0})
+
+    def test_a_watch_position_from_before_a_restore_is_a_gap(self):
+        def first_event(*words):
+            watch = self.start("watch", "a", "--json", *words).expect("\n")
+            watch.process.terminate()
+            return json.loads(watch.out.splitlines()[0])
+
+        self.shell(f"{SAVE} backup && lockctl lock a -- true")
+        old = first_event()
+        self.cluster.restore(0, "backup")
+        while self.read("get", "a")["applied_index"] <= old["index"]:
+            self.cluster.ask("lock", "a", "--", "true")
+        state = first_event("--from", old["position"])
+        self.assertEqual((state["event"], state["starts_over"]), ("state", True))
+        self.cluster.ask("lock", "a", "--", "true")
+        for position in (state["position"], str(state["index"])):
+            self.assertEqual(first_event("--from", position)["event"], "granted")
+        for position in ("1@", "@1", "1@0", "0@1", "1@2@3"):
+            self.fails(f"lockctl watch --from {position}", 2, "is not INDEX@CLUSTER")
+
     def test_a_slow_reader_of_a_non_blocking_pipe_gets_everything(self):
         for holder in range(10):
             self.hold(*(f"{holder}/{number}/".ljust(1000, "x") for number in range(10)))
@@ -68,6 +118,9 @@ class SnapshotTest(LockctlTest):
         self.fails(f"{SAVE} - --keep 2", 2, "needs a directory")
         self.fails(f"mkfifo pipe && {SAVE} pipe", 2, "not a regular file; use -")
         self.fails("lockd salvage data - --accept-lost-grants", 2, "cannot write to stdout")
+        self.fails("lockd salvage data pipe --force --accept-lost-grants", 2, "a pipe or a device")
+        self.fails("lockctl policy token alice -", 2, "cannot write the access token to stdout")
+        self.fails("lockd restore - --data-dir restored", 12, "is a terminal", stdin=terminal)
         self.assertIn("would damage the backup", self.shell(f"{SAVE} - 2>&1", 2).stdout)
         self.assertFalse((self.cluster.folder / "-").exists())
 
@@ -76,7 +129,7 @@ class SnapshotTest(LockctlTest):
         damaged = bytearray((self.cluster.folder / "backup").read_bytes())
         damaged[-50] ^= 1
         (self.cluster.folder / "damaged").write_bytes(damaged)
-        for file in ("damaged", "<(head -c -1 backup)", "<(cat backup backup)", "<(gzip <backup)", "/dev/null", "/dev/zero"):
+        for file in ("damaged", "<(head -c -1 backup)", "<(cat backup backup)", "/dev/null", "/dev/zero"):
             self.fails(f"{VERIFY} {file}", 4, r"at offset \d+: incomplete or damaged")
         self.shell("lockd restore backup --data-dir restored")
         self.fails(f"{VERIFY} restored/snapshots/*", 4, "not a backup")

@@ -194,6 +194,11 @@ int DiffPolicy(const Arguments& arguments, const Policy& policy) {
 }
 
 int MakeToken(const Arguments& arguments, const std::string& principal, const std::string& path) {
+  if (path == "-") {
+    return ReportPolicyError(
+        "cannot write the access token to stdout, which gets the policy entry; give the name of a "
+        "file");
+  }
   const std::string secret = tls::DrawToken();
   const Policy addition{.tokens = {{principal, tls::Sha256(secret)}}};
   const absl::Status valid = Validate(addition.tokens.front());

@@ -12,6 +12,7 @@
 #include <lockd/client.h>
 #include "absl/strings/str_cat.h"
 #include "client/calls/principal_calls.h"
+#include "client/calls/unlock_calls.h"
 #include "protocol/base/exit_status.h"
 #include "protocol/base/text.h"
 #include "protocol/limits.h"
@@ -113,6 +114,22 @@ int EndAllOf(const std::string& principal, const EndSessionOptions& options,
   return kExitNoSuch;
 }
 
+int UnlockOldHolds(FencingToken through, UnlockOptions options, const Arguments& arguments) {
+  options.token = through;
+  options.by = Operator();
+  options.timeout = arguments.read.timeout;
+  const auto ended = Await<absl::StatusOr<uint64_t>>(arguments, [&](Client& client, auto done) {
+    UnlockThrough(client, options, std::move(done));
+  });
+  if (!ended.ok()) return Report(arguments, ended.status());
+  if (arguments.json) {
+    std::cout << nlohmann::ordered_json{{"holds_ended", *ended}}.dump() << '\n';
+  } else {
+    std::cout << "ended " << *ended << (*ended == 1 ? " hold\n" : " holds\n");
+  }
+  return kExitOk;
+}
+
 }  // namespace
 
 // ---- unlock
@@ -120,18 +137,27 @@ int EndAllOf(const std::string& principal, const EndSessionOptions& options,
 CLI::App& UnlockCommand::AddTo(CLI::App& lockctl, Arguments* arguments) {
   CLI::App& app = *lockctl.add_subcommand("unlock", kUnlockAbout);
   app.footer(kUnlockStatuses);
-  cli::AddText(app, "NAME", "TEXT", "name of the lock", [this](const std::string& text) {
-    return TakeName(text, 1, &name);
-  })->required();
+  cli::AddText(app, "NAME", "TEXT", "name of the lock",
+               [this](const std::string& text) { return TakeName(text, 1, &name); });
   cli::AddCount(app, "--token", &token, 1, UINT64_MAX >> 1,
                 "fencing token of the hold to revoke; required if the lock has several holders");
+  cli::AddCount(app, "--through-token", &through_token, 1, UINT64_MAX >> 1,
+                "instead of NAME: end all holds with tokens up to N, which lockd restore prints; "
+                "needs --now");
   AddNow(app, &unlock.now);
   AddReason(app, &unlock.reason);
   AddCommonFlags(app, arguments);
   return app;
 }
 
+std::string UnlockCommand::Complete(const std::optional<std::vector<std::string>>& /*program*/) {
+  if (through_token == 0) return name.empty() ? "NAME is required" : "";
+  if (!name.empty() || token != 0) return "--through-token cannot be combined with NAME or --token";
+  return unlock.now ? "" : "--through-token needs --now; first stop the holders";
+}
+
 int UnlockCommand::Run(const Arguments& arguments) const {
+  if (through_token != 0) return UnlockOldHolds(FencingToken(through_token), unlock, arguments);
   const auto lock = Await<absl::StatusOr<LockRecord>>(arguments, [&](Client& client, auto done) {
     PeekLock(client, name, arguments.read, std::move(done));
   });

@@ -16,10 +16,12 @@ namespace lockd::lockctl {
 
 struct UnlockCommand : Command {
   CLI::App& AddTo(CLI::App& lockctl, Arguments* arguments) override;
+  std::string Complete(const std::optional<std::vector<std::string>>& program) override;
   int Run(const Arguments& arguments) const override;
 
   std::string name;
-  uint64_t token = 0;  // If 0, the lock must have exactly one hold.
+  uint64_t token = 0;          // If 0, the lock must have exactly one hold.
+  uint64_t through_token = 0;  // If not 0, it replaces `name` and `token`.
   UnlockOptions unlock;
 };
 

@@ -6,36 +6,11 @@
 
 #include <cerrno>
 #include <csignal>
-#include <cstdio>
 #include <memory>
 
-#include "absl/cleanup/cleanup.h"
-#include "absl/strings/match.h"
+#include "server/recovery/string_file.h"
 
 namespace lockd::lockctl {
-namespace {
-
-// A file without holes whose content is `*bytes`.
-class StringFile : public storage::File {
- public:
-  explicit StringFile(std::string* bytes) : bytes_(bytes) {}
-
-  absl::Status Write(uint64_t offset, absl::string_view bytes) override {
-    bytes_->replace(offset, bytes.size(), bytes.data(), bytes.size());
-    return absl::OkStatus();
-  }
-  absl::StatusOr<size_t> Read(uint64_t offset, size_t count, char* to) override {
-    return offset < bytes_->size() ? bytes_->copy(to, count, offset) : 0;
-  }
-  absl::Status Sync() override { return absl::OkStatus(); }
-  void DropCache() override {}
-  absl::StatusOr<uint64_t> Size() override { return bytes_->size(); }
-
- private:
-  std::string* const bytes_;
-};
-
-}  // namespace
 
 absl::Status StdoutBackup::CheckStdout() {
   struct stat out {};
@@ -72,26 +47,6 @@ absl::Status StdoutBackup::Keep() {
     rest.remove_prefix(static_cast<size_t>(written));
   }
   return absl::OkStatus();
-}
-
-absl::StatusOr<LoadedSnapshot> ReadBackup(const std::string& path) {
-  const std::string name = path == "-" ? "stdin" : path;
-  std::FILE* const input = path == "-" ? stdin : std::fopen(path.c_str(), "rb");
-  if (input == nullptr) return absl::ErrnoToStatus(errno, name);
-  const absl::Cleanup close_input = [input] { std::fclose(input); };
-  if (isatty(fileno(input)) == 1) {
-    return absl::InvalidArgumentError(name + " is a terminal; give a file or a pipe");
-  }
-  std::string bytes;
-  // Input that does not begin like a backup may be endless, and its start is enough to reject it.
-  do {
-    char chunk[64 * 1024];
-    const size_t count = std::fread(chunk, 1, sizeof(chunk), input);
-    if (std::ferror(input) != 0) return absl::ErrnoToStatus(errno, name);
-    bytes.append(chunk, count);
-  } while (std::feof(input) == 0 && absl::StartsWith(bytes, storage::kSnapshotMagic));
-  StringFile file(&bytes);
-  return LoadSnapshot(&file, name);
 }
 
 }  // namespace lockd::lockctl

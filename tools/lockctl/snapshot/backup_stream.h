@@ -1,4 +1,4 @@
-// Reads and writes backups as streams, so that they can pass through pipes.
+// Writes a backup to stdout, so that it can pass through a pipe.
 //
 // The whole backup is kept in memory, beside the state that its verification builds anyway. A
 // failed download therefore writes nothing and can be repeated, and a slow reader of the pipe does
@@ -32,10 +32,6 @@ class StdoutBackup {
   std::string bytes_;
   storage::SnapshotFileWriter writer_;  // writes to `bytes_`
 };
-
-// Reads and verifies the backup at `path`, which may be a pipe, or "-" for stdin. Returns NotFound
-// if there is no such file, and InvalidArgument for a terminal.
-absl::StatusOr<LoadedSnapshot> ReadBackup(const std::string& path);
 
 }  // namespace lockd::lockctl
 
