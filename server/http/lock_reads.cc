@@ -49,6 +49,7 @@ bool LockListing::Add(const pb::ListLocksReply& reply) {
   for (const pb::LockRecord& lock : reply.locks()) {
     locks_.push_back(ToRecord(lock, reply.stamp(), age));
   }
+  is_filtered_ = is_filtered_ || reply.is_filtered();
   cursor_ = reply.next_cursor();
   return cursor_ == 0 || locks_.size() >= count_max_ || ++queries_ >= kQueriesMax;
 }
@@ -59,6 +60,7 @@ Response LockListing::Finish(absl::string_view path) {
   Json locks = Json::array();
   for (const LockRecord& lock : locks_) locks.push_back(ToJson(lock));
   Response response = JsonResponse(locks);
+  response.is_filtered = is_filtered_;
   if (cursor_ != 0) {
     response.next =
         absl::StrCat(path, "?prefix=", PercentEncode(EscapeName(prefix_)), "&cursor=", cursor_);

@@ -39,6 +39,7 @@ class LockListing {
   uint64_t cursor_;
   size_t count_max_;
   bool is_stale_;
+  bool is_filtered_ = false;
   int queries_ = 0;
   std::vector<LockRecord> locks_;
 };

@@ -147,6 +147,7 @@ std::string ResponseBytes(const Request& request, const Response& response,
   if (!response.next.empty()) {
     absl::StrAppend(&bytes, "Link: <", response.next, ">; rel=\"next\"\r\n");
   }
+  if (response.is_filtered) bytes += "Lockd-Filtered: true\r\n";
   if (!keeps_alive) bytes += "Connection: close\r\n";
   if (keeps_alive && !request.is_http_1_1) bytes += "Connection: keep-alive\r\n";
   if (has_content) absl::StrAppend(&bytes, "Content-Length: ", response.body.size(), "\r\n");

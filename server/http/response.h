@@ -21,6 +21,7 @@ struct Response {
   std::string body;
   std::string next{};          // the URL path of the next page of a long list, if any
   uint32_t retry_after_s = 1;  // sent with the statuses 429 and 503
+  bool is_filtered = false;    // the policy may have hidden records of this list
 };
 
 // Returns an error response whose body is the single line `why`.

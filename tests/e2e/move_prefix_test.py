@@ -51,12 +51,13 @@ class Resource:
 
 
 class MovePrefixTest(unittest.TestCase):
-    def paste(self, script):
+    def paste(self, script, status=0):
         variables = {"SOURCE": ",".join(self.source.endpoints), "TARGET": ",".join(self.target.endpoints),
                      "PATH": f"{BIN}:{os.environ['PATH']}", **self.source.identity("admin")}
         done = subprocess.run(["sh", "-c", script], env={**os.environ, **variables}, cwd=self.source.folder,
                               capture_output=True, text=True, check=False, timeout=2 * TIMEOUT)
-        self.assertEqual(done.returncode, 0, done.stderr)
+        self.assertEqual(done.returncode, status, done.stderr)
+        return done.stderr
 
     def work(self, clients, name, resource):
         """Asks both clusters in turn, as applications with old and new endpoints would."""
@@ -71,6 +72,18 @@ class MovePrefixTest(unittest.TestCase):
     def hold(self, client, name, resource, release):
         with client.lock(name) as lock:
             resource.use("source", lock.token, until=lambda: release.wait(2 * TIMEOUT))
+
+    def test_a_filtered_list_does_not_count_as_drained(self):
+        self.source = self.target = cluster = SecureCluster(self, 1)
+        (cluster.folder / "policy.toml").write_text(blocks("toml")[0].replace('names = [""]', 'names = ["billing/eu/"]'))
+        cluster.ask("policy", "set", "policy.toml")
+        with cluster.client("billing-1").lock("billing/us/1") as lock:
+            self.assertIn("only a part of this list", self.paste(blocks("sh")[2], status=1))
+            for command in ("sessions --complete", f"unlock --now --through-token {lock.token}"):
+                done = cluster.lockctl(*command.split())
+                self.assertEqual((done.returncode, done.stdout), (4, ""), done.stderr)
+            self.assertEqual(cluster.ask("list", "billing/eu/", "--complete", "--json"), "[]\n")
+            self.assertEqual(cluster.ask("list", "billing/", "--json"), "[]\n")
 
     def test_never_two_holders_and_never_a_lower_token(self):
         self.target = SecureCluster(self, 3)  # The older cluster has the lower tokens.

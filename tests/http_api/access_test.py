@@ -54,6 +54,8 @@ class Access(ApiTest):
                                  caller.get("/v1/locks/shop/1"), caller.get("/v1/watch?prefix=shop/"), caller.get("/v1/watch")):
                     self.expect(response, "403 denied")
                 self.assertEqual([lock["lock_id"] for lock in caller.get("/v1/locks").json], ["billing/1"])
+                self.assertEqual([caller.get(f"/v1/locks?prefix={prefix}").headers["Lockd-Filtered"]
+                                  for prefix in ("b", "billing/")], ["true", None])
             for line in self.audited("denied", principal=who, verb="lock", name="shop/2"):
                 self.assertRegex(line["address"], r"^127\.0\.0\.1:\d+$")
             self.audited("denied", principal=who, verb="read", name="shop/1")

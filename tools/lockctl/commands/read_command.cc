@@ -37,6 +37,11 @@ void AddReadFlags(CLI::App& app, Arguments* arguments) {
       "read from the first node that replies instead of the leader, and show the age of the data");
 }
 
+void AddCompleteFlag(CLI::App& app, bool* must_be_complete) {
+  app.add_flag("--complete", *must_be_complete,
+               "exit with status 4 if the policy lets you read only a part of the list");
+}
+
 template <typename Record>
 void NoteIfFiltered(const PageTaker<Record>& list) {
   if (list.is_filtered()) std::cerr << "lockctl: this shows only what the policy lets you read\n";
@@ -134,12 +139,14 @@ CLI::App& ListCommand::AddTo(CLI::App& lockctl, Arguments* arguments) {
                               "arrives. --timeout applies to each reply, not to the whole list.");
   cli::AddText(app, "PREFIX", "TEXT", "list only names with this prefix",
                [this](const std::string& text) { return TakeName(text, 0, &prefix); });
+  AddCompleteFlag(app, &must_be_complete);
   AddReadFlags(app, arguments);
   return app;
 }
 
 int ListCommand::Run(const Arguments& arguments) const {
   LockList list(std::cout, arguments.json, cli::ScreenOf(STDOUT_FILENO));
+  list.set_must_be_complete(must_be_complete);
   const auto status = Await<absl::Status>(arguments, [&](Client& client, auto done) {
     ReadLockPages(client, prefix, &list, arguments.read, std::move(done));
   });
@@ -158,12 +165,14 @@ CLI::App& SessionsCommand::AddTo(CLI::App& lockctl, Arguments* arguments) {
       "A list of more than 10,000 sessions is printed unsorted, as it arrives.");
   cli::AddText(app, "--principal", "NAME", "list only the sessions of this principal",
                [this](const std::string& text) { return TakePrincipal(text, &principal); });
+  AddCompleteFlag(app, &must_be_complete);
   AddReadFlags(app, arguments);
   return app;
 }
 
 int SessionsCommand::Run(const Arguments& arguments) const {
   SessionList list(std::cout, arguments.json, cli::ScreenOf(STDOUT_FILENO));
+  list.set_must_be_complete(must_be_complete);
   PrincipalFilter filter(principal, &list);
   const auto status = Await<absl::Status>(arguments, [&](Client& client, auto done) {
     ReadSessionPages(client, &filter, arguments.read, std::move(done));

@@ -29,6 +29,7 @@ struct ListCommand : Command {
   int Run(const Arguments& arguments) const override;
 
   std::string prefix;
+  bool must_be_complete = false;
 };
 
 struct SessionsCommand : Command {
@@ -36,6 +37,7 @@ struct SessionsCommand : Command {
   int Run(const Arguments& arguments) const override;
 
   std::string principal;  // If empty, all sessions are listed.
+  bool must_be_complete = false;
 };
 
 struct StatusCommand : Command {
