@@ -141,6 +141,10 @@ job_crowd() {
 job_manifests() {
   tools/install_packages ci
   tests/embedding/kubernetes_manifests.sh
+  command -v micromamba >/dev/null || die 2 "micromamba is missing; it installs kube-apiserver from conda-forge"
+  micromamba create --quiet --yes --prefix "$root/build/kube-apiserver" --override-channels --channel conda-forge \
+    kubernetes-server=1.34.3 kubernetes-client=1.34.3 etcd=3.4.16
+  unshare --net tests/embedding/kubernetes_api_server.sh build/kube-apiserver/bin
 }
 
 # Another checkout of the same files, in another folder, compiles next to nothing: the compiler cache has it.

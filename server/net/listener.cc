@@ -1,5 +1,6 @@
 #include "server/net/listener.h"
 
+#include <boost/asio/ip/v6_only.hpp>
 #include <boost/asio/signal_set.hpp>
 #include <chrono>
 #include <csignal>
@@ -85,11 +86,20 @@ absl::StatusOr<bool> Listener::Overlap(const HostPort& a, const HostPort& b) {
 Listener::Listener(asio::io_context* io) : acceptor_(*io), rest_timer_(*io) {}
 
 absl::Status Listener::Open(const HostPort& address, Mode mode) {
-  const absl::StatusOr<tcp::endpoint> endpoint = ResolveToListen(address);
+  absl::StatusOr<tcp::endpoint> endpoint = ResolveToListen(address);
   if (!endpoint.ok()) return endpoint.status();
   host_ = address.host;
   error_code error;
   acceptor_.open(endpoint->protocol(), error);
+  // [::] means all addresses on every machine, even with net.ipv6.bindv6only, or without IPv6.
+  if (endpoint->address() == asio::ip::address(asio::ip::address_v6::any())) {
+    if (error == asio::error::address_family_not_supported) {
+      endpoint->address(asio::ip::address_v4::any());
+      acceptor_.open(endpoint->protocol(), error);
+    } else if (!error) {
+      acceptor_.set_option(asio::ip::v6_only(false), error);
+    }
+  }
   if (!error) acceptor_.set_option(tcp::acceptor::reuse_address(true), error);
   if (!error) acceptor_.bind(*endpoint, error);
   if (!error && mode == Mode::kListen) {
@@ -175,7 +185,11 @@ void Listener::Accept() {
 std::string RemoteAddressOf(const boost::asio::ip::tcp::socket& socket) {
   boost::system::error_code ignored;
   const boost::asio::ip::tcp::endpoint remote = socket.remote_endpoint(ignored);
-  return HostPort{remote.address().to_string(), remote.port()}.ToString();
+  asio::ip::address ip = remote.address();
+  if (ip.is_v6() && ip.to_v6().is_v4_mapped()) {
+    ip = asio::ip::make_address_v4(asio::ip::v4_mapped, ip.to_v6());
+  }
+  return HostPort{ip.to_string(), remote.port()}.ToString();
 }
 
 }  // namespace lockd::net

@@ -3,6 +3,7 @@
 The manager gets private mount, network and cgroup namespaces, and a new cgroup below the argument, which is the mount
 point of cgroup2. Overlays on /etc, /usr/bin, /var/lib and /var/log hold what the Debian package would install.
 """
+import contextlib
 import ctypes
 import gzip
 import os
@@ -70,6 +71,7 @@ def setUpModule():
         run("mount", "--no-mtab", "-t", "overlay", "-o", f"lowerdir={folder},upperdir={upper},workdir={work}", "none", folder)
     for program in ("lockd", "lockctl"):
         run("install", BIN / program, "/usr/bin")
+    Path("/usr/bin/kill").unlink(missing_ok=True)  # Only in the overlay. The package does not depend on procps.
     run("useradd", "--system", "--user-group", "lockd", check=False)
 
 
@@ -106,7 +108,8 @@ class SystemdTest(unittest.TestCase):
         def is_empty():
             pids = [int(pid) for file in CGROUP.rglob("cgroup.procs") for pid in file.read_text().split()]
             for pid in pids:
-                subprocess.run(["kill", "-KILL", str(pid)], capture_output=True, check=False)
+                with contextlib.suppress(ProcessLookupError):
+                    os.kill(pid, signal.SIGKILL)
             return "populated 0" in (CGROUP / "cgroup.events").read_text()
 
         self.assertTrue(eventually(is_empty))

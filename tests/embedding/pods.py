@@ -5,7 +5,6 @@ This script acts as the kubelet, the cluster's DNS and cert-manager. The argumen
 directory of the manifests, and the image's variables as NAME=VALUE. Run this as root, with a private /run and a private
 network namespace.
 """
-import copy
 import http.client
 import json
 import os
@@ -26,8 +25,8 @@ import pki
 IMAGE, MANIFESTS, *IMAGE_VARIABLES = sys.argv[1:]
 NAMESPACE = "locks"
 VOLUMES = Path("/run/volumes")
-# The hosts files for the nodes' namespace, for another namespace, and for a machine outside the cluster.
-SAME_NAMESPACE, OTHER_NAMESPACE, OUTSIDE = (VOLUMES / f"hosts-{name}" for name in ("same", "other", "outside"))
+# The hosts files for the nodes' namespace and for another namespace.
+SAME_NAMESPACE, OTHER_NAMESPACE = (VOLUMES / f"hosts-{name}" for name in ("same", "other"))
 TIMEOUT = 120.0
 POLICY = """
 [[rule]]
@@ -98,6 +97,7 @@ class Objects:
 
 class Pod:
     addresses = 0  # assigned so far
+    is_ipv6 = False  # A pod has an address of only one family.
     names: dict[str, str] = {}  # the headless service
     all: list["Pod"] = []
 
@@ -114,6 +114,7 @@ class Pod:
             run("ip", "netns", "add", name)
             run("ip", "link", "add", name, "type", "veth", "peer", "name", "eth0", "netns", name)
             run("ip", "link", "set", name, "master", "machines", "up")
+            run("ip", "netns", "exec", name, "sh", "-c", "echo 1 >/proc/sys/net/ipv6/bindv6only")
             run("ip", "-n", name, "link", "set", "lo", "up")
             run("ip", "-n", name, "link", "set", "eth0", "up")
         Pod.all.append(self)
@@ -150,23 +151,22 @@ class Pod:
 
     def start(self, *command: str) -> None:
         Pod.addresses += 1
-        address = f"10.77.0.{Pod.addresses}"
-        run("ip", "-n", self.name, "address", "flush", "dev", "eth0")
-        run("ip", "-n", self.name, "address", "add", f"{address}/24", "dev", "eth0")
+        address = f"fd77::{Pod.addresses}" if Pod.is_ipv6 else f"10.77.0.{Pod.addresses}"
+        run("ip", "-n", self.name, "address", "flush", "dev", "eth0", "scope", "global")
+        run("ip", "-n", self.name, "address", "add", "dev", "eth0", *([f"{address}/64", "nodad"] if Pod.is_ipv6 else [f"{address}/24"]))
         Pod.names[self.host] = address
-        OUTSIDE.write_text("127.0.0.1 localhost\n")
-        OTHER_NAMESPACE.write_text(OUTSIDE.read_text() + "".join(f"{each} {name}\n" for name, each in Pod.names.items()))
+        OTHER_NAMESPACE.write_text("127.0.0.1 localhost\n" + "".join(f"{each} {name}\n" for name, each in Pod.names.items()))
         SAME_NAMESPACE.write_text(re.sub(rf"(\S+)\.{NAMESPACE}\.svc\S+", r"\g<0> \1", OTHER_NAMESPACE.read_text()))
         self.objects.write_config_map("lockd-config")
         words = [expand(word, self.variables()) for word in self.container["command"] + self.container["args"]]
         self.process = subprocess.Popen(self.words(list(command) or words))
 
-    def get(self, port_name: str, path: str, timeout: float = TIMEOUT) -> int:
+    def get(self, port_name: str, path: str, timeout: float = TIMEOUT, **headers: str) -> int:
         """Returns the HTTP status, or 0 if there is no response."""
         port = next(each["containerPort"] for each in self.container["ports"] if each["name"] == port_name)
         connection = http.client.HTTPConnection(Pod.names[self.host], port, timeout=timeout)
         try:
-            connection.request("GET", path, headers={"User-Agent": "kube-probe/1.30", "Connection": "close"})
+            connection.request("GET", path, headers={"User-Agent": "kube-probe/1.30", "Connection": "close", **headers})
             return connection.getresponse().status
         except OSError:
             return 0
@@ -207,12 +207,10 @@ def set_policy(pod: Pod) -> bool:
         return subprocess.run(pod.words(["lockctl", "policy", "set", "-"]), stdin=pipe, check=False).returncode == 0
 
 
-def back_up(pod: Pod, *flags: str) -> None:
-    """`kubectl port-forward` reaches only this pod's loopback address, and the cluster's names do not resolve."""
-    workstation = copy.copy(pod)
-    workstation.hosts = OUTSIDE
-    saved = lockctl(workstation, "snapshot", "save", "/var/lib/lockd/backup", "--force", "--endpoints=localhost:7420", *flags)
-    assert (pod.volume / "backup").stat().st_size == int(saved["file_bytes"])
+def back_up(pod: Pod) -> None:
+    """`kubectl exec` with its output in a file."""
+    backup = subprocess.run(pod.words(["lockctl", "--timeout=60s", "snapshot", "save", "-"]), check=True, stdout=subprocess.PIPE)
+    subprocess.run(pod.words(["lockctl", "snapshot", "verify", "-"]), check=True, input=backup.stdout)
 
 
 def add(pod: Pod, member: Pod) -> None:
@@ -275,6 +273,11 @@ def without_tls() -> None:
     assert run(*pods[0].words(["lockd", "--version"])).split()[-1] == pods[0].container["image"].removeprefix("lockd:")
     await_ready(pods)
     assert lockctl(pods[0], "get", "job")["status"] == "free"
+    service = pods[0].objects.find("Service", "lockd-clients")["spec"]
+    assert all({"name": port["name"], "containerPort": port["port"]} in pods[0].container["ports"] for port in service["ports"])
+    for pod, suffix in zip(pods, ("", f".{NAMESPACE}", f".{NAMESPACE}.svc.cluster.local")):
+        eventually("the API responds", lambda: pod.get("api", "/v1/locks/job", Host=f"lockd-clients{suffix}:7423") == 200)
+    assert pods[0].container["readinessProbe"]["initialDelaySeconds"] > 30, "a rollout must outlast the JVM's cache of names"
     for number, pod in enumerate(pods, 1):  # where the manifest of 0.2.0 put the data
         assert [each.name for each in pod.volume.iterdir()] == [f"node-{number}"]
     # Without a majority, the last node is alive.
@@ -296,8 +299,9 @@ def with_tls_and_a_policy() -> None:
     eventually("the policy applies", lambda: pods[1].get("metrics", "/locks") == 403)
     await_ready(pods)
     lockctl(pods[0], "transfer-leadership", "1")
+    assert lockctl(pods[0], "whoami")["address"].startswith("10.77."), "an IPv4 client of [::] is shown as such"
     back_up(pods[0])
-    back_up(pods[1], "--stale")
+    back_up(pods[1])
     restart_and_replace(pods)
 
     # A pod starts while its certificate is expired, and becomes ready after the renewal, without a restart.
@@ -316,9 +320,13 @@ def main() -> None:
     run("ip", "link", "set", "lo", "up")
     run("ip", "link", "add", "machines", "address", "02:00:00:00:00:01", "type", "bridge")
     run("ip", "address", "add", "10.77.0.254/24", "dev", "machines")  # the kubelet
+    run("ip", "address", "add", "fd77::254/64", "dev", "machines", "nodad")
     run("ip", "link", "set", "machines", "up")
     try:
+        Pod.is_ipv6 = True
         without_tls()
+        Pod.is_ipv6 = False
+        Pod.names.clear()
         with_tls_and_a_policy()
     finally:
         for pod in Pod.all:

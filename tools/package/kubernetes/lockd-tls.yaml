@@ -55,6 +55,7 @@ spec:
   commonName: lockd node
   # The names for clients, for kubectl port-forward, and for up to five nodes. OpenSSL would not match *.lockd.
   dnsNames: ["*.lockd.NAMESPACE.svc.cluster.local", localhost,
+             lockd-clients, lockd-clients.NAMESPACE, lockd-clients.NAMESPACE.svc, lockd-clients.NAMESPACE.svc.cluster.local,
              lockd-0.lockd, lockd-1.lockd, lockd-2.lockd, lockd-3.lockd, lockd-4.lockd]
   uris: ["lockd:node"]
   usages: [digital signature, server auth, client auth]

@@ -43,6 +43,18 @@ spec:
     - {name: peers, port: 7421}
     - {name: metrics, port: 7422}
 ---
+apiVersion: v1
+kind: Service
+metadata:
+  name: lockd-clients
+  labels: {app.kubernetes.io/name: lockd}
+spec:
+  # One address that outlasts the pods, and leads only to ready nodes.
+  selector: {app.kubernetes.io/name: lockd}
+  ports:
+    - {name: clients, port: 7420}
+    - {name: api, port: 7423}
+---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -65,7 +77,6 @@ spec:
   # but wait only for the pods that they restarted. Check that all three are ready before you start an update.
   podManagementPolicy: Parallel
   updateStrategy: {type: RollingUpdate}
-  minReadySeconds: 10 # lets the node catch up with the log
   selector:
     matchLabels: {app.kubernetes.io/name: lockd}
   template:
@@ -108,7 +119,13 @@ spec:
             - {name: LOCKD_CLIENT_ADVERTISE, value: "$(POD_NAME).$(DOMAIN):7420"}
             - {name: LOCKD_PEER_ADVERTISE, value: "$(POD_NAME).lockd:7421"}
             - {name: LOCKD_DATA_DIR, value: ""} # the image's value would override the configuration file
-            - {name: LOCKD_HTTP_LISTEN, value: "0.0.0.0:7422"}
+            # [::] covers IPv4 and IPv6.
+            - {name: LOCKD_CLIENT_LISTEN, value: "[::]:7420"}
+            - {name: LOCKD_PEER_LISTEN, value: "[::]:7421"}
+            - {name: LOCKD_HTTP_LISTEN, value: "[::]:7422"}
+            - {name: LOCKD_API_LISTEN, value: "[::]:7423"}
+            - {name: SERVICE, value: "lockd-clients.$(POD_NAMESPACE)"}
+            - {name: LOCKD_HTTP_HOSTS, value: "lockd-clients,$(SERVICE),$(SERVICE).svc,$(SERVICE).svc.cluster.local"}
             # Wait for a late or expired certificate instead of exiting. Meanwhile the pod is alive, but not ready.
             - {name: LOCKD_START_RETRY, value: 24h}
             - {name: LOCKD_ENDPOINTS, value: "$(POD_NAME).$(DOMAIN):7420"} # for lockctl under kubectl exec
@@ -116,6 +133,7 @@ spec:
             - {name: clients, containerPort: 7420}
             - {name: peers, containerPort: 7421}
             - {name: metrics, containerPort: 7422}
+            - {name: api, containerPort: 7423}
           # The probes use plain HTTP, which this port accepts even with TLS and a policy.
           # The node responds once it has read its log. Allow an hour for a slow disk.
           startupProbe:
@@ -125,6 +143,9 @@ spec:
             failureThreshold: 720
           readinessProbe:
             httpGet: {path: /health, port: metrics}
+            # Paces rollouts and drains, because a JVM caches the pod's old address for 30 s. minReadySeconds would
+            # not do: drains ignore it, and so do many versions of Kubernetes with the policy Parallel.
+            initialDelaySeconds: 35
             periodSeconds: 5
             timeoutSeconds: 3
           # Checks only that the node responds. A restart would neither restore a majority nor renew a certificate.
