@@ -70,7 +70,8 @@ struct NodeOptions {
   Incarnation incarnation;     // made with the data directory; never zero
   ClusterId cluster_id;        // as recovered from the directory; zero: not learned yet
   // Members to form a cluster with when the directory is empty (node_id included; incarnations
-  // zero). Once the log has a membership, that one is used and this is ignored.
+  // zero). Once the log has a membership, that one is used, and this only tells former members
+  // from nodes that were never members.
   std::vector<state::Member> bootstrap_members;
   // Where members may be found that are not where the log has them (peers/address_book.h).
   std::vector<state::Member> address_hints;
