@@ -14,40 +14,48 @@ LockEvent EventOf(LockEventKind kind, uint64_t token, uint64_t session = 5) {
 
 TEST(LeaderChanges, TellsWhoLeadsAndWhenNobodyDoes) {
   LeaderChanges changes;
-  EXPECT_TRUE(changes.IsChange(EventOf(LockEventKind::kState, 0)));
-  EXPECT_FALSE(changes.IsChange(EventOf(LockEventKind::kQueued, 0)));
-  EXPECT_TRUE(changes.IsChange(EventOf(LockEventKind::kGranted, 7)));
-  EXPECT_TRUE(changes.IsChange(EventOf(LockEventKind::kValue, 7)));
-  EXPECT_TRUE(changes.IsChange(EventOf(LockEventKind::kReleased, 7)));
-  EXPECT_TRUE(changes.IsChange(EventOf(LockEventKind::kGranted, 9)));
-  EXPECT_TRUE(changes.IsChange(EventOf(LockEventKind::kEnded, 9)));
+  EXPECT_TRUE(changes.ChangeOf(EventOf(LockEventKind::kState, 0)));
+  EXPECT_FALSE(changes.ChangeOf(EventOf(LockEventKind::kQueued, 0)));
+  EXPECT_TRUE(changes.ChangeOf(EventOf(LockEventKind::kGranted, 7)));
+  EXPECT_TRUE(changes.ChangeOf(EventOf(LockEventKind::kValue, 7)));
+  EXPECT_TRUE(changes.ChangeOf(EventOf(LockEventKind::kReleased, 7)));
+  EXPECT_TRUE(changes.ChangeOf(EventOf(LockEventKind::kGranted, 9)));
+  EXPECT_TRUE(changes.ChangeOf(EventOf(LockEventKind::kEnded, 9)));
 }
 
-TEST(LeaderChanges, WhoSharesTheLockWithTheLeaderDoesNotLead) {
-  LeaderChanges changes;
-  EXPECT_TRUE(changes.IsChange(EventOf(LockEventKind::kState, 7)));
-  EXPECT_FALSE(changes.IsChange(EventOf(LockEventKind::kGranted, 8, 6)));
-  EXPECT_FALSE(changes.IsChange(EventOf(LockEventKind::kValue, 8, 6)));
-  EXPECT_FALSE(changes.IsChange(EventOf(LockEventKind::kReleased, 8, 6)));
-  EXPECT_TRUE(changes.IsChange(EventOf(LockEventKind::kReleased, 7)));
+LockEvent SharedEventOf(LockEventKind kind, uint64_t token, uint64_t session = 5) {
+  LockEvent event = EventOf(kind, token, session);
+  event.mode = LockMode::kShared;
+  return event;
 }
 
-TEST(LeaderChanges, OnlyTheFirstHoldOfAStateLeads) {
+TEST(LeaderChanges, ASharedHolderDoesNotLead) {
   LeaderChanges changes;
-  for (const uint64_t token : {7U, 9U}) {
-    LockEvent first = EventOf(LockEventKind::kState, token);
-    first.starts_over = true;
-    EXPECT_TRUE(changes.IsChange(first));
-    EXPECT_FALSE(changes.IsChange(EventOf(LockEventKind::kState, token + 1, 6)));
-  }
-  EXPECT_TRUE(changes.IsChange(EventOf(LockEventKind::kReleased, 9)));
+  LockEvent first = SharedEventOf(LockEventKind::kState, 7);
+  first.starts_over = true;
+  EXPECT_TRUE(changes.ChangeOf(first).value().token.is_zero());
+  EXPECT_FALSE(changes.ChangeOf(SharedEventOf(LockEventKind::kState, 8, 6)));
+  EXPECT_FALSE(changes.ChangeOf(SharedEventOf(LockEventKind::kGranted, 9, 7)));
+  EXPECT_FALSE(changes.ChangeOf(SharedEventOf(LockEventKind::kValue, 7)));
+  EXPECT_FALSE(changes.ChangeOf(SharedEventOf(LockEventKind::kReleased, 7)));
+}
+
+TEST(LeaderChanges, AnUpgradeBeginsATermAndADowngradeEndsIt) {
+  LeaderChanges changes;
+  LockEvent granted = SharedEventOf(LockEventKind::kGranted, 7);
+  granted.value = "here";
+  EXPECT_FALSE(changes.ChangeOf(granted));
+  EXPECT_EQ(changes.ChangeOf(EventOf(LockEventKind::kConverted, 8)).value().value, "here");
+  EXPECT_TRUE(
+      changes.ChangeOf(SharedEventOf(LockEventKind::kConverted, 8)).value().token.is_zero());
+  EXPECT_FALSE(changes.ChangeOf(SharedEventOf(LockEventKind::kReleased, 8)));
 }
 
 TEST(LeaderChanges, ALeaderWithANewTokenIsTheSame) {
   LeaderChanges changes;
-  EXPECT_TRUE(changes.IsChange(EventOf(LockEventKind::kState, 7)));
-  EXPECT_FALSE(changes.IsChange(EventOf(LockEventKind::kConverted, 8)));
-  EXPECT_TRUE(changes.IsChange(EventOf(LockEventKind::kReleased, 8)));
+  EXPECT_TRUE(changes.ChangeOf(EventOf(LockEventKind::kState, 7)));
+  EXPECT_FALSE(changes.ChangeOf(EventOf(LockEventKind::kConverted, 8)));
+  EXPECT_TRUE(changes.ChangeOf(EventOf(LockEventKind::kReleased, 8)));
 }
 
 }  // namespace

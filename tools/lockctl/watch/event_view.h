@@ -14,7 +14,7 @@ namespace lockd::lockctl {
 
 // Returns a line such as "1234 orders/1: granted to web-1:4711, token 77".
 [[nodiscard]] std::string ToText(const LockEvent& event, const cli::Screen& screen = {});
-// For an event that LeaderChanges accepts, returns a line such as "web-1:4711 leads with token 77".
+// For an event that LeaderChanges returns, returns a line such as "web-1:4711 leads with token 77".
 [[nodiscard]] std::string ToLeaderText(const LockEvent& event, const cli::Screen& screen = {});
 
 }  // namespace lockd::lockctl

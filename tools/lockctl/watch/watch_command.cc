@@ -115,8 +115,10 @@ int ObserveCommand::Run(const Arguments& arguments) const {
   const cli::Screen screen = cli::ScreenOf(STDOUT_FILENO);
   LeaderChanges leader;
   return FollowEvents(arguments, {.name = name}, [&](const LockEvent& event) -> std::string {
-    if (!leader.IsChange(event)) return "";
-    return arguments.json ? absl::StrCat(ToJson(event).dump(), "\n") : ToLeaderText(event, screen);
+    const std::optional<LockEvent> change = leader.ChangeOf(event);
+    if (!change.has_value()) return "";
+    return arguments.json ? absl::StrCat(ToJson(*change).dump(), "\n")
+                          : ToLeaderText(*change, screen);
   });
 }
 
