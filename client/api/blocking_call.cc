@@ -3,6 +3,7 @@
 #include <chrono>
 
 #include "absl/cleanup/cleanup.h"
+#include "client/driver/session_core.h"
 #include "client/net/environment.h"
 
 namespace lockd::internal {
@@ -87,6 +88,13 @@ ReleaseStatus ReleaseAndWait(BackgroundLoop& loop, const std::shared_ptr<HoldSta
   if (!has_started) ReleaseHold(hold, false, nullptr);  // it may belong to another client
   return has_started && stop.stop_requested() ? ReleaseStatus::kUnavailable
                                               : ReleaseStatus::kSessionLost;
+}
+
+void ReleaseAndSend(DistributedLock lock) {
+  if (StateOf(lock) == nullptr) return;
+  const std::shared_ptr<SessionOwner> session = StateOf(lock)->session;
+  lock.Reset();
+  AwaitSent(session->core()->loop());
 }
 
 AcquireResult ResultOf(AcquireStatus status, std::string message) {

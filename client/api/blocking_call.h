@@ -103,6 +103,10 @@ class BlockingCall {
 ReleaseStatus ReleaseAndWait(BackgroundLoop& loop, const std::shared_ptr<HoldState>& hold,
                              const std::stop_token& stop);
 
+// Releases `lock`, which may be empty. On a healthy connection, the request has then left the
+// process, so it survives an exec or _exit. Does not wait for the reply.
+void ReleaseAndSend(DistributedLock lock);
+
 // Returns a result without a lock.
 [[nodiscard]] AcquireResult ResultOf(AcquireStatus status, std::string message = {});
 

@@ -2,10 +2,12 @@
 
 #include <boost/asio/post.hpp>
 #include <chrono>
+#include <functional>
 #include <optional>
 #include <utility>
 
 #include "client/api/blocking_call.h"
+#include "client/api/process_exit.h"
 #include "client/api/session_source.h"
 #include "client/calls/client_shared.h"
 #include "client/net/background_loop.h"
@@ -66,20 +68,27 @@ AcquireResult WaitForGrant(BlockingCall<AcquireResult>& call, const std::stop_to
 BlockingClient::BlockingClient(ClientOptions options)
     : loop_(BackgroundLoop::Start()),
       shared_(internal::MakeClientShared(loop_->context(), std::move(options), loop_)),
-      client_(std::make_unique<Client>(shared_)),
-      mutex_sessions_(internal::SessionSource::Of(*this, {})) {}
+      client_(std::make_shared<Client>(shared_)),
+      mutex_sessions_(internal::SessionSource::Of(*this, {})),
+      on_exit_(std::make_shared<std::stop_callback<std::function<void()>>>(
+          internal::ExitToken(), [shared = shared_] { internal::AwaitSent(shared->loop); })) {
+  internal::WatchForExit();
+}
 
 BlockingClient::~BlockingClient() {
-  if (loop_->IsInherited()) {
+  const bool is_exit = internal::IsRunningExit();
+  if (is_exit || loop_->IsInherited()) {
     client::NeverDestroy(loop_);
     client::NeverDestroy(shared_);
-    client::NeverDestroy(std::move(client_));
+    client::NeverDestroy(client_);
     client::NeverDestroy(mutex_sessions_);
-    return;
+    client::NeverDestroy(on_exit_);
   }
-  const auto close = [shared = shared_](std::function<void()> done) {
-    boost::asio::post(shared->loop.strand,
-                      [shared, done = std::move(done)] { shared->CloseAll(done); });
+  if (loop_->IsInherited()) return;
+  const auto close = [shared = shared_, is_exit](std::function<void()> done) {
+    boost::asio::post(shared->loop.strand, [shared, is_exit, done = std::move(done)] {
+      shared->CloseAll(/*keeps_holds=*/is_exit, done);
+    });
   };
   const auto abandon = [shared = shared_] {
     boost::asio::post(shared->loop.strand, [shared] { shared->AbandonAll(); });
@@ -97,6 +106,7 @@ Client& BlockingClient::async() {
 
 absl::StatusOr<BlockingSession> BlockingClient::OpenSessionOrStop(SessionOptions options,
                                                                   const std::stop_token& stop) {
+  internal::WatchForExit();
   absl::StatusOr<Session> opened = WaitForValue<Session>(*loop_, stop, [&](auto slot, auto done) {
     internal::StartOpen(shared_, std::move(options), slot, std::move(done));
   });
@@ -106,6 +116,7 @@ absl::StatusOr<BlockingSession> BlockingClient::OpenSessionOrStop(SessionOptions
 
 absl::StatusOr<BlockingResumedSession> BlockingClient::ResumeSessionOrStop(
     std::string ticket, const std::stop_token& stop) {
+  internal::WatchForExit();
   absl::StatusOr<ResumedSession> resumed =
       WaitForValue<ResumedSession>(*loop_, stop, [&](auto slot, auto done) {
         internal::StartResume(shared_, std::move(ticket), slot, std::move(done));

@@ -11,9 +11,11 @@
 #include "client/api/lock_deadline.h"
 #include "client/api/lock_slot.h"
 #include "client/api/locking_thread.h"
+#include "client/api/mutex_errors.h"
+#include "client/api/process_exit.h"
 #include "client/api/session_source.h"
-#include "client/api/thread_claims.h"
 #include "client/driver/validity.h"
+#include "client/driver/warnings.h"
 #include "client/net/environment.h"
 #include "protocol/base/check.h"
 #include "protocol/base/mutex.h"
@@ -46,7 +48,6 @@ class CachedHold {
   CachedHold(std::shared_ptr<SessionSource> sessions, std::string name)
       : sessions_(std::move(sessions)), name_(std::move(name)) {}
   ~CachedHold() {
-    if (slot_.is_inherited()) return;  // the thread in the section was not forked
     LOCKD_CHECK(owner_.load(std::memory_order_relaxed) == 0, "the CachedLock for ",
                 EscapeName(name_), " was destroyed while it was locked; unlock it first");
     Take(LockDeadline(kWaitWithoutLimit));
@@ -64,7 +65,7 @@ class CachedHold {
       End();
       return false;
     }
-    owner_.store(LockingThread::Current().id(), std::memory_order_relaxed);
+    SetOwner(LockingThread::Current().id());
     return true;
   }
   // The slow path: waits for other threads and, if necessary, for the cluster. If the result is
@@ -75,10 +76,15 @@ class CachedHold {
     LockingThread& thread = LockingThread::Current();
     if (owner_.load(std::memory_order_relaxed) == thread.id()) return AlreadyOwned();
     return thread.Lock(this, deadline, [&] {
-      if (!Take(deadline)) return ResultOf(deadline.missed_status());
+      if (!Take(deadline.AtMost(kLongWait))) {
+        if (!deadline.has_passed() && owner_ != 0 && !sessions_->is_quiet()) WarnOfLongWait(name_);
+        if (deadline.has_passed() || !Take(deadline)) return ResultOf(deadline.missed_status());
+      }
+      if (!std::exchange(was_used_, true)) WatchForExit();
       AcquireResult result = MakeUsable(deadline);
+      if (deadline.has_limit()) sessions_->LogAttempt({Claim{name_}}, result);
       if (result.granted()) {
-        owner_.store(thread.id(), std::memory_order_relaxed);
+        SetOwner(thread.id());
       } else {
         End();
       }
@@ -89,12 +95,20 @@ class CachedHold {
   void Unlock() {
     const uint64_t owner = owner_.load(std::memory_order_relaxed);
     if (owner == 0 || slot_.is_inherited()) return;
-    LOCKD_CHECK(
-        owner == LockingThread::Current().id(), "the CachedLock for ", EscapeName(name_),
-        " was unlocked by a thread that does not own it; unlock it on the thread that locked it");
-    owner_.store(0, std::memory_order_relaxed);
+    LOCKD_CHECK(owner == LockingThread::Current().id() || owner == kAnyThread,
+                "the CachedLock for ", EscapeName(name_),
+                " was unlocked by a thread that does not own it; unlock it on the thread that "
+                "locked it, or call hand_on() there");
+    SetOwner(0);
     LockingThread::Current().OnUnlock();
     End();
+  }
+  void HandOn() {
+    if (owner_ == LockingThread::Current().id()) SetOwner(kAnyThread);
+  }
+  // Releases the hold now, or at the end of the current section.
+  void EndIfIdle() {
+    if ((word_.fetch_or(kTaken | kWanted) & kTaken) == 0) EndAndLookAround();
   }
 
   [[nodiscard]] const LockSlot& slot() const { return slot_; }
@@ -104,6 +118,8 @@ class CachedHold {
   static constexpr uint32_t kTaken = 1;   // a section is in progress
   static constexpr uint32_t kWanted = 2;  // release the hold when the section ends
   static constexpr uint32_t kLook = 4;    // a thread is waiting, or there is no hold
+
+  static constexpr uint64_t kAnyThread = UINT64_MAX;  // owner_ after HandOn
 
   struct OnWanted {
     void operator()() const noexcept { hold->EndIfIdle(); }
@@ -115,7 +131,7 @@ class CachedHold {
   // thread.
   [[nodiscard]] bool IsFresh() const {
     if (QuickNowNs() >= fresh_until_ns_ || slot_.is_inherited()) return false;
-    const HoldState& hold = *slot_.get().hold_;
+    const HoldState& hold = *StateOf(slot_.get());
     return !hold.hold_deadline.Get().is_zero() && !hold.validity->deadline.Get().is_zero() &&
            !hold.is_wanted.load(std::memory_order_relaxed);
   }
@@ -153,12 +169,12 @@ class CachedHold {
     }
   }
 
-  // Another client wants the lock. Releases it now, or at the end of the current section.
-  void EndIfIdle() {
-    if ((word_.fetch_or(kTaken | kWanted) & kTaken) == 0) EndAndLookAround();
-  }
-
   // Only the thread that has set kTaken may call the remaining functions.
+
+  void SetOwner(uint64_t thread) {
+    owner_.store(thread, std::memory_order_relaxed);
+    StateOf(slot_.get())->thread.store(thread, std::memory_order_relaxed);
+  }
 
   AcquireResult MakeUsable(const LockDeadline& deadline) {
     if (slot_.get().is_wanted()) GiveBack();
@@ -170,12 +186,11 @@ class CachedHold {
             sessions_->Acquire(LockRequest::For(name_, {.wants_notice = true}), deadline, &cluster);
         if (!acquired.granted()) return acquired;
         slot_.Exchange(std::move(acquired.lock));
-        claims_.emplace(sessions_->scope(), std::vector<Claim>{{name_}}, slot_.get().lost(),
-                        &owner_);
+        SetOwner(0);
         // If another client already wants the lock, the hold ends with this section.
         on_wanted_.emplace(slot_.get().wanted(), OnWanted{this});
       }
-      SessionValidityState& validity = *slot_.get().hold_->validity;
+      SessionValidityState& validity = *StateOf(slot_.get())->validity;
       cluster = validity.cluster_id;
       const int64_t last_answer_ns = validity.last_answer_ns.load();
       if (Refresh(validity)) return ResultOf(AcquireStatus::kGranted);
@@ -200,8 +215,7 @@ class CachedHold {
   void GiveBack() {
     on_wanted_.reset();  // waits for the callback, unless called from it
     fresh_until_ns_ = 0;
-    claims_.reset();
-    slot_.Exchange({});
+    ReleaseAndSend(slot_.Exchange({}));
   }
 
   const std::shared_ptr<SessionSource> sessions_;
@@ -211,12 +225,13 @@ class CachedHold {
   std::atomic<uint64_t> owner_{0};  // the LockingThread in a section, or 0
   int64_t fresh_until_ns_ = 0;      // on the clock of QuickNowNs; 0 without a hold
   LockSlot slot_;
-  std::optional<ThreadClaims> claims_;
+  bool was_used_ = false;
   std::optional<std::stop_callback<OnWanted>> on_wanted_;
 
   Mutex mutex_;
   CondVar ended_;
   int waiting_ ABSL_GUARDED_BY(mutex_) = 0;
+  std::stop_callback<OnWanted> on_exit_{ExitToken(), OnWanted{this}};  // last: it may run at once
 };
 
 }  // namespace internal
@@ -226,16 +241,21 @@ using internal::LockDeadline;
 using internal::SessionSource;
 
 CachedLock::CachedLock(BlockingClient& client, std::string name)
-    : hold_(std::make_unique<CachedHold>(SessionSource::Of(client), std::move(name))) {}
+    : hold_(std::make_shared<CachedHold>(SessionSource::Of(client), std::move(name))) {}
 
 CachedLock::CachedLock(BlockingClient& client, std::string name, SessionOptions options)
-    : hold_(std::make_unique<CachedHold>(SessionSource::Of(client, std::move(options)),
+    : hold_(std::make_shared<CachedHold>(SessionSource::Of(client, std::move(options)),
                                          std::move(name))) {}
 
 CachedLock::CachedLock(BlockingSession session, std::string name)
-    : hold_(std::make_unique<CachedHold>(SessionSource::Of(std::move(session)), std::move(name))) {}
+    : hold_(std::make_shared<CachedHold>(SessionSource::Of(std::move(session)), std::move(name))) {}
 
-CachedLock::~CachedLock() = default;
+CachedLock::~CachedLock() {
+  const bool is_inherited = hold_->slot().is_inherited();
+  if (!is_inherited && !internal::IsRunningExit()) return;
+  client::NeverDestroy(hold_);  // another thread may be in a section, or was at the fork
+  if (!is_inherited) hold_->EndIfIdle();
+}
 
 void CachedLock::lock() {
   if (hold_->BeginAtOnce()) return;
@@ -249,11 +269,15 @@ bool CachedLock::lock_or_stop(const std::stop_token& stop) {
 
 AcquireStatus CachedLock::Attempt(std::chrono::milliseconds wait, const std::stop_token& stop) {
   if (!stop.stop_requested() && hold_->BeginAtOnce()) return AcquireStatus::kGranted;
-  return hold_->Begin(LockDeadline(wait, stop)).status;
+  return internal::RecordStatus(hold_->Begin(LockDeadline(wait, stop)));
 }
 
 void CachedLock::unlock() {
   hold_->Unlock();
+}
+
+void CachedLock::hand_on() {
+  hold_->HandOn();
 }
 
 bool CachedLock::held() const {

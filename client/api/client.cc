@@ -92,8 +92,11 @@ client::SessionConfig MakeConfig(const ClientShared& shared, const SessionOption
 }
 
 std::shared_ptr<internal::SessionCore> NewCore(ClientShared& shared, client::SessionConfig config) {
-  auto core = std::make_shared<internal::SessionCore>(
-      shared.loop, std::move(config), sys::RandomBytes(kNonceBytes), shared.random.Next());
+  auto core = std::make_shared<internal::SessionCore>(shared.loop, std::move(config),
+                                                      sys::RandomBytes(kNonceBytes),
+                                                      shared.random.Next(), shared.waits);
+  core->validity()->is_quiet = shared.options.quiet;
+  if (!shared.options.quiet) shared.waits->Add(core);
   internal::AddWeak(shared.sessions, core);
   asio::use_service<internal::SessionRegistry>(shared.loop.strand.get_inner_executor().context())
       .Add(core);
@@ -137,7 +140,7 @@ std::shared_ptr<ClientShared> MakeClientShared(asio::io_context& context, Client
                                         std::move(checked), background, RandomSeed());
 }
 
-void ClientShared::CloseAll(absl::AnyInvocable<void()> done) {
+void ClientShared::CloseAll(bool keeps_holds, absl::AnyInvocable<void()> done) {
   // Runs `done` when the last close lets go of it.
   struct Last {
     explicit Last(absl::AnyInvocable<void()> to_run) : run(std::move(to_run)) {}
@@ -150,7 +153,9 @@ void ClientShared::CloseAll(absl::AnyInvocable<void()> done) {
   const auto last = std::make_shared<Last>(std::move(done));
   for (const std::weak_ptr<SessionCore>& weak : sessions) {
     const std::shared_ptr<SessionCore> core = weak.lock();
-    if (core != nullptr) core->Close([last](const absl::Status&) {});
+    if (core == nullptr) continue;
+    if (keeps_holds) core->LeaveIfHolding();
+    core->Close([last](const absl::Status&) {});
   }
 }
 

@@ -3,6 +3,8 @@
 #include <algorithm>
 
 #include "client/api/blocking_call.h"
+#include "client/api/process_exit.h"
+#include "client/driver/session_core.h"
 #include "client/driver/validity.h"
 
 namespace lockd {
@@ -97,7 +99,10 @@ ReleaseStatus DistributedLock::Release() {
 }
 
 void DistributedLock::Reset() noexcept {
-  if (hold_ != nullptr) internal::ReleaseHold(std::exchange(hold_, nullptr), false, nullptr);
+  if (hold_ == nullptr) return;
+  const std::shared_ptr<internal::HoldState> hold = std::exchange(hold_, nullptr);
+  internal::ReleaseHold(hold, false, nullptr);
+  if (internal::IsRunningExit()) internal::AwaitSent(hold->session->core()->loop());
 }
 
 absl::Status ConvertResult::ToStatus() const {

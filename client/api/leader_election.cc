@@ -102,8 +102,9 @@ absl::StatusOr<std::optional<HoldRecord>> LeaderElection::LeaderOrStop(
   if (!lock.ok()) return lock.status();
   // Skip entries that only delay the name, or reserve it for a waiting request.
   const auto leader =
-      std::find_if(lock->holders.begin(), lock->holders.end(),
-                   [](const HoldRecord& hold) { return !hold.is_closed && !hold.is_reserved; });
+      std::find_if(lock->holders.begin(), lock->holders.end(), [](const HoldRecord& hold) {
+        return hold.mode == LockMode::kExclusive && !hold.is_closed && !hold.is_reserved;
+      });
   if (leader == lock->holders.end()) return std::nullopt;
   return *leader;
 }

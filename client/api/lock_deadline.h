@@ -24,6 +24,10 @@ class LockDeadline {
   // Returns a deadline that is 0.5 s later, to leave time for the cluster's reply. The result has
   // no limit if this deadline has none, or is a try, which the operation timeout limits instead.
   [[nodiscard]] LockDeadline WithTimeForReply() const;
+  // Returns this deadline, or the one after `wait` if that is earlier.
+  [[nodiscard]] LockDeadline AtMost(std::chrono::milliseconds wait) const {
+    return left() <= wait ? *this : LockDeadline(wait, stop_);
+  }
 
   [[nodiscard]] bool is_try() const { return is_try_; }
   [[nodiscard]] bool has_limit() const { return until_ != kNoLimit; }

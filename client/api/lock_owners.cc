@@ -1,232 +1,231 @@
 #include "client/api/lock_owners.h"
 
 #include <algorithm>
-#include <chrono>
-#include <utility>
 
+#include "absl/strings/str_cat.h"
 #include "client/api/blocking_call.h"
 #include "client/api/locking_thread.h"
+#include "client/api/mutex_errors.h"
+#include "client/api/process_exit.h"
+#include "client/driver/warnings.h"
 #include "protocol/base/check.h"
+#include "protocol/base/text.h"
 
 namespace lockd::internal {
 namespace {
 
-constexpr std::chrono::seconds kLostOwnerWait{10};
-constexpr char kLostOwnerRemains[] =
-    "another thread lost its hold and has not unlocked the mutex within 10 s; to replace a lost "
-    "hold from a different thread, call unlock() before lock()";
-constexpr char kDoubtfulOwnerRemains[] =
-    "another thread has not unlocked the mutex within 10 s, and a thread whose lost hold was "
-    "replaced cannot unlock for it; if a task changes threads, call unlock() before the lock() "
-    "that replaces a lost hold";
+constexpr char kOwnerRemains[] =
+    "a hold was lost, and another thread has not unlocked the mutex within 10 s; call hand_on() "
+    "before a task changes threads, and replace a lost hold with unlock() and lock()";
 
-// Returns the calling thread's element of `owners`, or the end.
-template <typename Owners>
-auto FindCaller(Owners& owners) {
-  const uint64_t thread = LockingThread::Current().id();
-  return std::find_if(owners.begin(), owners.end(),
-                      [thread](const auto& owner) { return owner.thread == thread; });
+uint64_t CallerId() {
+  return LockingThread::Current().id();
 }
 
 }  // namespace
 
-AcquireResult LockOwners::Lock(Ownership ownership, const LockRequest& request,
-                               const LockDeadline& deadline) {
-  if (process_.IsInherited()) return ResultOf(AcquireStatus::kSessionLost, kClientEnded);
-  if (deadline.is_cancelled()) return ResultOf(AcquireStatus::kCancelled);
-  if (std::optional<AcquireResult> again = LockAgain(ownership)) return *std::move(again);
-  if (!deadline.has_limit() && !AwaitDoubtfulHold(deadline.stop())) {
-    if (deadline.is_cancelled()) return ResultOf(AcquireStatus::kCancelled);
-    return ResultOf(AcquireStatus::kDeadlock, kDoubtfulOwnerRemains);
-  }
-  const LostHold lost = FindLostHold();
-  return LockingThread::Current().Lock(this, deadline, [&] {
-    ClusterId cluster;
-    for (;;) {
-      AcquireResult result = sessions_->Acquire(request, deadline, &cluster);
-      if (!result.granted()) return result;
-      if (!lost.token.is_zero() && !deadline.has_limit()) {
-        const LockDeadline limit(kLostOwnerWait, deadline.stop());
-        if (Admit(ownership, request, limit, lost, &result.lock))
-          return ResultOf(AcquireStatus::kGranted);
-        if (limit.has_passed() && !limit.is_cancelled() && FindLostHold().token == lost.token) {
-          return ResultOf(AcquireStatus::kDeadlock, kLostOwnerRemains);
-        }
-      }
-      if (Admit(ownership, request, deadline, lost, &result.lock))
-        return ResultOf(AcquireStatus::kGranted);
-      if (deadline.has_passed()) return ResultOf(deadline.missed_status());
-    }
-  });
-}
-
-std::optional<AcquireResult> LockOwners::LockAgain(Ownership ownership) {
-  const MutexLock guard(&mutex_);
-  const auto self = FindCaller(owners_);
-  if (self == owners_.end()) {
-    if (first_hold_.held()) is_shared_by_threads_ = true;
-    return std::nullopt;
-  }
-  if (VisibleHold().held()) {
-    if (ownership != Ownership::kShared || ownership_ != Ownership::kShared) return AlreadyOwned();
-    ++self->depth;  // a second request would deadlock behind a waiting writer
-    return ResultOf(AcquireStatus::kGranted);
-  }
-  // With a session of the program, `if (!mutex.held()) mutex.lock();` replaces a lost hold.
-  const bool may_replace =
-      !sessions_->reopens() && owners_.size() == 1 && self->depth == 1 && !first_hold_.held();
-  if (may_replace) return std::nullopt;
-  return AlreadyOwned();
-}
-
-LockOwners::LostHold LockOwners::FindLostHold() {
-  const MutexLock guard(&mutex_);
-  if (sessions_->reopens() || owners_.size() != 1 || first_hold_.held()) return {};
-  // A call of held() identifies the owning task, which runs `if (!mutex.held()) mutex.lock();`. An
-  // independent second thread has no reason to call held() before lock().
-  const bool has_checked = aware_of_loss_.contains(LockingThread::Current().id());
-  return {.token = first_hold_.token(),
-          .may_replace = !is_shared_by_threads_ && owners_.front().depth == 1 &&
-                         (has_checked || owners_.front().lifetime.expired())};
-}
-
-bool LockOwners::AwaitDoubtfulHold(const std::stop_token& stop) {
-  const auto has_ended = [this]() ABSL_NO_THREAD_SAFETY_ANALYSIS {
-    return doubtful_hold_.is_zero() || doubtful_hold_ != first_hold_.token() || !first_hold_.held();
+void LockOwners::Retire(const std::shared_ptr<LockOwners>& owners) {
+  if (!IsRunningExit() || owners->process_.IsInherited()) return;
+  client::NeverDestroy(owners);
+  const auto is_owner = [&] {
+    const MutexLock guard(&owners->mutex_);
+    return owners->Find(CallerId()) != owners->owners_.end();
   };
-  for (const LockDeadline limit(kLostOwnerWait, stop);;) {
-    {
-      const MutexLock guard(&mutex_);
-      if (has_ended()) return true;
+  while (is_owner()) owners->Unlock();
+}
+
+AcquireResult LockOwners::Lock(const LockDeadline& deadline, LockMode mode) {
+  if (process_.IsInherited()) return ResultOf(AcquireStatus::kSessionLost, kClientEnded);
+  AcquireResult result =
+      LockingThread::Current().Lock(this, deadline, [&] { return Acquire(deadline, mode); });
+  if (deadline.has_limit()) sessions_->LogAttempt(claims_, result);
+  const MutexLock guard(&mutex_);
+  // The message of a deadlock asks for an unlock(), so that must work.
+  if (!result.granted() && result.status != AcquireStatus::kDeadlock)
+    Caller().failed_at = attempts_;
+  return result;
+}
+
+AcquireResult LockOwners::Acquire(const LockDeadline& deadline, LockMode mode) {
+  if (deadline.is_cancelled()) return ResultOf(AcquireStatus::kCancelled);
+  const bool is_shared = mode == LockMode::kShared;
+  Owner owner{.thread = CallerId()};
+  FencingToken lost;
+  FencingToken replaced;
+  FencingToken stuck;
+  {
+    const MutexLock guard(&mutex_);
+    if (attempts_ == 0) WatchForExit();
+    owner.attempt = ++attempts_;
+    const auto self = Find(owner.thread);
+    const bool is_owner = self != owners_.end();
+    if (is_owner && is_shared && is_shared_ && VisibleHold().held()) {
+      ++self->depth;  // a second request would deadlock behind a waiting writer
+      return ResultOf(AcquireStatus::kGranted);
     }
-    if (limit.has_passed()) return false;
-    limit.Await(&mutex_, &unlocked_, has_ended);
-  }
-}
-
-bool LockOwners::Admit(Ownership ownership, const LockRequest& request,
-                       const LockDeadline& deadline, const LostHold& lost, DistributedLock* hold) {
-  LockingThread& thread = LockingThread::Current();
-  auto claims = std::make_unique<ThreadClaims>(sessions_->scope(), request.claims, hold->lost());
-  for (;;) {
-    {
-      std::optional<DistributedLock> replaced;  // released after the guard
-      const MutexLock guard(&mutex_);
-      if (!hold->held()) return false;
-      if (FindCaller(owners_) != owners_.end() ||
-          (lost.may_replace && first_hold_.token() == lost.token)) {
-        replaced.swap(owners_.front().hold);
-        ReplaceOwner();
-      }
-      if (has_changed_threads_) claims.reset();
-      if (owners_.empty()) {
-        ownership_ = ownership;
-        std::swap(first_hold_, *hold);
-        aware_of_loss_.clear();
-        owners_.push_back(
-            {.thread = thread.id(), .lifetime = thread.lifetime(), .claims = std::move(claims)});
-        return true;
-      }
-      if (HasRoomFor(ownership)) {
-        is_shared_by_threads_ = true;
-        owners_.push_back({.thread = thread.id(),
-                           .lifetime = thread.lifetime(),
-                           .hold = std::move(*hold),
-                           .claims = std::move(claims)});
-        return true;
-      }
+    if (first_hold_.held()) {
+      has_several_users_ |= !is_owner;
+      if (!deadline.has_limit() && stuck_ == first_hold_.token()) stuck = stuck_;
+    } else if (!sessions_->reopens() && owners_.size() == 1 &&
+               owners_.front().thread != kHandedOn) {
+      // With a session of the program, `if (!mutex.held()) mutex.lock();` replaces a lost hold.
+      lost = first_hold_.token();
+      const bool is_same_task =
+          is_owner ? !VisibleHold().held()
+                   : !has_several_users_ && (Caller().seen_lost == lost || HasOwnerEnded());
+      if (is_same_task && owners_.front().depth == 1) replaced = lost;
     }
-    if (deadline.has_passed()) return false;
-    deadline.Await(&mutex_, &unlocked_, [&]() ABSL_NO_THREAD_SAFETY_ANALYSIS {
-      return !hold->held() || HasRoomFor(ownership);
-    });
+    if (is_owner && replaced.is_zero()) return AlreadyOwned();
+  }
+  const auto remains = [&](FencingToken token) {
+    if (token.is_zero() || deadline.has_limit() || deadline.is_cancelled()) return false;
+    const MutexLock guard(&mutex_);
+    return first_hold_.token() == token;
+  };
+  if (!stuck.is_zero()) {
+    deadline.AtMost(kLongWait).Await(&mutex_, &unlocked_,
+                                     [&] { return first_hold_.token() != stuck; });
+    if (remains(stuck)) return ResultOf(AcquireStatus::kDeadlock, kOwnerRemains);
+  }
+
+  LockRequest request{.claims = claims_};
+  if (mode != LockMode::kExclusive) request.claims.front().mode = mode;
+  for (ClusterId cluster;;) {
+    AcquireResult result = sessions_->Acquire(request, deadline, &cluster);
+    if (!result.granted()) return result;
+    owner.hold = std::move(result.lock);
+    if (Admit(&owner, is_shared, replaced, deadline.AtMost(kLongWait))) return result;
+    if (owner.hold->held() && !deadline.has_passed()) {
+      if (remains(lost)) return ResultOf(AcquireStatus::kDeadlock, kOwnerRemains);
+      if (!sessions_->is_quiet()) WarnOfLongWait(owner.hold->name());
+      if (Admit(&owner, is_shared, replaced, deadline)) return result;
+    }
+    if (deadline.has_passed()) return ResultOf(deadline.missed_status());
+    owner.hold.reset();
   }
 }
 
-void LockOwners::ReplaceOwner() {
-  Owner& owner = owners_.front();
-  owner.claims.reset();
-  for (const Owner& earlier : replaced_) {
-    if (earlier.thread == owner.thread) owner.depth += earlier.depth;
-  }
-  replaced_.remove_if([&](const Owner& earlier) {
-    return earlier.thread == owner.thread || earlier.lifetime.expired();
-  });
-  replaced_.splice(replaced_.end(), owners_);
-}
-
-bool LockOwners::IsUsedByTask() const {
-  if (owners_.empty() || is_shared_by_threads_) return false;
-  return has_changed_threads_ || owners_.front().lifetime.expired();
-}
-
-bool LockOwners::HasRoomFor(Ownership ownership) const {
-  if (owners_.empty()) return true;
-  return ownership == Ownership::kShared && ownership_ == Ownership::kShared && first_hold_.held();
+bool LockOwners::Admit(Owner* owner, bool is_shared, FencingToken replaced,
+                       const LockDeadline& deadline) {
+  const auto has_room = [&] {
+    return owners_.empty() || first_hold_.token() == replaced ||
+           (is_shared && is_shared_ && first_hold_.held());
+  };
+  do {
+    deadline.Await(&mutex_, &unlocked_, [&] { return has_room() || !owner->hold->held(); });
+    const MutexLock guard(&mutex_);
+    if (!owner->hold->held()) return false;
+    if (!has_room()) continue;
+    Caller();  // records the thread's lifetime
+    if (has_changed_threads_) StateOf(*owner->hold)->thread = kHandedOn;
+    if (owners_.empty() || first_hold_.token() == replaced) {
+      for (const Owner& former : std::exchange(owners_, {}))
+        ++threads_[former.thread].replaced_holds;
+      first_hold_ = *std::exchange(owner->hold, std::nullopt);
+      is_shared_ = is_shared;
+    }
+    has_several_users_ |= !owners_.empty();
+    owners_.push_back(std::move(*owner));
+    return true;
+  } while (!deadline.has_passed());
+  return false;
 }
 
 void LockOwners::Unlock() {
   if (process_.IsInherited()) return;
   LockingThread::Current().OnUnlock();
-  // Declared before the guard, so that the holds are released without the mutex.
-  std::list<Owner> left;
-  DistributedLock released;
-  const MutexLock guard(&mutex_);
-  auto self = FindCaller(owners_);
-  if (self == owners_.end()) {
-    if (IsSurplusUnlock() || owners_.empty()) return;
-    LOCKD_CHECK(owners_.size() == 1,
-                "a SharedLockable with several readers was unlocked by a thread that is not one of "
-                "them; unlock it on the thread that locked it");
-    self = owners_.begin();  // a task may lock on one thread and unlock on another
-    has_changed_threads_ = true;
+  DistributedLock own;
+  DistributedLock first;
+  {
+    const MutexLock guard(&mutex_);
+    auto self = Find(CallerId());
+    if (self == owners_.end()) self = Find(kHandedOn);
+    if (self == owners_.end()) {
+      if (!MayUnlockForOwner()) return;
+      self = owners_.begin();
+    }
+    if (--self->depth > 0) return;
+    StateOf(self->hold ? *self->hold : first_hold_)->thread =
+        kHandedOn;  // it may outlast its owner
+    own = std::move(self->hold).value_or(DistributedLock());
+    owners_.erase(self);
+    if (owners_.empty()) first = std::move(first_hold_);
+    unlocked_.NotifyAll();
   }
-  if (--self->depth > 0) return;
-  left.splice(left.end(), owners_, self);
-  if (owners_.empty()) released = std::move(first_hold_);
-  unlocked_.NotifyAll();
+  ReleaseAndSend(std::move(own));
+  ReleaseAndSend(std::move(first));
 }
 
-bool LockOwners::IsSurplusUnlock() {
-  const auto self = FindCaller(replaced_);
-  if (self == replaced_.end() || IsUsedByTask()) return false;
-  if (--self->depth == 0) replaced_.erase(self);
-  if (!is_shared_by_threads_) doubtful_hold_ = first_hold_.token();
+bool LockOwners::MayUnlockForOwner() {
+  const bool is_stale = MayHaveStaleGuard();
+  if (is_stale) --Caller().replaced_holds;
+  if (is_stale && !has_several_users_) stuck_ = first_hold_.token();
+  if (owners_.empty()) return false;
+  if (is_stale || Caller().failed_at >= owners_.front().attempt) {
+    PrintWarning(absl::StrCat("ignored an unlock() of ", QuoteForLog(first_hold_.name()),
+                              " by a thread that does not own it; unlock only after locking, or "
+                              "let the owner call hand_on()"));
+    return false;
+  }
+  LOCKD_CHECK(owners_.size() == 1,
+              "a SharedLockable with several readers was unlocked by a thread that is not one of "
+              "them; unlock it on the thread that locked it, or call hand_on() there");
+  has_changed_threads_ = true;
   return true;
 }
 
-bool LockOwners::held() const {
+void LockOwners::HandOn() {
+  if (process_.IsInherited()) return;
+  const MutexLock guard(&mutex_);
+  const auto self = Find(CallerId());
+  if (self == owners_.end()) return;
+  StateOf(VisibleHold())->thread = kHandedOn;
+  self->thread = kHandedOn;
+}
+
+bool LockOwners::held() {
   if (process_.IsInherited()) return false;
   const MutexLock guard(&mutex_);
   const DistributedLock& visible = VisibleHold();
   if (visible.held()) return true;
-  if (owners_.empty() || is_shared_by_threads_) return false;
-  if (&visible == &no_hold_) {
-    doubtful_hold_ = first_hold_.token();
-  } else {
-    aware_of_loss_.insert(LockingThread::Current().id());
-  }
+  Caller().seen_lost = visible.token();
   return false;
 }
 
-FencingToken LockOwners::token() const {
-  if (process_.IsInherited()) return VisibleHold().token();
+FencingToken LockOwners::token() {
+  if (process_.IsInherited()) return first_hold_.token();
   const MutexLock guard(&mutex_);
   return VisibleHold().token();
 }
 
-const DistributedLock& LockOwners::hold() const {
-  if (process_.IsInherited()) return VisibleHold();
+const DistributedLock& LockOwners::hold() {
+  if (process_.IsInherited()) return first_hold_;
   const MutexLock guard(&mutex_);
   return VisibleHold();
 }
 
-const DistributedLock& LockOwners::VisibleHold() const {
-  if (const auto self = FindCaller(owners_); self != owners_.end()) {
-    return self->hold.has_value() ? *self->hold : first_hold_;
+std::list<LockOwners::Owner>::iterator LockOwners::Find(uint64_t thread) {
+  return std::find_if(owners_.begin(), owners_.end(),
+                      [&](const Owner& owner) { return owner.thread == thread; });
+}
+
+LockOwners::Thread& LockOwners::Caller() {
+  if (!threads_.contains(CallerId())) {
+    std::erase_if(threads_, [](const auto& entry) { return entry.second.lifetime.expired(); });
+    threads_[CallerId()].lifetime = LockingThread::Current().lifetime();
   }
-  const bool was_replaced = FindCaller(replaced_) != replaced_.end();
-  return was_replaced && !owners_.empty() && !IsUsedByTask() ? no_hold_ : first_hold_;
+  return threads_[CallerId()];
+}
+
+bool LockOwners::MayHaveStaleGuard() {
+  if (Caller().replaced_holds == 0 || Find(kHandedOn) != owners_.end()) return false;
+  return owners_.empty() || has_several_users_ || !(has_changed_threads_ || HasOwnerEnded());
+}
+
+const DistributedLock& LockOwners::VisibleHold() {
+  const auto self = Find(CallerId());
+  if (self != owners_.end()) return self->hold.has_value() ? *self->hold : first_hold_;
+  return !owners_.empty() && MayHaveStaleGuard() ? no_hold_ : first_hold_;
 }
 
 }  // namespace lockd::internal

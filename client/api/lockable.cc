@@ -1,28 +1,38 @@
 #include <lockd/lockable.h>
 
 #include <utility>
+#include <vector>
 
 #include "client/api/lock_owners.h"
-#include "client/api/locking_thread.h"
+#include "client/api/mutex_errors.h"
 #include "client/api/session_source.h"
 
 namespace lockd {
 
+using internal::LockDeadline;
 using internal::LockOwners;
 using internal::SessionSource;
 
+namespace {
+
+std::shared_ptr<LockOwners> OwnersOf(std::shared_ptr<SessionSource> sessions, std::string name) {
+  return std::make_shared<LockOwners>(std::move(sessions), std::vector<Claim>{{std::move(name)}});
+}
+
+}  // namespace
+
 Lockable::Lockable(BlockingClient& client, std::string name)
-    : name_(std::move(name)), owners_(std::make_unique<LockOwners>(SessionSource::Of(client))) {}
+    : owners_(OwnersOf(SessionSource::Of(client), std::move(name))) {}
 
 Lockable::Lockable(BlockingClient& client, std::string name, SessionOptions options)
-    : name_(std::move(name)),
-      owners_(std::make_unique<LockOwners>(SessionSource::Of(client, std::move(options)))) {}
+    : owners_(OwnersOf(SessionSource::Of(client, std::move(options)), std::move(name))) {}
 
 Lockable::Lockable(BlockingSession session, std::string name)
-    : name_(std::move(name)),
-      owners_(std::make_unique<LockOwners>(SessionSource::Of(std::move(session)))) {}
+    : owners_(OwnersOf(SessionSource::Of(std::move(session)), std::move(name))) {}
 
-Lockable::~Lockable() = default;
+Lockable::~Lockable() {
+  LockOwners::Retire(owners_);
+}
 
 void Lockable::lock() {
   Lock(LockMode::kExclusive);
@@ -37,7 +47,7 @@ void Lockable::Lock(LockMode mode) {
 }
 
 bool Lockable::LockOrStop(LockMode mode, const std::stop_token& stop) {
-  return internal::GrantedOrThrow(Acquire(kWaitWithoutLimit, mode, stop), stop);
+  return internal::GrantedOrThrow(owners_->Lock(LockDeadline(kWaitWithoutLimit, stop), mode), stop);
 }
 
 bool Lockable::TryFor(std::chrono::milliseconds wait, LockMode mode) {
@@ -46,19 +56,15 @@ bool Lockable::TryFor(std::chrono::milliseconds wait, LockMode mode) {
 
 AcquireStatus Lockable::Attempt(std::chrono::milliseconds wait, const std::stop_token& stop,
                                 LockMode mode) {
-  return Acquire(wait, mode, stop).status;
-}
-
-AcquireResult Lockable::Acquire(std::chrono::milliseconds wait, LockMode mode,
-                                const std::stop_token& stop) {
-  using internal::Ownership;
-  const Ownership ownership =
-      mode == LockMode::kShared ? Ownership::kShared : Ownership::kExclusive;
-  return owners_->Lock(ownership, {.claims = {{name_, mode}}}, internal::LockDeadline(wait, stop));
+  return internal::RecordStatus(owners_->Lock(LockDeadline(wait, stop), mode));
 }
 
 void Lockable::unlock() {
   owners_->Unlock();
+}
+
+void Lockable::hand_on() {
+  owners_->HandOn();
 }
 
 bool Lockable::held() const {

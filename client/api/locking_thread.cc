@@ -4,8 +4,6 @@
 #include <atomic>
 #include <condition_variable>
 #include <mutex>
-#include <string>
-#include <system_error>
 #include <utility>
 
 #include "client/api/blocking_call.h"
@@ -18,31 +16,6 @@ namespace {
 // caused. One retry proves nothing: a program may try a mutex, unlock the one that conflicts with
 // it, and then lock the first. Only std::lock repeats that pattern endlessly.
 constexpr int kFutileRetriesMax = 5;
-
-std::errc ErrorCodeOf(AcquireStatus status) {
-  switch (status) {
-    case AcquireStatus::kBusy:
-      return std::errc::device_or_resource_busy;
-    case AcquireStatus::kTimedOut:
-      return std::errc::timed_out;
-    case AcquireStatus::kCancelled:
-      return std::errc::operation_canceled;
-    case AcquireStatus::kUnavailable:
-      return std::errc::host_unreachable;
-    case AcquireStatus::kSessionLost:
-      return std::errc::connection_aborted;
-    case AcquireStatus::kInvalid:
-      return std::errc::invalid_argument;
-    case AcquireStatus::kDeadlock:
-      return std::errc::resource_deadlock_would_occur;
-    case AcquireStatus::kDenied:
-      return std::errc::permission_denied;
-    case AcquireStatus::kLimit:
-    case AcquireStatus::kGranted:
-      break;
-  }
-  return std::errc::resource_unavailable_try_again;
-}
 
 }  // namespace
 
@@ -98,18 +71,6 @@ void LockingThread::Pause(const std::stop_token& stop) const {
   std::mutex mutex;
   std::unique_lock guard(mutex);
   std::condition_variable_any().wait_for(guard, stop, pause, [] { return false; });
-}
-
-AcquireResult AlreadyOwned() {
-  return ResultOf(AcquireStatus::kDeadlock,
-                  "this thread already owns the mutex; unlock it before locking it again");
-}
-
-bool GrantedOrThrow(const AcquireResult& result, const std::stop_token& stop) {
-  if (result.granted()) return true;
-  if (result.status == AcquireStatus::kCancelled && stop.stop_requested()) return false;
-  throw std::system_error(std::make_error_code(ErrorCodeOf(result.status)),
-                          result.ToStatus().ToString());
 }
 
 }  // namespace lockd::internal

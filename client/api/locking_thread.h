@@ -55,13 +55,6 @@ class LockingThread {
   int futile_retries_ = 0;                 // consecutive retries after such a call
 };
 
-// Returns the result for a thread that locks a mutex that it already owns.
-[[nodiscard]] AcquireResult AlreadyOwned();
-
-// Returns true if the lock was granted, or false if `stop` cancelled the call. Otherwise throws the
-// std::system_error that lockable.h lists.
-bool GrantedOrThrow(const AcquireResult& result, const std::stop_token& stop);
-
 }  // namespace lockd::internal
 
 #endif  // LOCKD_CLIENT_API_LOCKING_THREAD_H_

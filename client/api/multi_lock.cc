@@ -3,25 +3,25 @@
 #include <utility>
 
 #include "client/api/lock_owners.h"
-#include "client/api/locking_thread.h"
+#include "client/api/mutex_errors.h"
 #include "client/api/session_source.h"
 
 namespace lockd {
 
+using internal::LockDeadline;
 using internal::LockOwners;
 using internal::SessionSource;
 
 MultiLock::MultiLock(BlockingClient& client, std::vector<Claim> claims)
-    : claims_(std::move(claims)),
-      owners_(std::make_unique<LockOwners>(SessionSource::Of(client))) {}
+    : owners_(std::make_shared<LockOwners>(SessionSource::Of(client), std::move(claims))) {}
 
 MultiLock::MultiLock(BlockingClient& client, std::vector<Claim> claims, SessionOptions options)
-    : claims_(std::move(claims)),
-      owners_(std::make_unique<LockOwners>(SessionSource::Of(client, std::move(options)))) {}
+    : owners_(std::make_shared<LockOwners>(SessionSource::Of(client, std::move(options)),
+                                           std::move(claims))) {}
 
 MultiLock::MultiLock(BlockingSession session, std::vector<Claim> claims)
-    : claims_(std::move(claims)),
-      owners_(std::make_unique<LockOwners>(SessionSource::Of(std::move(session)))) {}
+    : owners_(
+          std::make_shared<LockOwners>(SessionSource::Of(std::move(session)), std::move(claims))) {}
 
 MultiLock::MultiLock(BlockingClient& client, internal::NameList names)
     : MultiLock(client, LockRequest::For(names).claims) {}
@@ -32,28 +32,28 @@ MultiLock::MultiLock(BlockingClient& client, internal::NameList names, SessionOp
 MultiLock::MultiLock(BlockingSession session, internal::NameList names)
     : MultiLock(std::move(session), LockRequest::For(names).claims) {}
 
-MultiLock::~MultiLock() = default;
+MultiLock::~MultiLock() {
+  LockOwners::Retire(owners_);
+}
 
 void MultiLock::lock() {
-  internal::GrantedOrThrow(Acquire(kWaitWithoutLimit, {}), {});
+  internal::GrantedOrThrow(owners_->Lock(LockDeadline(kWaitWithoutLimit)), {});
 }
 
 bool MultiLock::lock_or_stop(const std::stop_token& stop) {
-  return internal::GrantedOrThrow(Acquire(kWaitWithoutLimit, stop), stop);
+  return internal::GrantedOrThrow(owners_->Lock(LockDeadline(kWaitWithoutLimit, stop)), stop);
 }
 
 AcquireStatus MultiLock::Attempt(std::chrono::milliseconds wait, const std::stop_token& stop) {
-  return Acquire(wait, stop).status;
-}
-
-AcquireResult MultiLock::Acquire(std::chrono::milliseconds wait, const std::stop_token& stop) {
-  const LockRequest request{.claims = claims_};
-  return owners_->Lock(internal::Ownership::kExclusive, request,
-                       internal::LockDeadline(wait, stop));
+  return internal::RecordStatus(owners_->Lock(LockDeadline(wait, stop)));
 }
 
 void MultiLock::unlock() {
   owners_->Unlock();
+}
+
+void MultiLock::hand_on() {
+  owners_->HandOn();
 }
 
 bool MultiLock::held() const {

@@ -1,13 +1,13 @@
 #include "client/api/session_source.h"
 
 #include <chrono>
-#include <cstdio>
 #include <string>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "client/api/blocking_call.h"
 #include "client/api/locking_thread.h"
+#include "client/api/process_exit.h"
 #include "client/calls/client_shared.h"
 #include "client/net/background_loop.h"
 #include "client/session/link/endpoint_errors.h"
@@ -43,34 +43,56 @@ std::shared_ptr<SessionSource> SessionSource::Of(BlockingClient& client, Session
   return source;
 }
 
-MutexScope SessionSource::scope() const {
-  if (reopens()) return {0, reinterpret_cast<uintptr_t>(shared_.get())};
-  return {given_.cluster_id().value(), given_.id().value()};
+bool SessionSource::is_quiet() const {
+  return reopens() ? shared_->options.quiet : given_.async().owner()->core()->validity()->is_quiet;
+}
+
+ThreadHolds& SessionSource::thread_holds() const {
+  return reopens() ? shared_->thread_holds : given_.async().owner()->thread_holds();
+}
+
+const Claim* SessionSource::FindOwnHold(const std::vector<Claim>& wanted,
+                                        const HoldState* ignored) const {
+  return thread_holds().FindConflict(LockingThread::Current().id(), wanted, ignored);
 }
 
 AcquireResult SessionSource::Acquire(const LockRequest& request, const LockDeadline& deadline,
                                      ClusterId* cluster) {
-  const auto find_conflict = [&] { return ThreadClaims::FindConflict(scope(), request.claims); };
-  if (!deadline.has_limit() && find_conflict() != nullptr) {
-    AcquireResult result =
-        AcquireInAnySession(request, LockDeadline(kOwnMutexWait, deadline.stop()), cluster);
-    if (result.status != AcquireStatus::kTimedOut && result.status != AcquireStatus::kUnavailable)
-      return result;
-    if (const Claim* const conflict = find_conflict()) {
-      const std::string problem =
-          absl::StrCat("this thread has locked ", EscapeName(conflict->name),
+  // The error is not immediate, because programs may pass a hold to another thread without hand_on().
+  const bool may_deadlock =
+      reopens() && !deadline.has_limit() && FindOwnHold(request.claims) != nullptr;
+  AcquireResult result =
+      AcquireInAnySession(request, may_deadlock ? deadline.AtMost(kLongWait) : deadline, cluster);
+  if (may_deadlock &&
+      (result.status == AcquireStatus::kTimedOut || result.status == AcquireStatus::kUnavailable)) {
+    if (const Claim* const own = FindOwnHold(request.claims)) {
+      return ResultOf(
+          AcquireStatus::kDeadlock,
+          absl::StrCat("this thread has locked ", EscapeName(own->name),
                        " through another mutex object, which was not unlocked within 10 s; unlock "
-                       "that first, or use try_lock_for() if another thread will");
-      if (reopens()) return ResultOf(AcquireStatus::kDeadlock, problem);
-      // Version 0.2.0 lets tasks on a thread pool do this with mutexes of one session.
-      std::fprintf(stderr, "lockd: possible deadlock: %s\n", problem.c_str());
+                       "that first, or call its hand_on() if another thread will"));
     }
+    result = AcquireInAnySession(request, deadline, cluster);
   }
-  AcquireResult result = AcquireInAnySession(request, deadline, cluster);
-  if (result.status == AcquireStatus::kBusy && find_conflict() != nullptr) {
+  if (result.granted()) {
+    StateOf(result.lock)->thread = LockingThread::Current().id();
+    thread_holds().Add(StateOf(result.lock));
+  } else if (result.status == AcquireStatus::kBusy && FindOwnHold(request.claims) != nullptr) {
     LockingThread::Current().OnBlockedByOwnMutex();
   }
   return result;
+}
+
+void SessionSource::LogAttempt(const std::vector<Claim>& claims, const AcquireResult& result) {
+  const auto bit = [](AcquireStatus status) { return 1U << static_cast<uint32_t>(status); };
+  const uint32_t ordinary = bit(AcquireStatus::kGranted) | bit(AcquireStatus::kBusy) |
+                            bit(AcquireStatus::kTimedOut) | bit(AcquireStatus::kCancelled) |
+                            bit(AcquireStatus::kDeadlock);
+  if (result.granted()) logged_statuses_ &= ~bit(AcquireStatus::kUnavailable);
+  const uint32_t status = bit(result.status);
+  if ((status & (ordinary | logged_statuses_.fetch_or(status))) != 0 || is_quiet()) return;
+  PrintWarning(absl::StrCat("cannot lock ", QuoteForLog(claims.empty() ? "" : claims.front().name),
+                            ": ", result.ToStatus().message()));
 }
 
 AcquireResult SessionSource::Open(const LockDeadline& deadline) {
@@ -109,7 +131,8 @@ AcquireResult SessionSource::AcquireInAnySession(LockRequest request, const Lock
     AcquireResult result = session->Acquire(request, deadline.stop());
     if (result.status != AcquireStatus::kSessionLost || !reopens()) return result;
     if (deadline.has_passed() && (is_retry || !deadline.is_try())) {
-      return ResultOf(deadline.missed_status(), std::move(result.message));
+      return ResultOf(deadline.is_try() ? AcquireStatus::kUnavailable : deadline.missed_status(),
+                      std::move(result.message));
     }
   }
 }
@@ -147,6 +170,7 @@ absl::StatusOr<BlockingSession> SessionSource::GetSession(const LockDeadline& de
     }
     loop_->CheckMayBlock("a blocking call");
     if (must_open) {
+      WatchForExit();
       SessionOptions options = options_;
       if (!cluster.is_zero()) options.cluster_id = cluster;
       StartOpen(shared_, std::move(options), {},

@@ -5,22 +5,20 @@
 #ifndef LOCKD_CLIENT_API_SESSION_SOURCE_H_
 #define LOCKD_CLIENT_API_SESSION_SOURCE_H_
 
-#include <chrono>
+#include <atomic>
 #include <cstdint>
 #include <memory>
+#include <vector>
 
 #include <lockd/blocking_client.h>
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "client/api/lock_deadline.h"
-#include "client/api/thread_claims.h"
+#include "client/driver/thread_holds.h"
+#include "client/driver/warnings.h"
 #include "protocol/base/mutex.h"
 
 namespace lockd::internal {
-
-// How long lock() waits for a conflicting mutex of the calling thread before it reports a deadlock.
-// That mutex may belong to a task that has moved to another thread, and will be unlocked there.
-inline constexpr std::chrono::seconds kOwnMutexWait{10};
 
 class SessionSource : public std::enable_shared_from_this<SessionSource> {
  public:
@@ -33,8 +31,8 @@ class SessionSource : public std::enable_shared_from_this<SessionSource> {
 
   // Waits for the lock until the deadline. If the session is lost and reopens() is true, the wait
   // continues in a new session. All these sessions must belong to `*cluster`; if that id is zero,
-  // the first session sets it. A call without a limit returns kDeadlock if another mutex of the
-  // calling thread blocks it for 10 s.
+  // the first session sets it. The hold belongs to the calling thread. If reopens() is true, a call
+  // without a limit returns kDeadlock once another hold of that thread has blocked it for kLongWait.
   AcquireResult Acquire(const LockRequest& request, const LockDeadline& deadline,
                         ClusterId* cluster);
   // Opens a session unless one is live. Returns kGranted without a lock, or fails as Acquire would.
@@ -45,9 +43,16 @@ class SessionSource : public std::enable_shared_from_this<SessionSource> {
   [[nodiscard]] BlockingSession LastSession() ABSL_LOCKS_EXCLUDED(mutex_);
 
   [[nodiscard]] bool reopens() const { return loop_ != nullptr; }
-  [[nodiscard]] MutexScope scope() const;
+  [[nodiscard]] bool is_quiet() const;
+  // Returns one of `wanted` that conflicts with a hold of the calling thread, or null.
+  [[nodiscard]] const Claim* FindOwnHold(const std::vector<Claim>& wanted,
+                                         const HoldState* ignored = nullptr) const;
+  // Takes the result of a try_lock function. Logs the first failure of each kind, unless the lock was
+  // merely busy. An outage is logged again after a success.
+  void LogAttempt(const std::vector<Claim>& claims, const AcquireResult& result);
 
  private:
+  [[nodiscard]] ThreadHolds& thread_holds() const;
   AcquireResult AcquireInAnySession(LockRequest request, const LockDeadline& deadline,
                                     ClusterId* cluster);
   // If reopens() is false, returns the program's session, even if it has ended. Otherwise returns
@@ -66,6 +71,7 @@ class SessionSource : public std::enable_shared_from_this<SessionSource> {
   SessionOptions options_;
   BlockingSession given_;
 
+  std::atomic<uint32_t> logged_statuses_{0};  // a bit for each AcquireStatus
   Mutex mutex_;
   CondVar opened_;
   Session session_ ABSL_GUARDED_BY(mutex_);  // the last one that was opened

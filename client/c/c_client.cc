@@ -10,6 +10,7 @@
 #include "absl/status/status.h"
 #include "client/api/blocking_call.h"
 #include "client/api/lock_deadline.h"
+#include "client/api/process_exit.h"
 
 namespace lockd::c {
 namespace {
@@ -52,7 +53,7 @@ Outcome CClient::Acquire(const LockRequest& request, const std::stop_token& stop
     AcquireResult result = sessions_->Acquire(request, deadline, &cluster);
     if (!result.granted()) return FailureOf(result);
     if (result.lock.held()) {
-      *lock = std::make_shared<CLock>(sessions_, std::move(result.lock), request.claims);
+      *lock = std::make_shared<CLock>(sessions_, std::move(result.lock));
       return {};
     }
     // The grant has ended already, for example during a pause of the process. With a maximum hold
@@ -66,6 +67,11 @@ Outcome CClient::Acquire(const LockRequest& request, const std::stop_token& stop
 
 void CClient::Close() {
   is_closed_ = true;
+  // During exit(), the destructor would keep the locks, but the program has asked for their end.
+  if (internal::IsRunningExit()) {
+    const BlockingSession session = sessions_->LastSession();
+    if (session.async()) session.async().Close([](const absl::Status&) {});
+  }
   client_.reset();
 }
 

@@ -6,6 +6,7 @@
 
 #include <lockd/time_to_wait.h>
 #include "absl/status/status.h"
+#include "client/api/locking_thread.h"
 
 namespace lockd::c {
 namespace {
@@ -17,11 +18,8 @@ Outcome OutcomeOf(const DistributedLock& lock) {
 
 }  // namespace
 
-CLock::CLock(std::shared_ptr<internal::SessionSource> sessions, DistributedLock lock,
-             std::vector<Claim> claims)
-    : sessions_(std::move(sessions)), lost_(lock.lost()), lock_(std::move(lock)) {
-  SetClaims(std::move(claims));
-}
+CLock::CLock(std::shared_ptr<internal::SessionSource> sessions, DistributedLock lock)
+    : sessions_(std::move(sessions)), lost_(lock.lost()), lock_(std::move(lock)) {}
 
 void CLock::Read(absl::FunctionRef<void(const DistributedLock&)> read) const {
   const std::shared_lock guard(lock_mutex_);
@@ -44,21 +42,24 @@ Outcome CLock::Convert(LockMode mode, std::chrono::milliseconds wait, const std:
   const auto convert = [&](std::chrono::milliseconds limit) {
     return sessions_->LastSession().ConvertOrStop(lock_, mode, {.wait = limit}, either.get_token());
   };
-  const std::vector<Claim> wanted = {{.name = lock_.name(), .mode = mode}};
+  internal::HoldState& hold = *internal::StateOf(lock_);
   const auto is_blocked_by_caller = [&] {
-    const MutexLock claims_guard(&claims_mutex_);
-    return internal::ThreadClaims::FindConflict(sessions_->scope(), wanted,
-                                                claims_ ? &*claims_ : nullptr) != nullptr;
+    return sessions_->FindOwnHold({Claim{.name = lock_.name(), .mode = mode}}, &hold) != nullptr;
   };
   wait = TimeToWait(wait);
   const bool may_deadlock = wait == kWaitWithoutLimit && is_blocked_by_caller();
-  ConvertResult result = convert(may_deadlock ? internal::kOwnMutexWait : wait);
+  ConvertResult result = convert(may_deadlock ? internal::kLongWait : wait);
   if (may_deadlock && result.status == ConvertStatus::kTimedOut) {
     if (is_blocked_by_caller()) return {LOCKD_DEADLOCK, kOwnLockBlocks};
     result = convert(wait);
   }
-  if (result.converted()) SetClaims(wanted);
+  if (result.converted() && hold.thread != 0) hold.thread = internal::LockingThread::Current().id();
   return {StatusOf(result.status), std::string(result.ToStatus().message())};
+}
+
+void CLock::HandOn() {
+  const std::shared_lock guard(lock_mutex_);
+  if (const auto& hold = internal::StateOf(lock_)) hold->thread = 0;
 }
 
 Outcome CLock::Release() {
@@ -70,7 +71,6 @@ Outcome CLock::Release() {
     const std::scoped_lock guard(lock_mutex_);
     lock = std::move(lock_);
   }
-  SetClaims({});
   if (Outcome held = OutcomeOf(lock); !held.ok()) return held;
   const ReleaseStatus status = lock.Release();
   if (status == ReleaseStatus::kReleased) return {};
@@ -88,12 +88,6 @@ void CLock::OnJeopardy(std::function<void()> callback) {
   std::stop_token jeopardy;
   Read([&](const DistributedLock& lock) { jeopardy = lock.jeopardy(); });
   on_jeopardy_.Set(jeopardy, std::move(callback));
-}
-
-void CLock::SetClaims(std::vector<Claim> claims) {
-  const MutexLock guard(&claims_mutex_);
-  claims_.reset();
-  if (!claims.empty()) claims_.emplace(sessions_->scope(), std::move(claims), lost_);
 }
 
 }  // namespace lockd::c

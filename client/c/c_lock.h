@@ -8,39 +8,34 @@
 #include <chrono>
 #include <functional>
 #include <memory>
-#include <optional>
 #include <shared_mutex>
 #include <stop_token>
-#include <vector>
 
 #include <lockd/distributed_lock.h>
 #include "absl/functional/function_ref.h"
 #include "client/api/session_source.h"
-#include "client/api/thread_claims.h"
 #include "client/c/handles.h"
 #include "client/c/notifier.h"
 #include "client/c/outcome.h"
-#include "protocol/base/mutex.h"
 
 namespace lockd::c {
 
 inline constexpr char kOwnLockBlocks[] =
     "this thread has acquired a conflicting lock, which was not released within 10 s; release that "
-    "first, or pass a limited wait_ms if another thread will";
+    "first, or call lockd_hand_on if another thread will";
 
 class CLock {
  public:
   static constexpr HandleKind kKind = HandleKind::kLock;
 
-  // The claims count as those of the calling thread (thread_claims.h).
-  CLock(std::shared_ptr<internal::SessionSource> sessions, DistributedLock lock,
-        std::vector<Claim> claims);
+  CLock(std::shared_ptr<internal::SessionSource> sessions, DistributedLock lock);
 
   // Calls `read`, which must not block. After Release, the lock that it receives is empty.
   void Read(absl::FunctionRef<void(const DistributedLock&)> read) const;
   // Returns LOCKD_LOST, with the reason, unless the lock is held.
   Outcome Check() const;
   Outcome Convert(LockMode mode, std::chrono::milliseconds wait, const std::stop_token& stop);
+  void HandOn();
   // Removes the callbacks, and cancels a conversion that is in progress.
   Outcome Release();
 
@@ -48,8 +43,6 @@ class CLock {
   void OnJeopardy(std::function<void()> callback);
 
  private:
-  void SetClaims(std::vector<Claim> claims) ABSL_LOCKS_EXCLUDED(claims_mutex_);
-
   const std::shared_ptr<internal::SessionSource> sessions_;
   // DistributedLock::lost() may run callbacks, so it must not be called under lock_mutex_.
   const std::stop_token lost_;
@@ -58,8 +51,6 @@ class CLock {
   Notifier on_jeopardy_;
   mutable std::shared_mutex lock_mutex_;  // Only Release locks it exclusively.
   DistributedLock lock_;
-  Mutex claims_mutex_;
-  std::optional<internal::ThreadClaims> claims_ ABSL_GUARDED_BY(claims_mutex_);
 };
 
 }  // namespace lockd::c

@@ -199,6 +199,13 @@ lockd_status lockd_convert(lockd_lock* lock, lockd_mode mode, int64_t wait_ms,
   });
 }
 
+lockd_status lockd_hand_on(lockd_lock* lock) {
+  return CallOn<CLock>(__func__, lock, [](CLock& object) {
+    object.HandOn();
+    return Outcome();
+  });
+}
+
 lockd_status lockd_release(lockd_lock* lock) {
   const auto release = [](CLock& object) { return object.Release(); };
   return CallOn<CLock>(__func__, lock, release, HandleUse::kFree);

@@ -33,8 +33,8 @@ struct ClientShared {
         random(seed) {}
 
   // Ends all sessions that were opened here; `done` (on the loop) when all are closed or have given
-  // up.
-  void CloseAll(absl::AnyInvocable<void()> done);
+  // up. With `keeps_holds`, a session that has holds is left to expire.
+  void CloseAll(bool keeps_holds, absl::AnyInvocable<void()> done);
   // After CloseAll, completes all remaining operations without waiting for the cluster.
   void AbandonAll();
 
@@ -47,7 +47,11 @@ struct ClientShared {
   const ClientOptions options;
   const absl::Status options_status;  // every call fails with it
 
+  // -- any thread --
+  ThreadHolds thread_holds;  // of the mutexes that were made from this client
+
   // -- loop --
+  const std::shared_ptr<WaitMonitor> waits = std::make_shared<WaitMonitor>();
   Random random;
   bool has_ended = false;  // set by CloseAll; later calls fail
   std::vector<std::weak_ptr<CallCancellation>> calls;

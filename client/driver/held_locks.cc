@@ -2,6 +2,7 @@
 
 #include <atomic>
 
+#include "client/driver/warnings.h"
 #include "protocol/base/mutex.h"
 
 namespace lockd::internal {
@@ -53,7 +54,10 @@ std::shared_ptr<HoldState> HeldLocks::Find(client::OperationId hold) {
 }
 
 void HeldLocks::Report(const std::weak_ptr<HoldState>& lost) {
-  if (const std::shared_ptr<HoldState> hold = lost.lock()) loop_.RequestStop(hold->lost.Get());
+  const std::shared_ptr<HoldState> hold = lost.lock();
+  if (hold == nullptr) return;
+  WarnOfLoss(*hold);
+  loop_.RequestStop(hold->lost.Get());
 }
 
 }  // namespace lockd::internal

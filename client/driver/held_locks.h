@@ -21,18 +21,25 @@ class HeldLocks {
 
   void Add(const std::shared_ptr<HoldState>& hold) { holds_.Add(hold->operation, hold); }
   void Remove(client::OperationId hold) { holds_.Take(hold); }
+  [[nodiscard]] std::shared_ptr<HoldState> Find(client::OperationId hold);
+  [[nodiscard]] bool empty() const { return holds_.empty(); }
+  template <typename Function>
+  void ForEach(const Function& function) const {
+    holds_.ForEach([&](client::OperationId, const std::weak_ptr<HoldState>& weak) {
+      if (const std::shared_ptr<HoldState> hold = weak.lock()) function(*hold);
+    });
+  }
 
   // Ends the holds that an operator has revoked, and applies new modes and tokens.
   void ShowRevocationsAndConversions(const client::SessionActions& actions);
   // Ends the lost holds, and stops the tokens of the wanted ones.
   void ShowLostAndWanted(const client::SessionActions& actions);
   void ShowValueError(const client::SetValueDone& done);
-  // These stop the `lost` tokens, and remove the holds.
+  // These log the losses, stop the `lost` tokens, and remove the holds.
   void ReportLost(const client::SessionActions& actions);
   void ReportAllLost();
 
  private:
-  [[nodiscard]] std::shared_ptr<HoldState> Find(client::OperationId hold);
   void Report(const std::weak_ptr<HoldState>& lost);
 
   const client::Loop& loop_;

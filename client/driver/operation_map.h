@@ -66,6 +66,15 @@ class OperationMap {
     return values;
   }
 
+  // Calls function(id, value) for all values, in no particular order.
+  template <typename Function>
+  void ForEach(const Function& function) const {
+    for (const Place& place : places_) {
+      if (!place.id.is_zero()) function(place.id, place.value);
+    }
+    for (const auto& [id, value] : others_) function(id, value);
+  }
+
   [[nodiscard]] bool empty() const { return size_ == 0; }
 
  private:

@@ -25,10 +25,11 @@ constexpr int kFlushRoundsMax = 16;
 }  // namespace
 
 SessionCore::SessionCore(const client::Loop& loop, client::SessionConfig config, std::string nonce,
-                         uint64_t seed)
+                         uint64_t seed, std::shared_ptr<WaitMonitor> waits)
     : loop_(loop),
       fsm_(std::move(config), std::move(nonce), seed, BootClock::Read()),
       validity_(std::make_shared<SessionValidityState>()),
+      waits_(std::move(waits)),
       timer_(loop.strand) {
   if (!fsm_.config().has_standbys) return;
   standbys_ =
@@ -71,7 +72,10 @@ void SessionCore::CancelOpen() {
 void SessionCore::WriteTicket(Completion<absl::StatusOr<std::string>> done) {
   pb::SessionTicket ticket;
   const std::string why_not = fsm_.WriteTicket(CatchUp(), &ticket);
-  if (why_not.empty()) validity_->Lose();  // before another process can have it
+  if (why_not.empty()) {
+    validity_->is_ended_by_program = true;
+    validity_->Lose();  // before another process can have it
+  }
   ScheduleFlush();
   // After the flush: by then the connection is closed, and everybody knows of the loss.
   absl::StatusOr<std::string> written = absl::FailedPreconditionError(why_not);
@@ -105,6 +109,7 @@ void SessionCore::StartWaitingCalls(LocalTime now) {
     client::AcquireSpec& asked = call.hold->asked;
     const OperationId operation = fsm_.Acquire(now, asked);
     if (!asked.value.empty()) std::string().swap(asked.value);
+    call.long_at = waits_->OnRequest(now, asked.options.wait);
     acquires_.Add(operation, std::move(call));
     OnStarted(now, operation, cancellation.get());
   }
@@ -135,8 +140,9 @@ void SessionCore::Convert(OperationId hold, LockMode mode, ConvertOptions option
                           const std::shared_ptr<Cancellation>& cancellation,
                           Completion<ConvertResult> done) {
   const LocalTime now = CatchUp();
+  const LocalTime long_at = waits_->OnRequest(now, options.wait);
   const OperationId operation = fsm_.Convert(now, hold, mode, std::move(options));
-  conversions_[operation] = std::move(done);
+  conversions_[operation] = {.done = std::move(done), .hold = hold, .long_at = long_at};
   OnStarted(now, operation, cancellation.get());
   ScheduleFlush();
 }
@@ -154,6 +160,7 @@ void SessionCore::SetValue(OperationId hold, std::string value, Completion<SetVa
 }
 
 void SessionCore::Close(Completion<absl::Status> done) {
+  validity_->is_ended_by_program = true;
   if (done) close_done_.push_back(std::move(done));
   const LocalTime now = CatchUp();
   fsm_.Close(now);
@@ -165,6 +172,26 @@ void SessionCore::Close(Completion<absl::Status> done) {
   ScheduleFlush();
 }
 
+void SessionCore::LeaveIfHolding() {
+  if (holds_.empty()) return;
+  validity_->is_ended_by_program = true;
+  const LocalTime now = CatchUp();
+  acquires_.ForEach([&](OperationId wait, const AcquireCall&) { fsm_.Cancel(now, wait); });
+  for (const auto& [wait, call] : conversions_) fsm_.Cancel(now, wait);
+  Flush();
+  fsm_.OnLost(BootClock::Read());
+  Flush();
+}
+
+void SessionCore::ForEachWait(absl::FunctionRef<void(const HoldState&, LocalTime)> function) {
+  acquires_.ForEach(
+      [&](OperationId, const AcquireCall& call) { function(*call.hold, call.long_at); });
+  for (const auto& [wait, call] : conversions_) {
+    if (const std::shared_ptr<HoldState> hold = holds_.Find(call.hold))
+      function(*hold, call.long_at);
+  }
+}
+
 void SessionCore::Abandon() {
   fsm_.Close(CatchUp());
   if (!fsm_.is_over()) fsm_.OnTime(fsm_.lease().deadline());  // ends the wait for the reply
@@ -173,6 +200,7 @@ void SessionCore::Abandon() {
 
 void SessionCore::OnShutdown() {
   if (validity_->process.IsInherited()) return;
+  validity_->is_ended_by_program = true;
   validity_->Lose();
   ReportEnd();
   open_done_ = nullptr;
@@ -300,6 +328,7 @@ void SessionCore::Flush(LocalTime now) {
   LocalTime next_wakeup = kNeverLocal;
   if (validity_->process.IsInherited()) {
     // Nothing more is sent: not the close, nor another open that would find the parent's session.
+    validity_->is_ended_by_program = true;
     fsm_.OnLost(now);
     fsm_.Close(now);
   }
@@ -322,6 +351,9 @@ void SessionCore::Flush(LocalTime now) {
   if (standbys_ != nullptr) next_wakeup = std::min(next_wakeup, TendStandbys());
   if (validity_->state == SessionState::kHealthy && !is_in_jeopardy_) {
     next_wakeup = std::min(next_wakeup, fsm_.lease().jeopardy());
+  }
+  if (!acquires_.empty() || !conversions_.empty()) {
+    next_wakeup = std::min(next_wakeup, waits_->Poll(now));
   }
   ArmTimer(next_wakeup);
 }
@@ -361,9 +393,9 @@ void SessionCore::CarryOut(LocalTime now, SessionActions& actions) {
   for (client::ConvertDone& converted : actions.conversions) {
     auto found = conversions_.extract(converted.conversion);
     if (found.empty()) continue;
-    found.mapped()({.status = converted.status,
-                    .message = std::move(converted.message),
-                    .retry_after = std::chrono::milliseconds(converted.retry_after_ms)});
+    found.mapped().done({.status = converted.status,
+                         .message = std::move(converted.message),
+                         .retry_after = std::chrono::milliseconds(converted.retry_after_ms)});
   }
   for (const client::DeadlockSeen& seen : actions.deadlocks) {
     const AcquireCall* const call = acquires_.Find(seen.operation);

@@ -31,12 +31,15 @@
 #include <lockd/boot_clock.h>
 #include <lockd/session.h>
 #include "absl/container/flat_hash_map.h"
+#include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
 #include "client/driver/held_locks.h"
 #include "client/driver/operation_map.h"
 #include "client/driver/session_credentials.h"
 #include "client/driver/standbys.h"
+#include "client/driver/thread_holds.h"
 #include "client/driver/validity.h"
+#include "client/driver/wait_monitor.h"
 #include "client/net/boot_timer.h"
 #include "client/net/connection.h"
 #include "client/net/loop.h"
@@ -51,7 +54,7 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
   using OpenCompletion = Completion<absl::StatusOr<Session>>;
 
   SessionCore(const client::Loop& loop, client::SessionConfig config, std::string nonce,
-              uint64_t seed);
+              uint64_t seed, std::shared_ptr<WaitMonitor> waits);
   ~SessionCore();
 
   void Open(OpenCompletion done);
@@ -70,6 +73,7 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
     Completion<AcquireResult> done;
     std::shared_ptr<HoldState> hold;  // has the request, and becomes the lock if it is granted
     std::unique_ptr<OnDeadlock> on_deadlock{};
+    LocalTime long_at = kNeverLocal;  // see WaitMonitor
   };
   void Acquire(AcquireCall&& call, std::shared_ptr<Cancellation> cancellation);
   void Convert(client::OperationId hold, LockMode mode, ConvertOptions options,
@@ -78,6 +82,9 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
   void Release(client::OperationId hold, bool is_unused, Completion<ReleaseStatus>&& done);
   void SetValue(client::OperationId hold, std::string value, Completion<SetValueStatus> done);
   void Close(Completion<absl::Status> done);
+  // If the program still has holds, cancels the waits and drops the connection, so that the holds
+  // last until the session expires. The program sees them as lost.
+  void LeaveIfHolding();
   // Closes the session without waiting for a reply, and completes every pending operation.
   void Abandon();
   // Called when the io_context shuts down. Destroys the pending handlers without calling them.
@@ -87,8 +94,16 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
 
   [[nodiscard]] const client::Loop& loop() const { return loop_; }
   [[nodiscard]] const std::shared_ptr<SessionValidityState>& validity() const { return validity_; }
+  [[nodiscard]] const HeldLocks& holds() const { return holds_; }
+  // Calls `function` for each pending acquire and conversion.
+  void ForEachWait(absl::FunctionRef<void(const HoldState& request, LocalTime long_at)> function);
 
  private:
+  struct ConvertCall {
+    Completion<ConvertResult> done;
+    client::OperationId hold;
+    LocalTime long_at;
+  };
   struct ReleaseCall {
     client::OperationId hold;
     bool is_unused;
@@ -133,6 +148,7 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
   client::SessionFsm fsm_;
   client::SessionCredentials credentials_{loop_.tls.get(), &fsm_};
   const std::shared_ptr<SessionValidityState> validity_;
+  const std::shared_ptr<WaitMonitor> waits_;
 
   std::shared_ptr<client::Connection> connection_;  // of link_
   client::LinkId link_;
@@ -162,7 +178,7 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
   OperationMap<AcquireCall> acquires_;
   OperationMap<Completion<ReleaseStatus>> releases_;
   absl::flat_hash_map<client::OperationId, Completion<SetValueStatus>> values_;
-  absl::flat_hash_map<client::OperationId, Completion<ConvertResult>> conversions_;
+  absl::flat_hash_map<client::OperationId, ConvertCall> conversions_;
   HeldLocks holds_{loop_};
 };
 
@@ -177,11 +193,18 @@ class SessionOwner {
 
   [[nodiscard]] const std::shared_ptr<SessionCore>& core() const { return core_; }
   [[nodiscard]] const CompletionContext& context() const { return context_; }
+  // Returns the holds of the mutexes that were made from this session.
+  [[nodiscard]] ThreadHolds& thread_holds() { return thread_holds_; }
 
  private:
   const CompletionContext context_;  // may own the io_context, so it is destroyed last
   const std::shared_ptr<SessionCore> core_;
+  ThreadHolds thread_holds_;
 };
+
+// Blocks until the I/O thread of a BlockingClient has passed all earlier requests to its sockets, but
+// at most for a second. Does nothing on that thread, in a forked child, or for another Client.
+void AwaitSent(const client::Loop& loop);
 
 // As AcquireLocks, but request.on_deadlock runs on the loop even with a BlockingClient.
 void AcquireOnLoop(const SessionOwner& session, LockRequest request,

@@ -1,11 +1,14 @@
 // The entry points through which the public handles reach their SessionCore from any thread.
 #include <boost/asio/dispatch.hpp>
 #include <boost/asio/post.hpp>
+#include <chrono>
+#include <future>
 #include <memory>
 #include <utility>
 
 #include "client/driver/session_core.h"
 #include "client/driver/until_cancelled.h"
+#include "client/driver/warnings.h"
 
 namespace lockd::internal {
 
@@ -98,16 +101,32 @@ void AcquireOnLoop(const SessionOwner& session, LockRequest request, asio::cance
 
 void ReleaseHold(const std::shared_ptr<HoldState>& hold, bool is_unused,
                  Completion<ReleaseStatus> done) {
+  const bool was_lost =
+      hold->hold_deadline.Get().is_zero() || hold->validity->deadline.Get().is_zero();
   hold->hold_deadline.Lose();
   const std::shared_ptr<SessionCore>& core = hold->session->core();
   if (core->validity()->process.IsInherited()) {
     if (done) done(ReleaseStatus::kSessionLost);
     return;
   }
+  if (was_lost) WarnOfLoss(*hold);  // the program may have seen the loss before the loop
   CallCore(core, [operation = hold->operation, is_unused,
                   done = std::move(done)](SessionCore& target) mutable {
     target.Release(operation, is_unused, std::move(done));
   });
+}
+
+void AwaitSent(const client::Loop& loop) {
+  BackgroundLoop* const background = loop.background;
+  if (background == nullptr || background->IsInherited() || background->is_stopping() ||
+      background->context().get_executor().running_in_this_thread()) {
+    return;
+  }
+  const auto sent = std::make_shared<std::promise<void>>();
+  const std::future<void> result = sent->get_future();
+  // The first handler runs after the requests, and the second after the flush that they schedule.
+  loop.Post([strand = loop.strand, sent] { asio::post(strand, [sent] { sent->set_value(); }); });
+  result.wait_for(std::chrono::seconds(1));
 }
 
 void SetHoldValue(const HoldState& hold, std::string value, asio::cancellation_slot slot,

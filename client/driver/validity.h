@@ -124,7 +124,10 @@ struct SessionValidityState {
   std::atomic<int64_t> last_answer_ns{0};
   std::atomic<SessionState> state{SessionState::kOpening};
   std::atomic<uint64_t> session_id{0};
-  ClusterId cluster_id;  // set before the first handle is made
+  ClusterId cluster_id;   // set before the first handle is made
+  bool is_quiet = false;  // ClientOptions::quiet; set before the first handle is made
+  std::atomic<bool> is_ended_by_program{false};  // its holds then end without a warning
+  std::atomic<uint64_t> holds_lost_with_session{0};
   std::stop_source lost;
   Mutex mutex;
   CondVar answered;
@@ -158,6 +161,18 @@ struct HoldState {
     token.store(grant.token.value(), std::memory_order_release);
     mode.store(now_held_in, std::memory_order_release);
   }
+  template <typename Function>
+  void ForEachName(const Function& function) const {
+    function(asked.name);
+    for (const Claim& claim : asked.also) function(claim.name);
+  }
+  // Returns the current mode of one of those names.
+  [[nodiscard]] LockMode ModeOf(const std::string& name) const {
+    for (const Claim& claim : asked.also) {
+      if (claim.name == name) return claim.mode;
+    }
+    return asked.also.empty() ? mode.load() : asked.options.mode;
+  }
 
   // Constant after OnGranted.
   client::AcquireSpec asked;  // without the value, and with the mode of the first grant
@@ -170,9 +185,11 @@ struct HoldState {
   std::atomic<uint64_t> token{0};
   std::atomic<uint64_t> fence_floor{0};
   std::atomic<uint64_t> acquire{0};
+  std::atomic<uint64_t> thread{0};  // the LockingThread that the hold belongs to, or zero
   // Of a maximum hold; lost as soon as the hold ends in any way.
   SharedDeadline hold_deadline{LocalTime(0)};
   std::atomic<bool> is_revoked{false};  // by an operator; set before hold_deadline is lost
+  std::atomic<bool> is_loss_logged{false};
   LazyStopSource lost;
   std::stop_source wanted{std::nostopstate};
   std::atomic<bool> is_wanted{false};  // set before `wanted` is stopped

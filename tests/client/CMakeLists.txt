@@ -10,20 +10,18 @@ lockd_test(client_cluster_test LABEL scenario EXTRA
   SEARCHES "FakeClusterTest.KeepsALockForAsLongAsItsClientLives:SessionCluster.ALeaderThatFallsSilentPutsNoHold*"
   SOURCES session/session_cluster_test.cc session/session_scenario_test.cc
           testing/cancellation_test.cc testing/fake_cluster_test.cc testing/mutex_threads_test.cc testing/standbys_test.cc
-          testing/blocking_calls_test.cc testing/callbacks_test.cc testing/misuse_property_test.cc testing/mutex_sessions_test.cc
+          testing/blocking_calls_test.cc testing/callbacks_test.cc testing/misuse_property_test.cc testing/mutex_sessions_test.cc testing/client_rules_test.cc
           testing/released_api_test.cc testing/distant_cluster_test.cc testing/c_api_test.cc
   DEPS lockd_c_api lockd_node_env lockd_testing)
 add_dependencies(threaded_tests client_cluster_test)
 
-# The compiler warns about each of the three mistakes in this file, and about nothing else.
+# The compiler warns about the mistake in this file, and about nothing else.
 add_test(NAME client/dropped_lock_warnings
   COMMAND ${CMAKE_CXX_COMPILER} -std=c++20 -fsyntax-only -Wall -Wextra -Werror -Wno-error=deprecated-declarations
           -isystem ${PROJECT_SOURCE_DIR}/client/include
           -isystem ${PROJECT_BINARY_DIR}/include ${CMAKE_CURRENT_SOURCE_DIR}/api/dropped_lock_warnings.cc)
-set(warning "warning: [^\n]*the lock is released at the end of this expression.*")
-set(pair_warning "warning: [^\n]*two pointers are the ends of ONE name.*")
 set_tests_properties(client/dropped_lock_warnings PROPERTIES LABELS unit-extra TIMEOUT 300
-  PASS_REGULAR_EXPRESSION "${warning}${pair_warning}${pair_warning}"
+  PASS_REGULAR_EXPRESSION "warning: [^\n]*the lock is released at the end of this expression"
   FAIL_REGULAR_EXPRESSION "error:")
 
 # The public interface over sockets, against scripted nodes, a node in this process, and lockd processes.
@@ -34,6 +32,8 @@ lockd_test(client_e2e_test LABEL e2e EXTRA TIMEOUT 300
           api/watch_test.cc net/connection_test.cc net/fork_test.cc
   DEPS lockd_e2e lockd_node_env)
 add_dependencies(client_e2e_test lockd)
+
+add_subdirectory(programs)
 
 # A program to run by hand (release preset), no test.
 find_package(benchmark QUIET)

@@ -209,6 +209,7 @@ void AddClientFlags(CLI::App& app, ClientOptions* options) {
 }
 
 std::optional<Ending> CompleteClientOptions(const CLI::App& app, ClientOptions* options) {
+  options->quiet = true;  // The programs report losses and long waits themselves.
   options->client_name = app.get_name();
   const char* const source = options->endpoints.empty() ? kEnvEndpoints : "--endpoints";
   if (options->endpoints.empty()) options->endpoints = EndpointsFrom("");

@@ -435,7 +435,7 @@ def no_throw(tree: Tree) -> Findings:
     """Our functions do not throw: absl::Status for the world, LOCKD_CHECK for bugs."""
     for file in tree.cpp():
         # std::unique_lock demands of a Lockable that lock() reports failure by throwing.
-        if file.path.startswith("tests/") or file.path == "client/api/locking_thread.cc":
+        if file.path.startswith("tests/") or file.path == "client/api/mutex_errors.cc":
             continue
         for number, line in enumerate(file.code(), 1):
             if re.search(r"\bthrow\b(?! CLI::)", line):  # how a CLI11 callback reports a bad value

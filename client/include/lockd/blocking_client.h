@@ -28,7 +28,8 @@
 // Destruction. The destructor closes the open sessions, waits at most one second for the replies,
 // and waits for the remaining callbacks. If one of them starts another asynchronous call, that
 // call's handler is destroyed without being called, so retry loops end. Locks, sessions and mutexes
-// may outlive the client. They are lost then, and their calls fail at once.
+// may outlive the client. They are lost then, and their calls fail at once. During exit(), other
+// threads may still be at work, so a session that has holds is left to expire instead.
 //
 // Threading: any.
 #ifndef LOCKD_CLIENT_INCLUDE_LOCKD_BLOCKING_CLIENT_H_
@@ -80,9 +81,9 @@ class BlockingSession {
     return Acquire(LockRequest::For(names, options), stop);
   }
   // Takes two plain pointers as the ends of one name (lock_request.h).
-  [[nodiscard, LOCKD_INTERNAL_POINTER_PAIR]] AcquireResult Acquire(
-      internal::PointerPair name, AcquireOptions options = {}) const {
-    return Acquire(std::string(name.first, name.last), options);
+  [[nodiscard]] AcquireResult Acquire(internal::PointerPair name,
+                                      AcquireOptions options = {}) const {
+    return Acquire(name.ToName(), options);
   }
   void Acquire(internal::PointerPair, AcquireOptions, const std::stop_token&) const = delete;
   // Short forms with default options: Acquire("a", 1.5s), Acquire("a", stop).
@@ -237,8 +238,9 @@ class BlockingClient {
 
   std::shared_ptr<internal::BackgroundLoop> loop_;  // first, because the others live in it
   std::shared_ptr<internal::ClientShared> shared_;
-  std::unique_ptr<Client> client_;
+  std::shared_ptr<Client> client_;
   std::shared_ptr<internal::SessionSource> mutex_sessions_;
+  std::shared_ptr<void> on_exit_;  // sends the pending releases
 };
 
 }  // namespace lockd

@@ -20,7 +20,7 @@
 // While the session is in jeopardy, no section begins. Apart from that, sessions, loss and errors
 // work as lockable.h describes. Needs a cluster at feature level 2.
 //
-// Threading: any. The thread that locks must also unlock, or the process aborts.
+// Threading: any. The thread that locks must unlock or call hand_on(), or the process aborts.
 #ifndef LOCKD_CLIENT_INCLUDE_LOCKD_CACHED_LOCK_H_
 #define LOCKD_CLIENT_INCLUDE_LOCKD_CACHED_LOCK_H_
 
@@ -59,6 +59,7 @@ class CachedLock : public internal::TimedLockable<CachedLock> {
   [[nodiscard]] bool lock_or_stop(const std::stop_token& stop);
   [[nodiscard]] bool try_lock() { return try_lock_for(kTry); }
   void unlock();
+  void hand_on();
 
   // Any thread may call these. Between sections they describe the cached hold, if there is one.
   [[nodiscard]] bool held() const;
@@ -71,7 +72,7 @@ class CachedLock : public internal::TimedLockable<CachedLock> {
 
   AcquireStatus Attempt(std::chrono::milliseconds wait, const std::stop_token& stop);
 
-  const std::unique_ptr<internal::CachedHold> hold_;
+  const std::shared_ptr<internal::CachedHold> hold_;
 };
 
 }  // namespace lockd

@@ -50,6 +50,7 @@
 namespace lockd {
 
 class BlockingSession;
+class DistributedLock;
 
 struct ConvertResult {
   ConvertStatus status = ConvertStatus::kUnavailable;
@@ -65,8 +66,9 @@ struct ConvertResult {
 };
 
 namespace internal {
-class CachedHold;
 struct HoldState;
+// Returns null for an empty lock.
+inline const std::shared_ptr<HoldState>& StateOf(const DistributedLock& lock);
 // Hands the release to the session. `done` may be null.
 void ReleaseHold(const std::shared_ptr<HoldState>& hold, bool is_unused,
                  Completion<ReleaseStatus> done);
@@ -216,7 +218,7 @@ class DistributedLock {
 
  private:
   friend class BlockingSession;
-  friend class internal::CachedHold;
+  friend const std::shared_ptr<internal::HoldState>& internal::StateOf(const DistributedLock& lock);
 
   template <typename CompletionToken>
   auto StartRelease(bool is_unused, CompletionToken&& token) {
@@ -236,6 +238,10 @@ class DistributedLock {
   internal::CompletionContext context_;  // remains after a release or a move
   std::shared_ptr<internal::HoldState> hold_;
 };
+
+inline const std::shared_ptr<internal::HoldState>& internal::StateOf(const DistributedLock& lock) {
+  return lock.hold_;
+}
 
 // The result owns the lock, so keep it for as long as the lock is needed. Testing a temporary, as
 // in `if (session.Acquire("a"))`, causes a compiler warning. To only find out whether a lock was

@@ -15,7 +15,7 @@
 //   absl::StatusOr<std::optional<lockd::HoldRecord>> leader = election.Leader();
 //   if (leader.ok() && leader->has_value()) Connect((*leader)->value);
 //
-// An election is an ordinary lock with the given name, and the leader is its holder. Candidates
+// An election is an ordinary lock with the given name, and the leader is its exclusive holder. Candidates
 // are elected in order of arrival. `lockctl elect` and `lockctl observe` take part in the same
 // election.
 //

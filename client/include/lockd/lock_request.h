@@ -9,8 +9,8 @@
 // The result is one DistributedLock with one token. Its names cannot be released separately.
 //
 // A list in Acquire takes literals, character arrays, strings and string views, but no plain
-// pointers. Acquire({p, q}) takes two pointers as the ends of ONE name, and the compiler warns
-// about it. Write LockRequest::For({p, q}) for two names, or std::string(p, q) for one.
+// pointers. Acquire({p, q}) takes two pointers as the ends of ONE name, as std::string does. Write
+// LockRequest::For({p, q}) for two names.
 //
 // Requests for several names never deadlock with each other, in whatever order they list the names.
 // While a request waits for one name, the cluster may reserve its other names for it.
@@ -79,19 +79,18 @@ struct ListedName : NameRef {
 };
 using AcquireList = std::initializer_list<ListedName>;
 
-// Matches the lists that would otherwise convert to std::string(first, last) without a warning.
+// Matches the lists that would otherwise convert to std::string(first, last) unchecked.
 struct PointerPair {
   template <std::convertible_to<const char*> Pointer>
   PointerPair(Pointer from, Pointer to) : first(from), last(to) {}
 
+  // Warns if the pointers look like two names. If they cannot be the ends of one name, returns an
+  // empty name, which is invalid.
+  [[nodiscard]] std::string ToName() const;
+
   const char* first;
   const char* last;
 };
-
-#define LOCKD_INTERNAL_POINTER_PAIR                                                           \
-  deprecated(                                                                                 \
-      "two pointers are the ends of ONE name; write LockRequest::For({a, b}) for two names, " \
-      "or std::string(first, last) for one")
 
 }  // namespace internal
 

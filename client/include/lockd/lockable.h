@@ -6,54 +6,14 @@
 //   std::unique_lock guard(invoices);
 //   storage.Write(data, invoices.token());
 //
-//   lockd::SharedLockable table(client, "table1");
-//   std::shared_lock reading(table);                  // other readers may hold it too
+// They follow the rules in docs/clients.md. A hold belongs to the thread that locked: unlock there,
+// or call hand_on() first. A lost lock does not interrupt its guard, so check held(), and let the
+// resource check the token. To replace a lost hold, call unlock() and then lock().
 //
-// To lock several names at once, see multi_lock.h.
+// On failure, lock() throws std::system_error (docs/reference/cpp-api.md lists the codes). The
+// try_lock functions return false, and LastLockError() has the cause.
 //
-// Sessions. A mutex that is made from a client opens a session when it needs one. If the session is
-// lost, a waiting call continues in a new session until its own limit, at the end of the queue, but
-// never in another cluster. A mutex that is made from a session cannot be locked after that session
-// has ended.
-//
-// Loss. A guard is not interrupted if the lock is lost. Check held(), and let the resource check
-// the token. A lost hold stays lost, and other threads cannot lock the object until its owners have
-// unlocked it. The exception is a mutex that was made from a session: its only owner may replace a
-// lost hold with `if (!mutex.held()) mutex.lock();`. From then on, the thread that owned the lost
-// hold sees no hold of another thread, and its next unlock() does not release one. So a guard that
-// remains from before the loss is harmless.
-//
-// Tasks. A task that has the object to itself may lock it on one thread and unlock it on another.
-// It should replace a lost hold with unlock() and then lock(). Without the unlock(), two cases are
-// ambiguous, unless the thread that locked last has ended:
-//   - A lock() on another thread without the check of held() looks like a second thread. It waits
-//     10 s for the owner to unlock, and then throws.
-//   - A task that returns to the thread of the lost hold looks like a remaining guard, unless the
-//     object was ever unlocked for another thread. Its unlock() is ignored, and the next lock()
-//     throws after 10 s.
-//
-// Two objects. If a thread waits for a name that it has locked through another mutex of the same
-// client, lock() throws after 10 s. With mutexes of one session, it prints a warning on stderr and
-// keeps waiting. Neither happens if the other mutex was ever unlocked for another thread.
-// std::scoped_lock throws if two of its mutexes conflict.
-//
-// Errors. If lock() cannot acquire the lock, it throws std::system_error, as the standard requires.
-// The try_lock functions return false instead.
-//
-//   std::errc                        cause
-//   connection_aborted               the given session has ended, the client was destroyed, or
-//                                    the endpoints now lead to another cluster
-//   host_unreachable                 the first session could not be opened within the operation
-//                                    timeout; once one was open, lock() waits out any outage
-//   invalid_argument                 the name or an option is invalid
-//   operation_canceled               an operator cancelled the request
-//   permission_denied                the cluster's policy forbids it
-//   resource_deadlock_would_occur    the calling thread already owns the mutex, or an owner did not
-//                                    unlock it after a loss (see Tasks and Two objects)
-//   resource_unavailable_try_again   a limit or quota is reached
-//
-// Threading: any. Threads may share one object, as they share a standard mutex. Each call that
-// locks sends a request to the cluster, which serves threads and processes in order of arrival.
+// Threading: any. Threads may share one object. The cluster serves them in order of arrival.
 #ifndef LOCKD_CLIENT_INCLUDE_LOCKD_LOCKABLE_H_
 #define LOCKD_CLIENT_INCLUDE_LOCKD_LOCKABLE_H_
 
@@ -78,10 +38,12 @@ class LockOwners;
 
 class Lockable : public internal::TimedLockable<Lockable> {
  public:
-  // Uses a session with default options, which all such mutexes of the client share.
+  // Uses a session with default options, which all such mutexes of the client share. If it is
+  // lost, a waiting call continues in a new one.
   Lockable(BlockingClient& client, std::string name);
   // Uses a session of its own, with these options.
   Lockable(BlockingClient& client, std::string name, SessionOptions options);
+  // Cannot be locked after this session has ended.
   Lockable(BlockingSession session, std::string name);
   // The same three with a string view as the name.
   template <typename Source, internal::StringView Name, typename... Options>
@@ -99,8 +61,12 @@ class Lockable : public internal::TimedLockable<Lockable> {
   //   std::unique_lock guard(invoices, std::adopt_lock);
   [[nodiscard]] bool lock_or_stop(const std::stop_token& stop);
   [[nodiscard]] bool try_lock() { return try_lock_for(kTry); }
-  // Does not wait for the server. A later lock() in the same session is ordered after it.
+  // Sends the release, and does not wait for the reply. A later lock() in the same session is
+  // ordered after it.
   void unlock();
+  // Makes the calling thread's hold, if it has one, belong to no thread. Any thread may then unlock,
+  // and the caller's next lock() waits like any other.
+  void hand_on();
 
   // In a thread that owns the mutex, these describe that thread's own hold. In any other thread
   // they describe the hold of the first owner, or return false and zero if there is no owner.
@@ -120,10 +86,7 @@ class Lockable : public internal::TimedLockable<Lockable> {
  private:
   friend class internal::TimedLockable<Lockable>;
 
-  AcquireResult Acquire(std::chrono::milliseconds wait, LockMode mode, const std::stop_token& stop);
-
-  const std::string name_;
-  const std::unique_ptr<internal::LockOwners> owners_;
+  const std::shared_ptr<internal::LockOwners> owners_;
 };
 
 // A read-write lock: lock() is exclusive, and lock_shared() admits other readers. A reader may call

@@ -176,6 +176,9 @@ LOCKD_MUST_CHECK lockd_status lockd_acquire_all(lockd_client* client, const lock
 // or cancellation takes effect only when the outcome is certain. `cancel` may be NULL.
 LOCKD_MUST_CHECK lockd_status lockd_convert(lockd_lock* lock, lockd_mode mode, int64_t wait_ms,
                                             lockd_cancel* cancel);
+// Makes the lock belong to no thread. Call it before you pass the handle to another thread or task.
+// The caller can then wait for the same name without LOCKD_DEADLOCK. Since version 0.4.0.
+lockd_status lockd_hand_on(lockd_lock* lock);
 // Releases the lock and frees the handle, whatever the result. Returns LOCKD_LOST if the lock may
 // have ended earlier, which includes a session that is lost before the reply arrives. Otherwise
 // returns LOCKD_UNAVAILABLE after timeout_ms without a reply; the release then continues in the

@@ -54,6 +54,7 @@ class MultiLock : public internal::TimedLockable<MultiLock> {
   [[nodiscard]] bool lock_or_stop(const std::stop_token& stop);
   [[nodiscard]] bool try_lock() { return try_lock_for(kTry); }
   void unlock();
+  void hand_on();
   [[nodiscard]] bool held() const;
   [[nodiscard]] FencingToken token() const;  // one for all names
   [[nodiscard]] const DistributedLock& distributed_lock() const;
@@ -62,10 +63,8 @@ class MultiLock : public internal::TimedLockable<MultiLock> {
   friend class internal::TimedLockable<MultiLock>;
 
   AcquireStatus Attempt(std::chrono::milliseconds wait, const std::stop_token& stop);
-  AcquireResult Acquire(std::chrono::milliseconds wait, const std::stop_token& stop);
 
-  const std::vector<Claim> claims_;
-  const std::unique_ptr<internal::LockOwners> owners_;
+  const std::shared_ptr<internal::LockOwners> owners_;
 };
 
 }  // namespace lockd

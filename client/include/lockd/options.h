@@ -51,6 +51,8 @@ struct ClientOptions {
   // Each session keeps an idle connection to every other endpoint, so that a failover needs no TLS
   // handshake. Each follower then has as many connections as the leader.
   bool standby_connections = false;
+  // Suppresses the warnings on stderr about lost locks, long waits and failed calls of try_lock().
+  bool quiet = false;
 };
 
 struct SessionOptions {

@@ -61,6 +61,7 @@ namespace lockd {
 
 namespace internal {
 class SessionOwner;
+class SessionSource;
 const CompletionContext& ContextOf(const SessionOwner& session);
 void AcquireLock(const SessionOwner& session, std::string name, AcquireOptions options,
                  boost::asio::cancellation_slot slot, Completion<AcquireResult> done);
@@ -108,10 +109,8 @@ class Session {
   }
   // Takes two plain pointers as the ends of one name (lock_request.h).
   template <typename CompletionToken>
-  [[LOCKD_INTERNAL_POINTER_PAIR]] auto Acquire(internal::PointerPair name, AcquireOptions options,
-                                               CompletionToken&& token) const {
-    return Acquire(std::string(name.first, name.last), options,
-                   std::forward<CompletionToken>(token));
+  auto Acquire(internal::PointerPair name, AcquireOptions options, CompletionToken&& token) const {
+    return Acquire(name.ToName(), options, std::forward<CompletionToken>(token));
   }
   // Takes only a timeout, of any duration type.
   template <typename Names = internal::AcquireList, typename Rep, typename Period,
@@ -188,6 +187,7 @@ class Session {
 
  private:
   friend class BlockingSession;
+  friend class internal::SessionSource;
 
   // Aborts the process if the handle is empty.
   [[nodiscard]] const std::shared_ptr<internal::SessionOwner>& owner() const;

@@ -10,9 +10,19 @@
 #include <stop_token>
 #include <type_traits>
 
+#include "absl/status/status.h"
+
 #include <lockd/options.h>
 #include <lockd/outcomes.h>
 #include <lockd/time_to_wait.h>
+
+namespace lockd {
+
+// Returns why the calling thread last failed to lock a mutex, as AcquireResult::ToStatus() does. Like
+// errno, it is not reset by a success.
+[[nodiscard]] absl::Status LastLockError();
+
+}  // namespace lockd
 
 namespace lockd::internal {
 
@@ -44,7 +54,7 @@ template <typename Derived>
 class TimedLockable {
  public:
   // These return false if the lock was not acquired in time, if it cannot be acquired at all, or if
-  // a stop was requested first. They do not throw.
+  // a stop was requested first. LastLockError() then has the cause. They do not throw.
   template <typename Rep, typename Period>
   [[nodiscard]] bool try_lock_for(std::chrono::duration<Rep, Period> wait) {
     return try_lock_for(wait, std::stop_token());

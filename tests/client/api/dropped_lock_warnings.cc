@@ -1,5 +1,5 @@
-// Each mistake in this file would run work without the intended lock. The test
-// client/dropped_lock_warnings compiles the file and expects a warning for each.
+// The first function in this file would run work without the intended lock. The test
+// client/dropped_lock_warnings compiles the file and expects a warning for it.
 #include <utility>
 
 #include <lockd/blocking_client.h>
@@ -10,16 +10,14 @@ void WorkWithoutTheLock(const lockd::BlockingSession& session, void (&work)()) {
   // NOLINTEND(clang-diagnostic-deprecated-declarations)
 }
 
-lockd::AcquireResult MistakeARangeForTwoNames(const lockd::BlockingSession& session, char** argv,
-                                              void (*done)(lockd::AcquireResult)) {
-  // NOLINTBEGIN(clang-diagnostic-deprecated-declarations): the warnings are the point.
-  session.async().Acquire({argv[1], argv[2]}, {}, done);
-  return session.Acquire({argv[1], argv[2]});
-  // NOLINTEND(clang-diagnostic-deprecated-declarations)
-}
-
 // Released programs use the following forms, so they must compile without a warning.
 #pragma GCC diagnostic error "-Wdeprecated-declarations"
+
+lockd::AcquireResult LockARange(const lockd::BlockingSession& session, const char* first,
+                                const char* last, void (*done)(lockd::AcquireResult)) {
+  session.async().Acquire({first, last}, {}, done);
+  return session.Acquire({first, last});
+}
 
 bool IsFree(const lockd::BlockingSession& session) {
   return session.Acquire("a").granted();

@@ -145,9 +145,11 @@ static void test_descriptors(void) {
 static void lock_at_exit(void) {
   EXPECT(lockd_release(take("exit")) == LOCKD_OK);
   EXPECT(lockd_release(NULL) == LOCKD_INVALID && strstr(lockd_last_error(), "NULL"));
-  lockd_client_close(client);
+  take("exit");
+  lockd_client_close(client); /* This releases the lock, even during exit. */
   open_client();
-  EXPECT(lockd_release(take("exit")) == LOCKD_OK);
+  lockd_lock* lock = take("exit");
+  EXPECT(lockd_previous(lock) != LOCKD_END_EXPIRED && lockd_release(lock) == LOCKD_OK);
   lockd_client_close(client);
 }
 

@@ -181,6 +181,16 @@ TEST_F(CApi, AThreadDoesNotWaitForItselfForEver) {
   EXPECT_EQ(lockd_held(update), 1);
 }
 
+TEST_F(CApi, AThreadWaitsForALockThatItHasHandedOn) {
+  lockd_acquire_options options = InMode();
+  options.max_hold_ms = 30'000;
+  lockd_lock* const first = Lock("a", options);
+  ExpectError(Fail("a", LOCKD_FOREVER), LOCKD_DEADLOCK, "lockd_hand_on");
+  EXPECT_EQ(lockd_hand_on(first), LOCKD_OK);
+  EXPECT_EQ(lockd_acquire(c_, "a", LOCKD_FOREVER, nullptr, &locks_.emplace_back()), LOCKD_OK);
+  EXPECT_EQ(lockd_hand_on(nullptr), LOCKD_INVALID);
+}
+
 TEST_F(CApi, ACancelEndsPresentAndLaterWaits) {
   AcquireResult held = rival_.Acquire("a");
   lockd_acquire_options options = InMode();

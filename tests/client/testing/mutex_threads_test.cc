@@ -1,7 +1,5 @@
 // Tests of Lockable, SharedLockable, MultiLock and CachedLock when threads share one object.
 #include <gtest/gtest.h>
-#include <sys/mman.h>
-#include <unistd.h>
 
 #include <atomic>
 #include <mutex>
@@ -18,31 +16,12 @@
 #include <lockd/lockable.h>
 #include <lockd/multi_lock.h>
 #include <lockd/testing/fake_cluster.h>
+#include "tests/client/testing/captured_stderr.h"
 
 namespace lockd {
 namespace {
 
 using namespace std::chrono_literals;
-
-// Collects what the process writes to stderr while this object exists.
-class CapturedStderr {
- public:
-  CapturedStderr() { dup2(file_, STDERR_FILENO); }
-  ~CapturedStderr() {
-    dup2(original_, STDERR_FILENO);
-    close(original_);
-    close(file_);
-  }
-  [[nodiscard]] std::string Text() const {
-    std::string text(4096, '\0');
-    const ssize_t size = pread(file_, text.data(), text.size(), 0);
-    return text.substr(0, size < 0 ? 0 : static_cast<size_t>(size));
-  }
-
- private:
-  const int original_ = dup(STDERR_FILENO);
-  const int file_ = memfd_create("stderr", MFD_CLOEXEC);
-};
 
 // A thread that constructs a Guard and keeps it until Leave() is called.
 template <typename Guard>
@@ -535,16 +514,12 @@ TEST_F(TwoMutexes, MutexesOfASessionWarnAndKeepWaiting) {
     EXPECT_EQ(ErrorOfLock(second), std::error_code());
     is_done = true;
   });
-  const auto await_waiter = [&] {
-    while (!is_done && client_.GetLock("x")->waiters == 0) std::this_thread::yield();
-  };
-  await_waiter();
+  while (client_.GetLock("x")->waiters == 0) std::this_thread::yield();
   cluster_.Advance(11s);
-  await_waiter();  // the request that follows the warning
   EXPECT_FALSE(is_done);
   first.unlock();
   while (!is_done) cluster_.Advance(1ms);
-  EXPECT_NE(captured.Text().find("possible deadlock"), std::string::npos);
+  EXPECT_EQ(captured.Count("still waiting for \"x\""), 1u);
 }
 
 TEST_F(TwoMutexes, AnotherThreadCannotUnlockACachedLock) {

@@ -144,8 +144,6 @@ TEST_F(ReleasedApi, FunctionsCanBeCalledThroughTheirAddresses) {
 
 // ---- Lists of names
 
-#pragma GCC diagnostic push
-#pragma GCC diagnostic ignored "-Wdeprecated-declarations"
 TEST_F(ReleasedApi, TwoPointersAreTheEndsOfOneName) {
   std::string text = "abcdef";
   char* const first = text.data();
@@ -161,7 +159,6 @@ TEST_F(ReleasedApi, TwoPointersAreTheEndsOfOneName) {
                            });
   EXPECT_THAT(Get(result).lock.names(), ElementsAre("ab"));
 }
-#pragma GCC diagnostic pop
 
 TEST_F(ReleasedApi, OtherArgumentsOfAStringAreOneNameWithoutAWarning) {
   const std::string text = "abc";

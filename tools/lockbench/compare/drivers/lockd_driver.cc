@@ -50,7 +50,7 @@ class LockdDriver final : public Driver {
 
  private:
   [[nodiscard]] ClientOptions Endpoints() const {
-    ClientOptions all{.endpoints = {}, .client_name = "compare"};
+    ClientOptions all{.endpoints = {}, .client_name = "compare", .quiet = true};
     for (const uint16_t port : options().ports) all.endpoints.push_back(LoopbackAddress(port));
     return all;
   }

@@ -188,7 +188,7 @@ class Bench {
   // Takes a snapshot on all nodes at once, while the driver's load continues.
   bool TakeSnapshots(Driver& driver, const std::vector<std::string>& nodes) {
     boost::asio::io_context context;
-    Client client(context, {.endpoints = nodes});
+    Client client(context, {.endpoints = nodes, .quiet = true});
     size_t taken = 0;
     for (const std::string& node : nodes) {
       client.TakeSnapshot(node, {}, [&](const absl::StatusOr<SnapshotRecord>& snapshot) {

@@ -1,0 +1,33 @@
+# Whole programs that use lockd::client: those of the C++ guide, and one that exits in many ways.
+if(LOCKD_SANITIZE)
+  return()
+endif()
+
+function(lockd_user_program name source)
+  add_executable(${name} ${source})
+  target_compile_options(${name} PRIVATE -O0 -g0)
+  target_link_libraries(${name} PRIVATE lockd::client ${ARGN})
+endfunction()
+
+# Builds the code block that has file=NAME.cc after its opening fence. Further arguments are libraries.
+function(lockd_guide_program name)
+  set(guide ${PROJECT_SOURCE_DIR}/docs/cpp.md)
+  add_custom_command(OUTPUT ${name}.cc DEPENDS ${guide} VERBATIM
+    COMMAND sed -n -e "/^```cpp file=${name}.cc/,/^```/!d" -e "/^```/!w ${name}.cc" ${guide})
+  lockd_user_program(guide_${name} ${CMAKE_CURRENT_BINARY_DIR}/${name}.cc ${ARGN})
+endfunction()
+
+lockd_user_program(exiting_client exiting_client.cc)
+lockd_python_test(exit e2e-slow)
+
+lockd_guide_program(main)
+lockd_guide_program(coroutine)
+lockd_guide_program(outage_test lockd::testing GTest::gtest_main)
+find_package(SQLite3 QUIET)
+set(has_sqlite ${SQLite3_FOUND})
+if(TARGET SQLite3::SQLite3)  # its name in newer versions of CMake
+  lockd_guide_program(leader SQLite3::SQLite3)
+elseif(has_sqlite)
+  lockd_guide_program(leader SQLite::SQLite3)
+endif()
+lockd_python_test(guide e2e-slow NEEDS sqlite)

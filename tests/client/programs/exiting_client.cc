@@ -1,0 +1,92 @@
+// exiting_client ENDPOINT CASE NAME locks the name, and ends as the case says. See exit_test.py.
+#include <unistd.h>
+
+#include <atomic>
+#include <chrono>
+#include <cstdlib>
+#include <mutex>
+#include <string>
+#include <thread>
+
+#include <lockd/cached_lock.h>
+#include <lockd/lockable.h>
+
+namespace {
+
+using namespace std::chrono_literals;
+
+const char* endpoint = nullptr;
+const char* name = nullptr;
+std::atomic<int> sections{0};
+
+lockd::SessionOptions LongSession() {
+  return {.ttl = 1h, .operation_timeout = 1min};
+}
+
+lockd::BlockingClient& LeakedClient() {
+  static auto* const client = new lockd::BlockingClient({.endpoints = {endpoint}});
+  return *client;
+}
+
+lockd::BlockingClient& StaticClient() {
+  static lockd::BlockingClient client({.endpoints = {endpoint}});
+  return client;
+}
+
+// Starts two threads that share a static mutex. If `stays`, the first never leaves its guard.
+template <typename Mutex>
+void StartThreads(bool stays) {
+  // This runs after the destructors, and gives the threads time to notice them.
+  std::atexit([] {
+    for (int i = 0; i < 20; ++i) LeakedClient().GetLock(name).IgnoreError();
+  });
+  static Mutex mutex(StaticClient(), name, LongSession());
+  for (int i = 0; i < 2; ++i) {
+    std::thread([stays] {
+      for (;;) {
+        const std::unique_lock guard(mutex);
+        ++sections;
+        if (stays) pause();
+      }
+    }).detach();
+  }
+  while (sections == 0) std::this_thread::yield();
+}
+
+}  // namespace
+
+int main(int argc, char** argv) {
+  if (argc != 4) return 2;
+  endpoint = argv[1];
+  const std::string how = argv[2];
+  name = argv[3];
+  if (how == "exit" || how == "exec") {
+    lockd::Lockable mutex(LeakedClient(), name, LongSession());
+    { const std::unique_lock guard(mutex); }
+    std::exit(how == "exec" ? execlp("true", "true", nullptr) : 0);
+  } else if (how == "dropped-handle") {
+    const auto session = LeakedClient().OpenSession(LongSession());
+    const bool is_granted = session->Acquire(name).granted();
+    std::exit(is_granted ? 0 : 1);
+  } else if (how == "static-handle") {
+    static const auto result = LeakedClient().OpenSession(LongSession())->Acquire(name);
+    return result ? 0 : 1;
+  } else if (how == "static-mutex") {
+    static lockd::Lockable mutex(StaticClient(), name, LongSession());
+    mutex.lock();
+  } else if (how == "idle-cache") {
+    lockd::CachedLock mutex(StaticClient(), name, LongSession());
+    { const std::unique_lock guard(mutex); }
+    std::exit(0);
+  } else if (how == "main-returns" || how == "thread-exits") {
+    StartThreads<lockd::Lockable>(true);
+    while (StaticClient().GetLock(name, {.timeout = 1min})->waiters == 0) std::this_thread::yield();
+    if (how == "thread-exits") std::thread([] { std::exit(0); }).join();
+  } else if (how == "cached-section") {
+    StartThreads<lockd::CachedLock>(true);
+  } else if (how == "busy-threads") {
+    StartThreads<lockd::Lockable>(false);
+  } else {
+    return 2;
+  }
+}

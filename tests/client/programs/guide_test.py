@@ -1,0 +1,45 @@
+"""Runs the complete programs of docs/cpp.md, which CMake has built."""
+import os
+import re
+import sqlite3
+import subprocess
+import unittest
+from contextlib import closing
+from pathlib import Path
+
+from nodes import BIN, eventually, shared_cluster
+
+
+class Guide(unittest.TestCase):
+    def start(self, name):
+        cluster = shared_cluster()
+        program = self.enterContext(subprocess.Popen([BIN / f"guide_{name}"], cwd=cluster.folder, stdout=subprocess.PIPE,
+                                                     text=True, env=os.environ | {"LOCKD_ENDPOINTS": cluster.endpoints[0]}))
+        self.addCleanup(program.kill)
+        return program
+
+    def test_every_program_is_built(self):
+        guide = (Path(__file__).resolve().parents[3] / "docs/cpp.md").read_text()
+        self.assertEqual(re.findall(r"```cpp(.*)\n#include", guide),
+                         [f" file={name}.cc" for name in ("main", "leader", "coroutine", "outage_test")])
+
+    def test_the_programs_that_end(self):
+        for name, output in (("main", "token [1-9]"), ("coroutine", "token [1-9]"), ("outage_test", "PASSED.* 1 test")):
+            with self.subTest(name):
+                program = self.start(name)
+                self.assertRegex(program.communicate(timeout=60)[0], output)
+                self.assertEqual(program.returncode, 0)
+
+    def test_the_second_candidate_takes_over(self):
+        first = self.start("leader")
+        self.assertEqual(first.stdout.readline(), "written\n")
+        second = self.start("leader")
+        self.assertTrue(eventually(lambda: shared_cluster().waiters("counter/leader") == 1))
+        first.kill()
+        self.assertEqual(second.stdout.readline(), "written\n")
+        with closing(sqlite3.connect(shared_cluster().folder / "counter.db", timeout=60)) as database:
+            self.assertGreaterEqual(database.execute("SELECT n FROM counter").fetchone()[0], 2)
+
+
+if __name__ == "__main__":
+    unittest.main()
