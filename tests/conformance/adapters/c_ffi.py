@@ -9,7 +9,7 @@ from line_protocol import Acquire, Command, Open, emit, read_commands
 
 OK, LOST = 0, 5
 FOREVER = 2**63 - 1
-REASONS = {1: "timeout", 2: "timeout", 3: "cancelled", 4: "unavailable", 9: "denied"}
+REASONS = {1: "timeout", 2: "timeout", 3: "cancelled", 4: "unavailable", 7: "invalid", 8: "deadlock", 9: "denied"}
 MODES = {"exclusive": 0, "shared": 1, "update": 2, "permits": 6}
 Callback = CFUNCTYPE(None, c_void_p, c_void_p)
 
@@ -42,7 +42,7 @@ def check(status: int) -> None:
 def open_client(command: Open) -> c_void_p:
     texts = (command.endpoints, command.ca, command.certificate, command.key, command.token_file, command.id)
     options = ClientOptions(sizeof(ClientOptions), *((text or "").encode() for text in texts),
-                            ttl_ms=command.ttl_ms, timeout_ms=command.timeout_ms)
+                            ttl_ms=command.ttl_ms, grace_ms=command.grace_ms, timeout_ms=command.timeout_ms)
     client = c_void_p()
     check(lib.lockd_client_new(byref(options), byref(client)))
     return client
@@ -55,20 +55,28 @@ def close_client(client: c_void_p, client_id: str) -> None:
 
 class Request:
     def __init__(self, client: c_void_p, command: Acquire) -> None:
+        self.client, self.command = client, command
+        second = command.second()
+        self.second = Request(client, second) if second else None
         self.commands: queue.SimpleQueue[str] = queue.SimpleQueue()
         self.cancel = c_void_p()
         if command.is_cancellable:
             check(lib.lockd_cancel_new(byref(self.cancel)))
-        threading.Thread(target=self._run, args=(client, command), daemon=True).start()
 
-    def _run(self, client: c_void_p, command: Acquire) -> None:
+    def run(self) -> None:
+        client, command = self.client, self.command
         claims = [Claim(name.encode(), MODES[command.mode], command.permits, command.of) for name in command.names]
-        options = AcquireOptions(sizeof(AcquireOptions), cancel=self.cancel)
+        options = AcquireOptions(sizeof(AcquireOptions), cancel=self.cancel, max_hold_ms=command.max_hold_ms,
+                                 at_least_ms=command.at_least_ms, lock_delay_ms=command.lock_delay_ms)
         lock = c_void_p()
         status = lib.lockd_acquire_all(client, (Claim * len(claims))(*claims), c_size_t(len(claims)),
                                        c_int64(FOREVER if command.wait_ms is None else command.wait_ms),
                                        byref(options), byref(lock))
-        if status == OK:
+        if status == OK and self.second and command.hand_on:
+            check(lib.lockd_hand_on(lock))
+            threading.Thread(target=self._guard, args=(command.id, lock), daemon=True).start()
+            self.second.run()
+        elif status == OK:
             self._guard(command.id, lock)
         else:
             emit("failed", command.id, REASONS.get(status, "error"), lib.lockd_last_error().decode(errors="replace"))
@@ -78,6 +86,10 @@ class Request:
         emit("granted", request_id, lib.lockd_token(lock))
         on_loss = Callback(lambda handle, context: emit("lost", request_id))
         check(lib.lockd_on_loss(lock, on_loss, None))
+        on_jeopardy = Callback(lambda handle, context: emit("jeopardy", request_id))
+        check(lib.lockd_on_jeopardy(lock, on_jeopardy, None))
+        if self.second and self.command.nested:
+            self.second.run()
         while self.commands.get() == "check":
             emit("checked", request_id, "held" if lib.lockd_held(lock) else "lost")
         emit("released", request_id, "lost" if lib.lockd_release(lock) == LOST else "ok")
@@ -86,13 +98,16 @@ class Request:
 def serve() -> None:
     clients: dict[str, c_void_p] = {}
     requests: dict[str, Request] = {}
-    emit("ready")
+    emit("ready", "election")
     for command in read_commands():
         match command:
             case Open():
                 clients[command.id] = open_client(command)
             case Acquire():
-                requests[command.id] = Request(clients[command.client], command)
+                request = requests[command.id] = Request(clients[command.client], command)
+                if request.second:
+                    requests[request.second.command.id] = request.second
+                threading.Thread(target=request.run, daemon=True).start()
             case Command("cancel"):
                 lib.lockd_cancel_request(requests[command.id].cancel)  # It fails if the request has ended.
             case Command("close"):

@@ -1,5 +1,5 @@
 // The conformance adapter for the mutex types of the blocking C++ client. Each request is a thread
-// that locks a mutex made from a BlockingClient.
+// that locks a mutex made from a BlockingClient. Lock options need a session instead.
 // docs/internals/conformance.md describes the line protocol.
 #include <algorithm>
 #include <chrono>
@@ -16,12 +16,12 @@
 #include <string>
 #include <system_error>
 #include <thread>
-#include <type_traits>
 #include <utility>
 #include <variant>
 #include <vector>
 
 #include <lockd/blocking_client.h>
+#include <lockd/leader_election.h>
 #include <lockd/lockable.h>
 #include <lockd/multi_lock.h>
 #include "absl/strings/numbers.h"
@@ -54,6 +54,19 @@ std::string ParsePath(const std::string& field) {
   return field == "-" ? "" : field;
 }
 
+// Returns the value of the field KEY=VALUE, or an empty string.
+std::string FindOption(const Fields& fields, const std::string& key) {
+  for (const std::string& field : fields) {
+    if (field.starts_with(key + "=")) return field.substr(key.size() + 1);
+  }
+  return "";
+}
+
+milliseconds FindDuration(const Fields& fields, const std::string& key) {
+  const std::string value = FindOption(fields, key);
+  return milliseconds(value.empty() ? 0 : ParseNumber(value));
+}
+
 std::vector<Claim> ParseClaims(const Fields& names, const std::string& mode) {
   Claim claim;
   if (mode == "shared") {
@@ -77,18 +90,26 @@ std::vector<Claim> ParseClaims(const Fields& names, const std::string& mode) {
 const char* ReasonOf(const std::error_code& code) {
   if (code == std::errc::permission_denied) return "denied";
   if (code == std::errc::host_unreachable) return "unavailable";
+  if (code == std::errc::invalid_argument) return "invalid";
+  if (code == std::errc::resource_deadlock_would_occur) return "deadlock";
   return "error";
 }
 
-// One attempt to lock, and the guarded code, in a thread of its own.
+const char* ReasonOf(const absl::Status& status) {
+  if (absl::IsAlreadyExists(status) || absl::IsDeadlineExceeded(status)) return "timeout";
+  if (absl::IsCancelled(status)) return "cancelled";
+  if (absl::IsPermissionDenied(status)) return "denied";
+  if (absl::IsUnavailable(status)) return "unavailable";
+  if (absl::IsInvalidArgument(status)) return "invalid";
+  return "error";
+}
+
+// One attempt to lock, and the guarded code.
 class Request {
  public:
-  Request(std::string id, AnyMutex& mutex, milliseconds wait)
-      : id_(std::move(id)), wait_(wait), thread_([this, &mutex](const std::stop_token& stop) {
-          std::visit([&](auto& typed) { Run(typed, stop); }, mutex);
-        }) {}
+  Request(std::string id, milliseconds wait) : id_(std::move(id)), wait_(wait) {}
 
-  void Cancel() { thread_.request_stop(); }
+  void Cancel() { stop_.request_stop(); }
 
   // Passes "check" or "release" to the guarded code.
   void Post(std::string verb) {
@@ -97,32 +118,56 @@ class Request {
     has_verb_.notify_one();
   }
 
- private:
+  // Runs `nested` inside the guard, or hands the hold on and runs `next`. Both may be null.
   template <typename Mutex>
-  void Run(Mutex& mutex, const std::stop_token& stop) {
+  void RunWithMutex(Mutex& mutex, Request* nested = nullptr, Request* next = nullptr) {
     try {
-      if (!Lock(mutex, stop)) {
-        Emit(absl::StrCat("failed ", id_, stop.stop_requested() ? " cancelled" : " unspecified"));
-        return;
-      }
+      if (!Lock(mutex, stop_.get_token())) return Fail(LastLockError());
     } catch (const std::system_error& error) {
-      Emit(absl::StrCat("failed ", id_, " ", ReasonOf(error.code()), " ", error.what()));
-      return;
+      return Emit(absl::StrCat("failed ", id_, " ", ReasonOf(error.code()), " ", error.what()));
     }
-    Emit(absl::StrCat("granted ", id_, " ", mutex.token().value()));
-    {
-      const std::stop_callback on_lost(mutex.distributed_lock().lost(),
-                                       [this] { Emit("lost " + id_); });
-      while (NextVerb() == "check") Emit("checked " + id_ + (mutex.held() ? " held" : " lost"));
-    }
-    const bool was_held = mutex.held();
-    if constexpr (std::is_same_v<Mutex, SharedLockable>) {
-      mutex.unlock_shared();
-    } else {
+    const auto guarded = [&] {
+      Emit(absl::StrCat("granted ", id_, " ", mutex.token().value()));
+      if (nested != nullptr) nested->RunWithMutex(mutex);
+      const bool was_held = Work(mutex, mutex.distributed_lock());
       mutex.unlock();
-    }
-    Emit("released " + id_ + (was_held ? " ok" : " lost"));
+      EmitReleased(was_held);
+    };
+    if (next == nullptr) return guarded();
+    mutex.hand_on();
+    const std::jthread worker(guarded);
+    next->RunWithMutex(mutex);
   }
+
+  void RunInSession(const absl::StatusOr<BlockingSession>& session, const LockRequest& request) {
+    if (!session.ok()) return Fail(session.status());
+    const AcquireResult result = session->Acquire(request, stop_.get_token());
+    if (!result) return Fail(result.ToStatus());
+    RunWithHold(result.lock);
+  }
+
+  // Returns whether the hold has lasted. The caller releases it.
+  bool RunWithHold(const DistributedLock& lock) {
+    Emit(absl::StrCat("granted ", id_, " ", lock.token().value()));
+    const bool was_held = Work(lock, lock);
+    EmitReleased(was_held);
+    return was_held;
+  }
+
+  void Fail(const absl::Status& status) const {
+    Emit(absl::StrCat("failed ", id_, " ", ReasonOf(status), " ", status.message()));
+  }
+
+ private:
+  template <typename Holder>
+  bool Work(Holder& holder, const DistributedLock& lock) {
+    const std::stop_callback on_jeopardy(lock.jeopardy(), [this] { Emit("jeopardy " + id_); });
+    const std::stop_callback on_lost(lock.lost(), [this] { Emit("lost " + id_); });
+    while (NextVerb() == "check") Emit("checked " + id_ + (holder.held() ? " held" : " lost"));
+    return holder.held();
+  }
+
+  void EmitReleased(bool was_held) const { Emit("released " + id_ + (was_held ? " ok" : " lost")); }
 
   template <typename Mutex>
   bool Lock(Mutex& mutex, const std::stop_token& stop) const {
@@ -147,7 +192,7 @@ class Request {
   std::mutex verbs_mutex_;
   std::condition_variable has_verb_;
   std::deque<std::string> verbs_;
-  std::jthread thread_;  // Declared last, because it uses the other members.
+  std::stop_source stop_;
 };
 
 // A client with its mutexes and requests. Requests for the same lock share one mutex. The mutexes
@@ -158,6 +203,7 @@ class OpenClient {
   explicit OpenClient(const Fields& fields)
       : session_options_{.owner_id = fields[1],
                          .ttl = milliseconds(ParseNumber(fields[3])),
+                         .grace = FindDuration(fields, "grace"),
                          .operation_timeout = milliseconds(ParseNumber(fields[4]))},
         client_({.endpoints = EndpointsFrom(fields[2]),
                  .tls = {.authority = ParsePath(fields[5]),
@@ -165,14 +211,47 @@ class OpenClient {
                          .key = ParsePath(fields[7]),
                          .token_file = ParsePath(fields[8])}}) {}
 
-  // `fields` are those of the command "acquire".
-  Request& Start(const Fields& fields) {
+  // `fields` are those of the command "acquire". Adds its requests to `by_id`.
+  void Start(const Fields& fields, std::map<std::string, Request*>* by_id) {
     const milliseconds wait =
         fields[5] == "-" ? kWaitWithoutLimit : milliseconds(ParseNumber(fields[5]));
-    return requests_.emplace_back(fields[1], FindMutex(fields[3], fields[4]), wait);
+    const auto add = [&](const std::string& id) {
+      return id.empty() ? nullptr : (*by_id)[id] = &requests_.emplace_back(id, wait);
+    };
+    Request* const request = add(fields[1]);
+    const AcquireOptions options{.wait = wait,
+                                 .max_hold = FindDuration(fields, "max-hold"),
+                                 .at_least = FindDuration(fields, "at-least"),
+                                 .lock_delay = FindDuration(fields, "lock-delay")};
+    if (Request* const next_term = add(FindOption(fields, "next-term"))) {
+      threads_.emplace_back([=, this] { Campaign(fields[3], request, next_term); });
+    } else if ((options.max_hold + options.at_least + options.lock_delay).count() != 0) {
+      threads_.emplace_back([=, this] {
+        request->RunInSession(
+            client_.OpenSession(session_options_),
+            {.claims = ParseClaims(absl::StrSplit(fields[3], ','), fields[4]), .options = options});
+      });
+    } else {
+      AnyMutex* const mutex = &FindMutex(fields[3], fields[4]);
+      Request* const nested = add(FindOption(fields, "nested"));
+      Request* const next = add(FindOption(fields, "hand-on"));
+      threads_.emplace_back([=] {
+        std::visit([&](auto& typed) { request->RunWithMutex(typed, nested, next); }, *mutex);
+      });
+    }
   }
 
  private:
+  void Campaign(const std::string& name, Request* term, Request* next_term) {
+    LeaderElection election(client_, name, {.session = session_options_});
+    const auto step = [&](const DistributedLock& lead, const std::stop_token&) {
+      const bool has_resigned = term->RunWithHold(lead);
+      return !has_resigned && std::exchange(term, next_term) != next_term;
+    };
+    if (const absl::Status ended = election.Run(milliseconds(0), step); !ended.ok())
+      term->Fail(ended);
+  }
+
   AnyMutex& FindMutex(const std::string& name_list, const std::string& mode) {
     std::optional<AnyMutex>& mutex = mutexes_[absl::StrCat(name_list, " ", mode)];
     if (mutex.has_value()) return *mutex;
@@ -191,6 +270,7 @@ class OpenClient {
   BlockingClient client_;
   std::map<std::string, std::optional<AnyMutex>> mutexes_;
   std::deque<Request> requests_;
+  std::vector<std::jthread> threads_;  // Declared last, because they use the other members.
 };
 
 [[noreturn]] void Serve() {
@@ -203,10 +283,12 @@ class OpenClient {
     LOCKD_CHECK(fields.size() >= 2, "unknown command: ", line);
     const std::string& verb = fields[0];
     const std::string& id = fields[1];
-    if (verb == "open" && fields.size() == 9) {
+    if (verb == "open" && fields.size() >= 9) {
       clients[id] = std::make_unique<OpenClient>(fields);
-    } else if (verb == "acquire" && fields.size() == 7) {
-      requests[id] = &clients.at(fields[2])->Start(fields);
+    } else if (verb == "acquire" && fields.size() >= 7) {
+      clients.at(fields[2])->Start(fields, &requests);
+    } else if (verb == "exit") {
+      std::exit(0);
     } else if (verb == "cancel") {
       requests.at(id)->Cancel();
     } else if (verb == "check" || verb == "release") {
