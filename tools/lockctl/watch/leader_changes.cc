@@ -9,7 +9,8 @@ std::optional<LockEvent> LeaderChanges::ChangeOf(LockEvent event) {
   const LockEvent no_leader{.index = event.index,
                             .lock_id = event.lock_id,
                             .starts_over = event.starts_over,
-                            .ends_entry = event.ends_entry};
+                            .ends_entry = event.ends_entry,
+                            .cluster_id = event.cluster_id};
   if (event.starts_over) values_.clear();
   switch (event.kind) {
     case LockEventKind::kState:
