@@ -34,7 +34,6 @@ inline constexpr size_t kFrameHeaderBytes = 16;
 
 inline constexpr uint8_t kFlagReply = 1;  // answers the request with this request id
 inline constexpr uint8_t kFlagError = 2;  // the payload is pb::Error instead of the opcode's reply
-inline constexpr uint8_t kFlagsKnown = kFlagReply | kFlagError;
 
 struct FrameHeader {
   Opcode opcode = Opcode::kHello;

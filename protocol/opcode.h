@@ -31,6 +31,8 @@ inline constexpr uint64_t kClientFeatureDenials = 4;
 // This hello parks the connection, until an ordinary one follows (docs/reference/protocol.md,
 // "Standby").
 inline constexpr uint64_t kClientFeatureStandby = 8;
+// A follower forwards the requests of this client to the leader, and returns replies and pushes.
+inline constexpr uint64_t kClientFeatureRelay = 16;
 
 // Bits of PeerHello.features: what a node understands beyond its version.
 inline constexpr uint64_t kPeerFeatureDigests = 1;  // digest-report, digest-verdict

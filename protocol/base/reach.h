@@ -100,7 +100,6 @@
   MARK(kSessionMovesToAnotherConnection, "session_moves_to_another_connection")    \
   MARK(kConnectionClosedWhileOpening, "connection_closed_while_opening")           \
   MARK(kRelayPassedOn, "relay_passed_on")                                          \
-  MARK(kRelayRefusedForSilence, "relay_refused_for_silence")                       \
   MARK(kRelayMeetsLeaderChange, "relay_meets_leader_change")                       \
   MARK(kRefusedForDiskSpace, "refused_for_disk_space")                             \
   MARK(kHandedOverForDiskSpace, "handed_over_for_disk_space")                      \

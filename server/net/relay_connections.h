@@ -1,4 +1,4 @@
-// RelayConnections holds the connections on which this node forwards the requests of simple clients
+// RelayConnections holds the connections on which this node forwards the requests of clients
 // to the leader's client port, one connection per client. The node decides when to open and close
 // them (server/node/requests/relays.h).
 //
@@ -61,7 +61,8 @@ class RelayConnections final : public FrameConnectionHandler {
   // Closes the relay and notifies the node.
   void Lose(node::RelayId id);
 
-  static constexpr std::chrono::milliseconds kDialTimeout{1'000};
+  // Enough for a round trip of 1 s and one lost packet.
+  static constexpr std::chrono::milliseconds kDialTimeout{3'000};
 
   boost::asio::io_context* const io_;
   const ClientLimits limits_;

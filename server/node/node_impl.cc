@@ -226,7 +226,7 @@ void Node::Impl::DoChoresBeforePump() {
     relays.OnClientClosed(closed);
     watches_.OnClientClosed(closed);
   }
-  relays.OnTime(now_);
+  relays.EndIfLeaderChanged();
   if (!participates()) return;
   proposer_.ScheduleMemberCheck();
   if (snapshots_.ContinueReceiving(now_)) OnStateReplaced();
@@ -462,9 +462,8 @@ LocalTime Node::Impl::NextWakeup() const {
 }
 
 LocalTime Node::Impl::NextChore() const {
-  const LocalTime next =
-      std::min({connections.NextDeadline(), relays.NextDeadline(), peer_links.NextDeadline(),
-                connection_quota_.NextDeadline(), quota_gate_.NextWakeup()});
+  const LocalTime next = std::min({connections.NextDeadline(), peer_links.NextDeadline(),
+                                   connection_quota_.NextDeadline(), quota_gate_.NextWakeup()});
   return participates() ? std::min(next, snapshots_.NextSendingWakeup()) : next;
 }
 

@@ -14,7 +14,8 @@ namespace {
 constexpr size_t kSupersededMax = 1'024;  // sessions of one connection
 constexpr size_t kToldPerTurnMax = 256;
 constexpr uint64_t kUnbindInstructions = 150;  // an estimate for the TurnBudget
-constexpr uint64_t kFeatures = kClientFeatureSimple | kClientFeatureMarks | kClientFeatureDenials;
+constexpr uint64_t kFeatures =
+    kClientFeatureSimple | kClientFeatureMarks | kClientFeatureDenials | kClientFeatureRelay;
 constexpr char kOnlyAHello[] = "a parked connection accepts only an ordinary hello";
 
 bool BindsSession(Opcode opcode) {
@@ -118,10 +119,11 @@ void ClientLinks::OnHello(ConnectionId id, Connection& connection, const FrameVi
   connection.is_greeted = true;
   connection.is_parked = false;
   connection.is_simple = (hello.features() & kClientFeatureSimple) != 0;
+  connection.wants_relay = connection.is_simple || (hello.features() & kClientFeatureRelay) != 0;
   connection.is_relay = hello.relayed_by() != 0;
   connection.knows_marks = (hello.features() & kClientFeatureMarks) != 0;
   connection.knows_denials = (hello.features() & kClientFeatureDenials) != 0;
-  if (connection.is_simple) connection.name = hello.client_name().substr(0, kClientNameBytesMax);
+  if (connection.wants_relay) connection.name = hello.client_name().substr(0, kClientNameBytesMax);
   SendHello(id, frame.header.request_id, connection.version, hello.features() & kFeatures);
 }
 
@@ -230,7 +232,7 @@ size_t ClientLinks::LargestAcquireOf(ConnectionId id) const {
 
 bool ClientLinks::MayBeRelayed(ConnectionId id) const {
   const Connection* const connection = Find(id);
-  return connection != nullptr && connection->is_simple && !connection->is_relay;
+  return connection != nullptr && connection->wants_relay && !connection->is_relay;
 }
 
 bool ClientLinks::KnowsMarks(ConnectionId id) const {
@@ -417,6 +419,10 @@ void ClientLinks::Forward(const RequestRef& request, const FrameView& reply) {
     Find(request.connection)->has_relayed_session = true;
   }
   context_.outbox.SendToClient(request.connection, reply.header, reply.payload);
+}
+
+void ClientLinks::ForwardPush(ConnectionId id, const FrameView& push) {
+  if (IsOpen(id) && !IsSimple(id)) context_.outbox.SendToClient(id, push.header, push.payload);
 }
 
 void ClientLinks::Push(ConnectionId id, Opcode opcode,

@@ -70,11 +70,11 @@ class ClientLinks {
   // Record and return the units of clean-up of the largest acquire that a connection has sent.
   void OnLargeAcquire(ConnectionId id, size_t units);
   [[nodiscard]] size_t LargestAcquireOf(ConnectionId id) const;
-  // A simple client itself, not another node that passes on what one asks.
+  // Returns true if the client has asked for a relay, and is not itself a relaying node.
   [[nodiscard]] bool MayBeRelayed(ConnectionId id) const;
   // It learns from answers which of its holds are wanted or revoked.
   [[nodiscard]] bool KnowsMarks(ConnectionId id) const;
-  // As it calls itself, for logs; only of simple clients.
+  // As it calls itself, for logs; only of clients that may be relayed.
   [[nodiscard]] std::string NameOf(ConnectionId id) const;
   // Those that are gone since the last call.
   [[nodiscard]] std::vector<ConnectionId> TakeClosed() { return std::exchange(closed_, {}); }
@@ -125,6 +125,7 @@ class ClientLinks {
   [[nodiscard]] bool EndIfGone(const RequestRef& request);
   // Another node's answer.
   void Forward(const RequestRef& request, const FrameView& reply);
+  void ForwardPush(ConnectionId id, const FrameView& push);
   // Simple clients are told nothing but why they are closed.
   void Push(ConnectionId id, Opcode opcode, const google::protobuf::MessageLite& message);
 
@@ -162,7 +163,8 @@ class ClientLinks {
     bool has_relayed_session = false;
     bool is_parked = false;
     bool is_simple = false;
-    bool is_relay = false;  // of another node's simple client
+    bool wants_relay = false;
+    bool is_relay = false;  // of another node's client
     bool knows_marks = false;
     bool knows_denials = false;
     uint32_t version = 0;  // of the protocol, from its last hello
@@ -172,7 +174,7 @@ class ClientLinks {
     absl::btree_set<SessionId> sessions;  // bound
     // Were attached here, and then on another connection.
     absl::btree_set<SessionId> superseded;
-    std::string name;  // of simple clients
+    std::string name;  // only if wants_relay
   };
   struct HelloDeadline {
     ConnectionId connection;

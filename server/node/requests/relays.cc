@@ -11,11 +11,9 @@
 namespace lockd::node {
 namespace {
 
-// A relay is closed if the leader does not reply to a ping or keep-alive within this time.
-constexpr int64_t kSilenceMsMax = 1'000;
-// The most bytes that a relay buffers until the leader's hello arrives. Beyond that, the relay is
-// closed. A simple client needs little, because it sends one request at a time, plus keep-alives.
-constexpr size_t kHeldBytesMax = 2 * kClientFrameBytesMax;
+// A relay is closed if its client sends more than this before the leader's hello arrives. A client
+// needs little, because it has to open or attach its session first.
+constexpr size_t kEarlyBytesMax = 2 * kClientFrameBytesMax;
 
 template <typename Request>
 bool IsStale(absl::string_view payload) {
@@ -55,13 +53,13 @@ bool Relays::Take(ConnectionId client, const FrameView& frame) {
   if (leader.client_address().empty() || !IsForLeader(frame)) return false;
 
   const FrameHeader& header = frame.header;
-  const RequestRef request{.connection = client,
-                           .request_id = header.request_id,
-                           .opcode = header.opcode,
-                           .is_counted = true,
-                           .session = {},
-                           .target = {}};
-  if (!links_.Begin(request)) return false;  // the router refuses it too
+  RequestRef request{.connection = client,
+                     .request_id = header.request_id,
+                     .opcode = header.opcode,
+                     .is_counted = true,
+                     .session = {},
+                     .target = {}};
+  if (!Begin(&request)) return false;  // the router refuses it too
   const Place place = PlaceOf(client, leader);
   Relay& relay = place->second;
   if (!relay.requests.emplace(header.request_id, request).second) {
@@ -71,17 +69,28 @@ bool Relays::Take(ConnectionId client, const FrameView& frame) {
   if (relay.is_greeted) {
     context_.outbox.SendToRelay(place->first, header, frame.payload);
   } else {
-    AppendFrame(relay.held, header, frame.payload);
-    if (relay.held.size() > kHeldBytesMax) {
+    relay.early_bytes += kFrameHeaderBytes + frame.payload.size();
+    if (relay.early_bytes > kEarlyBytesMax) {
       End(place);
-      return true;
+    } else if (links_.IsSimple(client)) {
+      AppendFrame(relay.held, header, frame.payload);  // see OnHello
+    } else {
+      context_.outbox.SendToRelay(place->first, header, frame.payload);
     }
-  }
-  if (header.opcode == Opcode::kPing || header.opcode == Opcode::kKeepAlive) {
-    signs_.push_back({place->first, header.request_id, std::nullopt});
   }
   LOCKD_REACH(kRelayPassedOn);
   return true;
+}
+
+bool Relays::Begin(RequestRef* request) {
+  if (links_.Begin(*request)) return true;
+  // As at the leader, there is always room for one keep-alive per session.
+  const auto known = relay_of_.find(request->connection);
+  if (request->opcode != Opcode::kKeepAlive || known == relay_of_.end()) return false;
+  request->is_counted = false;
+  return relays_.at(known->second).requests.size() <
+         size_t{context_.options.requests_in_flight_max} +
+             context_.options.sessions_per_connection_max;
 }
 
 Relays::Place Relays::PlaceOf(ConnectionId client, const pb::LeaderHint& leader) {
@@ -98,7 +107,8 @@ Relays::Place Relays::PlaceOf(ConnectionId client, const pb::LeaderHint& leader)
   hello.set_magic(kClientMagic);
   hello.set_version_min(kProtocolVersionMin);
   hello.set_version_max(kProtocolVersionMax);
-  hello.set_features(kClientFeatureSimple | (links_.KnowsMarks(client) ? kClientFeatureMarks : 0) |
+  hello.set_features((links_.IsSimple(client) ? kClientFeatureSimple : 0) |
+                     (links_.KnowsMarks(client) ? kClientFeatureMarks : 0) |
                      (links_.KnowsDenials(client) ? kClientFeatureDenials : 0));
   hello.set_cluster_id(context_.formation.cluster_id().value());
   hello.set_client_name(links_.NameOf(client));
@@ -122,15 +132,11 @@ void Relays::OnFrame(RelayId id, const FrameView& frame) {
   if (place == relays_.end()) return;
   Relay& relay = place->second;
   if (frame.header.opcode == Opcode::kReason) {
-    pb::Reason reason;
-    const ConnectionId client = relay.client;
-    const bool is_clients_fault =
-        reason.ParseFromArray(frame.payload.data(), static_cast<int>(frame.payload.size())) &&
-        reason.code() == pb::ERROR_CODE_PROTOCOL;
-    End(place);
-    if (is_clients_fault) links_.Refuse(client, reason.code(), reason.message());
+    OnReason(place, frame);
   } else if (!relay.is_greeted) {
     OnHello(place, frame);
+  } else if ((frame.header.flags & kFlagReply) == 0) {
+    links_.ForwardPush(relay.client, frame);
   } else if (const auto request = relay.requests.find(frame.header.request_id);
              request != relay.requests.end()) {
     links_.Forward(request->second, frame);
@@ -144,12 +150,30 @@ void Relays::OnHello(Place place, const FrameView& frame) {
       frame.header.opcode == Opcode::kHello &&
       hello.ParseFromArray(frame.payload.data(), static_cast<int>(frame.payload.size()));
   // A leader of an older version would send pushes, which a simple client does not understand.
-  if (!is_hello || (hello.features() & kClientFeatureSimple) == 0) {
+  const bool is_simple = links_.IsSimple(place->second.client);
+  if (!is_hello || (is_simple && (hello.features() & kClientFeatureSimple) == 0)) {
     End(place);
     return;
   }
   place->second.is_greeted = true;
-  context_.outbox.SendToRelay(place->first, std::exchange(place->second.held, {}));
+  if (is_simple) context_.outbox.SendToRelay(place->first, std::exchange(place->second.held, {}));
+}
+
+// Passes on the reasons that concern the client. A simple client first gets a reply to each request.
+void Relays::OnReason(Place place, const FrameView& frame) {
+  pb::Reason reason;
+  if (!reason.ParseFromArray(frame.payload.data(), static_cast<int>(frame.payload.size()))) {
+    reason.Clear();
+  }
+  const ConnectionId client = place->second.client;
+  const bool is_simple = links_.IsSimple(client);
+  if (is_simple) End(place);
+  if (reason.code() == pb::ERROR_CODE_PROTOCOL ||
+      (!is_simple && reason.code() == pb::ERROR_CODE_RESOURCE_EXHAUSTED)) {
+    if (links_.IsOpen(client))
+      links_.Refuse(client, reason.code(), reason.message(), reason.cause());
+  }
+  if (!is_simple) End(place);
 }
 
 void Relays::OnClosed(RelayId id) {
@@ -167,6 +191,11 @@ void Relays::End(Place place) {
         "this node has lost contact with the leader; the request may or may not have taken effect",
         context_.options.retry_after_ms);
   }
+  if (!links_.HasSession(relay.client)) return;
+  pb::NotLeader push;
+  FillStamp(context_, push.mutable_stamp());
+  FillLeaderHint(context_, push.mutable_leader());
+  links_.Push(relay.client, Opcode::kNotLeader, push);
 }
 
 void Relays::EndAll() {
@@ -190,26 +219,8 @@ void Relays::OnClientUntrusted(ConnectionId client) {
                               reason.SerializeAsString());
 }
 
-void Relays::OnTime(LocalTime now) {
+void Relays::EndIfLeaderChanged() {
   if (context_.raft->leader_id() != leader_) EndAll();
-  for (auto it = signs_.rbegin(); it != signs_.rend() && !it->due; ++it) {
-    it->due = now + kSilenceMsMax * kNanosPerMilli;
-  }
-  while (!signs_.empty()) {
-    const Sign& first = signs_.front();
-    const Place place = relays_.find(first.relay);
-    const bool is_owed =
-        place != relays_.end() && place->second.requests.contains(first.request_id);
-    if (is_owed && *first.due > now) break;
-    signs_.pop_front();
-    if (!is_owed) continue;
-    LOCKD_REACH(kRelayRefusedForSilence);
-    End(place);
-  }
-}
-
-LocalTime Relays::NextDeadline() const {
-  return signs_.empty() ? kNeverLocal : signs_.front().due.value_or(kNeverLocal);
 }
 
 }  // namespace lockd::node

@@ -1,4 +1,4 @@
-// Any node serves simple clients, and each request gets exactly one reply.
+// Any node serves clients that ask for a relay, and each request gets exactly one reply.
 #include <optional>
 #include <string>
 
@@ -106,19 +106,20 @@ TEST_F(SimpleClients, RepeatARequestUntilItIsAnswered) {
   EXPECT_EQ(reply->As<pb::AcquireReply>().result(), pb::ACQUIRE_RESULT_GRANTED);
 }
 
-TEST_F(SimpleClients, AreToldWhenTheLeaderOwesAnAnswerForASecond) {
+TEST_F(SimpleClients, WaitForASlowCommit) {
   TestClient client = At(follower_);
   Session session = client.Open(60'000);
   // The leader stays in office, but cannot commit the keep-alive.
   env_.HoldDisk(follower_);
   env_.HoldDisk(OtherThan(leader_, follower_));
   const uint32_t request = client.Send(Opcode::kKeepAlive, TestClient::KeepAliveOf(session));
-  env_.RunFor(950);
+  env_.RunFor(1'500);
   EXPECT_FALSE(client.ReplyTo(request).has_value());
+  env_.ReleaseDisk(follower_);
   env_.RunFor(100);
   const std::optional<Received> reply = client.ReplyTo(request);
   ASSERT_TRUE(reply.has_value());
-  EXPECT_EQ(reply->As<pb::Error>().code(), pb::ERROR_CODE_NOT_LEADER);
+  EXPECT_FALSE(reply->is_error());
 }
 
 TEST_F(SimpleClients, EndWithTheirConnectionWhenTheyHaveAGrace) {
@@ -170,6 +171,69 @@ TEST_F(SimpleClients, AreNotRelayedTwice) {
   pb::GetLockRequest request;
   request.set_name("a");
   EXPECT_EQ(node.CallError(Opcode::kGetLock, request).code(), pb::ERROR_CODE_NOT_LEADER);
+}
+
+class RelayedClients : public SimpleClients {
+ protected:
+  static pb::PingRequest PingOf(const Session& session) {
+    pb::PingRequest ping;
+    ping.set_session_id(session.id);
+    ping.set_epoch(session.epoch);
+    return ping;
+  }
+
+  TestClient client_{env_, follower_, TestClient::Features{kClientFeatureRelay}};
+};
+
+TEST_F(RelayedClients, AreQueuedAndGetPushes) {
+  TestClient holder = At(leader_);
+  Session holders = holder.Open();
+  const uint64_t token = holder.Acquire(holders, "a").grant().token();
+  Session session = client_.Open(2'000);
+  EXPECT_EQ(client_.Acquire(session, "a", -1).result(), pb::ACQUIRE_RESULT_QUEUED);
+  holder.Release(holders, "a", token);
+  env_.RunFor(3'000);
+  EXPECT_TRUE(client_.Push(Opcode::kAcquireOutcome).has_value());
+  EXPECT_TRUE(client_.Push(Opcode::kSessionEnded).has_value());
+}
+
+TEST_F(RelayedClients, StartTheirGraceWhenTheyDisconnect) {
+  Session session = client_.Open(60'000, 3'000);
+  client_.Acquire(session, "a");
+  client_.Disconnect();
+  env_.RunFor(2'900);
+  EXPECT_EQ(At(leader_).Get("a").status(), pb::LOCK_STATUS_HELD);
+  env_.RunFor(400);
+  EXPECT_EQ(At(leader_).Get("a").status(), pb::LOCK_STATUS_FREE);
+}
+
+TEST_F(RelayedClients, MustAttachAgainWhenTheRelayHasEnded) {
+  Session session = client_.Open(60'000, 30'000);
+  client_.Call<pb::PingReply>(Opcode::kPing, PingOf(session));
+  env_.Crash(leader_);
+  env_.AwaitLeader();
+  env_.RunFor(200);
+  EXPECT_TRUE(client_.Push(Opcode::kNotLeader).has_value());
+  EXPECT_EQ(client_.CallError(Opcode::kPing, PingOf(session)).code(), pb::ERROR_CODE_NOT_ATTACHED);
+  client_.Attach(session);
+  client_.Call<pb::PingReply>(Opcode::kPing, PingOf(session));
+}
+
+TEST_F(RelayedClients, HaveRoomForAKeepAlive) {
+  const Session session = client_.Open();
+  for (uint32_t i = 0; i < env_.options(follower_).requests_in_flight_max; ++i) {
+    client_.Send(Opcode::kPing, PingOf(session));
+  }
+  client_.Call<pb::KeepAliveReply>(Opcode::kKeepAlive, TestClient::KeepAliveOf(session));
+}
+
+TEST_F(RelayedClients, LearnWhyTheLeaderClosesTheConnection) {
+  client_.SendFrame({.opcode = Opcode::kAcquire, .request_id = 1}, "\xff");
+  env_.RunFor(100);
+  const std::optional<Received> reason = client_.Push(Opcode::kReason);
+  ASSERT_TRUE(reason.has_value());
+  EXPECT_EQ(reason->As<pb::Reason>().code(), pb::ERROR_CODE_PROTOCOL);
+  EXPECT_TRUE(client_.WasClosed());
 }
 
 }  // namespace
