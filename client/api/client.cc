@@ -8,11 +8,13 @@
 #include "absl/strings/str_cat.h"
 #include "client/calls/call.h"
 #include "client/calls/client_shared.h"
+#include "client/calls/open_call.h"
 #include "client/driver/session_core.h"
 #include "client/driver/session_registry.h"
 #include "client/net/boot_timer.h"
 #include "client/net/client_tls.h"
 #include "client/net/environment.h"
+#include "client/session/link/endpoint_errors.h"
 #include "client/session/operations/ticket.h"
 #include "protocol/base/check.h"
 #include "protocol/base/system.h"
@@ -87,6 +89,8 @@ client::SessionConfig MakeConfig(const ClientShared& shared, const SessionOption
   config.backoff_ms_max = options.backoff_max.count();
   config.has_standbys = options.standby_connections;
   config.fails_fast = !shared.loop.cluster->was_reached();
+  config.insists_on_cluster = !session.cluster_id.is_zero();
+  config.first_endpoint = shared.loop.cluster->first_endpoint();
   config.pending_operations_max = session.pending_operations_max;
   return config;
 }
@@ -193,6 +197,17 @@ const std::shared_ptr<ClientShared>& Client::shared() const {
 
 void internal::StartOpen(std::shared_ptr<ClientShared> shared, SessionOptions options,
                          asio::cancellation_slot slot, Completion<absl::StatusOr<Session>> done) {
+  OpenStarter::Start(std::move(shared), std::move(options), slot,
+                     [done = std::move(done)](absl::StatusOr<Session> opened) mutable {
+                       if (!opened.ok()) opened = client::WithoutPermanence(opened.status());
+                       done(std::move(opened));
+                     });
+}
+
+template <>
+void internal::OpenStarter::Start(std::shared_ptr<ClientShared> shared, SessionOptions options,
+                                  asio::cancellation_slot slot,
+                                  Completion<absl::StatusOr<Session>> done) {
   using Done = Completion<absl::StatusOr<Session>>;
   const auto cancellation = internal::CancellationBy(slot, shared->loop);
   OnLoop(std::move(shared), std::move(done),

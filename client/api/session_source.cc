@@ -9,6 +9,7 @@
 #include "client/api/locking_thread.h"
 #include "client/api/process_exit.h"
 #include "client/calls/client_shared.h"
+#include "client/calls/open_call.h"
 #include "client/net/background_loop.h"
 #include "client/session/link/endpoint_errors.h"
 #include "protocol/base/check.h"
@@ -162,7 +163,7 @@ absl::StatusOr<BlockingSession> SessionSource::GetSession(const LockDeadline& de
                                                    has_cause ? last_open_.message() : ""));
       }
       if (has_waited && !last_open_.ok() && !IsWorthRetrying(deadline, first_open)) {
-        return last_open_;
+        return client::WithoutPermanence(last_open_);
       }
       must_open = !std::exchange(is_opening_, true);
       if (must_open) open_timeout_ = LockDeadline(options_.operation_timeout);
@@ -173,10 +174,10 @@ absl::StatusOr<BlockingSession> SessionSource::GetSession(const LockDeadline& de
       WatchForExit();
       SessionOptions options = options_;
       if (!cluster.is_zero()) options.cluster_id = cluster;
-      StartOpen(shared_, std::move(options), {},
-                [weak = weak_from_this()](absl::StatusOr<Session> opened) {
-                  if (const auto self = weak.lock()) self->OnOpened(std::move(opened));
-                });
+      OpenStarter::Start(shared_, std::move(options), {},
+                         [weak = weak_from_this()](absl::StatusOr<Session> opened) {
+                           if (const auto self = weak.lock()) self->OnOpened(std::move(opened));
+                         });
     }
     limit.Await(&mutex_, &opened_, [&]() ABSL_NO_THREAD_SAFETY_ANALYSIS {
       return attempts_ != attempts || loop_->is_stopping();

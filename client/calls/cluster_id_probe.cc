@@ -64,7 +64,8 @@ class ClusterIdProbe::Visit final : public Connection::Listener {
     if (result == FrameDecoder::Result::kFrame && frame.header.opcode == Opcode::kHello &&
         hello.ParseFromArray(frame.payload.data(), static_cast<int>(frame.payload.size())) &&
         hello.magic() == kClientMagic) {
-      probe_.OnReply({endpoint_, NodeId(hello.node_id()), ClusterId(hello.cluster_id())});
+      probe_.OnReply({endpoint_, NodeId(hello.node_id()), ClusterId(hello.cluster_id()),
+                      hello.leader().node_id() == hello.node_id()});
     } else {
       probe_.OnVisited();
     }
@@ -128,6 +129,7 @@ void ClusterIdProbe::Finish() {
     ClusterId found;
     for (const ProbeReply& answer : answers_) {
       if (answer.cluster_id.is_zero()) continue;
+      if (members.empty() || answer.is_leader) loop_.cluster->set_first_endpoint(answer.endpoint);
       members.push_back(answer.endpoint);
       found = answer.cluster_id;
     }

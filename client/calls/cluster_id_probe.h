@@ -35,6 +35,7 @@ struct ProbeReply {
   std::string endpoint;
   NodeId node_id;
   ClusterId cluster_id;
+  bool is_leader = false;
 };
 
 // Returns FailedPrecondition, with the endpoints of each cluster, if there are several clusters.

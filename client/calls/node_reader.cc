@@ -50,7 +50,11 @@ NodeReader::NodeReader(const Loop& loop, NodeReaderOptions options)
               options_.seed),
       deadline_(BootClock::now() + options_.timeout),
       news_(loop.strand),
-      decoder_(kHelloFrameBytesMax) {}
+      decoder_(kHelloFrameBytesMax) {
+  if (options_.any_node) return;
+  finder_.StartAt(loop_.cluster->first_endpoint());
+  finder_.set_unreachable(loop_.cluster->unreachable_leader());
+}
 
 NodeReader::~NodeReader() {
   Close();
@@ -64,10 +68,15 @@ asio::awaitable<absl::Status> NodeReader::Read(Opcode opcode, const MessageLite&
   timeouts_ = 0;
   retry_after_ = {};
   has_fallen_back_ = false;
+  const std::string unreachable = finder_.unreachable();
   while (!is_cancelled_ && BootClock::now() < deadline_) {
     const Attempt attempt = co_await TryOnce(opcode, request, reply);
     if (attempt == Attempt::kAnswered) {
       finder_.OnAttached();
+      if (!options_.any_node) loop_.cluster->set_first_endpoint(finder_.responsive_endpoint());
+      if (finder_.unreachable() != unreachable) {
+        loop_.cluster->set_unreachable_leader(finder_.unreachable());
+      }
       if (loop_.tls != nullptr) loop_.tls->OnAccepted(credentials_);
       co_return absl::OkStatus();
     }
@@ -92,6 +101,8 @@ asio::awaitable<absl::Status> NodeReader::Read(Opcode opcode, const MessageLite&
 
 void NodeReader::BeginStep() {
   constexpr std::chrono::milliseconds kPromptTimeout{500};
+  constexpr std::chrono::milliseconds kLearnedDialTimeout{250};
+  constexpr std::chrono::milliseconds kLearnedHelloTimeout{1'000};
   constexpr int kDoublingsMax = 6;
   BootClock::duration timeout = options_.attempt_timeout;
   const std::optional<BootClock::duration> handshake = loop_.cluster->handshake();
@@ -99,7 +110,33 @@ void NodeReader::BeginStep() {
     const int factor = 1 << std::min(timeouts_, kDoublingsMax);
     timeout = std::min<BootClock::duration>(timeout, kPromptTimeout * factor + *handshake);
   }
-  attempt_deadline_ = std::min(deadline_, BootClock::now() + timeout);
+  if (!is_greeted_ && finder_.is_learned()) {
+    const std::chrono::milliseconds first =
+        is_connected_ ? kLearnedHelloTimeout : kLearnedDialTimeout;
+    timeout =
+        std::min<BootClock::duration>(timeout, first * (1 << finder_.timeouts()) +
+                                                   handshake.value_or(BootClock::duration::zero()));
+  }
+  const BootClock::time_point now = BootClock::now();
+  const bool pings = is_greeted_ && !options_.any_node;
+  ping_at_ = pings ? now + timeout / 2 : BootClock::time_point::max();
+  attempt_deadline_ = std::min(deadline_, now + timeout);
+  // A follower may have to dial the leader first.
+  if (is_greeted_ && may_be_relayed_)
+    attempt_deadline_ += std::min(timeout, deadline_ - attempt_deadline_);
+}
+
+// Without a session the reply is an error, but it shows that the leader is alive.
+void NodeReader::SendPing() {
+  ping_at_ = BootClock::time_point::max();
+  last_request_id_ = NextRequestId(last_request_id_);
+  std::string bytes;
+  RequestEncoder().Ping(bytes, last_request_id_, SessionId{0}, ConnectionEpoch{0}, 0);
+  connection_->Send(bytes);
+}
+
+std::string NodeReader::SourceOf(uint64_t term) const {
+  return absl::StrCat(address_, " ", node_id_, " ", may_be_relayed_ ? term : 0);
 }
 
 void NodeReader::Cancel() {
@@ -239,15 +276,13 @@ asio::awaitable<bool> NodeReader::Connect() {
   is_greeted_ = true;
   is_leader_ = hello.leader().node_id() != 0 && hello.leader().node_id() == hello.node_id();
   decoder_.set_frame_bytes_max(kClientFrameBytesMax);
-  if (!options_.any_node && hello.leader().node_id() != 0 &&
-      hello.leader().node_id() != hello.node_id()) {
-    hint_ = hello.leader().client_address();
-    if (!hint_.empty()) {
-      troubles_.NoteLeaderElsewhere(address_, hint_);
-      co_return false;
-    }
-  }
-  co_return true;
+  may_be_relayed_ = (hello.features() & kClientFeatureRelay) != 0;
+  node_id_ = NodeId{hello.node_id()};
+  if (options_.any_node || finder_.OnHello(hello) != LeaderFinder::Route::kRedirected)
+    co_return true;
+  hint_ = hello.leader().client_address();
+  troubles_.NoteLeaderElsewhere(address_, hint_);
+  co_return false;
 }
 
 asio::awaitable<bool> NodeReader::Receive(FrameView* frame) {
@@ -258,12 +293,18 @@ asio::awaitable<bool> NodeReader::Receive(FrameView* frame) {
     }
     if (result == FrameDecoder::Result::kFrame) {
       if (IsSessionPush(frame->header.opcode)) continue;
+      if (frame->header.opcode == Opcode::kPing) {
+        if (BootClock::now() - asked_at_ < 2 * options_.attempt_timeout) BeginStep();
+        continue;
+      }
       if (frame->header.opcode != Opcode::kReason) co_return true;
       co_return OnReason(frame->payload);
     }
     if (connection_ == nullptr) co_return false;
     if (BootClock::now() >= attempt_deadline_) {
       ++timeouts_;
+      if (!is_greeted_) finder_.OnDialTimeout();
+      if (is_greeted_ && is_leader_ && !options_.any_node) finder_.OnLeaderSilent(node_id_);
       // The call's deadline may cut off the last attempt of a throttled read.
       if (BootClock::now() < deadline_ || retry_after_.count() == 0) refusal_ = absl::OkStatus();
       troubles_.NoteSilence(address_, !is_connected_ ? kNoAnswer
@@ -271,7 +312,11 @@ asio::awaitable<bool> NodeReader::Receive(FrameView* frame) {
                                                      : kSilentProcess);
       co_return false;
     }
-    news_.expires_at(attempt_deadline_);
+    if (BootClock::now() >= ping_at_) {
+      SendPing();
+      continue;
+    }
+    news_.expires_at(std::min(attempt_deadline_, ping_at_));
     co_await news_.async_wait(as_tuple(use_awaitable));
   }
 }
@@ -290,7 +335,8 @@ bool NodeReader::OnReason(absl::string_view payload) {
   const bool is_older = is_greeted_ && IsUnknownOpcode(reason);
   if (!is_older) return Fail(reason.message(), PermanenceOf(reason, !is_greeted_));
   Fail("runs an older version of lockd that does not support the request");
-  if (is_leader_ || options_.any_node || options_.once) refusal_ = OlderVersion(address_);
+  if (is_leader_ || may_be_relayed_ || options_.any_node || options_.once)
+    refusal_ = OlderVersion(address_);
   return false;
 }
 
@@ -306,7 +352,7 @@ void NodeReader::OnConnected(Connection& connection) {
   BeginStep();
   std::string bytes;
   RequestEncoder().Hello(bytes, options_.greeting, options_.cluster_id->value(),
-                         connection.access_token());
+                         connection.access_token(), finder_.wants_relay());
   connection.Send(bytes);
 }
 

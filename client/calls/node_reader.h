@@ -8,6 +8,9 @@
 // right: reads change nothing, and what operators ask for may be done twice. A connection that has
 // answered is kept for the next Read of the same reader (the pages of a list).
 //
+// If the leader is unreachable, a follower relays the request (leader_finder.h). A leader that is
+// slow to reply gets up to three attempt timeouts, if it answers pings meanwhile.
+//
 // A reader stays with one cluster. A leader hint is only an address, and may lead to a node of
 // another cluster. The reader sends no request to such a node, and treats it as unreachable.
 //
@@ -89,6 +92,10 @@ class NodeReader final : public std::enable_shared_from_this<NodeReader>,
   // The last answer is not good enough (it goes backwards): close, and try another node next time.
   void Reject() { Close(); }
   [[nodiscard]] const std::string& address() const { return address_; }
+  [[nodiscard]] NodeId node_id() const { return node_id_; }
+  // Identifies the node that has produced the last reply, whose stamp has this term. The address
+  // alone does not, because it may be that of a load balancer or a relay.
+  [[nodiscard]] std::string SourceOf(uint64_t term) const;
   // Returns a time just before the transmission that the last successful Read got its reply for.
   [[nodiscard]] BootClock::time_point asked_at() const { return asked_at_; }
   [[nodiscard]] ClusterId cluster_id() const { return *options_.cluster_id; }
@@ -108,6 +115,7 @@ class NodeReader final : public std::enable_shared_from_this<NodeReader>,
                                           google::protobuf::MessageLite* reply);
   // Starts the timeout for the next step of an attempt: the dial, the hello or the request.
   void BeginStep();
+  void SendPing();
   // False: troubles_ say why.
   boost::asio::awaitable<bool> Connect();
   boost::asio::awaitable<bool> Receive(FrameView* frame);
@@ -135,6 +143,7 @@ class NodeReader final : public std::enable_shared_from_this<NodeReader>,
   LeaderFinder finder_;
   BootClock::time_point deadline_;
   BootClock::time_point attempt_deadline_;
+  BootClock::time_point ping_at_ = BootClock::time_point::max();
   BootClock::time_point asked_at_;
   std::shared_ptr<Connection> connection_;  // null: none, or it has been closed
   BootTimer news_;                          // cancelled when something has happened to it
@@ -149,6 +158,8 @@ class NodeReader final : public std::enable_shared_from_this<NodeReader>,
   bool has_fallen_back_ = false;
   DialCredentials credentials_;  // of the latest connection
   bool is_leader_ = false;       // the node that greeted
+  bool may_be_relayed_ = false;
+  NodeId node_id_;
   uint32_t last_request_id_ = 0;
 };
 

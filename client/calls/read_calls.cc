@@ -58,7 +58,8 @@ asio::awaitable<absl::Status> ReadPages(CallContext& call, typename List::Reques
     absl::Status status = co_await reader.Read(List::kOpcode, request, &reply);
     if (!status.ok()) co_return status;
     // A cursor is valid only at the node that returned it. At another node, the list restarts.
-    const bool is_same_node = request.cursor() == 0 || reader.address() == page_from;
+    const std::string source = reader.SourceOf(reply.stamp().term());
+    const bool is_same_node = request.cursor() == 0 || source == page_from;
     if (!is_same_node || !Accept(call.shared(), reader, options, reply.stamp())) {
       reader.Reject();
       ++fresh_starts;
@@ -67,7 +68,7 @@ asio::awaitable<absl::Status> ReadPages(CallContext& call, typename List::Reques
       request.set_cursor(0);
       continue;
     }
-    page_from = reader.address();
+    page_from = source;
     if (reply.is_filtered()) taker->MarkFiltered();
     std::vector<typename List::Record> records;
     records.reserve(static_cast<size_t>(List::Items(reply).size()));

@@ -22,6 +22,8 @@ using client::NodeReaderOptions;
 
 namespace {
 
+constexpr int kSnapshotRedialsMax = 64;
+
 // Validates a chunk of a snapshot of which `rest` bytes remain to be read.
 absl::Status CheckChunk(const pb::ReadSnapshotReply& reply, uint64_t rest) {
   if (absl::Status status = ToStatus(reply); !status.ok()) return status;
@@ -105,11 +107,18 @@ struct ReadSnapshotCall : NodeCall {
     NodeReader& reader = call.NewReader(std::move(to_node));
     uint64_t offset = 0;
     uint32_t checksum = 0;
+    int redials = 0;
     while (offset < snapshot.bytes) {
       const pb::ReadSnapshotRequest request = ToWire(snapshot, offset);
       pb::ReadSnapshotReply reply;
       reader.RenewDeadline();
       absl::Status status = co_await reader.Read(Opcode::kReadSnapshot, request, &reply);
+      // A load balancer may have chosen another node than the one that took the snapshot.
+      if (status.ok() && reply.result() == pb::READ_SNAPSHOT_RESULT_NO_SUCH &&
+          reader.node_id() != snapshot.node_id && ++redials <= kSnapshotRedialsMax) {
+        reader.Reject();
+        continue;
+      }
       if (status.ok()) status = CheckChunk(reply, snapshot.bytes - offset);
       if (status.ok()) status = co_await FeedSink(call.shared().loop, sink, reply.content());
       if (!status.ok()) co_return status;

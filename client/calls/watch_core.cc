@@ -110,9 +110,10 @@ asio::awaitable<absl::Status> WatchCore::ReadPage(std::shared_ptr<NodeReader> le
   const absl::Status status = co_await leader->Read(Opcode::kListLocks, request, &reply);
   if (absl::IsInvalidArgument(status) && progress_.OnPageRefused()) co_return absl::OkStatus();
   if (!status.ok()) co_return status;
-  const bool is_same_node = request.cursor() == 0 || leader->address() == page_from_;
+  const std::string source = leader->SourceOf(reply.stamp().term());
+  const bool is_same_node = request.cursor() == 0 || source == page_from_;
   if (is_same_node && Accept(*shared_, *leader, {}, reply.stamp())) {
-    page_from_ = leader->address();
+    page_from_ = source;
     progress_.OnPage(reply);
   } else {
     leader->Reject();

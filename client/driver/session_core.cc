@@ -289,7 +289,10 @@ void SessionCore::OnBytes(client::Connection& connection, absl::string_view byte
   credentials_.Follow(connection);
   if (fsm_.is_attached()) {
     is_searching_ = false;
-    *loop_.leader = {.address = fsm_.server_address(), .finds = loop_.leader->finds + 1};
+    if (fsm_.relayed_to().empty()) {
+      *loop_.leader = {.address = fsm_.server_address(), .finds = loop_.leader->finds + 1};
+    }
+    loop_.cluster->set_first_endpoint(fsm_.responsive_endpoint());
     loop_.cluster->OnReply(fsm_.server_address(), fsm_.attachment().cluster_id);
     EndDial();
   }
@@ -349,6 +352,11 @@ void SessionCore::Flush(LocalTime now) {
   to_send_.clear();
   if (to_send_.capacity() > client::kRecycledBytesMax) to_send_.shrink_to_fit();
   if (standbys_ != nullptr) next_wakeup = std::min(next_wakeup, TendStandbys());
+  if (leader_probe_ == nullptr && !fsm_.relayed_to().empty()) {
+    leader_probe_ =
+        std::make_unique<client::LeaderProbe>(loop_, &fsm_, [this] { ScheduleFlush(); });
+  }
+  if (leader_probe_ != nullptr) next_wakeup = std::min(next_wakeup, leader_probe_->Follow(now));
   if (validity_->state == SessionState::kHealthy && !is_in_jeopardy_) {
     next_wakeup = std::min(next_wakeup, fsm_.lease().jeopardy());
   }

@@ -34,6 +34,7 @@
 #include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
 #include "client/driver/held_locks.h"
+#include "client/driver/leader_probe.h"
 #include "client/driver/operation_map.h"
 #include "client/driver/session_credentials.h"
 #include "client/driver/standbys.h"
@@ -158,7 +159,8 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
   bool was_connected_ = false;     // ever; until then the cluster knows nothing of this session
   // Null: not wanted, or the session is over.
   std::unique_ptr<client::Standbys> standbys_;
-  bool awaits_standby_ = false;  // link_ waits for news, and not for its turn
+  bool awaits_standby_ = false;                        // link_ waits for news, and not for its turn
+  std::unique_ptr<client::LeaderProbe> leader_probe_;  // null until the session is first relayed
   std::string to_send_;
   client::BootTimer timer_;
   LocalTime armed_for_ = kNeverLocal;

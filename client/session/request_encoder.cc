@@ -106,9 +106,10 @@ void RequestEncoder::StandbyHello(std::string& to, ClusterId cluster_id) {
 }
 
 void RequestEncoder::Hello(std::string& to, const Greeting& greeting, uint64_t cluster_id,
-                           absl::string_view access_token) {
-  pb::ClientHello hello =
-      BareHello(kClientFeatureMarks | kClientFeatureDenials, ClusterId(cluster_id));
+                           absl::string_view access_token, bool wants_relay) {
+  pb::ClientHello hello = BareHello(
+      kClientFeatureMarks | kClientFeatureDenials | (wants_relay ? kClientFeatureRelay : 0),
+      ClusterId(cluster_id));
   hello.set_client_name(greeting.client_name);
   hello.set_token(std::string(access_token));
   hello.set_trace_id(greeting.trace_id);

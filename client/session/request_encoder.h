@@ -32,7 +32,7 @@ void FillAsked(const AcquireSpec& asked, pb::AcquireRequest* wire);
 class RequestEncoder {
  public:
   void Hello(std::string& to, const Greeting& greeting, uint64_t cluster_id,
-             absl::string_view access_token = {});
+             absl::string_view access_token = {}, bool wants_relay = false);
   static void StandbyHello(std::string& to, ClusterId cluster_id);
   void Open(std::string& to, uint32_t request_id, const SessionConfig& config,
             absl::string_view nonce);

@@ -81,6 +81,14 @@ void SessionFsm::CheckDeadlines(LocalTime now) {
   if (context_.life == Life::kOpening) {
     if (now < open_deadline_) return;
     link_.NoteSilence();
+    const EndpointErrors& errors = context_.endpoint_errors;
+    if (config().insists_on_cluster &&
+        errors.AreAllPermanent(config().endpoints, Permanence::kOtherCluster)) {
+      context_.FailOpen(
+          OpenStatus::kMisconfigured,
+          errors.Because("all endpoints lead to another cluster, perhaps after a restore"));
+      return;
+    }
     context_.FailOpen(OpenStatus::kUnavailable, !context_.open_refusal.empty()
                                                     ? context_.open_refusal
                                                     : context_.endpoint_errors.Because(absl::StrCat(
@@ -215,6 +223,11 @@ void SessionFsm::OnDisconnected(LocalTime now, LinkId link, absl::string_view wh
   if (context_.is_over()) return;
   link_.OnDisconnected(now, link, why, permanence);
   if (context_.is_over()) ClearAway();
+}
+
+void SessionFsm::OnLeaderReachable(LocalTime now) {
+  Advance(now);
+  link_.OnLeaderReachable(now);
 }
 
 void SessionFsm::OnBytes(LocalTime now, LinkId link, absl::string_view bytes) {

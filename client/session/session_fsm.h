@@ -115,6 +115,13 @@ class SessionFsm {
   void OnBytes(LocalTime now, LinkId link, absl::string_view bytes);
   // After OnBytes: the message of a denial that calls for other credentials (LinkIdentity).
   [[nodiscard]] std::optional<std::string> TakeDenial() { return link_.TakeDenial(); }
+  // Returns the leader's address if the session is attached through a follower, and otherwise an
+  // empty string. The driver probes that address, and calls OnLeaderReachable if the leader replies.
+  [[nodiscard]] absl::string_view relayed_to() const { return link_.relayed_to(); }
+  void OnLeaderReachable(LocalTime now);
+  [[nodiscard]] const std::string& responsive_endpoint() const {
+    return link_.responsive_endpoint();
+  }
 
   // -- time --
   void OnTime(LocalTime now) { Advance(now); }

@@ -49,7 +49,8 @@ struct LinkIdentity {
 
 // An error is permanent if the same dial would fail again until a configuration changes: an
 // untrusted or expired certificate, a wrong host name, or TLS on only one side.
-enum class Permanence : uint8_t { kTransient, kPermanent };
+// kOtherCluster is permanent only for a caller that insists on its cluster.
+enum class Permanence : uint8_t { kTransient, kPermanent, kOtherCluster };
 
 struct SessionConfig {
   std::vector<std::string> endpoints;  // host:port of nodes; not empty
@@ -73,6 +74,9 @@ struct SessionConfig {
   // If true, the open fails without waiting for its timeout once every endpoint has reported an
   // error that a retry cannot fix.
   bool fails_fast = false;
+  // Whether the caller has chosen cluster_id, so that another open would not accept another one.
+  bool insists_on_cluster = false;
+  std::string first_endpoint{};  // if empty, a random one is dialled first
 };
 
 // The initial values of a SessionFsm's counters. They are zero, except in tests and simulations

@@ -20,12 +20,18 @@ bool IsTransient(const absl::Status& status) {
   return absl::IsUnavailable(status) && !status.GetPayload(kPermanentPayload).has_value();
 }
 
+absl::Status WithoutPermanence(absl::Status status) {
+  status.ErasePayload(kPermanentPayload);
+  return status;
+}
+
 std::string OtherVersion(uint32_t protocol_version) {
   return absl::StrCat("supports protocol version ", protocol_version,
                       " only (this client is too old or too new for it)");
 }
 
 Permanence PermanenceOf(const pb::Reason& reason, bool is_before_hello) {
+  if (reason.code() == pb::ERROR_CODE_WRONG_CLUSTER) return Permanence::kOtherCluster;
   return is_before_hello && reason.code() == pb::ERROR_CODE_PROTOCOL ? Permanence::kPermanent
                                                                      : Permanence::kTransient;
 }
@@ -49,10 +55,11 @@ void EndpointErrors::NoteLeaderElsewhere(absl::string_view address,
   Note(address, absl::StrCat("redirects to the leader at ", leader_address));
 }
 
-bool EndpointErrors::AreAllPermanent(const std::vector<std::string>& addresses) const {
-  return std::all_of(addresses.begin(), addresses.end(), [this](const std::string& address) {
-    return std::any_of(errors_.begin(), errors_.end(), [&address](const Entry& entry) {
-      return entry.address == address && entry.permanence == Permanence::kPermanent;
+bool EndpointErrors::AreAllPermanent(const std::vector<std::string>& addresses,
+                                     Permanence kind) const {
+  return std::all_of(addresses.begin(), addresses.end(), [&](const std::string& address) {
+    return std::any_of(errors_.begin(), errors_.end(), [&](const Entry& entry) {
+      return entry.address == address && entry.permanence == kind;
     });
   });
 }

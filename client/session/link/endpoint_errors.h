@@ -42,6 +42,8 @@ inline constexpr char kCannotConnect[] = "cannot connect with these settings";
 [[nodiscard]] absl::Status MisconfiguredError(absl::string_view message);
 // Returns true if an open that has failed with this status may succeed when it is repeated.
 [[nodiscard]] bool IsTransient(const absl::Status& status);
+// Removes the payload, which Status::ToString would show to users.
+[[nodiscard]] absl::Status WithoutPermanence(absl::Status status);
 
 // Classifies the reason with which a node has closed a connection.
 [[nodiscard]] Permanence PermanenceOf(const pb::Reason& reason, bool is_before_hello);
@@ -57,8 +59,9 @@ class EndpointErrors {
   // Call this when the cluster has been reached.
   void Clear() { errors_.clear(); }
 
-  // Returns true if the last error of each of these addresses is permanent.
-  [[nodiscard]] bool AreAllPermanent(const std::vector<std::string>& addresses) const;
+  // Returns true if the last error of each of these addresses is of this kind.
+  [[nodiscard]] bool AreAllPermanent(const std::vector<std::string>& addresses,
+                                     Permanence kind = Permanence::kPermanent) const;
   // Lists the errors, and groups addresses with the same one. Returns "" if there are none.
   [[nodiscard]] std::string ToString() const;
   // Returns "WHAT: ADDRESS: error; ...", or only `what` if there are no errors.

@@ -16,6 +16,7 @@ constexpr int kGiveUpsMax = 6;  // enough doublings for every timeout to reach i
 // Measured round trips are capped at this value. A longer time comes from a slow node or a paused
 // process, and not from the network.
 constexpr int64_t kRoundTripNsMax = 600 * kNanosPerMilli;
+constexpr int64_t kRelayedRoundTripNsMax = kRoundTripNsMax + 1'000 * kNanosPerMilli;
 constexpr int64_t kMembersAgeNs = 60'000 * kNanosPerMilli;
 
 }  // namespace
@@ -34,6 +35,7 @@ Link::Link(SessionContext& context, std::string nonce, uint64_t seed, LocalTime 
       next_transmission_(used.transmission + 1),
       last_control_id_(used.control_id) {
   LOCKD_CHECK(nonce_.size() == kNonceBytes, "a nonce of ", nonce_.size(), " bytes");
+  finder_.StartAt(context.config.first_endpoint);
 }
 
 void Link::TakeOver(const pb::SessionTicket& ticket) {
@@ -61,6 +63,7 @@ void Link::OnTime(LocalTime now, const Stake& stake) {
     case State::kGreeting:
     case State::kOpening:
       if (now >= connect_deadline_) GiveUp(now);
+      if (now >= early_ping_at_) SendEarlyPing();
       return;
     case State::kAttached:
       if (now >= SilentAt(stake)) {
@@ -82,7 +85,7 @@ LocalTime Link::NextWakeup(const Stake& stake) const {
     case State::kDialing:
     case State::kGreeting:
     case State::kOpening:
-      return connect_deadline_;
+      return std::min(connect_deadline_, early_ping_at_);
     case State::kAttached:
       return std::min({keep_alive_at_, PingAt(stake), SilentAt(stake)});
   }
@@ -91,12 +94,17 @@ LocalTime Link::NextWakeup(const Stake& stake) const {
 
 // Returns when the next ping is due, or kNeverLocal. Pings write nothing to the log. They keep the
 // disconnect grace from running out. While the session holds or waits for a lock, they also detect
-// the failure of an idle node.
+// the failure of an idle node. While a reply is late, they tell a slow commit from a silent node.
 LocalTime Link::PingAt(const Stake& stake) const {
   LocalTime at = kNeverLocal;
   if (timeouts_.grace_ping_ns > 0) at = pinged_at_ + timeouts_.grace_ping_ns;
+  const LocalTime since = WaitingSince(stake);
+  const auto is_ping = [](const Control& control) { return control.opcode == Opcode::kPing; };
+  if (since != kNeverLocal && std::none_of(controls_.begin(), controls_.end(), is_ping)) {
+    const int64_t half_ns = timeouts_.silence_ns / 2;
+    at = std::min(at, std::max(since + half_ns, busy_until_ - half_ns));
+  }
   if (stake.can_be_lost) {
-    const LocalTime since = WaitingSince(stake);
     const LocalTime quiet_since = since == kNeverLocal ? heard_at_ : since;
     const LocalTime quiet_at = std::max(pinged_at_, quiet_since) + timeouts_.quiet_ping_ns;
     at = std::min(at, std::max(quiet_at, busy_until_));
@@ -151,11 +159,21 @@ void Link::BeginDial(LocalTime now, LinkId link, absl::string_view leader) {
     server_address_ = std::string(leader);
     finder_.OnDialledInstead(leader);
   }
+  const int64_t timeout_ns =
+      finder_.is_learned() ? timeouts_.connect_ns << finder_.timeouts() : HandshakeTimeoutNs();
+  connect_deadline_ = now + std::min(timeout_ns, timeouts_.connect_ns_max) + context_.round_trip_ns;
+  step_began_at_ = now;
+}
+
+int64_t Link::HandshakeTimeoutNs() const {
   const int64_t first_ns =
       context_.life == Life::kOpening ? timeouts_.open_ns : timeouts_.connect_ns;
-  const int64_t timeout_ns = std::min(first_ns << give_ups_, timeouts_.connect_ns_max);
-  connect_deadline_ = now + timeout_ns + context_.round_trip_ns;
-  step_began_at_ = now;
+  return std::min(first_ns << give_ups_, timeouts_.connect_ns_max);
+}
+
+void Link::AwaitAttach(LocalTime now, LocalTime deadline) {
+  connect_deadline_ = std::max(connect_deadline_, deadline);
+  early_ping_at_ = now + (connect_deadline_ - now) / 2;
 }
 
 // A new session has not measured a round trip yet, so the duration of the step that has just ended
@@ -169,7 +187,8 @@ void Link::BeginNextStep(LocalTime now, int round_trips) {
 // The estimate is the fastest exchange on this connection, because slower ones include the time
 // that the node needs to commit a request.
 void Link::MeasureRoundTrip(LocalTime now, LocalTime sent_at) {
-  fastest_step_ns_ = std::min({fastest_step_ns_, now - sent_at, kRoundTripNsMax});
+  const int64_t limit_ns = relayed_to_.empty() ? kRoundTripNsMax : kRelayedRoundTripNsMax;
+  fastest_step_ns_ = std::min({fastest_step_ns_, now - sent_at, limit_ns});
   context_.round_trip_ns = fastest_step_ns_;
 }
 
@@ -177,10 +196,14 @@ void Link::OnConnected(LocalTime now, LinkId link, const LinkIdentity& identity)
   if (link != id_ || state_ != State::kDialing) return;
   state_ = State::kGreeting;
   BeginNextStep(now, 3);  // a proxy's own connect, TLS and the hello
+  // The address has a route, and a new session can afford to wait for a busy node.
+  if (context_.life == Life::kOpening && finder_.is_learned()) {
+    connect_deadline_ = std::max(connect_deadline_, now + timeouts_.open_ns / 2);
+  }
   heard_at_ = now;
   has_fallback_ = identity.has_fallback;
   context_.encoder->Hello(context_.actions.send, context_.config.greeting, cluster_id_,
-                          identity.access_token);
+                          identity.access_token, finder_.wants_relay());
 }
 
 void Link::OnStandbyTaken(LocalTime now, LinkId link, absl::string_view address,
@@ -242,6 +265,9 @@ void Link::Drop() {
   context_.actions.send.clear();
   controls_.clear();
   members_request_id_ = 0;
+  early_ping_id_ = 0;
+  early_ping_at_ = kNeverLocal;
+  relayed_to_.clear();
   server_address_.clear();
   decoder_ = FrameDecoder(kHelloFrameBytesMax);
 }
@@ -263,14 +289,23 @@ void Link::NoteSilence() {
 // Leaves a node that has timed out.
 void Link::GiveUp(LocalTime now) {
   NoteSilence();
-  if (give_ups_ < kGiveUpsMax) ++give_ups_;
+  const bool is_greeted = state_ == State::kOpening || state_ == State::kAttached;
+  const bool is_unreached = !is_greeted && finder_.is_learned();
+  if (is_unreached) {
+    finder_.OnDialTimeout();
+  } else if (give_ups_ < kGiveUpsMax) {
+    ++give_ups_;
+  }
+  const auto found = node_at_.find(server_address_);
+  const NodeId node = found == node_at_.end() ? NodeId{0} : found->second;
+  if (is_greeted && relayed_to_.empty()) finder_.OnLeaderSilent(node);
   if (state_ == State::kAttached || IsSilentNode(server_address_)) {
     silent_address_ = server_address_;
-    const auto node = node_at_.find(server_address_);
-    silent_node_ = node == node_at_.end() ? NodeId{0} : node->second;
+    silent_node_ = node;
     silent_until_ = now + timeouts_.silence_ns + 2 * context_.round_trip_ns;
   }
   Retry(now);
+  if (is_unreached) dial_at_ = now;  // The timeout has served as the backoff.
 }
 
 bool Link::IsSilentNode(absl::string_view address) const {
@@ -299,6 +334,15 @@ void Link::Redirect(LocalTime now, absl::string_view address) {
   } else {
     Retry(now);
   }
+}
+
+void Link::OnLeaderReachable(LocalTime now) {
+  if (relayed_to().empty() || context_.life != Life::kLive) return;
+  // The dial, TLS, the hello and the attach each take at most as long as a relayed commit.
+  if (now + 4 * commit_ns_ >= context_.lease.jeopardy()) return;
+  finder_.OnLeaderReachable();
+  silent_until_ = now;
+  Redirect(now, std::exchange(relayed_to_, {}));
 }
 
 // ---- The link's own requests
@@ -362,6 +406,14 @@ void Link::SendPing(LocalTime now) {
   context_.encoder->Ping(context_.actions.send, request_id, context_.session_id, epoch_,
                          transmission);
   pinged_at_ = now;
+}
+
+// Epoch 0 is never valid, so this ping cannot succeed.
+void Link::SendEarlyPing() {
+  early_ping_id_ = NextControlId();
+  early_ping_at_ = kNeverLocal;
+  context_.encoder->Ping(context_.actions.send, early_ping_id_, context_.session_id,
+                         ConnectionEpoch{0}, 0);
 }
 
 void Link::SendClose(LocalTime now) {

@@ -1,6 +1,7 @@
 // Link keeps a session attached to the leader. It finds the leader, opens or reattaches the
 // session, and renews the lease. It disconnects from a node that is silent, is not the leader, or
-// violates the protocol.
+// violates the protocol. If the leader is unreachable, a follower relays the session
+// (leader_finder.h). A slow reply is not silence as long as the leader answers pings.
 //
 //            dial        hello       OpenSession       reply
 //   backing off ──► dialing ──► greeting ──► opening or attaching ──► attached
@@ -95,6 +96,8 @@ class Link {
   void Drop();
   void Retry(LocalTime now, int64_t at_least_ms = 0);  // disconnects, and dials after a backoff
   void Redirect(LocalTime now, absl::string_view address);
+  // Leaves a relay for the leader, unless a new attach might put the session in jeopardy.
+  void OnLeaderReachable(LocalTime now);
 
   // Requests the end of the session. The caller repeats this after a reconnect.
   void SendClose(LocalTime now);
@@ -105,6 +108,12 @@ class Link {
   // Returns the address of the current node, or an empty string if there is none.
   [[nodiscard]] const std::string& server_address() const { return server_address_; }
   [[nodiscard]] Attachment attachment() const;  // requires is_attached()
+  [[nodiscard]] absl::string_view relayed_to() const {
+    return is_attached() ? relayed_to_ : absl::string_view();
+  }
+  [[nodiscard]] const std::string& responsive_endpoint() const {
+    return finder_.responsive_endpoint();
+  }
   // The node's limit on requests in flight, minus a reserve for the link's own requests.
   [[nodiscard]] size_t in_flight_max() const { return in_flight_max_; }
 
@@ -122,6 +131,9 @@ class Link {
   void StartDial(LocalTime now);
   // Ends a step of the handshake, and allows time for the round trips of the next one.
   void BeginNextStep(LocalTime now, int round_trips);
+  [[nodiscard]] int64_t HandshakeTimeoutNs() const;
+  // Waits for the reply to the open or attach until at least `deadline`, and pings halfway there.
+  void AwaitAttach(LocalTime now, LocalTime deadline);
   void MeasureRoundTrip(LocalTime now, LocalTime sent_at);
   void GiveUp(LocalTime now);
   // Records why the node has closed the connection. May fail the open (SessionConfig::fails_fast).
@@ -139,6 +151,7 @@ class Link {
   void SendOpenOrAttach(LocalTime now);
   void SendKeepAlive(LocalTime now);
   void SendPing(LocalTime now);
+  void SendEarlyPing();
   void AskForMembers(LocalTime now);
   void ScheduleKeepAlive(LocalTime sent_at);
   [[nodiscard]] LocalTime PingAt(const Stake& stake) const;
@@ -153,6 +166,7 @@ class Link {
   bool OnOpenError(LocalTime now, const pb::Error& error);
   void OnOpened();
   void OnAttached(LocalTime now, LocalTime sent_at, ConnectionEpoch epoch);
+  void OnEarlyPingReply(LocalTime now);
   bool OnMembers(const FrameView& frame);
 
   SessionContext& context_;
@@ -169,6 +183,8 @@ class Link {
   bool has_fallback_ = false;  // see LinkIdentity
   std::optional<std::string> denial_;
   std::string server_address_;
+  bool may_be_relayed_ = false;  // the node has accepted the request for a relay
+  std::string relayed_to_;       // the leader's address; empty on a direct connection
   FrameDecoder decoder_;
   uint64_t cluster_id_;  // the only cluster to use; if zero, the first hello sets it
   ConnectionEpoch epoch_;
@@ -193,6 +209,11 @@ class Link {
   uint64_t next_transmission_;
   uint32_t last_control_id_;
   std::deque<Control> controls_;  // unanswered, oldest first
+
+  // A ping before the attach is answered. Its reply is an error, which shows that the leader lives.
+  uint32_t early_ping_id_ = 0;  // zero if none is in flight
+  LocalTime early_ping_at_ = kNeverLocal;
+  int64_t commit_ns_ = 0;  // the duration of the last open, attach or keep-alive
 
   // The request for the member list is not in controls_, because no timeout applies to it.
   uint32_t members_request_id_ = 0;  // zero if no such request is in flight

@@ -37,28 +37,43 @@ bool Link::OnHello(LocalTime now, const FrameView& frame) {
     return false;
   }
   if (cluster_id_ != 0 && hello.cluster_id() != 0 && hello.cluster_id() != cluster_id_) {
-    context_.endpoint_errors.Note(server_address_, kOtherCluster);
+    context_.endpoint_errors.Note(server_address_, kOtherCluster, Permanence::kOtherCluster);
     return false;
   }
   if (cluster_id_ == 0) cluster_id_ = hello.cluster_id();
   NoteNode(server_address_, NodeId{hello.node_id()});
   decoder_.set_frame_bytes_max(kClientFrameBytesMax);
   in_flight_max_ = std::max(hello.requests_in_flight_max(), kInFlightMin) - kInFlightMin / 2;
-  const pb::LeaderHint& leader = hello.leader();
-  if (leader.node_id() != 0 && leader.node_id() != hello.node_id() &&
-      !leader.client_address().empty()) {
-    Redirect(now, leader.client_address());
+  may_be_relayed_ = (hello.features() & kClientFeatureRelay) != 0;
+  fastest_step_ns_ = now - step_began_at_;
+  const LeaderFinder::Route route = finder_.OnHello(hello);
+  if (route == LeaderFinder::Route::kRedirected) {
+    if (context_.life == Life::kOpening) MeasureRoundTrip(now, step_began_at_);
+    Redirect(now, hello.leader().client_address());
     return true;
   }
   state_ = State::kOpening;
-  fastest_step_ns_ = now - step_began_at_;
   BeginNextStep(now, 1);
+  if (route == LeaderFinder::Route::kRelayed) {
+    relayed_to_ = hello.leader().client_address();
+    fastest_step_ns_ = INT64_MAX;  // The hello has covered only a part of the path.
+    // The follower has yet to dial the leader.
+    AwaitAttach(now, now + 2 * HandshakeTimeoutNs() + 3 * context_.round_trip_ns);
+    early_ping_at_ = now;
+  } else {
+    AwaitAttach(now, finder_.is_learned() ? now + HandshakeTimeoutNs() : now);
+  }
   if (!was_standby_) SendOpenOrAttach(now);
   return true;
 }
 
 bool Link::OnReply(LocalTime now, const FrameView& frame, pb::AttachSessionReply* update) {
   if (frame.header.opcode == Opcode::kStatus) return OnMembers(frame);
+  if (frame.header.opcode == Opcode::kPing && early_ping_id_ != 0 &&
+      frame.header.request_id == early_ping_id_) {
+    OnEarlyPingReply(now);
+    return true;
+  }
   const auto found = std::find_if(controls_.begin(), controls_.end(), [&](const Control& control) {
     return control.request_id == frame.header.request_id;
   });
@@ -66,6 +81,7 @@ bool Link::OnReply(LocalTime now, const FrameView& frame, pb::AttachSessionReply
   const Control control = *found;
   controls_.erase(found);
   MeasureRoundTrip(now, control.sent_at);
+  if (control.opcode != Opcode::kPing) commit_ns_ = now - control.sent_at;
 
   if ((frame.header.flags & kFlagError) != 0) {
     pb::Error error;
@@ -166,6 +182,17 @@ void Link::OnAttached(LocalTime now, LocalTime sent_at, ConnectionEpoch epoch) {
   busy_until_ = was_standby_ ? now + timeouts_.standby_busy_ns : LocalTime();
 }
 
+void Link::OnEarlyPingReply(LocalTime now) {
+  early_ping_id_ = 0;
+  if (state_ != State::kOpening || controls_.empty()) return;
+  // The time that the request has taken so far is at least one round trip.
+  const LocalTime sent_at = controls_.front().sent_at;
+  const LocalTime deadline = now + timeouts_.silence_ns + 2 * (now - sent_at);
+  const LocalTime limit = sent_at + timeouts_.answer_ns + context_.round_trip_ns;
+  AwaitAttach(now, std::min(deadline, limit));
+  if (connect_deadline_ >= limit) early_ping_at_ = kNeverLocal;
+}
+
 bool Link::OnMembers(const FrameView& frame) {
   if (members_request_id_ == 0 || frame.header.request_id != members_request_id_) return false;
   members_request_id_ = 0;
@@ -183,6 +210,11 @@ bool Link::OnMembers(const FrameView& frame) {
   for (const pb::MemberRecord& member : status.members()) {
     addresses.push_back(member.client_address());
     NoteNode(member.client_address(), NodeId{member.node_id()});
+    // The node may have learned of the leader only after its hello.
+    if (may_be_relayed_ && member.node_id() == status.leader_id() &&
+        member.node_id() != status.node_id()) {
+      relayed_to_ = member.client_address();
+    }
   }
   finder_.OnMembers(addresses);
   return true;

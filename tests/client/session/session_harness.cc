@@ -35,6 +35,7 @@ void SessionHarness::Turn() {
   for (const LinkId link : actions.close) {
     EXPECT_TRUE(dial_.has_value() && dial_->link == link) << "closes a link that is not there";
     dial_.reset();
+    std::erase_if(frames_, [](const Frame& frame) { return frame.header.opcode == Opcode::kPing; });
     decoder_ = FrameDecoder(kPeerFrameBytesMax);
   }
   if (actions.dial.has_value()) {

@@ -90,7 +90,7 @@ TEST(SessionLease, AReplyToAnOldTransmissionCreditsOnlyThatOne) {
   for (int i = 0; i < 7; ++i) {
     harness.Advance(450);
     harness.Acquire("a", 0);
-    harness.AcquireReply(harness.Take<pb::AcquireRequest>(), pb::ACQUIRE_RESULT_BUSY);
+    harness.AcquireReply(harness.TakeNext<pb::AcquireRequest>(), pb::ACQUIRE_RESULT_BUSY);
   }
   harness.Advance(450);
   const auto second = harness.Take<pb::KeepAliveRequest>();

@@ -160,8 +160,10 @@ TEST(TakenStandby, IsLeftInPeaceForATenthOfTheSessionsTime) {
   harness.Hello(2, 2);
   harness.AttachReply(harness.TakeNext<pb::AttachSessionRequest>(), 2);
   harness.Take<pb::ReconcileRequest>();
-  harness.Advance(999);
+  harness.Advance(749);
   EXPECT_TRUE(harness.NothingSent());
+  harness.Advance(250);
+  harness.Take<pb::PingRequest>();  // because the reply is late
   EXPECT_TRUE(harness.fsm().is_attached());
   harness.Advance(1);
   EXPECT_FALSE(harness.fsm().is_attached());

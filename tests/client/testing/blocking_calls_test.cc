@@ -276,7 +276,9 @@ TEST_F(BlockingCalls, ASessionOpensOnlyInTheRequestedCluster) {
   EXPECT_EQ(session_.cluster_id(), cluster);
   EXPECT_TRUE(client_->OpenSession({.cluster_id = cluster}).ok());
   const ClusterId other(cluster.value() + 1);
-  EXPECT_TRUE(absl::IsUnavailable(client_->OpenSession({.cluster_id = other}).status()));
+  const absl::Status status = client_->OpenSession({.cluster_id = other}).status();
+  EXPECT_EQ(status, absl::UnavailableError(status.message())) << "it must have no payload";
+  EXPECT_NE(status.message().find("another cluster"), absl::string_view::npos) << status;
 }
 
 // ---- Handles without a client

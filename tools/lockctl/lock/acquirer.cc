@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "client/calls/open_call.h"
 #include "client/session/link/endpoint_errors.h"
 #include "protocol/base/exit_status.h"
 #include "protocol/base/text.h"
@@ -66,8 +67,8 @@ void Acquirer::OpenSession() {
   options.keep_alive_interval = KeepAliveInterval(options.ttl);
   options.operation_timeout = arguments_.read.timeout;
   options.cluster_id = cluster_id_;
-  client_.OpenSession(options,
-                      [this](absl::StatusOr<Session> opened) { OnOpened(std::move(opened)); });
+  client_.InitiateCall<internal::OpenCall, absl::StatusOr<Session>>(
+      [this](absl::StatusOr<Session> opened) { OnOpened(std::move(opened)); }, options);
 }
 
 void Acquirer::OnOpened(absl::StatusOr<Session> opened) {

@@ -1,0 +1,173 @@
+"""Tests lockctl against real nodes of which it can reach only some."""
+import contextlib
+import itertools
+import json
+import os
+import select
+import signal
+import socket
+import socketserver
+import struct
+import subprocess
+import threading
+import unittest
+from pathlib import Path
+
+from nodes import BIN, TIMEOUT, Cluster, SecureCluster, eventually
+
+NETLINK_SOCK_DIAG, SOCK_DIAG_BY_FAMILY, NLM_F_REQUEST, INODE_OFFSET = 4, 20, 1, 84
+PATIENT = ["--timeout=30s", "--ttl=60s", "--grace=40s"]
+
+
+class Forwarder(socketserver.ThreadingTCPServer):
+    """Forwards connections to its targets in turn. While it is cut, it drops all bytes except those of nodes."""
+    daemon_threads = True
+    request_queue_size = 128
+
+    def __init__(self, test, cluster, targets):
+        super().__init__(("127.0.0.1", 0), None)
+        self.address = "%s:%d" % self.server_address
+        self.cluster = cluster
+        self.targets = itertools.cycle(targets)
+        self.is_cut = False
+        self.clients = set()
+        self.accepted = 0
+        threading.Thread(target=self.serve_forever, args=[0.05], daemon=True).start()
+        test.addCleanup(self.server_close)
+        test.addCleanup(self.shutdown)
+
+    def is_from_node(self, port):
+        # See sock_diag(7). Reading /proc/net/tcp instead is too slow on a busy machine.
+        host = socket.inet_aton("127.0.0.1")
+        query = (struct.pack("=BBxxi", socket.AF_INET, socket.IPPROTO_TCP, -1)
+                 + struct.pack("!HH16s16sIq", port, self.server_address[1], host, host, 0, -1))
+        with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, NETLINK_SOCK_DIAG) as kernel:
+            kernel.send(struct.pack("=IHH8x", 16 + len(query), SOCK_DIAG_BY_FAMILY, NLM_F_REQUEST) + query)
+            [inode] = struct.unpack_from("=I", kernel.recv(4096), INODE_OFFSET)
+        for node in list(self.cluster.nodes.values()):
+            for descriptor in Path(f"/proc/{node.pid}/fd").glob("*"):
+                with contextlib.suppress(OSError):
+                    if os.readlink(descriptor) == f"socket:[{inode}]":
+                        return True
+        return False
+
+    def finish_request(self, request, client_address):
+        self.accepted += 1
+        host, port = next(self.targets).split(":")
+        with contextlib.suppress(OSError), socket.create_connection((host, int(port))) as upstream:
+            if not self.is_from_node(client_address[1]):
+                self.clients.add(request)
+            other = {request: upstream, upstream: request}
+            for end in other:
+                end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            while data := (source := select.select(list(other), [], [])[0][0]).recv(65536):
+                if not (self.is_cut and request in self.clients):
+                    other[source].sendall(data)
+        self.clients.discard(request)
+
+
+class Forwarded(Cluster):
+    """Each node advertises a forwarder. `endpoints` bypass them."""
+
+    def prepare(self):
+        super().prepare()
+        self.forwarders = [Forwarder(self._test, self, [endpoint]) for endpoint in self.endpoints]
+
+    def start(self, node, *flags, programs=None):
+        super().start(node, f"--client-advertise={self.forwarders[node].address}", *flags, programs=programs)
+
+
+class SecureForwarded(Forwarded, SecureCluster):
+    pass
+
+
+def through(*forwarders):
+    return "--endpoints=" + ",".join(forwarder.address for forwarder in forwarders)
+
+
+class RelayTest(unittest.TestCase):
+    def job(self, cluster, *words, who="admin"):
+        """Starts a job that prints a line, and runs until its input is closed."""
+        job = self.enterContext(subprocess.Popen(
+            [BIN / "lockctl", "lock", *words, "--", "sh", "-c", "echo started; exec cat"], text=True,
+            env={**os.environ, **cluster.identity(who)}, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE))
+        self.addCleanup(job.kill)
+        return job
+
+    def await_start(self, job):
+        self.assertTrue(select.select([job.stdout], [], [], TIMEOUT)[0])
+        if job.stdout.readline() != "started\n":
+            self.fail(job.stderr.read())
+
+    def finish(self, job):
+        errors = job.communicate(timeout=TIMEOUT)[1]
+        self.assertEqual(job.returncode, 0, errors)
+
+    def test_a_hidden_leader_with_tls_and_a_policy(self):
+        cluster = SecureForwarded(self, 3)
+        cluster.set_policy()
+        endpoints = through(*cluster.forwarders)
+        holder = self.job(cluster, endpoints, *PATIENT, "billing/a", who="billing-1")
+        self.await_start(holder)
+        first = self.job(cluster, endpoints, *PATIENT, "billing/a", who="billing-cron")
+        self.assertTrue(eventually(lambda: cluster.waiters("billing/a") == 1))
+        second = self.job(cluster, endpoints, *PATIENT, "billing/a", who="billing-2")
+        self.assertTrue(eventually(lambda: cluster.waiters("billing/a") == 2))
+
+        hidden = cluster.forwarders[cluster.leader()]
+        hidden.is_cut = True
+        denied = cluster.lockctl(endpoints, "lock", "secret", "--", "true", who="billing-1")
+        self.assertIn('billing-1 may not lock "secret"', denied.stderr)
+        self.finish(holder)
+        self.await_start(first)
+        cluster.ask(endpoints, "unlock", "billing/a")
+        self.await_start(second)
+        self.assertNotEqual(first.wait(TIMEOUT), 0)
+
+        hidden.is_cut = False
+        self.assertTrue(eventually(
+            lambda: [cluster.leader()] == [node for node in range(3) if cluster.forwarders[node].clients]))
+        self.finish(second)
+
+    def test_a_load_balancer_is_the_only_endpoint(self):
+        cluster = Forwarded(self, 3)
+        leader = cluster.leader()
+        followers = [node for node in range(3) if node != leader]
+        balancer = through(Forwarder(self, cluster, [cluster.endpoints[node] for node in followers]))
+        for forwarder in cluster.forwarders:
+            forwarder.is_cut = True
+        holder = self.job(cluster, balancer, *PATIENT, "a")
+        self.await_start(holder)
+        cluster.ask(balancer, "transfer-leadership", str(followers[0] + 1))
+        self.assertEqual(len(json.loads(cluster.ask(balancer, "list", "--json"))), 1)
+        cluster.ask(balancer, "snapshot", "save", "backup")
+        self.finish(holder)
+
+    def test_only_the_probe_dials_a_frozen_follower(self):
+        cluster = Cluster(self, 3)
+        frozen = (cluster.leader() + 1) % 3
+        forwarders = [Forwarder(self, cluster, [endpoint]) for endpoint in cluster.endpoints]
+        cluster.nodes[frozen].send_signal(signal.SIGSTOP)
+        # A random start passes one round in 26. On a busy machine, an election can spoil a round.
+        for _ in range(3):
+            before = forwarders[frozen].accepted
+            for _ in range(8):
+                cluster.ask(through(*forwarders), "lock", "a", "--", "true")
+            if forwarders[frozen].accepted <= before + 8:
+                return
+        self.fail("sessions have dialled the frozen follower")
+
+    def test_a_wait_fails_if_the_endpoints_lead_to_another_cluster(self):
+        old, new = Cluster(self, 1), Cluster(self, 1)
+        forwarder = Forwarder(self, old, old.endpoints)
+        self.await_start(self.job(old, f"--endpoints={old.endpoints[0]}", *PATIENT, "a"))
+        waiter = self.job(old, through(forwarder), "--ttl=2s", "--timeout=3s", "a")
+        self.assertTrue(eventually(lambda: old.waiters("a") == 1))
+        forwarder.targets = itertools.cycle(new.endpoints)
+        old.stop(0)
+        self.assertNotEqual(waiter.wait(TIMEOUT), 0)
+        self.assertIn("all endpoints lead to another cluster", waiter.stderr.read())
+
+
+if __name__ == "__main__":
+    unittest.main()
