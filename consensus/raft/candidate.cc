@@ -1,5 +1,7 @@
 #include "consensus/raft/candidate.h"
 
+#include <algorithm>
+
 #include "consensus/raft/quorum.h"
 #include "protocol/base/check.h"
 #include "protocol/base/reach.h"
@@ -34,6 +36,8 @@ Transition Candidate::Start(Core& core) {
 }
 
 Transition Candidate::OnTick(Core& core) {
+  if (core.now() >= election_at_ && core.PostponesCampaign())
+    election_at_ = core.DrawElectionTick();
   if (core.now() >= election_at_) {
     if (!pre_vote()) LOCKD_REACH(kElectionWithoutWinner);
     return Transition::kPreVote;
@@ -50,12 +54,27 @@ Transition Candidate::OnTick(Core& core) {
 }
 
 Transition Candidate::OnVoteReply(const Core& core, NodeId from, const VoteReply& reply) {
+  const bool is_support = !reply.pre_vote && reply.granted && reply.campaign_term == core.term();
+  if (is_support && pre_vote()) return CountLateVote(core, from);
   if (reply.pre_vote != pre_vote() || reply.campaign_term != campaign_term_) {
     return Transition::kNone;
   }
   if (VoteOf(from).has_value()) return Transition::kNone;
   votes_.push_back({from, reply.granted});
+  if (is_support) supporters_.push_back(from);
   return Count(core);
+}
+
+Transition Candidate::CountLateVote(const Core& core, NodeId from) {
+  const auto supports = [this](NodeId id) {
+    return std::find(supporters_.begin(), supporters_.end(), id) != supporters_.end();
+  };
+  // A member that has led, followed or restarted since it asked may have another log.
+  if (!supports(core.id()) || supports(from)) return Transition::kNone;
+  supporters_.push_back(from);
+  const VoteResult result =
+      TallyVotes(core.configuration(), [&](NodeId id) { return std::optional(supports(id)); });
+  return result == VoteResult::kWon ? Transition::kLead : Transition::kNone;
 }
 
 Transition Candidate::OnDurable(const Core& core) {
@@ -63,6 +82,7 @@ Transition Candidate::OnDurable(const Core& core) {
     return Transition::kNone;
   }
   votes_.push_back({core.id(), true});
+  supporters_.push_back(core.id());
   return Count(core);
 }
 

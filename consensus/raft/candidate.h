@@ -13,12 +13,16 @@
 // every heartbeat interval to those that have not answered: the vote may be lost, or a voter's
 // lease on the old leader may have ended since.
 //
+// If an election times out, its votes still count during the pre-vote that follows, because term,
+// vote and log are unchanged. A slow voter therefore elects the candidate, however long it takes.
+//
 // Threading: pure value.
 #ifndef LOCKD_CONSENSUS_RAFT_CANDIDATE_H_
 #define LOCKD_CONSENSUS_RAFT_CANDIDATE_H_
 
 #include <cstdint>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "consensus/raft/core.h"
@@ -42,6 +46,10 @@ class Candidate {
   [[nodiscard]] Tick election_at() const { return election_at_; }
   [[nodiscard]] Tick ask_again_at() const { return ask_again_at_; }
 
+  // Returns the members that have granted their votes in the current term.
+  [[nodiscard]] const std::vector<NodeId>& supporters() const { return supporters_; }
+  void set_supporters(std::vector<NodeId> supporters) { supporters_ = std::move(supporters); }
+
   // The campaign begins: asks all voters; decides at once where this member's own vote does.
   [[nodiscard]] Transition Start(Core& core);
   [[nodiscard]] Transition OnTick(Core& core);
@@ -58,6 +66,7 @@ class Candidate {
   };
   [[nodiscard]] std::optional<bool> VoteOf(NodeId id) const;
   [[nodiscard]] Transition Count(const Core& core) const;
+  [[nodiscard]] Transition CountLateVote(const Core& core, NodeId from);
   [[nodiscard]] VoteRequest Request(const Core& core) const;
 
   Kind kind_;
@@ -65,6 +74,7 @@ class Candidate {
   std::vector<Vote> votes_;  // the first answer of each voter
   Tick election_at_;         // starts over then
   Tick ask_again_at_;
+  std::vector<NodeId> supporters_;
 };
 
 }  // namespace lockd::raft

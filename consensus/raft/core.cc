@@ -58,6 +58,27 @@ Tick Core::DrawEarlyElectionTick() {
   return now_ + std::min(part + random_.Between(1, width), options_.heartbeat_ticks);
 }
 
+uint64_t Core::ReplyTicks() const {
+  return options_.election_ticks_min + 2 * delays_.round_trip_ticks;
+}
+
+bool Core::AwaitsElection() const {
+  if (!voted_for_.is_zero() && !IsVoteDurable()) return true;
+  return votes_due_at_.has_value() &&
+         now_ < *votes_due_at_ + 2 * (delays_.round_trip_ticks + delays_.sync_ticks);
+}
+
+bool Core::Yield() {
+  if (delays_.round_trip_ticks == 0 || yielded_at_.has_value()) return false;
+  yielded_at_ = now_;
+  return true;
+}
+
+bool Core::PostponesCampaign() const {
+  return AwaitsElection() ||
+         (yielded_at_.has_value() && now_ < *yielded_at_ + 2 * delays_.round_trip_ticks);
+}
+
 void Core::EnterTerm(Term term) {
   LOCKD_CHECK(term > term_, "term goes from ", term_, " to ", term);
   term_ = term;
@@ -65,11 +86,14 @@ void Core::EnterTerm(Term term) {
   if (!with_next_write_.empty() || !deferred_.empty()) LOCKD_REACH(kPromiseOfAnOlderTermDropped);
   with_next_write_.clear();
   deferred_.clear();
+  votes_due_at_.reset();
+  yielded_at_.reset();
 }
 
 void Core::Vote(NodeId candidate) {
   LOCKD_CHECK(voted_for_.is_zero() || voted_for_ == candidate, "second vote in term ", term_,
               ": for ", voted_for_, " and ", candidate);
+  if (voted_for_.is_zero()) voted_at_ = now_;
   voted_for_ = candidate;
 }
 
@@ -188,7 +212,12 @@ void Core::EndWrites(uint64_t id) {
   LOCKD_CHECK(id <= last_write_, "completion of write ", id, ", which was never asked for");
   if (id <= last_durable_) return;
   if (term_ != handed_.term) LOCKD_REACH(kCompletionOfAWriteOfAnOlderTerm);
+  const bool was_voting = !voted_for_.is_zero() && !IsVoteDurable();
   last_durable_ = id;
+  if (was_voting && IsVoteDurable()) {
+    // Other disks may be as slow. The limit keeps one stalled write from delaying the next election.
+    votes_due_at_ = now_ + std::min(now_ - voted_at_, options_.election_ticks_max);
+  }
   log_.EndWrites(id, now_);
   const auto still_waiting =
       std::stable_partition(deferred_.begin(), deferred_.end(),

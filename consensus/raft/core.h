@@ -36,6 +36,12 @@ enum class Transition : uint8_t {
   kLead,      // the election is won
 };
 
+// How long a majority of the voters takes, as the owner has measured it. Only liveness depends on it.
+struct Delays {
+  uint64_t round_trip_ticks = 0;
+  uint64_t sync_ticks = 0;
+};
+
 class Core {
  public:
   Core(const Options& options, RecoveredLog recovered);
@@ -67,6 +73,19 @@ class Core {
   [[nodiscard]] Tick DrawElectionTick();
   // As above, within a heartbeat interval: for a leader that is thought to be dead.
   [[nodiscard]] Tick DrawEarlyElectionTick();
+
+  void set_delays(const Delays& delays) { delays_ = delays; }
+  [[nodiscard]] const Delays& delays() const { return delays_; }
+  // Returns how long a leader waits for a reply before it considers a follower silent.
+  [[nodiscard]] uint64_t ReplyTicks() const;
+  // Returns true while the election in which this member voted needs more time because disks or
+  // links are slow. The member then neither starts nor supports another one.
+  [[nodiscard]] bool AwaitsElection() const;
+  // Lets a rival campaign first. Returns false if the links are so fast that random timeouts
+  // separate rivals, or if this member has already yielded in this term: the rival may be unable to
+  // win.
+  [[nodiscard]] bool Yield();
+  [[nodiscard]] bool PostponesCampaign() const;
 
   // Others are to lead rather than this member (Raft::GiveWay).
   void set_gives_way(bool gives_way) { gives_way_ = gives_way; }
@@ -162,6 +181,11 @@ class Core {
   Options options_;
   Random random_;
   Tick now_;
+  Delays delays_;
+  Tick voted_at_;
+  // When the other votes of this term should be durable too. Empty until this member's vote is.
+  std::optional<Tick> votes_due_at_;
+  std::optional<Tick> yielded_at_;  // in this term
   bool gives_way_ = false;
   std::vector<NodeId> withheld_from_;
 

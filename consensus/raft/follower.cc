@@ -11,8 +11,12 @@ namespace lockd::raft {
 Follower::Follower(Core& core, NodeId leader)
     : leader_id_(leader), heard_at_(core.now()), election_at_(core.DrawElectionTick()) {}
 
-Transition Follower::OnTick(const Core& core) const {
+Transition Follower::OnTick(Core& core) {
   if (core.now() < campaigns_at(core) || !core.MayCampaign()) return Transition::kNone;
+  if (leader_id_.is_zero() && core.PostponesCampaign()) {
+    PutOffElection(core);
+    return Transition::kNone;
+  }
   return Transition::kPreVote;
 }
 

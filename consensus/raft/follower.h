@@ -23,7 +23,7 @@ class Follower {
     return election_at_ + (core.gives_way() ? core.options().election_ticks_max : 0);
   }
 
-  [[nodiscard]] Transition OnTick(const Core& core) const;
+  [[nodiscard]] Transition OnTick(Core& core);
   void OnAppendRequest(Core& core, NodeId from, AppendRequest request);
   void OnHeartbeat(Core& core, NodeId from, const Heartbeat& heartbeat);
   void OnSnapshotChunk(Core& core, NodeId from, SnapshotChunk chunk);

@@ -183,9 +183,10 @@ std::string TimersWithinBounds(const Raft& raft, Index) {
            candidate->ask_again_at() <= latest_heartbeat;
   } else {
     const auto& leader = std::get<Leader>(raft.role_state());
-    fine =
-        leader.heartbeat_at() <= latest_heartbeat &&
-        (!leader.transfer() || leader.transfer()->deadline() <= now + options.election_ticks_min);
+    fine = leader.heartbeat_at() <= latest_heartbeat &&
+           (!leader.transfer() ||
+            leader.transfer()->deadline() <=
+                now + options.election_ticks_min + leader.transfer()->extra_ticks());
   }
   return fine ? "" : absl::StrCat("at tick ", now);
 }

@@ -79,7 +79,7 @@ Progress* Leader::Find(NodeId id) {
 // -- handing over --
 
 NodeId Leader::BestSuccessor(const Core& core, const std::vector<NodeId>& candidates) const {
-  const uint64_t silence = std::min(core.options().election_ticks_min, core.now().value());
+  const uint64_t silence = std::min(core.ReplyTicks(), core.now().value());
   return BestTarget(followers_, candidates, Tick{core.now().value() - silence});
 }
 
@@ -344,13 +344,15 @@ bool Leader::IsOutOfTouch(const Core& core) const {
   const Tick heard{ReachedByMajority(core.configuration(), [&](NodeId id) -> uint64_t {
     return id == core.id() ? core.now().value() : Find(id)->heard_at().value();
   })};
-  return core.now() - heard >= core.options().election_ticks_min;
+  return core.now() - heard >= core.ReplyTicks();
 }
 
 bool Leader::IsDiskStalled(const Core& core) const {
   const uint64_t limit = core.options().write_stall_ticks_max;
   const std::optional<Tick> began = core.log().oldest_write_began();
-  return limit != 0 && began.has_value() && core.now() - *began > limit;
+  // If the other disks are slow too, no successor would do better.
+  const uint64_t usual = 3 * core.delays().sync_ticks;
+  return limit != 0 && began.has_value() && core.now() - *began > limit + usual;
 }
 
 }  // namespace lockd::raft

@@ -52,6 +52,9 @@ class Leader {
   [[nodiscard]] NodeId BestSuccessor(const Core& core, const std::vector<NodeId>& candidates) const;
   // Hands over to this member; zero: to the voter that is best prepared.
   [[nodiscard]] TransferOutcome TransferLeadership(const Core& core, NodeId to);
+  void ExtendTransfer(uint64_t ticks) {
+    if (transfer_.has_value()) transfer_->set_extra_ticks(ticks);
+  }
   // While one is under way nothing may be proposed.
   [[nodiscard]] const std::optional<Transfer>& transfer() const { return transfer_; }
   // When a heartbeat or the end of a hand-over is due.

@@ -223,7 +223,7 @@ bool Raft::HasHeardOf(NodeId member) const {
   if (member == id()) return true;
   const Progress* progress = leader->Find(member);
   return progress != nullptr && progress->has_been_heard() &&
-         core_.now() - progress->heard_at() < core_.options().election_ticks_min;
+         core_.now() - progress->heard_at() < core_.ReplyTicks();
 }
 
 uint64_t Raft::TicksUntilDue() const {
@@ -250,13 +250,23 @@ void Raft::OnVoteRequest(NodeId from, Term from_term, const VoteRequest& request
   if (!request.is_transfer && IsStickyAgainst(from, request)) return;
   if (!request.pre_vote && from_term > term()) BecomeFollower(from_term, NodeId{0});
   if (request.pre_vote) {
-    // Changes nothing here, whatever the answer.
-    const bool granted = request.campaign_term > term() &&
-                         core_.log().IsNoNewerThan(request.last_index, request.last_term);
-    core_.Send(from, VoteReply{true, request.campaign_term, granted});
-    return;
+    AnswerPreVote(from, request);
+  } else {
+    GrantVote(from, request);
   }
-  GrantVote(from, request);
+}
+
+// Changes neither term nor vote, whatever the answer.
+void Raft::AnswerPreVote(NodeId from, const VoteRequest& request) {
+  if (!is_leader() && core_.AwaitsElection()) return;  // The sender will ask again.
+  const bool granted = request.campaign_term > term() &&
+                       core_.log().IsNoNewerThan(request.last_index, request.last_term);
+  core_.Send(from, VoteReply{true, request.campaign_term, granted});
+  // On slow links, pre-votes cross. Both rivals would win theirs, and then split the votes.
+  const bool has_same_log =
+      request.last_index == last_index() && request.last_term == log().last_term();
+  const bool goes_first = granted && (!has_same_log || from < id());
+  if (goes_first && role() == Role::kPreCandidate && core_.Yield()) Become(Transition::kFollow);
 }
 
 bool Raft::IsStickyAgainst(NodeId from, const VoteRequest& request) const {
@@ -316,6 +326,9 @@ bool Raft::FollowTermRules(const Message& message) {
 // The answer echoes no round: it is of the present term, and the number is one of an earlier term.
 // Should the same member lead again, it would take the echo for that of a round of its own.
 void Raft::AnswerStaleLeader(const Message& message) {
+  // Its vote request will tell the leader. If that stepped down earlier, the others would hold an
+  // election of their own while this member's slow disk writes the vote.
+  if (role() == Role::kCandidate && !core_.IsVoteDurable()) return;
   if (const auto* append = std::get_if<AppendRequest>(&message.body)) {
     LOCKD_REACH(kStaleAppendAnswered);
     AppendReply reply;
@@ -381,6 +394,13 @@ void Raft::LeaveIfRemoved() {
   Become(Transition::kFollow);
 }
 
+Transition Raft::StartPreVote() {
+  Candidate next(core_, Candidate::Kind::kPreVote);
+  if (const auto* last = std::get_if<Candidate>(&role_)) next.set_supporters(last->supporters());
+  role_ = std::move(next);
+  return std::get<Candidate>(role_).Start(core_);
+}
+
 void Raft::Become(Transition transition) {
   // A transition may lead to the next one at once: the only voter wins with its own vote.
   while (transition != Transition::kNone) {
@@ -392,8 +412,7 @@ void Raft::Become(Transition transition) {
         transition = Transition::kNone;
         break;
       case Transition::kPreVote:
-        role_ = Candidate(core_, Candidate::Kind::kPreVote);
-        transition = std::get<Candidate>(role_).Start(core_);
+        transition = StartPreVote();
         break;
       case Transition::kCampaign:
       case Transition::kTakeOver:

@@ -134,8 +134,10 @@ class Raft {
   // longest election timeout. It still campaigns, because it may be the only one that can win: the
   // others' logs may be older, or they may be gone.
   void GiveWay(bool gives_way) { core_.set_gives_way(gives_way); }
+  // Extends the timeouts that include round trips or syncs.
+  void SetDelays(const Delays& delays) { core_.set_delays(delays); }
   // Of these members (ascending) the one that has the most of the log, of those the one heard last;
-  // zero: none was heard within election_ticks_min, or this member does not lead.
+  // zero: none was heard within Core::ReplyTicks, or this member does not lead.
   [[nodiscard]] NodeId BestSuccessor(const std::vector<NodeId>& candidates) const;
   // From now on these members are sent heartbeats, and neither entries nor snapshots: they would
   // not understand them. They still vote. For a leader; who follows ignores it.
@@ -143,6 +145,8 @@ class Raft {
   // Hands leadership to this member, or (zero) to the voter that has the most of the log. Until
   // this member has stepped down, or for at most election_ticks_min, nothing can be proposed here.
   [[nodiscard]] TransferOutcome TransferLeadership(NodeId to);
+  // Gives the transfer in progress this much more time, for a target that is slow or far away.
+  void ExtendTransfer(uint64_t ticks) { std::get<Leader>(role_).ExtendTransfer(ticks); }
   // Committed entries up to `index` are applied and may leave the in-memory tail. (TakeReady hands
   // out no more than apply_bytes_max beyond this.)
   void Applied(Index index);
@@ -219,7 +223,7 @@ class Raft {
   // Up to where a leader knows this member to have its log durably; of itself, too. Zero where this
   // member does not lead, or `member` is none.
   [[nodiscard]] Index MatchIndexOf(NodeId member) const;
-  // Has a leader had an answer of this member, within election_ticks_min? True of itself; false
+  // Has a leader had an answer of this member, within Core::ReplyTicks? True of itself; false
   // where this member does not lead.
   [[nodiscard]] bool HasHeardOf(NodeId member) const;
 
@@ -234,12 +238,14 @@ class Raft {
 
   void OnVoteRequest(NodeId from, Term from_term, const VoteRequest& request);
   [[nodiscard]] bool IsStickyAgainst(NodeId from, const VoteRequest& request) const;
+  void AnswerPreVote(NodeId from, const VoteRequest& request);
   void GrantVote(NodeId from, const VoteRequest& request);
   // Thesis 3.3: a higher term makes a follower, a lower one is stale. False: drop the message.
   [[nodiscard]] bool FollowTermRules(const Message& message);
   void AnswerStaleLeader(const Message& message);
   void Dispatch(NodeId from, MessageBody body);
   void BecomeFollower(Term term, NodeId leader);
+  [[nodiscard]] Transition StartPreVote();
   void Become(Transition transition);
   void LeaveIfRemoved();
 

@@ -38,7 +38,9 @@ class Transfer {
   Transfer(NodeId to, Tick deadline) : to_(to), deadline_(deadline) {}
 
   [[nodiscard]] NodeId to() const { return to_; }
-  [[nodiscard]] Tick deadline() const { return deadline_; }  // aborted then
+  [[nodiscard]] Tick deadline() const { return deadline_ + extra_ticks_; }  // aborted then
+  [[nodiscard]] uint64_t extra_ticks() const { return extra_ticks_; }
+  void set_extra_ticks(uint64_t ticks) { extra_ticks_ = ticks; }
   // TimeoutNow was sent, if not in vain.
   [[nodiscard]] bool is_told() const { return is_told_; }
 
@@ -57,6 +59,7 @@ class Transfer {
 
   NodeId to_;
   Tick deadline_;
+  uint64_t extra_ticks_ = 0;
   bool is_told_ = false;
   bool is_due_again_ = false;
 };

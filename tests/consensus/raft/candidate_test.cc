@@ -52,6 +52,46 @@ TEST(Election, AsksForAPreVoteFirst) {
               ElementsAre(MakePreVote(2, 1, 1), MakePreVote(2, 1, 1)));
 }
 
+TEST(Election, ALateVoteCountsDuringTheNextPreVote) {
+  Member member = MakeCandidate();
+  for (int i = 0; i < 3; ++i) member.raft.Tick(60);
+  ASSERT_EQ(member.raft.role(), Role::kPreCandidate);
+  member.Receive(2, 2, Granted(2));
+  EXPECT_TRUE(member.raft.is_leader());
+  EXPECT_EQ(member.raft.term(), Term{2});
+  // Nobody leads the same term twice.
+  for (int i = 0; i < 2; ++i) member.raft.Tick(60);
+  member.Receive(2, 2, Granted(2));
+  member.Receive(3, 2, Granted(2));
+  EXPECT_EQ(member.raft.role(), Role::kPreCandidate);
+}
+
+TEST(Election, AVoterWithASlowDiskNeitherStartsNorSupportsAnotherElection) {
+  Member member(2, {1});
+  member.Receive(1, 2, MakeVote(2, 1, 1));
+  member.raft.Tick(200);
+  member.Receive(3, 2, MakePreVote(3, 1, 1));
+  EXPECT_EQ(member.raft.role(), Role::kFollower);
+  EXPECT_THAT(Only<VoteReply>(member.Take()), ElementsAre(Granted(2)));
+  member.raft.Tick(60);
+  member.Receive(3, 2, MakePreVote(3, 1, 1));
+  EXPECT_THAT(Only<VoteReply>(member.Take()), ElementsAre(PreGranted(3)));
+}
+
+TEST(Election, OnSlowLinksAPreCandidateYieldsToALowerIdOnceATerm) {
+  Member member(2, {1});
+  member.raft.SetDelays({.round_trip_ticks = 50});
+  member.raft.Campaign();
+  member.Receive(3, 1, MakePreVote(2, 1, 1));
+  EXPECT_EQ(member.raft.role(), Role::kPreCandidate);
+  member.Receive(1, 1, MakePreVote(2, 1, 1));
+  member.raft.Tick(99);
+  EXPECT_EQ(member.raft.role(), Role::kFollower);
+  member.raft.Tick(60);
+  member.Receive(1, 1, MakePreVote(2, 1, 1));
+  EXPECT_EQ(member.raft.role(), Role::kPreCandidate);
+}
+
 // neither at the one who asks nor at the one who answers.
 TEST(Election, APreVoteChangesNoPersistentState) {
   Member asks(1, {1});

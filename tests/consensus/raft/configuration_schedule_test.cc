@@ -216,7 +216,8 @@ class Schedule {
 
 TEST(MembershipSchedule, TheGroupAlwaysComesBack) {
   Seen seen;
-  for (uint64_t seed = 1; seed <= 150; ++seed) {
+  // The rarest case may need more seeds.
+  for (uint64_t seed = 1; seed <= (seen.left_out_leads > 3 ? 150u : 1'000u); ++seed) {
     SCOPED_TRACE(seed);
     Schedule(seed, &seen).Run();
     if (HasFailure()) return;
