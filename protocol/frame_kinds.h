@@ -94,6 +94,7 @@ inline constexpr std::tuple kPeerFrames{
     OneWay<pb::DigestPoint>{Opcode::kDigestReport, "digest-report"},
     OneWay<pb::DigestPoint>{Opcode::kDigestVerdict, "digest-verdict"},
     OneWay<pb::PolicyOverride>{Opcode::kPolicyOverride, "policy-override"},
+    OneWay<pb::PeerProbe>{Opcode::kProbe, "probe"},
 };
 
 // Both ports: how a connection begins, and why it ends.

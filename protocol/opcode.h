@@ -37,6 +37,7 @@ inline constexpr uint64_t kClientFeatureRelay = 16;
 // Bits of PeerHello.features: what a node understands beyond its version.
 inline constexpr uint64_t kPeerFeatureDigests = 1;  // digest-report, digest-verdict
 inline constexpr uint64_t kPeerFeatureOnlyTls = 2;  // it refuses plain connections
+inline constexpr uint64_t kPeerFeatureProbes = 4;   // probe
 // Its HTTP API accepts event ids that name a cluster.
 inline constexpr uint64_t kPeerFeatureWatchClusters = 64;
 
@@ -101,6 +102,7 @@ enum class Opcode : uint8_t {
   kDigestReport = 138,
   kDigestVerdict = 139,
   kPolicyOverride = 140,
+  kProbe = 141,
 };
 
 // The name for logs and traces, or "unknown".

@@ -75,6 +75,7 @@ void Dialer::Start(std::vector<Endpoint> endpoints, const Endpoint& after, OnDon
   const auto place = std::find(endpoints_.begin(), endpoints_.end(), after);
   if (place != endpoints_.end()) std::rotate(endpoints_.begin(), place + 1, endpoints_.end());
   if (endpoints_.size() > kTriesMax) endpoints_.resize(kTriesMax);
+  address_count_ = endpoints_.size();
   TryNext();
 }
 
@@ -97,17 +98,33 @@ void Dialer::TryNext() {
   } else {
     socket.async_connect(endpoints_[place], on_connected);
   }
+  ArmTimer();
+}
+
+void Dialer::ArmTimer() {
+  const size_t place = tries_.size() - 1;
   const bool is_last = tries_.size() == endpoints_.size();
   timer_.expires_after(is_last ? options_.timeout : options_.head_start);
   timer_.async_wait([self = shared_from_this(), place, is_last](const error_code& error) {
     // Cancelled; or it had run out already when a newer try began.
     if (error || !self->on_done_ || place + 1 != self->tries_.size()) return;
     if (is_last) {
-      self->Finish(asio::error::timed_out, tcp::socket(self->executor_));
+      self->OnTimeout();
     } else {
       self->TryNext();
     }
   });
+}
+
+void Dialer::OnTimeout() {
+  if (--options_.rounds <= 0) {
+    Finish(asio::error::timed_out, tcp::socket(executor_));
+  } else if (endpoints_.size() + address_count_ > kTriesMax) {
+    ArmTimer();
+  } else {
+    for (size_t i = 0; i < address_count_; ++i) endpoints_.push_back(endpoints_[i]);
+    TryNext();
+  }
 }
 
 void Dialer::OnConnected(size_t place) {

@@ -48,6 +48,9 @@ struct DialOptions {
   std::function<boost::system::error_code(const boost::asio::ip::tcp&,
                                           boost::asio::ip::tcp::socket&)>
       open{};
+  // The dial lasts this many timeouts. After each, the addresses are tried again while the earlier
+  // attempts stay open, so a lost packet costs one timeout, and a longer round trip still succeeds.
+  int rounds = 1;
 };
 
 class Dialer : public std::enable_shared_from_this<Dialer> {
@@ -71,6 +74,8 @@ class Dialer : public std::enable_shared_from_this<Dialer> {
 
  private:
   void TryNext();
+  void ArmTimer();
+  void OnTimeout();
   void OnConnected(size_t place);
   void OnFailed(size_t place, boost::system::error_code error);
   void Finish(boost::system::error_code error, boost::asio::ip::tcp::socket socket);
@@ -85,6 +90,7 @@ class Dialer : public std::enable_shared_from_this<Dialer> {
   OnDone on_done_;                   // empty: done, or cancelled
   std::vector<Endpoint> endpoints_;  // in the order of their tries
   std::deque<boost::asio::ip::tcp::socket> tries_;
+  size_t address_count_ = 0;  // `endpoints_` repeats them for each round
   size_t failed_ = 0;
   boost::system::error_code error_;  // of the tries so far; a refusal only when there was no other
 };

@@ -21,6 +21,7 @@ NodeDialer::NodeDialer(asio::io_context* io, std::shared_ptr<Names> names,
 std::shared_ptr<Dialer> NodeDialer::MakeDialer() {
   DialOptions options;
   options.timeout = timeout_;
+  options.rounds = rounds_;
   dialer_ = std::make_shared<Dialer>(io_->get_executor(), names_, std::move(options));
   return dialer_;
 }

@@ -32,6 +32,8 @@ class NodeDialer : public std::enable_shared_from_this<NodeDialer> {
   NodeDialer(boost::asio::io_context* io, std::shared_ptr<Names> names,
              std::chrono::milliseconds timeout, Handshakes* handshakes, tls::TlsRules rules);
 
+  // See DialOptions::rounds.
+  void set_rounds(int rounds) { rounds_ = rounds; }
   // See Dialer::Start.
   void Start(const HostPort& address, const Dialer::Endpoint& after, OnDone on_done);
   void Cancel();
@@ -53,6 +55,7 @@ class NodeDialer : public std::enable_shared_from_this<NodeDialer> {
   Handshakes* const handshakes_;
   const tls::TlsRules rules_;
 
+  int rounds_ = 1;
   std::shared_ptr<Dialer> dialer_;
   Dialer::Endpoint endpoint_;
   OnDone on_done_;  // empty after completion or Cancel

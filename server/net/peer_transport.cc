@@ -8,6 +8,7 @@
 #include "protocol/base/text.h"
 #include "protocol/lock.pb.h"
 #include "protocol/raft.pb.h"
+#include "server/node/peers/dial_policy.h"
 
 namespace lockd::net {
 
@@ -49,6 +50,7 @@ void PeerTransport::Dial(const node::PeerDial& dial) {
   route.dialer =
       std::make_shared<NodeDialer>(io_, names_, std::chrono::milliseconds(limits_.dial_ms_max),
                                    handshakes_, RulesFor(dial.peer));
+  route.dialer->set_rounds(node::DialRoundsFor(limits_.dial_ms_max));
   route.dialer->Start(*address, route.avoided,
                       [this, peer = dial.peer](const error_code& error, SecuredSocket socket) {
                         OnDialled(peer, error, std::move(socket));

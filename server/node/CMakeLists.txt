@@ -36,6 +36,7 @@ lockd_library(lockd_node
     members/feature_levels.cc
     members/founding_search.cc
     members/hand_over.cc
+    members/leader_choice.cc
     members/member_changes.cc
     members/membership.cc
     peers/address_book.cc
@@ -44,6 +45,7 @@ lockd_library(lockd_node
     peers/digest_watch.cc
     peers/digest_wire.cc
     peers/formation.cc
+    peers/peer_delays.cc
     peers/peer_links.cc
     peers/raft_wire.cc
     requests/answers.cc

@@ -12,6 +12,7 @@ void ClusterClock::Start(ClusterTime last_entry, LocalTime now) {
   elapsed_ns_ = 0;
   turn_ = now;
   uncommitted_.clear();
+  commits_ = {};
 }
 
 void ClusterClock::Advance(LocalTime now) {
@@ -21,7 +22,7 @@ void ClusterClock::Advance(LocalTime now) {
   int64_t counted_ns = std::min(passed_ns, turn_advance_ns_max_);
   if (!uncommitted_.empty()) {
     // Up to the moment at which the oldest entry grew too old, time counts.
-    const int64_t until_suppressed_ns = (uncommitted_.front().since + suppress_ns_) - turn_;
+    const int64_t until_suppressed_ns = OverdueAt() - turn_;
     if (until_suppressed_ns < counted_ns) LOCKD_REACH(kSuppressedTimeAfterStall);
     counted_ns = std::min(counted_ns, std::max<int64_t>(until_suppressed_ns, 0));
   }
@@ -31,6 +32,9 @@ void ClusterClock::Advance(LocalTime now) {
 }
 
 void ClusterClock::EndTurn(raft::Index last_index, raft::Index commit_index) {
+  if (!uncommitted_.empty() && uncommitted_.front().last_index <= commit_index) {
+    commits_.Add(turn_ - uncommitted_.front().since);
+  }
   while (!uncommitted_.empty() && uncommitted_.front().last_index <= commit_index) {
     uncommitted_.pop_front();
   }
@@ -38,8 +42,12 @@ void ClusterClock::EndTurn(raft::Index last_index, raft::Index commit_index) {
   if (last_index > known) uncommitted_.push_back({last_index, turn_});
 }
 
+LocalTime ClusterClock::OverdueAt() const {
+  return AddMs(uncommitted_.front().since + suppress_ns_, 2 * commits_.lasting_ms());
+}
+
 bool ClusterClock::is_suppressed() const {
-  return !uncommitted_.empty() && turn_ - uncommitted_.front().since >= suppress_ns_;
+  return !uncommitted_.empty() && turn_ >= OverdueAt();
 }
 
 }  // namespace lockd::node

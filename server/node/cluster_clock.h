@@ -3,8 +3,10 @@
 // It starts at the time of the last entry in the log when the node is elected, and adds what the
 // node's own monotonic clock advances: time without a leader does not count. Less is added when
 //   - a turn took longer than turn_advance_ms_max (the process was stopped, the machine suspended);
-//   - the oldest uncommitted entry was older than suppress_ms (a stalled disk, no majority):
+//   - the oldest uncommitted entry was overdue (a stalled disk, no majority):
 // what a cluster could not do anything about never expires a crowd. What is held back is counted.
+// An entry is overdue after suppress_ms plus twice the time that recent commits took. Otherwise the
+// time would never advance on a busy cluster whose commits are all slow.
 //
 // Invariant: between two entries the time grows by no more than the real time between their
 // stampings, times the drift of the leader's clock, plus one millisecond of rounding; across
@@ -21,6 +23,7 @@
 
 #include "consensus/raft/types.h"
 #include "protocol/base/time.h"
+#include "server/node/recent_delays.h"
 
 namespace lockd::node {
 
@@ -48,6 +51,9 @@ class ClusterClock {
     LocalTime since;
   };
 
+  // Requires an uncommitted entry.
+  [[nodiscard]] LocalTime OverdueAt() const;
+
   const int64_t suppress_ns_;
   const int64_t turn_advance_ns_max_;
   ClusterTime base_;
@@ -56,6 +62,7 @@ class ClusterClock {
   // As of the last EndTurn: an entry that was committed since counts as uncommitted for the whole
   // time in between, which errs on the side of standing still.
   std::deque<Uncommitted> uncommitted_;
+  RecentDelays commits_;
   int64_t suppressed_ns_ = 0;
 };
 

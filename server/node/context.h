@@ -52,6 +52,10 @@ struct NodeContext {
   LatencyValues latencies;
   LocalTime now;  // of the last turn that was given one
 
+  // The measured delays of the fastest majority, or zero if they are unknown.
+  int64_t round_trip_ms = 0;
+  int64_t sync_ms = 0;
+
   raft::Term led_term;  // the term in which this node leads, or zero
   // Leads, has committed in its term, and has applied all that was committed before: only then is
   // anything answered that depends on the leader.
@@ -68,6 +72,16 @@ struct NodeContext {
   // Installs `loaded`, which is the state after the entry `base`. Returns the previous database.
   std::unique_ptr<state::LockDatabase> ReplaceDatabase(std::unique_ptr<state::LockDatabase> loaded,
                                                        const raft::LogBase& base);
+
+  // The configured timeouts, extended for a reply that crosses the network.
+  [[nodiscard]] int64_t election_ms_min() const {
+    return options.election_ms_min + 2 * round_trip_ms;
+  }
+  [[nodiscard]] int64_t election_ms_max() const {
+    return options.election_ms_max + 2 * round_trip_ms;
+  }
+  // The same for an exchange that also waits for disks, such as an election.
+  [[nodiscard]] int64_t campaign_ms() const { return election_ms_max() + 3 * sync_ms; }
 
   [[nodiscard]] bool leads() const { return !led_term.is_zero(); }
   [[nodiscard]] bool is_forming() const { return formation.cluster_id().is_zero(); }

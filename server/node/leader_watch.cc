@@ -22,7 +22,7 @@ std::string RoundDuration(int64_t ms) {
 
 void LeaderWatch::OnOfficeLost(LocalTime now) {
   // A reachable voter replies to several heartbeats in this time.
-  const std::vector<NodeId> missing = SilentVoters(now, context_.options.election_ms_min / 2);
+  const std::vector<NodeId> missing = SilentVoters(now, context_.election_ms_min() / 2);
   if (context_.is_stopping || IsMajorityWithout(missing)) return;
   context_.outbox.Warn(absl::StrCat("lost the majority: ", Name(missing),
                                     " not responding, so this node is no longer the leader"));
@@ -45,7 +45,9 @@ void LeaderWatch::OnTime(LocalTime now) {
   if (!since_) since_ = now;
   const int64_t without_ms = MsBetween(*since_, now);
   if (without_ms < warn_after_ms_) return;
-  std::vector<NodeId> missing = SilentVoters(now, warn_after_ms_ / 2);
+  // A voter sends nothing while it awaits a slow election.
+  const int64_t election_ms = 4 * (context_.round_trip_ms + context_.sync_ms);
+  std::vector<NodeId> missing = SilentVoters(now, warn_after_ms_ / 2 + election_ms);
   if (told_at_) {
     const int64_t pause_ms = missing == told_missing_ ? kAgainMs : kAgainIfChangedMs;
     if (MsBetween(*told_at_, now) < pause_ms) return;

@@ -57,6 +57,7 @@ void LogWriter::OnDone(const storage::LogWriteDone& done) {
   const Write write = std::move(in_flight_.front());
   in_flight_.pop_front();
   depth_.OnDone(write.start, done.took_ns);
+  peer_links_.delays().OnSync(done.took_ns);
   context_.latencies.Record(Latency::kSync, done.took_ns);
   context_.slow_disk.OnWriteDone(context_.now, done.took_ns);
   if (OwnJobIds::IsOwn(write.id)) return;

@@ -231,8 +231,30 @@ void Node::Impl::DoChoresBeforePump() {
   proposer_.ScheduleMemberCheck();
   if (snapshots_.ContinueReceiving(now_)) OnStateReplaced();
   log_writer_.CheckDisk();
-  hand_over_.LookAtDisks(now_);
+  MeasureDelays();
+  hand_over_.FollowChoice(now_);
   feature_levels_.OnTime(now_);
+}
+
+// Exchanges probes with the peers, and passes the results to the timeouts and the choice of leader.
+void Node::Impl::MeasureDelays() {
+  PeerDelays& delays = peer_links.delays();
+  const bool has_received = delays.OnTime(now_);
+  const bool must_send = delays.TakeDue() || leader_choice_.TakeUrgentReport();
+  if (!has_received && !must_send) return;
+  const auto round_trip = [&delays](NodeId id) { return delays.RoundTripMs(id); };
+  const auto sync = [&delays](NodeId id) { return delays.SyncMs(id); };
+  context.round_trip_ms = MajorityDelayMs(raft().configuration(), round_trip).value_or(0);
+  context.sync_ms = MajorityDelayMs(raft().configuration(), sync).value_or(0);
+  raft().SetDelays({.round_trip_ticks = timing_.TicksIn(context.round_trip_ms),
+                    .sync_ticks = timing_.TicksIn(context.sync_ms)});
+  leader_choice_.OnMeasured();
+  if (!must_send) return;
+  for (const state::Member& peer : context.formation.peers()) {
+    pb::PeerProbe probe = delays.ProbeFor(peer.node_id);
+    leader_choice_.Report(peer.node_id, &probe);
+    peer_links.Send(peer.node_id, probe);
+  }
 }
 
 // Applies, proposes and carries out Raft's output until Raft has nothing more to do.
@@ -464,7 +486,8 @@ LocalTime Node::Impl::NextWakeup() const {
 LocalTime Node::Impl::NextChore() const {
   const LocalTime next = std::min({connections.NextDeadline(), peer_links.NextDeadline(),
                                    connection_quota_.NextDeadline(), quota_gate_.NextWakeup()});
-  return participates() ? std::min(next, snapshots_.NextSendingWakeup()) : next;
+  if (!participates()) return next;
+  return std::min({next, snapshots_.NextSendingWakeup(), peer_links.delays().next_due()});
 }
 
 Diagnostics Node::Impl::insight(const Credentials& asker) const {

@@ -36,6 +36,7 @@
 #include "server/node/log_writer.h"
 #include "server/node/members/feature_levels.h"
 #include "server/node/members/hand_over.h"
+#include "server/node/members/leader_choice.h"
 #include "server/node/members/member_changes.h"
 #include "server/node/members/membership.h"
 #include "server/node/node.h"
@@ -110,6 +111,7 @@ class Node::Impl {
 
   // -- One loop iteration --
   void DoChoresBeforePump();
+  void MeasureDelays();
   void Pump();
   void CarryOut(raft::Ready ready);
   void ApplyCommitted();
@@ -151,7 +153,8 @@ class Node::Impl {
   LastEnds last_ends_{history_};
   Watches watches_{history_};
   Reads reads_{context, connections, gate_, last_ends_};
-  HandOver hand_over_{context, connections, peer_links};
+  LeaderChoice leader_choice_{context, peer_links};
+  HandOver hand_over_{context, connections, peer_links.delays(), timing_, leader_choice_};
   MemberChanges member_changes_{context, connections, peer_links, hand_over_};
   FeatureLevels feature_levels_{context, connections};
   SettingChanges setting_changes_{context, connections};

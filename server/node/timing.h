@@ -24,6 +24,11 @@ class Timing {
   // All but the configuration.
   [[nodiscard]] raft::Options RaftOptions(const NodeOptions& options) const;
 
+  // Rounds down, so that the delays of a fast cluster are zero.
+  [[nodiscard]] uint64_t TicksIn(int64_t ms) const {
+    return static_cast<uint64_t>(ms * kNanosPerMilli / tick_ns_);
+  }
+
   struct Ticks {
     uint64_t count = 0;  // to give to the core
     LocalTime until;     // the last tick at or before the end

@@ -91,7 +91,7 @@ struct NodeOptions {
   std::string version;  // shown in status
   // Bits of PeerHello.features: what this node names in its hellos, sends and understands. Without
   // the newest one it behaves as a node of the version before that, for tests of upgrades.
-  uint64_t peer_features = kPeerFeatureDigests;
+  uint64_t peer_features = kPeerFeatureDigests | kPeerFeatureProbes;
   // The highest feature level that this node's cluster may have, at most state::kFeatureLevelMax. A
   // lower one holds the cluster back, as an older version of lockd does.
   uint32_t feature_level_max = state::kFeatureLevelMax;
@@ -118,7 +118,7 @@ struct NodeOptions {
   int64_t keep_alive_pause_ms = 10;
   // After a hand-over, a new waiter waits this long for the new holder's release (Proposer).
   int64_t expected_release_ms = 2;
-  // Cluster time stands still while the oldest uncommitted entry is older.
+  // Cluster time stands still while the oldest uncommitted entry is this much overdue.
   int64_t suppress_ms = 500;
   // Most cluster time that one turn adds. While deadlines are armed a leader wakes twice as often
   // as the lesser of this and suppress_ms, so that an undisturbed one loses nothing to the bound.

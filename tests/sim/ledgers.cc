@@ -48,7 +48,7 @@ void Ledgers::OnPeerFrame(NodeId from, NodeId to, absl::string_view frame) {
                                   .request_id = LoadLittle<uint32_t>(frame.data() + 12)},
                        .payload = frame.substr(kFrameHeaderBytes)};
   if (view.header.opcode == Opcode::kHello || view.header.opcode == Opcode::kReason ||
-      node::IsDigestFrame(view.header.opcode)) {
+      view.header.opcode == Opcode::kProbe || node::IsDigestFrame(view.header.opcode)) {
     return;
   }
   const absl::StatusOr<raft::Message> message = node::ParseRaftMessage(from, to, view);

@@ -46,7 +46,8 @@ struct Version {
   friend bool operator==(const Version&, const Version&) = default;
 };
 inline const Version kThisVersion{};
-inline const Version kVersionBefore{kThisVersion.peer_features & ~kPeerFeatureDigests, 1};
+inline const Version kVersionBefore{
+    kThisVersion.peer_features & ~(kPeerFeatureDigests | kPeerFeatureProbes), 1};
 
 class SimNode : public Host {
  public:

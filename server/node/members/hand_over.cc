@@ -1,12 +1,10 @@
 #include "server/node/members/hand_over.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "consensus/raft/transfer.h"
 #include "protocol/base/check.h"
-#include "protocol/base/reach.h"
 
 namespace lockd::node {
 namespace {
@@ -45,8 +43,12 @@ void HandOver::On(const RequestRef& request, const pb::TransferLeadershipRequest
       return;
     case TransferOutcome::kStarted:
       Started();
+      if (!to.is_zero()) choice_.OnOperatorChoice(to, context_.led_term + 1);
       waiting_.push_back({request, to});
       return;
+    case TransferOutcome::kIsLeader:
+      choice_.OnOperatorChoice(to, context_.led_term);
+      [[fallthrough]];
     default:
       Answer(request, WireOf(outcome));
   }
@@ -54,82 +56,31 @@ void HandOver::On(const RequestRef& request, const pb::TransferLeadershipRequest
 
 bool HandOver::Begin() {
   // One that is under way is as good as another.
-  const NodeId to = is_under_way() ? NodeId{0} : SuccessorWithSpace();
+  const NodeId to = is_under_way() ? NodeId{0} : choice_.BestSuccessor();
   if (context_.raft->TransferLeadership(to) != TransferOutcome::kStarted) return false;
   Started();
   return true;
 }
 
-void HandOver::LookAtDisks(LocalTime now) {
-  const bool is_full = context_.disk_space.is_low() && !VotersWithSpace().empty();
-  context_.raft->GiveWay(is_full || GivesWayForSlowDisk());
-  if (!context_.is_serving || is_under_way() || now < next_for_disk_) return;
-  if (is_full) {
-    LeaveFullDisk();
-  } else if (context_.slow_disk.is_slow()) {
-    LeaveSlowDisk();
-  }
-}
-
-// The current leader does not count, because an election would be held to replace it.
-bool HandOver::GivesWayForSlowDisk() const {
-  if (!context_.slow_disk.is_suspect()) return false;
-  const std::vector<NodeId> voters = VotersWithGoodDisks();
-  return std::any_of(voters.begin(), voters.end(),
-                     [this](NodeId id) { return id != context_.raft->leader_id(); });
-}
-
-void HandOver::LeaveSlowDisk() {
-  raft::Raft& raft = *context_.raft;
-  // A transfer only helps if the other voters are a majority that is faster than this disk.
-  if (raft.commit_index() <= raft.durable_index()) return;
-  const NodeId to = SuccessorAmong(VotersWithGoodDisks());
-  if (to.is_zero() || raft.MatchIndexOf(to) < raft.commit_index()) return;
-  if (raft.TransferLeadership(to) != TransferOutcome::kStarted) return;
-  LOCKD_REACH(kHandedOverForSlowDisk);
-  context_.outbox.Note(absl::StrCat("this node's disk is slow; node ", to, " has a faster disk"));
-  Started();
-}
-
-void HandOver::LeaveFullDisk() {
-  const NodeId to = SuccessorWithSpace();
+void HandOver::FollowChoice(LocalTime now) {
+  context_.raft->GiveWay(choice_.GivesWay());
+  if (!context_.is_serving || is_under_way() || now < retry_at_) return;
+  const NodeId to = choice_.BetterLeader();
   if (to.is_zero() || context_.raft->TransferLeadership(to) != TransferOutcome::kStarted) return;
-  LOCKD_REACH(kHandedOverForDiskSpace);
-  context_.outbox.Note(absl::StrCat("this node's disk is low on space; node ", to,
-                                    " has enough space to be the leader"));
+  choice_.OnLeaving(to);
   Started();
 }
 
-std::vector<NodeId> HandOver::VotersWithSpace() const {
-  std::vector<NodeId> voters = context_.raft->configuration().voters;
-  std::erase_if(voters, [this](NodeId id) {
-    return id == context_.options.node_id || !peer_links_.HasDiskSpace(id);
-  });
-  return voters;
-}
-
-std::vector<NodeId> HandOver::VotersWithGoodDisks() const {
-  std::vector<NodeId> voters = VotersWithSpace();
-  std::erase_if(voters, [this](NodeId id) { return peer_links_.HasSlowDisk(id); });
-  return voters;
-}
-
-NodeId HandOver::SuccessorWithSpace() const {
-  const NodeId good = SuccessorAmong(VotersWithGoodDisks());
-  return good.is_zero() ? SuccessorAmong(VotersWithSpace()) : good;
-}
-
-NodeId HandOver::SuccessorAmong(const std::vector<NodeId>& voters) const {
-  const raft::Raft& raft = *context_.raft;
-  const NodeId best = raft.BestSuccessor(voters);
-  const bool is_prepared = raft.MatchIndexOf(best) + kCaughtUpEntries >= raft.last_index();
-  return is_prepared ? best : NodeId{0};
+// The target finishes its write in flight, writes the remaining entries, and then its vote.
+int64_t HandOver::TargetDelayMs() const {
+  return 3 * delays_.RoundTripMs(to_).value_or(0) + 4 * delays_.SyncMs(to_).value_or(0);
 }
 
 void HandOver::Started() {
   if (is_under_way()) return;
   context_.is_handing_over = true;
   to_ = context_.raft->transfer_target();
+  context_.raft->ExtendTransfer(timing_.TicksIn(TargetDelayMs()));
   context_.outbox.Note(absl::StrCat("transferring leadership to node ", to_),
                        {{"peer", absl::StrCat(to_)}});
 }
@@ -146,7 +97,7 @@ std::string HandOver::WhyGivenUp() const {
 
 void HandOver::OnTime(LocalTime now) {
   if (!is_under_way()) return;
-  if (!deadline_) deadline_ = now + context_.options.election_ms_max * kNanosPerMilli;
+  if (!deadline_) deadline_ = AddMs(now, context_.campaign_ms() + TargetDelayMs());
   const raft::Raft& raft = *context_.raft;
   const NodeId leader = raft.leader_id();
   const bool is_decided = !leader.is_zero() && raft.transfer_target().is_zero();
@@ -157,7 +108,7 @@ void HandOver::OnTime(LocalTime now) {
     context_.outbox.Warn(absl::StrCat("the leadership transfer to node ", to_,
                                       " failed: ", WhyGivenUp(), "; this node remains the leader"),
                          {{"peer", absl::StrCat(to_)}, {"reason", WhyGivenUp()}});
-    next_for_disk_ = now + kDiskPauseMs * kNanosPerMilli;
+    retry_at_ = now + kRetryPauseMs * kNanosPerMilli;
   }
   AnswerAll(leader);
 }

@@ -1,6 +1,6 @@
 // HandOver: this node's leadership goes to another node, because an operator asks for it, because
-// this node is about to stop or to be removed, or because its disk is full (disk_space.h) or slow
-// (slow_disk.h) while another node's is not.
+// this node is about to stop or to be removed, or because another node would serve clearly better
+// (leader_choice.h).
 //
 //   begun ──► the core hands over ──► another leader is known     done: clients are sent there
 //                    │
@@ -23,24 +23,31 @@
 #include "protocol/base/time.h"
 #include "protocol/lock.pb.h"
 #include "server/node/context.h"
-#include "server/node/peers/peer_links.h"
+#include "server/node/members/leader_choice.h"
+#include "server/node/peers/peer_delays.h"
 #include "server/node/requests/client_links.h"
 #include "server/node/requests/pending_requests.h"
+#include "server/node/timing.h"
 
 namespace lockd::node {
 
 class HandOver {
  public:
   // All must outlive this.
-  HandOver(NodeContext& context, ClientLinks& connections, const PeerLinks& peer_links)
-      : context_(context), connections_(connections), peer_links_(peer_links) {}
+  HandOver(NodeContext& context, ClientLinks& connections, const PeerDelays& delays,
+           const Timing& timing, LeaderChoice& choice)
+      : context_(context),
+        connections_(connections),
+        delays_(delays),
+        timing_(timing),
+        choice_(choice) {}
 
   // An operator asks; answered now, or when it is decided.
   void On(const RequestRef& request, const pb::TransferLeadershipRequest& wire);
   // To whom it suits best. False: this node does not lead, or knows nobody that could.
   [[nodiscard]] bool Begin();
-  // Call regularly. A node with a full or slow disk leaves leading to one with a better disk.
-  void LookAtDisks(LocalTime now);
+  // Call regularly. Carries out what LeaderChoice decides.
+  void FollowChoice(LocalTime now);
 
   [[nodiscard]] bool is_under_way() const { return context_.is_handing_over; }
   // At the end of a turn: decides whether it is over, and answers who waits.
@@ -50,27 +57,16 @@ class HandOver {
 
  private:
   // After a hand-over that was given up: each attempt holds up requests.
-  static constexpr int64_t kDiskPauseMs = 10'000;
-  // Who has the log but for so many entries takes over in a moment.
-  static constexpr uint64_t kCaughtUpEntries = 64;
+  static constexpr int64_t kRetryPauseMs = 10'000;
 
   struct Waiting {
     RequestRef request;
     NodeId to;  // zero: anybody
   };
 
-  // Voters, other than this node, whose disks are known to have space; ascending.
-  [[nodiscard]] std::vector<NodeId> VotersWithSpace() const;
-  // Those of them that do not report a slow disk.
-  [[nodiscard]] std::vector<NodeId> VotersWithGoodDisks() const;
-  // These two return the best prepared node, or zero if none is prepared. The second one prefers a
-  // node whose disk is not slow.
-  [[nodiscard]] NodeId SuccessorAmong(const std::vector<NodeId>& voters) const;
-  [[nodiscard]] NodeId SuccessorWithSpace() const;
-  [[nodiscard]] bool GivesWayForSlowDisk() const;
-  void LeaveFullDisk();
-  void LeaveSlowDisk();
   void Started();
+  // Returns the extra time that `to_` needs to catch up and to ask for votes.
+  [[nodiscard]] int64_t TargetDelayMs() const;
   // Why to_ has not taken over.
   [[nodiscard]] std::string WhyGivenUp() const;
   void AnswerAll(NodeId leader);
@@ -78,11 +74,13 @@ class HandOver {
 
   NodeContext& context_;
   ClientLinks& connections_;
-  const PeerLinks& peer_links_;
+  const PeerDelays& delays_;
+  const Timing& timing_;
+  LeaderChoice& choice_;
   std::vector<Waiting> waiting_;
   NodeId to_;                          // of the newest one
   std::optional<LocalTime> deadline_;  // from the turn on in which it began
-  LocalTime next_for_disk_;            // not because of the disk before this
+  LocalTime retry_at_;                 // FollowChoice() starts no transfer before this
 };
 
 }  // namespace lockd::node

@@ -218,7 +218,7 @@ absl::StatusOr<MemberChanges::Change> MemberChanges::ChangeVoters(
 MemberChanges::Step MemberChanges::WaitOrRefuse(Waiting& waiting, absl::string_view action,
                                                 const absl::Status& reason) const {
   // A new leader may not have heard from a healthy follower yet.
-  if (!waiting.refuse_at) waiting.refuse_at = AddMs(context_.now, context_.options.election_ms_max);
+  if (!waiting.refuse_at) waiting.refuse_at = AddMs(context_.now, context_.election_ms_max());
   if (context_.now < *waiting.refuse_at) return Wait{};
   return absl::FailedPreconditionError(
       absl::StrCat(action, " node ", waiting.wire.node_id(), " ", reason.message()));

@@ -8,11 +8,14 @@
 namespace lockd::node {
 
 LinkTimeouts LinkTimeoutsFor(int64_t election_ms_max) {
-  // A dial must allow for any round trip at which elections still work. That is the minimum
-  // election timeout, which is at most 3/4 of the maximum one.
   const int64_t dial_ms_max = std::clamp<int64_t>(election_ms_max * 3 / 4, 300, 1'000);
   return {.dial_ms = std::clamp<int64_t>(election_ms_max, 200, dial_ms_max),
           .silence_ms = std::clamp<int64_t>(2 * election_ms_max, 1'000, 60'000)};
+}
+
+int DialRoundsFor(int64_t dial_ms) {
+  constexpr int64_t kRoundTripMsMax = 1'200;
+  return static_cast<int>((kRoundTripMsMax + dial_ms - 1) / dial_ms);
 }
 
 void DialPolicy::OnConnected(NodeId peer) {

@@ -29,8 +29,8 @@ namespace lockd::node {
 
 // The timeouts after which a node considers a connection to a peer dead.
 struct LinkTimeouts {
-  // The timeout for connecting to one address. Only one packet is sent in this time, so a peer can
-  // remain unreachable for this long after an outage has ended.
+  // The length of one round of a dial. Only one packet is sent in this time, so a peer can remain
+  // unreachable for this long after an outage has ended.
   int64_t dial_ms = 0;
   // The timeout for unacknowledged data, unanswered TCP keepalive probes, and a missing hello. TCP
   // backs off exponentially, so after an outage of 30 seconds an old connection could stay silent
@@ -38,6 +38,8 @@ struct LinkTimeouts {
   int64_t silence_ms = 0;
 };
 [[nodiscard]] LinkTimeouts LinkTimeoutsFor(int64_t election_ms_max);
+// Returns how many rounds a dial needs to outlast the longest supported round trip.
+[[nodiscard]] int DialRoundsFor(int64_t dial_ms);
 
 class DialPolicy {
  public:

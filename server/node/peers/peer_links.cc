@@ -129,6 +129,12 @@ std::optional<PeerMessage> PeerLinks::ReadMessage(PeerLinkId id, const Link& lin
       read.emplace(std::in_place_type<DigestMessage>, **message);
     }
     status = message.status();
+  } else if (frame.header.opcode == Opcode::kProbe) {
+    if (pb::PeerProbe probe; Parse(frame, &probe)) {
+      delays_.OnProbe(link.peer, probe);
+    } else {
+      status = absl::InvalidArgumentError("a malformed probe frame");
+    }
   } else if (frame.header.opcode == Opcode::kPolicyOverride) {
     OverrideMessage message{.from = link.peer, .to = options_.node_id, .wire = {}};
     if (Parse(frame, &message.wire)) return message;
@@ -549,6 +555,13 @@ void PeerLinks::Send(const OverrideMessage& message) {
   const auto link = LinkTo(message.to);
   if (link == links_.end()) return;
   outbox_.SendToPeer(link->first, HeaderOf(Opcode::kPolicyOverride), message.wire);
+}
+
+void PeerLinks::Send(NodeId to, const pb::PeerProbe& probe) {
+  const auto link = LinkTo(to);
+  if (link == links_.end()) return;
+  if ((options_.peer_features & link->second.features & kPeerFeatureProbes) == 0) return;
+  outbox_.SendToPeer(link->first, HeaderOf(Opcode::kProbe), probe);
 }
 
 void PeerLinks::Send(const DigestMessage& message) {

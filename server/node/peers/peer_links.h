@@ -33,6 +33,7 @@
 #include "server/node/peers/dial_policy.h"
 #include "server/node/peers/digest_wire.h"
 #include "server/node/peers/formation.h"
+#include "server/node/peers/peer_delays.h"
 #include "server/node/types.h"
 
 namespace lockd::node {
@@ -124,6 +125,10 @@ class PeerLinks {
   void Send(const raft::Message& message);
   void Send(const DigestMessage& message);
   void Send(const OverrideMessage& message);
+  void Send(NodeId to, const pb::PeerProbe& probe);
+
+  [[nodiscard]] PeerDelays& delays() { return delays_; }
+  [[nodiscard]] const PeerDelays& delays() const { return delays_; }
 
  private:
   // What may change in a hello during a run. A term alone is not news, only that there is one.
@@ -200,6 +205,7 @@ class PeerLinks {
   Outbox& outbox_;
   const int64_t silence_ms_;
   DialPolicy dial_policy_;
+  PeerDelays delays_{options_};
   bool has_log_ = false;
   raft::Term term_;
   raft::Index last_index_;

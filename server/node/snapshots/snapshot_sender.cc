@@ -103,7 +103,7 @@ void SnapshotSender::Ask(NodeId to, Transfer& transfer) {
 
 // A follower writes each piece before it answers, and reads all of them again before it installs.
 int64_t SnapshotSender::AnswerNs() const {
-  return context_.options.election_ms_max * kNanosPerMilli;
+  return context_.election_ms_max() * kNanosPerMilli;
 }
 
 LocalTime SnapshotSender::NextWakeup() const {

@@ -17,6 +17,7 @@ lockd_test(node_test LABEL unit SEARCHES Time.WithALongHeartbeatAYearIsFewTurns
     leader_watch_test.cc
     members/feature_levels_test.cc
     members/hand_over_test.cc
+    members/leader_choice_test.cc
     members/member_changes_test.cc
     node_client_test.cc
     node_digest_test.cc

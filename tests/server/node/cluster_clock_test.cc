@@ -59,6 +59,18 @@ TEST(ClusterClock, StandsStillWhileTheOldestUncommittedEntryIsTooOld) {
   EXPECT_EQ(clock.suppressed_ms(), 500);
 }
 
+TEST(ClusterClock, KeepsTimeIfAllCommitsAreSlowButNotInAStall) {
+  ClusterClock clock(500, 60'000);
+  clock.Start(ClusterTime{0}, kStart);
+  for (uint64_t second = 0; second <= 60; ++second) {
+    clock.Advance(After(static_cast<int64_t>(second) * 1'000));
+    clock.EndTurn(Index{second + 1}, Index{second < 2 ? 0 : second - 1});
+  }
+  EXPECT_EQ(clock.suppressed_ms(), 2'500) << "only until the second commit";
+  clock.Advance(After(100'000));
+  EXPECT_EQ(clock.Now(), ClusterTime{59'000 + 500 + 2 * 2'000 - 2'500});
+}
+
 TEST(ClusterClock, CountsTheAgeOfTheNextEntryOnceTheOldestIsCommitted) {
   ClusterClock clock(500, 500);
   clock.Start(ClusterTime{0}, kStart);

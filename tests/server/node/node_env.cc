@@ -347,10 +347,12 @@ void NodeEnv::Carry(int id, NodeActions actions) {
       end.closed |= output.close;
       continue;
     }
-    deliveries_.push_back({end.other, end.other_link, output.bytes});
+    const LocalTime arrival =
+        AddMs(now_, machine.distance_ms + machines_.at(end.other).distance_ms);
+    deliveries_.emplace(arrival, Delivery{end.other, end.other_link, output.bytes});
     if (output.close) {
       // The bytes come first, then the end of the stream.
-      deliveries_.push_back({end.other, end.other_link, ""});
+      deliveries_.emplace(arrival, Delivery{end.other, end.other_link, ""});
       machine.links.erase(link);
     }
   }
@@ -413,9 +415,9 @@ void NodeEnv::Settle() {
       did_something = true;
       Turn(id);
     }
-    std::deque<Delivery> deliveries = std::move(deliveries_);
-    deliveries_.clear();
-    for (const Delivery& delivery : deliveries) {
+    while (!deliveries_.empty() && deliveries_.begin()->first <= now_) {
+      const Delivery delivery = std::move(deliveries_.begin()->second);
+      deliveries_.erase(deliveries_.begin());
       FeedPeer(delivery.to, delivery.link, delivery.bytes);
       did_something = true;
     }
@@ -434,7 +436,7 @@ bool NodeEnv::RunUntil(const std::function<bool()>& condition, int64_t ms_max) {
     if (testing::Test::HasFatalFailure()) return false;
     if (condition()) return true;
     if (now_ >= end) return false;
-    LocalTime next = end;
+    LocalTime next = deliveries_.empty() ? end : std::min(end, deliveries_.begin()->first);
     for (const auto& [id, machine] : machines_) {
       if (machine.node) next = std::min(next, machine.wakeup);
       if (!machine.disk_is_held && !machine.write_ends.empty()) {

@@ -83,6 +83,8 @@ class NodeEnv {
   void Heal(int a, int b);
   void Isolate(int id);
   void Rejoin(int id);
+  // Peer frames from and to this node take this much longer from now on.
+  void SetDistanceMs(int id, int64_t ms) { machines_.at(id).distance_ms = ms; }
 
   // -- disks --
   // Before the first Start: log and snapshots of this node are on `disk`, which must outlive the
@@ -198,6 +200,7 @@ class NodeEnv {
     std::optional<int> snapshot_jobs_allowed;
     bool disk_is_held = false;
     int64_t write_ns = 0;
+    int64_t distance_ms = 0;
     std::deque<LocalTime> write_ends;  // one for each write in `disk_jobs`
     int writes_started = 0;
     std::optional<Fatal> fatal;
@@ -246,7 +249,7 @@ class NodeEnv {
   const Tweak tweak_;
   std::map<int, Machine> machines_;
   std::set<std::pair<int, int>> cut_;
-  std::deque<Delivery> deliveries_;
+  std::multimap<LocalTime, Delivery> deliveries_;  // by arrival
   LocalTime now_{int64_t{1'000'000'000'000}};
   uint64_t last_connection_ = 0;
   uint64_t last_link_ = 0;

@@ -141,7 +141,8 @@ TEST(Time, AnIdleNodeWakesAboutOnceAHeartbeat) {
   for (int id = 1; id <= 3; ++id) {
     const int64_t turns = env.turns(id) - before[static_cast<size_t>(id - 1)];
     // The leader: one for the heartbeat, one for each reply that comes alone.
-    EXPECT_LE(turns, id == leader ? 3'100 : 2'100) << id;
+    // Probes add a few.
+    EXPECT_LE(turns, id == leader ? 3'100 : 2'200) << id;
   }
 }
 

@@ -6,7 +6,9 @@ namespace lockd::sim {
 
 std::string CheckVersion(NodeId node, uint64_t peer_features, Opcode opcode) {
   const bool is_of_digests = opcode == Opcode::kDigestReport || opcode == Opcode::kDigestVerdict;
-  if (!is_of_digests || (peer_features & kPeerFeatureDigests) != 0) return "";
+  const uint64_t needed = (is_of_digests ? kPeerFeatureDigests : 0) |
+                          (opcode == Opcode::kProbe ? kPeerFeatureProbes : 0);
+  if ((peer_features & needed) == needed) return "";
   return absl::StrCat("FramesAreKnown: ", OpcodeName(opcode), " from or to node ", node,
                       ", whose version does not know it");
 }

@@ -1,0 +1,103 @@
+// Where the leadership goes if nodes are far apart. node_slow_disk_test.cc covers the disks.
+#include <cstdint>
+#include <optional>
+
+#include "gtest/gtest.h"
+#include "tests/server/node/node_env.h"
+
+namespace lockd::node {
+namespace {
+
+class ChoiceOfLeader : public testing::Test {
+ protected:
+  ChoiceOfLeader() {
+    env_.StartAll();
+    first_ = env_.AwaitLeader();
+    env_.RunFor(10'000);
+    first_term_ = env_.node(first_).raft().term();
+  }
+  uint64_t Elections() { return env_.node(first_).raft().term() - first_term_; }
+  void TransferTo(int node) {
+    TestClient admin(env_, env_.leader());
+    pb::TransferLeadershipRequest request;
+    request.set_to_node_id(static_cast<uint64_t>(node));
+    const uint32_t id = admin.Send(Opcode::kTransferLeadership, request);
+    std::optional<Received> reply;
+    EXPECT_TRUE(env_.RunUntil([&] { return (reply = admin.ReplyTo(id)).has_value(); }, 20'000));
+    EXPECT_TRUE(reply && !reply->is_error() &&
+                reply->As<pb::TransferLeadershipReply>().result() ==
+                    pb::TRANSFER_RESULT_TRANSFERRED);
+  }
+
+  NodeEnv env_{3};
+  int first_ = 0;
+  raft::Term first_term_;
+};
+
+TEST_F(ChoiceOfLeader, AFarLeaderLeavesOnce) {
+  env_.SetDistanceMs(first_, 75);
+  env_.RunFor(12'000);
+  EXPECT_TRUE(env_.Noted(first_, "it reaches a majority in 150 ms"));
+  env_.SetDistanceMs(first_, 0);
+  env_.RunFor(30'000);
+  EXPECT_EQ(Elections(), 1u);
+}
+
+TEST_F(ChoiceOfLeader, BriefSmallAndCommonDelaysMoveNothing) {
+  env_.SetDistanceMs(first_, 75);
+  env_.RunFor(2'000);
+  env_.SetDistanceMs(first_, 10);
+  env_.RunFor(30'000);
+  for (int id = 1; id <= 3; ++id) env_.SetDistanceMs(id, 40);
+  env_.RunFor(30'000);
+  EXPECT_EQ(Elections(), 0u);
+}
+
+TEST_F(ChoiceOfLeader, AFarLeaderStaysIfEveryMajorityNeedsIt) {
+  env_.Crash(OtherThan(first_));
+  env_.SetDistanceMs(first_, 75);
+  env_.RunFor(30'000);
+  EXPECT_EQ(Elections(), 0u);
+}
+
+TEST_F(ChoiceOfLeader, ADelayThatFollowsTheLeadershipTriesEachNodeOnce) {
+  for (int second = 0; second < 120; ++second) {
+    for (int id = 1; id <= 3; ++id) env_.SetDistanceMs(id, id == env_.leader() ? 40 : 0);
+    env_.RunFor(1'000);
+  }
+  EXPECT_EQ(Elections(), 2u);
+}
+
+TEST_F(ChoiceOfLeader, AnOperatorsChoiceStandsUntilItGetsClearlyWorse) {
+  const int far = OtherThan(first_);
+  env_.SetDistanceMs(far, 30);
+  env_.RunFor(10'000);
+  TransferTo(far);
+  env_.RunFor(60'000);
+  EXPECT_EQ(env_.leader(), far);
+  env_.SetDistanceMs(far, 100);
+  env_.RunFor(15'000);
+  EXPECT_TRUE(env_.Noted(far, "it reaches a majority in 200 ms"));
+}
+
+TEST_F(ChoiceOfLeader, AnOperatorCanConfirmAFarLeader) {
+  env_.SetDistanceMs(first_, 75);
+  env_.RunFor(5'000);
+  TransferTo(first_);
+  env_.RunFor(30'000);
+  EXPECT_EQ(Elections(), 0u);
+}
+
+TEST_F(ChoiceOfLeader, ATransferWaitsForSlowDisksAndLinks) {
+  TestClient(env_, first_).Open(600'000);
+  for (int id = 1; id <= 3; ++id) {
+    env_.SetWriteMs(id, 1'000);
+    env_.SetDistanceMs(id, 50);
+  }
+  env_.RunFor(10'000);
+  TransferTo(OtherThan(first_));
+  EXPECT_EQ(Elections(), 1u);
+}
+
+}  // namespace
+}  // namespace lockd::node
