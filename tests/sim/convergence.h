@@ -30,7 +30,7 @@ class Convergence {
   struct Run {
     const Swarm& swarm;
     Random& random;
-    const Scheduler& scheduler;
+    Scheduler& scheduler;
     SimNetwork& network;
     const std::vector<std::unique_ptr<SimNode>>& nodes;
     const std::vector<std::unique_ptr<SimClient>>& clients;

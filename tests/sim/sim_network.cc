@@ -84,9 +84,13 @@ Time SimNetwork::Delay() {
   return delay;
 }
 
+Time SimNetwork::DelayTo(const Link& link, int side) {
+  return Delay() + PathOf(link.sides[1 - side].host, link.sides[side].host).latency;
+}
+
 Time SimNetwork::ArrivalOver(HostId from, HostId to, size_t bytes) {
   Path& path = PathOf(from, to);
-  Time arrival = std::max(scheduler_->now() + Delay(), path.clogged_until);
+  Time arrival = std::max(scheduler_->now() + Delay() + path.latency, path.clogged_until);
   if (path.bytes_per_second != 0) {
     const Time takes =
         static_cast<Time>(bytes * static_cast<uint64_t>(kSeconds) / path.bytes_per_second);
@@ -98,13 +102,18 @@ Time SimNetwork::ArrivalOver(HostId from, HostId to, size_t bytes) {
 
 // ---- Dialling
 
-LinkId SimNetwork::Dial(HostId from, HostId to, bool is_peer_port, Time patience) {
+LinkId SimNetwork::Dial(HostId from, HostId to, bool is_peer_port, Time patience, int rounds) {
   const LinkId id(next_link_++);
   Link& link = links_[id];
   link.sides[0].host = from;
   link.sides[1].host = to;
   link.is_peer = is_peer_port;
-  scheduler_->After(Delay(), [this, id, patience] {
+  if (PathOf(from, to).latency + PathOf(to, from).latency > rounds * patience) {
+    link.sides[1].hears = false;
+    scheduler_->After(rounds * patience, [this, id] { FailDial(id, false); });
+    return id;
+  }
+  scheduler_->After(DelayTo(link, 1), [this, id, patience] {
     const auto found = links_.find(id);
     if (found == links_.end()) return;
     if (!found->second.sides[0].hears) {  // the dialer gave up or died
@@ -116,7 +125,7 @@ LinkId SimNetwork::Dial(HostId from, HostId to, bool is_peer_port, Time patience
     if (IsBlocked(dialer, target) || IsBlocked(target, dialer)) {
       scheduler_->After(patience, [this, id] { FailDial(id, false); });
     } else if (!IsUp(target) || !found->second.sides[1].hears) {
-      scheduler_->After(Delay(), [this, id] { FailDial(id, true); });
+      scheduler_->After(DelayTo(found->second, 0), [this, id] { FailDial(id, true); });
     } else if (found->second.is_peer && faults_->Strikes(Fault::kAcceptUnanswered)) {
       found->second.is_dead = found->second.is_mute = true;
       found->second.sides[1].hears = false;
@@ -132,7 +141,7 @@ void SimNetwork::Establish(LinkId id) {
   Link& link = links_.at(id);
   link.is_established = true;
   if (link.sides[1].hears) HostAt(link.sides[1].host)->OnAccepted(id, link.is_peer);
-  scheduler_->After(Delay(), [this, id] {
+  scheduler_->After(DelayTo(link, 0), [this, id] {
     const auto found = links_.find(id);
     if (found == links_.end() || !found->second.sides[0].hears) return;
     HostAt(found->second.sides[0].host)->OnDialed(id);
@@ -212,6 +221,10 @@ void SimNetwork::SendFrame(LinkId id, Link& link, int to, std::string frame) {
   Time arrival = std::max(side.earliest, ArrivalOver(from, side.host, frame.size()));
   if (KeepsItsPlace(frame)) {
     side.earliest = arrival;
+  } else if (frame.size() > PathOf(from, side.host).frame_bytes_max) {
+    link.is_dead = true;
+    scheduler_->After(SilenceOf(link, 1 - to), [this, id, to] { GiveUp(id, 1 - to); });
+    return;
   } else {
     if (faults_->Strikes(Fault::kFrameLost)) return;
     if (faults_->Strikes(Fault::kFrameReordered)) {
@@ -352,7 +365,7 @@ void SimNetwork::Break(LinkId id) {
     anybody_hears = true;
     // Behind what is on its way: a reason frame arrives before the end of the stream.
     Side& listener = link.sides[side];
-    listener.earliest = std::max(listener.earliest, scheduler_->now() + Delay());
+    listener.earliest = std::max(listener.earliest, scheduler_->now() + DelayTo(link, side));
     scheduler_->At(listener.earliest, [this, id, side] { TellClosed(id, side); });
   }
   if (!anybody_hears) links_.erase(id);

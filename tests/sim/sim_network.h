@@ -74,8 +74,8 @@ class SimNetwork {
   void SetPeerSilence(HostId id, Time silence) { peer_silence_[id.value() - 1] = silence; }
 
   // The link id is known at once; OnDialed or OnDialFailed follows, into a partition after
-  // `patience`.
-  LinkId Dial(HostId from, HostId to, bool is_peer_port, Time patience = kSeconds);
+  // `patience`. The dial also fails if the round trip is longer than `rounds` times that.
+  LinkId Dial(HostId from, HostId to, bool is_peer_port, Time patience = kSeconds, int rounds = 1);
   void Send(LinkId link, HostId from, std::string bytes);
   // The same for what need not be frames; arrives as it is.
   void SendRaw(LinkId link, HostId from, std::string bytes);
@@ -98,6 +98,12 @@ class SimNetwork {
   void Clog(HostId from, HostId to, Time until);
   // So many bytes a second; 0: no limit.
   void SetBandwidth(HostId from, HostId to, uint64_t bytes_per_second);
+  void SetLatency(HostId from, HostId to, Time latency) { PathOf(from, to).latency = latency; }
+  // A longer peer frame never arrives, and blocks its connection until the sender gives up, as TCP
+  // does with a wrong MTU. Hellos always fit.
+  void SetFrameBytesMax(HostId from, HostId to, size_t bytes) {
+    PathOf(from, to).frame_bytes_max = bytes;
+  }
   // Breaks one established connection, or all of a host; false: there is none.
   bool ResetOne(Random* random);
   bool ResetAllOf(HostId host);
@@ -115,6 +121,8 @@ class SimNetwork {
   struct Path {
     bool blocked = false;
     Time clogged_until = 0;
+    Time latency = 0;
+    size_t frame_bytes_max = SIZE_MAX;
     uint64_t bytes_per_second = 0;
     Time free_at = 0;  // of the bandwidth
   };
@@ -140,6 +148,8 @@ class SimNetwork {
   [[nodiscard]] Host* HostAt(HostId id) { return hosts_[id.value() - 1]; }
   [[nodiscard]] bool IsUp(HostId id) const { return up_[id.value() - 1]; }
   Time Delay();
+  // Returns the delay of a packet to this side of the link.
+  Time DelayTo(const Link& link, int side);
   // When bytes sent now over this path arrive at the earliest.
   Time ArrivalOver(HostId from, HostId to, size_t bytes);
   void Establish(LinkId id);

@@ -20,7 +20,8 @@ void SimNode::Dial(const node::PeerDial& dial) {
       });
   if (unanswered != connections_.end()) Drop(unanswered->first);
   const LinkId link =
-      network_->Dial(options_.host, HostOf(dial.address), true, timeouts.dial_ms * kMillis);
+      network_->Dial(options_.host, HostOf(dial.address), true, timeouts.dial_ms * kMillis,
+                     node::DialRoundsFor(timeouts.dial_ms));
   Connection& connection = connections_[link];
   connection.is_peer = true;
   connection.dialled_peer = dial.peer;

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "tests/sim/failing_seed.h"
+#include "tests/sim/lasting_fault.h"
 
 namespace lockd::sim {
 namespace {
@@ -16,6 +17,12 @@ SimReport RunSeed(uint64_t seed) {
 
 TEST(Simulation, FirstSeedsKeepAllInvariantsAndConverge) {
   for (uint64_t seed = 1; seed <= 4; ++seed) EXPECT_GT(RunSeed(seed).grants, 100u) << seed;
+}
+
+TEST(Simulation, SlowProgressDuringLastingFaults) {
+  for (uint64_t i = 0; i < 3 * static_cast<uint64_t>(LastingFault::Kind::kCount); ++i) {
+    EXPECT_GT(RunSeed(LastingFault::kFirstSeed + i).grants, 10u) << i;
+  }
 }
 
 // A fault that no run ever sees proves nothing.

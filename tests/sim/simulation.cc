@@ -15,6 +15,7 @@
 #include "tests/sim/client_checks.h"
 #include "tests/sim/convergence.h"
 #include "tests/sim/fault_injector.h"
+#include "tests/sim/lasting_fault.h"
 #include "tests/sim/ledgers.h"
 #include "tests/sim/log_checker.h"
 #include "tests/sim/restorer.h"
@@ -57,7 +58,7 @@ class Simulation {
   [[nodiscard]] LogChecker& log() const { return *logs_.back(); }
   [[nodiscard]] Ledgers& ledgers() const { return *ledgers_.back(); }
   [[nodiscard]] std::vector<NodeId> Founders() const;
-  void Converge();
+  [[nodiscard]] Convergence::Run Parts();
 
   void AfterTurn(const SimNode& node);
   // Of a frame that this node sends to another one.
@@ -96,6 +97,7 @@ class Simulation {
   std::vector<std::unique_ptr<Ledgers>> ledgers_;
   std::vector<std::unique_ptr<LogChecker>> logs_;
   std::set<ClusterId> clusters_;
+  std::optional<LastingFault> lasting_fault_;
   std::optional<Convergence> convergence_;  // once the faults have stopped
   uint64_t operations_ = 0;
   uint64_t mixed_verdicts_ = 0;
@@ -106,7 +108,8 @@ class Simulation {
 Simulation::Simulation(const SimOptions& options)
     : options_(options),
       random_(options.seed),
-      swarm_(Swarm::Draw(&random_, options.seed)),
+      swarm_(options.seed < LastingFault::kFirstSeed ? Swarm::Draw(&random_, options.seed)
+                                                     : LastingFault::SwarmOf(options.seed)),
       faults_(swarm_, random_.Next(), options.omit_faults),
       network_(&scheduler_, random_.Next(), &faults_),
       client_checks_(&scheduler_, &all_clients_) {
@@ -286,10 +289,14 @@ SimReport Simulation::Run() {
   faults_.set_on(true);
   injector_->Start();
   reader_->Start();
-  RunWithFaults();
+  if (options_.seed < LastingFault::kFirstSeed) {
+    RunWithFaults();
+  } else {
+    lasting_fault_.emplace(Parts(), options_.seed).Demand();
+  }
   injector_->Stop();
   faults_.set_on(false);
-  Converge();
+  convergence_.emplace(Parts()).Demand();
   reader_->Stop();
   client_checks_.CheckHistories();
   return Report();
@@ -456,8 +463,8 @@ std::string Simulation::DescribeAll() const {
   return text;
 }
 
-void Simulation::Converge() {
-  convergence_.emplace(Convergence::Run{
+Convergence::Run Simulation::Parts() {
+  return {
       .swarm = swarm_,
       .random = random_,
       .scheduler = scheduler_,
@@ -470,8 +477,7 @@ void Simulation::Converge() {
       .await = [this](Time deadline, const char* what,
                       const std::function<bool()>& done) { RunUntilDone(deadline, what, done); },
       .put_up_to_date = [this](SimNode& node) { PutUpToDate(node); },
-      .trace = [this](const std::string& text) { Trace(text); }});
-  convergence_->Demand();
+      .trace = [this](const std::string& text) { Trace(text); }};
 }
 
 }  // namespace
