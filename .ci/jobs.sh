@@ -2,7 +2,7 @@
 # The jobs of `.ci/run --full`. Each installs and builds what it needs. Split a job before it takes an hour on two cores.
 jobs=(default long searches mutants simulation simulation2 simulation3 simulation4 hashes
   asan asan_sim asan_e2e tsan fuzz analyzer analyzer_tests analyzer_client_tests workflow
-  go java http python upgrades browser compare crowd manifests
+  go java http python upgrades browser compare failover lasting crowd manifests
   checkout alone newest versions debian debian12 debian13 release)
 
 # build PRESET [TARGET...]
@@ -130,6 +130,19 @@ job_compare() {
   tests/tools/lockbench/compare/resume.sh build/release/bin
   tests/tools/lockbench/compare/profiles.sh build/release/bin
   tools/lockbench/languages/compare.py build/release/bin --rounds=1 --waiters=500 --java-warmup=1
+}
+
+# Prints how soon lockd and etcd grant again with slow disks, slow links or a starved leader.
+job_failover() {
+  tools/install_packages compare
+  build_programs
+  unshare --net tools/lockbench/failover/measure.py build/release/bin
+}
+
+# Progress during faults that do not heal.
+job_lasting() {
+  build release sim
+  build/release/bin/sim --seeds 1000000000..1000000299 --jobs "$cores"
 }
 
 # 10,000 sessions with TLS and standby connections lose their leader, and none loses its lock. Prints how long it took.

@@ -37,6 +37,7 @@ if(NOT LOCKD_SANITIZE)  # A sanitizer must be the first library in a process, an
     list(APPEND sources lost_packets_test.cc machines.cc silence_runs_test.cc)
   endif()
   lockd_python_test(own_machine e2e-extra NEEDS namespaces)
+  lockd_python_test(slow_cluster e2e-slow NEEDS namespaces ip strace /dev/net/tun)
 endif()
 lockd_test(faults_test LABEL e2e TIMEOUT 300 SOURCES ${sources} DEPS lockd_e2e SLOW "*")
 add_dependencies(faults_test lockd lockctl)
