@@ -112,6 +112,8 @@ inline constexpr Metric kMetrics[] = {
      "Number of requests and connections refused because a principal had reached a quota"},
     {"audit_lines_dropped", MetricKind::kCounter, MetricUnit::kCount, "",
      "Number of audit log lines that could not be written"},
+    {"last_backup_timestamp_seconds", MetricKind::kGauge, MetricUnit::kIndex, "",
+     "Unix time at which this node last sent a backup to its end; 0 if none since it started"},
 };
 inline constexpr size_t kMetricCount = std::size(kMetrics);
 

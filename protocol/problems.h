@@ -53,6 +53,10 @@ inline constexpr ProblemKind kProblemKinds[] = {
     {"peer_rejected", ProblemEffect::kDegraded},
     {"member_down", ProblemEffect::kClusterDegraded},
     {"member_lagging", ProblemEffect::kClusterDegraded},
+    {"member_stalled", ProblemEffect::kClusterDegraded},
+    {"address_unreachable", ProblemEffect::kDegraded},
+    {"failover_slow", ProblemEffect::kClusterDegraded},
+    {"files_missing", ProblemEffect::kDegraded},
     {"disk_full", ProblemEffect::kDegraded},
     {"disk_low", ProblemEffect::kDegraded},
     {"disk_stalled", ProblemEffect::kDegraded},
@@ -68,6 +72,7 @@ inline constexpr ProblemKind kProblemKinds[] = {
     {"revocation_list_expired", ProblemEffect::kDegraded},
     {"tls_files_rejected", ProblemEffect::kDegraded},
     {"audit_failing", ProblemEffect::kDegraded},
+    {"log_deleted", ProblemEffect::kDegraded},
     {"policy_override", ProblemEffect::kDegraded},
 };
 inline constexpr size_t kProblemKindCount = std::size(kProblemKinds);

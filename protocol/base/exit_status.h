@@ -65,7 +65,7 @@ inline constexpr int kExitWriteFailed = 15;
 inline constexpr int kExitBrokenInvariant = 16;
 // The node was removed, or has an empty data directory under an id that the cluster knows.
 inline constexpr int kExitRemoved = 17;
-// A listen address or TLS file is not usable yet; restart the node (only under a service manager).
+// Resources are short, or an address, TLS file or audit pipe is not usable yet; restart the node.
 inline constexpr int kExitNotReady = 18;
 
 }  // namespace lockd

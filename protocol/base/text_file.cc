@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "absl/strings/strip.h"
+#include "protocol/base/shortage.h"
 
 namespace lockd {
 namespace {
@@ -91,7 +92,9 @@ absl::StatusOr<std::string> ReadSmallFile(absl::string_view kind, const std::str
   const int error = errno;
   if (file != nullptr) (void)std::fclose(file);
   if (has_failed) {
-    return absl::InvalidArgumentError(
+    return absl::Status(
+        IsShortage(error) ? absl::StatusCode::kResourceExhausted
+                          : absl::StatusCode::kInvalidArgument,
         absl::StrCat("the ", kind, " ", path, " cannot be read: ", std::strerror(error)));
   }
   if (text.size() > bytes_max) {

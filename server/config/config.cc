@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
@@ -227,6 +228,7 @@ absl::Status CompleteJoin(const HostPort& join, const Knobs& knobs, Config& conf
 absl::Status CompleteOverride(const std::string& path, Config& config) {
   if (path.empty()) return absl::OkStatus();
   const absl::StatusOr<std::string> bytes = ReadSmallFile("policy file", path, kPolicyFileMibMax);
+  if (absl::IsResourceExhausted(bytes.status())) return bytes.status();
   absl::StatusOr<Policy> policy = bytes.ok() ? ParsePolicy(path, *bytes) : bytes.status();
   if (!policy.ok()) return Invalid("--policy-override", policy.status().message());
   const uint64_t hash = LoadLittle<uint64_t>(tls::Sha256(*bytes).data()) | 1;  // never zero
@@ -477,8 +479,8 @@ Exit status:
   15  A write or sync failed
   16  An internal invariant is broken
   17  The node was removed from the cluster, or its data was wiped
-  18  A listen address or TLS file is not usable yet, so the service manager
-      should restart lockd (without a service manager, the status is 2))";
+  18  The system lacks resources, or a listen address, TLS file or audit pipe
+      is not usable yet (for these three, 2 without a service manager))";
 
 void DeclareAll(CLI::App& app, Knobs& knobs, ParsedCommandLine& parsed, Typed& typed) {
   // Subcommands copy the formatter, the footer and the current group when they are added.
@@ -527,6 +529,25 @@ absl::Status CheckTask(const ParsedCommandLine& parsed, const Typed& typed) {
                    "backup. If that is impossible, add --accept-lost-grants");
   }
   return absl::OkStatus();
+}
+
+bool IsLoopback(const HostPort& address) {
+  return absl::EqualsIgnoreCase(address.host, "localhost") || address.host == "::1" ||
+         absl::StartsWith(address.host, "127.");
+}
+
+void WarnOfLoopbackAddress(const Config& config, std::vector<std::string>* warnings) {
+  const auto is_remote = [&config](const state::Member& peer) {
+    const absl::StatusOr<HostPort> address = ParseHostPort(peer.peer_address);
+    return peer.node_id != config.node_id && address.ok() && !IsLoopback(*address);
+  };
+  const bool has_remote_peer = (config.join && !IsLoopback(*config.join)) ||
+                               std::any_of(config.peers.begin(), config.peers.end(), is_remote);
+  if (!has_remote_peer || !IsLoopback(config.client_advertise)) return;
+  warnings->push_back(absl::StrCat(
+      "this node advertises the loopback address ", config.client_advertise.ToString(),
+      " to clients, but its peers are not on loopback; set --client-listen or --client-advertise "
+      "to an address that other machines can reach"));
 }
 
 // Itself a configuration file that says the same.
@@ -582,6 +603,7 @@ ParsedCommandLine ParseCommandLine(int argc, const char* const* argv) {
   if (status.ok()) status = CheckTask(parsed, typed);
   if (!status.ok()) {
     refuse(knobs.WithPlace(status.message()));
+    if (absl::IsResourceExhausted(status) && !typed.is_check) parsed.exit_status = kExitNotReady;
     return parsed;
   }
   if (knobs.IsLeftEmpty("peers") && !parsed.config.join) {
@@ -589,6 +611,7 @@ ParsedCommandLine ParseCommandLine(int argc, const char* const* argv) {
         "peers is empty, so a new node forms a cluster alone; list all "
         "initial members, or remove the setting");
   }
+  WarnOfLoopbackAddress(parsed.config, &parsed.warnings);
   typed.peers = FormatPeers(parsed.config.peers);
   parsed.settings = knobs.Effective();
   parsed.given_flags = knobs.GivenAsFlags();

@@ -8,6 +8,7 @@
 
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
+#include "protocol/base/shortage.h"
 #include "protocol/net/names.h"
 
 namespace lockd::net {
@@ -121,6 +122,7 @@ absl::Status Listener::Open(const HostPort& address, Mode mode) {
   if (error == boost::system::errc::address_not_available || lacks_interface) {
     return absl::FailedPreconditionError(what + "no network interface has this address");
   }
+  if (IsShortage(error.value())) return absl::FailedPreconditionError(what + error.message());
   return absl::InvalidArgumentError(what + error.message());
 }
 
@@ -135,10 +137,13 @@ void Listener::Close() {
   rest_timer_.cancel();
 }
 
+tcp::endpoint Listener::endpoint() const {
+  error_code ignored;
+  return acceptor_.local_endpoint(ignored);
+}
+
 uint16_t Listener::port() const {
-  error_code error;
-  const tcp::endpoint endpoint = acceptor_.local_endpoint(error);
-  return error ? 0 : endpoint.port();
+  return endpoint().port();
 }
 
 bool Listener::is_loopback() const {
@@ -167,9 +172,7 @@ void Listener::Accept() {
       Accept();
       return;
     }
-    if (error == asio::error::no_descriptors || error == asio::error::no_memory ||
-        error == asio::error::no_buffer_space ||
-        error == boost::system::errc::too_many_files_open_in_system) {
+    if (IsShortage(error.value())) {
       failure_ = error;
       failed_at_ = std::chrono::steady_clock::now();
     }

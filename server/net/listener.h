@@ -44,13 +44,14 @@ class Listener {
   explicit Listener(boost::asio::io_context* io);
 
   // Binds and listens. Returns Unavailable if the port is in use, FailedPrecondition if no
-  // interface has the address, and InvalidArgument for other errors. If the host is a name, the
+  // interface has the address or the system lacks resources, and InvalidArgument for other errors. If the host is a name, the
   // call can block and fail as Resolve does.
   [[nodiscard]] absl::Status Open(const HostPort& address, Mode mode = Mode::kListen);
   // Calls `on_accepted` for each connection, from the loop, until Close.
   void Start(OnAccepted on_accepted);
   void Close();
 
+  [[nodiscard]] boost::asio::ip::tcp::endpoint endpoint() const;
   // The port that was bound, when the one asked for was 0.
   [[nodiscard]] uint16_t port() const;
   // Only programs of this machine reach it.

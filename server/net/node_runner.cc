@@ -112,9 +112,15 @@ void NodeRunner::Start(std::unique_ptr<node::Node> node, storage::FileSystem* fi
       io_, options_.client_limits, clients_->open_sockets(), node_.get(), &read_buffer_, on_input);
   peers_ = std::make_unique<PeerTransport>(io_, options_.peer_limits, node_.get(), &read_buffer_,
                                            on_input);
+  probes_ = std::make_unique<AddressProbes>(io_, client_listener_.endpoint(),
+                                            [this](NodeId member, std::string error) {
+                                              node_->OnAddressProbed(member, std::move(error));
+                                            });
   if (identity_ != nullptr) StartTls();
-  client_listener_.Start(
-      [this](asio::ip::tcp::socket socket) { clients_->Accept(std::move(socket)); });
+  client_listener_.Start([this](asio::ip::tcp::socket socket) {
+    ++accepted_;
+    clients_->Accept(std::move(socket));
+  });
   peer_listener_.Start([this](asio::ip::tcp::socket socket) { peers_->Accept(std::move(socket)); });
   ScheduleTurn();
 }
@@ -159,6 +165,7 @@ void NodeRunner::Stop(std::function<void()> done) {
   on_stopped_ = std::move(done);
   // Peers may still dial: the next leader needs this node's vote.
   client_listener_.Close();
+  probes_->SetTargets({});
   node_->OnStop();
   ScheduleTurn();
   stop_timer_.expires_after(std::chrono::milliseconds(options_.stop_ms_max));
@@ -198,6 +205,7 @@ void NodeRunner::ScheduleTurn() {
   if (turn_began_ - measured_at_ > kMetricsAgeMs * kNanosPerMilli) {
     RefreshMetrics();
     RefreshProblems();
+    RefreshProbes();
   }
   // Behind everything that is ready now.
   asio::post(*io_, [this] { RunTurn(); });
@@ -371,7 +379,19 @@ void NodeRunner::RefreshProblems() {
   if (failure.empty()) failure = peer_listener_.RecentFailure();
   problems.Set("accept_failed",
                failure.empty() ? "" : "a connection could not be accepted at " + failure);
+  problems.Set("disk_stalled",
+               executor_->FileWorkMs() > kFileStallMs
+                   ? "work on a snapshot or a spare log segment does not complete; check the disk"
+                   : "");
   if (callbacks_.on_check) callbacks_.on_check(problems);
+}
+
+void NodeRunner::RefreshProbes() {
+  if (on_stopped_) return;
+  if (std::exchange(accepted_, 0) >= kAcceptBurst || !client_listener_.RecentFailure().empty()) {
+    node_->OnClientPortOverload();
+  }
+  probes_->SetTargets(node_->ProbeTargets());
 }
 
 void NodeRunner::OnDiskMeasured(const absl::StatusOr<uint64_t>& free_bytes) {

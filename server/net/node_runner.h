@@ -35,6 +35,7 @@
 #include "consensus/storage/snapshot/snapshot_store.h"
 #include "protocol/base/text.h"
 #include "protocol/base/time.h"
+#include "server/net/address_probes.h"
 #include "server/net/client_connections.h"
 #include "server/net/disk_watch.h"
 #include "server/net/fallback_thread.h"
@@ -134,6 +135,7 @@ class NodeRunner {
   void MeasureTurn();
   void RefreshMetrics();
   void RefreshProblems();
+  void RefreshProbes();
   // What is owed to others leaves as far as their sockets take it; then `on_stopped_`.
   void Linger();
   void OnDiskMeasured(const absl::StatusOr<uint64_t>& free_bytes);
@@ -141,6 +143,9 @@ class NodeRunner {
   static constexpr size_t kReadBufferBytes = 256 * 1024;
   static constexpr size_t kLeadersOwnBytesMax = 256;  // of a write: a command or two
   static constexpr int64_t kMetricsAgeMs = 200;
+  static constexpr int64_t kFileStallMs = 5'000;
+  // So many connections between two refreshes may have overflowed the shortest usual listen queue.
+  static constexpr size_t kAcceptBurst = 128;
   static constexpr int kStopLingerMs = 100;
 
   boost::asio::io_context* const io_;
@@ -168,6 +173,7 @@ class NodeRunner {
   std::unique_ptr<RelayConnections> relays_;
   std::unique_ptr<PeerTransport> peers_;
   std::unique_ptr<TrustSweep> trust_sweep_;  // null without TLS
+  std::unique_ptr<AddressProbes> probes_;
 
   node::NodeActions actions_;  // of the last turn
   // In the order in which the node said it, closes included, so that none overtakes another.
@@ -186,6 +192,7 @@ class NodeRunner {
   uint64_t longest_turn_cpu_us_ = 0;
   uint64_t longest_turn_wall_us_ = 0;
   LocalTime measured_at_;
+  size_t accepted_ = 0;  // client connections since then
 };
 
 }  // namespace lockd::net

@@ -46,6 +46,11 @@ void StorageExecutor::Destroy(node::Discard state) {
   file_wake_.NotifyOne();
 }
 
+int64_t StorageExecutor::FileWorkMs() {
+  const MutexLock lock(&mutex_);
+  return slice_began_ ? (LocalClock::Now() - *slice_began_) / kNanosPerMilli : 0;
+}
+
 void StorageExecutor::Stop() {
   *is_alive_ = false;
   {
@@ -175,6 +180,7 @@ void StorageExecutor::FileThread() {
     std::optional<node::Discard> discard;
     {
       MutexLock lock(&mutex_);
+      slice_began_.reset();
       while (file_queue_.empty() && snapshot_queue_.empty() && discards_.empty() && !stopping_) {
         file_wake_.Wait(&mutex_);
       }
@@ -185,6 +191,7 @@ void StorageExecutor::FileThread() {
       } else if (!snapshot_queue_.empty()) {
         // Stays there until it is done; what is pushed behind it does not move it.
         snapshot_job = &snapshot_queue_.front();
+        slice_began_ = LocalClock::Now();
       } else {
         discard = std::move(discards_.front());
         discards_.pop_front();
@@ -211,6 +218,7 @@ void StorageExecutor::RunFileJob(storage::FileJob job) {
     {
       MutexLock lock(&mutex_);
       if (stopping_) return;  // a half-made file is made anew at the next start
+      slice_began_ = LocalClock::Now();
     }
     done = storage::RunFileJobSlice(file_system_, &job);
   }

@@ -25,6 +25,7 @@
 
 #include <boost/asio/io_context.hpp>
 #include <cstddef>
+#include <cstdint>
 #include <deque>
 #include <functional>
 #include <memory>
@@ -42,6 +43,7 @@
 #include "consensus/storage/snapshot/snapshot_job.h"
 #include "consensus/storage/snapshot/snapshot_store.h"
 #include "protocol/base/mutex.h"
+#include "protocol/base/time.h"
 #include "server/node/types.h"
 
 namespace lockd::net {
@@ -75,6 +77,8 @@ class StorageExecutor {
   [[nodiscard]] std::optional<storage::LogWriteDone> WriteHere(const storage::LogWrite& write);
   // Lets the log threads continue. Returns false if Stop was called meanwhile.
   bool ReturnLog() { return ReturnLog(std::nullopt); }
+  // Returns for how long the file thread has been in its current slice, or 0 if it is idle.
+  [[nodiscard]] int64_t FileWorkMs();
   // Finishes the jobs under way, drops the others (nobody was promised them), and joins all
   // threads. Nothing completes afterwards.
   void Stop();
@@ -126,6 +130,7 @@ class StorageExecutor {
   CondVar file_wake_;
   bool stopping_ ABSL_GUARDED_BY(mutex_) = false;
   bool is_log_taken_ ABSL_GUARDED_BY(mutex_) = false;
+  std::optional<LocalTime> slice_began_ ABSL_GUARDED_BY(mutex_);
   std::deque<WalJob> wal_queue_
       ABSL_GUARDED_BY(mutex_);  // bounded by the node: a few writes and reads
   std::deque<storage::FileJob> file_queue_

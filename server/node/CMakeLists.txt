@@ -22,6 +22,8 @@ lockd_library(lockd_node
     access/policy_changes.cc
     access/policy_override.cc
     access/tree_claims.cc
+    health/client_addresses.cc
+    health/follower_progress.cc
     health/health_monitor.cc
     health/limit_problems.cc
     health/member_liveness.cc

@@ -51,6 +51,7 @@ struct NodeContext {
   MetricValues metrics;                           // counted by the parts, or measured by server/net
   LatencyValues latencies;
   LocalTime now;  // of the last turn that was given one
+  WallTime wall_now;
 
   // The measured delays of the fastest majority, or zero if they are unknown.
   int64_t round_trip_ms = 0;

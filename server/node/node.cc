@@ -84,6 +84,17 @@ size_t Node::PeerFrameBytesMax(PeerLinkId link) const {
   return impl_->peer_links.FrameBytesMax(link);
 }
 
+std::vector<ProbeTarget> Node::ProbeTargets() const {
+  return impl_->health().addresses().Targets();
+}
+void Node::OnAddressProbed(NodeId member, std::string error) {
+  impl_->health().addresses().OnProbed(member, std::move(error));
+  impl_->health().PublishFindings();
+}
+void Node::OnClientPortOverload() {
+  impl_->health().addresses().OnOverload();
+}
+
 void Node::OnWriteDone(storage::LogWriteDone done) {
   impl_->OnWriteDone(done);
 }
@@ -118,7 +129,7 @@ MetricValues& Node::metrics() {
 }
 
 Problems& Node::problems() {
-  return impl_->problems();
+  return impl_->health().reported();
 }
 
 Diagnostics Node::insight(const Credentials& asker) const {

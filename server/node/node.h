@@ -27,6 +27,7 @@
 #include <cstddef>
 #include <memory>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -41,6 +42,7 @@
 #include "protocol/problems.h"
 #include "server/node/access/credentials.h"
 #include "server/node/diagnostics.h"
+#include "server/node/health/client_addresses.h"
 #include "server/node/types.h"
 #include "server/state/lock_database.h"
 #include "server/state/types.h"
@@ -99,6 +101,12 @@ class Node {
   void OnPeerPartial(PeerLinkId link);
   void OnPeerClosed(PeerLinkId link);
   [[nodiscard]] size_t PeerFrameBytesMax(PeerLinkId link) const;
+
+  // -- probes of the other members' client addresses (health/client_addresses.h); optional --
+  [[nodiscard]] std::vector<ProbeTarget> ProbeTargets() const;
+  // `error` is empty if the address works.
+  void OnAddressProbed(NodeId member, std::string error);
+  void OnClientPortOverload();
 
   // -- disk --
   void OnWriteDone(storage::LogWriteDone done);

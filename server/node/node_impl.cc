@@ -185,6 +185,7 @@ void Node::Impl::OnTime(LocalTime now, WallTime wall_now) {
               now.value());
   now_ = now;
   context.now = now;
+  context.wall_now = wall_now;
   is_write_done_ = false;
   chores_.BeginTurn(now);
   group_commit_.OnTime(now);
@@ -231,6 +232,7 @@ void Node::Impl::DoChoresBeforePump() {
   proposer_.ScheduleMemberCheck();
   if (snapshots_.ContinueReceiving(now_)) OnStateReplaced();
   log_writer_.CheckDisk();
+  leader_choice_.set_is_hidden(health_.addresses().IsHidden());
   MeasureDelays();
   hand_over_.FollowChoice(now_);
   feature_levels_.OnTime(now_);

@@ -85,7 +85,7 @@ class Node::Impl {
   void OnStop();
   void TakeActions(NodeActions* actions);
   [[nodiscard]] Diagnostics insight(const Credentials& asker) const;
-  [[nodiscard]] Problems& problems() { return health_.reported(); }
+  [[nodiscard]] HealthMonitor& health() { return health_; }
   [[nodiscard]] int64_t suppressed_ms() const { return proposer_.suppressed_ms(); }
 
   // Node passes some inputs directly to these parts.

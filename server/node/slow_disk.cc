@@ -5,9 +5,9 @@
 namespace lockd::node {
 
 void SlowDisk::OnWriteDone(LocalTime now, int64_t took_ns) {
-  is_hanging_ = false;
   if (period_.writes++ == 0) period_.began = now;
   const bool is_slow_write = took_ns > threshold_ns_;
+  if (!is_slow_write) has_hung_ = false;
   period_.slow_writes += is_slow_write ? 1 : 0;
   period_.slow_excess_ns += is_slow_write ? took_ns : -took_ns;
   if (period_.writes < kPeriodWritesMin || now - period_.began < kPeriodMs * kNanosPerMilli) return;
@@ -21,11 +21,14 @@ void SlowDisk::OnWriteDone(LocalTime now, int64_t took_ns) {
 }
 
 void SlowDisk::OnTime(LocalTime now, bool is_hanging) {
-  is_hanging_ = is_hanging;
-  if (is_hanging) suspect_until_ = AddMs(now, kMemoryMs);
+  if (is_hanging) {
+    has_hung_ = true;
+    suspect_until_ = AddMs(now, kMemoryMs);
+  }
   if (!suspect_until_ || now < *suspect_until_) return;
   // An idle node writes nothing, so the findings have to expire.
   suspect_until_.reset();
+  has_hung_ = false;
   slow_periods_ = 0;
 }
 

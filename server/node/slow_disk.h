@@ -31,7 +31,7 @@ class SlowDisk {
   // Call regularly. `is_hanging` is true if a write has been in flight for too long.
   void OnTime(LocalTime now, bool is_hanging);
 
-  [[nodiscard]] bool is_slow() const { return is_hanging_ || slow_periods_ == kSlowPeriods; }
+  [[nodiscard]] bool is_slow() const { return has_hung_ || slow_periods_ == kSlowPeriods; }
   [[nodiscard]] bool is_suspect() const { return suspect_until_.has_value(); }
 
  private:
@@ -47,8 +47,8 @@ class SlowDisk {
 
   const int64_t threshold_ns_;
   Period period_;
-  int slow_periods_ = 0;  // in a row, up to kSlowPeriods
-  bool is_hanging_ = false;
+  int slow_periods_ = 0;   // in a row, up to kSlowPeriods
+  bool has_hung_ = false;  // and no write has been fast since
   std::optional<LocalTime> suspect_until_;
 };
 

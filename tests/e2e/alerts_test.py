@@ -32,11 +32,19 @@ class AlertsTest(unittest.TestCase):
         manual = (ROOT / "docs/operations/monitoring.md").read_text()
         rows = [[cell.strip() for cell in line.split("|")[1:-1]] for line in manual.splitlines() if "| `Lockd" in line]
         listed = {}
-        for _, codes, http_status, _, _ in rows:
+        for _, codes, http_status, _ in rows:
             listed.update(dict.fromkeys(re.findall(r"`(\w+)`", codes), http_status))
         self.assertEqual(listed, {code: "503" if effect == "Unusable" else "200" for code, effect in effects.items()})
-        self.assertEqual({alert for row in rows for alert in re.findall(r"Lockd\w+", row[4])},
+        self.assertEqual({alert for row in rows for alert in re.findall(r"Lockd\w+", row[3])},
                          set(re.findall(r"- alert: (\w+)", rules)))
+
+    def test_every_alert_links_to_a_remedy_of_its_row_in_the_manual(self) -> None:
+        manual = (ROOT / "docs/operations/monitoring.md").read_text()
+        for rule in RULES.read_text().split("- alert: ")[1:]:
+            alert = rule.split()[0]
+            links = re.findall(r"runbook_url: file:///usr/share/doc/lockd/docs/operations/(\S+)", rule)
+            self.assertEqual(len(links), 1, alert)
+            self.assertIn(links[0], re.findall(rf"(?m)^\| \[.*\]\((\S+)\) .*`{alert}`", manual), alert)
 
 
 unittest.main()

@@ -16,7 +16,9 @@ tests:
         alertname: LockdNoLeader
         exp_alerts:
           - exp_labels: {severity: critical, job: lockd}
-            exp_annotations: {summary: "lockd: the cluster has no leader and cannot grant locks"}
+            exp_annotations:
+              summary: "lockd: the cluster has no leader and cannot grant locks"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/troubleshooting.md#the-cluster-has-no-leader
       - {eval_time: 4m, alertname: LockdNoLeader, exp_alerts: []}
 
   - name: one node is down and another leads
@@ -41,17 +43,23 @@ tests:
         alertname: LockdNoLeader
         exp_alerts:
           - exp_labels: {severity: critical, job: lockd}
-            exp_annotations: {summary: "lockd: the cluster has no leader and cannot grant locks"}
+            exp_annotations:
+              summary: "lockd: the cluster has no leader and cannot grant locks"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/troubleshooting.md#the-cluster-has-no-leader
       - eval_time: 4m
         alertname: LockdNoLeader
         exp_alerts:
           - exp_labels: {severity: critical, job: lockd}
-            exp_annotations: {summary: "lockd: the cluster has no leader and cannot grant locks"}
+            exp_annotations:
+              summary: "lockd: the cluster has no leader and cannot grant locks"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/troubleshooting.md#the-cluster-has-no-leader
       - eval_time: 10m
         alertname: LockdNoLeader
         exp_alerts:
           - exp_labels: {severity: critical, job: lockd}
-            exp_annotations: {summary: "lockd: the cluster has no leader and cannot grant locks"}
+            exp_annotations:
+              summary: "lockd: the cluster has no leader and cannot grant locks"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/troubleshooting.md#the-cluster-has-no-leader
 
   - name: the last sample of a dead leader does not count
     interval: 1m
@@ -63,7 +71,9 @@ tests:
         alertname: LockdNoLeader
         exp_alerts:
           - exp_labels: {severity: critical, job: lockd}
-            exp_annotations: {summary: "lockd: the cluster has no leader and cannot grant locks"}
+            exp_annotations:
+              summary: "lockd: the cluster has no leader and cannot grant locks"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/troubleshooting.md#the-cluster-has-no-leader
 
   - name: no node has ever been reachable
     interval: 1m
@@ -75,7 +85,9 @@ tests:
         alertname: LockdNoLeader
         exp_alerts:
           - exp_labels: {severity: critical, job: lockd}
-            exp_annotations: {summary: "lockd: the cluster has no leader and cannot grant locks"}
+            exp_annotations:
+              summary: "lockd: the cluster has no leader and cannot grant locks"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/troubleshooting.md#the-cluster-has-no-leader
 
   - name: service discovery drops one of two clusters
     interval: 1m
@@ -90,12 +102,16 @@ tests:
         alertname: LockdNoLeader
         exp_alerts:
           - exp_labels: {severity: critical, job: lockd}
-            exp_annotations: {summary: "lockd: the cluster has no leader and cannot grant locks"}
+            exp_annotations:
+              summary: "lockd: the cluster has no leader and cannot grant locks"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/troubleshooting.md#the-cluster-has-no-leader
       - eval_time: 1h
         alertname: LockdNoLeader
         exp_alerts:
           - exp_labels: {severity: critical, job: lockd}
-            exp_annotations: {summary: "lockd: the cluster has no leader and cannot grant locks"}
+            exp_annotations:
+              summary: "lockd: the cluster has no leader and cannot grant locks"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/troubleshooting.md#the-cluster-has-no-leader
 
   - name: service discovery drops the only cluster for more than a day
     interval: 1m
@@ -107,12 +123,16 @@ tests:
         alertname: LockdNoLeader
         exp_alerts:
           - exp_labels: {severity: critical, job: lockd}
-            exp_annotations: {summary: "lockd: the cluster has no leader and cannot grant locks"}
+            exp_annotations:
+              summary: "lockd: the cluster has no leader and cannot grant locks"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/troubleshooting.md#the-cluster-has-no-leader
       - eval_time: 25h
         alertname: LockdNoLeader
         exp_alerts:
           - exp_labels: {severity: critical}
-            exp_annotations: {summary: "lockd: the cluster has no leader and cannot grant locks"}
+            exp_annotations:
+              summary: "lockd: the cluster has no leader and cannot grant locks"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/troubleshooting.md#the-cluster-has-no-leader
 
   - name: a healthy cluster under another job name
     interval: 1m
@@ -135,7 +155,9 @@ tests:
         alertname: LockdNodeDown
         exp_alerts:
           - exp_labels: {severity: warning, job: lockd, instance: a}
-            exp_annotations: {summary: "a is unreachable"}
+            exp_annotations:
+              summary: "a is unreachable"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/troubleshooting.md#a-node-does-not-start-or-exits
 
   - name: a follower is disconnected
     interval: 1m
@@ -148,7 +170,9 @@ tests:
         alertname: LockdFollowerGone
         exp_alerts:
           - exp_labels: {severity: warning, job: lockd, instance: a, node_id: "2"}
-            exp_annotations: {summary: "lockd: the leader has lost contact with node 2"}
+            exp_annotations:
+              summary: "lockd: the leader has lost contact with node 2"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/troubleshooting.md#a-member-is-down
 
   - name: a follower lags
     interval: 1m
@@ -161,7 +185,9 @@ tests:
         alertname: LockdFollowerBehind
         exp_alerts:
           - exp_labels: {severity: warning, job: lockd, instance: a, node_id: "2"}
-            exp_annotations: {summary: "lockd: node 2 is 10001 entries behind"}
+            exp_annotations:
+              summary: "lockd: node 2 is 10001 entries behind"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/troubleshooting.md#a-node-is-behind
 
   - name: elections are frequent
     interval: 1m
@@ -173,7 +199,9 @@ tests:
         alertname: LockdManyElections
         exp_alerts:
           - exp_labels: {severity: warning, job: lockd, instance: a}
-            exp_annotations: {summary: "a has seen 4 elections in 15 minutes"}
+            exp_annotations:
+              summary: "a has seen 4 elections in 15 minutes"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/troubleshooting.md#requests-are-slow-or-elections-are-frequent
       - {eval_time: 20m, alertname: LockdManyElections, exp_alerts: []}
 
   - name: a disk is slow
@@ -191,7 +219,9 @@ tests:
         alertname: LockdSlowDisk
         exp_alerts:
           - exp_labels: {severity: warning, job: lockd, instance: a}
-            exp_annotations: {summary: "a: the p99 disk sync time is 300ms"}
+            exp_annotations:
+              summary: "a: the p99 disk sync time is 300ms"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/troubleshooting.md#a-disk-is-slow
 
   - name: a disk is nearly full
     interval: 1m
@@ -203,7 +233,9 @@ tests:
         alertname: LockdDiskLow
         exp_alerts:
           - exp_labels: {severity: critical, job: lockd, instance: a}
-            exp_annotations: {summary: "a is low on disk space and refuses new locks while it is the leader"}
+            exp_annotations:
+              summary: "a is low on disk space and refuses new locks while it is the leader"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/troubleshooting.md#the-disk-is-full-or-failing
 
   - name: the replicas differ
     interval: 1m
@@ -215,7 +247,9 @@ tests:
         alertname: LockdStatesDiffer
         exp_alerts:
           - exp_labels: {severity: critical, job: lockd, instance: a}
-            exp_annotations: {summary: "a has detected that the replicas have different states"}
+            exp_annotations:
+              summary: "a has detected that the replicas have different states"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/troubleshooting.md#replicas-disagree
       - {eval_time: 70m, alertname: LockdStatesDiffer, exp_alerts: []}
 
   - name: audit lines are dropped
@@ -228,7 +262,9 @@ tests:
         alertname: LockdAuditLinesDropped
         exp_alerts:
           - exp_labels: {severity: warning, job: lockd, instance: a}
-            exp_annotations: {summary: "a is dropping audit log lines"}
+            exp_annotations:
+              summary: "a is dropping audit log lines"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/security.md#audit-log
       - {eval_time: 70m, alertname: LockdAuditLinesDropped, exp_alerts: []}
 
   - name: the leader cannot grant locks
@@ -242,7 +278,9 @@ tests:
         alertname: LockdCannotGrant
         exp_alerts:
           - exp_labels: {severity: critical, job: lockd, instance: a, code: disk_full}
-            exp_annotations: {summary: "lockd: the leader a cannot grant locks (disk_full)"}
+            exp_annotations:
+              summary: "lockd: the leader a cannot grant locks (disk_full)"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/troubleshooting.md#the-disk-is-full-or-failing
       - {eval_time: 3m, alertname: LockdCannotGrant, exp_alerts: []}
 
   - name: a node is cut off
@@ -256,7 +294,9 @@ tests:
         alertname: LockdNodeUnusable
         exp_alerts:
           - exp_labels: {severity: warning, job: lockd, instance: a, code: no_majority}
-            exp_annotations: {summary: "a runs but serves no clients (no_majority)"}
+            exp_annotations:
+              summary: "a runs but serves no clients (no_majority)"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/troubleshooting.md#a-node-is-behind
       - {eval_time: 5m, alertname: LockdNodeUnusable, exp_alerts: []}
 
   - name: a node does not catch up
@@ -269,7 +309,9 @@ tests:
         alertname: LockdNodeUnusable
         exp_alerts:
           - exp_labels: {severity: warning, job: lockd, instance: a, code: catching_up}
-            exp_annotations: {summary: "a runs but serves no clients (catching_up)"}
+            exp_annotations:
+              summary: "a runs but serves no clients (catching_up)"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/troubleshooting.md#a-node-is-behind
 
   - name: two nodes lead
     interval: 1m
@@ -282,7 +324,9 @@ tests:
         alertname: LockdSeveralLeaders
         exp_alerts:
           - exp_labels: {severity: critical, job: lockd}
-            exp_annotations: {summary: "lockd: several nodes lead, so they belong to different clusters"}
+            exp_annotations:
+              summary: "lockd: several nodes lead, so they belong to different clusters"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/troubleshooting.md#the-nodes-belong-to-different-clusters
 
   - name: a peer belongs to another cluster
     interval: 1m
@@ -295,7 +339,9 @@ tests:
         alertname: LockdPeerRejected
         exp_alerts:
           - exp_labels: {severity: warning, job: lockd, instance: a, code: cluster_mismatch}
-            exp_annotations: {summary: "a and one of its peers reject each other (cluster_mismatch)"}
+            exp_annotations:
+              summary: "a and one of its peers reject each other (cluster_mismatch)"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/troubleshooting.md#the-nodes-belong-to-different-clusters
       - {eval_time: 4m, alertname: LockdPeerRejected, exp_alerts: []}
 
   - name: two followers cannot reach each other
@@ -310,7 +356,9 @@ tests:
         alertname: LockdPartialPartition
         exp_alerts:
           - exp_labels: {severity: warning, job: lockd, instance: b, code: member_down}
-            exp_annotations: {summary: "b cannot reach a member that the leader reaches"}
+            exp_annotations:
+              summary: "b cannot reach a member that the leader reaches"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/troubleshooting.md#a-member-is-down
 
   - name: a disk hangs
     interval: 1m
@@ -323,7 +371,9 @@ tests:
         alertname: LockdDiskFailing
         exp_alerts:
           - exp_labels: {severity: warning, job: lockd, instance: a, code: disk_stalled}
-            exp_annotations: {summary: "a cannot write to its disk (disk_stalled)"}
+            exp_annotations:
+              summary: "a cannot write to its disk (disk_stalled)"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/troubleshooting.md#the-disk-is-full-or-failing
       - {eval_time: 4m, alertname: LockdDiskFailing, exp_alerts: []}
 
   - name: a disk stays slow, and another is slow only briefly
@@ -337,7 +387,9 @@ tests:
         alertname: LockdDiskTooSlowToLead
         exp_alerts:
           - exp_labels: {severity: warning, job: lockd, instance: a, code: disk_slow}
-            exp_annotations: {summary: "the disk of a keeps exceeding --slow-disk-threshold"}
+            exp_annotations:
+              summary: "the disk of a keeps exceeding --slow-disk-threshold"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/troubleshooting.md#a-disk-is-slow
       - {eval_time: 4m, alertname: LockdDiskTooSlowToLead, exp_alerts: []}
 
   - name: a limit is reached
@@ -351,7 +403,9 @@ tests:
         alertname: LockdLimitReached
         exp_alerts:
           - exp_labels: {severity: critical, job: lockd}
-            exp_annotations: {summary: "lockd: the cluster refuses requests at one of its limits; lockctl health names it"}
+            exp_annotations:
+              summary: "lockd: the cluster refuses requests at one of its limits; lockctl health names it"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/sizing.md#cluster-limits
 
   - name: a limit is nearly reached
     interval: 1m
@@ -364,7 +418,9 @@ tests:
         alertname: LockdLimitNear
         exp_alerts:
           - exp_labels: {severity: warning, job: lockd}
-            exp_annotations: {summary: "lockd: the cluster uses over 90% of one of its limits; lockctl health names it"}
+            exp_annotations:
+              summary: "lockd: the cluster uses over 90% of one of its limits; lockctl health names it"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/sizing.md#cluster-limits
 
   - name: a node refuses connections
     interval: 1m
@@ -377,7 +433,9 @@ tests:
         alertname: LockdConnectionsRefused
         exp_alerts:
           - exp_labels: {severity: critical, job: lockd, instance: a, code: connection_limit_reached}
-            exp_annotations: {summary: "a refuses new connections (connection_limit_reached)"}
+            exp_annotations:
+              summary: "a refuses new connections (connection_limit_reached)"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/sizing.md#connections
       - {eval_time: 3m, alertname: LockdConnectionsRefused, exp_alerts: []}
 
   - name: a node has few connections left
@@ -391,7 +449,9 @@ tests:
         alertname: LockdConnectionsNearLimit
         exp_alerts:
           - exp_labels: {severity: warning, job: lockd, instance: a, code: connection_limit_near}
-            exp_annotations: {summary: "a uses over 90% of its client connections"}
+            exp_annotations:
+              summary: "a uses over 90% of its client connections"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/sizing.md#connections
       - {eval_time: 8m, alertname: LockdConnectionsNearLimit, exp_alerts: []}
 
   - name: a certificate is not renewed
@@ -405,7 +465,9 @@ tests:
         alertname: LockdCertificateExpiring
         exp_alerts:
           - exp_labels: {severity: warning, job: lockd, instance: a, code: certificate_expiring}
-            exp_annotations: {summary: "the certificate of a is due for renewal"}
+            exp_annotations:
+              summary: "the certificate of a is due for renewal"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/certificates.md#expiry
       - {eval_time: 4m, alertname: LockdCertificateExpiring, exp_alerts: []}
 
   - name: of two one-hour certificates, only one is renewed
@@ -420,7 +482,9 @@ tests:
         alertname: LockdCertificateExpired
         exp_alerts:
           - exp_labels: {severity: critical, job: lockd, instance: a}
-            exp_annotations: {summary: "the certificate of a has expired, or will within 5 minutes"}
+            exp_annotations:
+              summary: "the certificate of a has expired, or will within 5 minutes"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/certificates.md#renewing-certificates
 
   - name: a CA certificate is not renewed
     interval: 1m
@@ -433,7 +497,9 @@ tests:
         alertname: LockdAuthorityExpiring
         exp_alerts:
           - exp_labels: {severity: warning, job: lockd, instance: a, code: authority_expiring}
-            exp_annotations: {summary: "the CA certificate of a is due for renewal"}
+            exp_annotations:
+              summary: "the CA certificate of a is due for renewal"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/certificates.md#expiry
       - {eval_time: 4m, alertname: LockdAuthorityExpiring, exp_alerts: []}
 
   - name: of two one-hour CA certificates, only one is renewed
@@ -448,7 +514,9 @@ tests:
         alertname: LockdAuthorityExpired
         exp_alerts:
           - exp_labels: {severity: critical, job: lockd, instance: a}
-            exp_annotations: {summary: "the CA certificate of a has expired, or will within 5 minutes"}
+            exp_annotations:
+              summary: "the CA certificate of a has expired, or will within 5 minutes"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/certificates.md#renewing-certificates
 
   - name: a node's certificate is revoked, and a list expires
     interval: 1m
@@ -461,13 +529,17 @@ tests:
         alertname: LockdCertificateRevoked
         exp_alerts:
           - exp_labels: {severity: critical, job: lockd, instance: a, code: certificate_revoked}
-            exp_annotations: {summary: "the certificate of a is revoked"}
+            exp_annotations:
+              summary: "the certificate of a is revoked"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/certificates.md#revoking-a-certificate
       - {eval_time: 5m, alertname: LockdRevocationListExpired, exp_alerts: []}
       - eval_time: 6m
         alertname: LockdRevocationListExpired
         exp_alerts:
           - exp_labels: {severity: warning, job: lockd, instance: a, code: revocation_list_expired}
-            exp_annotations: {summary: "a has an expired revocation list, and may miss new revocations"}
+            exp_annotations:
+              summary: "a has an expired revocation list, and may miss new revocations"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/certificates.md#expiry
 
   - name: new TLS files are rejected
     interval: 1m
@@ -479,7 +551,9 @@ tests:
         alertname: LockdTlsFilesRejected
         exp_alerts:
           - exp_labels: {severity: warning, job: lockd, instance: a}
-            exp_annotations: {summary: "a cannot use its changed TLS files, and keeps the previous ones"}
+            exp_annotations:
+              summary: "a cannot use its changed TLS files, and keeps the previous ones"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/certificates.md#a-wrong-file-replaces-nothing
 
   - name: plain clients remain under --tls optional
     interval: 1m
@@ -494,7 +568,9 @@ tests:
         alertname: LockdPlainConnections
         exp_alerts:
           - exp_labels: {severity: warning, job: lockd, instance: a}
-            exp_annotations: {summary: "a has a certificate, but still serves clients without TLS"}
+            exp_annotations:
+              summary: "a has a certificate, but still serves clients without TLS"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/certificates.md#enabling-tls-on-a-running-cluster
 
   - name: a quota refuses requests
     interval: 1m
@@ -506,7 +582,9 @@ tests:
         alertname: LockdQuotaRefusals
         exp_alerts:
           - exp_labels: {severity: warning, job: lockd}
-            exp_annotations: {summary: "lockd: a principal has reached a quota; lockctl usage names it"}
+            exp_annotations:
+              summary: "lockd: a principal has reached a quota; lockctl usage names it"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/quotas.md
       - {eval_time: 15m, alertname: LockdQuotaRefusals, exp_alerts: []}
 
   - name: a policy override is left in place
@@ -520,7 +598,9 @@ tests:
         alertname: LockdPolicyOverride
         exp_alerts:
           - exp_labels: {severity: warning, job: lockd, instance: a, code: policy_override}
-            exp_annotations: {summary: "a still runs with --policy-override"}
+            exp_annotations:
+              summary: "a still runs with --policy-override"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/security.md#recovering-from-a-lockout
       - {eval_time: 18m, alertname: LockdPolicyOverride, exp_alerts: []}
 
   - name: one of two clusters in the same job dies
@@ -535,7 +615,74 @@ tests:
         alertname: LockdNoLeader
         exp_alerts:
           - exp_labels: {severity: critical, job: lockd, namespace: eu}
-            exp_annotations: {summary: "lockd: the cluster has no leader and cannot grant locks"}
+            exp_annotations:
+              summary: "lockd: the cluster has no leader and cannot grant locks"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/troubleshooting.md#the-cluster-has-no-leader
+
+  - name: the nodes are in contact, but something does not work
+    interval: 1m
+    input_series:
+      - {series: 'lockd_problem{job="lockd", instance="a", code="member_stalled"}', values: 0 1 1}
+      - {series: 'lockd_problem{job="lockd", instance="a", code="address_unreachable"}', values: 0 1 1}
+      - {series: 'lockd_problem{job="lockd", instance="a", code="failover_slow"}', values: 0 1 1}
+      - {series: 'lockd_problem{job="lockd", instance="a", code="files_missing"}', values: 0 1 1}
+      - {series: 'lockd_problem{job="lockd", instance="a", code="log_deleted"}', values: 0 1 1}
+    alert_rule_test:
+      - {eval_time: 1m, alertname: LockdFollowerStalled, exp_alerts: []}
+      - eval_time: 2m
+        alertname: LockdFollowerStalled
+        exp_alerts:
+          - exp_labels: {severity: warning, job: lockd, instance: a, code: member_stalled}
+            exp_annotations:
+              summary: "a follower of a stores no entries; lockctl health names it"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/troubleshooting.md#a-node-is-behind
+      - {eval_time: 1m, alertname: LockdAddressUnreachable, exp_alerts: []}
+      - eval_time: 2m
+        alertname: LockdAddressUnreachable
+        exp_alerts:
+          - exp_labels: {severity: warning, job: lockd, instance: a, code: address_unreachable}
+            exp_annotations:
+              summary: "a reports a client address that does not work; lockctl health names it"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/troubleshooting.md#a-client-address-is-unreachable
+      - {eval_time: 1m, alertname: LockdFailoverSlow, exp_alerts: []}
+      - eval_time: 2m
+        alertname: LockdFailoverSlow
+        exp_alerts:
+          - exp_labels: {severity: warning, job: lockd, instance: a, code: failover_slow}
+            exp_annotations:
+              summary: "a failover from a would take long enough to stop jobs"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/troubleshooting.md#a-failover-would-be-slow
+      - {eval_time: 1m, alertname: LockdFilesMissing, exp_alerts: []}
+      - eval_time: 2m
+        alertname: LockdFilesMissing
+        exp_alerts:
+          - exp_labels: {severity: critical, job: lockd, instance: a, code: files_missing}
+            exp_annotations:
+              summary: "data files of a were deleted or replaced"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/troubleshooting.md#files-were-deleted
+      - {eval_time: 1m, alertname: LockdLogDeleted, exp_alerts: []}
+      - eval_time: 2m
+        alertname: LockdLogDeleted
+        exp_alerts:
+          - exp_labels: {severity: warning, job: lockd, instance: a, code: log_deleted}
+            exp_annotations:
+              summary: "a logs to a deleted file"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/troubleshooting.md#files-were-deleted
+
+  - name: the age of a backup outlasts its node, and a cluster without backups is silent
+    interval: 1m
+    input_series:
+      - {series: 'lockd_last_backup_timestamp_seconds{job="lockd", instance="a"}', values: -172700 stale}  # Tests begin at time 0.
+      - {series: 'lockd_last_backup_timestamp_seconds{job="lockd-test", instance="b"}', values: 0x2}
+    alert_rule_test:
+      - {eval_time: 1m, alertname: LockdBackupOld, exp_alerts: []}
+      - eval_time: 2m
+        alertname: LockdBackupOld
+        exp_alerts:
+          - exp_labels: {severity: warning, job: lockd}
+            exp_annotations:
+              summary: "lockd: the last backup is over two days old"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/backups.md#daily-backups
 
   - name: problems outlast the counters that first showed them
     interval: 1m
@@ -547,9 +694,13 @@ tests:
         alertname: LockdAuditLinesDropped
         exp_alerts:
           - exp_labels: {severity: warning, job: lockd, instance: a}
-            exp_annotations: {summary: "a is dropping audit log lines"}
+            exp_annotations:
+              summary: "a is dropping audit log lines"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/security.md#audit-log
       - eval_time: 3m
         alertname: LockdStatesDiffer
         exp_alerts:
           - exp_labels: {severity: critical, job: lockd, instance: a}
-            exp_annotations: {summary: "a has detected that the replicas have different states"}
+            exp_annotations:
+              summary: "a has detected that the replicas have different states"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/troubleshooting.md#replicas-disagree

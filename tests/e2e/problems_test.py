@@ -231,4 +231,5 @@ class SecurityTest(ProblemTestCase):
         self.expect(cluster, 0, "policy_override", 200)
 
 
-unittest.main()
+if __name__ == "__main__":
+    unittest.main()

@@ -23,6 +23,50 @@ void HealthMonitor::Sample() {
   }
   sampled_commit_ = raft.commit_index();
   catch_up_.Sample(context_.now, raft.commit_index(), context_.applied.index);
+  progress_.Update();
+  addresses_.Update();
+  PublishFindings();
+
+  Problems problems = SampledProblems();
+  steady_.Sample(context_.now, problems);
+  steady_.Hold(context_.now, &problems);
+  LogChanges(problems);
+}
+
+void HealthMonitor::PublishFindings() {
+  for (const state::Member& peer : context_.formation.peers()) {
+    const std::optional<bool> reaches = addresses_.Reaches(peer.node_id);
+    peer_links_.SetFeedbackFor(peer.node_id, {.address_works = reaches == true,
+                                              .address_fails = reaches == false,
+                                              .is_stalled = progress_.IsStalled(peer.node_id)});
+  }
+}
+
+void HealthMonitor::LogChanges(const Problems& problems) {
+  static constexpr ProblemId kLogged[] = {"member_stalled", "address_unreachable", "failover_slow",
+                                          "files_missing",  "disk_stalled",        "audit_failing"};
+  for (const ProblemId id : kLogged) {
+    const std::string& message = problems.Get(id);
+    if (is_logged_[id.row()] == !message.empty()) continue;
+    is_logged_.flip(id.row());
+    if (message.empty()) {
+      context_.outbox.Note(absl::StrCat("this node no longer reports ", id.code()));
+    } else {
+      context_.outbox.Warn(absl::StrCat(id.code(), ": ", message));
+    }
+  }
+}
+
+Problems HealthMonitor::SampledProblems() const {
+  Problems problems = reported_;
+  if (context_.raft->is_leader()) {
+    FindFollowerProblems(&problems);
+    FindSlowFailover(&problems);
+  }
+  FindDiskProblems(&problems);
+  FindLimitProblems(SharedLimitsOf(*context_.database), &problems);
+  problems.Set("address_unreachable", addresses_.Problem());
+  return problems;
 }
 
 void HealthMonitor::Fill(pb::StatusReply* status) const {
@@ -31,11 +75,10 @@ void HealthMonitor::Fill(pb::StatusReply* status) const {
     member.set_liveness(finding.liveness);
     member.set_liveness_age_ms(finding.age_ms);
   }
-  Problems problems = reported_;
+  Problems problems = SampledProblems();
+  steady_.Hold(context_.now, &problems);
   FindLeaderProblems(&problems);
   FindMemberProblems(&problems);
-  FindDiskProblems(&problems);
-  FindLimitProblems(SharedLimitsOf(*context_.database), &problems);
   if (digests_.states_differ()) {
     problems.Set(
         "states_differ",
@@ -90,6 +133,10 @@ void HealthMonitor::FindLeaderProblems(Problems* problems) const {
     problems->Set("catching_up", absl::StrCat("this node is at least ", lag,
                                               " log entries behind the leader; do not stop another "
                                               "node until it has caught up"));
+  } else if (peer_links_.FeedbackFrom(raft.leader_id()).is_stalled) {
+    problems->Set("catching_up",
+                  "this node lacks committed entries and stores none; check its "
+                  "disk, and whether large packets reach it (MTU)");
   }
 }
 
@@ -107,8 +154,6 @@ void HealthMonitor::FindMemberProblems(Problems* problems) const {
   if (const std::string down = DownMembers(); !down.empty()) {
     problems->Set("member_down", "no contact with " + down);
   }
-  const raft::Raft& raft = *context_.raft;
-  std::vector<std::string> lagging;
   for (const state::Member& peer : context_.formation.peers()) {
     // An outdated address in --peers may lead to another node, although the member is connected.
     const PeerLinks::Rejection* const rejection = peer_links_.RejectionOf(peer.node_id);
@@ -117,14 +162,52 @@ void HealthMonitor::FindMemberProblems(Problems* problems) const {
           rejection->is_other_cluster ? ProblemId("cluster_mismatch") : ProblemId("peer_rejected"),
           absl::StrCat("cannot connect to ", peer.peer_address, ": ", rejection->reason));
     }
-    if (!raft.is_leader() || !liveness_.HeardMsAgo(peer.node_id)) continue;
+  }
+}
+
+void HealthMonitor::FindFollowerProblems(Problems* problems) const {
+  const raft::Raft& raft = *context_.raft;
+  std::vector<std::string> lagging;
+  std::vector<std::string> stalled;
+  for (const state::Member& peer : context_.formation.peers()) {
     const raft::Index matched = std::min(raft.MatchIndexOf(peer.node_id), raft.commit_index());
     const uint64_t lag = raft.commit_index().value() - matched.value();
-    if (lag > kLagEntriesMax) {
+    if (progress_.IsStalled(peer.node_id)) {
+      stalled.push_back(absl::StrCat("node ", peer.node_id, " is ", lag, " log entries behind"));
+    }
+    if (lag > kLagEntriesMax && liveness_.HeardMsAgo(peer.node_id)) {
       lagging.push_back(absl::StrCat("node ", peer.node_id, " is ", lag, " log entries behind"));
     }
   }
   problems->Set("member_lagging", absl::StrJoin(lagging, ", "));
+  if (stalled.empty()) return;
+  problems->Set("member_stalled",
+                absl::StrCat(absl::StrJoin(stalled, ", "), ", with no progress for over ",
+                             FormatDurationMs(progress_.timeout_ms()),
+                             "; check the disk there, and whether large packets arrive (MTU)"));
+}
+
+void HealthMonitor::FindSlowFailover(Problems* problems) const {
+  // By default, `lockctl lock` stops its job 2.5 s after the last reply. The other half is for the
+  // time since that reply, and for finding the new leader.
+  constexpr int64_t kToleratedMs = 1'250;
+  const PeerDelays& delays = peer_links_.delays();
+  const std::optional<int64_t> step_ms =
+      MajorityDelayMs(context_.raft->configuration(), [&](NodeId voter) -> std::optional<int64_t> {
+        const std::optional<int64_t> sync_ms = delays.SyncMs(voter);
+        const std::optional<int64_t> round_trip_ms = delays.RoundTripMs(voter);
+        if (voter == context_.options.node_id || !sync_ms || !round_trip_ms) return std::nullopt;
+        return *sync_ms + *round_trip_ms;
+      });
+  if (!step_ms) return;
+  // The steps are the candidate's vote, the other votes, the first entry and the first request.
+  const int64_t failover_ms = context_.election_ms_max() + 4 * *step_ms;
+  if (failover_ms <= std::max(kToleratedMs, 2 * context_.options.election_ms_max)) return;
+  problems->Set("failover_slow",
+                absl::StrCat("a failover would take about ", FormatDurationMs(failover_ms),
+                             ", because the other voters need ", FormatDurationMs(*step_ms),
+                             " for a sync and a round trip; jobs need a --ttl and --grace of ",
+                             FormatDurationMs(4 * failover_ms), " to survive it"));
 }
 
 void HealthMonitor::FindDiskProblems(Problems* problems) const {

@@ -210,6 +210,9 @@ void PeerLinks::OnHello(PeerLinkId id, Link& link, const FrameView& frame) {
   link.has_disk_space = hello.has_disk_space();
   link.has_slow_disk = hello.has_slow_disk();
   link.silent_members = SilentMembersIn(hello);
+  link.feedback = {.address_works = hello.your_client_address_works(),
+                   .address_fails = hello.your_client_address_fails(),
+                   .is_stalled = hello.you_are_stalled()};
   refused_.erase(claim.node_id);
   link.hello_deadline.reset();
   // Else it may refuse this node as before, at every attempt.
@@ -322,6 +325,11 @@ const std::vector<NodeId>* PeerLinks::SilentMembersOf(NodeId peer) const {
   return &*link->second.silent_members;
 }
 
+PeerLinks::Feedback PeerLinks::FeedbackFrom(NodeId peer) const {
+  const auto link = LinkTo(peer);
+  return link == links_.end() ? Feedback{} : link->second.feedback;
+}
+
 void PeerLinks::RecordRejection(const Link& link, pb::ErrorCode code, const std::string& reason) {
   if (!link.is_dialed || code == pb::ERROR_CODE_TIMEOUT) return;
   rejections_[link.dialed] = {.is_other_cluster = code == pb::ERROR_CODE_WRONG_CLUSTER,
@@ -408,6 +416,9 @@ PeerLinks::News PeerLinks::NewsFor(const Link& link) const {
   if (!news.cluster_id.is_zero()) {
     news.your_incarnation = formation_.RegisteredIncarnation(link.peer);
   }
+  if (const auto found = feedback_.find(link.peer); found != feedback_.end()) {
+    news.feedback = found->second;
+  }
   return news;
 }
 
@@ -437,6 +448,9 @@ void PeerLinks::SayHello(PeerLinkId id, Link& link) {
   hello.set_has_slow_disk(news.has_slow_disk);
   hello.set_you_moved(news.you_moved);
   hello.set_last_index(last_index_.value());
+  hello.set_your_client_address_works(news.feedback.address_works);
+  hello.set_your_client_address_fails(news.feedback.address_fails);
+  hello.set_you_are_stalled(news.feedback.is_stalled);
   hello.set_lists_silent_members(true);
   for (const NodeId member : silent_members_) hello.add_silent_members(member.value());
   if (options_.restored_from) SetSnapshot(*options_.restored_from, hello.mutable_restored_from());

@@ -105,6 +105,16 @@ class PeerLinks {
   void SetSilentMembers(std::vector<NodeId> members);
   // Returns the members that `peer` lists as silent, or null if it is too old or has no link.
   [[nodiscard]] const std::vector<NodeId>* SilentMembersOf(NodeId peer) const;
+  // What one node has found out about another, and sends to it in its hellos.
+  struct Feedback {
+    bool address_works = false;
+    bool address_fails = false;
+    bool is_stalled = false;
+    friend bool operator==(const Feedback&, const Feedback&) = default;
+  };
+  void SetFeedbackFor(NodeId peer, Feedback feedback) { feedback_[peer] = feedback; }
+  // Returns what `peer` reports about this node. All fields are false if there is no link.
+  [[nodiscard]] Feedback FeedbackFrom(NodeId peer) const;
   struct Rejection {
     bool is_other_cluster = false;
     std::string reason;
@@ -142,6 +152,7 @@ class PeerLinks {
     bool has_slow_disk = false;
     bool you_moved = false;
     uint64_t silent_members_version = 0;
+    Feedback feedback{};
     friend bool operator==(const News&, const News&) = default;
   };
   struct Link {
@@ -156,6 +167,7 @@ class PeerLinks {
     std::optional<News> said;     // by the hello last sent
     std::optional<LocalTime> hello_deadline;
     std::optional<std::vector<NodeId>> silent_members{};  // from its last hello
+    Feedback feedback{};                                  // likewise
   };
 
   // The frame is of a link that may carry messages.
@@ -215,6 +227,7 @@ class PeerLinks {
   std::vector<NodeId> silent_members_;
   uint64_t silent_members_version_ = 0;  // increases with each change of `silent_members_`
   std::map<NodeId, Rejection> rejections_;
+  std::map<NodeId, Feedback> feedback_;
   absl::btree_map<PeerLinkId, Link> links_;
   std::set<NodeId> refused_;  // when dialled last; not since a link with it came up
   FrameDeadlines<PeerLinkId> frame_deadlines_;

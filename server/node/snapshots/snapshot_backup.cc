@@ -172,6 +172,10 @@ bool SnapshotBackup::OnJobDone(const storage::SnapshotJobDone& done) {
   const Read read = *place;
   reads_.erase(place);
   if (done.status.ok() && !done.bytes.empty()) {
+    if (read.offset + done.bytes.size() == read.snapshot.bytes) {
+      context_.metrics.Set("last_backup_timestamp_seconds",
+                           static_cast<uint64_t>(context_.wall_now.value() / 1'000));
+    }
     Answer(read.request, pb::READ_SNAPSHOT_RESULT_READ, done.bytes);
     return true;
   }

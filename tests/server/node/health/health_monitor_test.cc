@@ -50,6 +50,22 @@ class NodeProblems : public ::testing::Test {
   }
   pb::MemberRecord SeenBy(int observer, int member) { return Status(observer).members(member - 1); }
 
+  // Reports the same result for the client address of `member` on both other nodes.
+  void Probe(int member, const std::string& error) {
+    for (int id = 1; id <= 3; ++id) {
+      if (id != member) env_.node(id).OnAddressProbed(env_.options(member).node_id, error);
+    }
+  }
+  // Returns in how many of 100 looks, over 20 s, the node reports the problem.
+  int CountReports(int id, const std::string& code) {
+    int count = 0;
+    for (int look = 0; look < 100; ++look) {
+      env_.RunFor(200);
+      count += static_cast<int>(std::ranges::count(Codes(id), code));
+    }
+    return count;
+  }
+
   NodeEnv env_{3};
   int leader_ = 0;
   int first_ = 0;
@@ -102,18 +118,18 @@ TEST_F(NodeProblems, ALeaderWhoseFollowersCannotWriteIsUnusable) {
   TestClient client(env_, leader_);
   TestClient::Session session = client.Open(600'000);
   env_.HoldDisk(first_);
-  env_.RunFor(kNoticedMs);
+  env_.RunFor(3'500);
   EXPECT_THAT(Codes(first_), ElementsAre("disk_stalled"));
   EXPECT_THAT(Codes(leader_), IsEmpty());
 
   env_.HoldDisk(second_);
   client.Send(Opcode::kAcquire, TestClient::AcquireOf(session, "a", 0));
   env_.RunFor(kNoticedMs);
-  EXPECT_THAT(Codes(leader_), ElementsAre("commits_stalled!"));
+  EXPECT_THAT(Codes(leader_), ElementsAre("commits_stalled!", "member_stalled"));
 
   env_.ReleaseDisk(first_);
   env_.ReleaseDisk(second_);
-  env_.Settle();
+  env_.RunFor(500);
   for (int id = 1; id <= 3; ++id) EXPECT_THAT(Codes(id), IsEmpty());
 }
 
@@ -128,6 +144,94 @@ TEST_F(NodeProblems, TheLeaderNamesAFollowerThatLags) {
   ASSERT_EQ(status.problems_size(), 1);
   EXPECT_EQ(status.problems(0).code(), "member_lagging");
   EXPECT_THAT(status.problems(0).message(), HasSubstr(absl::StrCat("node ", first_, " is 100")));
+}
+
+TEST_F(NodeProblems, AFollowerWithoutProgressStaysReportedWhileItsLinkComesAndGoes) {
+  env_.HoldDisk(first_);
+  TestClient(env_, leader_).Open(600'000);
+  env_.RunFor(6'000);
+  EXPECT_THAT(Codes(first_), Contains("catching_up!"));
+  for (int round = 0; round < 5; ++round) {
+    env_.Cut(leader_, first_);
+    env_.RunFor(1'000);
+    EXPECT_THAT(Codes(leader_), Contains("member_stalled"));
+    env_.Heal(leader_, first_);
+    env_.RunFor(1'000);
+    EXPECT_THAT(Codes(leader_), ElementsAre("member_stalled"));
+  }
+  EXPECT_EQ(env_.CountNotes(leader_, "member_stalled"), 1);
+}
+
+TEST_F(NodeProblems, ADeadFollowerIsNotStalled) {
+  TestClient(env_, leader_).Open(600'000);
+  env_.Crash(first_);
+  env_.RunFor(20'000);
+  env_.Start(first_);
+  env_.RunFor(kNoticedMs);
+  EXPECT_FALSE(env_.Noted(leader_, "member_stalled"));
+}
+
+TEST_F(NodeProblems, AVerySlowDiskIsReportedWithoutGaps) {
+  TestClient(env_, leader_).Open(600'000);
+  env_.SetWriteMs(first_, 1'500);
+  ASSERT_TRUE(env_.RunUntil([&] { return env_.Noted(first_, "the disk is slow"); }, 20'000));
+  EXPECT_EQ(CountReports(first_, "disk_slow"), 100);
+  EXPECT_FALSE(env_.Noted(first_, "no longer slow"));
+  EXPECT_FALSE(env_.Noted(leader_, "member_stalled"));
+}
+
+TEST_F(NodeProblems, AProblemThatReturnsStaysUntilItsCauseIsLongGone) {
+  for (int round = 0; round < 3; ++round) {
+    env_.node(leader_).problems().Set("connection_limit_near", "9 of 10");
+    env_.RunFor(1'000);
+    env_.node(leader_).problems().Clear("connection_limit_near");
+    env_.RunFor(5'000);
+    EXPECT_EQ(Codes(leader_).empty(), round == 0);
+  }
+  env_.RunFor(5'000);
+  EXPECT_THAT(Codes(leader_), IsEmpty());
+}
+
+TEST_F(NodeProblems, TheLeaderWarnsIfAFailoverWouldNeedASlowVoter) {
+  TestClient(env_, leader_).Open(600'000);
+  env_.SetWriteMs(first_, 80);
+  EXPECT_EQ(CountReports(leader_, "failover_slow"), 0);
+  env_.SetWriteMs(first_, 200);
+  env_.RunFor(kNoticedMs);
+  EXPECT_EQ(CountReports(leader_, "failover_slow"), 100);
+  env_.SetWriteMs(first_, 0);
+  env_.RunFor(kNoticedMs);
+  EXPECT_THAT(Codes(leader_), IsEmpty());
+}
+
+TEST_F(NodeProblems, AHiddenLeaderLeavesForAReachableNodeUnlessClientsFloodIt) {
+  Probe(first_, "refused");
+  Probe(second_, "");
+  env_.node(leader_).OnClientPortOverload();
+  Probe(leader_, "timed out");
+  env_.RunFor(9'000);
+  EXPECT_EQ(env_.leader(), leader_);
+  env_.RunFor(1'500);
+  EXPECT_EQ(env_.leader(), second_);
+  EXPECT_FALSE(env_.Noted(first_, "elected leader"));
+}
+
+TEST_F(NodeProblems, ALeaderStaysIfOnePeerReachesItsClientAddress) {
+  for (int id = 1; id <= 3; ++id) Probe(id, "");
+  env_.node(first_).OnAddressProbed(env_.options(leader_).node_id, "refused");
+  env_.RunFor(kNoticedMs);
+  EXPECT_THAT(Codes(first_), ElementsAre("address_unreachable"));
+  EXPECT_THAT(Codes(leader_), IsEmpty());
+  EXPECT_EQ(env_.leader(), leader_);
+}
+
+TEST_F(NodeProblems, NodesThatNeverReachAnyClientAddressAreLeftAlone) {
+  for (const int id : {leader_, first_, second_}) {
+    Probe(id, "timed out");
+    env_.RunFor(40'000);
+  }
+  for (int id = 1; id <= 3; ++id) EXPECT_THAT(Codes(id), IsEmpty());
+  EXPECT_FALSE(env_.Noted(leader_, "transferring leadership"));
 }
 
 TEST_F(NodeProblems, ARestartedFollowerIsUnusableUntilItHasCaughtUp) {

@@ -1,0 +1,82 @@
+#include "server/node/health/client_addresses.h"
+
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "server/node/context.h"
+#include "server/node/peers/peer_links.h"
+
+namespace lockd::node {
+
+std::vector<ProbeTarget> ClientAddresses::Targets() const {
+  std::vector<ProbeTarget> targets;
+  for (const state::Member& peer : context_.formation.peers()) {
+    if (!peer_links_.HasAnyLink(peer.node_id)) continue;
+    targets.push_back({.node_id = peer.node_id,
+                       .client_address = context_.formation.ClientAddressOf(peer.node_id),
+                       .peer_address = peer.peer_address,
+                       .is_leader = peer.node_id == context_.raft->leader_id()});
+  }
+  return targets;
+}
+
+void ClientAddresses::OnProbed(NodeId member, std::string error) {
+  if (error.empty()) has_any_worked_ = true;
+  if (Reaches(member) != error.empty()) results_[member].since = context_.now;
+  results_[member].error = std::move(error);
+}
+
+void ClientAddresses::OnOverload() {
+  overloaded_at_ = context_.now;
+}
+
+void ClientAddresses::Update() {
+  std::erase_if(results_, [this](const auto& each) { return !peer_links_.HasAnyLink(each.first); });
+  for (const state::Member& peer : context_.formation.peers()) {
+    if (peer_links_.FeedbackFrom(peer.node_id).address_works) has_any_worked_ = true;
+  }
+  if (!IsHidden()) {
+    hidden_since_.reset();
+  } else if (!hidden_since_) {
+    hidden_since_ = context_.now;
+  }
+}
+
+std::optional<bool> ClientAddresses::Reaches(NodeId member) const {
+  const auto found = results_.find(member);
+  if (found == results_.end()) return std::nullopt;
+  return found->second.error.empty();
+}
+
+bool ClientAddresses::IsHidden() const {
+  if (!has_any_worked_) return false;
+  if (overloaded_at_ && context_.now < AddMs(*overloaded_at_, kOverloadMs)) return false;
+  bool has_failed = false;
+  for (const state::Member& peer : context_.formation.peers()) {
+    const PeerLinks::Feedback feedback = peer_links_.FeedbackFrom(peer.node_id);
+    if (feedback.address_works) return false;
+    if (feedback.address_fails) has_failed = true;
+  }
+  return has_failed;
+}
+
+std::string ClientAddresses::Problem() const {
+  const std::string& own = context_.options.client_address;
+  std::vector<std::string> failures;
+  if (hidden_since_ && context_.now >= AddMs(*hidden_since_, kReportAfterMs)) {
+    failures.push_back("no peer can connect to this node's client address " + own);
+  }
+  for (const auto& [member, result] : results_) {
+    if (result.error.empty() || context_.now < AddMs(result.since, kReportAfterMs)) continue;
+    const std::string address = context_.formation.ClientAddressOf(member);
+    // No separate network explains two nodes with one address, such as the default 127.0.0.1:7420.
+    if (!has_any_worked_ && address != own) continue;
+    failures.push_back(absl::StrCat("cannot connect to node ", member, " at its client address ",
+                                    address, ": ", result.error));
+  }
+  if (failures.empty()) return "";
+  return absl::StrJoin(failures, "; ") + "; check --client-advertise and the firewalls";
+}
+
+}  // namespace lockd::node

@@ -1,0 +1,78 @@
+// ClientAddresses tracks whether the members' advertised client addresses accept connections.
+//
+// A node cannot test its own address, because firewalls and loopback treat local connections
+// differently. Each node's driver therefore probes the other members (server/net/address_probes.h),
+// and hellos carry each result to the member concerned.
+//
+// Threading: pure value.
+#ifndef LOCKD_SERVER_NODE_HEALTH_CLIENT_ADDRESSES_H_
+#define LOCKD_SERVER_NODE_HEALTH_CLIENT_ADDRESSES_H_
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "protocol/base/ids.h"
+#include "protocol/base/time.h"
+
+namespace lockd::node {
+
+struct NodeContext;
+class PeerLinks;
+
+struct ProbeTarget {
+  NodeId node_id;
+  std::string client_address;
+  std::string peer_address;
+  bool is_leader = false;
+};
+
+class ClientAddresses {
+ public:
+  // Both arguments must outlive this object.
+  ClientAddresses(const NodeContext& context, const PeerLinks& peer_links)
+      : context_(context), peer_links_(peer_links) {}
+
+  // -- For the driver --
+  // Returns the members that are connected to this node.
+  [[nodiscard]] std::vector<ProbeTarget> Targets() const;
+  // `error` is empty if the address works.
+  void OnProbed(NodeId member, std::string error);
+  // Reports that the queue of this node's client port may overflow. Clients can cause that, so this
+  // node does not count as hidden for a while.
+  void OnOverload();
+
+  // Call several times a second.
+  void Update();
+  // Returns whether this node reaches the client address of `member`, or nullopt if it is unknown.
+  [[nodiscard]] std::optional<bool> Reaches(NodeId member) const;
+  // Returns true if some peer has probed this node's client address, and none reaches it.
+  [[nodiscard]] bool IsHidden() const;
+  // Returns the message of the problem `address_unreachable`, or an empty string.
+  [[nodiscard]] std::string Problem() const;
+
+ private:
+  // A shorter failure may be packet loss, and is not shown to operators.
+  static constexpr int64_t kReportAfterMs = 2'000;
+  static constexpr int64_t kOverloadMs = 10'000;
+
+  struct Result {
+    std::string error;
+    LocalTime since;  // when the address began to work or to fail
+  };
+
+  const NodeContext& context_;
+  const PeerLinks& peer_links_;
+  std::map<NodeId, Result> results_;
+  std::optional<LocalTime> hidden_since_;
+  std::optional<LocalTime> overloaded_at_;
+  // Until a probe from or of this node succeeds, failures do not count: the nodes may be kept out of
+  // the clients' network on purpose.
+  bool has_any_worked_ = false;
+};
+
+}  // namespace lockd::node
+
+#endif  // LOCKD_SERVER_NODE_HEALTH_CLIENT_ADDRESSES_H_
