@@ -6,6 +6,7 @@
 
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/signal_set.hpp>
+#include <chrono>
 #include <csignal>
 #include <functional>
 #include <iostream>
@@ -24,6 +25,7 @@
 #include "server/config/reload.h"
 #include "server/draw_id.h"
 #include "server/logging/log.h"
+#include "server/monitors/stop_deadline.h"
 #include "server/recovery/restore.h"
 #include "server/recovery/salvage.h"
 #include "server/server.h"
@@ -148,6 +150,13 @@ int RunProgram(int argc, char** argv) {
   // node as soon as it has started.
   boost::asio::signal_set signals(io, SIGINT, SIGTERM);
   boost::asio::signal_set hang_ups(io, SIGHUP);
+  // Allows for a leadership transfer and several slow syncs.
+  const int64_t stop_ms = 8'000 + 2 * command_line.config.election_ms_max;
+  const StopDeadline stop_deadline(std::chrono::milliseconds(stop_ms), [stop_ms] {
+    Leave({kExitWriteFailed,
+           absl::StrCat("the node has not stopped within ", FormatDurationMs(stop_ms),
+                        ", and exits without waiting for its disk")});
+  });
   Server server(&io, command_line.config, Leave);
   OnHangUps(hang_ups, [&] {
     Reload(command_line.settings, ParseCommandLine(argc, argv));

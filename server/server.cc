@@ -12,6 +12,7 @@
 #include "consensus/storage/directory_access.h"
 #include "consensus/storage/failure.h"
 #include "consensus/storage/log_store.h"
+#include "consensus/storage/posix_file_system.h"
 #include "consensus/storage/snapshot/snapshot_survey.h"
 #include "consensus/storage/start.h"
 #include "protocol/base/check.h"
@@ -126,7 +127,14 @@ Server::Server(boost::asio::io_context* io, Config config, OnFatal on_fatal)
     : io_(io),
       config_(std::move(config)),
       on_fatal_(std::move(on_fatal)),
-      service_manager_(io, ServiceManagerOptions::FromEnvironment()) {}
+      service_manager_(io, ServiceManagerOptions::FromEnvironment()),
+      shortage_policy_(std::chrono::milliseconds(RetriesStart() ? config_.start_retry_ms : 0),
+                       [this](const std::string& message) {
+                         on_fatal_({kExitNotReady, message});
+                       }),
+      file_system_([this](int error, const std::string& path) {
+        return shortage_policy_.Wait(error, path);
+      }) {}
 
 Server::~Server() = default;
 
@@ -138,11 +146,6 @@ std::optional<Exit> Server::Start() {
 
   const absl::StatusOr<DescriptorBudget> descriptors = BudgetDescriptors(config_);
   if (!descriptors.ok()) return Exit{kExitUsage, std::string(descriptors.status().message())};
-  if (!config_.audit.empty()) {
-    auto audit = AuditLog::Open(config_.audit, config_.node_id);
-    if (!audit.ok()) return Exit{kExitUsage, std::string(audit.status().message())};
-    audit_ = *std::move(audit);
-  }
   if (std::optional<Exit> exit = Listen(*descriptors)) return exit;
 
   service_manager_.OnStarting("reading the log");
@@ -178,6 +181,8 @@ std::optional<Exit> Server::Start() {
   auto node = std::make_unique<node::Node>(
       std::move(node_options), std::move(opened->log.log), net::NodeRunner::Now(),
       node::RecoveredSnapshots{.to_load = opened->snapshot, .kept = std::move(opened->kept)});
+  shortage_policy_.OnStarted();
+  file_monitor_.emplace(&file_system_, audit_.get());
   runner_->Start(std::move(node), &file_system_, std::move(opened->log.store),
                  std::move(opened->snapshots));
   LogInfo(absl::StrCat("node ", config_.node_id, " of cluster ", config_.cluster_name,
@@ -241,16 +246,11 @@ net::NodeRunner::Callbacks Server::RunnerCallbacks() {
     if (audit_) audit_->Flush();
     on_fatal_({fatal.exit_status, fatal.message});
   };
+  callbacks.on_check = [this](Problems& problems) { file_monitor_->SetProblems(&problems); };
   if (audit_ == nullptr) return callbacks;
   callbacks.on_audit = [this](const node::Fields& line) { audit_->Write(line); };
   callbacks.on_measure = [this](MetricValues& metrics) {
     metrics.Set("audit_lines_dropped", audit_->lines_dropped());
-  };
-  callbacks.on_check = [this](Problems& problems) {
-    problems.Set("audit_failing",
-                 audit_->is_failing()
-                     ? "the audit log is losing lines; check its disk, or the program that reads it"
-                     : "");
   };
   return callbacks;
 }
@@ -279,6 +279,10 @@ void Server::WarnOfOpenPorts() const {
       "them on a trusted network, or use --certificate (see lockd certificates --help)");
 }
 
+bool Server::RetriesStart() const {
+  return !service_manager_.is_present() && isatty(STDERR_FILENO) == 0;
+}
+
 std::optional<Exit> Server::Listen(const DescriptorBudget& descriptors) {
   const auto attempt = [&] {
     absl::Status result = TryToListen(descriptors);
@@ -288,10 +292,10 @@ std::optional<Exit> Server::Listen(const DescriptorBudget& descriptors) {
     }
     return result;
   };
-  const bool retries = !service_manager_.is_present() && isatty(STDERR_FILENO) == 0;
   const absl::Status status =
-      retries ? RetryWhileNotReady(std::chrono::milliseconds(config_.start_retry_ms), attempt)
-              : TryToListen(descriptors);
+      RetriesStart()
+          ? RetryWhileNotReady(std::chrono::milliseconds(config_.start_retry_ms), attempt)
+          : TryToListen(descriptors);
   if (status.ok()) return std::nullopt;
   const std::string message(status.message());
   if (absl::IsCancelled(status)) return Exit{kExitOk, message};
@@ -306,6 +310,11 @@ std::optional<Exit> Server::Listen(const DescriptorBudget& descriptors) {
 }
 
 absl::Status Server::TryToListen(const DescriptorBudget& descriptors) {
+  if (!config_.audit.empty() && audit_ == nullptr) {
+    auto audit = AuditLog::Open(config_.audit, config_.node_id);
+    if (!audit.ok()) return audit.status();
+    audit_ = *std::move(audit);
+  }
   runner_ = std::make_unique<net::NodeRunner>(io_, MakeRunnerOptions(config_, descriptors),
                                               RunnerCallbacks());
   absl::Status status = CheckPortsDiffer(config_);
@@ -376,6 +385,9 @@ absl::StatusOr<Origin> Server::StartingOrigin(const storage::OpenedLog& opened,
   if (!origin.ok()) return origin;
   if (is_unused) {
     const absl::Status status = WriteMembersFile(&file_system_, directory_->path(), *origin);
+    if (absl::IsResourceExhausted(status)) {
+      return storage::MakeFailure(storage::Failure::kWriteFailed, status.message());
+    }
     if (!status.ok()) return status;
   } else if (config_.join && !origin->joins()) {
     LogInfo("--join is ignored: this directory already belongs to an initial member of a cluster");
@@ -439,8 +451,10 @@ node::NodeOptions Server::MakeNodeOptions(const storage::OpenedStorage& opened,
 }
 
 std::optional<Exit> Server::MakeRoom() {
+  storage::PosixFileSystem untracked(
+      [this](int error, const std::string& path) { return shortage_policy_.Wait(error, path); });
   const absl::StatusOr<MovedAside> moved =
-      MoveAside(&file_system_, config_.data_dir, config_.node_id, config_.cluster_name,
+      MoveAside(&untracked, config_.data_dir, config_.node_id, config_.cluster_name,
                 absl::FormatTime("%Y%m%dT%H%M%SZ", absl::Now(), absl::UTCTimeZone()), Holder());
   if (absl::IsInvalidArgument(moved.status())) {
     return Exit{kExitUsage, std::string(moved.status().message())};
@@ -463,6 +477,7 @@ void Server::SetAside(raft::Index last_right) {
 
 void Server::Stop(std::function<void()> done) {
   service_manager_.OnStopping();
+  shortage_policy_.OnStopping();
   if (api_port_ == nullptr) return StopNode(std::move(done));
   // The API port needs a serving node to withdraw its waiting requests.
   api_port_->Drain([this, done = std::move(done)] { StopNode(done); });

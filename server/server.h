@@ -15,13 +15,15 @@
 
 #include "absl/status/status.h"
 #include "consensus/storage/data_directory.h"
-#include "consensus/storage/posix_file_system.h"
 #include "consensus/storage/start.h"
 #include "server/api/api_port.h"
 #include "server/config/config.h"
 #include "server/descriptor_budget.h"
 #include "server/http/http_port.h"
 #include "server/logging/audit_log.h"
+#include "server/monitors/file_monitor.h"
+#include "server/monitors/shortage_policy.h"
+#include "server/monitors/tracked_file_system.h"
 #include "server/net/node_runner.h"
 #include "server/origin_file.h"
 #include "server/service_manager.h"
@@ -64,9 +66,11 @@ class Server {
   // How this directory comes to its cluster; kept in it from now on.
   absl::StatusOr<Origin> StartingOrigin(const storage::OpenedLog& opened,
                                         const absl::StatusOr<Origin>& written);
-  // Loads the TLS files and opens all ports. Treats temporary failures as start_retry.h describes.
+  // Returns true if this process itself retries temporary failures of its start (start_retry.h).
+  [[nodiscard]] bool RetriesStart() const;
+  // Opens the audit log, the TLS files and all ports.
   std::optional<Exit> Listen(const DescriptorBudget& descriptors);
-  // One attempt. If it fails, only `waiting_port_` can stay open.
+  // One attempt. If it fails, only `audit_` and `waiting_port_` can stay open.
   absl::Status TryToListen(const DescriptorBudget& descriptors);
   // Opens the HTTP port, if there is to be one.
   absl::Status ListenForHttp(size_t connections_max);
@@ -79,9 +83,11 @@ class Server {
   const OnFatal on_fatal_;
 
   ServiceManager service_manager_;
-  storage::PosixFileSystem file_system_;
+  ShortagePolicy shortage_policy_;
+  TrackedFileSystem file_system_;
   std::optional<storage::DataDirectory> directory_;
-  std::unique_ptr<AuditLog> audit_;            // null: there is none
+  std::unique_ptr<AuditLog> audit_;  // null: there is none
+  std::optional<FileMonitor> file_monitor_;
   std::unique_ptr<http::HttpPort> http_port_;  // null: there is none
   std::unique_ptr<api::ApiPort> api_port_;     // null: there is none
   std::unique_ptr<net::NodeRunner> runner_;

@@ -1,6 +1,6 @@
 // Handles start-up failures that can go away without a change to the configuration: a listen
-// address that is not assigned yet, a listen name that does not resolve yet, and TLS files that are
-// not usable yet. Such failures have the status code FailedPrecondition.
+// address that is not assigned yet, a listen name that does not resolve yet, TLS files that are not
+// usable yet, and an audit pipe without a reader. They have the status code FailedPrecondition.
 //
 // lockd cannot tell these failures from a typo, so its reaction depends on where it runs:
 //

@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "protocol/base/shortage.h"
 #include "protocol/base/system.h"
 
 namespace lockd::storage {
@@ -40,9 +41,22 @@ auto RetryInterrupted(Call call) {
   return result;
 }
 
+// Also repeats the call after a lack of resources, for as long as `on_shortage` wants.
+template <typename Call>
+auto Retry(const OnShortage& on_shortage, const std::string& path, Call call) {
+  for (;;) {
+    const auto result = RetryInterrupted(call);
+    const int error = errno;
+    if (result < 0 && IsShortage(error) && on_shortage && on_shortage(error, path)) continue;
+    errno = error;
+    return result;
+  }
+}
+
 class PosixFile : public File {
  public:
-  PosixFile(int descriptor, std::string path) : descriptor_(descriptor), path_(std::move(path)) {}
+  PosixFile(int descriptor, std::string path, OnShortage on_shortage)
+      : descriptor_(descriptor), path_(std::move(path)), on_shortage_(std::move(on_shortage)) {}
   ~PosixFile() override { ::close(descriptor_); }
 
   absl::Status Write(uint64_t offset, absl::string_view bytes) override {
@@ -90,7 +104,7 @@ class PosixFile : public File {
     SetDirect(false);
     size_t done = 0;
     while (done < count) {
-      const ssize_t got = RetryInterrupted([&] {
+      const ssize_t got = Retry(on_shortage_, path_, [&] {
         return ::pread(descriptor_, to + done, count - done, static_cast<off_t>(offset + done));
       });
       if (got < 0) return ErrnoStatus(errno, "read", path_);
@@ -103,7 +117,7 @@ class PosixFile : public File {
   absl::StatusOr<size_t> ReadBlock(uint64_t offset, char* to) override {
     SetDirect(true);
     Block block;
-    const ssize_t got = RetryInterrupted([&] {
+    const ssize_t got = Retry(on_shortage_, path_, [&] {
       return ::pread(descriptor_, block.bytes.data(), kBlockBytes, static_cast<off_t>(offset));
     });
     if (got < 0 && errno == EINVAL) return Read(offset, kBlockBytes, to);  // needs other blocks
@@ -123,7 +137,9 @@ class PosixFile : public File {
 
   absl::StatusOr<uint64_t> Size() override {
     struct stat info;
-    if (::fstat(descriptor_, &info) != 0) return ErrnoStatus(errno, "stat", path_);
+    if (Retry(on_shortage_, path_, [&] { return ::fstat(descriptor_, &info); }) != 0) {
+      return ErrnoStatus(errno, "stat", path_);
+    }
     return static_cast<uint64_t>(info.st_size);
   }
 
@@ -180,6 +196,7 @@ class PosixFile : public File {
 
   const int descriptor_;
   const std::string path_;
+  const OnShortage on_shortage_;
   bool can_be_direct_ = true;
   bool is_direct_ = false;
   // Where the last WriteAtEnd ended, unless another write came after it. Then `blocks_` begins with
@@ -205,13 +222,18 @@ absl::StatusOr<std::unique_ptr<File>> PosixFileSystem::Open(const std::string& p
   int flags = O_CLOEXEC;
   flags |= mode == OpenMode::kRead ? O_RDONLY : O_RDWR;
   if (mode == OpenMode::kCreate) flags |= O_CREAT | O_EXCL;
-  const int descriptor = RetryInterrupted([&] { return ::open(path.c_str(), flags, kFileMode); });
+  const int descriptor =
+      Retry(on_shortage_, path, [&] { return ::open(path.c_str(), flags, kFileMode); });
   if (descriptor < 0) return ErrnoStatus(errno, "open", path);
-  return std::make_unique<PosixFile>(descriptor, path);
+  return std::make_unique<PosixFile>(descriptor, path, on_shortage_);
 }
 
 absl::StatusOr<std::vector<std::string>> PosixFileSystem::List(const std::string& directory) {
-  DIR* stream = ::opendir(directory.c_str());
+  DIR* stream = nullptr;
+  Retry(on_shortage_, directory, [&] {
+    stream = ::opendir(directory.c_str());
+    return stream == nullptr ? -1 : 0;
+  });
   if (stream == nullptr) return ErrnoStatus(errno, "opendir", directory);
   std::vector<std::string> names;
   errno = 0;
@@ -228,17 +250,23 @@ absl::StatusOr<std::vector<std::string>> PosixFileSystem::List(const std::string
 
 absl::StatusOr<bool> PosixFileSystem::IsDirectory(const std::string& path) {
   struct stat info;
-  if (::stat(path.c_str(), &info) != 0) return ErrnoStatus(errno, "stat", path);
+  if (Retry(on_shortage_, path, [&] { return ::stat(path.c_str(), &info); }) != 0) {
+    return ErrnoStatus(errno, "stat", path);
+  }
   return S_ISDIR(info.st_mode);
 }
 
 absl::Status PosixFileSystem::CreateDirectory(const std::string& path) {
-  if (::mkdir(path.c_str(), kDirectoryMode) != 0) return ErrnoStatus(errno, "mkdir", path);
+  if (Retry(on_shortage_, path, [&] { return ::mkdir(path.c_str(), kDirectoryMode); }) != 0) {
+    return ErrnoStatus(errno, "mkdir", path);
+  }
   return absl::OkStatus();
 }
 
 absl::Status PosixFileSystem::Rename(const std::string& from, const std::string& to) {
-  if (std::rename(from.c_str(), to.c_str()) != 0) return ErrnoStatus(errno, "rename", from);
+  if (Retry(on_shortage_, from, [&] { return std::rename(from.c_str(), to.c_str()); }) != 0) {
+    return ErrnoStatus(errno, "rename", from);
+  }
   return absl::OkStatus();
 }
 
@@ -257,13 +285,16 @@ absl::Status PosixFileSystem::Restrict(const std::string& path, const std::strin
 }
 
 absl::Status PosixFileSystem::Unlink(const std::string& path) {
-  if (::unlink(path.c_str()) != 0) return ErrnoStatus(errno, "unlink", path);
+  if (Retry(on_shortage_, path, [&] { return ::unlink(path.c_str()); }) != 0) {
+    return ErrnoStatus(errno, "unlink", path);
+  }
   return absl::OkStatus();
 }
 
 absl::Status PosixFileSystem::SyncDirectory(const std::string& directory) {
-  const int descriptor = RetryInterrupted(
-      [&] { return ::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC); });
+  const int descriptor = Retry(on_shortage_, directory, [&] {
+    return ::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  });
   if (descriptor < 0 && errno == EACCES) {
     // May be passed through, but not read: the parent of a data directory with permissions 0711.
     // Everything together can still be synced, though without a word about errors.
@@ -290,11 +321,13 @@ absl::StatusOr<uint64_t> PosixFileSystem::FreeBytes(const std::string& path) {
 // the same file does not drop it; O_CLOEXEC keeps children from holding it after us.
 absl::StatusOr<std::unique_ptr<FileLock>> PosixFileSystem::LockFile(const std::string& path,
                                                                     absl::string_view note) {
-  const int descriptor = RetryInterrupted(
-      [&] { return ::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, kFileMode); });
+  const int descriptor = Retry(on_shortage_, path, [&] {
+    return ::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, kFileMode);
+  });
   if (descriptor < 0) return ErrnoStatus(errno, "open", path);
   auto lock = std::make_unique<PosixFileLock>(descriptor);
-  const int locked = RetryInterrupted([&] { return ::flock(descriptor, LOCK_EX | LOCK_NB); });
+  const int locked =
+      Retry(on_shortage_, path, [&] { return ::flock(descriptor, LOCK_EX | LOCK_NB); });
   if (locked != 0) {
     if (errno != EWOULDBLOCK) return ErrnoStatus(errno, "flock", path);
     char holder[128];
@@ -304,7 +337,9 @@ absl::StatusOr<std::unique_ptr<FileLock>> PosixFileSystem::LockFile(const std::s
         count > 0 ? absl::string_view(holder, static_cast<size_t>(count)) : "another process"));
   }
   // For people only; the lock is what counts.
-  if (::ftruncate(descriptor, 0) != 0 || ::pwrite(descriptor, note.data(), note.size(), 0) < 0) {
+  if (::ftruncate(descriptor, 0) != 0 || Retry(on_shortage_, path, [&] {
+                                           return ::pwrite(descriptor, note.data(), note.size(), 0);
+                                         }) < 0) {
     return ErrnoStatus(errno, "write", path);
   }
   return lock;

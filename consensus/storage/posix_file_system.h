@@ -1,19 +1,28 @@
 // The real file system: POSIX calls with EINTR and short transfers handled, errors as absl::Status.
 //
-// Threading: any (it has no state); one File from one thread at a time.
+// Threading: any (it has no mutable state); one File from one thread at a time.
 #ifndef LOCKD_CONSENSUS_STORAGE_POSIX_FILE_SYSTEM_H_
 #define LOCKD_CONSENSUS_STORAGE_POSIX_FILE_SYSTEM_H_
 
+#include <functional>
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "consensus/storage/file_system.h"
 
 namespace lockd::storage {
 
+// Called when a call on `path` fails for a lack of resources (IsShortage), on the same thread. If it
+// returns true, the call is repeated. Writes and syncs of a File are never repeated.
+using OnShortage = std::function<bool(int error, const std::string& path)>;
+
 class PosixFileSystem : public FileSystem {
  public:
+  PosixFileSystem() = default;
+  explicit PosixFileSystem(OnShortage on_shortage) : on_shortage_(std::move(on_shortage)) {}
+
   absl::StatusOr<std::unique_ptr<File>> Open(const std::string& path, OpenMode mode) override;
   absl::StatusOr<std::vector<std::string>> List(const std::string& directory) override;
   absl::StatusOr<bool> IsDirectory(const std::string& path) override;
@@ -25,6 +34,9 @@ class PosixFileSystem : public FileSystem {
   absl::StatusOr<uint64_t> FreeBytes(const std::string& path) override;
   absl::StatusOr<std::unique_ptr<FileLock>> LockFile(const std::string& path,
                                                      absl::string_view note) override;
+
+ private:
+  OnShortage on_shortage_;
 };
 
 }  // namespace lockd::storage

@@ -19,7 +19,7 @@ namespace lockd {
 class AuditLog {
  public:
   // Opens `path` for appending, or standard output if `path` is "-". A new file is readable only by
-  // its owner.
+  // its owner. Returns FailedPrecondition if a later attempt may succeed.
   [[nodiscard]] static absl::StatusOr<std::unique_ptr<AuditLog>> Open(const std::string& path,
                                                                       NodeId node);
   // Returns the error that Open would return, without creating or opening the file.
@@ -32,6 +32,9 @@ class AuditLog {
   void Write(const LogFields& fields);
   // Reopens the file after log rotation. On failure, the old file stays in use.
   [[nodiscard]] absl::Status Reopen();
+  // Reopens the file if its path has led elsewhere at this call and the previous one. The delay lets
+  // logrotate create the new file first. Call it regularly, from one thread.
+  [[nodiscard]] absl::Status FollowPath();
   // Waits briefly for buffered lines to be written. Call this before the process exits. Returns
   // false if the reader has stalled and lines remain.
   bool Flush();
@@ -44,6 +47,7 @@ class AuditLog {
   const std::string path_;
   const NodeId node_;
   const int fd_;
+  bool was_moved_ = false;   // at the last call of FollowPath
   LogWriter* const writer_;  // owned; leaked if its thread is blocked at destruction
 };
 

@@ -1,6 +1,7 @@
 #include "server/logging/log_writer.h"
 
 #include <poll.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -9,10 +10,17 @@
 
 namespace lockd {
 
-LogWriter::LogWriter(int fd, size_t bytes_max, TellDropped tell_dropped)
+bool IsDeletedFile(int fd) {
+  struct stat info {};
+  return fstat(fd, &info) == 0 && S_ISREG(info.st_mode) && info.st_nlink == 0;
+}
+
+LogWriter::LogWriter(int fd, size_t bytes_max, TellDropped tell_dropped,
+                     std::function<bool()> prepare)
     : fd_(fd),
       bytes_max_(bytes_max),
       tell_dropped_(std::move(tell_dropped)),
+      prepare_(std::move(prepare)),
       thread_([this] { Run(); }) {}
 
 LogWriter::~LogWriter() {
@@ -63,7 +71,7 @@ void LogWriter::Run() {
       untold += std::exchange(dropped_, 0);
       is_writing_ = true;
     }
-    if (!WriteAll(text)) {
+    if ((prepare_ && !prepare_()) || !WriteAll(text)) {
       const auto lines = static_cast<uint64_t>(std::count(text.begin(), text.end(), '\n'));
       untold += lines;
       lines_lost_ += lines;

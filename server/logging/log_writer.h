@@ -24,14 +24,18 @@
 
 namespace lockd {
 
+// Returns true if `fd` is a regular file that has no name.
+[[nodiscard]] bool IsDeletedFile(int fd);
+
 class LogWriter {
  public:
   // Returns the line that reports how many lines were dropped. Called on the writer's thread.
   using TellDropped = std::function<std::string(uint64_t lines)>;
 
   // Does not take ownership of `fd`. `bytes_max` limits the buffer, which does not include the
-  // batch that is being written. See Write for the exceptions.
-  LogWriter(int fd, size_t bytes_max, TellDropped tell_dropped);
+  // batch that is being written. See Write for the exceptions. If set, `prepare` runs on the
+  // writer's thread before each batch. If it returns false, the batch counts as lost.
+  LogWriter(int fd, size_t bytes_max, TellDropped tell_dropped, std::function<bool()> prepare = {});
   // Blocks until the write in progress and all buffered lines are written.
   ~LogWriter();
   LogWriter(const LogWriter&) = delete;
@@ -57,6 +61,7 @@ class LogWriter {
   const int fd_;
   const size_t bytes_max_;
   const TellDropped tell_dropped_;
+  const std::function<bool()> prepare_;
 
   std::atomic<uint64_t> lines_lost_ = 0;
   std::atomic<uint64_t> lines_reported_ = 0;

@@ -8,6 +8,7 @@
 //     sync-delay-ms N    they take so much longer, or until the line is gone
 //     write-error N      pwrite fails with errno N
 //     growth-error N     the same, but only if it would make the file longer
+//     open-error N       open fails with errno N
 //     free-bytes N       statvfs says that so much is free
 //
 // tests/e2e/disk_trouble.h is the other end.
@@ -18,6 +19,7 @@
 #include <unistd.h>
 
 #include <cerrno>
+#include <cstdarg>
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
@@ -112,6 +114,17 @@ int Statvfs(const char* name, const char* path, Info* info) {
 
 extern "C" {
 
+int open(const char* path, int flags, ...) {
+  va_list arguments;
+  va_start(arguments, flags);
+  const mode_t mode = (flags & O_CREAT) != 0 ? va_arg(arguments, mode_t) : 0;
+  va_end(arguments);
+  if (const auto error = IsBelow(path) ? Setting("open-error") : std::nullopt) {
+    errno = static_cast<int>(*error);
+    return -1;
+  }
+  return Original<int (*)(const char*, int, ...)>("open")(path, flags, mode);
+}
 int fsync(int fd) {
   return Sync("fsync", fd);
 }
