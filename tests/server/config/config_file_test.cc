@@ -186,7 +186,8 @@ class ConfigFile : public ::testing::Test {
 
 TEST_F(ConfigFile, SaysTheSameAsFlags) {
   const ParsedCommandLine parsed = Parse(
-      "node-id = 2\npeers = 1=a:1, 2=[::1]:7421 ,3=c:1\nheartbeat = 100ms\nlog-level = INFO\n");
+      "node-id = 2\npeers = 1=a:1, 2=[::1]:7421 ,3=c:1\nheartbeat = 100ms\nlog-level = INFO\n"
+      "client-advertise = b:7420\n");
   ASSERT_TRUE(parsed.run) << parsed.text;
   EXPECT_EQ(parsed.config.node_id, NodeId(2));
   EXPECT_EQ(FormatPeers(parsed.config.peers), "1=a:1,2=[::1]:7421,3=c:1");
