@@ -2,7 +2,7 @@
 # The jobs of `.ci/run --full`. Each installs and builds what it needs. Split a job before it takes an hour on two cores.
 jobs=(default long searches mutants simulation simulation2 simulation3 simulation4 hashes
   asan asan_sim asan_e2e tsan fuzz analyzer analyzer_tests analyzer_client_tests workflow
-  go java http upgrades browser compare crowd manifests
+  go java http python upgrades browser compare failover lasting crowd manifests
   checkout alone newest versions debian debian12 debian13 release)
 
 # build PRESET [TARGET...]
@@ -95,6 +95,15 @@ job_http() {
   tests/http_api/run conformance
 }
 
+# The Python client under Celery and gunicorn, and on the newest interpreter.
+job_python() {
+  command -v micromamba >/dev/null || die 2 "micromamba is missing; it installs Python from conda-forge"
+  tools/install_packages python
+  build_programs
+  python_test tests/client/python/hosts_test.py
+  LOCKD_BIN=$root/build/release/bin tests/client/python/newest_python.sh
+}
+
 # Tests against the real programs of version 0.2.0. In the default job, a lower feature level stands in for them.
 job_upgrades() {
   local source=$root/build/ci/0.2.0
@@ -123,6 +132,19 @@ job_compare() {
   tools/lockbench/languages/compare.py build/release/bin --rounds=1 --waiters=500 --java-warmup=1
 }
 
+# Prints how soon lockd and etcd grant again with slow disks, slow links or a starved leader.
+job_failover() {
+  tools/install_packages compare
+  build_programs
+  unshare --net tools/lockbench/failover/measure.py build/release/bin
+}
+
+# Progress during faults that do not heal.
+job_lasting() {
+  build release sim
+  build/release/bin/sim --seeds 1000000000..1000000299 --jobs "$cores"
+}
+
 # 10,000 sessions with TLS and standby connections lose their leader, and none loses its lock. Prints how long it took.
 job_crowd() {
   build release operations_test
@@ -132,6 +154,10 @@ job_crowd() {
 job_manifests() {
   tools/install_packages ci
   tests/embedding/kubernetes_manifests.sh
+  command -v micromamba >/dev/null || die 2 "micromamba is missing; it installs kube-apiserver from conda-forge"
+  micromamba create --quiet --yes --prefix "$root/build/kube-apiserver" --override-channels --channel conda-forge \
+    kubernetes-server=1.34.3 kubernetes-client=1.34.3 etcd=3.4.16
+  unshare --net tests/embedding/kubernetes_api_server.sh build/kube-apiserver/bin
 }
 
 # Another checkout of the same files, in another folder, compiles next to nothing: the compiler cache has it.

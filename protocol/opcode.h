@@ -31,10 +31,15 @@ inline constexpr uint64_t kClientFeatureDenials = 4;
 // This hello parks the connection, until an ordinary one follows (docs/reference/protocol.md,
 // "Standby").
 inline constexpr uint64_t kClientFeatureStandby = 8;
+// A follower forwards the requests of this client to the leader, and returns replies and pushes.
+inline constexpr uint64_t kClientFeatureRelay = 16;
 
 // Bits of PeerHello.features: what a node understands beyond its version.
 inline constexpr uint64_t kPeerFeatureDigests = 1;  // digest-report, digest-verdict
 inline constexpr uint64_t kPeerFeatureOnlyTls = 2;  // it refuses plain connections
+inline constexpr uint64_t kPeerFeatureProbes = 4;   // probe
+// Its HTTP API accepts event ids that name a cluster.
+inline constexpr uint64_t kPeerFeatureWatchClusters = 64;
 
 // A request and its reply have the same opcode; a reply carries kFlagReply. Numbers never change
 // meaning and are never re-used.
@@ -97,6 +102,7 @@ enum class Opcode : uint8_t {
   kDigestReport = 138,
   kDigestVerdict = 139,
   kPolicyOverride = 140,
+  kProbe = 141,
 };
 
 // The name for logs and traces, or "unknown".

@@ -8,11 +8,13 @@
 #include "absl/strings/str_cat.h"
 #include "client/calls/call.h"
 #include "client/calls/client_shared.h"
+#include "client/calls/open_call.h"
 #include "client/driver/session_core.h"
 #include "client/driver/session_registry.h"
 #include "client/net/boot_timer.h"
 #include "client/net/client_tls.h"
 #include "client/net/environment.h"
+#include "client/session/link/endpoint_errors.h"
 #include "client/session/operations/ticket.h"
 #include "protocol/base/check.h"
 #include "protocol/base/system.h"
@@ -80,19 +82,25 @@ client::SessionConfig MakeConfig(const ClientShared& shared, const SessionOption
   config.owner_id = session.owner_id.empty() ? internal::DefaultOwnerId() : session.owner_id;
   config.ttl_ms = client::Saturated(session.ttl).count();
   config.grace_ms = client::Saturated(session.grace).count();
+  config.keep_alive_ms = session.keep_alive_interval.count();
   config.operation_timeout_ms = client::Saturated(session.operation_timeout).count();
   config.connect_timeout_ms = options.connect_timeout.count();
   config.backoff_ms_min = options.backoff_min.count();
   config.backoff_ms_max = options.backoff_max.count();
   config.has_standbys = options.standby_connections;
   config.fails_fast = !shared.loop.cluster->was_reached();
+  config.insists_on_cluster = !session.cluster_id.is_zero();
+  config.first_endpoint = shared.loop.cluster->first_endpoint();
   config.pending_operations_max = session.pending_operations_max;
   return config;
 }
 
 std::shared_ptr<internal::SessionCore> NewCore(ClientShared& shared, client::SessionConfig config) {
-  auto core = std::make_shared<internal::SessionCore>(
-      shared.loop, std::move(config), sys::RandomBytes(kNonceBytes), shared.random.Next());
+  auto core = std::make_shared<internal::SessionCore>(shared.loop, std::move(config),
+                                                      sys::RandomBytes(kNonceBytes),
+                                                      shared.random.Next(), shared.waits);
+  core->validity()->is_quiet = shared.options.quiet;
+  if (!shared.options.quiet) shared.waits->Add(core);
   internal::AddWeak(shared.sessions, core);
   asio::use_service<internal::SessionRegistry>(shared.loop.strand.get_inner_executor().context())
       .Add(core);
@@ -136,7 +144,7 @@ std::shared_ptr<ClientShared> MakeClientShared(asio::io_context& context, Client
                                         std::move(checked), background, RandomSeed());
 }
 
-void ClientShared::CloseAll(absl::AnyInvocable<void()> done) {
+void ClientShared::CloseAll(bool keeps_holds, absl::AnyInvocable<void()> done) {
   // Runs `done` when the last close lets go of it.
   struct Last {
     explicit Last(absl::AnyInvocable<void()> to_run) : run(std::move(to_run)) {}
@@ -149,7 +157,9 @@ void ClientShared::CloseAll(absl::AnyInvocable<void()> done) {
   const auto last = std::make_shared<Last>(std::move(done));
   for (const std::weak_ptr<SessionCore>& weak : sessions) {
     const std::shared_ptr<SessionCore> core = weak.lock();
-    if (core != nullptr) core->Close([last](const absl::Status&) {});
+    if (core == nullptr) continue;
+    if (keeps_holds) core->LeaveIfHolding();
+    core->Close([last](const absl::Status&) {});
   }
 }
 
@@ -187,6 +197,17 @@ const std::shared_ptr<ClientShared>& Client::shared() const {
 
 void internal::StartOpen(std::shared_ptr<ClientShared> shared, SessionOptions options,
                          asio::cancellation_slot slot, Completion<absl::StatusOr<Session>> done) {
+  OpenStarter::Start(std::move(shared), std::move(options), slot,
+                     [done = std::move(done)](absl::StatusOr<Session> opened) mutable {
+                       if (!opened.ok()) opened = client::WithoutPermanence(opened.status());
+                       done(std::move(opened));
+                     });
+}
+
+template <>
+void internal::OpenStarter::Start(std::shared_ptr<ClientShared> shared, SessionOptions options,
+                                  asio::cancellation_slot slot,
+                                  Completion<absl::StatusOr<Session>> done) {
   using Done = Completion<absl::StatusOr<Session>>;
   const auto cancellation = internal::CancellationBy(slot, shared->loop);
   OnLoop(std::move(shared), std::move(done),

@@ -1,5 +1,6 @@
 #include "server/net/listener.h"
 
+#include <boost/asio/ip/v6_only.hpp>
 #include <boost/asio/signal_set.hpp>
 #include <chrono>
 #include <csignal>
@@ -7,6 +8,7 @@
 
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
+#include "protocol/base/shortage.h"
 #include "protocol/net/names.h"
 
 namespace lockd::net {
@@ -85,11 +87,20 @@ absl::StatusOr<bool> Listener::Overlap(const HostPort& a, const HostPort& b) {
 Listener::Listener(asio::io_context* io) : acceptor_(*io), rest_timer_(*io) {}
 
 absl::Status Listener::Open(const HostPort& address, Mode mode) {
-  const absl::StatusOr<tcp::endpoint> endpoint = ResolveToListen(address);
+  absl::StatusOr<tcp::endpoint> endpoint = ResolveToListen(address);
   if (!endpoint.ok()) return endpoint.status();
   host_ = address.host;
   error_code error;
   acceptor_.open(endpoint->protocol(), error);
+  // [::] means all addresses on every machine, even with net.ipv6.bindv6only, or without IPv6.
+  if (endpoint->address() == asio::ip::address(asio::ip::address_v6::any())) {
+    if (error == asio::error::address_family_not_supported) {
+      endpoint->address(asio::ip::address_v4::any());
+      acceptor_.open(endpoint->protocol(), error);
+    } else if (!error) {
+      acceptor_.set_option(asio::ip::v6_only(false), error);
+    }
+  }
   if (!error) acceptor_.set_option(tcp::acceptor::reuse_address(true), error);
   if (!error) acceptor_.bind(*endpoint, error);
   if (!error && mode == Mode::kListen) {
@@ -111,6 +122,7 @@ absl::Status Listener::Open(const HostPort& address, Mode mode) {
   if (error == boost::system::errc::address_not_available || lacks_interface) {
     return absl::FailedPreconditionError(what + "no network interface has this address");
   }
+  if (IsShortage(error.value())) return absl::FailedPreconditionError(what + error.message());
   return absl::InvalidArgumentError(what + error.message());
 }
 
@@ -125,10 +137,13 @@ void Listener::Close() {
   rest_timer_.cancel();
 }
 
+tcp::endpoint Listener::endpoint() const {
+  error_code ignored;
+  return acceptor_.local_endpoint(ignored);
+}
+
 uint16_t Listener::port() const {
-  error_code error;
-  const tcp::endpoint endpoint = acceptor_.local_endpoint(error);
-  return error ? 0 : endpoint.port();
+  return endpoint().port();
 }
 
 bool Listener::is_loopback() const {
@@ -157,9 +172,7 @@ void Listener::Accept() {
       Accept();
       return;
     }
-    if (error == asio::error::no_descriptors || error == asio::error::no_memory ||
-        error == asio::error::no_buffer_space ||
-        error == boost::system::errc::too_many_files_open_in_system) {
+    if (IsShortage(error.value())) {
       failure_ = error;
       failed_at_ = std::chrono::steady_clock::now();
     }
@@ -175,7 +188,11 @@ void Listener::Accept() {
 std::string RemoteAddressOf(const boost::asio::ip::tcp::socket& socket) {
   boost::system::error_code ignored;
   const boost::asio::ip::tcp::endpoint remote = socket.remote_endpoint(ignored);
-  return HostPort{remote.address().to_string(), remote.port()}.ToString();
+  asio::ip::address ip = remote.address();
+  if (ip.is_v6() && ip.to_v6().is_v4_mapped()) {
+    ip = asio::ip::make_address_v4(asio::ip::v4_mapped, ip.to_v6());
+  }
+  return HostPort{ip.to_string(), remote.port()}.ToString();
 }
 
 }  // namespace lockd::net

@@ -22,6 +22,8 @@ lockd_library(lockd_node
     access/policy_changes.cc
     access/policy_override.cc
     access/tree_claims.cc
+    health/client_addresses.cc
+    health/follower_progress.cc
     health/health_monitor.cc
     health/limit_problems.cc
     health/member_liveness.cc
@@ -36,6 +38,7 @@ lockd_library(lockd_node
     members/feature_levels.cc
     members/founding_search.cc
     members/hand_over.cc
+    members/leader_choice.cc
     members/member_changes.cc
     members/membership.cc
     peers/address_book.cc
@@ -44,6 +47,7 @@ lockd_library(lockd_node
     peers/digest_watch.cc
     peers/digest_wire.cc
     peers/formation.cc
+    peers/peer_delays.cc
     peers/peer_links.cc
     peers/raft_wire.cc
     requests/answers.cc

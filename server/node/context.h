@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -50,6 +51,11 @@ struct NodeContext {
   MetricValues metrics;                           // counted by the parts, or measured by server/net
   LatencyValues latencies;
   LocalTime now;  // of the last turn that was given one
+  WallTime wall_now;
+
+  // The measured delays of the fastest majority, or zero if they are unknown.
+  int64_t round_trip_ms = 0;
+  int64_t sync_ms = 0;
 
   raft::Term led_term;  // the term in which this node leads, or zero
   // Leads, has committed in its term, and has applied all that was committed before: only then is
@@ -61,10 +67,22 @@ struct NodeContext {
   // The state of before the start is being read from its snapshot: `database` is nothing yet, and
   // the node takes part in nothing.
   bool is_loading = false;
+  // If not empty, this node is a sole voter that serves no sessions for this reason (membership.h).
+  std::string sole_voter_refusal;
 
   // Installs `loaded`, which is the state after the entry `base`. Returns the previous database.
   std::unique_ptr<state::LockDatabase> ReplaceDatabase(std::unique_ptr<state::LockDatabase> loaded,
                                                        const raft::LogBase& base);
+
+  // The configured timeouts, extended for a reply that crosses the network.
+  [[nodiscard]] int64_t election_ms_min() const {
+    return options.election_ms_min + 2 * round_trip_ms;
+  }
+  [[nodiscard]] int64_t election_ms_max() const {
+    return options.election_ms_max + 2 * round_trip_ms;
+  }
+  // The same for an exchange that also waits for disks, such as an election.
+  [[nodiscard]] int64_t campaign_ms() const { return election_ms_max() + 3 * sync_ms; }
 
   [[nodiscard]] bool leads() const { return !led_term.is_zero(); }
   [[nodiscard]] bool is_forming() const { return formation.cluster_id().is_zero(); }

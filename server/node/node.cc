@@ -53,6 +53,9 @@ void Node::OnRelayClosed(RelayId relay) {
 const std::vector<state::Member>& Node::peers() const {
   return impl_->context.formation.peers();
 }
+bool Node::AllNodesHave(uint64_t feature) const {
+  return impl_->peer_links.FirstWithout(feature).is_zero();
+}
 void Node::OnPeerDialed(NodeId peer, PeerLinkId link) {
   impl_->peer_links.OnDialed(peer, link);
 }
@@ -79,6 +82,17 @@ void Node::OnPeerUnreachable(NodeId peer) {
 }
 size_t Node::PeerFrameBytesMax(PeerLinkId link) const {
   return impl_->peer_links.FrameBytesMax(link);
+}
+
+std::vector<ProbeTarget> Node::ProbeTargets() const {
+  return impl_->health().addresses().Targets();
+}
+void Node::OnAddressProbed(NodeId member, std::string error) {
+  impl_->health().addresses().OnProbed(member, std::move(error));
+  impl_->health().PublishFindings();
+}
+void Node::OnClientPortOverload() {
+  impl_->health().addresses().OnOverload();
 }
 
 void Node::OnWriteDone(storage::LogWriteDone done) {
@@ -115,7 +129,7 @@ MetricValues& Node::metrics() {
 }
 
 Problems& Node::problems() {
-  return impl_->problems();
+  return impl_->health().reported();
 }
 
 Diagnostics Node::insight(const Credentials& asker) const {

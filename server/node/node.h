@@ -27,6 +27,7 @@
 #include <cstddef>
 #include <memory>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -41,6 +42,7 @@
 #include "protocol/problems.h"
 #include "server/node/access/credentials.h"
 #include "server/node/diagnostics.h"
+#include "server/node/health/client_addresses.h"
 #include "server/node/types.h"
 #include "server/state/lock_database.h"
 #include "server/state/types.h"
@@ -100,6 +102,12 @@ class Node {
   void OnPeerClosed(PeerLinkId link);
   [[nodiscard]] size_t PeerFrameBytesMax(PeerLinkId link) const;
 
+  // -- probes of the other members' client addresses (health/client_addresses.h); optional --
+  [[nodiscard]] std::vector<ProbeTarget> ProbeTargets() const;
+  // `error` is empty if the address works.
+  void OnAddressProbed(NodeId member, std::string error);
+  void OnClientPortOverload();
+
   // -- disk --
   void OnWriteDone(storage::LogWriteDone done);
   void OnReadDone(storage::LogReadDone done);
@@ -132,6 +140,8 @@ class Node {
   // -- for checks (simulator, tests) and the driver's health line --
   // The others that it keeps a link to, ascending.
   [[nodiscard]] const std::vector<state::Member>& peers() const;
+  // Returns true if this node and all connected peers have this kPeerFeature.
+  [[nodiscard]] bool AllNodesHave(uint64_t feature) const;
   [[nodiscard]] const raft::Raft& raft() const;
   [[nodiscard]] const state::LockDatabase& database() const;
   // The state is still being read from its snapshot: what database() shows is nothing yet.

@@ -49,6 +49,7 @@ Node::Impl::Impl(NodeOptions options, raft::RecoveredLog recovered, LocalTime no
 
 void Node::Impl::OnStartupDone() {
   audited_through_ = raft().last_index();
+  membership_.set_replayed_through(raft().last_index());
   ReportPeerTerms();
   if (context.formation.participates()) BeginParticipating();
 }
@@ -184,6 +185,7 @@ void Node::Impl::OnTime(LocalTime now, WallTime wall_now) {
               now.value());
   now_ = now;
   context.now = now;
+  context.wall_now = wall_now;
   is_write_done_ = false;
   chores_.BeginTurn(now);
   group_commit_.OnTime(now);
@@ -225,13 +227,36 @@ void Node::Impl::DoChoresBeforePump() {
     relays.OnClientClosed(closed);
     watches_.OnClientClosed(closed);
   }
-  relays.OnTime(now_);
+  relays.EndIfLeaderChanged();
   if (!participates()) return;
   proposer_.ScheduleMemberCheck();
   if (snapshots_.ContinueReceiving(now_)) OnStateReplaced();
   log_writer_.CheckDisk();
-  hand_over_.LookAtDisks(now_);
+  leader_choice_.set_is_hidden(health_.addresses().IsHidden());
+  MeasureDelays();
+  hand_over_.FollowChoice(now_);
   feature_levels_.OnTime(now_);
+}
+
+// Exchanges probes with the peers, and passes the results to the timeouts and the choice of leader.
+void Node::Impl::MeasureDelays() {
+  PeerDelays& delays = peer_links.delays();
+  const bool has_received = delays.OnTime(now_);
+  const bool must_send = delays.TakeDue() || leader_choice_.TakeUrgentReport();
+  if (!has_received && !must_send) return;
+  const auto round_trip = [&delays](NodeId id) { return delays.RoundTripMs(id); };
+  const auto sync = [&delays](NodeId id) { return delays.SyncMs(id); };
+  context.round_trip_ms = MajorityDelayMs(raft().configuration(), round_trip).value_or(0);
+  context.sync_ms = MajorityDelayMs(raft().configuration(), sync).value_or(0);
+  raft().SetDelays({.round_trip_ticks = timing_.TicksIn(context.round_trip_ms),
+                    .sync_ticks = timing_.TicksIn(context.sync_ms)});
+  leader_choice_.OnMeasured();
+  if (!must_send) return;
+  for (const state::Member& peer : context.formation.peers()) {
+    pb::PeerProbe probe = delays.ProbeFor(peer.node_id);
+    leader_choice_.Report(peer.node_id, &probe);
+    peer_links.Send(peer.node_id, probe);
+  }
 }
 
 // Applies, proposes and carries out Raft's output until Raft has nothing more to do.
@@ -296,6 +321,7 @@ void Node::Impl::Apply(const raft::Entry& entry) {
               "the state refuses the change of members of entry ", entry.index);
   const raft::LogBase previous = std::exchange(
       context.applied, {.index = entry.index, .term = entry.term, .time = entry.time});
+  if (changes_members) membership_.LogChanges();
   digests_.OnApplied(previous);
   raft().Applied(entry.index);
   snapshots_.OnApplied(entry.size_bytes());
@@ -338,6 +364,7 @@ void Node::Impl::DoChoresAfterPump() {
   }
   peer_links.OnTime(now_);
   LogWaitingReason();
+  CheckSoleVoter();
   chores_.OnDone(NextChore());
 }
 
@@ -359,6 +386,20 @@ void Node::Impl::LogWaitingReason() {
   if (reason == logged_waiting_reason_) return;
   logged_waiting_reason_ = reason;
   context.outbox.Note(reason.empty() ? "now an active member of the cluster" : std::move(reason));
+}
+
+// Waits until the node serves, because the replay of a log passes through earlier memberships.
+void Node::Impl::CheckSoleVoter() {
+  if (!context.is_serving || context.sole_voter_refusal == logged_sole_voter_refusal_) return;
+  logged_sole_voter_refusal_ = context.sole_voter_refusal;
+  if (context.sole_voter_refusal.empty()) {
+    context.outbox.Note("this node grants locks again");
+    return;
+  }
+  context.outbox.Warn(context.sole_voter_refusal);
+  // If the cluster has just shrunk, waiters are still attached, and would receive their grants.
+  answers_.FailQueued();
+  connections.UnbindAll();
 }
 
 // ---- Leadership
@@ -445,10 +486,10 @@ LocalTime Node::Impl::NextWakeup() const {
 }
 
 LocalTime Node::Impl::NextChore() const {
-  const LocalTime next =
-      std::min({connections.NextDeadline(), relays.NextDeadline(), peer_links.NextDeadline(),
-                connection_quota_.NextDeadline(), quota_gate_.NextWakeup()});
-  return participates() ? std::min(next, snapshots_.NextSendingWakeup()) : next;
+  const LocalTime next = std::min({connections.NextDeadline(), peer_links.NextDeadline(),
+                                   connection_quota_.NextDeadline(), quota_gate_.NextWakeup()});
+  if (!participates()) return next;
+  return std::min({next, snapshots_.NextSendingWakeup(), peer_links.delays().next_due()});
 }
 
 Diagnostics Node::Impl::insight(const Credentials& asker) const {

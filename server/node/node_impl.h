@@ -36,6 +36,7 @@
 #include "server/node/log_writer.h"
 #include "server/node/members/feature_levels.h"
 #include "server/node/members/hand_over.h"
+#include "server/node/members/leader_choice.h"
 #include "server/node/members/member_changes.h"
 #include "server/node/members/membership.h"
 #include "server/node/node.h"
@@ -84,7 +85,7 @@ class Node::Impl {
   void OnStop();
   void TakeActions(NodeActions* actions);
   [[nodiscard]] Diagnostics insight(const Credentials& asker) const;
-  [[nodiscard]] Problems& problems() { return health_.reported(); }
+  [[nodiscard]] HealthMonitor& health() { return health_; }
   [[nodiscard]] int64_t suppressed_ms() const { return proposer_.suppressed_ms(); }
 
   // Node passes some inputs directly to these parts.
@@ -110,6 +111,7 @@ class Node::Impl {
 
   // -- One loop iteration --
   void DoChoresBeforePump();
+  void MeasureDelays();
   void Pump();
   void CarryOut(raft::Ready ready);
   void ApplyCommitted();
@@ -119,6 +121,7 @@ class Node::Impl {
   void DoChoresAfterPump();
   void PublishProgress();
   void LogWaitingReason();
+  void CheckSoleVoter();
   [[nodiscard]] LocalTime NextWakeup() const;
   [[nodiscard]] LocalTime NextChore() const;
 
@@ -150,7 +153,8 @@ class Node::Impl {
   LastEnds last_ends_{history_};
   Watches watches_{history_};
   Reads reads_{context, connections, gate_, last_ends_};
-  HandOver hand_over_{context, connections, peer_links};
+  LeaderChoice leader_choice_{context, peer_links};
+  HandOver hand_over_{context, connections, peer_links.delays(), timing_, leader_choice_};
   MemberChanges member_changes_{context, connections, peer_links, hand_over_};
   FeatureLevels feature_levels_{context, connections};
   SettingChanges setting_changes_{context, connections};
@@ -186,6 +190,7 @@ class Node::Impl {
   bool must_fail_requests_ = false;  // leadership is lost, and clients have not been notified yet
   bool is_stop_requested_ = false;
   std::string logged_waiting_reason_;
+  std::string logged_sole_voter_refusal_;
 };
 
 }  // namespace lockd::node

@@ -51,6 +51,8 @@ struct ClientOptions {
   // Each session keeps an idle connection to every other endpoint, so that a failover needs no TLS
   // handshake. Each follower then has as many connections as the leader.
   bool standby_connections = false;
+  // Suppresses the warnings on stderr about lost locks, long waits and failed calls of try_lock().
+  bool quiet = false;
 };
 
 struct SessionOptions {
@@ -69,6 +71,9 @@ struct SessionOptions {
   // If not zero, the session opens only in this cluster, and nodes of other clusters count as
   // unreachable. To continue a wait after a loss, pass Session::cluster_id() of the lost session.
   ClusterId cluster_id{};
+  // If positive, the session is renewed at least this often, and not only after a third of its TTL.
+  // More of a short TTL is then left when an outage begins. Each renewal is a write to the log.
+  std::chrono::milliseconds keep_alive_interval{0};
 };
 
 // Special values of AcquireOptions::wait: do not wait, and wait without a limit.

@@ -33,6 +33,7 @@
 #include "server/node/peers/dial_policy.h"
 #include "server/node/peers/digest_wire.h"
 #include "server/node/peers/formation.h"
+#include "server/node/peers/peer_delays.h"
 #include "server/node/types.h"
 
 namespace lockd::node {
@@ -104,6 +105,16 @@ class PeerLinks {
   void SetSilentMembers(std::vector<NodeId> members);
   // Returns the members that `peer` lists as silent, or null if it is too old or has no link.
   [[nodiscard]] const std::vector<NodeId>* SilentMembersOf(NodeId peer) const;
+  // What one node has found out about another, and sends to it in its hellos.
+  struct Feedback {
+    bool address_works = false;
+    bool address_fails = false;
+    bool is_stalled = false;
+    friend bool operator==(const Feedback&, const Feedback&) = default;
+  };
+  void SetFeedbackFor(NodeId peer, Feedback feedback) { feedback_[peer] = feedback; }
+  // Returns what `peer` reports about this node. All fields are false if there is no link.
+  [[nodiscard]] Feedback FeedbackFrom(NodeId peer) const;
   struct Rejection {
     bool is_other_cluster = false;
     std::string reason;
@@ -124,6 +135,10 @@ class PeerLinks {
   void Send(const raft::Message& message);
   void Send(const DigestMessage& message);
   void Send(const OverrideMessage& message);
+  void Send(NodeId to, const pb::PeerProbe& probe);
+
+  [[nodiscard]] PeerDelays& delays() { return delays_; }
+  [[nodiscard]] const PeerDelays& delays() const { return delays_; }
 
  private:
   // What may change in a hello during a run. A term alone is not news, only that there is one.
@@ -137,6 +152,7 @@ class PeerLinks {
     bool has_slow_disk = false;
     bool you_moved = false;
     uint64_t silent_members_version = 0;
+    Feedback feedback{};
     friend bool operator==(const News&, const News&) = default;
   };
   struct Link {
@@ -151,6 +167,7 @@ class PeerLinks {
     std::optional<News> said;     // by the hello last sent
     std::optional<LocalTime> hello_deadline;
     std::optional<std::vector<NodeId>> silent_members{};  // from its last hello
+    Feedback feedback{};                                  // likewise
   };
 
   // The frame is of a link that may carry messages.
@@ -200,6 +217,7 @@ class PeerLinks {
   Outbox& outbox_;
   const int64_t silence_ms_;
   DialPolicy dial_policy_;
+  PeerDelays delays_{options_};
   bool has_log_ = false;
   raft::Term term_;
   raft::Index last_index_;
@@ -209,6 +227,7 @@ class PeerLinks {
   std::vector<NodeId> silent_members_;
   uint64_t silent_members_version_ = 0;  // increases with each change of `silent_members_`
   std::map<NodeId, Rejection> rejections_;
+  std::map<NodeId, Feedback> feedback_;
   absl::btree_map<PeerLinkId, Link> links_;
   std::set<NodeId> refused_;  // when dialled last; not since a link with it came up
   FrameDeadlines<PeerLinkId> frame_deadlines_;

@@ -6,12 +6,14 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "client/calls/open_call.h"
 #include "client/session/link/endpoint_errors.h"
 #include "protocol/base/exit_status.h"
 #include "protocol/base/text.h"
 #include "tools/lockctl/call.h"
 #include "tools/lockctl/lock/holds_around.h"
 #include "tools/lockctl/lock/messages.h"
+#include "tools/lockctl/lock/stop_times.h"
 
 namespace lockd::lockctl {
 namespace {
@@ -62,10 +64,11 @@ std::optional<int> Acquirer::Cancel(int signal) {
 
 void Acquirer::OpenSession() {
   SessionOptions options = lock_.session;
+  options.keep_alive_interval = KeepAliveInterval(options.ttl);
   options.operation_timeout = arguments_.read.timeout;
   options.cluster_id = cluster_id_;
-  client_.OpenSession(options,
-                      [this](absl::StatusOr<Session> opened) { OnOpened(std::move(opened)); });
+  client_.InitiateCall<internal::OpenCall, absl::StatusOr<Session>>(
+      [this](absl::StatusOr<Session> opened) { OnOpened(std::move(opened)); }, options);
 }
 
 void Acquirer::OnOpened(absl::StatusOr<Session> opened) {
