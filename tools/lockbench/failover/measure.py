@@ -126,7 +126,7 @@ def failover_seconds(service: Service, sync: float, round_trip: float) -> float:
             for node in processes:
                 pool.submit(attempt, node)
             time.sleep(0.1)
-        return min(granted, default=float("inf")) - killed
+    return min(granted, default=float("inf")) - killed
 
 
 def median_grant_ms(service: Service) -> float:
@@ -149,7 +149,8 @@ def measure(service: Service, case: str, kills: int) -> str:
         healthy = median_grant_ms(service)
         stack.enter_context(starved(processes[service.leader()]))
         time.sleep(30)
-        return f"p50 {healthy:.1f} ms before, {median_grant_ms(service):.1f} ms after 30 s"
+        later = median_grant_ms(service)
+    return f"p50 {healthy:.1f} ms before, {later:.1f} ms after 30 s"
 
 
 def main() -> None:
