@@ -2,7 +2,6 @@ package lockd
 
 import (
 	"container/list"
-	"context"
 	"fmt"
 	"time"
 
@@ -11,7 +10,10 @@ import (
 	"lockd/internal/pb"
 )
 
-const revoked = "an operator has unlocked it"
+const (
+	revoked    = "an operator has unlocked it"
+	ownWaitMax = 10 * time.Second // before the warning
+)
 
 type stage uint8
 
@@ -37,11 +39,15 @@ type acquire struct {
 	outer   []outerHold // the locks that the caller keeps while it waits
 	follows *mutation   // a cancel whose reply must arrive before the request is sent, or nil
 
-	unlockedAt time.Duration // by Client.clock
+	sentAt, unlockedAt time.Duration // by Client.clock, as is the next
+	endsAt             time.Duration // the end of the maximum hold time, if there is one
 
 	isQueued, isRevoked, isEvicted bool
-	isOver                         bool                 // The cluster no longer has it, or the session has ended.
-	cancels                        []context.CancelFunc // of the lock's contexts
+	isOver                         bool // The cluster no longer has it, or the session has ended.
+
+	cancels  []func(cause error) // of the lock's contexts
+	jeopardy chan struct{}       // open, or nil
+	nested   map[*Lock]bool      // the locks that were taken under its contexts
 }
 
 // fail gives a waiting goroutine its result, unless it already has an error.
@@ -60,20 +66,6 @@ func notGranted(kind error, request *pb.AcquireRequest, cause string) *failure {
 	return fail(kind, "lock %q was not granted: %s", request.Name, cause)
 }
 
-// lose records that the lock has ended without a release, and cancels its contexts.
-func (a *acquire) lose(why string, cause error) {
-	if a.stage >= stageHeld && a.err == nil {
-		a.err = fail(ErrLost, "lock %q is lost: %s", a.request.Name, why).because(cause)
-		go cancelAll(a.cancels) // Cancelling calls the parent contexts, which may need Client.mu.
-	}
-}
-
-func cancelAll(cancels []context.CancelFunc) {
-	for _, cancel := range cancels {
-		cancel()
-	}
-}
-
 func (s *session) failWaiters(err error) {
 	for _, a := range s.acquires {
 		a.fail(err)
@@ -83,12 +75,45 @@ func (s *session) failWaiters(err error) {
 	}
 }
 
-func (s *session) loseHolds(why string, cause error) {
-	for _, a := range s.acquires {
-		if a.stage == stageHeld {
-			a.lose(why, cause)
+// warnOfOwnHolds logs the long waits that may be deadlocks which the cluster cannot detect.
+func (s *session) warnOfOwnHolds() {
+	var held map[string]bool
+	for id, a := range s.queued {
+		if s.checkedAt-a.sentAt < ownWaitMax {
+			continue
+		}
+		delete(s.queued, id)
+		if held == nil {
+			held = s.heldNames()
+		}
+		for _, name := range a.names() {
+			if held[name] && a.stage == stageWaiting {
+				s.client.config.warn("still waiting for %q after %.0f s, which this client itself holds; "+
+					"if the holder waits for this request, that is a deadlock", name, ownWaitMax.Seconds())
+				break
+			}
 		}
 	}
+}
+
+func (s *session) heldNames() map[string]bool {
+	held := map[string]bool{}
+	for _, a := range s.acquires {
+		if a.stage == stageHeld {
+			for _, name := range a.names() {
+				held[name] = true
+			}
+		}
+	}
+	return held
+}
+
+func (a *acquire) names() []string {
+	names := []string{string(a.request.Name)}
+	for _, claim := range a.request.Also {
+		names = append(names, string(claim.Name))
+	}
+	return names
 }
 
 func (s *session) add(request *pb.AcquireRequest) *acquire {
@@ -106,6 +131,12 @@ func (s *session) add(request *pb.AcquireRequest) *acquire {
 // claim hands a grant to the application, if the lock is certainly held at this moment.
 func (s *session) claim(a *acquire) bool {
 	if a.grant == nil || a.err != nil || s.checkDeadline() <= 0 {
+		return false
+	}
+	if a.isOverdue() {
+		if !a.isQueued { // Another attempt would be no faster.
+			a.refuse(ErrUnavailable, fmt.Sprintf("the grant took longer than the maximum hold time of %v", a.maxHold()))
+		}
 		return false
 	}
 	a.stage = stageHeld
@@ -143,7 +174,7 @@ func (s *session) release(a *acquire) {
 	m := &mutation{op: opRelease, acquire: a}
 	// A cluster at feature level 1 accepts only the name and the token, and never needs more.
 	request := &pb.ReleaseRequest{Mutation: &m.head, Name: a.request.GetName(), Token: a.grant.GetToken(),
-		IsUnused: a.stage == stageAbandoned && a.grant.GetPrevious() != 0}
+		IsUnused: a.stage == stageAbandoned && (a.grant.GetPrevious() != 0 || a.request.GetAtLeastMs() != 0)}
 	if a.isRevoked {
 		request.AcquireId = a.id
 	}
@@ -168,6 +199,8 @@ func (s *session) forget(a *acquire) {
 	a.isOver = true
 	s.window.settle(a.id)
 	delete(s.acquires, a.id)
+	delete(s.limited, a.id)
+	delete(s.queued, a.id)
 	notify(a.wake)
 }
 
@@ -198,6 +231,7 @@ func (s *session) flushMutations(l *link) {
 		a.request.Mutation = &m.head
 		w.add(s.id, m)
 		a.place, a.follows, a.outer, a.id = nil, nil, nil, w.last
+		a.sentAt = s.client.clock()
 		s.acquires[a.id] = a
 		s.transmit(l, m)
 	}
@@ -224,7 +258,9 @@ func (s *session) onMutationReply(l *link, m *mutation, reply proto.Message) {
 		s.onResult(a, r)
 	case *pb.ReleaseReply:
 		if r.Result != pb.ReleaseResult_RELEASE_RESULT_RELEASED {
-			a.lose(revoked, nil)
+			if s.checkDeadline(); !a.isOverdue() { // The maximum hold time may have ended after Unlock.
+				a.lose(revoked, nil)
+			}
 		}
 		s.forget(a)
 	case *pb.CancelReply:
@@ -277,10 +313,12 @@ func (s *session) onResult(a *acquire, r result) {
 	}
 	switch code := r.GetResult(); {
 	case code == pb.AcquireResult_ACQUIRE_RESULT_QUEUED:
-		a.isQueued = true
+		a.isQueued, s.queued[a.id] = true, a
 		return
 	case code == pb.AcquireResult_ACQUIRE_RESULT_GRANTED && r.GetGrant().GetToken() != 0:
 		a.grant = r.GetGrant()
+		delete(s.queued, a.id)
+		a.startMaxHold()
 		s.window.settle(a.id)
 		notify(a.wake)
 		if a.stage == stageAbandoned {
@@ -302,7 +340,7 @@ func (s *session) onResult(a *acquire, r result) {
 		for _, step := range r.GetCycle() {
 			cause += fmt.Sprintf("; %q waits for %q", step.OwnerId, step.LockId)
 		}
-		a.refuse(ErrDeadlock, cause)
+		a.refuse(ErrDeadlock, cause+"; if the holder does not wait for this request, use lockd.Detach(ctx)")
 	default: // The client cannot know what the session holds now.
 		cause := fmt.Sprintf("the node sent the invalid result %v", code)
 		a.refuse(ErrUnavailable, cause)

@@ -10,13 +10,10 @@
 package lockd
 
 import (
-	"context"
 	"errors"
 	"math/rand"
 	"sync"
 	"time"
-
-	"google.golang.org/protobuf/proto"
 
 	"lockd/internal/pb"
 )
@@ -40,11 +37,12 @@ type Client struct {
 	// held during I/O or while the application's code runs.
 	mu           sync.Mutex
 	finder       finder
-	link         *link    // to the leader, or nil
+	link         *link    // to the leader or a node that relays to it, or nil
 	session      *session // or nil
 	connected    *event   // the end of the next search
 	reads        int      // in progress
 	usedAt       time.Time
+	warnAt       time.Time     // of an outage, or zero
 	slowdown     time.Duration // a factor, which keeps the client from redialing a slow leader forever
 	isSupervised bool
 	isClosing    bool
@@ -87,7 +85,7 @@ func (c *Client) Close() error {
 		c.announce(ErrClosed)
 		if s := c.session; s != nil {
 			s.failWaiters(ErrClosed)
-			s.loseHolds("the client was closed", ErrClosed)
+			s.loseHolds(stageHeld, "the client was closed", ErrClosed)
 		}
 		c.activate()
 		notify(c.wake)
@@ -120,12 +118,13 @@ func (c *Client) supervise() {
 		case <-c.wake:
 		}
 		c.mu.Lock()
-		wait := clamp(c.config.TTL/20, 0, 100*time.Millisecond)
+		wait := clamp(c.config.outageMax()/20, 0, 100*time.Millisecond)
 		if s := c.session; s != nil {
 			wait = clamp(s.tick(), 0, wait)
 		}
 		c.flush()
 		c.maintainLink()
+		c.warnOfOutage()
 		isRunning = !c.stopIfDone()
 		c.mu.Unlock()
 		timer.Reset(wait)
@@ -171,47 +170,90 @@ func (c *Client) flush() {
 	}
 }
 
-// maintainLink searches for the leader if there is work and no link, or if the link's node is late
-// with a reply. A late node keeps its link until the search succeeds, because it may only be slow.
+// maintainLink searches for the leader if there is work and no link, or if the link is silent. A
+// silent link stays until the search succeeds, because its node may only be slow.
 func (c *Client) maintainLink() {
-	hasWork := c.session != nil || c.reads > 0
-	// A search outlasts its callers. Otherwise calls with short deadlines might never get a link.
-	if c.isLinkHealthy() || (!hasWork && time.Since(c.usedAt) > dialTimeout) {
-		c.finder.stop()
-	} else if hasWork && c.finder.search == nil {
+	f, hasWork := &c.finder, c.session != nil || c.reads > 0
+	switch {
+	case !hasWork && time.Since(c.usedAt) > dialTimeout:
+		// A search outlasts its callers. Otherwise calls with short deadlines might never get a link.
+		f.stop()
+	case c.isLinkHealthy():
+		c.checkWorkingLink()
+	case hasWork && (f.search == nil || f.search.working != nil):
 		if c.link != nil {
-			c.finder.errors[c.link.address] = "no response"
+			f.errors[c.link.address] = "no response"
 		}
-		go c.runSearch(c.finder.start())
+		f.stop()
+		go c.runSearch(f.start(nil))
 	}
+}
+
+// checkWorkingLink now and then looks for a direct path instead of a relay, or for the successor of
+// a leader that commits nothing.
+func (c *Client) checkWorkingLink() {
+	f, l, timeout := &c.finder, c.link, c.silenceMax()
+	if l.isSilent(timeout / 3) {
+		l.testLiveness()
+	}
+	wantsBetter := !l.isLeader || (c.session != nil && c.session.isRenewalLate(4*timeout))
+	if wantsBetter && time.Now().After(l.recheckAt) {
+		l.postponeRecheck()
+		f.stop()
+		go c.runSearch(f.start(l))
+	} else if !wantsBetter || !c.isReachable() {
+		f.stop()
+	}
+}
+
+func (c *Client) silenceMax() time.Duration {
+	return clamp(c.config.outageMax()/6, 250*time.Millisecond, 500*time.Millisecond) * c.slowdown
 }
 
 func (c *Client) isLinkHealthy() bool {
-	l := c.link
-	if l == nil {
-		return false
-	}
-	timeout := clamp(c.config.TTL/6, 250*time.Millisecond, 500*time.Millisecond)*c.slowdown + l.roundTrip
-	return !l.isSilent(timeout) && (c.session == nil || !c.session.isRenewalLate(4*timeout))
+	return c.link != nil && !c.link.isSilent(c.silenceMax()+c.link.roundTrip)
 }
 
-// isReachable reports whether the client has a link, and is not looking for a better one.
-func (c *Client) isReachable() bool { return c.link != nil && c.finder.search == nil }
+// isReachable reports whether the client has a link that is not known to be silent.
+func (c *Client) isReachable() bool {
+	return c.link != nil && (c.finder.search == nil || c.finder.search.working != nil)
+}
+
+func (c *Client) warnOfOutage() {
+	isWaiting := c.reads > 0 && !(c.isReachable() && c.link.isAccepted)
+	if s := c.session; s != nil && s.callers > 0 {
+		isWaiting = !(c.isReachable() && s.isAttached)
+	}
+	if !isWaiting {
+		c.warnAt = time.Time{}
+	} else if c.warnAt.IsZero() {
+		c.warnAt = time.Now().Add(c.config.Timeout)
+	} else if time.Now().After(c.warnAt) {
+		c.warnAt = time.Now().Add(time.Minute)
+		c.config.warn("still waiting for the cluster: %s", c.describeOutage())
+	}
+}
 
 func (c *Client) onSearchEnd(leader *link, err error) {
+	wasSilent := c.link != nil && !c.isReachable()
 	c.finder.stop()
 	c.announce(err)
-	if err != nil { // The client has never reached a cluster, so its session has only waiters.
+	if err != nil {
 		if s := c.session; s != nil {
 			s.failWaiters(err)
-			s.end("")
+			if s.id == 0 {
+				s.end("")
+			}
 		}
 		return
 	}
-	if c.link != nil && c.link.address == leader.address && c.slowdown < slowdownMax {
+	if wasSilent && c.link.leaderID == leader.leaderID && c.slowdown < slowdownMax {
 		c.slowdown *= 2
 	}
-	c.finder.follow(leader.address)
+	if leader.isLeader {
+		c.finder.follow(leader.address)
+	}
+	leader.postponeRecheck()
 	c.setLink(leader)
 	c.flush()
 }
@@ -280,13 +322,17 @@ func (c *Client) onReply(l *link, f frame) {
 		c.disconnect(l, "the node sent a reply that matches no request", nil)
 		return
 	}
+	if f.id == l.testID {
+		l.testID = 0
+		return
+	}
 	refusal, _ := f.message.(*pb.Error)
 	if refusal != nil && (needsOtherLink(refusal) || c.fallsBack(l, f.op, refusal)) {
 		c.disconnect(l, string(refusal.Message), refusal.Leader)
 		return
 	}
-	if f.op != opPing && (c.finder.backoff > 0 || len(c.finder.errors) > 0) {
-		c.finder.backoff, c.finder.errors = 0, map[string]string{}
+	if f.op != opPing && f.op != opWatch && (c.finder.backoff > 0 || len(c.finder.errors) > 0) {
+		c.finder.backoff, c.finder.relayDelay, c.finder.errors = 0, 0, map[string]string{}
 	}
 	r.onReply(f.message)
 	// An open session belongs to a principal, so only its attach proves new credentials.
@@ -320,7 +366,7 @@ func (c *Client) fallsBack(l *link, op opcode, refusal *pb.Error) bool {
 	principal := l.identity.principal()
 	retries, hasOther := principal.status()
 	if op == opAttach {
-		retries = hasOther && c.session != nil && c.clock() < c.session.deadline
+		retries = hasOther && c.session != nil && c.clock() < c.session.lease.deadline()
 	}
 	if retries {
 		principal.refuse(l.address, errors.New(string(refusal.Message)))
@@ -334,55 +380,6 @@ func (c *Client) describeOutage() string {
 		return s.overload
 	}
 	return c.finder.describeErrors()
-}
-
-// read sends a request that needs no session, and repeats it after failovers until ctx ends.
-func (c *Client) read(ctx context.Context, subject string, op opcode, message proto.Message) (proto.Message, error) {
-	cause := ""
-	for ctx.Err() == nil {
-		reply, err := c.readOnce(ctx, op, message)
-		if refusal, _ := reply.(*pb.Error); refusal.GetCode() == pb.ErrorCode_ERROR_CODE_RESOURCE_EXHAUSTED {
-			cause = string(refusal.Message)
-			pause(ctx, retryAfter(refusal))
-		} else if refusal != nil {
-			return nil, fail(kindOf(refusal), "%s: %s", subject, refusal.Message)
-		} else if reply != nil || err != nil {
-			return reply, err
-		}
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	setDefault(&cause, c.finder.describeErrors())
-	return nil, fail(ErrUnavailable, "%s: %s", subject, cause)
-}
-
-// readOnce returns neither a reply nor an error if ctx ends or the client gets a new link first.
-func (c *Client) readOnce(ctx context.Context, op opcode, message proto.Message) (reply proto.Message, err error) {
-	c.mu.Lock()
-	if c.isClosing {
-		c.mu.Unlock()
-		return nil, ErrClosed
-	}
-	c.reads++
-	c.activate()
-	connected, replies := c.connected, make(chan proto.Message, 1)
-	if l := c.link; l != nil && len(l.pending) < pendingMax {
-		l.send(op, message, func(reply proto.Message) { replies <- reply })
-	} else if l != nil {
-		replies <- &pb.Error{Code: pb.ErrorCode_ERROR_CODE_RESOURCE_EXHAUSTED, RetryAfterMs: 100,
-			Message: []byte(l.address + " has not replied to this client's earlier requests")}
-	}
-	c.mu.Unlock()
-	select {
-	case reply = <-replies:
-	case <-connected.done:
-		err = connected.err
-	case <-ctx.Done():
-	}
-	c.mu.Lock()
-	c.reads--
-	c.mu.Unlock()
-	return reply, err
 }
 
 func retryAfter(refusal *pb.Error) time.Duration {

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"reflect"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -35,6 +36,26 @@ func TestModes(t *testing.T) {
 	expect(t, errorOf(client.TryLock(background, "c")), ErrBusy)
 	expect(t, all.Unlock())
 	hold(t, client, "c")
+}
+
+func TestRead(t *testing.T) {
+	t.Parallel()
+	nodes := newCluster(t, 1)
+	client := newClient(t, Config{Endpoints: nodes.endpoints, Owner: "me"})
+	lock := hold(t, client, "pool", Permits(2, 3), Value("v"), Also(Shared, "config"))
+	start(background, client, "pool")
+	nodes.awaitWaiters("pool", 1)
+	expect(t, hold(t, client, "daily", AtLeast(time.Hour)).Unlock())
+	for name, wanted := range map[string]LockInfo{
+		"pool":   {Holders: []Holder{{"v", "me", lock.Token(), Permits(2, 3)}}, Waiters: 1},
+		"config": {Holders: []Holder{{"", "me", lock.Token(), Shared}}},
+		"daily":  {Delayed: true},
+		"free":   {},
+	} {
+		if info, err := client.Read(background, name); err != nil || !reflect.DeepEqual(info, wanted) {
+			t.Error(name, info, err)
+		}
+	}
 }
 
 func TestLargestRequest(t *testing.T) {
@@ -189,7 +210,7 @@ func TestTryAfterACancelledRequestFindsTheLockFree(t *testing.T) {
 	client := newCluster(t, 1).client()
 	expect(t, hold(t, client, "a").Unlock())
 	for i := 0; i < 20; i++ {
-		request, err := newRequest("a", nil)
+		request, err := newRequest("a", []Option{AtLeast(time.Duration(i%2) * time.Hour)})
 		expect(t, err)
 		client.mu.Lock() // The request is abandoned before its reply can arrive.
 		a := client.session.add(request)

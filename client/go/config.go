@@ -21,7 +21,11 @@ type Config struct {
 	Endpoints []string
 	// TTL is how long the locks of a dead or disconnected process stay held. The default is 10 s.
 	TTL time.Duration
-	// Timeout limits TryLock, Unlock, Election.Leader and Close. The default is 10 s.
+	// Grace frees the locks this long after the connection has closed, as in a crash, if that is
+	// sooner than the TTL. An outage of this length also loses them. By default it is off, and a
+	// cluster requires at least 3 s.
+	Grace time.Duration
+	// Timeout limits TryLock, Unlock, Read, Election.Leader and Close. The default is 10 s.
 	Timeout time.Duration
 	// Owner is the name that other clients see. The default is the host name and the process id.
 	Owner string
@@ -68,6 +72,8 @@ func (c *Config) complete() error {
 	switch {
 	case c.TTL < time.Second:
 		return fail(ErrInvalid, "Config.TTL must be at least 1s, as in 10*time.Second, not %v", c.TTL)
+	case c.Grace != 0 && c.Grace < time.Millisecond:
+		return fail(ErrInvalid, "Config.Grace must be 0 or at least 1ms, as in 3*time.Second, not %v", c.Grace)
 	case c.Timeout < time.Millisecond:
 		return fail(ErrInvalid, "Config.Timeout must be at least 1ms, as in 10*time.Second, not %v", c.Timeout)
 	case len(c.Owner) > ownerBytesMax:
@@ -79,8 +85,16 @@ func (c *Config) complete() error {
 	case c.TLS == nil && c.CAFile == "" && c.CertFile+c.TokenFile != "":
 		return fail(ErrInvalid, "a certificate or an access token needs TLS: set Config.CAFile or LOCKD_AUTHORITY")
 	}
-	c.TTL = c.TTL.Truncate(time.Millisecond)
+	c.TTL, c.Grace = c.TTL.Truncate(time.Millisecond), c.Grace.Truncate(time.Millisecond)
 	return c.completeEndpoints()
+}
+
+// outageMax returns the length of an outage that ends a session.
+func (c *Config) outageMax() time.Duration {
+	if c.Grace > 0 && c.Grace < c.TTL {
+		return c.Grace
+	}
+	return c.TTL
 }
 
 func (c *Config) completeEndpoints() error {

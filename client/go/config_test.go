@@ -16,6 +16,7 @@ func TestInvalidConfigs(t *testing.T) {
 	for text, config := range map[string]Config{
 		"not 10ns":           {TTL: 10},
 		"Config.Timeout":     {Timeout: -time.Second},
+		"Config.Grace":       {Grace: 3},
 		"not 257":            {Owner: strings.Repeat("o", 257)},
 		`endpoint ""`:        {Endpoints: []string{""}},
 		`"http://a"`:         {Endpoints: []string{"http://a"}},

@@ -3,6 +3,7 @@ package lockd
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -16,6 +17,7 @@ const (
 	magic          = 0x314C43444B434F4C // "LOCKDCL1"
 	featureMarks   = 2
 	featureDenials = 4
+	featureRelay   = 16
 	dialTimeout    = 5 * time.Second
 )
 
@@ -46,10 +48,50 @@ func newDialer(config *Config) (d *dialer, err error) {
 	return d, err
 }
 
-// dial connects to a node of this cluster, or of any cluster if clusterID is 0.
-func (d *dialer) dial(ctx context.Context, address string, clusterID uint64) dialResult {
+// A target describes one dial.
+type target struct {
+	address    string
+	clusterID  uint64 // 0 accepts any cluster
+	wantsRelay bool
+}
+
+// dial connects to a node. Its certificate must have the host of the address. If only the cluster
+// has named that host, the host of any endpoint is accepted too.
+func (d *dialer) dial(ctx context.Context, to target) dialResult {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
+	result := d.dialAs(ctx, to, hostOf(to.address))
+	if host := d.otherHost(to.address, result.err); host != "" {
+		return d.dialAs(ctx, to, host)
+	}
+	return result
+}
+
+// otherHost returns the endpoint's host under which a rejected certificate may pass, or "".
+func (d *dialer) otherHost(address string, err error) (host string) {
+	var mismatch x509.HostnameError
+	if !errors.As(err, &mismatch) {
+		return ""
+	}
+	for _, endpoint := range d.config.Endpoints {
+		if hostOf(endpoint) == hostOf(address) {
+			return ""
+		}
+		if mismatch.Certificate.VerifyHostname(hostOf(endpoint)) == nil {
+			host = hostOf(endpoint)
+		}
+	}
+	return host
+}
+
+func hostOf(address string) string {
+	host, _, _ := net.SplitHostPort(address)
+	return host
+}
+
+// dialAs connects to a node whose certificate has this host.
+func (d *dialer) dialAs(ctx context.Context, to target, host string) dialResult {
+	address := to.address
 	used := identity{d.ca.choose(address), d.certificate.choose(address), d.token.choose(address)}
 	socket, err := new(net.Dialer).DialContext(ctx, "tcp", address)
 	if err != nil {
@@ -58,7 +100,7 @@ func (d *dialer) dial(ctx context.Context, address string, clusterID uint64) dia
 	l := &link{address: address, identity: used, socket: socket, stream: socket}
 	done := make(chan dialResult, 1)
 	go func() {
-		isPermanent, err := d.greet(l, clusterID)
+		isPermanent, err := d.greet(l, to, host)
 		done <- dialResult{address, l, err, isPermanent}
 	}()
 	result := dialResult{address: address, err: errors.New("no response")}
@@ -74,19 +116,23 @@ func (d *dialer) dial(ctx context.Context, address string, clusterID uint64) dia
 }
 
 // greet performs the TLS handshake and exchanges the hellos.
-func (d *dialer) greet(l *link, clusterID uint64) (isPermanent bool, err error) {
-	host, _, _ := net.SplitHostPort(l.address)
+func (d *dialer) greet(l *link, to target, host string) (isPermanent bool, err error) {
 	if config := l.identity.tlsConfig(d.config.TLS, host); config != nil {
 		secure := tls.Client(l.socket, config)
 		if err := secure.Handshake(); errors.As(err, new(tls.RecordHeaderError)) {
 			return true, errors.New("the node does not use TLS")
+		} else if d.otherHost(l.address, err) != "" {
+			return false, err
 		} else if err != nil {
 			return !isBroken(err) && blame(l.identity.ca, l.address, err), err
 		}
 		l.stream = secure
 	}
 	hello := &pb.ClientHello{Magic: magic, VersionMin: 1, VersionMax: 1, Features: featureMarks | featureDenials,
-		ClusterId: clusterID, ClientName: []byte("lockd-go")}
+		ClusterId: to.clusterID, ClientName: []byte("lockd-go")}
+	if to.wantsRelay {
+		hello.Features |= featureRelay
+	}
 	if token := l.identity.token; token != nil {
 		hello.Token = token.value.([]byte)
 	}
@@ -128,7 +174,9 @@ func (l *link) onHello(reply frame) (isPermanent bool, err error) {
 		return false, errors.New("the cluster has not formed yet")
 	}
 	l.clusterID = hello.ClusterId
-	l.isLeader = hello.Leader.GetNodeId() == hello.NodeId
+	l.leaderID = hello.Leader.GetNodeId()
+	l.isLeader = l.leaderID == hello.NodeId
+	l.canRelay = hello.Features&featureRelay != 0
 	l.leader = parseAddress(string(hello.Leader.GetClientAddress()))
 	return false, nil
 }

@@ -48,24 +48,19 @@ func (e *Election) Run(ctx context.Context, value string, lead func(context.Cont
 
 // Leader returns the current leader. The read is linearizable, and takes at most Config.Timeout.
 func (e *Election) Leader(ctx context.Context) (Leader, error) {
-	limited, cancel := context.WithTimeout(ctx, e.client.config.Timeout)
-	defer cancel()
-	leader, _, err := e.read(limited)
-	if err != nil && ctx.Err() != nil {
-		err = ctx.Err()
-	}
-	return leader, err
+	info, err := e.client.Read(ctx, e.name)
+	return info.leader(), err
 }
 
 // Observe calls report with the current leader, and then after each change. It can skip a term that
 // has already ended. It survives failovers and outages, and returns when ctx ends, the client is
-// closed, or the cluster refuses a request.
+// closed, or the cluster refuses a request. During an outage, the client logs warnings.
 func (e *Election) Observe(ctx context.Context, report func(Leader)) error {
 	var known *Leader
 	for {
-		leader, index, err := e.read(ctx)
+		info, index, err := e.client.readLock(ctx, e.name)
 		if err == nil {
-			if known == nil || *known != leader {
+			if leader := info.leader(); known == nil || *known != leader {
 				known = &leader
 				report(leader)
 			}
@@ -93,20 +88,11 @@ func (e *Election) watch(ctx context.Context, index uint64) error {
 	return err
 }
 
-// read returns the leader, and the log index as of which it leads.
-func (e *Election) read(ctx context.Context) (Leader, uint64, error) {
-	if err := checkName(len(e.name)); err != nil {
-		return Leader{}, 0, err
-	}
-	message, err := e.client.read(ctx, fmt.Sprintf("cannot read election %q", e.name), opGetLock,
-		&pb.GetLockRequest{Name: []byte(e.name)})
-	reply, _ := message.(*pb.GetLockReply)
-	index := reply.GetStamp().GetAppliedIndex()
-	for _, hold := range reply.GetLock().GetHolds() {
-		// Records without a token are reservations, and closed ones are delays.
-		if hold.Mode == pb.LockMode_LOCK_MODE_EXCLUSIVE && hold.Token != 0 && !hold.IsClosed {
-			return Leader{string(hold.Value), string(hold.OwnerId), hold.Token}, index, nil
+func (info LockInfo) leader() Leader {
+	for _, holder := range info.Holders {
+		if holder.Mode == Exclusive {
+			return Leader{holder.Value, holder.Owner, holder.Token}
 		}
 	}
-	return Leader{}, index, err
+	return Leader{}
 }

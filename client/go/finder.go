@@ -11,25 +11,28 @@ import (
 )
 
 const (
-	stagger    = 100 * time.Millisecond // between the first dials of a search
-	probeGrace = 300 * time.Millisecond // for the other endpoints, after the first hello of a client
-	hintsMax   = 8
+	stagger     = 100 * time.Millisecond // between the first dials of a search
+	probeGrace  = 200 * time.Millisecond // for the other endpoints, after the first hello of a client
+	headStart   = 250 * time.Millisecond // for the direct path, before a follower is asked to relay
+	redialAfter = time.Second            // Behind a load balancer, a second dial may reach a live node.
+	hintsMax    = 8
 )
 
 // A finder finds the leader, and keeps the client within one cluster. Client.mu guards it.
 type finder struct {
-	dialer    *dialer
-	clusterID uint64
-	hints     []string // addresses that nodes have named as the leader's, newest first
-	backoff   time.Duration
-	random    *rand.Rand
-	errors    map[string]string // by address, since a leader last served a request
-	hasWarned bool
-	search    *search // nil unless one is in progress
+	dialer     *dialer
+	clusterID  uint64
+	hints      []string // addresses that nodes have named as the leader's, newest first
+	backoff    time.Duration
+	random     *rand.Rand
+	errors     map[string]string // by address, since a leader last served a request
+	relayDelay time.Duration     // added to headStart; it grows while relays serve nothing
+	hasWarned  bool
+	search     *search // nil unless one is in progress
 }
 
 // A search dials nodes until it reaches the leader. Dials overlap, so a frozen node does not delay
-// it.
+// it. If followers name a leader that the search does not reach, it settles for one that relays.
 //
 // A client's first search begins with a probe: it dials all endpoints at once and compares their
 // cluster ids, because two clusters would grant the same lock twice. Later hellos carry that id.
@@ -37,12 +40,19 @@ type search struct {
 	ctx       context.Context
 	stop      context.CancelFunc
 	results   chan dialResult
-	due       map[string]time.Time // the next dial of each address that is idle
+	due       map[string]time.Time // the next dial of each address
 	isTried   map[string]bool
 	permanent map[string]bool // addresses whose last error a retry cannot fix
+	foreign   map[string]bool // addresses whose last reply came from another cluster
+	answered  map[string]bool // addresses that have had a result since their last dial
 	probed    []*link
 	started   time.Time
 	probeEnd  time.Time // valid if probed is not empty
+	leaderID  uint64    // as a follower has last named it, or 0
+	relayAt   time.Time // the end of that leader's head start
+
+	// If the client has a working link, the search dials each address once, to find a better one.
+	working *link
 }
 
 // follow makes an address the first one to dial.
@@ -55,7 +65,7 @@ func (f *finder) follow(address string) {
 }
 
 func (f *finder) nextPause() time.Duration {
-	f.backoff = clamp(f.backoff*13/10, 20*time.Millisecond, clamp(f.dialer.config.TTL/10, 0, 500*time.Millisecond))
+	f.backoff = clamp(f.backoff*13/10, 20*time.Millisecond, clamp(f.dialer.config.outageMax()/10, 20*time.Millisecond, 500*time.Millisecond))
 	return f.backoff/2 + time.Duration(f.random.Int63n(int64(f.backoff/2)))
 }
 
@@ -72,9 +82,10 @@ func (f *finder) describeErrors() string {
 }
 
 // start begins a search. The nodes that have failed since the last served request come last.
-func (f *finder) start() *search {
+func (f *finder) start(working *link) *search {
 	s := &search{results: make(chan dialResult), due: map[string]time.Time{}, isTried: map[string]bool{},
-		permanent: map[string]bool{}, started: time.Now()}
+		permanent: map[string]bool{}, foreign: map[string]bool{}, answered: map[string]bool{},
+		started: time.Now(), working: working}
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	addresses := appendNew(appendNew(nil, f.hints...), f.dialer.config.Endpoints...)
 	sort.SliceStable(addresses, func(i, j int) bool { return f.errors[addresses[i]] == "" && f.errors[addresses[j]] != "" })
@@ -114,18 +125,32 @@ func (f *finder) dialDue(s *search) time.Duration {
 			wait = clamp(left, 0, wait)
 			continue
 		}
-		delete(s.due, address)
+		s.schedule(address, redialAfter)
 		s.isTried[address] = true
-		go func(address string, clusterID uint64) {
-			result := f.dialer.dial(s.ctx, address, clusterID)
+		delete(s.answered, address)
+		go func(to target) {
+			result := f.dialer.dial(s.ctx, to)
 			select {
 			case s.results <- result:
 			case <-s.ctx.Done():
 				result.close()
 			}
-		}(address, f.clusterID)
+		}(target{address, f.clusterID, s.wantsRelay()})
 	}
 	return wait
+}
+
+// schedule plans another dial of an address.
+func (s *search) schedule(address string, after time.Duration) {
+	if s.working == nil {
+		s.due[address] = time.Now().Add(after)
+	} else {
+		delete(s.due, address)
+	}
+}
+
+func (s *search) wantsRelay() bool {
+	return s.working == nil && s.leaderID != 0 && time.Now().After(s.relayAt)
 }
 
 func (r dialResult) close() {
@@ -137,6 +162,9 @@ func (r dialResult) close() {
 // step handles the result of a dial, if r has one. It returns the leader's link or an error when
 // the search is over.
 func (f *finder) step(s *search, r dialResult) (*link, error) {
+	if r.address != "" {
+		s.answered[r.address] = true
+	}
 	if r.link != nil && f.clusterID == 0 {
 		if len(s.probed) == 0 {
 			s.probeEnd = time.Now().Add(clamp(3*r.link.roundTrip, probeGrace, dialTimeout))
@@ -151,10 +179,28 @@ func (f *finder) step(s *search, r dialResult) (*link, error) {
 	if f.clusterID == 0 && len(s.permanent) == endpoints {
 		return nil, fail(ErrUnavailable, "cannot connect with these settings: %s", f.describeErrors())
 	}
-	if len(s.probed) > 0 && (len(s.probed)+len(s.due) == endpoints || !time.Now().Before(s.probeEnd)) {
+	if s.working == nil && f.isClusterReplaced(s) {
+		return nil, fail(ErrUnavailable, "all endpoints now belong to another cluster, as after a restore; "+
+			"create a new client to use it: %s", f.describeErrors())
+	}
+	if len(s.probed) > 0 && (len(s.answered) == endpoints || !time.Now().Before(s.probeEnd)) {
 		return f.endProbe(s)
 	}
 	return nil, nil
+}
+
+func (f *finder) isClusterReplaced(s *search) bool {
+	for _, address := range f.dialer.config.Endpoints {
+		if !s.foreign[address] {
+			return false
+		}
+	}
+	for _, address := range f.hints {
+		if f.errors[address] == "" {
+			return false
+		}
+	}
+	return true
 }
 
 func (f *finder) endProbe(s *search) (leader *link, err error) {
@@ -183,33 +229,50 @@ func (f *finder) evaluate(s *search, r dialResult) *link {
 	case l == nil:
 	case l.clusterID != f.clusterID:
 		r.err = fmt.Errorf("%w (%d instead of %d)", errOtherCluster, l.clusterID, f.clusterID)
+	case l.isLeader && s.working != nil && s.working.isLeader && s.working.leaderID == l.leaderID:
+		r.err = errors.New("the leader is slow")
 	case l.isLeader:
 		return l
-	case l.leader == "":
+	case l.leaderID == 0:
 		r.err = errors.New("the node knows no leader")
+	case l.canRelay && l.leaderID == s.leaderID && s.wantsRelay():
+		f.relayDelay = clamp(2*f.relayDelay, headStart, 2*time.Second)
+		return l
 	default:
 		r.err = fmt.Errorf("redirects to the leader at %s", l.leader)
-		f.follow(l.leader)
-		if !s.isTried[l.leader] {
-			s.due[l.leader] = time.Now()
-		}
+		f.onRedirect(s, l)
 	}
 	r.close()
-	if errors.Is(r.err, errOtherCluster) && !f.hasWarned {
+	s.foreign[r.address] = errors.Is(r.err, errOtherCluster)
+	if s.foreign[r.address] && !f.hasWarned {
 		f.hasWarned = true
 		f.dialer.config.warn("skipping %s: %v; check the endpoints and the nodes' --client-advertise", r.address, r.err)
 	}
 	if !contains(f.hints, r.address) && !contains(f.dialer.config.Endpoints, r.address) {
 		delete(s.isTried, r.address) // Newer hints have replaced it.
+		delete(s.due, r.address)
 		return nil
 	}
 	f.errors[r.address] = describeNetworkError(r.err)
-	s.due[r.address] = time.Now().Add(f.nextPause())
+	s.schedule(r.address, f.nextPause())
 	delete(s.permanent, r.address)
 	if r.isPermanent {
 		s.permanent[r.address] = true
 	}
 	return nil
+}
+
+func (f *finder) onRedirect(s *search, from *link) {
+	if from.leaderID != s.leaderID {
+		if s.leaderID != 0 {
+			f.relayDelay = 0
+		}
+		s.leaderID, s.relayAt = from.leaderID, time.Now().Add(headStart+f.relayDelay+3*from.roundTrip)
+	}
+	f.follow(from.leader)
+	if from.leader != "" && !s.isTried[from.leader] {
+		s.due[from.leader] = time.Now()
+	}
 }
 
 // runSearch is the goroutine of a search.

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"google.golang.org/protobuf/proto"
+
+	"lockd/internal/pb"
 )
 
 // A link is a connection to a node after the hellos. One goroutine reads it, and one writes it.
@@ -18,6 +20,8 @@ type link struct {
 	roundTrip time.Duration // an estimate
 	clusterID uint64
 	isLeader  bool
+	canRelay  bool
+	leaderID  uint64 // 0 if the node knows no leader
 	leader    string // the address that the node has named, or ""
 
 	// Client.mu guards these fields.
@@ -29,7 +33,11 @@ type link struct {
 	owed       int // pending requests that the node should answer at once
 	owedSince  time.Time
 	heardAt    time.Time
-	isAccepted bool // The cluster has served a request, so the identity works.
+	isAccepted bool   // The cluster has served a request, so the identity works.
+	testID     uint32 // of the unanswered ping of testLiveness, or 0
+
+	recheckAt    time.Time // the earliest search for a better link
+	recheckPause time.Duration
 }
 
 // A request awaits its reply, which is a *pb.Error or has the type in messageOf. If the link
@@ -75,6 +83,20 @@ func (l *link) isSilent(timeout time.Duration) bool {
 	return l.owed > 0 && time.Since(l.owedSince) > timeout && time.Since(l.heardAt) > timeout
 }
 
+// testLiveness tells a leader with a slow disk from a dead one. It sends a ping without a session,
+// which a leader refuses at once.
+func (l *link) testLiveness() {
+	if l.testID == 0 {
+		l.send(opPing, &pb.PingRequest{}, nil)
+		l.testID = l.lastID
+	}
+}
+
+func (l *link) postponeRecheck() {
+	l.recheckPause = clamp(2*l.recheckPause, 2*time.Second, 30*time.Second)
+	l.recheckAt = time.Now().Add(l.recheckPause)
+}
+
 func (c *Client) writeLoop(l *link) {
 	var batch []byte
 	for {
@@ -101,8 +123,10 @@ func (c *Client) readLoop(l *link) {
 	for {
 		f, err := l.reader.next()
 		c.mu.Lock()
-		l.heardAt = time.Now()
-		for err == nil && c.link == l {
+		for now := time.Now(); err == nil && c.link == l; {
+			if f.op != opWatch { // A relaying node answers watches without the leader.
+				l.heardAt = now
+			}
 			c.onFrame(l, f)
 			if !l.reader.hasFrame() {
 				break

@@ -3,7 +3,6 @@ package lockd
 import (
 	"context"
 	"errors"
-	"sort"
 	"sync"
 	"time"
 
@@ -33,7 +32,8 @@ type Lock struct {
 // matches ErrBusy or ErrUnavailable.
 //
 // Locks are not re-entrant. If ctx derives from the context of a lock that blocks the request,
-// even indirectly through other clients, Lock returns ErrDeadlock.
+// even indirectly through other clients, Lock returns ErrDeadlock. If a lock from whose context ctx
+// derives is lost, the new lock is lost too. Detach prevents both.
 func (c *Client) Lock(ctx context.Context, name string, options ...Option) (*Lock, error) {
 	return c.lock(ctx, ctx, name, options, -1)
 }
@@ -77,18 +77,22 @@ func (l *Lock) guard(ctx context.Context, work func(context.Context, *Lock) erro
 func (c *Client) lock(ctx, limited context.Context, name string, options []Option, waitMs int64) (*Lock, error) {
 	var last *acquire
 	outer := outerHolds(ctx)
+	listed := outer
 	for {
 		request, err := newRequest(name, options)
 		if err != nil {
 			return nil, err
 		}
 		request.WaitMs = waitMs
-		a, err := c.attempt(limited, request, outer)
+		a, err := c.attempt(limited, request, listed)
 		if err == nil {
-			return &Lock{client: c, acquire: a, outer: outer}, nil
+			lock := &Lock{client: c, acquire: a, outer: outer}
+			lock.setNested(true)
+			lock.inheritLoss()
+			return lock, nil
 		}
 		if len(request.WaitedForBy) > 0 && errors.Is(err, ErrInvalid) {
-			outer = nil // A cluster at feature level 1 refuses deadlock detection.
+			listed = nil // A cluster at feature level 1 refuses deadlock detection.
 			continue
 		}
 		if err != errRetry {
@@ -98,6 +102,9 @@ func (c *Client) lock(ctx, limited context.Context, name string, options []Optio
 			last = a
 		}
 		if limited.Err() != nil {
+			if loss := firstLoss(outer); loss != nil {
+				return nil, notGranted(loss, request, describeOuter(loss)).because(ctx.Err())
+			}
 			return nil, c.explainTimeout(ctx.Err(), request, last)
 		}
 		pause(limited, requeuePause)
@@ -184,19 +191,39 @@ func (l *Lock) Abandoned() bool { return l.acquire.grant.Previous != 0 }
 // ErrLost, or ErrUnlocked. It reads only the local clock, and reports a loss before the cluster can
 // grant the lock to another client.
 func (l *Lock) Err() error {
+	l.inheritLoss()
 	l.client.mu.Lock()
 	defer l.client.mu.Unlock()
-	a := l.acquire
-	if a.stage == stageHeld && a.err == nil {
-		a.session.checkDeadline()
-	}
+	l.acquire.checkDeadlines()
+	return l.acquire.endReason()
+}
+
+func (a *acquire) endReason() error {
 	if a.stage == stageUnlocked && a.err == nil {
 		return ErrUnlocked
 	}
 	return a.err
 }
 
-// Context returns a context that is cancelled when the lock is lost or unlocked. Err has the reason.
+// Jeopardy returns a channel that is closed when renewals have failed for half of the time until the
+// lock would be lost, or when the lock ends. If a renewal then succeeds, the lock stays held, and
+// the next call returns an open channel.
+func (l *Lock) Jeopardy() <-chan struct{} {
+	l.inheritLoss()
+	l.client.mu.Lock()
+	defer l.client.mu.Unlock()
+	a := l.acquire
+	a.checkDeadlines()
+	if a.jeopardy == nil {
+		a.jeopardy = make(chan struct{})
+	}
+	signal := a.jeopardy
+	a.signalJeopardy()
+	return signal
+}
+
+// Context returns a context that is cancelled when the lock is lost or unlocked. Err has the reason,
+// and so has context.Cause.
 func (l *Lock) Context() context.Context {
 	l.once.Do(func() { l.ctx = l.newContext(context.Background()) })
 	return l.ctx
@@ -208,6 +235,8 @@ func (l *Lock) Context() context.Context {
 // Unlock waits for the cluster's confirmation for at most Config.Timeout. After that, the client
 // keeps trying in the background.
 func (l *Lock) Unlock() error {
+	l.inheritLoss()
+	l.setNested(false)
 	c, a := l.client, l.acquire
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -215,14 +244,15 @@ func (l *Lock) Unlock() error {
 		return ErrUnlocked
 	}
 	s := a.session
-	s.checkDeadline()
+	a.checkDeadlines()
 	a.stage, a.unlockedAt = stageUnlocked, s.checkedAt
 	s.holds--
 	s.callers--
-	if cancels := a.cancels; cancels != nil {
+	a.signalJeopardy()
+	if cancels, cause := a.cancels, a.endReason(); cancels != nil {
 		a.cancels = nil
 		c.mu.Unlock()
-		cancelAll(cancels)
+		cancelAll(cancels, cause)
 		c.mu.Lock()
 	}
 	if !a.isOver {
@@ -233,95 +263,4 @@ func (l *Lock) Unlock() error {
 		c.mu.Lock()
 	}
 	return a.err
-}
-
-// A lockContext checks the lock's deadline whenever it is asked. A timer alone would be late after
-// a pause of the process or a suspend of the machine.
-type lockContext struct {
-	context.Context
-	cancel    context.CancelFunc
-	lock      *Lock
-	enclosing *lockContext // of the lock from which the parent context derives, or nil
-}
-
-type lockKey struct{}
-
-func (l *Lock) newContext(parent context.Context) context.Context {
-	ctx, cancel := context.WithCancel(parent)
-	enclosing, _ := parent.Value(lockKey{}).(*lockContext)
-	l.client.mu.Lock()
-	defer l.client.mu.Unlock()
-	l.acquire.cancels = append(l.acquire.cancels, cancel) // If it is too late for that, check cancels.
-	return &lockContext{ctx, cancel, l, enclosing}
-}
-
-func (c *lockContext) Done() <-chan struct{} {
-	c.check()
-	return c.Context.Done()
-}
-
-func (c *lockContext) Err() error {
-	c.check()
-	return c.Context.Err()
-}
-
-func (c *lockContext) Value(key any) any {
-	if key == (lockKey{}) {
-		return c
-	}
-	return c.Context.Value(key)
-}
-
-func (c *lockContext) check() {
-	for ; c != nil; c = c.enclosing {
-		if c.lock.Err() != nil {
-			c.cancel()
-		}
-	}
-}
-
-// An outerHold is a lock from whose context the context of a request derives. It may belong to
-// another client.
-type outerHold struct {
-	acquire   *acquire
-	clusterID uint64
-}
-
-// outerHolds returns the lock of ctx and the locks under which that was taken, as far as they are
-// still held. The caller must hold no Client.mu.
-func outerHolds(ctx context.Context) (holds []outerHold) {
-	c, _ := ctx.Value(lockKey{}).(*lockContext)
-	if c == nil {
-		return nil
-	}
-	add := func(a *acquire) {
-		client := a.session.client
-		client.mu.Lock()
-		defer client.mu.Unlock()
-		if a.stage == stageHeld && !a.isOver && len(holds) < enclosingMax {
-			holds = append(holds, outerHold{a, client.finder.clusterID})
-		}
-	}
-	add(c.lock.acquire)
-	for _, hold := range c.lock.outer {
-		add(hold.acquire)
-	}
-	return holds
-}
-
-// namesIn lists the holds in one cluster for its deadlock detection. The ids of a hold never change,
-// so reading them needs no mutex.
-func namesIn(clusterID uint64, holds []outerHold) (names []*pb.AcquireName) {
-	for _, hold := range holds {
-		if hold.clusterID == clusterID {
-			names = append(names, &pb.AcquireName{SessionId: hold.acquire.session.id, AcquireId: hold.acquire.id})
-		}
-	}
-	if len(names) > 1 {
-		sort.Slice(names, func(i, j int) bool {
-			a, b := names[i], names[j]
-			return a.SessionId < b.SessionId || (a.SessionId == b.SessionId && a.AcquireId < b.AcquireId)
-		})
-	}
-	return names
 }

@@ -182,6 +182,9 @@ func TestInvalidRequests(t *testing.T) {
 	long := strings.Repeat("n", nameBytesMax)
 	for text, options := range map[string][]Option{
 		"two modes":       {Shared, Exclusive},
+		"MaxHold must":    {MaxHold(10)},
+		"AtLeast must":    {AtLeast(-time.Second)},
+		"not 2h0m0s":      {LockDelay(2 * time.Hour)},
 		"is nil":          {nil},
 		"Permits(0, 3)":   {Permits(0, 3)},
 		"Permits(4, 3)":   {Also(Permits(4, 3), "b")},

@@ -1,6 +1,10 @@
 package lockd
 
 import (
+	"fmt"
+	"strings"
+	"time"
+
 	"lockd/internal/pb"
 )
 
@@ -10,9 +14,13 @@ const (
 	namesBytesMax = 32 << 10
 	valueBytesMax = 4096
 	permitsMax    = 1_000_000_000
+
+	maxHoldMax   = 1e12 * time.Millisecond
+	atLeastMax   = 31 * 24 * time.Hour
+	lockDelayMax = time.Hour
 )
 
-// An Option changes a lock request. It is a Mode, or the result of Also or Value.
+// An Option changes a lock request. It is a Mode, or the result of a function such as Also.
 type Option interface {
 	apply(*pb.AcquireRequest) error
 }
@@ -35,6 +43,15 @@ var (
 // Permits is the mode that takes n permits of a semaphore that has `of` permits in total.
 func Permits(n, of int) Mode {
 	return Mode{pb.LockMode_LOCK_MODE_PERMITS, n, of}
+}
+
+// String returns a text such as "shared" or "1 of 3 permits".
+func (m Mode) String() string {
+	kind, permits, of, _ := m.encode()
+	if kind == pb.LockMode_LOCK_MODE_PERMITS {
+		return fmt.Sprintf("%d of %d permits", permits, of)
+	}
+	return strings.ToLower(strings.TrimPrefix(kind.String(), "LOCK_MODE_"))
 }
 
 func (m Mode) encode() (mode pb.LockMode, permits, of uint64, err error) {
@@ -79,6 +96,33 @@ func Value(value string) Option {
 			return fail(ErrInvalid, "a value must have at most %d bytes, not %d", valueBytesMax, len(value))
 		}
 		request.Value = []byte(value)
+		return nil
+	})
+}
+
+// MaxHold ends the lock this long after its grant, even if the holder hangs. That counts as a loss.
+func MaxHold(d time.Duration) Option {
+	return durationOption("MaxHold", d, maxHoldMax, func(r *pb.AcquireRequest) { r.MaxHoldMs = d.Milliseconds() })
+}
+
+// AtLeast keeps the name unavailable until this long after the grant, even after Unlock. The limit
+// is 31 days.
+func AtLeast(d time.Duration) Option {
+	return durationOption("AtLeast", d, atLeastMax, func(r *pb.AcquireRequest) { r.AtLeastMs = d.Milliseconds() })
+}
+
+// LockDelay keeps the name unavailable for this long if the lock ends without Unlock. The limit is
+// one hour.
+func LockDelay(d time.Duration) Option {
+	return durationOption("LockDelay", d, lockDelayMax, func(r *pb.AcquireRequest) { r.LockDelayMs = d.Milliseconds() })
+}
+
+func durationOption(name string, d, most time.Duration, set func(*pb.AcquireRequest)) Option {
+	return optionFunc(func(request *pb.AcquireRequest) error {
+		if d != 0 && (d < time.Millisecond || d > most) {
+			return fail(ErrInvalid, "%s must be 0, or from 1ms to %v, not %v", name, most, d)
+		}
+		set(request)
 		return nil
 	})
 }

@@ -26,13 +26,13 @@ type session struct {
 	isPinging    bool
 	hasEnded     bool
 	transmission uint64
-	deadline     time.Duration // by Client.clock, as are the next two
-	checkedAt    time.Duration
+	lease        lease
+	isInJeopardy bool
+	checkedAt    time.Duration // by Client.clock, as is the next
 	renewAt      time.Duration
 	renewalSince time.Time // when the oldest unanswered open, attach or keep-alive was sent, or zero
 	pausedUntil  time.Time // after RESOURCE_EXHAUSTED, or zero
 	overload     string    // the message of that error
-	warnAt       time.Time // of an outage, or zero
 
 	// An acquire stays here until the cluster has confirmed its end. So the cluster has no hold
 	// that is unknown to the client, and Reconcile is not needed.
@@ -42,11 +42,14 @@ type session struct {
 	holds    int // locks that the application has got, and has not unlocked
 	callers  int // those, plus the waiting requests
 
-	lastCancel *mutation // of an abandoned acquire, or nil
+	limited    map[uint64]*acquire // the grants with a maximum hold time
+	queued     map[uint64]*acquire // the waiters that warnOfOwnHolds has yet to check
+	lastCancel *mutation           // of an abandoned acquire, or nil
 }
 
 func newSession(c *Client) (*session, error) {
-	s := &session{client: c, acquires: map[uint64]*acquire{}}
+	s := &session{client: c, lease: newLease(c), acquires: map[uint64]*acquire{},
+		limited: map[uint64]*acquire{}, queued: map[uint64]*acquire{}}
 	if _, err := rand.Read(s.nonce[:]); err != nil {
 		return nil, fail(ErrUnavailable, "cannot generate the secret of a session: %v", err).because(err)
 	}
@@ -61,14 +64,24 @@ func (s *session) isEmpty() bool {
 // session's locks are lost.
 func (s *session) checkDeadline() time.Duration {
 	c, now := s.client, s.client.clock()
-	left, gap := s.deadline-now, now-s.checkedAt
+	left, gap := s.lease.deadline()-now, now-s.checkedAt
 	s.checkedAt = now
 	if left <= 0 && s.holds > 0 && !s.hasEnded {
 		cause := c.describeOutage()
-		if gap > c.config.TTL/2 {
+		if gap > c.config.outageMax()/2 {
 			cause = fmt.Sprintf("this process did not run for %v", gap.Round(time.Millisecond))
 		}
-		s.end(fmt.Sprintf("the session was not renewed within the TTL of %v (%s)", c.config.TTL, cause))
+		limit := fmt.Sprint("TTL of ", c.config.TTL)
+		if s.lease.isLimitedByGrace() {
+			limit = fmt.Sprint("grace period of ", c.config.Grace)
+		}
+		s.end(fmt.Sprintf("the session was not renewed within the %s (%s)", limit, cause))
+	}
+	if isInJeopardy := now >= s.lease.jeopardy(); isInJeopardy != s.isInJeopardy {
+		s.isInJeopardy = isInJeopardy
+		for _, a := range s.acquires {
+			a.signalJeopardy()
+		}
 	}
 	return left
 }
@@ -81,7 +94,7 @@ func (s *session) end(cause string) {
 	s.hasEnded = true
 	s.client.session = nil
 	s.failWaiters(errRetry)
-	s.loseHolds(cause, nil)
+	s.loseHolds(stageHeld, cause, nil)
 	for _, a := range s.acquires {
 		s.forget(a)
 	}
@@ -91,9 +104,7 @@ func (s *session) end(cause string) {
 func (s *session) endByCluster(cause string) {
 	// If the session has not simply expired, it may have ended before an Unlock that is in progress.
 	if s.checkDeadline() > 0 {
-		for _, a := range s.acquires {
-			a.lose(cause, nil)
-		}
+		s.loseHolds(stageUnlocked, cause, nil)
 	}
 	s.end(cause)
 }
@@ -126,32 +137,38 @@ func (s *session) tick() time.Duration {
 		return idleMax
 	}
 	s.timeOutUnlocks()
+	s.warnOfOwnHolds()
 	if time.Now().After(s.pausedUntil) {
 		s.pausedUntil = time.Time{}
-	}
-	if (s.isAttached && c.isReachable()) || s.callers == 0 {
-		s.warnAt = time.Time{}
-	} else if s.warnAt.IsZero() {
-		s.warnAt = time.Now().Add(c.config.Timeout)
-	} else if time.Now().After(s.warnAt) {
-		s.warnAt = time.Now().Add(time.Minute)
-		c.config.warn("still waiting for the cluster: %s", c.describeOutage())
 	}
 	if s.isAttached && !s.isBusy && s.checkedAt >= s.renewAt && !s.isRenewalLate(c.config.TTL) {
 		s.transmission++
 		s.send(c.link, opKeepAlive, &pb.KeepAliveRequest{SessionId: s.id, Transmission: s.transmission,
 			AcknowledgedAcquireIds: s.window.takeOutcomes()})
 	}
-	// Pings reveal a silent leader long before the deadline.
-	if s.isAttached && !s.isPinging && !s.isEmpty() &&
-		time.Since(c.link.heardAt) > clamp(c.config.TTL/10, 100*time.Millisecond, 500*time.Millisecond) {
+	if s.isAttached && !s.isPinging && s.isPingDue() {
 		s.transmission++
 		s.send(c.link, opPing, &pb.PingRequest{SessionId: s.id, Epoch: s.epoch, Transmission: s.transmission})
 	}
 	if left <= 0 {
-		return idleMax
+		left = idleMax
+	}
+	for _, a := range s.limited {
+		if a.checkMaxHold(); a.endsAt > s.checkedAt {
+			left = clamp(a.endsAt-s.checkedAt, 0, left)
+		}
 	}
 	return left
+}
+
+// Pings reveal a silent leader long before the deadline, and renew the grace period.
+func (s *session) isPingDue() bool {
+	c := s.client
+	interval := clamp(c.config.outageMax()/10, 100*time.Millisecond, 500*time.Millisecond)
+	if c.config.Grace > 0 {
+		return s.checkedAt-s.lease.pingedAt > interval
+	}
+	return !s.isEmpty() && time.Since(c.link.heardAt) > interval
 }
 
 // flush opens or attaches the session, or else sends the mutations that are due.
@@ -164,7 +181,8 @@ func (s *session) flush(l *link) {
 	case s.id != 0:
 		s.send(l, opAttach, &pb.AttachSessionRequest{SessionId: s.id, Nonce: s.nonce[:]})
 	case s.callers > 0:
-		s.send(l, opOpen, &pb.OpenSessionRequest{Nonce: s.nonce[:], TtlMs: config.TTL.Milliseconds(), OwnerId: []byte(config.Owner)})
+		s.send(l, opOpen, &pb.OpenSessionRequest{Nonce: s.nonce[:], TtlMs: config.TTL.Milliseconds(),
+			GraceMs: config.Grace.Milliseconds(), OwnerId: []byte(config.Owner)})
 	}
 }
 
@@ -193,23 +211,27 @@ func (s *session) send(l *link, op opcode, request proto.Message) {
 		}
 		s.checkDeadline() // It comes first, because a late reply must not revive a lock.
 		if !s.hasEnded {
-			s.onReply(op, reply, sent+leaseLength(s.client.config.TTL, s.client.isClockRaw))
+			s.onReply(op, reply, sent)
 		}
 	})
 }
 
-func (s *session) onReply(op opcode, reply proto.Message, deadline time.Duration) {
+func (s *session) onReply(op opcode, reply proto.Message, sent time.Duration) {
 	switch m := reply.(type) {
 	case *pb.Error:
 		s.onError(op, m)
-		return
 	case *pb.PingReply:
-		return
+		if m.Epoch == s.epoch {
+			s.lease.pingedAt = sent
+		}
 	case *pb.CloseSessionReply:
 		s.end("")
 	case *pb.OpenSessionReply:
 		s.id, s.epoch, s.isAttached, s.overload = m.SessionId, m.Epoch, true, ""
+		s.lease.pingedAt = sent
+		s.onRenewal(sent, m.Stamp)
 	case *pb.KeepAliveReply:
+		s.onRenewal(sent, m.Stamp)
 		s.client.slowdown = 1
 		if s.pausedUntil.IsZero() {
 			s.overload = ""
@@ -217,14 +239,20 @@ func (s *session) onReply(op opcode, reply proto.Message, deadline time.Duration
 		s.onMarks(m.Marks)
 	case *pb.AttachSessionReply:
 		s.epoch, s.isAttached = m.Epoch, true
+		s.lease.pingedAt = sent
+		s.onRenewal(sent, m.Stamp)
 		s.window.repeatAll()
 		s.onMarks(m.Marks)
 		for _, outcome := range m.Outcomes {
 			s.onPush(outcome)
 		}
 	}
-	if deadline > s.deadline {
-		s.deadline = deadline
+}
+
+func (s *session) onRenewal(sent time.Duration, stamp *pb.Stamp) {
+	s.lease.renew(sent, stamp)
+	for _, a := range s.limited {
+		a.refineMaxHold()
 	}
 }
 

@@ -35,6 +35,10 @@ type fakeNode struct {
 func newFakeNode(t *testing.T, script script) *fakeNode {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	expect(t, err)
+	return newFakeNodeAt(t, listener, script)
+}
+
+func newFakeNodeAt(t *testing.T, listener net.Listener, script script) *fakeNode {
 	t.Cleanup(func() { listener.Close() })
 	n := &fakeNode{script: script, client: newClient(t, Config{Endpoints: []string{listener.Addr().String()}})}
 	n.client.slowdown = 100 // A redial on a busy machine would lose scripted replies.
@@ -45,6 +49,14 @@ func newFakeNode(t *testing.T, script script) *fakeNode {
 		}
 	}()
 	return n
+}
+
+func (n *fakeNode) address() string { return n.client.config.Endpoints[0] }
+
+func (n *fakeNode) setScript(script script) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.script = script
 }
 
 func (n *fakeNode) suspend(d time.Duration) { n.asleep.Add(int64(d)) }
@@ -88,6 +100,8 @@ func usualExchange(op opcode) (request, reply proto.Message) {
 		return &pb.AttachSessionRequest{}, &pb.AttachSessionReply{}
 	case opKeepAlive:
 		return &pb.KeepAliveRequest{}, &pb.KeepAliveReply{}
+	case opPing:
+		return &pb.PingRequest{}, &pb.PingReply{}
 	case opAcquire:
 		return &pb.AcquireRequest{}, &pb.AcquireReply{Result: pb.AcquireResult_ACQUIRE_RESULT_GRANTED, Grant: &pb.Grant{Token: 42}}
 	case opRelease:
@@ -123,6 +137,11 @@ func replies[T proto.Message](messages ...proto.Message) script {
 		}
 		return reply
 	}
+}
+
+// always returns a script that answers all requests of one type.
+func always[T proto.Message](reply proto.Message) script {
+	return func(request proto.Message) proto.Message { return replies[T](reply)(request) }
 }
 
 func (first script) and(second script) script {

@@ -5,6 +5,7 @@ tests/client/go/run sets the environment for this test.
 import json
 import os
 import re
+import shutil
 import subprocess
 import tempfile
 import unittest
@@ -37,8 +38,8 @@ def blocks(language):
 
 
 class ManualTest(unittest.TestCase):
-    def run_program(self, *command, folder=None):
-        environment = os.environ | {"LOCKD_ENDPOINTS": nodes.shared_cluster().endpoints[0]}
+    def run_program(self, *command, folder=None, **variables):
+        environment = os.environ | variables | {"LOCKD_ENDPOINTS": nodes.shared_cluster().endpoints[0]}
         done = subprocess.run(command, cwd=folder, env=environment, capture_output=True, text=True, timeout=600)
         self.assertEqual(done.returncode, 0, done.stderr)
         return done.stdout
@@ -54,11 +55,34 @@ class ManualTest(unittest.TestCase):
         (folder / "fragments.go").write_text(
             FRAGMENTS % "".join(f"func(ctx context.Context) error {{\n{each}}}, " for each in fragments))
         self.assertRegex(self.run_program("go", "run", ".", folder=folder),
-                         r'^cleaning up\ndeadlock: true\nthe leader is 10.0.0.1:5432\nconnect to ""\n'
+                         r'^cleaning up\ndeadlock: true\nconnect to ""\n'
                          r"locked with token \d+\n$")
         self.assertIn("func (c *Client) TryLock", self.run_program("go", "doc", "-all", "lockd", folder=folder))
-        for command in ("list", "sessions"):
-            self.assertEqual(json.loads(nodes.shared_cluster().ask(command, "--json")), [])
+        self.assertEqual(json.loads(nodes.shared_cluster().ask("sessions", "--json")), [])
+        locks = json.loads(nodes.shared_cluster().ask("list", "--json"))
+        self.assertEqual([(lock["lock_id"], lock["status"]) for lock in locks], [("cleanup", "delayed")])
+
+    def test_installation_from_git_and_from_a_module_archive(self):
+        top = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        shutil.copytree(ROOT / "client/go", top / "lockd/client/go")
+        # Git maps the manual's server to a folder, and may use no network protocol.
+        (top / "gitconfig").write_text(f'[user]\nname = test\nemail = test@example.com\n[url "file://{top}/"]\n'
+                                       "insteadOf = https://git.example.com/team/\n"
+                                       '[protocol]\nallow = never\n[protocol "file"]\nallow = always\n')
+        offline = {"GIT_CONFIG_GLOBAL": str(top / "gitconfig"), "GOSUMDB": "off",
+                   "GOFLAGS": "-buildvcs=false -mod=mod -modcacherw"}
+        self.run_program("sh", "-ec", "git init -b main; git add .; git commit -m client", folder=top / "lockd", **offline)
+        folder = top / "app"
+        folder.mkdir()
+        (folder / "go.mod").write_text("module app\n\ngo 1.19\n" + blocks("text")[1])
+        (folder / "main.go").write_text(blocks("go")[0])
+        script = blocks("sh")[0].replace("go mod tidy", "go run .")  # Tidying would download the tests' dependencies.
+        self.assertIn("locked with token", self.run_program("sh", "-ec", script, folder=folder, **offline,
+                                                            GOMODCACHE=str(top / "first")))
+        # The first run has packed the module as a proxy serves it.
+        self.assertIn("locked with token", self.run_program("go", "run", ".", folder=folder, **offline,
+                                                            GOMODCACHE=str(top / "second"),
+                                                            GOPROXY=f"file://{top}/first/cache/download"))
 
     def test_lockbench(self):
         endpoint = nodes.Cluster(self, 1, "--segment-bytes=1MiB").endpoints[0]

@@ -19,12 +19,18 @@ import (
 var output = log.New(os.Stdout, "", 0)
 
 type request struct {
-	cancel   context.CancelFunc
-	commands chan string
+	id         string
+	client     *lockd.Client
+	names      []string
+	mode, wait string
+	options    map[string]string
+	second     *request // of the option nested, hand-on or next-term
+	cancel     context.CancelFunc
+	commands   chan string
 }
 
 func main() {
-	clients, requests := map[string]*lockd.Client{}, map[string]request{}
+	clients, requests := map[string]*lockd.Client{}, map[string]*request{}
 	output.Println("ready")
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 		fields := strings.Fields(lines.Text())
@@ -38,8 +44,16 @@ func main() {
 			clients[id] = open(id, fields[2:])
 		case "acquire":
 			ctx, cancel := context.WithCancel(context.Background())
-			requests[id] = request{cancel, make(chan string, 256)}
-			go run(ctx, id, clients[fields[2]], fields[3:], requests[id].commands)
+			r := &request{id: id, client: clients[fields[2]], names: strings.Split(fields[3], ","), mode: fields[4],
+				wait: fields[5], options: parseOptions(fields[7:]), cancel: cancel, commands: make(chan string, 256)}
+			requests[id] = r
+			if second := r.options["nested"] + r.options["hand-on"] + r.options["next-term"]; second != "" {
+				r.second = &request{id: second, client: r.client, names: r.names, mode: r.mode, commands: make(chan string, 256)}
+				requests[second] = r.second
+			}
+			go r.run(ctx)
+		case "exit":
+			return
 		case "cancel":
 			requests[id].cancel()
 		case "close":
@@ -56,7 +70,19 @@ func main() {
 	}
 }
 
+func parseOptions(fields []string) map[string]string {
+	options := map[string]string{}
+	for _, field := range fields {
+		key, value, _ := strings.Cut(field, "=")
+		options[key] = value
+	}
+	return options
+}
+
 func number(text string) int {
+	if text == "" {
+		return 0
+	}
 	n, err := strconv.Atoi(text)
 	if err != nil {
 		log.Fatal(err)
@@ -68,20 +94,22 @@ func milliseconds(text string) time.Duration { return time.Duration(number(text)
 
 func open(id string, f []string) *lockd.Client {
 	client, err := lockd.New(lockd.Config{Owner: id, Endpoints: strings.Split(f[0], ","), TTL: milliseconds(f[1]),
-		Timeout: milliseconds(f[2]), CAFile: f[3], CertFile: f[4], KeyFile: f[5], TokenFile: f[6]})
+		Timeout: milliseconds(f[2]), CAFile: f[3], CertFile: f[4], KeyFile: f[5], TokenFile: f[6],
+		Grace: milliseconds(parseOptions(f[7:])["grace"])})
 	if err != nil {
 		log.Fatal(err)
 	}
 	return client
 }
 
-func acquire(ctx context.Context, client *lockd.Client, f []string) (*lockd.Lock, error) {
-	names, words, wait := strings.Split(f[0], ","), strings.Split(f[1], ":"), f[2]
+func (r *request) acquire(ctx context.Context) (*lockd.Lock, error) {
+	client, names, words, wait := r.client, r.names, strings.Split(r.mode, ":"), r.wait
 	mode := map[string]lockd.Mode{"exclusive": lockd.Exclusive, "shared": lockd.Shared, "update": lockd.Update}[words[0]]
 	if words[0] == "permits" {
 		mode = lockd.Permits(number(words[1]), number(words[2]))
 	}
-	options := []lockd.Option{mode, lockd.Also(mode, names[1:]...)}
+	options := []lockd.Option{mode, lockd.Also(mode, names[1:]...), lockd.MaxHold(milliseconds(r.options["max-hold"])),
+		lockd.AtLeast(milliseconds(r.options["at-least"])), lockd.LockDelay(milliseconds(r.options["lock-delay"]))}
 	if wait == "0" {
 		return client.TryLock(ctx, names[0], options...)
 	}
@@ -99,6 +127,10 @@ func reason(err error) string {
 		return "cancelled"
 	case errors.Is(err, lockd.ErrBusy), errors.Is(err, context.DeadlineExceeded):
 		return "timeout"
+	case errors.Is(err, lockd.ErrDeadlock):
+		return "deadlock"
+	case errors.Is(err, lockd.ErrInvalid):
+		return "invalid"
 	case errors.Is(err, lockd.ErrDenied):
 		return "denied"
 	case errors.Is(err, lockd.ErrUnavailable):
@@ -107,24 +139,58 @@ func reason(err error) string {
 	return "error"
 }
 
-func run(ctx context.Context, id string, client *lockd.Client, f []string, commands <-chan string) {
-	lock, err := acquire(ctx, client, f)
-	if err != nil {
-		output.Println("failed", id, reason(err), fmt.Sprintf("%q", err))
-		return
+func (r *request) fail(err error) {
+	output.Println("failed", r.id, reason(err), fmt.Sprintf("%q", err))
+}
+
+func (r *request) run(ctx context.Context) {
+	if r.options["next-term"] != "" {
+		r.campaign(ctx)
+	} else if lock, err := r.acquire(ctx); err != nil {
+		r.fail(err)
+	} else if r.options["hand-on"] != "" {
+		go r.guard(lock)
+		r.second.run(lockd.Detach(lock.Context()))
+	} else {
+		r.guard(lock)
 	}
-	output.Println("granted", id, lock.Token())
-	for lost := lock.Context().Done(); ; {
+}
+
+func (r *request) campaign(ctx context.Context) {
+	next := r
+	err := r.client.Election(r.names[0]).Run(ctx, "", func(_ context.Context, lock *lockd.Lock) error {
+		term := next
+		next = r.second
+		return term.guard(lock)
+	})
+	if err != nil {
+		next.fail(err)
+	}
+}
+
+// guard is the code under the lock. It returns the result of Unlock.
+func (r *request) guard(lock *lockd.Lock) error {
+	output.Println("granted", r.id, lock.Token())
+	if r.options["nested"] != "" {
+		r.second.run(lock.Context())
+	}
+	for jeopardy, lost := lock.Jeopardy(), lock.Context().Done(); ; {
 		select {
+		case <-jeopardy:
+			jeopardy = nil
+			if lock.Err() == nil { // A loss closes the channel too, which is no warning.
+				output.Println("jeopardy", r.id)
+			}
 		case <-lost:
 			lost = nil
-			output.Println("lost", id)
-		case command := <-commands:
+			output.Println("lost", r.id)
+		case command := <-r.commands:
 			if command == "release" {
-				output.Println("released", id, choose(lock.Unlock(), "ok"))
-				return
+				err := lock.Unlock()
+				output.Println("released", r.id, choose(err, "ok"))
+				return err
 			}
-			output.Println("checked", id, choose(lock.Context().Err(), "held"))
+			output.Println("checked", r.id, choose(lock.Context().Err(), "held"))
 		}
 	}
 }

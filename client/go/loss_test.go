@@ -1,0 +1,124 @@
+package lockd
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"lockd/internal/pb"
+)
+
+var queued = &pb.AcquireReply{Result: pb.AcquireResult_ACQUIRE_RESULT_QUEUED}
+
+func isClosed(signal <-chan struct{}) bool {
+	select {
+	case <-signal:
+		return true
+	default:
+		return false
+	}
+}
+
+func TestJeopardyPassesAndReturns(t *testing.T) {
+	t.Parallel()
+	node := newFakeNode(t, usual)
+	lock := hold(t, node.client, "a")
+	for i := 0; i < 2; i++ {
+		await(t, "the lock is safe", func() bool { return !isClosed(lock.Jeopardy()) })
+		signal := lock.Jeopardy()
+		node.suspend(node.client.config.TTL / 2)
+		receive(t, signal)
+		expect(t, lock.Err())
+	}
+}
+
+func TestKeepAlivesDoNotRenewTheGracePeriod(t *testing.T) {
+	t.Parallel()
+	node := newFakeNode(t, always[*pb.PingRequest](silence))
+	node.client.config.Grace = time.Minute
+	lock := hold(t, node.client, "a")
+	for i := 1; i <= 2; i++ {
+		node.suspend(10 * time.Second)
+		received[*pb.KeepAliveRequest](t, node, i)
+	}
+	node.suspend(40 * time.Second)
+	expectText(t, lock.Err(), ErrLost, "grace period of 1m0s")
+}
+
+func TestMaxHoldEndsOnlyItsLock(t *testing.T) {
+	t.Parallel()
+	node := newFakeNode(t, usual)
+	warnings := countWarnings(node.client, `lost the lock "a": its maximum hold time of 1m0s`)
+	limited, other := hold(t, node.client, "a", MaxHold(time.Minute)), hold(t, node.client, "b")
+	node.suspend(time.Minute)
+	expectText(t, limited.Unlock(), ErrLost, "maximum hold time")
+	expect(t, other.Unlock())
+	if releases := received[*pb.ReleaseRequest](t, node, 1); len(releases) != 1 {
+		t.Error("a release waives the lock-delay:", releases)
+	}
+	await(t, "the loss is logged", func() bool { return warnings.Load() == 1 })
+}
+
+func TestMaxHoldCountsFromTheGrant(t *testing.T) {
+	grant := &pb.Grant{GrantedTimeMs: 5000, HoldDeadlineMs: 7000}
+	for stamp, wanted := range map[int64]time.Duration{2000: 4970, 5000: 2000, 6500: 500} {
+		l := lease{isClockRaw: true, renewedAt: time.Hour, clusterTimeMs: stamp}
+		if left := l.holdDeadline(grant) - time.Hour; left != wanted*time.Millisecond {
+			t.Errorf("%v are left after a renewal at %d", left, stamp)
+		}
+	}
+}
+
+func TestLossReachesNestedWork(t *testing.T) {
+	t.Parallel()
+	first, second := newFakeNode(t, usual), newFakeNode(t, replies[*pb.AcquireRequest](nil, nil, queued))
+	outer := hold(t, first.client, "outer")
+	inner, err := second.client.Lock(outer.Context(), "inner")
+	expect(t, err)
+	apart, err := second.client.Lock(Detach(outer.Context()), "apart")
+	expect(t, err)
+	done, waiter := inner.Context().Done(), start(inner.Context(), second.client, "busy")
+	received[*pb.AcquireRequest](t, second, 3)
+	first.suspend(first.client.config.TTL)
+	receive(t, done)
+	expect(t, receive(t, waiter), ErrLost, context.Canceled)
+	expectText(t, inner.Unlock(), ErrLost, `"outer" is lost: the session was not renewed`)
+	expect(t, apart.Unlock())
+	received[*pb.ReleaseRequest](t, second, 2)
+}
+
+// withoutCancel is context.WithoutCancel, which Go 1.19 lacks.
+type withoutCancel struct{ context.Context }
+
+func (withoutCancel) Done() <-chan struct{} { return nil }
+func (withoutCancel) Err() error            { return nil }
+
+func TestDetachedRequestsWaitForTheHolder(t *testing.T) {
+	t.Parallel()
+	nodes := newCluster(t, 1)
+	client := nodes.client()
+	lock := hold(t, client, "a")
+	expectText(t, receive(t, start(lock.Context(), client, "a")), ErrDeadlock, "lockd.Detach")
+	derived, cancel := context.WithCancel(Detach(lock.Context()))
+	defer cancel()
+	first, second := start(withoutCancel{lock.Context()}, client, "a"), start(derived, client, "a")
+	nodes.awaitWaiters("a", 2)
+	expect(t, lock.Unlock())
+	expect(t, receive(t, first))
+	expect(t, receive(t, second))
+}
+
+func TestNestedWaitForASemaphoreWarnsOnce(t *testing.T) {
+	t.Parallel()
+	node := newFakeNode(t, replies[*pb.AcquireRequest](nil, queued, queued))
+	warnings := countWarnings(node.client, "which this client itself holds")
+	ctx := hold(t, node.client, "pool", Permits(1, 1)).Context()
+	go node.client.Lock(ctx, "pool", Permits(1, 1))
+	go node.client.Lock(ctx, "foreign")
+	received[*pb.AcquireRequest](t, node, 3)
+	for i := 1; i <= 3; i++ {
+		node.suspend(ownWaitMax)
+		received[*pb.KeepAliveRequest](t, node, i)
+	}
+	await(t, "there is one warning", func() bool { return warnings.Load() == 1 })
+}
