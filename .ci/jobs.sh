@@ -84,6 +84,7 @@ job_go() {
 }
 
 job_java() {
+  tools/install_packages maven
   tools/install_packages java
   build_programs
   client/java/build.sh --full

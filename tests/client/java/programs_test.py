@@ -22,6 +22,7 @@ import lockd.*;
 
 public class Examples {
   static Executor pool = ForkJoinPool.commonPool();
+  static java.util.logging.Logger logger = java.util.logging.Logger.getLogger("lockd");
 
   static void write(long token) { System.out.println("wrote with token " + token); }
 
@@ -43,14 +44,30 @@ try {
 }
 client.acquire(LockRequest.exclusive("report"), Duration.ofSeconds(30)).close();
 """
+# The example must release its lock if that is lost during the downgrade.
+LOSS = """
+new ProcessBuilder(System.getenv("LOCKD_BIN") + "/lockctl", "unlock", "config", "--timeout=60s").start().waitFor();
+while (lock.readLock().isLockedByCurrentThread()) Thread.sleep(10);
+"""
+LOST = """
+logger.setUseParentHandlers(false);
+try {
+  %s
+  throw new AssertionError("the loss was not reported");
+} catch (LockLostException e) {
+  client.acquire(LockRequest.exclusive("config"), Duration.ZERO).close();
+}
+"""
 
 
-class Programs(unittest.TestCase):
+class ProgramTest(unittest.TestCase):
     def run_program(self, *words, **options):
         done = subprocess.run(words, capture_output=True, text=True, timeout=4 * nodes.TIMEOUT, **options)
         self.assertEqual((done.returncode, done.stderr), (0, ""), done.stdout)
         return done.stdout
 
+
+class Programs(ProgramTest):
     def test_the_examples_of_the_manual_run(self):
         folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
         cluster = nodes.SecureCluster(self, 1)
@@ -61,12 +78,14 @@ class Programs(unittest.TestCase):
         program, *fragments = re.findall(r"```java\n(.*?)```", MANUAL, re.DOTALL)
         (folder / "Invoices.java").write_text(program)
         [with_pool] = [fragment for fragment in fragments if "pool" in fragment]
+        [downgrade] = [fragment for fragment in fragments if "readLock" in fragment]
+        lost = LOST % downgrade.replace("readLock().lock();", "readLock().lock();" + LOSS)
         (folder / "Examples.java").write_text(EXAMPLES % ("".join(
-            f'{{\n{fragment}}}\nSystem.out.println("----");\n' for fragment in fragments) + REJECTED % with_pool))
+            f'{{\n{fragment}}}\nSystem.out.println("----");\n' for fragment in fragments) + REJECTED % with_pool + lost))
 
         self.run_program("javac", *(f"-J{flag}" for flag in SHORT), "-Xlint:all", "-Werror", "-cp", "lockd-client.jar",
                          "Invoices.java", "Examples.java", cwd=folder)
-        java = ["java", *SHORT, "-cp", ".:lockd-client.jar:/usr/share/java/protobuf.jar"]
+        java = ["java", *SHORT, "-cp", ".:lockd-client.jar"]
         environment = {**os.environ, "LOCKD_ENDPOINTS": cluster.endpoints[0], **cluster.identity("admin")}
         self.assertRegex(self.run_program(*java, "Invoices", cwd=folder, env=environment), r"^locked with token \d{15,}\n$")
         outputs = self.run_program(*java, "Examples", cwd=folder, env=environment).split("----\n")[:-1]
@@ -87,6 +106,41 @@ class Programs(unittest.TestCase):
         version = re.search(r"project\(lockd VERSION (\S+)", (ROOT / "CMakeLists.txt").read_text())[1]
         for text in (MANUAL, (ROOT / "client/java/pom.xml").read_text()):
             self.assertEqual(re.search(r"lockd-client</artifactId>\s*<version>(.*?)<", text)[1], version)
+
+
+class Packages(ProgramTest):
+    def test_a_copy_of_the_folder_builds_a_module_for_jlink(self):
+        folder = self.new_project()
+        self.run_program("vendor/build.sh", cwd=folder)
+        jar = "vendor/build/java/lockd-client.jar"
+        self.run_program("javac", "-cp", jar, "-d", ".", "src/main/java/Invoices.java", cwd=folder)
+        self.run_program("jlink", "-p", jar, "--add-modules=lockd,jdk.crypto.ec", "--output=image", cwd=folder)
+        self.assert_locks(folder, "image/bin/java", "-cp", ".")
+
+    def test_maven_installs_the_client_for_another_project(self):
+        folder = self.new_project()
+        shutil.copytree("/usr/share/maven-repo", folder / "repository", copy_function=os.symlink)
+        maven = ["mvn", "--offline", "--quiet", "--batch-mode", f"-Dmaven.repo.local={folder}/repository",
+                 "-Dprotobuf.version=3.21.12", "-Dsurefire.version=2.22.3", "-DskipTests"]
+        pom = (folder / "vendor/pom.xml").read_text().replace("lockd-client", "app")
+        dependency = re.search(r"(?s)```xml\n(.*?)```", MANUAL)[1]
+        (folder / "pom.xml").write_text(re.sub(r"(?s)<dependency>.*</dependency>", dependency, pom))
+        for goal in (["-f", "vendor", "install"], ["compile"]):
+            subprocess.run(maven + goal, cwd=folder, env={**os.environ, "MAVEN_OPTS": " ".join(SHORT)}, check=True)
+        [jar] = folder.glob("repository/lockd/lockd-client/*/*.jar")
+        self.assert_locks(folder, "java", "-cp", f"target/classes:{jar}")
+
+    def new_project(self):
+        folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        shutil.copytree(ROOT / "client/java", folder / "vendor", ignore=shutil.ignore_patterns("target"))
+        (folder / "src/main/java").mkdir(parents=True)
+        (folder / "src/main/java/Invoices.java").write_text(re.search(r"(?s)```java\n(.*?)```", MANUAL)[1])
+        return folder
+
+    def assert_locks(self, folder, *java):
+        cluster = nodes.SecureCluster(self, 1)
+        environment = {**os.environ, "LOCKD_ENDPOINTS": cluster.endpoints[0], **cluster.identity("admin")}
+        self.assertIn("locked with token", self.run_program(*java, *SHORT, "Invoices", cwd=folder, env=environment))
 
 
 if __name__ == "__main__":

@@ -10,6 +10,7 @@ import java.util.Map;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeoutException;
+import java.util.stream.Stream;
 import lockd.Hold;
 import lockd.LockLostException;
 import lockd.LockRequest;
@@ -33,9 +34,12 @@ public final class JavaAdapter {
       switch (fields[0]) {
         case "open" -> clients.put(id, open(fields));
         case "acquire" -> {
-          requests.put(id, new Request(clients.get(fields[2]), fields));
-          requests.get(id).start();
+          Request request = new Request(id, clients.get(fields[2]), fields[3], fields[4], fields[5], options(fields, 7));
+          requests.put(id, request);
+          if (request.second != null) requests.put(request.second.id, request.second);
+          request.start();
         }
+        case "exit" -> System.exit(0);
         case "cancel" -> requests.get(id).interrupt();
         case "check" -> requests.get(id).commands.add("check");
         case "release" -> requests.get(id).commands.add("release");
@@ -54,7 +58,7 @@ public final class JavaAdapter {
 
   private static LockdClient open(String[] fields) {
     LockdClient.Builder builder = LockdClient.builder().owner(fields[1]).endpoints(fields[2]).ttl(millis(fields[3]))
-        .timeout(millis(fields[4]));
+        .timeout(millis(fields[4])).grace(millis(options(fields, 9).get("grace")));
     if (!fields[6].equals("-")) {
       builder.tls(Path.of(fields[5]), Path.of(fields[6]), Path.of(fields[7]));
     } else if (!fields[5].equals("-")) {
@@ -64,8 +68,14 @@ public final class JavaAdapter {
     return builder.build();
   }
 
+  private static Map<String, String> options(String[] fields, int first) {
+    Map<String, String> options = new HashMap<>();
+    for (int i = first; i < fields.length; i++) options.put(fields[i].split("=")[0], fields[i].split("=")[1]);
+    return options;
+  }
+
   private static Duration millis(String field) {
-    return Duration.ofMillis(Long.parseLong(field));
+    return field == null ? Duration.ZERO : Duration.ofMillis(Long.parseLong(field));
   }
 
   private static void emit(String... fields) {
@@ -74,35 +84,43 @@ public final class JavaAdapter {
 
   private static final class Request extends Thread {
     final BlockingQueue<String> commands = new LinkedBlockingQueue<>();
+    final String id;
+    final Request second; // or null
     private final LockdClient client;
-    private final String id;
-    private final LockRequest request;
+    private final String names;
+    private final String[] mode;
     private final String wait;
+    private final Map<String, String> options;
+    private int terms;
 
-    Request(LockdClient client, String[] fields) {
+    Request(String id, LockdClient client, String names, String mode, String wait, Map<String, String> options) {
+      this.id = id;
       this.client = client;
-      id = fields[1];
-      String[] mode = fields[4].split(":");
-      request = Arrays.stream(fields[3].split(",")).map(name -> switch (mode[0]) {
-        case "shared" -> LockRequest.shared(name);
-        case "update" -> LockRequest.update(name);
-        case "permits" -> LockRequest.permits(name, Integer.parseInt(mode[1]), Integer.parseInt(mode[2]));
-        default -> LockRequest.exclusive(name);
-      }).reduce(LockRequest::and).orElseThrow();
-      wait = fields[5];
+      this.names = names;
+      this.mode = mode.split(":");
+      this.wait = wait;
+      this.options = options;
+      second = Stream.of("nested", "hand-on", "next-term").filter(options::containsKey).findAny()
+          .map(key -> new Request(options.get(key), client, names, mode, "-", Map.of())).orElse(null);
     }
 
     @Override
     public void run() {
       try {
-        try (Hold hold = wait.equals("-") ? client.acquire(request) : client.acquire(request, millis(wait))) {
-          emit("granted", id, Long.toString(hold.token()));
-          hold.onLost(() -> emit("lost", id));
-          while (nextCommand().equals("check")) emit("checked", id, hold.isHeld() ? "held" : "lost");
+        if (options.containsKey("next-term")) {
+          client.election(names).run("", term -> {
+            LockLostException loss = (terms++ == 0 ? this : second).guard(term);
+            if (loss != null) throw new IllegalStateException(loss);
+          });
+        } else if (options.containsKey("hand-on")) {
+          Hold hold = acquire().handOn();
+          new Thread(() -> guard(hold)).start();
+          second.run();
+        } else {
+          guard(acquire());
         }
-        emit("released", id, "ok");
-      } catch (LockLostException e) {
-        emit("released", id, "lost");
+      } catch (IllegalArgumentException e) {
+        emit("failed", id, "invalid", e.getMessage());
       } catch (InterruptedException e) {
         emit("failed", id, "cancelled");
       } catch (TimeoutException e) {
@@ -111,9 +129,40 @@ public final class JavaAdapter {
         emit("failed", id, switch (e.reason()) {
           case DENIED -> "denied";
           case UNAVAILABLE -> "unavailable";
+          case DEADLOCK -> "deadlock";
+          case REFUSED -> "invalid";
           default -> "error";
         }, e.getMessage());
       }
+    }
+
+    private Hold acquire() throws InterruptedException, TimeoutException {
+      LockRequest request = Arrays.stream(names.split(",")).map(name -> switch (mode[0]) {
+        case "shared" -> LockRequest.shared(name);
+        case "update" -> LockRequest.update(name);
+        case "permits" -> LockRequest.permits(name, Integer.parseInt(mode[1]), Integer.parseInt(mode[2]));
+        default -> LockRequest.exclusive(name);
+      }).reduce(LockRequest::and).orElseThrow().withMaxHold(millis(options.get("max-hold")))
+          .withAtLeast(millis(options.get("at-least"))).withLockDelay(millis(options.get("lock-delay")));
+      return wait.equals("-") ? client.acquire(request) : client.acquire(request, millis(wait));
+    }
+
+    /** The code under the lock. Returns the loss, or null. */
+    private LockLostException guard(Hold hold) {
+      try (hold) {
+        emit("granted", id, Long.toString(hold.token()));
+        hold.onJeopardy(() -> {
+          if (hold.isHeld()) emit("jeopardy", id); // A loss runs the callback too, which is no warning.
+        });
+        hold.onLost(() -> emit("lost", id));
+        if (options.containsKey("nested")) second.run();
+        while (nextCommand().equals("check")) emit("checked", id, hold.isHeld() ? "held" : "lost");
+      } catch (LockLostException e) {
+        emit("released", id, "lost");
+        return e;
+      }
+      emit("released", id, "ok");
+      return null;
     }
 
     private String nextCommand() {

@@ -17,7 +17,7 @@ import java.util.concurrent.TimeoutException;
 final class Acquirer {
   private static final int THREAD_HOLDS_MAX = 64; // the protocol's limit for waited_for_by
   /** The newest open holds that each thread has acquired, through any client. */
-  private static final ThreadLocal<List<Hold>> THREAD_HOLDS =
+  private static final ThreadLocal<List<HoldState>> THREAD_HOLDS =
       ThreadLocal.withInitial(() -> Collections.synchronizedList(new ArrayList<>()));
 
   /** A stage that is cancelled or times out never runs, so it could not close its hold. It cancels the request. */
@@ -42,7 +42,7 @@ final class Acquirer {
       engine.submit(waiter);
       try {
         engine.wakeups.await(waiter.result);
-        if (adopt(waiter, waiter.result.join())) return waiter.hold;
+        if (adopt(waiter, waiter.result.join())) return waiter.hold.deliver();
       } catch (InterruptedException e) {
         engine.abandon(waiter);
         throw e;
@@ -66,7 +66,7 @@ final class Acquirer {
       engine.submit(waiter);
       engine.wakeups.awaitUninterruptibly(waiter.result);
       try {
-        if (adopt(waiter, waiter.result.join())) return waiter.hold;
+        if (adopt(waiter, waiter.result.join())) return waiter.hold.deliver();
       } catch (CompletionException e) {
         TimeoutException timeout = rethrow(e);
         if (wait < Clock.NEVER) return null;
@@ -86,7 +86,7 @@ final class Acquirer {
       if (error != null) {
         future.completeExceptionally(error);
       } else if (hold.isHeld()) {
-        future.complete(hold);
+        future.complete(hold.deliver());
       } else {
         engine.abandon(waiter);
         if (!future.isDone()) complete(future, waiter.again());
@@ -95,40 +95,45 @@ final class Acquirer {
     }, engine.completions);
     engine.submit(waiter);
     future.handle((hold, error) -> { // The application can end the future too, for example with cancel or orTimeout.
-      if (hold == null || hold != waiter.hold) engine.abandon(waiter);
+      if (hold == null || hold.state != waiter.hold) engine.abandon(waiter);
       return null;
     });
   }
 
-  private Waiter waiter(LockRequest request, long wait, List<Hold> keeps) {
+  private Waiter waiter(LockRequest request, long wait, List<HoldState> keeps) {
     long now = engine.settings.clock().now();
     return new Waiter(Objects.requireNonNull(request), now, now + wait, keeps);
   }
 
   /** A wait without a limit must not depend on the thread's own holds. */
   private Waiter blockingWaiter(LockRequest request, long wait) {
-    List<Hold> keeps = wait < Clock.NEVER ? List.of() : List.copyOf(THREAD_HOLDS.get());
+    List<HoldState> keeps = wait < Clock.NEVER ? List.of() : List.copyOf(THREAD_HOLDS.get());
     if (!keeps.isEmpty() && request.isBlockedBy(
         keeps.stream().filter(hold -> hold.engine == engine && hold.isHeld()).map(hold -> hold.request).toList())) {
       throw new LockdException(LockdException.Reason.DEADLOCK,
           request + " was not granted: this thread would wait for its own "
-          + "hold; use getLock for a re-entrant lock, or acquireAsync for a hold that another thread closes");
+          + "hold; use getLock for a re-entrant lock, or call handOn() on a hold that another thread closes");
     }
     return waiter(request, wait, keeps);
   }
 
-  private boolean adopt(Waiter waiter, Hold hold) {
+  private boolean adopt(Waiter waiter, HoldState hold) {
     if (!hold.isHeld()) {
       engine.abandon(waiter);
       return false;
     }
-    List<Hold> holds = THREAD_HOLDS.get();
+    own(hold);
+    return true;
+  }
+
+  /** Makes a hold belong to the calling thread. */
+  static void own(HoldState hold) {
+    List<HoldState> holds = THREAD_HOLDS.get();
     synchronized (holds) {
       if (holds.size() == THREAD_HOLDS_MAX) holds.remove(0);
       holds.add(hold);
     }
     hold.threadHolds = holds;
-    return true;
   }
 
   /** Gives the cause the caller's stack trace. Returns it if it is a timeout, and throws it otherwise. */

@@ -24,7 +24,7 @@ final class Clock {
 
   private static final long JITTER = 20 * MILLISECOND; // The wall clock of Windows advances in steps of 16 ms.
   private static final long UNREADABLE = Long.MIN_VALUE;
-  private static final Duration LONGEST = Duration.ofMillis(1_000_000_000_000L); // the protocol's longest wait
+  static final Duration LONGEST = Duration.ofMillis(1_000_000_000_000L); // the protocol's longest wait
 
   private final LongSupplier monotonic;
   private final LongSupplier wall;

@@ -9,6 +9,7 @@ import java.net.Proxy;
 import java.net.Socket;
 import java.net.UnknownHostException;
 import java.security.GeneralSecurityException;
+import java.security.cert.CertificateException;
 import java.security.cert.X509Certificate;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -16,6 +17,7 @@ import java.util.Collections;
 import java.util.List;
 import java.util.concurrent.locks.LockSupport;
 import javax.net.ssl.SSLContext;
+import javax.net.ssl.SSLException;
 import javax.net.ssl.SSLParameters;
 import javax.net.ssl.SSLPeerUnverifiedException;
 import javax.net.ssl.SSLSocket;
@@ -66,15 +68,14 @@ final class Connection {
   }
 
   /** Connects, and sends the hello. */
-  void start(Endpoint endpoint, Addresses addresses, Credentials source, int refusals, long clusterId) {
+  void start(LeaderFinder.Node node, Credentials source, long clusterId, boolean wantsRelay) {
+    int refusals = node.refusals;
     Threads.NEW.execute(() -> {
       try {
         Credentials.Choice choice = source.choose(refusals);
-        connect(addresses.lookUp(endpoint.host()), endpoint.port());
-        credentials = choice;
-        Socket stream = choice.tls() == null ? socket : secure(choice.tls(), endpoint);
+        Socket stream = open(node, choice);
         out = stream.getOutputStream();
-        out.write(Frame.encode(Frame.HELLO, 0, Requests.hello(clusterId, choice.token())));
+        out.write(Frame.encode(Frame.HELLO, 0, Requests.hello(clusterId, choice.token(), wantsRelay)));
         Threads.NEW.execute(this::runWriter);
         Frame.Reader reader = new Frame.Reader(stream.getInputStream());
         while (!isClosed) listener.onFrames(reader.read());
@@ -122,6 +123,23 @@ final class Connection {
     } catch (IOException e) {
       Threads.warn("cannot close a socket", e);
     }
+  }
+
+  /** A handshake verifies one host, so each further host that the certificate may have takes another connection. */
+  private Socket open(LeaderFinder.Node node, Credentials.Choice choice) throws IOException, GeneralSecurityException {
+    SSLException first = null;
+    for (String host : node.certifiedHosts) {
+      connect(node.addresses.lookUp(node.endpoint.host()), node.endpoint.port());
+      credentials = choice;
+      try {
+        return choice.tls() == null ? socket : secure(choice.tls(), new Endpoint(host, node.endpoint.port()));
+      } catch (SSLException e) {
+        if (!(e instanceof SSLPeerUnverifiedException || e.getCause() instanceof CertificateException)) throw e;
+        socket.close();
+        if (first == null) first = e;
+      }
+    }
+    throw first;
   }
 
   private void connect(List<InetAddress> addresses, int port) throws IOException {

@@ -1,8 +1,9 @@
 package lockd;
 
 import java.util.Optional;
-import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.CompletionException;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.FutureTask;
+import java.util.function.Consumer;
 
 /** Elects one leader among processes. It is an exclusive lock whose value is usually the leader's address. */
 public final class Election {
@@ -27,6 +28,8 @@ public final class Election {
     void lead(Hold term) throws InterruptedException;
   }
 
+  private static final long WATCH_MS = 1000;
+
   private final LockdClient client;
   private final Engine engine;
   private final LockRequest request;
@@ -49,8 +52,8 @@ public final class Election {
   }
 
   /**
-   * Runs a task whenever this caller is elected, and campaigns again after a loss. If the task returns while it still
-   * leads, or throws, this method resigns and does the same.
+   * Runs a task whenever this caller is elected. After a lost term it campaigns again, even if the task has thrown an
+   * exception. If the task returns or throws while it still leads, this method resigns and does the same.
    *
    * @param value what {@link #leader} returns to others
    * @param task runs in the calling thread
@@ -62,11 +65,27 @@ public final class Election {
       Hold term = campaign(value);
       try (term) {
         task.lead(term);
-        return;
-      } catch (LockLostException e) {
-        if (!term.isLost()) throw e; // The task has lost another lock.
+      } catch (InterruptedException e) {
+        throw e;
+      } catch (Exception e) {
+        if (!term.state.isLost()) throw e;
+        if (!(e instanceof LockLostException)) Threads.warn("campaigning again for " + request + " after an error", e);
       }
+      if (!term.state.isLost()) return;
     }
+  }
+
+  /**
+   * Like {@link #run}, but interrupts the task if its term is lost or the calling thread is interrupted. In both cases,
+   * it waits for the task to end before it closes the term.
+   *
+   * @param value what {@link #leader} returns to others
+   * @param task runs in a new thread for each term
+   * @throws InterruptedException if the calling thread is interrupted
+   * @throws LockdException if a campaign fails, for example because the client is closed
+   */
+  public void runInterruptibly(String value, Task task) throws InterruptedException {
+    run(value, term -> leadInNewThread(term.handOn(), task));
   }
 
   /**
@@ -76,13 +95,70 @@ public final class Election {
    * @throws LockdException if the read fails
    */
   public Optional<Leader> leader() throws InterruptedException {
-    CompletableFuture<Reply> reply = engine.getLock(request.claims.get(0).bytes());
-    engine.wakeups.await(reply);
+    return leaderOf(engine.readLock(request, engine.settings.timeout()));
+  }
+
+  /**
+   * Reports the current leader, and then each change, until the thread is interrupted. It can skip a term that has
+   * already ended. It survives failovers and outages, during which the client logs warnings.
+   *
+   * @param observer runs in the calling thread
+   * @throws InterruptedException if the thread is interrupted
+   * @throws LockdException if the client is closed, or the cluster refuses a request
+   */
+  public void observe(Consumer<Optional<Leader>> observer) throws InterruptedException {
+    for (Optional<Leader> known = null; !Thread.interrupted(); ) {
+      Reply.State state = engine.readLock(request, Clock.NEVER);
+      Optional<Leader> leader = leaderOf(state);
+      if (!leader.equals(known)) observer.accept(leader);
+      known = leader;
+      awaitEvent(state.index());
+    }
+    throw new InterruptedException();
+  }
+
+  /** Waits only briefly, because a node that is frozen or cut off reports no events. The next read reveals that. */
+  private void awaitEvent(long afterIndex) throws InterruptedException {
     try {
-      return ((Reply.Holder) reply.join()).leader();
-    } catch (CompletionException e) {
-      LockdException cause = (LockdException) e.getCause();
-      throw new LockdException(cause.reason(), "cannot read " + request + ": " + cause.getMessage());
+      engine.read(request, Frame.WATCH, Requests.watch(request.claims.get(0).bytes(), afterIndex, WATCH_MS),
+          2 * WATCH_MS * Clock.MILLISECOND);
+    } catch (LockdException e) {
+      if (e.reason() != LockdException.Reason.UNAVAILABLE) throw e;
+    }
+  }
+
+  private static Optional<Leader> leaderOf(Reply.State state) {
+    return state.lock().holders().stream().filter(holder -> holder.mode() == LockInfo.Mode.EXCLUSIVE).findFirst()
+        .map(holder -> new Leader(holder.value(), holder.owner(), holder.token()));
+  }
+
+  /** With a thread of its own, the interrupt for a loss cannot be mistaken for one from the application. */
+  private static void leadInNewThread(Hold term, Task task) throws InterruptedException {
+    FutureTask<Void> result = new FutureTask<>(() -> {
+      Acquirer.own(term.state);
+      term.onLost(Thread.currentThread()::interrupt);
+      if (term.isHeld()) task.lead(term);
+      return null;
+    });
+    Thread thread = new Thread(result, "lockd-leader");
+    thread.start();
+    InterruptedException interruption = null;
+    while (thread.isAlive()) {
+      try {
+        thread.join();
+      } catch (InterruptedException e) {
+        interruption = e;
+        thread.interrupt();
+      }
+    }
+    if (interruption != null) throw interruption;
+    try {
+      result.get();
+    } catch (ExecutionException e) {
+      if (e.getCause() instanceof RuntimeException cause) throw cause;
+      if (e.getCause() instanceof Error cause) throw cause;
+      if (!(e.getCause() instanceof InterruptedException cause)) throw new IllegalStateException(e.getCause());
+      if (!term.state.isLost()) throw cause;
     }
   }
 }

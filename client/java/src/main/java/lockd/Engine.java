@@ -10,6 +10,7 @@ import java.net.ProtocolException;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.Consumer;
 import javax.net.ssl.SSLException;
@@ -30,24 +31,14 @@ final class Engine {
   private static final long WARNING_INTERVAL = 60 * SECOND;
   private static final int SLOWDOWN_MAX = 8;
 
-  /** A read, which needs no session. */
-  private static final class Call {
-    final CompletableFuture<Reply> result = new CompletableFuture<>();
-    byte[] name;
-    long deadline;
-    long retryAt;
-    Link sentOn;
-    String overload;
-  }
-
   final Settings settings;
   final Completions completions = new Completions(this::write);
   final Wakeups wakeups = new Wakeups(this::flush, completions);
-  /** The callbacks of lost holds. Each stays here until a thread could be started for it. */
+  /** The callbacks for jeopardy and loss. Each stays here until a thread could be started for it. */
   final List<Runnable> dueCallbacks = new ArrayList<>();
   private final LeaderFinder finder;
   private final List<Session> sessions = new ArrayList<>(); // Only the last one can take new requests.
-  private final List<Call> calls = new ArrayList<>();
+  private final List<Read> reads = new ArrayList<>();
   private final CompletableFuture<Void> drained = new CompletableFuture<>();
   private final Consumer<Waiter> moveWaiter = waiter -> currentSession(this.now + REOPEN_PAUSE).locks.add(waiter);
   private volatile Link link;
@@ -88,26 +79,40 @@ final class Engine {
     });
   }
 
-  void release(Hold hold) {
+  void release(HoldState hold) {
     update(() -> hold.locks.release(hold, false, now));
   }
 
+  /** Releases a hold under which no code has run. */
+  void releaseUnused(HoldState hold) {
+    update(() -> hold.locks.release(hold, true, now));
+  }
+
   /** Returns when the cluster has replied or the session has ended, or after a timeout. */
-  void downgrade(Hold hold) {
+  void downgrade(HoldState hold) {
     CompletableFuture<Void> done = new CompletableFuture<>();
     update(() -> hold.locks.downgrade(hold, done, now));
     wakeups.awaitUninterruptibly(done);
   }
 
-  CompletableFuture<Reply> getLock(byte[] name) {
-    Call call = new Call();
-    call.name = name;
+  Reply.State readLock(LockRequest lock, long timeout) throws InterruptedException {
+    return (Reply.State) read(lock, Frame.GET_LOCK, Requests.getLock(lock.claims.get(0).bytes()), timeout);
+  }
+
+  Reply read(LockRequest subject, int opcode, byte[] payload, long timeout) throws InterruptedException {
+    Read read = new Read(subject, opcode, payload, settings.clock().now(), timeout);
     update(() -> {
-      call.deadline = now + settings.timeout();
-      calls.add(call);
+      reads.add(read);
       if (isClosed) failAll(CLOSED, "the client is closed");
     });
-    return call.result;
+    try {
+      wakeups.await(read.result);
+      return read.result.join();
+    } catch (CompletionException e) {
+      throw (LockdException) e.getCause().fillInStackTrace();
+    } finally {
+      read.result.cancel(false);
+    }
   }
 
   /** Returns when the cluster has confirmed the releases and the end of the sessions, or after a timeout. */
@@ -118,7 +123,7 @@ final class Engine {
       failAll(CLOSED, "the client is closed");
       for (Session session : sessions) {
         session.isRetired = true;
-        session.locks.loseOpenHolds("the client was closed");
+        session.locks.open.loseAll("the client was closed");
       }
     });
     wakeups.awaitUninterruptibly(drained);
@@ -138,9 +143,9 @@ final class Engine {
 
   void onFrames(Link from, List<Frame> frames) {
     update(() -> {
-      from.heardAt = now;
       try {
         for (Frame frame : frames) {
+          if (frame.opcode() != Frame.WATCH) from.heardAt = now; // A relay answers watches without the leader.
           if (from == link) {
             onFrame(frame);
           } else if (finder.isDialing(from)) {
@@ -182,7 +187,8 @@ final class Engine {
         endSessions();
         maintainLink();
         for (Session session : sessions) session.step(link, !isClosed, now);
-        if (!calls.isEmpty()) sendCalls();
+        reads.removeIf(read -> read.result.isDone());
+        for (Read read : reads) read.sendIfDue(link, now);
       } catch (RuntimeException | Error e) {
         updateError = e;
         throw e;
@@ -243,7 +249,9 @@ final class Engine {
       return -1;
     }
     long pause = TICK;
-    for (Session session : sessions) pause = Math.min(pause, session.remaining(now));
+    for (Session session : sessions) {
+      pause = Math.min(pause, Math.min(session.remaining(now), session.locks.open.remaining(now)));
+    }
     dueAt = now + pause;
     return pause;
   }
@@ -264,7 +272,7 @@ final class Engine {
         session.locks.fatalError = "an error in this process, such as a lack of memory, has interrupted a request";
       }
       if (session.remaining(now) == 0) {
-        session.expire(describeExpiry(), moveWaiter, now);
+        session.expire(describeExpiry(session), moveWaiter, now);
       } else if (session.locks.fatalError != null && !session.hasEnded) {
         session.end(moveWaiter, now);
       }
@@ -281,13 +289,15 @@ final class Engine {
 
   private void expireRequests() {
     for (Session session : sessions) {
-      session.locks.stopAwaitingReleases(now - settings.timeout());
+      session.locks.tick(now);
       for (Waiter waiter : session.locks.waiters()) expire(waiter, session);
     }
-    for (Call call : calls) {
-      if (now < call.deadline) continue;
-      call.result.completeExceptionally(
-          new LockdException(UNAVAILABLE, call.overload != null ? call.overload : describeOutage()));
+    for (Read read : reads) {
+      if (now >= read.deadline) {
+        read.fail(UNAVAILABLE, read.overload != null ? read.overload : describeOutage());
+      } else if (read.deadline >= Clock.NEVER && now >= read.startedAt + settings.timeout()) {
+        warnOfOutage(read.subject);
+      }
     }
   }
 
@@ -302,25 +312,30 @@ final class Engine {
         waiter.fail(UNAVAILABLE, describeOutage());
       }
       session.locks.withdraw(waiter, now);
-    } else if (!isQueued && now >= timeoutAt && now >= nextWarningAt) {
-      nextWarningAt = now + WARNING_INTERVAL;
-      Threads.warn("still waiting for " + waiter.request + ": " + describeOutage(), null);
+    } else if (!isQueued && now >= timeoutAt) {
+      warnOfOutage(waiter.request);
     }
   }
 
+  private void warnOfOutage(LockRequest subject) {
+    if (now < nextWarningAt) return;
+    nextWarningAt = now + WARNING_INTERVAL;
+    Threads.warn("still waiting for " + subject + ": " + describeOutage(), null);
+  }
+
   private void failAll(LockdException.Reason reason, String cause) {
-    for (Call call : calls) call.result.completeExceptionally(new LockdException(reason, cause));
-    calls.clear();
+    for (Read read : reads) read.fail(reason, cause);
+    reads.clear();
     for (Session session : sessions) {
       for (Waiter waiter : session.locks.withdrawAll(now)) waiter.fail(reason, cause);
     }
   }
 
-  private String describeExpiry() {
+  private String describeExpiry(Session session) {
     if (updateError != null) return "an error in this process, such as a lack of memory, has stopped the renewals";
     long pause = Math.max(stall, settings.clock().now() - dueAt); // The pause may have begun during this update.
-    return "the session was not renewed within its TTL (" + (pause < settings.ttl() / 2
-        ? describeErrors() : "this process did not run for " + pause / MILLISECOND + " ms; use a longer TTL") + ")";
+    return session.locks.lease.describeEnd() + " (" + (pause < settings.outageMax() / 2
+        ? describeErrors() : "this process did not run for " + pause / MILLISECOND + " ms; use a longer one") + ")";
   }
 
   private String describeOutage() {
@@ -337,46 +352,40 @@ final class Engine {
     return errors.isEmpty() ? "no node responded" : errors;
   }
 
-  private void sendCalls() {
-    calls.removeIf(call -> call.result.isDone());
-    for (Call call : calls) {
-      if (link == null || call.sentOn == link || now < call.retryAt || !link.hasRoom()) continue;
-      call.sentOn = link;
-      link.send(Frame.GET_LOCK, Requests.getLock(call.name), now, (reply, time) -> {
-        if (!(reply instanceof Reply.Failure failure)) {
-          call.result.complete(reply);
-        } else if (failure.code() == Reply.Failure.RESOURCE_EXHAUSTED) {
-          call.overload = failure.message();
-          call.retryAt = time + failure.retryAfter();
-          call.sentOn = null;
-        } else {
-          call.result.completeExceptionally(new LockdException(failure.reason(), failure.message()));
-        }
-      });
+  /**
+   * Searches for the leader if there is work and no link, or if the link is silent. A silent link stays until the search
+   * succeeds, because its node may only be slow.
+   */
+  private void maintainLink() {
+    long timeout = Math.min(Math.max(settings.outageMax() / 6, 250 * MILLISECOND), 500 * MILLISECOND) * slowdown;
+    if (link != null && now < link.silentSince() + timeout + link.roundTrip) {
+      checkWorkingLink(timeout);
+    } else if (hasWork()) {
+      search();
+    } else {
+      finder.stop();
     }
   }
 
-  /**
-   * Searches for the leader if there is work and no link, or if the link's node is late with a reply. A late node keeps
-   * its link until another one reaches a leader, because it may only be slow.
-   */
-  private void maintainLink() {
-    long suspectAt = 0;
-    long timeout = 0;
-    if (link != null) {
-      timeout = Math.min(Math.max(settings.ttl() / 6, 250 * MILLISECOND), 500 * MILLISECOND) * slowdown
-          + link.roundTrip;
-      suspectAt = link.silentSince() + timeout;
-    }
-    for (Session session : sessions) suspectAt = Math.min(suspectAt, session.renewalSentAt + 4 * timeout);
-    if (now < suspectAt || !hasWork()) {
+  private void checkWorkingLink(long timeout) {
+    if (now >= link.silentSince() + timeout / 3) link.testLiveness(now);
+    boolean wantsBetter = !link.hello.isLeader();
+    for (Session session : sessions) wantsBetter |= now >= session.renewalSentAt + 4 * timeout;
+    if (wantsBetter) {
+      Link found = finder.improve(link, now);
+      if (found != null) setLink(found);
+    } else {
       finder.stop();
-      return;
     }
+  }
+
+  private void search() {
     try {
       Link found = finder.search(now);
       if (found == null) return;
-      if (link != null && link.node == found.node) slowdown = Math.min(2 * slowdown, SLOWDOWN_MAX);
+      if (link != null && link.hello.leaderId() == found.hello.leaderId()) {
+        slowdown = Math.min(2 * slowdown, SLOWDOWN_MAX);
+      }
       setLink(found);
     } catch (LockdException e) {
       finder.stop();
@@ -386,7 +395,7 @@ final class Engine {
 
   /** An expired session is cleaned up only while there is a link for other reasons. */
   private boolean hasWork() {
-    return !calls.isEmpty() || sessions.stream().anyMatch(Session::isLive);
+    return !reads.isEmpty() || sessions.stream().anyMatch(Session::isLive);
   }
 
   private void setLink(Link next) {
@@ -402,7 +411,7 @@ final class Engine {
 
   private void onFrame(Frame frame) throws ProtocolException {
     Reply reply = frame.reply();
-    if (reply instanceof Reply.Failure failure) {
+    if (reply instanceof Reply.Failure failure && !link.answersTest(frame)) {
       boolean fallsBack = fallsBack(frame.opcode(), failure);
       if (fallsBack) link.node.refusals++;
       if (fallsBack || frame.requestId() == 0 || failure.needsReconnect()) {

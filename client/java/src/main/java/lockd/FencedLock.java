@@ -103,11 +103,11 @@ public final class FencedLock implements Lock {
     if (own.reads == 0 && own.writes == 0) {
       forget(own);
       own.hold.close();
-      if (own.wasLossReported) throw own.hold.lossException(); // A second close does not throw.
+      if (own.wasLossReported) throw own.hold.state.lossException(); // A second close does not throw.
       return;
     }
     requireHeld(own);
-    if (isWrite && own.writes == 0) own.hold.engine.downgrade(own.hold);
+    if (isWrite && own.writes == 0) own.hold.state.engine.downgrade(own.hold.state);
   }
 
   /**
@@ -145,6 +145,16 @@ public final class FencedLock implements Lock {
    */
   public void onLost(Runnable callback) {
     requireOwnership().hold.onLost(callback);
+  }
+
+  /**
+   * Registers a callback for this thread's current hold, as {@link Hold#onJeopardy} does.
+   *
+   * @param callback may block, throw and use the client
+   * @throws IllegalMonitorStateException if this thread has not locked it
+   */
+  public void onJeopardy(Runnable callback) {
+    requireOwnership().hold.onJeopardy(callback);
   }
 
   /** Always throws {@link UnsupportedOperationException}. */
@@ -192,7 +202,7 @@ public final class FencedLock implements Lock {
   }
 
   private static void requireHeld(Ownership own) {
-    if (!isHeld(own)) throw own.hold.lossException();
+    if (!isHeld(own)) throw own.hold.state.lossException();
   }
 
   /** Returns whether the thread's existing hold covers this lock, and counts the call if so. */
@@ -200,7 +210,7 @@ public final class FencedLock implements Lock {
     Ownership own = ownership();
     if (own == null) return false;
     if (own.wasLossReported) { // `if (lock.isLockedByCurrentThread()) lock.unlock()` leaves this state behind.
-      own.hold.engine.release(own.hold);
+      own.hold.release();
       return false;
     }
     requireHeld(own);

@@ -1,7 +1,5 @@
 package lockd;
 
-import com.google.protobuf.ByteString;
-import com.google.protobuf.InvalidProtocolBufferException;
 import java.io.EOFException;
 import java.io.IOException;
 import java.io.InputStream;
@@ -9,6 +7,7 @@ import java.net.ProtocolException;
 import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.List;
 import java.util.zip.CRC32C;
 
@@ -16,6 +15,7 @@ import java.util.zip.CRC32C;
 record Frame(int opcode, int requestId, Reply reply) {
   static final long MAGIC = 0x314C43444B434F4CL;
   static final int VERSION = 1;
+  static final int FEATURE_RELAY = 16;
   static final String NOT_LOCKD = "this is not the client port of a lockd node, or it needs TLS";
 
   static final int HELLO = 1;
@@ -33,6 +33,7 @@ record Frame(int opcode, int requestId, Reply reply) {
   static final int NOT_LEADER = 37;
   static final int HOLD_MARKED = 39;
   static final int GET_LOCK = 48;
+  static final int WATCH = 52;
 
   private static final int HEADER_BYTES = 16;
   private static final int BYTES_MAX = 65_536;
@@ -90,12 +91,8 @@ record Frame(int opcode, int requestId, Reply reply) {
       if ((flags != 0 && flags != FLAG_REPLY && !isError) || buffer.getShort(start + 10) != 0) {
         throw new ProtocolException("the node sent a frame with an invalid header");
       }
-      ByteString payload = ByteString.copyFrom(buffer.array(), start + HEADER_BYTES, length - HEADER_BYTES);
-      try {
-        return new Frame(opcode, buffer.getInt(start + 12), Reply.parse(opcode, isError, payload));
-      } catch (InvalidProtocolBufferException e) {
-        throw new ProtocolException("the node sent a malformed message: " + e.getMessage());
-      }
+      byte[] payload = Arrays.copyOfRange(buffer.array(), start + HEADER_BYTES, start + length);
+      return new Frame(opcode, buffer.getInt(start + 12), Reply.parse(opcode, isError, payload));
     }
   }
 }

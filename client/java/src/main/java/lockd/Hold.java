@@ -1,15 +1,13 @@
 package lockd;
 
+import java.lang.ref.Reference;
 import java.time.Duration;
-import java.util.ArrayList;
-import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 
 /**
- * A granted request. Use it in a try-with-resources statement; any thread may close it.
+ * A granted request. Use it in a try-with-resources statement, or call {@link #handOn} and pass it to other code.
  *
  * <p>A hold can be lost at any time, for example if the cluster is unreachable. {@link #isHeld} then turns false before
  * the cluster can grant the lock again. A lost hold stays lost, and must still be closed.
@@ -31,52 +29,58 @@ public final class Hold implements AutoCloseable {
     UNKNOWN
   }
 
-  final Engine engine;
-  final Locks locks;
-  /** Completed when there is no longer a reason to wait for the release. */
-  final CompletableFuture<Void> released = new CompletableFuture<>();
-  volatile LockRequest request; // A downgrade changes this and the id.
-  volatile long acquireId;
-  volatile boolean isClosed;
-  /** The list of the thread that acquired it, or null. */
-  volatile List<Hold> threadHolds;
+  final HoldState state;
 
-  private final Reply.Grant grant;
-  private final Lease lease;
-  private final CountDownLatch ended = new CountDownLatch(1);
-  private final List<Runnable> callbacks = new ArrayList<>(); // Its monitor also guards the next field.
-  private boolean wasLostWhileOpen;
-  private volatile String loss;
-
-  Hold(Engine engine, Locks locks, LockRequest request, long acquireId, Reply.Grant grant) {
-    this.engine = engine;
-    this.locks = locks;
-    this.request = request;
-    this.acquireId = acquireId;
-    this.grant = grant;
-    lease = locks.lease;
+  Hold(HoldState state) {
+    this.state = state;
   }
 
   /** {@return the fencing token, which is positive and increases with every grant of any lock} */
   public long token() {
-    return grant.token();
+    return state.grant.token();
   }
 
   /**
    * {@return the smallest token among the lock's holders at the grant, which a resource needs to fence shared holders}
    */
   public long fenceFloor() {
-    return grant.fenceFloor();
+    return state.grant.fenceFloor();
   }
 
   /** {@return how the lock's previous exclusive hold ended} */
   public Previous previous() {
-    return grant.previous();
+    return state.grant.previous();
   }
 
   /** {@return whether the lock is still held} This needs no network. */
   public boolean isHeld() {
-    return !isClosed && loss == null && lease.remaining(engine.settings.clock().now()) > 0;
+    return state.isHeld();
+  }
+
+  /** {@return whether the hold has ended, or renewals have failed for half of the time until it would be lost} */
+  public boolean isInJeopardy() {
+    return state.isInJeopardy();
+  }
+
+  /**
+   * Makes the hold belong to no thread. Call it before you pass the hold to another thread. The next request of this
+   * thread then waits for the hold, instead of failing as a deadlock.
+   *
+   * @return this hold
+   */
+  public Hold handOn() {
+    state.disown();
+    return this;
+  }
+
+  /**
+   * Runs a callback in its own thread whenever the open hold gets {@linkplain #isInJeopardy into jeopardy}, and at once
+   * if it is in jeopardy already. If a renewal then succeeds, the lock stays held.
+   *
+   * @param callback may block, throw and use the client
+   */
+  public void onJeopardy(Runnable callback) {
+    state.onJeopardy(Objects.requireNonNull(callback));
   }
 
   /**
@@ -85,14 +89,7 @@ public final class Hold implements AutoCloseable {
    * @param callback may block, throw and use the client
    */
   public void onLost(Runnable callback) {
-    Objects.requireNonNull(callback);
-    synchronized (callbacks) {
-      if (wasLostWhileOpen) {
-        Threads.NEW.execute(callback);
-      } else {
-        callbacks.add(callback);
-      }
-    }
+    state.onLost(Objects.requireNonNull(callback));
   }
 
   /**
@@ -103,7 +100,7 @@ public final class Hold implements AutoCloseable {
    * @throws InterruptedException if the thread is interrupted; the hold does not change
    */
   public boolean awaitEnd(Duration timeout) throws InterruptedException {
-    return ended.await(Clock.nanos(timeout), TimeUnit.NANOSECONDS) || !isHeld();
+    return state.ended.await(Clock.nanos(timeout), TimeUnit.NANOSECONDS) || !isHeld();
   }
 
   /**
@@ -114,10 +111,10 @@ public final class Hold implements AutoCloseable {
    */
   @Override
   public void close() {
-    if (isClosed) return;
-    engine.release(this);
-    engine.wakeups.awaitUninterruptibly(released);
-    throwIfLost();
+    if (state.isClosed) return;
+    release();
+    state.engine.wakeups.awaitUninterruptibly(state.released);
+    state.throwIfLost();
   }
 
   /**
@@ -126,51 +123,19 @@ public final class Hold implements AutoCloseable {
    * @return a future that completes when {@link #close} would return, or fails with {@link LockLostException}
    */
   public CompletableFuture<Void> closeAsync() {
-    CompletableFuture<Void> result = released.thenRunAsync(this::throwIfLost, engine.completions);
-    engine.release(this);
+    CompletableFuture<Void> result = state.released.thenRunAsync(state::throwIfLost, state.engine.completions);
+    release();
     return result;
   }
 
   @Override
   public String toString() {
-    return request + " with token " + token();
+    return state.request + " with token " + token();
   }
 
-  byte[] firstName() {
-    return request.claims.get(0).bytes();
-  }
-
-  /** Returns false if the hold was closed already. Only the engine calls this. */
-  boolean markClosed() {
-    if (isClosed) return false;
-    isClosed = true;
-    ended.countDown();
-    if (threadHolds != null) threadHolds.remove(this);
-    return true;
-  }
-
-  /** Only the engine calls this, and again if the call has thrown. */
-  void lose(String cause) {
-    if (loss == null) loss = cause;
-    ended.countDown();
-    if (isClosed) return;
-    synchronized (callbacks) {
-      wasLostWhileOpen = true;
-      engine.dueCallbacks.addAll(callbacks);
-      callbacks.clear();
-    }
-  }
-
-  /** Describes a loss that {@link #isHeld} has reported. */
-  LockLostException lossException() {
-    return new LockLostException(request, loss != null ? loss : "the session was not renewed within its TTL");
-  }
-
-  boolean isLost() {
-    return loss != null;
-  }
-
-  private void throwIfLost() {
-    if (isLost()) throw lossException();
+  /** Starts the release. */
+  void release() {
+    state.engine.release(state);
+    Reference.reachabilityFence(this); // Until here, the hold must not count as dropped.
   }
 }

@@ -25,11 +25,16 @@ final class Link implements Connection.Listener {
   private final Map<Integer, Pending> pending = new HashMap<>();
   private int requestId;
   private long owedSince;
+  private int owed; // the pending requests, except watches
+  private int testId; // of the unanswered ping of testLiveness, or 0
+  private long recheckPause = 2 * Clock.SECOND;
+  private long recheckAt;
 
   Link(Engine engine, LeaderFinder.Node node, long now) {
     this.engine = engine;
     this.node = node;
     dialedAt = heardAt = now;
+    recheckAt = now + recheckPause;
   }
 
   /** Returns whether a request can be sent without taking the room that releases and renewals need. */
@@ -38,7 +43,7 @@ final class Link implements Connection.Listener {
   }
 
   void send(int opcode, byte[] payload, long now, Handler handler) {
-    if (pending.isEmpty()) owedSince = now;
+    if (opcode != Frame.WATCH && owed++ == 0) owedSince = now;
     requestId = requestId % Integer.MAX_VALUE + 1;
     pending.put(requestId, new Pending(opcode, handler));
     connection.send(Frame.encode(opcode, requestId, payload));
@@ -49,12 +54,32 @@ final class Link implements Connection.Listener {
     if (request == null || request.opcode != frame.opcode()) {
       throw new ProtocolException("the node sent a reply that matches no request");
     }
+    if (request.opcode != Frame.WATCH) owed--;
     request.handler.onReply(frame.reply(), now);
+  }
+
+  /** Tells a leader with a slow disk from a dead one: a leader refuses a ping without a session at once. */
+  void testLiveness(long now) {
+    if (testId != 0) return;
+    send(Frame.PING, Requests.ping(0, 0, 0), now, (reply, time) -> testId = 0);
+    testId = requestId;
+  }
+
+  boolean answersTest(Frame frame) {
+    return testId != 0 && frame.requestId() == testId;
+  }
+
+  /** Returns whether a search for a better link is due, and if so postpones the next one. */
+  boolean takeRecheck(long now) {
+    if (now < recheckAt) return false;
+    recheckPause = Math.min(2 * recheckPause, 30 * Clock.SECOND);
+    recheckAt = now + recheckPause;
+    return true;
   }
 
   /** Returns the time since which the node should have sent something, or NEVER if it owes no reply. */
   long silentSince() {
-    return pending.isEmpty() ? Clock.NEVER : Math.max(heardAt, owedSince);
+    return owed == 0 ? Clock.NEVER : Math.max(heardAt, owedSince);
   }
 
   @Override

@@ -2,8 +2,10 @@ package lockd;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import lockd.LockInfo.Mode;
 
 /**
  * What to lock: one or more names, each in a mode. A request is immutable, and can be used many times.
@@ -17,33 +19,20 @@ public final class LockRequest {
   private static final int VALUE_BYTES_MAX = 4096;
   private static final int PERMITS_MAX = 1_000_000_000;
 
-  enum Mode {
-    EXCLUSIVE(1), SHARED(2), UPDATE(3), PERMITS(7);
-
-    final int number;
-
-    Mode(int number) {
-      this.number = number;
-    }
-
-    boolean admits(Mode other) {
-      return switch (this) {
-        case EXCLUSIVE -> false;
-        case SHARED -> other == SHARED || other == UPDATE;
-        case UPDATE -> other == SHARED;
-        case PERMITS -> other == PERMITS;
-      };
-    }
-  }
-
   record Claim(String name, byte[] bytes, Mode mode, int permits, int of) {}
 
   final List<Claim> claims;
   final byte[] value;
+  final long maxHoldMs;
+  final long atLeastMs;
+  final long lockDelayMs;
 
-  private LockRequest(List<Claim> claims, byte[] value) {
+  private LockRequest(List<Claim> claims, byte[] value, long maxHoldMs, long atLeastMs, long lockDelayMs) {
     this.claims = claims;
     this.value = value;
+    this.maxHoldMs = maxHoldMs;
+    this.atLeastMs = atLeastMs;
+    this.lockDelayMs = lockDelayMs;
   }
 
   /**
@@ -107,7 +96,9 @@ public final class LockRequest {
     if (value.length > 0 && other.value.length > 0) {
       throw new IllegalArgumentException("both requests have a value; call withValue once, on the combined request");
     }
-    return new LockRequest(List.copyOf(all), value.length > 0 ? value : other.value);
+    return new LockRequest(List.copyOf(all), value.length > 0 ? value : other.value,
+        either("withMaxHold", maxHoldMs, other.maxHoldMs), either("withAtLeast", atLeastMs, other.atLeastMs),
+        either("withLockDelay", lockDelayMs, other.lockDelayMs));
   }
 
   /**
@@ -117,7 +108,34 @@ public final class LockRequest {
    * @param value at most 4,096 bytes in UTF-8
    */
   public LockRequest withValue(String value) {
-    return new LockRequest(claims, encode("the value", value, 0, VALUE_BYTES_MAX));
+    return new LockRequest(claims, encode("the value", value, 0, VALUE_BYTES_MAX), maxHoldMs, atLeastMs, lockDelayMs);
+  }
+
+  /**
+   * {@return a copy of this request whose hold is lost this long after the grant, even if the holder hangs}
+   *
+   * @param time zero for no maximum
+   */
+  public LockRequest withMaxHold(Duration time) {
+    return new LockRequest(claims, value, millis("the maximum hold time", time, Clock.LONGEST), atLeastMs, lockDelayMs);
+  }
+
+  /**
+   * {@return a copy of this request that keeps the name unavailable until this long after the grant, even if closed}
+   *
+   * @param time at most 31 days
+   */
+  public LockRequest withAtLeast(Duration time) {
+    return new LockRequest(claims, value, maxHoldMs, millis("at-least", time, Duration.ofDays(31)), lockDelayMs);
+  }
+
+  /**
+   * {@return a copy of this request that keeps the name unavailable for this long if the hold ends without a release}
+   *
+   * @param time at most one hour
+   */
+  public LockRequest withLockDelay(Duration time) {
+    return new LockRequest(claims, value, maxHoldMs, atLeastMs, millis("the lock-delay", time, Duration.ofHours(1)));
   }
 
   @Override
@@ -133,7 +151,7 @@ public final class LockRequest {
         for (Claim held : other.claims) {
           if (!held.name().equals(claim.name())) continue;
           permits += held.permits();
-          if (!held.mode().admits(claim.mode()) || permits > claim.of()) return true;
+          if (!admits(held.mode(), claim.mode()) || permits > claim.of()) return true;
         }
       }
     }
@@ -152,8 +170,31 @@ public final class LockRequest {
     return bytes;
   }
 
+  static long millis(String what, Duration time, Duration max) {
+    if (time.isNegative() || time.compareTo(max) > 0) {
+      throw new IllegalArgumentException(what + " is " + time + "; allowed: zero to " + max);
+    }
+    return Clock.millisRoundedUp(time.toNanos());
+  }
+
+  private static long either(String method, long first, long second) {
+    if (first != 0 && second != 0 && first != second) {
+      throw new IllegalArgumentException("the requests disagree; call " + method + " once, on the combined request");
+    }
+    return Math.max(first, second);
+  }
+
+  private static boolean admits(Mode held, Mode other) {
+    return switch (held) {
+      case SHARED -> other == Mode.SHARED || other == Mode.UPDATE;
+      case UPDATE -> other == Mode.SHARED;
+      case PERMITS -> other == Mode.PERMITS;
+      default -> false;
+    };
+  }
+
   private static LockRequest of(String name, Mode mode, int permits, int of) {
     Claim claim = new Claim(name, encode("the lock name", name, 1, NAME_BYTES_MAX), mode, permits, of);
-    return new LockRequest(List.of(claim), new byte[0]);
+    return new LockRequest(List.of(claim), new byte[0], 0, 0, 0);
   }
 }

@@ -10,7 +10,9 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
 import java.util.concurrent.TimeoutException;
+import java.util.function.Function;
 import javax.net.ssl.SSLContext;
 
 /**
@@ -55,7 +57,7 @@ public final class LockdClient implements AutoCloseable {
 
   /**
    * Waits without a limit. Holds are not re-entrant: if the request would wait for a hold that this thread has
-   * acquired, it fails with {@link LockdException.Reason#DEADLOCK}. So use {@link #acquireAsync} for holds that other
+   * acquired, it fails with {@link LockdException.Reason#DEADLOCK}. So call {@link Hold#handOn} on holds that other
    * threads close.
    *
    * @param request what to lock
@@ -84,7 +86,7 @@ public final class LockdClient implements AutoCloseable {
    * times out or is otherwise completed before the grant, the request is withdrawn.
    *
    * <p>Stages run in a thread of the client. One that blocks delays other stages by about 100 ms, but never a renewal.
-   * If an executor rejects the stage that would close the hold, the lock stays held.
+   * If an executor rejects the stage that would close the hold, the lock stays held. {@link #supplyLocked} avoids that.
    *
    * @param request what to lock
    * @return the future hold, which the caller must close
@@ -102,6 +104,36 @@ public final class LockdClient implements AutoCloseable {
    */
   public CompletableFuture<Hold> acquireAsync(LockRequest request, Duration wait) {
     return acquirer.async(request, Clock.nanos(wait));
+  }
+
+  /**
+   * Waits for a lock without blocking, runs a task under it, and releases it when the task ends.
+   *
+   * <p>If the returned future is cancelled or times out before the task starts, or the executor rejects the task, then
+   * the task never runs and nothing stays held. A task that has started keeps its lock until it ends.
+   *
+   * @param <T> the result of the task
+   * @param request what to lock
+   * @param wait how long to wait in the queue; zero only tries
+   * @param executor runs the task
+   * @param task the work under the lock
+   * @return the task's result; it fails with {@link TimeoutException} if the lock stays busy, and with {@link
+   *     LockLostException} if the lock is lost
+   */
+  public <T> CompletableFuture<T> supplyLocked(LockRequest request, Duration wait, Executor executor,
+      Function<Hold, T> task) {
+    return new LockedTask<>(Objects.requireNonNull(executor), Objects.requireNonNull(task))
+        .startAfter(acquireAsync(request, wait));
+  }
+
+  /**
+   * {@return the state of a lock} The read is linearizable, and takes at most the client's timeout.
+   *
+   * @param name the name of the lock
+   * @throws InterruptedException if the thread is interrupted
+   */
+  public LockInfo read(String name) throws InterruptedException {
+    return engine.readLock(LockRequest.exclusive(name), engine.settings.timeout()).lock();
   }
 
   /**
@@ -148,6 +180,7 @@ public final class LockdClient implements AutoCloseable {
     private final Clock clock;
     private List<Endpoint> endpoints;
     private long ttl = 10 * Clock.SECOND;
+    private long grace;
     private long timeout = 10 * Clock.SECOND;
     private byte[] owner;
     private Credentials.Sources tls;
@@ -177,6 +210,18 @@ public final class LockdClient implements AutoCloseable {
      */
     public Builder ttl(Duration ttl) {
       this.ttl = positive("the TTL", ttl);
+      return this;
+    }
+
+    /**
+     * Frees the locks this long after the connection has closed, as in a crash, if that is sooner than the TTL. An
+     * outage of this length also loses them. The default is zero, which turns it off.
+     *
+     * @param grace by default, a cluster requires at least 3 seconds
+     * @return this builder
+     */
+    public Builder grace(Duration grace) {
+      this.grace = LockRequest.millis("the grace period", grace, Clock.LONGEST) * Clock.MILLISECOND;
       return this;
     }
 
@@ -254,7 +299,7 @@ public final class LockdClient implements AutoCloseable {
     public LockdClient build() {
       String addresses = environment.getOrDefault("LOCKD_ENDPOINTS", "");
       return new LockdClient(new Settings(
-          endpoints != null ? endpoints : parse(addresses.isEmpty() ? "127.0.0.1" : addresses), ttl, timeout,
+          endpoints != null ? endpoints : parse(addresses.isEmpty() ? "127.0.0.1" : addresses), ttl, grace, timeout,
           owner != null ? owner : defaultOwner(), new Credentials(credentialSources()), clock));
     }
 

@@ -30,19 +30,23 @@ final class Locks {
   /** An acquire that was sent in this session. */
   private static final class Attempt {
     long id;
+    long sentAt;
     long downgradeId; // 0 if there is none. The hold is known by both ids until its release.
     LockRequest request;
     Waiter waiter; // null after the grant or the cancellation
     boolean isQueued;
-    Hold hold;
+    HoldState hold;
     long revokedId; // 0 unless an operator has ended the hold
   }
 
   final Window window = new Window();
+  final OpenHolds open = new OpenHolds();
   Lease lease;
   long clusterId;
   /** Set if the session is over, or cannot be continued. */
   String fatalError;
+  /** How soon after the last renewal a maximum hold time needs the next one, to be accurate. */
+  long renewWithin = Clock.NEVER;
 
   private final Engine engine;
   private final Set<Waiter> unsent = new LinkedHashSet<>();
@@ -75,9 +79,14 @@ final class Locks {
     return urgent.isEmpty() && window.isEmpty();
   }
 
-  /** Returns whether the application may still be working under a hold. */
-  boolean hasOpenHolds() {
-    return attempts.values().stream().anyMatch(attempt -> attempt.hold != null && !attempt.hold.isClosed);
+  /** Does everything that depends on time. */
+  void tick(long now) {
+    stopAwaitingReleases(now - engine.settings.timeout());
+    open.tick(sent.keySet(), now);
+    for (Waiter waiter : sent.keySet()) {
+      if (!waiter.wasQueued || waiter.request.maxHoldMs == 0) continue;
+      renewWithin = Math.min(renewWithin, waiter.request.maxHoldMs * Clock.MILLISECOND);
+    }
   }
 
   /** Returns a copy, oldest first. */
@@ -113,18 +122,28 @@ final class Locks {
   }
 
   /** {@code isUnused} means that no code has run under the hold. */
-  void release(Hold hold, boolean isUnused, long now) {
-    if (!hold.markClosed() || hold.released.isDone()) return;
-    // The flag passes `previous` on to the next holder. A cluster at feature level 1 knows neither.
-    boolean keepsPrevious = isUnused && hold.previous() != Hold.Previous.RELEASED;
+  void release(HoldState hold, boolean isUnused, long now) {
+    if (hold.isClosed) return;
+    boolean isOverdue = !isUnused && hold.isOverdue(now);
+    if (isOverdue) OpenHolds.lose(List.of(hold), hold.describeLoss());
+    hold.markClosed();
+    open.remove(hold);
+    if (hold.released.isDone()) return;
+    if (isOverdue) { // The cluster is about to end it. A release would waive the lock-delay, and reset `previous`.
+      attempts.remove(hold.acquireId);
+      hold.released.complete(null);
+      return;
+    }
+    // The flag passes `previous` on to the next holder, and waives at-least. Feature level 1 knows none of them.
+    boolean needsFlag = isUnused && (hold.grant.previous() != Hold.Previous.RELEASED || hold.request.atLeastMs > 0);
     awaitedSince.put(hold.released, now);
     Attempt attempt = attempts.get(hold.acquireId);
     urgent.add(new Mutation(Frame.RELEASE, now,
         head -> attempt.revokedId != 0 ? Requests.confirmRevocation(head, attempt.revokedId)
-            : Requests.release(head, hold.firstName(), hold.token(), keepsPrevious),
+            : Requests.release(head, hold.firstName(), hold.grant.token(), needsFlag),
         (reply, time) -> {
           if (isFatal(reply)) return;
-          if (!((Reply.Released) reply).wasHeld()) hold.lose(UNLOCKED);
+          if (!((Reply.Released) reply).wasHeld() && !hold.isOverdue(time)) OpenHolds.lose(List.of(hold), UNLOCKED);
           attempts.remove(attempt.id);
           attempts.remove(attempt.downgradeId);
           stopAwaiting(hold.released);
@@ -132,7 +151,7 @@ final class Locks {
   }
 
   /** Makes an exclusive hold shared. If the cluster refuses, the hold stays exclusive, which is safe. */
-  void downgrade(Hold hold, CompletableFuture<Void> done, long now) {
+  void downgrade(HoldState hold, CompletableFuture<Void> done, long now) {
     if (!hold.isHeld()) {
       done.complete(null);
       return;
@@ -153,27 +172,22 @@ final class Locks {
   }
 
   /** Lets callers stop waiting for releases and downgrades that began before this time. The requests continue. */
-  void stopAwaitingReleases(long before) {
+  private void stopAwaitingReleases(long before) {
     awaitedSince.entrySet().removeIf(entry -> {
       if (entry.getValue() < before) entry.getKey().complete(null);
       return entry.getValue() < before;
     });
   }
 
-  /** Reports the loss of all open holds. */
-  void loseOpenHolds(String cause) {
-    for (Attempt attempt : attempts.values()) {
-      if (attempt.hold != null && !attempt.hold.isClosed) attempt.hold.lose(cause);
-    }
-  }
-
   /** Ends all holds. If the session {@code wasTakenAway}, that may have happened before a pending release began. */
   void endHolds(String cause, boolean wasTakenAway) {
+    List<HoldState> holds = new ArrayList<>();
     for (Attempt attempt : attempts.values()) {
-      if (attempt.hold == null) continue;
-      if (wasTakenAway || !attempt.hold.isClosed) attempt.hold.lose(cause);
-      attempt.hold.released.complete(null);
+      if (attempt.hold != null) holds.add(attempt.hold);
     }
+    open.loseAll(cause);
+    if (wasTakenAway) OpenHolds.lose(holds, cause);
+    for (HoldState hold : holds) hold.released.complete(null);
     stopAwaitingReleases(Clock.NEVER);
   }
 
@@ -202,7 +216,7 @@ final class Locks {
       Attempt attempt = attempts.get(id);
       if (attempt != null) {
         attempt.revokedId = id;
-        if (attempt.hold != null && !attempt.hold.isClosed) attempt.hold.lose(UNLOCKED);
+        if (attempt.hold != null && !attempt.hold.isClosed) OpenHolds.lose(List.of(attempt.hold), UNLOCKED);
       } else if (confirming.add(id)) { // The cluster repeats the mark until a release names its id.
         urgent.add(new Mutation(Frame.RELEASE, now, head -> Requests.confirmRevocation(head, id), (reply, time) -> {
           if (!isFatal(reply)) confirming.remove(id);
@@ -219,6 +233,7 @@ final class Locks {
   private void sendAcquire(Link link, Waiter waiter, long sentAt) {
     Attempt attempt = new Attempt();
     attempt.id = window.nextSequence();
+    attempt.sentAt = sentAt;
     attempt.request = waiter.request;
     attempt.waiter = waiter;
     attempts.put(attempt.id, attempt);
@@ -297,7 +312,8 @@ final class Locks {
         case BUSY, TIMED_OUT -> waiter.failAsBusy();
         case LIMIT -> waiter.fail(UNAVAILABLE, outcome.limit());
         case DEADLOCK ->
-            waiter.fail(DEADLOCK, "waiting would complete a cycle of waiters; take locks in a fixed order");
+            waiter.fail(DEADLOCK, "waiting would complete a cycle of waiters; take locks in a fixed order, or "
+                + "call handOn() on a hold that another thread closes");
         default -> waiter.fail(UNAVAILABLE, "an operator has cancelled the request");
       }
       forget(attempt); // This comes last, so that an error above does not leave the caller waiting for ever.
@@ -306,9 +322,13 @@ final class Locks {
 
   private void onGranted(Attempt attempt, Reply.Grant grant, long now) {
     window.settle(attempt.id);
-    attempt.hold = new Hold(engine, this, attempt.request, attempt.id, grant);
+    attempt.hold = new HoldState(engine, this, attempt.request, attempt.id, grant, attempt.sentAt);
     Waiter waiter = detach(attempt);
-    if (waiter != null && attempt.revokedId == 0) {
+    if (waiter != null && !attempt.isQueued && attempt.hold.isOverdue(now)) { // Another attempt would be no faster.
+      waiter.fail(UNAVAILABLE, "the grant took longer than the maximum hold time of " + waiter.request.maxHoldMs + " ms");
+    } else if (waiter != null && attempt.revokedId == 0) {
+      if (attempt.isQueued && attempt.request.maxHoldMs > 0) renewWithin = 0;
+      open.add(attempt.hold);
       waiter.hold = attempt.hold;
       waiter.result.complete(attempt.hold);
       return;

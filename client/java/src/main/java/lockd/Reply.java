@@ -1,17 +1,14 @@
 package lockd;
 
-import com.google.protobuf.ByteString;
-import com.google.protobuf.CodedInputStream;
-import com.google.protobuf.WireFormat;
 import java.io.IOException;
 import java.net.ProtocolException;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Optional;
 
 /** The messages that a node sends. */
 sealed interface Reply {
-  record Hello(long clusterId, boolean isLeader, String leaderAddress, long inFlightMax) implements Reply {}
+  record Hello(long clusterId, boolean isLeader, long leaderId, String leaderAddress, boolean canRelay,
+      long inFlightMax) implements Reply {}
 
   /** An Error, a Reason, or a NotLeader push. */
   record Failure(long code, String message, String leaderAddress, long retryAfter, boolean isLimit) implements Reply {
@@ -42,7 +39,8 @@ sealed interface Reply {
   }
 
   /** The reply to an open, an attach or a keep-alive. Fields that it does not have are 0 or empty. */
-  record Renewal(long sessionId, long epoch, List<Outcome> outcomes, List<Long> revoked) implements Reply {}
+  record Renewal(long sessionId, long epoch, List<Outcome> outcomes, List<Long> revoked, long clusterTimeMs)
+      implements Reply {}
 
   /** In the order of AcquireResult, from 1. */
   enum Result { GRANTED, QUEUED, BUSY, TIMED_OUT, CANCELLED, LIMIT, DEADLOCK, NO_HOLD }
@@ -50,7 +48,7 @@ sealed interface Reply {
   /** The result of an acquire. The two ids are 0 in a direct reply. */
   record Outcome(long sessionId, long acquireId, Result result, Grant grant, String limit) implements Reply {}
 
-  record Grant(long token, long fenceFloor, Hold.Previous previous) {}
+  record Grant(long token, long fenceFloor, Hold.Previous previous, long clusterTimeMs) {}
 
   record Released(boolean wasHeld) implements Reply {}
 
@@ -58,13 +56,13 @@ sealed interface Reply {
 
   record Ended(long sessionId, boolean isByOperator) implements Reply {}
 
-  record Holder(Optional<Election.Leader> leader) implements Reply {}
+  record State(LockInfo lock, long index) implements Reply {}
 
   /** A reply without content that matters. */
   record Done() implements Reply {}
 
-  static Reply parse(int opcode, boolean isError, ByteString payload) throws IOException {
-    Fields it = new Fields(payload);
+  static Reply parse(int opcode, boolean isError, byte[] payload) throws IOException {
+    Fields it = new Fields(payload, 0, payload.length);
     if (isError) return error(it);
     return switch (opcode) {
       case Frame.HELLO -> hello(it);
@@ -72,9 +70,10 @@ sealed interface Reply {
       case Frame.NOT_LEADER -> new Failure(Failure.NOT_LEADER, "the node is no longer the leader",
           it.message(Pb.NotLeader.LEADER).text(Pb.LeaderHint.CLIENT_ADDRESS), 0, false);
       case Frame.OPEN -> new Renewal(it.id(Pb.OpenSessionReply.SESSION_ID), it.number(Pb.OpenSessionReply.EPOCH),
-          List.of(), List.of());
+          List.of(), List.of(), clusterTime(it, Pb.OpenSessionReply.STAMP));
       case Frame.ATTACH -> attached(it);
-      case Frame.KEEP_ALIVE -> new Renewal(0, 0, List.of(), revoked(it.message(Pb.KeepAliveReply.MARKS)));
+      case Frame.KEEP_ALIVE -> new Renewal(0, 0, List.of(), revoked(it.message(Pb.KeepAliveReply.MARKS)),
+          clusterTime(it, Pb.KeepAliveReply.STAMP));
       case Frame.ACQUIRE -> outcome(0, 0, it, Pb.AcquireReply.RESULT, Pb.AcquireReply.GRANT,
           Pb.AcquireReply.LIMIT_NAME, Pb.AcquireReply.LIMIT_MESSAGE);
       case Frame.OUTCOME -> outcome(it);
@@ -85,8 +84,9 @@ sealed interface Reply {
       case Frame.HOLD_MARKED -> new Marked(it.id(Pb.HoldMarked.SESSION_ID), revoked(it.message(Pb.HoldMarked.MARKS)));
       case Frame.SESSION_ENDED -> new Ended(it.id(Pb.SessionEnded.SESSION_ID),
           it.number(Pb.SessionEnded.REASON) == Pb.SessionEndReason.REVOKED);
-      case Frame.GET_LOCK -> holder(it.message(Pb.GetLockReply.LOCK));
-      case Frame.CLOSE, Frame.PING -> new Done();
+      case Frame.GET_LOCK -> new State(lockInfo(it.message(Pb.GetLockReply.LOCK)),
+          it.message(Pb.GetLockReply.STAMP).number(Pb.Stamp.APPLIED_INDEX));
+      case Frame.CLOSE, Frame.PING, Frame.WATCH -> new Done();
       default -> throw new ProtocolException("the node sent a frame with the unexpected opcode " + opcode);
     };
   }
@@ -103,8 +103,9 @@ sealed interface Reply {
       throw new ProtocolException(Frame.NOT_LOCKD);
     }
     Fields leader = it.message(Pb.ServerHello.LEADER);
-    boolean isLeader = leader.number(Pb.LeaderHint.NODE_ID) == it.number(Pb.ServerHello.NODE_ID);
-    return new Hello(it.number(Pb.ServerHello.CLUSTER_ID), isLeader, leader.text(Pb.LeaderHint.CLIENT_ADDRESS),
+    long leaderId = leader.number(Pb.LeaderHint.NODE_ID);
+    return new Hello(it.number(Pb.ServerHello.CLUSTER_ID), leaderId == it.number(Pb.ServerHello.NODE_ID), leaderId,
+        leader.text(Pb.LeaderHint.CLIENT_ADDRESS), (it.number(Pb.ServerHello.FEATURES) & Frame.FEATURE_RELAY) != 0,
         it.number(Pb.ServerHello.REQUESTS_IN_FLIGHT_MAX));
   }
 
@@ -112,7 +113,7 @@ sealed interface Reply {
     List<Outcome> outcomes = new ArrayList<>();
     for (Fields each : it.messages(Pb.AttachSessionReply.OUTCOMES)) outcomes.add(outcome(each));
     return new Renewal(0, it.number(Pb.AttachSessionReply.EPOCH), outcomes,
-        revoked(it.message(Pb.AttachSessionReply.MARKS)));
+        revoked(it.message(Pb.AttachSessionReply.MARKS)), clusterTime(it, Pb.AttachSessionReply.STAMP));
   }
 
   private static List<Long> revoked(Fields marks) throws IOException {
@@ -135,7 +136,8 @@ sealed interface Reply {
       Hold.Previous[] ends = Hold.Previous.values();
       long end = fields.number(Pb.Grant.PREVIOUS);
       Hold.Previous previous = end >= 0 && end < ends.length ? ends[(int) end] : Hold.Previous.UNKNOWN;
-      grant = new Grant(fields.id(Pb.Grant.TOKEN), fields.number(Pb.Grant.FENCE_FLOOR), previous);
+      grant = new Grant(fields.id(Pb.Grant.TOKEN), fields.number(Pb.Grant.FENCE_FLOOR), previous,
+          fields.number(Pb.Grant.GRANTED_TIME_MS));
     } else if (result == Result.LIMIT) {
       limit = it.text(limitMessageField);
       if (limit.isEmpty()) limit = "the cluster has reached its limit " + it.text(limitNameField);
@@ -143,89 +145,28 @@ sealed interface Reply {
     return new Outcome(sessionId, acquireId, result, grant, limit);
   }
 
-  private static Holder holder(Fields lock) throws IOException {
-    List<Fields> holds = lock.messages(Pb.LockRecord.HOLDS);
-    if (holds.isEmpty() && lock.number(Pb.LockRecord.TOKEN) != 0) { // Nodes before 0.2.0 list no holds.
-      return new Holder(
-          Optional.of(new Election.Leader("", lock.text(Pb.LockRecord.OWNER_ID), lock.id(Pb.LockRecord.TOKEN))));
-    }
-    for (Fields hold : holds) {
-      boolean hasEnded = hold.number(Pb.HoldRecord.IS_CLOSED) != 0 || hold.number(Pb.HoldRecord.IS_REVOKED) != 0;
-      boolean isExclusive = hold.number(Pb.HoldRecord.MODE) == LockRequest.Mode.EXCLUSIVE.number;
-      if (hold.number(Pb.HoldRecord.TOKEN) != 0 && isExclusive && !hasEnded) {
-        return new Holder(Optional.of(new Election.Leader(
-            hold.text(Pb.HoldRecord.VALUE), hold.text(Pb.HoldRecord.OWNER_ID), hold.id(Pb.HoldRecord.TOKEN))));
-      }
-    }
-    return new Holder(Optional.empty());
+  private static long clusterTime(Fields it, int stampField) throws IOException {
+    return it.message(stampField).number(Pb.Stamp.CLUSTER_TIME_MS);
   }
 
-  /** Reads the fields of one message by number, and skips unknown ones. A missing field is 0 or empty. */
-  record Fields(ByteString bytes) {
-    long number(int field) throws IOException {
-      long value = 0;
-      CodedInputStream in = bytes.newCodedInput();
-      for (int type = seek(in, field); type >= 0; type = seek(in, field)) {
-        value = type == WireFormat.WIRETYPE_FIXED64 ? in.readFixed64() : in.readUInt64();
+  private static LockInfo lockInfo(Fields lock) throws IOException {
+    List<Fields> holds = lock.messages(Pb.LockRecord.HOLDS);
+    List<LockInfo.Holder> holders = new ArrayList<>();
+    if (holds.isEmpty() && lock.number(Pb.LockRecord.TOKEN) != 0) { // Nodes before 0.2.0 list no holds.
+      holders.add(new LockInfo.Holder("", lock.text(Pb.LockRecord.OWNER_ID), lock.id(Pb.LockRecord.TOKEN),
+          LockInfo.Mode.EXCLUSIVE, 0));
+    }
+    boolean isDelayed = false;
+    LockInfo.Mode[] modes = LockInfo.Mode.values();
+    for (Fields hold : holds) {
+      if (hold.number(Pb.HoldRecord.IS_CLOSED) != 0 || hold.number(Pb.HoldRecord.IS_REVOKED) != 0) {
+        isDelayed = true;
+      } else if (hold.number(Pb.HoldRecord.TOKEN) != 0) { // Otherwise it is a reservation.
+        holders.add(new LockInfo.Holder(hold.text(Pb.HoldRecord.VALUE), hold.text(Pb.HoldRecord.OWNER_ID),
+            hold.id(Pb.HoldRecord.TOKEN), modes[hold.choice(Pb.HoldRecord.MODE, modes.length) - 1],
+            (int) hold.number(Pb.HoldRecord.PERMITS)));
       }
-      return value;
     }
-
-    /** Ids and tokens are below 2^63, so they are positive as a long. */
-    long id(int field) throws IOException {
-      long id = number(field);
-      if (id <= 0) throw new ProtocolException("the node sent the invalid id or token " + Long.toUnsignedString(id));
-      return id;
-    }
-
-    int choice(int field, int max) throws IOException {
-      long value = number(field);
-      if (value < 1 || value > max) throw new ProtocolException("the node sent the unknown result " + value);
-      return (int) value;
-    }
-
-    List<Long> numbers(int field) throws IOException {
-      List<Long> values = new ArrayList<>();
-      CodedInputStream in = bytes.newCodedInput();
-      for (int type = seek(in, field); type >= 0; type = seek(in, field)) {
-        if (type == WireFormat.WIRETYPE_VARINT) {
-          values.add(in.readUInt64());
-        } else {
-          for (CodedInputStream packed = in.readBytes().newCodedInput(); !packed.isAtEnd(); ) {
-            values.add(packed.readUInt64());
-          }
-        }
-      }
-      return values;
-    }
-
-    List<Fields> messages(int field) throws IOException {
-      List<Fields> values = new ArrayList<>();
-      for (CodedInputStream in = bytes.newCodedInput(); seek(in, field) >= 0; ) values.add(new Fields(in.readBytes()));
-      return values;
-    }
-
-    Fields message(int field) throws IOException {
-      CodedInputStream in = bytes.newCodedInput();
-      return new Fields(seek(in, field) >= 0 ? in.readBytes() : ByteString.EMPTY);
-    }
-
-    String text(int field) throws IOException {
-      return message(field).bytes.toStringUtf8();
-    }
-
-    /** Moves to the next value of a field. Returns its wire type, or -1 at the end. */
-    private static int seek(CodedInputStream in, int field) throws IOException {
-      for (int tag = in.readTag(); tag != 0; tag = in.readTag()) {
-        int type = WireFormat.getTagWireType(tag);
-        // proto3 has no groups, and skipping nested ones could overflow the stack.
-        if (type == WireFormat.WIRETYPE_START_GROUP || type == WireFormat.WIRETYPE_END_GROUP) {
-          throw new ProtocolException("the node sent a malformed message");
-        }
-        if (WireFormat.getTagFieldNumber(tag) == field) return type;
-        in.skipField(tag);
-      }
-      return -1;
-    }
+    return new LockInfo(List.copyOf(holders), lock.number(Pb.LockRecord.WAITERS), isDelayed);
   }
 }

@@ -2,9 +2,6 @@ package lockd;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
-import com.google.protobuf.CodedOutputStream;
-import java.io.IOException;
-import java.io.UncheckedIOException;
 import java.util.Arrays;
 import java.util.List;
 
@@ -17,16 +14,17 @@ final class Requests {
 
   private Requests() {}
 
-  static byte[] hello(long clusterId, byte[] accessToken) {
+  static byte[] hello(long clusterId, byte[] accessToken, boolean wantsRelay) {
+    int features = FEATURES | (wantsRelay ? Frame.FEATURE_RELAY : 0);
     return new Message().fixed(Pb.ClientHello.MAGIC, Frame.MAGIC).number(Pb.ClientHello.VERSION_MIN, Frame.VERSION)
-        .number(Pb.ClientHello.VERSION_MAX, Frame.VERSION).number(Pb.ClientHello.FEATURES, FEATURES)
+        .number(Pb.ClientHello.VERSION_MAX, Frame.VERSION).number(Pb.ClientHello.FEATURES, features)
         .number(Pb.ClientHello.CLUSTER_ID, clusterId).bytes(Pb.ClientHello.CLIENT_NAME, "lockd-java".getBytes(UTF_8))
         .bytes(Pb.ClientHello.TOKEN, accessToken).build();
   }
 
-  static byte[] open(byte[] nonce, long ttlMs, byte[] owner) {
+  static byte[] open(byte[] nonce, long ttlMs, long graceMs, byte[] owner) {
     return new Message().bytes(Pb.OpenSessionRequest.NONCE, nonce).number(Pb.OpenSessionRequest.TTL_MS, ttlMs)
-        .bytes(Pb.OpenSessionRequest.OWNER_ID, owner).build();
+        .number(Pb.OpenSessionRequest.GRACE_MS, graceMs).bytes(Pb.OpenSessionRequest.OWNER_ID, owner).build();
   }
 
   static byte[] attach(long sessionId, byte[] nonce) {
@@ -53,6 +51,11 @@ final class Requests {
     return new Message().bytes(Pb.GetLockRequest.NAME, name).build();
   }
 
+  static byte[] watch(byte[] name, long afterIndex, long waitMs) {
+    return new Message().bytes(Pb.WatchRequest.NAME, name).number(Pb.WatchRequest.AFTER_INDEX, afterIndex)
+        .number(Pb.WatchRequest.WAIT_MS, waitMs).build();
+  }
+
   /** Returns the head that the following requests start with. */
   static byte[] mutation(long sessionId, long sequence, long answeredThrough, List<Long> receivedOutcomes) {
     return new Message().number(Pb.Mutation.SESSION_ID, sessionId).number(Pb.Mutation.SEQUENCE, sequence)
@@ -63,15 +66,17 @@ final class Requests {
   static byte[] acquire(byte[] head, LockRequest request, long waitMs, List<HoldId> waitedForBy) {
     LockRequest.Claim first = request.claims.get(0);
     Message message = new Message().bytes(Pb.AcquireRequest.MUTATION, head).bytes(Pb.AcquireRequest.NAME, first.bytes())
-        .number(Pb.AcquireRequest.MODE, first.mode().number).number(Pb.AcquireRequest.WAIT_MS, waitMs)
+        .number(Pb.AcquireRequest.MODE, first.mode().number()).number(Pb.AcquireRequest.WAIT_MS, waitMs)
         .number(Pb.AcquireRequest.PERMITS, first.permits()).number(Pb.AcquireRequest.OF, first.of());
     for (int i = 1; i < request.claims.size(); i++) {
       LockRequest.Claim claim = request.claims.get(i);
       message.bytes(Pb.AcquireRequest.ALSO, new Message().bytes(Pb.Claim.NAME, claim.bytes())
-          .number(Pb.Claim.MODE, claim.mode().number).number(Pb.Claim.PERMITS, claim.permits())
+          .number(Pb.Claim.MODE, claim.mode().number()).number(Pb.Claim.PERMITS, claim.permits())
           .number(Pb.Claim.OF, claim.of()).build());
     }
-    message.bytes(Pb.AcquireRequest.VALUE, request.value);
+    message.bytes(Pb.AcquireRequest.VALUE, request.value).number(Pb.AcquireRequest.MAX_HOLD_MS, request.maxHoldMs)
+        .number(Pb.AcquireRequest.AT_LEAST_MS, request.atLeastMs)
+        .number(Pb.AcquireRequest.LOCK_DELAY_MS, request.lockDelayMs);
     for (HoldId hold : waitedForBy) {
       message.bytes(Pb.AcquireRequest.WAITED_FOR_BY, new Message().number(Pb.AcquireName.SESSION_ID, hold.sessionId())
           .number(Pb.AcquireName.ACQUIRE_ID, hold.acquireId()).build());
@@ -81,7 +86,7 @@ final class Requests {
 
   static byte[] downgrade(byte[] head, byte[] name, long acquireId) {
     return new Message().bytes(Pb.AcquireRequest.MUTATION, head).bytes(Pb.AcquireRequest.NAME, name)
-        .number(Pb.AcquireRequest.MODE, LockRequest.Mode.SHARED.number)
+        .number(Pb.AcquireRequest.MODE, LockInfo.Mode.SHARED.number())
         .number(Pb.AcquireRequest.CONVERTS_ACQUIRE_ID, acquireId).build();
   }
 
@@ -101,50 +106,55 @@ final class Requests {
 
   /** Writes fields by number, and omits those that are 0 or empty. */
   static final class Message {
-    private static final int OVERHEAD_MAX = 16; // a tag, and a number or a length
-
-    private interface Write {
-      void to(CodedOutputStream out) throws IOException;
-    }
-
     private byte[] buffer = new byte[64];
     private int size;
 
     Message number(int field, long value) {
-      return value == 0 ? this : append(0, out -> out.writeInt64(field, value));
+      return value == 0 ? this : tag(field, Fields.VARINT).varint(value);
     }
 
     Message numbers(int field, List<Long> values) {
       if (values.isEmpty()) return this;
       Message packed = new Message();
-      for (long value : values) packed.append(0, out -> out.writeInt64NoTag(value));
+      for (long value : values) packed.varint(value);
       return bytes(field, packed.build());
     }
 
     Message fixed(int field, long value) {
-      return append(0, out -> out.writeFixed64(field, value));
+      tag(field, Fields.FIXED64);
+      for (int shift = 0; shift < Long.SIZE; shift += Byte.SIZE) put(value >>> shift);
+      return this;
     }
 
     Message bytes(int field, byte[] value) {
-      return value.length == 0 ? this : append(value.length, out -> out.writeByteArray(field, value));
+      if (value.length == 0) return this;
+      tag(field, Fields.DELIMITED).varint(value.length).reserve(value.length);
+      System.arraycopy(value, 0, buffer, size, value.length);
+      size += value.length;
+      return this;
     }
 
     byte[] build() {
       return Arrays.copyOf(buffer, size);
     }
 
-    private Message append(int length, Write write) {
-      if (size + length + OVERHEAD_MAX > buffer.length) {
-        buffer = Arrays.copyOf(buffer, 2 * (size + length + OVERHEAD_MAX));
-      }
-      CodedOutputStream out = CodedOutputStream.newInstance(buffer, size, buffer.length - size);
-      try {
-        write.to(out);
-      } catch (IOException e) {
-        throw new UncheckedIOException(e); // The buffer is large enough.
-      }
-      size += out.getTotalBytesWritten();
+    private Message tag(int field, int type) {
+      return varint(field << 3 | type);
+    }
+
+    private Message varint(long value) {
+      for (; value >>> 7 != 0; value >>>= 7) put(value | 0x80);
+      put(value);
       return this;
+    }
+
+    private void put(long lowByte) {
+      reserve(1);
+      buffer[size++] = (byte) lowByte;
+    }
+
+    private void reserve(int length) {
+      if (size + length > buffer.length) buffer = Arrays.copyOf(buffer, 2 * (size + length));
     }
   }
 }

@@ -31,6 +31,8 @@ final class Session {
   private boolean isPinging;
   private long retryAt;
   private long renewAt = NEVER;
+  private long keepAliveSentAt;
+  private long pingSentAt;
   private long idleSince = NEVER;
 
   Session(Engine engine, Settings settings, long startAt) {
@@ -61,7 +63,7 @@ final class Session {
     retire(cause, false, move, now);
     // If code may still run under a hold, the session is left to expire in the cluster, because only an expiry sets
     // `previous`. If it has only requests, they are cancelled, so that none of them is granted later.
-    hasEnded = locks.hasOpenHolds() || locks.isEmpty();
+    hasEnded = !locks.open.isEmpty() || locks.isEmpty();
     hasExpired = true;
   }
 
@@ -87,6 +89,7 @@ final class Session {
 
   /** Sends what is due. {@code link} may be null. */
   void step(Link link, boolean mayRenew, long now) {
+    if (locks.lease != null) locks.open.setJeopardy(locks.lease.isInJeopardy(now));
     boolean isEmpty = locks.isEmpty();
     idleSince = isEmpty ? Math.min(idleSince, now) : NEVER;
     if (now >= idleSince + IDLE_MAX) isRetired = true;
@@ -98,13 +101,17 @@ final class Session {
     }
     locks.send(link, now);
     if (hasExpired || !mayRenew) return;
-    if (now >= renewAt) {
+    if (now >= Math.min(renewAt, keepAliveSentAt + locks.renewWithin)) {
+      keepAliveSentAt = now;
+      locks.renewWithin = NEVER;
       renewAt = now + renewalInterval();
       send(link, Frame.KEEP_ALIVE, Requests.keepAlive(id(), ++transmission, locks.window.takeReceivedOutcomes()), now);
     }
-    // Pings reveal a silent leader long before the lease ends.
-    long pingAfter = Math.min(Math.max(settings.ttl() / 10, 100 * MILLISECOND), 500 * MILLISECOND);
-    if (!isEmpty && !isPinging && now >= link.heardAt + pingAfter) {
+    // Pings reveal a silent leader long before the lease ends, and renew the grace period.
+    long pingAfter = Math.min(Math.max(settings.outageMax() / 10, 100 * MILLISECOND), 500 * MILLISECOND);
+    long since = settings.grace() > 0 ? pingSentAt : isEmpty ? NEVER : link.heardAt;
+    if (!isPinging && now >= since + pingAfter) {
+      pingSentAt = now;
       isPinging = true;
       send(link, Frame.PING, Requests.ping(id(), epoch, ++transmission), now);
     }
@@ -117,7 +124,8 @@ final class Session {
     } else if (id() != 0) {
       send(link, Frame.ATTACH, Requests.attach(id(), nonce), now);
     } else {
-      send(link, Frame.OPEN, Requests.open(nonce, Clock.millisRoundedUp(settings.ttl()), settings.owner()), now);
+      send(link, Frame.OPEN, Requests.open(nonce, Clock.millisRoundedUp(settings.ttl()), settings.grace() / MILLISECOND,
+          settings.owner()), now);
     }
   }
 
@@ -140,6 +148,8 @@ final class Session {
         onFailure(opcode, failure, now);
       } else if (reply instanceof Reply.Renewal renewal) {
         onRenewal(link, opcode, renewal, sentAt, now);
+      } else if (opcode == Frame.PING) { // The node has checked the epoch.
+        locks.lease.renewGrace(sentAt, now);
       } else if (opcode == Frame.CLOSE) {
         hasEnded = true;
       }
@@ -148,7 +158,7 @@ final class Session {
 
   private void onRenewal(Link link, int opcode, Reply.Renewal reply, long sentAt, long now) {
     if (opcode == Frame.OPEN) {
-      Lease lease = new Lease(settings.ttl(), sentAt);
+      Lease lease = new Lease(settings, sentAt, now);
       if (lease.remaining(now) == 0) return; // The open is repeated.
       locks.lease = lease;
       locks.clusterId = link.hello.clusterId();
@@ -157,8 +167,10 @@ final class Session {
     }
     // Marks come first: the renewal must not extend a revoked hold, and a revoked grant must not be delivered.
     locks.onRevoked(reply.revoked(), now);
-    locks.lease.renew(sentAt, now);
+    locks.lease.renew(sentAt, reply.clusterTimeMs(), now);
+    locks.open.onRenewal();
     if (opcode == Frame.KEEP_ALIVE) return;
+    locks.lease.renewGrace(sentAt, now);
     for (Reply.Outcome outcome : reply.outcomes()) locks.onOutcome(outcome, now);
     isAttached = true;
     epoch = reply.epoch();

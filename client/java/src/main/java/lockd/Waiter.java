@@ -10,16 +10,17 @@ final class Waiter {
   final long submittedAt;
   final long waitUntil;
   /** Completed under the engine's monitor, so the application's code must not be attached to it directly. */
-  final CompletableFuture<Hold> result = new CompletableFuture<>();
+  final CompletableFuture<HoldState> result = new CompletableFuture<>();
   /** The holds that the caller keeps while it waits, for the cluster's deadlock detection. */
-  List<Hold> keeps;
+  List<HoldState> keeps;
   /** A cancellation whose reply must arrive before this request is sent, or null. */
   Window.Mutation follows;
   boolean wasQueued;
+  boolean wasCheckedForOwnHolds;
   Locks locks;
-  volatile Hold hold;
+  volatile HoldState hold;
 
-  Waiter(LockRequest request, long submittedAt, long waitUntil, List<Hold> keeps) {
+  Waiter(LockRequest request, long submittedAt, long waitUntil, List<HoldState> keeps) {
     this.request = request;
     this.submittedAt = submittedAt;
     this.waitUntil = waitUntil;

@@ -46,11 +46,19 @@ public class ClockTest {
 
   @Test
   public void aLeaseEndsATenthEarlyAndStaysEnded() {
-    Lease lease = new Lease(10 * SECOND, 0);
-    lease.renew(2 * SECOND, 8 * SECOND);
-    lease.renew(SECOND, 8 * SECOND);
+    Lease lease = new Lease(new Settings(null, 10 * SECOND, 0, 0, null, null, null), 0, 0);
+    lease.renew(2 * SECOND, 0, 8 * SECOND);
+    lease.renew(SECOND, 0, 8 * SECOND);
     assertEquals(3 * SECOND, lease.remaining(8 * SECOND));
-    lease.renew(10 * SECOND, 11 * SECOND);
+    lease.renew(10 * SECOND, 0, 11 * SECOND);
     assertEquals(0, lease.remaining(10 * SECOND));
+  }
+
+  @Test
+  public void keepAlivesDoNotRenewTheGracePeriod() {
+    Lease lease = new Lease(new Settings(null, 100 * SECOND, 10 * SECOND, 0, null, null, null), 0, 0);
+    lease.renewGrace(2 * SECOND, 3 * SECOND);
+    lease.renew(7 * SECOND, 0, 8 * SECOND);
+    assertEquals(3 * SECOND, lease.remaining(8 * SECOND));
   }
 }

@@ -22,7 +22,6 @@ import java.util.HexFormat;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.Optional;
 import java.util.Random;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
@@ -32,6 +31,7 @@ import org.junit.Test;
 
 /** Checks whole frames against the protocol's test vectors, and fuzzes the reader with mutations of those. */
 public class FrameTest {
+  private static final long TIME = 86_400_000; // in the stamps of the vectors
   private static final Map<String, byte[]> VECTORS = new HashMap<>(); // by message and request id
   private static final Map<String, Reply> REPLIES = new LinkedHashMap<>();
 
@@ -43,25 +43,26 @@ public class FrameTest {
       VECTORS.putIfAbsent(block.group(1) + " " + block.group(2),
           HexFormat.of().parseHex(block.group(3).replaceAll("\\s", "")));
     }
-    REPLIES.put("ServerHello 0", new Reply.Hello(6148914691236517205L, false, "127.0.0.1:7420", 4096));
+    REPLIES.put("ServerHello 0", new Reply.Hello(6148914691236517205L, false, 1, "127.0.0.1:7420", false, 4096));
     REPLIES.put("Reason 0", new Reply.Failure(10, "frame checksum does not match", "", 20 * Clock.MILLISECOND, false));
     REPLIES.put("Error 7",
         new Reply.Failure(2, "node 2 does not lead", "127.0.0.1:7420", 100 * Clock.MILLISECOND, false));
     REPLIES.put("NotLeader 0", new Reply.Failure(2, "the node is no longer the leader", "127.0.0.1:7440", 0, false));
-    REPLIES.put("OpenSessionReply 1", new Reply.Renewal(17, 1, List.of(), List.of()));
-    REPLIES.put("AttachSessionReply 2", new Reply.Renewal(0, 2, List.of(granted(17, 4, 99)), List.of()));
-    REPLIES.put("KeepAliveReply 3", new Reply.Renewal(0, 0, List.of(), List.of()));
+    REPLIES.put("OpenSessionReply 1", new Reply.Renewal(17, 1, List.of(), List.of(), TIME));
+    REPLIES.put("AttachSessionReply 2",
+        new Reply.Renewal(0, 2, List.of(granted(17, 4, 99, TIME - 1000)), List.of(), TIME));
+    REPLIES.put("KeepAliveReply 3", new Reply.Renewal(0, 0, List.of(), List.of(), TIME));
     REPLIES.put("SessionEnded 0", new Reply.Ended(17, false));
     REPLIES.put("AcquireReply 7", new Reply.Outcome(0, 0, Result.QUEUED, null, ""));
-    REPLIES.put("AcquireReply 8", granted(0, 0, 100));
+    REPLIES.put("AcquireReply 8", granted(0, 0, 100, TIME));
     REPLIES.put("AcquireReply 9",
         new Reply.Outcome(0, 0, Result.LIMIT, null, "the cluster has reached its limit locks_max"));
-    REPLIES.put("AcquireOutcome 0", granted(17, 13, 101));
+    REPLIES.put("AcquireOutcome 0", granted(17, 13, 101, TIME));
     REPLIES.put("ReleaseReply 10", new Reply.Released(true));
     REPLIES.put("CancelReply 11", new Reply.Done());
     REPLIES.put("HoldMarked 0", new Reply.Marked(17, List.of(9L)));
-    REPLIES.put("GetLockReply 12", new Reply.Holder(Optional.of(new Election.Leader("", "host-a/4711", 101))));
-    REPLIES.put("GetLockReply 24", new Reply.Holder(Optional.empty())); // Its hold is not exclusive.
+    REPLIES.put("GetLockReply 12", held("", 101, LockInfo.Mode.EXCLUSIVE, 2));
+    REPLIES.put("GetLockReply 24", held("10.0.0.8:80", 102, LockInfo.Mode.SHARED, 1));
   }
 
   @Test
@@ -92,7 +93,7 @@ public class FrameTest {
 
   @Test
   public void theLargestTokenFitsALongAndLargerOnesAreRejected() throws IOException {
-    assertEquals(List.of(granted(0, 0, Long.MAX_VALUE)), readAll(grantFrame(Long.MAX_VALUE), 99, new Random(1)));
+    assertEquals(List.of(granted(0, 0, Long.MAX_VALUE, 0)), readAll(grantFrame(Long.MAX_VALUE), 99, new Random(1)));
     assertThrows(ProtocolException.class, () -> readAll(grantFrame(Long.MIN_VALUE), 99, new Random(1)));
     assertThrows(ProtocolException.class, () -> readAll(grantFrame(0), 99, new Random(1)));
   }
@@ -149,9 +150,14 @@ public class FrameTest {
     return Frame.encode(Frame.ACQUIRE, 1, new Requests.Message().number(2, 1).bytes(3, grant).build());
   }
 
-  private static Reply.Outcome granted(long sessionId, long acquireId, long token) {
+  private static Reply.Outcome granted(long sessionId, long acquireId, long token, long time) {
     return new Reply.Outcome(sessionId, acquireId, Result.GRANTED,
-        new Reply.Grant(token, token, Hold.Previous.RELEASED), "");
+        new Reply.Grant(token, token, Hold.Previous.RELEASED, time), "");
+  }
+
+  private static Reply held(String value, long token, LockInfo.Mode mode, long waiters) {
+    return new Reply.State(
+        new LockInfo(List.of(new LockInfo.Holder(value, "host-a/4711", token, mode, 0)), waiters, false), 1042);
   }
 
   private static byte[] head(long sequence) {

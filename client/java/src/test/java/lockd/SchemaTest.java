@@ -6,17 +6,20 @@ import static lockd.LockRequest.permits;
 import static lockd.LockRequest.update;
 import static org.junit.Assert.assertEquals;
 
+import com.google.protobuf.ByteString;
 import com.google.protobuf.DescriptorProtos.FileDescriptorSet;
 import com.google.protobuf.Descriptors.Descriptor;
 import com.google.protobuf.Descriptors.FileDescriptor;
 import com.google.protobuf.DynamicMessage;
 import com.google.protobuf.TextFormat;
+import com.google.protobuf.UnknownFieldSet;
 import java.io.IOException;
 import java.lang.reflect.Field;
 import java.lang.reflect.Modifier;
+import java.time.Duration;
 import java.util.List;
 import java.util.Locale;
-import java.util.Optional;
+import java.util.Random;
 import lockd.Reply.Result;
 import org.junit.BeforeClass;
 import org.junit.Test;
@@ -26,7 +29,7 @@ public class SchemaTest {
   private static final String HEAD =
       "mutation { session_id: 1 sequence: 3 acknowledged_through: 2 acknowledged_acquire_ids: [4, 5] } ";
   private static final String GRANT =
-      "result: ACQUIRE_RESULT_GRANTED grant { token: 9 fence_floor: 8 previous: HOLD_END_MAX_HOLD } ";
+      "result: ACQUIRE_RESULT_GRANTED grant { token: 9 fence_floor: 8 granted_time_ms: 7 previous: HOLD_END_MAX_HOLD } ";
   private static final String OUTCOME = "session_id: 1 acquire_id: 2 " + GRANT;
   private static final String MARKS = "marks { revoked_acquire_ids: [4, 5] wanted_acquire_ids: 6 } ";
   private static final String LEADER = "leader { node_id: 2 client_address: 'a:1' } ";
@@ -44,18 +47,22 @@ public class SchemaTest {
   public void requests() throws IOException {
     byte[] a = {'a'};
     byte[] head = Requests.mutation(1, 3, 2, List.of(4L, 5L));
-    assertRequest(Requests.hello(7, a), "ClientHello", "magic: 0x314C43444B434F4C version_min: 1 version_max: 1 "
-        + "features: 6 cluster_id: 7 client_name: 'lockd-java' token: 'a'");
-    assertRequest(Requests.open(a, 2, new byte[] {'b'}), "OpenSessionRequest", "nonce: 'a' ttl_ms: 2 owner_id: 'b'");
+    assertRequest(Requests.hello(7, a, true), "ClientHello", "magic: 0x314C43444B434F4C version_min: 1 version_max: 1 "
+        + "features: 22 cluster_id: 7 client_name: 'lockd-java' token: 'a'");
+    assertRequest(Requests.open(a, 2, 3, new byte[] {'b'}), "OpenSessionRequest",
+        "nonce: 'a' ttl_ms: 2 grace_ms: 3 owner_id: 'b'");
     assertRequest(Requests.attach(1, a), "AttachSessionRequest", "session_id: 1 nonce: 'a'");
     assertRequest(Requests.keepAlive(1, 2, List.of(3L)), "KeepAliveRequest",
         "session_id: 1 transmission: 2 acknowledged_acquire_ids: 3");
     assertRequest(Requests.ping(1, 2, 3), "PingRequest", "session_id: 1 epoch: 2 transmission: 3");
     assertRequest(Requests.close(1), "CloseSessionRequest", "session_id: 1");
     assertRequest(Requests.getLock(a), "GetLockRequest", "name: 'a'");
-    LockRequest all = permits("a", 2, 3).and(permits("b", 4, 5)).and(update("c")).and(exclusive("d")).withValue("v");
+    assertRequest(Requests.watch(a, 2, 3), "WatchRequest", "name: 'a' after_index: 2 wait_ms: 3");
+    LockRequest all = permits("a", 2, 3).and(permits("b", 4, 5)).and(update("c")).withMaxHold(Duration.ofNanos(1))
+        .and(exclusive("d").withAtLeast(Duration.ofMillis(2))).withLockDelay(Duration.ofMillis(3)).withValue("v");
     assertRequest(Requests.acquire(head, all, -1, List.of(new Requests.HoldId(6, 7))), "AcquireRequest", HEAD
         + "name: 'a' mode: LOCK_MODE_PERMITS permits: 2 of: 3 wait_ms: -1 value: 'v' "
+        + "max_hold_ms: 1 at_least_ms: 2 lock_delay_ms: 3 "
         + "also { name: 'b' mode: LOCK_MODE_PERMITS permits: 4 of: 5 } also { name: 'c' mode: LOCK_MODE_UPDATE } "
         + "also { name: 'd' mode: LOCK_MODE_EXCLUSIVE } waited_for_by { session_id: 6 acquire_id: 7 }");
     assertRequest(Requests.downgrade(head, a, 6), "AcquireRequest",
@@ -67,15 +74,16 @@ public class SchemaTest {
 
   @Test
   public void repliesAboutSessions() throws IOException {
-    assertReply(new Reply.Hello(7, true, "a:1", 99), Frame.HELLO, "ServerHello",
-        "magic: 0x314C43444B434F4C version: 1 cluster_id: 7 node_id: 2 requests_in_flight_max: 99 " + LEADER);
+    assertReply(new Reply.Hello(7, true, 2, "a:1", true, 99), Frame.HELLO, "ServerHello",
+        "magic: 0x314C43444B434F4C version: 1 features: 16 cluster_id: 7 node_id: 2 requests_in_flight_max: 99 "
+        + LEADER);
     assertReply(new Reply.Failure(3, "m", "a:1", 50 * Clock.MILLISECOND, true), Frame.OPEN, "Error",
         "code: ERROR_CODE_RESOURCE_EXHAUSTED message: 'm' retry_after_ms: 50 limit_name: 'l' " + LEADER);
-    assertReply(new Reply.Renewal(1, 2, List.of(), List.of()), Frame.OPEN, "OpenSessionReply",
+    assertReply(new Reply.Renewal(1, 2, List.of(), List.of(), 0), Frame.OPEN, "OpenSessionReply",
         "session_id: 1 epoch: 2");
-    assertReply(new Reply.Renewal(0, 3, List.of(granted(1, 2)), List.of(4L, 5L)), Frame.ATTACH, "AttachSessionReply",
+    assertReply(new Reply.Renewal(0, 3, List.of(granted(1, 2)), List.of(4L, 5L), 0), Frame.ATTACH, "AttachSessionReply",
         "epoch: 3 outcomes { " + OUTCOME + "} " + MARKS);
-    assertReply(new Reply.Renewal(0, 0, List.of(), List.of(4L, 5L)), Frame.KEEP_ALIVE, "KeepAliveReply", MARKS);
+    assertReply(new Reply.Renewal(0, 0, List.of(), List.of(4L, 5L), 0), Frame.KEEP_ALIVE, "KeepAliveReply", MARKS);
     assertReply(new Reply.Marked(1, List.of(4L, 5L)), Frame.HOLD_MARKED, "HoldMarked", "session_id: 1 " + MARKS);
     assertReply(new Reply.Ended(1, true), Frame.SESSION_ENDED, "SessionEnded",
         "session_id: 1 reason: SESSION_END_REASON_REVOKED");
@@ -97,7 +105,9 @@ public class SchemaTest {
     assertReply(new Reply.Done(), Frame.CANCEL, "CancelReply", "result: CANCEL_RESULT_ENDED");
     assertReply(new Reply.Released(true), Frame.RELEASE, "ReleaseReply", "result: RELEASE_RESULT_RELEASED");
     assertReply(new Reply.Released(false), Frame.RELEASE, "ReleaseReply", "result: RELEASE_RESULT_STALE");
-    assertReply(new Reply.Holder(Optional.of(new Election.Leader("v", "o", 3))), Frame.GET_LOCK, "GetLockReply",
+    List<LockInfo.Holder> holders = List.of(new LockInfo.Holder("", "", 4, LockInfo.Mode.SHARED, 0),
+        new LockInfo.Holder("v", "o", 3, LockInfo.Mode.EXCLUSIVE, 0));
+    assertReply(new Reply.State(new LockInfo(holders, 0, true), 0), Frame.GET_LOCK, "GetLockReply",
         "lock { holds { token: 1 mode: 1 is_closed: true } holds { token: 2 mode: 1 is_revoked: true } "
         + "holds { owner_id: 'reserved' mode: 1 } holds { token: 4 mode: LOCK_MODE_SHARED } "
         + "holds { token: 3 mode: LOCK_MODE_EXCLUSIVE owner_id: 'o' value: 'v' } }");
@@ -107,6 +117,9 @@ public class SchemaTest {
   public void enumValues() throws IllegalAccessException {
     for (Result result : Result.values()) {
       assertEquals(number("AcquireResult", "ACQUIRE_RESULT_" + result), result.ordinal() + 1);
+    }
+    for (LockInfo.Mode mode : LockInfo.Mode.values()) {
+      assertEquals(number("LockMode", "LOCK_MODE_" + mode), mode.number());
     }
     for (Hold.Previous end : Hold.Previous.values()) {
       assertEquals(number("HoldEnd", "HOLD_END_" + (end == Hold.Previous.RELEASED ? "UNSPECIFIED" : end)),
@@ -132,12 +145,33 @@ public class SchemaTest {
     }
   }
 
+  @Test
+  public void theEncodingIsThatOfProtobuf() throws IOException {
+    Random random = new Random(1);
+    for (int round = 0; round < 1000; round++) {
+      long number = random.nextLong() >>> random.nextInt(64) | 1;
+      String text = "t".repeat(1 + random.nextInt(300));
+      int field = 2 + random.nextInt(5000);
+      UnknownFieldSet expected = UnknownFieldSet.newBuilder()
+          .addField(field, UnknownFieldSet.Field.newBuilder().addVarint(number).build())
+          .addField(field + 1, UnknownFieldSet.Field.newBuilder().addFixed64(number).build())
+          .mergeLengthDelimitedField(field + 2, ByteString.copyFromUtf8(text)).build();
+      assertEquals(expected.toByteString(), ByteString.copyFrom(new Requests.Message().number(field, number)
+          .fixed(field + 1, number).bytes(field + 2, text.getBytes(UTF_8)).build()));
+      byte[] bytes = expected.toBuilder().addField(1, UnknownFieldSet.Field.newBuilder().addFixed32(round).build())
+          .build().toByteArray();
+      Fields read = new Fields(bytes, 0, bytes.length);
+      assertEquals(List.of(text, number, number),
+          List.of(read.text(field + 2), read.number(field + 1), read.number(field)));
+    }
+  }
+
   private static int number(String type, String value) {
     return schema.findEnumTypeByName(type).findValueByName(value).getNumber();
   }
 
   private static Reply.Outcome granted(long sessionId, long acquireId) {
-    return new Reply.Outcome(sessionId, acquireId, Result.GRANTED, new Reply.Grant(9, 8, Hold.Previous.MAX_HOLD), "");
+    return new Reply.Outcome(sessionId, acquireId, Result.GRANTED, new Reply.Grant(9, 8, Hold.Previous.MAX_HOLD, 7), "");
   }
 
   private static DynamicMessage message(String type, String text) throws IOException {
@@ -151,6 +185,6 @@ public class SchemaTest {
   }
 
   private static void assertReply(Reply expected, int opcode, String type, String text) throws IOException {
-    assertEquals(expected, Reply.parse(opcode, type.equals("Error"), message(type, text).toByteString()));
+    assertEquals(expected, Reply.parse(opcode, type.equals("Error"), message(type, text).toByteArray()));
   }
 }

@@ -9,7 +9,10 @@ import static org.junit.Assert.assertTrue;
 
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.security.KeyStore;
 import java.util.Map;
+import javax.net.ServerSocketFactory;
+import javax.net.ssl.KeyManagerFactory;
 import javax.net.ssl.SSLContext;
 import org.junit.Before;
 import org.junit.Rule;
@@ -55,6 +58,23 @@ public class TlsTest {
     assertRefused(mutual("app"), "TLS failed");
     assertRefused(node.client().tls(context()), "TLS failed");
     assertRefused(mutual("app").endpoints("localhost:" + node.port), "no DNS name");
+  }
+
+  @Test
+  public void anAdvertisedAddressMayHaveTheCertificateOfAnEndpoint() throws Exception {
+    openssl("pkcs12 -export -in node.crt -inkey node.key -passout pass:p -out node.p12");
+    char[] password = {'p'};
+    KeyManagerFactory keys = KeyManagerFactory.getInstance("SunX509");
+    keys.init(KeyStore.getInstance(file("node.p12").toFile(), password), password);
+    SSLContext server = SSLContext.getInstance("TLS");
+    server.init(keys.getKeyManagers(), null, null);
+    ServerSocketFactory tls = server.getServerSocketFactory();
+    try (FakeNode leader = new FakeNode(tls, "127.0.0.2"); FakeNode follower = new FakeNode(tls, "127.0.0.1")) {
+      follower.leader = leader;
+      assertLocks(follower.client().tls(context()));
+      assertTrue(leader.received.contains(Frame.ACQUIRE));
+      assertRefused(leader.client().tls(context()), "127.0.0.2 found");
+    }
   }
 
   @Test

@@ -1,0 +1,153 @@
+package lockd;
+
+import java.lang.ref.WeakReference;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CountDownLatch;
+
+/** What the client knows of a {@link Hold}. It is a separate object, so that the client notices a dropped hold. */
+final class HoldState {
+  final Engine engine;
+  final Locks locks;
+  final Reply.Grant grant;
+  /** Completed when there is no longer a reason to wait for the release. */
+  final CompletableFuture<Void> released = new CompletableFuture<>();
+  final CountDownLatch ended = new CountDownLatch(1);
+  volatile LockRequest request; // A downgrade changes this and the id.
+  volatile long acquireId;
+  volatile boolean isClosed;
+  /** The list of the thread that it belongs to, or null. */
+  volatile List<HoldState> threadHolds;
+
+  private final Lease lease;
+  private volatile WeakReference<Hold> handle;
+  private volatile long endsAt = Clock.NEVER; // the end of the maximum hold time
+  private volatile boolean isOverdue;
+  private volatile String loss;
+  // This object's monitor guards the remaining fields.
+  private final List<Runnable> lossCallbacks = new ArrayList<>();
+  private final List<Runnable> jeopardyCallbacks = new ArrayList<>();
+  private boolean wasLostWhileOpen;
+  private boolean isJeopardySignalled;
+
+  HoldState(Engine engine, Locks locks, LockRequest request, long acquireId, Reply.Grant grant, long sentAt) {
+    this.engine = engine;
+    this.locks = locks;
+    this.request = request;
+    this.acquireId = acquireId;
+    this.grant = grant;
+    lease = locks.lease;
+    if (request.maxHoldMs > 0) {
+      endsAt = sentAt + Lease.certain(request.maxHoldMs * Clock.MILLISECOND);
+      refineMaxHold();
+    }
+  }
+
+  Hold deliver() {
+    Hold hold = new Hold(this);
+    handle = new WeakReference<>(hold);
+    return hold;
+  }
+
+  boolean isDelivered() {
+    return handle != null;
+  }
+
+  /** Returns whether no code can close the hold any longer. */
+  boolean isDropped() {
+    return isDelivered() && handle.refersTo(null) && !isClosed;
+  }
+
+  boolean isHeld() {
+    long now = engine.settings.clock().now();
+    return !isClosed && loss == null && lease.remaining(now) > 0 && !isOverdue(now);
+  }
+
+  boolean isInJeopardy() {
+    return !isHeld() || lease.isInJeopardy(engine.settings.clock().now());
+  }
+
+  /** Returns whether the maximum hold time is over. Once true, the result stays true. */
+  boolean isOverdue(long now) {
+    if (now >= endsAt) isOverdue = true;
+    return isOverdue;
+  }
+
+  long endsAt() {
+    return endsAt;
+  }
+
+  boolean isLost() {
+    return loss != null;
+  }
+
+  /** Describes a loss that {@link #isHeld} has reported. */
+  String describeLoss() {
+    if (loss != null) return loss;
+    return isOverdue ? "its maximum hold time of " + request.maxHoldMs + " ms has passed" : lease.describeEnd();
+  }
+
+  LockLostException lossException() {
+    return new LockLostException(request, describeLoss());
+  }
+
+  void throwIfLost() {
+    if (isLost()) throw lossException();
+  }
+
+  byte[] firstName() {
+    return request.claims.get(0).bytes();
+  }
+
+  void disown() {
+    List<HoldState> holds = threadHolds;
+    if (holds != null) holds.remove(this);
+  }
+
+  synchronized void onLost(Runnable callback) {
+    if (wasLostWhileOpen) {
+      Threads.NEW.execute(callback);
+    } else {
+      lossCallbacks.add(callback);
+    }
+  }
+
+  synchronized void onJeopardy(Runnable callback) {
+    jeopardyCallbacks.add(callback);
+    if (isJeopardySignalled) Threads.NEW.execute(callback);
+  }
+
+  // Only the engine calls the remaining methods, and again if a call has thrown.
+
+  /** Each renewal gives a safe end of the maximum hold time, so the latest end counts. */
+  void refineMaxHold() {
+    endsAt = Math.max(endsAt, lease.localTimeOf(grant.clusterTimeMs() + request.maxHoldMs));
+  }
+
+  void markClosed() {
+    isClosed = true;
+    ended.countDown();
+    disown();
+  }
+
+  synchronized void setJeopardy(boolean isInJeopardy) {
+    if (isClosed || wasLostWhileOpen) return;
+    if (isInJeopardy && !isJeopardySignalled) engine.dueCallbacks.addAll(jeopardyCallbacks);
+    isJeopardySignalled = isInJeopardy;
+  }
+
+  /** Returns whether the loss is new to the application. */
+  synchronized boolean lose(String cause) {
+    boolean isNew = loss == null;
+    if (isNew) loss = cause;
+    ended.countDown();
+    if (!isClosed) {
+      setJeopardy(true);
+      wasLostWhileOpen = true;
+      engine.dueCallbacks.addAll(lossCallbacks);
+      lossCallbacks.clear();
+    }
+    return isNew && isDelivered();
+  }
+}
