@@ -80,7 +80,7 @@ job_workflow() {
 job_go() {
   tools/install_packages go
   build_programs
-  LOCKD_FUZZ_SECONDS=${LOCKD_FUZZ_SECONDS:-60} tests/client/go/run build conformance platforms fuzz
+  LOCKD_FUZZ_SECONDS=${LOCKD_FUZZ_SECONDS:-60} tests/client/go/run build conformance install platforms fuzz
 }
 
 job_java() {

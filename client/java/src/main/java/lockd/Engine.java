@@ -248,7 +248,7 @@ final class Engine {
       if (isClosed) drained.complete(null);
       return -1;
     }
-    long pause = TICK;
+    long pause = Math.min(TICK, finder.remainingProbe(now));
     for (Session session : sessions) {
       pause = Math.min(pause, Math.min(session.remaining(now), session.locks.open.remaining(now)));
     }

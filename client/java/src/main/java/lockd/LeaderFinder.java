@@ -77,6 +77,11 @@ final class LeaderFinder {
     return isSearching && working == null;
   }
 
+  /** Returns the nanoseconds for which the first search still waits for silent endpoints. */
+  long remainingProbe(long now) {
+    return clusterId == 0 && probeEndsAt > now ? probeEndsAt - now : NEVER;
+  }
+
   boolean isDialing(Link link) {
     return dials.contains(link);
   }

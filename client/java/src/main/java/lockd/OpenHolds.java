@@ -25,7 +25,9 @@ final class OpenHolds {
     for (HoldState hold : holds) {
       if (hold.lose(cause)) lost.add(hold);
     }
-    if (!lost.isEmpty()) Threads.warn("lost the lock " + names(lost) + ": " + cause, null);
+    if (lost.isEmpty()) return;
+    // The first formatting loads many classes, which must not delay the callbacks.
+    Threads.tryStart(Threads.NEW, () -> Threads.log("lost the lock " + names(lost) + ": " + cause, null));
   }
 
   boolean isEmpty() {

@@ -33,6 +33,10 @@ final class Threads {
 
   /** Logs in another thread, because a log handler may block. {@code cause} may be null. */
   static void warn(String message, Throwable cause) {
-    tryStart(NEW, () -> System.getLogger("lockd").log(System.Logger.Level.WARNING, message, cause));
+    tryStart(NEW, () -> log(message, cause));
+  }
+
+  static void log(String message, Throwable cause) {
+    System.getLogger("lockd").log(System.Logger.Level.WARNING, message, cause);
   }
 }

@@ -37,7 +37,7 @@ public class SchemaTest {
 
   @BeforeClass
   public static void compileSchema() throws Exception {
-    Process protoc = new ProcessBuilder("protoc", "-I../../protocol", "-o/dev/stdout", "lock.proto").start();
+    Process protoc = new ProcessBuilder("protoc", "-I" + TestNode.PROTOCOL, "-o/dev/stdout", "lock.proto").start();
     FileDescriptorSet files = FileDescriptorSet.parseFrom(protoc.getInputStream());
     assertEquals(new String(protoc.getErrorStream().readAllBytes(), UTF_8), 0, protoc.waitFor());
     schema = FileDescriptor.buildFrom(files.getFile(0), new FileDescriptor[0]);
