@@ -79,6 +79,8 @@ func (a *acquire) startMaxHold() {
 		a.refineMaxHold()
 		if a.isQueued { // A fresh renewal gives a more accurate deadline.
 			s.renewAt = s.checkedAt
+		}
+		if a.maxHold() < time.Second { // The supervisor must not sleep past the deadline.
 			notify(s.client.wake)
 		}
 	}

@@ -126,7 +126,7 @@ func (s *session) isRenewalLate(timeout time.Duration) bool {
 	return !s.renewalSince.IsZero() && time.Since(s.renewalSince) > timeout
 }
 
-// tick renews the session and probes the leader. It returns the time until the deadline needs the
+// tick checks the deadlines and probes the leader. It returns the time until the deadline needs the
 // next check.
 func (s *session) tick() time.Duration {
 	c, left := s.client, s.checkDeadline()
@@ -140,11 +140,6 @@ func (s *session) tick() time.Duration {
 	s.warnOfOwnHolds()
 	if time.Now().After(s.pausedUntil) {
 		s.pausedUntil = time.Time{}
-	}
-	if s.isAttached && !s.isBusy && s.checkedAt >= s.renewAt && !s.isRenewalLate(c.config.TTL) {
-		s.transmission++
-		s.send(c.link, opKeepAlive, &pb.KeepAliveRequest{SessionId: s.id, Transmission: s.transmission,
-			AcknowledgedAcquireIds: s.window.takeOutcomes()})
 	}
 	if s.isAttached && !s.isPinging && s.isPingDue() {
 		s.transmission++
@@ -171,11 +166,17 @@ func (s *session) isPingDue() bool {
 	return !s.isEmpty() && time.Since(c.link.heardAt) > interval
 }
 
-// flush opens or attaches the session, or else sends the mutations that are due.
+// flush opens or attaches the session, or else sends the renewal and the mutations that are due.
 func (s *session) flush(l *link) {
 	config := &s.client.config
 	switch {
 	case s.isAttached:
+		// The renewal goes first, so that a grant from a slow cluster does not arrive with an old deadline.
+		if !s.isBusy && s.checkedAt >= s.renewAt && !s.isRenewalLate(config.TTL) {
+			s.transmission++
+			s.send(l, opKeepAlive, &pb.KeepAliveRequest{SessionId: s.id, Transmission: s.transmission,
+				AcknowledgedAcquireIds: s.window.takeOutcomes()})
+		}
 		s.flushMutations(l)
 	case s.isBusy || !s.pausedUntil.IsZero():
 	case s.id != 0:

@@ -9,6 +9,7 @@ final class Lease {
   private final long grace;
   private volatile long renewedAt; // an open, attach or keep-alive
   private volatile long pingedAt; // an attach or ping
+  private volatile long openedAt; // when the reply to the open arrived; 0 after the first grant
   private volatile boolean hasEnded;
   private long clusterTimeMs; // in the reply to the last renewal
 
@@ -20,7 +21,7 @@ final class Lease {
     ttl = certain(settings.ttl());
     grace = settings.grace() > 0 ? certain(settings.grace()) : Clock.NEVER;
     renewedAt = sentAt;
-    pingedAt = now;
+    pingedAt = openedAt = now;
   }
 
   /** Java has no clock that is exempt from NTP's slewing, which can slow it by up to a tenth. */
@@ -30,9 +31,14 @@ final class Lease {
 
   /** Returns the nanoseconds that are left, or 0 if the lease has ended. */
   long remaining(long now) {
-    long left = Math.min(renewedAt + ttl, pingedAt + grace) - now;
+    long left = Math.min(Math.max(renewedAt, openedAt) + ttl, pingedAt + grace) - now;
     if (left <= 0) hasEnded = true;
     return hasEnded ? 0 : left;
+  }
+
+  /** Until now, the deadline has protected nothing, so a slow open has not shortened the time for the first renewal. */
+  void onGrant() {
+    openedAt = 0;
   }
 
   boolean isInJeopardy(long now) {

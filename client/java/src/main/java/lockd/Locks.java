@@ -322,6 +322,7 @@ final class Locks {
 
   private void onGranted(Attempt attempt, Reply.Grant grant, long now) {
     window.settle(attempt.id);
+    lease.onGrant();
     attempt.hold = new HoldState(engine, this, attempt.request, attempt.id, grant, attempt.sentAt);
     Waiter waiter = detach(attempt);
     if (waiter != null && !attempt.isQueued && attempt.hold.isOverdue(now)) { // Another attempt would be no faster.

@@ -99,8 +99,12 @@ final class Session {
       if (!isChanging && now >= retryAt) attachOrClose(link, now);
       return;
     }
+    // The renewal goes first, so that a grant from a slow cluster does not arrive with an old deadline.
+    if (!hasExpired && mayRenew) renewIfDue(link, isEmpty, now);
     locks.send(link, now);
-    if (hasExpired || !mayRenew) return;
+  }
+
+  private void renewIfDue(Link link, boolean isEmpty, long now) {
     if (now >= Math.min(renewAt, keepAliveSentAt + locks.renewWithin)) {
       keepAliveSentAt = now;
       locks.renewWithin = NEVER;
@@ -158,9 +162,8 @@ final class Session {
 
   private void onRenewal(Link link, int opcode, Reply.Renewal reply, long sentAt, long now) {
     if (opcode == Frame.OPEN) {
-      Lease lease = new Lease(settings, sentAt, now);
-      if (lease.remaining(now) == 0) return; // The open is repeated.
-      locks.lease = lease;
+      if (now >= sentAt + Lease.certain(settings.ttl())) return; // The open is repeated.
+      locks.lease = new Lease(settings, sentAt, now);
       locks.clusterId = link.hello.clusterId();
       locks.window.sessionId = reply.sessionId();
       locks.window.overload = "";

@@ -55,6 +55,14 @@ public class ClockTest {
   }
 
   @Test
+  public void aSlowOpenShortensTheLeaseOnlyAfterAGrant() {
+    Lease lease = new Lease(new Settings(null, 10 * SECOND, 0, 0, null, null, null), 0, 5 * SECOND);
+    assertEquals(4 * SECOND, lease.remaining(10 * SECOND));
+    lease.onGrant();
+    assertEquals(0, lease.remaining(10 * SECOND));
+  }
+
+  @Test
   public void keepAlivesDoNotRenewTheGracePeriod() {
     Lease lease = new Lease(new Settings(null, 100 * SECOND, 10 * SECOND, 0, null, null, null), 0, 0);
     lease.renewGrace(2 * SECOND, 3 * SECOND);
