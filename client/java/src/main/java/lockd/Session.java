@@ -108,7 +108,8 @@ final class Session {
     if (now >= Math.min(renewAt, keepAliveSentAt + locks.renewWithin)) {
       keepAliveSentAt = now;
       locks.renewWithin = NEVER;
-      renewAt = now + renewalInterval();
+      // Until the reply arrives, renewals are more frequent, so that a slow commit can use most of the lease.
+      renewAt = now + renewalInterval() / 3;
       send(link, Frame.KEEP_ALIVE, Requests.keepAlive(id(), ++transmission, locks.window.takeReceivedOutcomes()), now);
     }
     // Pings reveal a silent leader long before the lease ends, and renew the grace period.
@@ -172,6 +173,7 @@ final class Session {
     locks.onRevoked(reply.revoked(), now);
     locks.lease.renew(sentAt, reply.clusterTimeMs(), now);
     locks.open.onRenewal();
+    if (sentAt == keepAliveSentAt) renewAt = sentAt + renewalInterval();
     if (opcode == Frame.KEEP_ALIVE) return;
     locks.lease.renewGrace(sentAt, now);
     for (Reply.Outcome outcome : reply.outcomes()) locks.onOutcome(outcome, now);
