@@ -76,7 +76,8 @@ bool Core::Yield() {
 
 bool Core::PostponesCampaign() const {
   return AwaitsElection() ||
-         (yielded_at_.has_value() && now_ < *yielded_at_ + 2 * delays_.round_trip_ticks);
+         (yielded_at_.has_value() &&
+          now_ < *yielded_at_ + 2 * (delays_.round_trip_ticks + delays_.sync_ticks));
 }
 
 void Core::EnterTerm(Term term) {

@@ -265,8 +265,9 @@ void Raft::AnswerPreVote(NodeId from, const VoteRequest& request) {
   // On slow links, pre-votes cross. Both rivals would win theirs, and then split the votes.
   const bool has_same_log =
       request.last_index == last_index() && request.last_term == log().last_term();
-  const bool goes_first = granted && (!has_same_log || from < id());
-  if (goes_first && role() == Role::kPreCandidate && core_.Yield()) Become(Transition::kFollow);
+  const bool goes_first = role() == Role::kFollower ||
+                          (role() == Role::kPreCandidate && (!has_same_log || from < id()));
+  if (granted && goes_first && core_.Yield()) Become(Transition::kFollow);
 }
 
 bool Raft::IsStickyAgainst(NodeId from, const VoteRequest& request) const {
