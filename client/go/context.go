@@ -148,6 +148,13 @@ func firstLoss(holds []outerHold) (loss error) {
 	return loss
 }
 
+// survivesLoss reports whether ctx is still live although its lock is lost. Clean-up code has such
+// a context: one from context.WithoutCancel, with a timeout of its own.
+func survivesLoss(ctx context.Context) bool {
+	enclosingContext(ctx).check()
+	return ctx.Err() == nil
+}
+
 func describeOuter(loss error) string {
 	return "the outer " + strings.TrimPrefix(loss.Error(), "lockd: ")
 }

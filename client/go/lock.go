@@ -78,6 +78,9 @@ func (c *Client) lock(ctx, limited context.Context, name string, options []Optio
 	var last *acquire
 	outer := outerHolds(ctx)
 	listed := outer
+	if firstLoss(outer) != nil && survivesLoss(ctx) {
+		outer = nil
+	}
 	for {
 		request, err := newRequest(name, options)
 		if err != nil {

@@ -93,6 +93,19 @@ type withoutCancel struct{ context.Context }
 func (withoutCancel) Done() <-chan struct{} { return nil }
 func (withoutCancel) Err() error            { return nil }
 
+func TestCleanUpAfterALossCanLock(t *testing.T) {
+	t.Parallel()
+	revocation := &pb.KeepAliveReply{Marks: &pb.HoldMarks{RevokedAcquireIds: []uint64{1}}}
+	node := newFakeNode(t, always[*pb.KeepAliveRequest](revocation))
+	lost := hold(t, node.client, "work").Context()
+	node.suspend(10 * time.Second)
+	receive(t, lost.Done())
+	expect(t, receive(t, start(lost, node.client, "more work")), ErrLost, context.Canceled)
+	ctx, cancel := context.WithTimeout(withoutCancel{lost}, time.Hour)
+	defer cancel()
+	expect(t, node.client.Do(ctx, "clean-up", func(ctx context.Context, _ *Lock) error { return ctx.Err() }))
+}
+
 func TestDetachedRequestsWaitForTheHolder(t *testing.T) {
 	t.Parallel()
 	nodes := newCluster(t, 1)
