@@ -153,6 +153,8 @@ class WatchServer {
         if (!unlock.has_value()) return false;
         AppendFrame(*answers, header, *unlock);
         return true;
+      case Opcode::kPing:  // A call sends one if its reply is late, as on a busy machine.
+        return true;
       default:
         ADD_FAILURE() << "opcode " << static_cast<int>(header.opcode);
         return false;
