@@ -85,6 +85,7 @@ class ApiCluster {
   // Passes in what has arrived, and sends what follows from it. The nodes do not run.
   void Step(HttpCall& call) {
     if (!env_.IsUp(call.at)) return;
+    call.link.cluster = {.id = env_.node(call.at).database().cluster_id(), .is_in_event_ids = true};
     for (const node::Received& frame : call.client.Receive()) {
       call.exchange->OnFrame({frame.header, frame.payload}, env_.now());
     }
