@@ -1,9 +1,9 @@
 // Journal: writes the audit log and the request traces.
 //
 // The audit log records operators' changes, denials, reached quotas, holds that ended without a
-// release, and optionally grants and releases. A request with a trace id produces a line in the node's own log,
-// unless it is a routine one such as a keep-alive, or kTracesPerSecondMax is exceeded. The line for
-// a request is written when the node replies, so that it includes the result.
+// release, and optionally grants and releases. A request with a trace id produces a line in the
+// node's own log, unless it is a routine one such as a keep-alive, or kTracesPerSecondMax is
+// exceeded. The line for a request is written when the node replies, so that it includes the result.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_NODE_ACCESS_JOURNAL_H_
@@ -49,8 +49,8 @@ class Journal {
   void OnAnswer(const RequestRef& request, const google::protobuf::Message& reply);
   void OnError(const RequestRef& request, pb::ErrorCode code, absl::string_view message);
   // Audits the holds that an applied entry ended without a release and, at AuditLevel::kGrants, its
-  // grants, conversions and releases. `changes` is encoded as in state/lock_changes.h. Only the leader calls
-  // this.
+  // grants, conversions and releases. `changes` is encoded as in state/lock_changes.h. Only the
+  // leader calls this.
   void OnApplied(raft::Index index, absl::string_view changes);
 
   void Audit(absl::string_view event, Fields fields);
