@@ -1,6 +1,7 @@
 // The calls with which operators end the holds and sessions of other clients.
 #include "client/calls/unlock_calls.h"
 
+#include <boost/asio/awaitable.hpp>
 #include <string>
 #include <utility>
 
@@ -22,6 +23,34 @@ namespace {
 FencingToken OnlyToken(const pb::LockRecord& lock) {
   const bool has_one = lock.holds_size() == 1 && lock.hold_count() <= 1;
   return FencingToken(has_one ? lock.holds(0).token() : 0);
+}
+
+// Session ids and tokens come from one counter, and a restore ends all sessions. So a live session
+// with an id up to `through` shows that the endpoints or the token are wrong.
+boost::asio::awaitable<absl::Status> CheckIsRestored(NodeReader& reader, FencingToken through) {
+  pb::ListSessionsRequest request;
+  request.set_count_max(UINT32_MAX);  // as many as the node allows
+  pb::ListSessionsReply page;
+  do {
+    const uint64_t term = page.stamp().term();
+    reader.RenewDeadline();
+    const absl::Status status = co_await reader.Read(Opcode::kListSessions, request, &page);
+    if (!status.ok()) co_return status;
+    if (page.is_filtered()) {
+      co_return absl::PermissionDeniedError("this needs the right to unlock all names");
+    }
+    if (request.cursor() != 0 && page.stamp().term() != term) {
+      co_return absl::UnavailableError("the leader changed; no hold was ended, so try again");
+    }
+    for (const pb::SessionRecord& session : page.sessions()) {
+      if (session.session_id() > through.value()) continue;
+      co_return absl::FailedPreconditionError(
+          "a live session is older than this token, so this is not the restored cluster; "
+          "check the endpoints and the token");
+    }
+    request.set_cursor(page.next_cursor());
+  } while (request.cursor() != 0);
+  co_return absl::OkStatus();
 }
 
 }  // namespace
@@ -79,6 +108,9 @@ struct UnlockThroughCall : ClusterCall {
       if (page.is_filtered()) {
         co_return absl::PermissionDeniedError("this needs the right to unlock all names");
       }
+      // The check follows the first page, so that it covers every session on that page.
+      if (term == 0) status = co_await CheckIsRestored(reader, options.token);
+      if (!status.ok()) co_return status;
       for (const pb::LockRecord& lock : page.locks()) {
         if (lock.holds().empty() || lock.holds(0).is_closed()) continue;
         const uint64_t token = lock.holds(0).token();

@@ -19,6 +19,7 @@ struct UnlockThroughCall;
 
 // void(absl::StatusOr<uint64_t>). Ends, at once, every hold whose token is at most `options.token`,
 // and returns their number. Delayed names stay delayed, because they may record that a job has run.
+// Returns FailedPrecondition, and ends nothing, if a live session is older than the token.
 // The timeout applies to each hold. After an error, the call can be repeated.
 template <typename CompletionToken>
 auto UnlockThrough(Client& client, UnlockOptions options, CompletionToken&& completion) {

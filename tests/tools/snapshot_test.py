@@ -70,6 +70,12 @@ class SnapshotTest(LockctlTest):
         self.assertEqual([(lock["lock_id"], lock["status"]) for lock in self.read("list")], [("common", "held"), ("done", "delayed")])
         self.assertEqual(json.loads(self.shell(f"{command} --json").stdout), {"holds_ended": 0})
 
+    def test_the_printed_command_is_refused_by_a_cluster_that_was_not_restored(self):
+        self.hold("live")
+        report = self.shell(f"{SAVE} backup && lockd restore backup --segment-bytes 1MiB --data-dir restored").stdout
+        self.fails(re.search(r"(?m)^  (lockctl .*)$", report)[1], 4, "not the restored cluster")
+        self.assertEqual(self.read("get", "live")["status"], "held")
+
     def test_a_watch_position_from_before_a_restore_is_a_gap(self):
         def first_event(*words):
             watch = self.start("watch", "a", "--json", *words).expect("\n")
