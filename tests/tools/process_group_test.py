@@ -174,6 +174,14 @@ class ProcessGroupTest(unittest.TestCase):
                 self.assertIn(holder.wait(TIMEOUT), (-signal.SIGKILL, 137))
                 self.assertTrue(eventually(lambda: state_of(self.tool) == "Z"))
 
+    def test_continuing_lockctl_also_continues_its_guard(self) -> None:
+        holder = self.start(f"echo $PPID >guard; kill -STOP $PPID; {JOB}")
+        guard = int((self.folder / "guard").read_text())
+        self.assertTrue(eventually(lambda: state_of(guard) == "T"))
+        self.assertTrue(eventually(lambda: holder.send_signal(signal.SIGCONT) or state_of(guard) != "T"))
+        (self.folder / "finish").touch()
+        self.assertEqual(holder.wait(TIMEOUT), 0, self.errors())
+
     def test_a_child_that_lockctl_has_inherited_is_not_part_of_the_job(self) -> None:
         for number in ("TERM", "KILL"):
             with self.subTest(number):

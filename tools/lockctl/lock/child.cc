@@ -66,6 +66,12 @@ bool HasChildren() {
   return waitid(P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT) == 0;
 }
 
+bool IsStopped(pid_t child) {
+  siginfo_t info{};
+  return waitid(P_PID, static_cast<id_t>(child), &info, WSTOPPED | WNOHANG | WNOWAIT) == 0 &&
+         info.si_pid != 0;
+}
+
 // A stopped process handles the signal only after it has been continued.
 void SignalAndContinue(const std::set<pid_t>& recipients, int signal) {
   for (const pid_t recipient : recipients) {
@@ -213,11 +219,14 @@ void Child::OnReaped(pid_t pid, int wait_status) {
 }
 
 // Makes `kill -STOP $PPID` pause lockctl. If it stopped itself instead, it could miss the SIGCONT.
+// A SIGCONT to either process ends the pause.
 void Child::WaitWhileGuardIsStopped() const {
-  siginfo_t info{};
-  const auto guard = static_cast<id_t>(guard_);
-  if (guard_ != 0 && waitid(P_PID, guard, &info, WSTOPPED | WNOHANG) == 0 && info.si_pid != 0) {
-    waitid(P_PID, guard, &info, WCONTINUED | WEXITED | WNOWAIT);
+  constexpr int kPollMs = 10;
+  while (guard_ != 0 && IsStopped(guard_)) {
+    sigset_t pending;
+    sigpending(&pending);
+    if (sigismember(&pending, SIGCONT) == 1) kill(guard_, SIGCONT);
+    poll(nullptr, 0, kPollMs);
   }
 }
 
