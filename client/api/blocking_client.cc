@@ -57,6 +57,7 @@ AcquireResult WaitForGrant(BlockingCall<AcquireResult>& call, const std::stop_to
                            const Start& start) {
   if (stop.stop_requested()) return internal::ResultOf(AcquireStatus::kCancelled, kStoppedBefore);
   std::optional<AcquireResult> result = call.Run(stop, start);
+  internal::WatchForExitOncePerThread();
   if (result.has_value()) return *std::move(result);
   return internal::ResultOf(AcquireStatus::kSessionLost, kClientEnded);
 }

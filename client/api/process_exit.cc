@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <cstdlib>
 #include <memory>
+#include <utility>
 
 #include "client/net/forks.h"
 
@@ -37,16 +38,26 @@ std::stop_source& ExitSource() {
   return source->stop;
 }
 
-}  // namespace
-
-void WatchForExit() {
+void AddHandler(std::atomic<uint64_t>& calls) {
   constexpr uint64_t kHandlersMax = 1'000;
-  static constinit std::atomic<uint64_t> calls{0};
   if (is_running_exit || calls++ >= kHandlersMax) return;
   std::atexit([] {
     is_running_exit = true;
     ExitSource().request_stop();
   });
+}
+
+}  // namespace
+
+void WatchForExit() {
+  static constinit std::atomic<uint64_t> calls{0};
+  AddHandler(calls);
+}
+
+void WatchForExitOncePerThread() {
+  static constinit std::atomic<uint64_t> threads{0};
+  thread_local constinit bool is_watching = false;
+  if (!std::exchange(is_watching, true)) AddHandler(threads);
 }
 
 bool IsRunningExit() {

@@ -17,6 +17,8 @@ namespace lockd::internal {
 // Registers such a handler. A handler from an object's constructor runs after its destructor, so
 // call this when the object is first used. Handlers cannot be removed, so only the first 1,000 calls have an effect.
 void WatchForExit();
+// The same with a separate limit. It covers a static object whose constructor already uses its client.
+void WatchForExitOncePerThread();
 // Returns true if the calling thread is running exit(). ExitToken() has then been stopped.
 [[nodiscard]] bool IsRunningExit();
 // Returns a token that the exiting thread stops. A forked child has a token of its own.

@@ -53,6 +53,19 @@ void StartThreads(bool stays) {
   while (sections == 0) std::this_thread::yield();
 }
 
+struct Application {
+  lockd::BlockingClient client{{.endpoints = {endpoint}}};
+  lockd::BlockingSession session = *client.OpenSession(LongSession());
+};
+
+void ExitFromThreadOfSingleton() {
+  static const Application kApplication;
+  std::thread([] {
+    const auto result = kApplication.session.Acquire(name);
+    std::thread([&] { std::exit(result ? 0 : 1); }).join();
+  }).join();
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
@@ -82,6 +95,8 @@ int main(int argc, char** argv) {
     StartThreads<lockd::Lockable>(true);
     while (StaticClient().GetLock(name, {.timeout = 1min})->waiters == 0) std::this_thread::yield();
     if (how == "thread-exits") std::thread([] { std::exit(0); }).join();
+  } else if (how == "singleton") {
+    ExitFromThreadOfSingleton();
   } else if (how == "cached-section") {
     StartThreads<lockd::CachedLock>(true);
   } else if (how == "busy-threads") {
