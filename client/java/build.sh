@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
 # usage: client/java/build.sh [--test | --full]
-# Builds the Java client with only a JDK, into build/java:
-#   lockd-client.jar  the library, which is also a module
+# Builds the Java client without a network, from Debian's packages (tools/install_packages java), into build/java:
+#   lockd-client.jar  the library, which needs protobuf-java
 #   tools.jar         the conformance adapter and the benchmark
 # A copy of this folder builds only the library, into its own build/java.
 # --test also builds the Javadoc, and runs the tests and the quick conformance scenarios. --full runs all scenarios,
 # and installs the client in empty projects, which needs `tools/install_packages maven`.
-# The tests need `tools/install_packages java`, and use lockd and lockctl in LOCKD_BIN, by default build/release/bin.
+# The tests use lockd and lockctl in LOCKD_BIN, by default build/release/bin.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")"
 here=$PWD
@@ -24,8 +24,8 @@ elif [[ $mode ]]; then
   echo "build.sh: $mode needs a checkout of lockd" >&2
   exit 2
 fi
-if ! command -v javac >/dev/null || [[ $mode && ! (-f $protobuf && -f $junit) ]]; then
-  echo "build.sh: the JDK${mode:+, $protobuf or $junit} is missing; on Debian, run tools/install_packages java" >&2
+if ! command -v javac >/dev/null || [[ ! -f $protobuf || ($mode && ! -f $junit) ]]; then
+  echo "build.sh: the JDK, $protobuf or $junit is missing; run tools/install_packages java, or build with Maven" >&2
   exit 1
 fi
 
@@ -38,18 +38,19 @@ compile() {
 
 rm -rf "$out"
 mkdir -p "$out"
-sources=("$here"/src/main/java/{module-info,lockd/*}.java)
-compile classes "$out/classes" -Xdoclint:all/protected "${sources[@]}"
-jar "${short[@]/#/-J}" --create --file "$out/lockd-client.jar" -C "$out/classes" .
+sources=("$here"/src/main/java/lockd/*.java)
+compile classes "$protobuf" -Xdoclint:all/protected "${sources[@]}"
+jar "${short[@]/#/-J}" --create --file "$out/lockd-client.jar" \
+  --manifest <(echo "Automatic-Module-Name: lockd") -C "$out/classes" .
 [[ $PWD != "$here" ]] || exit 0
 compile tools "$out/lockd-client.jar" client/java/benchmarks/*.java tests/conformance/adapters/*.java
 jar "${short[@]/#/-J}" --create --file "$out/tools.jar" \
-  --manifest <(echo "Class-Path: lockd-client.jar") -C "$out/tools" .
+  --manifest <(echo "Class-Path: lockd-client.jar $protobuf") -C "$out/tools" .
 [[ $mode ]] || exit 0
 
 LOCKD_BIN=$(realpath "${LOCKD_BIN:-build/release/bin}")
 export LOCKD_BIN PYTHONDONTWRITEBYTECODE=1
-javadoc "${short[@]/#/-J}" -quiet -Werror -encoding UTF-8 -d "$out/javadoc" "${sources[@]}"
+javadoc "${short[@]/#/-J}" -quiet -Werror -encoding UTF-8 -d "$out/javadoc" -cp "$protobuf" "${sources[@]}"
 
 # The programs of earlier releases run elsewhere. Here they are only checked for warnings.
 find tests/client/compat -name '*.java' | while read -r program; do compile compat "$out/lockd-client.jar" "$program"; done

@@ -2,6 +2,7 @@
 import json
 import os
 import re
+import shlex
 import shutil
 import subprocess
 import tempfile
@@ -12,6 +13,7 @@ import nodes
 
 ROOT = Path(__file__).resolve().parents[3]
 MANUAL = (ROOT / "docs/java.md").read_text()
+PROTOBUF = "/usr/share/java/protobuf.jar"
 SHORT = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"]
 # It neither closes its client nor releases its last lock, so the JVM exits only if all threads are daemons.
 EXAMPLES = """
@@ -85,12 +87,22 @@ class Programs(ProgramTest):
 
         self.run_program("javac", *(f"-J{flag}" for flag in SHORT), "-Xlint:all", "-Werror", "-cp", "lockd-client.jar",
                          "Invoices.java", "Examples.java", cwd=folder)
-        java = ["java", *SHORT, "-cp", ".:lockd-client.jar"]
+        java = ["java", *SHORT, "-cp", f".:lockd-client.jar:{PROTOBUF}"]
         environment = {**os.environ, "LOCKD_ENDPOINTS": cluster.endpoints[0], **cluster.identity("admin")}
         self.assertRegex(self.run_program(*java, "Invoices", cwd=folder, env=environment), r"^locked with token \d{15,}\n$")
         outputs = self.run_program(*java, "Examples", cwd=folder, env=environment).split("----\n")[:-1]
         self.assertEqual(["wrote with token" in output for output in outputs], [True] * len(fragments))
         self.assertIn("the leader is 10.0.0.1:5432", "".join(outputs))
+
+    def test_build_reports_that_protobuf_is_missing(self):
+        program = Path(self.enterContext(tempfile.TemporaryDirectory())) / "Build.java"
+        program.write_text("""class Build {
+          public static void main(String[] args) { lockd.LockdClient.builder().endpoints("127.0.0.1:1").build(); }
+        }""")
+        done = subprocess.run(["java", *SHORT, "-cp", ROOT / "build/java/lockd-client.jar", program],
+                              capture_output=True, text=True, timeout=4 * nodes.TIMEOUT)
+        self.assertEqual(done.returncode, 1)
+        self.assertRegex(done.stderr, "IllegalStateException: .*protobuf-java: add its jar to the class path")
 
     def test_the_benchmark_reports_a_rate(self):
         cluster = nodes.Cluster(self, 1)
@@ -109,26 +121,36 @@ class Programs(ProgramTest):
 
 
 class Packages(ProgramTest):
-    def test_a_copy_of_the_folder_builds_a_module_for_jlink(self):
+    def test_a_copy_of_the_folder_builds_a_jar_for_a_linked_runtime(self):
         folder = self.new_project()
         self.run_program("vendor/build.sh", cwd=folder)
         jar = "vendor/build/java/lockd-client.jar"
         self.run_program("javac", "-cp", jar, "-d", ".", "src/main/java/Invoices.java", cwd=folder)
-        self.run_program("jlink", "-p", jar, "--add-modules=lockd,jdk.crypto.ec", "--output=image", cwd=folder)
-        self.assert_locks(folder, "image/bin/java", "-cp", ".")
+        (folder / "lib").mkdir()
+        for library in (folder / jar, PROTOBUF):
+            shutil.copy(library, folder / "lib")
+        self.run_program("jar", "--create", "--file=lib/invoices.jar", "Invoices.class", cwd=folder)
+        link, run = re.search(r"(?s)```sh\n(jlink .*?)```", MANUAL)[1].splitlines()
+        self.run_program("sh", "-c", link, cwd=folder)
+        self.assert_locks(folder, *shlex.split(run))
 
     def test_maven_installs_the_client_for_another_project(self):
         folder = self.new_project()
         shutil.copytree("/usr/share/maven-repo", folder / "repository", copy_function=os.symlink)
         maven = ["mvn", "--offline", "--quiet", "--batch-mode", f"-Dmaven.repo.local={folder}/repository",
-                 "-Dprotobuf.version=3.21.12", "-Dsurefire.version=2.22.3", "-DskipTests"]
-        pom = (folder / "vendor/pom.xml").read_text().replace("lockd-client", "app")
+                 "-Dsurefire.version=2.22.3", "-DskipTests"]
+        # Only Debian's version is available offline, and -D does not affect the pom of a dependency.
+        pom = re.sub(r"(?<=<protobuf.version>)[^<]+", "3.21.12", (folder / "vendor/pom.xml").read_text())
+        (folder / "vendor/pom.xml").write_text(pom)
+        pom = pom.replace("lockd-client", "app")
         dependency = re.search(r"(?s)```xml\n(.*?)```", MANUAL)[1]
         (folder / "pom.xml").write_text(re.sub(r"(?s)<dependency>.*</dependency>", dependency, pom))
+        # Released programs may get protobuf-java through the client's pom.
+        (folder / "src/main/java/Transitive.java").write_text("class Transitive { com.google.protobuf.ByteString bytes; }")
         for goal in (["-f", "vendor", "install"], ["compile"]):
             subprocess.run(maven + goal, cwd=folder, env={**os.environ, "MAVEN_OPTS": " ".join(SHORT)}, check=True)
         [jar] = folder.glob("repository/lockd/lockd-client/*/*.jar")
-        self.assert_locks(folder, "java", "-cp", f"target/classes:{jar}")
+        self.assert_locks(folder, "java", *SHORT, "-cp", f"target/classes:{jar}:{PROTOBUF}", "Invoices")
 
     def new_project(self):
         folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
@@ -137,10 +159,10 @@ class Packages(ProgramTest):
         (folder / "src/main/java/Invoices.java").write_text(re.search(r"(?s)```java\n(.*?)```", MANUAL)[1])
         return folder
 
-    def assert_locks(self, folder, *java):
+    def assert_locks(self, folder, *command):
         cluster = nodes.SecureCluster(self, 1)
         environment = {**os.environ, "LOCKD_ENDPOINTS": cluster.endpoints[0], **cluster.identity("admin")}
-        self.assertIn("locked with token", self.run_program(*java, *SHORT, "Invoices", cwd=folder, env=environment))
+        self.assertIn("locked with token", self.run_program(*command, cwd=folder, env=environment))
 
 
 if __name__ == "__main__":

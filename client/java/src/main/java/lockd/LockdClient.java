@@ -295,12 +295,27 @@ public final class LockdClient implements AutoCloseable {
       return this;
     }
 
-    /** {@return a new client} It loads the credentials now, and connects at the first request. */
+    /**
+     * {@return a new client} It loads the credentials now, and connects at the first request.
+     *
+     * @throws IllegalStateException if protobuf-java is missing
+     */
     public LockdClient build() {
+      requireProtobuf();
       String addresses = environment.getOrDefault("LOCKD_ENDPOINTS", "");
       return new LockdClient(new Settings(
           endpoints != null ? endpoints : parse(addresses.isEmpty() ? "127.0.0.1" : addresses), ttl, grace, timeout,
           owner != null ? owner : defaultOwner(), new Credentials(credentialSources()), clock));
+    }
+
+    /** The library is first used in a connection's thread, where the application would not see the error. */
+    private static void requireProtobuf() {
+      try {
+        Class.forName("com.google.protobuf.CodedOutputStream");
+      } catch (ClassNotFoundException e) {
+        throw new IllegalStateException(
+            "the lockd client needs com.google.protobuf:protobuf-java: add its jar to the class path or module path", e);
+      }
     }
 
     private Credentials.Sources credentialSources() {

@@ -1,5 +1,6 @@
 package lockd;
 
+import com.google.protobuf.ByteString;
 import java.io.IOException;
 import java.net.ProtocolException;
 import java.util.ArrayList;
@@ -61,8 +62,8 @@ sealed interface Reply {
   /** A reply without content that matters. */
   record Done() implements Reply {}
 
-  static Reply parse(int opcode, boolean isError, byte[] payload) throws IOException {
-    Fields it = new Fields(payload, 0, payload.length);
+  static Reply parse(int opcode, boolean isError, ByteString payload) throws IOException {
+    Fields it = new Fields(payload);
     if (isError) return error(it);
     return switch (opcode) {
       case Frame.HELLO -> hello(it);

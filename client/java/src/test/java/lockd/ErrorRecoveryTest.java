@@ -79,9 +79,9 @@ public class ErrorRecoveryTest {
   }
 
   private void runWithSmallHeap(String timeOfLoss) throws Exception {
-    String classPath = System.getProperty("surefire.test.class.path", System.getProperty("java.class.path"));
     node.run(Path.of(System.getProperty("java.home"), "bin", "java").toString(), "-Xmx24m", "-XX:+UseSerialGC",
-        "-XX:TieredStopAtLevel=1", "-cp", classPath, FullHeap.class.getName(), node.endpoint(), timeOfLoss);
+        "-XX:TieredStopAtLevel=1", "-cp", System.getProperty("java.class.path"), FullHeap.class.getName(),
+        node.endpoint(), timeOfLoss);
   }
 
   /** Holds a lock and fills the heap. A jump of its clock ends the lease, during that time or after it. */

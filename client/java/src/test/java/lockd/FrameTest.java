@@ -14,6 +14,7 @@ import java.net.ProtocolException;
 import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
 import java.nio.file.Files;
+import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.HashMap;
@@ -37,7 +38,7 @@ public class FrameTest {
   @BeforeClass
   public static void readVectors() throws IOException {
     Matcher block = Pattern.compile("(?s)```frame\n\\S+ (\\w+) \\S+ id=(\\d+)\n.*?----\n(.*?)```")
-        .matcher(Files.readString(TestNode.PROTOCOL.resolve("example_frames.txt")));
+        .matcher(Files.readString(Path.of("../../protocol/example_frames.txt")));
     while (block.find()) {
       VECTORS.putIfAbsent(block.group(1) + " " + block.group(2),
           HexFormat.of().parseHex(block.group(3).replaceAll("\\s", "")));

@@ -6,20 +6,17 @@ import static lockd.LockRequest.permits;
 import static lockd.LockRequest.update;
 import static org.junit.Assert.assertEquals;
 
-import com.google.protobuf.ByteString;
 import com.google.protobuf.DescriptorProtos.FileDescriptorSet;
 import com.google.protobuf.Descriptors.Descriptor;
 import com.google.protobuf.Descriptors.FileDescriptor;
 import com.google.protobuf.DynamicMessage;
 import com.google.protobuf.TextFormat;
-import com.google.protobuf.UnknownFieldSet;
 import java.io.IOException;
 import java.lang.reflect.Field;
 import java.lang.reflect.Modifier;
 import java.time.Duration;
 import java.util.List;
 import java.util.Locale;
-import java.util.Random;
 import lockd.Reply.Result;
 import org.junit.BeforeClass;
 import org.junit.Test;
@@ -37,7 +34,7 @@ public class SchemaTest {
 
   @BeforeClass
   public static void compileSchema() throws Exception {
-    Process protoc = new ProcessBuilder("protoc", "-I" + TestNode.PROTOCOL, "-o/dev/stdout", "lock.proto").start();
+    Process protoc = new ProcessBuilder("protoc", "-I../../protocol", "-o/dev/stdout", "lock.proto").start();
     FileDescriptorSet files = FileDescriptorSet.parseFrom(protoc.getInputStream());
     assertEquals(new String(protoc.getErrorStream().readAllBytes(), UTF_8), 0, protoc.waitFor());
     schema = FileDescriptor.buildFrom(files.getFile(0), new FileDescriptor[0]);
@@ -145,27 +142,6 @@ public class SchemaTest {
     }
   }
 
-  @Test
-  public void theEncodingIsThatOfProtobuf() throws IOException {
-    Random random = new Random(1);
-    for (int round = 0; round < 1000; round++) {
-      long number = random.nextLong() >>> random.nextInt(64) | 1;
-      String text = "t".repeat(1 + random.nextInt(300));
-      int field = 2 + random.nextInt(5000);
-      UnknownFieldSet expected = UnknownFieldSet.newBuilder()
-          .addField(field, UnknownFieldSet.Field.newBuilder().addVarint(number).build())
-          .addField(field + 1, UnknownFieldSet.Field.newBuilder().addFixed64(number).build())
-          .mergeLengthDelimitedField(field + 2, ByteString.copyFromUtf8(text)).build();
-      assertEquals(expected.toByteString(), ByteString.copyFrom(new Requests.Message().number(field, number)
-          .fixed(field + 1, number).bytes(field + 2, text.getBytes(UTF_8)).build()));
-      byte[] bytes = expected.toBuilder().addField(1, UnknownFieldSet.Field.newBuilder().addFixed32(round).build())
-          .build().toByteArray();
-      Fields read = new Fields(bytes, 0, bytes.length);
-      assertEquals(List.of(text, number, number),
-          List.of(read.text(field + 2), read.number(field + 1), read.number(field)));
-    }
-  }
-
   private static int number(String type, String value) {
     return schema.findEnumTypeByName(type).findValueByName(value).getNumber();
   }
@@ -185,6 +161,6 @@ public class SchemaTest {
   }
 
   private static void assertReply(Reply expected, int opcode, String type, String text) throws IOException {
-    assertEquals(expected, Reply.parse(opcode, type.equals("Error"), message(type, text).toByteArray()));
+    assertEquals(expected, Reply.parse(opcode, type.equals("Error"), message(type, text).toByteString()));
   }
 }

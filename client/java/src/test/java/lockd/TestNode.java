@@ -28,7 +28,6 @@ import org.junit.rules.ExternalResource;
 /** A real node on loopback. LOCKD_BIN is the folder with lockd and lockctl. */
 public final class TestNode extends ExternalResource {
   static final Duration LONG = Duration.ofSeconds(60);
-  static final Path PROTOCOL = Path.of(System.getProperty("basedir", "."), "../../protocol"); // Maven sets it.
 
   Path folder;
   int port;
