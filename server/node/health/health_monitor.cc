@@ -9,6 +9,7 @@
 #include "consensus/raft/quorum.h"
 #include "protocol/base/text.h"
 #include "server/node/health/limit_problems.h"
+#include "server/node/slow_disk.h"
 
 namespace lockd::node {
 
@@ -21,6 +22,7 @@ void HealthMonitor::Sample() {
   } else if (!stalled_since_ || raft.commit_index() != sampled_commit_) {
     stalled_since_ = context_.now;
   }
+  if (raft.commit_index() != sampled_commit_) committed_at_ = context_.now;
   sampled_commit_ = raft.commit_index();
   catch_up_.Sample(context_.now, raft.commit_index(), context_.applied.index);
   progress_.Update();
@@ -191,13 +193,15 @@ void HealthMonitor::FindSlowFailover(Problems* problems) const {
   // By default, `lockctl lock` stops its job 2.5 s after the last reply. The other half is for the
   // time since that reply, and for finding the new leader.
   constexpr int64_t kToleratedMs = 1'250;
+  // An idle cluster writes nothing, so its last syncs say little about its disks now.
+  const bool is_idle = context_.now >= AddMs(committed_at_, SlowDisk::kMemoryMs);
   const PeerDelays& delays = peer_links_.delays();
   const std::optional<int64_t> step_ms =
       MajorityDelayMs(context_.raft->configuration(), [&](NodeId voter) -> std::optional<int64_t> {
         const std::optional<int64_t> sync_ms = delays.SyncMs(voter);
         const std::optional<int64_t> round_trip_ms = delays.RoundTripMs(voter);
         if (voter == context_.options.node_id || !sync_ms || !round_trip_ms) return std::nullopt;
-        return *sync_ms + *round_trip_ms;
+        return (is_idle ? 0 : *sync_ms) + *round_trip_ms;
       });
   if (!step_ms) return;
   // The steps are the candidate's vote, the other votes, the first entry and the first request.

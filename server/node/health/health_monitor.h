@@ -90,6 +90,7 @@ class HealthMonitor {
   Problems reported_;
   LocalTime next_sample_at_;
   raft::Index sampled_commit_;
+  LocalTime committed_at_;  // when `sampled_commit_` last changed
   // Since when this leader has had uncommitted entries without committing any.
   std::optional<LocalTime> stalled_since_;
 };

@@ -204,6 +204,15 @@ TEST_F(NodeProblems, TheLeaderWarnsIfAFailoverWouldNeedASlowVoter) {
   EXPECT_THAT(Codes(leader_), IsEmpty());
 }
 
+TEST_F(NodeProblems, AnIdleClusterForgetsItsSlowSyncs) {
+  TestClient(env_, leader_).Open(10'000);
+  env_.SetWriteMs(first_, 200);
+  env_.RunFor(kNoticedMs);
+  EXPECT_GT(CountReports(leader_, "failover_slow"), 0);
+  env_.RunFor(180'000);  // The session expires and is forgotten, which ends all writes.
+  EXPECT_EQ(CountReports(leader_, "failover_slow"), 0);
+}
+
 TEST_F(NodeProblems, AHiddenLeaderLeavesForAReachableNodeUnlessClientsFloodIt) {
   Probe(first_, "refused");
   Probe(second_, "");
