@@ -4,7 +4,7 @@ import inspect
 from collections.abc import Callable, Generator
 from typing import ParamSpec, TypeVar
 
-from . import arguments, lazy
+from . import arguments, entry, lazy
 from .arguments import Duration, Name, Names, Value
 from .base import CURRENT_LOCK, BaseClient, BaseWatch
 from .core import reads
@@ -40,6 +40,7 @@ class Client(BaseClient):
         """
         lock = Lock(self, arguments.lock_spec(name, wait, shared, permits, of, value, at_least, lock_delay, max_hold))
         hold = lock._explicit = lock._latest = Hold(lock._spec, current_thread(), lock)
+        entry.guard_first(lock)
         try:
             lock._acquire(hold)
             return lock

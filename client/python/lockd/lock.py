@@ -6,7 +6,7 @@ from collections.abc import Callable
 from types import TracebackType
 from typing import NoReturn
 
-from . import arguments, clock, stacks
+from . import arguments, clock, entry, stacks
 from .arguments import Duration, Value
 from .base import BaseLock
 from .core.operations import NEVER, Release, SetValue
@@ -129,6 +129,9 @@ class Lock(BaseLock):
                 self._abort_block(block)
             self._discard_unclaimed()
             raise
+
+    _enter = __enter__
+    __enter__ = entry.guarded(_enter)
 
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None,
                  trace: TracebackType | None) -> None:

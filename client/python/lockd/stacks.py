@@ -11,6 +11,8 @@ from collections.abc import Callable
 from types import FrameType
 from typing import NamedTuple
 
+from . import entry
+
 _ENTERING = ("__enter__", "enter_context", "_enter_context", "enterContext")
 _COMPREHENSIONS = ("<listcomp>", "<setcomp>", "<dictcomp>")  # They have frames only in Python 3.11.
 
@@ -44,6 +46,8 @@ def entering_places() -> list[Place]:
     """Returns where the calling `__enter__` is entered. There are several places if a context manager wraps it."""
     places, callee = [], sys._getframe(1)
     while frame := callee.f_back:
+        if frame.f_globals is vars(entry) and frame.f_back:
+            frame = frame.f_back
         name = callee.f_code.co_name
         if name in _ENTERING:
             is_by_name = name in frame.f_code.co_names

@@ -21,7 +21,7 @@ def interrupt_at(point: int, program: Callable[[], object]) -> bool:
         code = frame.f_code
         if event not in ("call", "c_return") or not code.co_filename.startswith(_PACKAGE) or code.co_name == "__del__":
             return
-        if event == "call" and (code.co_name in _ENTRY_POINTS or code.co_name == "<genexpr>"):
+        if event == "call" and (code.co_name in _ENTRY_POINTS or code.co_name in ("<genexpr>", "_enter_once")):
             return
         point -= 1
         if point < 0:

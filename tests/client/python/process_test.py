@@ -1,10 +1,12 @@
 """Interrupts, interpreter exit, dropped objects, green threads and other platforms. Runs against a real node."""
+import _thread
 import functools
 import gc
 import importlib.util
 import itertools
 import os
 import re
+import signal
 import subprocess
 import sys
 import textwrap
@@ -18,7 +20,7 @@ from unittest import mock
 
 import lockd
 from interrupts import interrupt_at, interrupt_before
-from lockd import clock
+from lockd import clock, entry
 from nodes import BIN, TIMEOUT, capture_log, eventually, shared_cluster
 
 
@@ -79,6 +81,14 @@ class ProcessTest(unittest.TestCase):
                     break
             self.assertGreater(point, 20)
 
+    @unittest.skipUnless(entry.IS_EFFECTIVE, "needs Python 3.13 or older")
+    def test_an_interrupt_between_lock_and_its_with_statement_leaves_nothing_held(self) -> None:
+        self.addCleanup(signal.signal, signal.SIGUSR1, signal.signal(signal.SIGUSR1, signal.default_int_handler))
+        interrupt = map(_thread.interrupt_main, [signal.SIGUSR1])  # Unlike a call, unpacking leaves the signal pending.
+        with self.assertRaises(KeyboardInterrupt), [self.client.lock("between"), *interrupt][0]:
+            self.fail("the block has started")
+        self.client.lock("between", wait=TIMEOUT / 10).release()
+
     def test_a_decorated_function_releases_despite_an_interrupt_before_enter_or_exit(self) -> None:
         for reentrant, method in itertools.product((False, True), ("__enter__", "__exit__")):
             interrupt_before(method, self.client.locked("limit", reentrant=reentrant)(lambda: None))
@@ -93,7 +103,7 @@ class ProcessTest(unittest.TestCase):
                 pass
 
         log = capture_log(self)
-        for method in ("__enter__", "__exit__"):
+        for method in ("__exit__",) if entry.IS_EFFECTIVE else ("__enter__", "__exit__"):
             with self.subTest(method), self.assertWarnsRegex(ResourceWarning, f"'{method}' was dropped"):
                 interrupt_before(method, functools.partial(program, method))
                 gc.collect()
