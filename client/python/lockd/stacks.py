@@ -53,8 +53,7 @@ def entering_places() -> list[Place]:
             is_by_name = name in frame.f_code.co_names
             while frame.f_code.co_name in _COMPREHENSIONS and frame.f_back:
                 frame = frame.f_back
-            if not (is_by_name and frame.f_code.co_name in _ENTERING):
-                places.append(Place(frame, frame.f_lasti, is_by_name))
+            places.append(Place(frame, frame.f_lasti, is_by_name))
         elif not callee.f_code.co_flags & inspect.CO_GENERATOR:
             break
         callee = frame
@@ -63,8 +62,10 @@ def entering_places() -> list[Place]:
 
 def is_blocked_by_caller(place: Place) -> bool:
     """Returns whether this is a `with` statement of a caller, or of a coroutine whose event loop the caller blocks."""
+    if place.frame.f_code.co_name in _ENTERING:  # A wrapper's block cannot end before it has started.
+        return place.frame in callers()
     is_coroutine = bool(place.frame.f_code.co_flags & inspect.CO_COROUTINE)
-    return not place.is_by_name and (is_coroutine or place.frame in callers()) and place.is_in_with()
+    return (is_coroutine or place.frame in callers()) and place.is_in_with()
 
 
 def is_only_thread() -> bool:

@@ -1,5 +1,7 @@
 """The rules of docs/clients.md, where they concern the types of the blocking client. Runs against a real node."""
 import asyncio
+import contextlib
+import functools
 import os
 import threading
 import time
@@ -29,6 +31,29 @@ class RulesTest(unittest.TestCase):
         self.threads.submit(lambda: eventually(lambda: self.client.get("a").waiters) and lock.release())
         with self.client.lock("a") as second:
             self.assertRaisesRegex(RuntimeError, "cannot be handed on", second.hand_on)
+
+    def test_a_wrapper_is_inside_its_block_while_it_enters(self):
+        class Transaction(contextlib.ExitStack):
+            def __enter__(self):
+                self.enter_context(make("a"))
+                begin()
+
+        def begin():
+            with make("a"):
+                holders.append(len(self.client.get("a").holders))
+
+        self.threads.submit(int).result()  # With a single thread, every wait for an own hold is a deadlock.
+        make, holders = functools.partial(self.client.rlock, wait=0), []
+        with Transaction():
+            self.assertEqual(holders, [1])
+        make = self.client.lock
+        with contextlib.closing(Transaction()) as transaction, self.assertRaises(lockd.Deadlock), transaction:
+            self.fail("the block has started")
+
+    def test_a_deadlock_in_a_function_that_also_calls_enter(self):
+        self.threads.submit(int).result()
+        with self.client.lock("a"), self.assertRaises(lockd.Deadlock):
+            self.client.lock("a").__enter__()
 
     def test_a_long_wait_for_the_same_client_warns_once(self):
         self.enterContext(mock.patch.multiple("lockd.driver", _WAIT_CHECK_INTERVAL=0.01, _LONG_WAIT=0.02))
