@@ -72,7 +72,7 @@ TEST(Opcode, EachKindHasADirectionAndAName) {
         << number;
     named += known ? 1 : 0;
   }
-  EXPECT_EQ(named, 49);
+  EXPECT_EQ(named, 50);
 }
 
 TEST(Frame, CrossingTheGreatestRequestIdSkipsZero) {

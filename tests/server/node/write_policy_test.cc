@@ -182,10 +182,12 @@ TEST_F(SlowDiskVerdict, ExpiresOnAnIdleNode) {
   EXPECT_FALSE(disk_.is_suspect());
 }
 
-TEST_F(SlowDiskVerdict, IsSlowWhileAWriteHangs) {
+TEST_F(SlowDiskVerdict, IsSlowFromAHangingWriteUntilAFastOne) {
   Wait(1, /*is_hanging=*/true);
   EXPECT_TRUE(disk_.is_slow());
   disk_.OnWriteDone(now_, 2'000 * kNanosPerMilli);
+  EXPECT_TRUE(disk_.is_slow());
+  disk_.OnWriteDone(now_, kNanosPerMilli);
   EXPECT_FALSE(disk_.is_slow());
   EXPECT_TRUE(disk_.is_suspect());
 }
