@@ -25,8 +25,18 @@ while not os.path.exists("finish"):
     time.sleep(0.02)
 pathlib.Path("done").touch()
 """
+# Exits at SIGRTMAX, with the number of other signals that it has received.
+COUNTER = """
+import os, pathlib, signal, sys
+numbers = {signal.SIGTERM, signal.SIGRTMIN, signal.SIGRTMAX}
+signal.pthread_sigmask(signal.SIG_BLOCK, numbers)
+pathlib.Path("pid.tmp").write_text(str(os.getpid()))
+os.rename("pid.tmp", "pid")
+sys.exit(len(list(iter(lambda: signal.sigwait(numbers), signal.SIGRTMAX))))
+"""
 RUN_TOOL = f"{sys.executable} -S tool.py"
 JOB = f"{RUN_TOOL} & wait"
+IDLE = "while :; do sleep 0.02; done"
 # The ways in which a tool leaves the command's process group. The last one also loses its parent and environment.
 DAEMON = f"env -i setsid --fork {RUN_TOOL}; sleep 300"
 ESCAPES = (f"timeout 300 {RUN_TOOL}; true", f"exec bash -c 'set -m; {JOB}'", DAEMON)
@@ -210,6 +220,43 @@ class ProcessGroupTest(unittest.TestCase):
                 self.assertEqual((self.status(), self.errors()), ("free", ""))
                 (self.folder / "finish").touch()
                 self.await_file("done")
+
+    def test_a_signal_to_both_lockctl_and_its_guard_arrives_once(self) -> None:
+        (self.folder / "tool.py").write_text(COUNTER)
+        # The kernel never merges real-time signals, so they show every duplicate.
+        for number, targets, count in ((signal.SIGTERM, "lockctl guard", 1), (signal.SIGRTMIN, "guard lockctl", 1),
+                                       (signal.SIGRTMIN, "lockctl lockctl", 2), (signal.SIGRTMIN, "guard guard", 2)):
+            with self.subTest(targets):
+                holder = self.start(f"echo $PPID >guard; exec {RUN_TOOL}")
+                pids = {"lockctl": holder.pid, "guard": int((self.folder / "guard").read_text())}
+                for target in targets.split():
+                    os.kill(pids[target], number)
+                os.kill(pids["guard"], signal.SIGRTMAX)
+                self.assertEqual(holder.wait(TIMEOUT), count)
+
+    def test_a_reload_or_a_broken_pipe_spares_a_daemon(self) -> None:
+        for (number, exit_status), at_terminal in itertools.product(((signal.SIGHUP, 0), (signal.SIGPIPE, 141)), (False, True)):
+            with self.subTest(number, at_terminal=at_terminal):
+                holder = self.start(f"trap 'exit 0' HUP; setsid --fork {RUN_TOOL}; {IDLE}", at_terminal=at_terminal)
+                holder.send_signal(number)
+                self.assertEqual(holder.wait(TIMEOUT), exit_status)
+                (self.folder / "finish").touch()
+                self.await_file("done")
+                self.assertFalse((self.folder / "cleaning").exists())
+
+    def test_a_fatal_hup_stops_a_daemon(self) -> None:
+        holder = self.start(f"setsid --fork {RUN_TOOL}; {IDLE}")
+        holder.send_signal(signal.SIGHUP)
+        self.await_file("cleaning")
+        self.assert_waits_for_the_tool(holder, 129)
+
+    def test_ctrl_c_after_a_reload_stops_a_daemon(self) -> None:
+        holder = self.start(f"trap ': >reloaded' HUP; trap 'exit 0' INT; setsid --fork {RUN_TOOL}; {IDLE}", at_terminal=True)
+        holder.send_signal(signal.SIGHUP)
+        self.await_file("reloaded")
+        os.write(self.keyboard, CTRL_C)
+        self.await_file("cleaning")
+        self.assert_waits_for_the_tool(holder, 0)
 
     def test_the_group_may_clean_up_while_the_lock_is_in_danger(self) -> None:
         holder = self.start(JOB, "--max-hold=8s", "--kill-after=4s", "--ttl=120s", "--grace=0s")

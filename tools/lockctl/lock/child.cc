@@ -157,9 +157,11 @@ int Child::Signal(int signal) {
   if (asks_to_end) SignalGroup(SIGCONT);
   SignalAndContinue(others, signal);
   if (signal == SIGKILL && guard_ != 0) KillDescendants(guard_);
-  if (is_for_job) has_signalled_other_groups_ = true;
   was_asked_to_end_ = true;
-  witness_.Finish();  // It has nothing more to report.
+  if (signal != SIGHUP) {
+    has_signalled_other_groups_ = true;
+    witness_.Finish();  // It has nothing more to report.
+  }
   return SignalCommand(0);
 }
 
@@ -182,7 +184,7 @@ std::set<pid_t> Child::OtherGroups() const {
 }
 
 std::set<pid_t> Child::Recipients() const {
-  std::set<pid_t> recipients = OtherGroups();
+  std::set<pid_t> recipients = has_signalled_other_groups_ ? OtherGroups() : std::set<pid_t>();
   if (group_ != 0) recipients.insert(-group_);
   return recipients;
 }
@@ -244,7 +246,11 @@ void Child::OnEnded(int wait_status) {
   End end;
   end.killed_by = WIFSIGNALED(wait_status) ? WTERMSIG(wait_status) : 0;
   end.exit_status = end.killed_by != 0 ? kExitSignalBase + end.killed_by : WEXITSTATUS(wait_status);
-  end.was_interrupted = witness_.Finish() || was_asked_to_end_ || end.killed_by != 0;
+  const int witnessed = witness_.Finish();
+  end.was_interrupted = witnessed != 0 || was_asked_to_end_ || end.killed_by != 0;
+  const bool is_ordinary = end.exit_status == 0 || end.killed_by == SIGPIPE;
+  end.stops_job = has_signalled_other_groups_ || (witnessed != 0 && witnessed != SIGHUP) ||
+                  (end.was_interrupted && !is_ordinary);
   end.exec_error = exec_error_;
   end_ = end;
   stopped_by_ = 0;

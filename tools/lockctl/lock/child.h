@@ -50,10 +50,13 @@ class Child {
   // command's end, it reports on the processes that are left in the group.
   [[nodiscard]] int TakeStop() { return std::exchange(stopped_by_, 0); }
 
-  [[nodiscard]] bool has_job_ended() const { return guard_ == 0; }
+  // Other groups count only once they have been told to end.
+  [[nodiscard]] bool has_job_ended() const {
+    return guard_ == 0 || (group_ == 0 && !has_signalled_other_groups_);
+  }
   // Returns true if processes are left, but this process may signal none of them.
   [[nodiscard]] bool HasOnlyOtherUsers() const;
-  // Returns the arguments for kill() that reach the job.
+  // Returns the arguments for kill() that reach what has_job_ended() waits for.
   [[nodiscard]] std::set<pid_t> Recipients() const;
 
   struct End {
@@ -62,6 +65,8 @@ class Child {
     int exec_error = 0;   // errno; 0: the command ran
     // A signal has killed the command, or its group has received a terminating signal.
     bool was_interrupted = false;
+    // The same, except for two ordinary ends: by SIGPIPE, and with status 0 after a HUP (a reload).
+    bool stops_job = false;
   };
   // How the command has ended, or nullopt while it runs. Its group may outlive it.
   [[nodiscard]] const std::optional<End>& end() const { return end_; }

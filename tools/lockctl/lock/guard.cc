@@ -42,9 +42,10 @@ class Guard {
 
   void Run(const sigset_t& signals) {
     for (;;) {
-      const int signal = sigwaitinfo(&signals, nullptr);
+      siginfo_t info{};
+      const int signal = sigwaitinfo(&signals, &info);
       if (getppid() != lockctl_) break;
-      if (signal > 0 && signal != SIGCHLD) kill(lockctl_, signal);
+      if (signal > 0 && signal != SIGCHLD) sigqueue(lockctl_, signal, {.sival_int = info.si_pid});
       if (signal == SIGCHLD && !Reap()) return;
     }
     KillJob();

@@ -7,8 +7,8 @@
 // when the last of them has ended. If lockctl dies (`kill -9`, the OOM killer), it kills them all,
 // except those of other users.
 //
-// Scripts use $PPID to signal lockctl, so the guard forwards all signals to it. Child handles the
-// two that cannot be forwarded, KILL and STOP.
+// Scripts use $PPID to signal lockctl, so the guard forwards all signals to it, with the sender's id
+// as their value. Child handles the two that cannot be forwarded, KILL and STOP.
 //
 // The guard has its own process group and the name lock-guard, so that it survives `kill -9 %1`
 // and `pkill -9 lockctl`.

@@ -13,7 +13,7 @@ namespace lockd::lockctl {
 namespace {
 
 // Runs in the witness process after fork, so it may make only async-signal-safe calls. Waits for
-// SIGRTMIN, then exits with 1 if a terminating signal is pending, and with 0 otherwise.
+// SIGRTMIN, then exits with the result for Finish().
 [[noreturn]] void BecomeWitness(pid_t parent) {
   sys::DieWithParent();
   if (getppid() != parent) _exit(0);
@@ -25,19 +25,22 @@ namespace {
   while (sigwaitinfo(&signals, nullptr) < 0) {
   }
   sigpending(&signals);
+  int seen = 0;
   for (const int signal : kTerminatingSignals) {
     // A blocked signal stays pending even if it is ignored, as SIGHUP is under nohup.
     struct sigaction action {};
     sigaction(signal, nullptr, &action);
-    if (sigismember(&signals, signal) == 1 && action.sa_handler != SIG_IGN) _exit(1);
+    if (sigismember(&signals, signal) != 1 || action.sa_handler == SIG_IGN) continue;
+    if (signal != SIGHUP) _exit(signal);
+    seen = signal;
   }
-  _exit(0);
+  _exit(seen);
 }
 
 }  // namespace
 
 SignalWitness::SignalWitness(SignalWitness&& other) noexcept
-    : pid_(std::exchange(other.pid_, 0)), saw_signal_(other.saw_signal_) {}
+    : pid_(std::exchange(other.pid_, 0)), signal_(other.signal_) {}
 
 SignalWitness::~SignalWitness() {
   Finish();
@@ -57,21 +60,21 @@ void SignalWitness::Start(pid_t group) {
   setpgid(pid, group);
 }
 
-bool SignalWitness::Finish() {
-  if (pid_ == 0) return saw_signal_;
+int SignalWitness::Finish() {
+  if (pid_ == 0) return signal_;
   kill(pid_, SIGRTMIN);
   int wait_status = 0;
   do {
     kill(pid_, SIGCONT);  // The group may have received SIGSTOP.
   } while (waitpid(pid_, &wait_status, WUNTRACED) == pid_ && WIFSTOPPED(wait_status));
   OnReaped(pid_, wait_status);
-  return saw_signal_;
+  return signal_;
 }
 
 void SignalWitness::OnReaped(pid_t pid, int wait_status) {
   if (pid != pid_) return;
   pid_ = 0;
-  saw_signal_ = wait_status != 0;
+  signal_ = WIFEXITED(wait_status) ? WEXITSTATUS(wait_status) : SIGKILL;
 }
 
 }  // namespace lockd::lockctl

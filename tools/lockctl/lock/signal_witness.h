@@ -22,16 +22,16 @@ class SignalWitness {
   // Starts the process in `group`. If the system refuses another process, there is no witness.
   void Start(pid_t group);
 
-  // Ends the witness process. Returns true if the group has received a terminating signal since
-  // Start(). Returns false if no witness could be started.
-  bool Finish();
+  // Ends the witness process. Returns a terminating signal that the group has received since
+  // Start(), and HUP only if there was no other. Returns 0 without a signal or a witness.
+  int Finish();
 
   // Must be called for each child process that was reaped elsewhere.
   void OnReaped(pid_t pid, int wait_status);
 
  private:
   pid_t pid_ = 0;  // 0 if there is no process
-  bool saw_signal_ = false;
+  int signal_ = 0;
 };
 
 }  // namespace lockd::lockctl

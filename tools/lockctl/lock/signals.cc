@@ -63,7 +63,9 @@ void DieBy(int signal) {
 
 SignalReader::SignalReader(boost::asio::io_context& context, const TakenSignals& signals,
                            absl::AnyInvocable<void(int signal)> on_signal)
-    : on_signal_(std::move(on_signal)), signals_(context, MakeSignalDescriptor(signals.taken)) {
+    : taken_(signals.taken),
+      on_signal_(std::move(on_signal)),
+      signals_(context, MakeSignalDescriptor(signals.taken)) {
   Wait();
 }
 
@@ -77,11 +79,27 @@ void SignalReader::Wait() {
 }
 
 void SignalReader::ReadAll() {
-  while (const auto signal = sys::TakeSignal(signals_.native_handle())) {
+  const timespec no_wait{};
+  siginfo_t info{};
+  while (sigtimedwait(&taken_, &info, &no_wait) > 0) {
     // A write of this process to a closed pipe raises SIGPIPE, which must not be forwarded to the
     // command.
-    if (!signal->is_from_this_process) on_signal_(signal->number);
+    if (info.si_code == SI_USER && info.si_pid == getpid()) continue;
+    if (!EndsByDefault(info.si_signo) || !IsDuplicate(info)) on_signal_(info.si_signo);
   }
+}
+
+bool SignalReader::IsDuplicate(const siginfo_t& info) {
+  constexpr std::chrono::seconds kPairGapMax{2};
+  const bool is_through_guard = info.si_code == SI_QUEUE;
+  const Arrival arrival{.sender = is_through_guard ? info.si_value.sival_int : info.si_pid,
+                        .is_through_guard = is_through_guard,
+                        .time = std::chrono::steady_clock::now()};
+  const Arrival last = std::exchange(unpaired_[info.si_signo], arrival);
+  const bool is_pair = last.sender == arrival.sender && last.is_through_guard != is_through_guard &&
+                       arrival.time - last.time < kPairGapMax;
+  if (is_pair) unpaired_.erase(info.si_signo);
+  return is_pair;
 }
 
 }  // namespace lockd::lockctl

@@ -11,6 +11,7 @@
 #include <boost/asio/posix/stream_descriptor.hpp>
 #include <chrono>
 #include <csignal>
+#include <map>
 
 #include "absl/functional/any_invocable.h"
 
@@ -46,9 +47,20 @@ class SignalReader {
                absl::AnyInvocable<void(int signal)> on_signal);
 
  private:
+  struct Arrival {
+    pid_t sender = 0;
+    bool is_through_guard = false;
+    std::chrono::steady_clock::time_point time{};
+  };
+
   void Wait();
   void ReadAll();
+  // A sender that signals both lockctl and its guard, as systemd and `pkill -f` do, means one signal.
+  // Records the arrival, and returns true for the second of such a pair.
+  bool IsDuplicate(const siginfo_t& info);
 
+  const sigset_t taken_;
+  std::map<int, Arrival> unpaired_;  // by signal
   absl::AnyInvocable<void(int signal)> on_signal_;
   boost::asio::posix::stream_descriptor signals_;
 };

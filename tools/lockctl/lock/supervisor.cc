@@ -153,6 +153,7 @@ void Supervisor::OnChildChanged() {
   if (!child_.has_value()) return;
   const std::optional<Child::End> end = child_->end();
   const bool is_in_danger = loss_ != Loss::kNone || !hold_->lock.held();
+  if (end.has_value() && (end->stops_job || is_in_danger)) child_->TerminateOtherGroups();
   if (end.has_value() && !draining_.has_value() && (end->was_interrupted || is_in_danger)) {
     StartDraining();
   }
@@ -171,7 +172,6 @@ void Supervisor::StartDraining() {
   draining_ = Draining{.notice_at = now + kJobNoticeDelay};
   if (!first_term_.has_value()) first_term_ = now;  // --kill-after also follows other signals.
   SignalCommand(SIGCONT);  // A signal from the terminal is still pending in stopped processes.
-  child_->TerminateOtherGroups();
   EnforceDeadlines();
   PollJob();
 }
