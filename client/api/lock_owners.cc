@@ -1,6 +1,7 @@
 #include "client/api/lock_owners.h"
 
 #include <algorithm>
+#include <atomic>
 
 #include "absl/strings/str_cat.h"
 #include "client/api/blocking_call.h"
@@ -22,13 +23,35 @@ uint64_t CallerId() {
   return LockingThread::Current().id();
 }
 
+// Programs call exit() from signal handlers, so Retire may run inside another call of its thread.
+thread_local constinit std::atomic<bool> is_inside_call{false};
+
+// A MutexLock that sets is_inside_call.
+class ABSL_SCOPED_LOCKABLE MarkedLock {
+ public:
+  explicit MarkedLock(Mutex* mutex) ABSL_EXCLUSIVE_LOCK_FUNCTION(mutex) : mutex_(mutex) {
+    is_inside_call = true;
+    mutex_->Lock();
+  }
+  ~MarkedLock() ABSL_UNLOCK_FUNCTION() {
+    mutex_->Unlock();
+    is_inside_call = false;
+  }
+  MarkedLock(const MarkedLock&) = delete;
+  MarkedLock& operator=(const MarkedLock&) = delete;
+
+ private:
+  Mutex* const mutex_;
+};
+
 }  // namespace
 
 void LockOwners::Retire(const std::shared_ptr<LockOwners>& owners) {
   if (!IsRunningExit() || owners->process_.IsInherited()) return;
   client::NeverDestroy(owners);
+  if (is_inside_call) return;  // The hold is left to expire.
   const auto is_owner = [&] {
-    const MutexLock guard(&owners->mutex_);
+    const MarkedLock guard(&owners->mutex_);
     return owners->Find(CallerId()) != owners->owners_.end();
   };
   while (is_owner()) owners->Unlock();
@@ -39,7 +62,7 @@ AcquireResult LockOwners::Lock(const LockDeadline& deadline, LockMode mode) {
   AcquireResult result =
       LockingThread::Current().Lock(this, deadline, [&] { return Acquire(deadline, mode); });
   if (deadline.has_limit()) sessions_->LogAttempt(claims_, result);
-  const MutexLock guard(&mutex_);
+  const MarkedLock guard(&mutex_);
   // The message of a deadlock asks for an unlock(), so that must work.
   if (!result.granted() && result.status != AcquireStatus::kDeadlock)
     Caller().failed_at = attempts_;
@@ -54,7 +77,7 @@ AcquireResult LockOwners::Acquire(const LockDeadline& deadline, LockMode mode) {
   FencingToken replaced;
   FencingToken stuck;
   {
-    const MutexLock guard(&mutex_);
+    const MarkedLock guard(&mutex_);
     if (attempts_ == 0) WatchForExit();
     owner.attempt = ++attempts_;
     const auto self = Find(owner.thread);
@@ -79,7 +102,7 @@ AcquireResult LockOwners::Acquire(const LockDeadline& deadline, LockMode mode) {
   }
   const auto remains = [&](FencingToken token) {
     if (token.is_zero() || deadline.has_limit() || deadline.is_cancelled()) return false;
-    const MutexLock guard(&mutex_);
+    const MarkedLock guard(&mutex_);
     return first_hold_.token() == token;
   };
   if (!stuck.is_zero()) {
@@ -113,7 +136,7 @@ bool LockOwners::Admit(Owner* owner, bool is_shared, FencingToken replaced,
   };
   do {
     deadline.Await(&mutex_, &unlocked_, [&] { return has_room() || !owner->hold->held(); });
-    const MutexLock guard(&mutex_);
+    const MarkedLock guard(&mutex_);
     if (!owner->hold->held()) return false;
     if (!has_room()) continue;
     Caller();  // records the thread's lifetime
@@ -137,7 +160,7 @@ void LockOwners::Unlock() {
   DistributedLock own;
   DistributedLock first;
   {
-    const MutexLock guard(&mutex_);
+    const MarkedLock guard(&mutex_);
     auto self = Find(CallerId());
     if (self == owners_.end()) self = Find(kHandedOn);
     if (self == owners_.end()) {
@@ -176,7 +199,7 @@ bool LockOwners::MayUnlockForOwner() {
 
 void LockOwners::HandOn() {
   if (process_.IsInherited()) return;
-  const MutexLock guard(&mutex_);
+  const MarkedLock guard(&mutex_);
   const auto self = Find(CallerId());
   if (self == owners_.end()) return;
   StateOf(VisibleHold())->thread = kHandedOn;
@@ -185,7 +208,7 @@ void LockOwners::HandOn() {
 
 bool LockOwners::held() {
   if (process_.IsInherited()) return false;
-  const MutexLock guard(&mutex_);
+  const MarkedLock guard(&mutex_);
   const DistributedLock& visible = VisibleHold();
   if (visible.held()) return true;
   Caller().seen_lost = visible.token();
@@ -194,13 +217,13 @@ bool LockOwners::held() {
 
 FencingToken LockOwners::token() {
   if (process_.IsInherited()) return first_hold_.token();
-  const MutexLock guard(&mutex_);
+  const MarkedLock guard(&mutex_);
   return VisibleHold().token();
 }
 
 const DistributedLock& LockOwners::hold() {
   if (process_.IsInherited()) return first_hold_;
-  const MutexLock guard(&mutex_);
+  const MarkedLock guard(&mutex_);
   return VisibleHold();
 }
 

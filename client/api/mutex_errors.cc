@@ -7,6 +7,7 @@
 #include <lockd/timed_lockable.h>
 #include "client/api/blocking_call.h"
 #include "client/api/process_exit.h"
+#include "client/net/background_loop.h"
 #include "client/net/pause.h"
 
 namespace lockd::internal {
@@ -63,15 +64,13 @@ AcquireStatus RecordStatus(const AcquireResult& result) {
 
 bool GrantedOrThrow(const AcquireResult& result, const std::stop_token& stop) {
   if (RecordStatus(result) == AcquireStatus::kGranted) return true;
-  const bool is_cancelled = result.status == AcquireStatus::kCancelled;
   // exit() has destroyed the client under this thread, and an uncaught exception would turn that exit
   // into an abort. The pause has a limit, because a later destructor may join the thread.
-  if ((is_cancelled || result.status == AcquireStatus::kSessionLost) &&
-      ExitToken().stop_requested() && !IsRunningExit()) {
+  if (result.message == kClientEnded && ExitToken().stop_requested() && !IsRunningExit()) {
     client::PauseFor(std::chrono::seconds(10), stop);
     if (stop.stop_requested()) return false;
   }
-  if (is_cancelled && stop.stop_requested()) return false;
+  if (result.status == AcquireStatus::kCancelled && stop.stop_requested()) return false;
   throw std::system_error(std::make_error_code(ErrorCodeOf(result.status)),
                           result.ToStatus().ToString());
 }

@@ -26,6 +26,11 @@ AcquireStatus StatusOfFailedOpen(const absl::Status& status) {
   return AcquireStatus::kInvalid;
 }
 
+bool HasExitEndedClient(const SessionOwner& session) {
+  const BackgroundLoop* const loop = session.core()->loop().background;
+  return ExitToken().stop_requested() && loop != nullptr && loop->is_stopping();
+}
+
 }  // namespace
 
 std::shared_ptr<SessionSource> SessionSource::Of(BlockingSession session) {
@@ -130,6 +135,11 @@ AcquireResult SessionSource::AcquireInAnySession(LockRequest request, const Lock
     }
     request.options.wait = deadline.left();
     AcquireResult result = session->Acquire(request, deadline.stop());
+    if ((result.status == AcquireStatus::kCancelled ||
+         result.status == AcquireStatus::kSessionLost) &&
+        HasExitEndedClient(*session->async().owner())) {
+      return ResultOf(result.status, kClientEnded);  // GrantedOrThrow recognizes this message.
+    }
     if (result.status != AcquireStatus::kSessionLost || !reopens()) return result;
     if (deadline.has_passed() && (is_retry || !deadline.is_try())) {
       return ResultOf(deadline.is_try() ? AcquireStatus::kUnavailable : deadline.missed_status(),

@@ -1,9 +1,13 @@
 """Exit releases what has ended, and never what is still in use. The cases are in exiting_client.cc."""
 import json
+import os
 import subprocess
 import unittest
 
 from nodes import BIN, eventually, shared_cluster
+
+# One case calls exit() from a signal handler on purpose.
+os.environ["TSAN_OPTIONS"] = os.environ.get("TSAN_OPTIONS", "") + " report_signal_unsafe=0"
 
 
 class Exit(unittest.TestCase):
@@ -28,6 +32,13 @@ class Exit(unittest.TestCase):
                 self.run_case(case, case)
                 self.assertTrue(eventually(lambda: shared_cluster().waiters(case) == 0))
                 self.assertEqual(shared_cluster().lockctl("lock", "--try", case, "--", "true").returncode, 124)
+
+    def test_a_signal_handler_may_exit_during_held(self):
+        for attempt in range(10):
+            self.run_case("signal-handler", f"signal/{attempt}")
+
+    def test_a_destructor_may_close_a_session_and_join_its_waiter(self):
+        self.run_case("joined-waiter", "joined")
 
     def test_threads_may_keep_locking(self):
         for attempt in range(5):

@@ -3,9 +3,11 @@
 
 #include <atomic>
 #include <chrono>
+#include <csignal>
 #include <cstdlib>
 #include <mutex>
 #include <string>
+#include <system_error>
 #include <thread>
 
 #include <lockd/cached_lock.h>
@@ -66,6 +68,41 @@ void ExitFromThreadOfSingleton() {
   }).join();
 }
 
+void ExitFromSignalHandler() {
+  static lockd::Lockable mutex(StaticClient(), name, LongSession());
+  mutex.lock();
+  std::signal(SIGALRM, [](int) { std::exit(0); });
+  ualarm(5'000, 0);
+  while (mutex.held()) {
+  }
+}
+
+// Its thread waits for a lock until the destructor closes the session.
+struct Waiter : Application {
+  ~Waiter() {
+    session.Close().IgnoreError();
+    const auto start = std::chrono::steady_clock::now();
+    thread.join();
+    if (std::chrono::steady_clock::now() - start > 9s) std::_Exit(1);  // lock() has paused for 10 s
+  }
+
+  lockd::Lockable mutex{session, name};
+  std::thread thread{[this] {
+    try {
+      mutex.lock();
+    } catch (const std::system_error&) {
+      return;
+    }
+    std::_Exit(1);
+  }};
+};
+
+void JoinWaiterAtExit() {
+  static const auto result = LeakedClient().OpenSession(LongSession())->Acquire(name);
+  static Waiter waiter;
+  while (StaticClient().GetLock(name, {.timeout = 1min})->waiters == 0) std::this_thread::yield();
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
@@ -101,6 +138,10 @@ int main(int argc, char** argv) {
     StartThreads<lockd::CachedLock>(true);
   } else if (how == "busy-threads") {
     StartThreads<lockd::Lockable>(false);
+  } else if (how == "signal-handler") {
+    ExitFromSignalHandler();
+  } else if (how == "joined-waiter") {
+    JoinWaiterAtExit();
   } else {
     return 2;
   }
