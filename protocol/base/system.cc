@@ -215,14 +215,6 @@ int OpenSignalQueue(const sigset_t& signals) {
   return signalfd(-1, &signals, SFD_CLOEXEC | SFD_NONBLOCK);
 }
 
-std::optional<ReceivedSignal> TakeSignal(int queue) {
-  signalfd_siginfo info{};
-  if (read(queue, &info, sizeof(info)) != sizeof(info)) return std::nullopt;
-  return ReceivedSignal{.number = static_cast<int>(info.ssi_signo),
-                        .is_from_this_process = info.ssi_code == SI_USER &&
-                                                info.ssi_pid == static_cast<uint32_t>(getpid())};
-}
-
 std::string SignalName(int signal) {
   static constexpr std::pair<int, const char*> kNames[] = {
       {SIGABRT, "ABRT"}, {SIGALRM, "ALRM"},     {SIGBUS, "BUS"},     {SIGCHLD, "CHLD"},

@@ -113,14 +113,8 @@ void Execute(char* const* argv, char* const* environment);
 
 // ---- Signals and other processes
 
-struct ReceivedSignal {
-  int number = 0;
-  bool is_from_this_process = false;
-};
 // Returns a non-blocking descriptor that is readable while one of these blocked signals is pending.
 [[nodiscard]] int OpenSignalQueue(const sigset_t& signals);
-// Returns nullopt if no signal is pending.
-[[nodiscard]] std::optional<ReceivedSignal> TakeSignal(int queue);
 // Returns a name such as "TERM", or "signal 40" for a signal without a portable name.
 [[nodiscard]] std::string SignalName(int signal);
 
