@@ -61,9 +61,9 @@ struct Application {
 };
 
 void ExitFromThreadOfSingleton() {
-  static const Application kApplication;
+  static const Application application;
   std::thread([] {
-    const auto result = kApplication.session.Acquire(name);
+    const auto result = application.session.Acquire(name);
     std::thread([&] { std::exit(result ? 0 : 1); }).join();
   }).join();
 }
