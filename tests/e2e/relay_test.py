@@ -103,6 +103,14 @@ class RelayTest(unittest.TestCase):
         errors = job.communicate(timeout=TIMEOUT)[1]
         self.assertEqual(job.returncode, 0, errors)
 
+    def test_health_passes_if_only_a_follower_is_reachable(self):
+        cluster = Forwarded(self, 3)
+        follower = cluster.forwarders[(cluster.leader() + 1) % 3]
+        for forwarder in cluster.forwarders:
+            forwarder.is_cut = forwarder is not follower
+        health = cluster.lockctl(through(follower), "health", "--timeout=5s")
+        self.assertEqual(health.returncode, 0, health.stdout + health.stderr)
+
     def test_a_hidden_leader_with_tls_and_a_policy(self):
         cluster = SecureForwarded(self, 3)
         cluster.set_policy()

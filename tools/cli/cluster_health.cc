@@ -19,12 +19,8 @@
 namespace lockd::cli {
 namespace {
 
-bool Leads(const NodeReport& report) {
-  return report.status.ok() && report.status->role == "leader";
-}
-
-bool HasLeader(const std::vector<NodeReport>& reports) {
-  return std::any_of(reports.begin(), reports.end(), Leads);
+bool KnowsLeader(const NodeReport& report) {
+  return report.status.ok() && !report.status->leader_id.is_zero();
 }
 
 // Returns why a voter counts as missing, or an empty string if it is up. A voter that knows no
@@ -177,6 +173,11 @@ Health HealthOf(const std::vector<NodeReport>& reports, const absl::Status& read
                                   read.ok() ? "" : ", but no majority confirms it", count);
   } else if (best->leader_id.is_zero()) {
     health.verdict = absl::StrCat("no node leads", count);
+  } else if (read.ok()) {
+    health.is_serving = true;
+    health.verdict =
+        absl::StrCat("the leader answers through another node, ", voters - health.missing.size(),
+                     " of ", voters, " voters are reachable from here");
   } else {
     health.verdict = absl::StrCat("node ", best->leader_id, " leads, but does not answer", count);
   }
@@ -208,7 +209,9 @@ HealthCheck CheckHealth(const ClientOptions& client_options, const ReadOptions& 
   bool has_read = false;
   std::optional<std::vector<NodeReport>> reports;
   const auto stop_when_known = [&] {
-    if (reports.has_value() && (has_read || !HasLeader(*reports))) context.stop();
+    if (reports.has_value() &&
+        (has_read || std::none_of(reports->begin(), reports->end(), KnowsLeader)))
+      context.stop();
   };
   const auto on_read = [&](const auto& answer) {
     read = answer.status();
