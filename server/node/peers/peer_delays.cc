@@ -42,6 +42,7 @@ pb::PeerProbe PeerDelays::ProbeFor(NodeId peer) const {
     probe.set_echo_ns(heard->probe.sent_ns() + static_cast<uint64_t>(now_ - heard->received_at));
   }
   probe.set_sync_ms(static_cast<uint32_t>(syncs_.lasting_ms()));
+  probe.set_heartbeat_ms(static_cast<uint32_t>(heartbeat_ms_));
   return probe;
 }
 
@@ -50,7 +51,7 @@ const PeerDelays::Peer* PeerDelays::FindHeard(NodeId node) const {
   if (found == peers_.end()) return nullptr;
   const Peer& peer = found->second;
   const int64_t silence_ms =
-      (kIntervalHeartbeatsMax + 2) * heartbeat_ms_ + 2 * peer.round_trips.lasting_ms();
+      (kIntervalHeartbeatsMax + 2) * peer.probe.heartbeat_ms() + 2 * peer.round_trips.lasting_ms();
   return now_ <= AddMs(peer.received_at, silence_ms) ? &peer : nullptr;
 }
 

@@ -33,6 +33,7 @@ lockd_test(node_test LABEL unit SEARCHES Time.WithALongHeartbeatAYearIsFewTurns
     node_snapshot_test.cc
     node_time_test.cc
     node_turn_test.cc
+    peers/peer_delays_test.cc
     peers/peer_links_test.cc
     peers/raft_wire_test.cc
     refounding_test.cc
