@@ -85,6 +85,28 @@ void ReleaseTail(IO& io, T& release) {
   }
 }
 
+// The principal is there if either field is set, so older commands keep their bytes.
+template <typename IO, typename T>
+void OpenSessionTail(IO& io, T& open) {
+  using Extras = std::pair<std::string, Sparse<int64_t>>;
+  Sparse<Extras> extras(Extras(*open.principal, open.confirm_within_ms));
+  io.Tail(extras, [&io](auto& fields) {
+    io.Bytes(fields.first);
+    io.Tail(fields.second, [&io](auto& ms) { io.Number(ms); });
+  });
+  if constexpr (!std::is_const_v<T>) {
+    open.principal = extras->first;
+    open.confirm_within_ms = *extras->second;
+  }
+}
+
+template <typename IO, typename T>
+void FlagTail(IO& io, T& flag) {
+  Sparse<bool> tail(flag);
+  io.Tail(tail, [&io](auto& value) { io.Flag(value); });
+  if constexpr (!std::is_const_v<T>) flag = *tail;
+}
+
 // Calls `fields(io, command)` for the struct; selected by the command's type.
 struct CommandFields {
   template <typename IO, typename T>
@@ -95,10 +117,11 @@ struct CommandFields {
       io.Number(c.ttl_ms);
       io.Number(c.grace_ms);
       io.Bytes(c.owner_id);
-      PrincipalTail(io, c.principal);
+      OpenSessionTail(io, c);
     } else if constexpr (std::is_same_v<C, AttachSession>) {
       io.Number(c.session);
       io.Bytes(c.nonce);
+      FlagTail(io, c.skips_confirmation);
     } else if constexpr (std::is_same_v<C, TakeOverSession>) {
       io.Number(c.session);
       io.Bytes(c.nonce);

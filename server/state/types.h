@@ -30,7 +30,7 @@ namespace lockd::state {
 // cluster's feature level once all members support it; apply ends the process on a command above
 // the level it knows and never skips one.
 inline constexpr uint16_t kCommandVersion = 1;
-inline constexpr uint32_t kFeatureLevelMax = 3;
+inline constexpr uint32_t kFeatureLevelMax = 4;
 
 inline constexpr int64_t kEndedSessionKeptMs = 60'000;
 // How long, and of how many names, it is known that their last exclusive hold was not released.
@@ -158,10 +158,14 @@ struct OpenSession {
   int64_t grace_ms = 0;  // 0: no disconnect grace
   std::string owner_id;
   Sparse<std::string> principal{};  // who opens it; empty: anonymous, or below feature level 2
+  // If not 0, it takes the place of `ttl_ms` until the session is confirmed. Needs feature level 4.
+  int64_t confirm_within_ms = 0;
 };
+// Confirms by default, because a client that knows nothing of confirmations counts on the full TTL.
 struct AttachSession {
   SessionId session;
   std::string nonce;
+  bool skips_confirmation = false;  // needs feature level 4
 };
 // One compact command for all the keep-alives that a leader collected in a short window.
 struct KeepAlives {

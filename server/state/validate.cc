@@ -106,6 +106,9 @@ void Check(Checker& check, const OpenSession& c, const Settings& s) {
   check.Size("principal", c.principal->size(), 0, kPrincipalBytesMax);
   check.Range("ttl_ms", c.ttl_ms, s.session_ttl_ms_min, s.session_ttl_ms_max);
   if (c.grace_ms != 0) check.Range("grace_ms", c.grace_ms, s.grace_ms_min, kDurationMsMax);
+  if (c.confirm_within_ms != 0) {
+    check.Range("confirm_within_ms", c.confirm_within_ms, s.session_ttl_ms_min, c.ttl_ms);
+  }
 }
 void Check(Checker& check, const AttachSession& c, const Settings&) {
   check.Id("session_id", c.session.value());
@@ -290,7 +293,11 @@ constexpr uint32_t NeededLevel(const C& /*command*/) {
   return 1;
 }
 uint32_t NeededLevel(const OpenSession& c) {
+  if (c.confirm_within_ms != 0) return 4;
   return c.principal ? 2 : 1;
+}
+uint32_t NeededLevel(const AttachSession& c) {
+  return c.skips_confirmation ? 4 : 1;
 }
 uint32_t NeededLevel(const SetPolicy& c) {
   return HasLevel3Limits(c.policy) ? 3 : 2;

@@ -51,6 +51,7 @@ Swarm LastingFault::SwarmOf(uint64_t seed) {
   swarm.nodes = Random(seed).Chance(1, 2) ? 3 : 5;
   swarm.clients = 3;
   swarm.simple_clients = 1;
+  swarm.simple_confirm_ms = 0;
   swarm.locks = 8;
   swarm.think_mean = 800 * kMillis;
   swarm.ttl_ms = 4'000 + 8 * PlanOf(seed).step() / kMillis;

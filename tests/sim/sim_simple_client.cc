@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "protocol/base/bytes.h"
 #include "protocol/base/check.h"
@@ -84,7 +85,7 @@ void SimSimpleClient::Start() {
   network_->SetUp(options_.host, true);
   is_up_ = true;
   node_ = random_.Below(options_.nodes);
-  OpenSession();
+  OpenSession(options_.swarm.simple_confirm_ms);
 }
 
 void SimSimpleClient::Crash() {
@@ -99,7 +100,8 @@ void SimSimpleClient::Crash() {
   network_->SetUp(options_.host, false);
 }
 
-void SimSimpleClient::OpenSession() {
+void SimSimpleClient::OpenSession(int64_t confirm_ms) {
+  confirm_ms_ = confirm_ms;
   ++sessions_;
   nonce_.clear();
   AppendLittle(nonce_, random_.Next());
@@ -121,7 +123,7 @@ std::vector<FencingToken> SimSimpleClient::BelievedHolds(const std::string& lock
 }
 
 void SimSimpleClient::OnRenewed(const SentRequest& sent_request) {
-  const int64_t ttl_ms = options_.swarm.simple_ttl_ms;
+  const int64_t ttl_ms = sent_request.ttl_ms;
   safe_until_ = std::max(safe_until_, sent_request.local + ttl_ms * kNanosPerMilli);
   options_.listener->OnLease(session_, sent_request.at, ttl_ms);
 }
@@ -148,7 +150,7 @@ void SimSimpleClient::EndSession() {
     ++sessions_;
     session_ = SessionId(0);
   } else {
-    OpenSession();
+    OpenSession(options_.swarm.simple_confirm_ms);
   }
 }
 
@@ -182,7 +184,10 @@ void SimSimpleClient::Retry(const std::string& why) {
 void SimSimpleClient::Ask(Opcode opcode, const google::protobuf::MessageLite& request,
                           bool may_wait) {
   const uint32_t id = next_request_id_++;
-  sent_requests_[id] = {.opcode = opcode, .at = scheduler_->now(), .local = clock_.Now()};
+  sent_requests_[id] = {.opcode = opcode,
+                        .at = scheduler_->now(),
+                        .local = clock_.Now(),
+                        .ttl_ms = confirm_ms_ != 0 ? confirm_ms_ : options_.swarm.simple_ttl_ms};
   std::string bytes;
   AppendFrame(bytes, {.opcode = opcode, .flags = 0, .group = {}, .request_id = id}, request);
   network_->Send(link_, options_.host, std::move(bytes));
@@ -256,6 +261,11 @@ void SimSimpleClient::OnFrame(const FrameView& frame) {
 }
 
 void SimSimpleClient::OnError(const pb::Error& error) {
+  if (session_.is_zero() && confirm_ms_ != 0 &&
+      absl::StrContains(error.message(), "needs feature level 4")) {
+    OpenSession(/*confirm_ms=*/0);
+    return;
+  }
   LOCKD_CHECK(error.code() != pb::ERROR_CODE_INVALID_ARGUMENT &&
                   error.code() != pb::ERROR_CODE_BAD_SEQUENCE,
               "RequestsAreLawful: simple client ", options_.host, ": ", error.message());
@@ -309,12 +319,14 @@ void SimSimpleClient::OnHello(const pb::ServerHello& hello) {
     pb::OpenSessionRequest request;
     request.set_nonce(nonce_);
     request.set_ttl_ms(options_.swarm.simple_ttl_ms);
+    request.set_confirm_within_ms(confirm_ms_);
     request.set_owner_id(absl::StrCat("simple-", options_.host));
     Ask(Opcode::kOpenSession, request);
   } else {
     pb::AttachSessionRequest request;
     request.set_session_id(session_.value());
     request.set_nonce(nonce_);
+    request.set_skips_confirmation(confirm_ms_ != 0);
     Ask(Opcode::kAttachSession, request);
   }
 }
@@ -409,6 +421,7 @@ void SimSimpleClient::OnAcquired(const pb::AcquireReply& reply) {
   seen_.reset();
   if (BelievesInSession()) options_.listener->OnHoldBelieved(*this, lock_, token_);
   Work();
+  if (std::exchange(confirm_ms_, 0) != 0) Connect();  // confirms at another node, as a lease may
 }
 
 void SimSimpleClient::Work() {

@@ -72,7 +72,8 @@ class SimSimpleClient : public ClientProcess {
   struct SentRequest {
     Opcode opcode = Opcode::kHello;
     Time at = 0;
-    LocalTime local;  // `at` by the client's own clock
+    LocalTime local;     // `at` by the client's own clock
+    int64_t ttl_ms = 0;  // what the client may count on if the request renews its session
   };
 
   // Run `action` after `delay`, unless the session or the connection has been replaced by then.
@@ -82,7 +83,7 @@ class SimSimpleClient : public ClientProcess {
   [[nodiscard]] Time DrawUpTo(Time longest);
 
   // -- sessions --
-  void OpenSession();
+  void OpenSession(int64_t confirm_ms);
   void LoseSession(const std::string& why);
   void EndSession();
   void OnRenewed(const SentRequest& sent_request);
@@ -128,6 +129,7 @@ class SimSimpleClient : public ClientProcess {
   uint64_t cluster_ = 0;  // that of the session
   uint64_t sequence_ = 0;
   LocalTime safe_until_;
+  int64_t confirm_ms_ = 0;  // 0 from the connection on whose attach confirms the session
 
   uint64_t node_ = 0;  // the node that was dialled last
   LinkId link_;        // zero: none

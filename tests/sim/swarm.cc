@@ -192,6 +192,7 @@ void Swarm::DrawSimpleClients(uint64_t seed) {
   simple_clients = random.Between(1, 3);
   simple_ttl_ms = static_cast<int64_t>(random.Between(1'000, 12'000));
   DrawRate(&random, Fault::kSimpleClientCrash, true);
+  if (random.Chance(1, 2)) simple_confirm_ms = std::max<int64_t>(simple_ttl_ms / 2, 1'000);
 }
 
 // In one of three seeds.

@@ -160,6 +160,7 @@ struct Swarm {
   // Clients that any node serves (docs/reference/protocol.md); only some runs have them.
   size_t simple_clients = 0;
   int64_t simple_ttl_ms = 0;
+  int64_t simple_confirm_ms = 0;  // if not 0, they confirm a session only after its first grant
 
   bool has_lock_kinds = false;  // some ask for other modes, permits, and several locks at once
   // They convert what they hold, and want to know who waits for it.

@@ -216,6 +216,7 @@ Command CommandStream::OpenCommand() {
   open.grace_ms = Duration({0, 0, 0, 1, 5, 20, 60, 100, 200});
   open.owner_id = absl::StrCat("owner-", nonces_);
   if (feature_level_ > 1 && !OneIn(3)) open.principal = absl::StrCat("team-", choose_(2));
+  if (feature_level_ >= 4 && nonces_ % 3 == 0) open.confirm_within_ms = open.ttl_ms / 2;
   return open;
 }
 
@@ -230,7 +231,8 @@ Command CommandStream::SessionCommand() {
   switch (choose_(8)) {
     case 0:
     case 1:
-      return AttachSession{client.session, OneIn(6) ? NonceOf(choose_(4)) : client.nonce};
+      return AttachSession{client.session, OneIn(6) ? NonceOf(choose_(4)) : client.nonce,
+                           /*skips_confirmation=*/feature_level_ >= 4 && started_ % 2 == 0};
     case 2:
       return CloseSession{client.session, SomeEpoch(client)};
     case 3:

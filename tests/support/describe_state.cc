@@ -173,10 +173,12 @@ std::string Text(const AcquireResult& result) {
 
 std::string Text(const OpenSession& c) {
   return StrCat("open nonce ", EscapeName(c.nonce), " ttl ", c.ttl_ms, " grace ", c.grace_ms,
-                " owner ", EscapeName(c.owner_id));
+                " owner ", EscapeName(c.owner_id),
+                c.confirm_within_ms != 0 ? StrCat(" confirm within ", c.confirm_within_ms) : "");
 }
 std::string Text(const AttachSession& c) {
-  return StrCat("attach s", c.session.value(), " nonce ", EscapeName(c.nonce));
+  return StrCat("attach s", c.session.value(), " nonce ", EscapeName(c.nonce),
+                c.skips_confirmation ? " without confirming" : "");
 }
 std::string Text(const TakeOverSession& c) {
   return StrCat("take-over s", c.session.value(), " nonce ", EscapeName(c.nonce), " new ",

@@ -272,6 +272,7 @@ CommandResult NaiveLockDatabase::Do(const OpenSession& command) {
   session.principal = *command.principal;
   session.ttl_ms = command.ttl_ms;
   session.grace_ms = command.grace_ms;
+  if (command.confirm_within_ms != 0) session.unconfirmed_ms = command.confirm_within_ms;
   session.epoch = ConnectionEpoch(1);
   Renew(session);
   SessionResult result;
@@ -297,6 +298,7 @@ CommandResult NaiveLockDatabase::Do(const AttachSession& command) {
   Session* session = Find(command.session);
   if (session == nullptr || !CanBeRenewed(*session)) return Refused(Refusal::kSessionEnded);
   if (session->nonce != command.nonce) return Refused(Refusal::kWrongSecret);
+  if (!command.skips_confirmation) session->unconfirmed_ms.reset();
   return Gives(Attach(*session));
 }
 
@@ -310,6 +312,7 @@ CommandResult NaiveLockDatabase::Do(const TakeOverSession& command) {
     }
     session->nonce = command.new_nonce;
   }
+  session->unconfirmed_ms.reset();
   return Gives(Attach(*session));
 }
 

@@ -68,6 +68,7 @@ class NaiveLockDatabase {
     std::string owner_id;
     int64_t ttl_ms = 0;
     int64_t grace_ms = 0;
+    std::optional<int64_t> unconfirmed_ms;
     ConnectionEpoch epoch;
     ClusterTime ttl_deadline;
     std::optional<ClusterTime> grace_deadline;
@@ -168,7 +169,9 @@ class NaiveLockDatabase {
   [[nodiscard]] ClusterTime After(int64_t client_ms) const {
     return time_ + ServerDurationMs(client_ms);
   }
-  void Renew(Session& session) { session.ttl_deadline = After(session.ttl_ms); }
+  void Renew(Session& session) {
+    session.ttl_deadline = After(session.unconfirmed_ms.value_or(session.ttl_ms));
+  }
   static void Forget(Session& session, const std::vector<Sequence>& acquires);
   SessionResult Attach(Session& session);
 

@@ -176,13 +176,16 @@ state::OpenSession CommandOf(const pb::OpenSessionRequest& request) {
   return {.nonce = request.nonce(),
           .ttl_ms = request.ttl_ms(),
           .grace_ms = request.grace_ms(),
-          .owner_id = request.owner_id()};
+          .owner_id = request.owner_id(),
+          .confirm_within_ms = request.confirm_within_ms()};
 }
 
 state::Command CommandOf(const pb::AttachSessionRequest& request) {
   const SessionId session{request.session_id()};
   if (request.new_nonce().empty()) {
-    return state::AttachSession{.session = session, .nonce = request.nonce()};
+    return state::AttachSession{.session = session,
+                                .nonce = request.nonce(),
+                                .skips_confirmation = request.skips_confirmation()};
   }
   return state::TakeOverSession{
       .session = session, .nonce = request.nonce(), .new_nonce = request.new_nonce()};

@@ -47,7 +47,9 @@ SessionEndReason ReasonOfExpiry(const Session& session) {
 
 CommandResult SessionLifecycle::Apply(const OpenSession& command) {
   SessionTable& sessions = tables_.sessions;
-  const ClusterTime deadline = tables_.LeaseFromNow(command.ttl_ms);
+  const int64_t first_ms =
+      command.confirm_within_ms != 0 ? command.confirm_within_ms : command.ttl_ms;
+  const ClusterTime deadline = tables_.LeaseFromNow(first_ms);
   CommandResult result;
   SessionResult& opened = result.value.emplace<SessionResult>();
   SessionSlot slot = sessions.FindByNonce(command.nonce);
@@ -56,7 +58,7 @@ CommandResult SessionLifecycle::Apply(const OpenSession& command) {
     if (!session.IsRenewableAt(tables_.time)) return Refused(Refusal::kSessionEnded);
     const bool has_other_principal = session.principal && session.principal != command.principal;
     if (has_other_principal && tables_.cluster.has_policy()) return Refused(Refusal::kWrongSecret);
-    const ClusterTime renewed = tables_.LeaseFromNow(session.ttl_ms);
+    const ClusterTime renewed = tables_.LeaseFromNow(session.renewal_ms());
     sessions.Attach(slot, renewed);
     tables_.deadlines.Move(session.deadline_handle, renewed);
     LOCKD_REACH(kNonceFindsLiveSession);
@@ -82,6 +84,7 @@ CommandResult SessionLifecycle::Apply(const AttachSession& command) {
     return Refused(Refusal::kSessionEnded);
   }
   if (!HasNonce(sessions[slot], command.nonce)) return Refused(Refusal::kWrongSecret);
+  if (!command.skips_confirmation) tables_.sessions.Confirm(slot);
   return Attach(slot);
 }
 
@@ -91,19 +94,21 @@ CommandResult SessionLifecycle::Apply(const TakeOverSession& command) {
   if (slot == kNoRecord || !sessions[slot].IsRenewableAt(tables_.time)) {
     return Refused(Refusal::kSessionEnded);
   }
-  if (HasNonce(sessions[slot], command.new_nonce)) return Attach(slot);  // a retry
-  const SessionSlot other = sessions.FindByNonce(command.new_nonce);
-  const bool is_taken = other != kNoRecord && tables_.IsLive(other);
-  if (is_taken || !HasNonce(sessions[slot], command.nonce)) return Refused(Refusal::kWrongSecret);
-  LOCKD_REACH(kSessionTakenOver);
-  sessions.ChangeNonce(slot, command.new_nonce);
+  if (!HasNonce(sessions[slot], command.new_nonce)) {  // Otherwise this is a retry.
+    const SessionSlot other = sessions.FindByNonce(command.new_nonce);
+    const bool is_taken = other != kNoRecord && tables_.IsLive(other);
+    if (is_taken || !HasNonce(sessions[slot], command.nonce)) return Refused(Refusal::kWrongSecret);
+    LOCKD_REACH(kSessionTakenOver);
+    sessions.ChangeNonce(slot, command.new_nonce);
+  }
+  sessions.Confirm(slot);
   return Attach(slot);
 }
 
 CommandResult SessionLifecycle::Attach(SessionSlot slot) {
   const Session& session = tables_.sessions[slot];
   if (session.grace_deadline != kNeverCluster) LOCKD_REACH(kAttachTakesGraceBack);
-  tables_.sessions.Attach(slot, tables_.LeaseFromNow(session.ttl_ms));
+  tables_.sessions.Attach(slot, tables_.LeaseFromNow(session.renewal_ms()));
   tables_.deadlines.Move(session.deadline_handle, session.effective_deadline());
 
   CommandResult result;
@@ -133,7 +138,7 @@ CommandResult SessionLifecycle::Apply(const KeepAlives& command) {
     // A keep-alive does not cancel a pending disconnect, because it may have been logged after its
     // connection closed. Only an attach on a new connection does.
     const Session& session = sessions[slot];
-    sessions.Renew(slot, tables_.LeaseFromNow(session.ttl_ms));
+    sessions.Renew(slot, tables_.LeaseFromNow(session.renewal_ms()));
     tables_.deadlines.Move(session.deadline_handle, session.effective_deadline());
     sessions.AcknowledgeOutcomes(slot, one.acknowledged_acquires);
   }
@@ -258,6 +263,7 @@ void SessionLifecycle::Forget(SessionSlot slot) {
 
 ClusterTime SessionLifecycle::EndAllForRefounding() {
   const Slab<Session>& slab = tables_.sessions.slab();
+  // The full TTL counts, because a session may have been confirmed after the backup.
   int64_t ttl_ms_max = 0;
   for (const SessionSlot slot : slab.live_slots())
     ttl_ms_max = std::max(ttl_ms_max, slab[slot].ttl_ms);

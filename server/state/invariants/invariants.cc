@@ -267,7 +267,7 @@ std::string GrantNotInTheFuture(const LockDatabase& db) {
 
 std::string LeaseBounded(const LockDatabase& db) {
   return ForEachSession(db, [&](SessionSlot, const Session& session) {
-    const int64_t ttl_ms = IsDelayed(session) ? kDurationMsMax : session.ttl_ms;
+    const int64_t ttl_ms = IsDelayed(session) ? kDurationMsMax : session.renewal_ms();
     const ClusterTime lease = db.time() + ServerDurationMs(ttl_ms);
     const ClusterTime grace = db.time() + ServerDurationMs(session.grace_ms);
     const bool is_bounded =

@@ -31,11 +31,12 @@
 //               (fields.h)
 //   version 4   feature level 3 or higher: the setting modern_principals, three more quota limits,
 //               policies in chunks, the principal of a delayed hold, and free locks with waiters
+//   version 5   feature level 4 or higher: sessions may be unconfirmed
 //
 // All integers are little-endian. A number, time or duration has 8 bytes (two's complement; "never"
 // is the largest value), and an enum or flag has 1. A string is a u16 length and the bytes, and a
 // list is a u16 count and the elements. Members are sorted by node id, replies and outcomes by
-// sequence, and waiters by position. The payloads follow; [2] to [4] mark the version that added a
+// sequence, and waiters by position. The payloads follow; [2] to [5] mark the version that added a
 // field. types.h defines the values of the enums.
 //
 //    1 cluster   time, wall time, last number drawn, cluster id, u32 feature level, the first nine
@@ -50,7 +51,8 @@
 //    3 session   id, 16-byte nonce, owner id, ttl, grace, epoch, deadline, grace deadline,
 //                acknowledged_through, flag ended, enum end reason (while live: kClosed, or
 //                kRevoked if revoked), kept until (0 while live), flag settled (the end is
-//                complete), [3] list of revoked acquires, [3] principal unless anonymous
+//                complete), [3] list of revoked acquires, [5] confirm_within_ms (0 if confirmed),
+//                [3] principal unless anonymous
 //    4 reply     sequence, enum ReplyKind, then for an acquire a result; for a release or set-value
 //                an enum; for a cancel an enum and a result; for a reconcile cancelled, released
 //    5 outcome   acquire id, result
@@ -90,7 +92,7 @@
 namespace lockd::state {
 
 inline constexpr absl::string_view kSnapshotMagic = "lockdsnp";
-inline constexpr uint16_t kSnapshotVersion = 4;  // and all before
+inline constexpr uint16_t kSnapshotVersion = 5;  // and all before
 inline constexpr size_t kSnapshotHeadBytes = 8 + 2;
 inline constexpr size_t kRecordHeadBytes = 1 + 2;
 // No record has more: the longest is a waiter that asks for many names, with a value.
@@ -173,6 +175,7 @@ void SessionFields(IO& io, T& s, List& revoked, uint16_t version) {
   io.Flag(s.settled);
   if (version < 3) return;
   NumberList(io, revoked);
+  if (version >= 5) io.Number(s.confirm_within_ms);
   PrincipalTail(io, s.principal);
 }
 
@@ -263,7 +266,8 @@ void EndFields(IO& io, T& e) {
 [[nodiscard]] inline uint16_t SnapshotVersionOf(uint32_t feature_level,
                                                 const std::vector<Member>& members,
                                                 NodeId last_node_id) {
-  if (feature_level >= 3) return 4;
+  if (feature_level >= 4) return 5;
+  if (feature_level == 3) return 4;
   if (feature_level == 2) return 3;
   return AreAsFounded(members, last_node_id) ? 1 : 2;
 }

@@ -274,12 +274,13 @@ absl::Status SnapshotLoader::OnSession(FieldReader& io) {
       tables_.sessions.Find(session.id) != kNoRecord) {
     return Damaged(absl::StrCat("session ", session.id, " is there twice or was never opened"));
   }
-  if (!IsDuration(session.ttl_ms) || !IsDuration(session.grace_ms)) {
+  if (!IsDuration(session.ttl_ms) || !IsDuration(session.grace_ms) ||
+      session.confirm_within_ms < 0 || session.confirm_within_ms > session.ttl_ms) {
     return Damaged("a duration is out of range");
   }
   const bool is_refounded = session.ended && session.end_reason == SessionEndReason::kRefounded;
   // Its end is put off by the TTL of another one.
-  const int64_t lease_ms = ServerDurationMs(is_refounded ? kDurationMsMax : session.ttl_ms);
+  const int64_t lease_ms = ServerDurationMs(is_refounded ? kDurationMsMax : session.renewal_ms());
   const bool is_in_range =
       session.owner_id.size() <= kOwnerIdBytesMax && session.epoch.value() >= 1 &&
       session.principal->size() <= kPrincipalBytesMax &&

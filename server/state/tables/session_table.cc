@@ -38,8 +38,8 @@ Digest SessionDigest(const Session& s) {
 }
 
 Digest LeaseDigest(const Session& s) {
-  return Hasher(DigestTag::kLease)
-      .Word(s.id)
+  Hasher hasher(DigestTag::kLease);
+  hasher.Word(s.id)
       .Word(s.epoch)
       .Word(s.deadline)
       .Word(s.grace_deadline)
@@ -47,8 +47,9 @@ Digest LeaseDigest(const Session& s) {
                 ? static_cast<uint64_t>(s.end_reason) | uint64_t{s.settled} << 8 |
                       uint64_t{!s.ended} << 16
                 : 0)
-      .Word(s.kept_until)
-      .Finish();
+      .Word(s.kept_until);
+  if (s.confirm_within_ms != 0) hasher.Word(s.confirm_within_ms);
+  return hasher.Finish();
 }
 
 Digest AcknowledgedThroughDigest(const Session& s) {
@@ -120,6 +121,7 @@ SessionSlot SessionTable::Open(SessionId id, const OpenSession& command, Cluster
   s.principal = command.principal;
   s.ttl_ms = command.ttl_ms;
   s.grace_ms = command.grace_ms;
+  s.confirm_within_ms = command.confirm_within_ms;
   s.epoch = ConnectionEpoch(1);
   s.deadline = deadline;
   return Insert(std::move(s));
@@ -167,6 +169,11 @@ void SessionTable::Attach(SessionSlot slot, ClusterTime deadline) {
     s.grace_deadline = kNeverCluster;
     ++s.epoch;
   });
+}
+
+void SessionTable::Confirm(SessionSlot slot) {
+  if (sessions_[slot].confirm_within_ms == 0) return;
+  ChangeLease(slot, [](Session& s) { s.confirm_within_ms = 0; });
 }
 
 void SessionTable::ArmGrace(SessionSlot slot, ClusterTime grace_deadline) {

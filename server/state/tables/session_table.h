@@ -73,6 +73,7 @@ struct Session {
   Sparse<std::string> principal;  // as in OpenSession
   int64_t ttl_ms = 0;
   int64_t grace_ms = 0;
+  int64_t confirm_within_ms = 0;  // as in OpenSession; 0 once the session is confirmed
   ConnectionEpoch epoch;
   ClusterTime deadline;                        // by TTL
   ClusterTime grace_deadline = kNeverCluster;  // armed by a Disconnect
@@ -98,6 +99,10 @@ struct Session {
   std::unique_ptr<HoldMarks> marks;            // nullptr: none, as nearly always
   Account* account = nullptr;                  // of its principal, while it is in the table
 
+  // Returns how long the session lives after a renewal.
+  [[nodiscard]] int64_t renewal_ms() const {
+    return confirm_within_ms != 0 ? confirm_within_ms : ttl_ms;
+  }
   [[nodiscard]] ClusterTime effective_deadline() const {
     return std::min(deadline, grace_deadline);
   }
@@ -140,6 +145,8 @@ class SessionTable {
   void Renew(SessionSlot slot, ClusterTime deadline);
   // Another connection takes over: renews, raises the epoch, cancels a pending disconnect.
   void Attach(SessionSlot slot, ClusterTime deadline);
+  // Later renewals give the session its full TTL.
+  void Confirm(SessionSlot slot);
   void ArmGrace(SessionSlot slot, ClusterTime grace_deadline);
   // No other live session has this nonce.
   void ChangeNonce(SessionSlot slot, absl::string_view nonce);
