@@ -20,7 +20,7 @@ add_library(lockd_proto STATIC ${proto_sources})
 target_link_libraries(lockd_proto PRIVATE lockd_options PUBLIC protobuf::libprotobuf)
 
 lockd_library(lockd_protocol
-  SOURCES metrics.cc opcode.cc frame.cc frame_decoder.cc policy_wire.cc
+  SOURCES metrics.cc opcode.cc frame.cc frame_decoder.cc policy_wire.cc lease.cc ticket_text.cc
   DEPS lockd_base lockd_proto absl::status absl::statusor)
 
 # Converts replies to the records that reads return.

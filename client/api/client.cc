@@ -15,12 +15,12 @@
 #include "client/net/client_tls.h"
 #include "client/net/environment.h"
 #include "client/session/link/endpoint_errors.h"
-#include "client/session/operations/ticket.h"
 #include "protocol/base/check.h"
 #include "protocol/base/system.h"
 #include "protocol/base/text.h"
 #include "protocol/limits.h"
 #include "protocol/ticket.pb.h"
+#include "protocol/ticket_text.h"
 
 namespace lockd {
 
@@ -208,17 +208,28 @@ template <>
 void internal::OpenStarter::Start(std::shared_ptr<ClientShared> shared, SessionOptions options,
                                   asio::cancellation_slot slot,
                                   Completion<absl::StatusOr<Session>> done) {
+  OpenLeaseStarter::Start(std::move(shared), std::move(options), {}, slot, std::move(done));
+}
+
+template <>
+void internal::OpenLeaseStarter::Start(std::shared_ptr<ClientShared> shared, SessionOptions options,
+                                       std::chrono::milliseconds confirm_within,
+                                       asio::cancellation_slot slot,
+                                       Completion<absl::StatusOr<Session>> done) {
   using Done = Completion<absl::StatusOr<Session>>;
   const auto cancellation = internal::CancellationBy(slot, shared->loop);
   OnLoop(std::move(shared), std::move(done),
-         [options = std::move(options), cancellation](const std::shared_ptr<ClientShared>& on_loop,
-                                                      Done open_done) {
+         [options = std::move(options), confirm_within, cancellation](
+             const std::shared_ptr<ClientShared>& on_loop, Done open_done) {
            const absl::Status checked = CheckSessionOptions(options);
            if (!checked.ok()) {
              open_done(checked);
              return;
            }
            client::SessionConfig config = MakeConfig(*on_loop, options);
+           if (confirm_within.count() != 0) {
+             config.confirmed_ttl_ms = std::exchange(config.ttl_ms, confirm_within.count());
+           }
            config.cluster_id =
                options.cluster_id.is_zero() ? on_loop->loop.cluster->id() : options.cluster_id;
            const auto core = NewCore(*on_loop, std::move(config));
@@ -236,7 +247,7 @@ void internal::StartResume(std::shared_ptr<ClientShared> shared, std::string tic
          [text = std::move(ticket), cancellation](const std::shared_ptr<ClientShared>& on_loop,
                                                   Done resume_done) {
            pb::SessionTicket read;
-           if (!client::ReadTicketText(text, &read)) {
+           if (!ReadTicketText(text, &read)) {
              resume_done(absl::InvalidArgumentError("the session ticket is invalid or truncated"));
              return;
            }

@@ -5,10 +5,10 @@
 
 #include "absl/strings/str_cat.h"
 #include "client/calls/call.h"
-#include "client/session/lease.h"
 #include "client/session/operations/ticket.h"
 #include "protocol/base/check.h"
 #include "protocol/base/time.h"
+#include "protocol/lease.h"
 #include "protocol/lock.pb.h"
 #include "protocol/ticket.pb.h"
 #include "protocol/view/from_wire.h"
@@ -16,11 +16,15 @@
 
 namespace lockd {
 
-std::optional<LeaseRecord> LeaseOfTicket(std::string ticket) {
+std::optional<LeaseRecord> LeaseOfText(std::string text) {
   pb::SessionTicket read;
-  if (!client::ReadTicketText(ticket, &read) || read.holds_size() != 1 || read.grace_ms() != 0) {
-    return std::nullopt;
-  }
+  const std::optional<LeaseHandle> handle = ParseLease(text, &read);
+  if (!handle) return std::nullopt;
+  LeaseRecord lease;
+  lease.text = std::move(text);
+  lease.session_id = SessionId(handle->session_id);
+  lease.ttl = std::chrono::milliseconds(handle->ttl_ms);
+  if (read.holds().empty()) return lease;
   client::AcquireSpec spec = client::MakeAcquireSpec(read.holds(0).request());
   std::vector<Claim> claims = std::move(spec.also);
   claims.push_back({.name = std::move(spec.name),
@@ -30,13 +34,11 @@ std::optional<LeaseRecord> LeaseOfTicket(std::string ticket) {
   std::sort(claims.begin(), claims.end(),
             [](const Claim& a, const Claim& b) { return a.name < b.name; });
   const pb::Grant& grant = read.holds(0).grant();
-  return LeaseRecord{.ticket = std::move(ticket),
-                     .session_id = SessionId(read.session_id()),
-                     .ttl = std::chrono::milliseconds(read.ttl_ms()),
-                     .claims = std::move(claims),
-                     .token = FencingToken(grant.token()),
-                     .fence_floor = FencingToken(grant.fence_floor()),
-                     .previous = FromWire(grant.previous())};
+  lease.claims = std::move(claims);
+  lease.token = FencingToken(grant.token());
+  lease.fence_floor = FencingToken(grant.fence_floor());
+  lease.previous = FromWire(grant.previous());
+  return lease;
 }
 
 namespace internal {
@@ -46,16 +48,16 @@ class LeaseRequests {
  public:
   using AsyncStatus = boost::asio::awaitable<absl::Status>;
 
-  LeaseRequests(CallContext& call, const std::string& ticket, const ReadOptions& options)
+  LeaseRequests(CallContext& call, const std::string& text, const ReadOptions& options)
       : shared_(call.shared()), reader_(call.NewReader(ReaderOptionsOf(shared_, options))) {
-    const bool is_lease = client::ReadTicketText(ticket, &ticket_) && ticket_.holds_size() == 1;
-    LOCKD_CHECK(is_lease, "a LeaseRecord must come from LeaseOfTicket");
+    lease_ = ParseLease(text, &ticket_).value_or(LeaseHandle());
+    LOCKD_CHECK(!lease_.nonce.empty(), "a LeaseRecord must come from LeaseOfText");
   }
 
   // Must come first, because another cluster would report that the session has ended.
   AsyncStatus CheckCluster() {
     const absl::StatusOr<uint64_t> index = co_await ReadCommittedIndex(shared_, reader_);
-    // Version 0.3.0 wrote the id 0 if the cluster formed during the acquire.
+    // A handle has no id. Version 0.3.0 wrote the id 0 if the cluster formed during the acquire.
     if (!index.ok() || ticket_.cluster_id() == 0 ||
         reader_.cluster_id().value() == ticket_.cluster_id()) {
       co_return index.status();
@@ -68,7 +70,7 @@ class LeaseRequests {
 
   // Renews the session, and updates loss() and valid_until(). NotFound: the session is gone.
   AsyncStatus Attach() {
-    const pb::AttachSessionRequest request = AttachRequest();
+    const pb::AttachSessionRequest request = AttachRequestFor(lease_);
     const absl::Status status = co_await reader_.Read(Opcode::kAttachSession, request, &attached_);
     if (absl::IsNotFound(status)) {
       co_return absl::NotFoundError("the lease has expired, or was released or revoked");
@@ -76,33 +78,25 @@ class LeaseRequests {
     if (absl::IsUnauthenticated(status)) {
       co_return absl::NotFoundError("another process has taken over the session of the lease");
     }
-    if (status.ok()) CountDeadlines();
+    valid_until_ =
+        reader_.asked_at() + std::chrono::milliseconds(LeaseValidMs(lease_, attached_.stamp()));
     co_return status;
   }
 
   // Returns NotFound if the session lives, but its hold has ended.
   [[nodiscard]] absl::Status loss() const {
-    if (is_revoked()) return absl::NotFoundError(client::kUnlockedByOperator);
-    if (hold_deadline_ > BootClock::Read()) return absl::OkStatus();
+    if (state() == LeaseState::kHeld) return absl::OkStatus();
+    if (state() == LeaseState::kRevoked) return absl::NotFoundError(client::kUnlockedByOperator);
     return absl::NotFoundError("the maximum hold time has passed");
   }
-  [[nodiscard]] BootClock::time_point valid_until() const {
-    return BootClock::ToTimePoint(std::min(session_deadline_, hold_deadline_));
-  }
-  // The cluster counts the maximum hold time with a margin. A close within it would be a release:
-  // the lock-delay would not apply, and the next holder would not see "max_hold".
-  [[nodiscard]] bool IsAboutToExpire() const {
-    const int64_t hold_ms = ServerDurationMs(hold().request().max_hold_ms());
-    return !loss().ok() && !is_revoked() &&
-           attached_.stamp().cluster_time_ms() - hold_ms < hold().grant().granted_time_ms();
-  }
+  [[nodiscard]] LeaseState state() const { return StateOfLease(lease_, attached_); }
+  [[nodiscard]] BootClock::time_point valid_until() const { return valid_until_; }
 
   // Until it is acknowledged, the outcome of a queued acquire counts as a waiter.
   AsyncStatus AcknowledgeOutcomes() {
     if (attached_.outcomes().empty()) co_return absl::OkStatus();
     pb::KeepAliveRequest request;
-    request.set_session_id(ticket_.session_id());
-    request.set_transmission(ticket_.transmission() + 1);
+    request.set_session_id(lease_.session_id);
     for (const pb::AcquireOutcome& outcome : attached_.outcomes()) {
       request.add_acknowledged_acquire_ids(outcome.acquire_id());
     }
@@ -113,20 +107,13 @@ class LeaseRequests {
 
   // Aborted: the session must be attached again, after a failover or a concurrent call.
   AsyncStatus Close(LeaseUse use) {
-    if (use == LeaseUse::kUnused && hold().request().at_least_ms() > 0) {
-      pb::ReleaseRequest release;
-      pb::Mutation& mutation = *release.mutable_mutation();
-      mutation.set_session_id(ticket_.session_id());
-      mutation.set_sequence(ticket_.sequence() + 1);
-      mutation.set_acknowledged_through(ticket_.sequence());
-      release.set_acquire_id(hold().request().mutation().sequence());
-      release.set_is_unused(true);
-      pb::ReleaseReply released;
-      const absl::Status status = co_await reader_.Read(Opcode::kRelease, release, &released);
+    if (use == LeaseUse::kUnused) {
+      const pb::ReconcileRequest give_back = GiveBackRequestFor(lease_);
+      pb::ReconcileReply given;
+      const absl::Status status = co_await reader_.Read(Opcode::kReconcile, give_back, &given);
       if (!status.ok()) co_return status;
     }
-    pb::CloseSessionRequest request;
-    request.set_session_id(ticket_.session_id());
+    const pb::CloseSessionRequest request = CloseRequestFor(lease_);
     pb::CloseSessionReply reply;
     const absl::Status status = co_await reader_.Read(Opcode::kCloseSession, request, &reply);
     co_return status;
@@ -135,7 +122,7 @@ class LeaseRequests {
   // An attach with a wrong secret shows whether the session lives. It needs no right, and does not
   // renew the session, which would let a job that restarts in a loop keep its old lease for ever.
   Async<bool> MaySessionLive() {
-    pb::AttachSessionRequest request = AttachRequest();
+    pb::AttachSessionRequest request = AttachRequestFor(lease_);
     request.mutable_nonce()->front() ^= 1;
     const absl::Status status = co_await reader_.Read(Opcode::kAttachSession, request, &attached_);
     if (absl::IsNotFound(status)) co_return false;
@@ -145,6 +132,7 @@ class LeaseRequests {
   }
 
   Async<bool> MayHoldLive() {
+    if (ticket_.holds().empty()) co_return true;
     pb::GetLockRequest request;
     request.set_name(hold().request().name());
     pb::GetLockReply reply;
@@ -162,39 +150,19 @@ class LeaseRequests {
 
  private:
   [[nodiscard]] const pb::TicketHold& hold() const { return ticket_.holds(0); }
-  [[nodiscard]] bool is_revoked() const { return !attached_.marks().revoked_acquire_ids().empty(); }
-
-  [[nodiscard]] pb::AttachSessionRequest AttachRequest() const {
-    pb::AttachSessionRequest request;
-    request.set_session_id(ticket_.session_id());
-    request.set_nonce(ticket_.nonce());
-    return request;
-  }
-
-  void CountDeadlines() {
-    client::Lease lease(ticket_.ttl_ms(), /*grace_ms=*/0);
-    lease.CreditRenewal(BootClock::ToLocal(reader_.asked_at()),
-                        client::ToClusterTime(attached_.stamp().cluster_time_ms()));
-    session_deadline_ = lease.deadline();
-    const pb::Grant& grant = hold().grant();
-    if (grant.hold_deadline_ms() == 0) return;
-    hold_deadline_ =
-        lease.HoldDeadline(client::kLongAgo, client::ToClusterTime(grant.granted_time_ms()),
-                           client::ToClusterTime(grant.hold_deadline_ms()));
-  }
 
   ClientShared& shared_;
   client::NodeReader& reader_;
-  pb::SessionTicket ticket_;
+  pb::SessionTicket ticket_;  // empty for a handle
+  LeaseHandle lease_;
   pb::AttachSessionReply attached_;
-  LocalTime session_deadline_;
-  LocalTime hold_deadline_ = kNeverLocal;
+  BootClock::time_point valid_until_;
 };
 
 struct RenewLeaseCall : ClusterCall {
-  static Async<BootClock::time_point> Run(CallContext& call, std::string ticket,
+  static Async<BootClock::time_point> Run(CallContext& call, std::string text,
                                           ReadOptions options) {
-    LeaseRequests lease(call, ticket, options);
+    LeaseRequests lease(call, text, options);
     absl::Status status = co_await lease.CheckCluster();
     while (status.ok()) {
       status = co_await lease.Attach();
@@ -210,15 +178,15 @@ template struct CallStarter<RenewLeaseCall, absl::StatusOr<BootClock::time_point
                             ReadOptions>;
 
 struct ReleaseLeaseCall : ClusterCall {
-  static boost::asio::awaitable<absl::Status> Run(CallContext& call, std::string ticket,
-                                                  LeaseUse use, ReadOptions options) {
-    LeaseRequests lease(call, ticket, options);
+  static boost::asio::awaitable<absl::Status> Run(CallContext& call, std::string text, LeaseUse use,
+                                                  ReadOptions options) {
+    LeaseRequests lease(call, text, options);
     absl::Status status = co_await lease.CheckCluster();
     if (status.ok()) status = co_await lease.Attach();
     if (!status.ok()) co_return status;
     // The work ended before this attach, so later events do not change the result.
     const absl::Status loss = lease.loss();
-    if (!loss.ok() && lease.IsAboutToExpire()) co_return loss;
+    if (lease.state() == LeaseState::kEnding) co_return loss;
     for (;;) {
       status = co_await lease.Close(use);
       if (!absl::IsAborted(status)) break;
@@ -232,8 +200,8 @@ struct ReleaseLeaseCall : ClusterCall {
 template struct CallStarter<ReleaseLeaseCall, absl::Status, std::string, LeaseUse, ReadOptions>;
 
 struct ProbeLeaseCall : ClusterCall {
-  static Async<bool> Run(CallContext& call, std::string ticket, ReadOptions options) {
-    LeaseRequests lease(call, ticket, options);
+  static Async<bool> Run(CallContext& call, std::string text, ReadOptions options) {
+    LeaseRequests lease(call, text, options);
     const absl::Status status = co_await lease.CheckCluster();
     if (!status.ok()) co_return status;
     absl::StatusOr<bool> may_live = co_await lease.MaySessionLive();

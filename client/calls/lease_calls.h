@@ -1,10 +1,9 @@
-// The calls behind lockctl acquire, renew and release. A lease is a session with one hold and no
-// disconnect grace, which no process keeps alive. Its session ticket (Session::WriteTicket)
-// identifies it. Unlike Client::ResumeSession, these calls leave the session's secret unchanged, so
-// any number of processes may use the ticket, even at the same time. None of them opens a session.
+// The calls behind lockctl acquire, renew and release, for a lease in either form (protocol/lease.h).
+// Unlike Client::ResumeSession, they leave the session's secret unchanged, so any number of
+// processes may use a lease, even at the same time. None of them opens a session.
 //
 // Each call fails with FailedPrecondition if the endpoints belong to another cluster than the
-// lease. No message contains the ticket.
+// lease names. No message contains the lease.
 //
 // Threading: as for the calls of Client.
 #ifndef LOCKD_CLIENT_CALLS_LEASE_CALLS_H_
@@ -29,17 +28,18 @@
 namespace lockd {
 
 struct LeaseRecord {
-  std::string ticket;  // secret
+  std::string text;  // secret
   SessionId session_id;
   std::chrono::milliseconds ttl{0};
+  // A handle of the HTTP API has none of the following, so its `claims` are empty.
   std::vector<Claim> claims;  // sorted by name
   FencingToken token;
   FencingToken fence_floor;
   HoldEnd previous = HoldEnd::kReleased;
 };
 
-// Returns nullopt if the ticket is damaged, or if its session is not a lease.
-[[nodiscard]] std::optional<LeaseRecord> LeaseOfTicket(std::string ticket);
+// Returns nullopt if the text is damaged, or if its session is not a lease.
+[[nodiscard]] std::optional<LeaseRecord> LeaseOfText(std::string text);
 
 // kUnused means that no work was done under the lease, so AcquireOptions::at_least does not apply.
 enum class LeaseUse : uint8_t { kUsed, kUnused };
@@ -57,7 +57,7 @@ template <typename CompletionToken>
 auto RenewLease(Client& client, const LeaseRecord& lease, ReadOptions options,
                 CompletionToken&& token) {
   return client.InitiateCall<internal::RenewLeaseCall, absl::StatusOr<BootClock::time_point>>(
-      token, lease.ticket, options);
+      token, lease.text, options);
 }
 
 // void(absl::Status). Closes the session, which also confirms a revocation. Fails with NotFound and
@@ -65,7 +65,7 @@ auto RenewLease(Client& client, const LeaseRecord& lease, ReadOptions options,
 template <typename CompletionToken>
 auto ReleaseLease(Client& client, const LeaseRecord& lease, LeaseUse use, ReadOptions options,
                   CompletionToken&& token) {
-  return client.InitiateCall<internal::ReleaseLeaseCall, absl::Status>(token, lease.ticket, use,
+  return client.InitiateCall<internal::ReleaseLeaseCall, absl::Status>(token, lease.text, use,
                                                                        options);
 }
 
@@ -74,7 +74,7 @@ auto ReleaseLease(Client& client, const LeaseRecord& lease, LeaseUse use, ReadOp
 template <typename CompletionToken>
 auto MayLeaseBeHeld(Client& client, const LeaseRecord& lease, ReadOptions options,
                     CompletionToken&& token) {
-  return client.InitiateCall<internal::ProbeLeaseCall, absl::StatusOr<bool>>(token, lease.ticket,
+  return client.InitiateCall<internal::ProbeLeaseCall, absl::StatusOr<bool>>(token, lease.text,
                                                                              options);
 }
 

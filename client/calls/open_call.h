@@ -6,6 +6,7 @@
 #define LOCKD_CLIENT_CALLS_OPEN_CALL_H_
 
 #include <boost/asio/cancellation_signal.hpp>
+#include <chrono>
 #include <memory>
 
 #include <lockd/client.h>
@@ -20,6 +21,18 @@ template <>
 void OpenStarter::Start(std::shared_ptr<ClientShared> shared, SessionOptions options,
                         boost::asio::cancellation_slot slot,
                         Completion<absl::StatusOr<Session>> done);
+
+// Like OpenCall. Unless `confirm_within` is zero, it takes the place of the longer TTL until the
+// first RenewLease (lease_calls.h). A cluster that cannot do that refuses with InvalidArgument.
+struct OpenLeaseCall;
+using OpenLeaseStarter =
+    CallStarter<OpenLeaseCall, absl::StatusOr<Session>, SessionOptions, std::chrono::milliseconds>;
+
+template <>
+void OpenLeaseStarter::Start(std::shared_ptr<ClientShared> shared, SessionOptions options,
+                             std::chrono::milliseconds confirm_within,
+                             boost::asio::cancellation_slot slot,
+                             Completion<absl::StatusOr<Session>> done);
 
 }  // namespace lockd::internal
 

@@ -7,8 +7,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "client/session/link/endpoint_errors.h"
-#include "client/session/operations/ticket.h"
 #include "protocol/ticket.pb.h"
+#include "protocol/ticket_text.h"
 
 namespace lockd::internal {
 
@@ -79,7 +79,7 @@ void SessionCore::WriteTicket(Completion<absl::StatusOr<std::string>> done) {
   ScheduleFlush();
   // After the flush: by then the connection is closed, and everybody knows of the loss.
   absl::StatusOr<std::string> written = absl::FailedPreconditionError(why_not);
-  if (why_not.empty()) written = client::TicketText(ticket);
+  if (why_not.empty()) written = TicketText(ticket);
   asio::post(loop_.strand, [self = shared_from_this(), written = std::move(written),
                             done = std::move(done)]() mutable { done(std::move(written)); });
 }

@@ -1,6 +1,7 @@
 #include "client/session/request_encoder.h"
 
 #include <google/protobuf/io/coded_stream.h>
+#include <algorithm>
 
 #include <array>
 #include <cstring>
@@ -120,15 +121,18 @@ void RequestEncoder::Open(std::string& to, uint32_t request_id, const SessionCon
                           absl::string_view nonce) {
   pb::OpenSessionRequest open;
   open.set_nonce(nonce.data(), nonce.size());
-  open.set_ttl_ms(config.ttl_ms);
+  open.set_ttl_ms(std::max(config.ttl_ms, config.confirmed_ttl_ms));
+  if (config.confirmed_ttl_ms != 0) open.set_confirm_within_ms(config.ttl_ms);
   open.set_grace_ms(config.grace_ms);
   open.set_owner_id(config.owner_id);
   AppendFrame(to, Header(Opcode::kOpenSession, request_id), open);
 }
 
 void RequestEncoder::Attach(std::string& to, uint32_t request_id, SessionId session,
-                            absl::string_view nonce, absl::string_view new_nonce) {
+                            absl::string_view nonce, absl::string_view new_nonce,
+                            bool skips_confirmation) {
   pb::AttachSessionRequest attach;
+  attach.set_skips_confirmation(skips_confirmation);
   attach.set_new_nonce(new_nonce.data(), new_nonce.size());
   attach.set_session_id(session.value());
   attach.set_nonce(nonce.data(), nonce.size());

@@ -38,7 +38,7 @@ class RequestEncoder {
             absl::string_view nonce);
   // `new_nonce`: empty, or what only this client knows from then on.
   void Attach(std::string& to, uint32_t request_id, SessionId session, absl::string_view nonce,
-              absl::string_view new_nonce);
+              absl::string_view new_nonce, bool skips_confirmation);
   void KeepAlive(std::string& to, uint32_t request_id, SessionId session, uint64_t transmission,
                  std::vector<Sequence>* acknowledgements);
   void Ping(std::string& to, uint32_t request_id, SessionId session, ConnectionEpoch epoch,

@@ -47,7 +47,7 @@ std::string SessionFsm::WriteTicket(LocalTime now, pb::SessionTicket* ticket) {
   link_.WriteTo(ticket);
   ticket->set_session_id(context_.session_id.value());
   ticket->set_owner_id(context_.config.owner_id);
-  ticket->set_ttl_ms(context_.config.ttl_ms);
+  ticket->set_ttl_ms(std::max(context_.config.ttl_ms, context_.config.confirmed_ttl_ms));
   ticket->set_grace_ms(context_.config.grace_ms);
   context_.Lose("the session was transferred to another process with a ticket");
   ClearAway();

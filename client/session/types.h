@@ -77,6 +77,9 @@ struct SessionConfig {
   // Whether the caller has chosen cluster_id, so that another open would not accept another one.
   bool insists_on_cluster = false;
   std::string first_endpoint{};  // if empty, a random one is dialled first
+  // If not 0, the session is a lease with this TTL, and `ttl_ms` is its confirm_within_ms. Only a
+  // user of its ticket confirms it. Needs feature level 4.
+  int64_t confirmed_ttl_ms = 0;
 };
 
 // The initial values of a SessionFsm's counters. They are zero, except in tests and simulations

@@ -13,29 +13,25 @@
 namespace lockd::api {
 namespace {
 
-// Only a withdrawal acknowledges a reply, so the cluster keeps them for retries.
-constexpr uint64_t kAcquireSequence = 1;
-constexpr uint64_t kCancelSequence = 2;
-constexpr uint64_t kReconcileSequence = 3;
+constexpr int64_t kWithdrawalTimeoutMs = 60'000;
 // The acquire has no timeout. An early keep-alive notices a leader that does not respond.
 constexpr int64_t kFirstKeepAliveMs = 1'000;
 // Keep-alives are sent at multiples of this time, so that those of many waiters share a wake-up of
 // both threads and a log entry.
 constexpr int64_t kKeepAliveGridNs = 20 * kNanosPerMilli;
 
-http::Response GrantedResponse(const LeaseHandle& lease, const pb::Grant& grant) {
+http::Response GrantedResponse(const LeaseHandle& lease, const pb::Grant& grant, int64_t valid_ms) {
   const HoldEnd previous = ParseWire(grant.previous()).value_or(HoldEnd::kUnknown);
   return {
       .status = 201,
       .content_type = http::kJsonText,
       .body = absl::StrCat(R"({"lease":")", FormatHandle(lease), R"(","token":")", grant.token(),
                            R"(","fence_floor":")", grant.fence_floor(), R"(","previous":")",
-                           ToString(previous), R"(","ttl_ms":)", lease.ttl_ms, "}\n")};
+                           ToString(previous), R"(","ttl_ms":)", valid_ms, "}\n")};
 }
 
-http::Response SupersededResponse() {
-  return ErrorResponse(503, "superseded",
-                       "another request with the same secret has taken over the wait");
+http::Response WaitingResponse() {
+  return {.status = 202, .content_type = http::kJsonText, .body = "{\"waiting\":true}\n"};
 }
 
 }  // namespace
@@ -49,6 +45,7 @@ AcquireExchange::AcquireExchange(LinkState* link, LeaseRequest request, std::str
 // Only the policy knows the principal of an access token, and a follower's policy may be old.
 void AcquireExchange::Begin() {
   wait_until_ = wait_ms_ < 0 ? kNeverLocal : AddMs(now(), wait_ms_);
+  if (queues() && request_.poll_ms != 0) poll_until_ = AddMs(now(), request_.poll_ms);
   if (has_secret()) {
     if (link().has_credentials && !link().principal) {
       return Call(Opcode::kWhoAmI, pb::WhoAmIRequest());
@@ -69,18 +66,19 @@ void AcquireExchange::OnReply(Opcode opcode, absl::string_view payload) {
     case Opcode::kAttachSession:
       return OnAttached(payload);
     case Opcode::kAcquire:
-      if (pb::AcquireReply reply; Parse(payload, &reply)) OnOutcome(reply);
+      if (pb::AcquireReply reply; Parse(payload, &reply)) OnOutcome(reply, reply.stamp());
       return;
     case Opcode::kCancel:
       return OnCancelled(payload);
     case Opcode::kReconcile:
       return Close();
     case Opcode::kPing:
-      return Resume();
+      return ending_ ? Withdraw() : Resume();
     case Opcode::kKeepAlive:
+      if (now() >= poll_until_) return Finish(WaitingResponse());
       has_rival_ = false;
       ResetBackoff();
-      return KeepAliveIn(request_.ttl_ms / 3);
+      return KeepAliveIn(request_.unconfirmed_ttl_ms() / 3);
     default:  // the close
       if (ending_) return Finish(*ending_);
       Retry(Opcode::kOpenSession, StartOver());
@@ -114,16 +112,17 @@ void AcquireExchange::OnAttached(absl::string_view payload) {
   epoch_ = reply.epoch();
   term_ = reply.stamp().term();
   if (ending_) return Withdraw();
-  if (!reply.marks().revoked_acquire_ids().empty()) return Finish(RevokedResponse());
-  if (has_parked()) return KeepAliveIn(request_.ttl_ms / 3);
+  if (!reply.marks().revoked_acquire_ids().empty())
+    return Finish(LostResponse(LeaseState::kRevoked));
+  if (has_parked()) return KeepAliveIn(request_.unconfirmed_ttl_ms() / 3);
   Resume();
 }
 
 template <typename Outcome>
-void AcquireExchange::OnOutcome(const Outcome& outcome) {
+void AcquireExchange::OnOutcome(const Outcome& outcome, const pb::Stamp& stamp) {
   ForgetParked();
   const pb::AcquireResult result = outcome.result();
-  if (result == pb::ACQUIRE_RESULT_GRANTED) return Finish(GrantedResponse(lease_, outcome.grant()));
+  if (result == pb::ACQUIRE_RESULT_GRANTED) return OnGranted(outcome.grant(), stamp);
   // If a rival has withdrawn or has not waited at all, this request starts over after the close.
   const bool is_of_rival =
       result == pb::ACQUIRE_RESULT_CANCELLED || result == pb::ACQUIRE_RESULT_BUSY;
@@ -131,18 +130,27 @@ void AcquireExchange::OnOutcome(const Outcome& outcome) {
     ending_ = LimitResponse(EscapeName(outcome.limit_message()), 0);
   } else if (!is_of_rival || now() >= wait_until_) {
     ending_ = ErrorResponse(409, "busy",
-                            may_wait() ? "the lock did not become available within wait_ms"
-                                       : "the lock is not available; set wait_ms to wait for it");
+                            queues() ? "the lock did not become available within wait_ms"
+                                     : "the lock is not available; set wait_ms to wait for it");
   }
   // The session can never hold a lock now. While it lives, it repeats this result to every request
   // with the same secret.
   Close();
 }
 
+// A retry gets the stored grant, whose maximum hold may have passed.
+void AcquireExchange::OnGranted(const pb::Grant& grant, const pb::Stamp& stamp) {
+  lease_.granted_time_ms = grant.granted_time_ms();
+  lease_.max_hold_ms = request_.acquire.max_hold_ms();
+  const int64_t valid_ms = std::min(LeaseValidMs(lease_, stamp), request_.unconfirmed_ttl_ms());
+  Finish(valid_ms > 0 ? GrantedResponse(lease_, grant, valid_ms)
+                      : LostResponse(LeaseState::kEnded));
+}
+
 void AcquireExchange::OnCancelled(absl::string_view payload) {
   pb::CancelReply reply;
   if (!Parse(payload, &reply)) return;
-  if (!ending_) return OnOutcome(reply.outcome());
+  if (!ending_) return OnOutcome(reply.outcome(), reply.stamp());
   const bool holds_nothing =
       reply.result() == pb::CANCEL_RESULT_CANCELLED || reply.result() == pb::CANCEL_RESULT_ENDED;
   if (holds_nothing) return Close();
@@ -153,11 +161,18 @@ void AcquireExchange::OnCancelled(absl::string_view payload) {
 
 void AcquireExchange::OnError(Opcode opcode, const pb::Error& error) {
   const pb::ErrorCode code = error.code();
+  if (IsTemporary(error)) has_met_failover_ = true;
   const bool is_new_work = opcode == Opcode::kOpenSession || opcode == Opcode::kAcquire;
   if (code == pb::ERROR_CODE_RESOURCE_EXHAUSTED && !is_new_work && !ending_) return Repeat();
-  if (ending_) return Finish(*ending_);  // The session expires instead.
+  if (ending_) return OnWithdrawalError(opcode, error);
+  // Callers look for the member's name, which the message of an older leader lacks.
+  if (opcode == Opcode::kOpenSession && code == pb::ERROR_CODE_INVALID_ARGUMENT &&
+      request_.confirm_within_ms != 0) {
+    return Finish(InvalidResponse(
+        absl::StrCat("cannot open a lease with confirm_within_ms: ", EscapeName(error.message()))));
+  }
   if (opcode == Opcode::kOpenSession && code == pb::ERROR_CODE_SESSION_ENDED) {
-    return Finish(RevokedResponse());
+    return Finish(LostResponse(LeaseState::kRevoked));
   }
   if (lease_.session_id == 0) return Exchange::OnError(opcode, error);
   // A rival has given the lock back, but has not closed the session.
@@ -165,8 +180,7 @@ void AcquireExchange::OnError(Opcode opcode, const pb::Error& error) {
   if (opcode == Opcode::kCloseSession) return Retry(Opcode::kOpenSession, StartOver());
   if (code == pb::ERROR_CODE_STALE_EPOCH) return OnStaleEpoch(opcode);
   if (code == pb::ERROR_CODE_NOT_ATTACHED && opcode == Opcode::kPing) {
-    ++attaches_;
-    return Call(Opcode::kAttachSession, AttachRequestFor(lease_));
+    return Call(Opcode::kAttachSession, NextAttach());
   }
   if (code == pb::ERROR_CODE_NOT_ATTACHED || IsTemporary(error)) return Probe();
   // A ping follows an interrupted wait. If the leader is still the same, a rival has displaced this
@@ -179,18 +193,31 @@ void AcquireExchange::OnError(Opcode opcode, const pb::Error& error) {
   Finish(*ending_);
 }
 
+void AcquireExchange::OnWithdrawalError(Opcode opcode, const pb::Error& error) {
+  const pb::ErrorCode code = error.code();
+  const bool may_block = has_acquired_ && opcode != Opcode::kCloseSession;
+  if (retries_withdrawal_ && may_block) {
+    if (IsTemporary(error) || code == pb::ERROR_CODE_RESOURCE_EXHAUSTED) return Probe();
+    if (code == pb::ERROR_CODE_NOT_ATTACHED ||
+        (code == pb::ERROR_CODE_STALE_EPOCH && !has_secret())) {
+      return Retry(Opcode::kAttachSession, NextAttach());
+    }
+  }
+  Finish(*ending_);  // The session expires, or belongs to a rival.
+}
+
 void AcquireExchange::OnStaleEpoch(Opcode opcode) {
   NoteRival();
   if (opcode == Opcode::kKeepAlive || opcode == Opcode::kCancel) {
     // The acquire is still parked, so the rival has not taken over the wait.
-    ++attaches_;
-    return Retry(Opcode::kAttachSession, AttachRequestFor(lease_));
+    return Retry(Opcode::kAttachSession, NextAttach());
   }
-  if (opcode == Opcode::kPing && has_rival_ && may_wait()) return Finish(SupersededResponse());
+  if (opcode == Opcode::kPing && has_rival_ && queues()) return Finish(SupersededResponse());
   Retry(Opcode::kOpenSession, StartOver());
 }
 
 void AcquireExchange::OnInterrupted(Interruption why) {
+  if (why == Interruption::kStop) retries_withdrawal_ = false;
   if (ending_) return;
   // A retry at another node finds the request in its place in the queue.
   if (why == Interruption::kStop && has_secret()) return Finish(StoppingResponse());
@@ -200,6 +227,8 @@ void AcquireExchange::OnInterrupted(Interruption why) {
                                 "the request was withdrawn, because the client closed its side of "
                                 "the connection; keep it open while the request waits");
   ForgetParked();
+  retries_withdrawal_ = why == Interruption::kHangUp;
+  if (retries_withdrawal_) SetCallTimeout(kWithdrawalTimeoutMs);
   // The node would run the withdrawal under the epoch from this open or attach. Its reply shows
   // whether that is safe.
   const bool must_wait = IsInFlight(Opcode::kOpenSession) || IsInFlight(Opcode::kAttachSession) ||
@@ -220,37 +249,47 @@ pb::OpenSessionRequest AcquireExchange::StartOver() {
   pb::OpenSessionRequest request;
   request.set_nonce(lease_.nonce);
   request.set_ttl_ms(request_.ttl_ms);
+  request.set_confirm_within_ms(request_.confirm_within_ms);
   request.set_owner_id(request_.owner);
   return request;
 }
 
+pb::AttachSessionRequest AcquireExchange::NextAttach() {
+  ++attaches_;
+  pb::AttachSessionRequest request = AttachRequestFor(lease_);
+  request.set_skips_confirmation(request_.confirm_within_ms != 0);
+  return request;
+}
+
+// Only a withdrawal acknowledges the reply, so the cluster keeps it for retries.
 void AcquireExchange::Acquire() {
   has_acquired_ = true;
   pb::Mutation* const mutation = request_.acquire.mutable_mutation();
   mutation->set_session_id(lease_.session_id);
-  mutation->set_sequence(kAcquireSequence);
+  mutation->set_sequence(kHandleAcquireSequence);
   if (wait_ms_ > 0) {
     const int64_t left_ms = (wait_until_ - now() + kNanosPerMilli - 1) / kNanosPerMilli;
     request_.acquire.set_wait_ms(std::max<int64_t>(left_ms, 1));
   }
   Park(Opcode::kAcquire, request_.acquire);
-  KeepAliveIn(std::min(request_.ttl_ms / 3, kFirstKeepAliveMs));
+  KeepAliveIn(std::min(request_.unconfirmed_ttl_ms() / 3, kFirstKeepAliveMs));
 }
 
 void AcquireExchange::Resume() {
-  if (has_rival_ && may_wait()) return Finish(SupersededResponse());
+  if (has_rival_ && queues()) return Finish(SupersededResponse());
   Acquire();
 }
 
 void AcquireExchange::KeepAliveIn(int64_t delay_ms) {
-  if (!is_sole_ && wait_until_ <= AddMs(now(), delay_ms))
+  if (!is_sole_ && wait_until_ <= std::min(AddMs(now(), delay_ms), poll_until_))
     return CancelAt(std::max(wait_until_, now()));
   pb::KeepAliveRequest request;
   request.set_session_id(lease_.session_id);
   const int64_t due_ns = AddMs(now(), delay_ms).value();
   const bool is_short = delay_ms * kNanosPerMilli < 2 * kKeepAliveGridNs;
-  CallAt(LocalTime(is_short ? due_ns : due_ns - due_ns % kKeepAliveGridNs), Opcode::kKeepAlive,
-         request);
+  const LocalTime due(is_short ? due_ns : due_ns - due_ns % kKeepAliveGridNs);
+  // A poll ends with a keep-alive, which gives the caller the most time for its next request.
+  CallAt(std::min(due, std::max(poll_until_, now())), Opcode::kKeepAlive, request);
 }
 
 void AcquireExchange::Probe() {
@@ -262,33 +301,30 @@ void AcquireExchange::Probe() {
 }
 
 void AcquireExchange::Withdraw() {
-  if (lease_.session_id != 0 && is_sole_) return has_acquired_ ? GiveBack() : Close();
+  if (lease_.session_id != 0 && is_sole_) {
+    return has_acquired_ ? Call(Opcode::kReconcile, GiveBackRequestFor(lease_)) : Close();
+  }
   if (!has_acquired_ || has_rival_) return Finish(*ending_);
   CancelAt(now());
-}
-
-// A close would count as an ordinary release, and the next holder would not learn how the previous
-// one ended. The acknowledgement discards the stored grant in the same step, so that a retry which
-// comes before the close cannot report it.
-void AcquireExchange::GiveBack() {
-  pb::ReconcileRequest request;
-  request.mutable_mutation()->set_session_id(lease_.session_id);
-  request.mutable_mutation()->set_sequence(kReconcileSequence);
-  request.mutable_mutation()->set_acknowledged_through(kAcquireSequence);
-  request.set_watermark(kAcquireSequence);
-  Call(Opcode::kReconcile, request);
 }
 
 void AcquireExchange::CancelAt(LocalTime time) {
   pb::CancelRequest request;
   request.mutable_mutation()->set_session_id(lease_.session_id);
-  request.mutable_mutation()->set_sequence(kCancelSequence);
-  request.set_acquire_id(kAcquireSequence);
+  request.mutable_mutation()->set_sequence(kHandleCancelSequence);
+  request.set_acquire_id(kHandleAcquireSequence);
   CallAt(time, Opcode::kCancel, request);
 }
 
 void AcquireExchange::Close() {
   Call(Opcode::kCloseSession, CloseRequestFor(lease_));
+}
+
+// A proxy may count a 503 as a failure of this node.
+http::Response AcquireExchange::SupersededResponse() const {
+  if (request_.poll_ms != 0) return WaitingResponse();
+  return ErrorResponse(503, "superseded",
+                       "another request with the same secret has taken over the wait");
 }
 
 // Without a secret, only a late attach of this same request can have taken the session.

@@ -13,11 +13,15 @@
 //  - A session that may hold a lock is closed only if all its epochs were this request's own.
 //    Otherwise a withdrawal first cancels the acquire, and stops there if it was granted. The node
 //    refuses both commands if a rival has come meanwhile.
-//  - After a hang-up, the request never opens or attaches.
+//  - After a hang-up, the request never opens. It attaches only if a failover interrupts the withdrawal.
 //  - The leader reports the end of a wait only to the request that sent the acquire last. A request
 //    that has been displaced by a rival gives up, because its caller has presumably retried.
 //  - The queued acquire has the timeout of the request that sent it first. A request with an
 //    earlier deadline cancels it then.
+//
+// With `poll_ms`, a request that still waits ends with 202, and leaves its acquire in the queue for
+// a retry. Nothing here confirms the session, because only a renewal shows that the caller has the
+// grant.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_API_ACQUIRE_EXCHANGE_H_
@@ -37,7 +41,9 @@ class AcquireExchange final : public Exchange {
   // `random_nonce` is used if the request has no secret.
   AcquireExchange(LinkState* link, LeaseRequest request, std::string random_nonce);
 
-  [[nodiscard]] bool may_wait() const override { return wait_ms_ != 0; }
+  // A caller that only tries may close its side of the connection and still read the response. If
+  // a failover delays it, it is more likely that the caller has given up.
+  [[nodiscard]] bool may_wait() const override { return queues() || has_met_failover_; }
 
  private:
   void Begin() override;
@@ -51,12 +57,16 @@ class AcquireExchange final : public Exchange {
   void OnAttached(absl::string_view payload);
   // `Outcome` is pb::AcquireReply or pb::AcquireOutcome.
   template <typename Outcome>
-  void OnOutcome(const Outcome& outcome);
+  void OnOutcome(const Outcome& outcome, const pb::Stamp& stamp);
+  void OnGranted(const pb::Grant& grant, const pb::Stamp& stamp);
   void OnCancelled(absl::string_view payload);
+  void OnWithdrawalError(Opcode opcode, const pb::Error& error);
   void OnStaleEpoch(Opcode opcode);
 
   // Forgets the session, and returns the request that opens or finds it.
   [[nodiscard]] pb::OpenSessionRequest StartOver();
+  // Counts an attach, and returns its request.
+  [[nodiscard]] pb::AttachSessionRequest NextAttach();
   void Acquire();
   void Resume();
   // Schedules the next keep-alive, or the end of the wait if that comes first.
@@ -64,16 +74,17 @@ class AcquireExchange final : public Exchange {
   // Finds out whether there is a leader or a rival. Unlike an attach, a ping has no effect.
   void Probe();
   void Withdraw();
-  // Cancels the acquire, or releases its hold as unused.
-  void GiveBack();
   void CancelAt(LocalTime time);
   void Close();
   void NoteRival();
+  [[nodiscard]] http::Response SupersededResponse() const;
+  [[nodiscard]] bool queues() const { return wait_ms_ != 0; }
   [[nodiscard]] bool has_secret() const { return !request_.secret.empty(); }
 
   LeaseRequest request_;
   const int64_t wait_ms_;
   LocalTime wait_until_;
+  LocalTime poll_until_ = kNeverLocal;
   LeaseHandle lease_;  // its session id is zero until the session is open
   uint64_t epoch_ = 0;
   uint64_t term_ = 0;          // in which `epoch_` was confirmed
@@ -81,6 +92,8 @@ class AcquireExchange final : public Exchange {
   bool is_sole_ = false;       // no other request has ever had the session
   bool has_rival_ = false;     // another one has had it since this one last made progress
   bool has_acquired_ = false;  // the acquire has been sent for this session
+  bool has_met_failover_ = false;
+  bool retries_withdrawal_ = false;
   std::optional<http::Response> ending_;  // the response, once only clean-up remains
 };
 

@@ -57,7 +57,7 @@ void Exchange::OnTime(LocalTime now) {
   if (now >= send_at_ && last_error_.empty()) give_up_at_ = kNeverLocal;
   if (now >= give_up_at_) {
     GiveUp(UnavailableResponse(absl::StrCat(
-        "the cluster has not served the request within ", FormatDurationMs(kCallTimeoutMs),
+        "the cluster has not served the request within ", FormatDurationMs(timeout_ms_),
         last_error_.empty() ? "" : ": ", EscapeName(last_error_), "; retry at any node")));
   } else if (now >= send_at_) {
     Schedule(now);
@@ -91,9 +91,9 @@ void Exchange::Retry(Opcode opcode, const Message& message) {
 }
 
 void Exchange::Repeat() {
-  if (retries_ >= kRetriesMax) {
+  if (retries_ >= kRetriesMax * timeout_ms_ / kCallTimeoutMs) {
     return GiveUp(UnavailableResponse(
-        absl::StrCat("the request was interrupted ", kRetriesMax,
+        absl::StrCat("the request was interrupted ", retries_,
                      " times, by failovers or by other requests for the same lease; retry")));
   }
   // The jitter keeps concurrent requests for one lease from taking its session away in step.
@@ -108,7 +108,7 @@ void Exchange::RepeatAfterLimit(const pb::Error& error) {
 }
 
 void Exchange::Schedule(LocalTime time) {
-  give_up_at_ = std::min(give_up_at_, AddMs(time, call_wait_ms_ + kCallTimeoutMs));
+  give_up_at_ = std::min(give_up_at_, AddMs(time, call_wait_ms_ + timeout_ms_));
   const bool is_due = time <= now_;
   send_at_ = is_due ? kNeverLocal : time;
   call_id_ = is_due ? Send(call_) : 0;

@@ -75,7 +75,7 @@ class Exchange {
   // Has an effect only if may_wait() is true. May be called repeatedly.
   void Interrupt(Interruption why, LocalTime now);
 
-  // Returns true if the exchange can last indefinitely. All others run to their end.
+  // Returns true if the exchange can last indefinitely, or is an acquire that has been delayed. All others run to their end.
   [[nodiscard]] virtual bool may_wait() const { return false; }
   [[nodiscard]] LocalTime next_wakeup() const { return std::min(send_at_, give_up_at_); }
   [[nodiscard]] std::vector<NodeRequest> TakeRequests() { return std::exchange(requests_, {}); }
@@ -104,6 +104,11 @@ class Exchange {
   // Sends the current call again: after a backoff, or when the limit in `error` allows it.
   void Repeat();
   void RepeatAfterLimit(const pb::Error& error);
+  // Replaces kCallTimeoutMs, starting now.
+  void SetCallTimeout(int64_t timeout_ms) {
+    timeout_ms_ = timeout_ms;
+    give_up_at_ = AddMs(now_, timeout_ms);
+  }
   void ResetBackoff() { retries_ = 0; }
   [[nodiscard]] bool IsInFlight(Opcode opcode) const {
     return call_id_ != 0 && call_.header.opcode == opcode;
@@ -134,6 +139,7 @@ class Exchange {
   LocalTime now_;
   NodeRequest call_;
   int64_t call_wait_ms_ = 0;
+  int64_t timeout_ms_ = kCallTimeoutMs;
   uint32_t call_id_ = 0;  // zero unless the call is in flight
   uint32_t parked_id_ = 0;
   LocalTime send_at_ = kNeverLocal;

@@ -5,9 +5,10 @@
 
 namespace lockd::api {
 
-http::Response RevokedResponse() {
-  return ErrorResponse(410, "lost",
-                       "an operator has revoked the lease; to acquire again, use a new secret");
+http::Response LostResponse(LeaseState state) {
+  const char* const cause = state == LeaseState::kRevoked ? "an operator has revoked the lease"
+                                                          : "the maximum hold time has passed";
+  return ErrorResponse(410, "lost", absl::StrCat(cause, "; to acquire again, use a new secret"));
 }
 
 void RenewExchange::Begin() {
@@ -17,9 +18,10 @@ void RenewExchange::Begin() {
 void RenewExchange::OnReply(Opcode /*opcode*/, absl::string_view payload) {
   pb::AttachSessionReply reply;
   if (!Parse(payload, &reply)) return;
-  if (!reply.marks().revoked_acquire_ids().empty()) return Finish(RevokedResponse());
+  const LeaseState state = StateOfLease(handle_, reply);
+  if (state != LeaseState::kHeld) return Finish(LostResponse(state));
   Finish({.content_type = http::kJsonText,
-          .body = absl::StrCat("{\"ttl_ms\":", handle_.ttl_ms, "}\n")});
+          .body = absl::StrCat("{\"ttl_ms\":", LeaseValidMs(handle_, reply.stamp()), "}\n")});
 }
 
 void ReleaseExchange::Begin() {
@@ -28,9 +30,12 @@ void ReleaseExchange::Begin() {
 
 void ReleaseExchange::OnReply(Opcode opcode, absl::string_view payload) {
   if (opcode == Opcode::kCloseSession) return FinishClosed();
+  if (opcode == Opcode::kReconcile) return Call(Opcode::kCloseSession, CloseRequestFor(handle_));
   pb::AttachSessionReply reply;
   if (!Parse(payload, &reply)) return;
-  is_revoked_ = !reply.marks().revoked_acquire_ids().empty();
+  if (!state_) state_ = StateOfLease(handle_, reply);
+  if (state_ == LeaseState::kEnding) return FinishClosed();
+  if (is_unused_) return Call(Opcode::kReconcile, GiveBackRequestFor(handle_));
   Call(Opcode::kCloseSession, CloseRequestFor(handle_));
 }
 
@@ -46,7 +51,7 @@ void ReleaseExchange::OnError(Opcode opcode, const pb::Error& error) {
 }
 
 void ReleaseExchange::FinishClosed() {
-  if (is_revoked_) return Finish(RevokedResponse());
+  if (state_ && *state_ != LeaseState::kHeld) return Finish(LostResponse(*state_));
   Finish({.content_type = http::kJsonText, .body = "{}\n"});
 }
 

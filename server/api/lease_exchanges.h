@@ -4,6 +4,7 @@
 #ifndef LOCKD_SERVER_API_LEASE_EXCHANGES_H_
 #define LOCKD_SERVER_API_LEASE_EXCHANGES_H_
 
+#include <optional>
 #include <utility>
 
 #include "server/api/exchange.h"
@@ -15,7 +16,8 @@ namespace lockd::api {
 // may get lost, and the caller then works until its previous deadline.
 class RenewExchange final : public Exchange {
  public:
-  RenewExchange(LinkState* link, LeaseHandle handle) : Exchange(link), handle_(std::move(handle)) {}
+  RenewExchange(LinkState* link, HandleRequest request)
+      : Exchange(link), handle_(std::move(request.lease)) {}
 
  private:
   void Begin() override;
@@ -28,8 +30,8 @@ class RenewExchange final : public Exchange {
 // would still give the old grant to a retry of the acquire.
 class ReleaseExchange final : public Exchange {
  public:
-  ReleaseExchange(LinkState* link, LeaseHandle handle)
-      : Exchange(link), handle_(std::move(handle)) {}
+  ReleaseExchange(LinkState* link, HandleRequest request)
+      : Exchange(link), handle_(std::move(request.lease)), is_unused_(request.is_unused) {}
 
  private:
   void Begin() override;
@@ -38,11 +40,13 @@ class ReleaseExchange final : public Exchange {
   void FinishClosed();
 
   const LeaseHandle handle_;
+  const bool is_unused_;
   bool may_have_closed_ = false;  // the outcome of a close is unknown
-  bool is_revoked_ = false;
+  // As of the first attach. The work ended before it, so later events do not change the result.
+  std::optional<LeaseState> state_;
 };
 
-[[nodiscard]] http::Response RevokedResponse();
+[[nodiscard]] http::Response LostResponse(LeaseState state);
 
 }  // namespace lockd::api
 

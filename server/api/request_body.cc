@@ -233,10 +233,11 @@ absl::StatusOr<LeaseRequest> ParseLeaseRequest(absl::string_view body) {
   const absl::StatusOr<Json> json = ParseJson(body);
   if (!json.ok()) return json.status();
   absl::Status status;
-  FieldReader fields(*json, "",
-                     {"name", "mode", "permits", "of", "locks", "ttl_ms", "wait_ms",
-                      "lock_delay_ms", "owner", "value", "secret"},
-                     &status);
+  FieldReader fields(
+      *json, "",
+      {"name", "mode", "permits", "of", "locks", "ttl_ms", "wait_ms", "lock_delay_ms", "owner",
+       "value", "secret", "confirm_within_ms", "poll_ms", "at_least_ms", "max_hold_ms"},
+      &status);
   LeaseRequest request;
   pb::AcquireRequest& acquire = request.acquire;
   if (const Json* const locks = fields.Find("locks")) {
@@ -246,25 +247,41 @@ absl::StatusOr<LeaseRequest> ParseLeaseRequest(absl::string_view body) {
   }
   acquire.set_wait_ms(fields.Number("wait_ms", -1, kDurationMsMax).value_or(0));
   acquire.set_lock_delay_ms(fields.Number("lock_delay_ms", 0, kClosedMsMax).value_or(0));
+  acquire.set_at_least_ms(fields.Number("at_least_ms", 0, kAtLeastMsMax).value_or(0));
+  acquire.set_max_hold_ms(fields.Number("max_hold_ms", 0, kDurationMsMax).value_or(0));
   acquire.set_value(fields.Text("value", 0, kValueBytesMax).value_or(""));
   request.ttl_ms = fields.Number("ttl_ms", 1, kDurationMsMax, kTtlRange).value_or(request.ttl_ms);
   request.owner = fields.Text("owner", 0, kOwnerIdBytesMax).value_or(request.owner);
   request.secret = fields.Text("secret", kSecretBytesMin, kSecretBytesMax).value_or("");
+  const int64_t confirm_ms = fields.Number("confirm_within_ms", 0, kDurationMsMax).value_or(0);
+  if (confirm_ms < request.ttl_ms) request.confirm_within_ms = confirm_ms;
+  request.poll_ms = fields.Number("poll_ms", 0, kDurationMsMax).value_or(0);
+  if (request.poll_ms != 0 && request.secret.empty()) {
+    fields.Fail("poll_ms", " needs a secret, by which the next request continues the wait");
+  }
   if (!status.ok()) return status;
   return request;
 }
 
-absl::StatusOr<LeaseHandle> ParseHandleRequest(absl::string_view body) {
+absl::StatusOr<HandleRequest> ParseHandleRequest(absl::string_view body) {
   const absl::StatusOr<Json> json = ParseJson(body);
   if (!json.ok()) return json.status();
   absl::Status status;
-  FieldReader fields(*json, "", {"lease"}, &status);
+  // The other members of a grant are ignored, so that a caller can send it back whole.
+  FieldReader fields(*json, "", {"lease", "unused", "token", "fence_floor", "previous", "ttl_ms"},
+                     &status);
+  const Json* const unused = fields.Find("unused");
+  if (unused != nullptr && !unused->is_boolean()) fields.Fail("unused", " must be true or false");
   const std::optional<std::string> text = fields.Text("lease");
   if (!status.ok()) return status;
   if (!text) return absl::InvalidArgumentError("lease is missing");
-  if (std::optional<LeaseHandle> handle = ParseHandle(*text)) return *std::move(handle);
+  pb::SessionTicket ticket;
+  if (std::optional<LeaseHandle> lease = ParseLease(*text, &ticket)) {
+    return HandleRequest{*std::move(lease), unused != nullptr && unused->get<bool>()};
+  }
   return absl::InvalidArgumentError(
-      "lease is malformed; pass it exactly as POST /v1/leases returned it");
+      "lease is malformed; pass it exactly as POST /v1/leases returned it, or as lockctl acquire "
+      "wrote it");
 }
 
 }  // namespace lockd::api

@@ -14,7 +14,7 @@ namespace lockd::api {
 // The body of POST /v1/leases. The node checks what depends on the cluster, such as the TTL.
 [[nodiscard]] absl::StatusOr<LeaseRequest> ParseLeaseRequest(absl::string_view body);
 // The body of a renewal or a release.
-[[nodiscard]] absl::StatusOr<LeaseHandle> ParseHandleRequest(absl::string_view body);
+[[nodiscard]] absl::StatusOr<HandleRequest> ParseHandleRequest(absl::string_view body);
 
 }  // namespace lockd::api
 

@@ -42,7 +42,7 @@ ExchangeOrResponse MakeAcquire(const Request& request, const Target& /*target*/,
 template <typename Kind>
 ExchangeOrResponse MakeForHandle(const Request& request, const Target& /*target*/,
                                  LinkState* link) {
-  absl::StatusOr<LeaseHandle> handle = ParseHandleRequest(request.body);
+  absl::StatusOr<HandleRequest> handle = ParseHandleRequest(request.body);
   if (!handle.ok()) return InvalidResponse(handle.status().message());
   return std::make_unique<Kind>(link, *std::move(handle));
 }

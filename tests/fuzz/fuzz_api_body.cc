@@ -21,8 +21,8 @@ void RunOne(absl::string_view bytes) {
     const LeaseHandle handle{1, DeriveNonce("principal", *request), request->ttl_ms};
     LOCKD_CHECK(ParseHandle(FormatHandle(handle)) == handle);
   }
-  if (const absl::StatusOr<LeaseHandle> handle = ParseHandleRequest(bytes); handle.ok()) {
-    LOCKD_CHECK(handle->nonce.size() == kNonceBytes);
+  if (const absl::StatusOr<HandleRequest> handle = ParseHandleRequest(bytes); handle.ok()) {
+    LOCKD_CHECK(handle->lease.nonce.size() == kNonceBytes);
   }
   if (const std::optional<LeaseHandle> handle = ParseHandle(bytes)) {
     LOCKD_CHECK(FormatHandle(*handle) == bytes);

@@ -2,9 +2,9 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "client/session/operations/ticket.h"
 #include "protocol/base/check.h"
 #include "protocol/ticket.pb.h"
+#include "protocol/ticket_text.h"
 #include "tests/sim/sim_client.h"
 
 namespace lockd::sim {
@@ -29,15 +29,14 @@ bool SimClient::WriteTicket() {
   Trace(absl::StrCat("writes down session ", ticket.session_id(), " with ", ticket.holds_size(),
                      " holds"));
   End();
-  ticket_ = client::TicketText(ticket);
+  ticket_ = TicketText(ticket);
   tasks_ = std::move(held);
   return true;
 }
 
 void SimClient::TakeOverSession() {
   pb::SessionTicket ticket;
-  LOCKD_CHECK(client::ReadTicketText(std::exchange(ticket_, {}), &ticket),
-              "a ticket cannot be read");
+  LOCKD_CHECK(ReadTicketText(std::exchange(ticket_, {}), &ticket), "a ticket cannot be read");
   Trace(absl::StrCat("goes on with session ", ticket.session_id()));
   client::SessionConfig config = MakeConfig(ticket.ttl_ms(), ticket.grace_ms());
   config.cluster_id = ClusterId(ticket.cluster_id());

@@ -25,6 +25,7 @@ from nodes import BIN, TIMEOUT, Cluster, SecureCluster, eventually
 
 HELLO, ATTACH, CLOSE = 1, 17, 19  # opcodes
 RECIPES = (Path(__file__).resolve().parents[2] / "docs/recipes.md").read_text()
+MANUAL = (Path(__file__).resolve().parents[2] / "docs/lockctl.md").read_text()
 
 
 class Relay(socketserver.ThreadingTCPServer):
@@ -136,6 +137,7 @@ class LeaseTest(LockctlTest):
         lock = self.read("get", "a")
         self.assertEqual((lock["token"], lock["owner_id"], lock["holders"][0]["value"]), (token, "job-7", "v"))
         self.assertEqual(self.read("sessions")[0]["grace_ms"], 0)
+        self.assertGreater(self.read("sessions")[0]["remaining_ms"], 300_000)
         self.ends(124, "acquire", "a", "--try", file="lease2", says="held by job-7")
         self.ends(2, "acquire", "b", says=f"still has a live lease on a (token {token})")
         self.copy()
@@ -216,14 +218,20 @@ class LeaseTest(LockctlTest):
         self.cluster.ask("session", "end", session, "--now")
         self.ends(0, *again)
 
-    def test_a_wait_that_ends_during_an_outage_does_not_report_busy(self):
-        cluster = self.use(Cluster(self, 3, "--segment-bytes=1MiB"))
+    def wait_into_an_outage(self, *flags):
+        cluster = self.use(Cluster(self, 3, "--segment-bytes=1MiB", *flags))
         leader = cluster.leader()
         followers = [cluster.nodes[(leader + step) % 3] for step in (1, 2)]
         waiter = self.waiter("--wait=10s", "--timeout=5s")
         for node in followers:
             node.kill()
-        waiter.exits(123).expect("may still be granted")
+        return waiter
+
+    def test_a_wait_that_ends_during_an_outage_does_not_report_busy(self):
+        self.wait_into_an_outage().exits(123)
+
+    def test_an_unconfirmed_withdrawal_is_reported_if_the_request_has_its_whole_ttl(self):
+        self.wait_into_an_outage("--feature-level-max=3").exits(123).expect("may still be granted")
 
     def test_max_hold_ends_a_lease_that_is_renewed(self):
         self.use()
@@ -286,9 +294,9 @@ class LeaseTest(LockctlTest):
         self.assertEqual(run.exits(143).out, "")
         self.assert_nothing_left()
 
-    def test_kill_between_grant_and_file_leaves_only_the_hold(self):
+    def test_kill_between_grant_and_file_leaves_only_an_unconfirmed_hold(self):
         self.use()
-        waiter = self.grant_to_stopped_waiter("--ttl=10s")
+        waiter = self.grant_to_stopped_waiter()
         waiter.process.kill()
         waiter.exits(-signal.SIGKILL)
         self.assertEqual([(file.name, file.stat().st_mode & 0o777) for file in self.cluster.folder.glob("*lease*")],
@@ -443,6 +451,17 @@ class LeaseTest(LockctlTest):
         self.acquire("a", "--ttl=2h")
         self.ends(75, "acquire", "a", "-w", "0.1", "-E", "75", file="lease2")
         Run(self, cluster, "acquire", "b", "--lease-file=lease2").exits(0).expect("the lease ends in 10s")
+
+    def test_a_refused_job_of_the_manual_neither_works_nor_frees_the_lock(self):
+        self.use()
+        job = "set +e; export TMPDIR=.; " + re.search(r"(?s)\n(lease=\$\(mktemp.*?)```", MANUAL)[1]
+        first = self.shell("make() { cat; }; " + job, stdin=subprocess.PIPE)
+        self.await_status("deploy/eu", "held")
+        self.assertEqual(self.shell("make() { exit 9; }; " + job.replace("--wait 30m", "--try --quiet")).wait(TIMEOUT), 124)
+        self.assertEqual(self.read("get", "deploy/eu")["status"], "held")
+        first.stdin.close()
+        self.assertEqual(first.wait(TIMEOUT), 0)
+        self.assert_nothing_left()
 
     def test_the_steps_of_the_ci_recipe(self):
         self.use()

@@ -11,7 +11,9 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "absl/strings/strip.h"
 #include "protocol/base/printed_command.h"
+#include "protocol/lease.h"
 #include "tools/cli/help.h"
 #include "tools/cli/usage_errors.h"
 #include "tools/lockctl/commands/election_command.h"
@@ -28,7 +30,6 @@
 #include "tools/lockctl/commands/unlock_command.h"
 #include "tools/lockctl/commands/usage_command.h"
 #include "tools/lockctl/lease/lease_command.h"
-#include "tools/lockctl/lease/lease_file.h"
 #include "tools/lockctl/snapshot/snapshot_command.h"
 #include "tools/lockctl/watch/watch_command.h"
 
@@ -202,7 +203,8 @@ std::string CheckLeaseWords(const std::string& command, const char* const* word,
                             const char* const* end) {
   if (command != "acquire" && command != "renew" && command != "release") return "";
   for (; word < end; ++word) {
-    if (absl::StrContains(*word, absl::StrCat(kLeasePrefix, "lockd"))) {
+    if (absl::StrContains(*word, absl::StrCat(kLeasePrefix, "lockd")) ||
+        ParseHandle(absl::StripPrefix(*word, "--lease-file="))) {
       return "pass the path of the lease file with --lease-file, and not its content, which is "
              "secret";
     }

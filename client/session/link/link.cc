@@ -371,7 +371,8 @@ void Link::SendOpenOrAttach(LocalTime now) {
     const uint32_t request_id = NewControl(now, Opcode::kAttachSession, 0);
     const bool takes_over = !nonce_before_.empty();
     context_.encoder->Attach(to, request_id, context_.session_id,
-                             takes_over ? nonce_before_ : nonce_, takes_over ? nonce_ : "");
+                             takes_over ? nonce_before_ : nonce_, takes_over ? nonce_ : "",
+                             /*skips_confirmation=*/context_.config.confirmed_ttl_ms != 0);
   }
 }
 

@@ -6,6 +6,7 @@
 
 #include "client/session/operations/ticket.h"
 #include "protocol/ticket.pb.h"
+#include "protocol/ticket_text.h"
 #include "tests/client/session/session_harness.h"
 
 namespace lockd::client {

@@ -240,6 +240,61 @@ TEST_F(ApiExchanges, AStopWithdrawsOnlyARequestThatCannotBeRetried) {
   EXPECT_EQ(Lock().waiters(), 1u);
 }
 
+TEST_F(ApiExchanges, AHangUpDuringALongOutageIsWithdrawnAfterIt) {
+  Blocker();
+  HttpCall& plain = Acquire(follower_, R"("name":"a","wait_ms":-1,"ttl_ms":600000)");
+  HttpCall& idempotent =
+      Acquire(follower_, R"("name":"a","wait_ms":-1,"ttl_ms":600000,"secret":"0123456789abcdef")");
+  Pass(100);
+  env_.Crash(leader_);
+  env_.Crash(OtherThan(leader_, follower_));
+  HangUp(plain);
+  HangUp(idempotent);
+  Pass(20'000);
+  env_.Start(leader_);
+  EXPECT_EQ(Await(plain), 400);
+  EXPECT_EQ(Await(idempotent), 400);
+  EXPECT_EQ(Lock().waiters(), 0u);
+}
+
+TEST_F(ApiExchanges, ATryThatAFailoverDelaysIsWithdrawnByAHangUp) {
+  HttpCall& call = Acquire(follower_, R"("name":"a","ttl_ms":600000)");
+  Pass(10);
+  env_.Crash(leader_);
+  for (int i = 0; i < 500; ++i) {
+    HangUp(call);
+    Pass(10);
+  }
+  EXPECT_EQ(call.status(), 400);
+  EXPECT_EQ(Lock().status(), pb::LOCK_STATUS_FREE);
+}
+
+TEST_F(ApiExchanges, NeitherAWaitNorAFailoverConfirmsALease) {
+  HttpCall& blocker = Blocker();
+  HttpCall& call =
+      Acquire(follower_, R"("name":"a","wait_ms":-1,"ttl_ms":600000,"confirm_within_ms":3000)");
+  Pass(4'000);
+  env_.Crash(leader_);
+  Pass(4'000);
+  EXPECT_EQ(Await(Use(follower_, "release", blocker)), 200);
+  ASSERT_EQ(Await(call), 201);
+  Pass(3'600);
+  EXPECT_EQ(Lock().status(), pb::LOCK_STATUS_FREE);
+}
+
+TEST_F(ApiExchanges, NoRenewalPromisesMoreThanTheMaximumHold) {
+  const LocalTime start = env_.now();
+  HttpCall& call = Acquire(leader_, R"("name":"a","max_hold_ms":9000)");
+  ASSERT_EQ(Await(call), 201);
+  Pass(8'900);
+  while (Await(Use(leader_, "renew", call)) == 200) ASSERT_LT(env_.now(), AddMs(start, 9'100));
+  // Within the cluster's margin, a release must not hide how the hold ended.
+  EXPECT_EQ(Await(Use(leader_, "release", call)), 410);
+  EXPECT_EQ(Lock().status(), pb::LOCK_STATUS_HELD);
+  Pass(700);
+  EXPECT_EQ(Blocker().Field("previous"), "max_hold");
+}
+
 // ---- Requests with the same secret
 
 TEST_F(ApiExchanges, ARetryTakesOverTheWaitAndCanWithdrawIt) {

@@ -122,6 +122,8 @@ TEST(ApiLease, EveryFieldOfAnAcquireChangesTheNonceOrIsNotInTheApi) {
       {"of", {base + R"(,"of":2)", base + R"(,"of":3)"}},
       {"also", {base, R"("locks":[{"name":"a"},{"name":"b"}])"}},
       {"lock_delay_ms", {base, base + R"(,"lock_delay_ms":1)"}},
+      {"at_least_ms", {base, base + R"(,"at_least_ms":1)"}},
+      {"max_hold_ms", {base, base + R"(,"max_hold_ms":1)"}},
       {"value", {base, base + R"(,"value":"v")"}},
   };
   for (int i = 0; i < pb::AcquireRequest::descriptor()->field_count(); ++i) {
@@ -134,6 +136,23 @@ TEST(ApiLease, EveryFieldOfAnAcquireChangesTheNonceOrIsNotInTheApi) {
           << "add " << name << " to DeriveNonce and to this test";
     }
   }
+}
+
+TEST(ApiLease, TheLeasesThatVersion030WroteKeepTheirMeaning) {
+  pb::SessionTicket ticket;
+  const std::string text =
+      "lease_01006090bc5d0003298425ffe3378a358f94366783aa7f81c0d40100000000009448f45a";
+  const LeaseHandle handle = ParseLease(text, &ticket).value_or(LeaseHandle());
+  EXPECT_EQ(handle.session_id, 216275846571229185u);
+  EXPECT_EQ(handle.ttl_ms, 120'000);
+  EXPECT_EQ(FormatHandle(handle), text);
+  const std::string file =
+      "lockd-lease:lockd1.noeYqAipptSV0aWdoXcQg4CAg8m3l4ADGhByENJV-TJSyb4b-"
+      "Bb0BiReIgNqb2Io4NQDOAFAAVIsCg0KAhABEgFiGAEo4KcSEhsIhICAg8m3l4ADGISAgIPJt5eAAyDDASijqRI\n";
+  const LeaseHandle stored = ParseLease(file, &ticket).value_or(LeaseHandle());
+  EXPECT_EQ(stored.session_id, 216275846571229187u);
+  EXPECT_EQ(stored.ttl_ms, 60'000);
+  EXPECT_EQ(stored.max_hold_ms, 300'000);
 }
 
 TEST(ApiLease, AnAlteredHandleIsRefused) {

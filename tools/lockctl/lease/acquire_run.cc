@@ -21,6 +21,7 @@
 #include "protocol/base/exit_status.h"
 #include "protocol/base/output.h"
 #include "protocol/base/text.h"
+#include "protocol/lease.h"
 #include "tools/lockctl/lease/lease_file.h"
 #include "tools/lockctl/lease/lease_view.h"
 #include "tools/lockctl/lock/acquirer.h"
@@ -42,7 +43,8 @@ namespace {
 //                   └──────────────► withdrawing ─► exit without it
 //
 // Publishing detaches the session, writes the file, renews the lease and prints the token. The
-// renewal comes late, so that neither the wait nor a slow disk shortens the TTL.
+// renewal comes late, so that neither the wait nor a slow disk shortens the TTL. It also confirms
+// the lease, so a process that dies earlier blocks the lock only briefly.
 class AcquireRun {
  public:
   AcquireRun(const Arguments& arguments, const LockArguments& lock, const std::string& path,
@@ -156,9 +158,12 @@ void AcquireRun::CheckOldLease(const LeaseRecord& old) {
     if (!may_be_held.ok()) {
       FailCheck(may_be_held.status());
     } else if (*may_be_held) {
-      PrintMessage(absl::StrCat(EscapeName(path_), " still has a live lease on ", ShownLease(old),
-                                "; end it with lockctl release, or use another --lease-file"));
+      PrintMessage(absl::StrCat(
+          EscapeName(path_), " still has a live lease on ", ShownLease(old),
+          "; give each job its own --lease-file, or run lockctl release if that job has ended"));
       Exit(kExitUsage);
+    } else if (old.claims.empty()) {
+      Acquire();
     } else {
       PeekLock(client_, old.claims.front().name, options,
                [this, old](const absl::StatusOr<LockRecord>& lock) { CheckOldHold(old, lock); });
@@ -219,6 +224,9 @@ void AcquireRun::OnAcquired(Hold hold, std::optional<int> failure) {
 void AcquireRun::Withdraw(Hold hold) {
   phase_ = Phase::kWithdrawing;
   hold_ = std::move(hold);
+  if (exit_status_ == lock_.conflict_exit_status && hold_.session.state() == SessionState::kLost) {
+    return ExitUnconfirmed(exit_status_);
+  }
   hold_.session.Close([this](const absl::Status& closed) {
     if (!closed.ok()) return ExitUnconfirmed(exit_status_);
     Exit(exit_status_);
@@ -226,7 +234,7 @@ void AcquireRun::Withdraw(Hold hold) {
 }
 
 void AcquireRun::OnTicket(const absl::StatusOr<std::string>& ticket) {
-  std::optional<LeaseRecord> lease = LeaseOfTicket(ticket.value_or(""));
+  std::optional<LeaseRecord> lease = LeaseOfText(kLeasePrefix + ticket.value_or(""));
   if (!lease.has_value()) {
     PrintMessage(absl::StrCat("lost ", ShownNames(lock_.claims), " (token ", hold_.lock.token(),
                               ") before the lease file was written"));

@@ -25,9 +25,10 @@ namespace {
 constexpr char kAcquireAbout[] =
     "Acquires a lock as a lease, prints its fencing token, and exits with the lock held. The lease "
     "ends --ttl after the last renewal, or when it is released.\n\n"
-    "  lockctl acquire deploy --lease-file deploy.lease --ttl 15m --wait 30m\n"
-    "  lockctl renew --lease-file deploy.lease      another 15 minutes\n"
-    "  lockctl release --lease-file deploy.lease";
+    "  lease=$(mktemp)      # each job needs its own file\n"
+    "  lockctl acquire deploy --lease-file \"$lease\" --ttl 15m --wait 30m || exit\n"
+    "  lockctl renew --lease-file \"$lease\" || exit      # another 15 minutes\n"
+    "  lockctl release --lease-file \"$lease\"";
 constexpr char kAcquireNotes[] =
     "The wait does not shorten the lease, because lockctl renews it just before it exits. Nothing "
     "stops your work when a lease ends, so give each step a time limit below --ttl, and pass the "
@@ -69,7 +70,7 @@ void AddLeaseFile(CLI::App& app, std::string* path, const std::string& help) {
 }
 
 CLI::App& AddLeaseUser(CLI::App& app, std::string* path, Arguments* arguments) {
-  AddLeaseFile(app, path, "file that lockctl acquire has written, or a copy of it");
+  AddLeaseFile(app, path, "file with a lease from lockctl acquire or the HTTP API");
   AddCommonFlags(app, arguments, "print the lease as JSON, without its secret");
   app.footer(kLeaseStatuses);
   return app;

@@ -11,11 +11,13 @@
 #include <utility>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
 #include "absl/strings/strip.h"
 #include "protocol/base/text.h"
 #include "protocol/base/text_file.h"
+#include "protocol/lease.h"
 #include "tools/lockctl/lock/messages.h"
 
 namespace lockd::lockctl {
@@ -47,6 +49,12 @@ bool WriteLeaseText(int file, absl::string_view text) {
   return true;
 }
 
+// `acquire` replaces a damaged lease, but must keep a file that starts with "lease_time = 5".
+bool LooksLikeHandle(absl::string_view line) {
+  return absl::ConsumePrefix(&line, kHandlePrefix) &&
+         line.find_first_not_of("0123456789abcdef") == absl::string_view::npos;
+}
+
 absl::Status UnlinkLeaseFile(const std::string& path) {
   if (unlink(path.c_str()) == 0 || errno == ENOENT) return absl::OkStatus();
   const int error = errno;
@@ -65,12 +73,12 @@ absl::StatusOr<LeaseRecord> ReadLeaseFile(const std::string& path) {
   const absl::StatusOr<std::string> bytes = ReadSmallFile("lease file", path);
   if (!bytes.ok()) return bytes.status();
   const std::string text = PlainText(*bytes);
-  absl::string_view line = absl::StripAsciiWhitespace(text);
-  if (!line.empty() && !absl::ConsumePrefix(&line, kLeasePrefix)) {
+  const absl::string_view line = absl::StripAsciiWhitespace(text);
+  if (!line.empty() && !absl::StartsWith(line, kLeasePrefix) && !LooksLikeHandle(line)) {
     return absl::InvalidArgumentError(absl::StrCat(
         path, " is not a lease file, and was left unchanged; check the path of --lease-file"));
   }
-  std::optional<LeaseRecord> lease = LeaseOfTicket(std::string(line));
+  std::optional<LeaseRecord> lease = LeaseOfText(std::string(line));
   if (lease.has_value()) return *std::move(lease);
   return absl::DataLossError(absl::StrCat("the lease file ", path, " is ",
                                           text.empty() ? "empty" : "truncated or damaged",
@@ -89,7 +97,7 @@ absl::Status RemoveLeaseFile(const std::string& path, const LeaseRecord& lease) 
   struct stat file {};
   if (lstat(path.c_str(), &file) != 0 || !S_ISREG(file.st_mode)) return absl::OkStatus();
   const absl::StatusOr<LeaseRecord> current = ReadLeaseFile(path);
-  return current.ok() && current->ticket == lease.ticket ? UnlinkLeaseFile(path) : absl::OkStatus();
+  return current.ok() && current->text == lease.text ? UnlinkLeaseFile(path) : absl::OkStatus();
 }
 
 NewLeaseFile::NewLeaseFile(std::string path)
@@ -148,7 +156,7 @@ absl::Status NewLeaseFile::RemoveOld() const {
 }
 
 absl::Status NewLeaseFile::Publish(const LeaseRecord& lease) {
-  if (!WriteLeaseText(file_, absl::StrCat(kLeasePrefix, lease.ticket, "\n")) || fsync(file_) != 0) {
+  if (!WriteLeaseText(file_, absl::StrCat(lease.text, "\n")) || fsync(file_) != 0) {
     return CannotWrite(errno);
   }
   // A clean-up during the wait may have removed the temporary file, or another program may have

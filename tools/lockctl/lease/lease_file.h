@@ -1,4 +1,4 @@
-// A lease file has one line: "lockd-lease:" and the session ticket, which has a checksum. The file
+// A lease file has one line: a lease in either form (protocol/lease.h), with a checksum. The file
 // never changes after `lockctl acquire` has written it, so all its copies stay valid.
 //
 // No message contains anything that was read from a file.
@@ -15,8 +15,6 @@
 #include "client/calls/lease_calls.h"
 
 namespace lockd::lockctl {
-
-inline constexpr char kLeasePrefix[] = "lockd-lease:";
 
 // Follows symbolic links, and accepts pipes, any line ending and UTF-16. Fails with NotFound if
 // there is no file, with DataLoss if it is empty or a damaged lease file, and with InvalidArgument

@@ -12,18 +12,36 @@
 #include "tools/lockctl/lock/messages.h"
 
 namespace lockd::lockctl {
+namespace {
 
-std::string LeaseJson(const LeaseRecord& lease, BootClock::time_point valid_until) {
-  const auto valid = std::chrono::floor<std::chrono::milliseconds>(valid_until - BootClock::now());
+Json TicketJson(const LeaseRecord& lease) {
   Json json = GrantJson(lease.claims, lease.token, lease.session_id);
   json["fence_floor"] = absl::StrCat(lease.fence_floor);
   json["previous"] = std::string(ToString(lease.previous));
+  return json;
+}
+
+Json HandleJson(const LeaseRecord& lease) {
+  Json json;
+  for (const char* const key : {"lock_id", "lock_ids", "token", "fence_floor", "previous"}) {
+    json[key] = nullptr;
+  }
+  json["session_id"] = absl::StrCat(lease.session_id);
+  return json;
+}
+
+}  // namespace
+
+std::string LeaseJson(const LeaseRecord& lease, BootClock::time_point valid_until) {
+  const auto valid = std::chrono::floor<std::chrono::milliseconds>(valid_until - BootClock::now());
+  Json json = lease.claims.empty() ? HandleJson(lease) : TicketJson(lease);
   json["ttl_ms"] = lease.ttl.count();
   json["valid_ms"] = std::max<int64_t>(valid.count(), 0);
   return json.dump();
 }
 
 std::string ShownLease(const LeaseRecord& lease) {
+  if (lease.claims.empty()) return absl::StrCat("the lock of session ", lease.session_id);
   return absl::StrCat(ShownNames(lease.claims), " (token ", lease.token, ")");
 }
 

@@ -25,6 +25,8 @@ constexpr milliseconds kRetryPauseMax{2'000};
 constexpr milliseconds kHealthPollInterval{20};
 // No further open is started if less than this remains of --timeout.
 constexpr milliseconds kOpenTimeMin{250};
+// Until `lockctl acquire` has written its file, its death blocks the lock for only this long.
+constexpr milliseconds kConfirmWithin{10'000};
 
 int OpenFailureExitStatus(const absl::Status& status, const LockArguments& lock) {
   if (absl::IsPermissionDenied(status)) return kExitRefused;
@@ -43,7 +45,9 @@ Acquirer::Acquirer(boost::asio::io_context& context, Client& client, const Argum
       done_(std::move(done)),
       wait_report_(context, client, lock.claims, ReportsProgress(arguments, lock)),
       pause_(context),
-      connect_deadline_(context) {}
+      connect_deadline_(context) {
+  if (lock.command.empty() && lock.session.ttl > kConfirmWithin) confirm_within_ = kConfirmWithin;
+}
 
 void Acquirer::Start() {
   const bool wait_covers_connecting =
@@ -67,12 +71,19 @@ void Acquirer::OpenSession() {
   options.keep_alive_interval = KeepAliveInterval(options.ttl);
   options.operation_timeout = arguments_.read.timeout;
   options.cluster_id = cluster_id_;
-  client_.InitiateCall<internal::OpenCall, absl::StatusOr<Session>>(
-      [this](absl::StatusOr<Session> opened) { OnOpened(std::move(opened)); }, options);
+  client_.InitiateCall<internal::OpenLeaseCall, absl::StatusOr<Session>>(
+      [this](absl::StatusOr<Session> opened) { OnOpened(std::move(opened)); }, options,
+      confirm_within_);
 }
 
 void Acquirer::OnOpened(absl::StatusOr<Session> opened) {
   if (has_connect_timed_out_) return;
+  // The cluster may be below feature level 4, or have a higher minimum TTL.
+  if (absl::IsInvalidArgument(opened.status()) && confirm_within_ != milliseconds(0)) {
+    confirm_within_ = milliseconds(0);
+    OpenSession();
+    return;
+  }
   connect_deadline_.cancel();
   const bool may_pass = client::IsTransient(opened.status());
   if (may_pass && waits_since_.has_value() && TimeLeft() != kTry) {

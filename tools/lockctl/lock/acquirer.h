@@ -78,6 +78,7 @@ class Acquirer {
   BootClock::time_point timeout_at_;  // the end of --timeout for the first session
   absl::Status connect_error_;        // OK unless a failed open is being repeated
   std::chrono::milliseconds retry_pause_{0};
+  std::chrono::milliseconds confirm_within_{0};  // zero unless a lease asks for a confirmation
   bool has_connect_timed_out_ = false;
   bool is_request_pending_ = false;
   int cancelled_by_ = 0;  // a signal
