@@ -10,6 +10,7 @@ namespace {
 
 constexpr uint64_t kClientLingeringMax = 64;
 constexpr uint64_t kHttpConnectionsMax = 80;
+constexpr uint64_t kApiSpareMax = 1'024;
 
 }  // namespace
 
@@ -21,9 +22,9 @@ DescriptorBudget ShareDescriptors(uint64_t descriptors, uint64_t client_connecti
   budget.peer_links = std::min<uint64_t>(kMembersMax, rest / 8);
   budget.client_lingering = std::min(kClientLingeringMax, rest / 8);
   budget.http_connections = has_http_port ? std::min(kHttpConnectionsMax, rest / 8) : 0;
-  budget.api_refused = api_connections_wanted > 0 ? std::min(kClientLingeringMax, rest / 16) : 0;
+  budget.api_spare = api_connections_wanted > 0 ? std::min(kApiSpareMax, rest / 16) : 0;
   const uint64_t shared = rest - 3 * budget.peer_links - budget.client_lingering -
-                          budget.http_connections - budget.api_refused;
+                          budget.http_connections - budget.api_spare;
   const uint64_t api_claim = std::min(api_connections_wanted, shared / 2);
   budget.client_connections = std::min(client_connections_wanted, shared - api_claim);
   budget.api_connections = std::min(api_connections_wanted, shared - budget.client_connections);

@@ -23,7 +23,7 @@ struct DescriptorBudget {
   uint64_t peer_links = 0;        // accepted; as many may linger, and begin TLS
   uint64_t http_connections = 0;  // none without an HTTP port
   uint64_t api_connections = 0;
-  uint64_t api_refused = 0;  // beyond those, and open until they have their 503
+  uint64_t api_spare = 0;  // further connections, which waits and reads cannot take
 };
 
 // Of at least kDescriptorsMin. If they do not suffice, the client port and the API port can each

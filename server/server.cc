@@ -339,6 +339,7 @@ absl::Status Server::ListenForHttp(size_t connections_max) {
   options.connections_max = connections_max - options.refused_max;
   options.hosts = AllowedHostsOf(config_, *config_.http_listen, runner_->identity());
   options.tls_context = CurrentTlsOf(runner_->identity());
+  options.api_metrics = &api_metrics_;
   const auto ask = [this](const node::Credentials& asker, Opcode opcode, const std::string& request,
                           const auto& done) {
     runner_->inner_client().Ask(
@@ -356,8 +357,10 @@ absl::Status Server::ListenForApi(const DescriptorBudget& descriptors) {
   if (!config_.api_listen) return absl::OkStatus();
   const net::TlsIdentity* const identity = runner_->identity();
   api::ApiOptions options;
-  options.connections_max = descriptors.api_connections;
-  options.refused_max = descriptors.api_refused;
+  options.requests_max = descriptors.api_connections;
+  options.spare_connections = descriptors.api_spare;
+  options.metrics = &api_metrics_;
+  options.warn = [](const std::string& line) { LogWarning(line); };
   options.request_timeout = std::chrono::milliseconds(config_.api_request_timeout_ms);
   options.hosts = AllowedHostsOf(config_, *config_.api_listen, identity);
   options.tls_context = CurrentTlsOf(identity);

@@ -88,6 +88,7 @@ class Server {
   std::optional<storage::DataDirectory> directory_;
   std::unique_ptr<AuditLog> audit_;  // null: there is none
   std::optional<FileMonitor> file_monitor_;
+  http::ApiMetrics api_metrics_;
   std::unique_ptr<http::HttpPort> http_port_;  // null: there is none
   std::unique_ptr<api::ApiPort> api_port_;     // null: there is none
   std::unique_ptr<net::NodeRunner> runner_;

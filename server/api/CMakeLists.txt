@@ -7,6 +7,6 @@ file(CONFIGURE OUTPUT ${embedded_openapi} @ONLY CONTENT
 
 lockd_library(lockd_api
   SOURCES acquire_exchange.cc api_connection.cc api_port.cc errors.cc exchange.cc lease.cc lease_exchanges.cc
-    node_links.cc read_exchanges.cc request_body.cc routes.cc watch_exchange.cc
+    admission.cc node_links.cc read_exchanges.cc refusal_log.cc request_body.cc routes.cc watch_exchange.cc
   DEPS lockd_http)
 target_sources(lockd_api PRIVATE ${embedded_openapi})

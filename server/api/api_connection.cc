@@ -16,6 +16,7 @@
 #include "protocol/tls/token.h"
 #include "server/api/errors.h"
 #include "server/api/routes.h"
+#include "server/http/lock_reads.h"
 #include "server/http/router.h"
 
 namespace lockd::api {
@@ -24,8 +25,7 @@ namespace {
 namespace asio = boost::asio;
 using http::RequestParser;
 
-// An extra connection must make room for the next one soon.
-constexpr std::chrono::milliseconds kExtraTimeout{1'000};
+constexpr auto kNoDeadline = std::chrono::steady_clock::time_point::max();
 constexpr std::chrono::seconds kIdleRelayTimeout{1};
 // The most that a client may pipeline behind a request that waits. More counts as a hang-up.
 constexpr size_t kPipelinedBytesMax = kHeadBytesMax + kBodyBytesMax;
@@ -40,29 +40,33 @@ bool ExpectsContinue(const http::Request& request) {
   return absl::EqualsIgnoreCase(request.expect, "100-continue");
 }
 
-// X-Accel-Buffering tells nginx to pass each event on at once.
-std::string StreamHead() {
-  return http::ResponseHead(200, "text/event-stream") +
-         "X-Accel-Buffering: no\r\nConnection: close\r\n\r\n";
+http::Headers ErrorHeaders(int status, const http::Request& request, const RouteInfo& route) {
+  if (status == 401) return {{"WWW-Authenticate", "Bearer realm=\"lockd\""}};
+  if (status == 405) return {{"Allow", std::string(route.methods)}};
+  if (status == 415 && !request.content_encoding.empty()) return {{"Accept-Encoding", "identity"}};
+  return {};
 }
 
 }  // namespace
 
-ApiConnection::ApiConnection(asio::ip::tcp::socket socket, const ApiOptions* options,
-                             NodeLinks* links, bool is_extra)
-    : options_(*options),
-      links_(*links),
-      is_extra_(is_extra),
+ApiConnection::ApiConnection(asio::ip::tcp::socket socket, PortContext* port)
+    : port_(*port),
+      options_(port->options),
+      links_(port->links),
       timer_(socket.get_executor()),
       idle_timer_(socket.get_executor()),
-      channel_(std::move(socket), options->tls_context) {}
+      channel_(std::move(socket), options_.tls_context),
+      share_(&port->capacity, [this] { OnEvicted(); }),
+      pass_(&port->admission, [this] { Wake(); }) {}
 
 asio::awaitable<void> ApiConnection::Serve() {
-  channel_.SetTimeout(is_extra_ ? std::min(kExtraTimeout, options_.request_timeout)
-                                : options_.request_timeout);
+  channel_.SetTimeout(options_.request_timeout);
   for (bool goes_on = true; goes_on;) {
     goes_on = co_await ServeRequest();
-    is_busy_ = false;
+    is_busy_ = owes_response_ = false;
+    route_ = {};
+    request_bytes_ = response_bytes_ = 0;
+    Charge();
     is_idle_ = true;
     channel_.SetTimeout(options_.idle_timeout);
     if (is_dropped_) break;
@@ -77,6 +81,35 @@ void ApiConnection::Stop() {
   Wake();
 }
 
+// ---- Admission
+
+void ApiConnection::Charge() {
+  if (unread_.empty()) unread_.shrink_to_fit();
+  share_.SetBytes(request_bytes_ + response_bytes_ + unread_.capacity() + frames_.size() +
+                  channel_.undecoded_bytes());
+}
+
+void ApiConnection::OnEvicted() {
+  port_.ReportEviction();
+  std::string refusal;
+  if (owes_response_) {
+    const http::Response response = LimitResponse(
+        "this node is short of connections or buffers; try another node, or retry later", 0);
+    options_.metrics->CountRequest(route_.name, response.status);
+    refusal = http::ResponseBytes({}, response, {}, /*keeps_alive=*/false);
+  }
+  channel_.Abort(std::move(refusal));
+  Wake();
+}
+
+asio::awaitable<bool> ApiConnection::AwaitTurn(std::chrono::steady_clock::time_point deadline) {
+  while (pass_.is_queued() && !share_.is_evicted() && std::chrono::steady_clock::now() < deadline) {
+    timer_.expires_at(deadline);
+    (void)co_await timer_.async_wait(asio::as_tuple(asio::use_awaitable));
+  }
+  co_return !pass_.is_queued() && !share_.is_evicted();
+}
+
 // ---- Requests
 
 asio::awaitable<bool> ApiConnection::ServeRequest() {
@@ -85,14 +118,16 @@ asio::awaitable<bool> ApiConnection::ServeRequest() {
   bool is_open = co_await Read(&parser, RequestParser::Part::kHead);
   if (!is_open) co_return false;
   if (credentials_.address.empty()) credentials_ = channel_.credentials();
+  route_ = DescribeRoute(request.target);
   std::optional<http::Response> refusal;
   if (!parser.refusal()) refusal = CheckHead(request);
   // The body of a refused request is read too, so that the connection stays usable. But a client
   // that has asked first does not send it.
   const bool has_asked = ExpectsContinue(request) && request.is_http_1_1;
-  if (!parser.refusal() && !parser.is_whole() && !(refusal && (has_asked || is_extra_))) {
+  if (!parser.refusal() && !parser.is_whole() && !(refusal && has_asked)) {
     if (has_asked) {
-      std::string interim = "HTTP/1.1 100 Continue\r\n\r\n";
+      std::string interim = http::ContinueBytes();
+      owes_response_ = false;
       is_open = co_await channel_.Write(std::move(interim));
     }
     if (is_open) is_open = co_await Read(&parser, RequestParser::Part::kBody);
@@ -100,19 +135,39 @@ asio::awaitable<bool> ApiConnection::ServeRequest() {
   if (!is_open || !channel_.IsStillTrusted()) co_return false;
   is_busy_ = true;
   if (parser.refusal()) refusal = ErrorResponse(*parser.refusal());
-  if (!refusal && is_stopping_) refusal = StoppingResponse();
-  if (refusal) co_return co_await Respond(&parser, *std::move(refusal));
-  co_return co_await Execute(&parser);
+  std::optional<http::Response> response = std::move(refusal);
+  if (response) {
+    pass_.QueueStart(0);
+    (void)co_await AwaitTurn(kNoDeadline);
+  } else {
+    response = co_await Execute(&request);
+  }
+  pass_.Finish();
+  share_.SetUse(http::Capacity::Use::kAwaitsPeer);
+  if (!response || share_.is_evicted()) co_return false;
+  co_return co_await Respond(&parser, *std::move(response));
 }
 
 asio::awaitable<bool> ApiConnection::Read(RequestParser* parser, RequestParser::Part part) {
-  while (!parser->Parse(part, &unread_)) {
+  for (;;) {
+    const bool is_parsed = parser->Parse(part, &unread_);
+    owes_response_ = parser->has_begun();
     if (parser->has_begun() && std::exchange(is_idle_, false)) {
       channel_.SetTimeout(options_.request_timeout);
+      share_.SetUse(http::Capacity::Use::kAwaitsPeer);
+    }
+    request_bytes_ = parser->bytes();
+    Charge();
+    if (is_parsed) co_return !share_.is_evicted();
+    // Otherwise, large bodies would leave new connections waiting in the kernel's queue.
+    if (part == RequestParser::Part::kBody && request_bytes_ > kHeadBytesMax) {
+      pass_.QueueStart(http::kUnchargedBytes);
+      (void)co_await AwaitTurn(kNoDeadline);
     }
     const bool is_open = co_await channel_.Read(&unread_);
     if (is_open) continue;
     if (channel_.has_timed_out() && parser->has_begun()) {
+      credentials_ = channel_.credentials();
       http::Response timeout =
           ErrorResponse(408, "timeout",
                         absl::StrCat("the request did not arrive within ",
@@ -121,33 +176,59 @@ asio::awaitable<bool> ApiConnection::Read(RequestParser* parser, RequestParser::
     }
     co_return false;
   }
-  co_return true;
 }
 
 asio::awaitable<bool> ApiConnection::Write(std::string bytes) {
   channel_.SetTimeout(options_.request_timeout);
-  return channel_.Write(std::move(bytes));
+  owes_response_ = false;
+  response_bytes_ = bytes.capacity();
+  Charge();
+  const bool is_sent = co_await channel_.Write(std::move(bytes));
+  response_bytes_ = 0;
+  co_return is_sent;
+}
+
+asio::awaitable<bool> ApiConnection::WriteEvents(const http::Request* request, std::string events) {
+  const bool has_body = request->method != "HEAD";
+  std::string bytes;
+  if (!std::exchange(is_streaming_, true)) {
+    options_.metrics->CountRequest(route_.name, 200);
+    bytes = http::StreamHead(*request);
+  }
+  if (has_body) bytes += http::StreamPart(*request, std::move(events));
+  const bool is_sent = co_await Write(std::move(bytes));
+  co_return is_sent ? has_body : false;
 }
 
 asio::awaitable<bool> ApiConnection::Respond(const RequestParser* parser, http::Response response) {
   const http::Request& request = parser->request();
+  if (is_streaming_) {
+    std::string last =
+        http::StreamPart(request, absl::StrCat("event: error\ndata: ", response.body, "\n")) +
+        http::StreamEnd(request);
+    (void)co_await Write(std::move(last));
+    co_return false;
+  }
+  options_.metrics->CountRequest(route_.name, response.status);
+  if (!has_hung_up_ && !is_stopping_ && route_.traffic != Traffic::kProbe) {
+    port_.refusals.OnResponse(route_.name, credentials_.address, response);
+  }
   // A client that the node does not serve must not take up the connections of others.
   const bool is_unwanted =
-      is_extra_ || is_dropped_ || link_state_.is_over_quota || response.status == 401;
+      is_turned_away_ || is_dropped_ || link_state_.is_over_quota || response.status == 401;
   const bool keeps_alive =
       request.keeps_alive && parser->is_whole() && !is_unwanted && !is_stopping_ && !has_hung_up_;
-  std::string headers;
-  if (response.status == 401) headers = "WWW-Authenticate: Bearer realm=\"lockd\"\r\n";
-  if (response.status == 405) headers = absl::StrCat("Allow: ", MethodOf(request.target), "\r\n");
-  std::string bytes = http::ResponseBytes(request, response, headers, keeps_alive);
+  const http::Headers headers = ErrorHeaders(response.status, request, route_);
+  std::string bytes =
+      http::ResponseBytes(request, std::exchange(response, {}), headers, keeps_alive);
   const bool is_sent = co_await Write(std::move(bytes));
   co_return is_sent ? keeps_alive : false;
 }
 
 std::optional<http::Response> ApiConnection::CheckHead(const http::Request& request) const {
-  if (is_extra_) {
-    return UnavailableResponse(absl::StrCat("this node serves at most ", options_.connections_max,
-                                            " API connections; try another node, or retry later"));
+  // As on the monitoring port, a load balancer needs neither credentials nor a known host name.
+  if (route_.traffic == Traffic::kProbe && request.authorization.empty()) {
+    return CheckRoute(request);
   }
   if (const std::optional<http::Response> refusal =
           options_.hosts.CheckRequest(request.target, request.hosts, request.is_http_1_1)) {
@@ -186,23 +267,43 @@ std::optional<http::Response> ApiConnection::CheckCredentials(const http::Reques
 
 // ---- Exchanges
 
-asio::awaitable<bool> ApiConnection::Execute(const RequestParser* parser) {
-  ExchangeOrResponse made = MakeExchange(parser->request(), &link_state_);
-  if (auto* const response = std::get_if<http::Response>(&made)) {
-    co_return co_await Respond(parser, std::move(*response));
+ApiConnection::Outcome ApiConnection::Execute(const http::Request* request) {
+  std::optional<http::Response> refusal = pass_.Admit(route_, &share_);
+  is_turned_away_ = refusal.has_value();
+  if (refusal) co_return refusal;
+  if (route_.traffic == Traffic::kList) {
+    pass_.QueueList();
+    const bool has_turn =
+        co_await AwaitTurn(std::chrono::steady_clock::now() + options_.request_timeout);
+    if (!has_turn) co_return LimitResponse("this node is busy with other lists; retry later", 0);
+    response_bytes_ = http::kListPageBytes;
+  } else if (!route_.is_urgent() || request->body.size() > http::kUnchargedBytes) {
+    pass_.QueueStart(request->body.size());
+    (void)co_await AwaitTurn(kNoDeadline);
   }
-  Exchange* const exchange = std::get<std::unique_ptr<Exchange>>(made).get();
-  OpenLink(parser->request().authorization);
+  if (is_stopping_) co_return StoppingResponse();
+  ExchangeOrResponse made = MakeExchange(*request, &link_state_);
+  if (auto* const response = std::get_if<http::Response>(&made)) co_return std::move(*response);
+  co_return co_await RunExchange(request, std::get<std::unique_ptr<Exchange>>(made).get());
+}
+
+ApiConnection::Outcome ApiConnection::RunExchange(const http::Request* request,
+                                                  Exchange* exchange) {
+  OpenLink(request->authorization);
   frames_.clear();
   exchange->Start(TimerNow());
-  bool is_streaming = false;
   for (;;) {
-    Advance(exchange);
+    if (route_.is_read() && !frames_.empty()) {
+      pass_.QueueStep(frames_.size());
+      (void)co_await AwaitTurn(kNoDeadline);
+    }
+    if (!share_.is_evicted()) Advance(exchange);
+    Charge();
+    if (share_.is_evicted()) co_return std::nullopt;
     std::string events = exchange->TakeStream();
     if (!events.empty()) {
-      if (!std::exchange(is_streaming, true)) events.insert(0, StreamHead());
-      const bool is_sent = co_await Write(std::move(events));
-      if (!is_sent) co_return false;
+      const bool goes_on = co_await WriteEvents(request, std::move(events));
+      if (!goes_on) co_return std::nullopt;
     } else if (exchange->response()) {
       break;
     } else {
@@ -211,13 +312,9 @@ asio::awaitable<bool> ApiConnection::Execute(const RequestParser* parser) {
       (void)co_await timer_.async_wait(asio::as_tuple(asio::use_awaitable));
     }
   }
-  const http::Response& response = *exchange->response();
-  if (response.status == 503) CloseLink();
-  if (has_hung_up_ && !channel_.IsStillTrusted()) co_return false;
-  if (!is_streaming) co_return co_await Respond(parser, response);
-  std::string last = absl::StrCat("event: error\ndata: ", response.body, "\n");
-  (void)co_await Write(std::move(last));
-  co_return false;
+  if (exchange->response()->status == 503) CloseLink();
+  if (has_hung_up_ && !channel_.IsStillTrusted()) co_return std::nullopt;
+  co_return exchange->response();
 }
 
 // A hang-up comes before the frames, so that a grant that arrives with it is given back.
@@ -233,13 +330,18 @@ void ApiConnection::Advance(Exchange* exchange) {
   }
   exchange->OnTime(now);
   for (NodeRequest& request : exchange->TakeRequests()) {
-    if (link_ != 0) links_.Send(link_, std::move(request));
+    if (link_ != 0) links_.Send(link_, std::move(request), route_.is_urgent());
   }
 }
 
 void ApiConnection::WatchCaller() {
+  const size_t size_before = unread_.size();
   const bool is_open = !std::exchange(may_have_input_, false) || channel_.ReadAvailable(&unread_);
-  has_hung_up_ = !is_open || unread_.size() > kPipelinedBytesMax || !channel_.IsStillTrusted();
+  Charge();
+  const bool overflows = unread_.size() > size_before && (unread_.size() > kPipelinedBytesMax ||
+                                                          !share_.FitsPinned(kAcquireBytesMax));
+  if (overflows) unread_.clear();
+  has_hung_up_ = !is_open || overflows || !channel_.IsStillTrusted();
   if (has_hung_up_ || std::exchange(awaits_input_, true)) return;
   channel_.WhenReadable([weak = weak_from_this()] {
     if (const std::shared_ptr<ApiConnection> self = weak.lock()) {
@@ -259,12 +361,14 @@ void ApiConnection::OpenLink(const std::string& authorization) {
   if (!authorization.empty()) credentials.token_sha256 = tls::Sha256(http::TokenIn(authorization));
   link_state_ = {.has_credentials = !authorization.empty() || channel_.has_certificate(),
                  .random = Random(sys::RandomNumber())};
-  link_ = links_.Open(std::move(credentials), [this](const std::string& frames, bool is_closed) {
+  const auto on_frames = [this](const std::string& frames, bool is_closed) {
     frames_ += frames;
     link_state_.cluster = links_.cluster();
     if (is_closed) OnLinkClosed();
+    Charge();
     Wake();
-  });
+  };
+  link_ = links_.Open(std::move(credentials), on_frames, route_.is_urgent());
 }
 
 void ApiConnection::OnLinkClosed() {

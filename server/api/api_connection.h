@@ -8,25 +8,48 @@
 #include <boost/asio/awaitable.hpp>
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/steady_timer.hpp>
+#include <chrono>
 #include <memory>
 #include <optional>
 #include <string>
 
+#include "server/api/admission.h"
 #include "server/api/api_options.h"
 #include "server/api/exchange.h"
 #include "server/api/node_links.h"
+#include "server/api/refusal_log.h"
+#include "server/api/routes.h"
+#include "server/http/capacity.h"
 #include "server/http/channel.h"
 #include "server/http/message.h"
 #include "server/http/response.h"
 
 namespace lockd::api {
 
+// What the connections of a port share.
+struct PortContext {
+  // The first three arguments are those of NodeLinks. `port_options` must outlive this object.
+  PortContext(boost::asio::io_context* here, boost::asio::io_context* loop,
+              net::InnerClient* client, const ApiOptions* port_options)
+      : options(*port_options),
+        links(here, loop, client, options.relays_max, options.cluster_info) {}
+
+  void ReportEviction() {
+    ++options.metrics->evictions;
+    refusals.OnEviction();
+  }
+
+  const ApiOptions& options;
+  NodeLinks links;
+  http::Capacity capacity{options.requests_max + options.spare_connections};
+  Admission admission{options.requests_max};
+  RefusalLog refusals{options.warn};
+};
+
 class ApiConnection : public std::enable_shared_from_this<ApiConnection> {
  public:
-  // `options` and `links` must outlive Serve. If `is_extra` is set, the port has too many
-  // connections, and the first request gets a 503.
-  ApiConnection(boost::asio::ip::tcp::socket socket, const ApiOptions* options, NodeLinks* links,
-                bool is_extra);
+  // `port` must outlive this object.
+  ApiConnection(boost::asio::ip::tcp::socket socket, PortContext* port);
 
   // The caller must keep this object alive until Serve has returned.
   [[nodiscard]] boost::asio::awaitable<void> Serve();
@@ -43,7 +66,18 @@ class ApiConnection : public std::enable_shared_from_this<ApiConnection> {
   boost::asio::awaitable<bool> Read(http::RequestParser* parser, http::RequestParser::Part part);
   boost::asio::awaitable<bool> Write(std::string bytes);
   boost::asio::awaitable<bool> Respond(const http::RequestParser* parser, http::Response response);
-  boost::asio::awaitable<bool> Execute(const http::RequestParser* parser);
+  boost::asio::awaitable<bool> WriteEvents(const http::Request* request, std::string events);
+
+  // These return the response, or nullopt if the connection must be closed without one.
+  using Outcome = boost::asio::awaitable<std::optional<http::Response>>;
+  Outcome Execute(const http::Request* request);
+  Outcome RunExchange(const http::Request* request, Exchange* exchange);
+  // Waits for the turn that `pass_` has asked for. Returns false at the deadline or if evicted.
+  boost::asio::awaitable<bool> AwaitTurn(std::chrono::steady_clock::time_point deadline);
+
+  // Reports the size of all buffers to the port, which may evict this connection.
+  void Charge();
+  void OnEvicted();
 
   // Returns the error response to a request that can be refused without its body.
   [[nodiscard]] std::optional<http::Response> CheckHead(const http::Request& request) const;
@@ -59,14 +93,20 @@ class ApiConnection : public std::enable_shared_from_this<ApiConnection> {
   void WatchCaller();
   void Wake() { timer_.cancel(); }
 
+  PortContext& port_;
   const ApiOptions& options_;
   NodeLinks& links_;
-  const bool is_extra_;
   boost::asio::steady_timer timer_;  // the exchange waits on it
   boost::asio::steady_timer idle_timer_;
   http::Channel channel_;
   node::Credentials credentials_;  // of the TLS handshake; read at the first request
   std::string unread_;
+
+  http::Capacity::Share share_;
+  Admission::Pass pass_;
+  RouteInfo route_;  // of the current request
+  size_t request_bytes_ = 0;
+  size_t response_bytes_ = 0;
 
   NodeLinks::Id link_ = 0;  // zero if there is none
   std::string link_authorization_;
@@ -75,6 +115,9 @@ class ApiConnection : public std::enable_shared_from_this<ApiConnection> {
 
   bool is_idle_ = false;  // the idle timeout applies
   bool is_busy_ = false;
+  bool owes_response_ = false;  // a request has begun, and nothing of its response is written
+  bool is_streaming_ = false;
+  bool is_turned_away_ = false;  // by Admission
   bool is_stopping_ = false;
   bool is_dropped_ = false;  // the node has closed the link
   bool has_hung_up_ = false;

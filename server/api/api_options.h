@@ -8,9 +8,11 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <string>
 
 #include "server/api/exchange.h"
 #include "server/http/allowed_hosts.h"
+#include "server/http/api_metrics.h"
 #include "server/http/channel.h"
 
 namespace lockd::api {
@@ -19,8 +21,8 @@ inline constexpr uint32_t kHeadBytesMax = 16 * 1024;
 inline constexpr uint32_t kBodyBytesMax = 64 * 1024;
 
 struct ApiOptions {
-  size_t connections_max = 8'192;
-  size_t refused_max = 64;  // further connections, which get a 503; any beyond are just closed
+  size_t requests_max = 8'192;       // in progress, apart from renewals, releases and health checks
+  size_t spare_connections = 1'024;  // beyond `requests_max`
   // The time to send a request, counted from its first byte or from the start of the connection.
   // The client has the same time again to receive the response.
   std::chrono::milliseconds request_timeout{10'000};
@@ -31,7 +33,9 @@ struct ApiOptions {
   http::AllowedHosts hosts{};
   http::CurrentTls tls_context{};
   bool requires_tls = false;
-  bool requires_certificate = false;  // of clients that use TLS
+  bool requires_certificate = false;               // of clients that use TLS
+  http::ApiMetrics* metrics = nullptr;             // required; must outlive the port
+  std::function<void(const std::string&)> warn{};  // required; logs a line on the API thread
 };
 
 }  // namespace lockd::api

@@ -9,7 +9,6 @@
 
 #include "protocol/base/system.h"
 #include "server/api/api_connection.h"
-#include "server/api/node_links.h"
 
 namespace lockd::api {
 namespace {
@@ -17,6 +16,8 @@ namespace {
 constexpr std::chrono::seconds kDrainTimeout{2};
 constexpr std::chrono::milliseconds kStepPause{5};
 constexpr std::chrono::milliseconds kSweepPause{500};
+// Turns are granted at least this often, so that renewals cannot starve all other requests.
+constexpr std::chrono::milliseconds kRoundTimeMax{20};
 constexpr int kSweptPerStep = 16;  // each costs a signature verification
 
 }  // namespace
@@ -29,14 +30,24 @@ ApiPort::~ApiPort() {
 }
 
 void ApiPort::Start(net::InnerClient* client) {
-  links_ =
-      std::make_unique<NodeLinks>(&io_, loop_, client, options_.relays_max, options_.cluster_info);
+  context_ = std::make_unique<PortContext>(&io_, loop_, client, &options_);
   thread_ = std::thread([this] {
     const auto work = boost::asio::make_work_guard(io_);
     listener_.Start([this](boost::asio::ip::tcp::socket socket) { Accept(std::move(socket)); });
     if (options_.tls_context) SweepTrust();
-    io_.run();
+    Run();
   });
+}
+
+void ApiPort::Run() {
+  while (!io_.stopped()) {
+    if (!context_->admission.GrantTurns()) io_.run_one();
+    const auto end = std::chrono::steady_clock::now() + kRoundTimeMax;
+    while (io_.poll_one() > 0 && std::chrono::steady_clock::now() < end) {
+    }
+    options_.metrics->connections = context_->capacity.connections();
+    options_.metrics->buffer_bytes = context_->capacity.bytes();
+  }
 }
 
 void ApiPort::Drain(std::function<void()> done) {
@@ -67,22 +78,16 @@ void ApiPort::Stop() {
 }
 
 void ApiPort::Accept(boost::asio::ip::tcp::socket socket) {
-  const bool is_extra = connections_.size() - extra_connections_ >= options_.connections_max;
-  if (is_extra && extra_connections_ >= options_.refused_max) return;  // closes it
-  if (is_extra) ++extra_connections_;
+  if (!context_->capacity.MakeRoom()) return context_->ReportEviction();  // closes it
   // The machine of a caller that waits can disappear without closing the connection.
   sys::ProbeIdleSocket(socket.native_handle(), /*idle_s=*/15, /*interval_s=*/5, /*count=*/3);
   const uint64_t id = ++last_connection_;
-  const auto connection =
-      std::make_shared<ApiConnection>(std::move(socket), &options_, links_.get(), is_extra);
+  const auto connection = std::make_shared<ApiConnection>(std::move(socket), context_.get());
   connections_.emplace(id, connection);
-  boost::asio::co_spawn(io_, connection->Serve(),
-                        [this, id, is_extra](const std::exception_ptr& error) {
-                          if (error)
-                            std::rethrow_exception(error);  // a bug, which ends the process
-                          connections_.erase(id);
-                          if (is_extra) --extra_connections_;
-                        });
+  boost::asio::co_spawn(io_, connection->Serve(), [this, id](const std::exception_ptr& error) {
+    if (error) std::rethrow_exception(error);  // a bug, which ends the process
+    connections_.erase(id);
+  });
 }
 
 void ApiPort::SweepTrust() {

@@ -28,7 +28,7 @@
 namespace lockd::api {
 
 class ApiConnection;
-class NodeLinks;
+struct PortContext;
 
 class ApiPort {
  public:
@@ -51,6 +51,7 @@ class ApiPort {
 
  private:
   // These run on the API thread.
+  void Run();
   void Accept(boost::asio::ip::tcp::socket socket);
   void AwaitDrained(std::chrono::steady_clock::time_point deadline, std::function<void()> done);
   // Has some more connections verify their certificate if the TLS files have changed.
@@ -62,10 +63,9 @@ class ApiPort {
 
   // API thread only, after Start.
   net::Listener listener_{&io_};
-  std::unique_ptr<NodeLinks> links_;
+  std::unique_ptr<PortContext> context_;
   absl::btree_map<uint64_t, std::shared_ptr<ApiConnection>> connections_;
   uint64_t last_connection_ = 0;
-  size_t extra_connections_ = 0;
   boost::asio::steady_timer drain_timer_{io_};
   boost::asio::steady_timer sweep_timer_{io_};
   std::shared_ptr<tls::TlsContext> swept_with_;

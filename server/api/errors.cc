@@ -4,16 +4,13 @@
 #include <string>
 
 #include "absl/strings/strip.h"
-#include "protocol/view/json.h"
+#include "server/http/replies.h"
 
 namespace lockd::api {
 
 http::Response ErrorResponse(int status, absl::string_view code, absl::string_view message) {
-  const Json json = {{"error", std::string(code)}, {"message", std::string(message)}};
-  // A message may quote a part of a URL, which need not be UTF-8.
-  return {.status = status,
-          .content_type = http::kJsonText,
-          .body = json.dump(-1, ' ', false, Json::error_handler_t::replace) + "\n"};
+  return http::JsonResponse({{"error", std::string(code)}, {"message", std::string(message)}},
+                            status);
 }
 
 http::Response ErrorResponse(const http::Response& refusal) {

@@ -29,28 +29,32 @@ NodeLinks::NodeLinks(boost::asio::io_context* here, boost::asio::io_context* loo
   });
 }
 
-NodeLinks::Id NodeLinks::Open(node::Credentials credentials, OnFrames on_frames) {
+NodeLinks::Id NodeLinks::Open(node::Credentials credentials, OnFrames on_frames, bool is_urgent) {
   const Id link = ++last_link_;
   receivers_[link] = std::move(on_frames);
   Push({.kind = Input::Kind::kOpen,
         .link = link,
-        .credentials = std::make_unique<node::Credentials>(std::move(credentials))});
+        .credentials = std::make_unique<node::Credentials>(std::move(credentials))},
+       is_urgent);
   return link;
 }
 
-void NodeLinks::Send(Id link, NodeRequest request) {
-  Push({.kind = Input::Kind::kSend, .link = link, .request = std::move(request)});
+void NodeLinks::Send(Id link, NodeRequest request, bool is_urgent) {
+  Push({.kind = Input::Kind::kSend, .link = link, .request = std::move(request)}, is_urgent);
 }
 
 void NodeLinks::Close(Id link) {
-  if (receivers_.erase(link) > 0) Push({.kind = Input::Kind::kClose, .link = link});
+  if (receivers_.erase(link) == 0) return;
+  Push({.kind = Input::Kind::kClose, .link = link}, /*is_urgent=*/false);
 }
 
-void NodeLinks::Push(Input input) {
+void NodeLinks::Push(Input input, bool is_urgent) {
   {
     const MutexLock lock(&mutex_);
-    inputs_.push_back(std::move(input));
-    if (inputs_.size() > 1) return;
+    const bool overtakes = is_urgent && !queued_.contains(input.link);
+    if (!overtakes) ++queued_[input.link];
+    (overtakes ? urgent_inputs_ : inputs_).push_back(std::move(input));
+    if (inputs_.size() + urgent_inputs_.size() > 1) return;
   }
   // The detour lets the handlers that are ready on this thread add their inputs first.
   boost::asio::post(*here_, [this] { boost::asio::post(*loop_, [this] { FeedInputs(); }); });
@@ -61,11 +65,15 @@ void NodeLinks::FeedInputs() {
   bool has_more = false;
   {
     const MutexLock lock(&mutex_);
-    for (size_t bytes = 0; bytes < kFedBytesMax && !inputs_.empty(); inputs_.pop_front()) {
-      bytes += kInputOverheadBytes + inputs_.front().request.payload.size();
-      batch.push_back(std::move(inputs_.front()));
+    size_t bytes = 0;
+    for (std::deque<Input>* const queue : {&urgent_inputs_, &inputs_}) {
+      for (; bytes < kFedBytesMax && !queue->empty(); queue->pop_front()) {
+        const Input& input = batch.emplace_back(std::move(queue->front()));
+        bytes += kInputOverheadBytes + input.request.payload.size();
+        if (queue == &inputs_ && --queued_[input.link] == 0) queued_.erase(input.link);
+      }
     }
-    has_more = !inputs_.empty();
+    has_more = !inputs_.empty() || !urgent_inputs_.empty();
   }
   for (Input& input : batch) Feed(input);
   // This runs after the iteration that the batch has scheduled.
@@ -108,7 +116,9 @@ bool NodeLinks::ReserveRelay(Id link, const FrameHeader& request) {
     return true;
   }
   pb::Error error;
-  error.set_code(pb::ERROR_CODE_RESOURCE_EXHAUSTED);
+  // A reserved relay becomes free soon, so a holder gets an error that its exchange retries.
+  error.set_code(opcode == Opcode::kAttachSession ? pb::ERROR_CODE_UNAVAILABLE
+                                                  : pb::ERROR_CODE_RESOURCE_EXHAUSTED);
   error.set_message(absl::StrCat("this follower relays at most ", room,
                                  " such requests at once; try another node, or raise "
                                  "--client-connections-max on all nodes"));

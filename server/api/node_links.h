@@ -47,8 +47,9 @@ class NodeLinks {
   // Is at least as recent as the frames that have been delivered.
   [[nodiscard]] const ClusterInfo& cluster() const { return cluster_; }
 
-  [[nodiscard]] Id Open(node::Credentials credentials, OnFrames on_frames);
-  void Send(Id link, NodeRequest request);
+  // An urgent input overtakes the ordinary inputs of other links.
+  [[nodiscard]] Id Open(node::Credentials credentials, OnFrames on_frames, bool is_urgent);
+  void Send(Id link, NodeRequest request, bool is_urgent);
   void Close(Id link);
 
  private:
@@ -65,7 +66,7 @@ class NodeLinks {
     bool is_closed = false;
   };
 
-  void Push(Input input);
+  void Push(Input input, bool is_urgent);
   void Deliver(const std::vector<Output>& outputs);
 
   // These run on the loop.
@@ -92,6 +93,8 @@ class NodeLinks {
 
   Mutex mutex_;
   std::deque<Input> inputs_ ABSL_GUARDED_BY(mutex_);
+  std::deque<Input> urgent_inputs_ ABSL_GUARDED_BY(mutex_);
+  absl::flat_hash_map<Id, size_t> queued_ ABSL_GUARDED_BY(mutex_);  // counts `inputs_` by link
 };
 
 }  // namespace lockd::api

@@ -4,10 +4,12 @@
 
 #include "absl/strings/str_cat.h"
 #include "server/api/errors.h"
+#include "server/http/site.h"
 
 namespace lockd::api {
 namespace {
 
+constexpr char kAlive[] = "alive\n";
 constexpr size_t kLocksPerResponse = 1'000;
 
 http::LockListing ListingFrom(const std::string& prefix, uint64_t cursor) {
@@ -15,6 +17,20 @@ http::LockListing ListingFrom(const std::string& prefix, uint64_t cursor) {
 }
 
 }  // namespace
+
+void HealthExchange::Begin() {
+  Call(Opcode::kStatus, pb::StatusRequest());
+}
+
+void HealthExchange::OnReply(Opcode /*opcode*/, absl::string_view payload) {
+  if (is_liveness_) return Finish({.body = kAlive});
+  pb::StatusReply status;
+  if (Parse(payload, &status)) Finish(http::HealthPage(status));
+}
+
+void HealthExchange::OnError(Opcode /*opcode*/, const pb::Error& error) {
+  Finish(is_liveness_ ? http::Response{.body = kAlive} : ResponseTo(error));
+}
 
 void ExplainExchange::Begin() {
   Call(Opcode::kGetLock, http::ExplainRequest(name_, /*is_stale=*/false));
@@ -56,7 +72,7 @@ void ListExchange::OnReply(Opcode /*opcode*/, absl::string_view payload) {
 }
 
 void ListExchange::FinishPage() {
-  http::Response response = listing_.Finish("/v1/locks");
+  http::Response response = listing_.Finish();
   if (!response.next.empty()) absl::StrAppend(&response.next, "&term=", term_);
   Finish(std::move(response));
 }

@@ -1,4 +1,4 @@
-// The linearizable reads: GET /v1/locks/NAME and GET /v1/locks.
+// The linearizable reads: GET /v1/locks/NAME and GET /v1/locks. Also the health checks.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_API_READ_EXCHANGES_H_
@@ -12,6 +12,19 @@
 #include "server/http/lock_reads.h"
 
 namespace lockd::api {
+
+class HealthExchange final : public Exchange {
+ public:
+  // If `is_liveness` is set, any reply of the node is a success.
+  HealthExchange(LinkState* link, bool is_liveness) : Exchange(link), is_liveness_(is_liveness) {}
+
+ private:
+  void Begin() override;
+  void OnReply(Opcode opcode, absl::string_view payload) override;
+  void OnError(Opcode opcode, const pb::Error& error) override;
+
+  const bool is_liveness_;
+};
 
 class ExplainExchange final : public Exchange {
  public:

@@ -113,9 +113,10 @@ class FieldReader {
     }
   }
 
+  // Many serializers write an absent member as null.
   [[nodiscard]] const Json* Find(const char* key) const {
     const auto field = object_.find(key);
-    return field == object_.end() ? nullptr : &*field;
+    return field == object_.end() || field->is_null() ? nullptr : &*field;
   }
 
   std::optional<std::string> Text(const char* key, size_t bytes_min = 0,

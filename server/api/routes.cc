@@ -49,7 +49,7 @@ ExchangeOrResponse MakeForHandle(const Request& request, const Target& /*target*
 
 ExchangeOrResponse MakeExplain(const Request& /*request*/, const Target& target, LinkState* link) {
   const absl::string_view in_path = absl::StripPrefix(target.path, kLockPath);
-  if (!in_path.empty() && !target.query.empty()) {
+  if (!in_path.empty() && !target.parameters.empty()) {
     return InvalidResponse("this route has no parameters; write a ? in a lock name as %3F");
   }
   const FoundRoute found = http::WithName(http::Page::kExplain, target, in_path);
@@ -68,7 +68,7 @@ ExchangeOrResponse MakeList(const Request& /*request*/, const Target& target, Li
 }
 
 ExchangeOrResponse MakeWatch(const Request& request, const Target& target, LinkState* link) {
-  const bool is_name = absl::StartsWith(target.query, "name=");
+  const bool is_name = !target.parameters.empty() && target.parameters[0].key == "name";
   const FoundRoute found = is_name ? http::WithName(http::Page::kExplain, target)
                                    : http::WithQuery(http::Page::kLocks, target, {"prefix"});
   if (const auto* const refusal = std::get_if<http::Response>(&found))
@@ -78,7 +78,14 @@ ExchangeOrResponse MakeWatch(const Request& request, const Target& target, LinkS
   if (!after) return InvalidResponse("Last-Event-ID must be the id of an event of this watch");
   pb::WatchRequest filter;
   *(is_name ? filter.mutable_name() : filter.mutable_prefix()) = std::get<http::Route>(found).text;
-  return std::make_unique<WatchExchange>(link, std::move(filter), *after);
+  // A script that does not ask for this format may take every `data` line for a lock event.
+  const bool has_position_events = absl::StrContains(request.accept, "text/event-stream");
+  return std::make_unique<WatchExchange>(link, std::move(filter), *after, has_position_events);
+}
+
+ExchangeOrResponse MakeHealth(const Request& request, const Target& /*target*/, LinkState* link) {
+  const http::Page page = std::get<http::Route>(http::FindRoute("GET", request.target)).page;
+  return std::make_unique<HealthExchange>(link, page == http::Page::kLive);
 }
 
 ExchangeOrResponse MakeOpenApi(const Request& /*request*/, const Target& /*target*/,
@@ -87,22 +94,30 @@ ExchangeOrResponse MakeOpenApi(const Request& /*request*/, const Target& /*targe
 }
 
 struct ApiRoute {
-  absl::string_view method;
   absl::string_view path;
+  RouteInfo info;
   ExchangeOrResponse (*make)(const Request&, const Target&, LinkState*);
 };
 
+constexpr char kPost[] = "POST";
+constexpr char kGetOrHead[] = "GET, HEAD";
 constexpr ApiRoute kRoutes[] = {
-    {"POST", "/v1/leases", MakeAcquire},
-    {"POST", "/v1/leases/renew", MakeForHandle<RenewExchange>},
-    {"POST", "/v1/leases/release", MakeForHandle<ReleaseExchange>},
-    {"GET", kLockPath, MakeExplain},
-    {"GET", "/v1/locks", MakeList},
-    {"GET", "/v1/watch", MakeWatch},
-    {"GET", "/v1/openapi.json", MakeOpenApi},
+    {"/v1/leases", {"acquire", kPost, Traffic::kAcquire}, MakeAcquire},
+    {"/v1/leases/renew", {"renew", kPost, Traffic::kHolder}, MakeForHandle<RenewExchange>},
+    {"/v1/leases/release", {"release", kPost, Traffic::kHolder}, MakeForHandle<ReleaseExchange>},
+    {kLockPath, {"get", kGetOrHead, Traffic::kRead}, MakeExplain},
+    {"/v1/locks", {"list", kGetOrHead, Traffic::kList}, MakeList},
+    {"/v1/watch", {"watch", kGetOrHead, Traffic::kRead}, MakeWatch},
+    {"/v1/openapi.json", {"openapi", kGetOrHead, Traffic::kRead}, MakeOpenApi},
+    {"/health", {"health", kGetOrHead, Traffic::kProbe}, MakeHealth},
+    {"/health/live", {"health", kGetOrHead, Traffic::kProbe}, MakeHealth},
 };
 
-const ApiRoute* RouteOf(absl::string_view path) {
+const ApiRoute* RouteOf(const Target& target) {
+  absl::string_view path = target.path;
+  if (http::IsNextPageAt(target, "/") || http::IsNextPageAt(target, "/v1/")) {
+    path = "/v1/locks";
+  }
   if (absl::StartsWith(path, kLockPath)) path = kLockPath;
   for (const ApiRoute& route : kRoutes) {
     if (route.path == path) return &route;
@@ -115,10 +130,20 @@ bool IsJsonType(absl::string_view content_type) {
   return absl::EqualsIgnoreCase(absl::StripAsciiWhitespace(type), http::kJsonText);
 }
 
-std::optional<std::string> FindRepeatedParameter(absl::string_view query) {
+// Other values are ignored, because some clients put their character set into this header.
+bool IsCompressed(absl::string_view content_encoding) {
+  for (const absl::string_view coding : absl::StrSplit(content_encoding, ',')) {
+    for (const char* const known : {"br", "compress", "deflate", "gzip", "x-gzip", "zstd"}) {
+      if (absl::EqualsIgnoreCase(absl::StripAsciiWhitespace(coding), known)) return true;
+    }
+  }
+  return false;
+}
+
+std::optional<std::string> FindRepeatedParameter(const Target& target) {
   std::set<std::string> keys;
-  for (const absl::string_view part : absl::StrSplit(query, '&', absl::SkipEmpty())) {
-    std::optional<std::string> key = http::DecodeQueryPart(part.substr(0, part.find('=')));
+  for (const Target::Parameter& parameter : target.parameters) {
+    std::optional<std::string> key = http::DecodeQueryPart(parameter.key);
     if (key && !keys.insert(*key).second) return key;
   }
   return std::nullopt;
@@ -126,39 +151,44 @@ std::optional<std::string> FindRepeatedParameter(absl::string_view query) {
 
 }  // namespace
 
-absl::string_view MethodOf(absl::string_view target) {
-  const ApiRoute* const route = RouteOf(http::SplitTarget(target).path);
-  return route == nullptr ? "" : route->method;
+RouteInfo DescribeRoute(absl::string_view target) {
+  const ApiRoute* const route = RouteOf(http::ParseTarget(target));
+  return route == nullptr ? RouteInfo() : route->info;
 }
 
 std::optional<http::Response> CheckRoute(const Request& request) {
-  const Target target = http::SplitTarget(request.target);
-  const ApiRoute* const route = RouteOf(target.path);
+  const Target target = http::ParseTarget(request.target);
+  const ApiRoute* const route = RouteOf(target);
   if (route == nullptr) {
     return ErrorResponse(404, "not_found", "no such route; GET /v1/openapi.json lists the routes");
   }
-  if (request.method != route->method) {
+  const bool is_post = route->info.methods == kPost;
+  if (is_post ? request.method != kPost : request.method != "GET" && request.method != "HEAD") {
     return ErrorResponse(405, "method_not_allowed",
-                         absl::StrCat("this route allows only ", route->method));
+                         absl::StrCat("this route allows only ", route->info.methods));
   }
-  if (route->method != "POST") return std::nullopt;
+  if (!is_post) return std::nullopt;
+  if (IsCompressed(request.content_encoding)) {
+    return ErrorResponse(415, "unsupported_media_type",
+                         "the body is compressed; send it without a Content-Encoding");
+  }
   // A browser sends this type to another origin only after a preflight request, which fails here.
   if (!IsJsonType(request.content_type)) {
     return ErrorResponse(415, "unsupported_media_type",
                          "the request needs the header Content-Type: application/json");
   }
-  if (!target.query.empty()) {
+  if (!target.parameters.empty()) {
     return InvalidResponse("this route has no parameters; put all fields into the JSON body");
   }
   return std::nullopt;
 }
 
 ExchangeOrResponse MakeExchange(const Request& request, LinkState* link) {
-  const Target target = http::SplitTarget(request.target);
-  if (const std::optional<std::string> key = FindRepeatedParameter(target.query)) {
+  const Target target = http::ParseTarget(request.target);
+  if (const std::optional<std::string> key = FindRepeatedParameter(target)) {
     return InvalidResponse(absl::StrCat("the parameter \"", EscapeName(*key), "\" appears twice"));
   }
-  return RouteOf(target.path)->make(request, target, link);
+  return RouteOf(target)->make(request, target, link);
 }
 
 }  // namespace lockd::api

@@ -4,6 +4,7 @@
 #ifndef LOCKD_SERVER_API_ROUTES_H_
 #define LOCKD_SERVER_API_ROUTES_H_
 
+#include <cstdint>
 #include <memory>
 #include <optional>
 #include <variant>
@@ -18,9 +19,25 @@ namespace lockd::api {
 // Returns the content of openapi.json. The build generates this function.
 [[nodiscard]] const char* OpenApiDocument();
 
-// Returns the only method that the target's route allows, or "" if there is no such route.
-[[nodiscard]] absl::string_view MethodOf(absl::string_view target);
-// Returns an error response if the method, the path or the content type is wrong.
+// Determines how a request is admitted and scheduled: see admission.h.
+enum class Traffic : uint8_t { kHolder, kProbe, kAcquire, kRead, kList };
+
+struct RouteInfo {
+  absl::string_view name = "other";  // in metrics and logs
+  absl::string_view methods{};       // the header Allow
+  Traffic traffic = Traffic::kRead;
+
+  [[nodiscard]] bool is_urgent() const {
+    return traffic == Traffic::kHolder || traffic == Traffic::kProbe;
+  }
+  [[nodiscard]] bool is_read() const {
+    return traffic == Traffic::kRead || traffic == Traffic::kList;
+  }
+};
+
+// Returns the defaults if there is no such route.
+[[nodiscard]] RouteInfo DescribeRoute(absl::string_view target);
+// Returns an error response if the method, the path or the content's type or coding is wrong.
 [[nodiscard]] std::optional<http::Response> CheckRoute(const http::Request& request);
 
 // Returns the exchange for a request that has passed CheckRoute, or the response if the request is

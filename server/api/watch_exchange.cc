@@ -10,6 +10,7 @@
 #include "protocol/view/json.h"
 #include "protocol/view/record_wire.h"
 #include "server/api/errors.h"
+#include "server/http/replies.h"
 
 namespace lockd::api {
 namespace {
@@ -44,8 +45,13 @@ std::optional<EventId> ParseEventId(absl::string_view text) {
   return id;
 }
 
-WatchExchange::WatchExchange(LinkState* link, pb::WatchRequest filter, EventId after)
-    : Exchange(link), poll_(std::move(filter)), position_(after), resumed_(after) {
+WatchExchange::WatchExchange(LinkState* link, pb::WatchRequest filter, EventId after,
+                             bool has_position_events)
+    : Exchange(link),
+      has_position_events_(has_position_events),
+      poll_(std::move(filter)),
+      position_(after),
+      resumed_(after) {
   poll_.set_after_index(after.index);
 }
 
@@ -123,7 +129,7 @@ void WatchExchange::SendEvents(const pb::WatchReply& reply) {
     position_ = ends_entry ? EventId{index, 0} : EventId{index - 1, earlier + 1};
     if (std::optional<LockEvent> event = ToRecord(reply.events(i))) {
       event->ends_entry = ends_entry;
-      SendBlock(ToJson(*event).dump());
+      SendBlock(http::AsciiJson(ToJson(*event)));
     }
   }
 }
@@ -132,8 +138,14 @@ void WatchExchange::SendBlock(const std::string& data) {
   // The first block repeats the caller's id, and must not hide that it is from another cluster.
   const ClusterInfo& cluster = link().cluster;
   if (position_.cluster == 0 && cluster.is_in_event_ids) position_.cluster = cluster.id.value();
-  Stream(
-      absl::StrCat("id: ", FormatEventId(position_), data.empty() ? "" : "\ndata: ", data, "\n\n"));
+  std::string block = absl::StrCat("id: ", FormatEventId(position_), "\n");
+  if (!data.empty()) {
+    absl::StrAppend(&block, "data: ", data, "\n");
+  } else if (has_position_events_) {
+    absl::StrAppend(&block, "event: position\ndata: {\"index\":", position_.index,
+                    ",\"event\":\"position\"}\n");
+  }
+  Stream(block + "\n");
 }
 
 // Each poll counts for the quota `requests_per_s`, which slows a stream down but does not end it.

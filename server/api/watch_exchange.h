@@ -29,8 +29,9 @@ struct EventId {
 
 class WatchExchange final : public Exchange {
  public:
-  // `filter` has only the name or the prefix.
-  WatchExchange(LinkState* link, pb::WatchRequest filter, EventId after);
+  // `filter` has only the name or the prefix. If `has_position_events` is set, a block without a
+  // lock event is an event of the type `position`. Some libraries ignore an id without data.
+  WatchExchange(LinkState* link, pb::WatchRequest filter, EventId after, bool has_position_events);
 
   [[nodiscard]] bool may_wait() const override { return true; }
 
@@ -45,9 +46,10 @@ class WatchExchange final : public Exchange {
   void OnLogEnd(absl::string_view payload);
   void OnStatus(absl::string_view payload);
   void SendEvents(const pb::WatchReply& reply);
-  // Sends a block with the current position. Without `data`, it is not an event.
+  // Sends a block with the current position. Without `data`, it is not a message.
   void SendBlock(const std::string& data = {});
 
+  const bool has_position_events_;
   pb::WatchRequest poll_;
   EventId position_;
   EventId resumed_;  // its events are those that must still be skipped

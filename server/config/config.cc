@@ -129,7 +129,7 @@ void DeclareLimits(Knobs& knobs, Config& config) {
   knobs.Count("client-connections-max", &config.client_connections_max, 1, 1'000'000,
               "Maximum number of open client connections");
   knobs.Count("api-connections-max", &config.api_connections_max, 1, 1'000'000,
-              "Maximum number of open connections to the HTTP API");
+              "Maximum number of busy HTTP API connections, apart from renewals and releases");
   knobs.Duration("api-request-timeout", &config.api_request_timeout_ms, 100, 3'600'000,
                  "Time allowed for a client of the HTTP API to send a request or read a response");
   knobs.Bytes("output-bytes-max", &config.output_bytes_max, 64 * kKiB, 1 * kGiB,

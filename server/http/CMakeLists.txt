@@ -10,8 +10,20 @@ endforeach()
 set(embedded_page ${CMAKE_CURRENT_BINARY_DIR}/embedded_page.cc)
 file(CONFIGURE OUTPUT ${embedded_page} @ONLY CONTENT "@embedded@  return nullptr;\n}\n")
 
+# Only this library includes Beast and Boost.URL, which take long to compile.
+lockd_library(lockd_http_syntax SOURCES message.cc url.cc DEPS lockd_asio absl::strings absl::time)
+lockd_seldom_run(lockd_http_syntax)
+# The headers of Boost 1.81 contain the sources of Boost.URL, so the released programs need no Boost at run time.
+if(Boost_VERSION VERSION_LESS 1.82)
+  target_sources(lockd_http_syntax PRIVATE boost_url.cc)
+else()
+  set(Boost_USE_STATIC_LIBS ${LOCKD_STATIC})
+  find_package(Boost ${Boost_VERSION} EXACT CONFIG REQUIRED COMPONENTS url)
+  target_link_libraries(lockd_http_syntax PRIVATE Boost::url)
+endif()
+
 lockd_library(lockd_http
-  SOURCES allowed_hosts.cc channel.cc connection.cc folder_merge.cc http_port.cc lock_reads.cc message.cc
-    metrics_text.cc page_files.cc node_querier.cc router.cc samples.cc site.cc ui_data.cc url.cc
-  DEPS lockd_net lockd_view absl::str_format absl::time)
+  SOURCES allowed_hosts.cc capacity.cc channel.cc connection.cc folder_merge.cc http_port.cc lock_reads.cc
+    metrics_text.cc page_files.cc node_querier.cc router.cc samples.cc site.cc ui_data.cc
+  DEPS lockd_http_syntax lockd_net lockd_view absl::str_format absl::time)
 target_sources(lockd_http PRIVATE ${embedded_page})

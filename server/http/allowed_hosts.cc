@@ -62,8 +62,7 @@ std::optional<Response> AllowedHosts::CheckRequest(absl::string_view target,
   if (hosts.size() > 1 || (hosts.empty() && requires_host)) {
     return Refusal(400, "the request must have exactly one Host header");
   }
-  const absl::string_view header = hosts.empty() ? absl::string_view() : hosts.front();
-  return Check(SplitTarget(target).authority.value_or(header));
+  return Check(ParseTarget(target).authority.value_or(hosts.empty() ? "" : hosts.front()));
 }
 
 }  // namespace lockd::http

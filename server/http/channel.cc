@@ -19,6 +19,9 @@ using ReadBuffer = std::array<char, 4096>;
 using SteadyClock = std::chrono::steady_clock;
 
 constexpr std::chrono::seconds kLingerTimeout{1};
+// By default, the kernel keeps megabytes for each peer that does not read.
+constexpr int kSendBufferBytes = 64 * 1024;
+constexpr size_t kTlsRecordBytes = 16 * 1024;
 constexpr auto kNoThrow = asio::as_tuple(asio::use_awaitable);
 
 }  // namespace
@@ -57,6 +60,7 @@ Channel::Channel(asio::ip::tcp::socket socket, CurrentTls current_tls)
   boost::system::error_code ignored;
   timed_->socket.non_blocking(true, ignored);
   timed_->socket.set_option(asio::ip::tcp::no_delay(true), ignored);
+  timed_->socket.set_option(asio::socket_base::send_buffer_size(kSendBufferBytes), ignored);
 }
 
 void Channel::SetTimeout(std::chrono::milliseconds timeout) {
@@ -85,9 +89,14 @@ bool Channel::Decode(std::string* plaintext) {
     context_ = nullptr;
   }
   const std::string bytes = std::exchange(received_, {});
-  if (codec_ != nullptr) return codec_->Feed(bytes, plaintext).ok();
-  *plaintext += bytes;
-  return true;
+  if (codec_ == nullptr) {
+    *plaintext += bytes;
+    return true;
+  }
+  const size_t size_before = plaintext->size();
+  const bool is_understood = codec_->Feed(bytes, plaintext).ok();
+  undecoded_bytes_ = plaintext->size() == size_before ? undecoded_bytes_ + bytes.size() : 0;
+  return is_understood;
 }
 
 void Channel::WhenReadable(std::function<void()> done) {
@@ -105,8 +114,27 @@ bool Channel::ReadAvailable(std::string* plaintext) {
 
 asio::awaitable<bool> Channel::Write(std::string plaintext) {
   if (codec_ == nullptr) return Send(std::move(plaintext));
-  codec_->Write(plaintext);
-  return Send(codec_->TakeOutput());
+  return SendEncrypted(std::move(plaintext));
+}
+
+// Encrypts one record at a time, so that the codec never holds a copy of a large response.
+asio::awaitable<bool> Channel::SendEncrypted(std::string plaintext) {
+  for (size_t done = 0; done < plaintext.size(); done += kTlsRecordBytes) {
+    codec_->Write(absl::string_view(plaintext).substr(done, kTlsRecordBytes));
+    const bool is_sent = co_await Send(codec_->TakeOutput());
+    if (!is_sent) co_return false;
+  }
+  co_return true;
+}
+
+void Channel::Abort(std::string plaintext) {
+  if (codec_ != nullptr && !plaintext.empty()) {
+    codec_->Write(plaintext);
+    plaintext = codec_->TakeOutput();
+  }
+  boost::system::error_code ignored;
+  timed_->socket.write_some(asio::buffer(plaintext), ignored);
+  timed_->socket.close(ignored);
 }
 
 // Drains the input before closing. Closing a socket with unread data resets the connection, which
@@ -146,7 +174,7 @@ asio::awaitable<bool> Channel::Receive(std::string* bytes) {
   ReadBuffer buffer{};
   const Transferred read = co_await timed_->socket.async_read_some(asio::buffer(buffer), kNoThrow);
   bytes->append(buffer.data(), std::get<1>(read));
-  co_return !std::get<0>(read);
+  co_return !std::get<0>(read) && timed_->socket.is_open();
 }
 
 // The timer cancels only a write that is in progress, so each step checks the deadline.
@@ -155,7 +183,7 @@ asio::awaitable<bool> Channel::Send(std::string bytes) {
     if (has_timed_out()) co_return false;
     const asio::const_buffer rest = asio::buffer(bytes) + done;
     const Transferred sent = co_await timed_->socket.async_write_some(rest, kNoThrow);
-    if (std::get<0>(sent)) co_return false;
+    if (std::get<0>(sent) || !timed_->socket.is_open()) co_return false;
     done += std::get<1>(sent);
   }
   co_return true;

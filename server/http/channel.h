@@ -34,6 +34,11 @@ class Channel {
   [[nodiscard]] boost::asio::awaitable<bool> Read(std::string* plaintext);
   [[nodiscard]] boost::asio::awaitable<bool> Write(std::string plaintext);
   [[nodiscard]] boost::asio::awaitable<void> Close();
+  // Closes the socket now, after sending what it takes of `plaintext` without waiting. A Read or
+  // Write that is in progress fails. If a Write is in progress, `plaintext` must be empty.
+  void Abort(std::string plaintext = {});
+  // Returns the size of an unfinished TLS handshake or record.
+  [[nodiscard]] size_t undecoded_bytes() const { return undecoded_bytes_; }
 
   // These two notice a peer that hangs up while no Read is in progress. WhenReadable calls `done`
   // once, when there may be input, and possibly after this object has been destroyed. ReadAvailable
@@ -55,6 +60,7 @@ class Channel {
   bool Decode(std::string* plaintext);
   boost::asio::awaitable<bool> Receive(std::string* bytes);
   boost::asio::awaitable<bool> Send(std::string bytes);
+  boost::asio::awaitable<bool> SendEncrypted(std::string plaintext);
 
   const std::shared_ptr<TimedSocket> timed_;  // shared only with the handler of its timer
   const CurrentTls current_tls_;
@@ -62,6 +68,7 @@ class Channel {
   std::shared_ptr<tls::TlsContext> verified_with_;
   std::unique_ptr<tls::TlsCodec> codec_;  // null for plain HTTP
   std::string received_;
+  size_t undecoded_bytes_ = 0;
 };
 
 }  // namespace lockd::http

@@ -4,7 +4,6 @@
 #include <utility>
 #include <variant>
 
-#include "absl/strings/str_cat.h"
 #include "server/http/channel.h"
 #include "server/http/message.h"
 #include "server/http/response.h"
@@ -23,14 +22,13 @@ constexpr char kPolicy[] =
 // Bodies are never read. Up to this length, the response says that the port is read-only.
 constexpr uint32_t kIgnoredBodyBytesMax = 1024 * 1024;
 
-std::string HeadersFor(int status) {
-  std::string headers =
-      absl::StrCat("Content-Security-Policy: ", kPolicy, "\r\nReferrer-Policy: no-referrer\r\n");
+Headers HeadersFor(int status) {
+  Headers headers = {{"Content-Security-Policy", kPolicy}, {"Referrer-Policy", "no-referrer"}};
   if (status == 401) {
-    headers +=
-        "WWW-Authenticate: Basic realm=\"lockd: enter your access token as the password\"\r\n";
+    headers.emplace_back("WWW-Authenticate",
+                         "Basic realm=\"lockd: enter your access token as the password\"");
   }
-  if (status == 204 || status == 405) headers += "Allow: GET, HEAD, OPTIONS\r\n";
+  if (status == 204 || status == 405) headers.emplace_back("Allow", "GET, HEAD, OPTIONS");
   return headers;
 }
 
@@ -54,14 +52,17 @@ bool IsForMonitoring(const Request& request) {
 }  // namespace
 
 asio::awaitable<void> ServeConnection(asio::ip::tcp::socket socket, CurrentTls current_tls,
-                                      Site* site, bool is_extra, ConnectionBounds bounds) {
+                                      Site* site, Capacity* capacity, bool is_extra,
+                                      ConnectionBounds bounds) {
   Channel channel(std::move(socket), std::move(current_tls));
+  Capacity::Share share(capacity, [&channel] { channel.Abort(); });
   std::string unread;
   bool goes_on = true;
   while (goes_on) {
     RequestParser parser(bounds.request_bytes_max, kIgnoredBodyBytesMax);
     channel.SetTimeout(bounds.timeout);
     while (!parser.Parse(RequestParser::Part::kHead, &unread)) {
+      share.SetBytes(parser.bytes() + unread.capacity());
       const bool is_open = co_await channel.Read(&unread);
       if (!is_open) co_return;
     }
@@ -74,11 +75,15 @@ asio::awaitable<void> ServeConnection(asio::ip::tcp::socket socket, CurrentTls c
       response = Refusal(503, "too many connections to this port; try again later");
     } else {
       Visit visit = VisitOf(request, channel);
+      share.SetUse(Capacity::Use::kPinned);
       response = co_await site->Respond(std::move(visit));
     }
     // Bodies are never parsed, so the connection is closed after a request that has one.
     const bool keeps_alive = !is_extra && request.keeps_alive && parser.is_whole();
-    std::string bytes = ResponseBytes(request, response, HeadersFor(response.status), keeps_alive);
+    const Headers headers = HeadersFor(response.status);
+    std::string bytes = ResponseBytes(request, std::exchange(response, {}), headers, keeps_alive);
+    share.SetUse(Capacity::Use::kAwaitsPeer);
+    share.SetBytes(parser.bytes() + bytes.size());
     channel.SetTimeout(bounds.timeout);
     const bool is_sent = co_await channel.Write(std::move(bytes));
     goes_on = is_sent && keeps_alive;

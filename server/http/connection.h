@@ -9,6 +9,7 @@
 #include <chrono>
 #include <cstdint>
 
+#include "server/http/capacity.h"
 #include "server/http/channel.h"
 #include "server/http/site.h"
 
@@ -28,7 +29,8 @@ struct ConnectionBounds {
 // it is for a health check or the metrics.
 [[nodiscard]] boost::asio::awaitable<void> ServeConnection(boost::asio::ip::tcp::socket socket,
                                                            CurrentTls current_tls, Site* site,
-                                                           bool is_extra, ConnectionBounds bounds);
+                                                           Capacity* capacity, bool is_extra,
+                                                           ConnectionBounds bounds);
 
 }  // namespace lockd::http
 

@@ -32,14 +32,12 @@ void HttpPort::Stop() {
 }
 
 void HttpPort::Accept(asio::ip::tcp::socket socket) {
-  if (connections_ >= options_.connections_max + options_.refused_max) return;  // closes it
-  const bool is_extra = connections_ >= options_.connections_max;
-  ++connections_;
+  if (!capacity_.MakeRoom()) return;  // closes it
+  const bool is_extra = capacity_.connections() >= options_.connections_max;
   asio::co_spawn(io_,
-                 ServeConnection(std::move(socket), options_.tls_context, &site_, is_extra,
-                                 options_.connection),
-                 [this](const std::exception_ptr& error) {
-                   --connections_;
+                 ServeConnection(std::move(socket), options_.tls_context, &site_, &capacity_,
+                                 is_extra, options_.connection),
+                 [](const std::exception_ptr& error) {
                    if (error) std::rethrow_exception(error);  // a bug, which ends the process
                  });
 }

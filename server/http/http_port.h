@@ -27,12 +27,13 @@ namespace lockd::http {
 
 struct HttpPortOptions {
   size_t connections_max = 64;
-  size_t refused_max = 16;  // extra connections, only for monitoring; any beyond are just closed
+  size_t refused_max = 16;  // extra connections, only for monitoring
   ConnectionBounds connection{};
   std::chrono::milliseconds reply_timeout{2'000};  // for each query to the node
   // Returns the node's current TLS context. Called on the HTTP thread. Empty if TLS is off.
   std::function<std::shared_ptr<tls::TlsContext>()> tls_context{};
   AllowedHosts hosts{};
+  const ApiMetrics* api_metrics = nullptr;  // must outlive the port
 };
 
 class HttpPort {
@@ -55,11 +56,12 @@ class HttpPort {
   void Accept(boost::asio::ip::tcp::socket socket);
 
   const HttpPortOptions options_;
+  // HTTP thread only. It outlives the coroutines, which `io_` destroys.
+  Capacity capacity_{options_.connections_max + options_.refused_max};
   boost::asio::io_context io_{1};
   net::Listener listener_{&io_};
   NodeQuerier querier_;
-  Site site_{&querier_, {.hosts = options_.hosts}};
-  size_t connections_ = 0;  // HTTP thread only
+  Site site_{&querier_, {.hosts = options_.hosts, .api_metrics = options_.api_metrics}};
   std::thread thread_;
 };
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "protocol/base/text.h"
 #include "protocol/view/json.h"
 #include "protocol/view/lock_json.h"
@@ -47,23 +48,25 @@ pb::ListLocksRequest LockListing::NextRequest() const {
 bool LockListing::Add(const pb::ListLocksReply& reply) {
   const Age age = AgeOf(is_stale_, reply.age_ms());
   for (const pb::LockRecord& lock : reply.locks()) {
-    locks_.push_back(ToRecord(lock, reply.stamp(), age));
+    const LockRecord record = ToRecord(lock, reply.stamp(), age);
+    locks_.emplace_back(record.lock_id, AsciiJson(ToJson(record)));
+    bytes_ += locks_.back().second.size();
   }
   is_filtered_ = is_filtered_ || reply.is_filtered();
   cursor_ = reply.next_cursor();
-  return cursor_ == 0 || locks_.size() >= count_max_ || ++queries_ >= kQueriesMax;
+  return cursor_ == 0 || locks_.size() >= count_max_ || bytes_ >= kListPageBytes ||
+         ++queries_ >= kQueriesMax;
 }
 
-Response LockListing::Finish(absl::string_view path) {
-  std::sort(locks_.begin(), locks_.end(),
-            [](const LockRecord& a, const LockRecord& b) { return a.lock_id < b.lock_id; });
-  Json locks = Json::array();
-  for (const LockRecord& lock : locks_) locks.push_back(ToJson(lock));
-  Response response = JsonResponse(locks);
+Response LockListing::Finish() {
+  std::sort(locks_.begin(), locks_.end());
+  const auto append = [](std::string* text, const auto& lock) { *text += lock.second; };
+  Response response{.content_type = kJsonText,
+                    .body = absl::StrCat("[", absl::StrJoin(locks_, ",", append), "]\n")};
   response.is_filtered = is_filtered_;
   if (cursor_ != 0) {
     response.next =
-        absl::StrCat(path, "?prefix=", PercentEncode(EscapeName(prefix_)), "&cursor=", cursor_);
+        absl::StrCat("?prefix=", PercentEncode(EscapeName(prefix_)), "&cursor=", cursor_);
   }
   return response;
 }

@@ -11,9 +11,7 @@
 #include <utility>
 #include <vector>
 
-#include "absl/strings/string_view.h"
 #include "protocol/lock.pb.h"
-#include "protocol/view/records.h"
 #include "server/http/response.h"
 
 namespace lockd::http {
@@ -21,6 +19,9 @@ namespace lockd::http {
 // The response has the JSON of `lockctl explain`.
 [[nodiscard]] pb::GetLockRequest ExplainRequest(const std::string& name, bool is_stale);
 [[nodiscard]] Response ExplainResponse(const pb::GetLockReply& reply, bool is_stale);
+
+// A page of a list ends with the node's reply that brings it to this size.
+inline constexpr size_t kListPageBytes = size_t{1} << 20;
 
 // Collects the node's small pages into one response with the JSON of `lockctl list`.
 class LockListing {
@@ -31,8 +32,8 @@ class LockListing {
   [[nodiscard]] pb::ListLocksRequest NextRequest() const;
   // Returns true if the response needs no further request.
   [[nodiscard]] bool Add(const pb::ListLocksReply& reply);
-  // If there may be more locks, the response links to the next page below `path`.
-  [[nodiscard]] Response Finish(absl::string_view path);
+  // If there may be more locks, the response links to the next page.
+  [[nodiscard]] Response Finish();
 
  private:
   std::string prefix_;
@@ -41,7 +42,9 @@ class LockListing {
   bool is_stale_;
   bool is_filtered_ = false;
   int queries_ = 0;
-  std::vector<LockRecord> locks_;
+  // The name and the JSON of each lock. Formatting all at the end would hold up other requests.
+  std::vector<std::pair<std::string, std::string>> locks_;
+  size_t bytes_ = 0;
 };
 
 }  // namespace lockd::http

@@ -1,9 +1,14 @@
 #include "server/http/message.h"
 
+#include <algorithm>
 #include <boost/asio/buffer.hpp>
+#include <boost/beast/core/buffers_to_string.hpp>
+#include <boost/beast/http/chunk_encode.hpp>
 #include <boost/beast/http/parser.hpp>
 #include <boost/beast/http/status.hpp>
 #include <boost/beast/http/string_body.hpp>
+#include <boost/beast/http/write.hpp>
+#include <sstream>
 #include <utility>
 
 #include "absl/strings/match.h"
@@ -19,6 +24,28 @@ namespace beast_http = boost::beast::http;
 // Chunk sizes, extensions and trailers may make a body this many times as long as its limit.
 constexpr size_t kChunkedFactorMax = 2;
 constexpr char kMalformed[] = "malformed HTTP request";
+// Beast allocates a node for each header, however short it is.
+constexpr size_t kFieldOverheadBytes = 128;
+
+using ResponseHead = beast_http::response_header<>;
+
+ResponseHead CommonHead(int status, const std::string& content_type) {
+  ResponseHead head;
+  head.result(static_cast<unsigned>(status));
+  if (status != 204) head.set(beast_http::field::content_type, content_type);
+  head.set(beast_http::field::date,
+           absl::FormatTime("%a, %d %b %Y %H:%M:%S GMT", absl::Now(), absl::UTCTimeZone()));
+  head.set(beast_http::field::cache_control, "no-store");
+  head.set("Cross-Origin-Resource-Policy", "same-origin");
+  head.set("X-Content-Type-Options", "nosniff");
+  return head;
+}
+
+std::string Serialized(const ResponseHead& head) {
+  std::ostringstream bytes;
+  bytes << head;
+  return bytes.str();
+}
 
 }  // namespace
 
@@ -26,13 +53,21 @@ struct RequestParser::Beast {
   // Returns the number of bytes that the parser has consumed.
   size_t Put(std::string* unread) {
     error = beast_http::error::need_more;
+    const bool had_head = parser.is_header_done();
+    const size_t body_bytes = parser.get().body().size();
     const size_t count = unread->empty() ? 0 : parser.put(boost::asio::buffer(*unread), error);
+    // Only the head and the trailers contain fields. CopyHead makes a second copy of some.
+    if (!had_head || (parser.is_done() && parser.get().body().size() == body_bytes)) {
+      const auto lines = std::count(unread->data(), unread->data() + count, '\n');
+      field_bytes += 2 * count + kFieldOverheadBytes * static_cast<size_t>(lines);
+    }
     unread->erase(0, count);
     return count;
   }
 
   beast_http::request_parser<beast_http::string_body> parser;
   boost::beast::error_code error;
+  size_t field_bytes = 0;
 };
 
 RequestParser::RequestParser(uint32_t head_bytes_max, uint32_t body_bytes_max)
@@ -51,6 +86,10 @@ bool RequestParser::has_begun() const {
 
 bool RequestParser::is_whole() const {
   return !refusal_ && beast_->parser.is_done();
+}
+
+size_t RequestParser::bytes() const {
+  return beast_->field_bytes + beast_->parser.get().body().capacity() + 2 * request_.body.size();
 }
 
 bool RequestParser::Parse(Part part, std::string* unread) {
@@ -91,14 +130,19 @@ void RequestParser::CopyHead() {
               .keeps_alive = message.keep_alive(),
               .authorization = std::string(message[field::authorization]),
               .content_type = std::string(message[field::content_type]),
+              .content_encoding = std::string(message[field::content_encoding]),
+              .accept = std::string(message[field::accept]),
               .expect = std::string(message[field::expect]),
               .last_event_id = std::string(message["Last-Event-ID"])};
   for (const auto& header : message) {
     if (header.name() == field::host) request_.hosts.emplace_back(header.value());
+    if (header.name() != field::transfer_encoding) continue;
+    // RFC 9112, section 6.1: an HTTP/1.0 proxy may disagree about where such a request ends.
+    if (!request_.is_http_1_1) request_.keeps_alive = false;
     // Beast ignores other codings, so it would take such a body for the next request.
-    if (header.name() == field::transfer_encoding &&
-        !absl::EqualsIgnoreCase(std::string(header.value()), "chunked")) {
-      refusal_ = Refusal(400, "the only supported Transfer-Encoding is chunked");
+    if (!absl::EqualsIgnoreCase(std::string(header.value()), "chunked")) {
+      refusal_ = Refusal(beast_->parser.chunked() ? 501 : 400,
+                         "the only supported Transfer-Encoding is chunked");
     }
   }
 }
@@ -125,35 +169,46 @@ void RequestParser::RefuseLargeBody() {
       413, absl::StrCat("the request is too large: its body may have ", body_bytes_max_, " bytes"));
 }
 
-std::string ResponseHead(int status, absl::string_view content_type) {
-  const auto reason = beast_http::obsolete_reason(static_cast<beast_http::status>(status));
-  std::string head = absl::StrCat("HTTP/1.1 ", status, " ", std::string(reason), "\r\n");
-  if (!content_type.empty()) absl::StrAppend(&head, "Content-Type: ", content_type, "\r\n");
-  absl::StrAppend(&head, "Date: ",
-                  absl::FormatTime("%a, %d %b %Y %H:%M:%S GMT", absl::Now(), absl::UTCTimeZone()),
-                  "\r\nCache-Control: no-store\r\nCross-Origin-Resource-Policy: same-origin\r\n"
-                  "X-Content-Type-Options: nosniff\r\n");
-  return head;
-}
-
-std::string ResponseBytes(const Request& request, const Response& response,
-                          absl::string_view headers, bool keeps_alive) {
-  const bool has_content = response.status != 204;
-  std::string bytes = ResponseHead(response.status, has_content ? response.content_type : "");
-  absl::StrAppend(&bytes, headers);
+std::string ResponseBytes(const Request& request, const Response& response, const Headers& headers,
+                          bool keeps_alive) {
+  using beast_http::field;
+  ResponseHead head = CommonHead(response.status, response.content_type);
+  for (const auto& [name, value] : headers) head.set(name, value);
   if (response.status == 429 || response.status == 503) {
-    absl::StrAppend(&bytes, "Retry-After: ", response.retry_after_s, "\r\n");
+    head.set(field::retry_after, absl::StrCat(response.retry_after_s));
   }
   if (!response.next.empty()) {
-    absl::StrAppend(&bytes, "Link: <", response.next, ">; rel=\"next\"\r\n");
+    head.set(field::link, absl::StrCat("<", response.next, ">; rel=\"next\""));
   }
-  if (response.is_filtered) bytes += "Lockd-Filtered: true\r\n";
-  if (!keeps_alive) bytes += "Connection: close\r\n";
-  if (keeps_alive && !request.is_http_1_1) bytes += "Connection: keep-alive\r\n";
-  if (has_content) absl::StrAppend(&bytes, "Content-Length: ", response.body.size(), "\r\n");
-  bytes += "\r\n";
-  if (request.method != "HEAD") bytes += response.body;
-  return bytes;
+  if (response.is_filtered) head.set("Lockd-Filtered", "true");
+  if (!keeps_alive) head.set(field::connection, "close");
+  if (keeps_alive && !request.is_http_1_1) head.set(field::connection, "keep-alive");
+  if (response.status != 204) head.set(field::content_length, absl::StrCat(response.body.size()));
+  return request.method == "HEAD" ? Serialized(head) : Serialized(head) + response.body;
+}
+
+std::string ContinueBytes() {
+  ResponseHead head;
+  head.result(beast_http::status::continue_);
+  return Serialized(head);
+}
+
+std::string StreamHead(const Request& request) {
+  ResponseHead head = CommonHead(200, "text/event-stream");
+  head.set("X-Accel-Buffering", "no");  // nginx then passes each event on at once
+  head.set(beast_http::field::connection, "close");
+  if (request.is_http_1_1) head.set(beast_http::field::transfer_encoding, "chunked");
+  return Serialized(head);
+}
+
+std::string StreamPart(const Request& request, std::string events) {
+  if (!request.is_http_1_1) return events;
+  return boost::beast::buffers_to_string(
+      beast_http::make_chunk(boost::asio::const_buffer(events.data(), events.size())));
+}
+
+std::string StreamEnd(const Request& request) {
+  return request.is_http_1_1 ? boost::beast::buffers_to_string(beast_http::make_chunk_last()) : "";
 }
 
 }  // namespace lockd::http

@@ -1,7 +1,7 @@
 // Parses HTTP/1 requests and serializes responses, for the monitoring port and the API port. Only
 // message.cc includes Beast, which takes long to compile.
 //
-// Threading: pure value (ResponseHead reads the wall clock).
+// Threading: pure value (responses have the date of the wall clock).
 #ifndef LOCKD_SERVER_HTTP_MESSAGE_H_
 #define LOCKD_SERVER_HTTP_MESSAGE_H_
 
@@ -10,6 +10,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/strings/string_view.h"
@@ -26,6 +27,8 @@ struct Request {
   std::vector<std::string> hosts{};  // one for each Host header
   std::string authorization{};
   std::string content_type{};
+  std::string content_encoding{};
+  std::string accept{};
   std::string expect{};
   std::string last_event_id{};
   std::string body{};
@@ -49,6 +52,8 @@ class RequestParser {
   [[nodiscard]] bool has_begun() const;
   // Returns true once the whole request has been consumed, including its body.
   [[nodiscard]] bool is_whole() const;
+  // Estimates the memory that the request occupies, including a parsed copy of a complete body.
+  [[nodiscard]] size_t bytes() const;
 
  private:
   struct Beast;
@@ -66,13 +71,20 @@ class RequestParser {
   std::optional<Response> refusal_;
 };
 
-// Returns the status line and the headers that all responses of both ports have. The caller appends
-// further headers and the empty line. An empty `content_type` is omitted.
-[[nodiscard]] std::string ResponseHead(int status, absl::string_view content_type);
+using Headers = std::vector<std::pair<const char*, std::string>>;
 
-// Returns the whole response. Each line of `headers` ends with CRLF.
+// Returns the whole response, with `headers` after those that both ports send.
 [[nodiscard]] std::string ResponseBytes(const Request& request, const Response& response,
-                                        absl::string_view headers, bool keeps_alive);
+                                        const Headers& headers, bool keeps_alive);
+// Returns the interim response to "Expect: 100-continue".
+[[nodiscard]] std::string ContinueBytes();
+
+// These return the parts of a stream of server-sent events, which is the last response of its
+// connection. It is chunked from HTTP/1.1 on, because some clients otherwise wait for a full buffer.
+// `events` must not be empty.
+[[nodiscard]] std::string StreamHead(const Request& request);
+[[nodiscard]] std::string StreamPart(const Request& request, std::string events);
+[[nodiscard]] std::string StreamEnd(const Request& request);
 
 }  // namespace lockd::http
 

@@ -125,4 +125,22 @@ std::string MetricsText(const pb::StatusReply& status, const node::Diagnostics& 
   return text;
 }
 
+std::string ApiMetricsText(const ApiMetrics& metrics) {
+  std::string text;
+  AddGauge("lockd_api_connections", "Number of open connections to the HTTP API",
+           metrics.connections, &text);
+  AddGauge("lockd_api_buffer_bytes", "Bytes in use of the HTTP API's buffer budget",
+           metrics.buffer_bytes, &text);
+  AddHead("lockd_api_evictions_total", "counter",
+          "Connections that the HTTP API closed for lack of connections or buffers", &text);
+  absl::StrAppend(&text, "lockd_api_evictions_total ", metrics.evictions.load(), "\n");
+  AddHead("lockd_api_requests_total", "counter",
+          "Responses of the HTTP API, with the labels route and status", &text);
+  for (const auto& [labels, count] : metrics.requests()) {
+    absl::StrAppend(&text, "lockd_api_requests_total{route=\"", labels.first, "\",status=\"",
+                    labels.second, "\"} ", count, "\n");
+  }
+  return text;
+}
+
 }  // namespace lockd::http

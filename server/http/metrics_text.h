@@ -12,6 +12,7 @@
 
 #include "protocol/lock.pb.h"
 #include "protocol/metrics.h"
+#include "server/http/api_metrics.h"
 #include "server/node/diagnostics.h"
 
 namespace lockd::http {
@@ -21,6 +22,8 @@ namespace lockd::http {
 
 [[nodiscard]] std::string MetricsText(const pb::StatusReply& status,
                                       const node::Diagnostics& diagnostics);
+
+[[nodiscard]] std::string ApiMetricsText(const ApiMetrics& metrics);
 
 }  // namespace lockd::http
 

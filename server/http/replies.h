@@ -4,6 +4,8 @@
 #ifndef LOCKD_SERVER_HTTP_REPLIES_H_
 #define LOCKD_SERVER_HTTP_REPLIES_H_
 
+#include <string>
+
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "protocol/base/text.h"
@@ -13,8 +15,14 @@
 
 namespace lockd::http {
 
+// Clients that guess the character set, or split lines at U+0085 or U+2028, still read ASCII
+// correctly. Bytes that are not UTF-8, which an error may quote from a URL, are replaced.
+[[nodiscard]] inline std::string AsciiJson(const Json& json) {
+  return json.dump(-1, ' ', /*ensure_ascii=*/true, Json::error_handler_t::replace);
+}
+
 [[nodiscard]] inline Response JsonResponse(const Json& json, int status = 200) {
-  return {.status = status, .content_type = kJsonText, .body = json.dump() + "\n"};
+  return {.status = status, .content_type = kJsonText, .body = AsciiJson(json) + "\n"};
 }
 
 // Returns the response to a query that has failed.

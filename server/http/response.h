@@ -19,7 +19,7 @@ struct Response {
   int status = 200;
   std::string content_type = kPlainText;
   std::string body;
-  std::string next{};          // the URL path of the next page of a long list, if any
+  std::string next{};          // the relative URL of the next page of a long list, if any
   uint32_t retry_after_s = 1;  // sent with the statuses 429 and 503
   bool is_filtered = false;    // the policy may have hidden records of this list
 };

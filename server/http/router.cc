@@ -60,13 +60,16 @@ absl::Status ReadParameter(absl::string_view key, absl::string_view encoded, Rou
 Found FindPage(const Target& target) {
   absl::string_view path = target.path;
   if (path == "/health") {
-    const bool is_live = target.query == "live" || target.query == "live=";
+    const bool is_live = target.parameters.size() == 1 && target.parameters[0].key == "live" &&
+                         target.parameters[0].value.empty();
     return Route{.page = is_live ? Page::kLive : Page::kHealth};
   }
   if (path == "/health/live") return Route{.page = Page::kLive};
   if (path == "/metrics") return Route{.page = Page::kMetrics};
   if (path == "/overview") return Route{.page = Page::kOverview};
-  if (path == "/locks") return WithQuery(Page::kLocks, target, {"prefix", "cursor"});
+  if (path == "/locks" || IsNextPageAt(target, "/")) {
+    return WithQuery(Page::kLocks, target, {"prefix", "cursor"});
+  }
   if (path == "/explain") return WithName(Page::kExplain, target);
   if (absl::ConsumePrefix(&path, "/explain/")) return WithName(Page::kExplain, target, path);
   if (path == "/data/locks") {
@@ -83,17 +86,20 @@ Found FindPage(const Target& target) {
 
 }  // namespace
 
+bool IsNextPageAt(const Target& target, absl::string_view path) {
+  return target.path == path && target.parameters.size() > 1 &&
+         target.parameters[1].key == "cursor";
+}
+
 Found WithQuery(Page page, const Target& target, std::initializer_list<absl::string_view> keys) {
   Route route{.page = page};
-  for (const absl::string_view part : absl::StrSplit(target.query, '&', absl::SkipEmpty())) {
-    const std::pair<absl::string_view, absl::string_view> field =
-        absl::StrSplit(part, absl::MaxSplits('=', 1));
-    const std::string key = DecodeQueryPart(field.first).value_or("");
+  for (const Target::Parameter& field : target.parameters) {
+    const std::string key = DecodeQueryPart(field.key).value_or("");
     if (std::find(keys.begin(), keys.end(), key) == keys.end()) {
-      return Refusal(400, absl::StrCat(target.path, " has no parameter \"", EscapeName(field.first),
+      return Refusal(400, absl::StrCat(target.path, " has no parameter \"", EscapeName(field.key),
                                        "\"; it accepts ", absl::StrJoin(keys, ", ")));
     }
-    const absl::Status status = ReadParameter(key, field.second, &route);
+    const absl::Status status = ReadParameter(key, field.value, &route);
     if (!status.ok()) return Refusal(400, status.message());
   }
   return route;
@@ -112,9 +118,9 @@ Found WithName(Page page, const Target& target, absl::string_view in_path) {
 }
 
 std::variant<Route, Response> FindRoute(absl::string_view method, absl::string_view target) {
-  if (method == "GET" || method == "HEAD") return FindPage(SplitTarget(target));
+  if (method == "GET" || method == "HEAD") return FindPage(ParseTarget(target));
   if (method == "OPTIONS") {
-    Found found = FindPage(SplitTarget(target));
+    Found found = FindPage(ParseTarget(target));
     if (target != "*" && std::holds_alternative<Response>(found)) return found;
     return Response{.status = 204, .body = {}};
   }

@@ -154,10 +154,14 @@ asio::awaitable<Response> Site::Health(Asker asker) {
   if (!status.ok()) {
     co_return HealthWithoutStatus(status.status());
   }
-  const absl::StatusOr<NodeStatus> node = ToRecord(*status);
-  if (!node.ok()) co_return Failure(node.status());
+  co_return HealthPage(*status);
+}
+
+Response HealthPage(const pb::StatusReply& status) {
+  const absl::StatusOr<NodeStatus> node = ToRecord(status);
+  if (!node.ok()) return Failure(node.status());
   const NodeHealth health = HealthOf(*node);
-  co_return HealthResponse(health.is_serving, node->leader_id, health.verdict, node->problems);
+  return HealthResponse(health.is_serving, node->leader_id, health.verdict, node->problems);
 }
 
 // An error reply also proves that the node is alive: it is loading its state or shutting down.
@@ -171,8 +175,10 @@ asio::awaitable<Response> Site::Metrics(Asker asker) {
   const QueryResult answer = co_await querier_.Query(*asker, Opcode::kStatus, "");
   const absl::StatusOr<pb::StatusReply> status = Parsed<pb::StatusReply>(answer);
   if (!status.ok()) co_return Failure(status.status());
+  std::string text = MetricsText(*status, answer.diagnostics);
+  if (options_.api_metrics != nullptr) text += ApiMetricsText(*options_.api_metrics);
   co_return Response{.content_type = "text/plain; version=0.0.4; charset=utf-8",
-                     .body = MetricsText(*status, answer.diagnostics)};
+                     .body = std::move(text)};
 }
 
 asio::awaitable<Response> Site::Locks(Asker asker, std::string prefix, uint64_t cursor) {
@@ -183,7 +189,7 @@ asio::awaitable<Response> Site::Locks(Asker asker, std::string prefix, uint64_t 
         co_await querier_.Query(*asker, Opcode::kListLocks, request.SerializeAsString());
     const absl::StatusOr<pb::ListLocksReply> reply = Parsed<pb::ListLocksReply>(answer);
     if (!reply.ok()) co_return Failure(reply.status());
-    if (listing.Add(*reply)) co_return listing.Finish("/locks");
+    if (listing.Add(*reply)) co_return listing.Finish();
   }
 }
 

@@ -15,7 +15,9 @@
 #include <utility>
 #include <vector>
 
+#include "protocol/lock.pb.h"
 #include "server/http/allowed_hosts.h"
+#include "server/http/api_metrics.h"
 #include "server/http/node_querier.h"
 #include "server/http/response.h"
 #include "server/http/router.h"
@@ -26,6 +28,7 @@ namespace lockd::http {
 struct SiteOptions {
   size_t locks_max = 1'000;  // per response; a Link header points to the next page
   AllowedHosts hosts{};
+  const ApiMetrics* api_metrics = nullptr;
 };
 
 struct Visit {
@@ -36,6 +39,9 @@ struct Visit {
   std::vector<std::string> hosts{};  // the Host headers
   bool requires_host = false;        // true from HTTP/1.1 on
 };
+
+// Returns the response to /health, on either port.
+[[nodiscard]] Response HealthPage(const pb::StatusReply& status);
 
 class Site {
  public:

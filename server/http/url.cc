@@ -1,72 +1,61 @@
 #include "server/http/url.h"
 
-#include <algorithm>
-#include <cstddef>
-#include <utility>
+#include <boost/url/encode.hpp>
+#include <boost/url/encoding_opts.hpp>
+#include <boost/url/grammar/lut_chars.hpp>
+#include <boost/url/parse.hpp>
+#include <boost/url/pct_string_view.hpp>
+#include <boost/url/rfc/unreserved_chars.hpp>
+#include <boost/url/url_view.hpp>
 
-#include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
-#include "absl/strings/str_format.h"
-#include "absl/strings/str_replace.h"
-#include "absl/strings/str_split.h"
 
 namespace lockd::http {
 namespace {
 
-int HexDigit(char c) {
-  if (c >= '0' && c <= '9') return c - '0';
-  const char lower = absl::ascii_tolower(static_cast<unsigned char>(c));
-  return lower >= 'a' && lower <= 'f' ? lower - 'a' + 10 : -1;
+namespace urls = boost::urls;
+
+constexpr auto kNameChars = urls::unreserved_chars + urls::grammar::lut_chars("/");
+constexpr auto kTargetChars = kNameChars + urls::grammar::lut_chars("?&=");
+
+std::optional<std::string> PercentDecode(absl::string_view text, bool plus_is_space) {
+  const auto encoded = urls::make_pct_string_view({text.data(), text.size()});
+  if (!encoded) return std::nullopt;
+  urls::encoding_opts options;
+  options.space_as_plus = plus_is_space;
+  return encoded->decode(options);
 }
 
 }  // namespace
 
-Target SplitTarget(absl::string_view target) {
-  const std::pair<absl::string_view, absl::string_view> parts =
-      absl::StrSplit(target, absl::MaxSplits('?', 1));
-  for (const absl::string_view scheme : {"http://", "https://"}) {
-    if (!absl::StartsWithIgnoreCase(parts.first, scheme)) continue;
-    const absl::string_view rest = parts.first.substr(scheme.size());
-    const size_t slash = std::min(rest.find('/'), rest.size());
-    return {.authority = rest.substr(0, slash),
-            .path = slash == rest.size() ? "/" : rest.substr(slash),
-            .query = parts.second};
+Target ParseTarget(absl::string_view text) {
+  const bool is_absolute =
+      absl::StartsWithIgnoreCase(text, "http://") || absl::StartsWithIgnoreCase(text, "https://");
+  if (is_absolute) text.remove_prefix(text.find('/'));
+  // Boost.URL is strict, so all but the delimiters is encoded once more. Its accessors undo that.
+  const std::string strict = urls::encode({text.data(), text.size()}, kTargetChars);
+  const auto url = urls::parse_relative_ref(strict);
+  if (!url || url->has_authority() != is_absolute) return {.path = std::string(text)};
+  Target target{.path = url->path()};
+  if (is_absolute) target.authority = url->host();
+  if (target.path.empty()) target.path.push_back('/');
+  for (const auto parameter : url->encoded_params()) {
+    if (parameter.key.empty() && !parameter.has_value) continue;
+    target.parameters.push_back({parameter.key.decode(), parameter.value.decode()});
   }
-  return {.path = parts.first, .query = parts.second};
+  return target;
 }
 
 std::optional<std::string> DecodePath(absl::string_view text) {
-  std::string decoded;
-  for (size_t i = 0; i < text.size(); ++i) {
-    if (text[i] != '%') {
-      decoded.push_back(text[i]);
-      continue;
-    }
-    const bool has_digits = i + 2 < text.size();
-    const int high = has_digits ? HexDigit(text[i + 1]) : -1;
-    const int low = has_digits ? HexDigit(text[i + 2]) : -1;
-    if (high < 0 || low < 0) return std::nullopt;
-    decoded.push_back(static_cast<char>(high * 16 + low));
-    i += 2;
-  }
-  return decoded;
+  return PercentDecode(text, /*plus_is_space=*/false);
 }
 
 std::optional<std::string> DecodeQueryPart(absl::string_view text) {
-  return DecodePath(absl::StrReplaceAll(text, {{"+", " "}}));
+  return PercentDecode(text, /*plus_is_space=*/true);
 }
 
 std::string PercentEncode(absl::string_view text) {
-  std::string encoded;
-  for (const char c : text) {
-    if (absl::ascii_isalnum(static_cast<unsigned char>(c)) || c == '-' || c == '_' || c == '.' ||
-        c == '/') {
-      encoded.push_back(c);
-    } else {
-      absl::StrAppendFormat(&encoded, "%%%02X", static_cast<unsigned char>(c));
-    }
-  }
-  return encoded;
+  return urls::encode({text.data(), text.size()}, kNameChars);
 }
 
 }  // namespace lockd::http

@@ -6,6 +6,7 @@
 
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "absl/strings/string_view.h"
 
@@ -13,11 +14,17 @@ namespace lockd::http {
 
 // The target of a request line (RFC 9112, section 3.2). The parts are still percent-encoded.
 struct Target {
-  std::optional<absl::string_view> authority{};  // only in the absolute form, http://HOST/PATH
-  absl::string_view path{};
-  absl::string_view query{};
+  struct Parameter {
+    std::string key;
+    std::string value;
+  };
+
+  std::optional<std::string> authority{};  // only in the absolute form, http://HOST/PATH
+  std::string path{};
+  std::vector<Parameter> parameters{};
 };
-[[nodiscard]] Target SplitTarget(absl::string_view target);
+// Also accepts the bytes that a URL must not contain, because curl sends a lock name as it is typed.
+[[nodiscard]] Target ParseTarget(absl::string_view text);
 
 // Each returns nullopt if a % is not followed by two hexadecimal digits. A + is a space in a query,
 // as browsers and URL libraries write it, but not in a path.

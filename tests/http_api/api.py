@@ -41,24 +41,31 @@ class Connection:
         if tls:
             self.socket = tls.wrap_socket(self.socket, server_hostname=host)
         self._file = self.socket.makefile("rb")
+        self._stream = b""
         test.addCleanup(self.hang_up)
 
     def send(self, data):
         self.socket.sendall(data)
         return self
 
-    def response(self):
+    def response(self, has_body=True):
         """Reads the next response. The body of an event stream is left to `block`."""
         line = self._file.readline()
         if not line:
             raise ConnectionResetError("the node closed the connection without a response")
         headers = http.client.parse_headers(self._file)
-        return Response(int(line.split()[1]), headers, self._file.read(int(headers["Content-Length"] or 0)).decode())
+        body = self._file.read(int(headers["Content-Length"] or 0) if has_body else 0)
+        return Response(int(line.split()[1]), headers, body.decode())
 
     def block(self):
         """Returns the fields of the next block of an event stream, which are empty at its end."""
-        lines = iter(lambda: self._file.readline().decode().rstrip("\n"), "")
-        return dict(line.split(": ", 1) for line in lines)
+        while b"\n\n" not in self._stream:
+            size = int(self._file.readline() or b"0", 16)
+            self._stream += self._file.read(size + 2)[:size]
+            if size == 0:
+                return {}
+        block, self._stream = self._stream.split(b"\n\n", 1)
+        return dict(line.split(": ", 1) for line in block.decode("ascii").split("\n"))
 
     def events(self, count):
         """Returns the data of the next events, each with its "id"."""

@@ -177,21 +177,6 @@ class Connections(ApiTest):
         self.expect(waiter.response(), "201")
         self.assertEqual([event["event"] for event in watch.events(2)], ["released", "granted"])
 
-    def test_connections_above_the_limit_are_refused(self):
-        cluster = Cluster(self, 3, "--api-connections-max=4")
-        leader, follower, _ = self.callers(cluster)
-        blocker = leader.hold(name="a")
-        waiters = [follower.start_wait(name="a", mode="shared") for _ in range(4)]
-        self.expect_soon(lambda: cluster.waiters("a"), 4)
-        self.expect(follower.renew(blocker), "503 unavailable", "connections")
-        cluster.ask("lock", "b", "--", "true")
-        waiters.pop().hang_up()
-        self.expect_soon(lambda: cluster.waiters("a"), 3)
-        time.sleep(0.2)
-        self.expect(follower.release(blocker), "200")
-        for waiter in waiters:
-            self.expect(waiter.response(), "201")
-
     def test_relays_leave_room_for_renewals_and_for_other_clients(self):
         cluster = Cluster(self, 3, "--client-connections-max=20")  # 7 relays for each follower, 6 for new work
         leader, *followers = self.callers(cluster)

@@ -186,7 +186,7 @@ class Ports(SharedClusterTest):
         for path in ("/", "/metrics", "/locks", "/v1", "/v2/leases", "/v1/leases/other"):
             self.expect(self.follower.get(path), "404 not_found")
         for method, path, allowed in (("GET", "/v1/leases", "POST"), ("GET", "/v1/leases/release", "POST"),
-                                      ("PUT", "/v1/leases/renew", "POST"), ("DELETE", "/v1/locks/a", "GET")):
+                                      ("PUT", "/v1/leases/renew", "POST"), ("DELETE", "/v1/locks/a", "GET, HEAD")):
             response = self.follower.call(method, path)
             self.expect(response, "405 method_not_allowed")
             self.assertEqual(response.headers["Allow"], allowed)

@@ -34,7 +34,7 @@ TEST(DescriptorBudget, TheApiPortAndTheClientPortShareWhatIsLeft) {
   for (uint64_t descriptors = kDescriptorsMin; descriptors < 20'000; descriptors += 7) {
     const DescriptorBudget budget = ShareDescriptors(descriptors, 10'000, true, 8'192);
     EXPECT_LE(budget.client_connections + budget.client_lingering + 3 * budget.peer_links +
-                  budget.http_connections + budget.api_connections + budget.api_refused,
+                  budget.http_connections + budget.api_connections + budget.api_spare,
               descriptors - kOwnDescriptors)
         << descriptors;
     EXPECT_GE(budget.api_connections, 10u);

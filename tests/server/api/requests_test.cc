@@ -67,7 +67,7 @@ TEST(ApiBody, SaysWhatIsWrongAndNeverQuotesTheSecret) {
       {"{}", "name is missing"},
       {R"({"name":""})", "name has 0 bytes"},
       {R"({"name":"a\\b"})", "write a backslash as"},
-      {R"({"name":"a","secret":null})", "secret must be a string"},
+      {R"({"name":"a","secret":7})", "secret must be a string"},
       {R"({"name":"a","secret":""})", "secret has 0 bytes"},
       {R"({"name":"a","secret":"hunter2hunter2!"})", "secret has 15 bytes; allowed: 16..256"},
       {R"({"name":"a","ttl_ms":"1000"})", "ttl_ms must be a whole number"},

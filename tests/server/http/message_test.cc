@@ -54,10 +54,10 @@ TEST(RequestParser, ReadsBodiesWithinTheLimitsHoweverTheyArrive) {
 TEST(ResponseBytes, SaysWhetherTheConnectionStaysOpen) {
   using ::testing::HasSubstr;
   const Response response = Refusal(503, "later");
-  EXPECT_THAT(ResponseBytes({}, response, "", false), HasSubstr("Connection: close\r\n"));
-  EXPECT_THAT(ResponseBytes({.is_http_1_1 = false}, response, "", true),
+  EXPECT_THAT(ResponseBytes({}, response, {}, false), HasSubstr("Connection: close\r\n"));
+  EXPECT_THAT(ResponseBytes({.is_http_1_1 = false}, response, {}, true),
               HasSubstr("Retry-After: 1\r\nConnection: keep-alive\r\n"));
-  EXPECT_THAT(ResponseBytes({}, response, "", true), ::testing::Not(HasSubstr("Connection")));
+  EXPECT_THAT(ResponseBytes({}, response, {}, true), ::testing::Not(HasSubstr("Connection")));
 }
 
 }  // namespace
