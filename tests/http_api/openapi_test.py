@@ -68,6 +68,8 @@ class OpenApi(ApiTest):
                 self.assertIn(header, response.headers)
                 text = response.headers[header]
                 self.checks.append((rule["schema"], int(text) if text.isdigit() else text))
+        if response.status == 202:  # With a schema, every caller of a generated client would have to rule it out.
+            return
         kind = response.headers.get_content_type()
         self.assertIn(kind, described["content"])
         if kind == JSON:
@@ -104,6 +106,7 @@ class OpenApi(ApiTest):
         first = {"lease": self.call("acquire", 201, body=revoked).json["lease"]}
         self.call("renew", 200, body=first)
         self.call("acquire", 409)
+        self.use_lease_options()
         self.cluster.ask("unlock", "billing/held")
         self.call("getLock", 200)
         self.call("acquire", 410, body=revoked)
@@ -131,6 +134,13 @@ class OpenApi(ApiTest):
         self.cluster.leader()
         self.call("listLocks", 410, target=link[1:link.index(">")])
 
+    def use_lease_options(self):
+        options = {"confirm_within_ms": 100_000, "at_least_ms": 1000, "max_hold_ms": 200_000, "ttl_ms": 120_000}
+        grant = self.call("acquire", 201, body={"name": "options"} | options).json
+        self.call("renew", 200, body=grant)
+        self.call("acquire", 202, body={"name": "options", "secret": new_secret(), "wait_ms": -1, "poll_ms": 100})
+        self.call("release", 200, body=grant | {"unused": True})
+
     def provoke_refusals(self):
         shop = self.caller(self.cluster, 0, "shop")
         for name, (method, _, operation) in OPERATIONS.items():
@@ -156,8 +166,12 @@ class OpenApi(ApiTest):
         for _ in range(30):
             full.start_wait(name="billing/held")
         self.expect_soon(lambda: len(self.admin.queue("billing/held")), 30)
-        for name in OPERATIONS:
+        for name in OPERATIONS.keys() - {"renew", "release"}:
             self.call(name, 503, full)
+        for node in self.order[1:]:
+            self.cluster.kill(node)
+        for name, connection in [(name, self.start(name, full)) for name in ("renew", "release")]:
+            self.record(name, connection.response())
 
 
 unittest.main()
