@@ -2,7 +2,7 @@
 # The jobs of `.ci/run --full`. Each installs and builds what it needs. Split a job before it takes an hour on two cores.
 jobs=(default long searches mutants simulation simulation2 simulation3 simulation4 hashes
   asan asan_sim asan_e2e tsan fuzz analyzer analyzer_tests analyzer_client_tests workflow
-  go java http python upgrades browser compare failover lasting crowd manifests
+  go java http python upgrades browser compare failover lasting crowd overload manifests
   checkout alone newest versions debian debian12 debian13 release)
 
 # build PRESET [TARGET...]
@@ -150,6 +150,12 @@ job_lasting() {
 job_crowd() {
   build release operations_test
   LOCKD_CROWD=10000 build/release/bin/operations_test --gtest_filter='SecureCrowd.WithStandbys*'
+}
+
+# Holders keep their leases while the HTTP API is overloaded.
+job_overload() {
+  build release lockd lockctl
+  tools/lockbench/languages/overload.py build/release/bin
 }
 
 job_manifests() {
