@@ -374,7 +374,7 @@ absl::Status Server::ListenForApi(const DescriptorBudget& descriptors) {
   options.cluster_info = [this] {
     const node::Node& node = runner_->node();
     return api::ClusterInfo{.id = node.database().cluster_id(),
-                            .is_in_event_ids = node.AllNodesHave(kPeerFeatureWatchClusters)};
+                            .is_in_event_ids = node.database().feature_level() >= 4};
   };
   api_port_ = std::make_unique<api::ApiPort>(io_, std::move(options));
   return api_port_->Listen(*config_.api_listen);
@@ -424,7 +424,6 @@ node::NodeOptions Server::MakeNodeOptions(const storage::OpenedStorage& opened,
   options.bootstrap_settings = config_.settings;
   options.version = kVersion;
   options.seed = DrawId();
-  options.peer_features |= kPeerFeatureWatchClusters;
   if (!config_.certificate.empty() && config_.tls == "required") {
     options.peer_features |= kPeerFeatureOnlyTls;
   }

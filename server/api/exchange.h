@@ -39,7 +39,7 @@ inline constexpr int64_t kCallTimeoutMs = 5'000;
 
 struct ClusterInfo {
   ClusterId id{};  // zero until the node has applied the cluster's first command
-  // False while a node up to version 0.3.0 is connected, which would refuse such an event id.
+  // False while the feature level admits nodes of version 0.3.0, which refuse such an event id.
   bool is_in_event_ids = false;
 };
 

@@ -117,6 +117,7 @@ class Watches(SharedClusterTest):
     def test_a_position_from_before_a_restore_is_a_gap(self):
         cluster = Cluster(self, 1)
         caller = self.caller(cluster, 0)
+        self.expect_soon(lambda: "@" in caller.watch("name=a").position, True)
         cluster.ask("snapshot", "save", "backup")
         caller.hold(name="a")
         position = caller.watch("name=a").position
@@ -132,6 +133,10 @@ class Watches(SharedClusterTest):
         self.assertEqual(caller.watch("name=a", watch.position).events(1)[0]["event"], "gap")
         for resumed in (watch, caller.watch("name=a", gap["id"]), caller.watch("name=a", index)):
             self.assertEqual(resumed.events(1)[0]["token"], token)
+
+    def test_ids_keep_the_format_of_0_3_0_while_such_a_node_can_return(self):
+        caller = self.caller(Cluster(self, 1, "--feature-level-max=3"), 0)
+        self.assertRegex(caller.watch("name=a").position, r"^\d+$")
 
     def test_a_node_that_lags_reports_no_gap(self):
         cluster = Cluster(self, 3)
