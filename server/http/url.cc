@@ -16,7 +16,9 @@ namespace {
 namespace urls = boost::urls;
 
 constexpr auto kNameChars = urls::unreserved_chars + urls::grammar::lut_chars("/");
-constexpr auto kTargetChars = kNameChars + urls::grammar::lut_chars("?&=");
+// Without the dot, because Boost 1.81 cuts off a host that starts like an IPv4 address.
+constexpr auto kTargetChars =
+    kNameChars + urls::grammar::lut_chars("?&=") - urls::grammar::lut_chars(".");
 
 std::optional<std::string> PercentDecode(absl::string_view text, bool plus_is_space) {
   const auto encoded = urls::make_pct_string_view({text.data(), text.size()});

@@ -51,10 +51,11 @@ class Standards(ApiTest):
         for name in ('a"<>[]{}|^`#', "Å€", "a:b@c;d,e=f", "/a//../b", "\\x00"):
             token = self.node.hold(name=name)["token"]
             for port, path in ((self.node, "/v1/locks/"), (self.site, "/explain/")):
-                for target in (path + name, f"{path}?&name={name}&", f"HTTP://[::1]:80{path}{name}"):
+                for target in (path + name, f"{path}?&name={name}&", f"HTTP://[::1]:80{path}{name}",
+                               f"http://{port.address}{path}{name}"):
                     self.assertEqual(port.get(target).json["token"], token, target)
         for target, status in (("/health?%", 200), ("/explain/a?%", 200), ("http://localhost", 200), ("http:///health", 200),
-                               ("//localhost/health", 404), ("/%68ealth", 404), ("http://other.example/", 421), ("*", 404)):
+                               ("//localhost/health", 404), ("/%68ealth", 404), ("http://127.0.0.1.example/", 421), ("*", 404)):
             self.assertEqual(self.site.get(target).status, status, target)
 
     def test_json_is_ascii(self):
