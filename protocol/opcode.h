@@ -38,8 +38,6 @@ inline constexpr uint64_t kClientFeatureRelay = 16;
 inline constexpr uint64_t kPeerFeatureDigests = 1;  // digest-report, digest-verdict
 inline constexpr uint64_t kPeerFeatureOnlyTls = 2;  // it refuses plain connections
 inline constexpr uint64_t kPeerFeatureProbes = 4;   // probe
-// Its HTTP API accepts event ids that name a cluster.
-inline constexpr uint64_t kPeerFeatureWatchClusters = 64;
 
 // A request and its reply have the same opcode; a reply carries kFlagReply. Numbers never change
 // meaning and are never re-used.

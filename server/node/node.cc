@@ -53,9 +53,6 @@ void Node::OnRelayClosed(RelayId relay) {
 const std::vector<state::Member>& Node::peers() const {
   return impl_->context.formation.peers();
 }
-bool Node::AllNodesHave(uint64_t feature) const {
-  return impl_->peer_links.FirstWithout(feature).is_zero();
-}
 void Node::OnPeerDialed(NodeId peer, PeerLinkId link) {
   impl_->peer_links.OnDialed(peer, link);
 }

@@ -140,8 +140,6 @@ class Node {
   // -- for checks (simulator, tests) and the driver's health line --
   // The others that it keeps a link to, ascending.
   [[nodiscard]] const std::vector<state::Member>& peers() const;
-  // Returns true if this node and all connected peers have this kPeerFeature.
-  [[nodiscard]] bool AllNodesHave(uint64_t feature) const;
   [[nodiscard]] const raft::Raft& raft() const;
   [[nodiscard]] const state::LockDatabase& database() const;
   // The state is still being read from its snapshot: what database() shows is nothing yet.
