@@ -53,6 +53,6 @@ expect_refusal() {
   if sed "$1" "$manifest" | kubectl apply -n locks --dry-run=server -f - &>"$scratch/refusal"; then fail "$1 was accepted"; fi
   grep -q "$2" "$scratch/refusal" || fail "$1: $(cat "$scratch/refusal")"
 }
-expect_refusal s/initialDelaySeconds/initialDelay/ "unknown field"
+expect_refusal s/preStop:/beforeStop:/ "unknown field"
 expect_refusal 's/Policy: Parallel/Policy: OrderedReady/' Forbidden
 expect_refusal 's/Escalation: false/Escalation: true/' PodSecurity

@@ -268,6 +268,17 @@ def restart_and_replace(pods: list[Pod]) -> None:
     add(pods[-1], pods[0])
 
 
+def check_pacing(objects: Objects) -> None:
+    pod = objects.nodes["template"]["spec"]
+    container = pod["containers"][0]
+    probes = (container["startupProbe"], container["readinessProbe"])
+    delay = sum(probe.get("initialDelaySeconds", 0) + probe["periodSeconds"] for probe in probes)
+    assert delay <= 3, f"after all pods restart, lockd-clients has no endpoints for up to {delay} s"
+    pause = container["lifecycle"]["preStop"]["sleep"]["seconds"]
+    assert pause > 30, "a rollout must outlast the JVM's cache of names"
+    assert pod["terminationGracePeriodSeconds"] >= pause + 30, "the node needs time to stop after the pause"
+
+
 def without_tls() -> None:
     pods = start_all(Objects("lockd.yaml"))
     assert run(*pods[0].words(["lockd", "--version"])).split()[-1] == pods[0].container["image"].removeprefix("lockd:")
@@ -277,7 +288,7 @@ def without_tls() -> None:
     assert all({"name": port["name"], "containerPort": port["port"]} in pods[0].container["ports"] for port in service["ports"])
     for pod, suffix in zip(pods, ("", f".{NAMESPACE}", f".{NAMESPACE}.svc.cluster.local")):
         eventually("the API responds", lambda: pod.get("api", "/v1/locks/job", Host=f"lockd-clients{suffix}:7423") == 200)
-    assert pods[0].container["readinessProbe"]["initialDelaySeconds"] > 30, "a rollout must outlast the JVM's cache of names"
+    check_pacing(pods[0].objects)
     for number, pod in enumerate(pods, 1):  # where the manifest of 0.2.0 put the data
         assert [each.name for each in pod.volume.iterdir()] == [f"node-{number}"]
     # Without a majority, the last node is alive.

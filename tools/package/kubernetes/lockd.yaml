@@ -84,6 +84,7 @@ spec:
       labels: {app.kubernetes.io/name: lockd}
       annotations: {prometheus.io/scrape: "true", prometheus.io/port: "7422"}
     spec:
+      terminationGracePeriodSeconds: 65 # includes preStop
       automountServiceAccountToken: false
       enableServiceLinks: false # a Service named lockd-x would inject LOCKD_ variables
       securityContext:
@@ -138,15 +139,13 @@ spec:
           # The node responds once it has read its log. Allow an hour for a slow disk.
           startupProbe:
             httpGet: {path: /health/live, port: metrics}
-            periodSeconds: 5
+            periodSeconds: 1
             timeoutSeconds: 3
-            failureThreshold: 720
+            failureThreshold: 3600
           readinessProbe:
             httpGet: {path: /health, port: metrics}
-            # Paces rollouts and drains, because a JVM caches the pod's old address for 30 s. minReadySeconds would
-            # not do: drains ignore it, and so do many versions of Kubernetes with the policy Parallel.
-            initialDelaySeconds: 35
-            periodSeconds: 5
+            periodSeconds: 2
+            failureThreshold: 5
             timeoutSeconds: 3
           # Checks only that the node responds. A restart would neither restore a majority nor renew a certificate.
           livenessProbe:
@@ -154,6 +153,11 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 3
             failureThreshold: 6
+          # Paces rollouts and drains, because a JVM caches the previous pod's old address for 30 s. The node serves
+          # meanwhile. Delaying readiness instead would leave lockd-clients empty after all pods restart, and drains
+          # ignore minReadySeconds. Needs Kubernetes 1.30.
+          lifecycle:
+            preStop: {sleep: {seconds: 35}}
           resources: # no CPU limit, because throttling would delay heartbeats
             requests: {cpu: 500m, memory: 512Mi}
           securityContext:
