@@ -4,6 +4,7 @@ import shutil
 import subprocess
 import unittest
 
+import lockd
 from nodes import BIN, TIMEOUT, Cluster, eventually, free_address
 
 SMALL = "--segment-bytes=1MiB"
@@ -59,6 +60,29 @@ class SoleVoterTest(unittest.TestCase):
     def assert_grants(self, node):
         self.machines.at(node, "lock", "free", "--", "true")
         self.assertEqual(self.machines.get(node, "/health")[0], 200)
+
+    def test_the_member_list_after_a_restart_is_complete_or_marked_as_unconfirmed(self):
+        machines = self.machines
+        with lockd.Client(machines.endpoints[:1], ttl=TIMEOUT) as client:  # A long log takes a while to replay.
+            for _ in range(300):
+                client.lock([f"{i:0100}" for i in range(128)]).release()
+        machines.join(1, 0, 2)
+        for node in (1, 0):
+            machines.stop(node)
+        machines.start(0, "--peers=")
+        machines.start(1, "--peers=")
+
+        def is_confirmed():
+            done = machines.lockctl("member", "list", "--json", "--endpoints", machines.endpoints[0])
+            if not done.stderr:
+                self.assertEqual([each["role"] for each in json.loads(done.stdout)], ["voter", "voter"])
+            return not done.stderr
+
+        self.assertTrue(eventually(is_confirmed))
+        machines.stop(1)
+        done = machines.lockctl("member", "list", "--endpoints", machines.endpoints[0])
+        self.assertEqual(done.returncode, 0)
+        self.assertIn("may be out of date", done.stderr)
 
     def test_three_clusters_of_one_become_one_cluster(self):
         machines = self.machines

@@ -64,7 +64,20 @@ int ChangeExitStatus(ChangeMembersStatus status) {
   }
 }
 
+// A node's status has the members as of its last applied entry, and a restarted node replays old
+// entries first. A leader that has answered a linearizable read is past them. The wait is short,
+// because operators also need the list when there is no majority.
+bool AwaitCurrentLeader(const Arguments& arguments) {
+  ReadOptions options;
+  options.timeout =
+      std::min<std::chrono::milliseconds>(arguments.read.timeout, std::chrono::seconds(3));
+  const auto read = Await<absl::StatusOr<std::vector<Setting>>>(
+      arguments, [&](Client& client, auto done) { client.GetSettings(options, std::move(done)); });
+  return !absl::IsUnavailable(read.status()) && !absl::IsDeadlineExceeded(read.status());
+}
+
 int ListMembers(const Arguments& arguments) {
+  const bool has_leader = AwaitCurrentLeader(arguments);
   const auto reports =
       Await<std::vector<cli::NodeReport>>(arguments, [&](Client& client, auto done) {
         cli::CollectStatus(client, arguments.read, std::move(done));
@@ -77,6 +90,10 @@ int ListMembers(const Arguments& arguments) {
     return kExitUnavailable;
   }
   Print(arguments, MemberList{*best});
+  if (!has_leader || best->role != "leader") {
+    std::cerr << "lockctl: this list is from node " << best->node_id.value()
+              << " and may be out of date, because no leader has confirmed it\n";
+  }
   return kExitOk;
 }
 
