@@ -11,7 +11,7 @@ import unittest
 
 import lockd
 import pki
-from nodes import BIN, TIMEOUT, Cluster, SecureCluster, eventually
+from nodes import BIN, TIMEOUT, Cluster, SecureCluster, eventually, free_address
 
 SMALL = "--segment-bytes=1MiB"
 HUGE_RESERVE = "--disk-reserve=1024GiB"
@@ -62,7 +62,8 @@ class ProblemTestCase(unittest.TestCase):
             done = cluster.lockctl(*command)
             self.assertEqual(done.returncode, exit_status, done.stdout)
             self.assertIn(text, done.stdout)
-        self.assertEqual(cluster.lockctl("health", "--strict").returncode, 3)
+        strict = cluster.lockctl("health", "--strict")
+        self.assertEqual((strict.returncode, strict.stdout.split(":")[0]), (3, "NOT healthy"))
 
 
 class MembersTest(ProblemTestCase):
@@ -92,6 +93,16 @@ class MembersTest(ProblemTestCase):
         done = cluster.lockctl("health")
         self.assertEqual(done.returncode, 3)
         self.assertIn("no node answers", done.stdout)
+
+    def test_all_client_addresses_are_wrong(self):
+        cluster = Cluster(self, 2, SMALL)
+        wrong = [free_address(self), free_address(self)]
+        for node in range(2):
+            cluster.stop(node)
+        for node in range(2):
+            cluster.start(node, f"--client-advertise={wrong[node]}")
+        for node in range(2):
+            self.assertIn(wrong[1 - node], self.expect(cluster, node, "address_unreachable", 200))
 
     def test_a_follower_knows_that_another_follower_is_frozen(self):
         cluster = Cluster(self, 3, SMALL)

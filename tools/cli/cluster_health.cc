@@ -112,7 +112,7 @@ std::string Health::ToString() const {
   std::vector<std::string> shown;
   shown.reserve(missing.size());
   for (const Missing& one : missing) shown.push_back(ShownMissing(one));
-  std::string line = absl::StrCat(is_serving ? "healthy: " : "NOT healthy: ", EscapeName(verdict),
+  std::string line = absl::StrCat(is_healthy() ? "healthy: " : "NOT healthy: ", EscapeName(verdict),
                                   shown.empty() ? "" : "; missing: ", absl::StrJoin(shown, ", "));
   for (const ReportedProblem& one : problems) {
     if (one.is_in_verdict) continue;

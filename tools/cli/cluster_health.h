@@ -45,7 +45,11 @@ struct Health {
   std::string verdict;           // A summary that does not list the missing voters.
   std::vector<Missing> missing;  // Voters that did not reply or know no leader.
   std::vector<ReportedProblem> problems{};
+  bool is_strict = false;  // Missing voters and problems also count as unhealthy.
 
+  [[nodiscard]] bool is_healthy() const {
+    return is_serving && (!is_strict || (missing.empty() && problems.empty()));
+  }
   // Returns one line, without a newline.
   [[nodiscard]] std::string ToString() const;
 };

@@ -70,8 +70,6 @@ std::string ClientAddresses::Problem() const {
   for (const auto& [member, result] : results_) {
     if (result.error.empty() || context_.now < AddMs(result.since, kReportAfterMs)) continue;
     const std::string address = context_.formation.ClientAddressOf(member);
-    // No separate network explains two nodes with one address, such as the default 127.0.0.1:7420.
-    if (!has_any_worked_ && address != own) continue;
     failures.push_back(absl::StrCat("cannot connect to node ", member, " at its client address ",
                                     address, ": ", result.error));
   }

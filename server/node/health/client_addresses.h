@@ -68,8 +68,8 @@ class ClientAddresses {
   std::map<NodeId, Result> results_;
   std::optional<LocalTime> hidden_since_;
   std::optional<LocalTime> overloaded_at_;
-  // Until a probe from or of this node succeeds, failures do not count: the nodes may be kept out of
-  // the clients' network on purpose.
+  // Until a probe from or of this node succeeds, it does not count as hidden: the nodes may be kept
+  // out of the clients' network, and then no other leader would be better.
   bool has_any_worked_ = false;
 };
 

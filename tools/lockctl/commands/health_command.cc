@@ -26,7 +26,7 @@ constexpr char kHealthStatuses[] =
 }  // namespace
 
 int HealthExitStatus(const cli::Health& health) {
-  return health.is_serving ? kExitOk : kExitUnavailable;
+  return health.is_healthy() ? kExitOk : kExitUnavailable;
 }
 
 CLI::App& HealthCommand::AddTo(CLI::App& lockctl, Arguments* arguments) {
@@ -59,8 +59,8 @@ int HealthCommand::Run(const Arguments& arguments) const {
     });
     health = cli::HealthOf(cli::NodeReport{endpoint, NodeId(0), std::move(status)});
   }
+  health.is_strict = strict;
   Print(arguments, health);
-  if (strict && !(health.missing.empty() && health.problems.empty())) return kExitUnavailable;
   return HealthExitStatus(health);
 }
 

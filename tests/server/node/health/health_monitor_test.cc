@@ -234,12 +234,12 @@ TEST_F(NodeProblems, ALeaderStaysIfOnePeerReachesItsClientAddress) {
   EXPECT_EQ(env_.leader(), leader_);
 }
 
-TEST_F(NodeProblems, NodesThatNeverReachAnyClientAddressAreLeftAlone) {
+TEST_F(NodeProblems, NodesThatNeverReachAnyClientAddressReportItAndKeepTheirLeader) {
   for (const int id : {leader_, first_, second_}) {
     Probe(id, "timed out");
     env_.RunFor(40'000);
   }
-  for (int id = 1; id <= 3; ++id) EXPECT_THAT(Codes(id), IsEmpty());
+  for (int id = 1; id <= 3; ++id) EXPECT_THAT(Codes(id), ElementsAre("address_unreachable"));
   EXPECT_FALSE(env_.Noted(leader_, "transferring leadership"));
 }
 
