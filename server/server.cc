@@ -408,6 +408,8 @@ absl::StatusOr<Origin> Server::StartingOrigin(const storage::OpenedLog& opened,
 node::NodeOptions Server::MakeNodeOptions(const storage::OpenedStorage& opened,
                                           Origin origin) const {
   node::NodeOptions options;
+  options.monitors_holds = config_.http_listen.has_value();
+  options.metric_prefixes = config_.metric_prefixes;
   options.node_id = config_.node_id;
   options.cluster_name = config_.cluster_name;
   options.client_address = config_.client_advertise.ToString();

@@ -31,6 +31,8 @@ const char* const kVersion = LOCKD_VERSION;
 namespace {
 
 constexpr size_t kPeersMax = 9;
+constexpr size_t kMetricPrefixesMax = 32;
+constexpr size_t kMetricPrefixBytesMax = 128;
 
 absl::Status Invalid(absl::string_view flag, absl::string_view wrong) {
   return absl::InvalidArgumentError(absl::StrCat(flag, ": ", wrong));
@@ -102,6 +104,28 @@ absl::Status CompleteHttpHosts(const std::string& typed, Config& config) {
   return absl::OkStatus();
 }
 
+absl::Status CompleteMetricPrefixes(const std::string& typed, Config& config) {
+  constexpr char kFlag[] = "--metric-prefixes";
+  for (const absl::string_view part : absl::StrSplit(typed, ',', absl::SkipWhitespace())) {
+    const absl::string_view text = absl::StripAsciiWhitespace(part);
+    absl::StatusOr<std::string> prefix = UnescapeName(text);
+    if (!prefix.ok()) return Invalid(kFlag, prefix.status().message());
+    if (absl::EndsWith(text, "*")) {
+      return Invalid(kFlag,
+                     absl::StrCat("\"", EscapeName(*prefix),
+                                  "\": prefixes have no wildcards; remove the *, or write \\x2a"));
+    }
+    if (prefix->size() > kMetricPrefixBytesMax) {
+      return Invalid(kFlag, absl::StrCat("a prefix has ", prefix->size(),
+                                         " bytes; allowed: at most ", kMetricPrefixBytesMax));
+    }
+    config.metric_prefixes.push_back(*std::move(prefix));
+  }
+  if (config.metric_prefixes.size() <= kMetricPrefixesMax) return absl::OkStatus();
+  return Invalid(kFlag, absl::StrCat(config.metric_prefixes.size(), " prefixes; allowed: at most ",
+                                     kMetricPrefixesMax));
+}
+
 absl::Status Complete(Config& config, const Typed& typed, const Knobs& knobs) {
   config.node_id = NodeId(typed.node_id);
   absl::Status status =
@@ -109,6 +133,7 @@ absl::Status Complete(Config& config, const Typed& typed, const Knobs& knobs) {
   if (!status.ok()) return status;
   status = CompleteAdvertised("--peer-advertise", config.peer_listen, &config.peer_advertise);
   if (status.ok()) status = CompleteHttpHosts(typed.http_hosts, config);
+  if (status.ok()) status = CompleteMetricPrefixes(typed.metric_prefixes, config);
   if (status.ok()) status = CompleteOverride(typed.policy_override, config);
   if (!status.ok()) return status;
   config.peers_given = !typed.peers.empty();

@@ -32,6 +32,8 @@ void DeclareIdentity(Knobs& knobs, Config& config, Typed& typed) {
   knobs.Text("http-hosts", "NAME,...", &typed.http_hosts,
              "Host names for the web UI and the HTTP API besides IP addresses and this node's own "
              "names, such as that of a proxy; * allows all");
+  knobs.Text("metric-prefixes", "PREFIX,...", &typed.metric_prefixes,
+             "Prefixes of lock names (at most 32) that get their own metrics of waits and holds");
   knobs.Duration("start-retry", &config.start_retry_ms, 0, int64_t{8'760} * 3'600'000,
                  "How long a script or container waits for a listen address or the TLS files");
 

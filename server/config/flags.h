@@ -23,6 +23,7 @@ struct Typed {
   HostPort http_listen{};  // likewise
   HostPort api_listen{};   // likewise
   std::string http_hosts{};
+  std::string metric_prefixes{};
   bool rejoin = false;
   std::string log_format = "text";
   bool accepts_lost_grants = false;

@@ -8,6 +8,7 @@
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_replace.h"
 #include "absl/strings/strip.h"
+#include "protocol/base/text.h"
 #include "protocol/latencies.h"
 #include "protocol/problems.h"
 
@@ -73,6 +74,45 @@ void AddFollowers(const node::Diagnostics& diagnostics, std::string* text) {
   }
 }
 
+// Escaping also makes the label valid UTF-8, without which Prometheus rejects the whole scrape.
+std::string PrefixLabel(const node::PrefixMetrics& metrics) {
+  return absl::StrCat("prefix=\"", LabelValue(EscapeName(metrics.prefix)), "\"");
+}
+
+void AddDurations(absl::string_view name, absl::string_view label,
+                  const node::DurationHistogram& histogram, std::string* text) {
+  const auto& bounds = node::DurationHistogram::kBoundsMs;
+  uint64_t count = 0;
+  for (size_t bucket = 0; bucket <= bounds.size(); ++bucket) {
+    count += histogram.counts[bucket];
+    const std::string bound =
+        bucket < bounds.size() ? Shown(MetricUnit::kMilliseconds, bounds[bucket]) : "+Inf";
+    absl::StrAppend(text, name, "_bucket{", label, ",le=\"", bound, "\"} ", count, "\n");
+  }
+  absl::StrAppend(text, name, "_sum{", label, "} ",
+                  Shown(MetricUnit::kMilliseconds, histogram.sum_ms), "\n", name, "_count{", label,
+                  "} ", count, "\n");
+}
+
+void AddPrefixes(const node::Diagnostics& diagnostics, std::string* text) {
+  AddHead("lockd_prefix_oldest_hold_seconds", "gauge",
+          "Age of the oldest current hold, or 0 if there is none, by the label prefix", text);
+  for (const node::PrefixMetrics& each : diagnostics.prefixes) {
+    absl::StrAppend(text, "lockd_prefix_oldest_hold_seconds{", PrefixLabel(each), "} ",
+                    Shown(MetricUnit::kMilliseconds, each.oldest_hold_ms), "\n");
+  }
+  AddHead("lockd_prefix_hold_seconds", "histogram",
+          "Seconds from a grant until the lock was released or lost, by the label prefix", text);
+  for (const node::PrefixMetrics& each : diagnostics.prefixes) {
+    AddDurations("lockd_prefix_hold_seconds", PrefixLabel(each), each.holds, text);
+  }
+  AddHead("lockd_prefix_wait_seconds", "histogram",
+          "Seconds that requests spent in a queue, granted or not, by the label prefix", text);
+  for (const node::PrefixMetrics& each : diagnostics.prefixes) {
+    AddDurations("lockd_prefix_wait_seconds", PrefixLabel(each), each.waits, text);
+  }
+}
+
 void AddProblems(const pb::StatusReply& status, std::string* text) {
   AddHead("lockd_problem", "gauge",
           "1 while this node reports the problem that the label code names, else 0", text);
@@ -119,6 +159,7 @@ std::string MetricsText(const pb::StatusReply& status, const node::Diagnostics& 
   });
   AddProblems(status, &text);
   AddFollowers(diagnostics, &text);
+  AddPrefixes(diagnostics, &text);
   for (size_t row = 0; row < kLatencyCount; ++row) {
     AddHistogram(kLatencies[row], diagnostics.latencies.Of(static_cast<Latency>(row)), &text);
   }

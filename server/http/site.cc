@@ -63,9 +63,24 @@ Json LostToJson(const node::Diagnostics& diagnostics) {
   Json lost = Json::array();
   for (auto event = diagnostics.last_lost.rbegin(); event != diagnostics.last_lost.rend();
        ++event) {
-    if (const auto record = ToRecord(*event)) lost.push_back(ToJson(*record));
+    const auto record = ToRecord(*event);
+    if (!record) continue;
+    lost.push_back(ToJson(*record));
+    lost.back()["timestamp"] = event->timestamp();
   }
   return lost;
+}
+
+Json LongestHoldsToJson(const node::Diagnostics& diagnostics) {
+  Json holds = Json::array();
+  for (const node::LongHold& hold : diagnostics.longest_holds) {
+    holds.push_back({{"lock_id", EscapeName(hold.name)},
+                     {"session_id", absl::StrCat(hold.session)},
+                     {"owner_id", EscapeName(hold.owner_id)},
+                     {"timestamp", hold.granted_wall.value()},
+                     {"waiters", hold.waiters}});
+  }
+  return holds;
 }
 
 // A node that cannot list its locks, for example while it loads them, still shows its status.
@@ -82,6 +97,7 @@ Json OverviewToJson(const NodeStatus& node, const node::Diagnostics& diagnostics
           {"followers", FollowersToJson(diagnostics)},
           {"contended", std::move(contended)},
           {"contended_error", TextOrNull(!listed.ok(), EscapeName(listed.status().message()))},
+          {"longest_holds", LongestHoldsToJson(diagnostics)},
           {"lost", LostToJson(diagnostics)}};
 }
 

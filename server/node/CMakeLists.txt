@@ -31,6 +31,7 @@ lockd_library(lockd_node
     access/tenants.cc
     access/usage_requests.cc
     history/change_history.cc
+    history/hold_monitor.cc
     history/last_ends.cc
     history/recent_events.cc
     history/lock_tally.cc

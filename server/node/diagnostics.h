@@ -4,10 +4,14 @@
 #ifndef LOCKD_SERVER_NODE_DIAGNOSTICS_H_
 #define LOCKD_SERVER_NODE_DIAGNOSTICS_H_
 
+#include <array>
+#include <cstddef>
 #include <cstdint>
+#include <string>
 #include <vector>
 
 #include "protocol/base/ids.h"
+#include "protocol/base/time.h"
 #include "protocol/latencies.h"
 #include "protocol/lock.pb.h"
 
@@ -19,10 +23,45 @@ struct FollowerLag {
   bool is_connected = true;  // it has responded within an election timeout
 };
 
+// Compared with LatencyHistogram, this reaches further and has fewer buckets, because there are two
+// for each prefix.
+struct DurationHistogram {
+  static constexpr std::array<uint32_t, 12> kBoundsMs = {
+      10,     100,     1'000,   3'000,     10'000,     30'000,
+      60'000, 300'000, 900'000, 3'600'000, 21'600'000, 86'400'000};
+
+  void Record(uint32_t ms) {
+    size_t bucket = 0;
+    while (bucket < kBoundsMs.size() && ms > kBoundsMs[bucket]) ++bucket;
+    ++counts[bucket];
+    sum_ms += ms;
+  }
+
+  std::array<uint64_t, kBoundsMs.size() + 1> counts{};  // not cumulative; the last has no bound
+  uint64_t sum_ms = 0;
+};
+
+struct PrefixMetrics {
+  std::string prefix;
+  DurationHistogram waits;
+  DurationHistogram holds;
+  uint64_t oldest_hold_ms = 0;
+};
+
+struct LongHold {
+  std::string name;
+  SessionId session;
+  std::string owner_id;
+  WallTime granted_wall;
+  uint32_t waiters = 0;
+};
+
 struct Diagnostics {
   LatencyValues latencies;
   std::vector<FollowerLag> followers;    // on a leader: the other members, by node id
   std::vector<pb::LockEvent> last_lost;  // holds that ended without a release, oldest first
+  std::vector<PrefixMetrics> prefixes{};
+  std::vector<LongHold> longest_holds{};  // oldest first
 };
 
 }  // namespace lockd::node

@@ -25,6 +25,7 @@ constexpr uint64_t kEntryInstructions = 5'000;
 constexpr uint64_t kEntryByteInstructions = 40;
 constexpr uint64_t kChangeByteInstructions = 10;
 constexpr uint64_t kEventInstructions = 2'500;  // also for each unit of clean-up
+constexpr uint64_t kScannedHoldInstructions = 300;
 
 }  // namespace
 
@@ -37,6 +38,9 @@ Node::Impl::Impl(NodeOptions options, raft::RecoveredLog recovered, LocalTime no
       now_(now),
       ticked_until_(now) {
   history_.Restart(recovered.applied_index);
+  if (context.options.monitors_holds) {
+    hold_monitor_.emplace(context.options.metric_prefixes, recovered.last_index);
+  }
   // Without this estimate, a node that restarts often would never reach snapshot_disk_bytes. It
   // assumes that each entry since the snapshot had a small write of its own.
   context.snapshots.log_disk_bytes =
@@ -342,7 +346,8 @@ void Node::Impl::RecordChanges(raft::Index index, std::string changes) {
   absl::string_view rest = changes;
   for (state::LockChange change; state::NextLockChange(&rest, &change); ++count) {
     tally_.OnChange(index, change);
-    last_ends_.OnChange(index, change);
+    if (hold_monitor_) hold_monitor_->OnChange(index, change);
+    last_ends_.OnChange(index, change, context.database->tables().wall_time);
   }
   history_.Add(index, count, std::move(changes), context.database->tables().wall_time);
 }
@@ -353,6 +358,7 @@ void Node::Impl::OnStateReplaced() {
   digests_.OnStateReplaced();
   watches_.OnStateReplaced();
   history_.Restart(context.applied.index);
+  if (hold_monitor_) hold_monitor_->OnStateReplaced();
   membership_.OnStateChanged();
 }
 
@@ -361,6 +367,10 @@ void Node::Impl::DoChoresAfterPump() {
     digests_.OnTime(now_);
     leader_watch_.OnTime(now_);
     health_.OnTime(now_);
+    if (hold_monitor_) {
+      const size_t scanned = hold_monitor_->Scan(now_, context.database->locks());
+      context.budget.Spend(kScannedHoldInstructions * scanned);
+    }
   }
   peer_links.OnTime(now_);
   LogWaitingReason();
@@ -489,12 +499,14 @@ LocalTime Node::Impl::NextChore() const {
   const LocalTime next = std::min({connections.NextDeadline(), peer_links.NextDeadline(),
                                    connection_quota_.NextDeadline(), quota_gate_.NextWakeup()});
   if (!participates()) return next;
-  return std::min({next, snapshots_.NextSendingWakeup(), peer_links.delays().next_due()});
+  return std::min({next, snapshots_.NextSendingWakeup(), peer_links.delays().next_due(),
+                   hold_monitor_ ? hold_monitor_->NextWakeup() : kNeverLocal});
 }
 
 Diagnostics Node::Impl::insight(const Credentials& asker) const {
   Diagnostics insight{.latencies = context.latencies, .followers = {}, .last_lost = {}};
   const Caller caller = connections.CallerWith(asker);
+  if (hold_monitor_) hold_monitor_->Report(context.database->tables(), caller.rights(), &insight);
   for (const pb::LockEvent& event : last_ends_.lost()) {
     if (caller.rights().Allow(Verb::kRead, event.lock_id())) insight.last_lost.push_back(event);
   }

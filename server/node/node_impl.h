@@ -29,6 +29,7 @@
 #include "server/node/group_commit.h"
 #include "server/node/health/health_monitor.h"
 #include "server/node/history/change_history.h"
+#include "server/node/history/hold_monitor.h"
 #include "server/node/history/last_ends.h"
 #include "server/node/history/lock_tally.h"
 #include "server/node/housekeeping.h"
@@ -150,6 +151,7 @@ class Node::Impl {
   ConnectionQuota connection_quota_{context, connections, tenants_};
   ChangeHistory history_;
   LockTally tally_;
+  std::optional<HoldMonitor> hold_monitor_;
   LastEnds last_ends_{history_};
   Watches watches_{history_};
   Reads reads_{context, connections, gate_, last_ends_};

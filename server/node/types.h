@@ -102,6 +102,9 @@ struct NodeOptions {
   // Becomes the cluster's policy, unless it has been that before.
   std::optional<state::SetPolicy> policy_override;
   AuditLevel audit = AuditLevel::kOff;
+  // Whether Diagnostics describes waits and holds, and by which prefixes (history/hold_monitor.h).
+  bool monitors_holds = false;
+  std::vector<std::string> metric_prefixes{};
 
   // What the state of a node without a snapshot has drawn from its counter of ids and tokens: alike
   // on all members. Runs that are to cross 2^31 begin below it.

@@ -16,6 +16,7 @@ struct Head {
   uint64_t token;
   uint64_t permits;
   uint64_t converts;
+  uint32_t duration_ms;
   uint16_t name_size;
   uint16_t owner_id_size;
   uint16_t value_size;
@@ -46,6 +47,7 @@ void AppendLockChange(std::string* changes, const LockChange& change) {
   head.token = change.token.value();
   head.permits = change.permits;
   head.converts = change.converts.value();
+  head.duration_ms = change.duration_ms;
   head.name_size = SizeOf(change.name);
   head.owner_id_size = SizeOf(change.owner_id);
   head.value_size = SizeOf(change.value);
@@ -71,6 +73,7 @@ bool NextLockChange(absl::string_view* changes, LockChange* change) {
   change->token = FencingToken(head.token);
   change->permits = head.permits;
   change->converts = Sequence(head.converts);
+  change->duration_ms = head.duration_ms;
   change->kind = head.kind;
   change->mode = head.mode;
   change->end = head.end;

@@ -37,6 +37,8 @@ enum class LockChangeKind : uint8_t {
 
 // One change of one name.
 struct LockChange {
+  static constexpr uint32_t kNoDuration = UINT32_MAX;
+
   LockChangeKind kind = LockChangeKind::kQueued;
   absl::string_view name;
   SessionId session;
@@ -49,6 +51,9 @@ struct LockChange {
   HoldEnd end = HoldEnd::kReleased;  // kEnded
   // For a conversion (kQueued or kConverted): the acquire id of the hold before the conversion.
   Sequence converts;
+  // If the change ends a hold, or a wait in this name's queue: how long that lasted in cluster
+  // time, up to 49 days.
+  uint32_t duration_ms = kNoDuration;
 };
 
 void AppendLockChange(std::string* changes, const LockChange& change);

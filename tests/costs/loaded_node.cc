@@ -42,6 +42,8 @@ LoadedNode::LoadedNode() {
   node::NodeOptions options;
   options.node_id = NodeId(1);
   options.cluster_name = "costs";
+  options.monitors_holds = true;
+  for (size_t size = 1; size <= 32; ++size) options.metric_prefixes.emplace_back(size, '!');
   options.peer_address = "node:1";
   options.client_address = "node:2";
   options.incarnation = Incarnation(1);

@@ -52,6 +52,7 @@ Message Parsed(const FrameView& frame) {
 SteadyCluster::SteadyCluster() {
   node::NodeOptions options;
   options.cluster_name = "costs";
+  options.monitors_holds = true;
   for (uint64_t id = 1; id <= machines_.size(); ++id) {
     options.bootstrap_members.push_back(
         {.node_id = NodeId(id), .peer_address = absl::StrCat("node-", id, ":1")});

@@ -704,3 +704,22 @@ tests:
             exp_annotations:
               summary: "a has detected that the replicas have different states"
               runbook_url: file:///usr/share/doc/lockd/docs/operations/troubleshooting.md#replicas-disagree
+
+  - name: a long hold counts only on the leader, and below a configured prefix
+    interval: 1m
+    input_series:
+      - {series: 'lockd_is_leader{job="lockd", instance="a"}', values: 1x2}
+      - {series: 'lockd_is_leader{job="lockd", instance="b"}', values: 0x2}
+      - {series: 'lockd_prefix_oldest_hold_seconds{job="lockd", instance="a", prefix=""}', values: 9000x2}
+      - {series: 'lockd_prefix_oldest_hold_seconds{job="lockd", instance="a", prefix="jobs/"}', values: 3600 3660 0}
+      - {series: 'lockd_prefix_oldest_hold_seconds{job="lockd", instance="b", prefix="jobs/"}', values: 3600 3660 3660}
+    alert_rule_test:
+      - {eval_time: 0m, alertname: LockdLongHold, exp_alerts: []}
+      - eval_time: 1m
+        alertname: LockdLongHold
+        exp_alerts:
+          - exp_labels: {severity: warning, job: lockd, prefix: jobs/}
+            exp_annotations:
+              summary: "lockd: a lock below jobs/ has been held for 1h 1m 0s"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/troubleshooting.md#a-lock-is-stuck
+      - {eval_time: 2m, alertname: LockdLongHold, exp_alerts: []}

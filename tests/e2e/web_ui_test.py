@@ -195,6 +195,18 @@ class ClusterTest(PageTest):
         self.assertNotIn("Healthy", browser.texts("#cluster")[0])
         self.picture("gone")
 
+    def test_the_overview_shows_the_longest_holds_and_when_a_lock_was_lost(self):
+        cluster = Cluster(self, 1)
+        for name in ("jobs/backup", "jobs/report", "billing/42"):
+            cluster.ask("acquire", name, "--ttl=10m", "--lease-file", name.replace("/", "-"))
+        cluster.ask("unlock", "jobs/report", "--now")
+        browser.open(f"http://{cluster.sites[0]}/")
+        longest = "tr:has([data-label='Held for']) td.main"
+        browser.wait_for("billing/42", longest)
+        self.assertEqual(browser.texts(longest), ["jobs/backup", "billing/42"])
+        self.assertRegex(browser.texts("[data-label=When]")[0], r"\d:\d\d.*\([\d.]+ (ms|s|min.*) ago\)")
+        self.picture("holds")
+
     def test_a_visitor_signs_in_and_sees_only_what_the_policy_allows(self):
         cluster = SecureCluster(self, 1)
         cluster.set_policy()

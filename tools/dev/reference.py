@@ -269,7 +269,7 @@ def limits_page() -> str:
 def metrics() -> list[tuple[str, str, str]]:
     """Returns the Prometheus name, type and description of every metric. See server/http/metrics_text.cc."""
     rows = [(name, kind or "gauge", literal(text)) for name, kind, text in re.findall(
-        rf'Add(?:Head|Gauge)\("(\w+)",\s*(?:"(gauge|counter)",\s*)?{STRINGS}', source("server/http/metrics_text.cc"))]
+        rf'Add(?:Head|Gauge)\("(\w+)",\s*(?:"(gauge|counter|histogram)",\s*)?{STRINGS}', source("server/http/metrics_text.cc"))]
     for key, kind, text in re.findall(
             rf'\{{"(\w+)",\s*MetricKind::k(\w+),\s*[\w:]+,\s*"[^"]*",\s*{STRINGS}', source("protocol/metrics.h")):
         name = re.sub(r"_[um]s$", "_seconds", key) + ("_total" if kind == "Counter" else "")

@@ -248,6 +248,17 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has a certificate, but still serves clients without TLS"
           runbook_url: file:///usr/share/doc/lockd/docs/operations/certificates.md#enabling-tls-on-a-running-cluster
+      # A sample: adapt the limit to each of your --metric-prefixes. The empty prefix is left out, because elected
+      # leaders hold their locks for days. Only the leader counts, because a follower's state may be old.
+      - alert: LockdLongHold
+        expr: |
+          max by (job, namespace, cluster, prefix) (
+            lockd_prefix_oldest_hold_seconds{prefix!=""} and on (job, namespace, cluster, instance) lockd_is_leader == 1
+          ) > 3600
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }}: a lock below {{ $labels.prefix }} has been held for {{ $value | humanizeDuration }}"
+          runbook_url: file:///usr/share/doc/lockd/docs/operations/troubleshooting.md#a-lock-is-stuck
       - alert: LockdQuotaRefusals
         expr: sum by (job, namespace, cluster) (increase(lockd_quota_refusals_total[10m])) > 0
         labels: {severity: warning}

@@ -24,7 +24,8 @@
  *   term: number, locks: number, waiters: number, sessions: number, rss_bytes: number, disk_free_bytes: number,
  *   members: Member[], notices: string[], problems: {message: string, unusable: boolean}[]}} NodeStatus
  * @typedef {{node: NodeStatus, followers: {node_id: string, lag_entries: number}[], contended: Lock[],
- *   contended_error: string | null, lost: LockEvent[]}} Overview
+ *   contended_error: string | null, lost: (LockEvent & {timestamp: number})[],
+ *   longest_holds: (Owner & {lock_id: string, timestamp: number, waiters: number})[]}} Overview
  *
  * @typedef {{now: number, age_ms: number | null}} Stamp
  * @typedef {Stamp & {has_more: boolean, is_complete: boolean}} Page

@@ -4,11 +4,11 @@ import {get} from "./api.js";
 import {lineChart} from "./chart.js";
 import {nodesCard} from "./cluster.js";
 import {h} from "./dom.js";
-import {count, holdEnd, latency} from "./format.js";
+import {clock, count, duration, holdEnd, latency} from "./format.js";
 import {href, lockLink, ownerLink} from "./links.js";
 import {holderSummary} from "./locks_view.js";
 import {readable} from "./names.js";
-import {badge, card, heading, table, tiles} from "./parts.js";
+import {badge, card, dim, heading, table, tiles} from "./parts.js";
 
 /** @import {Charts, NodeStatus, Overview} from "./api.js" */
 /** @import {View} from "./parts.js" */
@@ -41,12 +41,23 @@ function contendedCard({contended, contended_error}) {
   ], contended_error ? `Not available: ${readable(contended_error)}` : "None of the locks that you may read has a queue."));
 }
 
-/** @param {Overview} overview */
-function lostCard({lost}) {
+/** @param {Overview} overview @param {number} now */
+function longestCard({longest_holds}, now) {
+  return card("Longest holds", "", table(longest_holds, [
+    {label: "Lock", kind: "main", cell: (hold) => lockLink(hold.lock_id)},
+    {label: "Owner", cell: ownerLink},
+    {label: "Held for", kind: "number", cell: (hold) => duration(now - hold.timestamp)},
+    {label: "Waiting", kind: "number", cell: ({waiters}) => waiters > 0 ? badge("warn", count(waiters)) : "0"},
+  ], "The last scan found none that you may read."));
+}
+
+/** @param {Overview} overview @param {number} now */
+function lostCard({lost}, now) {
   return card("Recently lost locks", "ended without a release", table(lost, [
     {label: "Lock", kind: "main", cell: (event) => lockLink(event.lock_id)},
     {label: "Owner", cell: ownerLink},
     {label: "Reason", cell: (event) => holdEnd(event.reason ?? "")},
+    {label: "When", cell: ({timestamp}) => [clock(timestamp), dim(` (${duration(now - timestamp)} ago)`)]},
   ], "None in this node's recent history."));
 }
 
@@ -63,7 +74,8 @@ export async function overviewView(_, overview) {
       ["Nodes up", `${node.members.filter((member) => member.alive).length} of ${node.members.length}`],
     ]),
     charts(data, node),
-    h("div", {class: "pair"}, contendedCard(overview), lostCard(overview)),
+    h("div", {class: "pair"}, contendedCard(overview), longestCard(overview, data.now)),
+    lostCard(overview, data.now),
     nodesCard(overview),
   ];
   return {title: "Overview", content, stamp: data};

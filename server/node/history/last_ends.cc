@@ -23,9 +23,10 @@ std::vector<state::LockChange> EndsIn(const ChangeHistory::Entry& entry, absl::s
 
 }  // namespace
 
-void LastEnds::OnChange(raft::Index index, const state::LockChange& change) {
+void LastEnds::OnChange(raft::Index index, const state::LockChange& change, WallTime wall_time) {
   if (change.kind != state::LockChangeKind::kEnded) return;
   FillEvent(index, change, &lost_.emplace_back());
+  lost_.back().set_timestamp(wall_time.value());
   if (lost_.size() > kLostKept) lost_.pop_front();
 }
 
@@ -54,8 +55,11 @@ size_t LastEnds::Find(absl::string_view name, size_t count_max, pb::GetLockReply
   for (auto end = lost_.rbegin(); end != lost_.rend() && has_room(); ++end) {
     if (end->index() <= unread.value() && end->lock_id() == name) *reply->add_last_ends() = *end;
   }
-  // The name is redundant, and long names would take up much of the frame.
-  for (pb::LockEvent& end : *reply->mutable_last_ends()) end.clear_lock_id();
+  // The name is redundant, and long names would take up much of the frame. Only some ends have a time.
+  for (pb::LockEvent& end : *reply->mutable_last_ends()) {
+    end.clear_lock_id();
+    end.clear_timestamp();
+  }
   changes_left_ -= std::min(changes_left_, read);
   return read;
 }

@@ -14,6 +14,7 @@
 
 #include "absl/strings/string_view.h"
 #include "consensus/raft/types.h"
+#include "protocol/base/time.h"
 #include "protocol/lock.pb.h"
 #include "server/node/history/change_history.h"
 #include "server/state/lock_changes.h"
@@ -36,7 +37,7 @@ class LastEnds {
       : history_(history), limits_(limits) {}
 
   // Call for each change that the entry at `index` has made, including replayed entries.
-  void OnChange(raft::Index index, const state::LockChange& change);
+  void OnChange(raft::Index index, const state::LockChange& change, WallTime wall_time = {});
   // Renews the budget of the loop iteration.
   void EndTurn() { changes_left_ = limits_.turn_changes_max; }
 

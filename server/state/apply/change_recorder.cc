@@ -5,7 +5,13 @@
 
 namespace lockd::state {
 
-LockChange ChangeRecorder::ChangeOf(LockChangeKind kind, const HoldRecord& hold) const {
+uint32_t ChangeRecorder::MsSince(ClusterTime start) const {
+  if (start == kNeverCluster) return LockChange::kNoDuration;
+  return static_cast<uint32_t>(
+      std::min<int64_t>(tables_.time - start, LockChange::kNoDuration - 1));
+}
+
+LockChange ChangeRecorder::ChangeOf(LockChangeKind kind, const HoldRecord& hold) {
   LockChange change;
   change.kind = kind;
   change.name = tables_.locks[hold.lock].name.view();
@@ -15,6 +21,12 @@ LockChange ChangeRecorder::ChangeOf(LockChangeKind kind, const HoldRecord& hold)
   change.mode = hold.spec.mode;
   change.permits = hold.spec.more->permits;
   change.owner_id = tables_.sessions[hold.session_slot].owner_id;
+  if (kind == LockChangeKind::kReleased || kind == LockChangeKind::kEnded) {
+    change.duration_ms = MsSince(hold.granted_at);
+  } else if (hold.lock == served_lock_) {
+    change.duration_ms = served_wait_ms_;
+    served_lock_ = kNoRecord;
+  }
   return change;
 }
 
@@ -65,6 +77,7 @@ void ChangeRecorder::AppendWaiter(LockChangeKind kind, WaiterSlot slot) {
   change.permits = waiter.spec.more->permits;
   change.owner_id = tables_.sessions[waiter.session_slot].owner_id;
   if (kind == LockChangeKind::kQueued) change.converts = waiter.spec.more->converts;
+  if (kind == LockChangeKind::kLeft) change.duration_ms = MsSince(waiter.queued_at);
   AppendLockChange(&buffer_, change);
 }
 

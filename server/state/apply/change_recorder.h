@@ -8,6 +8,7 @@
 #ifndef LOCKD_SERVER_STATE_APPLY_CHANGE_RECORDER_H_
 #define LOCKD_SERVER_STATE_APPLY_CHANGE_RECORDER_H_
 
+#include <cstdint>
 #include <string>
 
 #include "protocol/base/ids.h"
@@ -42,9 +43,16 @@ class ChangeRecorder {
   void RecordWaiter(LockChangeKind kind, WaiterSlot waiter) {
     if (is_recording_) AppendWaiter(kind, waiter);
   }
+  // Announces that the next grant or conversion is that of `waiter`, so that it records the wait.
+  void BeginServing(const WaiterRecord& waiter) {
+    if (!is_recording_) return;
+    served_lock_ = waiter.lock;
+    served_wait_ms_ = MsSince(waiter.queued_at);
+  }
 
  private:
-  [[nodiscard]] LockChange ChangeOf(LockChangeKind kind, const HoldRecord& hold) const;
+  [[nodiscard]] uint32_t MsSince(ClusterTime start) const;
+  [[nodiscard]] LockChange ChangeOf(LockChangeKind kind, const HoldRecord& hold);
   void AppendHold(LockChangeKind kind, HoldSlot hold, HoldEnd end);
   void AppendConversion(HoldSlot hold, Sequence converts);
   void AppendValue(HoldSlot hold);
@@ -52,6 +60,8 @@ class ChangeRecorder {
 
   const Tables& tables_;
   std::string buffer_;
+  LockSlot served_lock_ = kNoRecord;
+  uint32_t served_wait_ms_ = 0;
   bool is_recording_ = false;
 };
 

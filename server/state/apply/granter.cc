@@ -156,6 +156,7 @@ std::optional<uint64_t> Granter::Serve(WaiterSlot slot) {
     return further;
   }
   waiters_.Dequeue(slot);
+  context_.changes().BeginServing(waiter);
   ReportGrant(waiter, holds_.GrantNames(waiter.lock, waiter.session_slot, waiter.acquire,
                                         waiter.spec, waiter.reserved));
   return further;
@@ -169,6 +170,7 @@ std::optional<uint64_t> Granter::ServeConversion(WaiterSlot slot) {
     return std::nullopt;
   }
   waiters_.Dequeue(slot);
+  context_.changes().BeginServing(waiter);
   ReportGrant(waiter, holds_.Convert(hold, waiter.acquire, waiter.spec.mode));
   return 0;
 }

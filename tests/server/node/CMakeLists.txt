@@ -13,6 +13,7 @@ lockd_test(node_test LABEL unit SEARCHES Time.WithALongHeartbeatAYearIsFewTurns
     peers/formation_test.cc
     group_commit_test.cc
     health/health_monitor_test.cc
+    history/hold_monitor_test.cc
     history/last_ends_test.cc
     leader_watch_test.cc
     members/feature_levels_test.cc
