@@ -1,6 +1,7 @@
 #include "server/node/history/hold_monitor.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "absl/strings/match.h"
@@ -44,7 +45,11 @@ size_t HoldMonitor::GroupOf(absl::string_view name) const {
       std::partition_point(groups_.begin() + 1, groups_.end(),
                            [name](const Group& group) { return group.metrics.prefix <= name; });
   size_t at = static_cast<size_t>(after - groups_.begin()) - 1;
-  while (!absl::StartsWith(name, groups_[at].metrics.prefix)) at = groups_[at].parent;
+  const absl::string_view last = groups_[at].metrics.prefix;
+  if (absl::StartsWith(name, last)) return at;
+  const auto common =
+      std::mismatch(name.begin(), name.end(), last.begin(), last.end()).first - name.begin();
+  while (std::ssize(groups_[at].metrics.prefix) > common) at = groups_[at].parent;
   return at;
 }
 
