@@ -373,6 +373,32 @@ class CoreTest(unittest.TestCase):
         self.assertEqual((hold.failure, hold.loss, self.sent(wire.ATTACH)), (None, "", []))
         self.assertEqual(len(self.sent(wire.HELLO)), 1)
 
+    def test_a_session_opens_and_attaches_at_long_round_trips(self) -> None:
+        for self.round_trip in (1, 1.4):
+            hold = self.acquire(TTL)
+            for link in self.links:
+                self.machine.disconnected(link, "reset", self.now)
+            self.run_for(3 * TTL)
+            self.assertEqual((hold.token > 0, hold.loss), (True, ""))
+        self.assertEqual((len(self.sent(wire.OPEN)), len(self.sent(wire.ATTACH))), (1, 2))
+
+    def test_a_session_survives_an_open_that_takes_more_than_half_of_the_ttl(self) -> None:
+        self.commit_time = 0.6 * TTL
+        hold = self.acquire(6 * TTL)
+        self.assertEqual((hold.token > 0, hold.loss, len(self.sent(wire.OPEN))), (True, "", 1))
+        self.assertLess(hold.remaining(self.now), TTL - self.commit_time)
+
+    def test_a_slow_open_without_a_renewal_sends_no_acquire_and_is_given_up(self) -> None:
+        self.commit_time, self.nodes["a"] = 0.6 * TTL, {wire.KEEP_ALIVE: SILENT}
+        request = self.acquire(0.7 * TTL, wait=0)
+        self.nodes.clear()
+        self.run_for(3 * TTL)
+        self.assert_fails(request, lockd.Unavailable, "job")
+        self.assertEqual(self.sent(wire.ACQUIRE), [])
+        self.requests.clear()
+        self.run_for(TTL)
+        self.assertEqual(self.requests, [])
+
     def test_an_endpoint_that_comes_up_in_another_cluster_is_skipped(self) -> None:
         refusal = pb.Reason(code=pb.ERROR_CODE_WRONG_CLUSTER, message=b"wrong cluster")
         for reply in (refusal, hello(cluster_id=6)):

@@ -78,7 +78,7 @@ class Session:
         self._idle_since = min(self._idle_since, now) if is_empty else NEVER
         if now >= self._idle_since + _IDLE_MAX:
             self.is_retired = True
-        if is_empty and not self.id and not self._in_flight:
+        if is_empty and not self.locks.lease and not self._in_flight:
             self.has_ended = self.is_retired = True
             return now
         lease = self.locks.lease
@@ -158,11 +158,10 @@ class Session:
         elif opcode == wire.CLOSE:
             self.has_ended = True
         elif opcode == wire.OPEN:
-            rate = self._config.clock_rate_min
-            lease = Lease(self._config.ttl * rate, sent, self._config.grace * rate)
-            if lease.remaining(now):  # Otherwise the open is repeated.
+            if lease := self._new_lease(sent, now):  # Otherwise the open is repeated.
                 self.id = self.locks.session_id = reply.session_id
-                self.locks.lease = lease
+                # If a renewal is as slow as the open and would come too late, the lease starts with that renewal.
+                self.locks.lease = lease if lease.remaining(now) > now - sent else None
                 self.locks.overload = ""
                 self._hold_clock.on_renewal(sent, reply.stamp.cluster_time_ms)
                 self._on_attached(link, reply.epoch, sent, now)
@@ -175,12 +174,20 @@ class Session:
             self.locks.on_marks(reply.marks)
             if self.locks.lease:
                 self.locks.lease.renew(sent, now)
+            else:
+                self.locks.lease = self._new_lease(sent, now)
             if sent + self._renewal_interval() > now:
                 self.stall = 0.0
             if opcode == wire.ATTACH:
                 for outcome in reply.outcomes:
                     self.locks.on_outcome(outcome, now)
                 self._on_attached(link, reply.epoch, sent, now)
+
+    def _new_lease(self, sent: float, now: float) -> Lease | None:
+        """Returns a lease that starts at `sent`, or None if it would be over already."""
+        rate = self._config.clock_rate_min
+        lease = Lease(self._config.ttl * rate, sent, self._config.grace * rate)
+        return lease if lease.remaining(now) else None
 
     def _on_attached(self, link: Link, epoch: int, sent: float, now: float) -> None:
         if self.locks.lease:
