@@ -36,7 +36,7 @@ final class Engine {
   final Wakeups wakeups = new Wakeups(this::flush, completions);
   /** The callbacks for jeopardy and loss. Each stays here until a thread could be started for it. */
   final List<Runnable> dueCallbacks = new ArrayList<>();
-  private final LeaderFinder finder;
+  final LeaderFinder finder;
   private final List<Session> sessions = new ArrayList<>(); // Only the last one can take new requests.
   private final List<Read> reads = new ArrayList<>();
   private final CompletableFuture<Void> drained = new CompletableFuture<>();

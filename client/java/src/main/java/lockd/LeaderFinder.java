@@ -245,7 +245,8 @@ final class LeaderFinder {
       }
       return false;
     }
-    if (replied.size() < dials.size() && now < probeEndsAt) return false;
+    List<Node> heard = replied.stream().map(dial -> dial.node).toList();
+    if (now < probeEndsAt && dials.stream().anyMatch(dial -> !heard.contains(dial.node))) return false;
     if (replied.stream().mapToLong(dial -> dial.hello.clusterId()).distinct().count() > 1) {
       throw new LockdException(LockdException.Reason.REFUSED, replied.stream()
           .map(dial -> dial.node.endpoint + " is in cluster " + Long.toUnsignedString(dial.hello.clusterId()))
