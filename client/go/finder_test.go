@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -44,6 +45,25 @@ func TestRelayServesUntilTheLeaderIsReachable(t *testing.T) {
 	received[*pb.AttachSessionRequest](t, leader, 1)
 	expect(t, lock.Unlock())
 	received[*pb.ReleaseRequest](t, leader, 1)
+}
+
+func TestFrozenFollowerDelaysTheFirstSearchOnlyByTheProbe(t *testing.T) {
+	t.Parallel()
+	const frozen = "127.0.0.1:1" // The test plays the dials, so nothing connects.
+	leader := &link{address: "127.0.0.1:2", clusterID: 5, isLeader: true}
+	f := &newClient(t, Config{Endpoints: []string{frozen, leader.address}}).finder
+	s := f.start(nil)
+	if s.due[leader.address].After(s.started) {
+		t.Error("the leader's dial waits for the follower's")
+	}
+	expect(t, errorOf(f.step(s, dialResult{address: leader.address, link: leader})))
+	if wait := f.dialDue(s); wait > 250*time.Millisecond {
+		t.Error("the probe waits for", wait)
+	}
+	s.probeEnd = time.Now()
+	if found, err := f.step(s, dialResult{}); found != leader {
+		t.Error("the search does not use the probe's connection:", found, err)
+	}
 }
 
 func TestOldFollowerIsNoRelay(t *testing.T) {
