@@ -133,8 +133,9 @@ func parseAddress(text string) string {
 	return net.JoinHostPort(ipv6+host, port)
 }
 
-func setDefault(field *string, value string) {
-	if *field == "" {
+func setDefault[T comparable](field *T, value T) {
+	var zero T
+	if *field == zero {
 		*field = value
 	}
 }

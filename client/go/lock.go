@@ -56,9 +56,13 @@ func (c *Client) Do(ctx context.Context, name string, work func(context.Context,
 	if err != nil {
 		return err
 	}
-	err = lock.guard(ctx, work)
-	loss := lock.Err()
-	if loss == ErrUnlocked {
+	return lock.addLoss(lock.guard(ctx, work))
+}
+
+// addLoss returns the result of work that ran under the lock, combined with any loss.
+func (l *Lock) addLoss(err error) error {
+	loss := l.Err()
+	if loss == nil || loss == ErrUnlocked {
 		return err
 	}
 	if err == nil {

@@ -8,7 +8,7 @@ from .async_client import AsyncClient, AsyncElection, AsyncWatch
 from .async_lock import AsyncLock
 from .base import current_lock
 from .client import Client, Election, Watch
-from .errors import Deadlock, Denied, LockdError, LockLost, Refused, TimedOut, Unavailable
+from .errors import Deadlock, Denied, LockdError, LockLost, Refused, TimedOut, TooLate, Unavailable
 from .lock import Lock
 from .records import Event, Holder, LockInfo
 from .rlock import AsyncRLock, RLock
@@ -16,6 +16,6 @@ from .tls_files import tls_context
 
 __all__ = [
     "AsyncClient", "AsyncElection", "AsyncLock", "AsyncRLock", "AsyncWatch", "Client", "Deadlock", "Denied", "Election",
-    "Event", "Holder", "Lock", "LockInfo", "LockLost", "LockdError", "RLock", "Refused", "TimedOut", "Unavailable", "Watch",
-    "current_lock", "tls_context",
+    "Event", "Holder", "Lock", "LockInfo", "LockLost", "LockdError", "RLock", "Refused", "TimedOut", "TooLate",
+    "Unavailable", "Watch", "current_lock", "tls_context",
 ]

@@ -10,7 +10,8 @@ from .async_lock import AsyncLock, current_task, perform, wait_for_callbacks
 from .base import CURRENT_LOCK, BaseClient, BaseWatch
 from .core import reads
 from .driver import Close
-from .errors import LockLost
+from .errors import LockLost, TimedOut
+from .once import Period
 from .records import Event, Holder, LockInfo
 from .rlock import AsyncRLock
 
@@ -63,6 +64,34 @@ class AsyncClient(BaseClient):
             return call
 
         return decorate
+
+    async def once(self, name: Name, job: Callable[[AsyncLock, str], Awaitable[object]], *, every: Duration | None = None,
+                   period: str | None = None, keep: Duration | None = None, wait: Duration | None = None,
+                   value: Value = b"", lock_delay: Duration | None = None, max_hold: Duration | None = None) -> bool:
+        """Awaits `job(lock, period)` under the lock and returns True, or returns False if the period is already done."""
+        due, has_run = Period(name, every, period, keep, wait), None
+        lock = self.lock(name, wait=due.wait, value=value, lock_delay=lock_delay, max_hold=max_hold)
+        try:
+            async with lock:
+                has_run = await self._run_if_due(due, lock, job)
+        except LockLost:
+            if has_run is None:
+                raise
+        finally:
+            lock._abort()
+        return has_run
+
+    async def _run_if_due(self, due: Period, lock: AsyncLock, job: Callable[[AsyncLock, str], Awaitable[object]]) -> bool:
+        try:
+            async with self.lock(due.marker, wait=0, shared=True):
+                pass
+        except TimedOut:
+            return False
+        due.check_start(lock)
+        lazy.check_result(job, await job(lock, due.key), is_blocking=False)
+        with due.marking(lock):
+            async with self.lock(due.marker, wait=0, at_least=due.keep):
+                return True
 
     def election(self, name: Name) -> "AsyncElection":
         return AsyncElection(self, arguments.name_bytes(name))

@@ -9,9 +9,10 @@ from .arguments import Duration, Name, Names, Value
 from .base import CURRENT_LOCK, BaseClient, BaseWatch
 from .core import reads
 from .driver import Close
-from .errors import LockLost
+from .errors import LockLost, TimedOut
 from .holds import Hold
 from .lock import Lock, current_thread
+from .once import Period
 from .records import Event, Holder, LockInfo
 from .rlock import RLock
 
@@ -86,6 +87,46 @@ class Client(BaseClient):
             return call
 
         return decorate
+
+    def once(self, name: Name, job: Callable[[Lock, str], object], *, every: Duration | None = None,
+             period: str | None = None, keep: Duration | None = None, wait: Duration | None = None, value: Value = b"",
+             lock_delay: Duration | None = None, max_hold: Duration | None = None) -> bool:
+        """Calls `job(lock, period)` under the lock and returns True, or returns False if the period is already done.
+
+        `every`: the length of the periods, which are counted in UTC from the epoch.
+        `period`: a key of your own, instead of `every`. It needs `keep`.
+        `keep`: how long the cluster remembers that the period is done.
+        The other arguments are those of `lock`, and do not apply to the period's marker.
+
+        If `job` raises an exception, the period stays due. Raises TimedOut if another run outlasts `wait`, LockLost if
+        the lock was lost or the marker could not be written, and also TooLate, Unavailable or Refused.
+        """
+        due, has_run = Period(name, every, period, keep, wait), None
+        lock = Lock(self, arguments.lock_spec(name, due.wait, False, 0, 0, value, None, lock_delay, max_hold))
+        try:
+            with lock:
+                has_run = self._run_if_due(due, lock, job)
+        except LockLost:
+            if has_run is None:
+                raise
+        finally:
+            lock._abort()
+        return has_run
+
+    def _run_if_due(self, due: Period, lock: Lock, job: Callable[[Lock, str], object]) -> bool:
+        try:
+            self._touch(due.marker, shared=True)
+        except TimedOut:
+            return False
+        due.check_start(lock)
+        lazy.check_result(job, job(lock, due.key), is_blocking=True)
+        with due.marking(lock):
+            self._touch(due.marker, at_least=due.keep)
+        return True
+
+    def _touch(self, marker: bytes, shared: bool = False, at_least: float = 0) -> None:
+        """Tries a name and releases it, even if a signal handler raises an exception."""
+        self.locked(marker, wait=0, shared=shared, at_least=at_least)(lambda: None)()
 
     def election(self, name: Name) -> "Election":
         return Election(self, arguments.name_bytes(name))

@@ -9,6 +9,10 @@ class TimedOut(LockdError):
     """The lock was busy for the whole of `wait`."""
 
 
+class TooLate(LockdError):
+    """`once` has not run its job, because it has waited so long that the period's marker may have expired."""
+
+
 class Unavailable(LockdError):
     """The request has failed, and has acquired no lock.
 

@@ -1,4 +1,4 @@
-"""Keeps `locked` from returning an object whose code would run after the lock has been released."""
+"""Keeps `locked` and `once` from returning an object whose code would run after the lock has been released."""
 import contextlib
 import inspect
 
@@ -6,7 +6,7 @@ _LAZY_TYPES = (map, filter, contextlib._GeneratorContextManager, contextlib._Asy
 
 
 def error(function: object, advice: str = "a `with` block inside that code") -> TypeError:
-    return TypeError(f"locked() cannot protect {function!r}, whose code runs after the call has returned. Use {advice}")
+    return TypeError(f"the lock cannot protect {function!r}, whose code runs after the call has returned. Use {advice}")
 
 
 def check_result(function: object, result: object, is_blocking: bool) -> None:

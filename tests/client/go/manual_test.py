@@ -49,18 +49,17 @@ class ManualTest(unittest.TestCase):
         (top / "lockd").symlink_to(ROOT)
         folder = top / "app"
         folder.mkdir()
-        program, *fragments = blocks("go")
+        program, *fragments = [each for each in blocks("go") if "cron." not in each]  # schedulers_test.py runs that one.
         (folder / "go.mod").write_text("\n".join(["module app\n\ngo 1.19\n", *blocks("text")]))
         (folder / "main.go").write_text(program)
         (folder / "fragments.go").write_text(
             FRAGMENTS % "".join(f"func(ctx context.Context) error {{\n{each}}}, " for each in fragments))
         self.assertRegex(self.run_program("go", "run", ".", folder=folder),
-                         r'^cleaning up\ndeadlock: true\nconnect to ""\n'
+                         r'^deadlock: true\nconnect to ""\n'
                          r"locked with token \d+\n$")
         self.assertIn("func (c *Client) TryLock", self.run_program("go", "doc", "-all", "lockd", folder=folder))
         self.assertEqual(json.loads(nodes.shared_cluster().ask("sessions", "--json")), [])
-        locks = json.loads(nodes.shared_cluster().ask("list", "--json"))
-        self.assertEqual([(lock["lock_id"], lock["status"]) for lock in locks], [("cleanup", "delayed")])
+        self.assertEqual(json.loads(nodes.shared_cluster().ask("list", "--json")), [])
 
     def test_installation_from_git_and_from_a_module_archive(self):
         top = Path(self.enterContext(tempfile.TemporaryDirectory()))

@@ -18,7 +18,7 @@ export PYTHONPATH=$root/client/python:$root/tests/client/python:$folder/modules 
 python=$folder/python/bin/python
 "$python" -c 'import sys, google.protobuf; print(sys.version, "with protobuf", google.protobuf.__version__)'
 status=0
-for name in lease core client api with_block asyncio cluster two_clusters fork rules pools process misuse costs; do
+for name in lease core client api with_block asyncio cluster two_clusters fork rules once pools process misuse costs; do
   echo "== $name"
   timeout 300 "$python" "$root/tests/client/python/${name}_test.py" || status=1
 done

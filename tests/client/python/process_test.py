@@ -50,6 +50,7 @@ class ProcessTest(unittest.TestCase):
     def test_the_programs_of_the_guide(self) -> None:
         guide = (Path(__file__).resolve().parents[3] / "docs/python.md").read_text()
         programs = re.findall(r"```python\n(.*?)```", guide, re.DOTALL)
+        programs = [each for each in programs if "apscheduler" not in each]  # schedulers_test.py runs that one.
         self.assertGreater(len(programs), 5)
         for program in programs:
             with self.subTest(program):

@@ -7,4 +7,8 @@ public final class LockLostException extends IllegalMonitorStateException {
   LockLostException(LockRequest request, String cause) {
     super(request + " was lost: " + cause);
   }
+
+  LockLostException(String message) {
+    super(message);
+  }
 }

@@ -10,6 +10,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Executor;
 import java.util.concurrent.TimeoutException;
 import java.util.function.Function;
@@ -124,6 +125,24 @@ public final class LockdClient implements AutoCloseable {
       Function<Hold, T> task) {
     return new LockedTask<>(Objects.requireNonNull(executor), Objects.requireNonNull(task))
         .startAfter(acquireAsync(request, wait));
+  }
+
+  /**
+   * Waits for a lock and runs a job under it, unless a replica has already done the period.
+   *
+   * @param request one exclusive name, without at-least; its options do not apply to the period's marker
+   * @param once the period
+   * @param job the work; the period is done if it returns
+   * @return true if the job ran, and false if the period was already done
+   * @throws ExecutionException if the job has failed; the period stays due
+   * @throws TimeoutException if another run outlasts the wait
+   * @throws Once.TooLateException if the marker may have expired during the wait
+   * @throws LockLostException if the job ran, but the lock was lost or the marker could not be written
+   * @throws InterruptedException if the thread is interrupted
+   */
+  public boolean once(LockRequest request, Once once, Once.Job job)
+      throws ExecutionException, InterruptedException, TimeoutException {
+    return once.run(acquirer, engine.settings.clock(), request, Objects.requireNonNull(job));
   }
 
   /**

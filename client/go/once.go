@@ -1,0 +1,118 @@
+package lockd
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"time"
+
+	"lockd/internal/pb"
+)
+
+const keepPeriods = 3
+
+// A Period selects the run of a scheduled job. Set either Every, or Key and Keep.
+type Period struct {
+	Every time.Duration // the length of the periods, which are counted in UTC from the epoch
+	Key   string        // a key of your own
+	Keep  time.Duration // how long the cluster remembers that the period is done; at most 31 days
+	Wait  time.Duration // how long to wait for another run; the default is Keep
+}
+
+// A Job does the work of the period with this key. Its context is cancelled if the lock is lost.
+type Job func(ctx context.Context, lock *Lock, period string) error
+
+// Once waits for the lock and calls job, unless a replica has already done the period. It reports
+// whether it has called job. The error is nil only if the period is done.
+//
+// If job was called, an error is the job's own, or matches ErrLost if the lock was lost or the
+// marker could not be written. Otherwise it matches ErrBusy if another run outlasts the wait, or
+// ErrTooLate, or is another error of Lock.
+//
+// The options may be Value, MaxHold and LockDelay. They do not apply to the period's marker.
+func (c *Client) Once(ctx context.Context, name string, period Period, job Job, options ...Option) (ran bool, err error) {
+	start := c.clock()
+	age, err := period.complete(time.Now())
+	if err != nil {
+		return false, err
+	}
+	marker := name + "/done/" + period.Key
+	if err := checkOnce(name, marker, options); err != nil {
+		return false, err
+	}
+	wait, cancel := context.WithTimeout(ctx, period.Wait)
+	defer cancel()
+	lock, err := c.Lock(wait, name, options...)
+	if err != nil {
+		return false, err
+	}
+	defer lock.Unlock()
+
+	switch err := c.touch(ctx, marker, Shared); {
+	case errors.Is(err, ErrBusy):
+		return false, nil
+	case err != nil:
+		return false, err
+	case age+c.clock()-start >= period.Keep:
+		return false, fail(ErrTooLate, "the job did not run, because the marker %q may have expired during the wait; "+
+			"use a longer Keep than %v", marker, period.Keep)
+	case lock.Err() != nil:
+		return false, fail(ErrUnavailable, "the job did not run, because lock %q was lost", name).because(lock.Err())
+	}
+	if err := job(lock.newContext(ctx), lock, period.Key); err != nil {
+		return true, lock.addLoss(err)
+	}
+	if err = lock.Err(); err == nil {
+		err = c.touch(Detach(ctx), marker, AtLeast(period.Keep)) // The work is done, even if ctx has ended.
+	}
+	if err != nil {
+		return true, fail(ErrLost, "the job ran, but period %s is not marked as done and may run again: %s",
+			period.Key, strings.TrimPrefix(err.Error(), "lockd: ")).because(err)
+	}
+	return true, nil
+}
+
+// touch tries a name and unlocks it.
+func (c *Client) touch(ctx context.Context, name string, options ...Option) error {
+	lock, err := c.TryLock(ctx, name, options...)
+	if err == nil {
+		lock.Unlock()
+	}
+	return err
+}
+
+// complete fills in the key and the defaults, and returns the time since the start of the period.
+func (p *Period) complete(now time.Time) (age time.Duration, err error) {
+	if (p.Every == 0) == (p.Key == "") {
+		return 0, fail(ErrInvalid, "a Period needs either Every, or Key and Keep")
+	}
+	if p.Key == "" {
+		if p.Every < 0 || p.Every > atLeastMax || p.Every%time.Millisecond != 0 {
+			return 0, fail(ErrInvalid, "Every must be whole milliseconds, from 1ms to %v, not %v", atLeastMax, p.Every)
+		}
+		age = time.Duration(now.UnixNano()) % p.Every
+		p.Key = strings.TrimSuffix(now.Add(-age).UTC().Format("2006-01-02T15:04:05.000"), ".000") + "Z"
+		setDefault(&p.Keep, clamp(keepPeriods*p.Every, 0, atLeastMax))
+	}
+	if least := clamp(p.Every, time.Millisecond, atLeastMax); p.Keep < least || p.Keep > atLeastMax {
+		return 0, fail(ErrInvalid, "Keep must be from %v to %v, not %v", least, atLeastMax, p.Keep)
+	}
+	if p.Wait < 0 {
+		return 0, fail(ErrInvalid, "Wait must not be negative, but is %v", p.Wait)
+	}
+	setDefault(&p.Wait, p.Keep)
+	return age, nil
+}
+
+func checkOnce(name, marker string, options []Option) error {
+	request, err := newRequest(name, options)
+	switch {
+	case err != nil:
+		return err
+	case request.Mode != pb.LockMode_LOCK_MODE_EXCLUSIVE || len(request.Also) > 0 || request.AtLeastMs != 0:
+		return fail(ErrInvalid, "Once takes one exclusive lock; remove the mode, Also and AtLeast")
+	case len(marker) > nameBytesMax:
+		return fail(ErrInvalid, "the marker (name and period) must have at most %d bytes, not %d", nameBytesMax, len(marker))
+	}
+	return nil
+}

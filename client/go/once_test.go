@@ -1,0 +1,143 @@
+package lockd
+
+import (
+	"context"
+	"errors"
+	"io"
+	"strings"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"lockd/internal/pb"
+)
+
+const testMarker = "job/done/p"
+
+var testPeriod = Period{Key: "p", Keep: time.Hour}
+
+type onceResult struct {
+	ran bool
+	err error
+}
+
+func startOnce(client *Client, period Period, work func(context.Context) error, options ...Option) <-chan onceResult {
+	result := make(chan onceResult, 1)
+	go func() {
+		wasCalled := false
+		ran, err := client.Once(background, "job", period, func(ctx context.Context, _ *Lock, key string) error {
+			wasCalled = key == period.Key
+			return work(ctx)
+		}, options...)
+		if ran != wasCalled {
+			err = errors.New("the result does not match the call of the job")
+		}
+		result <- onceResult{ran, err}
+	}()
+	return result
+}
+
+func expectOnce(t *testing.T, results <-chan onceResult, ran bool, kinds ...error) {
+	t.Helper()
+	result := receive(t, results)
+	if expect(t, result.err, kinds...); result.ran != ran {
+		t.Fatal("ran is", result.ran)
+	}
+}
+
+func succeed(context.Context) error { return nil }
+
+func TestOnceWaitersTakeOverUntilThePeriodIsDone(t *testing.T) {
+	t.Parallel()
+	nodes := newCluster(t, 1)
+	client, started, end := nodes.client(), make(chan bool), make(chan error)
+	first := startOnce(client, testPeriod, func(context.Context) error { close(started); return <-end })
+	receive(t, started)
+	second := startOnce(client, testPeriod, succeed)
+	nodes.awaitWaiters("job", 1)
+	third := startOnce(client, testPeriod, succeed)
+	nodes.awaitWaiters("job", 2)
+	await(t, "a short wait reports the other run", func() bool {
+		return errors.Is(receive(t, startOnce(client, Period{Key: "p", Keep: time.Hour, Wait: time.Second / 4}, nil)).err, ErrBusy)
+	})
+	end <- io.EOF
+	expectOnce(t, first, true, io.EOF)
+	expectOnce(t, second, true)
+	expectOnce(t, third, false)
+	expectOnce(t, startOnce(client, Period{Key: "q", Keep: time.Hour}, succeed), true)
+	nodes.lockctl("unlock", testMarker, "--now")
+	expectOnce(t, startOnce(client, testPeriod, succeed), true)
+}
+
+func TestOnceMarksWithoutHoldOptionsEvenIfItsContextHasEnded(t *testing.T) {
+	t.Parallel()
+	node := newFakeNode(t, usual)
+	ctx, cancel := context.WithCancel(background)
+	defer cancel()
+	job := func(context.Context, *Lock, string) error { cancel(); return nil }
+	expect(t, errorOf(node.client.Once(ctx, "job", testPeriod, job, Value("v"), LockDelay(time.Second))))
+	requests := received[*pb.AcquireRequest](t, node, 3)
+	for i, want := range []*pb.AcquireRequest{
+		{Name: []byte("job"), Mode: pb.LockMode_LOCK_MODE_EXCLUSIVE, WaitMs: -1, Value: []byte("v"), LockDelayMs: 1000},
+		{Name: []byte(testMarker), Mode: pb.LockMode_LOCK_MODE_SHARED},
+		{Name: []byte(testMarker), Mode: pb.LockMode_LOCK_MODE_EXCLUSIVE, AtLeastMs: 3_600_000},
+	} {
+		if want.Mutation = requests[i].Mutation; !proto.Equal(requests[i], want) {
+			t.Errorf("got %v, want %v", requests[i], want)
+		}
+	}
+}
+
+func TestOnceReportsARunWithoutAMarker(t *testing.T) {
+	t.Parallel()
+	node := newFakeNode(t, usual)
+	lose := func(ctx context.Context) error { node.suspend(node.client.config.TTL); <-ctx.Done(); return nil }
+	expectOnce(t, startOnce(node.client, testPeriod, lose), true, ErrLost)
+	if requests := received[*pb.AcquireRequest](t, node, 2); len(requests) > 2 {
+		t.Error("the period was marked after the loss")
+	}
+	limit := &pb.AcquireReply{Result: pb.AcquireResult_ACQUIRE_RESULT_LIMIT}
+	node.setScript(replies[*pb.AcquireRequest](nil, nil, limit, nil, limit))
+	expectOnce(t, startOnce(node.client, testPeriod, succeed), true, ErrLost, ErrUnavailable)
+	expectOnce(t, startOnce(node.client, testPeriod, succeed), false, ErrUnavailable) // The probe fails.
+}
+
+func TestOnceDoesNotRunAfterALongWait(t *testing.T) {
+	t.Parallel()
+	node := newFakeNode(t, usual)
+	node.setScript(func(request proto.Message) proto.Message {
+		if _, ok := request.(*pb.AcquireRequest); ok {
+			node.asleep.Store(int64(time.Minute))
+		}
+		return nil
+	})
+	expectOnce(t, startOnce(node.client, Period{Key: "p", Keep: time.Minute}, succeed), false, ErrTooLate)
+}
+
+func TestOnceChecksItsArgumentsFirst(t *testing.T) {
+	t.Parallel()
+	client := newFakeNode(t, always[*pb.ClientHello](silence)).client
+	for _, period := range []Period{{}, {Key: "p"}, {Every: 5}, {Every: -time.Hour}, {Every: time.Hour, Key: "p"},
+		{Every: time.Hour, Keep: time.Minute}, {Every: time.Hour, Wait: -1}, {Key: "p", Keep: atLeastMax + 1},
+		{Key: strings.Repeat("p", 1020), Keep: time.Hour}} {
+		expectOnce(t, startOnce(client, period, nil), false, ErrInvalid)
+	}
+	for _, option := range []Option{Shared, Permits(1, 2), Also(Exclusive, "b"), AtLeast(time.Hour)} {
+		expectOnce(t, startOnce(client, testPeriod, nil, option), false, ErrInvalid)
+	}
+}
+
+func TestPeriodKeysAndDefaults(t *testing.T) {
+	for _, want := range []Period{
+		{Every: time.Second / 4, Key: "2001-09-09T01:46:40.250Z", Keep: 750 * time.Millisecond},
+		{Every: time.Hour, Key: "2001-09-09T01:00:00Z", Keep: 3 * time.Hour},
+		{Every: 14 * 24 * time.Hour, Key: "2001-08-30T00:00:00Z", Keep: atLeastMax},
+	} {
+		got := Period{Every: want.Every}
+		expect(t, errorOf(got.complete(time.UnixMilli(1_000_000_000_300).In(time.FixedZone("", 1800)))))
+		if got.Key != want.Key || got.Keep != want.Keep {
+			t.Errorf("got %v, want %v", got, want)
+		}
+	}
+}

@@ -1,0 +1,167 @@
+package lockd;
+
+import java.time.Duration;
+import java.time.Instant;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.TimeoutException;
+
+/**
+ * The period of a scheduled job, for {@link LockdClient#once}. It is immutable, and can be used many times. The methods
+ * throw {@link IllegalArgumentException} for invalid values.
+ */
+public final class Once {
+  private static final Duration KEEP_MAX = Duration.ofDays(31);
+  private static final int KEEP_PERIODS = 3;
+
+  /** The work of one period. */
+  @FunctionalInterface
+  public interface Job {
+    /**
+     * Does the work.
+     *
+     * @param hold the job's lock, which must stay open
+     * @param period the key of the period
+     * @throws Exception if the period is not done
+     */
+    void run(Hold hold, String period) throws Exception;
+  }
+
+  /** The job has not run, because its caller has waited so long that the period's marker may have expired. */
+  public static final class TooLateException extends RuntimeException {
+    private static final long serialVersionUID = 1;
+
+    private TooLateException(String message) {
+      super(message);
+    }
+  }
+
+  private final long everyMs; // 0 if there is a key
+  private final String key;
+  final Duration keep;
+  private final Duration wait; // null for the default
+
+  private Once(long everyMs, String key, Duration keep, Duration wait) {
+    this.everyMs = everyMs;
+    this.key = key;
+    this.keep = checked("keep", keep, Duration.ofMillis(Math.max(everyMs, 1)));
+    this.wait = wait;
+  }
+
+  /**
+   * {@return the period in which each call starts} Periods are counted in UTC from the epoch.
+   *
+   * @param length 1 ms to 31 days
+   */
+  public static Once every(Duration length) {
+    long everyMs = checked("the period", length, Duration.ofMillis(1)).toMillis();
+    return new Once(everyMs, null, Duration.ofMillis(Math.min(KEEP_PERIODS * everyMs, KEEP_MAX.toMillis())), null);
+  }
+
+  /**
+   * {@return a period with a key of your own}
+   *
+   * @param key the same on all replicas
+   * @param keep how long the cluster remembers that the period is done; at most 31 days
+   */
+  public static Once period(String key, Duration keep) {
+    if (key.isEmpty()) throw new IllegalArgumentException("the key of the period is empty");
+    return new Once(0, key, keep, null);
+  }
+
+  /**
+   * {@return a copy for which the cluster remembers this long that a period is done}
+   *
+   * @param time one period to 31 days
+   */
+  public Once withKeep(Duration time) {
+    return new Once(everyMs, key, time, wait);
+  }
+
+  /**
+   * {@return a copy that waits this long for another run} The default is the time for which the marker is kept.
+   *
+   * @param time zero only tries
+   */
+  public Once withWait(Duration time) {
+    return new Once(everyMs, key, keep, time);
+  }
+
+  String keyAt(long nowMs) {
+    return key != null ? key : Instant.ofEpochMilli(nowMs - nowMs % everyMs).toString();
+  }
+
+  boolean run(Acquirer acquirer, Clock clock, LockRequest request, Job job)
+      throws ExecutionException, InterruptedException, TimeoutException {
+    if (request.claims.size() > 1 || request.claims.get(0).mode() != LockInfo.Mode.EXCLUSIVE || request.atLeastMs != 0) {
+      throw new IllegalArgumentException("once needs a request for one exclusive name, without withAtLeast");
+    }
+    long start = clock.now();
+    long nowMs = System.currentTimeMillis();
+    long deadline = start + keep.minusMillis(key != null ? 0 : nowMs % everyMs).toNanos();
+    String period = keyAt(nowMs);
+    String marker = request.claims.get(0).name() + "/done/" + period;
+    LockRequest probe = LockRequest.shared(marker);
+
+    Hold hold = acquirer.interruptibly(request, Clock.nanos(wait != null ? wait : keep));
+    try {
+      if (!touch(acquirer, probe)) return false;
+      if (Thread.interrupted()) throw new InterruptedException();
+      if (clock.now() >= deadline) {
+        throw new TooLateException("the job did not run, because the marker '" + marker
+            + "' may have expired during the wait; keep it for longer than " + keep);
+      }
+      if (!hold.isHeld()) {
+        throw new LockdException(LockdException.Reason.UNAVAILABLE,
+            "the job did not run, because " + request + " was lost");
+      }
+      call(job, hold, period);
+      mark(acquirer, hold, marker);
+      return true;
+    } finally {
+      release(hold);
+    }
+  }
+
+  private static void call(Job job, Hold hold, String period) throws ExecutionException, InterruptedException {
+    try {
+      job.run(hold, period);
+    } catch (InterruptedException e) {
+      throw e;
+    } catch (Exception e) {
+      throw new ExecutionException("the job has failed in period " + period + ": " + e, e);
+    }
+  }
+
+  private void mark(Acquirer acquirer, Hold hold, String marker) {
+    String cause;
+    try {
+      if (hold.isHeld() && touch(acquirer, LockRequest.exclusive(marker).withAtLeast(keep))) return;
+      cause = hold.isHeld() ? "the marker is busy" : "its lock has ended";
+    } catch (LockdException e) {
+      cause = e.getMessage();
+    }
+    throw new LockLostException("the job ran, but may run again, because '" + marker + "' was not written: " + cause);
+  }
+
+  /** Tries a name and releases it. Returns false if it is busy. */
+  private static boolean touch(Acquirer acquirer, LockRequest request) {
+    Hold hold = acquirer.uninterruptibly(request, 0);
+    if (hold != null) release(hold);
+    return hold != null;
+  }
+
+  private static void release(Hold hold) {
+    try {
+      hold.close();
+    } catch (LockLostException e) {
+      // The client has logged the loss, which no longer changes the result.
+    }
+  }
+
+  private static Duration checked(String what, Duration time, Duration least) {
+    if (time.compareTo(least) < 0 || time.compareTo(KEEP_MAX) > 0) {
+      throw new IllegalArgumentException(what + " is " + time + "; allowed: " + least + " to 31 days");
+    }
+    return time;
+  }
+}

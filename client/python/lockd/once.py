@@ -1,0 +1,55 @@
+"""The part of `once` that both front ends share: the key of a period, its marker, and its deadline."""
+import contextlib
+import time
+from collections.abc import Iterator
+
+from . import arguments, clock, records
+from .arguments import Duration, Name
+from .base import BaseLock
+from .errors import LockdError, LockLost, TooLate, Unavailable
+
+_KEEP_MAX = 31 * 24 * 3600
+_KEEP_PERIODS = 3
+
+
+def key_of(start_ms: int) -> str:
+    seconds, rest = divmod(start_ms, 1000)
+    return time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(seconds)) + (f".{rest:03}Z" if rest else "Z")
+
+
+class Period:
+    def __init__(self, name: Name, every: Duration | None, key: str | None, keep: Duration | None,
+                 wait: Duration | None) -> None:
+        if (every is None) == (key is None) or (every is None and keep is None):
+            raise TypeError("once() needs either every, or period and keep")
+        start, length = clock.now(), 0.001
+        if key is None:
+            length = arguments.seconds("every", every, 0.001, _KEEP_MAX)
+            now_ms = time.time_ns() // 1_000_000
+            age_ms = now_ms % round(1000 * length)
+            key, start = key_of(now_ms - age_ms), start - age_ms / 1000
+        self.key = key
+        self.keep = (min(_KEEP_PERIODS * length, _KEEP_MAX) if keep is None
+                     else arguments.seconds("keep", keep, length, _KEEP_MAX))
+        self.wait = self.keep if wait is None else wait
+        self.marker = arguments.name_bytes(arguments.name_bytes(name) + b"/done/" + arguments.name_bytes(key, "period"),
+                                           "the marker (name and period)")
+        self._deadline = start + self.keep
+
+    def check_start(self, lock: BaseLock) -> None:
+        """Raises unless the absence of the marker proves that the job is due."""
+        if clock.now() >= self._deadline:
+            raise TooLate(f"the job did not run, because the marker '{records.decode(self.marker)}' may have expired "
+                          f"during the wait: use a longer keep than {self.keep:g} s")
+        if not lock.held:
+            raise Unavailable(f"the job did not run, because lock '{lock.name}' was lost")
+
+    @contextlib.contextmanager
+    def marking(self, lock: BaseLock) -> Iterator[None]:
+        """Surrounds the writing of the marker, and turns each failure into LockLost."""
+        try:
+            if not lock.held:
+                raise lock._loss(lock._acquired_hold())
+            yield
+        except LockdError as error:
+            raise LockLost(f"the job ran, but period {self.key} is not marked as done and may run again: {error}") from error
