@@ -5,6 +5,9 @@
 #include <utility>
 
 #include <lockd/boot_clock.h>
+#include "absl/strings/str_cat.h"
+#include "client/api/period.h"
+#include "client/session/link/endpoint_errors.h"
 #include "protocol/limits.h"
 
 namespace lockd {
@@ -76,7 +79,65 @@ RunOnceResult RunIn(const BlockingSession& session, BlockingClient& client, cons
   return {.status = RunOnceStatus::kDone, .message = "done"};
 }
 
+PeriodResult PeriodNotStarted(const absl::Status& why) {
+  const bool is_final = absl::IsInvalidArgument(why) || absl::IsPermissionDenied(why);
+  return {is_final ? PeriodStatus::kRefused : PeriodStatus::kUnavailable,
+          std::string(why.message())};
+}
+
+PeriodResult RunIfDue(const BlockingSession& session, const AcquireResult& turn,
+                      const internal::Period& period, const PeriodJob& job) {
+  if (turn.status == AcquireStatus::kBusy || turn.status == AcquireStatus::kTimedOut) {
+    return {PeriodStatus::kRunsElsewhere, "the job is still running elsewhere"};
+  }
+  if (!turn.granted()) return PeriodNotStarted(turn.ToStatus());
+  AcquireResult probe = session.Acquire(period.marker, internal::Period::kProbe);
+  if (probe.status == AcquireStatus::kBusy) return {PeriodStatus::kAlreadyDone, "already done"};
+  if (!probe.granted()) return PeriodNotStarted(probe.ToStatus());
+  session.Release(std::move(probe.lock));
+  if (std::string why = period.WhyTooLate(); !why.empty())
+    return {PeriodStatus::kTooLate, std::move(why)};
+  if (!turn.lock.held()) return {PeriodStatus::kUnavailable, "the lock was lost before the job"};
+
+  if (!job(turn.lock, period.key)) return {PeriodStatus::kFailed, "the job failed"};
+  const absl::Status marked = turn.lock.held()
+                                  ? session.Acquire(period.marker, period.MarkOptions()).ToStatus()
+                                  : absl::AbortedError("the lock was lost");
+  if (marked.ok()) return {PeriodStatus::kRan, "done"};
+  return {
+      PeriodStatus::kUnmarked,
+      absl::StrCat("the job ran, but is not marked as done and may run again: ", marked.message())};
+}
+
 }  // namespace
+
+PeriodResult RunOncePerPeriod(BlockingClient& client, const std::string& name,
+                              const PeriodOptions& options, const PeriodJob& job,
+                              const std::stop_token& stop) {
+  const absl::StatusOr<internal::Period> period =
+      internal::Period::Make(name, options.every, options.period, options.keep);
+  if (!period.ok()) return PeriodNotStarted(period.status());
+  const auto time_left = [wait = options.wait.value_or(period->keep), begin = BootClock::now()] {
+    if (wait == kWaitWithoutLimit) return wait;
+    return std::max(wait - std::chrono::floor<milliseconds>(BootClock::now() - begin), kTry);
+  };
+  // The wait continues in a new session after an outage.
+  for (SessionOptions session_options = options.session;;) {
+    const absl::StatusOr<BlockingSession> session = client.OpenSessionOrStop(session_options, stop);
+    if (!session.ok()) {
+      if (client::IsTransient(session.status()) && time_left() != kTry) continue;
+      return PeriodNotStarted(session.status());
+    }
+    session_options.cluster_id = session->cluster_id();
+    const AcquireOptions acquire{
+        .wait = time_left(), .max_hold = options.max_hold, .lock_delay = options.lock_delay};
+    const AcquireResult turn = session->Acquire(name, acquire, stop);
+    if (turn.status == AcquireStatus::kSessionLost && time_left() != kTry) continue;
+    PeriodResult result = RunIfDue(*session, turn, *period, job);
+    session->Close().IgnoreError();  // If this fails, the session expires after its TTL.
+    return result;
+  }
+}
 
 RunOnceResult RunOnce(BlockingClient& client, const std::string& name, milliseconds period,
                       const Job& job, const RunOnceOptions& options) {

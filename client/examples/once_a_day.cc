@@ -3,6 +3,7 @@
 //   0 3 * * *  once_a_day [--endpoints host:port,...] [--lock NAME]
 #include <chrono>
 #include <iostream>
+#include <string>
 
 #include "client/examples/arguments.h"
 
@@ -11,23 +12,12 @@
 int main(int argc, char** argv) {
   const examples::Arguments arguments(argc, argv);
   lockd::BlockingClient client({.endpoints = arguments.endpoints});
-  const auto job = [](const lockd::DistributedLock& lock) {
-    std::cout << "writing today's report, token " << lock.token() << '\n';
+  const auto job = [](const lockd::DistributedLock& lock, const std::string& period) {
+    std::cout << "writing today's report (" << period << "), token " << lock.token() << '\n';
     return true;  // false reports a failure
   };
-  // The period is less than a day, because tomorrow's start may be slightly earlier than today's.
-  const lockd::RunOnceResult result =
-      lockd::RunOnce(client, arguments.lock + "/report", std::chrono::hours(23), job);
+  const lockd::PeriodResult result = lockd::RunOncePerPeriod(
+      client, arguments.lock + "/report", {.every = std::chrono::hours(24)}, job);
   std::cout << result.message << '\n';
-  switch (result.status) {
-    case lockd::RunOnceStatus::kDone:
-    case lockd::RunOnceStatus::kAlreadyDone:
-    case lockd::RunOnceStatus::kRunsElsewhere:
-      return 0;
-    case lockd::RunOnceStatus::kFailed:
-    case lockd::RunOnceStatus::kCutOff:
-    case lockd::RunOnceStatus::kUnavailable:
-      break;
-  }
-  return 1;
+  return result.is_done() ? 0 : 1;
 }

@@ -2,7 +2,7 @@
 # usage: client/java/build.sh [--test | --full]
 # Builds the Java client without a network, from Debian's packages (tools/install_packages java), into build/java:
 #   lockd-client.jar  the library, which needs protobuf-java
-#   tools.jar         the conformance adapter and the benchmark
+#   tools.jar         the conformance adapter, the replica of tests/once and the benchmark
 # A copy of this folder builds only the library, into its own build/java.
 # --test also builds the Javadoc, and runs the tests and the quick conformance scenarios. --full runs all scenarios,
 # and installs the client in empty projects, which needs `tools/install_packages maven`.
@@ -43,7 +43,7 @@ compile classes "$protobuf" -Xdoclint:all/protected "${sources[@]}"
 jar "${short[@]/#/-J}" --create --file "$out/lockd-client.jar" \
   --manifest <(echo "Automatic-Module-Name: lockd") -C "$out/classes" .
 [[ $PWD != "$here" ]] || exit 0
-compile tools "$out/lockd-client.jar" client/java/benchmarks/*.java tests/conformance/adapters/*.java
+compile tools "$out/lockd-client.jar" client/java/benchmarks/*.java tests/conformance/adapters/*.java tests/once/*.java
 jar "${short[@]/#/-J}" --create --file "$out/tools.jar" \
   --manifest <(echo "Class-Path: lockd-client.jar $protobuf") -C "$out/tools" .
 [[ $mode ]] || exit 0

@@ -24,7 +24,7 @@ inline constexpr char kEnvTokenFile[] = "LOCKD_TOKEN_FILE";
 // Trace id that identifies the client's requests in the nodes' logs.
 inline constexpr char kEnvTraceId[] = "LOCKD_TRACE_ID";
 
-// ---- Set by `lockctl lock` and `lockctl elect` for their command
+// ---- Set by `lockctl lock`, `once` and `elect` for their command
 // Name of the first lock, with special bytes escaped as \xNN.
 inline constexpr char kEnvLock[] = "LOCKD_LOCK";
 // Name of the first lock, unescaped; empty if a variable cannot hold it.
@@ -41,11 +41,13 @@ inline constexpr char kEnvActor[] = "LOCKD_ACTOR";
 inline constexpr char kEnvPrevious[] = "LOCKD_PREVIOUS";
 // Id of the session that holds the lock.
 inline constexpr char kEnvSession[] = "LOCKD_SESSION";
+// Key of the period, escaped like a name; set only by `once`.
+inline constexpr char kEnvPeriod[] = "LOCKD_PERIOD";
 
 inline constexpr std::array kClientVariables = {
-    kEnvEndpoints,  kEnvAuthority, kEnvCertificate, kEnvKey,    kEnvTokenFile,
-    kEnvTraceId,    kEnvLock,      kEnvLockText,    kEnvLocks,  kEnvToken,
-    kEnvFenceFloor, kEnvActor,     kEnvPrevious,    kEnvSession};
+    kEnvEndpoints,  kEnvAuthority, kEnvCertificate, kEnvKey,     kEnvTokenFile,
+    kEnvTraceId,    kEnvLock,      kEnvLockText,    kEnvLocks,   kEnvToken,
+    kEnvFenceFloor, kEnvActor,     kEnvPrevious,    kEnvSession, kEnvPeriod};
 
 }  // namespace lockd
 

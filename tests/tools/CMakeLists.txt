@@ -22,6 +22,7 @@ lockd_test(compare_test LABEL unit EXTRA
 lockd_python_test(watch_outage e2e-extra)
 lockd_python_test(process_group e2e-extra)
 lockd_python_test(lock_flags e2e-extra)
+lockd_python_test(once e2e-extra)
 lockd_python_test(snapshot e2e-extra)
 lockd_python_test(tables e2e-extra)
 lockd_python_test(lease e2e-slow)

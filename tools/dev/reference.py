@@ -152,7 +152,8 @@ def lockctl_page(program: Path) -> str:
             for flag in flags:
                 if flag not in common:
                     users.setdefault(flag, []).append(name)
-    runners = {"lock, elect and acquire": ["lock", "elect", "acquire"], "lock and elect": ["lock", "elect"],
+    runners = {"lock, once, elect and acquire": ["lock", "once", "elect", "acquire"],
+               "lock, once and elect": ["lock", "once", "elect"], "once only": ["once"],
                "lock and acquire": ["lock", "acquire"], "lock only": ["lock"], "elect only": ["elect"],
                "acquire only": ["acquire"]}
     groups = {heading: [flag for flag in users if users[flag] == names] for heading, names in runners.items()}
@@ -231,7 +232,7 @@ def exit_statuses_page() -> str:
     blocks = [f"## {heading}\n\n" + table(["status", "meaning"], ((number(value), text) for _, value, text in rows))
               for heading, rows in constants(path, source(path)).items()]
     return page("Exit statuses",
-                "`lockctl lock` and `lockctl elect` exit with their command's status, unless a case under "
+                "`lockctl lock`, `once` and `elect` exit with their command's status, unless a case under "
                 "[lockctl lock](#lockctl-lock) applies. `lockctl acquire`, `renew` and `release` use those cases "
                 "[too](../lockctl.md#leases). `lockbench` exits with 1 if a lock had two owners at once. If "
                 "a node exits, see [Troubleshooting](../operations/troubleshooting.md).", *blocks)

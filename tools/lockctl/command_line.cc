@@ -21,6 +21,7 @@
 #include "tools/lockctl/commands/leader_command.h"
 #include "tools/lockctl/commands/lock_command.h"
 #include "tools/lockctl/commands/member_command.h"
+#include "tools/lockctl/commands/once_command.h"
 #include "tools/lockctl/commands/policy_command.h"
 #include "tools/lockctl/commands/read_command.h"
 #include "tools/lockctl/commands/settings_command.h"
@@ -40,6 +41,7 @@ constexpr char kAbout[] =
     "lockctl runs commands under distributed locks, and inspects and manages a lockd cluster.\n\n"
     "Run a command:\n"
     "  lockctl lock NAME -- CMD...   run CMD while holding a lock\n"
+    "  lockctl once NAME -- CMD...   run CMD on one host in each period\n"
     "  lockctl elect NAME -- CMD...  run CMD while leading an election\n\n"
     "Hold a lock across several commands, with --lease-file FILE:\n"
     "  lockctl acquire NAME          take a lock as a lease, and print its token\n"
@@ -76,7 +78,7 @@ constexpr char kAbout[] =
     "/usr/share/doc/lockd/docs/lockctl.md.";
 constexpr char kVersion[] = "lockctl " LOCKD_VERSION;
 constexpr char kStatuses[] =
-    "Exit status (`lock`, `elect` and the lease commands have their own):\n"
+    "Exit status (`lock`, `once`, `elect` and the lease commands have their own):\n"
     "  0  success\n"
     "  1  not found\n"
     "  2  usage error\n"
@@ -91,6 +93,7 @@ constexpr char kStatuses[] =
 std::vector<std::unique_ptr<Command>> MakeCommands() {
   std::vector<std::unique_ptr<Command>> commands;
   commands.push_back(std::make_unique<LockCommand>());
+  commands.push_back(std::make_unique<OnceCommand>());
   commands.push_back(std::make_unique<ElectCommand>());
   commands.push_back(std::make_unique<AcquireCommand>());
   commands.push_back(std::make_unique<RenewCommand>());
@@ -274,7 +277,7 @@ ParsedCommandLine ParseCommandLine(int argc, const char* const* argv) {
   }
   if (ending.has_value() && !runs_program && separator != end && word < separator &&
       app.remaining_size(true) > 0) {
-    return cli::Mistake(app, "only lock and elect take a command after --");
+    return cli::Mistake(app, "only lock, once and elect take a command after --");
   }
   if (ending.has_value()) return *std::move(ending);
   if (app.get_subcommands().empty()) {

@@ -1,11 +1,15 @@
-// RunOnce runs a job on only one of the machines on which cron starts it.
+// RunOncePerPeriod runs a scheduled job on one of the replicas that start it. It shares its markers
+// with `lockctl once` and the other languages (docs/scheduled-jobs.md).
 //
-//   lockd::BlockingClient client({.endpoints = {"node-a:7420", "node-b:7420", "node-c:7420"}});
-//   const lockd::RunOnceResult result =
-//       lockd::RunOnce(client, "nightly-report", 23h, [](const lockd::DistributedLock& lock) {
-//         return WriteReport(lock.token());                         // false means failure
+//   const lockd::PeriodResult result = lockd::RunOncePerPeriod(
+//       client, "report", {.every = 24h},
+//       [](const lockd::DistributedLock& lock, const std::string& period) {
+//         return WriteReport(period, lock.token());  // false means failure
 //       });
-//   std::cout << result.message << '\n';  // "done", "already running at host-b:4711", ...
+//   if (!result.is_done()) std::cerr << result.message << '\n';
+//
+// RunOnce only limits how often a job runs. It counts cluster time, which stands still during an
+// outage, so it can skip a job that is due. The rest of this comment describes RunOnce.
 //
 // After a run, the job does not run again until `period` has passed since its start. Choose a
 // period slightly shorter than the schedule, such as 23h for a daily job. Clocks differ, and a
@@ -31,6 +35,7 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <stop_token>
 #include <string>
 
@@ -39,6 +44,49 @@
 #include <lockd/options.h>
 
 namespace lockd {
+
+// Set either `every`, or `period` and `keep`.
+struct PeriodOptions {
+  std::chrono::milliseconds every{0};  // Periods are counted in UTC from the epoch.
+  std::string period{};                // a key of your own
+  // How long the cluster remembers that the period is done: by default three periods, at most 31 days.
+  std::chrono::milliseconds keep{0};
+  // How long to wait for another run or for the cluster. The default is `keep`.
+  std::optional<std::chrono::milliseconds> wait{};
+  std::chrono::milliseconds max_hold{0};    // as in AcquireOptions, for the job's lock
+  std::chrono::milliseconds lock_delay{0};  // likewise
+  SessionOptions session{};
+};
+
+enum class PeriodStatus : uint8_t {
+  // The job ran in this process:
+  kRan,
+  kFailed,    // it returned false, so the period stays due
+  kUnmarked,  // the lock was lost or the marker could not be written, so it may run again
+  // The job did not run in this process:
+  kAlreadyDone,
+  kRunsElsewhere,  // another run has outlasted `wait`
+  kTooLate,        // the marker may have expired during the wait
+  kUnavailable,    // the request failed or was cancelled
+  kRefused,        // an argument is invalid, or the policy denies the request
+};
+
+struct PeriodResult {
+  [[nodiscard]] bool is_done() const {
+    return status == PeriodStatus::kRan || status == PeriodStatus::kAlreadyDone;
+  }
+
+  PeriodStatus status = PeriodStatus::kUnavailable;
+  std::string message{};  // human-readable
+};
+
+using PeriodJob = std::function<bool(const DistributedLock& lock, const std::string& period)>;
+
+// Waits for the lock `name` and runs the job, unless the period is already done. A long job should
+// return when `lock.lost()` is stopped. `stop` ends only the wait.
+[[nodiscard]] PeriodResult RunOncePerPeriod(BlockingClient& client, const std::string& name,
+                                            const PeriodOptions& options, const PeriodJob& job,
+                                            const std::stop_token& stop = {});
 
 struct RunOnceOptions {
   bool until_done = false;  // see above

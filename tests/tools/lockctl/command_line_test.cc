@@ -351,7 +351,7 @@ TEST_F(LockctlCommandLine, MistakesAreExplainedInOneLine) {
       {{"get"}, {"NAME", "lockctl get --help"}},
       {{"get", R"(a\b)"}, {"NAME"}},
       {{"get", ""}, {"NAME", "1..1024"}},
-      {{"get", "a", "--", "b"}, {"only lock and elect take a command"}},
+      {{"get", "a", "--", "b"}, {"only lock, once and elect take a command"}},
       {{"lok", "a", "--", "true"}, {"lok", "did you mean lock"}},
       {{"lock", "--", "true"}, {"NAME"}},
       {{"lock", "a"}, {"no command", "--"}},

@@ -84,7 +84,7 @@ void HeldCommand::AddWaitFlags(CLI::App& app) {
       cli::AddDuration(app, "--wait,-w", &lock.acquire.wait,
                        {.max_ms = kYearMs, .zero_allowed = true, .seconds_allowed = true},
                        "how long to wait for the lock and, without --timeout, for the cluster; a "
-                       "plain number means seconds; default: no limit");
+                       "plain number means seconds; default: no limit, except for once");
   const auto do_not_wait = [this] { lock.acquire.wait = kTry; };
   app.add_flag_callback("--try", do_not_wait, "fail at once if the lock is busy")->excludes(wait);
   // Callbacks run in the order in which their options were added.

@@ -21,8 +21,6 @@ constexpr char kLockAbout[] =
     "  lockctl lock report --try -- ./report.sh        fail if the lock is busy\n"
     "  lockctl lock report --wait 5m -- ./report.sh    wait at most 5 minutes\n"
     "  lockctl lock report -nq -E 0 -c 'dump | gzip'   for cron: skip silently\n"
-    "  lockctl lock report --try --at-least 23h --until-done -- ./report.sh\n"
-    "                                                  one success a day, on any host\n"
     "  lockctl lock catalogue --shared -- ./read.sh    allow other readers\n"
     "  lockctl lock pool --permits 1 --of 5 -- ./tool  at most 5 at once\n"
     "  lockctl lock account/1 account/2 -- ./move.sh   both locks, or neither";

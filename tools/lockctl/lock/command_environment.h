@@ -8,14 +8,14 @@
 #include <utility>
 #include <vector>
 
-#include <lockd/lock_request.h>
 #include "tools/lockctl/lock/hold.h"
+#include "tools/lockctl/lock/lock_arguments.h"
 
 namespace lockd::lockctl {
 
 // Returns pairs of name and value.
 [[nodiscard]] std::vector<std::pair<std::string, std::string>> CommandEnvironment(
-    const std::vector<Claim>& claims, const Hold& hold);
+    const LockArguments& lock, const Hold& hold);
 
 }  // namespace lockd::lockctl
 

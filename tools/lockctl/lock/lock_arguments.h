@@ -1,15 +1,17 @@
-// LockArguments holds the parsed command line of `lockctl lock`, `elect` or `acquire`.
+// LockArguments holds the parsed command line of `lockctl lock`, `once`, `elect` or `acquire`.
 //
 // Threading: pure value.
 #ifndef LOCKD_TOOLS_LOCKCTL_LOCK_LOCK_ARGUMENTS_H_
 #define LOCKD_TOOLS_LOCKCTL_LOCK_LOCK_ARGUMENTS_H_
 
 #include <chrono>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include <lockd/lock_request.h>
 #include <lockd/options.h>
+#include "client/api/period.h"
 #include "protocol/base/exit_status.h"
 
 namespace lockd::lockctl {
@@ -27,6 +29,7 @@ struct LockArguments {
   bool quiet = false;                       // Reports neither progress nor that the lock is busy.
   bool again = false;                       // After a loss, acquires the lock and runs again.
   bool until_done = false;  // `acquire.at_least` applies only if the command succeeds.
+  std::optional<internal::Period> period;  // Set only for `once`.
   int conflict_exit_status = kExitNotAcquired;
   std::vector<std::string> command;  // Empty only for `acquire`.
   // Whether the command line has --ttl and --grace.

@@ -15,6 +15,7 @@
 #include <lockd/client.h>
 #include "absl/strings/str_cat.h"
 #include "protocol/base/exit_status.h"
+#include "protocol/base/text.h"
 #include "tools/lockctl/lock/acquirer.h"
 #include "tools/lockctl/lock/descriptors.h"
 #include "tools/lockctl/lock/hold.h"
@@ -46,12 +47,14 @@ class LockRun {
   [[nodiscard]] const Interrupt& interrupt() const { return interrupt_; }
 
  private:
-  // The phase kGranted lasts only while the shell keeps the job suspended.
-  enum class Phase : uint8_t { kAcquiring, kGranted, kRunning, kReleasing };
+  // The phase kGranted lasts only while the shell keeps the job suspended. Before it, `once`
+  // looks for the period's marker in kProbing.
+  enum class Phase : uint8_t { kAcquiring, kProbing, kGranted, kRunning, kReleasing };
 
   void OnSignal(int signal);
   void Acquire();
   void OnAcquired(Hold hold, std::optional<int> failure);
+  void OnProbed(AcquireResult probe);
   void StartCommand();
   void PrintGrant() const;
   void OnCommandEnded(const Supervisor::Outcome& outcome);
@@ -123,6 +126,7 @@ void LockRun::OnSignal(int signal) {
         Exit(*exit_status);
       }
       return;
+    case Phase::kProbing:
     case Phase::kGranted:
       Release(kExitSignalBase + signal, Releaser::Mode::kUnused);
       return;
@@ -146,8 +150,40 @@ void LockRun::OnAcquired(Hold hold, std::optional<int> failure) {
     Release(*failure, Releaser::Mode::kUnused);
     return;
   }
+  if (lock_.period.has_value()) {
+    phase_ = Phase::kProbing;
+    hold_.session.Acquire(lock_.period->marker, internal::Period::kProbe,
+                          [this](AcquireResult probe) { OnProbed(std::move(probe)); });
+    return;
+  }
   phase_ = Phase::kGranted;
   StartCommand();
+}
+
+void LockRun::OnProbed(AcquireResult probe) {
+  if (phase_ != Phase::kProbing) return;  // A signal has ended the run.
+  const internal::Period& period = *lock_.period;
+  if (probe.status == AcquireStatus::kBusy) {
+    if (ReportsProgress(arguments_, lock_)) {
+      PrintMessage(absl::StrCat("period ", EscapeName(period.key), " is already done"));
+    }
+    Release(kExitOk, Releaser::Mode::kUnused);
+  } else if (!probe.granted()) {
+    PrintMessage(absl::StrCat("cannot check ", EscapeName(period.marker), ": ",
+                              EscapeName(probe.ToStatus().message())));
+    const bool is_refused =
+        probe.status == AcquireStatus::kDenied || probe.status == AcquireStatus::kInvalid;
+    Release(is_refused ? kExitRefused : kExitFailure, Releaser::Mode::kUnused);
+  } else if (const std::string why = period.WhyTooLate(); !why.empty()) {
+    PrintMessage(why);
+    Release(kExitFailure, Releaser::Mode::kUnused);
+  } else {
+    probe.lock.ReleaseUnused([this](ReleaseStatus) {
+      if (phase_ != Phase::kProbing) return;
+      phase_ = Phase::kGranted;
+      StartCommand();
+    });
+  }
 }
 
 void LockRun::StartCommand() {
@@ -183,7 +219,8 @@ void LockRun::OnCommandEnded(const Supervisor::Outcome& outcome) {
     return;
   }
   // A command that handles TERM and exits with 0 has probably not finished its work.
-  const bool is_done = lock_.until_done && end.exit_status == 0 && !end.was_interrupted;
+  const bool is_done = (lock_.until_done || lock_.period.has_value()) && end.exit_status == 0 &&
+                       !end.was_interrupted;
   Release(end.exit_status, is_done ? Releaser::Mode::kMarkDone : mode);
 }
 

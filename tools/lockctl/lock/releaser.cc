@@ -30,6 +30,9 @@ void Releaser::Start(Hold hold, Mode mode) {
   hold_ = std::move(hold);
   if (!hold_.session) {
     done_(true);
+  } else if (mode == Mode::kMarkDone && lock_.period.has_value()) {
+    Mark({.claims = {{.name = lock_.period->marker}}, .options = lock_.period->MarkOptions()},
+         "another client holds its marker");
   } else if (mode == Mode::kMarkDone) {
     MarkDone();
   } else if (mode == Mode::kExpire) {
@@ -56,15 +59,18 @@ void Releaser::MarkDone() {
   LockRequest request{.claims = lock_.claims,
                       .options = {.wait = kTry, .at_least = lock_.acquire.at_least - elapsed}};
   for (Claim& claim : request.claims) claim.of = 2;
-  hold_.session.Acquire(std::move(request), [this](AcquireResult result) {
+  Mark(std::move(request), "another client uses the lock without --until-done; add the flag there");
+}
+
+void Releaser::Mark(LockRequest request, const char* why_busy) {
+  hold_.session.Acquire(std::move(request), [this, why_busy](AcquireResult result) {
     done_mark_ = std::move(result.lock);
     if (!result.granted()) {
-      PrintMessage(
-          absl::StrCat("the command has succeeded, but ", ShownNames(lock_.claims),
-                       " could not be marked as done, so the job may run again: ",
-                       result.status == AcquireStatus::kBusy
-                           ? "another client uses the lock without --until-done; add the flag there"
-                           : EscapeName(result.ToStatus().message())));
+      PrintMessage(absl::StrCat("the command has succeeded, but ", ShownNames(lock_.claims),
+                                " could not be marked as done, so the job may run again: ",
+                                result.status == AcquireStatus::kBusy
+                                    ? why_busy
+                                    : EscapeName(result.ToStatus().message())));
     }
     CloseSession(result.granted());
   });

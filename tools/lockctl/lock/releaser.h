@@ -23,7 +23,8 @@ class Releaser {
     kRelease,
     // The command has not run, so --at-least does not apply.
     kUnused,
-    // The command has succeeded under --until-done. Delays the lock for the rest of --at-least.
+    // The command has succeeded under `once` or --until-done. Writes the period's marker, or
+    // delays the lock for the rest of --at-least.
     kMarkDone,
     // The command was stopped because of --max-hold. Lets the cluster end the hold, because after a
     // release the next holder would see "released" instead of "max_hold".
@@ -40,6 +41,7 @@ class Releaser {
 
  private:
   void MarkDone();
+  void Mark(LockRequest request, const char* why_busy);
   void AwaitExpiry();
   void CheckExpiryIn(BootClock::duration delay);
   void OnLockRead(const absl::StatusOr<LockRecord>& lock);

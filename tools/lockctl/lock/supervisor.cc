@@ -36,7 +36,7 @@ Supervisor::Supervisor(boost::asio::io_context& context, const LockArguments& lo
 
 absl::Status Supervisor::Start(const Hold& hold) {
   absl::StatusOr<Child> child =
-      Child::Start(lock_.command, CommandEnvironment(lock_.claims, hold), job_.has_terminal(),
+      Child::Start(lock_.command, CommandEnvironment(lock_, hold), job_.has_terminal(),
                    job_.TerminalForCommand(), command_mask_);
   if (!child.ok()) return child.status();
   hold_ = &hold;

@@ -1,0 +1,43 @@
+"""What only lockctl once has: flags, signals and exit statuses. tests/once has the rules of all interfaces."""
+from lockctl_runs import HOLD, STEADY, LockctlTest, run_side_by_side
+from nodes import SecureCluster, free_address
+
+ONCE = ("once", "job", "--period=p", "--keep=1h", *STEADY)
+
+
+class OnceTest(LockctlTest):
+    def test_only_an_uninterrupted_status_0_marks_the_period(self):
+        self.start(*ONCE, "-c", "exit 7").exits(7)
+        self.start(*ONCE, "--", "no-such-command").exits(127)
+        interrupted = self.start(*ONCE, "-c", "trap 'exit 0' TERM; echo up; read line").expect("up\n")
+        self.start(*ONCE, "--try", "--", "true").exits(124)
+        interrupted.process.terminate()
+        interrupted.exits(0)
+        self.assertEqual(self.start(*ONCE, "-c", "echo $LOCKD_PERIOD").exits(0).out, "p\n")
+        self.assertEqual(self.start(*ONCE, "--", "false").exits(0).err, "")
+
+    def test_a_lost_run_leaves_no_marker_despite_hold_options(self):
+        job = self.start(*ONCE, "--lock-delay=1h", "--max-hold=1h", "--value=v", *HOLD).expect("up\n")
+        self.assertEqual([lock["lock_id"] for lock in self.read("list")], ["job"])
+        self.cluster.ask("unlock", "job", "--now")
+        job.exits(122)
+        self.start(*ONCE, "--", "false").exits(1)
+
+    def test_the_wait_ends_with_keep(self):
+        self.hold("job")
+        self.start("once", "job", "--period=p", "--keep=2s", "--timeout=1m", "--", "true").expect("within 2s").exits(124)
+
+    def test_usage_errors_need_no_cluster(self):
+        for flags in ("", "--period=p", "--keep=1h", "--every=1h --period=p --keep=1h", "--period=p --keep=745h",
+                      *(f"--every=1h {more}" for more in ("other", "--keep=1m", "--shared", "--mode=update",
+                                                          "--permits=1 --of=2", "--at-least=1h", "--until-done"))):
+            self.start("once", "job", *flags.split(), "--", "true", LOCKD_ENDPOINTS=free_address(self)).exits(2)
+
+    def test_the_right_to_lock_a_prefix_covers_the_markers(self):
+        cluster = SecureCluster(self, 1)
+        cluster.set_policy('[[rule]]\nwho = ["shop"]\nmay = ["lock"]\nnames = ["job"]\n')
+        self.assertEqual([cluster.ask(*ONCE, "--", "echo", "ran", who="shop") for _ in range(2)], ["ran\n", ""])
+        self.assertEqual(cluster.lockctl(*ONCE, "--", "true", who="billing-1").returncode, 4)
+
+
+run_side_by_side(OnceTest)
