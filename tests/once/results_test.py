@@ -57,9 +57,13 @@ class Results(unittest.TestCase):
         with self.client.lock("job/done/probed", shared=True):
             self.replica.fire("probed").expect("start").send("ok").expect("unmarked")
 
+    def start_with_short_ttl(self, key):
+        replica = Replica(self, self.cluster, self.language, ttl=3000)
+        self.assertTrue(eventually(lambda: replica.fire(key).read() == "start"))
+        return replica
+
     def crash(self):
-        victim = Replica(self, self.cluster, self.language, ttl=3000)
-        self.assertTrue(eventually(lambda: victim.fire("crash").read() == "start"))
+        victim = self.start_with_short_ttl("crash")
         self.replica.fire("crash")
         victim.kill()
         self.replica.expect("start").send("ok").expect("ran")
@@ -67,12 +71,15 @@ class Results(unittest.TestCase):
     def outage(self):
         """The outage is longer than a period, and than the C++ client's timeout. Cluster time stands still during it."""
         self.replica.fire(every=1000).expect("start").send("ok").expect("ran")
+        victim = self.start_with_short_ttl("lost")
         self.cluster.stop(0)
         time.sleep(1)
         self.replica.fire(every=1000)
         time.sleep(5.5)
         self.cluster.start(0)
+        victim.send("ok").expect("unmarked")
         self.replica.expect("start").send("ok").expect("ran")
+        self.replica.fire("lost").expect("start").send("ok").expect("ran")
 
 
 with ThreadPoolExecutor(len(COMMANDS)) as pool:
