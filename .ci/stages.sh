@@ -4,7 +4,7 @@
 # End-to-end tests mostly wait, and leave the processors idle. A stage can therefore have a function prepare_STAGE for work
 # that only computes. After the first stage, these functions run in the background at idle priority. Each stage waits for
 # its own.
-stages=(packages run test build extra costs go java http languages mutants simulation lint asan fuzz)
+stages=(packages run test build extra costs go java http languages once mutants simulation lint asan fuzz)
 
 # These tests run only in the jobs `long` and `searches`.
 long_tests='^embedding_test/|\.Slow(FourHundredDays|EveryKindOfFaultIsInjected|NoCrashOfAllNodes)'
@@ -45,6 +45,12 @@ stage_languages() {
   python_test tests/conformance/counter_test.py cpp=build/release/bin/conformance_cpp_blocking \
     "c=$adapters/c_ffi.py build/release/lib/liblockd-c.so" python=$adapters/python_blocking.py lockctl=$adapters/lockctl.py \
     "javascript=node $adapters/javascript.mjs" go=build/go/bin/conformance_go java=$adapters/java.sh
+}
+
+# Scheduled jobs in all languages. The stages go and java have built their replicas.
+stage_once() {
+  local name
+  for name in results periods schedulers; do python_test "tests/once/${name}_test.py"; done
 }
 
 # Bugs put back into the product, one at a time: random simulation finds each.
