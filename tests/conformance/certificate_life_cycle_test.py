@@ -30,8 +30,10 @@ LIFETIME, RENEW_EVERY = 6.0, 1.5
 TTL = 120.0
 
 
-class RenewingCluster(Cluster, nodes.SecureCluster):
+class RenewingCluster(Cluster):
     """Three nodes. A thread renews the certificates of the nodes and of the clients."""
+
+    has_tls = True
 
     def __init__(self, scope: unittest.TestCase) -> None:
         self._mutex = threading.Lock()

@@ -24,6 +24,7 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--scenario", action="append", metavar="PATTERN", help="run only these, such as 'exclusion_*'")
     parser.add_argument("--partial", action="append", default=[], metavar="NAME",
                         help="allow this adapter to declare unsupported features")
+    parser.add_argument("--http-proxy", choices=["nginx", "haproxy"], help="put this proxy between HTTP adapters and the nodes")
     parser.add_argument("--verbose", action="store_true", help="also list the scenarios that passed")
     arguments = parser.parse_args()
     arguments.commands = {}
@@ -43,11 +44,13 @@ def main() -> int:
     os.environ["LOCKD_BIN"] = os.path.abspath(os.environ["LOCKD_BIN"])
     os.environ["PYTHONPATH"] = str(ROOT / "client/python")
     sys.path += [str(ROOT / "client/python"), str(ROOT / "tests/client/python")]
+    from runner import api_ports
     from runner.adapter import OPTIONAL_FEATURES
     from runner.suite import Job, Status, Suite
     from runner.verdicts import Violation
     from scenarios import SCENARIOS
 
+    api_ports.http_proxy = arguments.http_proxy or ""
     patterns = arguments.scenario or ["*"]
     for pattern in patterns:
         if not fnmatch.filter(SCENARIOS, pattern):

@@ -171,13 +171,16 @@ def shared_cluster() -> Cluster:
 class SecureCluster(Cluster):
     """A cluster with TLS. A principal without a certificate in `folder` uses its token file, or is anonymous."""
 
+    has_tls = True  # If a subclass turns it off, all identities are empty.
+
     def __init__(self, test: unittest.TestCase, size: int, *flags: str) -> None:
-        super().__init__(test, size, "--certificate=node.crt", "--key=node.key", "--authority=authority.crt",
-                         "--client-certificates=optional", *flags)
+        tls = ["--certificate=node.crt", "--key=node.key", "--authority=authority.crt", "--client-certificates=optional"]
+        super().__init__(test, size, *(tls if self.has_tls else []), *flags)
 
     def prepare(self) -> None:
-        subprocess.run([BIN / "lockd", "certificates", self.folder, "--clients=admin,billing-1,billing-2,shop"],
-                       check=True, capture_output=True)
+        if self.has_tls:
+            subprocess.run([BIN / "lockd", "certificates", self.folder, "--clients=admin,billing-1,billing-2,shop"],
+                           check=True, capture_output=True)
 
     def identity(self, who: str) -> dict[str, str]:
         files = {"AUTHORITY": "authority.crt", "CERTIFICATE": f"{who}.crt", "KEY": f"{who}.key", "TOKEN_FILE": f"{who}.token"}

@@ -3,11 +3,14 @@
 Scenarios use only the addresses of the binary protocol. The runner translates them for adapters that speak HTTP.
 """
 import unittest
+from collections.abc import Mapping, Sequence
 
 import nodes
+from http_proxies import HttpProxy
 
 _addresses: dict[str, str] = {}
 _is_enabled = False
+http_proxy = ""  # If it is "nginx" or "haproxy", each HTTP client gets such a proxy, and all nodes use TLS.
 
 
 def enable() -> None:
@@ -26,3 +29,12 @@ def reserve(scope: unittest.TestCase, address: str) -> str | None:
 
 def address_of(address: str) -> str:
     return _addresses[address]
+
+
+def start_http_proxy(scope: unittest.TestCase, endpoints: Sequence[str],
+                     identity: Mapping[str, str]) -> tuple[list[str], dict[str, str]]:
+    """Returns the endpoints and the identity with which a client uses the new proxy."""
+    proxy = HttpProxy(scope, http_proxy, [address_of(endpoint) for endpoint in endpoints], identity)
+    _addresses[proxy.address] = proxy.address
+    scope.addCleanup(_addresses.pop, proxy.address)
+    return [proxy.address], {**identity, "LOCKD_AUTHORITY": proxy.authority}

@@ -20,18 +20,20 @@ _NODE_FLAGS = ("--segment-bytes=1MiB", "--heartbeat=100ms", "--election-timeout-
                "--election-timeout-max=800ms")
 
 
-class Cluster(nodes.Cluster):
+class Cluster(nodes.SecureCluster):
     """A cluster that records its outages. `scope.doCleanups()` stops it.
 
     It reads the state of the nodes over HTTP, which costs much less CPU time than starting lockctl.
     """
 
     reconnect_time = 4.0  # seconds that a client may need to notice a fault and find the leader
+    has_tls = False
 
     def __init__(self, scope: unittest.TestCase, size: int = 1, *flags: str) -> None:
         self.scope = scope
         self._down: set[int] = set()
         self._http_tls: ssl.SSLContext | None = None
+        self.has_tls = self.has_tls or bool(api_ports.http_proxy)
         super().__init__(scope, size, *_NODE_FLAGS, *flags)
         self._healthy_at = [time.monotonic()]
         stopped = threading.Event()
@@ -122,8 +124,10 @@ class TunnelledNode(Cluster):
         super().__init__(scope, 1, f"--client-advertise={nodes.free_address(scope)}")
 
 
-class PolicyNode(Cluster, nodes.SecureCluster):
+class PolicyNode(Cluster):
     """One node with TLS and the policy of the manual: `billing-*` may lock the names below `billing/`."""
+
+    has_tls = True
 
     def __init__(self, scope: unittest.TestCase) -> None:
         super().__init__(scope)
@@ -165,8 +169,10 @@ class DistantCluster(ProxiedCluster):
     round_trip = 0.3
 
 
-class DistantTlsCluster(DistantCluster, nodes.SecureCluster):
+class DistantTlsCluster(DistantCluster):
     """The same with TLS."""
+
+    has_tls = True
 
 
 def start_proxy(scope: unittest.TestCase, target: str, round_trip: float) -> Proxy:

@@ -6,6 +6,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Any, TypeVar
 
+from . import api_ports
 from .adapter import Adapter
 from .clients import Client, Oracle, Request
 from .clusters import Cluster, start_proxy
@@ -104,8 +105,11 @@ class Run:
         """Returns a new client of the subject."""
         if identity is None:
             identity = self.cluster.identity("billing-1")
-        self.clients.append(Client(adapter or self.subject, self.group.oracle, endpoints or self.cluster.addresses(),
-                                   ttl, timeout, identity, self.cluster.reconnect_time, grace))
+        adapter, endpoints = adapter or self.subject, endpoints or self.cluster.addresses()
+        if adapter.speaks_http and api_ports.http_proxy:
+            endpoints, identity = api_ports.start_http_proxy(self.scope, endpoints, identity)
+        self.clients.append(Client(adapter, self.group.oracle, endpoints, ttl, timeout, identity,
+                                   self.cluster.reconnect_time, grace))
         return self.clients[-1]
 
     def rival(self) -> Client:
