@@ -111,7 +111,7 @@ job_upgrades() {
   build_programs
   mkdir -p "$source"
   git archive 0b1cdbd | tar -x -C "$source"
-  (cd "$source" && build_preset release lockd lockctl)
+  (cd "$source" && tools/install_packages build && build_preset release lockd lockctl)
   export LOCKD_RELEASED_BIN=$source/build/release/bin
   tests release -R '^(e2e/large_policy|e2e/repair|tools/lease)$'
   python_test tests/e2e/released_nodes_test.py
