@@ -1,0 +1,125 @@
+// The npm package: adds the clients' rules, elections and scheduled jobs to lockd.mjs. types.d.ts documents the API.
+import {AsyncLocalStorage} from "node:async_hooks";
+import {hostname} from "node:os";
+import {call, failure, guard, hold} from "./lockd.mjs";
+import {once} from "./once.mjs";
+import {HOLD_OPTIONS, check, checkOptions, escapeName, toRequest, unescapeText} from "./request.mjs";
+
+/** @import * as api from "./types.js" */
+
+const WARNING_DELAY_MS = 10_000;
+
+/** @type {AsyncLocalStorage<api.Lock[]>} the locks whose `withLock` surrounds the running code */
+const guards = new AsyncLocalStorage();
+
+/** @type {typeof api.detach} */
+export const detach = (work) => guards.run([], work);
+
+/** @type {(a: api.Claim, b: api.Claim) => boolean} */
+function surelyConflict(a, b) {
+  const modes = [a, b].map((claim) => claim.mode ?? (claim.of ? "permits" : "exclusive"));
+  return a.name === b.name && (modes.includes("exclusive") || modes.every((mode) => mode === "update"));
+}
+
+/** @implements {api.Client} */
+export class Client {
+  #cluster;
+  #owner;
+  #log;
+  /** @type {Map<api.Lock, api.Claim[]>} */
+  #holds = new Map();
+
+  /** @param {api.ClientOptions} options */
+  constructor(options) {
+    checkOptions(options, ["endpoints", "ttlMs", "owner", "accessToken", "dispatcher", "log"]);
+    const {ttlMs = 10_000, owner = `${hostname()}:${process.pid}`, accessToken, dispatcher, log = console.warn} = options;
+    const endpoints = String(options.endpoints).split(",").map((url) => url.trim().replace(/\/+$/, ""));
+    for (const url of endpoints) {
+      check(/^https?:\/\//.test(url) && URL.canParse(url), `endpoints must be URLs such as http://node1:7423, not "${url}"`);
+    }
+    check(ttlMs > 0, "ttlMs must be positive, such as 10000");
+    const headers = new Headers(accessToken ? {Authorization: `Bearer ${accessToken.trim()}`} : {});
+    this.#cluster = {endpoints, ttl_ms: ttlMs, init: {headers, dispatcher}};
+    this.#owner = owner;
+    this.#log = log;
+  }
+
+  /** @type {api.Client["lock"]} */
+  async lock(names, options = {}) {
+    const request = toRequest(names, options), claims = request.locks;
+    const shown = claims.map(({name}) => JSON.stringify(unescapeText(name))).join(", ");
+    const own = (guards.getStore() ?? []).flatMap((lock) => this.#holds.get(lock) ?? []);
+    if (request.wait_ms === -1 && own.some((a) => claims.some((b) => surelyConflict(a, b)))) {
+      throw failure("deadlock", `this task already holds ${shown}; to wait in a task that outlives the hold, use detach()`);
+    }
+    const warning = setTimeout(() => {
+      if (this.#holdsAnyOf(claims)) this.#log(`lockd: still waiting for ${shown}, which this client holds`);
+    }, WARNING_DELAY_MS);
+    const held = await hold(this.#cluster, {...request, owner: this.#owner}, options.signal, {
+      onJeopardy: options.onJeopardy,
+      onLost: (cause) => this.#log(`lockd: lost ${shown}: ${cause}`),
+    }).finally(() => clearTimeout(warning));
+
+    let isReleased = false;
+    const release = async () => {
+      if (isReleased) return;
+      isReleased = true;
+      await held.release();
+    };
+    const lock = {...held, release, [Symbol.asyncDispose]: release};
+    this.#holds.set(lock, claims);
+    lock.signal.addEventListener("abort", () => this.#holds.delete(lock));
+    return lock;
+  }
+
+  /** @type {api.Client["tryLock"]} */
+  tryLock(names, options = {}) {
+    return this.lock(names, {...options, waitMs: options.waitMs ?? 0})
+      .catch((error) => (error?.code === "busy" ? null : Promise.reject(error)));
+  }
+
+  /** @type {api.Client["withLock"]} */
+  async withLock(names, work, options) {
+    check(typeof work === "function", "the second argument must be a function; the options come last");
+    const lock = await this.lock(names, options);
+    const outer = (guards.getStore() ?? []).filter((each) => each.held());
+    return guard(lock, () => guards.run([...outer, lock], work, lock));
+  }
+
+  /** @type {api.Client["elect"]} */
+  async elect(name, task, options = {}) {
+    checkOptions(options, HOLD_OPTIONS);
+    for (;;) {
+      let wasLost = false;
+      const term = await this.withLock(name, async (lock) => {
+        const stop = AbortSignal.any([lock.signal, options.signal ?? lock.signal]);
+        const result = (async () => task(lock, stop))();
+        await result.catch(() => {});
+        await lock.release().catch(() => (wasLost = true));
+        return {result};
+      }, options);
+      if (!wasLost) return await term.result;
+    }
+  }
+
+  /** @type {api.Client["leader"]} */
+  async leader(name) {
+    const path = `locks/?name=${encodeURIComponent(escapeName(name))}`;
+    const {status, holders: [first]} = await call(this.#cluster, path, undefined, this.#cluster.ttl_ms);
+    if (status !== "held" || first?.mode !== "exclusive") return null;
+    return {owner: unescapeText(first.owner_id), value: unescapeText(first.value ?? ""), token: first.token};
+  }
+
+  /** @type {api.Client["once"]} */
+  once(name, job, options) {
+    return once(this, name, job, options);
+  }
+
+  /** @param {api.Claim[]} claims */
+  #holdsAnyOf(claims) {
+    for (const held of this.#holds.values()) {
+      if (held.some((a) => claims.some((b) => a.name === b.name))) return true;
+    }
+    return false;
+  }
+}

@@ -1,0 +1,53 @@
+// Runs a job once for each period. docs/scheduled-jobs.md describes the protocol, which all clients share.
+import {failure, stopwatch} from "./lockd.mjs";
+import {HOLD_OPTIONS, check, checkOptions} from "./request.mjs";
+
+/** @import {Client, Lock, LockOptions, OnceOptions} from "./types.js" */
+
+const KEEP_PERIODS = 3;
+const KEEP_MS_MAX = 31 * 24 * 3600 * 1000;
+
+/** @type {(options: OnceOptions, now: number) => {key: string, keep: number, age: number}} */
+function periodOf({everyMs, period, keepMs}, now) {
+  check(everyMs ? period === undefined : period && typeof period === "string" && keepMs,
+    "once needs either everyMs, or period and keepMs");
+  const every = everyMs || 1, keep = keepMs ?? Math.min(KEEP_PERIODS * every, KEEP_MS_MAX), age = now % every;
+  check(every <= keep && keep <= KEEP_MS_MAX, "keepMs must be at least everyMs, and both at most 31 days");
+  return {key: period ?? new Date(now - age).toISOString().replace(".000", ""), keep, age};
+}
+
+/**
+ * Tries a name and releases it. Returns false if it is busy.
+ * @type {(client: Client, name: string, options: LockOptions) => Promise<boolean>}
+ */
+async function touch(client, name, options) {
+  const lock = await client.tryLock(name, options);
+  await lock?.release().catch(() => {});
+  return lock !== null;
+}
+
+/** @type {(client: Client, name: string, job: (lock: Lock, key: string) => unknown, options: OnceOptions) => Promise<boolean>} */
+export async function once(client, name, job, options) {
+  checkOptions(options, [...HOLD_OPTIONS, "everyMs", "period", "keepMs", "waitMs"]);
+  check(typeof name === "string" && typeof job === "function", "once needs one name and a function");
+  const {everyMs, period, keepMs, waitMs, ...holdOptions} = options, elapsed = stopwatch();
+  const {key, keep, age} = periodOf({everyMs, period, keepMs}, Date.now()), marker = `${name}/done/${key}`;
+
+  const runUnlessDone = async (/** @type {Lock} */ lock) => {
+    // A node that is too old to write the marker refuses atLeastMs here, before the job runs.
+    if (!await touch(client, marker, {mode: "shared", atLeastMs: 0, signal: options.signal})) return false;
+    if (age + elapsed() >= keep) {
+      throw failure("too_late", `the job did not run, because the marker ${marker} may have expired; raise keepMs`);
+    }
+    if (!lock.held()) throw failure("unavailable", `the job did not run, because the lock ${name} was lost`);
+    await job(lock, key);
+    const marked = lock.held() ? await touch(client, marker, {atLeastMs: keep}).catch((error) => error) : lock.signal.reason;
+    if (marked === true) return true;
+    throw failure("lost", `the job ran, but the period ${key} is not marked as done, and may run again`, marked);
+  };
+  return client.withLock(name, async (lock) => {
+    const ran = await runUnlessDone(lock);
+    await lock.release().catch(() => {}); // The period is done, so a loss no longer matters.
+    return ran;
+  }, {...holdOptions, waitMs: waitMs ?? keep});
+}

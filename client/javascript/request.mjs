@@ -1,0 +1,50 @@
+// Checks the arguments of the package, and translates them for the HTTP API.
+import {failure} from "./lockd.mjs";
+
+/** @import {Claim, LockOptions, Names} from "./types.js" */
+
+export const HOLD_OPTIONS = ["signal", "value", "maxHoldMs", "lockDelayMs", "onJeopardy"];
+const LOCK_OPTIONS = [...HOLD_OPTIONS, "mode", "permits", "of", "waitMs", "atLeastMs"];
+
+/** @type {(isValid: unknown, message: string) => asserts isValid} */
+export function check(isValid, message) {
+  if (!isValid) throw failure("invalid", message);
+}
+
+/** @type {(options: unknown, known: string[]) => void} */
+export function checkOptions(options, known) {
+  check(options && typeof options === "object", `the options must be an object, with any of: ${known.join(", ")}`);
+  for (const [key, value] of Object.entries(options)) {
+    check(known.includes(key), `${key} is not an option; the options are: ${known.join(", ")}`);
+    if (value === undefined || !/Ms$|^of$|^permits$/.test(key)) continue;
+    // JSON would turn NaN and Infinity into null, which means "absent".
+    const isNumber = key === "waitMs" ? typeof value === "number" : Number.isInteger(value);
+    check(isNumber && value >= 0, `${key} must be a whole number that is not negative, not ${value}`);
+  }
+}
+
+/** @type {(name: string) => string} */
+export function escapeName(name) {
+  check(typeof name === "string" && name !== "", "a lock name must be a string that is not empty");
+  return name.replaceAll("\\", "\\x5c");
+}
+
+/** @type {(text: string) => string} */
+export function unescapeText(text) {
+  return text.replace(/(\\x[0-9a-f]{2})+/gi, (bytes) => Buffer.from(bytes.replaceAll("\\x", ""), "hex").toString());
+}
+
+/** @type {(names: Names, options: LockOptions) => {locks: Claim[], wait_ms: number, [member: string]: unknown}} */
+export function toRequest(names, options) {
+  checkOptions(options, LOCK_OPTIONS);
+  const {mode, permits, of, waitMs = Infinity} = options;
+  const claims = [names].flat().map((each) => (typeof each === "string" ? {name: each, mode, permits, of} : each));
+  return {
+    locks: claims.map((claim) => ({...claim, name: escapeName(claim?.name)})),
+    wait_ms: waitMs === Infinity ? -1 : waitMs,
+    value: options.value,
+    max_hold_ms: options.maxHoldMs,
+    at_least_ms: options.atLeastMs,
+    lock_delay_ms: options.lockDelayMs,
+  };
+}

@@ -1,0 +1,91 @@
+/// <reference lib="esnext.disposable" />
+
+export interface ClientOptions {
+  /** The URLs of the nodes' API ports, or of a proxy. A string may have several, separated by commas. */
+  endpoints: string | readonly string[];
+  /** How long a lock outlives a dead holder. The default is 10,000. */
+  ttlMs?: number;
+  /** The name that other clients see. The default is HOST:PID. */
+  owner?: string;
+  accessToken?: string;
+  /** An `Agent` of undici, for a client certificate or a CA. */
+  dispatcher?: object;
+  /** Gets the warnings. The default is `console.warn`. */
+  log?: (message: string) => void;
+}
+
+export interface Kind {
+  mode?: "exclusive" | "shared" | "update" | "intent-shared" | "intent-exclusive";
+  /** Takes `permits` (default 1) from a semaphore of the size `of`. */
+  permits?: number;
+  of?: number;
+}
+export interface Claim extends Kind { name: string }
+/** Several names are granted together. */
+export type Names = string | readonly (string | Claim)[];
+
+export interface HoldOptions {
+  /** Cancels the wait. It does not end a hold. */
+  signal?: AbortSignal;
+  /** Text that other clients can read. */
+  value?: string;
+  maxHoldMs?: number;
+  lockDelayMs?: number;
+  /** Called when renewals fail, while there is still time to stop. */
+  onJeopardy?: () => void;
+}
+
+export interface LockOptions extends HoldOptions, Kind {
+  /** The default is Infinity. 0 only tries. */
+  waitMs?: number;
+  atLeastMs?: number;
+}
+
+/** Set either `everyMs`, or `period` and `keepMs`. */
+export interface OnceOptions extends HoldOptions {
+  /** The length of the periods, which are counted in UTC from the epoch. */
+  everyMs?: number;
+  /** A key of your own. */
+  period?: string;
+  /** How long the cluster remembers that the period is done; by default three periods, and at most 31 days. */
+  keepMs?: number;
+  /** How long to wait for another run. The default is `keepMs`. */
+  waitMs?: number;
+}
+
+export interface Lock extends AsyncDisposable {
+  /** The fencing token, in decimal. Compare tokens as BigInt. */
+  readonly token: string;
+  readonly fenceFloor: string;
+  /** How the previous hold ended, such as "released" or "expired". */
+  readonly previous: string;
+  /** Aborts when the lock is lost or released. */
+  readonly signal: AbortSignal;
+  held(): boolean;
+  /** Throws the code "lost" if the lock was lost before. Further calls do nothing. */
+  release(): Promise<void>;
+}
+
+export interface Leader { owner: string, value: string, token: string }
+
+export interface LockdError extends Error {
+  code: "busy" | "lost" | "unavailable" | "invalid" | "deadlock" | "too_late" | "denied" | "unauthenticated" | "limit" | (string & {});
+}
+
+export class Client {
+  constructor(options: ClientOptions);
+  /** Runs `work` under the lock, and returns its result. Throws the code "lost" if the lock was lost meanwhile. */
+  withLock<T>(names: Names, work: (lock: Lock) => T, options?: LockOptions): Promise<Awaited<T>>;
+  /** Returns a handle, which belongs to no task. */
+  lock(names: Names, options?: LockOptions): Promise<Lock>;
+  /** Returns null if the lock is busy. */
+  tryLock(names: Names, options?: LockOptions): Promise<Lock | null>;
+  /** Runs `task` as the leader, and campaigns again after each lost term. `stop` also aborts with `options.signal`. */
+  elect<T>(name: string, task: (lock: Lock, stop: AbortSignal) => T, options?: HoldOptions): Promise<Awaited<T>>;
+  leader(name: string): Promise<Leader | null>;
+  /** Runs `job`, unless a replica has done the period. Returns whether it ran here. */
+  once(name: string, job: (lock: Lock, period: string) => unknown, options: OnceOptions): Promise<boolean>;
+}
+
+/** Runs `work` as a task that owns none of the surrounding locks, so that it can wait for them. */
+export function detach<T>(work: () => T): T;
