@@ -94,6 +94,8 @@ job_http() {
   tools/install_packages http
   build_programs
   tests/http_api/run conformance
+  tests/http_api/run nginx
+  tests/http_api/run haproxy
 }
 
 # The Python client under Celery and gunicorn, and on the newest interpreter.

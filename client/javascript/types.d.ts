@@ -15,7 +15,7 @@ export interface ClientOptions {
 }
 
 export interface Kind {
-  mode?: "exclusive" | "shared" | "update" | "intent-shared" | "intent-exclusive";
+  mode?: "exclusive" | "shared" | "update" | "intent-shared" | "intent-exclusive" | "shared-intent-exclusive";
   /** Takes `permits` (default 1) from a semaphore of the size `of`. */
   permits?: number;
   of?: number;

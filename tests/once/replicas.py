@@ -21,6 +21,7 @@ COMMANDS = {
     "lockctl": [HERE / "replica.sh"],
     "python": [sys.executable, HERE / "replica.py", "blocking"],
     "asyncio": [sys.executable, HERE / "replica.py", "asyncio"],
+    "javascript": ["node", HERE / "replica.mjs"],
     "go": [BUILD / "go/bin/once_replica"],
     "java": ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData", "-cp", BUILD / "java/tools.jar",
              "Replica"],
@@ -30,9 +31,10 @@ COMMANDS = {
 class Replica:
     def __init__(self, test, cluster, language, ttl=60_000):
         self._test = test
+        urls = ",".join(f"http://{api}" for api in cluster.apis)
         self._process = test.enterContext(subprocess.Popen(
             [*COMMANDS[language], str(ttl)], stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0,
-            env=os.environ | {"LOCKD_ENDPOINTS": ",".join(cluster.endpoints)}, start_new_session=True))
+            env=os.environ | {"LOCKD_ENDPOINTS": ",".join(cluster.endpoints), "API_URLS": urls}, start_new_session=True))
         test.addCleanup(self.kill)
 
     def fire(self, key="p", every=0, keep=HOUR, wait=HOUR):

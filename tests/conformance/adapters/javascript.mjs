@@ -1,19 +1,24 @@
-// The adapter for the JavaScript example, and through it for the HTTP API. tools/dev/npm_install provides undici.
+// The adapter for the npm package, and through it for the HTTP API. tools/dev/npm_install provides undici.
+// Its argument is a project that has installed the package. Without one, it uses the sources.
 import {readFileSync} from "node:fs";
 import {createRequire} from "node:module";
+import {resolve} from "node:path";
 import {createInterface} from "node:readline";
-import {withLock} from "../../../client/examples/javascript/lockd.mjs";
 
-/** @typedef {import("../../../client/examples/javascript/lockd.mjs").Cluster} Cluster */
+/** @import * as lockd from "../../../client/javascript/types.js" */
 /** @typedef {{cancel: () => void, check?: () => void, release?: (value?: unknown) => void}} Request */
 
+const project = process.argv[2] ? `${resolve(process.argv[2])}/` : new URL("../../../client/javascript/", import.meta.url);
+/** @type {typeof lockd} */
+const {Client, detach} = await import(createRequire(project).resolve("lockd-client"));
 const {Agent} = createRequire(new URL("../../../build/js/", import.meta.url))("undici");
 
 /** @type {Record<string, string>} */
 const REASONS = {
   busy: "timeout", denied: "denied", unauthenticated: "denied", unavailable: "unavailable", invalid: "invalid",
+  deadlock: "deadlock",
 };
-/** @type {Map<string, Cluster>} */
+/** @type {Map<string, lockd.Client>} */
 const clients = new Map();
 /** @type {Map<string, Request>} */
 const requests = new Map();
@@ -25,47 +30,64 @@ function emit(...fields) {
 
 /** @param {string[]} fields */
 function open([id, endpoints, ttl, , ...files]) {
-  const [ca, cert, key, token] = files.map((file) => (file === "-" ? undefined : readFileSync(file, "utf8")));
-  const init = {
-    dispatcher: ca && new Agent({connect: {ca, cert, key}}),
-    headers: new Headers(token ? {Authorization: `Bearer ${token.trim()}`} : {}),
-  };
+  const [ca, cert, key, accessToken] = files.map((file) => (file === "-" ? undefined : readFileSync(file, "utf8")));
   const urls = endpoints.split(",").map((endpoint) => `${ca ? "https" : "http"}://${endpoint}`);
-  clients.set(id, {endpoints: urls, ttl_ms: Number(ttl), init});
+  const dispatcher = ca && new Agent({connect: {ca, cert, key}});
+  clients.set(id, new Client({endpoints: urls, ttlMs: Number(ttl), owner: id, accessToken, dispatcher}));
 }
 
-/** @param {string[]} fields */
+/** @type {(id: string, lock: lockd.Lock) => Promise<void>} */
+async function holdUntilRelease(id, lock) {
+  lock.signal.onabort = () => emit("lost", id);
+  emit("granted", id, lock.token);
+  await new Promise((release) => {
+    requests.set(id, {cancel() {}, check: () => emit("checked", id, lock.held() ? "held" : "lost"), release});
+  });
+  lock.signal.onabort = null;
+}
+
+/** @type {(client: lockd.Client, name: string, ids: string[]) => Promise<void>} */
+async function campaign(client, name, ids) {
+  await client.elect(name, async (lock) => {
+    await holdUntilRelease(ids[0], lock);
+    if (lock.held()) return;
+    emit("released", String(ids.shift()), "lost");
+    throw new Error("the task fails after a lost term");
+  });
+  emit("released", ids[0], "ok");
+}
+
+/** @type {(fields: string[]) => Promise<void>} */
 async function acquire([id, owner, names, kind, wait, , ...rest]) {
-  const options = Object.fromEntries(rest.map((field) => field.split("="))
-    .map(([key, time]) => [`${key.replace("-", "_")}_ms`, Number(time)]));
-  const [mode, permits, of] = kind.split(":");
-  const locks = names.split(",").map((name) => (of ? {name, permits: Number(permits), of: Number(of)} : {name, mode}));
-  const cancel = new AbortController();
-  /** @type {Request} */
-  const request = {cancel: () => cancel.abort()};
-  requests.set(id, request);
+  const more = Object.fromEntries(rest.map((field) => field.split("=")));
+  const [mode, permits, of] = kind.split(":"), cancel = new AbortController();
+  const [maxHoldMs, atLeastMs, lockDelayMs] = ["max-hold", "at-least", "lock-delay"].map((key) => more[key] && Number(more[key]));
+  const options = /** @type {lockd.LockOptions} */ ({
+    ...(of ? {permits: Number(permits), of: Number(of)} : {mode}), maxHoldMs, atLeastMs, lockDelayMs,
+    waitMs: wait === "-" ? Infinity : Number(wait), signal: cancel.signal, onJeopardy: () => emit("jeopardy", id),
+  });
+  requests.set(id, {cancel: () => cancel.abort()});
   try {
-    const cluster = /** @type {Cluster} */ (clients.get(owner));
-    await withLock(cluster, {...options, locks, owner, wait_ms: wait === "-" ? -1 : Number(wait)}, async (lock) => {
-      request.check = () => emit("checked", id, lock.held() ? "held" : "lost");
-      lock.signal.onabort = () => emit("lost", id);
-      emit("granted", id, lock.token);
-      await new Promise((resolve) => (request.release = resolve));
-      lock.signal.onabort = null;
-    }, cancel.signal);
+    const client = /** @type {lockd.Client} */ (clients.get(owner));
+    if (more["next-term"]) return await campaign(client, names, [id, more["next-term"]]);
+    await client.withLock(names.split(","), async (lock) => {
+      const released = holdUntilRelease(id, lock);
+      if (more.nested) await acquire([more.nested, owner, names, kind, wait]);
+      if (more["hand-on"]) detach(() => acquire([more["hand-on"], owner, names, kind, wait]));
+      await released;
+    }, options);
     emit("released", id, "ok");
   } catch (/** @type {any} */ error) {
-    if (request.release && error.code === "lost") emit("released", id, "lost");
+    if (requests.get(id)?.release && error.code === "lost") emit("released", id, "lost");
     else emit("failed", id, error.name === "AbortError" ? "cancelled" : REASONS[error.code] ?? "error", error.message);
   }
 }
 
-// An HTTP request names no cluster, and the example leaves TLS files and access tokens to its caller.
-// It has no warnings and no election helper, and a lease has no owning task and only the option lock-delay.
-emit("ready-http", "cluster-id", "reload", "jeopardy", "recovery", "log", "election", "exit", "ownership", "grace",
-  "max-hold", "at-least");
+// An HTTP request names no cluster, a lease has no connection for a grace period, and the package reads no files.
+emit("ready-http", "cluster-id", "reload", "grace");
 for await (const line of createInterface({input: process.stdin})) {
   const [verb, ...fields] = line.split(" ");
+  if (verb === "exit") break;
   if (verb === "open") open(fields);
   else if (verb === "acquire") acquire(fields);
   else if (verb === "close") emit("closed", fields[0]);

@@ -1,0 +1,107 @@
+"""The npm package, as `run` has installed it into an empty project. The conformance suite has the clients' rules."""
+import json
+import re
+import subprocess
+import unittest
+from pathlib import Path
+
+from api import Cluster, SharedClusterTest
+from nodes import TIMEOUT
+
+ROOT = Path(__file__).resolve().parents[2]
+MODULES = ROOT / "build/js/node_modules"  # The project finds node-cron and Node's types here.
+PROJECT = ROOT / "build/js/project"
+
+
+class Package(SharedClusterTest):
+    def node(self, *words):
+        done = subprocess.run(["node", *words], cwd=PROJECT, capture_output=True, text=True, timeout=3 * TIMEOUT)
+        self.assertEqual((done.returncode, done.stderr), (0, ""), done.stdout)
+        return done.stdout
+
+    def run_program(self, program, cluster=None):
+        urls = ", ".join(f"http://{address}/" for address in (cluster or self.cluster).apis)
+        return self.node("--input-type=module", "-e", f"""
+            import {{Client}} from "lockd-client"; import assert from "node:assert/strict"; import {{once}} from "node:events";
+            const log = [], name = "{self.name}";
+            const client = new Client({{endpoints: "{urls}", ttlMs: 60_000, log: (line) => log.push(line)}});
+            {program}""")
+
+    def guide(self):
+        text = (ROOT / "docs/javascript.md").read_text().replace("127.0.0.1:7423", self.cluster.apis[0])
+        return re.findall(r"(?s)```[jt]s\n(.*?)```", text)
+
+    def test_the_guide_compiles_strictly_and_runs(self):
+        (PROJECT / "guide.mts").write_text("".join(self.guide()[:-1]) + "// @ts-expect-error\n() => client.lock('x', {wait: 5});")
+        self.node(MODULES / "typescript/bin/tsc", "--strict", "--target", "es2022", "--module", "node16", "--types", "node",
+                  "--skipLibCheck", "guide.mts")
+        self.assertRegex(self.node("guide.mjs"), r"^(page \d with token \d+\n){2}locked with token \d+\nthe leader is host-a:8080\n$")
+        self.assertEqual(self.leader.holders("prices"), [])
+
+    def test_the_recipe_for_node_cron(self):
+        recipe = self.guide()[-1]
+        frequent = recipe.partition("\n")[2].replace("0 3 * * *", "* * * * * *").rstrip(";\n")
+        output = self.run_program(f"let firings = 0; {recipe}{frequent}"
+                                  '.on("execution:finished", () => ++firings === 3 && process.exit())', Cluster(self, 1))
+        periods = re.findall(r"report for (\S+T00:00:00Z)\n", output)  # two at midnight
+        self.assertTrue(periods)
+        self.assertEqual(periods, sorted(set(periods)))
+
+    def test_names_and_values_mean_the_same_as_in_other_clients(self):
+        texts = [self.name + text for text in ("out\\x64", "\\", "Å/../ +%\n😀")]
+        python = self.binary_client("python")
+        for text in texts:
+            self.enterContext(python.lock(text, value=text))
+        self.run_program("""
+            for (const text of %s) {
+              assert.equal(await client.tryLock(text), null);
+              assert.equal((await client.leader(text)).value, text);
+              assert.equal(await client.withLock(name, async () => (await client.leader(name)).value, {value: text}), text);
+            }""" % json.dumps(texts))
+
+    def test_only_an_exclusive_holder_is_a_leader(self):
+        self.run_program("""
+            assert.equal(await client.leader(name), null);
+            assert.equal(await client.withLock(name, () => client.leader(name), {mode: "shared"}), null);
+            await client.withLock(name, () => {}, {atLeastMs: 60_000});
+            assert.equal(await client.leader(name), null);""")
+
+    def test_wrong_arguments_are_refused_by_name(self):
+        self.run_program("""
+            for (const options of [{wait: 5}, {waitMs: NaN}, {waitMs: -1}, {maxHoldMs: NaN}, {atLeastMs: "5s"}, {mode: "x"}]) {
+              await assert.rejects(client.tryLock(name, options), {code: "invalid", message: RegExp(Object.keys(options)[0])});
+            }
+            for (const names of [undefined, "", 5, []]) await assert.rejects(client.lock(names), {code: "invalid"});
+            await assert.rejects(client.withLock(name, {}, assert.fail), /options come last/);
+            for (const endpoints of [undefined, [], "node:7423"]) assert.throws(() => new Client({endpoints}), /URLs/);""")
+
+    def test_a_long_wait_causes_no_error_status_and_confirms_its_grant(self):
+        self.run_program("""
+            const first = await client.lock(name), {fetch} = globalThis, statuses = [], ttls = [];
+            globalThis.fetch = async (url, init) => {
+              const response = await fetch(url, init);
+              if (url.endsWith("/leases") && statuses.push(response.status) === 3) await first.release();
+              ttls.push((await response.clone().json()).ttl_ms);
+              return response;
+            };
+            await client.withLock(name, () => {});
+            assert.deepEqual(new Set(statuses), new Set([202, 201]));
+            assert.deepEqual([...new Set(ttls.filter(Boolean))], [10_000, 60_000]);""")
+
+    def test_it_omits_the_confirmation_where_the_cluster_lacks_it(self):
+        self.run_program("assert(await client.withLock(name, (lock) => lock.held()));", Cluster(self, 1, "--feature-level-max=3"))
+
+    def test_a_maximum_hold_that_is_over_at_once_ends_an_unlimited_wait(self):
+        self.run_program('await assert.rejects(client.withLock(name, (lock) => lock.held() && once(lock.signal, "abort"),'
+                         '{maxHoldMs: 1}), {code: "lost"});')
+
+    def test_a_signal_ends_a_term_and_a_campaign(self):
+        self.run_program("""
+            const end = new AbortController(), {signal} = end;
+            assert(await client.elect(name, (lock, stop) => (end.abort(), stop.aborted && lock.held()), {signal}));
+            await assert.rejects(client.elect(name, assert.fail, {signal}), {name: "AbortError"});
+            await assert.rejects(client.elect(name, () => { throw new RangeError(); }), RangeError);
+            assert.deepEqual(log, []);""")
+
+
+unittest.main()
