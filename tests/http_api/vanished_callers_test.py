@@ -20,7 +20,7 @@ MODULE = Path(__file__).resolve().parents[2] / "client/examples/javascript/lockd
 PROGRAM = f"""
 import {{withLock}} from "{MODULE.as_uri()}";
 const [endpoints, names] = JSON.parse(process.argv[1]);
-const request = {{wait_ms: -1, confirm_within_ms: 10_000}};
+const request = {{wait_ms: -1}};
 await Promise.all(names.map((name) => withLock({{endpoints, ttl_ms: 3_600_000}}, {{name, ...request}}, () => {{}})));
 """
 

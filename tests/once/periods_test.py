@@ -6,8 +6,8 @@ import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
-from nodes import TIMEOUT, Cluster
-from replicas import COMMANDS, Replica
+from nodes import TIMEOUT
+from replicas import COMMANDS, Cluster, Replica
 
 PERIODS = 200
 

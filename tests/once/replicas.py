@@ -11,6 +11,7 @@ import subprocess
 import sys
 from pathlib import Path
 
+import nodes
 from nodes import BIN, TIMEOUT
 
 HERE = Path(__file__).resolve().parent
@@ -26,6 +27,14 @@ COMMANDS = {
     "java": ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData", "-cp", BUILD / "java/tools.jar",
              "Replica"],
 }
+
+
+class Cluster(nodes.Cluster):
+    def prepare(self):
+        self.apis = [nodes.free_address(self._test) for _ in self.endpoints]
+
+    def start(self, node):
+        super().start(node, f"--api-listen={self.apis[node]}")
 
 
 class Replica:

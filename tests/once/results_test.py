@@ -7,8 +7,8 @@ from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime
 
 import lockd
-from nodes import TIMEOUT, Cluster, eventually
-from replicas import COMMANDS, HOUR, Replica
+from nodes import TIMEOUT, eventually
+from replicas import COMMANDS, HOUR, Cluster, Replica
 
 
 class Results(unittest.TestCase):
