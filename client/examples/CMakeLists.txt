@@ -32,6 +32,14 @@ elseif(SQLite3_FOUND)
   lockd_example(fenced_sqlite.cc SQLite::SQLite3)
 endif()
 
+# Built only on request, because it needs a database to run.
+find_package(PostgreSQL QUIET)
+if(PostgreSQL_FOUND)
+  lockd_program(example_fenced_postgres SOURCES fenced_postgres.cc DEPS lockd_client PostgreSQL::PostgreSQL)
+  lockd_seldom_run(example_fenced_postgres)
+  set_target_properties(example_fenced_postgres PROPERTIES EXCLUDE_FROM_ALL ON)
+endif()
+
 # What a user's own tests look like.
 if(LOCKD_BUILD_TESTS)
   lockd_test(example_lost_lock_test LABEL unit EXTRA SOURCES lost_lock_test.cc DEPS lockd::testing)

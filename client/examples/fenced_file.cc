@@ -51,21 +51,33 @@ class FencedFile {
 
   explicit FencedFile(const std::string& path) : path_(std::filesystem::absolute(path)) {}
 
-  // Returns FailedPrecondition if a newer holder has written. The check and the write are atomic,
-  // because flock excludes other processes on this machine.
+  // Both return FailedPrecondition if a newer holder has used the file. A read raises the fence too,
+  // or else the previous holder could write between this holder's read and its write.
+  absl::StatusOr<std::string> Read(lockd::FencingToken token) const {
+    return Access(token, nullptr);
+  }
   absl::Status Write(const std::string& text, lockd::FencingToken token) const {
+    return Access(token, &text).status();
+  }
+
+ private:
+  // The check and the write are atomic, because flock excludes other processes on this machine.
+  absl::StatusOr<std::string> Access(lockd::FencingToken token, const std::string* new_text) const {
     const File mutex(path_ + ".turn", O_RDWR | O_CREAT);
     if (mutex.fd < 0 || flock(mutex.fd, LOCK_EX) != 0) return IoError("lock", path_);
-    const absl::StatusOr<Content> last = Read();
+    const absl::StatusOr<Content> last = Load();
     if (!last.ok()) return last.status();
     if (token.value() < last->token) {
-      return absl::FailedPreconditionError("a newer holder has written " + path_);
+      return absl::FailedPreconditionError("a newer holder has used " + path_);
     }
-    return Replace(std::to_string(token.value()) + '\n' + text);
+    const std::string& text = new_text != nullptr ? *new_text : last->text;
+    absl::Status replaced = Replace(std::to_string(token.value()) + '\n' + text);
+    if (!replaced.ok()) return replaced;
+    return text;
   }
 
   // Only a missing file has the token 0. If an unreadable one had it too, late writes would pass.
-  absl::StatusOr<Content> Read() const {
+  absl::StatusOr<Content> Load() const {
     const File file(path_, O_RDONLY);
     if (file.fd < 0 && errno == ENOENT) return Content{};
     if (file.fd < 0) return IoError("open", path_);
@@ -83,7 +95,6 @@ class FencedFile {
     return Content{token, bytes.substr(end + 1)};
   }
 
- private:
   // Without the first sync, a power cut could leave an empty file. Without the second, it could
   // bring back the old file, with its old token.
   absl::Status Replace(std::string_view bytes) const {
@@ -129,9 +140,9 @@ int WriteAsTwoHolders(const examples::Arguments& arguments, const FencedFile& fi
   // The first holder resumes, unaware that it has lost the lock.
   written = file.Write("too late", first.lock.token());
   if (!absl::IsFailedPrecondition(written)) return Fail("the late write: " + written.ToString());
-  const absl::StatusOr<FencedFile::Content> content = file.Read();
+  const absl::StatusOr<std::string> content = file.Read(second.lock.token());
   if (!content.ok()) return Fail(content.status().ToString());
-  std::cout << "the late write was refused, the file says \"" << content->text << "\"\n";
+  std::cout << "the late write was refused, the file says \"" << *content << "\"\n";
   return 0;
 }
 

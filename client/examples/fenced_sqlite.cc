@@ -1,6 +1,5 @@
-// A fenced row: a column stores the token of the last write, and an UPDATE with a smaller token
-// matches no row. The example uses SQLite in memory. The column is a BIGINT, because INTEGER has
-// only 32 bits in PostgreSQL and MySQL.
+// Fenced transactions in SQLite: the first statement of each stores the holder's token, and a
+// trigger rejects a token that is smaller than the stored one. See docs/fencing.md.
 //
 //   fenced_sqlite [--endpoints host:port,...] [--lock NAME] [--wait MS]
 #include <sqlite3.h>
@@ -9,6 +8,7 @@
 #include <cstdint>
 #include <iostream>
 #include <string>
+#include <utility>
 
 #include "client/examples/arguments.h"
 
@@ -18,28 +18,29 @@ namespace {
 
 class Database {
  public:
-  Database() {
+  explicit Database(std::string lock) : lock_(std::move(lock)) {
     sqlite3_open(":memory:", &database_);
-    sqlite3_exec(database_,
-                 "CREATE TABLE accounts (id INTEGER PRIMARY KEY, balance INTEGER,"
-                 "                       token BIGINT NOT NULL);"
-                 "INSERT INTO accounts VALUES (1, 100, 0)",
-                 nullptr, nullptr, nullptr);
+    Execute(R"(
+      CREATE TABLE fences (name TEXT NOT NULL PRIMARY KEY,
+                           token BIGINT NOT NULL CHECK (typeof(token) = 'integer'));
+      CREATE TRIGGER fence BEFORE UPDATE ON fences WHEN old.token > new.token
+      BEGIN
+        SELECT RAISE(ROLLBACK, 'stale fencing token');
+      END;
+      CREATE TABLE accounts (id INTEGER PRIMARY KEY, balance INTEGER);
+      INSERT INTO accounts VALUES (1, 100))");
   }
   Database(const Database&) = delete;
   Database& operator=(const Database&) = delete;
   ~Database() { sqlite3_close(database_); }
 
-  // One statement both checks and writes. Tokens are below 2^63, so they fit into a BIGINT.
+  // Returns false if the token is stale, or if SQLite fails.
   bool SetBalance(int64_t balance, lockd::FencingToken token) {
-    sqlite3_stmt* update = nullptr;
-    sqlite3_prepare_v2(database_,
-                       "UPDATE accounts SET balance = ?1, token = ?2 WHERE id = 1 AND token <= ?2",
-                       -1, &update, nullptr);
-    sqlite3_bind_int64(update, 1, balance);
-    sqlite3_bind_int64(update, 2, static_cast<int64_t>(token.value()));
-    const bool is_done = sqlite3_step(update) == SQLITE_DONE && sqlite3_changes(database_) == 1;
-    sqlite3_finalize(update);
+    const bool is_done =
+        Execute("BEGIN") && Fence(token) &&
+        Execute("UPDATE accounts SET balance = " + std::to_string(balance) + " WHERE id = 1") &&
+        Execute("COMMIT");
+    if (sqlite3_get_autocommit(database_) == 0) Execute("ROLLBACK");
     return is_done;
   }
   int64_t balance() {
@@ -52,6 +53,22 @@ class Database {
   }
 
  private:
+  bool Execute(const std::string& sql) {
+    return sqlite3_exec(database_, sql.c_str(), nullptr, nullptr, nullptr) == SQLITE_OK;
+  }
+  bool Fence(lockd::FencingToken token) {
+    constexpr char kUpsert[] =
+        "INSERT INTO fences VALUES (?, ?) ON CONFLICT (name) DO UPDATE SET token = excluded.token";
+    sqlite3_stmt* upsert = nullptr;
+    if (sqlite3_prepare_v2(database_, kUpsert, -1, &upsert, nullptr) != SQLITE_OK) return false;
+    sqlite3_bind_text(upsert, 1, lock_.data(), static_cast<int>(lock_.size()), nullptr);
+    sqlite3_bind_int64(upsert, 2, static_cast<int64_t>(token.value()));  // tokens are below 2^63
+    const bool has_passed = sqlite3_step(upsert) == SQLITE_DONE;
+    sqlite3_finalize(upsert);
+    return has_passed;
+  }
+
+  const std::string lock_;
   sqlite3* database_ = nullptr;
 };
 
@@ -68,7 +85,7 @@ int main(int argc, char** argv) {
   const absl::StatusOr<lockd::BlockingSession> session =
       client.OpenSession({.owner_id = "fenced-sqlite-example"});
   if (!session.ok()) return Fail(std::string(session.status().message()));
-  Database database;
+  Database database(arguments.lock);
 
   const lockd::AcquireResult first = session->Acquire(
       arguments.lock, {.wait = arguments.wait, .max_hold = std::chrono::milliseconds(200)});

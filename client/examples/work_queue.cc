@@ -29,6 +29,12 @@ class JobTable {
     const std::scoped_lock guard(mutex_);
     return jobs_.at(job).times_done > 0;
   }
+  // Returns whether the holder should run the job. This read raises the fence, or else the previous
+  // holder could still finish the job afterwards, and it would count twice.
+  bool Start(size_t job, lockd::FencingToken token) {
+    const std::scoped_lock guard(mutex_);
+    return jobs_.at(job).gate.Admit(token) && jobs_.at(job).times_done == 0;
+  }
   void Finish(size_t job, lockd::FencingToken token) {
     const std::scoped_lock guard(mutex_);
     if (jobs_.at(job).gate.Admit(token)) ++jobs_.at(job).times_done;
@@ -63,7 +69,7 @@ void Work(lockd::BlockingClient& client, const examples::Arguments& arguments, J
       const lockd::AcquireResult mine =
           session->Acquire(arguments.lock + "/job-" + std::to_string(job), {.wait = wait});
       // Check again, because the previous holder may have just finished the job.
-      if (!mine.granted() || table.IsDone(job)) continue;
+      if (!mine.granted() || !table.Start(job, mine.lock.token())) continue;
       std::printf("worker %d has job %zu\n", worker, job);
       if (dies) return;  // ends the session, which releases the lock
       table.Finish(job, mine.lock.token());

@@ -12,9 +12,9 @@ ROOT = Path(__file__).resolve().parents[2]
 
 class SqlTest(unittest.TestCase):
     def test_token_columns_have_64_bits_in_every_database(self):
-        """The examples run on SQLite, where INTEGER has 64 bits too. In PostgreSQL and MySQL it has 32."""
+        """In SQLite, INTEGER has 64 bits too. In PostgreSQL and MySQL it has 32."""
         files = [ROOT / "README.md", *ROOT.glob("docs/**/*.md"), *ROOT.glob("client/examples/*.cc")]
-        columns = [(file.name, kind) for file in files for kind in re.findall(r"\btoken ([A-Z]*INT[A-Z ]*)", file.read_text())]
+        columns = [(file.name, kind) for file in files for kind in re.findall(r"\btoken ([A-Z]*INT(?!O)[A-Z ]*)", file.read_text())]
         self.assertTrue(columns)
         self.assertEqual([column for column in columns if not column[1].startswith("BIGINT")], [])
 
@@ -42,7 +42,7 @@ class FileTest(unittest.TestCase):
         self.assertEqual(status, 0, trace)
         new = f"{self.file}.new"
         self.assertEqual(re.findall(r"(?m)^(write|fsync|rename)\w*\((?:\d+<(.*?)>)?", trace),
-                         [("write", new), ("fsync", new), ("rename", ""), ("fsync", str(self.folder))] * 2)
+                         [("write", new), ("fsync", new), ("rename", ""), ("fsync", str(self.folder))] * 3)  # a read too
 
     def test_a_file_without_a_whole_token_admits_no_write(self):
         for content in ("", "\0" * 30, "21588", "21x\ntext", "\ntext", "9" * 30 + "\ntext"):

@@ -1,10 +1,8 @@
 """Runs the complete programs of docs/cpp.md, which CMake has built."""
 import os
 import re
-import sqlite3
 import subprocess
 import unittest
-from contextlib import closing
 from pathlib import Path
 
 from nodes import BIN, eventually, shared_cluster
@@ -32,13 +30,11 @@ class Guide(unittest.TestCase):
 
     def test_the_second_candidate_takes_over(self):
         first = self.start("leader")
-        self.assertEqual(first.stdout.readline(), "written\n")
+        token = int(first.stdout.readline().removeprefix("leading with token "))
         second = self.start("leader")
         self.assertTrue(eventually(lambda: shared_cluster().waiters("counter/leader") == 1))
         first.kill()
-        self.assertEqual(second.stdout.readline(), "written\n")
-        with closing(sqlite3.connect(shared_cluster().folder / "counter.db", timeout=60)) as database:
-            self.assertGreaterEqual(database.execute("SELECT n FROM counter").fetchone()[0], 2)
+        self.assertGreater(int(second.stdout.readline().removeprefix("leading with token ")), token)
 
 
 if __name__ == "__main__":

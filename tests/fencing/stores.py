@@ -1,0 +1,299 @@
+"""The page's code for each store, behind one interface.
+
+    reset()                        removes the data and the fence
+    append(who, token, pause)      reads the data, and writes it back with the letter `who` ("a" or "b") appended.
+                                   It calls pause() before each step, and raises the store's error for a stale token.
+    data()                         returns the data, without touching the fence
+    is_blocked(who)                returns whether that holder waits for the other inside the store
+
+Each constructor takes `edit`, a function that may change the page's code. CHECK is the text of the comparison in that
+code, with a replacement that never rejects.
+"""
+import fcntl
+import json
+import os
+import re
+import sqlite3
+import sys
+import tempfile
+import time
+from contextlib import closing
+from pathlib import Path
+
+import page
+import psycopg2
+import pymysql
+import redis
+import servers
+
+
+def folder_in_memory(test):
+    return Path(test.enterContext(tempfile.TemporaryDirectory(dir="/dev/shm")))
+
+
+class Sql:
+    """The data is stored twice, in rows that each write deletes and inserts."""
+
+    LEVELS = ("READ UNCOMMITTED", "READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE")
+    CHECK = ("newest > own", "false")
+    FENCE = "CALL fence(%s, %s)"
+
+    def __init__(self, test, edit, level):
+        self.connections = {who: test.enterContext(closing(self.connect(level))) for who in ("a", "b", "admin")}
+        self.create(edit(page.blocks(self.SECTION)[0]))
+        self.execute("admin", "CREATE TABLE copies (id INTEGER PRIMARY KEY, data TEXT)")
+
+    def execute(self, who, statement, *values):
+        with closing(self.connections[who].cursor()) as cursor:
+            cursor.execute(statement, values)
+            return [row[0] for row in cursor.fetchall()] if cursor.description else []
+
+    def reset(self):
+        self.execute("admin", "DELETE FROM fences")
+        self.execute("admin", "DELETE FROM copies")
+
+    def append(self, who, token, pause):
+        def step(*statement):
+            pause()
+            return self.execute(who, *statement)
+
+        while True:
+            try:
+                step("BEGIN")
+                step(self.FENCE, "lock", token)
+                data = "".join(step("SELECT data FROM copies WHERE id = 1")) + who
+                step("DELETE FROM copies")
+                step(f"INSERT INTO copies VALUES (1, '{data}'), (2, '{data}')")
+                step("COMMIT")
+                return
+            except self.ERROR as error:
+                self.roll_back(who)
+                if not self.should_repeat(error):
+                    raise
+
+    def roll_back(self, who):
+        self.execute(who, "ROLLBACK")
+
+    def data(self):
+        return "|".join(set(self.execute("admin", "SELECT data FROM copies")))
+
+
+class Postgres(Sql):
+    SECTION = "PostgreSQL"
+    ERROR = psycopg2.Error
+
+    def connect(self, level):
+        db = psycopg2.connect(**servers.postgres())
+        db.autocommit = True
+        db.cursor().execute("SET default_transaction_isolation = %s", [level])
+        return db
+
+    def create(self, schema):
+        self.execute("admin", "DROP SCHEMA public CASCADE; CREATE SCHEMA public;" + schema)
+
+    def should_repeat(self, error):
+        return error.pgcode == "40001"
+
+    def is_blocked(self, who):
+        return any(self.execute("admin", "SELECT pg_blocking_pids(%s)", self.connections[who].info.backend_pid))
+
+    def shorten_idle_timeout(self, who):
+        setting, = re.findall(r'"-c (\w+)=10s"', page.section("PostgreSQL"))
+        self.execute(who, f"SET {setting} = '1s'")
+
+
+class PostgresWithReaders(Postgres):
+    SECTION = "Shared locks"
+
+
+class MariaDb(Sql):
+    SECTION = "MySQL and MariaDB"
+    ERROR = pymysql.Error
+    IDLE_TIMEOUT = "idle_transaction_timeout"
+    login = staticmethod(servers.mariadb)
+
+    def connect(self, level):
+        # Without strict mode, a value that does not fit is cut in silence.
+        return pymysql.connect(**self.login(), autocommit=True, sql_mode="",
+                               init_command=f"SET SESSION TRANSACTION ISOLATION LEVEL {level}")
+
+    def create(self, schema):
+        servers.run("mariadb", "--no-defaults", "--host=localhost", "--protocol=socket", "--user=root",
+                    f"--socket={self.login()['unix_socket']}",
+                    "--execute=DROP DATABASE IF EXISTS test; CREATE DATABASE test; USE test; SET sql_mode = '';\n" + schema)
+        for db in self.connections.values():
+            db.select_db("test")
+
+    def should_repeat(self, error):
+        return error.args[0] == 1213  # SQLSTATE 40001
+
+    def is_blocked(self, who):
+        # The tables of information_schema are cached for 100 ms.
+        with self.connections["admin"].cursor() as cursor:
+            cursor.execute("SHOW ENGINE INNODB STATUS")
+            transactions = cursor.fetchone()[2].split("---TRANSACTION")[1:]
+        return any("LOCK WAIT" in each and f"thread id {self.connections[who].thread_id()}," in each for each in transactions)
+
+    def shorten_idle_timeout(self, who):
+        assert f"`SET {self.IDLE_TIMEOUT} = 10`" in page.section(self.SECTION)
+        self.execute(who, f"SET {self.IDLE_TIMEOUT} = 1")
+
+
+class MySql(MariaDb):
+    IDLE_TIMEOUT = "wait_timeout"
+    login = staticmethod(servers.mysql)
+
+
+class Sqlite(Sql):
+    SECTION = "SQLite"
+    ERROR = sqlite3.Error
+    LEVELS = ("DELETE", "WAL")  # journal modes
+    CHECK = ("old.token > new.token", "false")
+    FENCE = page.blocks(SECTION)[1]
+
+    def __init__(self, test, edit, level):
+        self._file = folder_in_memory(test) / "db"
+        self._busy = set()
+        super().__init__(test, edit, level)
+
+    def connect(self, level):
+        db = sqlite3.connect(self._file, timeout=0, isolation_level=None, check_same_thread=False)
+        db.execute(f"PRAGMA journal_mode = {level}").fetchall()
+        return db
+
+    def create(self, schema):
+        self.connections["admin"].executescript(schema)
+
+    def execute(self, who, statement, *values):
+        """Waits as SQLite's busy handler does, but visibly."""
+        try:
+            while True:
+                try:
+                    return super().execute(who, statement, *values)
+                except sqlite3.OperationalError as error:
+                    if error.sqlite_errorcode & 0xFF != sqlite3.SQLITE_BUSY:
+                        raise
+                self._busy.add(who)
+                time.sleep(0.001)
+        finally:
+            self._busy.discard(who)
+
+    def roll_back(self, who):
+        self.connections[who].rollback()
+
+    def should_repeat(self, error):
+        return False
+
+    def is_blocked(self, who):
+        return who in self._busy and self.connections["b" if who == "a" else "a"].in_transaction
+
+
+class Redis:
+    LEVELS = (None,)
+    CHECK = ("#newest > #own or (#newest == #own and newest > own)", "false")
+    ERROR = redis.ResponseError
+
+    def __init__(self, test, edit, level):
+        self.db = test.enterContext(redis.Redis(**servers.redis_server(), decode_responses=True))
+        self._script = edit(page.blocks("Redis")[0])
+
+    def reset(self):
+        self.db.flushall()
+
+    def append(self, who, token, pause):
+        pause()
+        data = self.db.eval(self._script, 2, "fence", "data", str(token), "GET") or ""
+        pause()
+        self.db.eval(self._script, 2, "fence", "data", str(token), "SET", data + who)
+
+    def data(self):
+        return self.db.get("data")
+
+    def is_blocked(self, who):
+        return False
+
+
+class PythonFunction:
+    """A store whose code is a Python function. Each of its lines that matches STEP is a step."""
+
+    LEVELS = (None,)
+    CHECK = ("> token:", "> token and False:")
+    ERROR = (RuntimeError, TypeError)
+
+    def __init__(self, edit):
+        code = edit(page.blocks(self.SECTION)[0])
+        self.fenced = page.function(code)
+        self.current_line = {}
+        self._lines = code.split("\n")
+
+    def append(self, who, token, pause):
+        def trace(frame, event, _):
+            if frame.f_code is not self.fenced.__code__:
+                return None
+            line = self._lines[frame.f_lineno - 1]
+            if event == "line" and re.search(self.STEP, line):
+                pause()
+            self.current_line[who] = line
+            return trace
+
+        sys.settrace(trace)
+        try:
+            self.access(token, self.access(token) + who)
+        finally:
+            sys.settrace(None)
+
+
+class File(PythonFunction):
+    SECTION = "Files"
+    STEP = r"with open|flock|read_bytes|flush|replace"
+
+    def __init__(self, test, edit, level):
+        super().__init__(edit)
+        self.path = folder_in_memory(test) / "data"
+
+    def reset(self):
+        self.path.unlink(missing_ok=True)
+
+    def access(self, token, data=None):
+        return self.fenced(self.path, token, data and data.encode()).decode()
+
+    def data(self):
+        return self.path.read_text().split("\n")[1]
+
+    def is_blocked(self, who):
+        if "flock" not in self.current_line.get(who, ""):
+            return False
+        with open(f"{self.path}.turn") as mutex:
+            try:
+                fcntl.flock(mutex, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            except BlockingIOError:
+                return True
+        return False
+
+
+class S3(PythonFunction):
+    SECTION = "S3"
+    STEP = r"_object\("
+    ROOT = {"Bucket": "bucket", "Key": "root"}
+
+    def __init__(self, test, edit, level):
+        import boto3  # Only the job `fencing` installs it.
+
+        super().__init__(edit)
+        os.environ |= {"AWS_EC2_METADATA_DISABLED": "true", "AWS_CONFIG_FILE": os.devnull,
+                       "AWS_SHARED_CREDENTIALS_FILE": os.devnull, "no_proxy": servers.HOST}
+        self._s3 = test.enterContext(closing(boto3.client("s3", **servers.minio())))
+        if not self._s3.list_buckets()["Buckets"]:
+            self._s3.create_bucket(Bucket=self.ROOT["Bucket"])
+
+    def reset(self):
+        self._s3.delete_object(**self.ROOT)
+
+    def access(self, token, data=None):
+        return self.fenced(self._s3, *self.ROOT.values(), token, data)
+
+    def data(self):
+        return json.load(self._s3.get_object(**self.ROOT)["Body"])["data"]
+
+    def is_blocked(self, who):
+        return False
