@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <cstdlib>
 #include <deque>
+#include <future>
 #include <iostream>
 #include <map>
 #include <memory>
@@ -224,9 +225,9 @@ class OpenClient {
                                  .at_least = FindDuration(fields, "at-least"),
                                  .lock_delay = FindDuration(fields, "lock-delay")};
     if (Request* const next_term = add(FindOption(fields, "next-term"))) {
-      threads_.emplace_back([=, this] { Campaign(fields[3], request, next_term); });
+      Spawn([=, this] { Campaign(fields[3], request, next_term); });
     } else if ((options.max_hold + options.at_least + options.lock_delay).count() != 0) {
-      threads_.emplace_back([=, this] {
+      Spawn([=, this] {
         request->RunInSession(
             client_.OpenSession(session_options_),
             {.claims = ParseClaims(absl::StrSplit(fields[3], ','), fields[4]), .options = options});
@@ -235,13 +236,23 @@ class OpenClient {
       AnyMutex* const mutex = &FindMutex(fields[3], fields[4]);
       Request* const nested = add(FindOption(fields, "nested"));
       Request* const next = add(FindOption(fields, "hand-on"));
-      threads_.emplace_back([=] {
+      Spawn([=] {
         std::visit([&](auto& typed) { request->RunWithMutex(typed, nested, next); }, *mutex);
       });
     }
   }
 
  private:
+  // Also joins the threads that have ended, whose stacks would look like a leak in a long run.
+  template <typename Function>
+  void Spawn(const Function& function) {
+    std::erase_if(threads_, [](const std::future<void>& thread) {
+      return thread.wait_for(milliseconds(0)) == std::future_status::ready;
+    });
+    // Without noexcept, the future would hide an exception.
+    threads_.push_back(std::async(std::launch::async, [function]() noexcept { function(); }));
+  }
+
   void Campaign(const std::string& name, Request* term, Request* next_term) {
     LeaderElection election(client_, name, {.session = session_options_});
     const auto step = [&](const DistributedLock& lead, const std::stop_token&) {
@@ -270,7 +281,7 @@ class OpenClient {
   BlockingClient client_;
   std::map<std::string, std::optional<AnyMutex>> mutexes_;
   std::deque<Request> requests_;
-  std::vector<std::jthread> threads_;  // Declared last, because they use the other members.
+  std::vector<std::future<void>> threads_;  // Declared last, because they use the other members.
 };
 
 [[noreturn]] void Serve() {
