@@ -38,7 +38,7 @@ class Proxy:
         self._call("cut")
 
     def hide(self) -> None:
-        """Cuts the connections of clients, but not those of other nodes. It does not work with TLS."""
+        """Cuts the connections of clients, but not those of other nodes. With TLS, that works only for HTTP clients."""
         self._call("hide")
 
     def restore(self) -> None:
@@ -54,6 +54,8 @@ class Proxy:
 
     def _call(self, method: str, targets: Sequence[str] = (), *more: object) -> None:
         for port_of in (str, api_ports.address_of) if self._has_api else (str,):
+            if method == "hide" and port_of is str and api_ports.http_proxy:
+                continue  # The nodes use this port, and TLS conceals their hello.
             arguments = [[port_of(target) for target in targets], *more] if targets else []
             with _mutex:
                 server = _server()
