@@ -2,7 +2,7 @@
 # The jobs of `.ci/run --full`. Each installs and builds what it needs. Split a job before it takes an hour on two cores.
 jobs=(default long searches mutants simulation simulation2 simulation3 simulation4 hashes
   asan asan_sim asan_e2e tsan fuzz analyzer analyzer_tests analyzer_client_tests workflow
-  go java http python upgrades browser compare failover lasting crowd overload manifests
+  go java http python fencing bank upgrades browser compare failover lasting crowd overload manifests
   checkout alone newest versions debian debian12 debian13 release)
 
 # build PRESET [TARGET...]
@@ -105,6 +105,25 @@ job_python() {
   build_programs
   python_test tests/client/python/hosts_test.py
   LOCKD_BIN=$root/build/release/bin tests/client/python/newest_python.sh
+}
+
+# The code of docs/fencing.md, against MySQL and MinIO. Debian has neither, and its boto3 lacks conditional writes.
+job_fencing() {
+  command -v micromamba >/dev/null || die 2 "micromamba is missing; it installs MySQL, MinIO and boto3 from conda-forge"
+  tools/install_packages fencing
+  build_programs
+  micromamba create --quiet --yes --prefix "$root/build/fencing" --override-channels --channel conda-forge \
+    minio-server=2025.01.20.14.49.07 mysql-server=9.6.0 boto3=1.43.107 python=3.11
+  PYTHONPATH=$root/build/fencing/lib/python3.11/site-packages python_test tests/fencing/page_test.py MySqlTest S3Test
+}
+
+# Workers of all languages move money in PostgreSQL for ten minutes, while they are paused and nodes fail.
+job_bank() {
+  stage_packages
+  build_programs conformance_cpp_blocking lockd_c_library
+  tests/client/go/run build
+  client/java/build.sh
+  PYTHONPATH=$root/tests/conformance test_with_adapters tests/fencing/bank_test.py
 }
 
 # Tests against the real programs of version 0.2.0. In the default job, a lower feature level stands in for them.

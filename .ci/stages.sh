@@ -4,14 +4,14 @@
 # End-to-end tests mostly wait, and leave the processors idle. A stage can therefore have a function prepare_STAGE for work
 # that only computes. After the first stage, these functions run in the background at idle priority. Each stage waits for
 # its own.
-stages=(packages run test build extra costs go java http languages once mutants simulation lint asan fuzz)
+stages=(packages run test build extra costs go java http languages once fencing mutants simulation lint asan fuzz)
 
 # These tests run only in the jobs `long` and `searches`.
 long_tests='^embedding_test/|\.Slow(FourHundredDays|EveryKindOfFaultIsInjected|NoCrashOfAllNodes)'
 
 stage_packages() {
   local group
-  for group in ci go java http; do tools/install_packages "$group"; done
+  for group in ci go java http fencing; do tools/install_packages "$group"; done
   tools/dev/npm_install
 }
 
@@ -27,7 +27,8 @@ stage_build() { build_preset release; }
 stage_extra() { tests release -L 'slow|extra' -E "$long_tests"; }
 
 python_test() {
-  LOCKD_BIN=$root/build/release/bin PYTHONPATH=$root/client/python:$root/tests/client/python /usr/bin/python3 -B "$@"
+  LOCKD_BIN=$root/build/release/bin PYTHONPATH=$root/client/python:$root/tests/client/python${PYTHONPATH:+:$PYTHONPATH} \
+    /usr/bin/python3 -B "$@"
 }
 
 # Instructions and system calls for a lock, against their budgets. The tests have counted its allocations.
@@ -39,10 +40,10 @@ stage_java() { client/java/build.sh --test; }
 
 stage_http() { tests/http_api/run; }
 
-# Clients of all languages share one counter. The stages go and java have built their adapters.
-stage_languages() {
+# Runs a test with the conformance adapters of all languages. The stages go and java have built theirs.
+test_with_adapters() {
   local adapters=tests/conformance/adapters
-  python_test tests/conformance/counter_test.py cpp=build/release/bin/conformance_cpp_blocking \
+  python_test "$1" cpp=build/release/bin/conformance_cpp_blocking \
     "c=$adapters/c_ffi.py build/release/lib/liblockd-c.so" python=$adapters/python_blocking.py lockctl=$adapters/lockctl.py \
     "javascript=node $adapters/javascript.mjs" go=build/go/bin/conformance_go java=$adapters/java.sh
 }
@@ -51,6 +52,15 @@ stage_languages() {
 stage_once() {
   local name
   for name in results periods schedulers; do python_test "tests/once/${name}_test.py"; done
+}
+
+# Clients of all languages share one counter.
+stage_languages() { test_with_adapters tests/conformance/counter_test.py; }
+
+# The code of docs/fencing.md, against PostgreSQL, MariaDB, SQLite, Redis and files.
+stage_fencing() {
+  build_preset release example_fenced_file example_fenced_postgres
+  python_test tests/fencing/page_test.py
 }
 
 # Bugs put back into the product, one at a time: random simulation finds each.

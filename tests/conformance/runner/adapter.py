@@ -34,6 +34,7 @@ class Adapter:
         self._greeting: queue.SimpleQueue[list[str]] = queue.SimpleQueue()
         self._process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
                                          bufsize=1, text=True, errors="replace", start_new_session=True)
+        self.pid = self._process.pid
         self._log_reader = threading.Thread(target=self._read_log, daemon=True)
         self._log_reader.start()
         self._reader = threading.Thread(target=self._read, daemon=True)
