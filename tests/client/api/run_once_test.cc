@@ -5,6 +5,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <stop_token>
 #include <string>
 #include <thread>
 #include <utility>
@@ -122,6 +123,74 @@ TEST_P(OnceThatIsCutOff, RunsAgainUntilItIsDone) {
   EXPECT_EQ(next, RunOnceStatus::kRunsElsewhere);  // as far as the cluster knows
   while (next == RunOnceStatus::kRunsElsewhere) next = run();
   EXPECT_EQ(next, GetParam() ? RunOnceStatus::kDone : RunOnceStatus::kAlreadyDone);
+}
+
+// tests/once has the rules that all languages share.
+class OncePerPeriod : public ::testing::Test {
+ protected:
+  static bool Succeed(const DistributedLock&, const std::string&) { return true; }
+
+  PeriodStatus Run(const PeriodJob& job = Succeed, const std::stop_token& stop = {}) {
+    return RunOncePerPeriod(client_, "report", options_, job, stop).status;
+  }
+
+  bool IsRunning() {
+    const LockRecord lock = client_.GetLock("report").value();
+    return !lock.holders.empty() && !lock.holders.front().is_closed;
+  }
+
+  PeriodStatus OutlastMaxHold() {
+    options_.max_hold = 2s;
+    const auto hang = [&](const DistributedLock&, const std::string&) {
+      while (IsRunning()) std::this_thread::yield();
+      return true;
+    };
+    const PeriodStatus status = Run(hang);
+    options_.max_hold = 0s;
+    return status;
+  }
+
+  LoopbackNode node_;
+  BlockingClient client_{At(node_)};
+  PeriodOptions options_{.period = "p", .keep = 1h};
+  std::stop_source stop_;
+};
+
+TEST_F(OncePerPeriod, StopEndsTheWaitForAnotherRun) {
+  const auto fail_after_stopping_a_waiter = [&](const DistributedLock&, const std::string&) {
+    const std::jthread waiter([&](const std::stop_token& stop) {
+      EXPECT_EQ(Run(Succeed, stop), PeriodStatus::kUnavailable);
+    });
+    while (client_.GetLock("report").value().waiters == 0) std::this_thread::yield();
+    return false;
+  };
+  EXPECT_EQ(Run(fail_after_stopping_a_waiter), PeriodStatus::kFailed);
+  EXPECT_EQ(Run(), PeriodStatus::kRan);
+}
+
+TEST_F(OncePerPeriod, StopEndsTheWaitForTheCluster) {
+  node_.Freeze();
+  stop_.request_stop();
+  EXPECT_EQ(Run(Succeed, stop_.get_token()), PeriodStatus::kUnavailable);
+}
+
+TEST_F(OncePerPeriod, StopDuringTheJobDoesNotPreventTheMarker) {
+  const auto job = [&](const DistributedLock&, const std::string&) { return stop_.request_stop(); };
+  EXPECT_EQ(Run(job, stop_.get_token()), PeriodStatus::kRan);
+  EXPECT_EQ(Run(), PeriodStatus::kAlreadyDone);
+}
+
+TEST_F(OncePerPeriod, AJobThatOutlastsMaxHoldStaysDue) {
+  EXPECT_EQ(OutlastMaxHold(), PeriodStatus::kUnmarked);
+  EXPECT_EQ(Run(), PeriodStatus::kRan);
+}
+
+TEST_F(OncePerPeriod, LockDelayAppliesOnlyToTheLockOfTheJob) {
+  options_.lock_delay = 1h;
+  options_.wait = kTry;
+  EXPECT_EQ(OutlastMaxHold(), PeriodStatus::kUnmarked);
+  EXPECT_EQ(Run(), PeriodStatus::kRunsElsewhere);
+  EXPECT_TRUE(client_.GetLock("report/done/p").value().holders.empty());
 }
 
 }  // namespace
