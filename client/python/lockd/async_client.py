@@ -74,8 +74,9 @@ class AsyncClient(BaseClient):
         try:
             async with lock:
                 has_run = await self._run_if_due(due, lock, job)
-        except LockLost:
+        except LockLost as loss:
             if has_run is None:
+                due.check_has_started(loss)
                 raise
         finally:
             lock._abort()

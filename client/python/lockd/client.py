@@ -106,8 +106,9 @@ class Client(BaseClient):
         try:
             with lock:
                 has_run = self._run_if_due(due, lock, job)
-        except LockLost:
+        except LockLost as loss:
             if has_run is None:
+                due.check_has_started(loss)
                 raise
         finally:
             lock._abort()

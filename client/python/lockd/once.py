@@ -35,6 +35,7 @@ class Period:
         self.marker = arguments.name_bytes(arguments.name_bytes(name) + b"/done/" + arguments.name_bytes(key, "period"),
                                            "the marker (name and period)")
         self._deadline = start + self.keep
+        self._has_started = False
 
     def check_start(self, lock: BaseLock) -> None:
         """Raises unless the absence of the marker proves that the job is due."""
@@ -43,6 +44,12 @@ class Period:
                           f"during the wait: use a longer keep than {self.keep:g} s")
         if not lock.held:
             raise Unavailable(f"the job did not run, because lock '{lock.name}' was lost")
+        self._has_started = True
+
+    def check_has_started(self, loss: LockLost) -> None:
+        """Raises Unavailable if the loss came before the job, because LockLost means that the job ran."""
+        if not self._has_started:
+            raise Unavailable(f"the job did not run: {loss}") from loss
 
     @contextlib.contextmanager
     def marking(self, lock: BaseLock) -> Iterator[None]:

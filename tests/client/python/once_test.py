@@ -71,6 +71,10 @@ class BlockingTest(unittest.TestCase):
             self.assertRaisesRegex(lockd.LockLost, "may run again", self.once)
         self.assertEqual(self.runs, ["p"])
 
+    def test_a_loss_during_the_probe_does_not_claim_that_the_job_ran(self):
+        with mock.patch.object(once.Period, "check_start", side_effect=lockd.LockLost("the probe was lost")):
+            self.assertRaisesRegex(lockd.Unavailable, "did not run", self.once)
+
     def test_a_late_caller_does_not_run(self):
         with mock.patch.object(once, "clock", wraps=clock) as late:
             with self.rival.lock(self.name):
