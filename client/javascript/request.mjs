@@ -1,4 +1,5 @@
 // Checks the arguments of the package, and translates them for the HTTP API.
+import {inspect} from "node:util";
 import {failure} from "./lockd.mjs";
 
 /** @import {Claim, LockOptions, Names} from "./types.js" */
@@ -19,7 +20,7 @@ export function checkOptions(options, known) {
     if (value === undefined || !/Ms$|^of$|^permits$/.test(key)) continue;
     // JSON would turn NaN and Infinity into null, which means "absent".
     const isNumber = key === "waitMs" ? typeof value === "number" : Number.isInteger(value);
-    check(isNumber && value >= 0, `${key} must be a whole number that is not negative, not ${value}`);
+    check(isNumber && value >= 0, `${key} must be a whole number that is not negative, but is ${inspect(value)}`);
   }
 }
 

@@ -71,6 +71,7 @@ class Package(SharedClusterTest):
             for (const options of [{wait: 5}, {waitMs: NaN}, {waitMs: -1}, {maxHoldMs: NaN}, {atLeastMs: "5s"}, {mode: "x"}]) {
               await assert.rejects(client.tryLock(name, options), {code: "invalid", message: RegExp(Object.keys(options)[0])});
             }
+            await assert.rejects(client.lock(name, {waitMs: "50"}), /'50'/);
             for (const names of [undefined, "", 5, []]) await assert.rejects(client.lock(names), {code: "invalid"});
             await assert.rejects(client.withLock(name, {}, assert.fail), /options come last/);
             for (const endpoints of [undefined, [], "node:7423"]) assert.throws(() => new Client({endpoints}), /URLs/);""")
