@@ -23,6 +23,7 @@ function surelyConflict(a, b) {
 
 /** @implements {api.Client} */
 export class Client {
+  /** @type {import("./lockd.mjs").Cluster} */
   #cluster;
   #owner;
   #log;
@@ -39,7 +40,7 @@ export class Client {
     }
     check(ttlMs > 0, "ttlMs must be positive, such as 10000");
     const headers = new Headers(accessToken ? {Authorization: `Bearer ${accessToken.trim()}`} : {});
-    this.#cluster = {endpoints, ttl_ms: ttlMs, init: {headers, dispatcher}};
+    this.#cluster = {endpoints, ttl_ms: ttlMs, init: /** @type {RequestInit} */ ({headers, dispatcher})};
     this.#owner = owner;
     this.#log = log;
   }
@@ -54,6 +55,7 @@ export class Client {
     }
     const warning = setTimeout(() => {
       if (this.#holdsAnyOf(claims)) this.#log(`lockd: still waiting for ${shown}, which this client holds`);
+      else if (this.#cluster.problem) this.#log(`lockd: still waiting for ${shown}: ${this.#cluster.problem}`);
     }, WARNING_DELAY_MS);
     const held = await hold(this.#cluster, {...request, owner: this.#owner}, options.signal, {
       onJeopardy: options.onJeopardy,

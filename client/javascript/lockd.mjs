@@ -3,7 +3,7 @@
 import {randomUUID} from "node:crypto";
 import {setTimeout as sleep} from "node:timers/promises";
 
-/** @typedef {{endpoints: string[], ttl_ms: number, init?: RequestInit, last?: number}} Cluster */
+/** @typedef {{endpoints: string[], ttl_ms: number, init?: RequestInit, last?: number, problem?: string}} Cluster */
 /** @typedef {{wait_ms?: number, [member: string]: unknown}} LockRequest */
 /** @typedef {{token: string, signal: AbortSignal, held: () => boolean}} Lock */
 /** @typedef {Lock & {fenceFloor: string, previous: string, release: () => Promise<void>}} Hold */
@@ -42,8 +42,13 @@ export async function call(cluster, path, body, limit, stop) {
       if (status === 202 && number < attempts) return; // A later attempt has taken over the wait.
       reply ??= {...json, ok, age};
       cluster.last = node;
+      cluster.problem = undefined;
       done.abort();
-    }).catch((error) => sleep(100, lastError = error));
+    }).catch((error) => {
+      lastError = error;
+      if (!signal.aborted) cluster.problem = `${url}: ${error.cause?.message || error.cause?.code || error.message}`;
+      return sleep(100);
+    });
     const timeout = Math.max(0, Math.min(patience, limit - elapsed()));
     await Promise.race([attempt, sleep(timeout, null, {signal}).catch(() => {})]);
   }
@@ -58,11 +63,17 @@ export async function call(cluster, path, body, limit, stop) {
  * @type {(cluster: Cluster, body: LockRequest, limit: () => number, cancel?: AbortSignal) => Promise<any>}
  */
 async function awaitGrant(cluster, body, limit, cancel) {
-  for (;;) {
+  for (let isQueued = false; ;) {
     try {
       const reply = await call(cluster, "leases", body, limit(), cancel);
       if (!reply.waiting) return reply;
+      isQueued = true;
     } catch (/** @type {any} */ error) {
+      if (isQueued && error?.code === "limit") { // Only this poll was refused. The request still has its place.
+        if (body.wait_ms === 0) throw failure(error.code, error.message); // Without `attempts`, it is undone.
+        await sleep(Math.min(cluster.ttl_ms, CONFIRM_MS) / 10, null, {signal: cancel}).catch(() => {});
+        continue;
+      }
       const refused = error?.code === "invalid" && OPTIONAL.find((key) => key in body && error.message.includes(key));
       if (!refused) throw error;
       delete body[refused];

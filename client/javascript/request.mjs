@@ -39,7 +39,8 @@ export function unescapeText(text) {
 export function toRequest(names, options) {
   checkOptions(options, LOCK_OPTIONS);
   const {mode, permits, of, waitMs = Infinity} = options;
-  const claims = [names].flat().map((each) => (typeof each === "string" ? {name: each, mode, permits, of} : each));
+  const claims = [names].flat().map((each) => (typeof each === "string" ? {name: each} : each))
+    .map((claim) => ((claim?.mode ?? claim?.permits ?? claim?.of) === undefined ? {...claim, mode, permits, of} : claim));
   return {
     locks: claims.map((claim) => ({...claim, name: escapeName(claim?.name)})),
     wait_ms: waitMs === Infinity ? -1 : waitMs,

@@ -21,7 +21,7 @@ export interface Kind {
   of?: number;
 }
 export interface Claim extends Kind { name: string }
-/** Several names are granted together. */
+/** Several names are granted together. A claim without a kind of its own has that of the options. */
 export type Names = string | readonly (string | Claim)[];
 
 export interface HoldOptions {

@@ -6,7 +6,7 @@ import unittest
 from pathlib import Path
 
 from api import Cluster, SharedClusterTest
-from nodes import TIMEOUT
+from nodes import TIMEOUT, free_address
 
 ROOT = Path(__file__).resolve().parents[2]
 MODULES = ROOT / "build/js/node_modules"  # The project finds node-cron and Node's types here.
@@ -88,6 +88,33 @@ class Package(SharedClusterTest):
             await client.withLock(name, () => {});
             assert.deepEqual(new Set(statuses), new Set([202, 201]));
             assert.deepEqual([...new Set(ttls.filter(Boolean))], [10_000, 60_000]);""")
+
+    def test_a_limit_does_not_end_a_wait_that_is_in_the_queue(self):
+        self.run_program("""
+            const first = await client.lock(name), {fetch} = globalThis;
+            let isQueued = false;
+            globalThis.fetch = async (url, init) => {
+              if (!isQueued) return fetch(url, init).then((response) => (isQueued = response.status === 202, response));
+              globalThis.fetch = fetch;
+              first.release();
+              return new Response('{"error": "limit"}', {status: 429});
+            };
+            await client.withLock(name, () => {});""")
+
+    def test_a_wait_without_replies_logs_the_cause(self):
+        self.run_program("""
+            const {setTimeout, fetch} = globalThis, end = new AbortController();
+            let warn, attempts = 0;
+            globalThis.setTimeout = (run, ms, ...words) => (ms === 10_000 && (warn ??= run), setTimeout(run, ms, ...words));
+            globalThis.fetch = (...words) => fetch(...words).finally(() => ++attempts === 5 && (warn(), end.abort()));
+            const wrong = new Client({endpoints: "http://%s", ttlMs: 1000, log: (line) => log.push(line)});
+            await assert.rejects(wrong.lock(name, {signal: end.signal}), {name: "AbortError"});
+            assert.match(log.join(), /still waiting.*ECONNREFUSED/);""" % free_address(self))
+
+    def test_the_options_apply_to_a_claim_without_a_kind_of_its_own(self):
+        self.run_program("""
+            assert.equal(await client.withLock([{name}], () => client.leader(name), {mode: "shared"}), null);
+            assert(await client.withLock([{name, mode: "exclusive"}], () => client.leader(name), {of: 3}));""")
 
     def test_it_omits_the_confirmation_where_the_cluster_lacks_it(self):
         self.run_program("assert(await client.withLock(name, (lock) => lock.held()));", Cluster(self, 1, "--feature-level-max=3"))
