@@ -143,7 +143,7 @@ class Example(SharedClusterTest):
         """The clocks stand still until the grant. Then they show what is left of 60 s if NTP slows them by a tenth."""
         self.finish(self.start("""
             let time = 0;
-            Date.now = performance.now = () => time;
+            for (const clock of [Date, performance]) Object.defineProperty(clock, "now", {value: () => time});
             await assert.rejects(withLock(cluster, {name}, (lock) => {
               time = 53_999;
               assert(lock.held());
