@@ -72,7 +72,7 @@ void ListExchange::OnReply(Opcode /*opcode*/, absl::string_view payload) {
 }
 
 void ListExchange::FinishPage() {
-  http::Response response = listing_.Finish();
+  http::Response response = listing_.Finish("/v1/locks");
   if (!response.next.empty()) absl::StrAppend(&response.next, "&term=", term_);
   Finish(std::move(response));
 }

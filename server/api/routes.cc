@@ -68,9 +68,21 @@ ExchangeOrResponse MakeList(const Request& /*request*/, const Target& target, Li
 }
 
 ExchangeOrResponse MakeWatch(const Request& request, const Target& target, LinkState* link) {
-  const bool is_name = !target.parameters.empty() && target.parameters[0].key == "name";
-  const FoundRoute found = is_name ? http::WithName(http::Page::kExplain, target)
-                                   : http::WithQuery(http::Page::kLocks, target, {"prefix"});
+  // Callers must ask for position events, because some take every `data` line for a lock event.
+  bool has_position_events = false;
+  Target locks{.path = target.path};
+  for (const Target::Parameter& parameter : target.parameters) {
+    if (parameter.key != "positions") {
+      locks.parameters.push_back(parameter);
+    } else if (parameter.value == "true") {
+      has_position_events = true;
+    } else if (parameter.value != "false") {
+      return InvalidResponse("positions must be true or false");
+    }
+  }
+  const bool is_name = !locks.parameters.empty() && locks.parameters[0].key == "name";
+  const FoundRoute found = is_name ? http::WithName(http::Page::kExplain, locks)
+                                   : http::WithQuery(http::Page::kLocks, locks, {"prefix"});
   if (const auto* const refusal = std::get_if<http::Response>(&found))
     return ErrorResponse(*refusal);
   const std::optional<EventId> after =
@@ -78,8 +90,6 @@ ExchangeOrResponse MakeWatch(const Request& request, const Target& target, LinkS
   if (!after) return InvalidResponse("Last-Event-ID must be the id of an event of this watch");
   pb::WatchRequest filter;
   *(is_name ? filter.mutable_name() : filter.mutable_prefix()) = std::get<http::Route>(found).text;
-  // A script that does not ask for this format may take every `data` line for a lock event.
-  const bool has_position_events = absl::StrContains(request.accept, "text/event-stream");
   return std::make_unique<WatchExchange>(link, std::move(filter), *after, has_position_events);
 }
 
@@ -115,9 +125,6 @@ constexpr ApiRoute kRoutes[] = {
 
 const ApiRoute* RouteOf(const Target& target) {
   absl::string_view path = target.path;
-  if (http::IsNextPageAt(target, "/") || http::IsNextPageAt(target, "/v1/")) {
-    path = "/v1/locks";
-  }
   if (absl::StartsWith(path, kLockPath)) path = kLockPath;
   for (const ApiRoute& route : kRoutes) {
     if (route.path == path) return &route;

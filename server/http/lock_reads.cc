@@ -58,7 +58,7 @@ bool LockListing::Add(const pb::ListLocksReply& reply) {
          ++queries_ >= kQueriesMax;
 }
 
-Response LockListing::Finish() {
+Response LockListing::Finish(absl::string_view path) {
   std::sort(locks_.begin(), locks_.end());
   const auto append = [](std::string* text, const auto& lock) { *text += lock.second; };
   Response response{.content_type = kJsonText,
@@ -66,7 +66,7 @@ Response LockListing::Finish() {
   response.is_filtered = is_filtered_;
   if (cursor_ != 0) {
     response.next =
-        absl::StrCat("?prefix=", PercentEncode(EscapeName(prefix_)), "&cursor=", cursor_);
+        absl::StrCat(path, "?prefix=", PercentEncode(EscapeName(prefix_)), "&cursor=", cursor_);
   }
   return response;
 }

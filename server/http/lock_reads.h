@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/string_view.h"
 #include "protocol/lock.pb.h"
 #include "server/http/response.h"
 
@@ -32,8 +33,8 @@ class LockListing {
   [[nodiscard]] pb::ListLocksRequest NextRequest() const;
   // Returns true if the response needs no further request.
   [[nodiscard]] bool Add(const pb::ListLocksReply& reply);
-  // If there may be more locks, the response links to the next page.
-  [[nodiscard]] Response Finish();
+  // If there may be more locks, the response links to the next page below `path`.
+  [[nodiscard]] Response Finish(absl::string_view path);
 
  private:
   std::string prefix_;

@@ -13,8 +13,10 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
 #include "absl/time/clock.h"
 #include "absl/time/time.h"
+#include "server/http/url.h"
 
 namespace lockd::http {
 namespace {
@@ -39,6 +41,16 @@ ResponseHead CommonHead(int status, const std::string& content_type) {
   head.set("Cross-Origin-Resource-Policy", "same-origin");
   head.set("X-Content-Type-Options", "nosniff");
   return head;
+}
+
+// Returns the path prefix that a proxy has removed, in a form that cannot name another host.
+std::string ProxyPrefix(const Request& request) {
+  const std::string decoded = DecodePath(request.forwarded_prefix).value_or("");
+  std::string prefix;
+  for (const absl::string_view segment : absl::StrSplit(decoded, '/', absl::SkipEmpty())) {
+    absl::StrAppend(&prefix, "/", PercentEncode(segment));
+  }
+  return prefix;
 }
 
 std::string Serialized(const ResponseHead& head) {
@@ -131,7 +143,7 @@ void RequestParser::CopyHead() {
               .authorization = std::string(message[field::authorization]),
               .content_type = std::string(message[field::content_type]),
               .content_encoding = std::string(message[field::content_encoding]),
-              .accept = std::string(message[field::accept]),
+              .forwarded_prefix = std::string(message["X-Forwarded-Prefix"]),
               .expect = std::string(message[field::expect]),
               .last_event_id = std::string(message["Last-Event-ID"])};
   for (const auto& header : message) {
@@ -178,7 +190,8 @@ std::string ResponseBytes(const Request& request, const Response& response, cons
     head.set(field::retry_after, absl::StrCat(response.retry_after_s));
   }
   if (!response.next.empty()) {
-    head.set(field::link, absl::StrCat("<", response.next, ">; rel=\"next\""));
+    head.set(field::link,
+             absl::StrCat("<", ProxyPrefix(request), response.next, ">; rel=\"next\""));
   }
   if (response.is_filtered) head.set("Lockd-Filtered", "true");
   if (!keeps_alive) head.set(field::connection, "close");

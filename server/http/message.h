@@ -28,7 +28,7 @@ struct Request {
   std::string authorization{};
   std::string content_type{};
   std::string content_encoding{};
-  std::string accept{};
+  std::string forwarded_prefix{};
   std::string expect{};
   std::string last_event_id{};
   std::string body{};

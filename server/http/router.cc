@@ -67,9 +67,7 @@ Found FindPage(const Target& target) {
   if (path == "/health/live") return Route{.page = Page::kLive};
   if (path == "/metrics") return Route{.page = Page::kMetrics};
   if (path == "/overview") return Route{.page = Page::kOverview};
-  if (path == "/locks" || IsNextPageAt(target, "/")) {
-    return WithQuery(Page::kLocks, target, {"prefix", "cursor"});
-  }
+  if (path == "/locks") return WithQuery(Page::kLocks, target, {"prefix", "cursor"});
   if (path == "/explain") return WithName(Page::kExplain, target);
   if (absl::ConsumePrefix(&path, "/explain/")) return WithName(Page::kExplain, target, path);
   if (path == "/data/locks") {
@@ -85,11 +83,6 @@ Found FindPage(const Target& target) {
 }
 
 }  // namespace
-
-bool IsNextPageAt(const Target& target, absl::string_view path) {
-  return target.path == path && target.parameters.size() > 1 &&
-         target.parameters[1].key == "cursor";
-}
 
 Found WithQuery(Page page, const Target& target, std::initializer_list<absl::string_view> keys) {
   Route route{.page = page};

@@ -45,12 +45,6 @@ struct Route {
 [[nodiscard]] std::variant<Route, Response> FindRoute(absl::string_view method,
                                                       absl::string_view target);
 
-// The link to the next page of a list is only a query, so that it works below a proxy's path prefix.
-// Up to version 0.3.0 it had a path, so some callers append it to the node's address instead of
-// resolving it, and Java's URI.resolve drops the last segment. Returns true if `target` is such a link
-// at `path`.
-[[nodiscard]] bool IsNextPageAt(const Target& target, absl::string_view path);
-
 // Returns the route to `page` with the parameters in the target's query, or an error response if
 // one of them is malformed or not in `keys`.
 [[nodiscard]] std::variant<Route, Response> WithQuery(

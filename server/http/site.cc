@@ -205,7 +205,7 @@ asio::awaitable<Response> Site::Locks(Asker asker, std::string prefix, uint64_t 
         co_await querier_.Query(*asker, Opcode::kListLocks, request.SerializeAsString());
     const absl::StatusOr<pb::ListLocksReply> reply = Parsed<pb::ListLocksReply>(answer);
     if (!reply.ok()) co_return Failure(reply.status());
-    if (listing.Add(*reply)) co_return listing.Finish();
+    if (listing.Add(*reply)) co_return listing.Finish("/locks");
   }
 }
 

@@ -67,7 +67,7 @@ class Libraries(ApiTest):
     def test_eventsource_loses_no_event_across_a_restart(self):
         self.start(3)
         watcher = self.enterContext(subprocess.Popen(
-            ["node", "--input-type=module", "--eval", WATCHER, f"{self.url}/v1/watch"], cwd=MODULES.parent,
+            ["node", "--input-type=module", "--eval", WATCHER, f"{self.url}/v1/watch?positions=true"], cwd=MODULES.parent,
             stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True))
         self.addCleanup(watcher.kill)
 

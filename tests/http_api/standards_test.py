@@ -2,7 +2,6 @@
 import gzip
 import json
 import unittest
-from urllib.parse import urljoin
 
 from api import ApiTest, Caller, Cluster, SecureCluster
 
@@ -66,13 +65,21 @@ class Standards(ApiTest):
     def test_the_next_page_is_found_below_a_path_prefix(self):
         for group in range(9):
             self.node.hold(locks=[{"name": f"{group}/{number}"} for number in range(128)])
-        for port, path, unresolved in ((self.node, "/v1/locks", ["", "/", "/v1/"]), (self.site, "/locks", ["", "/"])):
-            first = port.get(path)
-            link = first.headers["Link"][1:].partition(">")[0]
-            resolved = urljoin("/proxy" + path, link)
-            self.assertTrue(resolved.startswith(f"/proxy{path}?"), resolved)
-            for target in (resolved.removeprefix("/proxy"), *(base + link for base in unresolved)):
-                self.assertEqual(len(first.json + port.get(target).json), 9 * 128, target)
+        for port, path in ((self.node, "/v1/locks"), (self.site, "/locks")):
+            for sent, prefix in ((None, ""), ("/", ""), ("/a/b%20c/", "/a/b%20c"), ("//a>", "/a%3E")):
+                first = port.call("GET", path, headers={"X-Forwarded-Prefix": sent})
+                link = first.headers["Link"][1:].partition(">")[0]
+                self.assertTrue(link.startswith(f"{prefix}{path}?"), link)
+                self.assertEqual(len(first.json + port.get(link.removeprefix(prefix)).json), 9 * 128, link)
+
+    def test_a_position_is_an_event_only_on_request(self):
+        for query, event in (("", None), ("positions=false", None), ("positions=true&name=a", "position"),
+                             ("prefix=a&positions=true", "position")):
+            watch = self.node.start("GET", f"/v1/watch?{query}", headers={"Accept": "text/event-stream"})
+            self.assertEqual(watch.response().status, 200, query)
+            block = watch.block()
+            self.assertEqual((block.get("event"), "data" in block), (event, event is not None), query)
+        self.expect(self.node.get("/v1/watch?positions=yes"), "400 invalid", "positions")
 
 
 class Health(ApiTest):
