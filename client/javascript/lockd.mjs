@@ -1,6 +1,7 @@
 // Locks through lockd's HTTP API, for Node.js 18.17 or newer. This is the core of the npm package, and also works when
 // copied alone. docs/javascript.md explains both.
 import {randomUUID} from "node:crypto";
+import {setMaxListeners} from "node:events";
 import {setTimeout as sleep} from "node:timers/promises";
 
 /** @typedef {{endpoints: string[], ttl_ms: number, init?: RequestInit, last?: number, problem?: string}} Cluster */
@@ -28,17 +29,18 @@ export function stopwatch(steady = performance.now(), wall = Date.now()) {
 export async function call(cluster, path, body, limit, stop) {
   const elapsed = stopwatch(), done = new AbortController();
   const signal = AbortSignal.any([done.signal, stop ?? done.signal]);
+  setMaxListeners(1000, signal); // Each recent attempt has a timer.
   const init = {...cluster.init, method: body ? "POST" : "GET", headers: new Headers(cluster.init?.headers), signal};
   init.headers.set("Content-Type", "application/json");
   const patience = body?.poll_ms ? 2 * body.poll_ms : Math.min(cluster.ttl_ms / 5, 0.4 * CONFIRM_MS);
-  let /** @type {any} */ reply, lastError, attempts = 0;
+  let /** @type {any} */ reply, lastError, attempts = 0, unsent = 0;
   for (let node = cluster.last ?? 0; !signal.aborted && elapsed() < limit; node++) {
     const number = ++attempts, age = stopwatch(); // A lease counts from the moment at which its request was sent.
     const url = `${cluster.endpoints[node % cluster.endpoints.length]}/v1/${path}`;
     const attempt = fetch(url, {...init, body: JSON.stringify(body)}).then(async (response) => {
       const {status, ok} = response, isTemporary = status >= 500 || status === 408 || (status === 429 && body?.lease);
       if (isTemporary) throw new Error(`${url}: ${await response.text()}`);
-      const json = await response.json();
+      const json = await response.json().catch((cause) => Promise.reject(new Error(`status ${status}: ${cause.message}`)));
       if (status === 202 && number < attempts) return; // A later attempt has taken over the wait.
       reply ??= {...json, ok, age};
       cluster.last = node;
@@ -46,6 +48,7 @@ export async function call(cluster, path, body, limit, stop) {
       done.abort();
     }).catch((error) => {
       lastError = error;
+      if (["ECONNREFUSED", "ENOTFOUND"].includes(error?.cause?.code)) unsent++;
       if (!signal.aborted) cluster.problem = `${url}: ${error.cause?.message || error.cause?.code || error.message}`;
       return sleep(100);
     });
@@ -54,7 +57,7 @@ export async function call(cluster, path, body, limit, stop) {
   }
   done.abort();
   if (!reply) throw stop?.reason ?? failure("unavailable", "no lockd node replied in time", lastError);
-  if (!reply.ok) throw Object.assign(failure(reply.error, reply.message), {attempts});
+  if (!reply.ok) throw Object.assign(failure(reply.error, reply.message), {attempts: attempts - unsent});
   return reply;
 }
 

@@ -6,6 +6,7 @@ import {HOLD_OPTIONS, check, checkOptions} from "./request.mjs";
 
 const KEEP_PERIODS = 3;
 const KEEP_MS_MAX = 31 * 24 * 3600 * 1000;
+const STALE_PROBE_MS = 11_000; // The probe of a dead caller is a lease of its own, which can outlive the job's lock.
 
 /** @type {(options: OnceOptions, now: number) => {key: string, keep: number, age: number}} */
 function periodOf({everyMs, period, keepMs}, now) {
@@ -33,15 +34,18 @@ export async function once(client, name, job, options) {
   const {everyMs, period, keepMs, waitMs, ...holdOptions} = options, elapsed = stopwatch();
   const {key, keep, age} = periodOf({everyMs, period, keepMs}, Date.now()), marker = `${name}/done/${key}`;
 
+  let hasStarted = false;
   const runUnlessDone = async (/** @type {Lock} */ lock) => {
     // A node that is too old to write the marker refuses atLeastMs here, before the job runs.
     if (!await touch(client, marker, {mode: "shared", atLeastMs: 0, signal: options.signal})) return false;
     if (age + elapsed() >= keep) {
       throw failure("too_late", `the job did not run, because the marker ${marker} may have expired; raise keepMs`);
     }
-    if (!lock.held()) throw failure("unavailable", `the job did not run, because the lock ${name} was lost`);
+    if (!lock.held()) throw lock.signal.reason;
+    hasStarted = true;
     await job(lock, key);
-    const marked = lock.held() ? await touch(client, marker, {atLeastMs: keep}).catch((error) => error) : lock.signal.reason;
+    const marked = lock.held() ? await touch(client, marker, {atLeastMs: keep, waitMs: STALE_PROBE_MS}).catch((error) => error)
+      : lock.signal.reason;
     if (marked === true) return true;
     throw failure("lost", `the job ran, but the period ${key} is not marked as done, and may run again`, marked);
   };
@@ -49,5 +53,8 @@ export async function once(client, name, job, options) {
     const ran = await runUnlessDone(lock);
     await lock.release().catch(() => {}); // The period is done, so a loss no longer matters.
     return ran;
-  }, {...holdOptions, waitMs: waitMs ?? keep});
+  }, {...holdOptions, waitMs: waitMs ?? keep}).catch((error) => {
+    if (hasStarted || error?.code !== "lost") throw error;
+    throw failure("unavailable", `the job did not run, because the lock ${name} was lost`, error);
+  });
 }

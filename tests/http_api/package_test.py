@@ -72,7 +72,7 @@ class Package(SharedClusterTest):
               await assert.rejects(client.tryLock(name, options), {code: "invalid", message: RegExp(Object.keys(options)[0])});
             }
             await assert.rejects(client.lock(name, {waitMs: "50"}), /'50'/);
-            for (const names of [undefined, "", 5, []]) await assert.rejects(client.lock(names), {code: "invalid"});
+            for (const names of [undefined, "", 5, [], [{name, of: NaN}]]) await assert.rejects(client.lock(names), {code: "invalid"});
             await assert.rejects(client.withLock(name, {}, assert.fail), /options come last/);
             for (const endpoints of [undefined, [], "node:7423"]) assert.throws(() => new Client({endpoints}), /URLs/);""")
 
@@ -122,6 +122,27 @@ class Package(SharedClusterTest):
     def test_a_maximum_hold_that_is_over_at_once_ends_an_unlimited_wait(self):
         self.run_program('await assert.rejects(client.withLock(name, (lock) => lock.held() && once(lock.signal, "abort"),'
                          '{maxHoldMs: 1}), {code: "lost"});')
+
+    def test_the_page_of_a_proxy_is_reported_with_its_status_and_retries_print_nothing(self):
+        self.run_program("""
+            globalThis.fetch = async () => new Response("<html>", {status: 403});
+            const error = await new Client({endpoints: "http://127.0.0.1", ttlMs: 1000}).tryLock(name).catch((it) => it);
+            assert.match(error.cause.message, /status 403/);
+            let count = 0;
+            globalThis.fetch = async () => new Response('{"holders": []}', {status: ++count < 15 ? 503 : 200});
+            await client.leader(name);""")
+
+    def test_a_refused_connection_does_not_hide_a_loss_at_the_release(self):
+        self.run_program("""
+            const lock = await client.lock(name), errors = [new TypeError("fetch failed", {cause: {code: "ECONNREFUSED"}})];
+            globalThis.fetch = async () => errors.length ? Promise.reject(errors.pop()) : new Response('{"error": "lost"}', {status: 410});
+            await assert.rejects(lock.release(), {code: "lost"});""")
+
+    def test_once_outwaits_a_stale_probe_and_reports_a_loss_only_after_the_job(self):
+        self.run_program("""
+            const options = {period: "p", keepMs: 600_000}, probe = await client.lock(`${name}/done/p`, {mode: "shared"});
+            assert(await client.once(name, () => setTimeout(probe.release, 300), options));
+            await assert.rejects(client.once(name, assert.fail, {...options, period: "q", maxHoldMs: 1}), {code: "unavailable"});""")
 
     def test_a_signal_ends_a_term_and_a_campaign(self):
         self.run_program("""
