@@ -116,8 +116,10 @@ if(LOCKD_BUILD_PROGRAMS)
     COMPONENT server)
   install(FILES ${PROJECT_SOURCE_DIR}/protocol/lock.proto ${PROJECT_SOURCE_DIR}/protocol/example_frames.txt
     DESTINATION ${manual_dir}/protocol COMPONENT server)
+  install(FILES ${PROJECT_SOURCE_DIR}/protocol/base/lock_mode.h DESTINATION ${manual_dir}/protocol/base COMPONENT server)
+  install(FILES ${PROJECT_SOURCE_DIR}/protocol/view/records.h DESTINATION ${manual_dir}/protocol/view COMPONENT server)
   install(DIRECTORY ${PROJECT_SOURCE_DIR}/client/examples ${PROJECT_SOURCE_DIR}/client/javascript
-    DESTINATION ${manual_dir}/client COMPONENT server
+    ${PROJECT_SOURCE_DIR}/client/include DESTINATION ${manual_dir}/client COMPONENT server
     PATTERN CMakeLists.txt EXCLUDE PATTERN __pycache__ EXCLUDE)
   install(DIRECTORY ${PROJECT_SOURCE_DIR}/tools/package/examples DESTINATION ${manual_dir}/tools/package COMPONENT server)
   lockd_build_first(tools lockctl lockbench wal_dump
