@@ -169,8 +169,7 @@ TEST_F(Deadlocks, ACycleCanPassThroughAWaitingUpgrade) {
   EXPECT_THAT(cycle_, ElementsAre(Step(ben_, "b"), Step(ann_, "a")));
 }
 
-// The tests from here to the search bounds pin the limits that lockd/lock_request.h and
-// docs/reference/cpp-api.md list.
+// The tests from here to the search bounds pin the limits that lockd/lock_request.h lists.
 
 TEST_F(Deadlocks, ACycleIsMissedIfARequestOmitsItsHold) {
   const AcquireName a = Hold(ann_, "a");
