@@ -16,7 +16,7 @@ class ReleasedCluster(Cluster):
 
 
 class ReleasedNodesTest(unittest.TestCase):
-    def test_event_ids_name_the_cluster_only_after_the_last_upgrade(self):
+    def test_event_ids_name_the_cluster_only_when_no_old_node_can_return(self):
         cluster = ReleasedCluster(self, 3)
         apis = [free_address(self) for _ in range(3)]
 
@@ -32,7 +32,13 @@ class ReleasedNodesTest(unittest.TestCase):
             cluster.stop(node)
             Cluster.start(cluster, node, f"--api-listen={apis[node]}")
             cluster.leader()
-            self.assertTrue(eventually(lambda: names_the_cluster() == (node == 2)))
+            self.assertFalse(names_the_cluster())
+
+        def raise_level():
+            cluster.lockctl("raise-feature-level")
+            return names_the_cluster()
+
+        self.assertTrue(eventually(raise_level))
 
     def test_refusals(self):
         cluster = ReleasedCluster(self, 3)
