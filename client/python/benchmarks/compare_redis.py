@@ -9,6 +9,7 @@ It needs Debian's python3-redis and redis-server (`tools/install_packages compar
 """
 import argparse
 import contextlib
+import json
 import socket
 import statistics
 import subprocess
@@ -88,8 +89,21 @@ def measure(make_lock: MakeLock, threads: int, seconds: float) -> Result:
     return Result(cycles / (time.monotonic() - began), 1e6 * (time.process_time() - cpu_began) / cycles)
 
 
-def median(results: tuple[Result, ...]) -> Result:
-    return Result(statistics.median(each.cycles_per_s for each in results), statistics.median(each.cpu_us for each in results))
+def compare(clients: dict[str, MakeLock], threads: int, rounds: int, seconds: float) -> dict[str, Any]:
+    """Returns a row of the report, with each client's result in each round."""
+    for client in clients.values():
+        measure(client, threads, 0.1)  # opens connections and loads scripts
+    results = [{name: measure(client, threads, seconds) for name, client in clients.items()} for _ in range(rounds)]
+    return {"threads": threads, **{name: [each[name]._asdict() for each in results] for name in clients}}
+
+
+def print_medians(rows: list[dict[str, Any]]) -> None:
+    print("threads  lockd cycles/s  redis cycles/s  ratio  lockd CPU us/cycle  redis CPU us/cycle")
+    for row in rows:
+        ours, theirs = (Result(*(statistics.median(each[field] for each in row[name]) for field in Result._fields))
+                        for name in ("lockd", "redis"))
+        print(f"{row['threads']:7}  {ours.cycles_per_s:14.0f}  {theirs.cycles_per_s:14.0f}  "
+              f"{ours.cycles_per_s / theirs.cycles_per_s:5.2f}  {ours.cpu_us:18.0f}  {theirs.cpu_us:18.0f}")
 
 
 def main() -> None:
@@ -99,21 +113,19 @@ def main() -> None:
     parser.add_argument("--rounds", type=int, default=5, help="measurements of each client (default: 5)")
     parser.add_argument("--seconds", type=float, default=2, help="length of one measurement (default: 2)")
     parser.add_argument("--folder", help="where the data goes (default: the system's temporary folder)")
+    parser.add_argument("--json", action="store_true", help="print the results of all rounds as JSON")
     options = parser.parse_args()
     if options.rounds < 1 or not options.seconds > 0:
         parser.error("--rounds and --seconds must be positive")
 
     with contextlib.ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory(dir=options.folder)))
-        clients = [start_lockd(stack, folder, options.programs, options.nodes), start_redis(stack, folder)]
-        print("threads  lockd cycles/s  redis cycles/s  ratio  lockd CPU us/cycle  redis CPU us/cycle")
-        for threads in THREADS:
-            for client in clients:
-                measure(client, threads, 0.1)  # opens connections and loads scripts
-            rounds = [[measure(client, threads, options.seconds) for client in clients] for _ in range(options.rounds)]
-            ours, theirs = map(median, zip(*rounds))
-            print(f"{threads:7}  {ours.cycles_per_s:14.0f}  {theirs.cycles_per_s:14.0f}  "
-                  f"{ours.cycles_per_s / theirs.cycles_per_s:5.2f}  {ours.cpu_us:18.0f}  {theirs.cpu_us:18.0f}")
+        clients = {"lockd": start_lockd(stack, folder, options.programs, options.nodes), "redis": start_redis(stack, folder)}
+        rows = [compare(clients, threads, options.rounds, options.seconds) for threads in THREADS]
+    if options.json:
+        print(json.dumps({"nodes": options.nodes, "seconds": options.seconds, "redis_py": redis.__version__, "rows": rows}))
+    else:
+        print_medians(rows)
 
 
 if __name__ == "__main__":
