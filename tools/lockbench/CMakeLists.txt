@@ -2,8 +2,8 @@
 lockd_library(lockd_lockbench
   SOURCES arguments.cc command_line.cc descriptors.cc latency_recorder.cc progress.cc report_json.cc
           report_text.cc server_cost.cc
-          bench.cc load/cached_load.cc load/cycle_load.cc load/held_locks.cc load/open_loop.cc
-          load/sessions.cc measure/loop_lag.cc measure/node_poll.cc
+          bench.cc load/cycle_load.cc load/held_locks.cc load/open_loop.cc
+          load/sessions.cc load/thread_load.cc measure/loop_lag.cc measure/node_poll.cc
           load/key_chooser.cc load/schedule.cc load/zipf.cc measure/key_ledger.cc
           measure/measurement.cc measure/meter.cc measure/node_changes.cc measure/timeline.cc
   DEPS lockd_cli absl::str_format nlohmann_json::nlohmann_json)

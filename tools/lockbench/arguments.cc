@@ -12,7 +12,7 @@ constexpr uint64_t kDefaultConnections = 8;
 constexpr uint64_t kDefaultKeysPerClient = 16;
 constexpr uint64_t kDefaultKeysToSpreadOver = 1'000;
 constexpr uint64_t kDefaultInFlightOfOpenLoop = 1'024;
-constexpr uint64_t kThreadsMax = 256;
+constexpr uint64_t kCachedThreadsMax = 256;
 // Stays below kMarkedHoldsMax, the number of holds that one reply can report as wanted.
 constexpr uint64_t kCachedKeysMax = 1'000;
 constexpr uint64_t kIntervalsMax = 100'000;
@@ -29,15 +29,17 @@ void FillInDefaults(Arguments& arguments, IsGiven is_given) {
     arguments.workload = Workload::kContended;
   }
   if (is_given("--interval")) arguments.timeline = true;
-  if (!is_given("--in-flight") && arguments.workload == Workload::kCached) {
+  if (is_given("--threads")) {
+    arguments.in_flight = arguments.threads;
+  } else if (!is_given("--in-flight") && arguments.workload == Workload::kCached) {
     arguments.in_flight = is_given("--connections") ? arguments.connections : 1;
   } else if (!is_given("--in-flight") && arguments.rate > 0) {
     arguments.in_flight = std::max(kDefaultInFlightOfOpenLoop, arguments.connections);
   }
+  if (arguments.workload == Workload::kCached) arguments.threads = arguments.in_flight;
   if (!is_given("--connections")) {
-    arguments.connections = arguments.workload == Workload::kCached
-                                ? 1
-                                : std::min(kDefaultConnections, arguments.in_flight);
+    arguments.connections =
+        arguments.threads > 0 ? 1 : std::min(kDefaultConnections, arguments.in_flight);
   }
   if (!is_given("--keys")) arguments.keys = DefaultKeys(arguments);
 }
@@ -55,21 +57,32 @@ std::string CheckUncontended(const Arguments& arguments, IsGiven is_given) {
                       ", or --workload contended");
 }
 
-std::string CheckCached(const Arguments& arguments, IsGiven is_given) {
+std::string CheckThreads(IsGiven is_given) {
+  if (is_given("--threads") && is_given("--in-flight")) {
+    return "--in-flight cannot be combined with --threads, because each thread has one cycle in "
+           "flight; remove one of them";
+  }
   for (const char* flag :
        {"--rate", "--readers", "--locks-per-request", "--timeline", "--interval"}) {
     if (!is_given(flag)) continue;
-    return absl::StrCat(flag, " cannot be combined with --workload cached; remove one of them");
+    return absl::StrCat(flag, " cannot be combined with ",
+                        is_given("--threads") ? "--threads" : "--workload cached",
+                        "; remove one of them");
   }
+  return "";
+}
+
+std::string CheckCached(const Arguments& arguments, IsGiven is_given) {
   const auto too_many = [](const char* flag, uint64_t count, uint64_t max) {
     return absl::StrCat(flag, ": ", count, " are too many for --workload cached; allowed: 1..",
                         max);
   };
-  if (arguments.connections > kThreadsMax) {
-    return too_many("--connections", arguments.connections, kThreadsMax);
+  if (arguments.connections > kCachedThreadsMax) {
+    return too_many("--connections", arguments.connections, kCachedThreadsMax);
   }
-  if (arguments.in_flight > kThreadsMax) {
-    return too_many("--in-flight", arguments.in_flight, kThreadsMax);
+  if (arguments.in_flight > kCachedThreadsMax) {
+    return too_many(is_given("--threads") ? "--threads" : "--in-flight", arguments.in_flight,
+                    kCachedThreadsMax);
   }
   return arguments.keys > kCachedKeysMax ? too_many("--keys", arguments.keys, kCachedKeysMax) : "";
 }
@@ -116,7 +129,8 @@ absl::string_view ToString(Workload workload) {
 
 std::string Complete(Arguments& arguments, IsGiven is_given) {
   FillInDefaults(arguments, is_given);
-  std::string wrong;
+  std::string wrong = arguments.threads > 0 ? CheckThreads(is_given) : "";
+  if (!wrong.empty()) return wrong;
   if (arguments.workload == Workload::kUncontended) wrong = CheckUncontended(arguments, is_given);
   if (arguments.workload == Workload::kCached) wrong = CheckCached(arguments, is_given);
   return wrong.empty() ? CheckAnyWorkload(arguments, is_given) : wrong;

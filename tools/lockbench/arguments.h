@@ -28,6 +28,9 @@ struct Arguments {
   Workload workload = Workload::kUncontended;
   uint64_t connections = 8;
   uint64_t in_flight = 64;
+  // 0 for the asynchronous API. Otherwise each logical client is a thread, and after Complete this
+  // equals `in_flight`.
+  uint64_t threads = 0;
   // After Complete succeeds, there are enough keys for one request. With kUncontended, there are
   // enough for one request per logical client.
   uint64_t keys = 0;

@@ -26,9 +26,9 @@
 #include "protocol/base/text.h"
 #include "tools/cli/cluster_status.h"
 #include "tools/lockbench/descriptors.h"
-#include "tools/lockbench/load/cached_load.h"
 #include "tools/lockbench/load/cycle_load.h"
 #include "tools/lockbench/load/held_locks.h"
+#include "tools/lockbench/load/thread_load.h"
 #include "tools/lockbench/measure/loop_lag.h"
 #include "tools/lockbench/measure/meter.h"
 #include "tools/lockbench/measure/node_poll.h"
@@ -126,8 +126,8 @@ Bench::Bench(const Arguments& arguments)
       progress_(arguments, meter_),
       loop_lag_(context_) {
   const std::string prefix = MakePrefix(sys::RandomNumber());
-  if (arguments.workload == Workload::kCached) {
-    load_ = std::make_unique<CachedLoad>(context_, arguments, meter_, prefix, sys::RandomNumber());
+  if (arguments.threads > 0) {
+    load_ = std::make_unique<ThreadLoad>(context_, arguments, meter_, prefix, sys::RandomNumber());
   } else {
     load_ = std::make_unique<CycleLoad>(context_, client_, arguments, meter_, prefix,
                                         sys::RandomNumber());

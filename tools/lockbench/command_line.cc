@@ -17,6 +17,7 @@ namespace {
 
 constexpr uint64_t kConnectionsMax = 10'000;
 constexpr uint64_t kInFlightMax = 65'536;
+constexpr uint64_t kThreadsMax = 1'024;
 constexpr uint64_t kRateMax = 10'000'000;
 constexpr uint64_t kSecondsMax = 24 * 3'600;
 constexpr uint64_t kHeldMax = 10'000'000;
@@ -36,6 +37,7 @@ to the microsecond.
 
   lockbench                                 64 clients, no contention
   lockbench --in-flight 1                   latency of a single client
+  lockbench --threads 16                    threads that use the blocking API
   lockbench --rate 5000                     latency at 5,000 cycles a second
   lockbench --workload contended            hand-over of one lock
   lockbench --zipf 0.99 --keys 100000       a few hot locks among many
@@ -47,7 +49,7 @@ to the microsecond.
   lockbench --rate 1000 --timeline --seconds 60
                                             kill or restart nodes meanwhile
 
-To compare lockd with etcd, ZooKeeper and Redis, see:
+To compare lockd with etcd, ZooKeeper, Redis and Valkey, see:
 
   lockbench compare --help
 
@@ -107,9 +109,13 @@ void AddLoadFlags(CLI::App& app, Arguments& arguments) {
   cli::AddCount(app, "--in-flight", &arguments.in_flight, 1, kInFlightMax,
                 "number of logical clients across all connections; default 64, with --rate the "
                 "larger of 1024 and --connections, and one per connection if cached");
-  cli::AddCount(app, "--connections", &arguments.connections, 1, kConnectionsMax,
-                "number of sessions, each with its own connection; those beyond --in-flight stay "
-                "idle; default the smaller of 8 and --in-flight, and 1 if cached");
+  cli::AddCount(app, "--threads", &arguments.threads, 1, kThreadsMax,
+                "use the blocking API: this many threads share a BlockingClient, and each locks "
+                "and unlocks a Lockable; replaces --in-flight");
+  cli::AddCount(
+      app, "--connections", &arguments.connections, 1, kConnectionsMax,
+      "number of sessions, each with its own connection; those beyond --in-flight stay "
+      "idle; default the smaller of 8 and --in-flight, and 1 with --threads or if cached");
   cli::AddCount(app, "--rate", &arguments.rate, 1, kRateMax,
                 "start this many evenly spaced cycles per second (open loop), and measure latency "
                 "from when each was due");

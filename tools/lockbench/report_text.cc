@@ -25,9 +25,10 @@ std::string Line(absl::string_view what, const LatencySummary& summary) {
 }
 
 std::string Title(const Arguments& arguments, const Measurement& measurement) {
-  std::string text = absl::StrFormat(
-      "%s, %s%d in flight on %d connections", ToString(arguments.workload),
-      arguments.rate > 0 ? "up to " : "", arguments.in_flight, arguments.connections);
+  const bool is_blocking = arguments.threads > 0 && arguments.workload != Workload::kCached;
+  std::string text = absl::StrFormat("%s, %s%d %s on %d connections", ToString(arguments.workload),
+                                     arguments.rate > 0 ? "up to " : "", arguments.in_flight,
+                                     is_blocking ? "threads" : "in flight", arguments.connections);
   if (arguments.connections > arguments.in_flight) {
     absl::StrAppend(&text, " (", arguments.connections - arguments.in_flight, " idle)");
   }

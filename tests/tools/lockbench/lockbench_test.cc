@@ -84,6 +84,15 @@ TEST(LockbenchCommandLine, DefaultsFollowTheKindOfLoad) {
   EXPECT_EQ(Parsed({"--workload", "cached", "--in-flight", "3"}).connections, 1u);
 }
 
+TEST(LockbenchCommandLine, ThreadsShareOneConnectionByDefault) {
+  const Arguments all = Parsed({"--threads", "16"});
+  EXPECT_EQ(all.in_flight, 16u);
+  EXPECT_EQ(all.connections, 1u);
+  EXPECT_EQ(Parsed({"--threads", "16", "--connections", "4"}).connections, 4u);
+  EXPECT_EQ(Parsed({"--threads", "3", "--workload", "cached"}).in_flight, 3u);
+  EXPECT_THAT(ToText(all, Measurement{}), HasSubstr("uncontended, 16 threads on 1 "));
+}
+
 TEST(LockbenchCommandLine, TakesEveryExampleOfItsHelp) {
   const std::string help = std::get<cli::Ending>(ParseWords({"--help"})).text;
   int examples = 0;
@@ -129,6 +138,14 @@ TEST(LockbenchCommandLine, MistakesAreExplainedInOneLine) {
       {{"--workload", "cached", "--timeline"}, {"--timeline", "cached"}},
       {{"--workload", "cached", "--in-flight", "257"}, {"--in-flight", "1..256"}},
       {{"--workload", "cached", "--keys", "1001"}, {"--keys", "1..1000"}},
+      {{"--threads", "0"}, {"--threads", "1..1024"}},
+      {{"--threads", "2", "--in-flight", "2"}, {"--in-flight", "--threads"}},
+      {{"--threads", "2", "--rate", "5"}, {"--rate", "--threads"}},
+      {{"--threads", "2", "--readers", "5"}, {"--readers", "--threads"}},
+      {{"--threads", "2", "--locks-per-request", "2"}, {"--locks-per-request", "--threads"}},
+      {{"--threads", "2", "--timeline"}, {"--timeline", "--threads"}},
+      {{"--threads", "4", "--keys", "3"}, {"--keys", "4.."}},
+      {{"--threads", "257", "--workload", "cached"}, {"--threads", "1..256"}},
       {{"--hold", "2s", "--seconds", "2"}, {"--hold", "--seconds"}},
       {{"--interval", "10ms", "--seconds", "3600"}, {"--interval", "36ms or more"}},
   };
@@ -303,8 +320,9 @@ TEST(LockbenchReport, CountsWhatEndedInASnapshotAndShowsItByItself) {
 
 TEST(LockbenchReport, LeavesOutWhatTheWorkloadDoesNotHave) {
   const Json json = ToJson(Parsed({}), Measurement{});
-  for (const char* key : {"zipf", "first_error", "two_owners", "hand_over_us", "read_acquire_us",
-                          "write_acquire_us", "cached_grants", "open_loop", "timeline"}) {
+  for (const char* key :
+       {"zipf", "first_error", "two_owners", "hand_over_us", "read_acquire_us", "write_acquire_us",
+        "cached_grants", "open_loop", "timeline", "threads"}) {
     EXPECT_TRUE(json.at(key).is_null()) << key;
   }
   EXPECT_THAT(ToText(Parsed({}), Measurement{}), Not(HasSubstr("hand-over")));

@@ -119,6 +119,26 @@ TEST_F(Workloads, ARequestTakesAllItsLocks) {
   }));
 }
 
+TEST_F(Workloads, ThreadsHoldTheirOwnLocksInOneSession) {
+  Process bench = StartBench(cluster_, {"--threads", "5", "--hold", "10s", "--seconds", "600"});
+  BlockingClient client(cluster_.client_options());
+  EXPECT_TRUE(Eventually([&] {
+    const auto locks = client.ListLocks("b");
+    return locks.ok() && locks->size() == 5 &&
+           std::all_of(locks->begin(), locks->end(), [&](const LockRecord& lock) {
+             return lock.session_id == locks->front().session_id;
+           });
+  }));
+}
+
+TEST_F(Workloads, ThreadsHandALockOver) {
+  const Json report =
+      Measure({"--threads", "4", "--connections", "2", "--workload", "contended", "--hold", "1ms"});
+  EXPECT_EQ(report["threads"], 4);
+  EXPECT_GT(report["hand_overs"], 0);
+  EXPECT_EQ(report["two_owners"], 0);
+}
+
 TEST_F(Workloads, ACachedLockNeedsTheClusterOnlyWhenItIsWanted) {
   const Json alone = Measure({"--workload", "cached", "--in-flight", "2"});
   EXPECT_LE(alone["cached_grants"], 1);

@@ -67,6 +67,7 @@ void Meter::Add(Time now, const Sections& sections) {
   for (uint64_t i = 0; i < sections.two_owners; ++i) SawTwoOwners(now);
   if (!is_measuring_) return;
   cached_grants_ += sections.grants;
+  for (const Duration latency : sections.hand_overs) HandedOver(latency);
   part_->acquire.RecordZeros(sections.quick);
   part_->release.RecordZeros(sections.quick);
   for (const Sections::Slow& slow : sections.slow) {

@@ -20,7 +20,7 @@
 
 namespace lockd::lockbench {
 
-// The critical sections that one thread has run with cached locks.
+// The critical sections that one thread has run.
 struct Sections {
   struct Slow {
     std::chrono::nanoseconds lock;
@@ -37,7 +37,8 @@ struct Sections {
 
   uint64_t quick = 0;  // sections whose lock and unlock each took less than 1 us
   std::vector<Slow> slow;
-  uint64_t grants = 0;  // sections that needed the cluster
+  std::vector<std::chrono::nanoseconds> hand_overs;
+  uint64_t grants = 0;  // sections with a cached lock that needed the cluster
   uint64_t two_owners = 0;
   std::vector<absl::Status> failures;
 };

@@ -1,15 +1,16 @@
-// CachedLoad: each logical client is a thread that locks and unlocks a CachedLock. Each session
-// represents a process and has its own CachedLock for every key.
+// ThreadLoad: each logical client is a thread that locks and unlocks a Lockable. In the workload
+// kCached, each session instead represents a process and has its own CachedLock for every key.
 //
-// Posting to the event loop takes longer than a critical section, so each thread keeps its own
-// counts and posts them every few milliseconds. Lost sessions are not replaced.
+// Waking the event loop would distort the cost of a cycle, so each thread keeps its own counts, and
+// the loop collects them every few milliseconds. Lost sessions are not replaced.
 //
 // Threading: loop only, except for Work and its callees. Must outlive the run of the io_context.
-#ifndef LOCKD_TOOLS_LOCKBENCH_LOAD_CACHED_LOAD_H_
-#define LOCKD_TOOLS_LOCKBENCH_LOAD_CACHED_LOAD_H_
+#ifndef LOCKD_TOOLS_LOCKBENCH_LOAD_THREAD_LOAD_H_
+#define LOCKD_TOOLS_LOCKBENCH_LOAD_THREAD_LOAD_H_
 
 #include <atomic>
 #include <boost/asio/io_context.hpp>
+#include <boost/asio/steady_timer.hpp>
 #include <cstdint>
 #include <deque>
 #include <string>
@@ -26,11 +27,11 @@
 
 namespace lockd::lockbench {
 
-class CachedLoad final : public Load {
+class ThreadLoad final : public Load {
  public:
-  CachedLoad(boost::asio::io_context& context, const Arguments& arguments, Meter& meter,
+  ThreadLoad(boost::asio::io_context& context, const Arguments& arguments, Meter& meter,
              std::string prefix, uint64_t seed);
-  ~CachedLoad() override;
+  ~ThreadLoad() override;
 
   void Open(absl::AnyInvocable<void(absl::Status)> done) override;  // blocks the loop
   void Start() override;
@@ -46,10 +47,17 @@ class CachedLoad final : public Load {
   // The resource that a lock protects. It has its own cache line to avoid false sharing.
   struct alignas(64) Resource {
     std::atomic<uint32_t> users{0};
+    std::atomic<Clock::time_point> released{};  // only in the workload kContended
   };
 
-  void Work(uint32_t client);
-  void RunSection(Cached& cached, Resource& resource, Sections& sections);
+  void CollectLater() ABSL_LOCKS_EXCLUDED(mutex_);
+  void Work(uint32_t client) ABSL_LOCKS_EXCLUDED(mutex_);
+  // Locks, calls `on_grant`, holds and unlocks. Returns the time at which the cycle ended.
+  template <typename Lock, typename OnGrant>
+  Clock::time_point RunCycle(Lock& lock, uint64_t key, Clock::time_point began, Sections& sections,
+                             OnGrant on_grant);
+  // `resource` is null for a key that is not tracked.
+  void Hold(Resource* resource, Sections& sections);
   // Waits for `time`, or until the load is stopped.
   void Pause(Clock::duration time) ABSL_LOCKS_EXCLUDED(mutex_);
   [[nodiscard]] bool AreAllSessionsAlive() const;
@@ -63,9 +71,11 @@ class CachedLoad final : public Load {
   BlockingClient client_;
   std::vector<BlockingSession> sessions_;
   std::deque<Cached> cached_;        // by session, then by key
-  std::vector<Resource> resources_;  // by key
+  std::vector<Resource> resources_;  // by key, for the first KeyLedger::kKeysMax keys
+  boost::asio::steady_timer collect_timer_;
   std::atomic<bool> is_running_{false};
-  Mutex mutex_;  // keeps Pause from missing the stop notification
+  Mutex mutex_;  // also keeps Pause from missing the stop notification
+  std::vector<Sections> counted_ ABSL_GUARDED_BY(mutex_);
   CondVar stop_;
   std::vector<std::thread> threads_;
   absl::AnyInvocable<void()> stopped_;
@@ -74,4 +84,4 @@ class CachedLoad final : public Load {
 
 }  // namespace lockd::lockbench
 
-#endif  // LOCKD_TOOLS_LOCKBENCH_LOAD_CACHED_LOAD_H_
+#endif  // LOCKD_TOOLS_LOCKBENCH_LOAD_THREAD_LOAD_H_

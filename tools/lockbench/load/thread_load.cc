@@ -1,0 +1,173 @@
+#include "tools/lockbench/load/thread_load.h"
+
+#include <algorithm>
+#include <boost/asio/bind_executor.hpp>
+#include <system_error>
+#include <utility>
+
+#include <lockd/lockable.h>
+#include "tools/lockbench/load/key_chooser.h"
+#include "tools/lockbench/load/sessions.h"
+#include "tools/lockbench/measure/key_ledger.h"
+
+namespace lockd::lockbench {
+namespace {
+
+constexpr std::chrono::milliseconds kReportEvery{5};
+constexpr std::chrono::milliseconds kCollectEvery{10};
+
+template <typename Lock>
+absl::Status TryToLock(Lock& lock) {
+  try {
+    lock.lock();
+    return absl::OkStatus();
+  } catch (const std::system_error& error) {
+    const bool is_denied = error.code() == std::errc::permission_denied;
+    return {is_denied ? absl::StatusCode::kPermissionDenied : absl::StatusCode::kUnavailable,
+            error.what()};
+  }
+}
+
+}  // namespace
+
+ThreadLoad::ThreadLoad(boost::asio::io_context& context, const Arguments& arguments, Meter& meter,
+                       std::string prefix, uint64_t seed)
+    : context_(context),
+      arguments_(arguments),
+      meter_(meter),
+      prefix_(std::move(prefix)),
+      seed_(seed),
+      client_(arguments.client),
+      resources_(std::min(arguments.keys, KeyLedger::kKeysMax)),
+      collect_timer_(context) {}
+
+ThreadLoad::~ThreadLoad() {
+  if (is_running_) ThreadLoad::Stop([] {});
+  for (std::thread& thread : threads_) thread.join();
+}
+
+void ThreadLoad::Open(absl::AnyInvocable<void(absl::Status)> done) {
+  while (sessions_.size() < arguments_.connections) {
+    absl::StatusOr<BlockingSession> session = client_.OpenSession(LoadSessionOptions());
+    if (!session.ok()) {
+      done(session.status());
+      return;
+    }
+    for (uint64_t key = 0; arguments_.workload == Workload::kCached && key < arguments_.keys;
+         ++key) {
+      cached_.emplace_back(*session, LockName(prefix_, key));
+    }
+    sessions_.push_back(*std::move(session));
+  }
+  done(absl::OkStatus());
+}
+
+void ThreadLoad::Start() {
+  is_running_ = true;
+  CollectLater();
+  for (uint32_t client = 0; client < arguments_.threads; ++client) {
+    threads_.emplace_back([this, client] { Work(client); });
+  }
+}
+
+void ThreadLoad::Stop(absl::AnyInvocable<void()> done) {
+  {
+    const MutexLock lock(&mutex_);
+    is_running_ = false;
+  }
+  stop_.NotifyAll();
+  stopped_ = std::move(done);
+  closing_ = sessions_.size();
+  for (const BlockingSession& session : sessions_) {
+    session.async().Close(boost::asio::bind_executor(context_, [this](const absl::Status&) {
+      if (--closing_ == 0) std::exchange(stopped_, nullptr)();
+    }));
+  }
+}
+
+void ThreadLoad::CollectLater() {
+  collect_timer_.expires_after(kCollectEvery);
+  collect_timer_.async_wait([this](const boost::system::error_code& error) {
+    if (error) return;
+    std::vector<Sections> counted;
+    {
+      const MutexLock lock(&mutex_);
+      counted.swap(counted_);
+    }
+    const Clock::time_point now = Clock::now();
+    for (const Sections& sections : counted) meter_.Add(now, sections);
+    if (is_running_) CollectLater();
+  });
+}
+
+template <typename Lock, typename OnGrant>
+Load::Clock::time_point ThreadLoad::RunCycle(Lock& lock, uint64_t key, Clock::time_point began,
+                                             Sections& sections, OnGrant on_grant) {
+  if (absl::Status locked = TryToLock(lock); !locked.ok()) {
+    sections.failures.push_back(std::move(locked));
+    Pause(kRestAfterFailure);
+    return Clock::now();
+  }
+  const Clock::time_point granted = Clock::now();
+  on_grant();
+  Resource* const resource = key < resources_.size() ? &resources_[key] : nullptr;
+  Hold(resource, sections);
+  const Clock::time_point done = arguments_.hold.count() > 0 ? Clock::now() : granted;
+  if (resource != nullptr && arguments_.workload == Workload::kContended) {
+    const Clock::time_point released = resource->released.exchange(done);
+    if (released > began) sections.hand_overs.push_back(granted - released);
+  }
+  lock.unlock();
+  const Clock::time_point ended = Clock::now();
+  sections.Add(granted - began, ended - done);
+  return ended;
+}
+
+void ThreadLoad::Work(uint32_t client) {
+  KeyChooser chooser(arguments_, seed_ + client);
+  const uint64_t session = client % arguments_.connections;
+  Sections sections;
+  Clock::time_point now = Clock::now();
+  Clock::time_point report_at = now + kReportEvery;
+  while (is_running_.load(std::memory_order_relaxed)) {
+    const uint64_t key = chooser.DrawKey(client);
+    if (arguments_.workload == Workload::kCached) {
+      Cached& cached = cached_[session * arguments_.keys + key];
+      now = RunCycle(cached.lock, key, now, sections, [&] {
+        const FencingToken token = cached.lock.token();
+        if (std::exchange(cached.token, token) != token) ++sections.grants;
+      });
+    } else {
+      Lockable lockable(sessions_[session], LockName(prefix_, key));
+      now = RunCycle(lockable, key, now, sections, [] {});
+    }
+    if (now < report_at) continue;
+    const MutexLock lock(&mutex_);
+    counted_.push_back(std::exchange(sections, {}));
+    now = Clock::now();
+    report_at = now + kReportEvery;
+  }
+}
+
+void ThreadLoad::Hold(Resource* resource, Sections& sections) {
+  const bool is_shared =
+      resource != nullptr && resource->users.fetch_add(1, std::memory_order_relaxed) > 0;
+  if (arguments_.hold.count() > 0) Pause(arguments_.hold);
+  if (resource != nullptr) resource->users.fetch_sub(1, std::memory_order_relaxed);
+  // An overlap is no violation if the earlier holder may have lost its session.
+  if (is_shared && is_running_ && AreAllSessionsAlive()) ++sections.two_owners;
+}
+
+void ThreadLoad::Pause(Clock::duration time) {
+  const Clock::time_point until = Clock::now() + time;
+  const MutexLock lock(&mutex_);
+  while (is_running_ && Clock::now() < until) stop_.WaitUntil(&mutex_, until);
+}
+
+bool ThreadLoad::AreAllSessionsAlive() const {
+  return std::all_of(sessions_.begin(), sessions_.end(), [](const BlockingSession& session) {
+    return session.state() == SessionState::kHealthy || session.state() == SessionState::kJeopardy;
+  });
+}
+
+}  // namespace lockd::lockbench
