@@ -9,34 +9,38 @@
 namespace lockd::internal {
 
 void CallWaiter::Finish() {
-  const MutexLock lock(&mutex_);
-  is_finished_ = true;
-  changed_.NotifyOne();
+  {
+    const MutexLock lock(&mutex_);
+    is_finished_ = true;
+  }
+  parker_.Wake();
 }
 
 void CallWaiter::Interrupt(std::function<void()> task) {
-  const MutexLock lock(&mutex_);
-  task_ = std::move(task);
-  changed_.NotifyOne();
+  {
+    const MutexLock lock(&mutex_);
+    task_ = std::move(task);
+  }
+  parker_.Wake();
 }
 
-bool CallWaiter::Wait(BackgroundLoop& loop, boost::asio::cancellation_signal& signal,
-                      const std::stop_token& stop, OnStop on_stop) {
+bool CallWaiter::Wait(BackgroundLoop& loop, client::CallerIo* io,
+                      boost::asio::cancellation_signal& signal, const std::stop_token& stop,
+                      OnStop on_stop) {
   constexpr std::chrono::milliseconds kCallbackWait{500};
-  const auto wake = [this] {
-    const MutexLock lock(&mutex_);
-    changed_.NotifyOne();
-  };
+  const auto wake = [this] { parker_.Wake(); };
   const auto cancel = [&signal] { signal.emit(boost::asio::cancellation_type::terminal); };
   const std::stop_token ended = loop.ended();
   const std::stop_callback when_stopped(stop, wake);
   const std::stop_callback when_ended(ended, wake);
 
   for (bool is_cancelled = false;;) {
-    WaitUntil([&]() ABSL_NO_THREAD_SAFETY_ANALYSIS {
+    const auto is_over = [&] {
+      const MutexLock lock(&mutex_);
       return is_finished_ || task_ || ended.stop_requested() ||
              (stop.stop_requested() && !is_cancelled);
-    });
+    };
+    WaitUntil(is_over, io);
     std::function<void()> task;
     bool is_finished = false;
     {
@@ -63,26 +67,25 @@ bool CallWaiter::Wait(BackgroundLoop& loop, boost::asio::cancellation_signal& si
   }
 }
 
-void CallWaiter::WaitUntil(const std::function<bool()>& is_over) {
+void CallWaiter::WaitUntil(absl::FunctionRef<bool()> is_over, client::CallerIo* io) {
   if (client::Environment* environment = client::Environment::Get(); environment != nullptr) {
-    const auto is_over_locked = [&] {
-      const MutexLock lock(&mutex_);
-      return is_over();
-    };
-    environment->OnWait(is_over_locked, kNeverLocal);
+    environment->OnWait(is_over, kNeverLocal);
   }
-  const MutexLock lock(&mutex_);
-  while (!is_over()) changed_.Wait(&mutex_);
+  if (io != nullptr) io->ReadUntil(is_over, parker_);
+  while (!is_over()) parker_.Park();
 }
 
 ReleaseStatus ReleaseAndWait(BackgroundLoop& loop, const std::shared_ptr<HoldState>& hold,
                              const std::stop_token& stop) {
   if (hold == nullptr) return ReleaseStatus::kNotHeld;
+  client::CallerIo* const io = hold->validity->process.IsInherited()
+                                   ? nullptr
+                                   : hold->session->core()->loop().caller_io.get();
   bool has_started = false;
   const std::optional<ReleaseStatus> status =
-      BlockingCall<ReleaseStatus>(loop, OnStop::kLeave).Run(stop, [&](auto, auto done) {
+      BlockingCall<ReleaseStatus>(loop, OnStop::kLeave, io).Run(stop, [&](auto, auto done) {
         has_started = true;
-        ReleaseHold(hold, false, std::move(done));
+        StartBlockingRelease(*hold, std::move(done));
       });
   if (status.has_value()) return *status;
   if (!has_started) ReleaseHold(hold, false, nullptr);  // it may belong to another client
@@ -91,10 +94,9 @@ ReleaseStatus ReleaseAndWait(BackgroundLoop& loop, const std::shared_ptr<HoldSta
 }
 
 void ReleaseAndSend(DistributedLock lock) {
-  if (StateOf(lock) == nullptr) return;
-  const std::shared_ptr<SessionOwner> session = StateOf(lock)->session;
-  lock.Reset();
-  AwaitSent(session->core()->loop());
+  const std::shared_ptr<HoldState> hold = TakeState(lock);
+  if (hold != nullptr && !StartBlockingRelease(*hold, nullptr))
+    AwaitSent(hold->session->core()->loop());
 }
 
 AcquireResult ResultOf(AcquireStatus status, std::string message) {

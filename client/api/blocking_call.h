@@ -3,7 +3,7 @@
 //   std::optional<absl::Status> status = BlockingCall<absl::Status>(loop).Run(
 //       stop, [&](auto slot, auto done) { CloseSession(session, slot, std::move(done)); });
 //
-// The operation completes on the I/O thread, so it completes even if a callback of the program is
+// The operation completes on the client's loop, so it completes even if a callback of the program is
 // blocked. Before Run returns, it waits a limited time for the callbacks that are already queued.
 //
 // Threading: one thread calls Run. Any thread may complete the operation.
@@ -22,6 +22,8 @@
 #include <lockd/completion.h>
 #include <lockd/distributed_lock.h>
 #include "client/net/background_loop.h"
+#include "client/net/caller_io.h"
+#include "client/net/parker.h"
 #include "protocol/base/mutex.h"
 
 namespace lockd::internal {
@@ -40,14 +42,15 @@ class CallWaiter {
   void Interrupt(std::function<void()> task) ABSL_LOCKS_EXCLUDED(mutex_);
   // Blocks until Finish is called, and returns true. Returns false if the loop ends first, or if
   // `stop` is requested with OnStop::kLeave. With OnStop::kCancel, a stop request emits `signal`.
-  bool Wait(BackgroundLoop& loop, boost::asio::cancellation_signal& signal,
+  bool Wait(BackgroundLoop& loop, client::CallerIo* io, boost::asio::cancellation_signal& signal,
             const std::stop_token& stop, OnStop on_stop) ABSL_LOCKS_EXCLUDED(mutex_);
 
  private:
-  void WaitUntil(const std::function<bool()>& is_over) ABSL_LOCKS_EXCLUDED(mutex_);
+  void WaitUntil(absl::FunctionRef<bool()> is_over, client::CallerIo* io)
+      ABSL_LOCKS_EXCLUDED(mutex_);
 
   Mutex mutex_;
-  CondVar changed_;
+  client::Parker parker_;
   bool is_finished_ ABSL_GUARDED_BY(mutex_) = false;
   std::function<void()> task_ ABSL_GUARDED_BY(mutex_);
 };
@@ -55,14 +58,18 @@ class CallWaiter {
 template <typename Result>
 class BlockingCall {
  public:
-  explicit BlockingCall(BackgroundLoop& loop, OnStop on_stop = OnStop::kCancel)
-      : loop_(loop), on_stop_(on_stop) {}
+  // With `io`, the waiting thread tries to read the reply itself.
+  explicit BlockingCall(BackgroundLoop& loop, OnStop on_stop = OnStop::kCancel,
+                        client::CallerIo* io = nullptr)
+      : loop_(loop), io_(io), on_stop_(on_stop) {}
 
   // Calls start(cancellation_slot, Completion<Result>) and returns the result. Returns nullopt if
   // the client has been destroyed, in a forked child, or after a stop request with OnStop::kLeave.
   template <typename Start>
   std::optional<Result> Run(const std::stop_token& stop, const Start& start) {
     if (loop_.IsInherited() || loop_.ended().stop_requested()) return std::nullopt;
+    // A signal handler has called exit() while this thread occupies the loop.
+    if (client::CallerIo::IsRunning(loop_)) return std::nullopt;
     loop_.CheckMayBlock("a blocking call");
     boost::asio::cancellation_signal signal;
     const bool may_cancel = stop.stop_possible() || may_be_interrupted_;
@@ -71,7 +78,7 @@ class BlockingCall {
             state->result = std::move(result);
             state->waiter.Finish();
           }));
-    if (!state_->waiter.Wait(loop_, signal, stop, on_stop_)) return std::nullopt;
+    if (!state_->waiter.Wait(loop_, io_, signal, stop, on_stop_)) return std::nullopt;
     return std::move(state_->result);
   }
 
@@ -92,6 +99,7 @@ class BlockingCall {
   };
 
   BackgroundLoop& loop_;
+  client::CallerIo* const io_;
   const OnStop on_stop_;
   const std::shared_ptr<State> state_ = std::make_shared<State>();
   bool may_be_interrupted_ = false;

@@ -52,6 +52,12 @@ absl::StatusOr<Value> WaitForCall(const std::shared_ptr<internal::ClientShared>&
   });
 }
 
+BlockingCall<AcquireResult> AcquireCallOf(const internal::SessionOwner& session) {
+  const client::Loop& loop = session.core()->loop();
+  return BlockingCall<AcquireResult>(*loop.background, internal::OnStop::kCancel,
+                                     loop.caller_io.get());
+}
+
 template <typename Start>
 AcquireResult WaitForGrant(BlockingCall<AcquireResult>& call, const std::stop_token& stop,
                            const Start& start) {
@@ -183,17 +189,21 @@ absl::StatusOr<LockEvent> BlockingWatch::NextOrStop(std::chrono::milliseconds wa
 
 AcquireResult BlockingSession::Acquire(std::string name, AcquireOptions options,
                                        const std::stop_token& stop) const {
-  BlockingCall<AcquireResult> call(LoopOf(session_.owner()));
+  BlockingCall<AcquireResult> call = AcquireCallOf(*session_.owner());
   return WaitForGrant(call, stop, [&](auto slot, auto done) {
-    internal::AcquireLock(*session_.owner(), std::move(name), options, slot, std::move(done));
+    internal::StartBlockingAcquire(*session_.owner(),
+                                   client::MakeAcquireSpec(std::move(name), options), {}, slot,
+                                   std::move(done));
   });
 }
 
 AcquireResult BlockingSession::Acquire(LockRequest request, const std::stop_token& stop) const {
-  BlockingCall<AcquireResult> call(LoopOf(session_.owner()));
-  if (request.on_deadlock) request.on_deadlock = call.InWaitingThread(request.on_deadlock);
+  BlockingCall<AcquireResult> call = AcquireCallOf(*session_.owner());
+  internal::SessionCore::OnDeadlock on_deadlock;
+  if (request.on_deadlock) on_deadlock = call.InWaitingThread(request.on_deadlock);
   return WaitForGrant(call, stop, [&](auto slot, auto done) {
-    internal::AcquireOnLoop(*session_.owner(), std::move(request), slot, std::move(done));
+    internal::StartBlockingAcquire(*session_.owner(), client::MakeAcquireSpec(std::move(request)),
+                                   std::move(on_deadlock), slot, std::move(done));
   });
 }
 

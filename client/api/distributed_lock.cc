@@ -9,6 +9,10 @@
 
 namespace lockd {
 
+std::shared_ptr<internal::HoldState> internal::TakeState(DistributedLock& lock) {
+  return std::exchange(lock.hold_, nullptr);
+}
+
 bool DistributedLock::held() const {
   return hold_ != nullptr && hold_->IsHeld(BootClock::Read());
 }

@@ -5,8 +5,6 @@
 #include <boost/asio/post.hpp>
 #include <utility>
 
-#include "absl/strings/str_cat.h"
-#include "client/session/link/endpoint_errors.h"
 #include "protocol/ticket.pb.h"
 #include "protocol/ticket_text.h"
 
@@ -21,6 +19,13 @@ namespace {
 
 // Rounds of completions and what they ask for, before the loop gets a chance to read again.
 constexpr int kFlushRoundsMax = 16;
+
+// Returns true if the actions only send, and complete acquires and releases.
+bool IsRoutine(const SessionActions& actions) {
+  return actions.close.empty() && !actions.dial && !actions.opened && actions.values.empty() &&
+         actions.changed.empty() && actions.conversions.empty() && actions.deadlocks.empty() &&
+         actions.lost.empty() && actions.wanted.empty() && !actions.closed;
+}
 
 }  // namespace
 
@@ -43,32 +48,6 @@ SessionCore::~SessionCore() {
 
 // ---- Callers
 
-void SessionCore::Open(OpenCompletion done) {
-  open_done_ = std::move(done);
-  ScheduleFlush();
-}
-
-void SessionCore::Resume(const pb::SessionTicket& ticket,
-                         Completion<absl::StatusOr<ResumedSession>> done) {
-  resume_done_ = std::move(done);
-  fsm_.TakeOver(BootClock::Read(), ticket);
-  ScheduleFlush();
-}
-
-// An open that may have been sent goes on: only its answer names the session that is to be closed.
-// That session has no owner, so CloseIfUnowned closes it.
-void SessionCore::CancelOpen() {
-  if (!open_done_ && (!resume_done_ || was_connected_)) return;
-  if (!was_connected_) fsm_.Close(BootClock::Read());
-  ScheduleFlush();
-  const absl::Status cancelled = absl::CancelledError("the call was cancelled");
-  if (open_done_) {
-    std::exchange(open_done_, nullptr)(cancelled);
-  } else {
-    std::exchange(resume_done_, nullptr)(cancelled);
-  }
-}
-
 void SessionCore::WriteTicket(Completion<absl::StatusOr<std::string>> done) {
   pb::SessionTicket ticket;
   const std::string why_not = fsm_.WriteTicket(CatchUp(), &ticket);
@@ -86,13 +65,13 @@ void SessionCore::WriteTicket(Completion<absl::StatusOr<std::string>> done) {
 
 void SessionCore::Acquire(AcquireCall&& call, std::shared_ptr<Cancellation> cancellation) {
   waiting_acquires_.emplace_back(std::move(call), std::move(cancellation));
-  ScheduleFlush();
+  FlushForCall();
 }
 
-void SessionCore::Release(OperationId hold, bool is_unused, Completion<ReleaseStatus>&& done) {
-  holds_.Remove(hold);
-  waiting_releases_.push_back({hold, is_unused, std::move(done)});
-  ScheduleFlush();
+void SessionCore::Release(ReleaseCall&& call) {
+  holds_.Remove(call.hold);
+  waiting_releases_.push_back(std::move(call));
+  FlushForCall();
 }
 
 LocalTime SessionCore::CatchUp() {
@@ -120,7 +99,8 @@ void SessionCore::StartRelease(LocalTime now, ReleaseCall& call) {
   const bool is_releasing = fsm_.Release(now, call.hold, call.is_unused);
   if (!call.done) return;
   if (is_releasing) {
-    releases_.Add(call.hold, std::move(call.done));
+    const OperationId hold = call.hold;
+    releases_.Add(hold, std::move(call));
     return;
   }
   // Lost before. Completes from the loop like everything else.
@@ -294,6 +274,7 @@ void SessionCore::OnBytes(client::Connection& connection, absl::string_view byte
     }
     loop_.cluster->set_first_endpoint(fsm_.responsive_endpoint());
     loop_.cluster->OnReply(fsm_.server_address(), fsm_.attachment().cluster_id);
+    connection.ShareWithCallers();
     EndDial();
   }
   Flush();
@@ -321,6 +302,25 @@ void SessionCore::ScheduleFlush() {
   }
 }
 
+// A caller has no further calls to batch with its own.
+void SessionCore::FlushForCall() {
+  if (loop_.IsRunByCaller()) return Flush();
+  ScheduleFlush();
+}
+
+bool SessionCore::MayCallerCarryOut(LocalTime now, const SessionActions& due) {
+  const auto is_blocking = [](const auto* call) { return call == nullptr || call->is_blocking; };
+  return fsm_.state(now) == SessionState::kHealthy && fsm_.is_attached() && IsRoutine(due) &&
+         std::all_of(due.acquires.begin(), due.acquires.end(),
+                     [&](const client::AcquireDone& done) {
+                       return is_blocking(acquires_.Find(done.operation));
+                     }) &&
+         std::all_of(due.releases.begin(), due.releases.end(),
+                     [&](const client::ReleaseDone& done) {
+                       return is_blocking(releases_.Find(done.hold));
+                     });
+}
+
 void SessionCore::Flush(LocalTime now) {
   if (is_flushing_) {
     flush_again_ = true;
@@ -335,10 +335,16 @@ void SessionCore::Flush(LocalTime now) {
     fsm_.OnLost(now);
     fsm_.Close(now);
   }
+  const bool is_caller = loop_.IsRunByCaller();
   for (int round = 1;; ++round) {
     flush_again_ = false;
     StartWaitingCalls(now);
-    SessionActions actions = fsm_.TakeActions(now);
+    const SessionActions& due = fsm_.PeekActions(now);
+    if (is_caller && !MayCallerCarryOut(now, due)) {
+      flush_again_ = true;
+      break;
+    }
+    SessionActions actions = fsm_.TakePeekedActions();
     next_wakeup = actions.next_wakeup;
     CarryOut(now, actions);
     fsm_.Recycle(actions);
@@ -351,12 +357,7 @@ void SessionCore::Flush(LocalTime now) {
   if (connection_ != nullptr) connection_->Send(to_send_);
   to_send_.clear();
   if (to_send_.capacity() > client::kRecycledBytesMax) to_send_.shrink_to_fit();
-  if (standbys_ != nullptr) next_wakeup = std::min(next_wakeup, TendStandbys());
-  if (leader_probe_ == nullptr && !fsm_.relayed_to().empty()) {
-    leader_probe_ =
-        std::make_unique<client::LeaderProbe>(loop_, &fsm_, [this] { ScheduleFlush(); });
-  }
-  if (leader_probe_ != nullptr) next_wakeup = std::min(next_wakeup, leader_probe_->Follow(now));
+  if (!is_caller) next_wakeup = std::min(next_wakeup, TendOtherConnections(now));
   if (validity_->state == SessionState::kHealthy && !is_in_jeopardy_) {
     next_wakeup = std::min(next_wakeup, fsm_.lease().jeopardy());
   }
@@ -364,6 +365,16 @@ void SessionCore::Flush(LocalTime now) {
     next_wakeup = std::min(next_wakeup, waits_->Poll(now));
   }
   ArmTimer(next_wakeup);
+}
+
+// Updates the connections beside the session's own, and returns when they need that again.
+LocalTime SessionCore::TendOtherConnections(LocalTime now) {
+  const LocalTime next = standbys_ != nullptr ? TendStandbys() : kNeverLocal;
+  if (leader_probe_ == nullptr && !fsm_.relayed_to().empty()) {
+    leader_probe_ =
+        std::make_unique<client::LeaderProbe>(loop_, &fsm_, [this] { ScheduleFlush(); });
+  }
+  return leader_probe_ != nullptr ? std::min(next, leader_probe_->Follow(now)) : next;
 }
 
 void SessionCore::CarryOut(LocalTime now, SessionActions& actions) {
@@ -391,7 +402,7 @@ void SessionCore::CarryOut(LocalTime now, SessionActions& actions) {
   for (client::AcquireDone& acquired : actions.acquires) CompleteAcquire(acquired);
   if (actions.opened.has_value()) CompleteResume(*actions.opened);
   for (const client::ReleaseDone& released : actions.releases) {
-    if (Completion<ReleaseStatus> done = releases_.Take(released.hold)) done(released.status);
+    if (Completion<ReleaseStatus> done = releases_.Take(released.hold).done) done(released.status);
   }
   for (const client::SetValueDone& set : actions.values) {
     holds_.ShowValueError(set);
@@ -485,73 +496,6 @@ void SessionCore::Publish(LocalTime now, const SessionActions& actions) {
     case SessionState::kOpenFailed:
       validity_->Lose();
       validity_->state.store(state, std::memory_order_release);
-      return;
-  }
-}
-
-void SessionCore::CompleteOpen(client::OpenDone& opened) {
-  if (!open_done_) return;
-  OpenCompletion done = std::exchange(open_done_, nullptr);
-  switch (opened.status) {
-    case client::OpenStatus::kOpened:
-      // If no cluster was known at the start, a concurrent call may have selected another one. The
-      // session then gets no owner, and is closed.
-      if (const ClusterId known = loop_.cluster->id(); fsm_.config().cluster_id.is_zero() &&
-                                                       !known.is_zero() &&
-                                                       known != validity_->cluster_id) {
-        done(absl::FailedPreconditionError(absl::StrCat(
-            "the endpoints lead to cluster ", known, " and to cluster ", validity_->cluster_id,
-            ", each of which would grant the same lock; give endpoints of one cluster only")));
-        return;
-      }
-      done(Session(Owner()));
-      return;
-    case client::OpenStatus::kUnavailable:
-      loop_.cluster->OnUnreachable();
-      done(absl::UnavailableError(opened.message));
-      return;
-    case client::OpenStatus::kMisconfigured:
-      loop_.cluster->OnUnreachable();
-      done(client::MisconfiguredError(opened.message));
-      return;
-    case client::OpenStatus::kDenied:
-      done(absl::PermissionDeniedError(opened.message));
-      return;
-    case client::OpenStatus::kTicketWasUsed:
-    case client::OpenStatus::kHasEnded:
-    case client::OpenStatus::kRefused:
-      done(absl::InvalidArgumentError(
-          absl::StrCat("the cluster refused to open the session: ", opened.message,
-                       "; choose a TTL and grace that it allows, or change session_ttl_ms_min, "
-                       "session_ttl_ms_max or grace_ms_min with lockctl settings set")));
-      return;
-  }
-}
-
-// The holds have completed before it.
-void SessionCore::CompleteResume(const client::OpenDone& opened) {
-  if (!resume_done_) return;
-  auto done = std::exchange(resume_done_, nullptr);
-  switch (opened.status) {
-    case client::OpenStatus::kOpened:
-      done(ResumedSession{.session = Session(Owner()), .locks = std::exchange(resumed_, {})});
-      return;
-    case client::OpenStatus::kUnavailable:
-    case client::OpenStatus::kMisconfigured:
-      done(absl::UnavailableError(opened.message));
-      return;
-    case client::OpenStatus::kDenied:
-      done(absl::PermissionDeniedError(opened.message));
-      return;
-    case client::OpenStatus::kTicketWasUsed:
-      done(absl::FailedPreconditionError("the session ticket was already used by another process"));
-      return;
-    case client::OpenStatus::kHasEnded:
-      done(absl::NotFoundError(absl::StrCat("the session has ended: ", opened.message)));
-      return;
-    case client::OpenStatus::kRefused:
-      done(absl::InvalidArgumentError(
-          absl::StrCat("the cluster refused the session ticket: ", opened.message)));
       return;
   }
 }

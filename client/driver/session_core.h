@@ -11,6 +11,9 @@
 // clock. That reading is later than the calls, so no timeout ends early. It is also earlier than
 // the send, as the session's deadline requires. Every other call first starts the waiting ones.
 //
+// A thread in a blocking call may run a flush too (caller_io.h), but only one that sends requests
+// and completes blocking calls. Losses, reconnects and the program's handlers go to the I/O thread.
+//
 // Lifetime: handles share a SessionOwner. When the last of them goes and nothing is pending, the
 // session is closed in the background. The core lives on by its own timer until the machine has
 // nothing left to wait for. Nothing that sits in the io_context holds an owner: an owner may hold
@@ -75,12 +78,19 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
     std::shared_ptr<HoldState> hold;  // has the request, and becomes the lock if it is granted
     std::unique_ptr<OnDeadlock> on_deadlock{};
     LocalTime long_at = kNeverLocal;  // see WaitMonitor
+    bool is_blocking = false;         // `done` only wakes a thread
+  };
+  struct ReleaseCall {
+    Completion<ReleaseStatus> done;  // may be null
+    client::OperationId hold;
+    bool is_unused = false;
+    bool is_blocking = false;
   };
   void Acquire(AcquireCall&& call, std::shared_ptr<Cancellation> cancellation);
   void Convert(client::OperationId hold, LockMode mode, ConvertOptions options,
                const std::shared_ptr<Cancellation>& cancellation, Completion<ConvertResult> done);
   void Cancel(Cancellation& cancellation);
-  void Release(client::OperationId hold, bool is_unused, Completion<ReleaseStatus>&& done);
+  void Release(ReleaseCall&& call);
   void SetValue(client::OperationId hold, std::string value, Completion<SetValueStatus> done);
   void Close(Completion<absl::Status> done);
   // If the program still has holds, cancels the waits and drops the connection, so that the holds
@@ -95,6 +105,7 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
 
   [[nodiscard]] const client::Loop& loop() const { return loop_; }
   [[nodiscard]] const std::shared_ptr<SessionValidityState>& validity() const { return validity_; }
+  [[nodiscard]] bool is_flush_scheduled() const { return flush_scheduled_; }
   [[nodiscard]] const HeldLocks& holds() const { return holds_; }
   // Calls `function` for each pending acquire and conversion.
   void ForEachWait(absl::FunctionRef<void(const HoldState& request, LocalTime long_at)> function);
@@ -104,11 +115,6 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
     Completion<ConvertResult> done;
     client::OperationId hold;
     LocalTime long_at;
-  };
-  struct ReleaseCall {
-    client::OperationId hold;
-    bool is_unused;
-    Completion<ReleaseStatus> done;  // may be null
   };
 
   // Reads the clock, passes the waiting acquires and releases to fsm_, and returns the time.
@@ -128,6 +134,9 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
   [[nodiscard]] bool TakeOrAwaitStandby(absl::string_view leader);
   [[nodiscard]] LocalTime TendStandbys();
   void ScheduleFlush();
+  void FlushForCall();
+  [[nodiscard]] bool MayCallerCarryOut(LocalTime now, const client::SessionActions& due);
+  [[nodiscard]] LocalTime TendOtherConnections(LocalTime now);
   void Flush() { Flush(BootClock::Read()); }
   // No code of the program may have run since `now` was read.
   void Flush(LocalTime now);
@@ -178,7 +187,7 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
   std::vector<std::pair<AcquireCall, std::shared_ptr<Cancellation>>> waiting_acquires_;
   std::vector<ReleaseCall> waiting_releases_;
   OperationMap<AcquireCall> acquires_;
-  OperationMap<Completion<ReleaseStatus>> releases_;
+  OperationMap<ReleaseCall> releases_;
   absl::flat_hash_map<client::OperationId, Completion<SetValueStatus>> values_;
   absl::flat_hash_map<client::OperationId, ConvertCall> conversions_;
   HeldLocks holds_{loop_};
@@ -208,9 +217,13 @@ class SessionOwner {
 // at most for a second. Does nothing on that thread, in a forked child, or for another Client.
 void AwaitSent(const client::Loop& loop);
 
-// As AcquireLocks, but request.on_deadlock runs on the loop even with a BlockingClient.
-void AcquireOnLoop(const SessionOwner& session, LockRequest request,
-                   boost::asio::cancellation_slot slot, Completion<AcquireResult> done);
+// These start the request of a blocking call, if possible in the calling thread. `on_deadlock` and
+// `done` run on the loop, and must do no more than wake a thread.
+void StartBlockingAcquire(const SessionOwner& session, client::AcquireSpec&& spec,
+                          SessionCore::OnDeadlock on_deadlock, boost::asio::cancellation_slot slot,
+                          Completion<AcquireResult> done);
+// Returns true if AwaitSent is unnecessary.
+bool StartBlockingRelease(HoldState& hold, Completion<ReleaseStatus> done);
 
 }  // namespace lockd::internal
 

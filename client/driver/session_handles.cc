@@ -47,11 +47,35 @@ std::shared_ptr<SessionCore::Cancellation> CancellationBy(
 // Runs call(SessionCore&) on the loop. From a completion handler, this is a plain function call.
 template <typename Call>
 void CallCore(const std::shared_ptr<SessionCore>& core, Call&& call) {
-  if (core->loop().strand.running_in_this_thread()) return call(*core);
+  if (core->loop().strand.running_in_this_thread() && !core->loop().IsRunByCaller())
+    return call(*core);
   core->loop().Dispatch([core, call = std::forward<Call>(call)]() mutable { call(*core); });
 }
 
-void AcquireWithSpec(const SessionOwner& session, client::AcquireSpec&& spec,
+// As CallCore, but runs the call in the calling thread if possible, and then returns true.
+template <typename Call>
+bool CallCoreHere(const std::shared_ptr<SessionCore>& core, Call&& call) {
+  client::CallerIo* const io = core->loop().caller_io.get();
+  if (io != nullptr)
+    return io->Run([core, call = std::forward<Call>(call)]() mutable { call(*core); });
+  CallCore(core, std::forward<Call>(call));
+  return false;
+}
+
+// Ends the hold for the program. Returns false if nothing is to be sent.
+bool BeginRelease(HoldState& hold, Completion<ReleaseStatus>& done) {
+  const bool was_lost =
+      hold.hold_deadline.Get().is_zero() || hold.validity->deadline.Get().is_zero();
+  hold.hold_deadline.Lose();
+  if (hold.validity->process.IsInherited()) {
+    if (done) done(ReleaseStatus::kSessionLost);
+    return false;
+  }
+  if (was_lost) WarnOfLoss(hold);  // the program may have seen the loss before the loop
+  return true;
+}
+
+void AcquireWithSpec(const SessionOwner& session, client::AcquireSpec&& spec, bool is_blocking,
                      SessionCore::OnDeadlock on_deadlock, asio::cancellation_slot slot,
                      Completion<AcquireResult> done) {
   const std::shared_ptr<SessionCore>& core = session.core();
@@ -63,22 +87,25 @@ void AcquireWithSpec(const SessionOwner& session, client::AcquireSpec&& spec,
     return;
   }
   SessionCore::AcquireCall acquire{.done = std::move(done),
-                                   .hold = std::make_shared<HoldState>(std::move(spec))};
+                                   .hold = std::make_shared<HoldState>(std::move(spec)),
+                                   .is_blocking = is_blocking};
   if (on_deadlock) {
     acquire.on_deadlock = std::make_unique<SessionCore::OnDeadlock>(std::move(on_deadlock));
   }
-  CallCore(core, [call = std::move(acquire),
-                  cancellation = CancellationBy(slot, core)](SessionCore& target) mutable {
+  auto start = [call = std::move(acquire),
+                cancellation = CancellationBy(slot, core)](SessionCore& target) mutable {
     target.Acquire(std::move(call), std::move(cancellation));
-  });
+  };
+  if (!is_blocking) return CallCore(core, std::move(start));
+  CallCoreHere(core, std::move(start));
 }
 
 }  // namespace
 
 void AcquireLock(const SessionOwner& session, std::string name, AcquireOptions options,
                  asio::cancellation_slot slot, Completion<AcquireResult> done) {
-  AcquireWithSpec(session, client::MakeAcquireSpec(std::move(name), options), {}, slot,
-                  std::move(done));
+  AcquireWithSpec(session, client::MakeAcquireSpec(std::move(name), options), /*is_blocking=*/false,
+                  {}, slot, std::move(done));
 }
 
 void AcquireLocks(const SessionOwner& session, LockRequest request, asio::cancellation_slot slot,
@@ -89,37 +116,46 @@ void AcquireLocks(const SessionOwner& session, LockRequest request, asio::cancel
       PostCallback(*background, [callback, cycle] { callback(cycle); });
     };
   }
-  AcquireOnLoop(session, std::move(request), slot, std::move(done));
+  SessionCore::OnDeadlock on_deadlock = request.on_deadlock;
+  AcquireWithSpec(session, client::MakeAcquireSpec(std::move(request)), /*is_blocking=*/false,
+                  std::move(on_deadlock), slot, std::move(done));
 }
 
-void AcquireOnLoop(const SessionOwner& session, LockRequest request, asio::cancellation_slot slot,
-                   Completion<AcquireResult> done) {
-  SessionCore::OnDeadlock on_deadlock = request.on_deadlock;
-  AcquireWithSpec(session, client::MakeAcquireSpec(std::move(request)), std::move(on_deadlock),
-                  slot, std::move(done));
+void StartBlockingAcquire(const SessionOwner& session, client::AcquireSpec&& spec,
+                          SessionCore::OnDeadlock on_deadlock, asio::cancellation_slot slot,
+                          Completion<AcquireResult> done) {
+  AcquireWithSpec(session, std::move(spec), /*is_blocking=*/true, std::move(on_deadlock), slot,
+                  std::move(done));
 }
 
 void ReleaseHold(const std::shared_ptr<HoldState>& hold, bool is_unused,
                  Completion<ReleaseStatus> done) {
-  const bool was_lost =
-      hold->hold_deadline.Get().is_zero() || hold->validity->deadline.Get().is_zero();
-  hold->hold_deadline.Lose();
-  const std::shared_ptr<SessionCore>& core = hold->session->core();
-  if (core->validity()->process.IsInherited()) {
-    if (done) done(ReleaseStatus::kSessionLost);
-    return;
-  }
-  if (was_lost) WarnOfLoss(*hold);  // the program may have seen the loss before the loop
-  CallCore(core, [operation = hold->operation, is_unused,
-                  done = std::move(done)](SessionCore& target) mutable {
-    target.Release(operation, is_unused, std::move(done));
-  });
+  if (!BeginRelease(*hold, done)) return;
+  CallCore(hold->session->core(),
+           [call = SessionCore::ReleaseCall{.done = std::move(done),
+                                            .hold = hold->operation,
+                                            .is_unused = is_unused}](SessionCore& target) mutable {
+             target.Release(std::move(call));
+           });
+}
+
+bool StartBlockingRelease(HoldState& hold, Completion<ReleaseStatus> done) {
+  if (!BeginRelease(hold, done)) return true;
+  SessionCore::ReleaseCall release{
+      .done = std::move(done), .hold = hold.operation, .is_blocking = true};
+  thread_local constinit bool is_flushed = false;  // set in the thread that runs the call
+  const bool has_run =
+      CallCoreHere(hold.session->core(), [call = std::move(release)](SessionCore& target) mutable {
+        target.Release(std::move(call));
+        is_flushed = !target.is_flush_scheduled();
+      });
+  return has_run && is_flushed;
 }
 
 void AwaitSent(const client::Loop& loop) {
   BackgroundLoop* const background = loop.background;
   if (background == nullptr || background->IsInherited() || background->is_stopping() ||
-      background->context().get_executor().running_in_this_thread()) {
+      loop.IsRunByCaller() || background->context().get_executor().running_in_this_thread()) {
     return;
   }
   const auto sent = std::make_shared<std::promise<void>>();

@@ -180,7 +180,7 @@ void Connection::Transmit(absl::string_view bytes) {
     if (bytes.empty()) return;
     WriteWhenWritable();
   } else if (unsent_.size() + bytes.size() > kPendingBytesMax) {
-    socket_->Close();  // The listener is called later: it is in the middle of sending.
+    CloseSocket();  // The listener is called later: it is in the middle of sending.
     return;
   }
   unsent_.append(bytes.data(), bytes.size());
@@ -202,11 +202,22 @@ void Connection::ProbeWhileIdle() {
   sys::ProbeIdleSocket(socket_->descriptor(), /*idle_s=*/30, /*interval_s=*/10, /*count=*/3);
 }
 
+void Connection::ShareWithCallers() {
+  if (loop_.caller_io == nullptr || !socket_.has_value() || is_shared_) return;
+  is_shared_ = loop_.caller_io->Add(socket_->descriptor());
+}
+
 void Connection::Close() {
   listener_ = nullptr;
   wire_ = nullptr;
   if (dialer_ != nullptr) dialer_->Cancel();
-  if (socket_.has_value()) socket_->Close();
+  CloseSocket();
+}
+
+void Connection::CloseSocket() {
+  if (!socket_.has_value()) return;
+  if (std::exchange(is_shared_, false)) loop_.caller_io->Remove(socket_->descriptor());
+  socket_->Close();
 }
 
 // A node may refuse a certificate without an alert, and a proxy may lose the alert.

@@ -78,6 +78,8 @@ class Connection final : public std::enable_shared_from_this<Connection>, public
   // Of one that has had bytes and will be idle: TCP's keep-alive finds out if the other machine has
   // gone without a word, within about a minute.
   void ProbeWhileIdle();
+  // From now on, the listener may also be called by a thread in a blocking call (caller_io.h).
+  void ShareWithCallers();
   // Why it was closed, for people; for OnClosed.
   [[nodiscard]] const std::string& failure() const { return failure_; }
   [[nodiscard]] Permanence failure_permanence() const { return permanence_; }
@@ -98,6 +100,7 @@ class Connection final : public std::enable_shared_from_this<Connection>, public
   // As it goes over the network.
   void Transmit(absl::string_view bytes);
   void WriteWhenWritable();
+  void CloseSocket();
   void OnBroken(const boost::system::error_code& error);
   void OnTlsFailure(const absl::Status& status);
   void OnRefused(CredentialKind kind, absl::string_view why);
@@ -125,6 +128,7 @@ class Connection final : public std::enable_shared_from_this<Connection>, public
 
   // -- from then on --
   std::optional<net::PolledSocket> socket_;
+  bool is_shared_ = false;
   std::array<char, 16 * 1024> read_buffer_;
   std::string unsent_;  // if not empty, the connection waits until it can write
 

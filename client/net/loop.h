@@ -18,6 +18,7 @@
 
 #include <lockd/completion.h>
 #include "client/net/background_loop.h"
+#include "client/net/caller_io.h"
 #include "client/net/client_tls.h"
 #include "client/net/dial_queue.h"
 #include "client/net/environment.h"
@@ -32,8 +33,7 @@ namespace lockd::client {
 // sockets to the set nor destroy the poller, which would stop the parent's waits.
 class ClientPoller {
  public:
-  explicit ClientPoller(const Strand& strand)
-      : poller_(std::make_shared<net::SocketPoller>(strand)) {}
+  explicit ClientPoller(std::shared_ptr<net::SocketPoller> poller) : poller_(std::move(poller)) {}
   ~ClientPoller() {
     if (process_.IsInherited()) NeverDestroy(std::move(poller_));
   }
@@ -62,10 +62,14 @@ struct Loop {
       environment->Enter(context);
   }
 
+  [[nodiscard]] bool IsRunByCaller() const {
+    return caller_io != nullptr && CallerIo::IsRunning(*background);
+  }
   // These run `handler` on the strand, even if the BlockingClient has been destroyed. The caller
   // must hold a handle of the client.
   template <typename Handler>
   void Dispatch(Handler handler) const {
+    if (IsRunByCaller()) return Post(std::move(handler));
     boost::asio::dispatch(strand, std::move(handler));
     if (background != nullptr) background->RunIfStopped();
   }
@@ -93,7 +97,11 @@ struct Loop {
   std::weak_ptr<internal::BackgroundLoop> anchor;
   std::shared_ptr<net::Names> names;
   std::shared_ptr<ClientTls> tls;  // null for plain TCP
-  std::shared_ptr<ClientPoller> poller = std::make_shared<ClientPoller>(strand);
+  // Null if only the io_context does I/O.
+  std::shared_ptr<CallerIo> caller_io =
+      background == nullptr ? nullptr : CallerIo::Open(strand, *background);
+  std::shared_ptr<ClientPoller> poller = std::make_shared<ClientPoller>(
+      caller_io != nullptr ? caller_io->poller() : std::make_shared<net::SocketPoller>(strand));
   // The dials of sessions. Several start in each iteration, because an iteration of a busy loop is
   // long. With TLS only one does, because the handshake is expensive.
   std::shared_ptr<DialQueue> dials = std::make_shared<DialQueue>(strand, tls == nullptr ? 8 : 1);

@@ -154,6 +154,11 @@ SessionState SessionFsm::state(LocalTime now) const {
 }
 
 SessionActions SessionFsm::TakeActions(LocalTime now) {
+  PeekActions(now);
+  return TakePeekedActions();
+}
+
+const SessionActions& SessionFsm::PeekActions(LocalTime now) {
   Advance(now);
   if (link_.is_attached() && (context_.life == Life::kLive || close_waits_)) {
     operations_.SendDue(now);
@@ -164,7 +169,7 @@ SessionActions SessionFsm::TakeActions(LocalTime now) {
   }
   context_.actions.send_link = link_.id();
   context_.actions.next_wakeup = NextWakeup();
-  return std::exchange(context_.actions, {});
+  return context_.actions;
 }
 
 void SessionFsm::Recycle(SessionActions& done) {

@@ -129,6 +129,9 @@ class SessionFsm {
   void OnLost(LocalTime now);
 
   [[nodiscard]] SessionActions TakeActions(LocalTime now);
+  // The same in two steps. Actions that are not taken stay pending.
+  const SessionActions& PeekActions(LocalTime now);
+  [[nodiscard]] SessionActions TakePeekedActions() { return std::exchange(context_.actions, {}); }
   // Optional: takes the memory of actions that have been carried out, for the next ones.
   void Recycle(SessionActions& done);
 

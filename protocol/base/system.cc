@@ -132,13 +132,17 @@ bool ChangePollSet(int set, int descriptor, unsigned old_events, unsigned new_ev
   if ((new_events & kPollRead) != 0) event.events |= EPOLLIN;
   if ((new_events & kPollWrite) != 0) event.events |= EPOLLOUT;
   event.data.fd = descriptor;
+  if ((new_events & kPollExclusive) != 0) {  // EPOLL_CTL_MOD refuses this flag
+    event.events |= EPOLLEXCLUSIVE;
+    if (std::exchange(old_events, 0) != 0) epoll_ctl(set, EPOLL_CTL_DEL, descriptor, nullptr);
+  }
   const int change = new_events == 0 ? EPOLL_CTL_DEL : EPOLL_CTL_MOD;
   return epoll_ctl(set, old_events == 0 ? EPOLL_CTL_ADD : change, descriptor, &event) == 0;
 }
 
-size_t PollReady(int set, ReadyDescriptors* ready) {
+size_t PollReady(int set, ReadyDescriptors* ready, int wait_ms) {
   std::array<epoll_event, std::tuple_size_v<ReadyDescriptors>> events;
-  const int found = epoll_wait(set, events.data(), static_cast<int>(events.size()), 0);
+  const int found = epoll_wait(set, events.data(), static_cast<int>(events.size()), wait_ms);
   const auto count = static_cast<size_t>(std::max(found, 0));
   for (size_t i = 0; i < count; ++i) {
     const bool may_read = (events[i].events & (EPOLLIN | EPOLLERR | EPOLLHUP)) != 0;
@@ -146,6 +150,19 @@ size_t PollReady(int set, ReadyDescriptors* ready) {
     (*ready)[i] = {events[i].data.fd, (may_read ? kPollRead : 0) | (may_write ? kPollWrite : 0)};
   }
   return count;
+}
+
+int OpenEvent() {
+  return eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+}
+
+void SetEvent(int event) {
+  eventfd_write(event, 1);
+}
+
+void ClearEvent(int event) {
+  eventfd_t count = 0;
+  eventfd_read(event, &count);
 }
 
 bool SyncData(int file) {

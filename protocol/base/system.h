@@ -11,6 +11,7 @@
 #ifndef LOCKD_PROTOCOL_BASE_SYSTEM_H_
 #define LOCKD_PROTOCOL_BASE_SYSTEM_H_
 
+#include <semaphore.h>
 #include <sys/types.h>
 
 #include <array>
@@ -64,6 +65,9 @@ void LimitUnacknowledgedTime(int socket, int limit_ms);
 
 inline constexpr unsigned kPollRead = 1;
 inline constexpr unsigned kPollWrite = 2;
+// If several sets have a descriptor with this flag, input may go unnoticed by the others when it
+// wakes a thread that is blocked in PollReady. A set always notices it when the descriptor is added.
+inline constexpr unsigned kPollExclusive = 4;
 struct ReadyDescriptor {
   int descriptor;
   unsigned events;  // both, if the descriptor has failed or hung up
@@ -73,9 +77,32 @@ using ReadyDescriptors = std::array<ReadyDescriptor, 128>;
 [[nodiscard]] int OpenPollSet();
 // Changes the events that the set reports for `descriptor`. Zero means that it is not in the set.
 bool ChangePollSet(int set, int descriptor, unsigned old_events, unsigned new_events);
-// Returns how many descriptors it has stored, without blocking. A descriptor is reported for as
-// long as it is ready. If more are ready than fit, they take turns.
-[[nodiscard]] size_t PollReady(int set, ReadyDescriptors* ready);
+// Waits up to `wait_ms`, and returns how many descriptors it has stored. A descriptor is reported
+// for as long as it is ready. If more are ready than fit, they take turns.
+[[nodiscard]] size_t PollReady(int set, ReadyDescriptors* ready, int wait_ms = 0);
+
+// ---- Waking other threads
+
+// Returns a descriptor that is readable from SetEvent until ClearEvent.
+[[nodiscard]] int OpenEvent();
+void SetEvent(int event);
+void ClearEvent(int event);
+
+// std::counting_semaphore of GCC 12 calls sched_yield several times before it blocks.
+class Semaphore {
+ public:
+  Semaphore() { sem_init(&semaphore_, 0, 0); }
+  ~Semaphore() { sem_destroy(&semaphore_); }
+  Semaphore(const Semaphore&) = delete;
+  Semaphore& operator=(const Semaphore&) = delete;
+
+  // Also returns after a signal handler has run.
+  void Wait() { sem_wait(&semaphore_); }
+  void Post() { sem_post(&semaphore_); }
+
+ private:
+  sem_t semaphore_{};
+};
 
 // ---- Files
 

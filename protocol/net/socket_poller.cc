@@ -34,18 +34,12 @@ bool SocketPoller::OnOpened() {
 
 void SocketPoller::Wait(int socket, Readiness readiness, Handler handler) {
   Entry& entry = entries_[socket];
-  const unsigned wanted = entry.registered | PollBitOf(readiness);
-  if (wanted != entry.registered &&
-      !sys::ChangePollSet(set_->native_handle(), socket, entry.registered, wanted)) {
-    const boost::system::error_code error(errno, boost::system::system_category());
-    FailLater(std::move(handler), error);
-    return;
-  }
-  entry.registered = wanted;
   Handler& pending = entry.handlers[static_cast<size_t>(readiness)];
   LOCKD_CHECK(!pending, "two waits of one kind on socket ", socket);
   pending = std::move(handler);
   ++waits_;
+  const unsigned wanted = entry.registered | PollBitOf(readiness);
+  if (wanted != entry.registered) Register(socket, entry, wanted);
   AwaitSet();
 }
 
@@ -55,10 +49,48 @@ void SocketPoller::Remove(int socket) {
   Entry& entry = removed.mapped();
   // Closing is not enough: a child process may still have the socket open.
   if (entry.registered != 0) sys::ChangePollSet(set_->native_handle(), socket, entry.registered, 0);
-  for (Handler& handler : entry.handlers) {
-    if (!handler) continue;
+  FailWaits(entry, boost::asio::error::operation_aborted);
+}
+
+bool SocketPoller::Share(int socket) {
+  const auto found = entries_.find(socket);
+  if (found == entries_.end()) return false;
+  found->second.is_shared = true;
+  Recheck(socket);
+  return true;
+}
+
+void SocketPoller::ServeShared(int socket) {
+  const auto found = entries_.find(socket);
+  if (found != entries_.end() && found->second.is_shared) Serve(socket, Readiness::kReadable);
+}
+
+void SocketPoller::Recheck(int socket) {
+  const auto found = entries_.find(socket);
+  if (found == entries_.end()) return;
+  Entry& entry = found->second;
+  if (entry.is_shared && entry.registered != 0) Register(socket, entry, entry.registered);
+}
+
+void SocketPoller::Register(int socket, Entry& entry, unsigned events) {
+  const int set = set_->native_handle();
+  const unsigned flags = entry.is_shared && events != 0 ? sys::kPollExclusive : 0;
+  if (sys::ChangePollSet(set, socket, std::exchange(entry.registered, events), events | flags)) {
+    return;
+  }
+  const boost::system::error_code error(errno, boost::system::system_category());
+  sys::ChangePollSet(set, socket, sys::kPollRead, 0);
+  entry.registered = 0;
+  FailWaits(entry, error);
+}
+
+void SocketPoller::FailWaits(Entry& entry, boost::system::error_code error) {
+  for (Handler& pending : entry.handlers) {
+    if (!pending) continue;
     --waits_;
-    FailLater(std::move(handler), boost::asio::error::operation_aborted);
+    boost::asio::post(executor_, [handler = std::exchange(pending, nullptr), error]() mutable {
+      handler(error);
+    });
   }
   boost::system::error_code ignored;
   if (waits_ == 0) set_->cancel(ignored);  // lets io_context::run return
@@ -106,14 +138,7 @@ void SocketPoller::Serve(int socket, Readiness readiness) {
     return;
   }
   const unsigned wanted = entry.registered & ~PollBitOf(readiness);
-  if (wanted != entry.registered &&
-      sys::ChangePollSet(set_->native_handle(), socket, entry.registered, wanted)) {
-    entry.registered = wanted;
-  }
-}
-
-void SocketPoller::FailLater(Handler handler, boost::system::error_code error) {
-  boost::asio::post(executor_, [handler = std::move(handler), error]() mutable { handler(error); });
+  if (wanted != entry.registered) Register(socket, entry, wanted);
 }
 
 }  // namespace lockd::net

@@ -7,3 +7,4 @@ lockd_test(costs_test LABEL unit EXTRA OPTIMIZE SLOW "WorstInput.*" DEPS lockd_n
 target_compile_definitions(costs_test PRIVATE LOCKD_COSTS_PAGE="${PROJECT_SOURCE_DIR}/docs/internals/costs.md")
 
 lockd_program(client_cycles SOURCES client_cycles.cc DEPS lockd_client)
+lockd_program(blocking_cycles SOURCES blocking_cycles.cc DEPS lockd_client)

@@ -69,6 +69,8 @@ namespace internal {
 struct HoldState;
 // Returns null for an empty lock.
 inline const std::shared_ptr<HoldState>& StateOf(const DistributedLock& lock);
+// Empties the lock without releasing it.
+std::shared_ptr<HoldState> TakeState(DistributedLock& lock);
 // Hands the release to the session. `done` may be null.
 void ReleaseHold(const std::shared_ptr<HoldState>& hold, bool is_unused,
                  Completion<ReleaseStatus> done);
@@ -218,6 +220,7 @@ class DistributedLock {
 
  private:
   friend class BlockingSession;
+  friend std::shared_ptr<internal::HoldState> internal::TakeState(DistributedLock& lock);
   friend const std::shared_ptr<internal::HoldState>& internal::StateOf(const DistributedLock& lock);
 
   template <typename CompletionToken>
