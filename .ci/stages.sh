@@ -32,7 +32,10 @@ python_test() {
 }
 
 # Instructions and system calls for a lock, against their budgets. The tests have counted its allocations.
-stage_costs() { python_test tests/costs/budgets.py; }
+stage_costs() {
+  python_test tests/costs/budgets.py
+  PYTHONPATH=$root/tests/conformance python_test tests/costs/blocking_budgets.py
+}
 
 stage_go() { tests/client/go/run; }
 

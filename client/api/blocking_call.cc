@@ -71,7 +71,7 @@ void CallWaiter::WaitUntil(absl::FunctionRef<bool()> is_over, client::CallerIo* 
   if (client::Environment* environment = client::Environment::Get(); environment != nullptr) {
     environment->OnWait(is_over, kNeverLocal);
   }
-  if (io != nullptr) io->ReadUntil(is_over, parker_);
+  if (io != nullptr) return io->Wait(is_over, parker_);
   while (!is_over()) parker_.Park();
 }
 

@@ -1,31 +1,20 @@
 #include "client/c/c_client.h"
 
-#include <pthread.h>
-
-#include <csignal>
 #include <string>
 #include <utility>
 
-#include "absl/cleanup/cleanup.h"
 #include "absl/status/status.h"
 #include "client/api/blocking_call.h"
 #include "client/api/lock_deadline.h"
 #include "client/api/process_exit.h"
+#include "protocol/base/blocked_signals.h"
 
 namespace lockd::c {
 namespace {
 
-// The I/O thread inherits the signal mask, and passes it on to the callback threads. Faults stay
-// unblocked, because runtimes such as the JVM handle them in the thread that causes them.
+// The I/O thread inherits the signal mask, and passes it on to the callback threads.
 std::unique_ptr<BlockingClient> StartWithoutSignals(ClientOptions options) {
-  sigset_t blocked;
-  sigfillset(&blocked);
-  for (const int fault : {SIGABRT, SIGBUS, SIGFPE, SIGILL, SIGSEGV, SIGSYS, SIGTRAP}) {
-    sigdelset(&blocked, fault);
-  }
-  sigset_t before;
-  pthread_sigmask(SIG_BLOCK, &blocked, &before);
-  const absl::Cleanup restore = [&before] { pthread_sigmask(SIG_SETMASK, &before, nullptr); };
+  const BlockedSignals blocked;
   return std::make_unique<BlockingClient>(std::move(options));
 }
 

@@ -23,6 +23,7 @@ class HeldLocks {
   void Remove(client::OperationId hold) { holds_.Take(hold); }
   [[nodiscard]] std::shared_ptr<HoldState> Find(client::OperationId hold);
   [[nodiscard]] bool empty() const { return holds_.empty(); }
+  [[nodiscard]] size_t size() const { return holds_.size(); }
   template <typename Function>
   void ForEach(const Function& function) const {
     holds_.ForEach([&](client::OperationId, const std::weak_ptr<HoldState>& weak) {

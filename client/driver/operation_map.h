@@ -76,6 +76,7 @@ class OperationMap {
   }
 
   [[nodiscard]] bool empty() const { return size_ == 0; }
+  [[nodiscard]] size_t size() const { return size_; }
 
  private:
   struct Place {

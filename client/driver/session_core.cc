@@ -365,6 +365,9 @@ void SessionCore::Flush(LocalTime now) {
     next_wakeup = std::min(next_wakeup, waits_->Poll(now));
   }
   ArmTimer(next_wakeup);
+  if (loop_.caller_io == nullptr) return;
+  const size_t operations = holds_.size() + acquires_.size() + releases_.size();
+  loop_.caller_io->CountOperations(std::exchange(counted_operations_, operations), operations);
 }
 
 // Updates the connections beside the session's own, and returns when they need that again.

@@ -173,6 +173,7 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
   std::string to_send_;
   client::BootTimer timer_;
   LocalTime armed_for_ = kNeverLocal;
+  size_t counted_operations_ = 0;  // as reported to Loop::caller_io
   bool flush_scheduled_ = false;
   bool is_flushing_ = false;
   bool flush_again_ = false;

@@ -1,14 +1,13 @@
 // The entry points through which the public handles reach their SessionCore from any thread.
 #include <boost/asio/dispatch.hpp>
 #include <boost/asio/post.hpp>
-#include <chrono>
-#include <future>
 #include <memory>
 #include <utility>
 
 #include "client/driver/session_core.h"
 #include "client/driver/until_cancelled.h"
 #include "client/driver/warnings.h"
+#include "protocol/base/system.h"
 
 namespace lockd::internal {
 
@@ -54,18 +53,22 @@ void CallCore(const std::shared_ptr<SessionCore>& core, Call&& call) {
 
 // As CallCore, but runs the call in the calling thread if possible, and then returns true.
 template <typename Call>
-bool CallCoreHere(const std::shared_ptr<SessionCore>& core, Call&& call) {
+bool CallCoreHere(const std::shared_ptr<SessionCore>& core, size_t own_operations, Call&& call) {
   client::CallerIo* const io = core->loop().caller_io.get();
   if (io != nullptr)
-    return io->Run([core, call = std::forward<Call>(call)]() mutable { call(*core); });
+    return io->Run([core, call = std::forward<Call>(call)]() mutable { call(*core); },
+                   own_operations);
   CallCore(core, std::forward<Call>(call));
   return false;
 }
 
+bool WasLost(const HoldState& hold) {
+  return hold.hold_deadline.Get().is_zero() || hold.validity->deadline.Get().is_zero();
+}
+
 // Ends the hold for the program. Returns false if nothing is to be sent.
 bool BeginRelease(HoldState& hold, Completion<ReleaseStatus>& done) {
-  const bool was_lost =
-      hold.hold_deadline.Get().is_zero() || hold.validity->deadline.Get().is_zero();
+  const bool was_lost = WasLost(hold);
   hold.hold_deadline.Lose();
   if (hold.validity->process.IsInherited()) {
     if (done) done(ReleaseStatus::kSessionLost);
@@ -97,7 +100,7 @@ void AcquireWithSpec(const SessionOwner& session, client::AcquireSpec&& spec, bo
     target.Acquire(std::move(call), std::move(cancellation));
   };
   if (!is_blocking) return CallCore(core, std::move(start));
-  CallCoreHere(core, std::move(start));
+  CallCoreHere(core, /*own_operations=*/0, std::move(start));
 }
 
 }  // namespace
@@ -140,15 +143,16 @@ void ReleaseHold(const std::shared_ptr<HoldState>& hold, bool is_unused,
 }
 
 bool StartBlockingRelease(HoldState& hold, Completion<ReleaseStatus> done) {
+  const size_t own_operations = WasLost(hold) ? 0 : 1;
   if (!BeginRelease(hold, done)) return true;
   SessionCore::ReleaseCall release{
       .done = std::move(done), .hold = hold.operation, .is_blocking = true};
   thread_local constinit bool is_flushed = false;  // set in the thread that runs the call
-  const bool has_run =
-      CallCoreHere(hold.session->core(), [call = std::move(release)](SessionCore& target) mutable {
-        target.Release(std::move(call));
-        is_flushed = !target.is_flush_scheduled();
-      });
+  const bool has_run = CallCoreHere(hold.session->core(), own_operations,
+                                    [call = std::move(release)](SessionCore& target) mutable {
+                                      target.Release(std::move(call));
+                                      is_flushed = !target.is_flush_scheduled();
+                                    });
   return has_run && is_flushed;
 }
 
@@ -158,11 +162,10 @@ void AwaitSent(const client::Loop& loop) {
       loop.IsRunByCaller() || background->context().get_executor().running_in_this_thread()) {
     return;
   }
-  const auto sent = std::make_shared<std::promise<void>>();
-  const std::future<void> result = sent->get_future();
+  const auto sent = std::make_shared<sys::Semaphore>();
   // The first handler runs after the requests, and the second after the flush that they schedule.
-  loop.Post([strand = loop.strand, sent] { asio::post(strand, [sent] { sent->set_value(); }); });
-  result.wait_for(std::chrono::seconds(1));
+  loop.Post([strand = loop.strand, sent] { asio::post(strand, [sent] { sent->Post(); }); });
+  sent->WaitAtMost(/*seconds=*/1);
 }
 
 void SetHoldValue(const HoldState& hold, std::string value, asio::cancellation_slot slot,

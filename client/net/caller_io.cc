@@ -7,9 +7,11 @@
 #include <boost/asio/execution/context.hpp>
 #include <boost/asio/post.hpp>
 #include <boost/asio/require.hpp>
+#include <optional>
 #include <utility>
 
 #include "absl/cleanup/cleanup.h"
+#include "protocol/base/blocked_signals.h"
 #include "protocol/base/system.h"
 
 namespace lockd::client {
@@ -19,11 +21,14 @@ constexpr unsigned kCallerEvents = sys::kPollRead | sys::kPollExclusive;
 // Enough for the reply to an earlier release, the reply to an acquire, and its outcome.
 constexpr int kCallerReadsMax = 3;
 constexpr int kCallerReadWaitMs = 100;
+// With more threads, the I/O thread is awake anyway, and a second reader only competes with it.
+constexpr int kWaitersForReadingMax = 16;
 
 std::atomic<size_t> caller_io_count{0};
 // Atomic, because programs call exit() from signal handlers.
 thread_local constinit std::atomic<const internal::BackgroundLoop*> loop_in_run{nullptr};
-thread_local constinit bool has_executed_inline = false;
+// Called by CallerExecutor when the thread has got the strand.
+thread_local constinit const absl::FunctionRef<void()>* on_strand_entered = nullptr;
 
 // Runs a function in the calling thread. What must not run inline goes to the io_context, as do the
 // handlers that reach a strand while it is busy.
@@ -40,8 +45,8 @@ class CallerExecutor {
   }
   template <typename Function>
   void execute(Function function) const {
+    (*on_strand_entered)();
     function();
-    has_executed_inline = true;
   }
 
  private:
@@ -73,23 +78,30 @@ CallerIo::~CallerIo() {
   if (event_ >= 0) close(event_);
 }
 
-bool CallerIo::Run(absl::AnyInvocable<void()> work) {
+bool CallerIo::Run(absl::AnyInvocable<void()> work, size_t own_operations) {
   bool has_run = false;
   if (loop_in_run != nullptr || background_.is_stopping() ||
       strand_.get_inner_executor().running_in_this_thread()) {
     boost::asio::post(strand_, std::move(work));
   } else {
+    std::optional<BlockedSignals> blocked;
+    const auto enter = [&] {
+      if (operations_ > own_operations) blocked.emplace();
+      has_run = true;
+    };
+    const absl::FunctionRef<void()> on_entered = enter;
     // send() and recv() are cancellation points, and the session must not be left half updated.
     int cancel_state = 0;
     pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &cancel_state);
     loop_in_run = &background_;
+    on_strand_entered = &on_entered;
     const absl::Cleanup restore = [&cancel_state] {
+      on_strand_entered = nullptr;
       loop_in_run = nullptr;
       pthread_setcancelstate(cancel_state, &cancel_state);
     };
     // A converted strand is the same strand.
     boost::asio::strand<CallerExecutor>(strand_).execute(std::move(work));
-    has_run = std::exchange(has_executed_inline, false);
   }
   background_.RunIfStopped();
   return has_run;
@@ -99,7 +111,13 @@ bool CallerIo::IsRunning(const internal::BackgroundLoop& background) {
   return loop_in_run.load(std::memory_order_relaxed) == &background;
 }
 
-void CallerIo::ReadUntil(absl::FunctionRef<bool()> is_over, Parker& parker) {
+void CallerIo::Wait(absl::FunctionRef<bool()> is_over, Parker& parker) {
+  const absl::Cleanup leave = [this] { --waiters_; };
+  if (++waiters_ <= kWaitersForReadingMax) ReadBriefly(is_over, parker);
+  while (!is_over()) parker.Park();
+}
+
+void CallerIo::ReadBriefly(absl::FunctionRef<bool()> is_over, Parker& parker) {
   if (is_over() || has_reader_.exchange(true)) return;
   const absl::Cleanup leave = [this] { has_reader_ = false; };
   sys::ReadyDescriptors ready;
@@ -120,7 +138,8 @@ bool CallerIo::RunForSockets(const sys::ReadyDescriptors& ready, size_t count,
     if (socket == event_) {
       sys::ClearEvent(event_);
     } else {
-      has_run_all &= Run([poller = poller_, function, socket] { (*poller.*function)(socket); });
+      has_run_all &= Run([poller = poller_, function, socket] { (*poller.*function)(socket); },
+                         /*own_operations=*/1);
     }
   }
   return has_run_all;

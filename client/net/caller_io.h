@@ -9,6 +9,9 @@
 // passed back when the caller stops waiting, for example to run a signal handler. If a system wakes
 // both threads, one of them finds nothing to read.
 //
+// A signal handler that ran inside the strand could stall the client. Signals are therefore blocked
+// there whenever the client has a hold or a request other than the caller's own.
+//
 // Threading: any, except as noted.
 #ifndef LOCKD_CLIENT_NET_CALLER_IO_H_
 #define LOCKD_CLIENT_NET_CALLER_IO_H_
@@ -41,24 +44,27 @@ class CallerIo {
   CallerIo& operator=(const CallerIo&) = delete;
 
   // Runs `work` on the strand. Returns true if the calling thread has run it, and false if it is
-  // queued for the I/O thread.
-  bool Run(absl::AnyInvocable<void()> work);
+  // queued for the I/O thread. `own_operations` of the counted operations are the caller's.
+  bool Run(absl::AnyInvocable<void()> work, size_t own_operations = 0);
   // Returns true inside Run for this client. There, no code of the program may be called. No thread
   // may be started either, because it would inherit the caller's signal mask and priority.
   [[nodiscard]] static bool IsRunning(const internal::BackgroundLoop& background);
 
-  // Reads replies until `is_over` returns true. Whatever makes it true must also wake `parker`.
-  // Returns earlier if another caller is reading, or if the wait turns out to be long.
-  void ReadUntil(absl::FunctionRef<bool()> is_over, Parker& parker);
+  // Blocks until `is_over` returns true. Whatever makes it true must also wake `parker`. At first,
+  // the thread reads replies itself, unless another one does or many are waiting.
+  void Wait(absl::FunctionRef<bool()> is_over, Parker& parker);
 
   // Loop only. The socket must belong to poller(), and be removed before it is closed.
   [[nodiscard]] bool Add(int socket);
   void Remove(int socket) const;
+  // Loop only. A session reports how its number of holds and pending calls has changed.
+  void CountOperations(size_t before, size_t now) { operations_ = operations_ - before + now; }
 
   // Returns the poller for all sockets of the client.
   [[nodiscard]] const std::shared_ptr<net::SocketPoller>& poller() const { return poller_; }
 
  private:
+  void ReadBriefly(absl::FunctionRef<bool()> is_over, Parker& parker);
   // Calls the poller's `function` for each socket in `ready`, and returns as Run does.
   bool RunForSockets(const sys::ReadyDescriptors& ready, size_t count,
                      void (net::SocketPoller::*function)(int));
@@ -67,7 +73,9 @@ class CallerIo {
   internal::BackgroundLoop& background_;
   const std::shared_ptr<net::SocketPoller> poller_;
   const int set_;
-  const int event_;  // in set_, to wake the reading caller
+  const int event_;        // in set_, to wake the reading caller
+  size_t operations_ = 0;  // loop only
+  std::atomic<int> waiters_{0};
   std::atomic<bool> has_reader_{false};
 };
 

@@ -18,6 +18,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cerrno>
 #include <climits>
 #include <cstdio>
 #include <ctime>
@@ -163,6 +164,14 @@ void SetEvent(int event) {
 void ClearEvent(int event) {
   eventfd_t count = 0;
   eventfd_read(event, &count);
+}
+
+void Semaphore::WaitAtMost(int seconds) {
+  timespec until{};
+  clock_gettime(CLOCK_REALTIME, &until);
+  until.tv_sec += seconds;
+  while (sem_timedwait(&semaphore_, &until) != 0 && errno == EINTR) {
+  }
 }
 
 bool SyncData(int file) {

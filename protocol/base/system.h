@@ -98,6 +98,8 @@ class Semaphore {
 
   // Also returns after a signal handler has run.
   void Wait() { sem_wait(&semaphore_); }
+  // Waits for at most this long on the wall clock. Signals do not end the wait.
+  void WaitAtMost(int seconds);
   void Post() { sem_post(&semaphore_); }
 
  private:

@@ -1,0 +1,47 @@
+#!/usr/bin/python3
+"""Compares the system calls and context switches of the blocking C++ API with budgets. See budgets.py."""
+import subprocess
+import unittest
+
+from budgets import STRACE, system_calls
+from nodes import BIN, TIMEOUT, Cluster, free_address
+from runner.proxy import Proxy
+
+# For one acquire and its release in one thread. Only switches in which a thread blocks are counted.
+# If the I/O thread read the replies, a cycle would take at least 12 calls and 4 switches.
+BUDGETS = {"session": (10, 3), "mutex": (10, 3)}
+CYCLES = 100
+# Under strace, a node on the same machine can reply before the caller has begun to wait.
+ROUND_TRIP = 0.005
+
+
+class BlockingBudgets(unittest.TestCase):
+    def setUp(self):
+        self.cluster = Cluster(self, 1, "--segment-bytes=8MiB", "--disk-reserve=0")
+        self.proxy = Proxy(free_address(self), self.cluster.endpoints[0], ROUND_TRIP, has_api=False)
+        self.addCleanup(self.proxy.close)
+
+    def run_cycles(self, api, cycles, *wrapper):
+        return subprocess.run([*wrapper, BIN / "blocking_cycles", self.proxy.address, api, "1", str(cycles)],
+                              check=True, stdout=subprocess.PIPE, text=True, timeout=5 * TIMEOUT).stdout
+
+    def calls(self, api, cycles):
+        summary = self.cluster.folder / "calls"
+        self.run_cycles(api, cycles, *STRACE, summary)
+        return system_calls(summary)["all"]
+
+    def test_one_thread(self):
+        for api, (calls_max, switches_max) in BUDGETS.items():
+            # A stall of the machine only adds to a count.
+            one, more = (min(self.calls(api, cycles) for _ in range(3)) for cycles in (1, 1 + CYCLES))
+            switches = min(float(self.run_cycles(api, CYCLES).split()[0]) for _ in range(3))
+            for what, counted, budget in (("system calls", (more - one) / CYCLES, calls_max),
+                                          ("context switches", switches, switches_max)):
+                print(f"{counted:10.1f} of {budget:8}  blocking {api}, {what} a cycle", flush=True)
+                with self.subTest(f"{api}, {what}"):
+                    self.assertGreater(counted, 0.5, "nothing was counted")
+                    self.assertLessEqual(counted, budget)
+
+
+if __name__ == "__main__":
+    unittest.main()
