@@ -5,8 +5,6 @@
 #ifndef LOCKD_PROTOCOL_BASE_BLOCKED_SIGNALS_H_
 #define LOCKD_PROTOCOL_BASE_BLOCKED_SIGNALS_H_
 
-#include <pthread.h>
-
 #include <csignal>
 #include <initializer_list>
 
