@@ -23,6 +23,8 @@ namespace {
 
 // More requests would exceed the sequence windows of lockd's 8 sessions, and etcd's flow control.
 constexpr uint64_t kInFlightMax = 4'096;
+// Each thread may need a connection, and a process often has only 1,024 descriptors.
+constexpr uint64_t kCallersMax = 512;
 
 constexpr char kAbout[] =
     "lockbench compare: measures lockd against other lock services and against the ceiling, a "
@@ -70,18 +72,17 @@ void AddChoices(CLI::App& app, const std::string& flag, absl::string_view what,
                });
 }
 
-// TakeInFlight and TakeBuilds parse a flag's value. They return a usage error, or an empty string.
-std::string TakeInFlight(const std::string& list, std::vector<uint64_t>& in_flight) {
+// TakeCounts and TakeBuilds parse a flag's value. They return a usage error, or an empty string.
+std::string TakeCounts(const std::string& list, uint64_t max, std::vector<uint64_t>& counts) {
   std::set<uint64_t> values;
   for (const absl::string_view text : absl::StrSplit(list, ',')) {
     uint64_t value = 0;
-    if (!absl::SimpleAtoi(text, &value) || value < 1 || value > kInFlightMax) {
-      return absl::StrCat("\"", EscapeName(text), "\" is not a valid count; allowed: 1..",
-                          kInFlightMax);
+    if (!absl::SimpleAtoi(text, &value) || value < 1 || value > max) {
+      return absl::StrCat("\"", EscapeName(text), "\" is not a valid count; allowed: 1..", max);
     }
     values.insert(value);
   }
-  in_flight.assign(values.begin(), values.end());
+  counts.assign(values.begin(), values.end());
   return "";
 }
 
@@ -100,6 +101,25 @@ std::string TakeBuilds(const std::string& lines, std::vector<Build>& builds) {
       return "two builds have the same name; write NAME=PATH, with letters, digits and ._- in NAME";
     }
     builds.push_back(build);
+  }
+  return "";
+}
+
+// Returns a usage error if two flags exclude each other, or an empty string.
+std::string FindConflict(const CLI::App& app) {
+  std::vector<const char*> excluded = {"--workloads", "--profiles", "--in-flight", "--threads"};
+  // Each mode also excludes the flags that the modes before it exclude.
+  const std::pair<const char*, std::vector<const char*>> modes[] = {
+      {"--goals", {}},
+      {"--figures", {"--goals", "--targets", "--lockd"}},
+      {"--render", {"--figures", "--seconds", "--warmup", "--rounds", "--sessions", "--locks"}},
+  };
+  for (const auto& [mode, more] : modes) {
+    excluded.insert(excluded.end(), more.begin(), more.end());
+    if (app.count(mode) == 0) continue;
+    for (const char* flag : excluded) {
+      if (app.count(flag) > 0) return absl::StrCat(mode, " cannot be combined with ", flag);
+    }
   }
   return "";
 }
@@ -126,6 +146,11 @@ std::variant<Arguments, cli::Ending> ParseCommandLine(int argc, const char* cons
   app.add_flag("--goals", settings.is_short_run,
                "a short run that measures only the main ratios, for lockd or the --targets; "
                "servers are reused within a round");
+  app.add_flag("--figures", settings.is_figures_run,
+               "measure what the manual shows, for tools/lockbench/figures.py; needs all services, "
+               "and reuses servers within a round");
+  app.add_flag("--render", arguments.only_renders,
+               "measure nothing, and write the reports again from DIR/results.json");
   cli::AddText(app, "--lockd", "[NAME=]PATH",
                "lockd executable to measure; repeat the flag to compare builds; default: the lockd "
                "next to this program",
@@ -135,7 +160,12 @@ std::variant<Arguments, cli::Ending> ParseCommandLine(int argc, const char* cons
   cli::AddText(
       app, "--in-flight", "N,...",
       "numbers of requests in flight for the workload uncontended; default 1,8,64,256,1024",
-      [&](const std::string& list) { return TakeInFlight(list, settings.in_flight); });
+      [&](const std::string& list) { return TakeCounts(list, kInFlightMax, settings.in_flight); });
+  cli::AddText(
+      app, "--threads", "N,...",
+      "numbers of threads for the workloads threads and lockable, and of requests in flight for "
+      "pipelined; default 1,16,256",
+      [&](const std::string& list) { return TakeCounts(list, kCallersMax, settings.threads); });
   cli::AddDuration(app, "--seconds", &settings.measured,
                    {.min_ms = 100, .max_ms = 60'000, .seconds_allowed = true},
                    "duration of each measurement; default 3");
@@ -151,13 +181,9 @@ std::variant<Arguments, cli::Ending> ParseCommandLine(int argc, const char* cons
   std::optional<cli::Ending> ending = cli::Parse(app, argc, argv, "lockbench " LOCKD_VERSION);
   if (ending.has_value()) return *std::move(ending);
   if (arguments.out.empty()) return cli::Mistake(app, "--out DIR is missing");
-  if (settings.is_short_run) {
-    for (const char* flag : {"--workloads", "--profiles", "--in-flight"}) {
-      if (app.count(flag) == 0) continue;
-      return cli::Mistake(app, absl::StrCat("--goals cannot be combined with ", flag));
-    }
-    if (app.count("--targets") == 0) settings.kinds = {Kind::kLockd};
-  }
+  if (const std::string conflict = FindConflict(app); !conflict.empty())
+    return cli::Mistake(app, conflict);
+  if (settings.is_short_run && app.count("--targets") == 0) settings.kinds = {Kind::kLockd};
   for (int i = 1; i < argc; ++i) absl::StrAppend(&arguments.command, " ", ForShell({argv[i]}));
   return arguments;
 }

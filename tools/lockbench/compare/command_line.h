@@ -16,6 +16,7 @@ struct Arguments {
   Settings settings;  // `builds` is empty unless --lockd was given
   std::string out;
   std::string command;  // the command line, quoted so that it can be pasted into a shell
+  bool only_renders = false;
 };
 
 [[nodiscard]] std::variant<Arguments, cli::Ending> ParseCommandLine(int argc,

@@ -38,10 +38,15 @@ absl::Status FitToMachine(Settings& settings) {
   if (settings.is_short_run && !MissingPackages(Kind::kRedis).empty()) {
     return absl::NotFoundError("--goals needs redis-server (tools/install_packages compare)");
   }
+  for (const Kind kind : settings.kinds) {
+    const std::string missing = MissingPackages(kind);
+    if (settings.is_figures_run && !missing.empty())
+      return absl::NotFoundError("--figures needs " + missing);
+  }
   std::erase_if(settings.kinds, [](Kind kind) {
     const std::string missing = MissingPackages(kind);
     if (missing.empty()) return false;
-    Say(ToString(kind), " is skipped: it needs ", missing, " (tools/install_packages compare)");
+    Say(ToString(kind), " is skipped: it needs ", missing);
     return true;
   });
   if (settings.builds.empty()) {
@@ -137,9 +142,19 @@ int Refuse(const absl::Status& why, int exit_status) {
   return exit_status;
 }
 
+int Render(const Folder& folder) {
+  const absl::StatusOr<Results> results = folder.ReadResults();
+  if (!results.ok()) return Refuse(results.status(), kExitUsage);
+  const absl::Status saved = folder.SaveReports(*results);
+  if (!saved.ok()) return Refuse(saved, kExitNotWritten);
+  std::cout << ToMarkdown(*results);
+  return kExitOk;
+}
+
 }  // namespace
 
 int RunComparison(Arguments arguments) {
+  if (arguments.only_renders) return Render(Folder(arguments.out));
   const Settings& settings = arguments.settings;
   const absl::Status fitted = FitToMachine(arguments.settings);
   if (!fitted.ok()) return Refuse(fitted, kExitUsage);
@@ -147,7 +162,7 @@ int RunComparison(Arguments arguments) {
   const std::vector<Step> plan = Plan(settings);
   if (plan.empty()) {
     Say("none of the selected targets supports the selected workloads; change --targets, "
-        "--workloads or --profiles");
+        "--workloads, --threads or --profiles");
     return kExitUsage;
   }
   Folder folder(arguments.out);

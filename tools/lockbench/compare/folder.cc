@@ -7,9 +7,11 @@
 #include <cerrno>
 #include <cstdio>
 #include <fstream>
+#include <nlohmann/json.hpp>
 #include <sstream>
 
 #include "absl/strings/str_cat.h"
+#include "tools/lockbench/compare/report/manual.h"
 #include "tools/lockbench/compare/report/page.h"
 #include "tools/lockbench/compare/report/tables.h"
 
@@ -36,7 +38,7 @@ absl::StatusOr<Results> Folder::Open(Results fresh) {
     if (!saved.ok()) return saved;
     return fresh;
   }
-  absl::StatusOr<Results> results = ResultsFromJson(ReadFile(path_ / kResultsFile));
+  absl::StatusOr<Results> results = ReadResults();
   if (!results.ok()) {
     return refusal(" is not empty and has no readable ", kResultsFile, "; choose another --out");
   }
@@ -48,6 +50,13 @@ absl::StatusOr<Results> Folder::Open(Results fresh) {
   return results;
 }
 
+absl::StatusOr<Results> Folder::ReadResults() const {
+  absl::StatusOr<Results> results = ResultsFromJson(ReadFile(path_ / kResultsFile));
+  if (results.ok()) return results;
+  return absl::NotFoundError(absl::StrCat(path_.string(), " has no readable ", kResultsFile,
+                                          "; give the --out of an earlier comparison"));
+}
+
 absl::Status Folder::SaveResults(const Results& results) const {
   return Save(kResultsFile, ToJson(results));
 }
@@ -56,6 +65,9 @@ absl::Status Folder::SaveReports(const Results& results) const {
   absl::Status status = Save("results.csv", ToCsv(results));
   status.Update(Save("report.md", ToMarkdown(results)));
   status.Update(Save("report.html", ToHtml(results)));
+  if (results.conditions.contains("--figures") && results.conditions.at("--figures") == "given") {
+    status.Update(Save("manual.json", nlohmann::json(ManualParts(results)).dump(1) + "\n"));
+  }
   return status;
 }
 

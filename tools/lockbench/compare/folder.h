@@ -24,6 +24,7 @@ class Folder {
   // conditions than those of `fresh`. Also fails if it has files but no readable results, because
   // the comparison would delete a `data` subdirectory that belongs to something else.
   [[nodiscard]] absl::StatusOr<Results> Open(Results fresh);
+  [[nodiscard]] absl::StatusOr<Results> ReadResults() const;
   // Each file is replaced atomically.
   absl::Status SaveResults(const Results& results) const;
   absl::Status SaveReports(const Results& results) const;

@@ -13,10 +13,25 @@
 namespace lockd::compare {
 namespace {
 
+// A replica reports its synced offset when the next WAITAOF asks for it, or else once a second. With
+// few callers, all of them often wait for that second.
+constexpr uint64_t kWaitAofCallersMin = 16;
+
+bool MeasuresCommits(Workload workload) {
+  using enum Workload;
+  return absl::c_linear_search(
+      std::array{kUncontended, kPipelined, kLockable, kThreads, kConnections, kContended, kRate},
+      workload);
+}
+
 std::vector<uint64_t> LoadsOf(Workload workload, const Settings& settings) {
   switch (workload) {
     case Workload::kUncontended:
       return settings.in_flight;
+    case Workload::kPipelined:
+    case Workload::kLockable:
+    case Workload::kThreads:
+      return settings.threads;
     case Workload::kConnections:
       return {256};
     case Workload::kContended:
@@ -42,7 +57,15 @@ std::vector<uint64_t> LoadsOf(Workload workload, const Settings& settings) {
 // a particular driver: only the library follows a new leader, and only the raw driver controls when
 // a session is renewed.
 std::optional<Kind> RunnerOf(Workload workload, Kind kind) {
+  if (kind == Kind::kLockdSingle && !MeasuresCommits(workload)) return std::nullopt;
+  // WAITAOF blocks its connection, and can stall if one thread sends for all clients at once.
+  if (kind == Kind::kValkeyReplicated && workload != Workload::kThreads) return std::nullopt;
   switch (workload) {
+    case Workload::kLockable:
+      if (!IsLockd(kind)) return std::nullopt;
+      return kind == Kind::kLockdRaw ? Kind::kLockd : kind;
+    case Workload::kPipelined:
+    case Workload::kThreads:
     case Workload::kUncontended:
     case Workload::kConnections:
     case Workload::kContended:
@@ -53,7 +76,7 @@ std::optional<Kind> RunnerOf(Workload workload, Kind kind) {
       return IsLockd(kind) ? Kind::kLockdRaw : kind;
     case Workload::kRenewal:
     case Workload::kRestart:
-      if (kind == Kind::kRedis) return kind;
+      if (IsRedisLike(kind)) return kind;
       [[fallthrough]];
     case Workload::kTurns:
       return IsLockd(kind) ? std::optional(Kind::kLockdRaw) : std::nullopt;
@@ -84,6 +107,7 @@ using Round = std::map<std::tuple<Profile, Workload, uint64_t>, std::vector<Targ
 void AddStep(Round& round, const Step& step) {
   if (!WhyNotUnder(step.profile, step.workload).empty()) return;
   if (!WhyNotUnder(step.profile, step.target.kind).empty()) return;
+  if (step.target.kind == Kind::kValkeyReplicated && step.load < kWaitAofCallersMin) return;
   std::vector<Target>& targets = round[{step.profile, step.workload, step.load}];
   if (!absl::c_linear_search(targets, step.target)) targets.push_back(step.target);
 }
@@ -116,8 +140,37 @@ Round RoundOfRatios(const Settings& settings) {
   return round;
 }
 
+Round RoundOfFigures(const Settings& settings, uint64_t number) {
+  using enum Kind;
+  Round round;
+  const auto add = [&](Workload workload, uint64_t load, const std::vector<Kind>& kinds) {
+    for (const Target& target : TargetsOf(workload, {.kinds = kinds, .builds = settings.builds})) {
+      AddStep(round, {workload, load, target});
+    }
+  };
+  for (const uint64_t threads : settings.threads) {
+    add(Workload::kThreads, threads,
+        {kLockd, kValkeyReplicated, kLockdSingle, kValkey, kRedis, kEtcd, kZooKeeper});
+    add(Workload::kLockable, threads, {kLockd, kLockdSingle});
+  }
+  add(Workload::kPipelined, 16, {kLockd});
+  add(Workload::kUncontended, 16, {kLockd});
+  add(Workload::kUncontended, 1'024, {kLockd, kLockdSingle, kRedis, kEtcd, kZooKeeper});
+  add(Workload::kContended, 16, {kLockd, kRedis, kEtcd, kZooKeeper});
+  if (number == 1) {  // these take long, and are not rates
+    add(Workload::kRenewal, settings.sessions, {kLockd});
+    add(Workload::kRestart, settings.locks, {kLockd, kRedis});
+  }
+  return round;
+}
+
+Round RoundOf(const Settings& settings, uint64_t number) {
+  if (settings.is_figures_run) return RoundOfFigures(settings, number);
+  return settings.is_short_run ? RoundOfRatios(settings) : RoundOfWorkloads(settings);
+}
+
 int64_t EstimatedStartMs(Kind kind) {
-  if (kind == Kind::kRedis) return 400;
+  if (NodesOf(kind) == 1) return 400;
   if (kind == Kind::kEtcd) return 2'000;
   return kind == Kind::kZooKeeper ? 5'000 + kJavaWarmUpMs : 1'500;
 }
@@ -155,25 +208,28 @@ std::string Target::Name() const {
   return absl::StrCat(ToString(kind), build.name.empty() ? "" : "@", build.name);
 }
 
+bool Step::CanShareServersWith(const Step& other) const {
+  return round == other.round && profile == other.profile && MeasuresCommits(workload) &&
+         MeasuresCommits(other.workload);
+}
+
 std::string Step::ServersName() const {
-  return Target{IsLockd(target.kind) ? Kind::kLockd : target.kind, target.build}.Name();
+  return Target{target.kind == Kind::kLockdRaw ? Kind::kLockd : target.kind, target.build}.Name();
 }
 
 absl::string_view WhyNotUnder(Profile profile, Kind kind) {
-  return profile == Profile::kSlowNetwork && kind == Kind::kRedis ? "it has only one node" : "";
+  return profile == Profile::kSlowNetwork && NodesOf(kind) == 1 ? "it has only one node" : "";
 }
 
 absl::string_view WhyNotUnder(Profile profile, Workload workload) {
-  const bool commits = workload == Workload::kUncontended || workload == Workload::kConnections ||
-                       workload == Workload::kContended || workload == Workload::kRate;
-  return profile == Profile::kNone || commits ? "" : "it does not measure commits";
+  return profile == Profile::kNone || MeasuresCommits(workload) ? ""
+                                                                : "it does not measure commits";
 }
 
 std::vector<Step> Plan(const Settings& settings) {
-  const Round each = settings.is_short_run ? RoundOfRatios(settings) : RoundOfWorkloads(settings);
   std::vector<Step> steps;
   for (uint64_t round = 1; round <= settings.rounds; ++round) {
-    for (const auto& [what, targets] : each) {
+    for (const auto& [what, targets] : RoundOf(settings, round)) {
       const auto [profile, workload, load] = what;
       for (size_t turn = 0; turn < targets.size(); ++turn) {
         steps.push_back(
@@ -189,7 +245,7 @@ uint64_t EstimatedSeconds(const std::vector<Step>& steps, const Settings& settin
   std::set<std::string> running;
   Step previous;
   for (const Step& step : steps) {
-    if (!settings.is_short_run || !step.CanShareServersWith(previous)) running.clear();
+    if (!settings.SharesServers() || !step.CanShareServersWith(previous)) running.clear();
     ms += EstimatedMs(step, settings, running.insert(step.ServersName()).second);
     previous = step;
   }

@@ -16,13 +16,27 @@
 namespace lockd::compare {
 
 // A service together with the driver that is used for it.
-enum class Kind : uint8_t { kCeiling, kLockd, kLockdRaw, kRedis, kEtcd, kZooKeeper };
-inline constexpr std::array<absl::string_view, 6> kKindNames = {"ceiling", "lockd", "lockd-raw",
-                                                                "redis",   "etcd",  "zookeeper"};
+enum class Kind : uint8_t {
+  kCeiling,
+  kLockd,
+  kLockdRaw,
+  kLockdSingle,
+  kRedis,
+  kValkey,
+  kValkeyReplicated,
+  kEtcd,
+  kZooKeeper,
+};
+inline constexpr std::array<absl::string_view, 9> kKindNames = {
+    "ceiling",           "lockd", "lockd-raw", "lockd-single", "redis", "valkey",
+    "valkey-replicated", "etcd",  "zookeeper"};
 
 // docs/internals/benchmarking.md describes them.
 enum class Workload : uint8_t {
   kUncontended,
+  kPipelined,
+  kLockable,
+  kThreads,
   kConnections,
   kContended,
   kRate,
@@ -33,14 +47,20 @@ enum class Workload : uint8_t {
   kRestart,
   kTurns,
 };
-inline constexpr std::array<absl::string_view, 10> kWorkloadNames = {
-    "uncontended", "connections", "contended", "rate",    "keepalive",
-    "renewal",     "kill",        "freeze",    "restart", "turns"};
+inline constexpr std::array<absl::string_view, 13> kWorkloadNames = {
+    "uncontended", "pipelined", "lockable", "threads", "connections", "contended", "rate",
+    "keepalive",   "renewal",   "kill",     "freeze",  "restart",     "turns"};
 
 [[nodiscard]] absl::string_view ToString(Kind kind);
 [[nodiscard]] absl::string_view ToString(Workload workload);
 [[nodiscard]] inline bool IsLockd(Kind kind) {
-  return kind == Kind::kLockd || kind == Kind::kLockdRaw;
+  return kind == Kind::kLockd || kind == Kind::kLockdRaw || kind == Kind::kLockdSingle;
+}
+[[nodiscard]] inline bool IsRedisLike(Kind kind) {
+  return kind == Kind::kRedis || kind == Kind::kValkey || kind == Kind::kValkeyReplicated;
+}
+[[nodiscard]] inline size_t NodesOf(Kind kind) {
+  return kind == Kind::kLockdSingle || kind == Kind::kRedis || kind == Kind::kValkey ? 1 : 3;
 }
 
 // One lockd executable. A comparison can alternate between several.
@@ -65,16 +85,20 @@ struct Settings {
   std::vector<Build> builds{};
   std::vector<Workload> workloads{};
   std::vector<uint64_t> in_flight = {1, 8, 64, 256, 1'024};
+  std::vector<uint64_t> threads = {1, 16, 256};
   std::vector<Profile> profiles = {Profile::kNone};
-  bool is_short_run = false;  // MainRatios() replaces the workloads, loads and profiles
+  bool is_short_run = false;    // MainRatios() replaces the workloads, loads and profiles
+  bool is_figures_run = false;  // measures exactly what the manual shows
   std::chrono::milliseconds warm_up{1'000};
   std::chrono::milliseconds measured{3'000};
   uint64_t rounds = 5;
   uint64_t sessions = 100'000;
   uint64_t locks = 1'000'000;
+
+  [[nodiscard]] bool SharesServers() const { return is_short_run || is_figures_run; }
 };
 
-// One measurement. It has servers of its own, except with `Settings::is_short_run`.
+// One measurement. It has servers of its own, except with `Settings::SharesServers`.
 struct Step {
   Workload workload = Workload::kUncontended;
   uint64_t load = 0;  // what the workload varies: requests in flight, waiters, sessions, locks
@@ -83,9 +107,7 @@ struct Step {
   Profile profile = Profile::kNone;
 
   // Steps share servers if this returns true and they have the same ServersName.
-  [[nodiscard]] bool CanShareServersWith(const Step& other) const {
-    return round == other.round && profile == other.profile;
-  }
+  [[nodiscard]] bool CanShareServersWith(const Step& other) const;
   [[nodiscard]] std::string ServersName() const;
 };
 

@@ -31,10 +31,9 @@ Delays DelaysOf(Profile profile) {
               .follower_sync_us = 3'000,
               .is_serial = true};
     case Profile::kSlowNetwork:
-      return {.about =
-                  "A round trip between nodes takes 2 ms longer. Redis is not measured, because it "
-                  "has only one node.",
-              .round_trip_us = 2'000};
+      return {
+          .about = "A round trip between nodes takes 2 ms longer. Single nodes are not measured.",
+          .round_trip_us = 2'000};
   }
   LOCKD_UNREACHABLE("profile");
 }

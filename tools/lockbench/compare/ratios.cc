@@ -45,6 +45,12 @@ std::vector<Ratio> AllRatios() {
        kNone, kUncontended, "server_cpu_per_1000_ms", kCeiling, {1, 64, 1'024}},
       {"rate against the ceiling, $ connections",
        kNone, kConnections, "cycles_per_s", kCeiling, {256}},
+      {"rate against Redis, threads: $",
+       kNone, kThreads, "cycles_per_s", kRedis, {1, 16, 256}},
+      {"rate against Valkey with as many nodes, threads: $",
+       kNone, kThreads, "cycles_per_s", kValkey, {1, 16, 256}},
+      {"blocking rate against the asynchronous one, $ in flight",
+       kNone, kThreads, "cycles_per_s", kAsynchronous, {1, 16, 256}},
   });
   // clang-format on
   return ratios;
@@ -57,6 +63,12 @@ std::optional<Step> BaselineOf(Step step, Against against, const Build& first_bu
       break;
     case Against::kRedis:
       step.target = {Kind::kRedis};
+      break;
+    case Against::kValkey:
+      step.target = {NodesOf(step.target.kind) == 1 ? Kind::kValkey : Kind::kValkeyReplicated};
+      break;
+    case Against::kAsynchronous:
+      step.workload = Workload::kPipelined;
       break;
     case Against::kRawDriver:
       if (step.target.kind != Kind::kLockd) return std::nullopt;

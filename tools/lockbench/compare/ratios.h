@@ -17,6 +17,8 @@ namespace lockd::compare {
 enum class Against : uint8_t {
   kCeiling,
   kRedis,
+  kValkey,         // with as many nodes as the target
+  kAsynchronous,   // the same target and load in the workload pipelined
   kRawDriver,      // the same build without the client library
   kFirstBuild,     // the same driver with the first --lockd
   kHealthyLeader,  // the same target under the profile zero-delay

@@ -49,6 +49,8 @@ Conditions ConditionsOf(const Settings& settings) {
   return {{"--targets", absl::StrJoin(settings.kinds, ",", by_name)},
           {"--workloads", absl::StrJoin(settings.workloads, ",", by_name)},
           {"--in-flight", absl::StrJoin(settings.in_flight, ",")},
+          {"--threads", absl::StrJoin(settings.threads, ",")},
+          {"--figures", settings.is_figures_run ? "given" : "absent"},
           {"--profiles", absl::StrJoin(settings.profiles, ",", by_name)},
           {"--goals", settings.is_short_run ? "given" : "absent"},
           {"--warmup", absl::StrCat(settings.warm_up.count(), "ms")},

@@ -11,6 +11,7 @@
 #include "tools/lockbench/compare/plan.h"
 #include "tools/lockbench/compare/profiles.h"
 #include "tools/lockbench/compare/report/charts.h"
+#include "tools/lockbench/compare/report/manual.h"
 #include "tools/lockbench/compare/report/page.h"
 #include "tools/lockbench/compare/report/plots.h"
 #include "tools/lockbench/compare/report/tables.h"
@@ -121,6 +122,63 @@ TEST(ComparePlan, FiveShortRoundsOfTheRatiosWithTwoBuildsFitInSixMinutes) {
                           .warm_up = std::chrono::milliseconds(200),
                           .measured = std::chrono::milliseconds(800)};
   EXPECT_LE(EstimatedSeconds(Plan(settings), settings), 360);
+}
+
+TEST(ComparePlan, WaitAofNeedsManyCallersWithTheirOwnConnections) {
+  EXPECT_EQ(Turns(Plan(OneRound({Kind::kValkeyReplicated}, Workload::kThreads))),
+            "1:16:valkey-replicated 1:256:valkey-replicated ");
+  EXPECT_EQ(Turns(Plan(OneRound({Kind::kValkeyReplicated}, Workload::kPipelined))), "");
+}
+
+TEST(ComparePlan, SingleNodesAndRestartsHaveTheirOwnServers) {
+  const Step three{Workload::kThreads, 1, {Kind::kLockd}};
+  const Step single{Workload::kThreads, 1, {Kind::kLockdSingle}};
+  const Step restart{Workload::kRestart, 1, {Kind::kLockdRaw}};
+  EXPECT_NE(single.ServersName(), three.ServersName());
+  EXPECT_FALSE(restart.CanShareServersWith(three));
+  EXPECT_FALSE(three.CanShareServersWith(restart));
+}
+
+TEST(CompareManual, ShowsEveryStepOfTheFiguresRun) {
+  Results results;
+  for (const Step& step : Plan({.builds = {{}}, .is_figures_run = true, .rounds = 1})) {
+    results.measurements.push_back(
+        {PointOf(step),
+         1,
+         {{kRate, 1}, {"hand_over_p50_us", 1}, {"server_cpu_percent", 1}, {"first_lock_ms", 1}}});
+  }
+  const auto parts = ManualParts(results);
+  EXPECT_THAT(parts.at("api"), Not(HasSubstr("–")));
+  EXPECT_THAT(parts.at("headline"), Not(HasSubstr("?")));
+  EXPECT_THAT(parts.at("chart"), HasSubstr(">ZooKeeper, 3 nodes<"));
+  EXPECT_THAT(parts.at("losses"), HasSubstr("no such result"));
+  for (size_t i = 0; i < results.measurements.size(); ++i) {
+    Results fewer = results;
+    fewer.measurements.erase(fewer.measurements.begin() + static_cast<ptrdiff_t>(i));
+    EXPECT_TRUE(ManualParts(fewer) != parts) << "step " << i << " is not needed";
+  }
+}
+
+TEST(CompareManual, LossesAreLowerRatesAndHigherCosts) {
+  Results results;
+  Add(results, {"threads", 1, "lockd-single"}, kRate, {4, 5, 20});
+  Add(results, {"threads", 1, "valkey"}, kRate, {10, 10, 10});
+  Add(results, {"threads", 1, "etcd"}, kRate, {1, 1, 1});
+  Add(results, {"threads", 16, "lockd-single"}, kRate, {20});
+  Add(results, {"threads", 16, "valkey"}, kRate, {10});
+  Add(results, {"contended", 16, "lockd"}, "hand_over_p50_us", {30});
+  Add(results, {"contended", 16, "redis"}, "hand_over_p50_us", {10});
+  Add(results, {"contended", 16, "etcd"}, "hand_over_p50_us", {90});
+  const auto parts = ManualParts(results);
+  EXPECT_EQ(parts.at("threads-ratios"),
+            "| ratio | 1 thread | 16 threads |\n"
+            "| --- | --- | --- |\n"
+            "| lockd, 1 node / Valkey, 1 node | 0.5 (0.4–2) | 2 |\n");
+  EXPECT_EQ(parts.at("losses"),
+            "| figure | services | ratio |\n"
+            "| --- | --- | --- |\n"
+            "| blocking rate | lockd, 1 node / Valkey, 1 node | 0.5 with 1 thread |\n"
+            "| hand-over time | lockd, 3 nodes / Redis, 1 node | 3 with 16 waiters |\n");
 }
 
 TEST(CompareProfiles, ServersThatEvadeTheDelayAreRejected) {

@@ -10,13 +10,18 @@
 namespace lockd::compare {
 
 absl::Status BareDriver::Connect(uint32_t count) {
-  if (!epoll_.is_open()) epoll_ = Descriptor(epoll_create1(EPOLL_CLOEXEC));
   for (uint32_t i = 0; i < count; ++i) {
     absl::StatusOr<Descriptor> socket = Dial(options().ports.front());
     if (!socket.ok()) return socket.status();
-    epoll_event event{EPOLLIN, {.u32 = static_cast<uint32_t>(streams_.size())}};
-    if (epoll_ctl(epoll_.fd(), EPOLL_CTL_ADD, socket->fd(), &event) != 0) {
-      return SystemError("epoll");
+    if (options().is_blocking) {
+      const timeval timeout{.tv_sec = 1, .tv_usec = 0};
+      setsockopt(socket->fd(), SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout);
+    } else {
+      if (!epoll_.is_open()) epoll_ = Descriptor(epoll_create1(EPOLL_CLOEXEC));
+      epoll_event event{EPOLLIN, {.u32 = static_cast<uint32_t>(streams_.size())}};
+      if (epoll_ctl(epoll_.fd(), EPOLL_CTL_ADD, socket->fd(), &event) != 0) {
+        return SystemError("epoll");
+      }
     }
     streams_.push_back({*std::move(socket)});
   }
@@ -39,6 +44,7 @@ void BareDriver::Poll() {
   for (Stream& stream : streams_) {
     if (!stream.out.empty()) stream.Flush();  // Read detects a failure
   }
+  if (options().is_blocking) return Read(0);
   std::array<epoll_event, 256> events;
   const int count = epoll_wait(epoll_.fd(), events.data(), events.size(), 1);
   for (int i = 0; i < count; ++i) Read(events.data()[i].data.u32);
@@ -47,7 +53,8 @@ void BareDriver::Poll() {
 void BareDriver::Read(uint32_t connection) {
   if (connection == kTimer) return;
   Stream& stream = streams_[connection];
-  if (!stream.Fill(MSG_DONTWAIT)) return Fail("the server closed a connection");
+  const int flags = options().is_blocking ? 0 : MSG_DONTWAIT;
+  if (!stream.Fill(flags)) return Fail("the server closed a connection");
   absl::string_view rest = stream.in;
   while (!rest.empty()) {
     const size_t size = Consume(connection, rest);

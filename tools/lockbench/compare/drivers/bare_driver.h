@@ -2,7 +2,7 @@
 //
 // All bare drivers make the same system calls per poll: one send for each connection with output,
 // one epoll_wait, and one recv for each connection with input. No service is therefore penalized by
-// a client that uses more of the shared cores.
+// a client that uses more of the shared cores. A blocking driver omits the epoll_wait.
 //
 // Threading: one thread.
 #ifndef LOCKD_TOOLS_LOCKBENCH_COMPARE_DRIVERS_BARE_DRIVER_H_

@@ -32,6 +32,8 @@ struct DriverOptions {
   uint32_t clients = 1;
   // The TTL of the sessions that OpenSession creates. Some drivers also use it as the TTL of locks.
   int64_t ttl_ms = 3'600'000;
+  // Makes a bare driver wait in recv() instead of epoll. It must have a single connection.
+  bool is_blocking = false;
 };
 
 class Driver {
@@ -61,6 +63,8 @@ class Driver {
   // error if the driver fails, a stop signal arrives, or no call completes for 30 seconds.
   absl::Status RunUntil(absl::FunctionRef<bool()> is_over);
   absl::Status RunFor(int64_t ms);
+  // Runs until `count` more calls have completed.
+  absl::Status AwaitCalls(uint64_t count);
   // Makes RunUntil check its condition at this value of NowNs(), instead of up to a millisecond
   // later. Replaces the time of the previous call.
   virtual void WakeAt(int64_t ns) = 0;
@@ -68,7 +72,7 @@ class Driver {
   [[nodiscard]] const DriverOptions& options() const { return options_; }
 
  protected:
-  // Sends the pending requests, waits for at most a millisecond, and handles any replies.
+  // Sends the pending requests, waits for at most a millisecond (a second if blocking), and handles any replies.
   virtual void Poll() = 0;
 
   void Done(uint32_t client) {
@@ -76,8 +80,6 @@ class Driver {
     on_done_(client);
   }
   void Fail(absl::string_view why) { status_.Update(absl::UnavailableError(why)); }
-  // Runs until `count` more calls have completed. Intended for implementations of Open().
-  absl::Status AwaitCalls(uint64_t count);
 
   [[nodiscard]] uint32_t ConnectionOf(uint32_t client) const {
     return client % options_.connections;

@@ -11,6 +11,7 @@
 
 #include "absl/container/flat_hash_map.h"
 #include "absl/strings/str_cat.h"
+#include "protocol/base/system.h"
 #include "tools/lockbench/compare/drivers/bare_driver.h"
 #include "tools/lockbench/compare/drivers/proto_fields.h"
 
@@ -111,9 +112,11 @@ class EtcdDriver final : public BareDriver {
   };
 
   // A client may choose the ids of its leases.
-  [[nodiscard]] uint64_t LeaseOfLocks(uint32_t client) const { return 1 + ConnectionOf(client); }
+  [[nodiscard]] uint64_t LeaseOfLocks(uint32_t client) const {
+    return first_lease_ + ConnectionOf(client);
+  }
   [[nodiscard]] uint64_t LeaseOfSession(uint32_t client) const {
-    return 1 + channels_.size() + client;
+    return first_lease_ + channels_.size() + client;
   }
 
   void Grant(uint32_t client, uint64_t lease) {
@@ -171,6 +174,8 @@ class EtcdDriver final : public BareDriver {
     Done(client);
   }
 
+  // Random, because other drivers may use the same cluster.
+  const uint64_t first_lease_ = 1 + (sys::RandomNumber() >> 2);
   const std::string lock_ = GrpcHeaders("/v3lockpb.Lock/Lock");
   const std::string unlock_ = GrpcHeaders("/v3lockpb.Lock/Unlock");
   const std::string grant_ = GrpcHeaders("/etcdserverpb.Lease/LeaseGrant");

@@ -1,8 +1,11 @@
-// Drives Redis with the usual recipe: SET NX PX acquires a lock, and a script deletes the key if
+// Drives Redis or Valkey with the usual recipe: SET NX PX acquires a lock, and a script deletes the key if
 // the caller still owns it. As in Redisson, waiters subscribe to a channel and all retry after each
 // release, so they are not ordered. A client that has just released the lock waits for the next
 // notification before it retries. Otherwise it could win every time, and the lock would never be
 // handed over. A session is a key whose expiry a script renews.
+//
+// If there are replicas, WAITAOF follows each write in the same packet, which is faster than a
+// second round trip. It waits for the primary and one replica, a majority of three.
 #include <deque>
 #include <initializer_list>
 #include <memory>
@@ -11,6 +14,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/escaping.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "tools/lockbench/compare/drivers/bare_driver.h"
@@ -65,7 +69,7 @@ class RedisDriver final : public BareDriver {
 
  private:
   enum class State : uint8_t { kNotWaiting, kTrying, kToldWhileTrying, kListening };
-  struct Caller {
+  struct Contender {
     std::string owner;
     State state = State::kNotWaiting;
   };
@@ -85,8 +89,13 @@ class RedisDriver final : public BareDriver {
     }
   }
 
+  [[nodiscard]] bool AwaitsReplica() const {
+    return options().ports.size() > 1 && script_ids_.size() == std::size(kScripts);
+  }
+
   void Call(uint32_t client, std::initializer_list<absl::string_view> words) {
     PutCommand(Output(ConnectionOf(client)), words);
+    if (AwaitsReplica()) PutCommand(Output(ConnectionOf(client)), {"WAITAOF", "1", "1", "0"});
     unanswered_[ConnectionOf(client)].push_back(client);
   }
 
@@ -98,8 +107,25 @@ class RedisDriver final : public BareDriver {
     const size_t end = bytes.find("\r\n");
     if (end == absl::string_view::npos) return 0;
     const absl::string_view line = bytes.substr(0, end);
+    size_t size = end + 2;
+    if (AwaitsReplica()) {
+      const size_t synced_size = ConsumeSynced(bytes.substr(size));
+      if (synced_size == 0) return 0;
+      size += synced_size;
+    }
     if (line != "$40") OnReply(connection, line);  // "$40" precedes the id of a script
-    return end + 2;
+    return size;
+  }
+
+  // WAITAOF returns how many primaries and replicas have synced. Returns the size of that reply, or
+  // 0 if it is incomplete or does not confirm a majority.
+  size_t ConsumeSynced(absl::string_view bytes) {
+    for (const absl::string_view good : {"*2\r\n:1\r\n:1\r\n", "*2\r\n:1\r\n:2\r\n"}) {
+      if (absl::StartsWith(bytes, good)) return good.size();
+      if (absl::StartsWith(good, bytes)) return 0;
+    }
+    Fail(absl::StrCat("WAITAOF did not confirm a majority: ", absl::CEscape(bytes)));
+    return 0;
   }
 
   void OnReply(uint32_t connection, absl::string_view line) {
@@ -129,7 +155,7 @@ class RedisDriver final : public BareDriver {
 
   const std::string ttl_ = absl::StrCat(options().ttl_ms);
   std::vector<std::string> script_ids_;
-  std::vector<Caller> callers_{options().clients};
+  std::vector<Contender> callers_{options().clients};
   std::vector<std::deque<uint32_t>> unanswered_{options().connections};  // clients, in order
   std::string awaited_key_;
   std::optional<uint32_t> last_holder_;

@@ -6,6 +6,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include <atomic>
 #include <cerrno>
 #include <chrono>
 #include <csignal>
@@ -16,7 +17,7 @@
 namespace lockd::compare {
 namespace {
 
-volatile std::sig_atomic_t stop_signal = 0;
+std::atomic<int> stop_signal = 0;
 
 sockaddr_in Loopback(uint16_t port) {
   sockaddr_in address{};
@@ -69,7 +70,7 @@ bool Stream::Fill(int flags) {
   char buffer[256 * 1'024];
   const ssize_t received = recv(socket.fd(), buffer, sizeof buffer, flags);
   if (received > 0) in.append(buffer, static_cast<size_t>(received));
-  return received > 0 || (received < 0 && errno == EAGAIN);
+  return received > 0 || (received < 0 && (errno == EAGAIN || errno == EINTR));
 }
 
 std::string LoopbackAddress(uint16_t port) {

@@ -1,7 +1,7 @@
 // System services for the drivers and the ceiling: a clock, stop signals and loopback TCP. They use
 // plain sockets to save CPU time, because they share the cores with the servers under test.
 //
-// Threading: one thread.
+// Threading: any, but each object belongs to one thread.
 #ifndef LOCKD_TOOLS_LOCKBENCH_COMPARE_DRIVERS_SYSTEM_H_
 #define LOCKD_TOOLS_LOCKBENCH_COMPARE_DRIVERS_SYSTEM_H_
 

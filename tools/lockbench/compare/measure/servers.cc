@@ -52,7 +52,8 @@ absl::Status Servers::ChoosePorts() {
   if (!free.ok()) return free.status();
   if (delays_.round_trip_us > 0) network_.emplace(delays_.round_trip_us);
   for (auto port = free->begin(); port != free->end(); port += 4) {
-    const uint16_t peer = target_.kind == Kind::kCeiling ? port[0] : port[1];  // it has one port
+    const bool has_one_port = target_.kind == Kind::kCeiling || IsRedisLike(target_.kind);
+    const uint16_t peer = has_one_port ? port[0] : port[1];
     ports_.push_back({port[0], peer, port[2], network_.has_value() ? port[3] : peer});
     if (!network_.has_value()) continue;
     if (absl::Status s = network_->AddRoute(port[3], peer); !s.ok()) return s;

@@ -44,6 +44,7 @@ class Servers {
   absl::StatusOr<std::unique_ptr<Driver>> Connect(DriverOptions options);
 
   [[nodiscard]] Process& leader() { return processes_[leader_]; }
+  [[nodiscard]] uint16_t leader_port() const { return ports_[leader_].client; }
   [[nodiscard]] std::filesystem::path log() const { return folder_ / "servers.log"; }
   // Returns the first of the keys that no earlier measurement has left locked.
   [[nodiscard]] uint64_t first_key() const { return reuses_ << 40; }

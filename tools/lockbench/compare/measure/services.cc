@@ -51,10 +51,18 @@ Words LockdCommand(const Build& build, const Cluster& cluster, size_t node) {
           "--peers=" + PeerList(cluster, "")};
 }
 
-Words RedisCommand(const NodePorts& ports, const std::filesystem::path& folder) {
-  std::ofstream(folder / "redis.conf") << "bind 127.0.0.1\nport " << ports.client << "\n"
-                                       << "save \"\"\nappendonly yes\nappendfsync always\n";
-  return {FindProgram("redis-server"), "redis.conf"};
+std::string RedisProgram(Kind kind) {
+  return FindProgram(kind == Kind::kRedis ? "redis-server" : "valkey-server");
+}
+
+// The first node is the primary.
+Words RedisCommand(Kind kind, const Cluster& cluster, size_t node,
+                   const std::filesystem::path& folder) {
+  std::ofstream config(folder / "redis.conf");
+  config << "bind 127.0.0.1\nport " << cluster[node].client << "\n"
+         << "save \"\"\nappendonly yes\nappendfsync always\nrepl-diskless-sync-delay 0\n";
+  if (node > 0) config << "replicaof 127.0.0.1 " << cluster.front().advertised << "\n";
+  return {RedisProgram(kind), "redis.conf"};
 }
 
 Words EtcdCommand(const Cluster& cluster, size_t node) {
@@ -116,6 +124,15 @@ NodeView ZooKeeperRole(uint16_t port) {
   return {RoleIn(answer, "Mode: leader", "Mode: follower"), absl::StrCat(zxid >> 32)};
 }
 
+// A new replica rewrites its log, and confirms no sync until it has finished.
+NodeView ValkeyRole(uint16_t port) {
+  const std::string answer = Ask(port, "INFO\r\nQUIT\r\n");
+  for (const char* busy : {"aof_rewrite_in_progress:1", "aof_rewrite_scheduled:1"}) {
+    if (absl::StrContains(answer, "role:slave") && absl::StrContains(answer, busy)) return {};
+  }
+  return {RoleIn(answer, "connected_slaves:2", "master_link_status:up")};
+}
+
 NodeView LockdRole(uint16_t port) {
   const std::string address = LoopbackAddress(port);
   const absl::StatusOr<NodeStatus> status =
@@ -128,11 +145,15 @@ NodeView LockdRole(uint16_t port) {
 }  // namespace
 
 std::string MissingPackages(Kind kind) {
-  if (kind == Kind::kRedis && FindProgram("redis-server").empty()) return "redis-server";
-  if (kind == Kind::kEtcd && FindProgram("etcd").empty()) return "etcd-server";
+  const std::string how = " (tools/install_packages compare)";
+  if (IsRedisLike(kind) && RedisProgram(kind).empty()) {
+    if (kind == Kind::kRedis) return "redis-server" + how;
+    return "valkey-server (tools/install_packages valkey, then append build/valkey/bin to PATH)";
+  }
+  if (kind == Kind::kEtcd && FindProgram("etcd").empty()) return "etcd-server" + how;
   if (kind == Kind::kZooKeeper &&
       (FindProgram("java").empty() || access(kZooKeeperJar, R_OK) != 0)) {
-    return "libzookeeper-java, default-jre-headless";
+    return "libzookeeper-java, default-jre-headless" + how;
   }
   return "";
 }
@@ -143,10 +164,13 @@ Words PrepareNode(const Target& target, const Cluster& cluster, size_t node,
     case Kind::kCeiling:
       return CeilingCommand(cluster, node);
     case Kind::kLockd:
+    case Kind::kLockdSingle:
     case Kind::kLockdRaw:
       return LockdCommand(target.build, cluster, node);
     case Kind::kRedis:
-      return RedisCommand(cluster[node], folder);
+    case Kind::kValkey:
+    case Kind::kValkeyReplicated:
+      return RedisCommand(target.kind, cluster, node, folder);
     case Kind::kEtcd:
       return EtcdCommand(cluster, node);
     case Kind::kZooKeeper:
@@ -160,10 +184,14 @@ NodeView AskRole(Kind kind, const Cluster& cluster, size_t node) {
   switch (kind) {
     case Kind::kCeiling:
     case Kind::kRedis:
+    case Kind::kValkey:
       return {node + 1 == cluster.size() ? NodeRole::kLeader : NodeRole::kFollower};
     case Kind::kLockd:
+    case Kind::kLockdSingle:
     case Kind::kLockdRaw:
       return LockdRole(port);
+    case Kind::kValkeyReplicated:
+      return ValkeyRole(port);
     case Kind::kEtcd:
       return EtcdRole(port);
     case Kind::kZooKeeper:
@@ -177,10 +205,13 @@ std::unique_ptr<Driver> NewDriver(Kind kind, DriverOptions options) {
     case Kind::kCeiling:
       return NewCeilingDriver(std::move(options));
     case Kind::kLockd:
+    case Kind::kLockdSingle:
       return NewLockdDriver(std::move(options));
     case Kind::kLockdRaw:
       return NewLockdRawDriver(std::move(options));
     case Kind::kRedis:
+    case Kind::kValkey:
+    case Kind::kValkeyReplicated:
       return NewRedisDriver(std::move(options));
     case Kind::kEtcd:
       return NewEtcdDriver(std::move(options));

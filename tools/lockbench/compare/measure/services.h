@@ -32,11 +32,11 @@ struct NodeView {
   friend bool operator==(const NodeView&, const NodeView&) = default;
 };
 
-// Returns the packages that this kind needs and that are not installed, or an empty string.
+// Returns the missing packages of this kind and how to install them, or an empty string.
 [[nodiscard]] std::string MissingPackages(Kind kind);
 
 // Writes the configuration of `cluster[node]` to `folder`, and returns the command that starts it.
-// Every service uses its defaults, except that Redis syncs every write, as the others do.
+// Every service uses its defaults, except that Redis and Valkey sync every write, like the others.
 [[nodiscard]] std::vector<std::string> PrepareNode(const Target& target,
                                                    const std::vector<NodePorts>& cluster,
                                                    size_t node,

@@ -15,6 +15,7 @@
 #include "tools/lockbench/compare/drivers/system.h"
 #include "tools/lockbench/compare/measure/loads.h"
 #include "tools/lockbench/compare/measure/servers.h"
+#include "tools/lockbench/compare/measure/thread_cycles.h"
 #include "tools/lockbench/process_info.h"
 
 namespace lockd::compare {
@@ -49,6 +50,15 @@ class Bench {
     switch (step_.workload) {
       case Workload::kUncontended:
         return Uncontended(std::min(load, kConnections), load);
+      case Workload::kPipelined:
+        return Uncontended(1, load);
+      case Workload::kLockable:
+        return ThreadsInOneSession(load, NewLockableCaller);
+      case Workload::kThreads:
+        if (step_.target.kind == Kind::kLockd || step_.target.kind == Kind::kLockdSingle) {
+          return ThreadsInOneSession(load, NewSessionCaller);
+        }
+        return ThreadsWithOwnConnections(load);
       case Workload::kConnections:
         return Uncontended(load, load);
       case Workload::kContended:
@@ -75,6 +85,29 @@ class Bench {
     if (driver == nullptr) return;
     Cycles load(*driver, servers_.first_key());
     MeasureClosedLoop(*driver, load, "cycles", "acquire");
+    // The calls in flight would otherwise take CPU time from the next measurement.
+    driver->OnDone([](uint32_t) {});
+    if (status_.ok()) Ok(driver->AwaitCalls(in_flight));
+  }
+
+  void ThreadsInOneSession(uint32_t threads,
+                           std::unique_ptr<Caller> (*new_caller)(BlockingSession)) {
+    BlockingClient client({.endpoints = {LoopbackAddress(servers_.leader_port())}, .quiet = true});
+    const absl::StatusOr<BlockingSession> session = client.OpenSession();
+    if (!Ok(session.status())) return;
+    std::vector<std::unique_ptr<Caller>> callers;
+    while (callers.size() < threads) callers.push_back(new_caller(*session));
+    MeasureThreads(std::move(callers));
+  }
+
+  void ThreadsWithOwnConnections(uint32_t threads) {
+    std::vector<std::unique_ptr<Caller>> callers;
+    while (callers.size() < threads) {
+      std::unique_ptr<Driver> driver = Connect({.is_blocking = true});
+      if (driver == nullptr) return;
+      callers.push_back(NewDriverCaller(std::move(driver)));
+    }
+    MeasureThreads(std::move(callers));
   }
 
   void Contended(uint32_t waiters) {
@@ -89,7 +122,7 @@ class Bench {
     if (driver == nullptr) return;
     PacedCycles load(*driver, cycles_per_s, servers_.first_key());
     if (!Ok(load.RunFor(warm_up_ms_))) return;
-    MeasureLoad(load, "cycles", "acquire", [&] { return load.RunFor(measured_ms_); });
+    MeasureLoad(load.latencies(), "cycles", "acquire", [&] { return load.RunFor(measured_ms_); });
   }
 
   void KeepAlive(uint32_t in_flight) {
@@ -106,7 +139,7 @@ class Bench {
     if (driver == nullptr) return;
     Renewals load(*driver, kRenewalTtlMs / 3);
     if (!Ok(load.RunPeriods(2))) return;
-    MeasureLoad(load, "keep_alives", "keep_alive", [&] { return load.RunPeriods(3); });
+    MeasureLoad(load.latencies(), "keep_alives", "keep_alive", [&] { return load.RunPeriods(3); });
   }
 
   // Measures the time from the fault to the first grant. Only acquires that were sent after the
@@ -202,15 +235,25 @@ class Bench {
     }));
   }
 
+  void MeasureThreads(std::vector<std::unique_ptr<Caller>> callers) {
+    lockbench::LatencyRecorder latencies;
+    ThreadCycles load(std::move(callers), servers_.first_key());
+    // The first WAITAOF calls may have to wait for the report that replicas send once a second.
+    const int64_t stall_ms = step_.target.kind == Kind::kValkeyReplicated ? 1'000 : 0;
+    if (!Ok(load.RecordFor(warm_up_ms_ + stall_ms, latencies))) return;
+    MeasureLoad(latencies, "cycles", "acquire",
+                [&] { return load.RecordFor(measured_ms_, latencies); });
+  }
+
   void MeasureClosedLoop(Driver& driver, Load& load, absl::string_view work,
                          absl::string_view latency) {
     if (!Ok(driver.RunFor(warm_up_ms_))) return;
-    MeasureLoad(load, work, latency, [&] { return driver.RunFor(measured_ms_); });
+    MeasureLoad(load.latencies(), work, latency, [&] { return driver.RunFor(measured_ms_); });
   }
 
-  void MeasureLoad(Load& load, absl::string_view work, absl::string_view latency,
-                   absl::FunctionRef<absl::Status()> run) {
-    load.latencies().Clear();
+  void MeasureLoad(lockbench::LatencyRecorder& latencies, absl::string_view work,
+                   absl::string_view latency, absl::FunctionRef<absl::Status()> run) {
+    latencies.Clear();
     const Observed before = servers_.Observe();
     int64_t server_ns = -servers_.CpuNs();
     int64_t driver_ns = -lockbench::ProcessCpuNs();
@@ -222,7 +265,7 @@ class Bench {
     const Observed observed = servers_.Observe().Since(before);
     if (!Ok(servers_.CheckLeader())) return;
 
-    const lockbench::LatencySummary summary = load.latencies().Summarize();
+    const lockbench::LatencySummary summary = latencies.Summarize();
     const auto count = static_cast<int64_t>(summary.count);
     if (count == 0) return status_.Update(absl::UnavailableError("nothing was completed"));
     if (!Ok(CheckDelays(step_.profile, observed, summary.p50_us))) return;
@@ -268,16 +311,16 @@ Measurer::~Measurer() {
 
 absl::StatusOr<Figures> Measurer::Measure(const Step& step, const std::filesystem::path& kept_log) {
   if (!step.CanShareServersWith(std::exchange(previous_, step))) servers_.clear();
-  const bool is_alone = step.target.kind == Kind::kRedis || step.workload == Workload::kRestart;
+  const size_t nodes = step.workload == Workload::kRestart ? 1 : NodesOf(step.target.kind);
   const std::string name = step.ServersName();
   const auto [found, is_new] =
-      servers_.try_emplace(name, step.target, step.profile, is_alone ? 1u : 3u, data_ / name);
+      servers_.try_emplace(name, step.target, step.profile, nodes, data_ / name);
   absl::StatusOr<Figures> figures = Bench(step, settings_, found->second).Run(is_new);
   std::error_code ignored;
   if (!figures.ok() && StopSignal() == 0) {
     std::filesystem::rename(found->second.log(), kept_log, ignored);
   }
-  if (!figures.ok() || !settings_.is_short_run) servers_.erase(found);
+  if (!figures.ok() || !settings_.SharesServers()) servers_.erase(found);
   return figures;
 }
 

@@ -30,7 +30,7 @@ class Measurer {
 
   const Settings& settings_;
   const std::filesystem::path data_;
-  // With --goals, the steps of one round and profile share their servers, by Step::ServersName.
+  // With --goals or --figures, the steps of one round and profile share their servers, by Step::ServersName.
   std::map<std::string, Servers> servers_;
   Step previous_;
 };

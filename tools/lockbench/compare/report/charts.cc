@@ -8,6 +8,7 @@
 #include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "absl/strings/str_split.h"
 
 namespace lockd::compare {
 namespace {
@@ -25,6 +26,18 @@ std::vector<WorkloadText> WorkloadTexts() {
       {Workload::kUncontended,
        "in flight",
        "Each client takes a new lock and releases it, on 8 connections in all.",
+       {"cycles_per_s", kCpu, "acquire_p50_us", "acquire_p99_us"}},
+      {Workload::kPipelined,
+       "in flight",
+       "Each client takes a new lock and releases it, on one connection for all.",
+       {"cycles_per_s", kCpu}},
+      {Workload::kLockable,
+       "threads",
+       "Each thread locks and unlocks a new Lockable, which does not wait for the release.",
+       {"cycles_per_s", kCpu}},
+      {Workload::kThreads,
+       "threads",
+       "Each thread takes a new lock and releases it, and waits for both replies.",
        {"cycles_per_s", kCpu, "acquire_p50_us", "acquire_p99_us"}},
       {Workload::kConnections,
        "connections",
@@ -107,6 +120,13 @@ Point Chart::PointAt(uint64_t load, const std::string& target) const {
   return {workload, load, target, std::string(ToString(profile))};
 }
 
+Chart ChartOf(const Results& results, const std::string& workload, const std::string& figure,
+              const std::string& load_unit) {
+  Chart chart{workload, figure, "", TitleOf(figure), load_unit};
+  AddSeries(results, chart);
+  return chart;
+}
+
 std::vector<Chart> ChartsOf(const Results& results) {
   std::vector<Chart> charts;
   for (size_t i = 0; i < kProfileNames.size(); ++i) {
@@ -140,6 +160,12 @@ std::vector<std::string> TargetsOf(const Results& results) {
   return targets;
 }
 
+Target TargetNamed(const std::string& name) {
+  const std::pair<std::string, std::string> parts = absl::StrSplit(name, absl::MaxSplits('@', 1));
+  const auto kind = static_cast<Kind>(absl::c_find(kKindNames, parts.first) - kKindNames.begin());
+  return {kind, {.name = parts.second}};
+}
+
 std::string FormatNumber(double value) {
   if (std::abs(value) < 99.95) return absl::StrFormat("%.3g", value);
   std::string digits = absl::StrFormat("%.0f", std::abs(value));
@@ -148,6 +174,7 @@ std::string FormatNumber(double value) {
 }
 
 std::string FormatLoad(const Chart& chart, uint64_t load) {
+  if (load == 1 && chart.load_unit == "threads") return "1 thread";
   return absl::StrCat(FormatNumber(static_cast<double>(load)), " ", chart.load_unit);
 }
 

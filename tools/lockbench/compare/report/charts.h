@@ -35,12 +35,17 @@ struct Chart {
   [[nodiscard]] Point PointAt(uint64_t load, const std::string& target) const;
 };
 
+// Returns one chart, without a profile or a description.
+[[nodiscard]] Chart ChartOf(const Results& results, const std::string& workload,
+                            const std::string& figure, const std::string& load_unit);
 // Returns the charts that have measurements, grouped by heading.
 [[nodiscard]] std::vector<Chart> ChartsOf(const Results& results);
 
 // Returns the measured targets, ordered by kind. Several builds of one kind appear in the order in
 // which they were first measured.
 [[nodiscard]] std::vector<std::string> TargetsOf(const Results& results);
+// The inverse of Target::Name, for a name that TargetsOf has returned.
+[[nodiscard]] Target TargetNamed(const std::string& name);
 
 // Formats with three significant digits, or as a whole number: "0.0625", "17.5", "315,814".
 [[nodiscard]] std::string FormatNumber(double value);

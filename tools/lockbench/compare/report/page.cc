@@ -43,6 +43,7 @@ circle { fill: currentColor }
 .grid { stroke: var(--rule) }
 .c0 { color: #8a929c } .c1 { color: #2b7bdc } .c2 { color: #45bfd6 } .c3 { color: #e0583a }
 .c4 { color: #2fa465 } .c5 { color: #d9a514 } .c6 { color: #c766b3 } .c7 { color: #96684a }
+.c8 { color: #7a5fd6 }
 </style>
 <h1>lockd beside other lock services</h1>
 )";
@@ -50,7 +51,9 @@ circle { fill: currentColor }
 constexpr char kLegend[] =
     "<p><b>ceiling</b> does the least work that any service with three nodes must do if it syncs "
     "before it replies. <b>lockd</b> is measured through its client library, <b>lockd-raw</b> "
-    "through raw protocol frames. <b>redis</b> is one node that syncs every write. Thin lines show "
+    "through raw protocol frames. <b>lockd-single</b>, <b>redis</b> and <b>valkey</b> are one node "
+    "that syncs every write. <b>valkey-replicated</b> also waits for one of two replicas. Thin "
+    "lines show "
     "the range of the rounds.</p>\n";
 
 std::string HtmlTable(const Table& table) {

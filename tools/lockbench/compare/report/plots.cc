@@ -5,6 +5,7 @@
 #include <limits>
 
 #include "absl/algorithm/container.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_replace.h"
@@ -14,7 +15,7 @@ namespace {
 
 constexpr double kWidth = 520;
 constexpr double kLineHeight = 19;
-constexpr int kColours = 8;
+constexpr int kColours = 9;
 
 // Maps values in [min, max] to coordinates in [from, to].
 struct Axis {
@@ -54,7 +55,13 @@ class Drawing {
   void Dot(double x, double y) {
     absl::StrAppendFormat(&svg_, R"(<circle cx="%.1f" cy="%.1f" r="3.5"/>)", x, y);
   }
+  void Bar(const Axis& x, double y, const Spread& value) {
+    Line("bar", x.from, y, x.Linear(value.median), y);
+    Line("range", x.Linear(value.min), y, x.Linear(value.max), y);
+    Text(x.Linear(value.max) + 6, y, "start", FormatNumber(value.median));
+  }
 
+  [[nodiscard]] const std::string& marks() const { return svg_; }
   [[nodiscard]] std::string Finish(const Chart& chart, double height) const {
     return absl::StrFormat(R"(<svg viewBox="0 0 %.0f %.0f" role="img" aria-label="%s">%s</svg>)",
                            kWidth, height, Escaped(chart.title), svg_);
@@ -87,13 +94,10 @@ std::string Bars(const Chart& chart, Drawing drawing) {
     drawing.Text(x.from, y += kLineHeight, "start", FormatLoad(chart, chart.loads[i]));
     for (const auto& [target, values] : chart.series) {
       if (!values[i].has_value()) continue;
-      const auto [median, min, max] = *values[i];
       y += kLineHeight;
       drawing.Begin(target);
       drawing.Text(x.from - 8, y, "end", target);
-      drawing.Line("bar", x.from, y, x.Linear(median), y);
-      drawing.Line("range", x.Linear(min), y, x.Linear(max), y);
-      drawing.Text(x.Linear(max) + 6, y, "start", FormatNumber(median));
+      drawing.Bar(x, y, *values[i]);
       drawing.End();
     }
     y += kLineHeight / 2;
@@ -143,6 +147,48 @@ std::string Lines(const Chart& chart, Drawing drawing) {
 
 std::string Plot(const Chart& chart, const std::vector<std::string>& targets) {
   return chart.loads.size() > 2 ? Lines(chart, Drawing(targets)) : Bars(chart, Drawing(targets));
+}
+
+std::string PlotFile(const Chart& chart, absl::string_view heading) {
+  constexpr double kLabelsWidth = 150;
+  constexpr double kPanelWidth = 220;
+  constexpr double kTop = 72;
+  const auto y_of = [](size_t row) { return kTop + 22 * static_cast<double>(row); };
+  const auto x_of = [](size_t panel) {
+    return kLabelsWidth + kPanelWidth * static_cast<double>(panel);
+  };
+  const std::vector<std::string> colours = {"other service", "lockd"};
+  const size_t rows = chart.series.size();
+  Drawing drawing(colours);
+  for (size_t row = 0; row < rows; ++row) {
+    drawing.Text(kLabelsWidth - 10, y_of(row), "end", chart.series[row].target);
+  }
+  for (size_t i = 0; i < chart.loads.size(); ++i) {
+    Axis x{0, 1, x_of(i), x_of(i + 1) - 70};
+    for (const Series& series : chart.series)
+      x.max = std::max(x.max, series.values[i].value_or(Spread{}).max);
+    drawing.Text(x.from, kTop - 22, "start", FormatLoad(chart, chart.loads[i]));
+    for (size_t row = 0; row < rows; ++row) {
+      const auto& [target, values] = chart.series[row];
+      drawing.Begin(colours[absl::StartsWith(target, "lockd") ? 1 : 0]);
+      if (values[i].has_value()) {
+        drawing.Bar(x, y_of(row), *values[i]);
+      } else {
+        drawing.Text(x.from, y_of(row), "start", "not measured");
+      }
+      drawing.End();
+    }
+  }
+  drawing.Text(14, y_of(rows) + 6, "start",
+               "Bars are medians, and lines span the rounds. Each panel has its own scale.");
+  return absl::StrFormat(
+      R"(<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %.0f %.0f" font-family="sans-serif" font-size="12">
+<style>.bar { stroke-width: 14 } .range { stroke: #000 } .c0 { stroke: #b4bbc4 } .c1 { stroke: #4a94ec } text { stroke: none }</style>
+<rect width="100%%" height="100%%" fill="#fff"/>
+<text x="14" y="25" font-size="14" font-weight="bold">%s</text>
+%s</svg>
+)",
+      x_of(chart.loads.size()), y_of(rows + 1), Escaped(heading), drawing.marks());
 }
 
 std::string Escaped(absl::string_view text) {

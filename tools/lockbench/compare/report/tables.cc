@@ -9,7 +9,6 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_replace.h"
-#include "absl/strings/str_split.h"
 #include "tools/lockbench/compare/ratios.h"
 
 namespace lockd::compare {
@@ -17,26 +16,12 @@ namespace {
 
 constexpr char kNothing[] = "–";
 
-// The inverse of Target::Name, for a name that TargetsOf has returned.
-Target TargetNamed(const std::string& name) {
-  const std::pair<std::string, std::string> parts = absl::StrSplit(name, absl::MaxSplits('@', 1));
-  const auto kind = static_cast<Kind>(absl::c_find(kKindNames, parts.first) - kKindNames.begin());
-  return {kind, {.name = parts.second}};
-}
-
 std::string RatioCell(const Results& results, const Ratio& ratio, const Step& step,
                       const Build& first_build) {
   const std::optional<Step> baseline = BaselineOf(step, ratio.against, first_build);
   if (!baseline.has_value()) return kNothing;
   const auto spread = RatioOf(results, PointOf(step), ratio.figure, PointOf(*baseline));
   return spread.has_value() ? FormatNumber(spread->median) : kNothing;
-}
-
-std::string SpreadCell(const std::optional<Spread>& spread) {
-  if (!spread.has_value()) return kNothing;
-  if (spread->min == spread->max) return FormatNumber(spread->median);
-  return absl::StrFormat("%s (%s–%s)", FormatNumber(spread->median), FormatNumber(spread->min),
-                         FormatNumber(spread->max));
 }
 
 // "5 rounds"; "2 to 3 rounds" while measurements are missing.
@@ -57,6 +42,13 @@ std::string KindOf(const std::string& target) {
 }
 
 }  // namespace
+
+std::string SpreadCell(const std::optional<Spread>& spread) {
+  if (!spread.has_value()) return kNothing;
+  if (spread->min == spread->max) return FormatNumber(spread->median);
+  return absl::StrFormat("%s (%s–%s)", FormatNumber(spread->median), FormatNumber(spread->min),
+                         FormatNumber(spread->max));
+}
 
 Table RatiosTable(const Results& results) {
   std::vector<std::string> targets = TargetsOf(results);

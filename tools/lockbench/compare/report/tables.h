@@ -4,6 +4,7 @@
 #ifndef LOCKD_TOOLS_LOCKBENCH_COMPARE_REPORT_TABLES_H_
 #define LOCKD_TOOLS_LOCKBENCH_COMPARE_REPORT_TABLES_H_
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -14,6 +15,9 @@ namespace lockd::compare {
 
 // The first row is the header.
 using Table = std::vector<std::vector<std::string>>;
+
+// "15 (10–20)", or a dash.
+[[nodiscard]] std::string SpreadCell(const std::optional<Spread>& spread);
 
 // Returns each ratio that was measured, in one column per build and driver.
 [[nodiscard]] Table RatiosTable(const Results& results);

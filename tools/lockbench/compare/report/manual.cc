@@ -1,0 +1,159 @@
+#include "tools/lockbench/compare/report/manual.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "tools/lockbench/compare/report/charts.h"
+#include "tools/lockbench/compare/report/plots.h"
+#include "tools/lockbench/compare/report/tables.h"
+
+namespace lockd::compare {
+namespace {
+
+constexpr char kCycles[] = "cycles_per_s";
+
+size_t NodesIn(const Chart& chart, const std::string& target) {
+  return chart.workload == ToString(Workload::kRestart) ? 1 : NodesOf(TargetNamed(target).kind);
+}
+
+// "Valkey, 3 nodes"
+std::string LabelOf(const Chart& chart, const std::string& target) {
+  const Kind kind = TargetNamed(target).kind;
+  std::string service = IsLockd(kind) ? "lockd" : target;
+  if (IsRedisLike(kind)) service = kind == Kind::kRedis ? "Redis" : "Valkey";
+  if (kind == Kind::kZooKeeper) service = "ZooKeeper";
+  return service + (NodesIn(chart, target) == 1 ? ", 1 node" : ", 3 nodes");
+}
+
+// Puts clusters before single nodes, and replaces the targets by their labels.
+Chart Labelled(Chart chart) {
+  std::stable_partition(chart.series.begin(), chart.series.end(),
+                        [&](const Series& series) { return NodesIn(chart, series.target) > 1; });
+  for (Series& series : chart.series) series.target = LabelOf(chart, series.target);
+  return chart;
+}
+
+Series RatioSeries(const Results& results, const Chart& chart, const std::string& target,
+                   Point against, std::string label) {
+  Series series{std::move(label)};
+  for (const uint64_t load : chart.loads) {
+    against.load = load;
+    series.values.push_back(RatioOf(results, chart.PointAt(load, target), chart.figure, against));
+  }
+  return series;
+}
+
+// Divides lockd's figures by those of each other service, except for one node against a cluster.
+Chart AgainstPeers(const Results& results, const Chart& chart) {
+  Chart ratios = chart;
+  ratios.title = "ratio";
+  ratios.series.clear();
+  for (const Series& ours : chart.series) {
+    if (!IsLockd(TargetNamed(ours.target).kind)) continue;
+    for (const Series& peer : chart.series) {
+      if (IsLockd(TargetNamed(peer.target).kind)) continue;
+      if (NodesIn(chart, peer.target) > NodesIn(chart, ours.target)) continue;
+      ratios.series.push_back(RatioSeries(
+          results, chart, ours.target, chart.PointAt(0, peer.target),
+          absl::StrCat(LabelOf(chart, ours.target), " / ", LabelOf(chart, peer.target))));
+    }
+  }
+  return ratios;
+}
+
+// Adds a row for each pair of services where lockd's median ratio is the worse one at some load.
+void AddLosses(const Chart& ratios, const std::string& what, Table& losses) {
+  const bool is_more_better = absl::EndsWith(ratios.figure, "_per_s");
+  for (const Series& series : ratios.series) {
+    std::vector<std::string> lost;
+    for (size_t i = 0; i < ratios.loads.size(); ++i) {
+      const std::optional<Spread>& ratio = series.values[i];
+      if (!ratio.has_value() || (is_more_better ? ratio->median >= 1 : ratio->median <= 1))
+        continue;
+      lost.push_back(
+          absl::StrCat(FormatNumber(ratio->median), " with ", FormatLoad(ratios, ratios.loads[i])));
+    }
+    if (!lost.empty()) losses.push_back({what, series.target, absl::StrJoin(lost, ", ")});
+  }
+}
+
+Table ApiTable(const Results& results) {
+  Table table = {{"ratio of the rates, 16 in flight", "asynchronous, 1 connection",
+                  "asynchronous, 8 connections"}};
+  for (const auto& [blocking, label] :
+       {std::pair("threads", "`Acquire` and `Release`"), std::pair("lockable", "`Lockable`")}) {
+    table.push_back({label});
+    for (const char* asynchronous : {"pipelined", "uncontended"}) {
+      table.back().push_back(SpreadCell(
+          RatioOf(results, {blocking, 16, "lockd"}, kCycles, {asynchronous, 16, "lockd"})));
+    }
+  }
+  return table;
+}
+
+std::string Headline(const Results& results) {
+  const auto median = [&](const Point& point, const char* figure) {
+    const std::optional<Spread> spread = SpreadOf(results, point, figure);
+    return spread.has_value() ? FormatNumber(spread->median) : "?";
+  };
+  return absl::StrCat("With every write synced, three nodes complete ",
+                      median({"threads", 1, "lockd"}, kCycles),
+                      " lock-and-release cycles per second for one thread,\n",
+                      median({"threads", 256, "lockd"}, kCycles), " for 256 threads, and ",
+                      median({"uncontended", 1'024, "lockd"}, kCycles),
+                      " for 1,024 asynchronous requests in flight.\n");
+}
+
+std::string Method(Results results) {
+  std::erase_if(results.measurements, [](const Measurement& measurement) {
+    return !measurement.figures.contains(kCycles);
+  });
+  return absl::StrCat(Caption(results), "\nA measurement lasts ", results.conditions["--seconds"],
+                      " s, after a warm-up of ", results.conditions["--warmup"], ".\n");
+}
+
+}  // namespace
+
+std::map<std::string, std::string> ManualParts(const Results& results) {
+  const struct {
+    const char* part;
+    const char* workload;
+    const char* figure;
+    const char* load_unit;
+    const char* what;  // in the table of losses
+  } shown[] = {
+      {"threads", "threads", kCycles, "threads", "blocking rate"},
+      {"latency", "threads", "acquire_p99_us", "threads", "blocking p99"},
+      {"lockable", "lockable", kCycles, "threads", "rate of Lockable"},
+      {"asynchronous", "uncontended", kCycles, "in flight", "asynchronous rate"},
+      {"hand-over", "contended", "hand_over_p50_us", "waiters", "hand-over time"},
+      {"python", "python", kCycles, "threads", "Python rate"},
+      {"memory", "restart", "memory_per_lock_bytes", "locks", "memory"},
+      {"restart", "restart", "first_lock_ms", "locks", "restart time"},
+      {"renewal", "renewal", "server_cpu_percent", "sessions", "CPU for renewals"},
+  };
+  std::map<std::string, std::string> parts = {
+      {"method", Method(results)},
+      {"headline", Headline(results)},
+      {"api", ToMarkdown(ApiTable(results))},
+      {"chart",
+       PlotFile(Labelled(ChartOf(results, "threads", kCycles, "threads")),
+                "Lock-and-release cycles per second, with blocking calls and every write synced")}};
+  Table losses = {{"figure", "services", "ratio"}};
+  for (const auto& [part, workload, figure, load_unit, what] : shown) {
+    const Chart chart = ChartOf(results, workload, figure, load_unit);
+    const Chart ratios = AgainstPeers(results, chart);
+    parts[part] = ToMarkdown(ChartTable(results, Labelled(chart)));
+    parts[absl::StrCat(part, "-ratios")] = ToMarkdown(ChartTable(results, ratios));
+    AddLosses(ratios, what, losses);
+  }
+  parts["losses"] = losses.size() > 1 ? ToMarkdown(losses) : "This run had no such result.\n";
+  return parts;
+}
+
+}  // namespace lockd::compare
