@@ -147,10 +147,11 @@ job_browser() {
 
 job_compare() {
   local group
-  for group in compare go java; do tools/install_packages "$group"; done
+  for group in compare valkey go java; do tools/install_packages "$group"; done
   build_programs lockbench-compare
   tests/tools/lockbench/compare/resume.sh build/release/bin
   tests/tools/lockbench/compare/profiles.sh build/release/bin
+  tests/tools/lockbench/compare/figures.sh build/release/bin
   tools/lockbench/languages/compare.py build/release/bin --rounds=1 --waiters=500 --java-warmup=1
 }
 

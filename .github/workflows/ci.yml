@@ -50,7 +50,7 @@ jobs:
         with:
           fetch-depth: 0
           persist-credentials: false
-      - if: contains(fromJSON('["fencing", "manifests", "newest", "python", "versions", "workflow"]'), matrix.job)
+      - if: contains(fromJSON('["compare", "fencing", "manifests", "newest", "python", "versions", "workflow"]'), matrix.job)
         uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none

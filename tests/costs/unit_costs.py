@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Prints the CPU time that the leader and a follower spend on one operation. LOCKD_BIN must name a release build.
 
-It checks no budget. docs/reference/figures.md has the results.
+It checks no budget. tools/lockbench/figures.py puts its table into docs/reference/figures.md.
 """
 import contextlib
 import json
@@ -32,7 +32,7 @@ def measure(cluster: Cluster, what: str, *flags: str, count: int = 0) -> None:
                          stdout=subprocess.PIPE, timeout=TIMEOUT)
     count = count or json.loads(run.stdout)["cycles"]
     costs = [(cpu_us(cluster, node) - start) / count for node, start in zip(nodes, before)]
-    print(f"{what}, {len(cluster.nodes)} nodes: leader {costs[0]:.1f} us, follower {costs[1]:.1f} us, {count} made", flush=True)
+    print(f"| {what} | {costs[0]:,.1f} | {costs[1]:,.1f} |", flush=True)
 
 
 def measure_handshakes(cluster: SecureCluster, count: int = 30) -> None:
@@ -44,10 +44,11 @@ def measure_handshakes(cluster: SecureCluster, count: int = 30) -> None:
             stream.sendall(b"not a lockd frame")
             with contextlib.suppress(ConnectionError, ssl.SSLEOFError):
                 stream.recv(1)  # returns once the node has finished its side of the handshake
-    print(f"mTLS handshake: {(cpu_us(cluster, 0) - before) / count:.0f} us", flush=True)
+    print(f"| mTLS handshake | {(cpu_us(cluster, 0) - before) / count:,.0f} | – |", flush=True)
 
 
 def main() -> None:
+    print("| operation | leader, µs | follower, µs |\n| --- | --- | --- |")
     owner = unittest.TestCase()
     try:
         cluster = Cluster(owner, 3, *FLAGS)

@@ -1,0 +1,67 @@
+#!/usr/bin/env bash
+# usage: tests/tools/lockbench/compare/figures.sh BIN-FOLDER
+# A short run of figures.py fills the pages, and later runs write the same without measuring. The replicated Valkey waits
+# for a replica. It needs the targets lockbench-compare and lockctl, and tools/install_packages compare and valkey.
+set -euo pipefail
+bin=$(realpath "$1")
+cd "$(dirname "$0")/../../../.."
+folder=$(mktemp -d)
+trap 'rm -rf "$folder"' EXIT
+PATH=$PATH:$PWD/build/valkey/bin
+
+fail() {
+  echo "figures.sh: $*" >&2
+  cat "$folder/log" >&2
+  exit 1
+}
+has() { grep -qE -- "$2" "$folder/$1" || fail "$1 lacks: $2"; }
+# expect STATUS COMMAND...
+expect() {
+  local status=0
+  "${@:2}" &>"$folder/log" || status=$?
+  [[ $status == "$1" ]] || fail "exit status $status instead of $1"
+}
+# figures FOLDER FLAG...: runs the script on a copy of the pages whose blocks are empty.
+figures() {
+  mkdir -p "$folder/$1/docs/reference"
+  for page in README.md docs/reference/figures.md; do
+    sed '/^<!-- figures:/,/^<!-- end/{/^<!--/!d}' "$page" >"$folder/$1/$page"
+  done
+  tools/lockbench/figures.py --programs "$bin" --out "$folder/out" --pages "$folder/$1" --rounds 1 --locks 1000 \
+    --sessions 100 "${@:2}"
+}
+
+expect 2 "$bin/lockbench" compare --out "$folder/no" --figures --targets lockd
+has log "--figures cannot be combined with --targets"
+expect 2 env PATH=/nowhere "$bin/lockbench" compare --out "$folder/no" --figures
+has log "--figures needs redis-server"
+expect 2 "$bin/lockbench" compare --out "$folder/no" --render
+has log "has no readable results.json"
+expect 1 figures first --render
+has log "has no complete results"
+
+# This profile fails a measurement whose latency is too short to include a round trip to a replica.
+threads=("$bin/lockbench" compare --rounds 1 --warmup 100ms --seconds 3 --workloads threads --threads 16)
+expect 0 "${threads[@]}" --out "$folder/far" --targets ceiling,valkey-replicated --profiles slow-network
+has far/results.csv ",valkey-replicated,1,round_trip_delay_us,"
+
+# Without a log, Valkey accepts the write and refuses WAITAOF.
+mkdir "$folder/unsafe"
+printf '#!/bin/sh\nexec "%s" "$@" --appendonly no\n' "$(command -v valkey-server)" >"$folder/unsafe/valkey-server"
+chmod +x "$folder/unsafe/valkey-server"
+expect 3 env PATH="$folder/unsafe:$PATH" "${threads[@]}" --out "$folder/unsynced" --targets valkey-replicated
+has log "WAITAOF did not confirm a majority"
+
+expect 0 figures first
+for row in "lockd, 1 node / "{Redis,Valkey}", 1 node" "lockd, 3 nodes / "{etcd,ZooKeeper}", 3 nodes" \
+  "lockd, 3 nodes / Valkey, 3 nodes \| –" ".Acquire. and .Release." "mTLS handshake"; do
+  has first/docs/reference/figures.md "^\| $row \| [0-9]"
+done
+has first/docs/reference/figures.md "^\| ratio \| 1 thread \| 16 threads \|$" # Python
+has first/README.md "complete [0-9,.]+ lock"
+has first/docs/reference/figures.svg "256 threads"
+
+expect 0 figures resumed
+expect 0 diff -r "$folder/first" "$folder/resumed"
+expect 0 figures rendered --render
+expect 0 diff -r "$folder/first" "$folder/rendered"
