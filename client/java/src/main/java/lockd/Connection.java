@@ -16,6 +16,7 @@ import java.util.Collection;
 import java.util.Collections;
 import java.util.List;
 import java.util.concurrent.locks.LockSupport;
+import java.util.concurrent.locks.ReentrantLock;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.SSLException;
 import javax.net.ssl.SSLParameters;
@@ -23,11 +24,12 @@ import javax.net.ssl.SSLPeerUnverifiedException;
 import javax.net.ssl.SSLSocket;
 
 /**
- * A socket with a thread that connects and reads, and a thread that writes. The application's threads never touch the
- * socket, so they never block on it, and interrupting them cannot close it.
+ * A socket with a thread that connects and reads, and a thread that writes. The application's threads use the socket
+ * only in {@link #tryWrite}, so they never block on it, and interrupting them cannot close it.
  */
 final class Connection {
   private static final int CONNECT_TIMEOUT_MS = 2000;
+  private static final int DIRECT_BYTES_MAX = 2048; // fits into the smallest send buffer, even with TLS
   private static final int DNS_NAME = 2; // a type of subject alternative name
 
   /** Called on the connection's threads, possibly after {@link #close}. */
@@ -55,8 +57,9 @@ final class Connection {
 
   private final Listener listener;
   private final ByteArrayOutputStream unsent = new ByteArrayOutputStream();
-  private final Object writeMutex = new Object();
+  private final ReentrantLock writeMutex = new ReentrantLock();
   private volatile OutputStream out;
+  private volatile boolean isIdle;
   private volatile boolean isClosed;
   private volatile Socket socket;
   private volatile Thread writer;
@@ -98,15 +101,47 @@ final class Connection {
 
   /** Sends the buffered frames in the calling thread, which must be one of the client's own. It may block. */
   void write() {
+    writeMutex.lock();
     try {
-      synchronized (writeMutex) {
-        byte[] batch;
-        synchronized (unsent) {
-          batch = unsent.toByteArray();
-          unsent.reset();
-        }
-        if (batch.length > 0) out.write(batch);
+      writeLocked(true);
+    } finally {
+      writeMutex.unlock();
+    }
+  }
+
+  /**
+   * Sends the buffered frames in the calling thread if they are small, and the socket's send buffer is empty.
+   *
+   * <p>A virtual thread sends nothing. An interrupt could close the socket, and renewals could wait for its carrier.
+   */
+  void tryWrite() {
+    try {
+      if (!isIdle || !Threads.isPlatformThread() || !writeMutex.tryLock()) return;
+      try {
+        if (isIdle) writeLocked(false);
+      } finally {
+        writeMutex.unlock();
       }
+    } catch (RuntimeException | VirtualMachineError e) {
+      close(); // The next connection repeats the request, so its caller must keep waiting for the grant.
+    }
+  }
+
+  /** Records that the node has answered all requests, so that the send buffer is empty until the next write. */
+  void onAllAnswered() {
+    isIdle = true;
+  }
+
+  private void writeLocked(boolean mayBlock) {
+    try {
+      byte[] batch;
+      synchronized (unsent) {
+        if (unsent.size() == 0 || (!mayBlock && unsent.size() > DIRECT_BYTES_MAX)) return;
+        batch = unsent.toByteArray();
+        unsent.reset();
+      }
+      isIdle = false;
+      out.write(batch);
     } catch (IOException e) {
       listener.onFailure(e);
     } catch (Error e) { // The batch may be lost, and only a new connection repeats it.
@@ -177,10 +212,14 @@ final class Connection {
 
   private void runWriter() {
     writer = Thread.currentThread();
-    while (!isClosed) {
-      write();
-      if (unsent.size() == 0 && !isClosed) LockSupport.park(this);
-      Thread.interrupted(); // The flag would make every later park return at once.
+    try {
+      while (!isClosed) {
+        write();
+        if (unsent.size() == 0 && !isClosed) LockSupport.park(this);
+        Thread.interrupted(); // The flag would make every later park return at once.
+      }
+    } finally {
+      close(); // Waiting for the mutex can run out of memory.
     }
   }
 }

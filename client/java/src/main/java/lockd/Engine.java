@@ -135,6 +135,13 @@ final class Engine {
     if (current != null) current.connection.flush();
   }
 
+  /** Like {@link #flush}, but saves the switch to the writer thread if the link is idle. */
+  private void flushInCaller() {
+    Link current = link;
+    if (current != null) current.connection.tryWrite();
+    flush();
+  }
+
   /** Sends the buffered requests without waking the writer thread. */
   private void write() {
     Link current = link;
@@ -204,7 +211,7 @@ final class Engine {
       }
     }
     wakeups.wakeAll();
-    if (!completions.isInBatch() && !wakeups.willFlush()) flush(); // Otherwise, a batch of requests shares one write.
+    if (!completions.isInBatch() && !wakeups.willFlush()) flushInCaller(); // Otherwise, a batch shares one write.
   }
 
   /**

@@ -55,6 +55,7 @@ final class Link implements Connection.Listener {
       throw new ProtocolException("the node sent a reply that matches no request");
     }
     if (request.opcode != Frame.WATCH) owed--;
+    if (pending.isEmpty()) connection.onAllAnswered();
     request.handler.onReply(frame.reply(), now);
   }
 

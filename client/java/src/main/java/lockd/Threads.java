@@ -1,5 +1,6 @@
 package lockd;
 
+import java.lang.reflect.Method;
 import java.util.concurrent.Executor;
 import java.util.concurrent.SynchronousQueue;
 import java.util.concurrent.ThreadPoolExecutor;
@@ -11,8 +12,27 @@ final class Threads {
   /** Faster, but it can lose a task: a worker that dies of a full heap while it is idle still accepts one. */
   static final Executor POOL =
       new ThreadPoolExecutor(0, Integer.MAX_VALUE, 5, TimeUnit.SECONDS, new SynchronousQueue<>(), Threads::create);
+  private static final Method IS_VIRTUAL = findIsVirtual(); // null if this version of Java has no virtual threads
 
   private Threads() {}
+
+  private static Method findIsVirtual() {
+    try {
+      return Thread.class.getMethod("isVirtual");
+    } catch (NoSuchMethodException e) {
+      return null;
+    }
+  }
+
+  /** Returns true only if the calling thread is certainly not virtual. */
+  static boolean isPlatformThread() {
+    try {
+      if (IS_VIRTUAL == null) return Runtime.version().feature() < 19; // A native image may hide the method.
+      return !(boolean) IS_VIRTUAL.invoke(Thread.currentThread());
+    } catch (ReflectiveOperationException e) {
+      return false;
+    }
+  }
 
   private static Thread create(Runnable task) {
     Thread thread = new Thread(null, task, "lockd", 0, false);
