@@ -215,8 +215,7 @@ func (s *session) flushMutations(l *link) {
 		})
 	}
 	for len(w.urgent) > 0 && w.span() < releaseSpan {
-		m := w.urgent[0]
-		w.urgent[0], w.urgent = nil, w.urgent[1:]
+		m := w.takeUrgent()
 		w.add(s.id, m)
 		s.transmit(l, m)
 	}

@@ -46,6 +46,17 @@ func (w *window) add(sessionID uint64, m *mutation) {
 	m.head.AcknowledgedAcquireIds = w.takeOutcomes()
 }
 
+func (w *window) takeUrgent() *mutation {
+	m := w.urgent[0]
+	w.urgent[0] = nil
+	if len(w.urgent) == 1 {
+		w.urgent = w.urgent[:0] // The next release reuses the memory.
+	} else {
+		w.urgent = w.urgent[1:]
+	}
+	return m
+}
+
 // find returns the mutation with this sequence number, or nil if it has its reply.
 func (w *window) find(sequence uint64) *mutation {
 	if sequence <= w.acknowledged || sequence > w.last {
