@@ -326,7 +326,7 @@ class BaseLock:
         """
         if hold.is_release_started:
             return None
-        was_held = self._remaining(hold) > 0
+        was_held = hold.remaining(clock.now()) > 0
         hold.is_release_started = True
         self._check_process()
         return Release(hold), was_held

@@ -1,8 +1,13 @@
 """What a lock costs, in log entries, sessions and function calls. Runs against a real node."""
 import asyncio
 import json
+import os
 import sys
+import threading
+import time
 import unittest
+from collections import Counter
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 import lockd
@@ -60,6 +65,47 @@ class CostsTest(unittest.TestCase):
             pass
         trace(None)
         return lines
+
+
+class BudgetsTest(unittest.TestCase):
+    """A busy machine adds pings and timeouts to a round, so one round within the budget is enough."""
+    CYCLES = 10
+    PACKAGE = os.path.dirname(lockd.__file__)
+    KINDS = {"socket.send": "I/O", "socket.recv": "I/O", "poll.poll": "I/O", "getpid": "getpid", "lock.release": "wake-ups"}
+
+    def test_a_cycle_of_one_thread(self):
+        self.check(1, {"calls": 450, "I/O": 13, "getpid": 10.5, "wake-ups": 2})
+
+    def test_a_cycle_of_16_threads(self):
+        self.check(16, {"calls": 330, "I/O": 4, "getpid": 7.5, "wake-ups": 2})
+
+    def check(self, threads, budget):
+        def record(frame, event, function):
+            is_ours = frame.f_code.co_filename.startswith(self.PACKAGE)
+            if is_ours and event in ("call", "c_call"):
+                events.append("calls")
+            if event == "c_call" and (is_ours or frame.f_code.co_name == "select"):
+                events.append(self.KINDS.get(function.__qualname__))
+
+        def cycle(thread):
+            for _ in range(self.CYCLES):
+                with client.lock(f"budget/{thread}"):
+                    pass
+
+        events, endpoints = [], shared_cluster().endpoints
+        threading.setprofile(record)
+        self.addCleanup(threading.setprofile, None)
+        client = self.enterContext(lockd.Client(endpoints, ttl=3600, timeout=TIMEOUT))
+        pool = self.enterContext(ThreadPoolExecutor(threads))
+        deadline = time.monotonic() + TIMEOUT
+        while True:
+            events.clear()
+            list(pool.map(cycle, range(threads)))
+            counts = Counter(events.copy())
+            costs = {kind: counts[kind] / (threads * self.CYCLES) for kind in budget}
+            if all(0 < costs[kind] <= budget[kind] for kind in budget):
+                return
+            self.assertLess(time.monotonic(), deadline, f"a cycle costs {costs}, but the budget is {budget}")
 
 
 unittest.main()

@@ -46,6 +46,7 @@ class Machine:
         self._timers: list[tuple[float, int, Operation]] = []  # a heap; completed operations are removed lazily
         self._timers_max = 64
         self._wake_at = NEVER
+        self._ping_timeout = min(max(config.silence_max / 6, 0.25), 0.5)
         self._slowdown = 1  # grows while the leader is slow, so that the client does not reconnect again and again
         self._warned_at = -NEVER
         self._has_fallen_back = False  # The last denial was answered with other credentials.
@@ -288,8 +289,10 @@ class Machine:
         link, finder = self._link, self._finder
         suspect_at = -NEVER
         if link:
-            timeout = min(max(self._config.silence_max / 6, 0.25), 0.5) * self._slowdown + link.round_trip
+            timeout = self._ping_timeout * self._slowdown + link.round_trip
             suspect_at = link.check_liveness(2 * timeout if link.is_relay else timeout, now)  # A relay has two hops.
+            if now < suspect_at and not (self._is_searching or link.is_relay):
+                return suspect_at
         has_work = bool(self._calls) or any(not session.has_expired for session in self._sessions)
         was_searching, self._is_searching = self._is_searching, has_work and now >= suspect_at
         if not self._is_searching:
