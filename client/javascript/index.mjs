@@ -8,6 +8,7 @@ import {HOLD_OPTIONS, check, checkOptions, escapeName, toRequest, unescapeText} 
 /** @import * as api from "./types.js" */
 
 const WARNING_DELAY_MS = 10_000;
+const TIMEOUT_MS = 10_000;
 
 /** @type {AsyncLocalStorage<api.Lock[]>} the locks whose `withLock` surrounds the running code */
 const guards = new AsyncLocalStorage();
@@ -23,7 +24,7 @@ function surelyConflict(a, b) {
 
 /** @implements {api.Client} */
 export class Client {
-  /** @type {import("./lockd.mjs").Cluster} */
+  /** @type {import("./lockd.mjs").Cluster & {timeout_ms: number}} */
   #cluster;
   #owner;
   #log;
@@ -32,15 +33,17 @@ export class Client {
 
   /** @param {api.ClientOptions} options */
   constructor(options) {
-    checkOptions(options, ["endpoints", "ttlMs", "owner", "accessToken", "dispatcher", "log"]);
+    checkOptions(options, ["endpoints", "ttlMs", "timeoutMs", "owner", "accessToken", "dispatcher", "log"]);
     const {ttlMs = 10_000, owner = `${hostname()}:${process.pid}`, accessToken, dispatcher, log = console.warn} = options;
     const endpoints = String(options.endpoints).split(",").map((url) => url.trim().replace(/\/+$/, ""));
     for (const url of endpoints) {
       check(/^https?:\/\//.test(url) && URL.canParse(url), `endpoints must be URLs such as http://node1:7423, not "${url}"`);
     }
     check(ttlMs > 0, "ttlMs must be positive, such as 10000");
+    const {timeoutMs = Math.min(ttlMs, TIMEOUT_MS)} = options;
+    check(timeoutMs > 0, "timeoutMs must be positive, such as 10000");
     const headers = new Headers(accessToken ? {Authorization: `Bearer ${accessToken.trim()}`} : {});
-    this.#cluster = {endpoints, ttl_ms: ttlMs, init: /** @type {RequestInit} */ ({headers, dispatcher})};
+    this.#cluster = {endpoints, ttl_ms: ttlMs, timeout_ms: timeoutMs, init: /** @type {RequestInit} */ ({headers, dispatcher})};
     this.#owner = owner;
     this.#log = log;
   }
@@ -107,7 +110,7 @@ export class Client {
   /** @type {api.Client["leader"]} */
   async leader(name) {
     const path = `locks/?name=${encodeURIComponent(escapeName(name))}`;
-    const {status, holders: [first]} = await call(this.#cluster, path, undefined, this.#cluster.ttl_ms);
+    const {status, holders: [first]} = await call(this.#cluster, path, undefined, this.#cluster.timeout_ms);
     if (status !== "held" || first?.mode !== "exclusive") return null;
     return {owner: unescapeText(first.owner_id), value: unescapeText(first.value ?? ""), token: first.token};
   }

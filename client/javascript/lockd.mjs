@@ -4,7 +4,7 @@ import {randomUUID} from "node:crypto";
 import {setMaxListeners} from "node:events";
 import {setTimeout as sleep} from "node:timers/promises";
 
-/** @typedef {{endpoints: string[], ttl_ms: number, init?: RequestInit, last?: number, problem?: string}} Cluster */
+/** @typedef {{endpoints: string[], ttl_ms: number, timeout_ms?: number, init?: RequestInit, last?: number, problem?: string}} Cluster */
 /** @typedef {{wait_ms?: number, [member: string]: unknown}} LockRequest */
 /** @typedef {{token: string, signal: AbortSignal, held: () => boolean}} Lock */
 /** @typedef {Lock & {fenceFloor: string, previous: string, release: () => Promise<void>}} Hold */
@@ -89,12 +89,12 @@ async function awaitGrant(cluster, body, limit, cancel) {
  * @type {(cluster: Cluster, request: LockRequest, cancel?: AbortSignal) => Promise<any>}
  */
 async function acquire(cluster, {wait_ms = 0, ...request}, cancel) {
-  const {ttl_ms} = cluster, waited = stopwatch(), window = Math.min(ttl_ms, CONFIRM_MS);
+  const {ttl_ms, timeout_ms = ttl_ms} = cluster, waited = stopwatch(), window = Math.min(ttl_ms, CONFIRM_MS);
   if (!(ttl_ms > 0)) throw new TypeError("cluster.ttl_ms must be a positive number, such as 10000");
   if ("ttl_ms" in request || "secret" in request) throw new TypeError("omit ttl_ms and secret; set cluster.ttl_ms");
   if (!Number.isFinite(wait_ms) || wait_ms < -1) throw new TypeError("wait_ms must be a number of milliseconds, or -1");
   const left = () => (wait_ms === -1 ? -1 : Math.max(0, Math.ceil(wait_ms - waited())));
-  const limit = () => (wait_ms === -1 ? Infinity : wait_ms + ttl_ms - waited());
+  const limit = () => (wait_ms === -1 ? Infinity : wait_ms + timeout_ms - waited());
   if (window < ttl_ms) request.confirm_within_ms ??= window;
   if (wait_ms !== 0) request.poll_ms ??= Math.ceil(window / 5);
   for (;;) {

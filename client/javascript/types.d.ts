@@ -5,6 +5,8 @@ export interface ClientOptions {
   endpoints: string | readonly string[];
   /** How long a lock outlives a dead holder. The default is 10,000. */
   ttlMs?: number;
+  /** How long a lock request or read waits for a reply, beyond `waitMs`. The default is 10,000, or `ttlMs` if that is less. */
+  timeoutMs?: number;
   /** The name that other clients see. The default is HOST:PID. */
   owner?: string;
   accessToken?: string;

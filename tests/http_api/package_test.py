@@ -24,7 +24,7 @@ class Package(SharedClusterTest):
         return self.node("--input-type=module", "-e", f"""
             import {{Client}} from "lockd-client"; import assert from "node:assert/strict"; import {{once}} from "node:events";
             const log = [], name = "{self.name}";
-            const client = new Client({{endpoints: "{urls}", ttlMs: 60_000, log: (line) => log.push(line)}});
+            const client = new Client({{endpoints: "{urls}", ttlMs: 60_000, timeoutMs: 60_000, log: (line) => log.push(line)}});
             {program}""")
 
     def guide(self):
@@ -46,6 +46,26 @@ class Package(SharedClusterTest):
         periods = re.findall(r"report for (\S+T00:00:00Z)\n", output)  # two at midnight
         self.assertTrue(periods)
         self.assertEqual(periods, sorted(set(periods)))
+
+    def test_a_long_ttl_does_not_extend_a_wait_during_which_the_cluster_dies(self):
+        cluster = Cluster(self, 1)
+        self.run_program(f"""
+            await client.lock(name);
+            const waiter = new Client({{endpoints: "http://{cluster.apis[0]}", ttlMs: 3_600_000, log() {{}}}});
+            const options = {{waitMs: 1000, signal: AbortSignal.timeout(60_000)}};
+            const waits = [waiter.lock(name, options), waiter.once(name, assert.fail, {{...options, everyMs: 60_000}})];
+            process.kill({cluster.nodes[0].pid}, "SIGKILL");
+            await Promise.all(waits.map((wait) => assert.rejects(wait, {{code: "unavailable"}})));
+            process.exit();""", cluster)
+
+    def test_timeout_limits_a_try_and_a_read(self):
+        self.run_program(f"""
+            const options = {{endpoints: "http://{free_address(self)}", ttlMs: 3_600_000}};
+            assert.throws(() => new Client({{...options, timeoutMs: 0}}), {{code: "invalid", message: /timeoutMs/}});
+            const hasty = new Client({{...options, timeoutMs: 200}});
+            await assert.rejects(hasty.tryLock(name), {{code: "unavailable"}});
+            await assert.rejects(hasty.leader(name), {{code: "unavailable"}});
+            process.exit();""")
 
     def test_names_and_values_mean_the_same_as_in_other_clients(self):
         texts = [self.name + text for text in ("out\\x64", "\\", "Å/../ +%\n😀")]
