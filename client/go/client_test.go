@@ -399,6 +399,22 @@ func newCertificates(t *testing.T) func(string) string {
 	return func(name string) string { return filepath.Join(folder, name) }
 }
 
+func TestRevokedLeaderIsReportedUntilItResigns(t *testing.T) {
+	t.Parallel()
+	nodes := newCluster(t, 1)
+	client := nodes.client()
+	term := hold(t, client, "db")
+	nodes.lockctl("unlock", "db")
+	receive(t, term.Context().Done())
+	if leader, err := client.Election("db").Leader(background); err != nil || leader.Token != term.Token() {
+		t.Fatal(leader, err)
+	}
+	expect(t, term.Unlock(), ErrLost)
+	if leader, err := client.Election("db").Leader(background); err != nil || leader != (Leader{}) {
+		t.Fatal(leader, err)
+	}
+}
+
 func TestTLS(t *testing.T) {
 	t.Parallel()
 	file, foreign := newCertificates(t), newCertificates(t)

@@ -48,8 +48,8 @@ func (e *Election) Run(ctx context.Context, value string, lead func(context.Cont
 
 // Leader returns the current leader. The read is linearizable, and takes at most Config.Timeout.
 func (e *Election) Leader(ctx context.Context) (Leader, error) {
-	info, err := e.client.Read(ctx, e.name)
-	return info.leader(), err
+	record, err := e.client.readLockInTime(ctx, e.name)
+	return leaderOf(record), err
 }
 
 // Observe calls report with the current leader, and then after each change. It can skip a term that
@@ -58,9 +58,9 @@ func (e *Election) Leader(ctx context.Context) (Leader, error) {
 func (e *Election) Observe(ctx context.Context, report func(Leader)) error {
 	var known *Leader
 	for {
-		info, index, err := e.client.readLock(ctx, e.name)
+		record, index, err := e.client.readLock(ctx, e.name)
 		if err == nil {
-			if leader := info.leader(); known == nil || *known != leader {
+			if leader := leaderOf(record); known == nil || *known != leader {
 				known = &leader
 				report(leader)
 			}
@@ -88,10 +88,11 @@ func (e *Election) watch(ctx context.Context, index uint64) error {
 	return err
 }
 
-func (info LockInfo) leader() Leader {
-	for _, holder := range info.Holders {
-		if holder.Mode == Exclusive {
-			return Leader{holder.Value, holder.Owner, holder.Token}
+// leaderOf skips delays and reservations. A revoked leader counts, because it may still be working.
+func leaderOf(record *pb.LockRecord) Leader {
+	for _, hold := range holdsOf(record) {
+		if modeOf(hold) == Exclusive && hold.Token != 0 && !hold.IsClosed {
+			return Leader{string(hold.Value), string(hold.OwnerId), hold.Token}
 		}
 	}
 	return Leader{}

@@ -26,31 +26,40 @@ type Holder struct {
 
 // Read returns the state of a lock. The read is linearizable, and takes at most Config.Timeout.
 func (c *Client) Read(ctx context.Context, name string) (LockInfo, error) {
+	record, err := c.readLockInTime(ctx, name)
+	return newLockInfo(record), err
+}
+
+func (c *Client) readLockInTime(ctx context.Context, name string) (*pb.LockRecord, error) {
 	limited, cancel := context.WithTimeout(ctx, c.config.Timeout)
 	defer cancel()
-	info, _, err := c.readLock(limited, name)
+	record, _, err := c.readLock(limited, name)
 	if err != nil && ctx.Err() != nil {
 		err = ctx.Err()
 	}
-	return info, err
+	return record, err
 }
 
 // readLock returns the state of a lock, and the log index of that state.
-func (c *Client) readLock(ctx context.Context, name string) (LockInfo, uint64, error) {
+func (c *Client) readLock(ctx context.Context, name string) (*pb.LockRecord, uint64, error) {
 	if err := checkName(len(name)); err != nil {
-		return LockInfo{}, 0, err
+		return nil, 0, err
 	}
 	message, err := c.read(ctx, fmt.Sprintf("cannot read lock %q", name), opGetLock, &pb.GetLockRequest{Name: []byte(name)})
 	reply, _ := message.(*pb.GetLockReply)
-	return newLockInfo(reply.GetLock()), reply.GetStamp().GetAppliedIndex(), err
+	return reply.GetLock(), reply.GetStamp().GetAppliedIndex(), err
+}
+
+func holdsOf(record *pb.LockRecord) []*pb.HoldRecord {
+	if len(record.GetHolds()) == 0 && record.GetToken() != 0 { // Nodes before 0.2.0 list no holds.
+		return []*pb.HoldRecord{{OwnerId: record.OwnerId, Token: record.Token, Mode: pb.LockMode_LOCK_MODE_EXCLUSIVE}}
+	}
+	return record.GetHolds()
 }
 
 func newLockInfo(record *pb.LockRecord) LockInfo {
 	info := LockInfo{Waiters: int(record.GetWaiters())}
-	if len(record.GetHolds()) == 0 && record.GetToken() != 0 { // Nodes before 0.2.0 list no holds.
-		info.Holders = []Holder{{Owner: string(record.OwnerId), Token: record.Token}}
-	}
-	for _, hold := range record.GetHolds() {
+	for _, hold := range holdsOf(record) {
 		if hold.IsClosed || hold.IsRevoked {
 			info.Delayed = true
 		} else if hold.Token != 0 { // Otherwise it is a reservation.
