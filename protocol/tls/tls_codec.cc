@@ -20,7 +20,8 @@
 namespace lockd::tls {
 namespace {
 
-constexpr size_t kRecordBytesMax = 16 * 1024;
+// Less than a record, because a client reads on threads of the program, whose stacks may be small.
+constexpr size_t kReadBytesMax = 2048;
 // After the handshake, a peer may send kServiceMessagesMax TLS control messages, plus one for every
 // kBytesPerServiceMessage bytes that it has sent. Normal peers send a few TLS session tickets at
 // first and update their keys only after gigabytes.
@@ -250,16 +251,16 @@ absl::Status TlsCodec::OnEstablished() {
 }
 
 absl::Status TlsCodec::Read(std::string* plaintext) {
-  std::array<char, kRecordBytesMax> record;
+  std::array<char, kReadBytesMax> chunk;
   for (;;) {
     ClearErrors();
     size_t count = 0;
-    const int result = SSL_read_ex(connection_, record.data(), record.size(), &count);
+    const int result = SSL_read_ex(connection_, chunk.data(), chunk.size(), &count);
     if (service_messages_ > kServiceMessagesMax + received_bytes_ / kBytesPerServiceMessage) {
       return Fail(absl::UnauthenticatedError("sent too many TLS control messages without data"));
     }
     if (result == 1) {
-      plaintext->append(record.data(), count);
+      plaintext->append(chunk.data(), count);
       if (input_.empty() && SSL_has_pending(connection_) == 0) return absl::OkStatus();
       continue;
     }

@@ -167,6 +167,10 @@ class Tls(InFolder):
         self.succeed(*C99, "-pthread", HERE / "processes.c", *self.flags("lockd-c"))
         self.succeed("./a.out", "exit", **self.settings)
 
+    def test_c_locks_on_a_small_stack(self):
+        self.succeed(*C99, "-pthread", HERE / "processes.c", *self.flags("lockd-c"))
+        self.succeed("./a.out", "small_stack", **self.settings)
+
     def test_cpp_connects_during_exit(self):
         self.write("main.cc", """#include <lockd/blocking_client.h>
             #include <cstdlib>

@@ -142,6 +142,22 @@ static void test_descriptors(void) {
   EXPECT(lockd_release(take("descriptors")) == LOCKD_OK);
 }
 
+static void* lock_repeatedly(void* unused) {
+  for (int i = 0; i < 20; ++i) EXPECT(lockd_release(take("stack")) == LOCKD_OK);
+  return unused;
+}
+
+static void test_small_stack(void) {
+  pthread_t thread;
+  pthread_attr_t attributes;
+  open_client();
+  lock_repeatedly(NULL); /* Lazy binding needs an amount of stack that depends on the processor. */
+  pthread_attr_init(&attributes);
+  EXPECT(pthread_attr_setstacksize(&attributes, (size_t)sysconf(_SC_THREAD_STACK_MIN) + 8192) == 0);
+  EXPECT(pthread_create(&thread, &attributes, lock_repeatedly, NULL) == 0);
+  pthread_join(thread, NULL);
+}
+
 static void lock_at_exit(void) {
   EXPECT(lockd_release(take("exit")) == LOCKD_OK);
   EXPECT(lockd_release(NULL) == LOCKD_INVALID && strstr(lockd_last_error(), "NULL"));
@@ -165,7 +181,7 @@ int main(int argc, char** argv) {
     const char* name;
     void (*run)(void);
   } cases[] = {{"fork", test_fork}, {"signals", test_signals}, {"pthread_cancel", test_pthread_cancel},
-               {"descriptors", test_descriptors}, {"exit", test_exit}};
+               {"descriptors", test_descriptors}, {"small_stack", test_small_stack}, {"exit", test_exit}};
   for (size_t i = 0; argc == 2 && i < sizeof cases / sizeof cases[0]; ++i) {
     if (strcmp(argv[1], cases[i].name) != 0) continue;
     cases[i].run();
