@@ -12,7 +12,7 @@
 namespace lockd::c {
 namespace {
 
-// The I/O thread inherits the signal mask, and passes it on to the callback threads.
+// Callbacks run with the signal mask of the thread that creates the client.
 std::unique_ptr<BlockingClient> StartWithoutSignals(ClientOptions options) {
   const BlockedSignals blocked;
   return std::make_unique<BlockingClient>(std::move(options));

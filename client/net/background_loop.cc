@@ -7,6 +7,7 @@
 #include <lockd/completion.h>
 #include "client/net/boot_timer.h"
 #include "client/net/environment.h"
+#include "protocol/base/blocked_signals.h"
 #include "protocol/base/check.h"
 
 namespace lockd::internal {
@@ -20,6 +21,13 @@ namespace {
 asio::io_context& WithReactor(asio::io_context& context) {
   const client::BootTimer timer(context);
   return context;
+}
+
+// While a caller blocks signals (caller_io.h), the system delivers them to any other thread. On the
+// I/O thread, a handler would delay keep-alives, and could not call exit().
+std::thread StartIoThread(asio::io_context& context) {
+  const BlockedSignals blocked;
+  return std::thread([&context] { context.run(); });
 }
 
 }  // namespace
@@ -46,7 +54,7 @@ std::shared_ptr<BackgroundLoop> BackgroundLoop::Start() {
 BackgroundLoop::BackgroundLoop()
     : callbacks_(std::make_shared<client::CallbackThread>()),
       work_(asio::make_work_guard(WithReactor(context_))),
-      thread_([this] { context_.run(); }) {}
+      thread_(StartIoThread(context_)) {}
 
 BackgroundLoop::~BackgroundLoop() {
   LOCKD_CHECK(!thread_.joinable(), "destroyed before Stop");

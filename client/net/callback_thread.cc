@@ -103,6 +103,7 @@ void CallbackThread::Finish() {
 // The threads are detached, because a callback may destroy the client that would join them.
 void CallbackThread::Spawn(void (CallbackThread::*body)()) {
   ++threads_;
+  const BlockedSignals blocked;
   std::thread([self = shared_from_this(), body] {
     current_callbacks = self.get();
     (*self.*body)();
@@ -150,7 +151,10 @@ void CallbackThread::StandBy() {
 void CallbackThread::Run(Callback callback) {
   ++running_;
   mutex_.Unlock();
-  RunAndReport(std::move(callback));
+  {
+    const BlockedSignals as_in_program(program_mask_);
+    RunAndReport(std::move(callback));
+  }
   mutex_.Lock();
   if (--running_ == 0) is_left_running_ = false;
   ++activity_;

@@ -5,6 +5,9 @@
 // stop requests are pending, a standby thread watches them, and delivers them itself if they make
 // no progress.
 //
+// The threads block signals while they are idle. A callback, and any process that it starts, has
+// the signal mask of the thread that created this object.
+//
 // Threading: any (locked).
 #ifndef LOCKD_CLIENT_NET_CALLBACK_THREAD_H_
 #define LOCKD_CLIENT_NET_CALLBACK_THREAD_H_
@@ -20,6 +23,7 @@
 
 #include "absl/functional/any_invocable.h"
 #include "client/net/forks.h"
+#include "protocol/base/blocked_signals.h"
 #include "protocol/base/mutex.h"
 
 namespace lockd::client {
@@ -65,6 +69,7 @@ class CallbackThread : public std::enable_shared_from_this<CallbackThread> {
   bool IsIdle() ABSL_LOCKS_EXCLUDED(mutex_);
 
   const ProcessMark process_;
+  const sigset_t program_mask_ = BlockedSignals::Current();
   Mutex mutex_;
   CondVar posted_;   // wakes the worker
   CondVar changed_;  // wakes all other threads

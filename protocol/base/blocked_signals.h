@@ -20,9 +20,17 @@ class BlockedSignals {
     }
     pthread_sigmask(SIG_BLOCK, &blocked, &before_);
   }
+  // Blocks exactly the signals in `mask`.
+  explicit BlockedSignals(const sigset_t& mask) { pthread_sigmask(SIG_SETMASK, &mask, &before_); }
   ~BlockedSignals() { pthread_sigmask(SIG_SETMASK, &before_, nullptr); }
   BlockedSignals(const BlockedSignals&) = delete;
   BlockedSignals& operator=(const BlockedSignals&) = delete;
+
+  [[nodiscard]] static sigset_t Current() {
+    sigset_t mask{};
+    pthread_sigmask(SIG_BLOCK, nullptr, &mask);
+    return mask;
+  }
 
  private:
   sigset_t before_{};

@@ -6,6 +6,7 @@
 #include <array>
 #include <atomic>
 #include <boost/asio/bind_executor.hpp>
+#include <boost/asio/post.hpp>
 #include <boost/asio/system_executor.hpp>
 #include <boost/asio/write.hpp>
 #include <csignal>
@@ -157,8 +158,18 @@ TEST(CallerIoTest, NoHandlerOfTheProgramRunsInsideABlockingCall) {
   }
 }
 
-// The first signal starts the callback thread, which would inherit the mask of a caller.
-TEST(CallerIoTest, ACallerDeliversNoSignalOfALock) {
+// Otherwise it would run the handlers of the signals that arrive while a caller blocks them.
+TEST_F(SharedSocket, TheIoThreadBlocksSignals) {
+  std::promise<bool> is_blocked;
+  std::future<bool> result = is_blocked.get_future();
+  boost::asio::post(strand_, [promise = std::move(is_blocked)]() mutable {
+    promise.set_value(IsSignalBlocked());
+  });
+  EXPECT_TRUE(result.get());
+  EXPECT_FALSE(IsSignalBlocked());
+}
+
+TEST(CallerIoTest, ALossThatACallerReadsIsReportedWithTheSignalMaskOfTheProgram) {
   for (int round = 0; round < 5; ++round) {
     ScriptedNode node;
     std::promise<bool> is_blocked;
