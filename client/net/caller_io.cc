@@ -120,21 +120,19 @@ void CallerIo::Wait(absl::FunctionRef<bool()> is_over, Parker& parker) {
 void CallerIo::ReadBriefly(absl::FunctionRef<bool()> is_over, Parker& parker) {
   if (is_over() || has_reader_.exchange(true)) return;
   const absl::Cleanup leave = [this] { has_reader_ = false; };
-  sys::ReadyDescriptors ready;
   for (int reads = 0; reads < kCallerReadsMax && !is_over(); ++reads) {
     size_t count = 0;
-    parker.ParkIn([&] { count = sys::PollReady(set_, &ready, kCallerReadWaitMs); }, event_);
-    if (count == 0 || !RunForSockets(ready, count, &net::SocketPoller::ServeShared)) break;
+    parker.ParkIn([&] { count = sys::PollReady(set_, &ready_, kCallerReadWaitMs); }, event_);
+    if (count == 0 || !RunForSockets(count, &net::SocketPoller::ServeShared)) break;
   }
   // The I/O thread was not told of input that woke this thread, and some of it may remain.
-  RunForSockets(ready, sys::PollReady(set_, &ready), &net::SocketPoller::Recheck);
+  RunForSockets(sys::PollReady(set_, &ready_), &net::SocketPoller::Recheck);
 }
 
-bool CallerIo::RunForSockets(const sys::ReadyDescriptors& ready, size_t count,
-                             void (net::SocketPoller::*function)(int)) {
+bool CallerIo::RunForSockets(size_t count, void (net::SocketPoller::*function)(int)) {
   bool has_run_all = true;
   for (size_t i = 0; i < count; ++i) {
-    const int socket = ready[i].descriptor;
+    const int socket = ready_[i].descriptor;
     if (socket == event_) {
       sys::ClearEvent(event_);
     } else {

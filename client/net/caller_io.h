@@ -10,7 +10,9 @@
 // both threads, one of them finds nothing to read.
 //
 // A signal handler that ran inside the strand could stall the client. Signals are therefore blocked
-// there whenever the client has a hold or a request other than the caller's own.
+// there whenever the client has a hold or a request other than the caller's own. That leaves the
+// few instructions that enter the strand, as with any mutex. Input that has woken a caller just
+// before its handler runs is read together with the next input, at the latest the reply to a ping.
 //
 // Threading: any, except as noted.
 #ifndef LOCKD_CLIENT_NET_CALLER_IO_H_
@@ -47,7 +49,7 @@ class CallerIo {
   // queued for the I/O thread. `own_operations` of the counted operations are the caller's.
   bool Run(absl::AnyInvocable<void()> work, size_t own_operations = 0);
   // Returns true inside Run for this client. There, no code of the program may be called. No thread
-  // may be started either, because it would inherit the caller's signal mask and priority.
+  // may be started either, because it would inherit the caller's priority.
   [[nodiscard]] static bool IsRunning(const internal::BackgroundLoop& background);
 
   // Blocks until `is_over` returns true. Whatever makes it true must also wake `parker`. At first,
@@ -65,9 +67,8 @@ class CallerIo {
 
  private:
   void ReadBriefly(absl::FunctionRef<bool()> is_over, Parker& parker);
-  // Calls the poller's `function` for each socket in `ready`, and returns as Run does.
-  bool RunForSockets(const sys::ReadyDescriptors& ready, size_t count,
-                     void (net::SocketPoller::*function)(int));
+  // Calls the poller's `function` for `count` sockets of ready_, and returns as Run does.
+  bool RunForSockets(size_t count, void (net::SocketPoller::*function)(int));
 
   const Strand strand_;
   internal::BackgroundLoop& background_;
@@ -77,6 +78,7 @@ class CallerIo {
   size_t operations_ = 0;  // loop only
   std::atomic<int> waiters_{0};
   std::atomic<bool> has_reader_{false};
+  sys::ReadyDescriptors ready_{};  // of the reading caller, whose stack may be small
 };
 
 }  // namespace lockd::client

@@ -5,7 +5,6 @@
 #include <openssl/x509.h>
 
 #include <algorithm>
-#include <array>
 #include <cstring>
 #include <utility>
 
@@ -20,8 +19,8 @@
 namespace lockd::tls {
 namespace {
 
-// Less than a record, because a client reads on threads of the program, whose stacks may be small.
-constexpr size_t kReadBytesMax = 2048;
+// The size of a record is known only after the first read from it.
+constexpr size_t kFirstReadBytes = 256;
 // After the handshake, a peer may send kServiceMessagesMax TLS control messages, plus one for every
 // kBytesPerServiceMessage bytes that it has sent. Normal peers send a few TLS session tickets at
 // first and update their keys only after gigabytes.
@@ -251,16 +250,19 @@ absl::Status TlsCodec::OnEstablished() {
 }
 
 absl::Status TlsCodec::Read(std::string* plaintext) {
-  std::array<char, kReadBytesMax> chunk;
   for (;;) {
     ClearErrors();
     size_t count = 0;
-    const int result = SSL_read_ex(connection_, chunk.data(), chunk.size(), &count);
+    // No buffer on the stack: a client reads on threads of the program, whose stacks may be small.
+    const size_t used = plaintext->size();
+    const size_t room = std::max(kFirstReadBytes, static_cast<size_t>(SSL_pending(connection_)));
+    plaintext->resize(used + room);
+    const int result = SSL_read_ex(connection_, plaintext->data() + used, room, &count);
+    plaintext->resize(used + count);
     if (service_messages_ > kServiceMessagesMax + received_bytes_ / kBytesPerServiceMessage) {
       return Fail(absl::UnauthenticatedError("sent too many TLS control messages without data"));
     }
     if (result == 1) {
-      plaintext->append(chunk.data(), count);
       if (input_.empty() && SSL_has_pending(connection_) == 0) return absl::OkStatus();
       continue;
     }

@@ -1,5 +1,5 @@
-// BlockingClient is the client for programs without an event loop. A background thread does the I/O
-// and sends the keep-alives, so the program may compute or block for any length of time.
+// BlockingClient is the client for programs without an event loop. A background thread sends the
+// keep-alives and detects losses, so the program may compute or block for any length of time.
 //
 //   lockd::BlockingClient client({.endpoints = {"node-a:7420"}});
 //   absl::StatusOr<lockd::BlockingSession> session = client.OpenSession({.ttl = 10s});
