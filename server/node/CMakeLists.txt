@@ -80,3 +80,4 @@ lockd_library(lockd_node
     watches/watch_requests.cc
     watches/watches.cc
   DEPS lockd_raft lockd_state lockd_protocol lockd_tls absl::btree absl::flat_hash_map absl::str_format)
+lockd_often_run(lockd_node)

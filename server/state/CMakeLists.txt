@@ -11,3 +11,4 @@ lockd_library(lockd_state
     tables/session_table.cc tables/stored_policy.cc tables/tables.cc
   DEPS lockd_base absl::btree absl::flat_hash_map absl::flat_hash_set absl::hash absl::status
     absl::statusor absl::strings)
+lockd_often_run(lockd_state)

@@ -174,6 +174,15 @@ function(lockd_seldom_run)
   endforeach()
 endfunction()
 
+# lockd_often_run(LIBRARY): a library on the path of every lock. g++ stops inlining when a unit has grown by 40%. A batch
+# reaches that limit early, and then even the moves of strings and vectors are calls. Each option saves about 5% of a
+# leader's instructions.
+function(lockd_often_run library)
+  if(CMAKE_CXX_COMPILER_ID STREQUAL GNU)
+    target_compile_options(${library} PRIVATE "$<$<CONFIG:Release>:--param=inline-unit-growth=200;-O3>")
+  endif()
+endfunction()
+
 # lockd_test_library(NAME SOURCES ... DEPS ...): code that short tests share. Like theirs, it is not optimised.
 function(lockd_test_library name)
   lockd_library(${name} ${ARGN})
