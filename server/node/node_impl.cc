@@ -291,7 +291,7 @@ void Node::Impl::Pump() {
 }
 
 void Node::Impl::CarryOut(raft::Ready ready) {
-  for (const raft::Message& message : ready.messages) peer_links.Send(message);
+  for (raft::Message& message : ready.messages) peer_links.Send(std::move(message));
   if (ready.write) log_writer_.Start(*std::move(ready.write));
   for (const raft::ReadRequest& read : ready.reads) {
     context.outbox.StartDisk(storage::LogRead{

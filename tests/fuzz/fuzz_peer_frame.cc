@@ -58,7 +58,7 @@ void RunOne(Choices& choices) {
   (void)raft::IsWellFormed(*message);
 
   Outbox outbox;
-  SendRaftMessage(*message, PeerLinkId{1}, outbox);
+  RaftSender().Send(*message, PeerLinkId{1}, outbox);
   FrameDecoder decoder(kPeerFrameBytesMax);
   const absl::StatusOr<raft::Message> reread = ParseRaftMessage(kFrom, kTo, Sent(outbox, decoder));
   LOCKD_CHECK(reread.ok() && *reread == *message);

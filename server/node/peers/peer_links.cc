@@ -10,7 +10,6 @@
 #include "protocol/base/exit_status.h"
 #include "protocol/base/reach.h"
 #include "protocol/limits.h"
-#include "server/node/peers/raft_wire.h"
 
 namespace lockd::node {
 namespace {
@@ -560,9 +559,9 @@ absl::btree_map<PeerLinkId, PeerLinks::Link>::const_iterator PeerLinks::LinkTo(N
   return found == links_.end() || formation_.ListensTo(peer) ? found : links_.end();
 }
 
-void PeerLinks::Send(const raft::Message& message) {
+void PeerLinks::Send(raft::Message message) {
   const auto link = LinkTo(message.to);
-  if (link != links_.end()) SendRaftMessage(message, link->first, outbox_);
+  if (link != links_.end()) raft_sender_.Send(std::move(message), link->first, outbox_);
 }
 
 void PeerLinks::Send(const OverrideMessage& message) {

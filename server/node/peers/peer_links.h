@@ -34,6 +34,7 @@
 #include "server/node/peers/digest_wire.h"
 #include "server/node/peers/formation.h"
 #include "server/node/peers/peer_delays.h"
+#include "server/node/peers/raft_wire.h"
 #include "server/node/types.h"
 
 namespace lockd::node {
@@ -132,7 +133,7 @@ class PeerLinks {
 
   // Dropped when there is no good link: the core expects messages to be lost, and so does the
   // digest watch. Its messages are dropped too when one side does not know them.
-  void Send(const raft::Message& message);
+  void Send(raft::Message message);
   void Send(const DigestMessage& message);
   void Send(const OverrideMessage& message);
   void Send(NodeId to, const pb::PeerProbe& probe);
@@ -229,6 +230,7 @@ class PeerLinks {
   std::map<NodeId, Rejection> rejections_;
   std::map<NodeId, Feedback> feedback_;
   absl::btree_map<PeerLinkId, Link> links_;
+  RaftSender raft_sender_;
   std::set<NodeId> refused_;  // when dialled last; not since a link with it came up
   FrameDeadlines<PeerLinkId> frame_deadlines_;
   std::map<NodeId, std::string> warned_;  // last text, by member

@@ -34,8 +34,9 @@ std::pair<Opcode, pb::VoteReply> ToWire(const raft::VoteReply& body) {
   return {Opcode::kVoteReply, std::move(wire)};
 }
 
-std::pair<Opcode, pb::AppendRequest> ToWire(const raft::AppendRequest& body) {
-  pb::AppendRequest wire;
+// Sets everything but the term and the payloads.
+void FillAppend(const raft::AppendRequest& body, pb::AppendRequest& wire) {
+  wire.clear_entries();
   wire.set_prev_index(body.prev_index.value());
   wire.set_prev_term(body.prev_term.value());
   wire.set_commit(body.commit.value());
@@ -46,9 +47,14 @@ std::pair<Opcode, pb::AppendRequest> ToWire(const raft::AppendRequest& body) {
     to->set_index(entry.index.value());
     to->set_kind(static_cast<uint32_t>(entry.kind));
     to->set_time_ms(entry.time.value());
-    to->set_payload(entry.payload);
   }
-  return {Opcode::kAppend, std::move(wire)};
+}
+
+void SwapPayloads(raft::AppendRequest& body, pb::AppendRequest& wire) {
+  int place = 0;
+  for (raft::Entry& entry : body.entries) {
+    entry.payload.swap(*wire.mutable_entries(place++)->mutable_payload());
+  }
 }
 
 std::pair<Opcode, pb::AppendReply> ToWire(const raft::AppendReply& body) {
@@ -195,12 +201,20 @@ raft::SnapshotId SnapshotFromWire(const pb::SnapshotId& wire) {
           .checksum = wire.checksum()};
 }
 
-void SendRaftMessage(const raft::Message& message, PeerLinkId link, Outbox& outbox) {
+void RaftSender::Send(raft::Message message, PeerLinkId link, Outbox& outbox) {
   std::visit(
-      [&](const auto& body) {
-        auto [opcode, wire] = ToWire(body);
-        wire.set_term(message.term.value());
-        outbox.SendToPeer(link, {.opcode = opcode}, wire);
+      [&]<typename Body>(Body& body) {
+        if constexpr (std::is_same_v<Body, raft::AppendRequest>) {
+          FillAppend(body, append_);
+          append_.set_term(message.term.value());
+          SwapPayloads(body, append_);
+          outbox.SendToPeer(link, {.opcode = Opcode::kAppend}, append_);
+          SwapPayloads(body, append_);
+        } else {
+          auto [opcode, wire] = ToWire(body);
+          wire.set_term(message.term.value());
+          outbox.SendToPeer(link, {.opcode = opcode}, wire);
+        }
       },
       message.body);
 }

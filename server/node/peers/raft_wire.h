@@ -16,7 +16,14 @@
 
 namespace lockd::node {
 
-void SendRaftMessage(const raft::Message& message, PeerLinkId link, Outbox& outbox);
+// Encodes messages. It reuses one protobuf message for all appends, so that they do not allocate.
+class RaftSender {
+ public:
+  void Send(raft::Message message, PeerLinkId link, Outbox& outbox);
+
+ private:
+  pb::AppendRequest append_;  // has no payloads between calls
+};
 
 // InvalidArgument: not a Raft frame, or a payload that no node of this version sends. What the
 // message means is for the core to judge.

@@ -73,13 +73,30 @@ TEST(RaftWire, EveryMessageComesBackAsItWas) {
   for (const raft::MessageBody& body : AllBodies()) {
     const raft::Message message{.from = kFrom, .to = kTo, .term = Term{9}, .body = body};
     Outbox outbox;
-    SendRaftMessage(message, PeerLinkId{3}, outbox);
+    RaftSender().Send(message, PeerLinkId{3}, outbox);
     const NodeActions actions = outbox.Take(kNeverLocal);
     ASSERT_EQ(actions.peers.size(), 1u);
     FrameDecoder decoder(kPeerFrameBytesMax);
     const auto parsed = ParseRaftMessage(kFrom, kTo, Decode(decoder, actions.peers[0].bytes));
     ASSERT_TRUE(parsed.ok()) << parsed.status();
     EXPECT_EQ(*parsed, message) << "body " << body.index();
+  }
+}
+
+TEST(RaftWire, AnAppendContainsNothingOfThePreviousOne) {
+  const raft::Entry command{Term{2}, Index{8}, raft::EntryKind::kCommand, ClusterTime{5}, "bytes"};
+  const std::vector<raft::AppendRequest> appends = {
+      {Index{7}, Term{2}, Index{6}, 4, {command, command}}, {{}, {}, {}, 0, {raft::Entry{}}}, {}};
+  RaftSender sender;
+  for (const raft::AppendRequest& append : appends) {
+    const raft::Message message{.from = kFrom, .to = kTo, .term = Term{9}, .body = append};
+    Outbox outbox;
+    sender.Send(message, PeerLinkId{3}, outbox);
+    FrameDecoder decoder(kPeerFrameBytesMax);
+    const NodeActions actions = outbox.Take(kNeverLocal);
+    const auto parsed = ParseRaftMessage(kFrom, kTo, Decode(decoder, actions.peers.at(0).bytes));
+    ASSERT_TRUE(parsed.ok()) << parsed.status();
+    EXPECT_EQ(*parsed, message);
   }
 }
 
