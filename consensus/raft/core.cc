@@ -121,6 +121,7 @@ Message Core::Address(NodeId to, MessageBody body) const {
 }
 
 void Core::Send(NodeId to, MessageBody body) {
+  if (messages_.empty()) messages_.reserve(configuration().voters.size());
   messages_.push_back(Address(to, std::move(body)));
 }
 
@@ -302,18 +303,12 @@ bool Core::HasOutput() const {
 }
 
 void Core::TakeOutput(Ready& ready) {
-  ready.messages = std::move(messages_);
-  ready.released_reads = std::move(released_reads_);
-  ready.reads = std::move(reads_);
-  ready.snapshot_chunks = std::move(snapshot_chunks_);
-  ready.snapshot_replies = std::move(snapshot_replies_);
-  ready.objections = std::move(objections_);
-  messages_.clear();
-  released_reads_.clear();
-  reads_.clear();
-  snapshot_chunks_.clear();
-  snapshot_replies_.clear();
-  objections_.clear();
+  if (!messages_.empty()) ready.messages = std::exchange(messages_, {});
+  if (!released_reads_.empty()) ready.released_reads = std::exchange(released_reads_, {});
+  if (!reads_.empty()) ready.reads = std::exchange(reads_, {});
+  if (!snapshot_chunks_.empty()) ready.snapshot_chunks = std::exchange(snapshot_chunks_, {});
+  if (!snapshot_replies_.empty()) ready.snapshot_replies = std::exchange(snapshot_replies_, {});
+  if (!objections_.empty()) ready.objections = std::exchange(objections_, {});
 }
 
 }  // namespace lockd::raft

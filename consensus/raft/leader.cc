@@ -256,6 +256,7 @@ void Leader::OnHeartbeatReply(Core& core, NodeId from, const HeartbeatReply& rep
 void Leader::MaybeCommit(Core& core) {
   RaftLog& log = core.log();
   const Index before = log.commit_index();
+  if (before == log.last_index()) return;
   const Index reached{ReachedByMajority(core.configuration(), [&](NodeId id) {
     return id == core.id() ? log.durable_index().value() : Find(id)->match_index().value();
   })};

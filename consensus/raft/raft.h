@@ -186,7 +186,7 @@ class Raft {
   // -- state, for the owner's decisions and for status --
   [[nodiscard]] NodeId id() const { return core_.id(); }
   [[nodiscard]] Role role() const;
-  [[nodiscard]] bool is_leader() const { return role() == Role::kLeader; }
+  [[nodiscard]] bool is_leader() const { return std::holds_alternative<Leader>(role_); }
   [[nodiscard]] Term term() const { return core_.term(); }
   [[nodiscard]] NodeId voted_for() const { return core_.voted_for(); }
   [[nodiscard]] NodeId leader_id() const;  // zero: unknown

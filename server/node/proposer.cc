@@ -47,7 +47,7 @@ void Proposer::Propose(bool has_housekeeping) {
   if (!context_.is_serving || (is_member_check_due_ && ProposeMembers())) return;
   is_member_check_due_ = has_housekeeping;
   if (is_transferring()) return;  // ProposeMembers() may have started a transfer.
-  if (ProposeSettings()) return;
+  if (!sources_.setting_changes.empty() && ProposeSettings()) return;
   const bool has_work = CommandsDueAt() <= context_.now ||
                         sources_.keep_alives.due_at() <= context_.now || IsTimeEntryDue();
   if (!has_work) return;

@@ -94,6 +94,8 @@ void Membership::OnStateChanged() {
 }
 
 void Membership::FollowLog() {
+  const bool has_change = context_.raft->configuration_index() > context_.applied.index;
+  if (!std::exchange(has_unapplied_change_, has_change) && !has_change) return;
   std::vector<state::Member> added;
   for (const raft::ConfigurationLog::Placed& placed : context_.raft->configurations().all()) {
     if (placed.index <= context_.applied.index) continue;

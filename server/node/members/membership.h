@@ -54,6 +54,7 @@ class Membership {
   NodeId adopted_last_id_;
   std::vector<state::Member> logged_;
   raft::Index replayed_through_;
+  bool has_unapplied_change_ = false;  // at the last FollowLog()
   // A removed node exits one iteration later, so that its last messages and replies are sent.
   std::optional<std::string> removal_message_;
 };

@@ -90,6 +90,7 @@ void Formation::SetMembers(std::vector<state::Member> members) {
 }
 
 void Formation::RefreshPeers() {
+  RefreshListening();
   std::map<NodeId, state::Member> peers;
   for (const state::Member& member : members_) peers.emplace(member.node_id, member);
   for (const state::Member& member : added_) peers.emplace(member.node_id, member);
@@ -163,6 +164,7 @@ Verdict Formation::OnHello(const PeerClaim& claim) {
   addresses_.OnHello(claim.node_id, claim.peer_address);
   heard.was_empty |= !claim.has_log && claim.cluster_id.is_zero();
   if (!participates_) MaybeParticipate(claim);
+  RefreshListening();
   if (!IsMember(claim.node_id)) RefreshPeers();  // it may be a guest now
   return verdict;
 }
@@ -300,8 +302,16 @@ void Formation::MaybeParticipate(const PeerClaim& claim) {
 
 bool Formation::ListensTo(NodeId peer) const {
   const auto heard = heard_.find(peer);
-  if (!participates_ || heard == heard_.end()) return false;
-  const PeerClaim& claim = heard->second.claim;
+  return heard != heard_.end() && heard->second.is_listened_to;
+}
+
+void Formation::RefreshListening() {
+  for (auto& [node, heard] : heard_) heard.is_listened_to = MayListenTo(heard.claim);
+}
+
+bool Formation::MayListenTo(const PeerClaim& claim) const {
+  if (!participates_) return false;
+  const NodeId peer = claim.node_id;
   // What was acceptable at the hello may not be any more, now that more is applied.
   if (Judge(claim).kind != Verdict::Kind::kAccepted) return false;
   if (!IsMember(peer)) return claim.your_incarnation == incarnation_;

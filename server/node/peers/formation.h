@@ -159,6 +159,7 @@ class Formation {
   struct Heard {
     PeerClaim claim;         // the newest
     bool was_empty = false;  // in this run it once had no log and no cluster
+    bool is_listened_to = false;
   };
 
   // So many nodes that are no members may be heard at a time.
@@ -166,6 +167,9 @@ class Formation {
 
   void SetMembers(std::vector<state::Member> members);
   void RefreshPeers();
+  // Updates the results of ListensTo(). Call after each hello and each change of the members.
+  void RefreshListening();
+  [[nodiscard]] bool MayListenTo(const PeerClaim& claim) const;
   // By what is applied or by a change in the log.
   [[nodiscard]] bool IsMember(NodeId node) const;
   [[nodiscard]] Verdict Judge(const PeerClaim& claim) const;

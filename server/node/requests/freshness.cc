@@ -18,7 +18,9 @@ void Freshness::OnStepped(const Sign& sign, const raft::Raft& raft) {
   if (sign.term != raft.term()) return;
   if (raft.is_leader() ? !sign.is_answer : raft.leader_id() != sign.from) return;
   ForgetOtherOffice(raft);
-  heard_.insert(sign.from);
+  if (std::find(heard_.begin(), heard_.end(), sign.from) == heard_.end()) {
+    heard_.push_back(sign.from);
+  }
 }
 
 void Freshness::ForgetOtherOffice(const raft::Raft& raft) {
@@ -28,20 +30,32 @@ void Freshness::ForgetOtherOffice(const raft::Raft& raft) {
   heard_as_leader_ = raft.is_leader();
 }
 
+void Freshness::UpdateMajority(LocalTime now, const raft::Raft& raft) {
+  // Time alone changes the result only if the leader is a majority by itself.
+  if (heard_.empty() && answered_in_ == raft.term() && majority_of_ == raft.configuration_index() &&
+      raft.configuration().voters.size() > 1) {
+    return;
+  }
+  if (answered_in_ != raft.term()) answered_at_.clear();
+  answered_in_ = raft.term();
+  majority_of_ = raft.configuration_index();
+  for (const NodeId node : heard_) answered_at_[node] = now;
+  const uint64_t by_majority =
+      raft::ReachedByMajority(raft.configuration(), [&](NodeId node) -> uint64_t {
+        if (node == raft.id()) return static_cast<uint64_t>(now.value());
+        const auto found = answered_at_.find(node);
+        return found == answered_at_.end() ? 0 : static_cast<uint64_t>(found->second.value());
+      });
+  majority_answered_at_.reset();
+  if (by_majority != 0) majority_answered_at_ = LocalTime(static_cast<int64_t>(by_majority));
+}
+
 void Freshness::OnTime(LocalTime now, const raft::Raft& raft, raft::Index known_committed) {
   ForgetOtherOffice(raft);
   std::optional<LocalTime> heard_at;
   if (raft.is_leader()) {
-    if (answered_in_ != raft.term()) answered_at_.clear();
-    answered_in_ = raft.term();
-    for (const NodeId node : heard_) answered_at_[node] = now;
-    answered_at_[raft.id()] = now;
-    const uint64_t by_majority =
-        raft::ReachedByMajority(raft.configuration(), [this](NodeId node) -> uint64_t {
-          const auto found = answered_at_.find(node);
-          return found == answered_at_.end() ? 0 : static_cast<uint64_t>(found->second.value());
-        });
-    if (by_majority != 0) heard_at = LocalTime(static_cast<int64_t>(by_majority));
+    UpdateMajority(now, raft);
+    heard_at = majority_answered_at_;
   } else if (!heard_.empty()) {
     heard_at = now;
   }

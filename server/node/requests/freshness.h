@@ -20,7 +20,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
-#include <set>
+#include <vector>
 
 #include "consensus/raft/raft.h"
 #include "consensus/raft/types.h"
@@ -56,12 +56,15 @@ class Freshness {
 
   // What was heard in another term or role than the present one says nothing about it.
   void ForgetOtherOffice(const raft::Raft& raft);
+  void UpdateMajority(LocalTime now, const raft::Raft& raft);
 
-  std::set<NodeId> heard_;  // in this turn: the leader; at a leader: who answered
-  raft::Term heard_in_;     // term and role in which that was
+  std::vector<NodeId> heard_;  // in this turn: the leader; at a leader: who answered
+  raft::Term heard_in_;        // term and role in which that was
   bool heard_as_leader_ = false;
   std::map<NodeId, LocalTime> answered_at_;  // at a leader, in its term
   raft::Term answered_in_;                   // that term
+  std::optional<LocalTime> majority_answered_at_;
+  raft::Index majority_of_;  // the configuration for which that was computed
   std::optional<Mark> next_;
   std::optional<LocalTime> current_as_of_;
 };

@@ -44,6 +44,7 @@ class SettingChanges {
     RequestRef request;
   };
   [[nodiscard]] std::optional<Change> Next();
+  [[nodiscard]] bool empty() const { return waiting_.empty(); }
   void OnProposed(raft::Index index) { proposed_ = index; }
 
   // Fails the queued requests. Call when this node stops being the leader.

@@ -44,6 +44,9 @@ class DeadlineQueue {
 
   [[nodiscard]] bool empty() const { return heap_.empty(); }
   [[nodiscard]] size_t size() const { return heap_.size(); }
+  [[nodiscard]] ClusterTime earliest_time() const {
+    return heap_.empty() ? kNeverCluster : heap_.front().time;
+  }
   // Not when empty.
   [[nodiscard]] Entry earliest() const;
   [[nodiscard]] Entry Get(DeadlineHandle handle) const;

@@ -36,9 +36,7 @@ struct Tables {
     return ClusterTime(time.value() + ServerDurationMs(client_ms));
   }
   // Returns the earliest armed deadline, or kNeverCluster if there is none.
-  [[nodiscard]] ClusterTime NextDeadline() const {
-    return deadlines.empty() ? kNeverCluster : deadlines.earliest().time;
-  }
+  [[nodiscard]] ClusterTime NextDeadline() const { return deadlines.earliest_time(); }
 
   // A session or a hold is dead as soon as its deadline has come, even before it is cleaned up.
   [[nodiscard]] bool IsLive(SessionSlot session) const { return sessions[session].IsLiveAt(time); }
