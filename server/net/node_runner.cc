@@ -57,7 +57,8 @@ NodeRunner::NodeRunner(asio::io_context* io, RunnerOptions options, Callbacks ca
       peer_listener_(io),
       timer_(*io),
       stop_timer_(*io),
-      read_buffer_(kReadBufferBytes) {}
+      read_buffer_(kReadBufferBytes),
+      turn_times_(ThreadCpuNs) {}
 
 NodeRunner::~NodeRunner() {
   if (disk_watch_) disk_watch_->Stop();
@@ -81,7 +82,10 @@ void NodeRunner::Start(std::unique_ptr<node::Node> node, storage::FileSystem* fi
   executor_ = std::make_unique<StorageExecutor>(
       io_, file_system, std::move(store), std::move(snapshots),
       StorageExecutor::Callbacks{
-          .on_write_done = [this](storage::LogWriteDone done) { OnWriteDone(done); },
+          .on_write_done =
+              [this](storage::LogWriteDone done) {
+                if (OnWriteDone(done)) ScheduleTurn();
+              },
           .on_read_done =
               [this](storage::LogReadDone done) {
                 node_->OnReadDone(std::move(done));
@@ -198,49 +202,58 @@ void NodeRunner::Linger() {
 
 void NodeRunner::ScheduleTurn() {
   if (is_turn_scheduled_) return;
-  is_turn_scheduled_ = true;
-  turn_began_ = Now();
-  turn_began_cpu_ns_ = ThreadCpuNs();
-  turn_began_on_ = std::this_thread::get_id();
-  if (turn_began_ - measured_at_ > kMetricsAgeMs * kNanosPerMilli) {
-    RefreshMetrics();
-    RefreshProblems();
-    RefreshProbes();
-  }
+  BeginTurn();
   // Behind everything that is ready now.
   asio::post(*io_, [this] { RunTurn(); });
 }
 
+void NodeRunner::BeginTurn() {
+  is_turn_scheduled_ = true;
+  const LocalTime now = Now();
+  turn_times_.Begin(now);
+  if (now - measured_at_ > kMetricsAgeMs * kNanosPerMilli) {
+    measured_at_ = now;
+    RefreshMetrics();
+    RefreshProblems();
+    RefreshProbes();
+  }
+}
+
 void NodeRunner::RunTurn() {
+  std::optional<storage::LogWrite> own_write;
+  EndTurn(&own_write);
+  if (own_write) WriteHere(*own_write);
+  if (actions_.next_wakeup <= turn_at_) ScheduleTurn();
+}
+
+void NodeRunner::EndTurn(std::optional<storage::LogWrite>* own_write) {
   clients_->ResumePaused();
   is_turn_scheduled_ = false;
   // Some machines' clocks differ a little from one processor to the next.
   turn_at_ = std::max(turn_at_, Now());
   node_->OnTime(turn_at_, WallNow());
-  std::optional<storage::LogWrite> own_write;
-  CarryOut(&own_write);
-  MeasureTurn();
-  if (own_write) {
-    WriteHere(*own_write);
-  } else if (actions_.next_wakeup <= turn_at_) {
-    ScheduleTurn();
-  }
+  CarryOut(own_write);
+  turn_times_.End(Now());
 }
 
 void NodeRunner::WriteHere(const storage::LogWrite& write) {
   std::optional<storage::LogWriteDone> done;
   stand_in_->Cover([&] { done = executor_->WriteHere(write); });
   // Only now, or a write that was submitted meanwhile could be reported before this one.
-  if (done && executor_->ReturnLog()) OnWriteDone(*done);
+  if (!done || !executor_->ReturnLog() || !OnWriteDone(*done) || is_turn_scheduled_) return;
+  // The replies leave before the next poll. A further write goes to a log thread, so that the
+  // sockets wait for one write at most.
+  BeginTurn();
+  EndTurn(nullptr);
 }
 
-void NodeRunner::OnWriteDone(const storage::LogWriteDone& done) {
+bool NodeRunner::OnWriteDone(const storage::LogWriteDone& done) {
   last_write_ns_ = done.took_ns;
   node_->OnWriteDone(done);
   // A follower acknowledges before it does anything else, and mostly has nothing else to do.
   const bool follows = node_->raft().role() == raft::Role::kFollower;
   if (follows) CarryOut();
-  if (!follows || actions_.next_wakeup <= turn_at_) ScheduleTurn();
+  return !follows || actions_.next_wakeup <= turn_at_;
 }
 
 bool NodeRunner::IsForTheLoop(const node::DiskJob& job) const {
@@ -249,7 +262,10 @@ bool NodeRunner::IsForTheLoop(const node::DiskJob& job) const {
     return false;
   size_t bytes = 0;
   for (const raft::Entry& entry : write->entries) bytes += entry.size_bytes();
-  return bytes <= (node_->raft().is_leader() ? kLeadersOwnBytesMax : node::kAppendBytesMax);
+  const raft::Raft& raft = node_->raft();
+  if (!raft.is_leader()) return bytes <= node::kAppendBytesMax;
+  const bool is_sole_voter = raft.configuration().voters.size() == 1;
+  return bytes <= (is_sole_voter ? kSoleVotersOwnBytesMax : kLeadersOwnBytesMax);
 }
 
 void NodeRunner::CarryOut(std::optional<storage::LogWrite>* own_write) {
@@ -331,23 +347,10 @@ void NodeRunner::ArmTimer(LocalTime wakeup) {
   });
 }
 
-void NodeRunner::MeasureTurn() {
-  const auto longest = [](uint64_t& maximum, int64_t ns) {
-    maximum = std::max(maximum, static_cast<uint64_t>(ns) / 1'000);
-  };
-  const int64_t wall_ns = Now() - turn_began_;
-  longest(longest_turn_wall_us_, wall_ns);
-  // To read the CPU time is a system call, and each thread has its own.
-  if (static_cast<uint64_t>(wall_ns) / 1'000 <= longest_turn_cpu_us_) return;
-  if (turn_began_on_ != std::this_thread::get_id()) return;
-  longest(longest_turn_cpu_us_, ThreadCpuNs() - turn_began_cpu_ns_);
-}
-
 void NodeRunner::RefreshMetrics() {
-  measured_at_ = turn_began_;
   MetricValues& metrics = node_->metrics();
-  metrics.Set("longest_turn_wall_us", longest_turn_wall_us_);
-  metrics.Set("longest_turn_cpu_us", longest_turn_cpu_us_);
+  metrics.Set("longest_turn_wall_us", turn_times_.longest_wall_us());
+  metrics.Set("longest_turn_cpu_us", turn_times_.longest_cpu_us());
   metrics.Set("rss_bytes", sys::ResidentBytes());
   metrics.Set("process_cpu_us", ProcessCpuUs());
   metrics.Set("client_connections", clients_->size());

@@ -27,7 +27,6 @@
 #include <memory>
 #include <optional>
 #include <string>
-#include <thread>
 #include <vector>
 
 #include "consensus/storage/file_system.h"
@@ -47,6 +46,7 @@
 #include "server/net/storage_executor.h"
 #include "server/net/tls_identity.h"
 #include "server/net/trust_sweep.h"
+#include "server/net/turn_times.h"
 #include "server/node/node.h"
 
 namespace lockd::net {
@@ -121,18 +121,22 @@ class NodeRunner {
  private:
   void StartTls();
   void ScheduleTurn();
+  void BeginTurn();
+  // Ends the turn, and makes its write if that is for the loop.
   void RunTurn();
+  // Gives the node the time and calls CarryOut.
+  void EndTurn(std::optional<storage::LogWrite>* own_write);
   // All but `own_write`, if that is not null and the turn has one that the loop should make itself.
   void CarryOut(std::optional<storage::LogWrite>* own_write = nullptr);
   [[nodiscard]] bool IsForTheLoop(const node::DiskJob& job) const;
   void WriteHere(const storage::LogWrite& write);
-  void OnWriteDone(const storage::LogWriteDone& done);
+  // Returns true if the node needs a turn.
+  [[nodiscard]] bool OnWriteDone(const storage::LogWriteDone& done);
   void SendToClients();
   void SendToClient(const node::ClientOutput& output);
   // Sends to clients what waits for them, the oldest first: at most so many, the rest by and by.
   void SendOwed(size_t sends_max);
   void ArmTimer(LocalTime wakeup);
-  void MeasureTurn();
   void RefreshMetrics();
   void RefreshProblems();
   void RefreshProbes();
@@ -142,6 +146,9 @@ class NodeRunner {
 
   static constexpr size_t kReadBufferBytes = 256 * 1024;
   static constexpr size_t kLeadersOwnBytesMax = 256;  // of a write: a command or two
+  // A sole voter commits nothing during its write, and reads so few commands in less time than two
+  // thread switches take.
+  static constexpr size_t kSoleVotersOwnBytesMax = 2'048;
   static constexpr int64_t kMetricsAgeMs = 200;
   static constexpr int64_t kFileStallMs = 5'000;
   // So many connections between two refreshes may have overflowed the shortest usual listen queue.
@@ -185,12 +192,8 @@ class NodeRunner {
 
   int64_t last_write_ns_ = 0;  // how long it took
   bool is_turn_scheduled_ = false;
-  LocalTime turn_began_;
   LocalTime turn_at_;  // what the node was told last; never goes back
-  int64_t turn_began_cpu_ns_ = 0;
-  std::thread::id turn_began_on_;
-  uint64_t longest_turn_cpu_us_ = 0;
-  uint64_t longest_turn_wall_us_ = 0;
+  TurnTimes turn_times_;
   LocalTime measured_at_;
   size_t accepted_ = 0;  // client connections since then
 };

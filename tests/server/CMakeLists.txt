@@ -8,7 +8,7 @@ lockd_test(net_test LABEL unit EXTRA
   SOURCES net/client_connections_test.cc net/disk_watch_test.cc net/frame_connection_test.cc net/handshakes_test.cc
     net/listener_test.cc net/node_runner_test.cc net/peer_transport_test.cc net/fallback_thread_test.cc
     net/storage_executor_test.cc http/http_port_test.cc http/metrics_text_test.cc http/router_test.cc http/site_test.cc
-    http/message_test.cc api/exchanges_test.cc api/requests_test.cc
+    net/turn_times_test.cc http/message_test.cc api/exchanges_test.cc api/requests_test.cc
   DEPS lockd_api lockd_certificates lockd_http lockd_node_env nlohmann_json::nlohmann_json
   SLOW "*Idle*:*MissingFolder*:ApiRaces.*")
 add_dependencies(threaded_tests net_test)
