@@ -21,7 +21,7 @@ from nodes import BIN, TIMEOUT, Cluster, SecureCluster
 STRACE = ["strace", "-f", "-c", "-U", "calls,name", "-o"]
 CYCLES = 50  # kCounted of costs_test.cc
 # For one acquire and its release, without sockets and disk: on the leader, on each follower.
-INSTRUCTIONS = {"Costs.OfOneAtATime": (1, 72_000, 35_000), "Costs.OfManyAtOnce": (512, 14_800, 6_400)}
+INSTRUCTIONS = {"Costs.OfOneAtATime": (1, 52_500, 28_800), "Costs.OfManyAtOnce": (512, 13_000, 5_700)}
 # For one check of a name against 1,000 prefixes of a policy.
 PREFIX_CHECK_INSTRUCTIONS = 600
 # For each step of policy_costs_test.cc, with a policy of 2 MiB.
@@ -31,7 +31,9 @@ POLICY_INSTRUCTIONS = {"StageChunk": 1_500_000, "StageDensestChunk": 12_000_000,
 ITERATION_INSTRUCTIONS = 15_000_000
 # For one commit with 1 in flight: on the leader, on each follower. Timers add a little, and more on a slow machine.
 # Passing a write to the WAL thread would add one epoll_ctl and several other calls.
-SYSTEM_CALLS = {"sendto": (3.6, 1.4), "recvfrom": (3.6, 1.4), "pwrite64": (1.1, 1.1), "epoll_ctl": (3.9, 1.8), "all": (29, 16)}
+SYSTEM_CALLS = {"sendto": (3.6, 1.4), "recvfrom": (3.6, 1.4), "pwrite64": (1.1, 1.1), "epoll_ctl": (3.9, 1.8), "all": (25, 16)}
+# For one commit of a single node, with 16 in flight on one connection. Its loop makes these writes too.
+SINGLE_NODE_EPOLL_CTL = 1.8
 # For one acquire and its release in the C++ client, by sessions and cycles in flight. A reading of the clock is three
 # calls of clock_gettime.
 CLIENT = {(1, 1): {"instructions": 25_000, "malloc": 8.6, "clock_gettime": 14},
@@ -155,6 +157,17 @@ class Budgets(unittest.TestCase):
         self.assertGreater(min(longest.values(), default=0), 10_000, "an input was not counted")
         for row, counted in longest.items():
             self.check(f"instructions an iteration, {row}", counted, ITERATION_INSTRUCTIONS)
+
+    def test_system_calls_of_a_single_node(self) -> None:
+        tempfile.tempdir = "/dev/shm"
+        self.addCleanup(setattr, tempfile, "tempdir", None)
+        cluster = Cluster(self, 1, "--segment-bytes=8MiB", "--disk-reserve=0")
+        tracer = self.trace(cluster.nodes[0].pid, cluster.folder / "calls")
+        subprocess.run([BIN / "client_cycles", cluster.endpoints[0], "1", "16", "500"], check=True, timeout=5 * TIMEOUT)
+        tracer.send_signal(signal.SIGINT)
+        tracer.wait(TIMEOUT)
+        calls = calls_per_commit(cluster.folder / "calls")
+        self.check("system calls a commit, epoll_ctl, single node", calls["epoll_ctl"], SINGLE_NODE_EPOLL_CTL)
 
     def test_system_calls(self) -> None:
         # A disk that is fast on every machine, and no election while strace slows the nodes down.

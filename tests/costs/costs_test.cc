@@ -50,7 +50,7 @@ TEST(Allocations, AnEntryMakesFew) {
   const double leader = static_cast<double>(all.leader) / (2 * kCounted);
   const double follower = static_cast<double>(all.followers) / (4 * kCounted);
   std::cout << "[ measured ] " << leader << " on the leader, " << follower << " on a follower\n";
-  EXPECT_LE(leader, 25);
+  EXPECT_LE(leader, 15);
   EXPECT_LE(follower, 14);
 }
 
