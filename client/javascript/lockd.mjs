@@ -120,7 +120,10 @@ async function acquire(cluster, {wait_ms = 0, ...request}, cancel) {
  * @type {(cluster: Cluster, body: LockRequest, grant?: {lease: string}) => Promise<void>}
  */
 async function undo(cluster, body, grant) {
-  const {lease} = grant ?? await call(cluster, "leases", {...body, wait_ms: 0, poll_ms: undefined}, cluster.ttl_ms);
+  // The retries keep the process alive. An unconfirmed lease soon expires anyway, but its delay would outlast it.
+  const hasDelay = body.at_least_ms || body.lock_delay_ms;
+  const limit = hasDelay ? cluster.ttl_ms : Number(body.confirm_within_ms || cluster.ttl_ms);
+  const {lease} = grant ?? await call(cluster, "leases", {...body, wait_ms: 0, poll_ms: undefined}, limit);
   await call(cluster, "leases/release", body.at_least_ms ? {lease, unused: true} : {lease}, cluster.ttl_ms);
 }
 

@@ -58,14 +58,13 @@ class Package(SharedClusterTest):
             await Promise.all(waits.map((wait) => assert.rejects(wait, {{code: "unavailable"}})));
             process.exit();""", cluster)
 
-    def test_timeout_limits_a_try_and_a_read(self):
+    def test_timeout_limits_a_try_and_a_read_and_the_process_then_exits(self):
         self.run_program(f"""
             const options = {{endpoints: "http://{free_address(self)}", ttlMs: 3_600_000}};
             assert.throws(() => new Client({{...options, timeoutMs: 0}}), {{code: "invalid", message: /timeoutMs/}});
             const hasty = new Client({{...options, timeoutMs: 200}});
             await assert.rejects(hasty.tryLock(name), {{code: "unavailable"}});
-            await assert.rejects(hasty.leader(name), {{code: "unavailable"}});
-            process.exit();""")
+            await assert.rejects(hasty.leader(name), {{code: "unavailable"}});""")
 
     def test_names_and_values_mean_the_same_as_in_other_clients(self):
         texts = [self.name + text for text in ("out\\x64", "\\", "Å/../ +%\n😀")]
