@@ -298,6 +298,12 @@ void Bench::EndMeasurement() {
   cli::CollectStatus(
       client_, {.stale = true, .timeout = kLookTimeout},
       [this](std::vector<cli::NodeReport> nodes) {
+        if (std::none_of(nodes.begin(), nodes.end(), [](const cli::NodeReport& node) {
+              return node.status.ok() && !node.status->leader_id.is_zero();
+            })) {
+          std::cerr << "lockbench: the cluster was unavailable at the end; the latencies and "
+                       "errors omit the cycles that were still waiting\n";
+        }
         measurement_.server = ComputeServerCost(before_, {std::move(nodes), meter_.cycles()});
         Close();
       });

@@ -61,7 +61,7 @@ Exit status:
   0  success, even if --rate was not kept
   1  a lock had two owners at once
   2  usage error, or too few file descriptors
-  3  the cluster is unavailable, or no cycle completed
+  3  the cluster is unavailable at the start, or no cycle completed
   4  denied by the policy)";
 
 std::string TakeWorkload(const std::string& text, Workload* workload) {
@@ -111,7 +111,8 @@ void AddLoadFlags(CLI::App& app, Arguments& arguments) {
                 "larger of 1024 and --connections, and one per connection if cached");
   cli::AddCount(app, "--threads", &arguments.threads, 1, kThreadsMax,
                 "use the blocking API: this many threads share a BlockingClient, and each locks "
-                "and unlocks a Lockable; replaces --in-flight");
+                "and unlocks a Lockable; not with --in-flight, --rate, --readers, "
+                "--locks-per-request or --timeline");
   cli::AddCount(
       app, "--connections", &arguments.connections, 1, kConnectionsMax,
       "number of sessions, each with its own connection; those beyond --in-flight stay "

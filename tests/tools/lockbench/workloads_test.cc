@@ -158,6 +158,20 @@ TEST_F(Workloads, AsManyConnectionsWorkAsTheLimitOfDescriptorsIsSaidToAllow) {
   EXPECT_GT(report["server_rss_bytes"], 0) << "no descriptor was left to ask for the status";
 }
 
+TEST(Outage, IsReportedIfItLastsToTheEnd) {
+  Cluster cluster(1);
+  cluster.StartAllAlike();
+  Process bench = StartBench(cluster, {"--threads", "2", "--hold", "50ms", "--seconds", "600"});
+  BlockingClient client(cluster.client_options());
+  ASSERT_TRUE(Eventually([&] {
+    const auto locks = client.ListLocks("b");
+    return locks.ok() && !locks->empty();
+  }));
+  cluster.Kill(0);
+  bench.Signal(SIGINT);
+  EXPECT_NE(bench.AwaitError("unavailable at the end"), "");
+}
+
 TEST(Outage, TheTimelineShowsAKilledLeaderAndItsReturn) {
   Cluster cluster(3);
   cluster.StartAllAlike();
