@@ -9,11 +9,13 @@
 #include <boost/asio/steady_timer.hpp>
 #include <chrono>
 #include <csignal>
+#include <cstdlib>
 #include <iostream>
 #include <memory>
 #include <nlohmann/json.hpp>
 #include <optional>
 #include <string>
+#include <system_error>
 #include <utility>
 
 #include <lockd/client.h>
@@ -351,7 +353,13 @@ int RunBench(const Arguments& arguments) {
     }
   }
   Bench bench(arguments);
-  return bench.Run();
+  try {
+    return bench.Run();
+  } catch (const std::system_error& error) {
+    if (error.code() != std::errc::resource_unavailable_try_again) throw;
+    std::cerr << "lockbench: cannot start another thread; use fewer, or raise ulimit -u and -v\n";
+    std::_Exit(kExitUsage);  // Closing the sessions would need a thread too, so they expire.
+  }
 }
 
 }  // namespace lockd::lockbench

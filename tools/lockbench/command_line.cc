@@ -60,7 +60,7 @@ constexpr char kStatuses[] =
 Exit status:
   0  success, even if --rate was not kept
   1  a lock had two owners at once
-  2  usage error, or too few file descriptors
+  2  usage error, or too few file descriptors or threads
   3  the cluster is unavailable at the start, or no cycle completed
   4  denied by the policy)";
 
