@@ -21,7 +21,7 @@ ROOT = Path(__file__).resolve().parents[2]
 PAGES = ("README.md", "docs/reference/figures.md")
 CHART = "docs/reference/figures.svg"
 BLOCK = re.compile(r"(<!-- figures: (\S+) -->\n).*?(<!-- end -->)", re.DOTALL)
-ZOOKEEPER = "/usr/share/java/zookeeper.jar:/usr/share/java/slf4j-simple.jar"
+ZOOKEEPER = "/usr/share/java/zookeeper.jar:/usr/share/java/slf4j-nop.jar"
 MEASUREMENT_FAILED = 3  # an exit status of lockbench compare
 
 
