@@ -88,6 +88,10 @@ job_java() {
   tools/install_packages java
   build_programs
   client/java/build.sh --full
+  # Debian's JDK has no virtual threads.
+  command -v micromamba >/dev/null || die 2 "micromamba is missing; it installs a newer JDK from conda-forge"
+  micromamba create --quiet --yes --prefix "$root/build/jdk" --override-channels --channel conda-forge openjdk=21.0.10
+  build/jdk/bin/java -cp build/java/tools.jar:build/java/tests:/usr/share/java/junit4.jar org.junit.runner.JUnitCore lockd.CostsTest
 }
 
 job_http() {

@@ -30,6 +30,12 @@ thread_local constinit std::atomic<const internal::BackgroundLoop*> loop_in_run{
 // Called by CallerExecutor when the thread has got the strand.
 thread_local constinit const absl::FunctionRef<void()>* on_strand_entered = nullptr;
 
+// The session and OpenSSL need about 10 KiB more than a thread that only waits.
+bool HasStackForIo() {
+  thread_local const bool has_stack = sys::ThreadStackBytes() >= size_t{64} * 1024;
+  return has_stack;
+}
+
 // Runs a function in the calling thread. What must not run inline goes to the io_context, as do the
 // handlers that reach a strand while it is busy.
 class CallerExecutor {
@@ -80,7 +86,7 @@ CallerIo::~CallerIo() {
 
 bool CallerIo::Run(absl::AnyInvocable<void()> work, size_t own_operations) {
   bool has_run = false;
-  if (loop_in_run != nullptr || background_.is_stopping() ||
+  if (loop_in_run != nullptr || !HasStackForIo() || background_.is_stopping() ||
       strand_.get_inner_executor().running_in_this_thread()) {
     boost::asio::post(strand_, std::move(work));
   } else {
@@ -113,7 +119,7 @@ bool CallerIo::IsRunning(const internal::BackgroundLoop& background) {
 
 void CallerIo::Wait(absl::FunctionRef<bool()> is_over, Parker& parker) {
   const absl::Cleanup leave = [this] { --waiters_; };
-  if (++waiters_ <= kWaitersForReadingMax) ReadBriefly(is_over, parker);
+  if (++waiters_ <= kWaitersForReadingMax && HasStackForIo()) ReadBriefly(is_over, parker);
   while (!is_over()) parker.Park();
 }
 

@@ -153,7 +153,7 @@ static void test_small_stack(void) {
   open_client();
   lock_repeatedly(NULL); /* Lazy binding needs an amount of stack that depends on the processor. */
   pthread_attr_init(&attributes);
-  EXPECT(pthread_attr_setstacksize(&attributes, (size_t)sysconf(_SC_THREAD_STACK_MIN) + 8192) == 0);
+  EXPECT(pthread_attr_setstacksize(&attributes, (size_t)sysconf(_SC_THREAD_STACK_MIN)) == 0);
   EXPECT(pthread_create(&thread, &attributes, lock_repeatedly, NULL) == 0);
   pthread_join(thread, NULL);
 }
