@@ -356,7 +356,7 @@ int RunBench(const Arguments& arguments) {
   try {
     return bench.Run();
   } catch (const std::system_error& error) {
-    if (error.code() != std::errc::resource_unavailable_try_again) throw;
+    LOCKD_CHECK(error.code() == std::errc::resource_unavailable_try_again, error.what());
     std::cerr << "lockbench: cannot start another thread; use fewer, or raise ulimit -u and -v\n";
     std::_Exit(kExitUsage);  // Closing the sessions would need a thread too, so they expire.
   }
