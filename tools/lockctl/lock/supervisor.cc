@@ -35,6 +35,7 @@ Supervisor::Supervisor(boost::asio::io_context& context, const LockArguments& lo
       job_poll_(context) {}
 
 absl::Status Supervisor::Start(const Hold& hold) {
+  last_check_ = BootClock::now();  // A pause can begin before Child::Start returns.
   absl::StatusOr<Child> child =
       Child::Start(lock_.command, CommandEnvironment(lock_, hold), job_.has_terminal(),
                    job_.TerminalForCommand(), command_mask_);
@@ -45,7 +46,6 @@ absl::Status Supervisor::Start(const Hold& hold) {
   loss_ = Loss::kNone;
   was_told_to_end_ = false;
   had_terminal_ = false;
-  last_check_ = BootClock::now();
   pause_.reset();
   first_term_.reset();
   job_.OnCommandStarted(child_->group());
