@@ -176,6 +176,10 @@ std::string Cluster::ReadLog(size_t node) const {
   return text.str();
 }
 
+bool Cluster::AwaitLog(size_t node, const std::string& text) const {
+  return Eventually([&] { return ReadLog(node).find(text) != std::string::npos; });
+}
+
 std::vector<std::string> Cluster::Flags(size_t node) const {
   std::vector<std::string> flags =
       start_lines_.count(node) > 0 ? FlagsOfLine(node) : FlagsOfFounder(node);

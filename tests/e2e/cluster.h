@@ -97,6 +97,8 @@ class Cluster {
   [[nodiscard]] std::vector<std::string> Flags(size_t node) const;
   [[nodiscard]] std::string log_path(size_t node) const;
   [[nodiscard]] std::string ReadLog(size_t node) const;
+  // Waits for `text` in the log, which a running node writes on another thread.
+  [[nodiscard]] bool AwaitLog(size_t node, const std::string& text) const;
 
   [[nodiscard]] ClientOptions client_options() const;
   // The node that leads and serves, waiting for one; fails the test when none comes.

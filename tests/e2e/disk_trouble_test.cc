@@ -173,8 +173,8 @@ TEST_F(DiskTroubleTest, ALeaderLowOnSpaceTakesNoNewWorkUntilSpaceIsBack) {
   auto later = std::async(std::launch::async, [&] { return session_->Acquire("later"); });
   disks_[0].End();
   EXPECT_EQ(later.get().status, AcquireStatus::kGranted);
-  EXPECT_THAT(cluster_->ReadLog(0), HasSubstr("disk space is low: 15 MiB free"));
-  EXPECT_THAT(cluster_->ReadLog(0), HasSubstr("disk space has recovered"));
+  EXPECT_TRUE(cluster_->AwaitLog(0, "disk space is low: 15 MiB free"));
+  EXPECT_TRUE(cluster_->AwaitLog(0, "disk space has recovered"));
 }
 
 TEST_F(DiskTroubleTest, ALeaderLowOnSpaceHandsOverWhileOthersHaveSome) {
@@ -187,7 +187,7 @@ TEST_F(DiskTroubleTest, ALeaderLowOnSpaceHandsOverWhileOthersHaveSome) {
       Eventually([&] { return Status(full).disk_is_low && Status(full).role != "leader"; }));
   EXPECT_EQ(session_->Acquire("new work").status, AcquireStatus::kGranted);
   EXPECT_TRUE(held.lock.held());
-  EXPECT_THAT(cluster_->ReadLog(full), HasSubstr("transferring leadership to node"));
+  EXPECT_TRUE(cluster_->AwaitLog(full, "transferring leadership to node"));
 }
 
 TEST_F(DiskTroubleTest, ALeaderGrantsWhileItsSyncHangsAndThenTransfersLeadership) {
@@ -199,7 +199,7 @@ TEST_F(DiskTroubleTest, ALeaderGrantsWhileItsSyncHangsAndThenTransfersLeadership
   }
   EXPECT_EQ(Status(leader_).role, "leader");
   EXPECT_TRUE(Eventually([&] { return Status(leader_).role == "follower"; }));
-  EXPECT_THAT(cluster_->ReadLog(leader_), HasSubstr("has a faster disk"));
+  EXPECT_TRUE(cluster_->AwaitLog(leader_, "has a faster disk"));
   EXPECT_EQ(session_->Acquire("afterwards").status, AcquireStatus::kGranted);
   disks_[leader_].End();
   cluster_->WaitUntilAlike();

@@ -22,7 +22,6 @@
 namespace lockd::e2e {
 namespace {
 
-using ::testing::HasSubstr;
 using ::testing::Not;
 
 // A socket as the kernel lists it.
@@ -179,7 +178,7 @@ TEST(HostileFlood, TooFewDescriptorsAreRefusedAtTheStart) {
   cluster.set_descriptors_max(64);
   cluster.Start(0);
   EXPECT_EQ(cluster.process(0).Await(), 2);
-  EXPECT_THAT(cluster.ReadLog(0), HasSubstr("ulimit -n"));
+  EXPECT_TRUE(cluster.AwaitLog(0, "ulimit -n"));
 }
 
 // N-07: silent strangers hold every place of the peer port. A member that comes back finds one all

@@ -60,7 +60,7 @@ TEST(NodeLog, HasAnotherLevelAfterAHangUp) {
     return cluster.ReadLog(0).find("after a restart: retry-after (100ms -> 7ms)") !=
            std::string::npos;
   }));
-  EXPECT_THAT(cluster.ReadLog(0), HasSubstr("the log level is info"));
+  EXPECT_TRUE(cluster.AwaitLog(0, "the log level is info"));
   EXPECT_EQ(cluster.Stop(0), 0);
 }
 

@@ -303,7 +303,7 @@ TEST(Membership, ADamagedReplicaComesBackAsANewMemberAndItsOldDirectoryStays) {
   }
   ASSERT_EQ(aside.size(), 1u);
   EXPECT_EQ(FilesIn(aside.front()), files);
-  EXPECT_THAT(cluster.ReadLog(damaged), HasSubstr(aside.front().string()));
+  EXPECT_TRUE(cluster.AwaitLog(damaged, aside.front().string()));
 }
 
 // Behind a new address that it does not know of itself: a port is forwarded, say.

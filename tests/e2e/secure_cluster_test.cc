@@ -107,7 +107,7 @@ TEST(SecureCluster, ServesWhoeverHasACertificateOfItsAuthority) {
   options.tls = files.Client();
   options.endpoints = {cluster.peer_address(0)};
   EXPECT_THAT(FailureOf(options), HasSubstr("refuses this program's certificate"));
-  EXPECT_THAT(cluster.ReadLog(0), HasSubstr("has a client certificate (billing)"));
+  EXPECT_TRUE(cluster.AwaitLog(0, "has a client certificate (billing)"));
 }
 
 // Runs the first commands of the document verbatim, except for the directory and the ports.

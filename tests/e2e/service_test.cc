@@ -11,7 +11,6 @@
 namespace lockd::e2e {
 namespace {
 
-using ::testing::HasSubstr;
 using testing::ServiceSocket;
 
 class Service : public ::testing::Test {
@@ -64,8 +63,8 @@ TEST_F(Service, ANodeRunsWhereNobodyListens) {
     cluster.WaitForLeader();
     EXPECT_EQ(cluster.Stop(0), 0) << socket;
   }
-  EXPECT_THAT(cluster.ReadLog(0),
-              HasSubstr("ignoring NOTIFY_SOCKET, which is not a valid socket name: vsock"));
+  EXPECT_TRUE(
+      cluster.AwaitLog(0, "ignoring NOTIFY_SOCKET, which is not a valid socket name: vsock"));
 }
 
 }  // namespace

@@ -17,7 +17,6 @@
 namespace lockd::e2e {
 namespace {
 
-using ::testing::HasSubstr;
 using ::testing::StartsWith;
 
 uint64_t BytesIn(const std::filesystem::path& directory) {
@@ -85,7 +84,7 @@ TEST_F(Snapshots, AFollowerThatWasAwayCatchesUpWithOneAndAllRestartFromThem) {
   cluster_.WaitUntilAlike();
   EXPECT_EQ(Status(follower).snapshots_received, 1u);
   EXPECT_GT(Status(follower).first_index, last);
-  EXPECT_THAT(cluster_.ReadLog(follower), HasSubstr("installed from the leader's snapshot"));
+  EXPECT_TRUE(cluster_.AwaitLog(follower, "installed from the leader's snapshot"));
   Churn(64);
   cluster_.WaitUntilAlike();
   for (size_t node = 0; node < 3; ++node) {
@@ -100,7 +99,7 @@ TEST_F(Snapshots, AFollowerThatWasAwayCatchesUpWithOneAndAllRestartFromThem) {
   cluster_.WaitUntilAlike();
   for (size_t node = 0; node < 3; ++node) {
     EXPECT_GT(Status(node).snapshot_index, 0u);
-    EXPECT_THAT(cluster_.ReadLog(node), HasSubstr(" loaded: "));
+    EXPECT_TRUE(cluster_.AwaitLog(node, " loaded: "));
   }
 }
 

@@ -14,8 +14,6 @@
 namespace lockd::e2e {
 namespace {
 
-using ::testing::HasSubstr;
-
 // Sends one request at a time to one node.
 class Asker {
  public:
@@ -99,7 +97,7 @@ TEST(Watching, GoesOnAtAnotherNodeAfterAFailoverAndSeesAnOperatorsUnlock) {
   EXPECT_TRUE(Eventually([&] {
     return cluster.ReadLog(next).find("an operator unlocks \"jobs/7\"") != std::string::npos;
   }));
-  EXPECT_THAT(cluster.ReadLog(next), HasSubstr(R"(by "root@ops-1", because "two\x0alines")"));
+  EXPECT_TRUE(cluster.AwaitLog(next, R"(by "root@ops-1", because "two\x0alines")"));
 }
 
 }  // namespace
