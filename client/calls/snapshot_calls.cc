@@ -78,6 +78,7 @@ absl::Status CallSink(Client::SnapshotSink& sink, absl::string_view content) {
 }
 
 // A BlockingClient runs the sink on its callback thread, so that a slow disk delays no keep-alive.
+// NOLINTBEGIN(clang-analyzer-core.NullDereference): clang 14 treats Asio's promise as uninitialized
 asio::awaitable<absl::Status> FeedSink(const client::Loop& loop, Client::SnapshotSink& sink,
                                        absl::string_view content) {
   if (loop.background == nullptr) co_return CallSink(sink, content);
@@ -94,6 +95,7 @@ asio::awaitable<absl::Status> FeedSink(const client::Loop& loop, Client::Snapsho
           start, asio::use_awaitable);
   co_return status;
 }
+// NOLINTEND(clang-analyzer-core.NullDereference)
 
 }  // namespace
 
