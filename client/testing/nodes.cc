@@ -37,6 +37,14 @@ node::NodeOptions OptionsOf(uint64_t id) {
   return options;
 }
 
+// Clients reach all of these nodes or none, so the nodes have no relays and must not agree to one.
+std::string HelloWithoutRelay(absl::string_view payload) {
+  pb::ClientHello hello;
+  LOCKD_CHECK(hello.ParseFromString(std::string(payload)), "a malformed hello");
+  hello.set_features(hello.features() & ~kClientFeatureRelay);
+  return hello.SerializeAsString();
+}
+
 }  // namespace
 
 Nodes::Nodes(size_t count, LocalTime now, WallTime wall_now)
@@ -147,6 +155,8 @@ void Nodes::Send(ConnectionId connection, absl::string_view bytes) {
     if (result == FrameDecoder::Result::kNeedMore) return;
     const Opcode opcode = frame.header.opcode;
     client.is_session |= opcode == Opcode::kOpenSession || opcode == Opcode::kAttachSession;
+    std::string hello;
+    if (opcode == Opcode::kHello) frame.payload = hello = HelloWithoutRelay(frame.payload);
     node.OnClientFrame(connection, frame);
   }
 }

@@ -230,6 +230,24 @@ TEST_F(FakeClusterTest, ACachedLockWaitsForTheEndOfAJeopardy) {
   cached.unlock();
 }
 
+TEST(FakeClusterOfThree, ServesAClientSoonAfterEachShortOutage) {
+  testing::FakeCluster cluster(3);
+  BlockingClient client(cluster.client_options());
+  const absl::StatusOr<BlockingSession> session = client.OpenSession();
+  ASSERT_TRUE(session.ok());
+  const AcquireResult held = session->Acquire("invoice");
+  for (auto outage = 500ms; outage <= 1'500ms; outage += 100ms) {
+    cluster.SetUnreachable(true);
+    cluster.Advance(outage);
+    cluster.SetUnreachable(false);
+    const BootClock::time_point before = BootClock::now();
+    EXPECT_TRUE(session->Acquire("other").granted());
+    EXPECT_LE(BootClock::now() - before, 1s) << outage.count();
+    cluster.Advance(5s);
+  }
+  EXPECT_TRUE(held.lock.held());
+}
+
 TEST_F(FakeClusterTest, AWatchWaitsInVainAtNoCost) {
   const BlockingWatch watch = client_.Watch({.name = "invoice"});
   while (watch.Next(1ms).ok()) {  // skips the initial state
