@@ -335,6 +335,7 @@ void SessionCore::Flush(LocalTime now) {
     fsm_.OnLost(now);
     fsm_.Close(now);
   }
+  if (standbys_ != nullptr) fsm_.RelyOnStandbys(standbys_->AwaitsNotice());
   const bool is_caller = loop_.IsRunByCaller();
   for (int round = 1;; ++round) {
     flush_again_ = false;

@@ -37,6 +37,7 @@ class Standbys final : public Connection::Listener {
   [[nodiscard]] std::shared_ptr<Connection> Take(LocalTime now, absl::string_view leader,
                                                  std::string* address);
   [[nodiscard]] bool IsWorthWaiting(LocalTime now) const { return plan_.IsWorthWaiting(now); }
+  [[nodiscard]] bool AwaitsNotice() const { return plan_.AwaitsNotice(); }
   // Closes all standbys, and must be the last call on this object. Unlike the destructor, it also
   // lets the DialQueue start the dials of other sessions that were waiting behind these.
   void CloseAll();

@@ -109,6 +109,8 @@ class SessionFsm {
                       const LinkIdentity& identity = {}) {
     link_.OnStandbyTaken(now, link, address, identity);
   }
+  // While a standby would announce a new leader, the session probes its own node less eagerly.
+  void RelyOnStandbys(bool relies) { link_.RelyOnStandbys(relies); }
   // Also: could not connect. `why` is for people.
   void OnDisconnected(LocalTime now, LinkId link, absl::string_view why = kClosedByNode,
                       Permanence permanence = Permanence::kTransient);

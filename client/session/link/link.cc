@@ -106,7 +106,9 @@ LocalTime Link::PingAt(const Stake& stake) const {
   }
   if (stake.can_be_lost) {
     const LocalTime quiet_since = since == kNeverLocal ? heard_at_ : since;
-    const LocalTime quiet_at = std::max(pinged_at_, quiet_since) + timeouts_.quiet_ping_ns;
+    const int64_t every_ns =
+        relies_on_standbys_ ? timeouts_.standby_ping_ns : timeouts_.quiet_ping_ns;
+    const LocalTime quiet_at = std::max(pinged_at_, quiet_since) + every_ns;
     at = std::min(at, std::max(quiet_at, busy_until_));
   }
   return at;
@@ -123,7 +125,8 @@ LocalTime Link::WaitingSince(const Stake& stake) const {
 LocalTime Link::SilentAt(const Stake& stake) const {
   const LocalTime since = WaitingSince(stake);
   if (since == kNeverLocal) return kNeverLocal;
-  const int64_t silence_ns = std::min(timeouts_.silence_ns << give_ups_, timeouts_.silence_ns_max);
+  int64_t silence_ns = std::min(timeouts_.silence_ns << give_ups_, timeouts_.silence_ns_max);
+  if (relies_on_standbys_) silence_ns = std::max(silence_ns, timeouts_.standby_silence_ns);
   const LocalTime at = std::max(busy_until_, since + silence_ns + context_.round_trip_ns);
   // Other frames prove only that the node is alive, so the oldest request has a limit of its own.
   LocalTime oldest = stake.oldest_sent_at;

@@ -64,6 +64,7 @@ class Link {
   void OnConnected(LocalTime now, LinkId link, const LinkIdentity& identity);
   void OnStandbyTaken(LocalTime now, LinkId link, absl::string_view address,
                       const LinkIdentity& identity);
+  void RelyOnStandbys(bool relies) { relies_on_standbys_ = relies; }
   void OnDisconnected(LocalTime now, LinkId link, absl::string_view why, Permanence permanence);
   void OnBytes(LinkId link, absl::string_view bytes);
   // Extracts the next complete frame. Returns false if there is none, or the connection is closed.
@@ -180,6 +181,7 @@ class Link {
   LinkId id_;
   bool is_closed_ = false;  // by the node
   bool was_standby_ = false;
+  bool relies_on_standbys_ = false;
   bool has_fallback_ = false;  // see LinkIdentity
   std::optional<std::string> denial_;
   std::string server_address_;

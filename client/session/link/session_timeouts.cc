@@ -29,6 +29,8 @@ SessionTimeouts::SessionTimeouts(const SessionConfig& config) {
   connect_ns_max = connect_ms_max * kNanosPerMilli;
   standby_notice_ns = std::min<int64_t>(window_ms / 10, 2'000) * kNanosPerMilli;
   standby_busy_ns = std::min(window_ms / 10, connect_ms_max) * kNanosPerMilli;
+  standby_ping_ns = std::clamp<int64_t>(window_ms / 10, 100, 5'000) * kNanosPerMilli;
+  standby_silence_ns = std::min(window_ms / 20, base_timeout_ms) * kNanosPerMilli;
 }
 
 }  // namespace lockd::client

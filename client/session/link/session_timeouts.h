@@ -57,6 +57,11 @@ struct SessionTimeouts {
   // after the attach, the link neither pings the node for being idle nor leaves it for being
   // silent.
   int64_t standby_busy_ns;
+  // The ping interval and the least silence timeout while a standby would announce a new leader.
+  // They need only detect a broken connection before jeopardy. With the usual values, thousands of
+  // sessions overload the leader with pings, then all leave it and need new handshakes.
+  int64_t standby_ping_ns;
+  int64_t standby_silence_ns;
 };
 
 }  // namespace lockd::client

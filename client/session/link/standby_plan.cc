@@ -23,6 +23,7 @@ StandbyPlan::StandbyPlan(const SessionConfig& config, uint64_t seed)
 void StandbyPlan::OnAttached(Attachment attachment) {
   attachment_ = std::move(attachment);
   is_attached_ = true;
+  notice_at_attach_ = last_notice_;
 }
 
 void StandbyPlan::OnDetached(LocalTime now) {
@@ -59,13 +60,21 @@ std::optional<size_t> StandbyPlan::Take(LocalTime now, absl::string_view leader)
   return best;
 }
 
-bool StandbyPlan::IsWorthWaiting(LocalTime now) const {
+bool StandbyPlan::HasParked() const {
   const auto is_parked = [](const Place& place) { return place.state == State::kParked; };
+  return std::any_of(places_.begin(), places_.end(), is_parked);
+}
+
+bool StandbyPlan::AwaitsNotice() const {
+  const auto is_new = [&](const Place& place) { return place.leader_notice > notice_at_attach_; };
+  return HasParked() && std::none_of(places_.begin(), places_.end(), is_new);
+}
+
+bool StandbyPlan::IsWorthWaiting(LocalTime now) const {
   const auto leads = [](const Place& place) {
     return CanBeTaken(place) && place.leader_notice != 0;
   };
-  return now < wait_until_ && std::any_of(places_.begin(), places_.end(), is_parked) &&
-         std::none_of(places_.begin(), places_.end(), leads);
+  return now < wait_until_ && HasParked() && std::none_of(places_.begin(), places_.end(), leads);
 }
 
 // ---- The connections

@@ -59,6 +59,8 @@ class StandbyPlan {
   // Returns true if the session should wait for a standby instead of dialling: it was detached less
   // than standby_notice_ns ago, and it has parked connections, but none to a leader yet.
   [[nodiscard]] bool IsWorthWaiting(LocalTime now) const;
+  // Returns true if a connection is parked, and none has announced a leader since the attach.
+  [[nodiscard]] bool AwaitsNotice() const;
 
   // -- the connections --
   void OnDialling(LocalTime now, size_t place);
@@ -83,6 +85,7 @@ class StandbyPlan {
 
   // Also compares node ids, because a node may have both a host name and an advertised address.
   [[nodiscard]] bool IsAtOwnNode(const Place& place) const;
+  [[nodiscard]] bool HasParked() const;
   [[nodiscard]] static bool CanBeTaken(const Place& place);
   bool OnFrame(LocalTime now, Place& place, const FrameView& frame);
   void Vacate(LocalTime now, Place& place, int64_t pause_ms);
@@ -95,6 +98,7 @@ class StandbyPlan {
   bool is_attached_ = false;
   LocalTime wait_until_{};  // after a disconnect, the end of the wait for a new leader
   uint64_t last_notice_ = 0;
+  uint64_t notice_at_attach_ = 0;
 };
 
 }  // namespace lockd::client

@@ -91,6 +91,17 @@ TEST_F(StandbyPlanTest, TakesTheNewestNewsFirst) {
   EXPECT_EQ(plan_.Take(now_, ""), 2u);
 }
 
+TEST_F(StandbyPlanTest, AwaitsANoticeThatIsNewerThanTheAttach) {
+  EXPECT_FALSE(plan_.AwaitsNotice());
+  ParkBoth();
+  EXPECT_TRUE(plan_.AwaitsNotice());
+  EXPECT_TRUE(Say(2, 3));
+  EXPECT_FALSE(plan_.AwaitsNotice());
+  plan_.OnDetached(now_);
+  Attach("a:1", 1);
+  EXPECT_TRUE(plan_.AwaitsNotice());
+}
+
 TEST_F(StandbyPlanTest, TakesTheLeaderThatAnotherSessionHasFound) {
   ParkBoth();
   EXPECT_TRUE(Say(2, 3));

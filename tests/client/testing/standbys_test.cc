@@ -1,6 +1,7 @@
 // Sessions with standby connections, against the nodes of a FakeCluster.
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <boost/asio/io_context.hpp>
 #include <cstddef>
 #include <memory>
@@ -38,6 +39,16 @@ class StandbysTest : public ::testing::Test {
     session_->Acquire(name, {.wait = kTry}, [&](AcquireResult done) { result = std::move(done); });
     cluster_.AdvanceUntil([&] { return result.has_value(); });
     return std::move(result).value_or(AcquireResult());
+  }
+  // Returns the connection that the session is attached to.
+  WatchedEnvironment::Tap& Attached() {
+    const auto open = environment_.Open();
+    return *std::ranges::max(open, {}, [](const auto& one) { return one.tap->sends; }).tap;
+  }
+  size_t SendsIn(std::chrono::milliseconds time) {
+    const size_t before = Attached().sends;
+    cluster_.Advance(time);
+    return Attached().sends - before;
   }
 
   testing::FakeCluster cluster_{3};
@@ -77,6 +88,52 @@ TEST_F(StandbysTest, CostNoLockWhenOnlyTheConnectionBreaks) {
   cluster_.Advance(15s);
   EXPECT_TRUE(held_.lock.held());
   EXPECT_EQ(environment_.Open().size(), 3u);
+}
+
+TEST_F(StandbysTest, ReplaceMostPingsWhileOneIsParked) {
+  Open(true, {.ttl = 30s});
+  EXPECT_LE(SendsIn(30s), 14u);
+  cluster_.KillLeader();
+  cluster_.Advance(5s);
+  EXPECT_LE(SendsIn(30s), 14u);
+  for (const auto& one : environment_.Open()) {
+    if (one.tap.get() != &Attached()) WatchedEnvironment::Break(one);
+  }
+  EXPECT_GE(SendsIn(4s), 7u);
+}
+
+TEST_F(StandbysTest, KeepTheSessionAtABusyLeader) {
+  Open(true, {.ttl = 30s});
+  const size_t dials = environment_.dials();
+  cluster_.DelayAnswers(1'200ms);
+  cluster_.Advance(40s);
+  EXPECT_EQ(environment_.dials(), dials);
+  EXPECT_TRUE(held_.lock.held());
+}
+
+TEST_F(StandbysTest, RevealTheSuccessorOfASilentLeader) {
+  Open(true, {.ttl = 60s});
+  WatchedEnvironment::Tap& old = Attached();
+  old.is_muted = true;
+  cluster_.KillLeader();
+  EXPECT_TRUE(cluster_.AdvanceUntil([&] { return old.listener.expired(); }, 1'500ms));
+  EXPECT_TRUE(Try("next").granted());
+}
+
+class StandbysWithTtl : public StandbysTest, public ::testing::WithParamInterface<int> {};
+INSTANTIATE_TEST_SUITE_P(Seconds, StandbysWithTtl, ::testing::Values(10, 20, 60));
+
+TEST_P(StandbysWithTtl, ReplaceASilentConnectionBeforeJeopardy) {
+  const std::chrono::milliseconds ttl = GetParam() * 1s;
+  Open(true, {.ttl = ttl});
+  const auto is_unhealthy = [this] { return session_->state() != SessionState::kHealthy; };
+  for (int phase = 0; phase < 10; ++phase) {
+    cluster_.Advance(ttl * phase / 30);
+    WatchedEnvironment::Tap& old = Attached();
+    old.is_muted = true;
+    ASSERT_FALSE(cluster_.AdvanceUntil(is_unhealthy, ttl / 2)) << phase;
+    ASSERT_TRUE(old.listener.expired());
+  }
 }
 
 TEST_F(StandbysTest, AreDialledAgainAfterAPause) {

@@ -19,8 +19,27 @@ namespace lockd {
 
 class WatchedEnvironment final : public client::Environment {
  public:
-  struct Dialled {
+  // Sits between a connection and its wire. A muted tap passes nothing on, not even a close.
+  struct Tap final : client::WireListener {
+    void OnWireConnected() override {
+      if (const auto to = Target()) to->OnWireConnected();
+    }
+    void OnWireBytes(absl::string_view bytes) override {
+      if (const auto to = Target()) to->OnWireBytes(bytes);
+    }
+    void OnWireClosed(const std::string& why) override {
+      if (const auto to = Target()) to->OnWireClosed(why);
+    }
+    [[nodiscard]] std::shared_ptr<client::WireListener> Target() const {
+      return is_muted ? nullptr : listener.lock();
+    }
+
     std::weak_ptr<client::WireListener> listener;  // expires with the connection
+    bool is_muted = false;
+    size_t sends = 0;
+  };
+  struct Dialled {
+    std::shared_ptr<Tap> tap;
     client::Strand loop;
   };
 
@@ -33,14 +52,24 @@ class WatchedEnvironment final : public client::Environment {
   // Returns the open connections, oldest first.
   [[nodiscard]] std::vector<Dialled> Open() const {
     std::vector<Dialled> open = dialled_;
-    std::erase_if(open, [](const Dialled& one) { return one.listener.expired(); });
+    std::erase_if(open, [](const Dialled& one) { return one.tap->listener.expired(); });
     return open;
   }
   static void Break(const Dialled& one) {
-    boost::asio::post(one.loop, [to = one.listener.lock()] { to->OnWireClosed("broken"); });
+    boost::asio::post(one.loop, [to = one.tap] { to->OnWireClosed("broken"); });
   }
 
  private:
+  struct TappedWire final : client::Wire {
+    void Send(std::string bytes) override {
+      ++tap->sends;
+      if (!tap->is_muted) inner->Send(std::move(bytes));
+    }
+
+    std::shared_ptr<Tap> tap = std::make_shared<Tap>();
+    std::unique_ptr<client::Wire> inner;
+  };
+
   void Enter(boost::asio::io_context& context) override { inner_.Enter(context); }
   void EnterBackground(const std::shared_ptr<internal::BackgroundLoop>& loop) override {
     inner_.EnterBackground(loop);
@@ -50,8 +79,11 @@ class WatchedEnvironment final : public client::Environment {
   }
   std::unique_ptr<client::Wire> Dial(const std::string& address, const client::Strand& loop,
                                      std::weak_ptr<client::WireListener> listener) override {
-    dialled_.push_back({listener, loop});
-    return inner_.Dial(address, loop, std::move(listener));
+    auto wire = std::make_unique<TappedWire>();
+    wire->tap->listener = std::move(listener);
+    wire->inner = inner_.Dial(address, loop, wire->tap);
+    dialled_.push_back({wire->tap, loop});
+    return wire;
   }
   void OnWait(const std::function<bool()>& is_over, LocalTime end) override {
     inner_.OnWait(is_over, end);
