@@ -335,11 +335,14 @@ void SessionCore::Flush(LocalTime now) {
     fsm_.OnLost(now);
     fsm_.Close(now);
   }
-  if (standbys_ != nullptr) fsm_.RelyOnStandbys(standbys_->AwaitsNotice());
   const bool is_caller = loop_.IsRunByCaller();
   for (int round = 1;; ++round) {
     flush_again_ = false;
     StartWaitingCalls(now);
+    if (standbys_ != nullptr) {
+      // The next leader may be a node without a standby, which must not delay a waiter.
+      fsm_.RelyOnStandbys(standbys_->AwaitsNotice() && acquires_.empty() && conversions_.empty());
+    }
     const SessionActions& due = fsm_.PeekActions(now);
     if (is_caller && !MayCallerCarryOut(now, due)) {
       flush_again_ = true;

@@ -23,7 +23,9 @@ Standbys::~Standbys() {
 
 LocalTime Standbys::Follow(LocalTime now, const SessionFsm& session) {
   if (session.is_attached() && !plan_.is_attached()) plan_.OnAttached(session.attachment());
-  if (!session.is_attached() && plan_.is_attached()) plan_.OnDetached(now);
+  if (!session.is_attached() && plan_.is_attached()) {
+    plan_.OnDetached(now, session.lease().jeopardy());
+  }
   const StandbyPlan::Actions actions = plan_.TakeActions(now);
   for (const size_t place : actions.close) Close(place);
   for (const size_t place : actions.dial) {

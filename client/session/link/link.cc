@@ -126,7 +126,9 @@ LocalTime Link::SilentAt(const Stake& stake) const {
   const LocalTime since = WaitingSince(stake);
   if (since == kNeverLocal) return kNeverLocal;
   int64_t silence_ns = std::min(timeouts_.silence_ns << give_ups_, timeouts_.silence_ns_max);
-  if (relies_on_standbys_) silence_ns = std::max(silence_ns, timeouts_.standby_silence_ns);
+  if (relies_on_standbys_ && stake.unanswered_since == kNeverLocal) {
+    silence_ns = std::max(silence_ns, timeouts_.standby_silence_ns);
+  }
   const LocalTime at = std::max(busy_until_, since + silence_ns + context_.round_trip_ns);
   // Other frames prove only that the node is alive, so the oldest request has a limit of its own.
   LocalTime oldest = stake.oldest_sent_at;

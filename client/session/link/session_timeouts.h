@@ -10,7 +10,7 @@
 //
 // The first two steps take at most 500 ms each, even in a long window, because the session's
 // requests are stalled meanwhile. The two steps together leave the other nodes enough time to elect
-// a leader.
+// a leader. A session that relies on standbys has no requests, and takes longer for both.
 //
 // The silence and connect timeouts double each time that one expires, because the node may only be
 // slow. Clients that repeatedly reconnect to an overloaded leader, all at once, would keep it

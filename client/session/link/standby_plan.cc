@@ -26,9 +26,10 @@ void StandbyPlan::OnAttached(Attachment attachment) {
   notice_at_attach_ = last_notice_;
 }
 
-void StandbyPlan::OnDetached(LocalTime now) {
+void StandbyPlan::OnDetached(LocalTime now, LocalTime jeopardy) {
   is_attached_ = false;
-  wait_until_ = now + notice_ns_;
+  // If the leader is alive, no notice comes, and the session needs time to find another path to it.
+  wait_until_ = now + std::min(notice_ns_, (jeopardy - now) / 3);
   // Postpone the standby to the node that the session has just left. That node is probably down,
   // and dials to it would compete with the sessions that are reconnecting.
   for (Place& place : places_) {

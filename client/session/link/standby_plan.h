@@ -50,14 +50,14 @@ class StandbyPlan {
 
   // -- the session --
   void OnAttached(Attachment attachment);
-  void OnDetached(LocalTime now);
+  void OnDetached(LocalTime now, LocalTime jeopardy = kNeverLocal);
   [[nodiscard]] bool is_attached() const { return is_attached_; }
   // Selects a parked connection for the session, vacates its place and returns the index. The first
   // choice is `leader`, the address at which another session has just attached. The second is the
   // node that most recently announced that it leads. Returns nullopt if neither is parked.
   [[nodiscard]] std::optional<size_t> Take(LocalTime now, absl::string_view leader);
-  // Returns true if the session should wait for a standby instead of dialling: it was detached less
-  // than standby_notice_ns ago, and it has parked connections, but none to a leader yet.
+  // Returns true if the session should wait for a standby instead of dialling: it was detached only
+  // recently, and it has parked connections, but none to a leader yet.
   [[nodiscard]] bool IsWorthWaiting(LocalTime now) const;
   // Returns true if a connection is parked, and none has announced a leader since the attach.
   [[nodiscard]] bool AwaitsNotice() const;

@@ -125,6 +125,12 @@ TEST_F(StandbyPlanTest, WaitsForATenthOfTheSessionsTime) {
   EXPECT_FALSE(plan_.IsWorthWaiting(AddMs(now_, 1'000)));
 }
 
+TEST_F(StandbyPlanTest, LeavesTwoThirdsOfTheTimeBeforeJeopardyForDials) {
+  ParkBoth();
+  plan_.OnDetached(now_, AddMs(now_, 1'200));
+  EXPECT_EQ(After(0).next_wakeup, AddMs(now_, 400));
+}
+
 TEST_F(StandbyPlanTest, DoesNotWaitWithoutStandbys) {
   ParkBoth();
   plan_.OnDetached(now_);

@@ -102,6 +102,26 @@ TEST_F(StandbysTest, ReplaceMostPingsWhileOneIsParked) {
   EXPECT_GE(SendsIn(4s), 7u);
 }
 
+TEST_F(StandbysTest, ReplaceNoPingsOfAWaiter) {
+  Open(true, {.ttl = 30s});
+  WatchedEnvironment::Tap& tap = Attached();
+  cluster_.TakeLock("busy");
+  session_->Acquire("busy", {.wait = 10s}, [](const AcquireResult&) {});
+  tap.sends = 0;
+  cluster_.Advance(10s);
+  EXPECT_GE(std::exchange(tap.sends, 0), 19u);
+  cluster_.Advance(30s);
+  EXPECT_LE(tap.sends, 15u);
+}
+
+TEST_F(StandbysTest, LeaveNoReleaseOnASilentConnection) {
+  Open(true, {.ttl = 60s});
+  WatchedEnvironment::Tap& old = Attached();
+  old.is_muted = true;
+  held_ = {};
+  EXPECT_TRUE(cluster_.AdvanceUntil([&] { return old.listener.expired(); }, 600ms));
+}
+
 TEST_F(StandbysTest, KeepTheSessionAtABusyLeader) {
   Open(true, {.ttl = 30s});
   const size_t dials = environment_.dials();
@@ -121,17 +141,20 @@ TEST_F(StandbysTest, RevealTheSuccessorOfASilentLeader) {
 }
 
 class StandbysWithTtl : public StandbysTest, public ::testing::WithParamInterface<int> {};
-INSTANTIATE_TEST_SUITE_P(Seconds, StandbysWithTtl, ::testing::Values(10, 20, 60));
+INSTANTIATE_TEST_SUITE_P(Seconds, StandbysWithTtl, ::testing::Values(10, 15, 20, 60));
 
 TEST_P(StandbysWithTtl, ReplaceASilentConnectionBeforeJeopardy) {
   const std::chrono::milliseconds ttl = GetParam() * 1s;
   Open(true, {.ttl = ttl});
-  const auto is_unhealthy = [this] { return session_->state() != SessionState::kHealthy; };
+  // The reserve is for a dial to the leader that fails, and for an attach through a follower.
+  const auto is_near_jeopardy = [&] {
+    return BootClock::now() + 400ms >= session_->validity().last_answer + ttl / 2;
+  };
   for (int phase = 0; phase < 10; ++phase) {
     cluster_.Advance(ttl * phase / 30);
     WatchedEnvironment::Tap& old = Attached();
     old.is_muted = true;
-    ASSERT_FALSE(cluster_.AdvanceUntil(is_unhealthy, ttl / 2)) << phase;
+    ASSERT_FALSE(cluster_.AdvanceUntil(is_near_jeopardy, ttl / 2)) << phase;
     ASSERT_TRUE(old.listener.expired());
   }
 }
