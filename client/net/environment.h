@@ -59,8 +59,8 @@ class Environment {
   [[nodiscard]] static LocalTime Now();
   static void SetTime(LocalTime now);
 
-  // Called when a client is created on this io_context.
-  virtual void Enter(boost::asio::io_context& context) = 0;
+  // Called when a client is created on this strand. The client keeps the result while it exists.
+  [[nodiscard]] virtual std::shared_ptr<void> Enter(const Strand& loop) = 0;
   // A BlockingClient has started this loop, which also runs callbacks on a separate thread.
   virtual void EnterBackground(const std::shared_ptr<internal::BackgroundLoop>& loop) = 0;
   // Called when a timer of this io_context is set. Cancellations are not reported.

@@ -59,7 +59,7 @@ struct Loop {
         names(std::make_shared<net::Names>()),
         tls(std::move(with_tls)) {
     if (Environment* environment = Environment::Get(); environment != nullptr)
-      environment->Enter(context);
+      registration = environment->Enter(strand);
   }
 
   [[nodiscard]] bool IsRunByCaller() const {
@@ -92,6 +92,7 @@ struct Loop {
   }
 
   Strand strand;
+  std::shared_ptr<void> registration;  // with the Environment of a test, or null
   // Both are null if the io_context belongs to the program.
   internal::BackgroundLoop* background;
   std::weak_ptr<internal::BackgroundLoop> anchor;

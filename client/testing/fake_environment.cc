@@ -107,20 +107,29 @@ FakeEnvironment::FakeEnvironment(size_t nodes) : nodes_(nodes, LocalClock::Now()
 
 // ---- For clients
 
-void FakeEnvironment::Enter(asio::io_context& context) {
-  const MutexLock lock(&mutex_);
-  if (!places_.try_emplace(&context).second) return;
+FakeEnvironment::Place& FakeEnvironment::PlaceOf(asio::io_context& context) {
+  const auto [place, is_new] = places_.try_emplace(&context);
+  if (!is_new) return place->second;
   asio::use_service<Farewell>(context).Add([weak = weak_from_this(), &context] {
     if (const std::shared_ptr<FakeEnvironment> environment = weak.lock()) {
       environment->Leave(&context);
     }
   });
+  return place->second;
+}
+
+std::shared_ptr<void> FakeEnvironment::Enter(const Strand& loop) {
+  const auto probe = std::make_shared<StrandProbe>(loop);
+  const MutexLock lock(&mutex_);
+  Place& place = PlaceOf(loop.get_inner_executor().context());
+  std::erase_if(place.strands, [](const auto& strand) { return strand.expired(); });
+  place.strands.push_back(probe);
+  return probe;
 }
 
 void FakeEnvironment::EnterBackground(const std::shared_ptr<internal::BackgroundLoop>& loop) {
-  Enter(loop->context());
   const MutexLock lock(&mutex_);
-  places_.at(&loop->context()).background = loop;
+  PlaceOf(loop->context()).background = loop;
 }
 
 void FakeEnvironment::Leave(asio::io_context* context) {
@@ -299,9 +308,8 @@ void FakeEnvironment::PassOnLate(ConnectionId connection) {
 // ---- Time
 
 void FakeEnvironment::Drive(asio::io_context& context) {
-  Enter(context);
   const MutexLock lock(&mutex_);
-  places_.at(&context).is_driven = true;
+  PlaceOf(context).is_driven = true;
 }
 
 void FakeEnvironment::Settle() {
@@ -329,7 +337,12 @@ void FakeEnvironment::Settle() {
       return count;
     };
     const uint64_t callbacks = count_callbacks();
-    for (asio::io_context* context : contexts) Drain(*context);
+    bool is_drained = true;
+    for (asio::io_context* context : contexts) is_drained &= Drain(*context);
+    if (!is_drained) {
+      std::this_thread::yield();
+      continue;
+    }
     for (const auto& loop : backgrounds) loop->callbacks().Settle();
     if (count_callbacks() != callbacks) continue;
     const MutexLock lock(&mutex_);
@@ -363,27 +376,34 @@ bool FakeEnvironment::Step(LocalTime end) {
 // Runs the ready handlers of an io_context in its own thread, by posting a handler that polls it.
 // If timers are due, that handler waits on an expired timer instead, which makes Asio check all
 // timers.
-void FakeEnvironment::Drain(asio::io_context& context) {
+bool FakeEnvironment::Drain(asio::io_context& context) {
   bool is_driven = false;
   bool has_due_timers = false;
+  std::vector<std::weak_ptr<StrandProbe>> strands;
   {
     const MutexLock lock(&mutex_);
     const auto place = places_.find(&context);
-    if (place == places_.end()) return;
+    if (place == places_.end()) return true;
     is_driven = place->second.is_driven;
+    strands = place->second.strands;
     has_due_timers =
         std::erase_if(place->second.timers, [](LocalTime timer) { return timer <= Now(); }) > 0;
   }
   if (is_driven) {
     if (context.stopped()) context.restart();
   } else if (context.stopped()) {
-    return;
+    return true;
   }
   const auto drained = std::make_shared<Signal>();
   // The signal is set when the handler is destroyed: after it has run, or with the io_context.
   std::shared_ptr<void> end(nullptr, [drained](void*) { drained->Set(); });
-  auto run_all = [&context, end = std::move(end)] {
+  const auto busy = std::make_shared<Signal>();
+  auto run_all = [&context, strands = std::move(strands), busy, end = std::move(end)] {
     while (context.poll() > 0) {
+    }
+    for (const std::weak_ptr<StrandProbe>& strand : strands) {
+      const std::shared_ptr<StrandProbe> probe = strand.lock();
+      if (probe != nullptr && probe->IsBusy()) busy->Set();
     }
   };
   if (has_due_timers) {
@@ -394,13 +414,11 @@ void FakeEnvironment::Drain(asio::io_context& context) {
   } else {
     asio::post(context, std::move(run_all));
   }
-  if (!is_driven) {
-    AwaitThread(context, *drained);
-    return;
-  }
-  while (!drained->IsSet()) {
+  if (!is_driven) AwaitThread(context, *drained);
+  while (is_driven && !drained->IsSet()) {
     if (context.run_one() == 0) context.restart();
   }
+  return !busy->IsSet();
 }
 
 void FakeEnvironment::CheckThread() {

@@ -27,6 +27,7 @@
 
 #include "client/net/environment.h"
 #include "client/testing/nodes.h"
+#include "client/testing/strand_probe.h"
 #include "protocol/base/mutex.h"
 #include "protocol/base/time.h"
 
@@ -38,7 +39,7 @@ class FakeEnvironment final : public client::Environment,
   explicit FakeEnvironment(size_t nodes);
 
   // -- for clients --
-  void Enter(boost::asio::io_context& context) override;
+  std::shared_ptr<void> Enter(const client::Strand& loop) override;
   void EnterBackground(const std::shared_ptr<internal::BackgroundLoop>& loop) override;
   void OnTimerSet(boost::asio::execution_context& context, LocalTime at) override;
   std::unique_ptr<client::Wire> Dial(const std::string& address, const client::Strand& loop,
@@ -82,6 +83,7 @@ class FakeEnvironment final : public client::Environment,
     bool is_driven = false;
     std::optional<std::weak_ptr<internal::BackgroundLoop>> background;  // of a BlockingClient
     std::set<LocalTime> timers;  // expiry times, including those of cancelled timers
+    std::vector<std::weak_ptr<StrandProbe>> strands;
   };
   // The client's end of a connection.
   struct Client {
@@ -101,11 +103,13 @@ class FakeEnvironment final : public client::Environment,
 
   void OnSent(node::ConnectionId connection, std::string bytes);
   void OnHungUp(node::ConnectionId connection);
+  Place& PlaceOf(boost::asio::io_context& context) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void Leave(boost::asio::io_context* context);
 
   // Advances the time to the next event, but not beyond `end`. Returns true if clients have work.
   bool Step(LocalTime end);
-  void Drain(boost::asio::io_context& context);
+  // Returns false if a client of this io_context may still have work.
+  [[nodiscard]] bool Drain(boost::asio::io_context& context);
   void SettleNodes() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void PassOn(Nodes::Answer answer) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   // Delivers the delayed replies of this connection now.

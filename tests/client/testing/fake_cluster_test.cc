@@ -426,5 +426,35 @@ TEST(FakeClusterAsync, WaitsForTheThreadThatRunsTheIoContext) {
   thread.join();
 }
 
+// A thread that is preempted while it starts a call also occupies the client's strand, with no
+// ready handler in the io_context. A slow handler causes that state on demand.
+TEST(FakeClusterAndThreads, TimeStandsStillWhileAnotherThreadOccupiesAClient) {
+  FakeCluster cluster;
+  asio::io_context context;
+  cluster.Drive(context);
+  Client client(context, cluster.client_options());
+  std::future<absl::StatusOr<Session>> opened = client.OpenSession({}, asio::use_future);
+  cluster.Advance(1s);
+  const Session session = *opened.get();
+
+  AcquireResult result;
+  std::atomic<bool> is_occupied{false};
+  std::promise<void> advanced;
+  const std::future<void> has_advanced = advanced.get_future();
+  session.Acquire("invoice", {}, [&](AcquireResult acquired) {
+    result = std::move(acquired);
+    is_occupied = true;
+    is_occupied.notify_all();
+    EXPECT_EQ(has_advanced.wait_for(300ms), std::future_status::timeout);
+  });
+  const std::jthread thread([&] {
+    while (!is_occupied) context.run_one();
+  });
+  is_occupied.wait(false);
+  cluster.Advance(1min);
+  advanced.set_value();
+  EXPECT_TRUE(result.lock.held());
+}
+
 }  // namespace
 }  // namespace lockd

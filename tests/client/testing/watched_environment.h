@@ -70,7 +70,7 @@ class WatchedEnvironment final : public client::Environment {
     std::unique_ptr<client::Wire> inner;
   };
 
-  void Enter(boost::asio::io_context& context) override { inner_.Enter(context); }
+  std::shared_ptr<void> Enter(const client::Strand& loop) override { return inner_.Enter(loop); }
   void EnterBackground(const std::shared_ptr<internal::BackgroundLoop>& loop) override {
     inner_.EnterBackground(loop);
   }

@@ -1,0 +1,44 @@
+// StrandProbe finds work that an idle io_context does not show. A thread that posts to a strand
+// first takes the strand, and then schedules it. If that thread is preempted in between, all
+// handlers of the strand wait outside the io_context.
+//
+// Threading: handlers of the strand's io_context, one at a time.
+#ifndef LOCKD_CLIENT_TESTING_STRAND_PROBE_H_
+#define LOCKD_CLIENT_TESTING_STRAND_PROBE_H_
+
+#include <boost/asio/dispatch.hpp>
+#include <chrono>
+#include <memory>
+#include <utility>
+
+#include "client/net/environment.h"
+
+namespace lockd::testing {
+
+class StrandProbe {
+ public:
+  explicit StrandProbe(client::Strand strand) : strand_(std::move(strand)) {}
+
+  // Returns true if another thread has taken the strand. After 3 s of real time it returns false,
+  // because a handler of the program may be waiting there for the test.
+  [[nodiscard]] bool IsBusy() {
+    const RealClock::time_point now = RealClock::now();
+    if (wait_end_.expired()) {
+      auto end = std::make_shared<RealClock::time_point>(now + std::chrono::seconds(3));
+      wait_end_ = end;
+      boost::asio::dispatch(strand_, [end = std::move(end)] {});  // a free strand runs it inline
+    }
+    const std::shared_ptr<RealClock::time_point> end = wait_end_.lock();
+    return end != nullptr && now < *end;
+  }
+
+ private:
+  using RealClock = std::chrono::steady_clock;
+
+  client::Strand strand_;
+  std::weak_ptr<RealClock::time_point> wait_end_;  // owned by the handler that is still queued
+};
+
+}  // namespace lockd::testing
+
+#endif  // LOCKD_CLIENT_TESTING_STRAND_PROBE_H_
