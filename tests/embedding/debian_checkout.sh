@@ -5,7 +5,7 @@ set -euo pipefail
 # shellcheck source=tests/embedding/new_debian.sh
 source "$(dirname "${BASH_SOURCE[0]}")/new_debian.sh"
 
-unset LOCKD_WERROR # as for a user
+unset LOCKD_WERROR FAILED_TESTS_LOG # the settings of .ci/run, which a user does not have
 mkdir "$system/lockd"
 cd "$source_root"
 git ls-files -z | xargs -0 cp --parents -t "$system/lockd"
