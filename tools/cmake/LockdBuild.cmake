@@ -224,7 +224,7 @@ function(lockd_test name)
   if(NOT arg_TIMEOUT)
     set(arg_TIMEOUT 120)
   endif()
-  if(LOCKD_SANITIZE)
+  if(LOCKD_SANITIZE OR CMAKE_BUILD_TYPE STREQUAL Debug)
     math(EXPR arg_TIMEOUT "5 * ${arg_TIMEOUT}")  # some tests take 40 times as long
   endif()
   lockd_batch(sources ${name} ${arg_SOURCES})
