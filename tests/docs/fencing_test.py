@@ -27,6 +27,7 @@ class FileTest(unittest.TestCase):
     def write(self, *strace_flags):
         """Runs the example, and returns its exit status and the trace of its calls on the file and the folder."""
         done = subprocess.run(["strace", "-y", f"-P{self.folder}", f"-P{self.file}", f"-P{self.file}.new", *strace_flags,
+                               "-ELSAN_OPTIONS=detect_leaks=0",  # LeakSanitizer cannot run in a traced process.
                                BIN / "example_fenced_file", "--endpoints", shared_cluster().endpoints[0], self.file],
                               capture_output=True, text=True, timeout=TIMEOUT)
         return done.returncode, done.stderr
