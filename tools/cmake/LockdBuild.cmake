@@ -20,6 +20,7 @@ option(LOCKD_STATIC "Link the programs statically, as tools/release does" OFF)
 option(LOCKD_FUZZ "Build the fuzz targets (clang only)" OFF)
 option(LOCKD_SANITIZE_POINTERS "With the sanitizer `undefined`, check pointers too: null, alignment, overflow, dynamic type" ON)
 set(LOCKD_SANITIZE "" CACHE STRING "Sanitizers of the whole build: address;undefined or thread")
+set(LOCKD_SELDOM_RUN_FLAGS "" CACHE STRING "Compiler flags for code that is not on the path of a lock")
 
 # Checkouts in different folders share the compiler cache: paths below the checkout are made relative
 # before hashing, and the binaries say `consensus/raft/raft.cc`, wherever they were built. Its depend mode
@@ -167,10 +168,11 @@ function(lockd_library name)
 endfunction()
 
 # lockd_seldom_run(LIBRARY ...): targets that are not on the path of a lock. To compile faster, they are optimised for
-# size, and not at all with sanitizers.
+# size. The preset asan-quick does not optimise them at all. The preset asan must: otherwise JSON is too slow for the
+# tests that fill the buffers of the HTTP API.
 function(lockd_seldom_run)
   foreach(library IN LISTS ARGN)
-    target_compile_options(${library} PRIVATE $<$<CONFIG:Release>:-Os> $<$<BOOL:${LOCKD_SANITIZE}>:-O0>)
+    target_compile_options(${library} PRIVATE $<$<CONFIG:Release>:-Os> ${LOCKD_SELDOM_RUN_FLAGS})
   endforeach()
 endfunction()
 
