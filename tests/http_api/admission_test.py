@@ -90,6 +90,8 @@ class Admission(ApiTest):
         for _ in range(80):
             self.node.start("GET", "/v1/locks")
         self.expect_holders_pass()
+        for pages in (16, 32):  # With a sanitizer, writing all pages can take longer than one wait.
+            self.expect_soon(lambda: self.responses("list", 200) >= 100 + pages, True)
         self.expect_evictions()
 
     def test_a_page_is_limited_in_bytes_on_both_ports(self):
