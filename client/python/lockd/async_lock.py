@@ -13,7 +13,7 @@ from .base import BaseLock
 from .core.operations import Operation, Release, SetValue
 from .driver import Driver, Flush
 from .errors import LockLost
-from .holds import Block, Callback, Hold, Owner
+from .holds import Block, Callback, Hold, Owner, nobody
 
 _CALLBACK_TASKS: dict["asyncio.Future[Any]", Driver] = {}  # An event loop keeps only weak references to its tasks.
 
@@ -76,6 +76,8 @@ class AsyncLock(BaseLock):
     """
 
     _owner = staticmethod(current_task)
+    # For each task that has failed to acquire the lock, the holds that existed at its last failure.
+    _failures: weakref.WeakKeyDictionary[object, tuple[Hold | None, ...]] | None = None
 
     def acquire(self) -> Coroutine[Any, Any, "AsyncLock"]:
         """Acquires the lock, which stays held until `release`. `await lock` does the same.
@@ -87,6 +89,7 @@ class AsyncLock(BaseLock):
     async def _acquire(self, caller: Owner) -> "AsyncLock":
         self._check_process()
         if self._is_in_block(caller) or (self._explicit and not self._explicit.is_given_up):
+            self._record_failure(caller)
             raise RuntimeError(f"lock '{self.name}' is already in use: call lock() for each acquisition, or share the "
                                "object through `async with`")
         hold = self._explicit = Hold(self._spec, current_task(), self)
@@ -100,7 +103,24 @@ class AsyncLock(BaseLock):
         except BaseException:
             hold.claim(None)
             self._driver.discard(hold, is_unused=True)
+            self._record_failure(caller)
             raise
+
+    def _record_failure(self, caller: Owner) -> None:
+        if self._failures is None:
+            self._failures = weakref.WeakKeyDictionary()
+        if task := caller():
+            self._failures[task] = (self._explicit, self._latest)
+
+    def _has_failed_to_get(self, hold: Hold) -> bool:
+        """Returns whether the caller has failed to acquire the lock, and `hold` belongs to another task."""
+        if not self._failures or hold.is_given_up:
+            return False
+        caller, block = current_task(), hold.block
+        earlier, user = self._failures.get(caller()), block.owner if block else hold.caller
+        if earlier is None or user in (caller, nobody):
+            return False
+        return hold in earlier or not _has_ended(user)  # A later helper task may have acquired it for the caller.
 
     def _may_take_over(self, hold: Hold, owner: Owner) -> bool:
         # While the task that has awaited the lock is running, it may be working under it.
@@ -185,10 +205,13 @@ class AsyncLock(BaseLock):
         """Releases the lock. Raises LockLost if it was lost before. A second call does nothing.
 
         If another task is inside a block, `held` turns false at once, but the lock is released only when that block
-        ends.
+        ends. A task that has failed to acquire the lock cannot release another task's hold, unless it was handed on.
         """
         hold = self._acquired_hold()
-        if self._give_up(hold):
+        if self._has_failed_to_get(hold):
+            callbacks.LOG.warning("ignored a release() of lock '%s' by a task that has failed to acquire it; release only "
+                                  "after acquiring, or let the owner call hand_on()", self.name)
+        elif self._give_up(hold):
             await self._release(hold)
 
     async def __aenter__(self) -> "AsyncLock":
@@ -204,6 +227,7 @@ class AsyncLock(BaseLock):
             return self
         except BaseException:
             self._abort_block(block)
+            self._record_failure(block.owner)
             raise
 
     async def __aexit__(self, kind: type[BaseException] | None, error: BaseException | None,

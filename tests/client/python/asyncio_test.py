@@ -2,13 +2,14 @@
 import asyncio
 import contextlib
 import functools
+import itertools
 import time
 import unittest
 from collections.abc import AsyncIterator
 from unittest import mock
 
 import lockd
-from nodes import TIMEOUT, shared_cluster
+from nodes import TIMEOUT, capture_log, shared_cluster
 
 
 class AsyncioTest(unittest.IsolatedAsyncioTestCase):
@@ -79,6 +80,59 @@ class AsyncioTest(unittest.IsolatedAsyncioTestCase):
         await lock.release()
         may_release.set()
         self.assertTrue(await holder)
+
+    async def test_a_task_whose_acquire_has_failed_releases_nothing(self) -> None:
+        async def fail(lock: lockd.AsyncLock, has_held_before: bool) -> None:
+            if has_held_before:
+                async with lock:
+                    pass
+            await turns.wait()
+            await turns.wait()
+            with self.assertRaises((RuntimeError, lockd.TimedOut)):
+                try:
+                    await lock.acquire()
+                finally:
+                    await lock.release()
+            await lock.release()
+
+        log = capture_log(self)
+        ways = {"directly": lambda lock: lock.acquire(), "in a helper task": asyncio.gather, "in a block": lambda lock: lock.__aenter__()}
+        for (way, acquire), has_held_before in itertools.product(ways.items(), (False, True)):
+            with self.subTest(way, has_held_before=has_held_before):
+                lock, turns = self.client.lock(way, wait=0), asyncio.Barrier(2)
+                other = asyncio.create_task(fail(lock, has_held_before))
+                await turns.wait()
+                await acquire(lock)
+                await turns.wait()
+                await other
+                is_held, tokens = lock.held, await self.tokens(way)
+                await lock.release()
+                self.assertEqual((is_held, tokens, await self.tokens(way)), (True, [lock.token], []))
+        self.assertIn("ignored a release() of lock 'directly'", log[0])
+
+    async def test_a_failed_task_leaves_a_later_hold_alone_until_it_is_handed_on(self) -> None:
+        async def hold() -> None:
+            await lock
+            await turns.wait()
+            await turns.wait()
+            lock.hand_on()
+
+        lock, turns = self.client.lock("a", wait=0), asyncio.Barrier(2)
+        async with self.rival.lock("a"):
+            with self.assertRaises(lockd.TimedOut):
+                await lock
+        holder = asyncio.create_task(hold())
+        await turns.wait()
+        with self.assertLogs("lockd"):
+            await lock.release()
+        self.assertEqual(await self.tokens(), [lock.token])
+        await turns.wait()
+        await holder
+        await lock.release()
+        self.assertEqual(await self.tokens(), [])
+        await asyncio.gather(lock)  # A helper task acquires it for the task that has failed before.
+        await lock.release()
+        self.assertEqual(await self.tokens(), [])
 
     async def test_an_unlock_is_not_confirmed_inside_the_block(self) -> None:
         with self.assertRaises(lockd.LockLost):
