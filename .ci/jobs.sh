@@ -100,6 +100,7 @@ job_http() {
   tests/http_api/run conformance
   tests/http_api/run nginx
   tests/http_api/run haproxy
+  tests/http_api/run newest
 }
 
 # The Python client under Celery and gunicorn, and on the newest interpreter.

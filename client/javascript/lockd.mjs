@@ -23,6 +23,19 @@ export function stopwatch(steady = performance.now(), wall = Date.now()) {
 }
 
 /**
+ * Like `fetch`, which rejects the `dispatcher` of another version of undici. Only `fetch` follows redirects.
+ * @type {(url: string, init: RequestInit & {headers: Headers}) => Promise<Response>}
+ */
+async function send(url, init) {
+  const {dispatcher, method, headers, body, signal} = /** @type {any} */ (init);
+  if (!dispatcher?.request) return fetch(url, init);
+  const {origin, pathname, search} = new URL(url);
+  const request = {origin, path: pathname + search, method, headers: Object.fromEntries(headers), body, signal};
+  const response = await dispatcher.request(request), status = response.statusCode, text = await response.body.text();
+  return status >= 300 && status < 400 ? fetch(url, init) : new Response(text || null, {status});
+}
+
+/**
  * Asks one node after another. A slow attempt stays open, because hanging up would withdraw a wait.
  * @type {(cluster: Cluster, path: string, body: any, limit: number, stop?: AbortSignal) => Promise<any>}
  */
@@ -37,7 +50,7 @@ export async function call(cluster, path, body, limit, stop) {
   for (let node = cluster.last ?? 0; !signal.aborted && elapsed() < limit; node++) {
     const number = ++attempts, age = stopwatch(); // A lease counts from the moment at which its request was sent.
     const url = `${cluster.endpoints[node % cluster.endpoints.length]}/v1/${path}`;
-    const attempt = fetch(url, {...init, body: JSON.stringify(body)}).then(async (response) => {
+    const attempt = send(url, {...init, body: JSON.stringify(body)}).then(async (response) => {
       const {status, ok} = response, isTemporary = status >= 500 || status === 408 || (status === 429 && body?.lease);
       if (isTemporary) throw new Error(`${url}: ${await response.text()}`);
       const json = await response.json().catch((cause) => Promise.reject(new Error(`status ${status}: ${cause.message}`)));
@@ -48,7 +61,7 @@ export async function call(cluster, path, body, limit, stop) {
       done.abort();
     }).catch((error) => {
       lastError = error;
-      if (["ECONNREFUSED", "ENOTFOUND"].includes(error?.cause?.code)) unsent++;
+      if (["ECONNREFUSED", "ENOTFOUND"].includes(error?.cause?.code ?? error?.code)) unsent++;
       if (!signal.aborted) cluster.problem = `${url}: ${error.cause?.message || error.cause?.code || error.message}`;
       return sleep(100);
     });
