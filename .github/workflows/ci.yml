@@ -40,20 +40,36 @@ jobs:
       image: debian:12
       # Tests create namespaces, cgroups and mounts, and wait until orphaned processes are gone.
       options: --privileged --init
+    env:
+      CCACHE_DIR: /var/cache/lockd-ccache
+      CCACHE_MAXSIZE: 1G
     steps:
       - name: Install git
         run: |
           apt-get update
-          apt-get install -y --no-install-recommends ca-certificates git
+          apt-get install -y --no-install-recommends bzip2 ca-certificates git
           git config --system --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0
           persist-credentials: false
-      - if: contains(fromJSON('["compare", "fencing", "manifests", "newest", "python", "versions", "workflow"]'), matrix.job)
-        uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
+      # A job starts from its own last cache, or else from that of the default job.
+      - uses: actions/cache/restore@v4
+        id: ccache
+        with:
+          path: /var/cache/lockd-ccache
+          key: ccache-${{ matrix.job }}-${{ github.run_id }}-${{ github.run_attempt }}
+          restore-keys: |
+            ccache-${{ matrix.job }}-
+            ccache-default-
       - run: .ci/run --full "$JOB"
         env:
           JOB: ${{ matrix.job }}
+      - uses: actions/cache/save@v4
+        if: ${{ !cancelled() && steps.ccache.outcome == 'success' }}
+        with:
+          path: /var/cache/lockd-ccache
+          key: ${{ steps.ccache.outputs.cache-primary-key }}

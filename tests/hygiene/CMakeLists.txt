@@ -18,7 +18,7 @@ hygiene_test(catalogue_check_can_fail tests/hygiene/catalogue.py --self-test)
 hygiene_test(released_files_stay tests/hygiene/released.sh NEEDS ${CMAKE_SOURCE_DIR}/.git)
 hygiene_test(released_files_check_can_fail tests/hygiene/released.sh --self-test)
 hygiene_test(lint_can_fail tests/hygiene/lint_test.py NEEDS clang-tidy-14 shellcheck pyflakes3 mypy)
-hygiene_test(ci_can_fail tests/hygiene/ci_test.py)
+hygiene_test(ci_can_fail /usr/bin/python3 tests/hygiene/ci_test.py NEEDS python3-yaml)
 set_tests_properties(hygiene/lint_can_fail hygiene/ci_can_fail PROPERTIES LABELS "hygiene;slow")
 hygiene_test(services_are_hardened systemd-analyze security --offline=true --threshold=30
   tools/package/lockd.service tools/package/lockd-backup.service NEEDS systemd-analyze)

@@ -9,6 +9,8 @@ import tempfile
 import unittest
 from pathlib import Path
 
+import yaml
+
 ROOT = Path(__file__).resolve().parents[2]
 PROJECT = """cmake_minimum_required(VERSION 3.25)
 project(tiny NONE)
@@ -96,6 +98,14 @@ class Ci(unittest.TestCase):
         self.assertCountEqual(jobs, re.findall(r"(?m)^job_(\w+)\(\)", (ROOT / ".ci/jobs.sh").read_text()))
         stages = (ROOT / ".ci/stages.sh").read_text()
         self.assertCountEqual(re.search(r"stages=\(([^)]*)", stages)[1].split(), re.findall(r"(?m)^stage_(\w+)\(\)", stages))
+
+    def test_the_workflow_gives_every_job_micromamba_and_a_compiler_cache(self):
+        job = yaml.safe_load((ROOT / ".github/workflows/ci.yml").read_text())["jobs"]["run"]
+        self.assertEqual([step for step in job["steps"] if "matrix" in step.get("if", "")], [])
+        steps = {step["uses"].split("@")[0]: step for step in job["steps"] if "uses" in step}
+        self.assertIn("mamba-org/setup-micromamba", steps)
+        for action in ("actions/cache/restore", "actions/cache/save"):
+            self.assertEqual(steps[action]["with"]["path"], job["env"]["CCACHE_DIR"])
 
 
 unittest.main()
