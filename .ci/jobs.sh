@@ -119,7 +119,7 @@ job_fencing() {
   build_programs
   micromamba create --quiet --yes --prefix "$root/build/fencing" --override-channels --channel conda-forge \
     minio-server=2025.01.20.14.49.07 mysql-server=9.6.0 boto3=1.43.107 python=3.11
-  PYTHONPATH=$root/build/fencing/lib/python3.11/site-packages python_test tests/fencing/page_test.py MySqlTest S3Test
+  PYTHONPATH=$root/build/fencing/lib/python3.11/site-packages python_test tests/fencing/page_test.py MySqlTest MySqlOrmTest S3Test
 }
 
 # Workers of all languages move money in PostgreSQL for ten minutes, while they are paused and nodes fail.

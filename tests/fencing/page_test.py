@@ -1,6 +1,6 @@
 """Runs the code of docs/fencing.md with real tokens against real servers.
 
-    page_test.py [CLASS...]      by default all but MySqlTest and S3Test, whose servers the job `fencing` installs
+    page_test.py [CLASS...]      by default all but the MySql and S3 tests, whose servers the job `fencing` installs
 """
 import functools
 import itertools
@@ -149,8 +149,10 @@ class SqlTests(StoreTests):
     def test_similar_names_have_separate_fences(self):
         store = self.open()
         names = ["a", "A", "a ", "ä", "x" * 1023 + "1", "x" * 1023 + "2"]
+        store.execute("a", "BEGIN")
         for number, name in enumerate(names):
             store.execute("a", store.FENCE, name, tokens()[0] - number)
+        store.execute("a", "COMMIT")
         self.assertEqual(store.execute("admin", "SELECT count(*) FROM fences"), [len(names)])
 
     def test_a_token_may_be_a_decimal_string(self):
@@ -239,9 +241,57 @@ class MariaDbTest(SqlServerTests, unittest.TestCase):
     def test_a_column_of_32_bits_is_caught(self):
         self.assert_caught("token BIGINT", "token INTEGER")
 
+    def test_autocommit_is_refused(self):
+        store = self.open()
+        self.assertRaisesRegex(store.ERROR, "SAVEPOINT fence", store.execute, "a", store.FENCE, "lock", tokens()[0])
+        self.assertIn("`SAVEPOINT fence does not exist`", page.section(store.SECTION))
+
 
 class MySqlTest(MariaDbTest):
     STORE = stores.MySql
+
+
+class MariaDbOrmTest(StoreTests, unittest.TestCase):
+    STORE = stores.MariaDbWithOrm
+
+    def open_released(self):
+        store = self.STORE(self, lambda _: (page.ROOT / "tests/client/compat/577785c/fence.sql").read_text(), "REPEATABLE READ")
+        store.reset()
+        return store
+
+    def test_a_snapshot_from_before_the_lock_is_refused(self):
+        store = self.open(level="REPEATABLE READ")
+        store.append("a", tokens()[0], no_pause)
+        store.read_something("b")
+        store.append("a", tokens()[0], no_pause)
+        with new_client() as client, client.lock("lock") as lock:
+            self.assertRaisesRegex(store.ERROR, "snapshot", store.fence, "b", lock.token)
+            store.sessions["b"].rollback()
+            store.append("b", lock.token, no_pause)
+        self.assertEqual(store.data(), "aab")
+
+    def test_the_procedure_of_0_4_0_is_caught(self):
+        self.assertTrue(any(wrong_results(self.open_released())))
+
+    def test_the_upgrade_from_0_4_0_while_writers_run(self):
+        store = self.open_released()
+        first, second, third = tokens()
+        add_column, drop_procedure = re.findall(r"(?m)^ *((?:ALTER TABLE fences|DROP PROCEDURE fence).*;)$",
+                                                (page.ROOT / "docs/operations/upgrades.md").read_text())
+        store.append("a", first, no_pause)
+        store.run_script(f"USE test; {add_column}")
+        store.read_something("b")
+        store.append("a", second, no_pause)  # with the old procedure
+        store.run_script(f"USE test; {drop_procedure}\n" + page.blocks(store.SECTION)[0].partition("\n\n")[2])
+        store.append("b", third, no_pause)
+        self.assertRaisesRegex(store.ERROR, page.STALE, store.append, "a", second, no_pause)
+        self.assertEqual(store.data(), "aab")
+        store.reset()
+        self.assertEqual(list(wrong_results(store)), [])
+
+
+class MySqlOrmTest(MariaDbOrmTest):
+    STORE = stores.MySqlWithOrm
 
 
 class SqliteTest(SqlTests, unittest.TestCase):
@@ -327,4 +377,4 @@ class PageTest(unittest.TestCase):
                          {"PostgreSQL": 2, "MySQL and MariaDB": 1, "SQLite": 2, "Redis": 2, "S3": 1, "Files": 1, "Shared locks": 1})
 
 
-unittest.main(defaultTest=[name for name in dir() if name.endswith("Test") and name not in ("MySqlTest", "S3Test")])
+unittest.main(defaultTest=[name for name in dir() if name.endswith("Test") and not name.startswith(("MySql", "S3"))])

@@ -25,6 +25,7 @@ import psycopg2
 import pymysql
 import redis
 import servers
+import sqlalchemy.orm
 
 
 def folder_in_memory(test):
@@ -117,10 +118,12 @@ class MariaDb(Sql):
         return pymysql.connect(**self.login(), autocommit=True, sql_mode="",
                                init_command=f"SET SESSION TRANSACTION ISOLATION LEVEL {level}")
 
-    def create(self, schema):
+    def run_script(self, script):
         servers.run("mariadb", "--no-defaults", "--host=localhost", "--protocol=socket", "--user=root",
-                    f"--socket={self.login()['unix_socket']}",
-                    "--execute=DROP DATABASE IF EXISTS test; CREATE DATABASE test; USE test; SET sql_mode = '';\n" + schema)
+                    f"--socket={self.login()['unix_socket']}", f"--execute=SET sql_mode = ''; {script}")
+
+    def create(self, schema):
+        self.run_script("DROP DATABASE IF EXISTS test; CREATE DATABASE test; USE test;\n" + schema)
         for db in self.connections.values():
             db.select_db("test")
 
@@ -142,6 +145,63 @@ class MariaDb(Sql):
 class MySql(MariaDb):
     IDLE_TIMEOUT = "wait_timeout"
     login = staticmethod(servers.mysql)
+
+
+class MariaDbWithOrm(MariaDb):
+    """Each holder is a SQLAlchemy session that has read another table before it calls the fence."""
+
+    ERROR = sqlalchemy.exc.DBAPIError
+
+    class Copy(sqlalchemy.orm.declarative_base()):
+        __tablename__ = "copies"
+        id = sqlalchemy.Column(sqlalchemy.Integer, primary_key=True)
+        data = sqlalchemy.Column(sqlalchemy.Text)
+
+    def __init__(self, test, edit, level):
+        super().__init__(test, edit, level)
+        self.execute("admin", "CREATE TABLE users (id INTEGER PRIMARY KEY)")
+        self.sessions = {}
+        for who in "ab":
+            self.connections[who].autocommit(False)
+            engine = sqlalchemy.create_engine("mysql+pymysql://", creator=lambda db=self.connections[who]: db, future=True,
+                                              poolclass=sqlalchemy.pool.StaticPool)
+            self.sessions[who] = test.enterContext(sqlalchemy.orm.Session(engine))
+
+    def reset(self):
+        super().reset()
+        self.execute("admin", "INSERT INTO copies VALUES (1, '')")
+
+    def read_something(self, who):
+        self.sessions[who].execute(sqlalchemy.text("SELECT * FROM users"))
+
+    def fence(self, who, token):
+        self.sessions[who].execute(sqlalchemy.text("CALL fence('lock', :token)"), {"token": token})
+
+    def write(self, who, pause):
+        pause()
+        copy = self.sessions[who].get(self.Copy, 1)
+        pause()
+        copy.data += who
+        self.sessions[who].flush()
+        pause()
+        self.sessions[who].commit()
+
+    def append(self, who, token, pause):
+        while True:
+            try:
+                pause()
+                self.read_something(who)
+                pause()
+                self.fence(who, token)
+                return self.write(who, pause)
+            except self.ERROR as error:
+                self.sessions[who].rollback()
+                if not self.should_repeat(error.orig):
+                    raise
+
+
+class MySqlWithOrm(MariaDbWithOrm, MySql):
+    pass
 
 
 class Sqlite(Sql):
