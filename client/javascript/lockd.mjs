@@ -12,6 +12,7 @@ import {setTimeout as sleep} from "node:timers/promises";
 
 const USABLE = 0.9; // The part of the TTL that a holder may use, because NTP can slow both clocks by up to a tenth.
 const CONFIRM_MS = 10_000; // how long a caller that vanishes during its wait can block the lock
+const RENEWAL_RETRY_MS = 500; // Behind a load balancer, several attempts in a row can reach one frozen node.
 const OPTIONAL = ["confirm_within_ms", "poll_ms"]; // An older cluster refuses these by name.
 
 /** @type {(code: string, message: string, cause?: unknown) => Error} */
@@ -65,7 +66,9 @@ export async function call(cluster, path, body, limit, stop) {
       if (!signal.aborted) cluster.problem = `${url}: ${error.cause?.message || error.cause?.code || error.message}`;
       return sleep(100);
     });
-    const timeout = Math.max(0, Math.min(patience, limit - elapsed()));
+    // Attempts to renew do not disturb each other. Any other attempt takes the session away from the previous one.
+    const overlap = path === "leases/renew" ? Math.max(RENEWAL_RETRY_MS, elapsed() / 4) : Infinity;
+    const timeout = Math.max(0, Math.min(patience, overlap, limit - elapsed()));
     await Promise.race([attempt, sleep(timeout, null, {signal}).catch(() => {})]);
   }
   done.abort();

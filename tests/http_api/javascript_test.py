@@ -82,6 +82,17 @@ class Example(SharedClusterTest):
             await assert.rejects(withLock(cluster, {name}, assert.fail), {code: "limit"});
         """, ttl_ms=12_000))
 
+    def test_a_renewal_outlasts_four_attempts_that_get_no_response(self):
+        """Behind a load balancer, each attempt can reach the same frozen node. The TTL is the default."""
+        self.finish(self.start("""
+            const {fetch} = globalThis;
+            let attempts = 0;
+            await withLock(cluster, {name}, (lock) => new Promise((resolve) => {
+              lock.signal.onabort = resolve;
+              globalThis.fetch = (url, init) => ++attempts <= 4 ? new Promise(() => {}) : fetch(url, init).finally(resolve);
+            }));
+        """, ttl_ms=10_000))
+
     def test_a_wait_is_repeated_before_fetch_hangs_up(self):
         """The program makes every timer a thousand times as fast. fetch hangs up after 300 s without a response."""
         self.finish(self.start("""
