@@ -1,10 +1,11 @@
 """The shipped configurations of nginx and HAProxy, in what the conformance scenarios do not cover."""
+import signal
 import ssl
 import unittest
 
 from api import ApiTest, Caller, SecureCluster
-from http_proxies import HttpProxy
-from nodes import eventually
+from http_proxies import HttpProxy, TcpBalancer
+from nodes import eventually, free_address
 
 
 class Nginx(ApiTest):
@@ -49,6 +50,37 @@ class Nginx(ApiTest):
 
 class HAProxy(Nginx):
     kind = "haproxy"
+
+
+class HAProxyInTcpMode(ApiTest):
+    """tests/conformance/random_faults.py tests this configuration under faults, without TLS."""
+
+    def start(self, has_sites):
+        self.cluster = cluster = SecureCluster(self, 3)
+        self.address, api = free_address(self), free_address(self)
+        sites = cluster.sites if has_sites else [free_address(self) for _ in range(3)]
+        self.balancer = TcpBalancer(self, self.address, api, cluster.endpoints, cluster.apis, sites)
+        self.proxied = Caller(self, api, cluster.tls("admin"))
+
+    def await_log(self, text):
+        self.assertTrue(eventually(lambda: text in self.balancer.log()), self.balancer.log())
+
+    def expect_service(self):
+        for number in range(3):
+            self.cluster.ask("lock", "job", f"--endpoints={self.address}", "--", "true")
+            self.proxied.hold(name=f"lease{number}")
+
+    def test_it_avoids_a_frozen_node(self):
+        self.start(has_sites=True)
+        follower = (self.cluster.leader() + 1) % 3
+        self.cluster.nodes[follower].send_signal(signal.SIGSTOP)
+        self.await_log(f"api/node{follower + 1} is DOWN")
+        self.expect_service()
+
+    def test_it_forwards_connections_while_all_checks_fail(self):
+        self.start(has_sites=False)
+        self.await_log("'api' has no server available")
+        self.expect_service()
 
 
 if __name__ == "__main__":

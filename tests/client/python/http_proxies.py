@@ -26,13 +26,7 @@ class HttpProxy:
         self.authority = str(folder / "authority.crt")
         subprocess.run([nodes.BIN / "lockd", "certificates", folder], check=True, capture_output=True)
         (folder / "config").write_text(self._configure(CONFIGURATIONS[kind].read_text(), apis, identity, requests_max))
-        flags = ["-e", "stderr", "-g", "daemon off;", "-c"] if kind == "nginx" else ["-db", "-f"]
-        with open(folder / "log", "wb") as log:
-            process = subprocess.Popen([f"/usr/sbin/{kind}", *flags, folder / "config"], stdout=log, stderr=log)
-        test.addCleanup(process.wait)
-        test.addCleanup(process.terminate)
-        nodes.eventually(lambda: process.poll() is not None or self._listens())
-        test.assertIsNone(process.poll(), (folder / "log").read_text())
+        _start(test, kind, folder, self.address)
 
     def _configure(self, text: str, apis: Sequence[str], identity: Mapping[str, str], requests_max: int) -> str:
         def servers(match: re.Match[str]) -> str:
@@ -51,10 +45,49 @@ class HttpProxy:
                 (self._folder / f"client.{suffix}").write_text(content)
         text = re.sub("|".join(map(re.escape, words)), lambda match: words[match[0]], text)
         text = re.sub(r"(.* 10\.0\.0\.1:.*\n)(.* 10\.0\.0\..*\n)+", servers, text)
-        assert set(re.findall(r"\d+\.\d+\.\d+\.\d+", text)) == {"127.0.0.1"}, text
         return text
 
-    def _listens(self) -> bool:
-        host, port = self.address.split(":")
+
+class TcpBalancer:
+    """HAProxy in TCP mode, before the client ports at `address` and before the API ports at `api_address`.
+
+    `checks` is "shipped", "default" for HAProxy's own timing and no fallback, or "none".
+    """
+
+    def __init__(self, test: unittest.TestCase, address: str, api_address: str, endpoints: Sequence[str],
+                 apis: Sequence[str], sites: Sequence[str], checks: str = "shipped") -> None:
+        self.address = address
+        text = (_EXAMPLES / "haproxy-tcp.cfg").read_text()
+        if checks != "shipped":
+            text = re.sub(r"(?m)^ *(default-server|use_backend) .*\n", "", text)
+        if checks == "none":
+            text = re.sub(r" (check port|track) .*", "", text)
+        words = {"0.0.0.0:7420": address, "0.0.0.0:7423": api_address, "maxconn 8000": "maxconn 1000"}
+        for number, (endpoint, api, site) in enumerate(zip(endpoints, apis, sites, strict=True), 1):
+            words |= {f"10.0.0.{number}:7420 check port 7422": f"{endpoint} check port {site.split(':')[1]}",
+                      f"10.0.0.{number}:7420": endpoint, f"10.0.0.{number}:7423": api}
+        self._folder = Path(test.enterContext(tempfile.TemporaryDirectory()))
+        (self._folder / "config").write_text(re.sub("|".join(map(re.escape, words)), lambda match: words[match[0]], text))
+        self.process = _start(test, "haproxy", self._folder, address)
+
+    def log(self) -> str:
+        return (self._folder / "log").read_text()
+
+
+def _start(test: unittest.TestCase, kind: str, folder: Path, address: str) -> "subprocess.Popen[bytes]":
+    """Starts the proxy with the file `config` in the folder, and waits until it listens at the address."""
+    def listens() -> bool:
+        host, port = address.split(":")
         with socket.socket() as probe:
             return probe.connect_ex((host, int(port))) == 0
+
+    text = (folder / "config").read_text()
+    assert set(re.findall(r"\d+\.\d+\.\d+\.\d+", text)) == {"127.0.0.1"}, text
+    flags = ["-e", "stderr", "-g", "daemon off;", "-c"] if kind == "nginx" else ["-db", "-f"]
+    with open(folder / "log", "wb") as log:
+        process = subprocess.Popen([f"/usr/sbin/{kind}", *flags, folder / "config"], stdout=log, stderr=log)
+    test.addCleanup(process.wait)
+    test.addCleanup(process.terminate)
+    nodes.eventually(lambda: process.poll() is not None or listens())
+    test.assertIsNone(process.poll(), (folder / "log").read_text())
+    return process
