@@ -196,7 +196,8 @@ class Network:
         if is_plain_node(error):
             return True
         if is_wrong_host(error) and len(hosts := self._tls_hosts[used.endpoint.host]) > 1:
-            hosts.rotate(-1)
+            if hosts[0] == transport.host:  # Otherwise, another dial has failed first.
+                hosts.rotate(-1)
             return False
         on_refused = self._identity.on_certificate_refused if transport.is_secured else self._identity.on_node_untrusted
         return not on_refused(used, explain(error), now)

@@ -39,7 +39,7 @@ class Transport:
     def __init__(self, host: str, tls: ssl.SSLContext | None) -> None:
         self.socket: socket.socket | None = None  # None while the dial is in progress
         self.events = 0  # what the driver's selector is waiting for
-        self._host, self._context = host, tls
+        self.host, self._context = host, tls
         self._unencrypted = bytearray()
         self._outgoing = bytearray()
         self._tls: ssl.SSLObject | None = None
@@ -53,7 +53,7 @@ class Transport:
         connected.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         if self._context:
             try:
-                self._tls = self._context.wrap_bio(self._tls_in, self._tls_out, server_hostname=self._host)
+                self._tls = self._context.wrap_bio(self._tls_in, self._tls_out, server_hostname=self.host)
             except ValueError as error:
                 raise ssl.SSLError(str(error)) from None
             self._decrypt(self._tls)

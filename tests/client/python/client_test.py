@@ -13,7 +13,7 @@ from fake_node import HANG_UP, SILENT, FakeNode
 from lockd import lock_pb2 as pb
 from lockd.addresses import Addresses
 from lockd.core.machine import Machine
-from lockd.core.wire import ACQUIRE, ATTACH, CLOSE, GET, HELLO, KEEP_ALIVE, LIST, OPEN, PING, RELEASE, WATCH
+from lockd.core.wire import ACQUIRE, ATTACH, CLOSE, GET, HELLO, KEEP_ALIVE, LIST, OPEN, PING, RELEASE, STATUS, WATCH
 from lockd.endpoints import Endpoint
 
 TIMEOUT = 30.0
@@ -57,7 +57,7 @@ class ClientTest(unittest.TestCase):
             self.assertTrue(0 < lock.remaining <= 10)
         self.assertFalse(lock.held)
         lock.release()  # A second call does nothing.
-        self.assertEqual([opcode for opcode, _ in self.node.requests if opcode not in (PING, KEEP_ALIVE)],
+        self.assertEqual([opcode for opcode, _ in self.node.requests if opcode not in (PING, KEEP_ALIVE, STATUS)],
                          [HELLO, OPEN, ACQUIRE, RELEASE])
 
     def test_repeats_a_request_under_its_sequence(self) -> None:

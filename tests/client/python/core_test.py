@@ -2,7 +2,7 @@
 import heapq
 import itertools
 import unittest
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Any, TypeVar
 
 import lockd
@@ -17,11 +17,24 @@ from lockd.endpoints import parse_endpoints
 TTL = 10
 QUEUED = pb.AcquireReply(result=pb.ACQUIRE_RESULT_QUEUED)
 FULL = pb.Error(code=pb.ERROR_CODE_RESOURCE_EXHAUSTED, message=b"disk is low", retry_after_ms=100)
+FROZEN = dict.fromkeys(REPLIES, SILENT)
 T = TypeVar("T", bound=Operation)
 
 
+def relay(leader: str) -> dict[int, Any]:
+    """Returns the script of a follower that relays."""
+    return {wire.HELLO: lambda request: hello(leader=leader, features=request.features)}
+
+
+def members(*addresses: str) -> dict[int, Any]:
+    return {wire.STATUS: pb.StatusReply(leader_id=1, members=[{"client_address": each.encode()} for each in addresses])}
+
+
 class CoreTest(unittest.TestCase):
-    """`self.nodes` has a script for each host that is up: a dict from opcodes to replies, or to functions of the request."""
+    """`self.nodes` has a script for each host that is up: a dict from opcodes to replies, or to functions of the request.
+
+    The host `balancer` passes each dial to the next host of `self.backends`.
+    """
 
     def setUp(self) -> None:
         self.start("a")
@@ -31,6 +44,8 @@ class CoreTest(unittest.TestCase):
         self.now, self.round_trip, self.commit_time = 0.0, 0.001, 0.0
         self.nodes: dict[str, dict[int, Any]] = {"a": {}}
         self.links: dict[int, str] = {}
+        self.links_max = 0
+        self.backends: Iterator[str] = iter(())
         self.requests: list[tuple[str, int, Any]] = []
         self.in_flight: list[tuple[float, int, Callable[[], None]]] = []
         self.order = itertools.count()
@@ -42,14 +57,15 @@ class CoreTest(unittest.TestCase):
         end, outputs = self.now + seconds, self.machine.outputs
         for _ in range(100_000):
             wake_at = self.machine.step(self.now)
-            self.links.update((link, endpoint.host) for link, endpoint in outputs.dial)
-            for link, _ in outputs.dial:
+            for link, endpoint in outputs.dial:
+                self.links[link] = next(self.backends) if endpoint.host == "balancer" else endpoint.host
                 self.machine.greet(link, LinkIdentity())
             for link, frame in outputs.send:
                 self.serve(link, *parse_request(frame))
             for link in outputs.close:
                 del self.links[link]
             outputs.dial, outputs.send, outputs.close = [], [], []
+            self.links_max = max(self.links_max, len(self.links))
             if self.now >= end:
                 return
             self.now = max(self.now, min(wake_at, end, self.in_flight[0][0] if self.in_flight else NEVER))
@@ -89,6 +105,10 @@ class CoreTest(unittest.TestCase):
 
     def sent(self, opcode: int, host: str = "a") -> list[Any]:
         return [request for to, each, request in self.requests if (to, each) == (host, opcode)]
+
+    def break_links(self) -> None:
+        for link in self.links:
+            self.machine.disconnected(link, "reset", self.now)
 
     def assert_fails(self, operation: Operation, kind: type[Exception], message: str) -> None:
         self.assertRaisesRegex(kind, message, operation.raise_failure)
@@ -367,17 +387,128 @@ class CoreTest(unittest.TestCase):
             self.run_for(30)
             self.assertEqual((hold.loss, list(self.links.values())), ("", ["a"]))
 
+    def test_a_holder_tries_a_balancer_eight_times_in_three_seconds(self) -> None:
+        for first in "ab":
+            self.start("balancer")
+            self.nodes = {"a": members("x", "y", "z"), "b": relay("x") | members("x", "y", "z")}
+            self.nodes |= dict.fromkeys(("frozen", "x", "y", "z"), FROZEN)
+            self.backends = iter([first, *["frozen"] * 7, "b"])
+            hold = self.acquire(0.1)
+            self.break_links()
+            self.run_for(3)
+            self.assertEqual((len(self.sent(wire.ATTACH, "b")), self.links_max), (1, 4))
+            self.run_for(6 * TTL)
+            self.assertEqual((hold.loss, len(self.sent(wire.ATTACH, "b"))), ("", 1))
+
+    def test_the_first_contact_redials_a_silent_endpoint(self) -> None:
+        self.start("balancer")
+        self.nodes["frozen"], self.backends = FROZEN, iter([*["frozen"] * 3, "a"])
+        self.assertTrue(self.acquire(0.8).token)
+        self.assertEqual(list(self.links.values()), ["a"])
+
+    def test_the_first_contact_prefers_the_leader(self) -> None:
+        for endpoints in ("a,b,c", "b,a,c", "b,c,a"):
+            self.start(endpoints)
+            self.nodes |= {"b": relay("a"), "c": relay("a")}
+            self.assertTrue(self.acquire().token)
+            self.assertEqual(list(self.links.values()), ["a"])
+
+    def test_a_silent_cluster_gets_few_dials(self) -> None:
+        self.start("a,b,c")
+        self.nodes["a"] |= members("x", "y", "z")
+        self.acquire()
+        self.nodes = dict.fromkeys("abcxyz", FROZEN)
+        self.acquire(60)
+        dials = [len(self.sent(wire.HELLO, host)) for host in self.nodes]
+        self.assertEqual(self.links_max, 1 + 4, "the silent link stays open beside the dials")
+        self.assertTrue(min(dials) > 5 and sum(dials) < 90, dials)
+
+    def test_a_busy_node_may_take_seconds_for_a_hello(self) -> None:
+        self.acquire()
+        self.round_trip = 1.5
+        self.break_links()
+        self.run_for(4.6)
+        self.assertEqual((len(self.sent(wire.ATTACH)), len(self.links)), (1, 1))
+
+    def test_a_distant_holder_passes_frozen_nodes_behind_a_balancer(self) -> None:
+        self.start("balancer")
+        self.round_trip, self.nodes["frozen"], self.backends = 0.5, FROZEN, itertools.repeat("a")
+        self.acquire(3)
+        self.backends = itertools.chain(["frozen"] * 2, self.backends)
+        self.break_links()
+        self.run_for(2.1)
+        self.assertEqual(len(self.sent(wire.ATTACH)), 1)
+
+    def test_a_holder_finds_the_members_if_its_only_endpoint_freezes(self) -> None:
+        self.nodes["a"] |= members("a", "b")
+        hold = self.acquire()
+        self.nodes = {"a": FROZEN, "b": members("b", "")}
+        self.run_for(TTL)
+        self.nodes["b"] = members("b", "c")
+        self.run_for(60)
+        self.nodes = {"a": FROZEN, "b": FROZEN, "c": {}}
+        self.run_for(TTL)
+        self.assertEqual((hold.loss, list(self.links.values()), len(self.sent(wire.STATUS, "b"))), ("", ["c"], 2))
+
+    def test_a_silent_relay_is_left_for_its_leader(self) -> None:
+        for ignored in (wire.ATTACH, wire.KEEP_ALIVE):
+            self.start("b")
+            self.nodes = {"a": FROZEN, "b": relay("a")}
+            self.acquire(60)
+            self.nodes = {"a": {}, "b": relay("a") | {ignored: SILENT, wire.PING: SILENT}}
+            if ignored == wire.ATTACH:
+                self.nodes["a"] = FROZEN
+                self.break_links()
+                self.run_for(0.3)
+                self.nodes["a"] = {}
+            self.run_for(1.6)
+            self.assertEqual((len(self.sent(wire.ATTACH)), list(self.links.values())), (1, ["a"]))
+
+    def test_the_move_to_the_leader_repeats_only_unanswered_requests(self) -> None:
+        self.start("b")
+        self.nodes = {"a": {wire.GET: pb.GetLockReply()}, "b": relay("a") | {wire.ACQUIRE: QUEUED, wire.GET: SILENT}}
+        waiter = self.acquire()
+        self.nodes["b"][wire.ACQUIRE] = SILENT
+        request, read = self.acquire(), self.do(Call(wire.GET, pb.GetLockRequest(), "read"))
+        self.assertEqual(list(self.links.values()), ["b"])
+        self.run_for(1.1)
+        self.grant(1)
+        self.assertEqual((waiter.token, request.token, read.is_done, read.failure), (43, 42, True, None))
+        self.assertEqual((self.sent(wire.ACQUIRE), self.sent(wire.CANCEL)), (self.sent(wire.ACQUIRE, "b")[1:], []))
+
+    def test_a_relayed_client_moves_only_to_the_leader_and_tries_ever_more_rarely(self) -> None:
+        self.start("b")
+        self.nodes = {"a": relay("a"), "b": relay("a")}
+        self.acquire(120)
+        self.assertEqual((self.sent(wire.ATTACH), list(self.links.values())), ([], ["b"]))
+        self.assertIn(len(self.sent(wire.HELLO)), range(7, 14))
+
+    def test_three_seconds_of_silence_cost_no_lock_at_any_phase(self) -> None:
+        for phase, script in itertools.product(range(35), ({}, relay("x"))):
+            self.start("a")
+            self.nodes = {"a": script, "x": FROZEN}
+            hold = self.acquire(TTL + phase / 10)
+            self.nodes["a"] = FROZEN  # The requests of this time are never answered.
+            self.run_for(3)
+            self.nodes["a"] = script
+            self.run_for(1)
+            self.assertGreater(hold.remaining(self.now), TTL - 1, phase)
+
+    def test_a_slow_commit_behind_a_relay_is_no_silence(self) -> None:
+        self.nodes, self.commit_time = {"a": relay("x"), "x": FROZEN}, 4
+        hold = self.acquire(6 * TTL)
+        self.assertEqual((hold.token, hold.loss, len(self.sent(wire.HELLO))), (42, "", 1))
+
     def test_a_distant_leader_keeps_its_connection(self) -> None:
         self.round_trip = 0.6
         hold = self.acquire(6 * TTL, wait=0)
         self.assertEqual((hold.failure, hold.loss, self.sent(wire.ATTACH)), (None, "", []))
-        self.assertEqual(len(self.sent(wire.HELLO)), 1)
+        self.assertEqual({each.cluster_id for each in self.sent(wire.HELLO)}, {0}, "only the first contact dials")
 
     def test_a_session_opens_and_attaches_at_long_round_trips(self) -> None:
         for self.round_trip in (1, 1.4):
             hold = self.acquire(TTL)
-            for link in self.links:
-                self.machine.disconnected(link, "reset", self.now)
+            self.break_links()
             self.run_for(3 * TTL)
             self.assertEqual((hold.token > 0, hold.loss), (True, ""))
         self.assertEqual((len(self.sent(wire.OPEN)), len(self.sent(wire.ATTACH))), (1, 2))

@@ -2,6 +2,7 @@
 from collections.abc import Callable
 from typing import Any, NamedTuple
 
+from .. import lock_pb2 as pb
 from ..endpoints import Endpoint
 from . import wire
 from .operations import NEVER, Outputs
@@ -30,15 +31,16 @@ class Link:
 
     def __init__(self, link_id: int, endpoint: Endpoint, relay_feature: int, now: float, outputs: Outputs) -> None:
         self.id, self.endpoint = link_id, endpoint
-        self.relay_feature = relay_feature  # the bit with which the hello asks for a relay, or 0
+        self.relay_feature = relay_feature  # the bit with which the hello asks for a relay
         self.is_simple = relay_feature == wire.FEATURE_SIMPLE  # the relay of nodes up to 0.3.0, which has no pushes
         self.is_relay = False  # The node forwards requests to the leader.
         self.dialed_at = self.heard_at = now
+        self.slot, self.ends_at = "", NEVER  # while the finder waits for the hello
         self.hello: Any = None
         self.identity = LinkIdentity()
         self.is_accepted = False
         self.round_trip = 0.0  # an estimate, from the time that the hello took
-        self.checked_at = -NEVER  # when the node was last asked whether it knows a leader
+        self.checked_at = -NEVER  # when the node was last asked for its status
         self.decoder = wire.Decoder()
         self.pending: dict[int, Pending] = {}
         self._outputs = outputs
@@ -46,6 +48,13 @@ class Link:
         self._pinged_at = NEVER  # when the first ping since `heard_at` was sent
         self._prompt_count = 0  # pending requests that the node should answer at once
         self._sent_at = now  # when the node began to owe a reply: any reply, or later a prompt one
+
+    def greet(self, identity: LinkIdentity, cluster_id: int) -> None:
+        self.identity = identity
+        features = wire.FEATURE_MARKS | wire.FEATURE_DENIALS | self.relay_feature
+        hello = pb.ClientHello(magic=wire.MAGIC, version_min=1, version_max=1, features=features, cluster_id=cluster_id,
+                               client_name=b"python3-lockd", token=identity.access_token)
+        self._outputs.send.append((self.id, wire.frame(wire.HELLO, 0, hello.SerializeToString())))
 
     def has_room(self) -> bool:
         """Returns whether a request can be sent without taking the room that releases and renewals need."""

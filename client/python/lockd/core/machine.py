@@ -7,7 +7,7 @@ from random import Random
 from typing import Any
 
 from .. import lock_pb2 as pb
-from ..errors import LockdError, LockLost, Refused, Unavailable
+from ..errors import LockdError, LockLost, Unavailable
 from . import wire
 from .finder import LeaderFinder
 from .link import LONG_POLL, Link, LinkIdentity
@@ -19,6 +19,7 @@ _REPLY_SLACK = 0.5  # seconds after the end of a wait in which the cluster's own
 _DRAIN_TIMEOUT = 5.0
 _REOPEN_PAUSE = 0.05
 _SLOWDOWN_MAX = 8
+_MEMBERS_AGE_MAX = 60.0
 _LEADER_ERRORS = {pb.ERROR_CODE_NOT_LEADER, pb.ERROR_CODE_UNAVAILABLE}
 # After any other error, the client reconnects and repeats its requests.
 _REQUEST_ERRORS = {pb.ERROR_CODE_INVALID_ARGUMENT, pb.ERROR_CODE_PERMISSION_DENIED, pb.ERROR_CODE_RESOURCE_EXHAUSTED,
@@ -92,8 +93,8 @@ class Machine:
 
     def greet(self, link_id: int, identity: LinkIdentity) -> None:
         """Sends the hello of a new dial, once the driver has chosen its credentials."""
-        if link := self._finder.links.get(link_id):
-            self._finder.greet(link, identity)
+        if link := self._finder.dials.get(link_id):
+            link.greet(identity, self.cluster_id)
 
     def receive(self, link_id: int, data: bytes, now: float) -> None:
         link = self._find_link(link_id)
@@ -106,7 +107,7 @@ class Machine:
             for opcode, request_id, message in link.decoder.feed(data):
                 if link is self._link:
                     self._on_message(link, opcode, request_id, message, now)
-                elif link_id in self._finder.links:
+                elif link_id in self._finder.dials:
                     self._finder.on_message(link, opcode, message, now)
                     self._adopt_found_link()
         except wire.ProtocolError as error:
@@ -117,10 +118,9 @@ class Machine:
         if link is None:
             return
         if link is self._link:
-            self._finder.on_error(link.endpoint, error, now)
-            self._set_link(None)
+            self._drop_link(link, error, now)
         else:
-            self._finder.on_failure(link, error, now, is_misconfigured)
+            self._finder.on_failure(link, error, now, "permanent" if is_misconfigured else "transient")
 
     def step(self, now: float) -> float:
         """Handles timeouts and sends what is due. Returns the time by which `step` must be called again, or NEVER."""
@@ -221,9 +221,7 @@ class Machine:
 
     def _describe_errors(self) -> str:
         overloads = [session.locks.overload for session in self._sessions if session.locks.overload]
-        dials = [f"{link.endpoint}: no response" for link in self._finder.links.values()]
-        errors = self._finder.describe_errors() or "; ".join(dials)
-        return "; ".join(filter(None, [*overloads, errors])) or (
+        return "; ".join(filter(None, [*overloads, self._finder.describe_errors()])) or (
             f"{self._link.endpoint}: no response" if self._link else "no node responded")
 
     def _on_timeout(self, operation: Operation, now: float) -> None:
@@ -261,7 +259,7 @@ class Machine:
     # ---- The connection
 
     def _find_link(self, link_id: int) -> Link | None:
-        return self._link if self._link and self._link.id == link_id else self._finder.links.get(link_id)
+        return self._link if self._link and self._link.id == link_id else self._finder.dials.get(link_id)
 
     def _set_link(self, link: Link | None) -> None:
         if self._link:
@@ -273,10 +271,14 @@ class Machine:
         for session in self._sessions:
             session.on_disconnected()
 
+    def _drop_link(self, link: Link, error: str, now: float, leader: Any = None) -> None:
+        self._finder.on_lost(link, error, now, leader)
+        self._set_link(None)
+
     def _adopt_found_link(self) -> None:
         if found := self._finder.found:
             self._finder.found = None
-            if self._link and self._link.endpoint == found.endpoint:
+            if self._is_searching and self._link and self._link.hello.leader == found.hello.leader:
                 self._slowdown = min(2 * self._slowdown, _SLOWDOWN_MAX)
             self._set_link(found)
 
@@ -299,20 +301,18 @@ class Machine:
             if was_searching:
                 finder.stop()
             wake_at = suspect_at if now < suspect_at else NEVER
-            return min(wake_at, finder.try_direct_path(link, now)) if link and link.is_relay and has_work else wake_at
-        if finder.take_replacement():
-            self._fail_all(Unavailable, "all endpoints now belong to another cluster, as after a restore; create a new "
-                                        f"client to use it ({finder.describe_errors()})")
-            return now
-        if finder.is_misconfigured():
+            is_moving = link and link.is_relay and (has_work or finder.dials)
+            return min(wake_at, finder.move_to_leader(now)) if is_moving else wake_at
+        if link and not was_searching:
+            finder.on_lost(link, "no response", now)
+        try:
+            wake_at = finder.search(now)
+        except LockdError as error:
             finder.stop()
-            self._fail_all(Unavailable, f"cannot connect with these settings: {finder.describe_errors()}")
+            finder.back_off(now)
+            self._fail_all(type(error), str(error))
             return now
-        wake_at = finder.search(now)
         self._adopt_found_link()
-        if conflict := finder.conflict:
-            finder.conflict = ""
-            self._fail_all(Refused, conflict)
         return wake_at
 
     def _fail_all(self, kind: type[LockdError], cause: str) -> None:
@@ -346,16 +346,17 @@ class Machine:
             link.take(opcode, request_id)
         elif request_id:
             if isinstance(message, pb.Error) and message.code not in _REQUEST_ERRORS:
-                self.disconnected(link.id, wire.text(message.message), now)
-                self._finder.follow(message.leader, now)
+                self._drop_link(link, wire.text(message.message), now, message.leader)
                 return
             if not link.is_accepted and self._falls_back(link, opcode, message):
                 self.outputs.denied.append((link.id, wire.text(message.message)))
                 self.disconnected(link.id, wire.text(message.message), now)
                 return
             pending = link.take(opcode, request_id)
-            if opcode != wire.PING:
+            if opcode not in (wire.PING, wire.STATUS):
                 self._finder.on_progress()
+            if opcode in (wire.OPEN, wire.ATTACH, wire.KEEP_ALIVE) and not isinstance(message, pb.Error):
+                self._request_status(_MEMBERS_AGE_MAX, now)
             if opcode == wire.KEEP_ALIVE:
                 self._slowdown = 1
             pending.handler(pending.context, message, now)
@@ -363,8 +364,7 @@ class Machine:
                 link.is_accepted, self._has_fallen_back = True, False
                 self.outputs.accepted.append(link.id)
         elif isinstance(message, pb.NotLeader):
-            self.disconnected(link.id, "the node is no longer the leader", now)
-            self._finder.follow(message.leader, now)
+            self._drop_link(link, "the node is no longer the leader", now, message.leader)
         elif isinstance(message, pb.Reason):
             if message.code == pb.ERROR_CODE_PROTOCOL:
                 self._reject_new_opcodes(link, message, now)
@@ -416,18 +416,17 @@ class Machine:
             self._calls.discard(call)
             self.outputs.complete(call)
             if call.opcode == wire.WATCH and not reply.events:
-                self._check_node(now)
+                # A node that is cut off from the cluster still replies to watches, so it looks like an idle cluster.
+                self._request_status(LONG_POLL / 2, now)
 
-    def _check_node(self, now: float) -> None:
-        """Asks the node whether it knows a leader.
-
-        A node that is cut off from the cluster still replies to watches, but without events, so it looks like an idle
-        cluster.
-        """
-        if (link := self._link) and now >= link.checked_at + LONG_POLL / 2:
+    def _request_status(self, age_max: float, now: float) -> None:
+        """Asks the node for the members and whether it knows a leader, unless it was asked within `age_max`."""
+        if (link := self._link) and now >= link.checked_at + age_max:
             link.checked_at = now
             link.send(wire.STATUS, b"", now, self._on_status, link)
 
     def _on_status(self, link: Link, reply: Any, now: float) -> None:
-        if isinstance(reply, pb.StatusReply) and not reply.leader_id:
-            self.disconnected(link.id, "the node knows no leader", now)
+        if isinstance(reply, pb.StatusReply):
+            self._finder.on_members(reply.members)
+            if not reply.leader_id:
+                self._drop_link(link, "the node knows no leader", now)
