@@ -10,18 +10,21 @@
 package lockd
 
 import (
+	"context"
 	"errors"
-	"math/rand"
 	"sync"
 	"time"
+
+	"google.golang.org/protobuf/proto"
 
 	"lockd/internal/pb"
 )
 
 const (
-	idleMax     = time.Minute // after which an unused session and its connection are closed
-	slowdownMax = 8
-	pendingMax  = 2048 // Further reads wait, so that mutations fit into a node's default limit of 4,096.
+	idleMax       = time.Minute // after which an unused session and its connection are closed
+	slowdownMax   = 8
+	membersAgeMax = time.Minute
+	pendingMax    = 2048 // Further reads wait, so that mutations fit into a node's default limit of 4,096.
 )
 
 // A Client takes locks in one cluster. Its locks share a session and a connection, which it renews
@@ -29,6 +32,7 @@ const (
 // different processes do.
 type Client struct {
 	config     Config
+	dialer     *dialer
 	clock      func() time.Duration // leaseClock, except in tests
 	isClockRaw bool                 // NTP does not slew it
 	wake       chan struct{}        // wakes the supervisor
@@ -68,7 +72,7 @@ func New(config Config) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.finder = finder{dialer: dialer, errors: map[string]string{}, random: rand.New(rand.NewSource(time.Now().UnixNano()))}
+	c.dialer, c.finder = dialer, newFinder(&c.config, c.connect)
 	return c, nil
 }
 
@@ -95,7 +99,7 @@ func (c *Client) Close() error {
 	return c.closed.err
 }
 
-// activate starts the supervisor and the search for the leader, unless they are running.
+// activate starts the supervisor unless it is running, and wakes it if there is no link.
 func (c *Client) activate() {
 	c.usedAt = time.Now()
 	if !c.isSupervised {
@@ -103,7 +107,7 @@ func (c *Client) activate() {
 		go c.supervise()
 	}
 	if c.link == nil {
-		c.maintainLink()
+		notify(c.wake)
 	}
 }
 
@@ -124,6 +128,9 @@ func (c *Client) supervise() {
 		}
 		c.flush()
 		c.maintainLink()
+		if c.finder.isSearching {
+			wait = clamp(c.finder.roundAt-c.clock(), 0, wait)
+		}
 		c.warnOfOutage()
 		isRunning = !c.stopIfDone()
 		c.mu.Unlock()
@@ -170,44 +177,53 @@ func (c *Client) flush() {
 	}
 }
 
-// maintainLink searches for the leader if there is work and no link, or if the link is silent. A
+// maintainLink searches for the cluster if there is work and no link, or if the link is silent. A
 // silent link stays until the search succeeds, because its node may only be slow.
 func (c *Client) maintainLink() {
-	f, hasWork := &c.finder, c.session != nil || c.reads > 0
+	f, l, hasWork := &c.finder, c.link, c.session != nil || c.reads > 0
 	switch {
 	case !hasWork && time.Since(c.usedAt) > dialTimeout:
 		// A search outlasts its callers. Otherwise calls with short deadlines might never get a link.
 		f.stop()
 	case c.isLinkHealthy():
-		c.checkWorkingLink()
-	case hasWork && (f.search == nil || f.search.working != nil):
-		if c.link != nil {
-			f.errors[c.link.address] = "no response"
+		if f.isSearching {
+			f.stop()
 		}
-		f.stop()
-		go c.runSearch(f.start(nil))
+		if l.isSilent(c.silenceMax() / 3) {
+			l.testLiveness()
+		}
+		if !l.isLeader {
+			f.moveToLeader(c.clock())
+		}
+	case hasWork || f.isSearching:
+		if l != nil && !f.isSearching {
+			f.onLost(l, "no response", l.leader, c.clock())
+		}
+		c.adopt(f.search(c.clock()))
 	}
 }
 
-// checkWorkingLink now and then looks for a direct path instead of a relay, or for the successor of
-// a leader that commits nothing.
-func (c *Client) checkWorkingLink() {
-	f, l, timeout := &c.finder, c.link, c.silenceMax()
-	if l.isSilent(timeout / 3) {
-		l.testLiveness()
-	}
-	wantsBetter := !l.isLeader || (c.session != nil && c.session.isRenewalLate(4*timeout))
-	if wantsBetter && time.Now().After(l.recheckAt) {
-		l.postponeRecheck()
-		f.stop()
-		go c.runSearch(f.start(l))
-	} else if !wantsBetter || !c.isReachable() {
-		f.stop()
-	}
+// connect performs a dial of the finder in the background.
+func (c *Client) connect(ctx context.Context, d dial) {
+	go func() {
+		result := c.dialer.dial(ctx, d)
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if ctx.Err() == nil {
+			c.adopt(c.finder.onResult(d, result, c.clock()), nil)
+			notify(c.wake)
+		} else if result.link != nil {
+			result.link.socket.Close()
+		}
+	}()
 }
 
 func (c *Client) silenceMax() time.Duration {
-	return clamp(c.config.outageMax()/6, 250*time.Millisecond, 500*time.Millisecond) * c.slowdown
+	timeout := clamp(c.config.outageMax()/6, 250*time.Millisecond, 500*time.Millisecond) * c.slowdown
+	if !c.link.isLeader { // A relay has two hops.
+		return 2 * timeout
+	}
+	return timeout
 }
 
 func (c *Client) isLinkHealthy() bool {
@@ -216,7 +232,7 @@ func (c *Client) isLinkHealthy() bool {
 
 // isReachable reports whether the client has a link that is not known to be silent.
 func (c *Client) isReachable() bool {
-	return c.link != nil && (c.finder.search == nil || c.finder.search.working != nil)
+	return c.link != nil && !c.finder.isSearching
 }
 
 func (c *Client) warnOfOutage() {
@@ -234,28 +250,26 @@ func (c *Client) warnOfOutage() {
 	}
 }
 
-func (c *Client) onSearchEnd(leader *link, err error) {
-	wasSilent := c.link != nil && !c.isReachable()
-	c.finder.stop()
-	c.announce(err)
+// adopt handles the result of a search or a move, if there is one.
+func (c *Client) adopt(found *link, err error) {
 	if err != nil {
+		c.finder.stop()
+		c.finder.backOff(c.clock())
+		c.announce(err)
 		if s := c.session; s != nil {
 			s.failWaiters(err)
 			if s.id == 0 {
 				s.end("")
 			}
 		}
-		return
+	} else if found != nil {
+		if c.link != nil && !c.isLinkHealthy() && c.link.leaderID == found.leaderID && c.slowdown < slowdownMax {
+			c.slowdown *= 2
+		}
+		c.announce(nil)
+		c.setLink(found)
+		c.flush()
 	}
-	if wasSilent && c.link.leaderID == leader.leaderID && c.slowdown < slowdownMax {
-		c.slowdown *= 2
-	}
-	if leader.isLeader {
-		c.finder.follow(leader.address)
-	}
-	leader.postponeRecheck()
-	c.setLink(leader)
-	c.flush()
 }
 
 // announce wakes the reads that wait for a link.
@@ -283,18 +297,12 @@ func (c *Client) setLink(l *link) {
 }
 
 // disconnect drops a link. The session repeats its unanswered requests on the next one.
-func (c *Client) disconnect(l *link, reason string, hint *pb.LeaderHint) {
-	if c.link != l {
-		return
+func (c *Client) disconnect(l *link, reason, hint string) {
+	if c.link == l {
+		c.finder.onLost(l, reason, hint, c.clock())
+		c.setLink(nil)
+		notify(c.wake)
 	}
-	c.finder.errors[l.address] = reason
-	if leader := parseAddress(string(hint.GetClientAddress())); leader != "" && leader != l.address {
-		c.finder.follow(leader)
-		delete(c.finder.errors, leader)
-	}
-	c.finder.nextPause() // The next dial is delayed, so that a failing leader causes no busy loop.
-	c.setLink(nil)
-	c.maintainLink()
 }
 
 func (c *Client) onFrame(l *link, f frame) {
@@ -304,22 +312,22 @@ func (c *Client) onFrame(l *link, f frame) {
 	}
 	switch m := f.message.(type) {
 	case *pb.Reason:
-		c.disconnect(l, string(m.Message), nil)
+		c.disconnect(l, string(m.Message), l.leader)
 	case *pb.NotLeader:
-		c.disconnect(l, "the node is no longer the leader", m.Leader)
+		c.disconnect(l, "the node is no longer the leader", addressOf(m.Leader))
 	case interface{ GetSessionId() uint64 }:
 		if s := c.session; s != nil && s.id != 0 && s.id == m.GetSessionId() {
 			s.onPush(f.message)
 		}
 	default:
-		c.disconnect(l, "the node sent an unexpected frame", nil)
+		c.disconnect(l, "the node sent an unexpected frame", l.leader)
 	}
 }
 
 func (c *Client) onReply(l *link, f frame) {
 	r, ok := l.take(f)
 	if !ok {
-		c.disconnect(l, "the node sent a reply that matches no request", nil)
+		c.disconnect(l, "the node sent a reply that matches no request", l.leader)
 		return
 	}
 	if f.id == l.testID {
@@ -328,11 +336,16 @@ func (c *Client) onReply(l *link, f frame) {
 	}
 	refusal, _ := f.message.(*pb.Error)
 	if refusal != nil && (needsOtherLink(refusal) || c.fallsBack(l, f.op, refusal)) {
-		c.disconnect(l, string(refusal.Message), refusal.Leader)
+		c.disconnect(l, string(refusal.Message), addressOf(refusal.Leader))
 		return
 	}
-	if f.op != opPing && f.op != opWatch && (c.finder.backoff > 0 || len(c.finder.errors) > 0) {
-		c.finder.backoff, c.finder.relayDelay, c.finder.errors = 0, 0, map[string]string{}
+	if f.op != opPing && f.op != opWatch && f.op != opStatus {
+		c.finder.onProgress()
+	}
+	isRenewal := refusal == nil && (f.op == opOpen || f.op == opAttach || f.op == opKeepAlive)
+	if isRenewal && time.Since(l.membersAt) > membersAgeMax {
+		l.membersAt = time.Now()
+		l.send(opStatus, &pb.StatusRequest{}, c.onStatus)
 	}
 	r.onReply(f.message)
 	// An open session belongs to a principal, so only its attach proves new credentials.
@@ -341,6 +354,15 @@ func (c *Client) onReply(l *link, f frame) {
 		l.identity.ca.accept()
 		l.identity.certificate.accept()
 		l.identity.token.accept()
+	}
+}
+
+func (c *Client) onStatus(reply proto.Message) {
+	if status, ok := reply.(*pb.StatusReply); ok {
+		c.finder.learned = nil
+		for _, member := range status.Members {
+			c.finder.learn(addressOf(member))
+		}
 	}
 }
 

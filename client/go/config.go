@@ -16,8 +16,8 @@ import (
 // Config configures a Client. Every field is optional. The environment variables are those of
 // lockctl.
 type Config struct {
-	// Endpoints are the client addresses of the nodes, such as "node-a:7420". Failover needs at
-	// least two. The default is LOCKD_ENDPOINTS, or else 127.0.0.1:7420.
+	// Endpoints are the client addresses of the nodes, such as "node-a:7420". Give several, or a
+	// load balancer. The default is LOCKD_ENDPOINTS, or else 127.0.0.1:7420.
 	Endpoints []string
 	// TTL is how long the locks of a dead or disconnected process stay held. The default is 10 s.
 	TTL time.Duration
@@ -148,6 +148,11 @@ func appendNew(list []string, values ...string) []string {
 		}
 	}
 	return list
+}
+
+// rotated returns a copy of the list that begins at this index.
+func rotated(list []string, first int) []string {
+	return appendNew(appendNew(nil, list[first:]...), list[:first]...)
 }
 
 func contains(list []string, value string) bool {

@@ -18,10 +18,12 @@ const (
 	featureMarks   = 2
 	featureDenials = 4
 	featureRelay   = 16
-	dialTimeout    = 5 * time.Second
 )
 
-var errOtherCluster = errors.New("the node belongs to another cluster")
+var (
+	errOtherCluster = errors.New("the node belongs to another cluster")
+	errNoResponse   = errors.New("no response")
+)
 
 // A dialer connects to nodes. Any goroutine may use it.
 type dialer struct {
@@ -30,7 +32,6 @@ type dialer struct {
 }
 
 type dialResult struct {
-	address     string
 	link        *link
 	err         error
 	isPermanent bool // A retry cannot fix err.
@@ -48,17 +49,18 @@ func newDialer(config *Config) (d *dialer, err error) {
 	return d, err
 }
 
-// A target describes one dial.
-type target struct {
-	address    string
-	clusterID  uint64 // 0 accepts any cluster
-	wantsRelay bool
+// A dial lasts from the connect to the node's hello.
+type dial struct {
+	address   string
+	clusterID uint64 // 0 accepts any cluster
+	slot      string
+	limit     time.Duration
 }
 
 // dial connects to a node. Its certificate must have the host of the address. If only the cluster
 // has named that host, the host of any endpoint is accepted too.
-func (d *dialer) dial(ctx context.Context, to target) dialResult {
-	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+func (d *dialer) dial(ctx context.Context, to dial) dialResult {
+	ctx, cancel := context.WithTimeout(ctx, to.limit)
 	defer cancel()
 	result := d.dialAs(ctx, to, hostOf(to.address))
 	if host := d.otherHost(to.address, result.err); host != "" {
@@ -90,20 +92,22 @@ func hostOf(address string) string {
 }
 
 // dialAs connects to a node whose certificate has this host.
-func (d *dialer) dialAs(ctx context.Context, to target, host string) dialResult {
+func (d *dialer) dialAs(ctx context.Context, to dial, host string) dialResult {
 	address := to.address
 	used := identity{d.ca.choose(address), d.certificate.choose(address), d.token.choose(address)}
 	socket, err := new(net.Dialer).DialContext(ctx, "tcp", address)
-	if err != nil {
-		return dialResult{address: address, err: err}
+	if timeout := net.Error(nil); errors.As(err, &timeout) && timeout.Timeout() {
+		return dialResult{err: errNoResponse}
+	} else if err != nil {
+		return dialResult{err: err}
 	}
 	l := &link{address: address, identity: used, socket: socket, stream: socket}
 	done := make(chan dialResult, 1)
 	go func() {
 		isPermanent, err := d.greet(l, to, host)
-		done <- dialResult{address, l, err, isPermanent}
+		done <- dialResult{l, err, isPermanent}
 	}()
-	result := dialResult{address: address, err: errors.New("no response")}
+	result := dialResult{err: errNoResponse}
 	select {
 	case result = <-done:
 	case <-ctx.Done():
@@ -116,7 +120,7 @@ func (d *dialer) dialAs(ctx context.Context, to target, host string) dialResult 
 }
 
 // greet performs the TLS handshake and exchanges the hellos.
-func (d *dialer) greet(l *link, to target, host string) (isPermanent bool, err error) {
+func (d *dialer) greet(l *link, to dial, host string) (isPermanent bool, err error) {
 	if config := l.identity.tlsConfig(d.config.TLS, host); config != nil {
 		secure := tls.Client(l.socket, config)
 		if err := secure.Handshake(); errors.As(err, new(tls.RecordHeaderError)) {
@@ -128,11 +132,8 @@ func (d *dialer) greet(l *link, to target, host string) (isPermanent bool, err e
 		}
 		l.stream = secure
 	}
-	hello := &pb.ClientHello{Magic: magic, VersionMin: 1, VersionMax: 1, Features: featureMarks | featureDenials,
-		ClusterId: to.clusterID, ClientName: []byte("lockd-go")}
-	if to.wantsRelay {
-		hello.Features |= featureRelay
-	}
+	hello := &pb.ClientHello{Magic: magic, VersionMin: 1, VersionMax: 1, ClusterId: to.clusterID,
+		Features: featureMarks | featureDenials | featureRelay, ClientName: []byte("lockd-go")}
 	if token := l.identity.token; token != nil {
 		hello.Token = token.value.([]byte)
 	}
@@ -177,8 +178,15 @@ func (l *link) onHello(reply frame) (isPermanent bool, err error) {
 	l.leaderID = hello.Leader.GetNodeId()
 	l.isLeader = l.leaderID == hello.NodeId
 	l.canRelay = hello.Features&featureRelay != 0
-	l.leader = parseAddress(string(hello.Leader.GetClientAddress()))
+	if !l.isLeader {
+		l.leader = addressOf(hello.Leader)
+	}
 	return false, nil
+}
+
+// addressOf returns the address in a pb.LeaderHint or pb.MemberRecord, or "" if it has none.
+func addressOf(node interface{ GetClientAddress() []byte }) string {
+	return parseAddress(string(node.GetClientAddress()))
 }
 
 // blame records that a credential has failed, and reports whether there is no other one to try.

@@ -11,62 +11,50 @@ import (
 )
 
 const (
-	stagger     = 100 * time.Millisecond // between the first dials of a search
-	probeGrace  = 200 * time.Millisecond // for the other endpoints, after the first hello of a client
-	headStart   = 250 * time.Millisecond // for the direct path, before a follower is asked to relay
-	redialAfter = time.Second            // Behind a load balancer, a second dial may reach a live node.
-	hintsMax    = 8
+	round                      = 250 * time.Millisecond // until the next round, if no dial fails
+	dialTimeout                = 5 * time.Second
+	backoffMin, backoffMax     = 20 * time.Millisecond, 500 * time.Millisecond
+	movePauseMin, movePauseMax = time.Second, 30 * time.Second // between dials to the leader while relayed
+	probeGrace                 = 200 * time.Millisecond        // for the other endpoints, after the first hello
+	learnedMax                 = 16
+	never                      = time.Duration(1 << 62)
 )
 
-// A finder finds the leader, and keeps the client within one cluster. Client.mu guards it.
-type finder struct {
-	dialer     *dialer
-	clusterID  uint64
-	hints      []string // addresses that nodes have named as the leader's, newest first
-	backoff    time.Duration
-	random     *rand.Rand
-	errors     map[string]string // by address, since a leader last served a request
-	relayDelay time.Duration     // added to headStart; it grows while relays serve nothing
-	hasWarned  bool
-	search     *search // nil unless one is in progress
-}
-
-// A search dials nodes until it reaches the leader. Dials overlap, so a frozen node does not delay
-// it. If followers name a leader that the search does not reach, it settles for one that relays.
+// A finder finds a node that leads or relays, as in "Finding the cluster" in
+// docs/reference/protocol.md. Client.mu guards it, and its times are those of Client.clock.
 //
-// A client's first search begins with a probe: it dials all endpoints at once and compares their
-// cluster ids, because two clusters would grant the same lock twice. Later hellos carry that id.
-type search struct {
-	ctx       context.Context
-	stop      context.CancelFunc
-	results   chan dialResult
-	due       map[string]time.Time // the next dial of each address
-	isTried   map[string]bool
-	permanent map[string]bool // addresses whose last error a retry cannot fix
-	foreign   map[string]bool // addresses whose last reply came from another cluster
-	answered  map[string]bool // addresses that have had a result since their last dial
-	probed    []*link
-	started   time.Time
-	probeEnd  time.Time // valid if probed is not empty
-	leaderID  uint64    // as a follower has last named it, or 0
-	relayAt   time.Time // the end of that leader's head start
+// The first search begins with a probe: it dials all endpoints at once and compares their cluster
+// ids, because two clusters would grant the same lock twice. Later hellos carry that id.
+type finder struct {
+	config             *Config
+	connect            func(context.Context, dial) // starts a dial, which ends in onResult unless it is cancelled
+	random             *rand.Rand
+	clusterID          uint64
+	endpoints, learned []string          // The first address of each is dialed next.
+	leader             string            // as a node has last named it
+	errors             map[string]string // by address, since a leader last served a request
+	hasWarned          bool
 
-	// If the client has a working link, the search dials each address once, to find a better one.
-	working *link
+	backoff, roundTrip, movePause, moveAt time.Duration
+
+	// stop resets these fields.
+	ctx         context.Context
+	cancel      context.CancelFunc
+	isSearching bool
+	hint        string                // until it is dialed
+	dials       map[string]string     // the address in each slot that is taken
+	failures    map[string]dialResult // by address
+	probed      []*link
+
+	startedAt, roundAt, probeEndsAt time.Duration
 }
 
-// follow makes an address the first one to dial.
-func (f *finder) follow(address string) {
-	f.hints = appendNew(appendNew(nil, address), f.hints...)
-	if len(f.hints) > hintsMax {
-		delete(f.errors, f.hints[hintsMax])
-		f.hints = f.hints[:hintsMax]
-	}
-}
-
-func (f *finder) nextPause() time.Duration {
-	f.backoff = clamp(f.backoff*13/10, 20*time.Millisecond, clamp(f.dialer.config.outageMax()/10, 20*time.Millisecond, 500*time.Millisecond))
-	return f.backoff/2 + time.Duration(f.random.Int63n(int64(f.backoff/2)))
+func newFinder(config *Config, connect func(context.Context, dial)) finder {
+	f := finder{config: config, connect: connect, random: rand.New(rand.NewSource(time.Now().UnixNano())),
+		backoff: backoffMin, movePause: movePauseMin, errors: map[string]string{}, cancel: func() {}}
+	f.endpoints = rotated(config.Endpoints, f.random.Intn(len(config.Endpoints)))
+	f.stop()
+	return f
 }
 
 func (f *finder) describeErrors() string {
@@ -81,223 +69,209 @@ func (f *finder) describeErrors() string {
 	return strings.Join(lines, "; ")
 }
 
-// start begins a search. The nodes that have failed since the last served request come last.
-func (f *finder) start(working *link) *search {
-	s := &search{results: make(chan dialResult), due: map[string]time.Time{}, isTried: map[string]bool{},
-		permanent: map[string]bool{}, foreign: map[string]bool{}, answered: map[string]bool{},
-		started: time.Now(), working: working}
-	s.ctx, s.stop = context.WithCancel(context.Background())
-	addresses := appendNew(appendNew(nil, f.hints...), f.dialer.config.Endpoints...)
-	sort.SliceStable(addresses, func(i, j int) bool { return f.errors[addresses[i]] == "" && f.errors[addresses[j]] != "" })
-	at := s.started
-	if f.backoff > 0 { // The last connection has served nothing.
-		at = at.Add(f.nextPause())
+// search starts the dials that are due. It returns an error if waiting cannot help, and a link if
+// the probe has found one.
+func (f *finder) search(now time.Duration) (*link, error) {
+	f.isSearching = true
+	if err := f.checkFailures(); err != nil {
+		return nil, err
 	}
-	f.nextPause()
-	for _, address := range addresses {
-		s.due[address] = at
-		if f.clusterID != 0 {
-			at = at.Add(stagger)
-		}
+	if len(f.probed) > 0 {
+		return f.probe(now)
 	}
-	f.search = s
-	return s
-}
-
-func (f *finder) stop() {
-	if s := f.search; s != nil {
-		s.stop()
-		for _, l := range s.probed {
-			l.socket.Close()
-		}
-		f.search = nil
-	}
-}
-
-// dialDue starts the dials that are due, and returns the time until the search needs another step.
-func (f *finder) dialDue(s *search) time.Duration {
-	wait := time.Second
-	if len(s.probed) > 0 {
-		return time.Until(s.probeEnd)
-	}
-	for address, at := range s.due {
-		if left := time.Until(at); left > 0 {
-			wait = clamp(left, 0, wait)
-			continue
-		}
-		s.schedule(address, redialAfter)
-		s.isTried[address] = true
-		delete(s.answered, address)
-		go func(to target) {
-			result := f.dialer.dial(s.ctx, to)
-			select {
-			case s.results <- result:
-			case <-s.ctx.Done():
-				result.close()
-			}
-		}(target{address, f.clusterID, s.wantsRelay()})
-	}
-	return wait
-}
-
-// schedule plans another dial of an address.
-func (s *search) schedule(address string, after time.Duration) {
-	if s.working == nil {
-		s.due[address] = time.Now().Add(after)
-	} else {
-		delete(s.due, address)
-	}
-}
-
-func (s *search) wantsRelay() bool {
-	return s.working == nil && s.leaderID != 0 && time.Now().After(s.relayAt)
-}
-
-func (r dialResult) close() {
-	if r.link != nil {
-		r.link.socket.Close()
-	}
-}
-
-// step handles the result of a dial, if r has one. It returns the leader's link or an error when
-// the search is over.
-func (f *finder) step(s *search, r dialResult) (*link, error) {
-	if r.address != "" {
-		s.answered[r.address] = true
-	}
-	if r.link != nil && f.clusterID == 0 {
-		if len(s.probed) == 0 {
-			s.probeEnd = time.Now().Add(clamp(3*r.link.roundTrip, probeGrace, dialTimeout))
-		}
-		s.probed = append(s.probed, r.link)
-	} else if r.address != "" {
-		if leader := f.evaluate(s, r); leader != nil {
-			return leader, nil
-		}
-	}
-	endpoints := len(f.dialer.config.Endpoints)
-	if f.clusterID == 0 && len(s.permanent) == endpoints {
-		return nil, fail(ErrUnavailable, "cannot connect with these settings: %s", f.describeErrors())
-	}
-	if s.working == nil && f.isClusterReplaced(s) {
-		return nil, fail(ErrUnavailable, "all endpoints now belong to another cluster, as after a restore; "+
-			"create a new client to use it: %s", f.describeErrors())
-	}
-	if len(s.probed) > 0 && (len(s.answered) == endpoints || !time.Now().Before(s.probeEnd)) {
-		return f.endProbe(s)
+	if f.roundAt == never || now >= f.roundAt {
+		f.startRound(now)
 	}
 	return nil, nil
 }
 
-func (f *finder) isClusterReplaced(s *search) bool {
-	for _, address := range f.dialer.config.Endpoints {
-		if !s.foreign[address] {
-			return false
-		}
+// moveToLeader dials the leader now and then while a follower relays.
+func (f *finder) moveToLeader(now time.Duration) {
+	if now >= f.moveAt {
+		f.movePause = clamp(2*f.movePause, 0, movePauseMax)
+		f.moveAt = now + f.jitter(f.movePause)
+		f.dial(f.leader, "learned", now)
 	}
-	for _, address := range f.hints {
-		if f.errors[address] == "" {
-			return false
-		}
-	}
-	return true
 }
 
-func (f *finder) endProbe(s *search) (leader *link, err error) {
-	first := s.probed[0]
-	for _, l := range s.probed {
-		if l.clusterID != first.clusterID {
-			return nil, fail(ErrInvalid, "%s belongs to cluster %d and %s to cluster %d, and each would grant "+
-				"the same lock; give endpoints of one cluster only", first.address, first.clusterID, l.address, l.clusterID)
-		}
+func (f *finder) stop() {
+	f.cancel()
+	for _, l := range f.probed {
+		l.socket.Close()
 	}
-	f.clusterID = first.clusterID
-	for _, l := range s.probed {
-		if leader != nil {
-			l.socket.Close()
-		} else {
-			leader = f.evaluate(s, dialResult{address: l.address, link: l})
-		}
-	}
-	s.probed = nil
-	return leader, nil
+	f.ctx, f.cancel = context.WithCancel(context.Background())
+	f.isSearching, f.hint, f.probed = false, "", nil
+	f.dials, f.failures = map[string]string{}, map[string]dialResult{}
+	f.startedAt, f.roundAt, f.probeEndsAt = never, never, never
 }
 
-// evaluate returns the link if it leads to the leader. Otherwise it schedules the next dials.
-func (f *finder) evaluate(s *search, r dialResult) *link {
-	switch l := r.link; {
-	case l == nil:
-	case l.clusterID != f.clusterID:
-		r.err = fmt.Errorf("%w (%d instead of %d)", errOtherCluster, l.clusterID, f.clusterID)
-	case l.isLeader && s.working != nil && s.working.isLeader && s.working.leaderID == l.leaderID:
-		r.err = errors.New("the leader is slow")
-	case l.isLeader:
-		return l
-	case l.leaderID == 0:
-		r.err = errors.New("the node knows no leader")
-	case l.canRelay && l.leaderID == s.leaderID && s.wantsRelay():
-		f.relayDelay = clamp(2*f.relayDelay, headStart, 2*time.Second)
-		return l
+// backOff plans the next round after a failure.
+func (f *finder) backOff(now time.Duration) {
+	if isFirstHint := f.hint != "" && f.backoff == backoffMin; !isFirstHint {
+		now += f.jitter(f.backoff)
+	}
+	f.roundAt, f.backoff = clamp(now, 0, f.roundAt), clamp(2*f.backoff, 0, backoffMax)
+}
+
+// onProgress records that a leader has served a request.
+func (f *finder) onProgress() {
+	if f.backoff = backoffMin; len(f.errors) > 0 {
+		f.errors = map[string]string{}
+	}
+}
+
+// onLost handles the end or the silence of a link that was found. hint may be empty.
+func (f *finder) onLost(l *link, reason, hint string, now time.Duration) {
+	f.errors[l.address] = reason
+	f.follow(hint)
+	f.backOff(now)
+}
+
+// onResult returns the link of a dial if the client should use it.
+func (f *finder) onResult(d dial, r dialResult, now time.Duration) *link {
+	delete(f.dials, d.slot)
+	switch {
+	case r.err == errNoResponse:
+		if _, hasFailed := f.failures[d.address]; !hasFailed { // An earlier error explains more.
+			f.errors[d.address], f.failures[d.address] = r.err.Error(), r
+		}
+		f.roundAt = now
+	case r.err != nil:
+		f.onFailure(d.address, r, now)
+	case f.clusterID == 0:
+		f.probed = append(f.probed, r.link)
+		f.probeEndsAt = clamp(now+clamp(3*r.link.roundTrip, probeGrace, never), 0, f.probeEndsAt)
 	default:
-		r.err = fmt.Errorf("redirects to the leader at %s", l.leader)
-		f.onRedirect(s, l)
-	}
-	r.close()
-	s.foreign[r.address] = errors.Is(r.err, errOtherCluster)
-	if s.foreign[r.address] && !f.hasWarned {
-		f.hasWarned = true
-		f.dialer.config.warn("skipping %s: %v; check the endpoints and the nodes' --client-advertise", r.address, r.err)
-	}
-	if !contains(f.hints, r.address) && !contains(f.dialer.config.Endpoints, r.address) {
-		delete(s.isTried, r.address) // Newer hints have replaced it.
-		delete(s.due, r.address)
-		return nil
-	}
-	f.errors[r.address] = describeNetworkError(r.err)
-	s.schedule(r.address, f.nextPause())
-	delete(s.permanent, r.address)
-	if r.isPermanent {
-		s.permanent[r.address] = true
+		return f.evaluate(r.link, now)
 	}
 	return nil
 }
 
-func (f *finder) onRedirect(s *search, from *link) {
-	if from.leaderID != s.leaderID {
-		if s.leaderID != 0 {
-			f.relayDelay = 0
-		}
-		s.leaderID, s.relayAt = from.leaderID, time.Now().Add(headStart+f.relayDelay+3*from.roundTrip)
+func (f *finder) onFailure(address string, r dialResult, now time.Duration) {
+	if errors.Is(r.err, errOtherCluster) && !f.hasWarned {
+		f.hasWarned = true
+		f.config.warn("skipping %s: %v; check the endpoints and the nodes' --client-advertise", address, r.err)
 	}
-	f.follow(from.leader)
-	if from.leader != "" && !s.isTried[from.leader] {
-		s.due[from.leader] = time.Now()
+	f.errors[address], f.failures[address] = describeNetworkError(r.err), r
+	f.backOff(now)
+}
+
+func (f *finder) jitter(d time.Duration) time.Duration {
+	return d/2 + time.Duration(f.random.Int63n(int64(d/2)))
+}
+
+func (f *finder) learn(address string) {
+	if !contains(f.endpoints, address) {
+		f.learned = appendNew(f.learned, address)
+	}
+	if len(f.learned) > learnedMax {
+		f.learned = f.learned[1:]
 	}
 }
 
-// runSearch is the goroutine of a search.
-func (c *Client) runSearch(s *search) {
-	var result dialResult
-	for {
-		c.mu.Lock()
-		if c.finder.search != s {
-			c.mu.Unlock()
-			result.close()
-			return
-		}
-		if leader, err := c.finder.step(s, result); leader != nil || err != nil {
-			c.onSearchEnd(leader, err)
-			c.mu.Unlock()
-			return
-		}
-		timer := time.NewTimer(c.finder.dialDue(s))
-		c.mu.Unlock()
-		result = dialResult{}
-		select {
-		case result = <-s.results:
-		case <-timer.C:
-		case <-s.ctx.Done():
-		}
-		timer.Stop()
+func (f *finder) follow(leader string) {
+	f.hint = leader
+	f.learn(leader)
+	if leader != "" && leader != f.leader {
+		f.leader, f.movePause = leader, movePauseMin
 	}
+}
+
+func (f *finder) startRound(now time.Duration) {
+	isFirst := f.startedAt == never
+	f.startedAt, f.roundAt = clamp(now, 0, f.startedAt), now+round
+	if f.clusterID == 0 {
+		for _, address := range f.endpoints {
+			f.dial(address, "endpoint", now)
+		}
+		return
+	}
+	if !(isFirst && f.hint != "") && f.dial(f.endpoints[0], "endpoint", now) {
+		f.endpoints = rotated(f.endpoints, 1)
+	}
+	if f.hint != "" {
+		if f.dial(f.hint, "learned", now) {
+			f.hint = ""
+		}
+	} else if !isFirst && len(f.learned) > 0 && f.dial(f.learned[0], "learned", now) {
+		f.learned = rotated(f.learned, 1)
+	}
+}
+
+// dial takes one of the two long slots, or else the short one. It returns false if none is free.
+func (f *finder) dial(address, shortSlot string, now time.Duration) bool {
+	for _, slot := range []string{"first", "second", shortSlot} {
+		limit := dialTimeout
+		if slot == shortSlot {
+			limit = clamp((now-f.startedAt)/4, round, dialTimeout)
+		}
+		if f.clusterID == 0 { // During the probe, each endpoint has its own slots.
+			slot += " " + address
+		}
+		if f.dials[slot] == "" {
+			f.dials[slot] = address
+			f.connect(f.ctx, dial{address, f.clusterID, slot, limit + 3*f.roundTrip})
+			return true
+		}
+	}
+	return false
+}
+
+func (f *finder) checkFailures() error {
+	isMisconfigured, isReplaced := f.clusterID == 0, true
+	for _, address := range f.endpoints {
+		isMisconfigured = isMisconfigured && f.failures[address].isPermanent
+		isReplaced = isReplaced && errors.Is(f.failures[address].err, errOtherCluster)
+	}
+	for _, address := range f.learned {
+		_, hasFailed := f.failures[address]
+		isReplaced = isReplaced && hasFailed
+	}
+	if isMisconfigured {
+		return fail(ErrUnavailable, "cannot connect with these settings: %s", f.describeErrors())
+	} else if isReplaced {
+		return fail(ErrUnavailable, "all endpoints now belong to another cluster, as after a restore; "+
+			"create a new client to use it: %s", f.describeErrors())
+	}
+	return nil
+}
+
+func (f *finder) probe(now time.Duration) (found *link, err error) {
+	probed, first, isHeard := f.probed, f.probed[0], map[string]bool{}
+	for _, l := range probed {
+		if isHeard[l.address] = true; l.clusterID != first.clusterID {
+			return nil, fail(ErrInvalid, "%s belongs to cluster %d and %s to cluster %d, and each would grant "+
+				"the same lock; give endpoints of one cluster only", first.address, first.clusterID, l.address, l.clusterID)
+		}
+	}
+	for _, address := range f.dials {
+		if !isHeard[address] && now < f.probeEndsAt {
+			f.roundAt = f.probeEndsAt
+			return nil, nil
+		}
+	}
+	f.clusterID = first.clusterID
+	sort.SliceStable(probed, func(i, j int) bool { return probed[i].isLeader && !probed[j].isLeader })
+	for len(f.probed) > 0 { // If a link is found, stop closes the rest.
+		f.probed, first = f.probed[1:], f.probed[0]
+		found = f.evaluate(first, now)
+	}
+	return found, nil
+}
+
+// evaluate returns the link if the client should use it, and otherwise closes it.
+func (f *finder) evaluate(l *link, now time.Duration) *link {
+	err := errors.New("the node knows no leader")
+	if l.clusterID != f.clusterID { // The dial began before the cluster id was known.
+		err = fmt.Errorf("%w (%d instead of %d)", errOtherCluster, l.clusterID, f.clusterID)
+	} else if f.follow(l.leader); l.isLeader || (f.isSearching && l.canRelay && l.leader != "") {
+		f.roundTrip, f.moveAt = l.roundTrip, now+f.jitter(f.movePause)
+		f.stop()
+		return l
+	} else if l.leader != "" {
+		err = fmt.Errorf("redirects to the leader at %s", l.leader)
+	}
+	l.socket.Close()
+	f.onFailure(l.address, dialResult{err: err}, now)
+	return nil
 }

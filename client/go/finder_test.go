@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
+	"net"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -47,22 +48,188 @@ func TestRelayServesUntilTheLeaderIsReachable(t *testing.T) {
 	received[*pb.ReleaseRequest](t, leader, 1)
 }
 
-func TestFrozenFollowerDelaysTheFirstSearchOnlyByTheProbe(t *testing.T) {
+// A network plays the dials of a finder in simulated time.
+type network struct {
+	finder
+	now       time.Duration
+	helloTime time.Duration
+	reach     func(address string) *link // returns nil if the node is silent
+	open      []openDial
+	dialed    []string
+	openMax   int
+}
+
+type openDial struct {
+	dial
+	ctx    context.Context
+	endsAt time.Duration
+	result dialResult
+}
+
+func newNetwork(reach func(string) *link, endpoints ...string) *network {
+	n := &network{reach: reach, helloTime: time.Millisecond}
+	n.finder = newFinder(&Config{Endpoints: endpoints}, func(ctx context.Context, d dial) {
+		open := openDial{d, ctx, n.now + d.limit, dialResult{err: errNoResponse}}
+		if l := n.reach(d.address); l != nil && n.helloTime < d.limit {
+			l.address, l.clusterID, l.roundTrip = d.address, 5, n.helloTime/3
+			l.socket, _ = net.Pipe()
+			open.endsAt, open.result = n.now+n.helloTime, dialResult{link: l}
+		}
+		n.open, n.dialed = append(n.open, open), append(n.dialed, d.address)
+	})
+	return n
+}
+
+// run calls step every millisecond. It returns the first link that is found in time, or nil.
+func (n *network) run(limit time.Duration, step func() *link) (found *link) {
+	for end := n.now + limit; found == nil && n.now < end; n.now += time.Millisecond {
+		open := n.open
+		n.open = nil
+		for _, d := range open {
+			if d.ctx.Err() == nil && n.now >= d.endsAt {
+				found = n.onResult(d.dial, d.result, n.now)
+			} else if d.ctx.Err() == nil {
+				n.open = append(n.open, d)
+			}
+		}
+		if found == nil {
+			found = step()
+		}
+		if len(n.open) > n.openMax {
+			n.openMax = len(n.open)
+		}
+	}
+	return found
+}
+
+func (n *network) find(t *testing.T, limit time.Duration) *link {
+	t.Helper()
+	found := n.run(limit, func() *link {
+		found, err := n.search(n.now)
+		expect(t, err)
+		return found
+	})
+	if found == nil {
+		t.Fatal("no link within", limit, "after dials to", n.dialed)
+	}
+	return found
+}
+
+// balancer passes so many dials to a frozen node, and the rest to a relay. Other addresses are silent.
+func balancer(frozen int) func(string) *link {
+	return func(address string) *link {
+		if address != "balancer" {
+			return nil
+		} else if frozen--; frozen >= 0 {
+			return nil
+		}
+		return &link{canRelay: true, leader: "hidden"}
+	}
+}
+
+func TestFirstContactRedialsASilentEndpoint(t *testing.T) {
+	newNetwork(balancer(3), "balancer").find(t, 800*time.Millisecond)
+}
+
+func TestFirstContactPrefersTheLeaderAndHardlyWaitsForAFrozenNode(t *testing.T) {
+	for i := 0; i < 20; i++ { // The order of the endpoints is random.
+		nodes := map[string]*link{"relay": {canRelay: true, leader: "leader"}, "leader": {isLeader: true}}
+		n := newNetwork(func(address string) *link { return nodes[address] }, "frozen", "relay", "leader")
+		if n.find(t, 250*time.Millisecond) != nodes["leader"] || len(n.dialed) != 3 {
+			t.Fatal("the client does not use the probe's connection to the leader:", n.dialed)
+		}
+	}
+}
+
+func TestBalancerIsTriedEightTimesInThreeSecondsWithFourOpenDials(t *testing.T) {
+	n := newNetwork(balancer(0), "balancer")
+	relay := n.find(t, time.Second)
+	n.reach, n.learned = balancer(7), []string{"hidden", "hidden too"}
+	n.onLost(relay, "reset", relay.leader, n.now)
+	n.find(t, 3*time.Second)
+	if n.openMax != 4 || n.dialed[1] != "hidden" || !contains(n.dialed, "hidden too") {
+		t.Error(n.openMax, "dials were open, of", n.dialed)
+	}
+}
+
+func TestBusyNodeMayTakeSecondsForAHello(t *testing.T) {
+	n := newNetwork(balancer(0), "balancer")
+	n.find(t, time.Second)
+	n.helloTime = 4500 * time.Millisecond
+	n.find(t, 4600*time.Millisecond)
+}
+
+func TestDistantClientPassesFrozenNodesBehindABalancer(t *testing.T) {
+	n := newNetwork(balancer(0), "balancer")
+	n.helloTime = 1500 * time.Millisecond
+	n.find(t, 1600*time.Millisecond)
+	n.reach = balancer(2)
+	n.find(t, 2100*time.Millisecond)
+}
+
+func TestRelayedClientMovesOnlyToTheLeaderAndTriesEverMoreRarely(t *testing.T) {
+	n := newNetwork(func(string) *link { return &link{canRelay: true, leader: "leader"} }, "relay")
+	n.find(t, time.Second)
+	move := func() *link {
+		n.moveToLeader(n.now)
+		return nil
+	}
+	if found := n.run(2*time.Minute, move); found != nil || len(n.dialed) < 1+7 || len(n.dialed) > 1+13 {
+		t.Error("the client has found", found, "after dials to", n.dialed)
+	}
+	n.reach = func(string) *link { return &link{isLeader: true} }
+	if n.run(movePauseMax+time.Second, move) == nil {
+		t.Error("the client does not move")
+	}
+}
+
+func TestHolderPassesFrozenNodesBehindABalancer(t *testing.T) {
 	t.Parallel()
-	const frozen = "127.0.0.1:1" // The test plays the dials, so nothing connects.
-	leader := &link{address: "127.0.0.1:2", clusterID: 5, isLeader: true}
-	f := &newClient(t, Config{Endpoints: []string{frozen, leader.address}}).finder
-	s := f.start(nil)
-	if s.due[leader.address].After(s.started) {
-		t.Error("the leader's dial waits for the follower's")
+	hidden := newFakeNode(t, always[*pb.ClientHello](silence))
+	relay := follower(hidden.address(), featureRelay)
+	balancer := newFakeNode(t, relay)
+	lock := hold(t, balancer.client, "a")
+	balancer.setScript(replies[*pb.ClientHello](silence, silence, silence).and(relay))
+	breakConnection(balancer.client)
+	expect(t, lock.Unlock())
+	for _, hello := range received[*pb.ClientHello](t, balancer, 5) {
+		if hello.Features&featureRelay == 0 {
+			t.Fatal("a hello does not ask for a relay")
+		}
 	}
-	expect(t, errorOf(f.step(s, dialResult{address: leader.address, link: leader})))
-	if wait := f.dialDue(s); wait > 250*time.Millisecond {
-		t.Error("the probe waits for", wait)
-	}
-	s.probeEnd = time.Now()
-	if found, err := f.step(s, dialResult{}); found != leader {
-		t.Error("the search does not use the probe's connection:", found, err)
+}
+
+func TestHolderFindsTheMembersIfItsOnlyEndpointFreezes(t *testing.T) {
+	t.Parallel()
+	member := newFakeNode(t, usual)
+	status := &pb.StatusReply{Members: []*pb.MemberRecord{{}, {ClientAddress: []byte(member.address())}}}
+	endpoint := newFakeNode(t, always[*pb.StatusRequest](status))
+	lock := hold(t, endpoint.client, "a")
+	endpoint.client.mu.Lock()
+	endpoint.client.slowdown = 1
+	endpoint.client.mu.Unlock()
+	endpoint.setScript(func(proto.Message) proto.Message { return silence })
+	expect(t, lock.Unlock())
+	received[*pb.ReleaseRequest](t, member, 1)
+}
+
+func TestMoveToTheLeaderRepeatsOnlyUnansweredRequests(t *testing.T) {
+	t.Parallel()
+	leader := newFakeNode(t, always[*pb.ClientHello](silence))
+	relay := newFakeNode(t, follower(leader.address(), featureRelay).and(always[*pb.GetLockRequest](silence)).
+		and(replies[*pb.AcquireRequest](&pb.AcquireReply{Result: pb.AcquireResult_ACQUIRE_RESULT_QUEUED}, silence)))
+	start(background, relay.client, "queued")
+	received[*pb.AcquireRequest](t, relay, 1)
+	unanswered, read := start(background, relay.client, "unanswered"), make(chan error, 1)
+	go func() { read <- errorOf(relay.client.Read(background, "a")) }()
+	sent := received[*pb.AcquireRequest](t, relay, 2)[1]
+	received[*pb.GetLockRequest](t, relay, 1)
+	leader.setScript(usual)
+	expect(t, receive(t, unanswered))
+	expect(t, receive(t, read))
+	repeated, cancels := received[*pb.AcquireRequest](t, leader, 1), received[*pb.CancelRequest](t, leader, 0)
+	if len(repeated) != 1 || repeated[0].Mutation.Sequence != sent.Mutation.Sequence || len(cancels) > 0 {
+		t.Error("the leader got", repeated, cancels)
 	}
 }
 
@@ -83,21 +250,18 @@ func TestLeaderThatAnswersPingsKeepsItsLink(t *testing.T) {
 		and(always[*pb.PingRequest](refusal(pb.ErrorCode_ERROR_CODE_NOT_ATTACHED))))
 	node.client.slowdown, node.client.config.Timeout = 1, 1
 	start(background, node.client, "a")
-	await(t, "one connection outlasts a search", func() bool {
+	await(t, "one connection outlasts many pings", func() bool {
 		node.mu.Lock()
 		defer node.mu.Unlock()
-		pings, hasSearched := 0, false
+		pings := 0
 		for _, request := range node.requests {
-			switch request.(type) {
-			case *pb.OpenSessionRequest:
-				pings, hasSearched = 0, false
-			case *pb.ClientHello:
-				pings, hasSearched = 0, true
-			case *pb.PingRequest:
+			if _, isPing := request.(*pb.PingRequest); isPing {
 				pings++
+			} else {
+				pings = 0
 			}
 		}
-		return hasSearched && pings >= 3
+		return pings >= 10
 	})
 }
 
@@ -128,7 +292,7 @@ func TestAdvertisedAddressMayHaveTheCertificateOfAnEndpoint(t *testing.T) {
 
 	expectRefusal := func(client *Client, address, text string) {
 		await(t, "the dial fails with: "+text, func() bool {
-			return strings.Contains(fmt.Sprint(client.finder.dialer.dial(background, target{address: address}).err), text)
+			return strings.Contains(fmt.Sprint(client.dialer.dial(background, dial{address: address, limit: testTimeout}).err), text)
 		})
 	}
 	expectRefusal(client, listen("127.0.0.2:0", newCertificates(t), usual), "unknown authority")

@@ -32,6 +32,7 @@ const (
 	opNotLeader    opcode = 37
 	opHoldMarked   opcode = 39
 	opGetLock      opcode = 48
+	opStatus       opcode = 51
 	opWatch        opcode = 52
 )
 
@@ -49,7 +50,7 @@ var messageOf = [256]proto.Message{
 	opClose: &pb.CloseSessionReply{}, opPing: &pb.PingReply{}, opAcquire: &pb.AcquireReply{},
 	opRelease: &pb.ReleaseReply{}, opCancel: &pb.CancelReply{}, opOutcome: &pb.AcquireOutcome{},
 	opSessionEnded: &pb.SessionEnded{}, opNotLeader: &pb.NotLeader{}, opHoldMarked: &pb.HoldMarked{},
-	opGetLock: &pb.GetLockReply{}, opWatch: &pb.WatchReply{},
+	opGetLock: &pb.GetLockReply{}, opStatus: &pb.StatusReply{}, opWatch: &pb.WatchReply{},
 }
 
 var (

@@ -22,7 +22,7 @@ type link struct {
 	isLeader  bool
 	canRelay  bool
 	leaderID  uint64 // 0 if the node knows no leader
-	leader    string // the address that the node has named, or ""
+	leader    string // the address that a follower has named, or ""
 
 	// Client.mu guards these fields.
 	out        []byte
@@ -33,11 +33,9 @@ type link struct {
 	owed       int // pending requests that the node should answer at once
 	owedSince  time.Time
 	heardAt    time.Time
-	isAccepted bool   // The cluster has served a request, so the identity works.
-	testID     uint32 // of the unanswered ping of testLiveness, or 0
-
-	recheckAt    time.Time // the earliest search for a better link
-	recheckPause time.Duration
+	isAccepted bool      // The cluster has served a request, so the identity works.
+	testID     uint32    // of the unanswered ping of testLiveness, or 0
+	membersAt  time.Time // when the node was last asked for the members
 }
 
 // A request awaits its reply, which is a *pb.Error or has the type in messageOf. If the link
@@ -92,11 +90,6 @@ func (l *link) testLiveness() {
 	}
 }
 
-func (l *link) postponeRecheck() {
-	l.recheckPause = clamp(2*l.recheckPause, 2*time.Second, 30*time.Second)
-	l.recheckAt = time.Now().Add(l.recheckPause)
-}
-
 func (c *Client) writeLoop(l *link) {
 	var batch []byte
 	for {
@@ -112,7 +105,7 @@ func (c *Client) writeLoop(l *link) {
 		c.mu.Unlock()
 		if _, err := l.stream.Write(batch); err != nil {
 			c.mu.Lock()
-			c.disconnect(l, err.Error(), nil)
+			c.disconnect(l, err.Error(), l.leader)
 			c.mu.Unlock()
 			return
 		}
@@ -124,7 +117,7 @@ func (c *Client) readLoop(l *link) {
 		f, err := l.reader.next()
 		c.mu.Lock()
 		for now := time.Now(); err == nil && c.link == l; {
-			if f.op != opWatch { // A relaying node answers watches without the leader.
+			if f.op != opWatch && f.op != opStatus { // A relaying node answers these without the leader.
 				l.heardAt = now
 			}
 			c.onFrame(l, f)
@@ -134,10 +127,10 @@ func (c *Client) readLoop(l *link) {
 			f, err = l.reader.next()
 		}
 		if err != nil {
-			c.disconnect(l, describeNetworkError(err), nil)
+			c.disconnect(l, describeNetworkError(err), l.leader)
 		}
-		if c.finder.search != nil { // The node may only have been slow.
-			c.maintainLink()
+		if c.finder.isSearching && c.isLinkHealthy() { // The node was only slow.
+			c.finder.stop()
 		}
 		c.flush()
 		if c.isClosing {

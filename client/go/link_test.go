@@ -33,7 +33,7 @@ func TestShortWaitsConnectAlthoughAnEndpointIsSilent(t *testing.T) {
 	expect(t, err)
 	defer silent.Close()
 	client := newFakeNode(t, usual).client
-	client.config.Endpoints = append(client.config.Endpoints, silent.Addr().String())
+	client.finder.endpoints = append(client.finder.endpoints, silent.Addr().String())
 	await(t, "a request succeeds", func() bool {
 		time.Sleep(probeGrace)
 		ctx, cancel := context.WithTimeout(background, probeGrace/3)
@@ -102,7 +102,7 @@ func TestReplyOfASlowLeaderEndsTheSearch(t *testing.T) {
 	hold(t, client, "a")
 	client.mu.Lock()
 	defer client.mu.Unlock()
-	if client.finder.search != nil && client.isLinkHealthy() {
+	if client.finder.isSearching && client.isLinkHealthy() {
 		t.Error("the search continues")
 	}
 }

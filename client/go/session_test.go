@@ -102,6 +102,10 @@ func usualExchange(op opcode) (request, reply proto.Message) {
 		return &pb.KeepAliveRequest{}, &pb.KeepAliveReply{}
 	case opPing:
 		return &pb.PingRequest{}, &pb.PingReply{}
+	case opStatus:
+		return &pb.StatusRequest{}, &pb.StatusReply{}
+	case opGetLock:
+		return &pb.GetLockRequest{}, &pb.GetLockReply{}
 	case opAcquire:
 		return &pb.AcquireRequest{}, &pb.AcquireReply{Result: pb.AcquireResult_ACQUIRE_RESULT_GRANTED, Grant: &pb.Grant{Token: 42}}
 	case opRelease:
