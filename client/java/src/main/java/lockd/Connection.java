@@ -71,14 +71,13 @@ final class Connection {
   }
 
   /** Connects, and sends the hello. */
-  void start(LeaderFinder.Node node, Credentials source, long clusterId, boolean wantsRelay) {
-    int refusals = node.refusals;
+  void start(LeaderFinder.Address address, Settings settings, int refusals, long clusterId) {
     Threads.NEW.execute(() -> {
       try {
-        Credentials.Choice choice = source.choose(refusals);
-        Socket stream = open(node, choice);
+        Credentials.Choice choice = settings.credentials().choose(refusals);
+        Socket stream = open(address, settings.certifiedHosts(address.endpoint), choice);
         out = stream.getOutputStream();
-        out.write(Frame.encode(Frame.HELLO, 0, Requests.hello(clusterId, choice.token(), wantsRelay)));
+        out.write(Frame.encode(Frame.HELLO, 0, Requests.hello(clusterId, choice.token())));
         Threads.NEW.execute(this::runWriter);
         Frame.Reader reader = new Frame.Reader(stream.getInputStream());
         while (!isClosed) listener.onFrames(reader.read());
@@ -161,13 +160,14 @@ final class Connection {
   }
 
   /** A handshake verifies one host, so each further host that the certificate may have takes another connection. */
-  private Socket open(LeaderFinder.Node node, Credentials.Choice choice) throws IOException, GeneralSecurityException {
+  private Socket open(LeaderFinder.Address address, List<String> hosts, Credentials.Choice choice)
+      throws IOException, GeneralSecurityException {
     SSLException first = null;
-    for (String host : node.certifiedHosts) {
-      connect(node.addresses.lookUp(node.endpoint.host()), node.endpoint.port());
+    for (String host : hosts) {
+      connect(address.resolved.lookUp(address.endpoint.host()), address.endpoint.port());
       credentials = choice;
       try {
-        return choice.tls() == null ? socket : secure(choice.tls(), new Endpoint(host, node.endpoint.port()));
+        return choice.tls() == null ? socket : secure(choice.tls(), new Endpoint(host, address.endpoint.port()));
       } catch (SSLException e) {
         if (!(e instanceof SSLPeerUnverifiedException || e.getCause() instanceof CertificateException)) throw e;
         socket.close();

@@ -29,6 +29,7 @@ final class Engine {
   private static final long REOPEN_PAUSE = 50 * MILLISECOND;
   private static final long IDLE_MAX = 10 * SECOND;
   private static final long WARNING_INTERVAL = 60 * SECOND;
+  private static final long MEMBERS_AGE_MAX = 60 * SECOND;
   private static final int SLOWDOWN_MAX = 8;
 
   final Settings settings;
@@ -55,7 +56,7 @@ final class Engine {
 
   Engine(Settings settings) {
     this.settings = settings;
-    finder = new LeaderFinder(this, settings);
+    finder = new LeaderFinder(settings.endpoints(), address -> new Link(this, address, now).dial());
   }
 
   void submit(Waiter waiter) {
@@ -152,15 +153,16 @@ final class Engine {
     update(() -> {
       try {
         for (Frame frame : frames) {
-          if (frame.opcode() != Frame.WATCH) from.heardAt = now; // A relay answers watches without the leader.
+          // A relay answers these two without the leader.
+          if (frame.opcode() != Frame.WATCH && frame.opcode() != Frame.STATUS) from.heardAt = now;
           if (from == link) {
             onFrame(frame);
-          } else if (finder.isDialing(from)) {
+          } else if (finder.dials.contains(from)) {
             finder.onReply(from, frame.reply(), now);
           }
         }
       } catch (ProtocolException e) {
-        disconnect(e.getMessage());
+        disconnect(e.getMessage(), link.relayedTo());
       }
       if (from == link && from.isAccepted) finder.onProgress();
     });
@@ -170,15 +172,16 @@ final class Engine {
     String message = error.getMessage() == null ? error.toString() : error.getMessage();
     update(() -> {
       if (from == link) {
-        disconnect(message);
-      } else if (finder.isDialing(from)) {
+        disconnect(message, link.relayedTo());
+      } else if (finder.dials.contains(from)) {
         // In TLS 1.3, a refused certificate can look like any broken connection.
         Credentials.Choice used = from.connection.credentials;
         boolean hasAlternatives = used != null && used.hasAlternatives();
-        if (hasAlternatives && from.hello == null) from.node.refusals++;
+        if (hasAlternatives && from.hello == null) from.onRefused();
         boolean isTlsError = error instanceof SSLException && !(error.getCause() instanceof IOException);
+        boolean isPermanent = (isTlsError && !hasAlternatives) || error instanceof ProtocolException;
         finder.onFailure(from, isTlsError ? "TLS failed: " + message : message,
-            (isTlsError && !hasAlternatives) || error instanceof ProtocolException, now);
+            isPermanent ? LeaderFinder.Failure.PERMANENT : LeaderFinder.Failure.TRANSIENT, now);
       }
     });
   }
@@ -255,7 +258,7 @@ final class Engine {
       if (isClosed) drained.complete(null);
       return -1;
     }
-    long pause = Math.min(TICK, finder.remainingProbe(now));
+    long pause = Math.min(TICK, finder.remaining(now));
     for (Session session : sessions) {
       pause = Math.min(pause, Math.min(session.remaining(now), session.locks.open.remaining(now)));
     }
@@ -309,7 +312,7 @@ final class Engine {
   }
 
   private void expire(Waiter waiter, Session session) {
-    boolean isQueued = waiter.wasQueued && session.isAttached && !finder.isSearching();
+    boolean isQueued = waiter.wasQueued && session.isAttached && !finder.isSearching;
     // Even a short wait gets the whole timeout for its first reply, because the client may have to connect first.
     long timeoutAt = waiter.submittedAt + settings.timeout();
     if (now >= waiter.waitUntil + REPLY_SLACK && (waiter.wasQueued || now >= timeoutAt)) {
@@ -365,28 +368,20 @@ final class Engine {
    */
   private void maintainLink() {
     long timeout = Math.min(Math.max(settings.outageMax() / 6, 250 * MILLISECOND), 500 * MILLISECOND) * slowdown;
-    if (link != null && now < link.silentSince() + timeout + link.roundTrip) {
-      checkWorkingLink(timeout);
+    if (link != null && !link.hello.isLeader()) timeout *= 2; // A relay has two hops.
+    boolean isHealthy = link != null && now < link.silentSince() + timeout + link.roundTrip;
+    if (finder.isSearching && (isHealthy || !hasWork())) finder.stop();
+    if (isHealthy) {
+      if (now >= link.silentSince() + timeout / 3) link.testLiveness(now);
+      Link found = link.hello.isLeader() ? null : finder.moveToLeader(now);
+      if (found != null) setLink(found);
     } else if (hasWork()) {
       search();
-    } else {
-      finder.stop();
-    }
-  }
-
-  private void checkWorkingLink(long timeout) {
-    if (now >= link.silentSince() + timeout / 3) link.testLiveness(now);
-    boolean wantsBetter = !link.hello.isLeader();
-    for (Session session : sessions) wantsBetter |= now >= session.renewalSentAt + 4 * timeout;
-    if (wantsBetter) {
-      Link found = finder.improve(link, now);
-      if (found != null) setLink(found);
-    } else {
-      finder.stop();
     }
   }
 
   private void search() {
+    if (link != null && !finder.isSearching) finder.onLost(link, "no response", link.relayedTo(), now);
     try {
       Link found = finder.search(now);
       if (found == null) return;
@@ -396,6 +391,7 @@ final class Engine {
       setLink(found);
     } catch (LockdException e) {
       finder.stop();
+      finder.backOff(now);
       failAll(e.reason(), e.getMessage());
     }
   }
@@ -411,8 +407,8 @@ final class Engine {
     for (Session session : sessions) session.onDisconnected();
   }
 
-  private void disconnect(String error) {
-    finder.onFailure(link, error, false, now);
+  private void disconnect(String error, String leaderAddress) {
+    finder.onLost(link, error, leaderAddress, now);
     setLink(null);
   }
 
@@ -420,10 +416,9 @@ final class Engine {
     Reply reply = frame.reply();
     if (reply instanceof Reply.Failure failure && !link.answersTest(frame)) {
       boolean fallsBack = fallsBack(frame.opcode(), failure);
-      if (fallsBack) link.node.refusals++;
+      if (fallsBack) link.onRefused();
       if (fallsBack || frame.requestId() == 0 || failure.needsReconnect()) {
-        disconnect(failure.message());
-        finder.follow(failure.leaderAddress());
+        disconnect(failure.message(), frame.opcode() == Frame.REASON ? link.relayedTo() : failure.leaderAddress());
         return;
       }
     }
@@ -433,6 +428,11 @@ final class Engine {
     }
     link.dispatch(frame, now);
     if (reply instanceof Reply.Failure) return;
+    if (reply instanceof Reply.Members members) finder.onMembers(members.addresses());
+    if (reply instanceof Reply.Renewal && now >= link.membersDueAt) {
+      link.membersDueAt = now + MEMBERS_AGE_MAX;
+      link.send(Frame.STATUS, new byte[0], now, (status, time) -> {});
+    }
     if (frame.opcode() == Frame.KEEP_ALIVE) {
       slowdown = 1;
       stall = 0;
@@ -441,10 +441,10 @@ final class Engine {
       link.isAccepted = true;
       settings.credentials().onAccepted(link.connection.credentials);
       if (!link.connection.credentials.isNewest()) {
-        Threads.warn(link.node.endpoint + " did not accept the new TLS files or access token; using the previous ones",
-            null);
+        Threads.warn(link.address.endpoint + " did not accept the new TLS files or access token; using the previous "
+            + "ones", null);
       }
-      finder.forgetRefusals();
+      finder.addresses().forEach(each -> each.refusals = 0);
     }
   }
 

@@ -34,6 +34,7 @@ record Frame(int opcode, int requestId, Reply reply) {
   static final int NOT_LEADER = 37;
   static final int HOLD_MARKED = 39;
   static final int GET_LOCK = 48;
+  static final int STATUS = 51;
   static final int WATCH = 52;
 
   private static final int HEADER_BYTES = 16;

@@ -5,272 +5,290 @@ import static lockd.Clock.NEVER;
 import static lockd.Clock.SECOND;
 
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.Comparator;
 import java.util.List;
 import java.util.concurrent.ThreadLocalRandom;
+import java.util.function.Function;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /**
- * Dials nodes until it reaches the leader. Dials overlap, so a frozen node does not delay the search. If followers name
- * a leader that the search does not reach, it settles for a follower that relays.
+ * Finds a node that leads or relays, as in "Finding the cluster" in docs/reference/protocol.md.
  *
- * <p>The first search dials all endpoints at once and compares their cluster ids, because two clusters would grant the
- * same lock twice. Later, nodes of other clusters are skipped.
+ * <p>The first search begins with a probe: it dials all endpoints at once and compares their cluster ids, because two
+ * clusters would grant the same lock twice. Later, nodes of other clusters are skipped.
  */
 final class LeaderFinder {
-  private static final long STAGGER = 100 * MILLISECOND;
+  private static final long ROUND = 250 * MILLISECOND; // until the next round, if no dial fails
   private static final long DIAL_TIMEOUT = 5 * SECOND;
-  private static final long REDIAL_AFTER = SECOND; // Behind a load balancer, a second dial may reach a live node.
-  private static final long HEAD_START = 250 * MILLISECOND; // for the direct path, before a follower is asked to relay
-  private static final long RELAY_DELAY_MAX = 2 * SECOND;
   private static final long BACKOFF_MIN = 20 * MILLISECOND;
   private static final long BACKOFF_MAX = 500 * MILLISECOND;
+  private static final long MOVE_PAUSE_MIN = SECOND; // between dials to the leader while a follower relays
+  private static final long MOVE_PAUSE_MAX = 30 * SECOND;
   private static final long PROBE_GRACE = 200 * MILLISECOND; // for the other endpoints, after the first hello
   // A longer time comes from a slow node, not the network.
   private static final long ROUND_TRIP_MAX = 600 * MILLISECOND;
-  private static final int HINTS_MAX = 8;
+  private static final int LEARNED_MAX = 16;
 
-  static final class Node {
+  /** Each open dial has one of two long slots, or the short one of its list of addresses. */
+  enum Slot { FIRST, SECOND, ENDPOINT, LEARNED }
+
+  enum Failure { TRANSIENT, PERMANENT, FOREIGN }
+
+  static final class Address {
     final Endpoint endpoint;
-    /** Its certificate must have one of these: its own host, or any endpoint's if only the cluster has named it. */
-    final List<String> certifiedHosts;
-    final Connection.Addresses addresses = new Connection.Addresses();
+    final Connection.Addresses resolved = new Connection.Addresses();
     int refusals; // selects the credentials of the next dial
-    private boolean isTried; // in this search
-    private boolean isForeign; // Its last reply in this search came from another cluster.
-    private long retryAt;
-    private String error;
-    private boolean isMisconfigured; // The last dial failed in a way that waiting does not fix.
+    private String error; // since a leader last served a request, or null
+    private Failure failure; // in this search, or null
 
-    Node(Endpoint endpoint, List<Endpoint> configured) {
+    Address(Endpoint endpoint) {
       this.endpoint = endpoint;
-      List<String> hosts = configured.stream().map(Endpoint::host).distinct().toList();
-      certifiedHosts = hosts.contains(endpoint.host())
-          ? List.of(endpoint.host()) : Stream.concat(Stream.of(endpoint.host()), hosts.stream()).toList();
     }
   }
 
-  private final Engine engine;
-  private final Settings settings;
-  private final List<Node> nodes = new ArrayList<>(); // the endpoints, and then the addresses that followers have named
-  private final List<Link> dials = new ArrayList<>();
-  private long clusterId;
-  private Node hint;
-  private boolean isSearching;
-  private Link working; // If set, the search dials each node once, to find a better link than this.
-  private long leaderId; // as a follower has last named it in this search, or 0
-  private long relayAt = NEVER; // the end of that leader's head start
-  private long relayDelay; // added to the head start; it grows while relays serve nothing
-  private long nextDialAt;
+  long clusterId;
+  boolean isSearching;
+  final List<Link> dials = new ArrayList<>();
+
+  private final Function<Address, Link> connect;
+  private final List<Address> endpoints = new ArrayList<>(); // In both lists, the first address is dialed next.
+  private final List<Address> learned = new ArrayList<>();
+  private Address leader; // as a node has last named it
+  private Address hint; // until it is dialed
+  private long startedAt = NEVER;
+  private long roundAt = NEVER;
   private long probeEndsAt = NEVER;
+  private long moveAt;
+  private long movePause = MOVE_PAUSE_MIN;
   private long backoff = BACKOFF_MIN;
+  private long roundTrip;
 
-  LeaderFinder(Engine engine, Settings settings) {
-    this.engine = engine;
-    this.settings = settings;
-    for (Endpoint endpoint : settings.endpoints()) nodes.add(new Node(endpoint, settings.endpoints()));
+  /** {@code connect} starts a dial, which ends in {@link #onReply} or {@link #onFailure}. */
+  LeaderFinder(List<Endpoint> configured, Function<Address, Link> connect) {
+    this.connect = connect;
+    for (Endpoint endpoint : configured) endpoints.add(new Address(endpoint));
+    Collections.rotate(endpoints, ThreadLocalRandom.current().nextInt());
   }
 
-  /** Returns whether the client has no working link, and searches for one. */
-  boolean isSearching() {
-    return isSearching && working == null;
-  }
-
-  /** Returns the nanoseconds for which the first search still waits for silent endpoints. */
-  long remainingProbe(long now) {
-    return clusterId == 0 && probeEndsAt > now ? probeEndsAt - now : NEVER;
-  }
-
-  boolean isDialing(Link link) {
-    return dials.contains(link);
+  /** Returns the nanoseconds until the next round or the end of the probe. */
+  long remaining(long now) {
+    return roundAt > now ? roundAt - now : NEVER;
   }
 
   String describeErrors() {
-    return nodes.stream().filter(node -> node.error != null || (node.isTried && isSearching()))
-        .map(node -> node.endpoint + ": " + (node.error == null ? "no response" : node.error))
+    return addresses().filter(each -> each.error != null || dials.stream().anyMatch(dial -> dial.address == each))
+        .map(each -> each.endpoint + ": " + (each.error == null ? "no response" : each.error)).sorted()
         .collect(Collectors.joining("; "));
   }
 
-  /** Starts the dials that are due. Returns a link to the leader, or null. Throws if waiting cannot help. */
+  /** Starts the dials that are due. Returns the link that the client should use, or null. Throws if none can come. */
   Link search(long now) {
-    if (working != null) stop();
-    Link found = step(now);
-    if (nodes.subList(0, settings.endpoints().size()).stream().allMatch(node -> node.isForeign)
-        && nodes.stream().allMatch(node -> node.error != null)) {
-      throw new LockdException(LockdException.Reason.UNAVAILABLE, "all endpoints now belong to another cluster, as "
-          + "after a restore; create a new client to use it: " + describeErrors());
-    }
-    return found;
-  }
-
-  /** Now and then looks for a direct path instead of a relay, or for the successor of a slow leader. */
-  Link improve(Link current, long now) {
-    if (working != current) stop();
-    if (current.takeRecheck(now)) {
-      stop();
-      working = current;
-      follow(current.hello.leaderAddress());
-    }
-    if (working == null) return null;
-    Link found = step(now);
-    if (dials.isEmpty() && nodes.stream().allMatch(node -> node.isTried)) stop();
-    return found;
-  }
-
-  private Link step(long now) {
     isSearching = true;
-    for (Link dial : List.copyOf(dials)) {
-      if (dial.hello == null && now >= dial.dialedAt + DIAL_TIMEOUT) onFailure(dial, "no response", false, now);
-    }
-    if (clusterId == 0 && !probe(now)) return null;
-    for (Link dial : List.copyOf(dials)) {
-      if (dial.hello != null && accepts(dial, now)) {
-        dials.remove(dial);
-        dial.node.retryAt = now;
-        stop();
-        return dial;
-      }
-    }
-    if (now >= nextDialAt) {
-      nodes.stream().filter(node -> node.retryAt <= now && (working == null || !node.isTried))
-          .min(Comparator.comparingLong(node -> node == hint ? -1 : node.retryAt)).ifPresent(node -> dial(node, now));
-    }
-    return null;
+    endOverdueDials(now);
+    checkFailures();
+    if (clusterId == 0 && isProbing(now)) return null;
+    Link found = evaluate(now);
+    if (found == null && (roundAt == NEVER || now >= roundAt)) startRound(now);
+    return found;
   }
 
-  /** Returns whether a dial with a hello ends the search. If not, it closes the dial. */
-  private boolean accepts(Link dial, long now) {
-    Reply.Hello hello = dial.hello;
-    if (hello.clusterId() != clusterId) {
-      onOtherCluster(dial, now);
-    } else if (hello.isLeader()) {
-      if (working == null || !working.hello.isLeader() || working.hello.leaderId() != hello.leaderId()) return true;
-      onFailure(dial, "the leader is slow", false, now);
-    } else if (hello.canRelay() && hello.leaderId() == leaderId && now >= relayAt) {
-      relayDelay = Math.min(Math.max(2 * relayDelay, HEAD_START), RELAY_DELAY_MAX);
-      return true;
-    } else {
-      if (working == null && hello.leaderId() != 0 && hello.leaderId() != leaderId) {
-        if (leaderId != 0) relayDelay = 0;
-        leaderId = hello.leaderId();
-        relayAt = now + HEAD_START + relayDelay + 3 * dial.roundTrip;
-      }
-      follow(hello.leaderAddress());
-      String error = hint == null ? "the node knows no leader" : "redirects to the leader at " + hint.endpoint;
-      onFailure(dial, error, false, now);
+  /** Dials the leader now and then while a follower relays. Returns a link to the leader, or null. */
+  Link moveToLeader(long now) {
+    endOverdueDials(now);
+    if (now >= moveAt) {
+      movePause = Math.min(2 * movePause, MOVE_PAUSE_MAX);
+      moveAt = now + jitter(movePause);
+      dial(leader, Slot.LEARNED, now);
     }
-    return false;
+    return evaluate(now);
   }
 
   void stop() {
-    if (!isSearching) return;
-    for (Link dial : dials) {
-      dial.connection.close();
-      dial.node.retryAt = dial.dialedAt;
-    }
-    dials.clear();
-    for (Node node : nodes) node.isMisconfigured = node.isForeign = node.isTried = false;
-    working = null;
-    leaderId = 0;
-    relayAt = NEVER;
+    while (!dials.isEmpty()) close(dials.get(0));
+    addresses().forEach(each -> each.failure = null);
     isSearching = false;
     hint = null;
-    nextDialAt = 0;
-    probeEndsAt = NEVER;
+    startedAt = roundAt = probeEndsAt = NEVER;
   }
 
-  /** Handles a frame of a dial in progress. */
-  void onReply(Link dial, Reply reply, long now) {
-    if (reply instanceof Reply.Failure failure && failure.code() == Reply.Failure.WRONG_CLUSTER) {
-      onOtherCluster(dial, now);
-    } else if (reply instanceof Reply.Failure failure) {
-      onFailure(dial, failure.message(), failure.code() == Reply.Failure.PROTOCOL, now);
-    } else if (!(reply instanceof Reply.Hello hello) || dial.hello != null) {
-      onFailure(dial, Frame.NOT_LOCKD, true, now);
-    } else if (hello.clusterId() == 0) {
-      onFailure(dial, "the cluster has not formed yet", false, now);
-    } else {
-      dial.hello = hello;
-      dial.roundTrip = Math.min((now - dial.dialedAt) / 2, ROUND_TRIP_MAX);
-      probeEndsAt = Math.min(probeEndsAt, now + Math.max(PROBE_GRACE, now - dial.dialedAt));
-    }
-  }
-
-  /** Closes a dial or an established link, and delays the next dial of its node. */
-  void onFailure(Link link, String error, boolean isMisconfigured, long now) {
-    link.connection.close();
-    dials.remove(link);
-    backoff = Math.min(backoff * 13 / 10, Math.min(BACKOFF_MAX, settings.outageMax() / 10));
-    link.node.retryAt = now + ThreadLocalRandom.current().nextLong(backoff / 2, backoff + 1);
-    link.node.error = error;
-    link.node.isMisconfigured = isMisconfigured;
-    link.node.isForeign = false;
-    nextDialAt = now;
+  /** Plans the next round after a failure. */
+  void backOff(long now) {
+    boolean isFirstHint = hint != null && backoff == BACKOFF_MIN;
+    roundAt = Math.min(roundAt, isFirstHint ? now : now + jitter(backoff));
+    backoff = Math.min(2 * backoff, BACKOFF_MAX);
   }
 
   /** Records that a leader has served a request. */
   void onProgress() {
+    if (backoff > BACKOFF_MIN) addresses().forEach(each -> each.error = null);
     backoff = BACKOFF_MIN;
-    relayDelay = 0;
-    for (Node node : nodes) node.error = null;
   }
 
-  /** Makes the next dials start with the newest credentials again. */
-  void forgetRefusals() {
-    for (Node node : nodes) node.refusals = 0;
+  void onMembers(List<String> members) {
+    learned.retainAll(members.stream().map(this::learn).toList());
   }
 
-  /** Prefers this address for the next dial. It is empty if the node knows no leader. */
-  void follow(String leaderAddress) {
-    Endpoint endpoint = Endpoint.parse(leaderAddress);
-    hint = nodes.stream().filter(node -> node.endpoint.equals(endpoint)).findAny().orElse(null);
-    if (hint != null || endpoint == null) return;
-    if (nodes.size() == settings.endpoints().size() + HINTS_MAX) nodes.remove(settings.endpoints().size());
-    hint = new Node(endpoint, settings.endpoints());
-    nodes.add(hint);
+  /** Handles the end or the silence of a link that was found. The hint may be empty. */
+  void onLost(Link link, String error, String leaderAddress, long now) {
+    link.address.error = error;
+    follow(leaderAddress);
+    backOff(now);
   }
 
-  /** Returns whether the cluster id has been found. */
-  private boolean probe(long now) {
+  void onFailure(Link dial, String error, Failure kind, long now) {
+    close(dial);
+    dial.address.error = error;
+    dial.address.failure = kind;
+    backOff(now);
+  }
+
+  void onReply(Link dial, Reply reply, long now) {
+    if (reply instanceof Reply.Failure failure && failure.code() == Reply.Failure.WRONG_CLUSTER) {
+      onOtherCluster(dial, now);
+    } else if (reply instanceof Reply.Failure failure) {
+      boolean isPermanent = failure.code() == Reply.Failure.PROTOCOL;
+      onFailure(dial, failure.message(), isPermanent ? Failure.PERMANENT : Failure.TRANSIENT, now);
+    } else if (!(reply instanceof Reply.Hello hello) || dial.hello != null) {
+      onFailure(dial, Frame.NOT_LOCKD, Failure.PERMANENT, now);
+    } else if (hello.clusterId() == 0) {
+      onFailure(dial, "the cluster has not formed yet", Failure.TRANSIENT, now);
+    } else {
+      dial.hello = hello;
+      dial.endsAt = NEVER;
+      roundTrip = dial.roundTrip = Math.min((now - dial.dialedAt) / 2, ROUND_TRIP_MAX);
+      probeEndsAt = Math.min(probeEndsAt, now + Math.max(PROBE_GRACE, now - dial.dialedAt));
+    }
+  }
+
+  Stream<Address> addresses() {
+    return Stream.concat(endpoints.stream(), learned.stream());
+  }
+
+  private static long jitter(long pause) {
+    return ThreadLocalRandom.current().nextLong(pause / 2, pause);
+  }
+
+  /** Returns null if the text is not an address. */
+  private Address learn(String text) {
+    Endpoint endpoint = Endpoint.parse(text);
+    Address known = addresses().filter(each -> each.endpoint.equals(endpoint)).findAny().orElse(null);
+    if (known != null || endpoint == null) return known;
+    if (learned.size() == LEARNED_MAX) learned.remove(0);
+    learned.add(new Address(endpoint));
+    return learned.get(learned.size() - 1);
+  }
+
+  private void follow(String leaderAddress) {
+    hint = learn(leaderAddress);
+    if (hint == null || hint == leader) return;
+    leader = hint;
+    movePause = MOVE_PAUSE_MIN;
+  }
+
+  private void startRound(long now) {
+    boolean isFirst = startedAt == NEVER;
+    startedAt = Math.min(startedAt, now);
+    roundAt = now + ROUND;
+    if (clusterId == 0) {
+      for (Address endpoint : endpoints) dial(endpoint, Slot.ENDPOINT, now);
+      return;
+    }
+    if (!(isFirst && hint != null) && dial(endpoints.get(0), Slot.ENDPOINT, now)) Collections.rotate(endpoints, -1);
+    if (hint != null) {
+      if (dial(hint, Slot.LEARNED, now)) hint = null;
+    } else if (!isFirst && !learned.isEmpty() && dial(learned.get(0), Slot.LEARNED, now)) {
+      Collections.rotate(learned, -1);
+    }
+  }
+
+  /** Returns false if no slot is free. During the probe, each endpoint has its own slots. */
+  private boolean dial(Address address, Slot shortSlot, long now) {
+    for (Slot slot : List.of(Slot.FIRST, Slot.SECOND, shortSlot)) {
+      if (dials.stream().anyMatch(dial -> dial.slot == slot && (clusterId != 0 || dial.address == address))) continue;
+      long limit = slot == shortSlot ? Math.min(Math.max((now - startedAt) / 4, ROUND), DIAL_TIMEOUT) : DIAL_TIMEOUT;
+      Link dial = connect.apply(address);
+      dial.slot = slot;
+      dial.endsAt = now + limit + 3 * roundTrip;
+      dials.add(dial);
+      return true;
+    }
+    return false;
+  }
+
+  private void close(Link dial) {
+    dial.connection.close();
+    dials.remove(dial);
+  }
+
+  private void endOverdueDials(long now) {
+    for (Link dial : List.copyOf(dials)) {
+      if (now < dial.endsAt) continue;
+      close(dial);
+      // An earlier error explains more.
+      if (dial.address.failure == null) onFailure(dial, "no response", Failure.TRANSIENT, now);
+      roundAt = now;
+    }
+  }
+
+  private void checkFailures() {
+    if (clusterId == 0 && endpoints.stream().allMatch(each -> each.failure == Failure.PERMANENT)) {
+      throw new LockdException(LockdException.Reason.UNAVAILABLE,
+          "cannot connect with these settings: " + describeErrors());
+    }
+    if (endpoints.stream().allMatch(each -> each.failure == Failure.FOREIGN)
+        && learned.stream().allMatch(each -> each.failure != null)) {
+      throw new LockdException(LockdException.Reason.UNAVAILABLE, "all endpoints now belong to another cluster, as "
+          + "after a restore; create a new client to use it: " + describeErrors());
+    }
+  }
+
+  /** Returns whether some endpoints have replied, and the others still have time. After that, it sets the cluster id. */
+  private boolean isProbing(long now) {
     List<Link> replied = dials.stream().filter(dial -> dial.hello != null).toList();
     if (replied.isEmpty()) {
-      if (nodes.stream().allMatch(node -> node.isMisconfigured)) {
-        throw new LockdException(LockdException.Reason.UNAVAILABLE,
-            "cannot connect with these settings: " + describeErrors());
-      }
       probeEndsAt = NEVER;
-      for (Node node : nodes) {
-        if (node.retryAt <= now) dial(node, now);
-      }
       return false;
     }
-    List<Node> heard = replied.stream().map(dial -> dial.node).toList();
-    if (now < probeEndsAt && dials.stream().anyMatch(dial -> !heard.contains(dial.node))) return false;
+    List<Address> heard = replied.stream().map(dial -> dial.address).toList();
+    roundAt = probeEndsAt;
+    if (now < probeEndsAt && dials.stream().anyMatch(dial -> !heard.contains(dial.address))) return true;
     if (replied.stream().mapToLong(dial -> dial.hello.clusterId()).distinct().count() > 1) {
       throw new LockdException(LockdException.Reason.REFUSED, replied.stream()
-          .map(dial -> dial.node.endpoint + " is in cluster " + Long.toUnsignedString(dial.hello.clusterId()))
-          .collect(Collectors.joining(", ",
+          .map(dial -> dial.address.endpoint + " is in cluster " + Long.toUnsignedString(dial.hello.clusterId()))
+          .distinct().collect(Collectors.joining(", ",
               "the endpoints belong to several clusters, each of which would grant the same lock: ",
               "; give endpoints of one cluster only")));
     }
     clusterId = replied.get(0).hello.clusterId();
-    nextDialAt = now;
-    return true;
+    dials.sort(Comparator.comparing(dial -> dial.hello == null || !dial.hello.isLeader()));
+    return false;
   }
 
-  private void dial(Node node, long now) {
-    Link dial = new Link(engine, node, now);
-    dials.add(dial);
-    node.isTried = true;
-    node.retryAt = now + REDIAL_AFTER;
-    nextDialAt = now + STAGGER;
-    dial.connection.start(node, settings.credentials(), clusterId, now >= relayAt);
+  /** Returns the first dial that the client should use, or null. It closes the other dials that have a hello. */
+  private Link evaluate(long now) {
+    for (Link dial : List.copyOf(dials)) {
+      if (dial.hello == null) continue;
+      if (dial.hello.clusterId() != clusterId) { // The dial began before the cluster id was known.
+        onOtherCluster(dial, now);
+        continue;
+      }
+      follow(dial.hello.leaderAddress());
+      if (dial.hello.isLeader() || (isSearching && dial.hello.canRelay() && hint != null)) {
+        dials.remove(dial);
+        moveAt = now + jitter(movePause);
+        stop();
+        return dial;
+      }
+      onFailure(dial, hint == null ? "the node knows no leader" : "redirects to the leader at " + hint.endpoint,
+          Failure.TRANSIENT, now);
+    }
+    return null;
   }
 
   private void onOtherCluster(Link dial, long now) {
     onFailure(dial, "the node is not in cluster " + Long.toUnsignedString(clusterId)
-        + "; check the endpoints and --client-advertise", false, now);
-    dial.node.isForeign = true;
+        + "; check the endpoints and --client-advertise", Failure.FOREIGN, now);
   }
 }

@@ -13,12 +13,15 @@ final class Link implements Connection.Listener {
 
   private record Pending(int opcode, Handler handler) {}
 
-  final LeaderFinder.Node node;
+  final LeaderFinder.Address address;
   final Connection connection = new Connection(this);
   final long dialedAt;
+  LeaderFinder.Slot slot;
+  long endsAt; // of the dial, unless the hello has arrived
   Reply.Hello hello;
   long heardAt;
   long roundTrip; // an estimate, from the time that the hello took
+  long membersDueAt; // when the node is next asked for the members
   boolean isAccepted; // The node has accepted the credentials.
 
   private final Engine engine;
@@ -27,14 +30,28 @@ final class Link implements Connection.Listener {
   private long owedSince;
   private int owed; // the pending requests, except watches
   private int testId; // of the unanswered ping of testLiveness, or 0
-  private long recheckPause = 2 * Clock.SECOND;
-  private long recheckAt;
+  private int refusals; // of the address, when the dial began
 
-  Link(Engine engine, LeaderFinder.Node node, long now) {
+  Link(Engine engine, LeaderFinder.Address address, long now) {
     this.engine = engine;
-    this.node = node;
+    this.address = address;
     dialedAt = heardAt = now;
-    recheckAt = now + recheckPause;
+  }
+
+  Link dial() {
+    refusals = address.refusals;
+    connection.start(address, engine.settings, refusals, engine.finder.clusterId);
+    return this;
+  }
+
+  /** Makes the next dial use other credentials. Overlapping dials with the same credentials count once. */
+  void onRefused() {
+    address.refusals = Math.max(address.refusals, refusals + 1);
+  }
+
+  /** Returns the address of the leader to which the node relays, or an empty string. */
+  String relayedTo() {
+    return hello.isLeader() ? "" : hello.leaderAddress();
   }
 
   /** Returns whether a request can be sent without taking the room that releases and renewals need. */
@@ -68,14 +85,6 @@ final class Link implements Connection.Listener {
 
   boolean answersTest(Frame frame) {
     return testId != 0 && frame.requestId() == testId;
-  }
-
-  /** Returns whether a search for a better link is due, and if so postpones the next one. */
-  boolean takeRecheck(long now) {
-    if (now < recheckAt) return false;
-    recheckPause = Math.min(2 * recheckPause, 30 * Clock.SECOND);
-    recheckAt = now + recheckPause;
-    return true;
   }
 
   /** Returns the time since which the node should have sent something, or NEVER if it owes no reply. */

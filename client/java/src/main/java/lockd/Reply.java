@@ -59,6 +59,8 @@ sealed interface Reply {
 
   record State(LockInfo lock, long index) implements Reply {}
 
+  record Members(List<String> addresses) implements Reply {}
+
   /** A reply without content that matters. */
   record Done() implements Reply {}
 
@@ -87,6 +89,7 @@ sealed interface Reply {
           it.number(Pb.SessionEnded.REASON) == Pb.SessionEndReason.REVOKED);
       case Frame.GET_LOCK -> new State(lockInfo(it.message(Pb.GetLockReply.LOCK)),
           it.message(Pb.GetLockReply.STAMP).number(Pb.Stamp.APPLIED_INDEX));
+      case Frame.STATUS -> members(it);
       case Frame.CLOSE, Frame.PING, Frame.WATCH -> new Done();
       default -> throw new ProtocolException("the node sent a frame with the unexpected opcode " + opcode);
     };
@@ -108,6 +111,12 @@ sealed interface Reply {
     return new Hello(it.number(Pb.ServerHello.CLUSTER_ID), leaderId == it.number(Pb.ServerHello.NODE_ID), leaderId,
         leader.text(Pb.LeaderHint.CLIENT_ADDRESS), (it.number(Pb.ServerHello.FEATURES) & Frame.FEATURE_RELAY) != 0,
         it.number(Pb.ServerHello.REQUESTS_IN_FLIGHT_MAX));
+  }
+
+  private static Members members(Fields it) throws IOException {
+    List<String> addresses = new ArrayList<>();
+    for (Fields each : it.messages(Pb.StatusReply.MEMBERS)) addresses.add(each.text(Pb.MemberRecord.CLIENT_ADDRESS));
+    return new Members(addresses);
   }
 
   private static Renewal attached(Fields it) throws IOException {

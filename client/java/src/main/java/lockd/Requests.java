@@ -10,17 +10,16 @@ import java.util.List;
 
 /** The messages that the client sends. */
 final class Requests {
-  private static final int FEATURES = 2 | 4; // hold marks and denials
+  private static final int FEATURES = 2 | 4 | Frame.FEATURE_RELAY; // 2 is hold marks, and 4 denials
 
   /** Identifies a hold in the cluster. */
   record HoldId(long sessionId, long acquireId) {}
 
   private Requests() {}
 
-  static byte[] hello(long clusterId, byte[] accessToken, boolean wantsRelay) {
-    int features = FEATURES | (wantsRelay ? Frame.FEATURE_RELAY : 0);
+  static byte[] hello(long clusterId, byte[] accessToken) {
     return new Message().fixed(Pb.ClientHello.MAGIC, Frame.MAGIC).number(Pb.ClientHello.VERSION_MIN, Frame.VERSION)
-        .number(Pb.ClientHello.VERSION_MAX, Frame.VERSION).number(Pb.ClientHello.FEATURES, features)
+        .number(Pb.ClientHello.VERSION_MAX, Frame.VERSION).number(Pb.ClientHello.FEATURES, FEATURES)
         .number(Pb.ClientHello.CLUSTER_ID, clusterId).bytes(Pb.ClientHello.CLIENT_NAME, "lockd-java".getBytes(UTF_8))
         .bytes(Pb.ClientHello.TOKEN, accessToken).build();
   }

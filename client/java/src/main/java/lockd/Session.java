@@ -20,8 +20,6 @@ final class Session {
   /** Its lease is over. It remains only to remove its requests from the cluster. */
   boolean hasExpired;
   boolean hasEnded;
-  /** When the oldest unanswered open, attach or keep-alive was sent. */
-  long renewalSentAt = NEVER;
 
   private final Settings settings;
   private final byte[] nonce = new byte[16];
@@ -84,7 +82,6 @@ final class Session {
 
   void onDisconnected() {
     isAttached = isChanging = isPinging = false;
-    renewalSentAt = NEVER;
   }
 
   /** Sends what is due. {@code link} may be null. */
@@ -140,13 +137,11 @@ final class Session {
   }
 
   private void send(Link link, int opcode, byte[] payload, long sentAt) {
-    if (opcode != Frame.PING) renewalSentAt = Math.min(renewalSentAt, sentAt);
     link.send(opcode, payload, sentAt, (reply, now) -> {
       if (opcode == Frame.PING) {
         isPinging = false;
-      } else {
-        renewalSentAt = NEVER;
-        if (opcode != Frame.KEEP_ALIVE) isChanging = false;
+      } else if (opcode != Frame.KEEP_ALIVE) {
+        isChanging = false;
       }
       if (hasEnded) return;
       if (reply instanceof Reply.Failure failure) {

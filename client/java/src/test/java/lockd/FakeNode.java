@@ -13,6 +13,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Queue;
 import java.util.concurrent.ConcurrentLinkedQueue;
+import java.util.concurrent.atomic.AtomicInteger;
 import javax.net.ServerSocketFactory;
 import lockd.TestNode.Worker;
 
@@ -27,6 +28,9 @@ final class FakeNode implements AutoCloseable {
   volatile long clusterId = 5;
   volatile FakeNode leader = this;
   volatile int features;
+  volatile String member = "";
+  /** So many of the next hellos get no reply, as if a load balancer had passed them to a frozen node. */
+  final AtomicInteger frozenDials = new AtomicInteger();
   private final ServerSocket listener;
   private final Queue<Socket> sockets = new ConcurrentLinkedQueue<>();
 
@@ -70,7 +74,7 @@ final class FakeNode implements AutoCloseable {
       byte[] payload = in.readNBytes(header[0] - 16);
       int opcode = header[2];
       received.add(opcode);
-      if (opcode == ignoredOpcode) continue;
+      if (opcode == ignoredOpcode || (opcode == Frame.HELLO && frozenDials.getAndDecrement() > 0)) continue;
       socket.getOutputStream().write(opcode == Frame.PING && payload.length == 0
           ? Frame.encode(opcode | REPLY | ERROR, header[3], message().number(Pb.Error.CODE, NOT_ATTACHED).build())
           : Frame.encode(opcode | REPLY, header[3], reply(opcode, new Fields(ByteString.copyFrom(payload))).build()));
@@ -89,6 +93,8 @@ final class FakeNode implements AutoCloseable {
       case Frame.ACQUIRE -> message().number(Pb.AcquireReply.RESULT, 1)
           .bytes(Pb.AcquireReply.GRANT, message().number(Pb.Grant.TOKEN, 42).build());
       case Frame.RELEASE -> message().number(Pb.ReleaseReply.RESULT, Pb.ReleaseResult.RELEASED);
+      case Frame.STATUS -> message().bytes(Pb.StatusReply.MEMBERS,
+          message().bytes(Pb.MemberRecord.CLIENT_ADDRESS, member.getBytes(UTF_8)).build());
       default -> message();
     };
   }

@@ -3,11 +3,18 @@ package lockd;
 import static lockd.LockRequest.exclusive;
 import static lockd.LockdClientTest.assertFails;
 import static lockd.TestNode.eventually;
+import static org.junit.Assert.assertEquals;
+import static org.junit.Assert.assertNotNull;
+import static org.junit.Assert.assertNull;
 import static org.junit.Assert.assertTrue;
 
 import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.concurrent.Future;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.Function;
+import java.util.function.LongFunction;
 import java.util.stream.Stream;
 import lockd.LockdException.Reason;
 import org.junit.Rule;
@@ -17,7 +24,106 @@ import org.junit.rules.Timeout;
 public class LeaderFinderTest {
   @Rule public final Timeout timeout = Timeout.seconds(120);
 
+  private static final Reply.Hello LEADER = new Reply.Hello(5, true, 1, "leader", true, 100);
+  private static final Reply.Hello RELAY = new Reply.Hello(5, false, 1, "leader", true, 100);
+
   private final AtomicLong time = new AtomicLong();
+
+  /** Plays the dials of a finder in simulated time. */
+  private static final class Network {
+    final LeaderFinder finder;
+    final List<String> dialed = new ArrayList<>();
+    Function<String, Reply.Hello> reach; // returns null if the host is silent
+    long helloMs = 1;
+    long now;
+    int openMax;
+
+    Network(Function<String, Reply.Hello> reach, String... hosts) {
+      this.reach = reach;
+      finder = new LeaderFinder(Stream.of(hosts).map(Endpoint::parse).toList(), address -> {
+        dialed.add(address.endpoint.host());
+        return new Link(null, address, now);
+      });
+    }
+
+    /** Calls {@code step} every millisecond. Returns the first link that is found in time, or null. */
+    Link run(long limitMs, LongFunction<Link> step) {
+      for (long end = now + limitMs * Clock.MILLISECOND; now < end; now += Clock.MILLISECOND) {
+        for (Link dial : List.copyOf(finder.dials)) {
+          if (now != dial.dialedAt + helloMs * Clock.MILLISECOND) continue;
+          Reply.Hello hello = reach.apply(dial.address.endpoint.host());
+          if (hello != null) finder.onReply(dial, hello, now);
+        }
+        Link found = step.apply(now);
+        openMax = Math.max(openMax, finder.dials.size());
+        if (found != null) return found;
+      }
+      return null;
+    }
+
+    Link find(long limitMs) {
+      Link found = run(limitMs, finder::search);
+      assertNotNull("no link after dials to " + dialed, found);
+      return found;
+    }
+  }
+
+  /** The balancer passes so many dials to a frozen node, and the rest to a relay. Other hosts are silent. */
+  private static Function<String, Reply.Hello> balancer(int frozen) {
+    AtomicLong left = new AtomicLong(frozen);
+    return host -> host.equals("balancer") && left.getAndDecrement() <= 0 ? RELAY : null;
+  }
+
+  @Test
+  public void theFirstContactRedialsASilentEndpoint() {
+    new Network(balancer(3), "balancer").find(800);
+  }
+
+  @Test
+  public void theFirstContactPrefersTheLeader() {
+    for (int i = 0; i < 20; i++) { // The order of the endpoints is random.
+      assertEquals(LEADER, new Network(host -> host.equals("leader") ? LEADER : RELAY, "a", "leader", "b").find(2).hello);
+    }
+  }
+
+  @Test
+  public void aBalancerIsTriedEightTimesInThreeSecondsWithFourOpenDials() {
+    Network network = new Network(balancer(0), "balancer");
+    Link relay = network.find(2);
+    network.reach = balancer(7);
+    network.finder.onMembers(List.of("leader", "hidden"));
+    network.finder.onLost(relay, "reset", relay.relayedTo(), network.now);
+    network.find(3000);
+    assertEquals(4, network.openMax);
+    assertEquals(List.of("balancer", "leader", "balancer", "leader", "balancer", "hidden"), network.dialed.subList(0, 6));
+  }
+
+  @Test
+  public void aBusyNodeMayTakeSecondsForAHello() {
+    Network network = new Network(balancer(0), "balancer");
+    network.find(2);
+    network.helloMs = 4500;
+    network.find(4600);
+  }
+
+  @Test
+  public void aDistantClientPassesFrozenNodesBehindABalancer() {
+    Network network = new Network(balancer(0), "balancer");
+    network.helloMs = 2000;
+    network.find(2100);
+    network.reach = balancer(2);
+    network.find(2600);
+  }
+
+  @Test
+  public void aRelayedClientMovesOnlyToTheLeaderAndTriesEverMoreRarely() {
+    Network network = new Network(host -> RELAY, "relay");
+    network.find(2);
+    assertNull(network.run(120_000, network.finder::moveToLeader));
+    assertTrue(network.dialed.toString(), network.dialed.size() >= 1 + 7 && network.dialed.size() <= 1 + 13);
+    network.reach = host -> LEADER;
+    assertNotNull(network.run(31_000, network.finder::moveToLeader));
+  }
 
   @Test
   public void aFrozenFollowerDelaysTheFirstLockOnlyByTheProbe() throws Exception {
@@ -27,7 +133,7 @@ public class LeaderFinderTest {
       Future<Hold> request = new Acquirer(engine).async(exclusive("a"), Clock.NEVER);
       eventually(() -> {
         synchronized (engine) {
-          return engine.finder.remainingProbe(0) < Clock.NEVER;
+          return engine.finder.dials.stream().anyMatch(dial -> dial.hello != null);
         }
       });
       time.set(250 * Clock.MILLISECOND);
@@ -72,13 +178,67 @@ public class LeaderFinderTest {
     }
   }
 
+  @Test
+  public void aHolderPassesFrozenNodesBehindABalancerAndStaysAtTheFirstRelay() throws Exception {
+    try (FakeNode hidden = new FakeNode(); FakeNode balancer = new FakeNode()) {
+      hidden.ignoredOpcode = Frame.HELLO;
+      balancer.leader = hidden;
+      balancer.features = Frame.FEATURE_RELAY;
+      Engine engine = engineWithManualClock(balancer);
+      Hold hold = new Acquirer(engine).async(exclusive("a"), Clock.NEVER).get();
+      balancer.frozenDials.set(3);
+      balancer.hangUp();
+      eventually(() -> hidden.received.contains(Frame.HELLO));
+      for (int left = 2; left >= -1; left--) {
+        int expected = left;
+        time.addAndGet(250 * Clock.MILLISECOND);
+        eventually(() -> balancer.frozenDials.get() == expected);
+      }
+      hold.close();
+      assertTrue(balancer.received.contains(Frame.RELEASE));
+      engine.close();
+    }
+  }
+
+  @Test
+  public void aHolderFindsTheMembersIfItsOnlyEndpointIsGone() throws Exception {
+    try (FakeNode member = new FakeNode(); FakeNode endpoint = new FakeNode();
+        LockdClient client = endpoint.client().build()) {
+      endpoint.member = member.endpoint();
+      Hold hold = client.acquire("a");
+      endpoint.ignoredOpcode = Frame.HELLO;
+      endpoint.hangUp();
+      eventually(() -> member.received.contains(Frame.ATTACH));
+      hold.close();
+    }
+  }
+
+  @Test
+  public void theMoveToTheLeaderRepeatsUnansweredRequests() throws Exception {
+    for (int opcode : new int[] {Frame.ACQUIRE, Frame.GET_LOCK}) {
+      try (FakeNode leader = new FakeNode(); FakeNode relay = new FakeNode();
+          LockdClient client = relay.client().build()) {
+        leader.ignoredOpcode = Frame.HELLO;
+        relay.leader = leader;
+        relay.features = Frame.FEATURE_RELAY;
+        relay.ignoredOpcode = opcode;
+        Future<?> request = opcode == Frame.ACQUIRE ? client.acquireAsync(exclusive("a"))
+            : new TestNode.Worker<>(() -> client.read("a"));
+        eventually(() -> relay.received.contains(opcode));
+        leader.ignoredOpcode = 0;
+        request.get();
+        assertTrue(leader.received.contains(opcode) && !leader.received.contains(Frame.OPEN));
+      }
+    }
+  }
+
   /** A new connection would start the slow open again. */
   @Test
-  public void aLeaderThatAnswersPingsKeepsItsLinkThroughASearch() throws Exception {
+  public void aLeaderThatAnswersPingsKeepsItsLink() throws Exception {
     try (FakeNode node = new FakeNode(); LockdClient client = node.client().timeout(Duration.ofMillis(1)).build()) {
       node.ignoredOpcode = Frame.OPEN;
       client.acquireAsync(exclusive("a"));
-      eventually(() -> node.received.toString().contains(" " + Frame.HELLO + (", " + Frame.PING).repeat(3)));
+      eventually(() -> node.received.toString().contains((", " + Frame.PING).repeat(10)));
     }
   }
 

@@ -44,7 +44,7 @@ public class SchemaTest {
   public void requests() throws IOException {
     byte[] a = {'a'};
     byte[] head = Requests.mutation(1, 3, 2, List.of(4L, 5L));
-    assertRequest(Requests.hello(7, a, true), "ClientHello", "magic: 0x314C43444B434F4C version_min: 1 version_max: 1 "
+    assertRequest(Requests.hello(7, a), "ClientHello", "magic: 0x314C43444B434F4C version_min: 1 version_max: 1 "
         + "features: 22 cluster_id: 7 client_name: 'lockd-java' token: 'a'");
     assertRequest(Requests.open(a, 2, 3, new byte[] {'b'}), "OpenSessionRequest",
         "nonce: 'a' ttl_ms: 2 grace_ms: 3 owner_id: 'b'");
@@ -82,6 +82,8 @@ public class SchemaTest {
         "epoch: 3 outcomes { " + OUTCOME + "} " + MARKS);
     assertReply(new Reply.Renewal(0, 0, List.of(), List.of(4L, 5L), 0), Frame.KEEP_ALIVE, "KeepAliveReply", MARKS);
     assertReply(new Reply.Marked(1, List.of(4L, 5L)), Frame.HOLD_MARKED, "HoldMarked", "session_id: 1 " + MARKS);
+    assertReply(new Reply.Members(List.of("a:1", "")), Frame.STATUS, "StatusReply",
+        "members { client_address: 'a:1' } members { peer_address: 'b:2' }");
     assertReply(new Reply.Ended(1, true), Frame.SESSION_ENDED, "SessionEnded",
         "session_id: 1 reason: SESSION_END_REASON_REVOKED");
   }
