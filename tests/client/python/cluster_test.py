@@ -11,6 +11,10 @@ from unittest import mock
 import lockd
 from lockd import lock_pb2 as pb
 from lockd.addresses import Addresses
+from lockd.core.operations import Outputs
+from lockd.endpoints import Endpoint
+from lockd.identity import find_identity
+from lockd.network import Network
 from nodes import TIMEOUT, Cluster, SecureCluster, eventually
 
 TTL = 6.0
@@ -95,6 +99,21 @@ class ClusterTest(unittest.TestCase):
                     self.assertEqual(client.get("a").status, "free")
                 else:
                     self.assertRaises(lockd.Unavailable, client.get, "a")
+
+    def test_overlapping_dials_skip_no_host_name(self) -> None:
+        learned = Endpoint("leader.test", 7420)
+        machine = mock.Mock(outputs=Outputs())
+        network = Network(machine, [Endpoint("localhost", 7420)], find_identity(ssl.create_default_context(), None))
+        self.addCleanup(network.close)
+        self.enterContext(mock.patch.object(Addresses, "connect", side_effect=ConnectionRefusedError))
+        mismatch = ssl.SSLCertVerificationError()
+        mismatch.verify_code, mismatch.verify_message = 62, "Hostname mismatch"
+        for link_id in (1, 2):
+            network._dial(link_id, learned, 0)
+        for link_id in (1, 2):
+            network._fail(link_id, mismatch, 0)
+        network._dial(3, learned, 0)
+        self.assertEqual(network._transports[3].host, "localhost")
 
     def test_speaks_tls(self) -> None:
         cluster = SecureCluster(self, 1, "--segment-bytes=1MiB")

@@ -99,6 +99,15 @@ public class LeaderFinderTest {
   }
 
   @Test
+  public void overlappingDialsSkipNoCredentials() {
+    Network network = new Network(host -> null, "a");
+    network.run(300, network.finder::search);
+    assertEquals(2, network.finder.dials.size());
+    network.finder.dials.forEach(Link::onRefused);
+    assertEquals(1, network.finder.dials.get(0).address.refusals);
+  }
+
+  @Test
   public void aBusyNodeMayTakeSecondsForAHello() {
     Network network = new Network(balancer(0), "balancer");
     network.find(2);
