@@ -186,7 +186,9 @@ func (f *finder) startRound(now time.Duration) {
 		}
 		return
 	}
-	if !(isFirst && f.hint != "") && f.dial(f.endpoints[0], "endpoint", now) {
+	if isFirst && f.hint != "" { // A near relay that does not work must not hide a distant leader.
+		f.roundAt += f.backoff
+	} else if f.dial(f.endpoints[0], "endpoint", now) {
 		f.endpoints = rotated(f.endpoints, 1)
 	}
 	if f.hint != "" {

@@ -152,6 +152,19 @@ func TestBalancerIsTriedEightTimesInThreeSecondsWithFourOpenDials(t *testing.T) 
 	}
 }
 
+func TestHeadStartOfAHintGrowsWithTheBackoff(t *testing.T) {
+	n := newNetwork(balancer(0), "balancer")
+	for i := 0; i < 6; i++ {
+		relay := n.find(t, 2*time.Second)
+		n.onLost(relay, "reset", relay.leader, n.now)
+	}
+	n.helloTime, n.reach = 600*time.Millisecond, func(string) *link { return &link{isLeader: true} }
+	n.dialed = nil
+	if n.find(t, 2*time.Second); len(n.dialed) != 1 {
+		t.Error("a near relay that does not work would hide the leader:", n.dialed)
+	}
+}
+
 func TestBusyNodeMayTakeSecondsForAHello(t *testing.T) {
 	n := newNetwork(balancer(0), "balancer")
 	n.find(t, time.Second)

@@ -45,6 +45,7 @@ class CoreTest(unittest.TestCase):
         self.nodes: dict[str, dict[int, Any]] = {"a": {}}
         self.links: dict[int, str] = {}
         self.links_max = 0
+        self.hello_times: dict[str, float] = {}  # by host, beyond the round trips
         self.backends: Iterator[str] = iter(())
         self.requests: list[tuple[str, int, Any]] = []
         self.in_flight: list[tuple[float, int, Callable[[], None]]] = []
@@ -80,6 +81,7 @@ class CoreTest(unittest.TestCase):
         reply = (reply(request) if callable(reply) else reply) or REPLIES[opcode]
         delay = self.round_trip * (3 if opcode == wire.HELLO else 1)  # TCP and TLS come first.
         delay += 0 if opcode in (wire.HELLO, wire.PING, wire.WATCH, wire.STATUS) else self.commit_time
+        delay += self.hello_times.get(host, 0) if opcode == wire.HELLO else 0
         if reply is HANG_UP:
             self.later(delay, self.machine.disconnected, link, "connection refused")
         elif reply is not SILENT:
@@ -449,6 +451,12 @@ class CoreTest(unittest.TestCase):
         self.nodes = {"a": FROZEN, "b": FROZEN, "c": {}}
         self.run_for(TTL)
         self.assertEqual((hold.loss, list(self.links.values()), len(self.sent(wire.STATUS, "b"))), ("", ["c"], 2))
+
+    def test_a_near_relay_that_does_not_work_does_not_hide_a_distant_leader(self) -> None:
+        self.start("b")
+        self.nodes = {"a": {}, "b": relay("a") | {wire.OPEN: HANG_UP}}
+        self.hello_times = {"a": 0.6}
+        self.assertTrue(self.acquire(5).token)
 
     def test_a_silent_relay_is_left_for_its_leader(self) -> None:
         for ignored in (wire.ATTACH, wire.KEEP_ALIVE):

@@ -140,7 +140,9 @@ class LeaderFinder:
             for endpoint in self._endpoints:
                 self._dial(endpoint, "endpoint", now)
             return
-        if not (is_first and self._hint) and self._dial(self._endpoints[0], "endpoint", now):
+        if is_first and self._hint:  # A near relay that does not work must not hide a distant leader.
+            self._round_at += self._backoff
+        elif self._dial(self._endpoints[0], "endpoint", now):
             self._endpoints.rotate(-1)
         if self._hint:
             if self._dial(self._hint, "learned", now):

@@ -195,7 +195,8 @@ final class LeaderFinder {
       for (Address endpoint : endpoints) dial(endpoint, Slot.ENDPOINT, now);
       return;
     }
-    if (!(isFirst && hint != null) && dial(endpoints.get(0), Slot.ENDPOINT, now)) Collections.rotate(endpoints, -1);
+    if (isFirst && hint != null) roundAt += backoff; // A near relay that does not work must not hide a distant leader.
+    else if (dial(endpoints.get(0), Slot.ENDPOINT, now)) Collections.rotate(endpoints, -1);
     if (hint != null) {
       if (dial(hint, Slot.LEARNED, now)) hint = null;
     } else if (!isFirst && !learned.isEmpty() && dial(learned.get(0), Slot.LEARNED, now)) {

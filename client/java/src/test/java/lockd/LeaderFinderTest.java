@@ -98,6 +98,18 @@ public class LeaderFinderTest {
     assertEquals(List.of("balancer", "leader", "balancer", "leader", "balancer", "hidden"), network.dialed.subList(0, 6));
   }
 
+  // Otherwise a near relay that does not work would hide a distant leader.
+  @Test
+  public void theHeadStartOfAHintGrowsWithTheBackoff() {
+    Network network = new Network(balancer(0), "balancer");
+    for (int i = 0; i < 6; i++) network.finder.onLost(network.find(2000), "reset", "leader", network.now);
+    network.helloMs = 600;
+    network.reach = host -> LEADER;
+    network.dialed.clear();
+    network.find(2000);
+    assertEquals(List.of("leader"), network.dialed);
+  }
+
   @Test
   public void overlappingDialsSkipNoCredentials() {
     Network network = new Network(host -> null, "a");
@@ -200,7 +212,7 @@ public class LeaderFinderTest {
       eventually(() -> hidden.received.contains(Frame.HELLO));
       for (int left = 2; left >= -1; left--) {
         int expected = left;
-        time.addAndGet(250 * Clock.MILLISECOND);
+        time.addAndGet(300 * Clock.MILLISECOND); // a round, and the first backoff
         eventually(() -> balancer.frozenDials.get() == expected);
       }
       hold.close();
