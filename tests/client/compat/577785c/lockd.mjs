@@ -1,0 +1,192 @@
+// Locks through lockd's HTTP API, for Node.js 18.17 or newer. This is the core of the npm package, and also works when
+// copied alone. docs/javascript.md explains both.
+import {randomUUID} from "node:crypto";
+import {setMaxListeners} from "node:events";
+import {setTimeout as sleep} from "node:timers/promises";
+
+/** @typedef {{endpoints: string[], ttl_ms: number, timeout_ms?: number, init?: RequestInit, last?: number, problem?: string}} Cluster */
+/** @typedef {{wait_ms?: number, [member: string]: unknown}} LockRequest */
+/** @typedef {{token: string, signal: AbortSignal, held: () => boolean}} Lock */
+/** @typedef {Lock & {fenceFloor: string, previous: string, release: () => Promise<void>}} Hold */
+/** @typedef {{onJeopardy?: () => void, onLost?: (cause: string) => void}} Listeners */
+
+const USABLE = 0.9; // The part of the TTL that a holder may use, because NTP can slow both clocks by up to a tenth.
+const CONFIRM_MS = 10_000; // how long a caller that vanishes during its wait can block the lock
+const OPTIONAL = ["confirm_within_ms", "poll_ms"]; // An older cluster refuses these by name.
+
+/** @type {(code: string, message: string, cause?: unknown) => Error} */
+export const failure = (code, message, cause) => Object.assign(new Error(message, {cause}), {code});
+
+/** Counts milliseconds. The first clock stops while the machine sleeps, and the second can be set back. */
+export function stopwatch(steady = performance.now(), wall = Date.now()) {
+  return () => Math.max(performance.now() - steady, Date.now() - wall);
+}
+
+/**
+ * Asks one node after another. A slow attempt stays open, because hanging up would withdraw a wait.
+ * @type {(cluster: Cluster, path: string, body: any, limit: number, stop?: AbortSignal) => Promise<any>}
+ */
+export async function call(cluster, path, body, limit, stop) {
+  const elapsed = stopwatch(), done = new AbortController();
+  const signal = AbortSignal.any([done.signal, stop ?? done.signal]);
+  setMaxListeners(1000, signal); // Each recent attempt has a timer.
+  const init = {...cluster.init, method: body ? "POST" : "GET", headers: new Headers(cluster.init?.headers), signal};
+  init.headers.set("Content-Type", "application/json");
+  const patience = body?.poll_ms ? 2 * body.poll_ms : Math.min(cluster.ttl_ms / 5, 0.4 * CONFIRM_MS);
+  let /** @type {any} */ reply, lastError, attempts = 0, unsent = 0;
+  for (let node = cluster.last ?? 0; !signal.aborted && elapsed() < limit; node++) {
+    const number = ++attempts, age = stopwatch(); // A lease counts from the moment at which its request was sent.
+    const url = `${cluster.endpoints[node % cluster.endpoints.length]}/v1/${path}`;
+    const attempt = fetch(url, {...init, body: JSON.stringify(body)}).then(async (response) => {
+      const {status, ok} = response, isTemporary = status >= 500 || status === 408 || (status === 429 && body?.lease);
+      if (isTemporary) throw new Error(`${url}: ${await response.text()}`);
+      const json = await response.json().catch((cause) => Promise.reject(new Error(`status ${status}: ${cause.message}`)));
+      if (status === 202 && number < attempts) return; // A later attempt has taken over the wait.
+      reply ??= {...json, ok, age};
+      cluster.last = node;
+      cluster.problem = undefined;
+      done.abort();
+    }).catch((error) => {
+      lastError = error;
+      if (["ECONNREFUSED", "ENOTFOUND"].includes(error?.cause?.code)) unsent++;
+      if (!signal.aborted) cluster.problem = `${url}: ${error.cause?.message || error.cause?.code || error.message}`;
+      return sleep(100);
+    });
+    const timeout = Math.max(0, Math.min(patience, limit - elapsed()));
+    await Promise.race([attempt, sleep(timeout, null, {signal}).catch(() => {})]);
+  }
+  done.abort();
+  if (!reply) throw stop?.reason ?? failure("unavailable", "no lockd node replied in time", lastError);
+  if (!reply.ok) throw Object.assign(failure(reply.error, reply.message), {attempts: attempts - unsent});
+  return reply;
+}
+
+/**
+ * Repeats a request until it is granted or fails. Removes the optional members that the cluster lacks from `body`.
+ * @type {(cluster: Cluster, body: LockRequest, limit: () => number, cancel?: AbortSignal) => Promise<any>}
+ */
+async function awaitGrant(cluster, body, limit, cancel) {
+  for (let isQueued = false; ;) {
+    try {
+      const reply = await call(cluster, "leases", body, limit(), cancel);
+      if (!reply.waiting) return reply;
+      isQueued = true;
+    } catch (/** @type {any} */ error) {
+      if (isQueued && error?.code === "limit") { // Only this poll was refused. The request still has its place.
+        if (body.wait_ms === 0) throw failure(error.code, error.message); // Without `attempts`, it is undone.
+        await sleep(Math.min(cluster.ttl_ms, CONFIRM_MS) / 10, null, {signal: cancel}).catch(() => {});
+        continue;
+      }
+      const refused = error?.code === "invalid" && OPTIONAL.find((key) => key in body && error.message.includes(key));
+      if (!refused) throw error;
+      delete body[refused];
+    }
+  }
+}
+
+/**
+ * Returns a confirmed grant, with the `age` and the `ttl_ms` of its first renewal.
+ * @type {(cluster: Cluster, request: LockRequest, cancel?: AbortSignal) => Promise<any>}
+ */
+async function acquire(cluster, {wait_ms = 0, ...request}, cancel) {
+  const {ttl_ms, timeout_ms = ttl_ms} = cluster, waited = stopwatch(), window = Math.min(ttl_ms, CONFIRM_MS);
+  if (!(ttl_ms > 0)) throw new TypeError("cluster.ttl_ms must be a positive number, such as 10000");
+  if ("ttl_ms" in request || "secret" in request) throw new TypeError("omit ttl_ms and secret; set cluster.ttl_ms");
+  if (!Number.isFinite(wait_ms) || wait_ms < -1) throw new TypeError("wait_ms must be a number of milliseconds, or -1");
+  const left = () => (wait_ms === -1 ? -1 : Math.max(0, Math.ceil(wait_ms - waited())));
+  const limit = () => (wait_ms === -1 ? Infinity : wait_ms + timeout_ms - waited());
+  if (window < ttl_ms) request.confirm_within_ms ??= window;
+  if (wait_ms !== 0) request.poll_ms ??= Math.ceil(window / 5);
+  for (;;) {
+    cancel?.throwIfAborted();
+    const body = {...request, ttl_ms, secret: randomUUID(), get wait_ms() { return left(); }};
+    let grant;
+    try {
+      grant = await awaitGrant(cluster, body, limit, cancel);
+      const renewal = await call(cluster, "leases/renew", {lease: grant.lease}, limit(), cancel);
+      if (renewal.age() < USABLE * renewal.ttl_ms) return {...grant, ...renewal};
+      throw failure("lost", "the lease ended before its confirmation arrived");
+    } catch (/** @type {any} */ error) {
+      const undone = (grant || error?.attempts !== 1) && undo(cluster, body, grant).catch(() => {});
+      const isHoldTooShort = grant && Number(request.max_hold_ms || Infinity) < window;
+      if (error?.code !== "lost" || isHoldTooShort) throw error;
+      await undone;
+    }
+  }
+}
+
+/**
+ * Ends a request. An attempt without a reply may have got the lock, and a retry finds that lease.
+ * @type {(cluster: Cluster, body: LockRequest, grant?: {lease: string}) => Promise<void>}
+ */
+async function undo(cluster, body, grant) {
+  // The retries keep the process alive. An unconfirmed lease soon expires anyway, but its delay would outlast it.
+  const hasDelay = body.at_least_ms || body.lock_delay_ms;
+  const limit = hasDelay ? cluster.ttl_ms : Number(body.confirm_within_ms || cluster.ttl_ms);
+  const {lease} = grant ?? await call(cluster, "leases", {...body, wait_ms: 0, poll_ms: undefined}, limit);
+  await call(cluster, "leases/release", body.at_least_ms ? {lease, unused: true} : {lease}, cluster.ttl_ms);
+}
+
+/**
+ * Acquires a lock, and renews it until `release`, which throws the code "lost" if the lock was lost before.
+ * @type {(cluster: Cluster, request: LockRequest, cancel?: AbortSignal, listeners?: Listeners) => Promise<Hold>}
+ */
+export async function hold(cluster, request, cancel, {onJeopardy, onLost} = {}) {
+  const grant = await acquire(cluster, request, cancel), {lease} = grant, ended = new AbortController();
+  const left = () => USABLE * grant.ttl_ms - grant.age();
+  const lose = (/** @type {string | Error} */ cause) => {
+    if (ended.signal.aborted) return;
+    ended.abort(failure("lost", "the lock was lost", cause));
+    onLost?.(typeof cause === "string" ? cause : cause.message);
+  };
+  const held = () => {
+    if (!(left() > 0)) lose(grant.ttl_ms < cluster.ttl_ms ? "the maximum hold time has passed" : "the lease has expired");
+    return !ended.signal.aborted;
+  };
+  (async () => {
+    for (;;) {
+      await sleep(Math.max(0, Math.min(cluster.ttl_ms / 3 - grant.age(), left() + 2)), null, {signal: ended.signal});
+      if (!held()) return;
+      const warning = setTimeout(() => held() && onJeopardy?.(), left() / 2);
+      const renewal = await call(cluster, "leases/renew", {lease}, left(), ended.signal).finally(() => clearTimeout(warning));
+      if (held()) Object.assign(grant, renewal);
+    }
+  })().catch(lose);
+
+  const release = async () => {
+    const wasHeld = held();
+    ended.abort(failure("lost", "the lock was lost", "it was released"));
+    const error = await call(cluster, "leases/release", {lease}, cluster.ttl_ms).catch((error) => error);
+    if (!wasHeld) throw ended.signal.reason;
+    // A repeated release also gets "lost" if the first attempt has succeeded.
+    if (error.code !== "lost" || error.attempts > 1) return;
+    onLost?.(error.message);
+    throw error;
+  };
+  return {token: grant.token, fenceFloor: grant.fence_floor, previous: grant.previous, signal: ended.signal, held, release};
+}
+
+/**
+ * Runs `work`, and then releases the lock. An error of `work` takes precedence over a loss.
+ * @type {<T>(lock: Hold, work: () => T) => Promise<Awaited<T>>}
+ */
+export async function guard(lock, work) {
+  let value;
+  try {
+    value = await work();
+  } catch (error) {
+    await lock.release().catch(() => {});
+    throw error;
+  }
+  await lock.release();
+  return value;
+}
+
+/**
+ * Runs `work` under a lock, and returns its result. If the lock was lost meanwhile, throws the code "lost".
+ * @type {<T>(cluster: Cluster, request: LockRequest, work: (lock: Lock) => T, cancel?: AbortSignal) => Promise<T>}
+ */
+export async function withLock(cluster, request, work, cancel) {
+  const lock = await hold(cluster, request, cancel);
+  return guard(lock, () => work({token: lock.token, signal: lock.signal, held: lock.held}));
+}
