@@ -59,8 +59,9 @@ def run_suite(*arguments: str) -> subprocess.CompletedProcess[str]:
 class BrokenAdaptersTest(unittest.TestCase):
     def test_each_fault_is_caught_by_its_scenario(self) -> None:
         from broken import FAULTS
-        self.assertCountEqual({fault for fault, _, _ in CASES}, FAULTS)
-        commands = {fault: [sys.executable, str(FOLDER / "adapters/broken.py"), fault] for fault in FAULTS}
+        faults = set(FAULTS) - {"ReportsLossLate", "ShortensTtl"}  # random_faults_test.py has those.
+        self.assertCountEqual({fault for fault, _, _ in CASES}, faults)
+        commands = {fault: [sys.executable, str(FOLDER / "adapters/broken.py"), fault] for fault in faults}
         suite = Suite(self, commands | {"python": [sys.executable, str(FOLDER / "adapters/python_blocking.py")]})
         results = suite.run([Job(SCENARIOS[scenario], [fault], ["python"]) for fault, scenario, _ in CASES])
         for result, (fault, scenario, rule) in zip(results, CASES, strict=True):

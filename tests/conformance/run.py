@@ -20,12 +20,17 @@ ROOT = Path(__file__).resolve().parents[2]
 
 def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("adapters", nargs="+", metavar="NAME=COMMAND", help="an adapter and its command line")
     parser.add_argument("--scenario", action="append", metavar="PATTERN", help="run only these, such as 'exclusion_*'")
     parser.add_argument("--partial", action="append", default=[], metavar="NAME",
                         help="allow this adapter to declare unsupported features")
     parser.add_argument("--http-proxy", choices=["nginx", "haproxy"], help="put this proxy between HTTP adapters and the nodes")
     parser.add_argument("--verbose", action="store_true", help="also list the scenarios that passed")
+    return parse_with_adapters(parser)
+
+
+def parse_with_adapters(parser: argparse.ArgumentParser) -> argparse.Namespace:
+    """Parses the command line. In the result, `commands` has the command of each adapter."""
+    parser.add_argument("adapters", nargs="+", metavar="NAME=COMMAND", help="an adapter and its command line")
     arguments = parser.parse_args()
     arguments.commands = {}
     for adapter in arguments.adapters:
@@ -38,12 +43,16 @@ def parse_arguments() -> argparse.Namespace:
     return arguments
 
 
-def main() -> int:
-    arguments = parse_arguments()
-    # Nodes run in other folders, and the Python adapters use the client of this checkout.
+def use_checkout() -> None:
+    """Prepares the runner's imports. Nodes run in other folders, and Python adapters use the client of this checkout."""
     os.environ["LOCKD_BIN"] = os.path.abspath(os.environ["LOCKD_BIN"])
     os.environ["PYTHONPATH"] = str(ROOT / "client/python")
     sys.path += [str(ROOT / "client/python"), str(ROOT / "tests/client/python")]
+
+
+def main() -> int:
+    arguments = parse_arguments()
+    use_checkout()
     from runner import api_ports
     from runner.adapter import OPTIONAL_FEATURES
     from runner.suite import Job, Status, Suite

@@ -43,6 +43,7 @@ lockd_test(faults_test LABEL e2e TIMEOUT 300 SOURCES ${sources} DEPS lockd_e2e S
 add_dependencies(faults_test lockd lockctl)
 if(NOT LOCKD_SANITIZE)
   add_library(disk_shim SHARED disk_shim.cc)
+  set_target_properties(disk_shim PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/lib)
   target_link_libraries(disk_shim PRIVATE lockd_options lockd_warnings ${CMAKE_DL_LIBS})
   target_compile_definitions(faults_test PRIVATE LOCKD_DISK_SHIM="$<TARGET_FILE:disk_shim>")
   add_dependencies(faults_test disk_shim)

@@ -12,7 +12,6 @@ import itertools
 import os
 import random
 import shlex
-import subprocess
 import sys
 import threading
 import time
@@ -27,9 +26,9 @@ import nodes
 import page
 import psycopg2
 import servers
-from runner import api_ports
 from runner.adapter import Adapter
 from runner.clients import Client, Oracle
+from runner.hosts import Hosts, enter_own_network
 from runner.locks import Lock
 from runner.verdicts import Rule, Violation
 
@@ -41,37 +40,6 @@ TOTAL = ACCOUNTS * 1000
 STATEMENTS = 9  # of a transfer
 SECOND_BEGIN = 4
 MIB = 1 << 20
-
-
-def nft(rules):
-    subprocess.run(["nft", rules], check=True)
-
-
-class Cluster(nodes.Cluster):
-    """Each node has its own group id, by which the firewall recognizes the packets that it sends."""
-
-    FIRST_GROUP = 60000
-
-    def start(self, node):
-        wrapper = self.folder / f"programs{node}/lockd"
-        if not wrapper.exists():
-            wrapper.parent.mkdir()
-            wrapper.write_text(f"#!/bin/sh\nexec setpriv --regid={self.FIRST_GROUP + node} --clear-groups "
-                               f'{shlex.quote(str(nodes.BIN / "lockd"))} "$@"\n')
-            wrapper.chmod(0o755)
-        api = api_ports.reserve(self._test, self.endpoints[node])
-        super().start(node, f"--api-listen={api}", programs=wrapper.parent)
-
-    def cut(self, node):
-        addresses = (self.endpoints[node], self.peers[node], api_ports.address_of(self.endpoints[node]))
-        ports = ",".join(address.split(":")[1] for address in addresses)
-        nft(f"""table inet cut {{
-                  chain output {{ type filter hook output priority 0; meta skgid {self.FIRST_GROUP + node} meta mark set 1; }}
-                  chain input {{ type filter hook input priority 0; meta mark 1 drop; tcp dport {{ {ports} }} drop; }}
-                }}""")
-
-    def heal(self):
-        nft("delete table inet cut")
 
 
 def connect():
@@ -169,8 +137,7 @@ class Bank:
         self._sql = test.enterContext(closing(connect())).cursor()
         self._sql.execute(f"""DROP SCHEMA public CASCADE; CREATE SCHEMA public; {schema}
             CREATE TABLE accounts AS SELECT id, {TOTAL // ACCOUNTS} AS balance FROM generate_series(0, {ACCOUNTS - 1}) id""")
-        api_ports.enable()
-        self.cluster = Cluster(test, 3, "--segment-bytes=1MiB", "--snapshot-log-bytes=64KiB")
+        self.cluster = Hosts(test, "--snapshot-log-bytes=64KiB")
         self.workers = []
         for name, command in COMMANDS.items():
             adapter = Adapter(name, command)
@@ -240,17 +207,14 @@ class BankTest(unittest.TestCase):
             node = chance.choice([leader, chance.randrange(3)])
             role = "leader" if node == leader else "follower"
             if node != 0 and chance.random() < 0.7:  # The first node is never killed, so that a leak would add up.
-                cluster.nodes[node].kill()
-                cluster.nodes[node].wait()
-                self.watch(bank, chance.randint(1, 2 * TTL))
-                cluster.start(node)
+                with cluster.crashed(node):
+                    self.watch(bank, chance.randint(1, 2 * TTL))
                 faults[f"{role} killed"] += 1
             else:
-                cluster.cut(node)
-                self.watch(bank, chance.randint(1, 2 * TTL))
-                commits = len(bank.committed)
-                self.assertTrue(nodes.eventually(lambda: len(bank.committed) > commits), f"no progress without the {role}")
-                cluster.heal()
+                with cluster.silent(node):
+                    self.watch(bank, chance.randint(1, 2 * TTL))
+                    commits = len(bank.committed)
+                    self.assertTrue(nodes.eventually(lambda: len(bank.committed) > commits), f"no progress without the {role}")
                 faults[f"{role} cut off"] += 1
             self.watch(bank, 2 * TTL)
         bank.stop()
@@ -275,9 +239,7 @@ class BankTest(unittest.TestCase):
         print(f"without the fence, the total went from {TOTAL} to {total}")
 
 
-if "BANK_NAMESPACE" not in os.environ:
-    os.execvpe("unshare", ["unshare", "--net", *sys.orig_argv], os.environ | {"BANK_NAMESPACE": "1"})
-subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+enter_own_network()
 # With their default heaps, these runtimes would hardly collect garbage during the test, which looks like a leak.
 os.environ |= {"JAVA_TOOL_OPTIONS": "-Xmx32m -Xmn2m", "NODE_OPTIONS": "--max-semi-space-size=1 --max-old-space-size=32", "GOGC": "25"}
 unittest.main(argv=sys.argv[:1])

@@ -57,8 +57,10 @@ public final class JavaAdapter {
   }
 
   private static LockdClient open(String[] fields) {
-    LockdClient.Builder builder = LockdClient.builder().owner(fields[1]).endpoints(fields[2]).ttl(millis(fields[3]))
-        .timeout(millis(fields[4])).grace(millis(options(fields, 9).get("grace")));
+    LockdClient.Builder builder = LockdClient.builder().owner(fields[1]).endpoints(fields[2]);
+    if (!fields[3].equals("0")) {
+      builder.ttl(millis(fields[3])).timeout(millis(fields[4])).grace(millis(options(fields, 9).get("grace")));
+    }
     if (!fields[6].equals("-")) {
       builder.tls(Path.of(fields[5]), Path.of(fields[6]), Path.of(fields[7]));
     } else if (!fields[5].equals("-")) {

@@ -97,6 +97,22 @@ class HidesLoss(Client):
         return guard
 
 
+class ReportsLossLate(Client):
+    """Claims a lost lock, and is silent about it, for ten more seconds."""
+
+    def lock(self, **arguments: Any) -> Any:
+        real = self.real.lock(**arguments)
+        guard: Any = Guard(real)
+        guard.held = True
+
+        def report(callback: Callable[[], None]) -> None:
+            guard.held = False
+            callback()
+
+        guard.on_lost = lambda callback: real.on_lost(threading.Timer(10, report, [callback]).start)
+        return guard
+
+
 class LeavesLostBlockSilently(Client):
     class SilentGuard(Guard):
         def __exit__(self, *exception: Any) -> None:
@@ -127,6 +143,11 @@ class ReportsFalseLoss(Client):
         guard = self.AnxiousGuard(self.real.lock(**arguments))
         guard.endpoints = self.options["endpoints"].split(",")
         return guard
+
+
+class ShortensTtl(Client):
+    def __init__(self, **options: Any) -> None:
+        super().__init__(**options | {"ttl": 2})
 
 
 class LeaksCancelledWait(Client):

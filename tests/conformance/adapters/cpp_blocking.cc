@@ -196,16 +196,22 @@ class Request {
   std::stop_source stop_;
 };
 
+// `fields` are those of the command "open".
+SessionOptions ParseSessionOptions(const Fields& fields) {
+  if (fields[3] == "0") return {.owner_id = fields[1]};
+  return {.owner_id = fields[1],
+          .ttl = milliseconds(ParseNumber(fields[3])),
+          .grace = FindDuration(fields, "grace"),
+          .operation_timeout = milliseconds(ParseNumber(fields[4]))};
+}
+
 // A client with its mutexes and requests. Requests for the same lock share one mutex. The mutexes
 // live as long as the client, so that closing their sessions cannot hide a leak.
 class OpenClient {
  public:
   // `fields` are those of the command "open".
   explicit OpenClient(const Fields& fields)
-      : session_options_{.owner_id = fields[1],
-                         .ttl = milliseconds(ParseNumber(fields[3])),
-                         .grace = FindDuration(fields, "grace"),
-                         .operation_timeout = milliseconds(ParseNumber(fields[4]))},
+      : session_options_(ParseSessionOptions(fields)),
         client_({.endpoints = EndpointsFrom(fields[2]),
                  .tls = {.authority = ParsePath(fields[5]),
                          .certificate = ParsePath(fields[6]),

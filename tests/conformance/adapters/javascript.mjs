@@ -33,7 +33,7 @@ function open([id, endpoints, ttl, , ...files]) {
   const [ca, cert, key, accessToken] = files.map((file) => (file === "-" ? undefined : readFileSync(file, "utf8")));
   const urls = endpoints.split(",").map((endpoint) => `${ca ? "https" : "http"}://${endpoint}`);
   const dispatcher = ca && new Agent({connect: {ca, cert, key}});
-  clients.set(id, new Client({endpoints: urls, ttlMs: Number(ttl), owner: id, accessToken, dispatcher}));
+  clients.set(id, new Client({endpoints: urls, ttlMs: Number(ttl) || undefined, owner: id, accessToken, dispatcher}));
 }
 
 /** @type {(id: string, lock: lockd.Lock) => Promise<void>} */

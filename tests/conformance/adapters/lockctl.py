@@ -20,9 +20,10 @@ _REASONS = {2: "invalid", 4: "denied", 123: "unavailable", 124: "timeout",
 
 
 def command_line(client: Open, request: Acquire) -> list[str]:
-    flags = {"endpoints": client.endpoints, "ttl": f"{client.ttl_ms}ms", "timeout": f"{client.timeout_ms}ms",
-             "grace": f"{client.grace_ms}ms", "owner": client.id, "authority": client.ca,
+    flags = {"endpoints": client.endpoints, "owner": client.id, "authority": client.ca,
              "certificate": client.certificate, "key": client.key, "token-file": client.token_file}
+    if client.ttl_ms:
+        flags |= {"ttl": f"{client.ttl_ms}ms", "timeout": f"{client.timeout_ms}ms", "grace": f"{client.grace_ms}ms"}
     flags |= {"permits": str(request.permits), "of": str(request.of)} if request.permits else {"mode": request.mode}
     times = {"max-hold": request.max_hold_ms, "at-least": request.at_least_ms, "lock-delay": request.lock_delay_ms}
     flags |= {flag: f"{time_ms}ms" for flag, time_ms in times.items() if time_ms}

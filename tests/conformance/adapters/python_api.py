@@ -14,8 +14,8 @@ def _durations(**milliseconds: int) -> dict[str, float]:
 
 def client_arguments(command: Open) -> dict[str, Any]:
     tls = lockd.tls_context(command.ca, command.certificate, command.key) if command.ca else None
-    return {"endpoints": command.endpoints, "ttl": command.ttl_ms / 1000, "timeout": command.timeout_ms / 1000,
-            "owner": command.id, "tls": tls, "token_file": command.token_file, **_durations(grace=command.grace_ms)}
+    return {"endpoints": command.endpoints, "owner": command.id, "tls": tls, "token_file": command.token_file,
+            **_durations(ttl=command.ttl_ms, timeout=command.timeout_ms, grace=command.grace_ms)}
 
 
 def lock_arguments(command: Acquire) -> dict[str, Any]:

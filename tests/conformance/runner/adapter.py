@@ -62,8 +62,8 @@ class Adapter:
 
     def send(self, *fields: object) -> None:
         assert self._process.stdin
-        # If the process has exited, the reader thread reports that.
-        with self._write_mutex, contextlib.suppress(BrokenPipeError):
+        # If the process has exited, or `stop` has closed the pipe, the reader thread reports that.
+        with self._write_mutex, contextlib.suppress(BrokenPipeError, ValueError):
             self._process.stdin.write(" ".join(map(str, fields)) + "\n")
 
     def pause(self) -> None:

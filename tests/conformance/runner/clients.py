@@ -26,22 +26,26 @@ class Oracle:
         self.changed = threading.Condition()  # guards the oracle and all of its requests
         self.highest_token = 0
         self.open_holds: list[Request] = []
-        self._grants: list[Request] = []
+        self._tokens: set[int] = set()
+        self._highest_tokens: dict[Lock, int] = {}
 
     def record_grant(self, request: "Request") -> None:
         if not request.lock.fits(hold.lock for hold in self.open_holds):
             request.rivals = [(hold, hold.send_check()) for hold in self.open_holds
                               if set(hold.lock.names) & set(request.lock.names)]
-        for earlier in self._grants:
-            if earlier.token == request.token or not request.lock.fits([earlier.lock]):
-                request.token_floor = max(request.token_floor, earlier.token)
+        conflicting = [token for lock, token in self._highest_tokens.items() if not request.lock.fits([lock])]
+        request.token_floor = max([request.token_floor, *conflicting, *self._tokens & {request.token}])
         self.highest_token = max(self.highest_token, request.token)
-        self._grants.append(request)
+        self._tokens.add(request.token)
+        self._highest_tokens[request.lock] = max(self._highest_tokens.get(request.lock, 0), request.token)
         self.open_holds.append(request)
 
 
 class Client:
-    """One client object in an adapter. The cluster shows its id as the owner of its sessions."""
+    """One client object in an adapter. The cluster shows its id as the owner of its sessions.
+
+    If `ttl` and `timeout` are 0, it has its library's default settings.
+    """
 
     def __init__(self, adapter: Adapter, oracle: Oracle, endpoints: Sequence[str], ttl: float, timeout: float,
                  identity: Mapping[str, str], reconnect_time: float, grace: float = 0) -> None:
@@ -109,7 +113,7 @@ class Request:
         self.rivals: list[tuple[Request, int]] = []  # holds that were open at the grant, each with a check's index
         self.duration = 0.0  # from the command to the result, which is at least as long as the client took
         self.was_in_jeopardy = False
-        self._message = ""
+        self.message = ""  # explains a failure
         self._protocol_error = ""
         self._checks_sent = 0
         self._checks: list[str] = []
@@ -123,9 +127,21 @@ class Request:
     def __str__(self) -> str:
         return f"{self.client.adapter.name}'s request {self.id} ({self.lock})"
 
-    def await_result(self) -> str:
-        self._await(lambda: self.result, "return")
+    def await_result(self, timeout: float | None = TIMEOUT) -> str:
+        self._await(lambda: self.result, "return", timeout=timeout)
         return self.result
+
+    def is_stopped_within(self, timeout: float | None) -> bool:
+        """Waits for a signal that ends the guarded code: a loss, or a jeopardy from which the client cannot recover."""
+        def is_stopped() -> bool:
+            return self._was_notified or (self.was_in_jeopardy and "recovery" in self.client.adapter.unsupported)
+
+        with self._oracle.changed:
+            return bool(self._oracle.changed.wait_for(lambda: self._protocol_error or is_stopped(), timeout))
+
+    def is_lost_within(self, timeout: float) -> bool:
+        with self._oracle.changed:
+            return self._oracle.changed.wait_for(lambda: self._was_notified, timeout)
 
     def expect_granted(self) -> None:
         if self.await_result() != "granted":
@@ -210,15 +226,16 @@ class Request:
                          self.client.tolerated_outage)
 
     def _unexpected_result(self, expected: str, rule: Rule = Rule.WRONG_RESULT) -> Exception:
-        message = f"{self}: expected {expected}, got {self.result} after {self.duration:.1f} s {self._message}"
+        message = f"{self}: expected {expected}, got {self.result} after {self.duration:.1f} s {self.message}"
         if self.result == "unavailable" and not self.was_queued:
             return Inconclusive(message)  # A client may give up on a cluster that it has never reached.
         return Violation(rule, message)
 
-    def _await(self, is_done: Callable[[], object], action: str, rule: Rule = Rule.LATE) -> None:
+    def _await(self, is_done: Callable[[], object], action: str, rule: Rule = Rule.LATE,
+               timeout: float | None = TIMEOUT) -> None:
         with self._oracle.changed:
-            if not self._oracle.changed.wait_for(lambda: self._protocol_error or is_done(), TIMEOUT):
-                raise Violation(rule, f"{self} did not {action} within {TIMEOUT} s", TIMEOUT / 4)
+            if not self._oracle.changed.wait_for(lambda: self._protocol_error or is_done(), timeout):
+                raise Violation(rule, f"{self} did not {action} within {timeout} s", TIMEOUT / 4)
             if self._protocol_error:
                 raise Violation(Rule.PROTOCOL, f"{self}: {self._protocol_error}")
 
@@ -238,7 +255,7 @@ class Request:
                     self._oracle.record_grant(self)
                     self.result = event
                 else:
-                    self.result, _, self._message = text.partition(" ")
+                    self.result, _, self.message = text.partition(" ")
             elif event == "checked":
                 self._checks.append(text)
             elif event == "jeopardy":

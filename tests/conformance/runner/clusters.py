@@ -6,6 +6,8 @@ import ssl
 import threading
 import time
 import unittest
+from collections.abc import Sequence
+from pathlib import Path
 from typing import Any
 
 import nodes
@@ -15,9 +17,6 @@ from .proxy import Proxy
 from .verdicts import poll
 
 _HEALTH_INTERVAL = 0.5
-# About twenty nodes run at once. These settings halve the CPU time of an idle node.
-_NODE_FLAGS = ("--segment-bytes=1MiB", "--heartbeat=100ms", "--election-timeout-min=400ms",
-               "--election-timeout-max=800ms")
 
 
 class Cluster(nodes.SecureCluster):
@@ -28,13 +27,15 @@ class Cluster(nodes.SecureCluster):
 
     reconnect_time = 4.0  # seconds that a client may need to notice a fault and find the leader
     has_tls = False
+    # About twenty nodes run at once. These settings halve the CPU time of an idle node.
+    timing: Sequence[str] = ("--heartbeat=100ms", "--election-timeout-min=400ms", "--election-timeout-max=800ms")
 
     def __init__(self, scope: unittest.TestCase, size: int = 1, *flags: str) -> None:
         self.scope = scope
         self._down: set[int] = set()
         self._http_tls: ssl.SSLContext | None = None
         self.has_tls = self.has_tls or bool(api_ports.http_proxy)
-        super().__init__(scope, size, *_NODE_FLAGS, *flags)
+        super().__init__(scope, size, "--segment-bytes=1MiB", *self.timing, *flags)
         self._healthy_at = [time.monotonic()]
         stopped = threading.Event()
         monitor = threading.Thread(target=self._monitor, args=(stopped,), daemon=True)
@@ -42,9 +43,9 @@ class Cluster(nodes.SecureCluster):
         scope.addCleanup(monitor.join)
         scope.addCleanup(stopped.set)
 
-    def start(self, node: int, *flags: str) -> None:
+    def start(self, node: int, *flags: str, programs: Path | None = None) -> None:
         api = api_ports.reserve(self.scope, self.endpoints[node])
-        super().start(node, *flags, *([f"--api-listen={api}"] if api else []))
+        super().start(node, *flags, *([f"--api-listen={api}"] if api else []), programs=programs)
 
     def leader(self) -> int:
         """Waits until all nodes that are up follow one of them, and returns it."""
@@ -152,10 +153,10 @@ class ProxiedCluster(Cluster):
         self.proxies: dict[int, Proxy] = {}
         super().__init__(scope, 3)
 
-    def start(self, node: int, *flags: str) -> None:
+    def start(self, node: int, *flags: str, programs: Path | None = None) -> None:
         if node not in self.proxies:
             self.proxies[node] = start_proxy(self.scope, self.endpoints[node], self.round_trip)
-        super().start(node, f"--client-advertise={self.proxies[node].address}", *flags)
+        super().start(node, f"--client-advertise={self.proxies[node].address}", *flags, programs=programs)
 
     def addresses(self, first: int = 0) -> list[str]:
         addresses = [proxy.address for proxy in self.proxies.values()]

@@ -1,0 +1,222 @@
+"""One run of the random fault test: a cluster, the routes to it, its workers, and the verdict on each episode."""
+import contextlib
+import os
+import signal
+import threading
+import time
+import unittest
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+import nodes
+from http_proxies import TcpBalancer
+
+from . import api_ports
+from .adapter import Adapter
+from .clients import Client, Oracle
+from .clusters import start_proxy
+from .episodes import LONG, ROLES, Episode, Fault, excused_routes
+from .hosts import NODES, Hosts, outside
+from .locks import Lock
+from .verdicts import TIMEOUT, Rule, Violation, poll, sleep_until
+from .workers import History, Loss, Worker
+
+_TTL = 10.0  # the default of all clients
+_STALL_TOLERATED = 1.0  # seconds in one TTL
+
+
+class StallMonitor:
+    """Records when the machine was too busy to wake a thread or to sync a file. No fault of the test affects it."""
+
+    _INTERVAL = 0.1
+
+    def __init__(self, scope: unittest.TestCase, folder: Path) -> None:
+        self.stalls: list[tuple[float, float]] = []  # the start and the end of each
+        self._file = scope.enterContext(open(folder / "stalls", "wb", buffering=0))
+        stopped = threading.Event()
+        thread = threading.Thread(target=self._run, args=(stopped,), daemon=True)
+        thread.start()
+        scope.addCleanup(thread.join)
+        scope.addCleanup(stopped.set)
+
+    def _run(self, stopped: threading.Event) -> None:
+        before = time.monotonic()
+        while not stopped.wait(self._INTERVAL):
+            os.pwrite(self._file.fileno(), b"x", 0)
+            os.fdatasync(self._file.fileno())
+            now = time.monotonic()
+            if now - before > 2 * self._INTERVAL:
+                self.stalls.append((before + self._INTERVAL, now))
+            before = now
+
+
+def _overlap(stalls: Sequence[tuple[float, float]], first: float, last: float) -> float:
+    return sum(max(0.0, min(end, last) - max(start, first)) for start, end in stalls)
+
+
+def judge(loss: Loss, excused: set[str], stalls: Sequence[tuple[float, float]]) -> str:
+    """Returns "excused" on these routes, "doubtful" if the machine has stalled shortly before, and else "needless"."""
+    if loss.route in excused:
+        return "excused"
+    return "doubtful" if _overlap(stalls, loss.time - _TTL, loss.time) > _STALL_TOLERATED else "needless"
+
+
+@dataclass
+class Outcome:
+    """The losses of one episode."""
+
+    struck_at: float
+    stalled: float  # seconds for which the machine stalled
+    needless: list[Loss]
+    excused: list[Loss]
+    doubtful: list[Loss]
+
+    def __str__(self) -> str:
+        counts = [f"{len(self.needless)} NEEDLESS losses" if self.needless else "inconclusive" if self.doubtful else "ok"]
+        counts += [f"{len(self.excused)} excused losses"] * bool(self.excused)
+        counts += [f"the machine stalled for {self.stalled:.1f} s"] * bool(self.stalled)
+        return ", ".join(counts) + "".join(f"\n    after {loss.time - self.struck_at:.1f} s, {loss.route}: {loss.detail}"
+                                           for loss in (self.needless or self.doubtful)[:10])
+
+
+class Trial:
+    """`scope.doCleanups()` stops it. All clients have their default settings."""
+
+    def __init__(self, scope: unittest.TestCase, commands: Mapping[str, Sequence[str]], routes: Sequence[str],
+                 checks: str = "shipped") -> None:
+        self.cluster = cluster = Hosts(scope, has_slow_disks=True)
+        self.history = History()
+        self._holders: list[Worker] = []
+        self.cyclers: list[Worker] = []
+        self._monitor = StallMonitor(scope, cluster.folder)
+        self._judged = 0  # losses
+        self._proxies = [start_proxy(scope, endpoint, 0) for endpoint in cluster.endpoints]
+        address = nodes.free_address(scope)
+        self._balancer = TcpBalancer(scope, address, api_ports.reserve(scope, address) or "", cluster.endpoints,
+                                     [api_ports.address_of(each) for each in cluster.endpoints], cluster.sites, checks)
+        self._endpoints = {"direct": cluster.endpoints, "relay": [proxy.address for proxy in self._proxies]}
+        self._adapters: dict[tuple[str, bool], Adapter] = {}
+        self._users: list[tuple[Adapter, str]] = []  # each interface on each route
+        for name, command in commands.items():
+            for route in routes:
+                key = name, route in ("balancer-only", "relay")
+                if key not in self._adapters:
+                    self._adapters[key] = Adapter(name, outside(command) if key[1] else command)
+                    scope.addCleanup(self._adapters[key].stop)
+                self._users.append((self._adapters[key], route))
+
+    def start_holders(self, count: int) -> None:
+        """Each interface gets this many holders on each route. The first one has a waiter on another route."""
+        contested = []
+        for number in range(count):
+            for adapter, route in self._users:
+                lock, oracle = Lock((f"held/{adapter.name}/{route}/{number}",)), Oracle()
+                self._holders.append(self._start(adapter, route, oracle, lock, None))
+                contested.append((oracle, lock))
+                time.sleep(_TTL / 3 / count / len(self._users))  # Spreads the renewals over their interval.
+        self._await_recovery()
+        step = len({route for _, route in self._users}) + 1  # to the next interface and the next route
+        for (adapter, route), (oracle, lock) in zip(self._users[step:] + self._users[:step], contested):
+            self._start(adapter, route, oracle, lock, 0.1)
+
+    def start_contenders(self) -> None:
+        """On each route, all interfaces take turns at one lock."""
+        oracles = {route: Oracle() for _, route in self._users}
+        self.cyclers += [self._start(adapter, route, oracles[route], Lock((f"turns/{route}",)), 0.2)
+                         for adapter, route in self._users]
+        self._await_recovery()
+
+    def start_probes(self) -> None:
+        """Each interface on each route acquires and releases a lock of its own, ten times a second."""
+        self.cyclers += [self._start(adapter, route, Oracle(), Lock((f"probe/{adapter.name}/{route}",)), 0.05)
+                         for adapter, route in self._users]
+        self._await_recovery()
+
+    def play(self, episode: Episode) -> Outcome:
+        """Returns when all workers have recovered. Raises Violation if they do not, or if safety was violated."""
+        started = time.monotonic()
+        with contextlib.ExitStack() as repairs:
+            faults = list(zip(episode.lasting, self._choose_victims(*episode.lasting)))
+            for fault, victims in faults:
+                repairs.enter_context(self._inject(fault, victims))
+            time.sleep(episode.delay)
+            faults += zip([episode.failure], self._choose_victims(episode.failure))
+            struck_at = time.monotonic()
+            with self._inject(*faults[-1]):
+                time.sleep(episode.failure.seconds)
+            sleep_until(struck_at + LONG)
+        self._await_recovery()
+        if routes := excused_routes(faults):
+            time.sleep(_TTL / 2)  # A holder that has missed renewals has either caught up by then, or lost its lock.
+            self._await_recovery()
+
+        stalls, losses = self._monitor.stalls, self.history.losses[self._judged:]
+        self._judged += len(losses)
+        return Outcome(struck_at, _overlap(stalls, started, time.monotonic()),
+                       *([loss for loss in losses if judge(loss, routes, stalls) == verdict]
+                         for verdict in ("needless", "excused", "doubtful")))
+
+    def save_logs(self, folder: Path) -> None:
+        folder.mkdir(parents=True, exist_ok=True)
+        for node in NODES:
+            (folder / f"node{node + 1}.log").write_text(self.cluster.log(node))
+        (folder / "haproxy.log").write_text(self._balancer.log())
+        for (name, is_outside), adapter in self._adapters.items():
+            (folder / f"{name}{'-outside' * is_outside}.log").write_text("".join(line + "\n" for line in adapter.log))
+
+    def _start(self, adapter: Adapter, route: str, oracle: Oracle, lock: Lock, seconds: float | None) -> Worker:
+        endpoints = self._endpoints.get(route, [self._balancer.address])
+        return Worker(self.history, Client(adapter, oracle, endpoints, 0, 0, {}, 0), route, lock, seconds)
+
+    def _choose_victims(self, *faults: Fault) -> list[list[int]]:
+        found = poll(lambda: [leader] if (leader := self.cluster.majority_leader()) is not None else None)
+        if not found:
+            raise Violation(Rule.LATE, f"the cluster has had no leader for {TIMEOUT} s")
+        return [[(found[0] + offset) % len(NODES) for offset in ROLES[fault.role]] for fault in faults]
+
+    @contextlib.contextmanager
+    def _inject(self, fault: Fault, victims: list[int]) -> Iterator[None]:
+        cluster = self.cluster
+        with contextlib.ExitStack() as repairs:
+            match fault.kind:
+                case "crash":
+                    repairs.enter_context(cluster.crashed(*victims))
+                case "freeze":
+                    repairs.enter_context(cluster.frozen(*victims))
+                case "silence":
+                    repairs.enter_context(cluster.silent(*victims))
+                case "restart":
+                    cluster.restart(*victims)
+                case "closed client ports":
+                    repairs.enter_context(cluster.closed_client_ports(*victims))
+                case "closed peer port":
+                    repairs.enter_context(cluster.closed_peer_port(*victims))
+                case "slow link":
+                    repairs.enter_context(cluster.slow_link(victims[0], fault.seconds))
+                case "slow disk":
+                    repairs.enter_context(cluster.slow_disk(victims[0], fault.seconds))
+                case "stalled proxy":
+                    for node in victims:
+                        self._proxies[node].cut()
+                        repairs.callback(self._proxies[node].restore)
+                case "stalled balancer":
+                    self._balancer.process.send_signal(signal.SIGSTOP)
+                    repairs.callback(self._balancer.process.send_signal, signal.SIGCONT)
+                case _:
+                    raise ValueError(f"unknown fault: {fault}")
+            yield
+
+    def _await_recovery(self) -> None:
+        """Waits until all nodes follow one leader, every holder has its lock, and every cycler has had a turn."""
+        turns = [worker.turns for worker in self.cyclers]
+
+        def stuck() -> list[Worker]:
+            if self.history.violations:
+                raise self.history.violations[0]
+            return ([worker for worker in self._holders if not worker.hold]
+                    + [worker for worker, before in zip(self.cyclers, turns) if worker.turns == before])
+
+        self.cluster.leader()
+        if not poll(lambda: not stuck()) and (workers := stuck()):
+            raise Violation(Rule.LATE, f"{TIMEOUT} s after the repair, no lock for {', '.join(map(str, workers))}")
