@@ -80,15 +80,16 @@ def _draw_delay(chance: random.Random) -> float:
 def excused_routes(faults: list[tuple[Fault, list[int]]]) -> set[str]:
     """Returns the routes on which these simultaneous faults, each with its nodes, may cost a lock.
 
-    The cluster must work without any one node. Slowness counts for nothing, and neither does a restart, which is over
-    in a moment. A short outage of everything must be survived if no node is missing besides.
+    The cluster must work without any one node. Slowness counts for nothing, and a restart only if it costs the
+    majority. A short outage of everything must be survived if no node is missing besides.
     """
+    harmless = _SLOW if any(fault.kind == "closed peer port" for fault, _ in faults) else (*_SLOW, "restart")
     excused = set()
     for route in ROUTES:
         missing: set[int] = set()
         has_outage = False
         for fault, victims in faults:
-            if (fault.kind in (*_SLOW, "restart") or (fault.kind == "stalled proxy" and route != "relay")
+            if (fault.kind in harmless or (fault.kind == "stalled proxy" and route != "relay")
                     or (fault.kind == "stalled balancer" and not route.startswith("balancer"))):
                 continue
             if fault.seconds == SHORT:
