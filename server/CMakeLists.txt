@@ -1,3 +1,6 @@
+lockd_library(lockd_log SOURCES logging/log.cc logging/log_writer.cc
+  DEPS lockd_base spdlog::spdlog nlohmann_json::nlohmann_json)
+
 add_subdirectory(state)
 add_subdirectory(node)
 add_subdirectory(net)
@@ -18,10 +21,10 @@ lockd_library(lockd_snapshot_file
   SOURCES recovery/backup_file.cc recovery/restored_log.cc recovery/snapshot_file.cc
   DEPS lockd_storage lockd_state absl::cleanup)
 lockd_library(lockd_server
-  SOURCES logging/audit_log.cc descriptor_budget.cc draw_id.cc known_log.cc logging/log.cc logging/log_writer.cc origin_file.cc
+  SOURCES logging/audit_log.cc descriptor_budget.cc draw_id.cc known_log.cc origin_file.cc
     program.cc recovery/rejoin.cc config/reload.cc recovery/restore.cc recovery/salvage.cc server.cc service_manager.cc
     monitors/file_monitor.cc monitors/shortage_policy.cc monitors/stop_deadline.cc monitors/tracked_file_system.cc
     start_checks.cc start_retry.cc waiting_port.cc
   DEPS lockd_api lockd_certificates lockd_config lockd_http lockd_net lockd_output lockd_snapshot_file absl::time spdlog::spdlog nlohmann_json::nlohmann_json)
 lockd_program(lockd SOURCES main.cc DEPS lockd_server)
-lockd_seldom_run(lockd_help lockd_policy_file lockd_config lockd_certificates lockd_http lockd_api lockd_server)
+lockd_seldom_run(lockd_log lockd_help lockd_policy_file lockd_config lockd_certificates lockd_http lockd_api lockd_server)

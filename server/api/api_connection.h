@@ -53,6 +53,8 @@ class ApiConnection : public std::enable_shared_from_this<ApiConnection> {
 
   // The caller must keep this object alive until Serve has returned.
   [[nodiscard]] boost::asio::awaitable<void> Serve();
+  // Disconnects from the node. If Serve has thrown, call it before this object is destroyed.
+  void CloseLink();
   // Ends a request that waits, and refuses further requests.
   void Stop();
   // Ends a request that waits if the client's certificate is no longer trusted.
@@ -84,7 +86,6 @@ class ApiConnection : public std::enable_shared_from_this<ApiConnection> {
   [[nodiscard]] std::optional<http::Response> CheckCredentials(const http::Request& request) const;
   // Opens a link, unless there is one for this Authorization header.
   void OpenLink(const std::string& authorization);
-  void CloseLink();
   void OnLinkClosed();
   // Replaces the link if no request comes soon. At a follower, that ends its relay to the leader.
   void RefreshLinkWhenIdle();

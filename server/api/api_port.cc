@@ -9,6 +9,7 @@
 
 #include "protocol/base/system.h"
 #include "server/api/api_connection.h"
+#include "server/net/connection_errors.h"
 
 namespace lockd::api {
 namespace {
@@ -85,7 +86,10 @@ void ApiPort::Accept(boost::asio::ip::tcp::socket socket) {
   const auto connection = std::make_shared<ApiConnection>(std::move(socket), context_.get());
   connections_.emplace(id, connection);
   boost::asio::co_spawn(io_, connection->Serve(), [this, id](const std::exception_ptr& error) {
-    if (error) std::rethrow_exception(error);  // a bug, which ends the process
+    if (error) {
+      net::ReportConnectionError(error);
+      connections_.at(id)->CloseLink();
+    }
     connections_.erase(id);
   });
 }

@@ -4,6 +4,8 @@
 #include <exception>
 #include <utility>
 
+#include "server/net/connection_errors.h"
+
 namespace lockd::http {
 
 namespace asio = boost::asio;
@@ -38,7 +40,7 @@ void HttpPort::Accept(asio::ip::tcp::socket socket) {
                  ServeConnection(std::move(socket), options_.tls_context, &site_, &capacity_,
                                  is_extra, options_.connection),
                  [](const std::exception_ptr& error) {
-                   if (error) std::rethrow_exception(error);  // a bug, which ends the process
+                   if (error) net::ReportConnectionError(error);
                  });
 }
 

@@ -9,6 +9,7 @@
 #include <boost/beast/http/string_body.hpp>
 #include <boost/beast/http/write.hpp>
 #include <sstream>
+#include <stdexcept>
 #include <utility>
 
 #include "absl/strings/match.h"
@@ -67,7 +68,12 @@ struct RequestParser::Beast {
     error = beast_http::error::need_more;
     const bool had_head = parser.is_header_done();
     const size_t body_bytes = parser.get().body().size();
-    const size_t count = unread->empty() ? 0 : parser.put(boost::asio::buffer(*unread), error);
+    size_t count = 0;
+    try {
+      if (!unread->empty()) count = parser.put(boost::asio::buffer(*unread), error);
+    } catch (const std::length_error&) {  // Beast 1.81 throws for a trailer of 64 KiB.
+      error = beast_http::error::body_limit;
+    }
     // Only the head and the trailers contain fields. CopyHead makes a second copy of some.
     if (!had_head || (parser.is_done() && parser.get().body().size() == body_bytes)) {
       const auto lines = std::count(unread->data(), unread->data() + count, '\n');

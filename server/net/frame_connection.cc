@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "protocol/base/system.h"
+#include "server/net/connection_errors.h"
 
 namespace lockd::net {
 
@@ -49,10 +50,8 @@ void FrameConnection::Start(std::unique_ptr<tls::TlsCodec> codec, absl::string_v
   }
   decoder_.Feed(early);
   // As if it came now: the owner is in the middle of something.
-  asio::post(socket_.executor(), [self = shared_from_this()] {
-    self->DeliverFrames();
-    self->ContinueReading();
-  });
+  asio::post(socket_.executor(),
+             [self = shared_from_this()] { self->TakeInput(Pause::kBeforeFrame); });
 }
 
 void FrameConnection::LimitSilence() {
@@ -79,7 +78,7 @@ void FrameConnection::WaitReadable() {
     if (error) {
       self->Fail();
     } else {
-      self->OnReadable();
+      self->TakeInput(Pause::kBeforeRead);
     }
   });
 }
@@ -115,12 +114,16 @@ void FrameConnection::ContinueReading() {
 void FrameConnection::Resume() {
   if (state_ != State::kOpen) return;
   const Pause pause = std::exchange(pause_, Pause::kNone);
-  if (pause == Pause::kBeforeRead) {
-    OnReadable();
-  } else if (pause == Pause::kBeforeFrame) {
+  if (pause != Pause::kNone) TakeInput(pause);
+}
+
+void FrameConnection::TakeInput(Pause from) {
+  const auto take = [this, from] {
+    if (from == Pause::kBeforeRead) return OnReadable();
     DeliverFrames();
     ContinueReading();
-  }
+  };
+  if (!TryForConnection(take)) Fail();
 }
 
 void FrameConnection::Receive(absl::string_view bytes) {

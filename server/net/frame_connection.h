@@ -124,6 +124,9 @@ class FrameConnection : public std::enable_shared_from_this<FrameConnection> {
 
   void LimitSilence();
   void WaitReadable();
+  // Handles input, starting with a read or with the buffered frames. An exception ends the
+  // connection.
+  void TakeInput(Pause from);
   void OnReadable();
   // Waits for more input, unless the connection is paused or its input has ended.
   void ContinueReading();

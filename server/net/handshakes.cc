@@ -15,6 +15,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "protocol/base/system.h"
+#include "server/net/connection_errors.h"
 #include "server/net/listener.h"
 
 namespace lockd::net {
@@ -27,6 +28,10 @@ namespace {
 
 absl::Status TooMany() {
   return absl::ResourceExhaustedError("too many TLS handshakes are in progress");
+}
+
+absl::Status InternalFailure() {
+  return absl::UnavailableError("the TLS handshake failed with an internal error");
 }
 
 }  // namespace
@@ -82,7 +87,7 @@ class Handshakes::Attempt : public std::enable_shared_from_this<Attempt> {
     owner->attempts_.erase(id_);
     owner->queue_.erase({is_begun(), id_});
     const OnDone on_done = std::move(on_done_);
-    on_done(std::move(result));
+    (void)TryForConnection([&] { on_done(std::move(result)); });
   }
   void Abandon() {
     on_done_ = [](const absl::StatusOr<SecuredSocket>&) {};
@@ -199,12 +204,15 @@ class Handshakes::Attempt : public std::enable_shared_from_this<Attempt> {
 
   // Runs on a worker.
   void Advance(const std::string& bytes, Step* step) const {
-    if (step->codec == nullptr) {
-      step->codec = is_client_ ? tls::TlsCodec::Connect(context_, rules_)
-                               : tls::TlsCodec::Accept(context_, rules_);
-    }
-    step->status = step->codec->Feed(bytes, &step->plaintext);
-    step->output = step->codec->TakeOutput();
+    const auto compute = [&] {
+      if (step->codec == nullptr) {
+        step->codec = is_client_ ? tls::TlsCodec::Connect(context_, rules_)
+                                 : tls::TlsCodec::Accept(context_, rules_);
+      }
+      step->status = step->codec->Feed(bytes, &step->plaintext);
+      step->output = step->codec->TakeOutput();
+    };
+    if (!TryForConnection(compute)) step->status = InternalFailure();
   }
 
   void OnComputed(Step step) {
@@ -227,15 +235,14 @@ class Handshakes::Attempt : public std::enable_shared_from_this<Attempt> {
   }
 
   void Continue(const absl::Status& status) {
-    if (!status.ok()) {
-      End(status);
-    } else if (!codec_->is_established()) {
-      WaitReadable();
-    } else if (absl::Status now = codec_->Reverify(*owner_->identity_->context()); !now.ok()) {
-      End(std::move(now));  // the files were reloaded during the handshake
-    } else {
-      End(SecuredSocket{std::move(socket_), std::move(codec_), std::move(early_)});
+    if (!status.ok()) return End(status);
+    if (!codec_->is_established()) return WaitReadable();
+    absl::Status now;  // The files may have been reloaded during the handshake.
+    if (!TryForConnection([&] { now = codec_->Reverify(*owner_->identity_->context()); })) {
+      now = InternalFailure();
     }
+    if (!now.ok()) return End(std::move(now));
+    End(SecuredSocket{std::move(socket_), std::move(codec_), std::move(early_)});
   }
 
   // -- constant; workers may read these --

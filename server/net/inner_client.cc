@@ -5,6 +5,7 @@
 #include "protocol/base/check.h"
 #include "protocol/frame_decoder.h"
 #include "protocol/lock.pb.h"
+#include "server/net/connection_errors.h"
 
 namespace lockd::net {
 namespace {
@@ -63,7 +64,9 @@ node::ConnectionId InnerClient::Connect(node::Credentials credentials, uint64_t 
 }
 
 void InnerClient::Send(node::ConnectionId connection, const FrameView& frame) {
-  node_->OnClientFrame(connection, frame);
+  if (!TryForConnection([&] { node_->OnClientFrame(connection, frame); })) {
+    node_->OnClientGarbage(connection, absl::InternalError("internal error; see the node's log"));
+  }
   on_input_();
 }
 

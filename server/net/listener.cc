@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "protocol/base/shortage.h"
 #include "protocol/net/names.h"
+#include "server/net/connection_errors.h"
 
 namespace lockd::net {
 
@@ -168,7 +169,7 @@ void Listener::Accept() {
   acceptor_.async_accept([this](error_code error, tcp::socket socket) {
     if (error == asio::error::operation_aborted || !acceptor_.is_open()) return;
     if (!error) {
-      on_accepted_(std::move(socket));
+      (void)TryForConnection([&] { on_accepted_(std::move(socket)); });
       Accept();
       return;
     }

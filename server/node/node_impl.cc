@@ -137,7 +137,8 @@ void Node::Impl::OnPeerFrame(PeerLinkId link, const FrameView& frame) {
   leader_watch_.OnHeard(message.from, now_);
   health_.OnMessage(message);
   const Freshness::Sign sign = Freshness::SignOf(message);
-  raft().Step(std::move(message));
+  // An exception would only close the link, but half a step must end the process.
+  [&]() noexcept { raft().Step(std::move(message)); }();
   freshness_.OnStepped(sign, raft());
   CheckStillLeads();
 }

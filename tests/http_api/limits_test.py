@@ -104,6 +104,13 @@ class Framing(SharedClusterTest):
         self.expect(self.follower.call("GET", "/v1/locks/a", headers={"X": "a" * 17_000}), "431 too_large")
         self.expect(self.follower.call("GET", "/v1/locks/a", headers={f"X{n}": "a" * 20 for n in range(1000)}), "431 too_large")
 
+    def test_a_huge_trailer_is_refused(self):
+        headers = {"Content-Length": None, "Transfer-Encoding": "chunked"}
+        for trailer in (b"X: " + b"a" * 65_534, b"X" * 65_534 + b": a", b"X: " + b"a" * 100_000):
+            response = self.follower.call("POST", "/v1/leases", b"2\r\n{}\r\n0\r\n%s\r\n\r\n" % trailer, headers)
+            self.assertIn(response.outcome, ("413 too_large", "400 invalid"))  # It depends on the version of Boost.
+        self.follower.hold(name=self.name)
+
     def test_malformed_requests_are_refused(self):
         for path in ("/v1/locks/%", "/v1/locks/%zz", "/v1/locks/" + "a" * 1025, "/v1/locks/", "/v1/locks?prefx=a",
                      "/v1/locks?cursor=x", "/v1/watch?name=a&prefix=b"):

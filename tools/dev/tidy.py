@@ -99,13 +99,14 @@ FOLDERS = {
         pure=True,
     ),
     "server/net/": Folder(
-        ("protocol/", "consensus/", "server/node/", "server/state/types.h"),
+        ("protocol/", "consensus/", "server/logging/log.h", "server/node/", "server/state/types.h"),
         ("absl", "asio", "protobuf", "spdlog", "posix"),
     ),
     # A client of its own node, within the process: it shows what lockctl shows.
     "server/http/": Folder(
         (
             "protocol/",
+            "server/net/connection_errors.h",
             "server/net/listener.h",
             "server/node/access/credentials.h",
             "server/node/diagnostics.h",
@@ -117,6 +118,7 @@ FOLDERS = {
         (
             "protocol/",
             "server/http/",
+            "server/net/connection_errors.h",
             "server/net/inner_client.h",
             "server/net/listener.h",
             "server/node/access/credentials.h",

@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <memory>
 #include <set>
+#include <stdexcept>
 #include <string>
 #include <utility>
 #include <vector>
@@ -57,6 +58,7 @@ class Connections : public LoopTest, public FrameConnectionHandler {
 
  private:
   void OnConnectionFrame(FrameConnection&, const FrameView& frame) override {
+    if (frame.payload == "throw") throw std::out_of_range("thrown by the test");
     payloads_.emplace_back(frame.payload);
   }
   void OnConnectionPartial(FrameConnection&) override { ++partials_; }
@@ -103,6 +105,26 @@ TEST_F(Connections, ThatArePausedLoseNoFrameAndEndAfterTheLast) {
   }
   connection->Resume();
   EXPECT_TRUE(RunUntilClosed(1));
+}
+
+TEST_F(Connections, WhoseHandlerThrowsAreClosed) {
+  std::string bytes;
+  for (const char* const payload : {"before", "throw", "after"}) AppendFrame(bytes, {}, payload);
+  Pair direct(&io_);
+  Pair paused(&io_);
+  const auto first = Open(1, std::move(direct.near), 60'000);
+  const auto second = Open(2, std::move(paused.near), 60'000);
+  boost::asio::write(direct.far, boost::asio::buffer(bytes));
+  ASSERT_TRUE(RunUntilClosed(1));
+
+  frames_admitted_ = 2;
+  boost::asio::write(paused.far, boost::asio::buffer(bytes));
+  ASSERT_TRUE(RunUntil([this] { return pauses_ > 0; }));
+  EXPECT_FALSE(closed_.contains(2));
+  frames_admitted_ = SIZE_MAX;
+  second->Resume();
+  EXPECT_TRUE(closed_.contains(2));
+  EXPECT_EQ(payloads_, (std::vector<std::string>{"before", "before"}));
 }
 
 TEST_F(Connections, OfSlowReadersAreDropped) {
