@@ -195,6 +195,9 @@ TEST(Install, BuildsWhatIsMissing) {
                            "/liblockd_client.a\n", "/lockd-config.cmake\n"}) {
     EXPECT_THAT(files, HasSubstr(file));
   }
+  // Only the Debian packages need these, and building them starts with a download.
+  EXPECT_FALSE(std::filesystem::exists(build / "client/c/private_copies/CMakeCache.txt"));
+  EXPECT_FALSE(std::filesystem::exists(build / "lib/packaged/liblockd-c.so"));
   std::filesystem::remove_all(build);
 }
 

@@ -19,11 +19,17 @@ include(CMakePackageConfigHelpers)
 # `--target install` and cpack would build everything first, tests included.
 set(CMAKE_SKIP_INSTALL_ALL_DEPENDENCY ON)
 
-# lockd_build_first(COMPONENT TARGET...): what is installed is what the sources say now.
+# lockd_build_first(COMPONENT TARGET... [EXCLUDE_FROM_ALL]): what is installed is what the sources say now.
+# With EXCLUDE_FROM_ALL, only an installation that names the component builds the targets.
 function(lockd_build_first component)
-  list(JOIN ARGN " " targets)
+  cmake_parse_arguments(arg EXCLUDE_FROM_ALL "" "" ${ARGN})
+  list(JOIN arg_UNPARSED_ARGUMENTS " " targets)
+  set(exclusion "")
+  if(arg_EXCLUDE_FROM_ALL)
+    set(exclusion EXCLUDE_FROM_ALL)
+  endif()
   install(CODE "execute_process(COMMAND \"${CMAKE_COMMAND}\" --build \"${PROJECT_BINARY_DIR}\"
-  --config \"\${CMAKE_INSTALL_CONFIG_NAME}\" --target ${targets} COMMAND_ERROR_IS_FATAL ANY)" COMPONENT ${component})
+  --config \"\${CMAKE_INSTALL_CONFIG_NAME}\" --target ${targets} COMMAND_ERROR_IS_FATAL ANY)" COMPONENT ${component} ${exclusion})
 endfunction()
 
 lockd_build_first(client lockd_client_library)
@@ -69,9 +75,9 @@ write_basic_package_version_file(${PROJECT_BINARY_DIR}/lockd-c-config-version.cm
 
 # lockd_install_c(TARGET RUNTIME_COMPONENT DEVELOPMENT_COMPONENT [EXCLUDE_FROM_ALL])
 function(lockd_install_c target runtime development)
-  lockd_build_first(${runtime} ${target})
+  lockd_build_first(${runtime} ${target} ${ARGN})
   if(NOT development STREQUAL runtime)
-    lockd_build_first(${development} ${target})
+    lockd_build_first(${development} ${target} ${ARGN})
   endif()
   install(TARGETS ${target} LIBRARY COMPONENT ${runtime} NAMELINK_COMPONENT ${development} ${ARGN})
   install(FILES ${LOCKD_CLIENT_INCLUDE_DIR}/lockd/lockd.h DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/lockd

@@ -17,7 +17,7 @@ install(FILES ${package_files}/grafana-dashboard.json ${package_files}/prometheu
   COMPONENT service EXCLUDE_FROM_ALL)
 install(DIRECTORY ${package_files}/examples DESTINATION /usr/share/lockd COMPONENT service EXCLUDE_FROM_ALL)
 # Debian's zsh looks here for the completions of packages.
-lockd_build_first(service lockctl_completion)
+lockd_build_first(service lockctl_completion EXCLUDE_FROM_ALL)
 install(FILES ${PROJECT_BINARY_DIR}/made/completion.zsh DESTINATION /usr/share/zsh/vendor-completions RENAME _lockctl
   COMPONENT service EXCLUDE_FROM_ALL)
 install(DIRECTORY ${PROJECT_SOURCE_DIR}/client/python/lockd DESTINATION /usr/lib/python3/dist-packages COMPONENT python
