@@ -75,7 +75,7 @@ inline constexpr Metric kMetrics[] = {
     {"snapshots_received", MetricKind::kCounter, MetricUnit::kCount, "",
      "Number of snapshots that this node has received from a leader and loaded"},
     {"feature_level", MetricKind::kGauge, MetricUnit::kCount, "",
-     "Feature level of the cluster; rises some time after all members are upgraded"},
+     "Feature level of the cluster; lockctl status shows when a raise is due"},
     {"lock_events", MetricKind::kGauge, MetricUnit::kCount, "",
      "Number of lock events that this node retains for watches"},
     {"watches", MetricKind::kGauge, MetricUnit::kCount, "",

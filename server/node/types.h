@@ -97,6 +97,8 @@ struct NodeOptions {
   uint32_t feature_level_max = state::kFeatureLevelMax;
   // So long all members must have been able to follow before the leader raises the level by itself.
   int64_t feature_level_wait_ms = 24 * 3'600'000;
+  // Only an operator raises the level beyond this one.
+  uint32_t automatic_feature_level_max = 3;
   uint64_t seed = 0;
 
   // Becomes the cluster's policy, unless it has been that before.

@@ -343,8 +343,8 @@ absl::Status ValidateCommand(const Command& command, const Settings& settings,
   if (needed > feature_level) {
     return absl::InvalidArgumentError(absl::StrCat(
         "this needs feature level ", needed, ", and the cluster is at ", feature_level,
-        ": the level is raised after all nodes run a version that supports it "
-        "(lockctl status shows what blocks it, and lockctl raise-feature-level raises it now)"));
+        ": once all nodes run a version that supports it, run lockctl raise-feature-level "
+        "(lockctl status shows what blocks that)"));
   }
   Checker check;
   std::visit([&](const auto& c) { Check(check, c, settings); }, command);

@@ -36,8 +36,7 @@ void FeatureLevels::OnTime(LocalTime now) {
   WithholdFromOlder();
   WarnOfOlder();
   const NextLevelStatus next_status = context_.is_serving ? CheckNextLevel() : NextLevelStatus{};
-  is_due_ =
-      next_status.level != 0 && next_status.held_back_by.empty() && next_status.remaining_ns <= 0;
+  is_due_ = next_status.held_back_by.empty() && next_status.needs_no_request();
 }
 
 // If the level has risen, the log must be withheld from older members now. OnTime() would be too
@@ -80,6 +79,7 @@ FeatureLevels::NextLevelStatus FeatureLevels::CheckNextLevel() const {
   const uint32_t next = context_.database->feature_level() + 1;
   if (next > state::kFeatureLevelMax) return next_status;
   next_status.level = next;
+  next_status.is_automatic = next <= context_.options.automatic_feature_level_max;
   std::vector<std::string> obstacles;
   for (const state::Member& member : context_.database->members()) {
     std::string obstacle = Obstacle(member.node_id, next);
@@ -117,7 +117,7 @@ std::optional<state::SetFeatureLevel> FeatureLevels::Next() {
   if (next_status.level == 0 || !next_status.held_back_by.empty()) {
     AnswerWaiting(next_status.held_back_by);
   }
-  const bool is_wanted = !waiting_.empty() || next_status.remaining_ns <= 0;
+  const bool is_wanted = !waiting_.empty() || next_status.needs_no_request();
   if (next_status.level == 0 || !next_status.held_back_by.empty() || !is_wanted) {
     return std::nullopt;
   }
@@ -182,7 +182,11 @@ std::vector<std::string> FeatureLevels::Notices() const {
   for (const NodeId member : older_) notices.push_back(TooOld(member));
   const NextLevelStatus next_status = CheckNextLevel();
   if (next_status.level == 0) return notices;
-  if (next_status.held_back_by.empty()) {
+  if (next_status.held_back_by.empty() && !next_status.is_automatic) {
+    notices.push_back(absl::StrCat("a raise to feature level ", next_status.level,
+                                   " is due: upgrade lockctl on the machines that take backups, "
+                                   "and then run `lockctl raise-feature-level`"));
+  } else if (next_status.held_back_by.empty()) {
     notices.push_back(absl::StrCat("feature level ", next_status.level,
                                    " will be enabled in at most ",
                                    next_status.remaining_ns / kNanosPerHour + 1,

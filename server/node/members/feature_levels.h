@@ -7,7 +7,9 @@
 // the next level (SetFeatureLevel) when both conditions hold:
 //
 //   - Every member is reachable and advertises that level in its hello.
-//   - Every member has advertised it for 24 hours, or an operator requests the level.
+//   - An operator requests the level. Up to level 3, it is enough that every member has advertised
+//     it for 24 hours. Higher levels always wait for the operator, because an older lockctl on a
+//     backup machine may be unable to save their snapshots.
 //
 // So an older or unreachable member blocks the level. The 24 hours give the operator time to roll
 // back an upgrade. Each node measures that time for itself, in memory, so a leader whose process
@@ -79,6 +81,9 @@ class FeatureLevels {
     uint32_t level = 0;        // 0 if this build supports no higher level
     std::string held_back_by;  // empty if no member blocks the level
     int64_t remaining_ns = 0;  // the rest of the waiting period
+    bool is_automatic = false;
+
+    [[nodiscard]] bool needs_no_request() const { return is_automatic && remaining_ns <= 0; }
   };
 
   // Returns the highest level that a member supports, or 0 if it has sent no hello.

@@ -61,8 +61,8 @@ CLI::App& RaiseCommand::AddTo(CLI::App& lockctl, Arguments* arguments) {
       "raise-feature-level",
       "Finishes an upgrade by enabling the features of the new version. Afterwards, older versions "
       "of lockd cannot join the cluster, so you cannot roll back.\n\n"
-      "Without this command, the cluster raises its feature level one day after the last node was "
-      "upgraded. The exit status is 4 if a node is unreachable or still runs an older version.");
+      "Each run raises the feature level by one. Without this command, it does not rise beyond 3. "
+      "The exit status is 4 if a node is unreachable or still runs an older version.");
   AddCommonFlags(app, arguments);
   return app;
 }

@@ -56,13 +56,13 @@ class FeatureLevelTest : public ::testing::Test {
 };
 
 TEST(FeatureLevel, OfANewClusterIsTheHighestOfItsFounders) {
-  for (const uint32_t oldest : {1u, 2u, 3u}) {
+  for (const uint32_t oldest : {1u, 2u, 3u, state::kFeatureLevelMax}) {
     NodeEnv env(3);
     env.options(2).feature_level_max = oldest;
     env.StartAll();
     const state::LockDatabase& database = env.node(env.AwaitLeader()).database();
     EXPECT_EQ(database.feature_level(), oldest);
-    EXPECT_EQ(database.settings().modern_principals, oldest == 3 ? 1u : 0u);
+    EXPECT_EQ(database.settings().modern_principals, oldest >= 3 ? 1u : 0u);
   }
 }
 
@@ -79,6 +79,18 @@ TEST_F(FeatureLevelTest, IsRaisedOnceAllMembersHaveNamedItForTheWholeTime) {
   for (const int id : {1, 2, 3}) EXPECT_EQ(LevelAt(id), 2u);
   EXPECT_THAT(Notices(), ElementsAre(HasSubstr("feature level 3 is blocked")));
   env_.ExpectSameState();
+}
+
+TEST_F(FeatureLevelTest, RisesBeyondThreeOnlyOnRequest) {
+  for (const int id : {1, 2, 3}) Restart(id, state::kFeatureLevelMax);
+  for (uint32_t level = 4; level <= state::kFeatureLevelMax; ++level) {
+    env_.RunFor(3 * kWaitMs);
+    for (const int id : {1, 2, 3}) EXPECT_EQ(LevelAt(id), level - 1);
+    EXPECT_THAT(Notices(), ElementsAre(AllOf(HasSubstr(absl::StrCat("level ", level, " is due")),
+                                             HasSubstr("`lockctl raise-feature-level`"))));
+    EXPECT_EQ(Raise().feature_level(), level);
+  }
+  EXPECT_THAT(Notices(), IsEmpty());
 }
 
 TEST_F(FeatureLevelTest, IsHeldBackByAMemberOfTheVersionBefore) {
