@@ -21,6 +21,7 @@ type session struct {
 	client       *Client
 	nonce        [16]byte
 	id, epoch    uint64 // 0 until the session is open
+	pingedEpoch  uint64 // of the last ping
 	isAttached   bool
 	isBusy       bool // An open, attach or close is unanswered.
 	isPinging    bool
@@ -142,8 +143,7 @@ func (s *session) tick() time.Duration {
 		s.pausedUntil = time.Time{}
 	}
 	if s.isAttached && !s.isPinging && s.isPingDue() {
-		s.transmission++
-		s.send(c.link, opPing, &pb.PingRequest{SessionId: s.id, Epoch: s.epoch, Transmission: s.transmission})
+		s.ping(c.link)
 	}
 	if left <= 0 {
 		left = idleMax
@@ -166,11 +166,21 @@ func (s *session) isPingDue() bool {
 	return !s.isEmpty() && time.Since(c.link.heardAt) > interval
 }
 
+func (s *session) ping(l *link) {
+	s.transmission++
+	s.pingedEpoch = s.epoch
+	s.send(l, opPing, &pb.PingRequest{SessionId: s.id, Epoch: s.epoch, Transmission: s.transmission})
+}
+
 // flush opens or attaches the session, or else sends the renewal and the mutations that are due.
 func (s *session) flush(l *link) {
 	config := &s.client.config
 	switch {
 	case s.isAttached:
+		// After the first epoch, a close starts no grace period until the leader gets a ping.
+		if config.Grace > 0 && s.epoch > 1 && s.pingedEpoch != s.epoch {
+			s.ping(l)
+		}
 		// The renewal goes first, so that a grant from a slow cluster does not arrive with an old deadline.
 		if !s.isBusy && s.checkedAt >= s.renewAt && !s.isRenewalLate(config.TTL) {
 			s.transmission++

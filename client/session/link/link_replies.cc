@@ -180,6 +180,8 @@ void Link::OnAttached(LocalTime now, LocalTime sent_at, ConnectionEpoch epoch) {
   ScheduleKeepAlive(sent_at);
   pinged_at_ = sent_at;
   busy_until_ = was_standby_ ? now + timeouts_.standby_busy_ns : LocalTime();
+  // After the first epoch, a close starts no grace until the leader gets a ping.
+  if (context_.config.grace_ms > 0 && epoch.value() > 1) SendPing(now);
 }
 
 void Link::OnEarlyPingReply(LocalTime now) {

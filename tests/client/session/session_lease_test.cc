@@ -280,6 +280,19 @@ TEST(SessionGrace, AnAttachCountsLikeAPing) {
   EXPECT_EQ(harness.fsm().lease().deadline(), sent_at + 3'000 * kNanosPerMilli);
 }
 
+// Until this ping arrives, a close of the connection starts no grace.
+TEST(SessionGrace, PingsWithTheNewEpochAsSoonAsItIsAttached) {
+  SessionHarness harness(WithGrace());
+  harness.Open();
+  harness.Disconnect();
+  harness.AdvanceToWakeup();
+  harness.Connect();
+  harness.Take<pb::ClientHello>();
+  harness.Hello();
+  harness.AttachReply(harness.Take<pb::AttachSessionRequest>(), 2);
+  EXPECT_EQ(harness.Take<pb::PingRequest>().message.epoch(), 2u);
+}
+
 TEST(SessionMaxHold, EndsTheHoldAndNotTheSession) {
   SessionHarness harness;
   harness.Open();

@@ -3,6 +3,7 @@ import time
 
 from runner.clients import Request
 from runner.clusters import TunnelledNode, start_proxy
+from runner.proxy import Proxy
 from runner.scenario import SHORT_TTL, Run, scenario
 from runner.verdicts import Rule, Violation, sleep_until
 
@@ -31,6 +32,10 @@ def expect_grace(run: Run, endpoint: str) -> None:
     hold = run.client([proxy.address], ttl=600, grace=_DURATION).acquire(run.new_lock())
     time.sleep(_DURATION + 1)
     hold.expect_held()
+    expect_grace_after_cut(run, proxy, endpoint, hold)
+
+
+def expect_grace_after_cut(run: Run, proxy: Proxy, endpoint: str, hold: Request) -> None:
     proxy.cut()
     proxy.reconnect(endpoint)
     successor = run.rival().request(hold.lock, _SUCCESSOR_WAIT)
@@ -48,6 +53,18 @@ def grace(run: Run) -> None:
 @scenario(cluster=PrivateCluster, own_cluster=True, needs=["grace"])
 def grace_through_follower(run: Run) -> None:
     expect_grace(run, followers(run)[0])
+
+
+@scenario(cluster=TunnelledNode, needs=["grace"])
+def grace_after_attach(run: Run) -> None:
+    """The client pings as soon as it has attached its session again. Otherwise only the TTL would free its lock."""
+    proxy = run.proxy()
+    client = run.client([proxy.address], ttl=600, grace=_DURATION)
+    earlier = client.acquire(run.new_lock())
+    proxy.reconnect(run.cluster.endpoints[0])
+    hold = client.acquire(run.new_lock())
+    earlier.release()
+    expect_grace_after_cut(run, proxy, run.cluster.endpoints[0], hold)
 
 
 @scenario(cluster=TunnelledNode)

@@ -193,6 +193,7 @@ class Session:
         if self.locks.lease:
             self.locks.lease.confirm(sent, now)
         self.is_attached, self._epoch = True, epoch
+        self._pinged_at = -NEVER  # Until the leader gets a ping with this epoch, a close starts no grace.
         self._renew_at = sent + self._renewal_interval()
         self.locks.on_attached(link)
 

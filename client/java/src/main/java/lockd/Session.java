@@ -174,6 +174,7 @@ final class Session {
     for (Reply.Outcome outcome : reply.outcomes()) locks.onOutcome(outcome, now);
     isAttached = true;
     epoch = reply.epoch();
+    pingSentAt = -NEVER; // Until the leader gets a ping with this epoch, a close starts no grace period.
     renewAt = sentAt + renewalInterval();
     locks.window.onAttached();
   }
