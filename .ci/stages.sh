@@ -4,7 +4,7 @@
 # End-to-end tests mostly wait, and leave the processors idle. A stage can therefore have a function prepare_STAGE for work
 # that only computes. After the first stage, these functions run in the background at idle priority. Each stage waits for
 # its own.
-stages=(packages run test build extra costs go java http languages once fencing mutants simulation lint asan fuzz)
+stages=(packages run test build extra costs go java http languages once fencing mutants simulation model lint asan fuzz)
 
 # These tests run only in the jobs `long` and `searches`.
 long_tests='^embedding_test/|\.Slow(FourHundredDays|EveryKindOfFaultIsInjected|NoCrashOfAllNodes)'
@@ -68,6 +68,10 @@ stage_fencing() {
 
 # Bugs put back into the product, one at a time: random simulation finds each.
 stage_mutants() { grep -v '^#' tests/sim/mutants/quick.txt | xargs -n 1 -P "$cores" build/release/bin/sim_mutants --mutation; }
+
+# Spin checks the rules of the lease against all orders of events.
+prepare_model() { tests/model/check.py; }
+stage_model() { :; }
 
 # clang is a tenth faster if malloc asks for huge pages.
 with_huge_pages() { GLIBC_TUNABLES=glibc.malloc.hugetlb=1 "$@"; }

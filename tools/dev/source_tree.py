@@ -11,7 +11,7 @@ SKIPPED_FOLDERS = {".git", "build", "lockd-data", "__pycache__", ".cache", ".vsc
 # The `compat` folders hold programs and tables from earlier versions, which must stay as they were written
 # (tests/hygiene/released.sh).
 SKIPPED_FOLDERS.add("compat")
-TEXT_SUFFIXES = {".h", ".cc", ".proto", ".txt", ".md", ".py", ".sh", ".cmake", ".json", ".in", ""}
+TEXT_SUFFIXES = {".h", ".cc", ".proto", ".pml", ".txt", ".md", ".py", ".sh", ".cmake", ".json", ".in", ""}
 
 
 @dataclass

@@ -257,10 +257,7 @@ void ClientLinks::Refuse(ConnectionId id, pb::ErrorCode code, absl::string_view 
 }
 
 void ClientLinks::Distrust(ConnectionId id, absl::string_view message) {
-  const Connection* const connection = Find(id);
-  if (connection == nullptr) return;
-  // A relayed request is bound at the leader, and this node may never see its answer.
-  if (context_.is_serving && connection->binding > 0) distrusted_[id] = connection->binding;
+  if (!IsOpen(id)) return;
   const size_t other_orphans = orphans_.size();
   // UNAVAILABLE makes the client dial again, perhaps with a new certificate.
   Refuse(id, pb::ERROR_CODE_UNAVAILABLE, message);
@@ -277,7 +274,7 @@ void ClientLinks::Forget(ConnectionId id) {
   context_.budget.Spend(kUnbindInstructions * place->second.sessions.size());
   for (const SessionId session : place->second.sessions) {
     const auto bound = bound_.find(session);
-    orphans_.push_back({session, bound->second.epoch});
+    if (bound->second.starts_grace) orphans_.push_back({session, bound->second.epoch});
     bound_.erase(bound);
   }
   frame_deadlines_.OnWhole(id);
@@ -323,12 +320,7 @@ bool ClientLinks::Begin(const RequestRef& request) {
 
 bool ClientLinks::End(const RequestRef& request) {
   Connection* const connection = Find(request.connection);
-  if (connection == nullptr) {
-    const auto left = distrusted_.find(request.connection);
-    const bool counts = left != distrusted_.end() && BindsSession(request.opcode);
-    if (counts && --left->second == 0) distrusted_.erase(left);
-    return false;
-  }
+  if (connection == nullptr) return false;
   if (request.is_counted) {
     --connection->in_flight;
     if (BindsSession(request.opcode)) --connection->binding;
@@ -444,13 +436,13 @@ void ClientLinks::Bind(ConnectionId id, SessionBinding binding) {
   Connection* const connection = Find(id);
   if (connection == nullptr) {
     LOCKD_REACH(kConnectionClosedWhileOpening);
-    // The connection closed while the session was being opened.
-    if (!distrusted_.contains(id)) orphans_.push_back(binding);
     return;
   }
   connection->superseded.erase(binding.session);
   connection->sessions.insert(binding.session);
-  bound_[binding.session] = {.connection = id, .epoch = binding.epoch};
+  bound_[binding.session] = {.connection = id,
+                             .epoch = binding.epoch,
+                             .starts_grace = binding.epoch == ConnectionEpoch{1}};
 }
 
 void ClientLinks::Unbind(SessionId session) {
@@ -513,7 +505,6 @@ void ClientLinks::UnbindAll() {
   }
   bound_.clear();
   orphans_.clear();  // only a leader reports a disconnect
-  distrusted_.clear();
 }
 
 SessionBinding ClientLinks::TakeOrphan() {

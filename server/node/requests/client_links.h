@@ -6,6 +6,10 @@
 // serving leader has bindings. When a connection ends, its bindings become orphans, which
 // CommandRequests takes: for sessions with a disconnect grace it has the disconnect logged.
 //
+// A binding becomes an orphan only if its epoch is the first, or the client has pinged with it.
+// Otherwise it may come from a delayed attach, and the client may be pinging a deposed leader on
+// another connection. See docs/internals/model.md.
+//
 // A standby hello parks a connection. It then takes nothing but an ordinary hello, and is told when
 // this node begins to serve.
 //
@@ -132,6 +136,8 @@ class ClientLinks {
   // -- sessions --
   void Bind(ConnectionId id, SessionBinding binding);
   void Unbind(SessionId session);
+  // Records that the client has pinged with the epoch of this session, which must be bound.
+  void OnPinged(SessionId session) { bound_.at(session).starts_grace = true; }
   // The epoch with which the session is bound to this very connection.
   [[nodiscard]] std::optional<ConnectionEpoch> EpochOn(ConnectionId id, SessionId session) const;
   // It was attached here, and since then on another connection.
@@ -184,6 +190,7 @@ class ClientLinks {
   struct Bound {
     ConnectionId connection;
     ConnectionEpoch epoch;
+    bool starts_grace = false;  // when the connection closes
   };
 
   // Null: it is gone.
@@ -211,8 +218,6 @@ class ClientLinks {
   std::deque<HelloDeadline> hello_deadlines_;  // in order of connecting, hence of deadline
   FrameDeadlines<ConnectionId> frame_deadlines_;
   std::deque<SessionBinding> orphans_;
-  // For each connection that Distrust has closed, the opens and attaches that are still in flight.
-  absl::btree_map<ConnectionId, uint32_t> distrusted_;
   std::vector<ConnectionId> closed_;
   uint64_t plain_count_ = 0;
   std::optional<ConnectionId> tell_from_;  // where TellParked goes on

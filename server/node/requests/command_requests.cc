@@ -106,14 +106,16 @@ size_t CommandRequests::CleanUpBytesOf(ConnectionId connection, SessionId sessio
 }
 
 void CommandRequests::On(const RequestRef& request, const pb::PingRequest& wire, size_t /*bytes*/) {
-  // Needs no log and no round: the grace that it stands in for can only be started by this node,
-  // for this epoch, when this connection closes.
-  const std::optional<ConnectionEpoch> epoch = BoundEpoch(request, SessionId{wire.session_id()});
+  // A ping needs no commit, even if this leader is deposed. While the client uses this connection,
+  // only its close can start the grace; see ClientLinks.
+  const SessionId session{wire.session_id()};
+  const std::optional<ConnectionEpoch> epoch = BoundEpoch(request, session);
   if (!epoch) return;
   if (*epoch != ConnectionEpoch{wire.epoch()}) {
     answers_.Refuse(request, state::Refusal::kStaleEpoch);
     return;
   }
+  links_.OnPinged(session);
   pb::PingReply reply;
   FillStamp(context_, reply.mutable_stamp());
   reply.set_epoch(wire.epoch());

@@ -9,8 +9,9 @@
 // session again, at any node. A relay has no timeout for replies: only the client knows how long it
 // can wait, and its timeout covers the whole path.
 //
-// The disconnect grace is as safe as on a direct connection. Only the leader answers pings, and
-// only on the connection that attached the session, so no ping succeeds once the grace has started.
+// The disconnect grace is as safe as on a direct connection, because the leader treats a relay as
+// one, and a follower never answers a ping. An attach that is still in transit when its relay ends
+// is like any other late attach; see docs/internals/model.md.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_NODE_REQUESTS_RELAYS_H_

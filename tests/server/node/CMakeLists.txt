@@ -25,6 +25,7 @@ lockd_test(node_test LABEL unit SEARCHES Time.WithALongHeartbeatAYearIsFewTurns
     node_disk_test.cc
     node_failover_test.cc
     node_forming_test.cc
+    node_grace_test.cc
     node_hot_lock_test.cc
     node_lease_test.cc
     node_locks_test.cc

@@ -412,13 +412,14 @@ TEST_F(Locks, TheEndOfAConnectionThatLostItsSessionMeansNothing) {
   EXPECT_EQ(Entries(), before);
 }
 
-TEST_F(Locks, AConnectionThatClosedWhileItsSessionWasOpenedStartsTheGrace) {
+// The session holds nothing, because its client has not even learned its id.
+TEST_F(Locks, ASessionWhoseConnectionClosedWhileItWasOpenedEndsAfterItsTtl) {
   Start();
   TestClient client(*env, 1);
   env->HoldDisk(1);
   pb::OpenSessionRequest request;
   request.set_nonce("nonce-of-16-byte");
-  request.set_ttl_ms(60'000);
+  request.set_ttl_ms(5'000);
   request.set_grace_ms(3'000);
   client.Send(Opcode::kOpenSession, request);
   env->Settle();
@@ -426,7 +427,7 @@ TEST_F(Locks, AConnectionThatClosedWhileItsSessionWasOpenedStartsTheGrace) {
   env->ReleaseDisk(1);
   env->Settle();
   EXPECT_EQ(env->node(1).database().session_count(), 1u);
-  env->RunFor(ServerDurationMs(3'000) + 250);
+  env->RunFor(ServerDurationMs(5'000) + 250);
   EXPECT_EQ(env->node(1).database().session_count(), 0u);
 }
 
