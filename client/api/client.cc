@@ -77,20 +77,15 @@ absl::Status CheckSessionOptions(const SessionOptions& options) {
 client::SessionConfig MakeConfig(const ClientShared& shared, const SessionOptions& session) {
   const ClientOptions& options = shared.options;
   client::SessionConfig config;
-  config.endpoints = options.endpoints;
-  config.greeting = shared.greeting();
+  shared.Fill(&config);
   config.owner_id = session.owner_id.empty() ? internal::DefaultOwnerId() : session.owner_id;
   config.ttl_ms = client::Saturated(session.ttl).count();
   config.grace_ms = client::Saturated(session.grace).count();
   config.keep_alive_ms = session.keep_alive_interval.count();
   config.operation_timeout_ms = client::Saturated(session.operation_timeout).count();
-  config.connect_timeout_ms = options.connect_timeout.count();
-  config.backoff_ms_min = options.backoff_min.count();
-  config.backoff_ms_max = options.backoff_max.count();
   config.has_standbys = options.standby_connections;
   config.fails_fast = !shared.loop.cluster->was_reached();
   config.insists_on_cluster = !session.cluster_id.is_zero();
-  config.first_endpoint = shared.loop.cluster->first_endpoint();
   config.pending_operations_max = session.pending_operations_max;
   return config;
 }

@@ -29,14 +29,11 @@ void WhenProbed(ClientShared& shared, client::ClusterIdProbe::Done then) {
 NodeReaderOptions ReaderOptionsOf(ClientShared& shared, const ReadOptions& options,
                                   const std::string& endpoint) {
   NodeReaderOptions reader;
-  reader.endpoints =
-      endpoint.empty() ? shared.options.endpoints : std::vector<std::string>{endpoint};
-  reader.greeting = shared.greeting();
+  shared.Fill(&reader);
+  if (!endpoint.empty()) reader.endpoints = {endpoint};
   reader.timeout = client::Saturated(options.timeout);
-  reader.attempt_timeout = shared.options.connect_timeout;
-  reader.backoff_min = shared.options.backoff_min;
-  reader.backoff_max = shared.options.backoff_max;
   reader.any_node = options.stale || !endpoint.empty();
+  if (reader.any_node) reader.first_endpoint.clear();
   reader.once = !endpoint.empty();
   if (endpoint.empty()) *reader.cluster_id = shared.loop.cluster->id();
   reader.seed = shared.random.Next();

@@ -38,8 +38,13 @@ struct ClientShared {
   // After CloseAll, completes all remaining operations without waiting for the cluster.
   void AbandonAll();
 
-  [[nodiscard]] client::Greeting greeting() const {
-    return {.client_name = options.client_name, .trace_id = options.trace_id};
+  void Fill(client::FinderOptions* finder) const {
+    finder->endpoints = options.endpoints;
+    finder->first_endpoint = loop.cluster->first_endpoint();
+    finder->greeting = {.client_name = options.client_name, .trace_id = options.trace_id};
+    finder->connect_timeout_ms = options.connect_timeout.count();
+    finder->backoff_ms_min = options.backoff_min.count();
+    finder->backoff_ms_max = options.backoff_max.count();
   }
 
   // -- constant --

@@ -2,14 +2,15 @@
 
 #include <algorithm>
 #include <map>
+#include <optional>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "client/net/connection.h"
+#include "client/session/link/leader_finder.h"
 #include "client/session/request_encoder.h"
 #include "protocol/frame_decoder.h"
 #include "protocol/limits.h"
-#include "protocol/lock.pb.h"
 
 namespace lockd::client {
 
@@ -60,15 +61,10 @@ class ClusterIdProbe::Visit final : public Connection::Listener {
     const FrameDecoder::Result result = decoder_.Next(&frame);
     if (result == FrameDecoder::Result::kNeedMore) return;
     connection.Close();
-    pb::ServerHello hello;
-    if (result == FrameDecoder::Result::kFrame && frame.header.opcode == Opcode::kHello &&
-        hello.ParseFromArray(frame.payload.data(), static_cast<int>(frame.payload.size())) &&
-        hello.magic() == kClientMagic) {
-      probe_.OnReply({endpoint_, NodeId(hello.node_id()), ClusterId(hello.cluster_id()),
-                      hello.leader().node_id() == hello.node_id()});
-    } else {
-      probe_.OnVisited();
-    }
+    const std::optional<NodeHello> hello =
+        result == FrameDecoder::Result::kFrame ? ParseHello(frame) : std::nullopt;
+    if (!hello) return probe_.OnVisited();
+    probe_.OnReply({endpoint_, hello->node, hello->cluster_id, hello->leads()});
   }
   void OnClosed(Connection&) override { probe_.OnVisited(); }
 

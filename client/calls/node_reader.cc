@@ -39,22 +39,13 @@ absl::Status OlderVersion(const std::string& address) {
       ": this node runs an older version of lockd that does not support the request; upgrade it"));
 }
 
-std::string WrongCluster(ClusterId found, ClusterId wanted) {
-  return absl::StrCat("this node belongs to cluster ", found, ", but the client expects ", wanted);
-}
-
 NodeReader::NodeReader(const Loop& loop, NodeReaderOptions options)
     : options_(std::move(options)),
       loop_(loop),
-      finder_(options_.endpoints, options_.backoff_min.count(), options_.backoff_max.count(),
-              options_.seed),
+      finder_(options_, options_.seed, actions_, troubles_),
       deadline_(BootClock::now() + options_.timeout),
       news_(loop.strand),
-      decoder_(kHelloFrameBytesMax) {
-  if (options_.any_node) return;
-  finder_.StartAt(loop_.cluster->first_endpoint());
-  finder_.set_unreachable(loop_.cluster->unreachable_leader());
-}
+      decoder_(kClientFrameBytesMax) {}
 
 NodeReader::~NodeReader() {
   Close();
@@ -68,15 +59,11 @@ asio::awaitable<absl::Status> NodeReader::Read(Opcode opcode, const MessageLite&
   timeouts_ = 0;
   retry_after_ = {};
   has_fallen_back_ = false;
-  const std::string unreachable = finder_.unreachable();
   while (!is_cancelled_ && BootClock::now() < deadline_) {
     const Attempt attempt = co_await TryOnce(opcode, request, reply);
     if (attempt == Attempt::kAnswered) {
-      finder_.OnAttached();
-      if (!options_.any_node) loop_.cluster->set_first_endpoint(finder_.responsive_endpoint());
-      if (finder_.unreachable() != unreachable) {
-        loop_.cluster->set_unreachable_leader(finder_.unreachable());
-      }
+      finder_.OnServed();
+      if (!options_.any_node) loop_.cluster->set_first_endpoint(finder_.found_endpoint());
       if (loop_.tls != nullptr) loop_.tls->OnAccepted(credentials_);
       co_return absl::OkStatus();
     }
@@ -85,13 +72,12 @@ asio::awaitable<absl::Status> NodeReader::Read(Opcode opcode, const MessageLite&
       continue;
     }
     if (attempt == Attempt::kFinal || options_.once || is_cancelled_ || IsMisconfigured()) break;
-    const bool is_throttled = attempt == Attempt::kThrottled;
-    if (!is_throttled) Close();
-    if (attempt == Attempt::kRedirected && finder_.OnHint(hint_)) continue;
-    const std::chrono::nanoseconds pause =
-        is_throttled ? retry_after_ : std::chrono::nanoseconds(finder_.OnFailureNs());
-    if (BootClock::now() + pause >= deadline_) break;
-    news_.expires_after(pause);
+    if (attempt == Attempt::kFailed) {
+      SearchAgain(hint_);
+      continue;
+    }
+    if (BootClock::now() + retry_after_ >= deadline_) break;
+    news_.expires_after(retry_after_);
     co_await news_.async_wait(as_tuple(use_awaitable));
   }
   Close();
@@ -99,31 +85,20 @@ asio::awaitable<absl::Status> NodeReader::Read(Opcode opcode, const MessageLite&
   co_return refusal_.ok() ? Unreached() : refusal_;
 }
 
-void NodeReader::BeginStep() {
+void NodeReader::AwaitReply() {
   constexpr std::chrono::milliseconds kPromptTimeout{500};
-  constexpr std::chrono::milliseconds kLearnedDialTimeout{250};
-  constexpr std::chrono::milliseconds kLearnedHelloTimeout{1'000};
   constexpr int kDoublingsMax = 6;
-  BootClock::duration timeout = options_.attempt_timeout;
+  BootClock::duration timeout = attempt_timeout();
   const std::optional<BootClock::duration> handshake = loop_.cluster->handshake();
   if (options_.expects_prompt_reply && handshake.has_value()) {
     const int factor = 1 << std::min(timeouts_, kDoublingsMax);
     timeout = std::min<BootClock::duration>(timeout, kPromptTimeout * factor + *handshake);
   }
-  if (!is_greeted_ && finder_.is_learned()) {
-    const std::chrono::milliseconds first =
-        is_connected_ ? kLearnedHelloTimeout : kLearnedDialTimeout;
-    timeout =
-        std::min<BootClock::duration>(timeout, first * (1 << finder_.timeouts()) +
-                                                   handshake.value_or(BootClock::duration::zero()));
-  }
   const BootClock::time_point now = BootClock::now();
-  const bool pings = is_greeted_ && !options_.any_node;
-  ping_at_ = pings ? now + timeout / 2 : BootClock::time_point::max();
+  ping_at_ = options_.any_node ? BootClock::time_point::max() : now + timeout / 2;
   attempt_deadline_ = std::min(deadline_, now + timeout);
   // A follower may have to dial the leader first.
-  if (is_greeted_ && may_be_relayed_)
-    attempt_deadline_ += std::min(timeout, deadline_ - attempt_deadline_);
+  if (is_relayed()) attempt_deadline_ += std::min(timeout, deadline_ - attempt_deadline_);
 }
 
 // Without a session the reply is an error, but it shows that the leader is alive.
@@ -136,7 +111,7 @@ void NodeReader::SendPing() {
 }
 
 std::string NodeReader::SourceOf(uint64_t term) const {
-  return absl::StrCat(address_, " ", node_id_, " ", may_be_relayed_ ? term : 0);
+  return absl::StrCat(address_, " ", hello_.node, " ", is_relayed() ? term : 0);
 }
 
 void NodeReader::Cancel() {
@@ -166,16 +141,16 @@ asio::awaitable<NodeReader::Attempt> NodeReader::TryOnce(Opcode opcode, const Me
                                                          MessageLite* reply) {
   hint_.clear();
   if (connection_ == nullptr) {
-    address_ = finder_.Next();
     const bool is_connected = co_await Connect();
-    if (!is_connected) co_return hint_.empty() ? Attempt::kFailed : Attempt::kRedirected;
+    if (!is_connected) co_return Attempt::kFinal;
   }
+  if (is_relayed()) hint_ = hello_.leader_address;
   const uint32_t request_id = last_request_id_ = NextRequestId(last_request_id_);
   std::string bytes;
   AppendFrame(bytes, {.opcode = opcode, .group = GroupId(0), .request_id = request_id}, request);
   asked_at_ = BootClock::now();
   connection_->Send(bytes);
-  BeginStep();
+  AwaitReply();
   attempt_deadline_ += news_wait_;
   FrameView frame;
   const bool is_received = co_await Receive(&frame);
@@ -195,7 +170,7 @@ asio::awaitable<NodeReader::Attempt> NodeReader::TryOnce(Opcode opcode, const Me
   if (!options_.once && cluster_id().is_zero()) {
     Close();
     const bool is_connected = co_await Connect();
-    if (!is_connected) co_return Attempt::kFailed;
+    if (!is_connected) co_return Attempt::kFinal;
   }
   co_return Attempt::kAnswered;
 }
@@ -232,9 +207,8 @@ NodeReader::Attempt NodeReader::OnError(absl::string_view payload) {
     default:
       if (options_.any_node) return Attempt::kFailed;
       hint_ = error.leader().client_address();
-      if (hint_.empty()) return Attempt::kFailed;
-      troubles_.NoteLeaderElsewhere(address_, hint_);
-      return Attempt::kRedirected;
+      if (!hint_.empty()) troubles_.NoteLeaderElsewhere(address_, hint_);
+      return Attempt::kFailed;
   }
 }
 
@@ -246,55 +220,80 @@ bool NodeReader::FallsBack(absl::string_view denial) {
 }
 
 asio::awaitable<bool> NodeReader::Connect() {
-  decoder_ = FrameDecoder(kHelloFrameBytesMax);
-  is_connected_ = is_greeted_ = false;
-  connection_ = std::make_shared<Connection>(loop_, this);
-  const BootClock::time_point dialled_at = BootClock::now();
-  BeginStep();
-  connection_->Dial(address_);
-  FrameView frame;
-  const bool is_received = co_await Receive(&frame);
-  if (!is_received) co_return false;
-  pb::ServerHello hello;
-  if (frame.header.opcode != Opcode::kHello ||
-      !hello.ParseFromArray(frame.payload.data(), static_cast<int>(frame.payload.size())) ||
-      hello.magic() != kClientMagic) {
-    co_return Fail(kNotLockd);
+  if (!std::exchange(is_searching_, true)) finder_.Start(BootClock::Read());
+  finder_.set_cluster_id(cluster_id());
+  const BootClock::duration handshake =
+      loop_.cluster->handshake().value_or(BootClock::duration::zero());
+  finder_.set_round_trip_ns(
+      std::min(std::chrono::nanoseconds(handshake).count() / 3, kRoundTripNsMax));
+  while (connection_ == nullptr && !is_cancelled_ && !IsMisconfigured()) {
+    if (!is_searching_) SearchAgain("");  // The node that was found has closed the connection.
+    finder_.OnTime(BootClock::Read());
+    if (options_.once && !troubles_.empty()) break;
+    if (BootClock::now() >= deadline_) {
+      finder_.NoteSilence();
+      break;
+    }
+    CarryOut();
+    const LocalTime wakeup = finder_.NextWakeup();
+    news_.expires_at(wakeup == kNeverLocal ? deadline_
+                                           : std::min(deadline_, BootClock::ToTimePoint(wakeup)));
+    co_await news_.async_wait(as_tuple(use_awaitable));
   }
-  if (hello.version() < kProtocolVersionMin || hello.version() > kProtocolVersionMax) {
-    co_return Fail(OtherVersion(hello.version()));
-  }
-  const ClusterId found(hello.cluster_id());
+  co_return connection_ != nullptr;
+}
+
+void NodeReader::OnFound(LeaderFinder::Found found) {
+  connection_ = dials_.extract(found.link).mapped();
+  credentials_ = connection_->credentials();
+  address_ = std::move(found.address);
+  hello_ = std::move(found.hello);
+  decoder_ = std::move(found.decoder);
+  is_searching_ = false;
+  const ClusterId cluster = finder_.cluster_id();
   ClusterId& wanted = *options_.cluster_id;
   if (!options_.once) {
-    loop_.cluster->OnReply(address_, found);
-    loop_.cluster->set_handshake(BootClock::now() - dialled_at);
+    loop_.cluster->OnReply(address_, cluster);
+    loop_.cluster->set_handshake(std::chrono::nanoseconds(found.handshake_ns));
     if (wanted.is_zero()) wanted = loop_.cluster->id();
   }
-  if (wanted.is_zero()) wanted = found;
-  if (!found.is_zero() && found != wanted) co_return Fail(WrongCluster(found, wanted));
-  is_greeted_ = true;
-  is_leader_ = hello.leader().node_id() != 0 && hello.leader().node_id() == hello.node_id();
-  decoder_.set_frame_bytes_max(kClientFrameBytesMax);
-  may_be_relayed_ = (hello.features() & kClientFeatureRelay) != 0;
-  node_id_ = NodeId{hello.node_id()};
-  if (options_.any_node || finder_.OnHello(hello) != LeaderFinder::Route::kRedirected)
-    co_return true;
-  hint_ = hello.leader().client_address();
-  troubles_.NoteLeaderElsewhere(address_, hint_);
-  co_return false;
+  if (wanted.is_zero()) wanted = cluster;
+  // A concurrent call may have selected another cluster since the dial.
+  if (!cluster.is_zero() && cluster != wanted) {
+    Fail(WrongCluster(cluster, wanted));
+    finder_.set_cluster_id(wanted);
+    SearchAgain("");
+  } else if (options_.prefers_leader && is_relayed() && !std::exchange(has_tried_leader_, true)) {
+    SearchAgain(hello_.leader_address);
+  }
+}
+
+void NodeReader::SearchAgain(const std::string& hint) {
+  Close();
+  is_searching_ = true;
+  finder_.OnFailure(BootClock::Read(), hint == address_ ? "" : hint);
+}
+
+void NodeReader::CarryOut() {
+  const LinkActions actions = std::exchange(actions_, {});
+  for (const LinkId link : actions.close) dials_.extract(link).mapped()->Close();
+  for (const Dial& dial : actions.dial) {
+    const auto connection = dials_[dial.link] =
+        std::make_shared<Connection>(loop_, this, dial.link);
+    connection->Dial(dial.address);
+  }
 }
 
 asio::awaitable<bool> NodeReader::Receive(FrameView* frame) {
   for (;;) {
     const FrameDecoder::Result result = decoder_.Next(frame);
     if (result == FrameDecoder::Result::kError) {
-      co_return Fail(is_greeted_ ? decoder_.status().message() : kNotLockd);
+      co_return Fail(decoder_.status().message());
     }
     if (result == FrameDecoder::Result::kFrame) {
       if (IsSessionPush(frame->header.opcode)) continue;
       if (frame->header.opcode == Opcode::kPing) {
-        if (BootClock::now() - asked_at_ < 2 * options_.attempt_timeout) BeginStep();
+        if (BootClock::now() - asked_at_ < 2 * attempt_timeout()) AwaitReply();
         continue;
       }
       if (frame->header.opcode != Opcode::kReason) co_return true;
@@ -303,13 +302,9 @@ asio::awaitable<bool> NodeReader::Receive(FrameView* frame) {
     if (connection_ == nullptr) co_return false;
     if (BootClock::now() >= attempt_deadline_) {
       ++timeouts_;
-      if (!is_greeted_) finder_.OnDialTimeout();
-      if (is_greeted_ && is_leader_ && !options_.any_node) finder_.OnLeaderSilent(node_id_);
       // The call's deadline may cut off the last attempt of a throttled read.
       if (BootClock::now() < deadline_ || retry_after_.count() == 0) refusal_ = absl::OkStatus();
-      troubles_.NoteSilence(address_, !is_connected_ ? kNoAnswer
-                                      : is_greeted_  ? kSlowNode
-                                                     : kSilentProcess);
+      troubles_.NoteSilence(address_, kSlowNode);
       co_return false;
     }
     if (BootClock::now() >= ping_at_) {
@@ -328,43 +323,55 @@ bool NodeReader::Fail(absl::string_view why, Permanence permanence) {
   return false;
 }
 
-// If a follower does not support the request, the leader still may.
 bool NodeReader::OnReason(absl::string_view payload) {
   pb::Reason reason;
   if (!reason.ParseFromArray(payload.data(), static_cast<int>(payload.size()))) reason.Clear();
-  const bool is_older = is_greeted_ && IsUnknownOpcode(reason);
-  if (!is_older) return Fail(reason.message(), PermanenceOf(reason, !is_greeted_));
+  if (!IsUnknownOpcode(reason)) {
+    return Fail(reason.message(), PermanenceOf(reason, /*is_before_hello=*/false));
+  }
   Fail("runs an older version of lockd that does not support the request");
-  if (is_leader_ || may_be_relayed_ || options_.any_node || options_.once)
+  // If a follower does not support the request, the leader still may.
+  const bool tries_leader = is_relayed() && !std::exchange(has_tried_leader_, true);
+  if (!tries_leader && (!hello_.leader.is_zero() || options_.any_node)) {
     refusal_ = OlderVersion(address_);
+  }
   return false;
 }
 
 void NodeReader::Close() {
   if (connection_ != nullptr) std::exchange(connection_, nullptr)->Close();
+  is_searching_ = false;
+  finder_.Stop();
+  CarryOut();
 }
 
-// ---- The connection
+// ---- The connections
 
 void NodeReader::OnConnected(Connection& connection) {
-  is_connected_ = true;
-  credentials_ = connection.credentials();
-  BeginStep();
-  std::string bytes;
-  RequestEncoder().Hello(bytes, options_.greeting, options_.cluster_id->value(),
-                         connection.access_token(), finder_.wants_relay());
-  connection.Send(bytes);
+  connection.Send(finder_.OnConnected(BootClock::Read(), connection.link(),
+                                      {.access_token = connection.access_token()}));
 }
 
-void NodeReader::OnBytes(Connection&, absl::string_view bytes) {
-  decoder_.Feed(bytes);
+void NodeReader::OnBytes(Connection& connection, absl::string_view bytes) {
   news_.cancel();
+  if (&connection == connection_.get()) return decoder_.Feed(bytes);
+  std::optional<LeaderFinder::Found> found =
+      finder_.OnBytes(BootClock::Read(), connection.link(), bytes);
+  if (found) OnFound(*std::move(found));
+  CarryOut();
 }
 
 void NodeReader::OnClosed(Connection& connection) {
-  connection_ = nullptr;
-  Fail(connection.failure(), connection.failure_permanence());
   news_.cancel();
+  refusal_ = absl::OkStatus();
+  if (&connection == connection_.get()) {
+    troubles_.Note(address_, connection.failure(), connection.failure_permanence());
+    connection_ = nullptr;
+    return;
+  }
+  const LinkId link = connection.link();
+  finder_.OnClosed(BootClock::Read(), link, connection.failure(), connection.failure_permanence());
+  dials_.erase(link);
 }
 
 }  // namespace lockd::client

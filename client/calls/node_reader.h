@@ -3,13 +3,12 @@
 //   auto reader = std::make_shared<NodeReader>(loop, endpoints, ...);
 //   absl::Status status = co_await reader->Read(Opcode::kGetLock, request, &reply);
 //
-// Asks the endpoints in turn until one gives an answer that is not "go elsewhere": follows leader
-// hints, backs off where there is no leader, gives up at the deadline. Asking again is always
-// right: reads change nothing, and what operators ask for may be done twice. A connection that has
-// answered is kept for the next Read of the same reader (the pages of a list).
+// Asks the node that LeaderFinder has found, and searches again until the reply is not "go
+// elsewhere", or until the deadline. Asking again is always right: reads change nothing, and what
+// operators ask for may be done twice. A connection that has answered is kept for the next Read of
+// the same reader (the pages of a list).
 //
-// If the leader is unreachable, a follower relays the request (leader_finder.h). A leader that is
-// slow to reply gets up to three attempt timeouts, if it answers pings meanwhile.
+// A leader that is slow to reply gets up to three connect timeouts, if it answers pings meanwhile.
 //
 // A reader stays with one cluster. A leader hint is only an address, and may lead to a node of
 // another cluster. The reader sends no request to such a node, and treats it as unreachable.
@@ -20,9 +19,10 @@
 
 #include <boost/asio/awaitable.hpp>
 #include <chrono>
+#include <map>
 #include <memory>
+#include <optional>
 #include <string>
-#include <vector>
 
 #include <lockd/boot_clock.h>
 #include "absl/status/status.h"
@@ -45,19 +45,11 @@ namespace lockd::client {
 // Unimplemented: the node at this address runs a version of before what it was asked for.
 [[nodiscard]] absl::Status OlderVersion(const std::string& address);
 
-// Returns the reason why a node of the cluster `found` is not used. A node that refuses a hello for
-// this reason uses the same words.
-[[nodiscard]] std::string WrongCluster(ClusterId found, ClusterId wanted);
-
-struct NodeReaderOptions {
-  std::vector<std::string> endpoints;
-  Greeting greeting;
+struct NodeReaderOptions : FinderOptions {
   std::chrono::milliseconds timeout{5'000};
-  std::chrono::milliseconds attempt_timeout{2'000};
-  std::chrono::milliseconds backoff_min{20};
-  std::chrono::milliseconds backoff_max{1'000};
-  // Any node will do: hints are not followed.
-  bool any_node = false;
+  // Try the leader's own address before using a relay. A request that replaces the leader or
+  // removes the relay would lose its reply there.
+  bool prefers_leader = false;
   // Stop at the first failure instead of trying until the timeout.
   bool once = false;
   // The node replies without delay, so silence for 500 ms plus the network's time ends an attempt.
@@ -92,7 +84,7 @@ class NodeReader final : public std::enable_shared_from_this<NodeReader>,
   // The last answer is not good enough (it goes backwards): close, and try another node next time.
   void Reject() { Close(); }
   [[nodiscard]] const std::string& address() const { return address_; }
-  [[nodiscard]] NodeId node_id() const { return node_id_; }
+  [[nodiscard]] NodeId node_id() const { return hello_.node; }
   // Identifies the node that has produced the last reply, whose stamp has this term. The address
   // alone does not, because it may be that of a load balancer or a relay.
   [[nodiscard]] std::string SourceOf(uint64_t term) const;
@@ -105,7 +97,6 @@ class NodeReader final : public std::enable_shared_from_this<NodeReader>,
     kAnswered,
     kFinal,
     kFailed,
-    kRedirected,
     kThrottled,
     kDeniedWithNewCredentials
   };
@@ -113,11 +104,17 @@ class NodeReader final : public std::enable_shared_from_this<NodeReader>,
   boost::asio::awaitable<Attempt> TryOnce(Opcode opcode,
                                           const google::protobuf::MessageLite& request,
                                           google::protobuf::MessageLite* reply);
-  // Starts the timeout for the next step of an attempt: the dial, the hello or the request.
-  void BeginStep();
+  void AwaitReply();  // starts the timeout
   void SendPing();
   // False: troubles_ say why.
   boost::asio::awaitable<bool> Connect();
+  void OnFound(LeaderFinder::Found found);
+  void SearchAgain(const std::string& hint);
+  void CarryOut();  // the finder's actions
+  [[nodiscard]] bool is_relayed() const { return hello_.offers_relay && !hello_.leads(); }
+  [[nodiscard]] std::chrono::milliseconds attempt_timeout() const {
+    return std::chrono::milliseconds(options_.connect_timeout_ms);
+  }
   boost::asio::awaitable<bool> Receive(FrameView* frame);
   Attempt OnError(absl::string_view payload);
   // Returns true if the denied request should be repeated with the previous credentials.
@@ -139,8 +136,13 @@ class NodeReader final : public std::enable_shared_from_this<NodeReader>,
   const Loop loop_;
   std::chrono::milliseconds news_wait_{0};
   bool is_cancelled_ = false;
-  int timeouts_ = 0;  // steps that have timed out in this Read
+  int timeouts_ = 0;  // requests that have timed out in this Read
+  LinkActions actions_;
+  EndpointErrors troubles_;  // why no node has replied
   LeaderFinder finder_;
+  std::map<LinkId, std::shared_ptr<Connection>> dials_;
+  bool is_searching_ = false;
+  bool has_tried_leader_ = false;
   BootClock::time_point deadline_;
   BootClock::time_point attempt_deadline_;
   BootClock::time_point ping_at_ = BootClock::time_point::max();
@@ -149,17 +151,12 @@ class NodeReader final : public std::enable_shared_from_this<NodeReader>,
   BootTimer news_;                          // cancelled when something has happened to it
   FrameDecoder decoder_;
   std::string address_;
-  std::string hint_;
+  NodeHello hello_;
+  std::string hint_;  // after Attempt::kFailed: the leader's address, or empty
   std::chrono::milliseconds retry_after_{0};  // after Attempt::kThrottled
-  absl::Status refusal_;       // the last answer, if a node was reached and would not do it
-  EndpointErrors troubles_;    // else
-  bool is_connected_ = false;  // in this attempt
-  bool is_greeted_ = false;
+  absl::Status refusal_;  // the last answer, if a node was reached and would not do it
   bool has_fallen_back_ = false;
   DialCredentials credentials_;  // of the latest connection
-  bool is_leader_ = false;       // the node that greeted
-  bool may_be_relayed_ = false;
-  NodeId node_id_;
   uint32_t last_request_id_ = 0;
 };
 

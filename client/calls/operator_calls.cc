@@ -49,6 +49,12 @@ asio::awaitable<absl::StatusOr<Policy>> ReadPolicyChunks(NodeReader& reader) {
   }
 }
 
+NodeReader& NewDirectReader(CallContext& call, const ReadOptions& options) {
+  client::NodeReaderOptions reader = ReaderOptionsOf(call.shared(), options);
+  reader.prefers_leader = true;
+  return call.NewReader(std::move(reader));
+}
+
 uint64_t DrawUploadId() {
   std::random_device device;
   return uint64_t{device()} << 32 | device() | 1;  // never zero
@@ -88,8 +94,8 @@ struct TransferCall : ClusterCall {
     pb::TransferLeadershipRequest request;
     request.set_to_node_id(to.value());
     pb::TransferLeadershipReply reply;
-    const absl::Status status =
-        co_await call.Ask(options, Opcode::kTransferLeadership, request, &reply);
+    NodeReader& reader = NewDirectReader(call, options);
+    const absl::Status status = co_await reader.Read(Opcode::kTransferLeadership, request, &reply);
     if (!status.ok()) co_return status;
     co_return ToRecord(reply);
   }
@@ -189,7 +195,7 @@ struct ChangeMembersCall : ClusterCall {
                                         ReadOptions options) {
     const pb::ChangeMembersRequest request = ToWire(change);
     pb::ChangeMembersReply reply;
-    NodeReader& reader = call.NewReader(ReaderOptionsOf(call.shared(), options));
+    NodeReader& reader = NewDirectReader(call, options);
     const absl::Status status = co_await reader.Read(Opcode::kChangeMembers, request, &reply);
     if (IsUnknownMemberAction(status)) co_return client::OlderVersion(reader.address());
     if (!status.ok()) co_return status;

@@ -22,9 +22,10 @@ constexpr int kFlushRoundsMax = 16;
 
 // Returns true if the actions only send, and complete acquires and releases.
 bool IsRoutine(const SessionActions& actions) {
-  return actions.close.empty() && !actions.dial && !actions.opened && actions.values.empty() &&
-         actions.changed.empty() && actions.conversions.empty() && actions.deadlocks.empty() &&
-         actions.lost.empty() && actions.wanted.empty() && !actions.closed;
+  return actions.close.empty() && actions.dial.empty() && !actions.opened &&
+         actions.values.empty() && actions.changed.empty() && actions.conversions.empty() &&
+         actions.deadlocks.empty() && actions.lost.empty() && actions.wanted.empty() &&
+         !actions.closed;
 }
 
 }  // namespace
@@ -35,15 +36,11 @@ SessionCore::SessionCore(const client::Loop& loop, client::SessionConfig config,
       fsm_(std::move(config), std::move(nonce), seed, BootClock::Read()),
       validity_(std::make_shared<SessionValidityState>()),
       waits_(std::move(waits)),
-      timer_(loop.strand) {
-  if (!fsm_.config().has_standbys) return;
-  standbys_ =
-      std::make_unique<client::Standbys>(loop_, fsm_.config(), seed, [this] { ScheduleFlush(); });
-}
+      links_(loop_, fsm_, *this, seed),
+      timer_(loop.strand) {}
 
 SessionCore::~SessionCore() {
   validity_->Lose();
-  if (connection_ != nullptr) connection_->Close();
 }
 
 // ---- Callers
@@ -194,100 +191,6 @@ void SessionCore::OnShutdown() {
   conversions_.clear();
 }
 
-// ---- The connection
-
-void SessionCore::DialInTurn() {
-  fsm_.PutOffDial(link_);
-  finds_ = loop_.leader->finds;
-  AwaitTurn(/*goes_on=*/std::exchange(is_searching_, true));
-}
-
-void SessionCore::AwaitTurn(bool goes_on) {
-  dial_ = loop_.dials->Add([this] { Dial(); }, goes_on);
-}
-
-// Whoever has waited while another session found the leader need not look for it.
-void SessionCore::Dial() {
-  const std::string leader = loop_.leader->finds != finds_ ? loop_.leader->address : "";
-  const bool may_dial = !fsm_.server_address().empty() && !validity_->process.IsInherited();
-  if (may_dial && !TakeOrAwaitStandby(leader)) {
-    fsm_.BeginDial(BootClock::Read(), link_, leader);
-    connection_ = std::make_shared<client::Connection>(loop_, this);
-    credentials_.BeforeDial(*connection_);
-    connection_->Dial(fsm_.server_address());
-  }
-  Flush();
-}
-
-void SessionCore::EndDial() {
-  dial_ = nullptr;
-  awaits_standby_ = false;
-  loop_.dials->Schedule();
-}
-
-// False: standbys are of no help.
-bool SessionCore::TakeOrAwaitStandby(absl::string_view leader) {
-  if (standbys_ == nullptr) return false;
-  const LocalTime now = BootClock::Read();
-  std::string address;
-  connection_ = standbys_->Take(now, leader, &address);
-  if (connection_ == nullptr) {
-    awaits_standby_ = leader.empty() && standbys_->IsWorthWaiting(now);
-    return awaits_standby_;
-  }
-  connection_->set_listener(this);
-  loop_.dials->OnStandbyTaken(dial_);
-  fsm_.OnStandbyTaken(now, link_, address, credentials_.IdentityOfStandby(*connection_));
-  return true;
-}
-
-// Returns when they have something to do again.
-LocalTime SessionCore::TendStandbys() {
-  if (fsm_.is_over()) {
-    std::exchange(standbys_, nullptr)->CloseAll();
-    return kNeverLocal;
-  }
-  const LocalTime now = BootClock::Read();
-  const LocalTime next = standbys_->Follow(now, fsm_);
-  if (awaits_standby_ && !standbys_->IsWorthWaiting(now)) {
-    awaits_standby_ = false;
-    AwaitTurn(/*goes_on=*/false);
-  }
-  return next;
-}
-
-void SessionCore::OnConnected(client::Connection& connection) {
-  was_connected_ = true;
-  fsm_.OnConnected(BootClock::Read(), link_, credentials_.IdentityOf(connection));
-  Flush();
-}
-
-void SessionCore::OnBytes(client::Connection& connection, absl::string_view bytes) {
-  const LocalTime now = BootClock::Read();
-  fsm_.OnBytes(now, link_, bytes);
-  if (!is_searching_) return Flush(now);
-  credentials_.Follow(connection);
-  if (fsm_.is_attached()) {
-    is_searching_ = false;
-    if (fsm_.relayed_to().empty()) {
-      *loop_.leader = {.address = fsm_.server_address(), .finds = loop_.leader->finds + 1};
-    }
-    loop_.cluster->set_first_endpoint(fsm_.responsive_endpoint());
-    loop_.cluster->OnReply(fsm_.server_address(), fsm_.attachment().cluster_id);
-    connection.ShareWithCallers();
-    EndDial();
-  }
-  Flush();
-}
-
-void SessionCore::OnClosed(client::Connection& connection) {
-  connection_ = nullptr;
-  EndDial();
-  fsm_.OnDisconnected(BootClock::Read(), link_, connection.failure(),
-                      connection.failure_permanence());
-  Flush();
-}
-
 // ---- The loop over actions
 
 void SessionCore::ScheduleFlush() {
@@ -339,10 +242,8 @@ void SessionCore::Flush(LocalTime now) {
   for (int round = 1;; ++round) {
     flush_again_ = false;
     StartWaitingCalls(now);
-    if (standbys_ != nullptr) {
-      // The next leader may be a node without a standby, which must not delay a waiter.
-      fsm_.RelyOnStandbys(standbys_->AwaitsNotice() && acquires_.empty() && conversions_.empty());
-    }
+    // The next leader may be a node without a standby, which must not delay a waiter.
+    fsm_.RelyOnStandbys(links_.AwaitsNotice() && acquires_.empty() && conversions_.empty());
     const SessionActions& due = fsm_.PeekActions(now);
     if (is_caller && !MayCallerCarryOut(now, due)) {
       flush_again_ = true;
@@ -358,10 +259,8 @@ void SessionCore::Flush(LocalTime now) {
   }
   is_flushing_ = false;
   if (std::exchange(flush_again_, false)) ScheduleFlush();
-  if (connection_ != nullptr) connection_->Send(to_send_);
-  to_send_.clear();
-  if (to_send_.capacity() > client::kRecycledBytesMax) to_send_.shrink_to_fit();
-  if (!is_caller) next_wakeup = std::min(next_wakeup, TendOtherConnections(now));
+  links_.Send();
+  if (!is_caller) next_wakeup = std::min(next_wakeup, links_.TendStandbys());
   if (validity_->state == SessionState::kHealthy && !is_in_jeopardy_) {
     next_wakeup = std::min(next_wakeup, fsm_.lease().jeopardy());
   }
@@ -374,30 +273,8 @@ void SessionCore::Flush(LocalTime now) {
   loop_.caller_io->CountOperations(std::exchange(counted_operations_, operations), operations);
 }
 
-// Updates the connections beside the session's own, and returns when they need that again.
-LocalTime SessionCore::TendOtherConnections(LocalTime now) {
-  const LocalTime next = standbys_ != nullptr ? TendStandbys() : kNeverLocal;
-  if (leader_probe_ == nullptr && !fsm_.relayed_to().empty()) {
-    leader_probe_ =
-        std::make_unique<client::LeaderProbe>(loop_, &fsm_, [this] { ScheduleFlush(); });
-  }
-  return leader_probe_ != nullptr ? std::min(next, leader_probe_->Follow(now)) : next;
-}
-
 void SessionCore::CarryOut(LocalTime now, SessionActions& actions) {
-  for (const client::LinkId link : actions.close) {
-    if (link != link_) continue;
-    if (connection_ != nullptr) connection_->Close();
-    connection_ = nullptr;
-    EndDial();
-  }
-  if (!actions.close.empty()) to_send_.clear();
-  if (actions.dial.has_value()) {
-    link_ = actions.dial->link;
-    to_send_.clear();
-    DialInTurn();
-  }
-  to_send_ += actions.send;
+  links_.CarryOut(actions);
 
   // What the handles show comes before anybody is told: who is told looks at them.
   MakeLocks(actions);

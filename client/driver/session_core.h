@@ -37,15 +37,12 @@
 #include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
 #include "client/driver/held_locks.h"
-#include "client/driver/leader_probe.h"
 #include "client/driver/operation_map.h"
-#include "client/driver/session_credentials.h"
-#include "client/driver/standbys.h"
+#include "client/driver/session_links.h"
 #include "client/driver/thread_holds.h"
 #include "client/driver/validity.h"
 #include "client/driver/wait_monitor.h"
 #include "client/net/boot_timer.h"
-#include "client/net/connection.h"
 #include "client/net/loop.h"
 #include "client/session/operations/acquire_spec.h"
 #include "client/session/session_fsm.h"
@@ -53,7 +50,7 @@
 namespace lockd::internal {
 
 class SessionCore final : public std::enable_shared_from_this<SessionCore>,
-                          public client::Connection::Listener {
+                          private client::SessionLinks::Owner {
  public:
   using OpenCompletion = Completion<absl::StatusOr<Session>>;
 
@@ -123,23 +120,12 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
   void StartRelease(LocalTime now, ReleaseCall& call);
   void OnStarted(LocalTime now, client::OperationId operation, Cancellation* cancellation);
 
-  void OnConnected(client::Connection& connection) override;
-  void OnBytes(client::Connection& connection, absl::string_view bytes) override;
-  void OnClosed(client::Connection& connection) override;
-
-  void DialInTurn();
-  void AwaitTurn(bool goes_on);
-  void Dial();
-  void EndDial();
-  [[nodiscard]] bool TakeOrAwaitStandby(absl::string_view leader);
-  [[nodiscard]] LocalTime TendStandbys();
-  void ScheduleFlush();
+  void ScheduleFlush() override;
   void FlushForCall();
   [[nodiscard]] bool MayCallerCarryOut(LocalTime now, const client::SessionActions& due);
-  [[nodiscard]] LocalTime TendOtherConnections(LocalTime now);
   void Flush() { Flush(BootClock::Read()); }
   // No code of the program may have run since `now` was read.
-  void Flush(LocalTime now);
+  void Flush(LocalTime now) override;
   void CarryOut(LocalTime now, client::SessionActions& actions);
   void Publish(LocalTime now, const client::SessionActions& actions);
   void ReportEnd();
@@ -156,21 +142,10 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
 
   const client::Loop loop_;
   client::SessionFsm fsm_;
-  client::SessionCredentials credentials_{loop_.tls.get(), &fsm_};
   const std::shared_ptr<SessionValidityState> validity_;
   const std::shared_ptr<WaitMonitor> waits_;
 
-  std::shared_ptr<client::Connection> connection_;  // of link_
-  client::LinkId link_;
-  client::DialQueue::Start dial_;  // of link_, until it is attached or closed
-  uint64_t finds_ = 0;             // Loop::Leader::finds when link_ was asked for
-  bool is_searching_ = false;      // it has dialled, and not found the leader yet
-  bool was_connected_ = false;     // ever; until then the cluster knows nothing of this session
-  // Null: not wanted, or the session is over.
-  std::unique_ptr<client::Standbys> standbys_;
-  bool awaits_standby_ = false;                        // link_ waits for news, and not for its turn
-  std::unique_ptr<client::LeaderProbe> leader_probe_;  // null until the session is first relayed
-  std::string to_send_;
+  client::SessionLinks links_;
   client::BootTimer timer_;
   LocalTime armed_for_ = kNeverLocal;
   size_t counted_operations_ = 0;  // as reported to Loop::caller_io

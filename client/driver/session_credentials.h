@@ -38,14 +38,14 @@ class SessionCredentials {
     return IdentityOf(standby);
   }
 
-  // Call this after each input from `connection`, until the session is attached.
-  void Follow(const Connection& connection) {
+  // Call this after each input from `connection`, until the session is attached on it.
+  void Follow(const Connection& connection, bool is_attached) {
     if (tls_ == nullptr) return;
     if (const std::optional<std::string> denial = session_->TakeDenial()) {
       was_denied_ = true;
       tls_->OnDenied(connection.credentials(), *denial);
     }
-    if (!session_->is_attached()) return;
+    if (!is_attached) return;
     tls_->OnAccepted(connection.credentials());
     own_ = connection.credentials().used;
     own_[kCaFile] = nullptr;  // once a new CA file has worked, no session may trust the old CA

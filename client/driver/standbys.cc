@@ -4,7 +4,6 @@
 #include <utility>
 
 #include <lockd/boot_clock.h>
-#include "protocol/base/check.h"
 
 namespace lockd::client {
 
@@ -49,7 +48,7 @@ void Standbys::CloseAll() {
 
 void Standbys::Dial(size_t place) {
   plan_.OnDialling(BootClock::Read(), place);
-  places_[place].connection = std::make_shared<Connection>(loop_, this);
+  places_[place].connection = std::make_shared<Connection>(loop_, this, LinkId(place));
   places_[place].connection->Dial(plan_.address(place));
   on_change_();
 }
@@ -64,19 +63,12 @@ void Standbys::Close(size_t place) {
   if (connection != nullptr) connection->Close();
 }
 
-size_t Standbys::PlaceOf(const Connection& connection) const {
-  for (size_t place = 0; place < places_.size(); ++place) {
-    if (places_[place].connection.get() == &connection) return place;
-  }
-  LOCKD_UNREACHABLE("a connection that is no standby");
-}
-
 void Standbys::OnConnected(Connection& connection) {
   connection.Send(plan_.Hello());
 }
 
 void Standbys::OnBytes(Connection& connection, absl::string_view bytes) {
-  const size_t place = PlaceOf(connection);
+  const size_t place = connection.link().value();
   if (!plan_.OnBytes(BootClock::Read(), place, bytes)) {
     Close(place);
   } else if (places_[place].dial != nullptr) {
@@ -87,7 +79,7 @@ void Standbys::OnBytes(Connection& connection, absl::string_view bytes) {
 }
 
 void Standbys::OnClosed(Connection& connection) {
-  const size_t place = PlaceOf(connection);
+  const size_t place = connection.link().value();
   plan_.OnClosed(BootClock::Read(), place);
   Close(place);
   on_change_();

@@ -52,7 +52,6 @@ class Standbys final : public Connection::Listener {
   void OnBytes(Connection& connection, absl::string_view bytes) override;
   void OnClosed(Connection& connection) override;
 
-  [[nodiscard]] size_t PlaceOf(const Connection& connection) const;
   void Dial(size_t place);
   void EndDial(size_t place);
   void Close(size_t place);

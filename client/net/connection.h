@@ -65,7 +65,10 @@ class Connection final : public std::enable_shared_from_this<Connection>, public
   // An address has so long to answer before the next one is tried beside it.
   static constexpr std::chrono::milliseconds kHeadStart{250};
 
-  Connection(const Loop& loop, Listener* listener) : loop_(loop), listener_(listener) {}
+  // `link` is a label by which the listener tells its connections apart.
+  Connection(const Loop& loop, Listener* listener, LinkId link = {})
+      : loop_(loop), listener_(listener), link_(link) {}
+  [[nodiscard]] LinkId link() const { return link_; }
 
   // Sets the credentials with which the caller's session was last attached.
   void set_own_credentials(CredentialSet own) { credentials_.own = std::move(own); }
@@ -74,7 +77,10 @@ class Connection final : public std::enable_shared_from_this<Connection>, public
   void Send(absl::string_view bytes);
   void Close();
   // Of an open connection: all further calls go to this one.
-  void set_listener(Listener* listener) { listener_ = listener; }
+  void PassTo(Listener* listener, LinkId link) {
+    listener_ = listener;
+    link_ = link;
+  }
   // Of one that has had bytes and will be idle: TCP's keep-alive finds out if the other machine has
   // gone without a word, within about a minute.
   void ProbeWhileIdle();
@@ -113,6 +119,7 @@ class Connection final : public std::enable_shared_from_this<Connection>, public
 
   const Loop loop_;
   Listener* listener_;  // null once closed
+  LinkId link_;
   std::string failure_;
   Permanence permanence_ = Permanence::kTransient;
   DialCredentials credentials_;

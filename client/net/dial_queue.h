@@ -38,9 +38,9 @@ class DialQueue : public std::enable_shared_from_this<DialQueue> {
     return start;
   }
 
-  // A spare is the dial of a standby connection. No caller waits for it, so it starts after all
-  // other dials. At most kSparesMax spares to one address are in progress at a time. A spare counts
-  // until its owner drops the Start and calls Schedule.
+  // A spare is a dial of an attached session, such as that of a standby. No caller waits for it, so
+  // it starts after all other dials. At most kSparesMax spares to one address are in progress at a
+  // time. A spare counts until its owner drops the Start and calls Schedule.
   static constexpr size_t kSparesMax = 8;
   [[nodiscard]] Start AddSpare(const std::string& address, std::function<void()> begin) {
     Start start = std::make_shared<std::function<void()>>(std::move(begin));

@@ -15,7 +15,6 @@
 #define LOCKD_CLIENT_NET_KNOWN_CLUSTER_H_
 
 #include <algorithm>
-#include <chrono>
 #include <map>
 #include <optional>
 #include <string>
@@ -64,16 +63,6 @@ class KnownCluster {
   [[nodiscard]] const std::string& first_endpoint() const { return first_endpoint_; }
   void set_first_endpoint(const std::string& endpoint) { first_endpoint_ = endpoint; }
 
-  // The leader's address, if a call has recently failed to reach it. Other calls then ask for a relay
-  // at once, instead of waiting for the same timeout.
-  [[nodiscard]] std::string unreachable_leader() const {
-    return BootClock::now() < unreachable_until_ ? unreachable_leader_ : "";
-  }
-  void set_unreachable_leader(const std::string& address) {
-    unreachable_leader_ = address;
-    unreachable_until_ = BootClock::now() + std::chrono::seconds(10);
-  }
-
   // Returns the time from dial to hello, as last measured by a probe or a call without a session.
   // It is at least one round trip. Returns nullopt before the first measurement.
   [[nodiscard]] std::optional<BootClock::duration> handshake() const { return handshake_; }
@@ -82,8 +71,6 @@ class KnownCluster {
  private:
   ClusterId id_;
   std::string first_endpoint_;
-  std::string unreachable_leader_;
-  BootClock::time_point unreachable_until_;
   bool was_reached_ = false;
   bool is_in_doubt_ = false;
   std::map<std::string, ClusterId> last_seen_;  // for each endpoint, the last id_ that it reported

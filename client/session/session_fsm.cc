@@ -217,9 +217,9 @@ bool SessionFsm::Release(LocalTime now, OperationId hold, bool is_unused) {
 
 // ---- The link
 
-void SessionFsm::OnConnected(LocalTime now, LinkId link, const LinkIdentity& identity) {
+std::string SessionFsm::OnConnected(LocalTime now, LinkId link, const LinkIdentity& identity) {
   Advance(now);
-  link_.OnConnected(now, link, identity);
+  return link_.finder().OnConnected(now, link, identity);
 }
 
 void SessionFsm::OnDisconnected(LocalTime now, LinkId link, absl::string_view why,
@@ -230,14 +230,11 @@ void SessionFsm::OnDisconnected(LocalTime now, LinkId link, absl::string_view wh
   if (context_.is_over()) ClearAway();
 }
 
-void SessionFsm::OnLeaderReachable(LocalTime now) {
-  Advance(now);
-  link_.OnLeaderReachable(now);
-}
-
 void SessionFsm::OnBytes(LocalTime now, LinkId link, absl::string_view bytes) {
   Advance(now);
-  link_.OnBytes(link, bytes);
+  if (context_.is_over()) return;
+  link_.OnBytes(now, link, bytes);
+  if (context_.is_over()) ClearAway();
   FrameView frame;
   while (link_.NextFrame(now, &frame)) {
     if (!OnFrame(now, frame)) link_.Retry(now);
@@ -253,7 +250,7 @@ bool SessionFsm::OnFrame(LocalTime now, const FrameView& frame) {
     link_.OnReason(frame);
     return false;
   }
-  if (link_.is_greeting()) return link_.OnHello(now, frame);
+  if (link_.awaits_standby_hello()) return link_.OnStandbyHello(now, frame);
   if ((header.flags & kFlagReply) == 0) return OnPush(now, frame);
   return (header.request_id & RequestWindow::kRequestIdBit) != 0 ? OnOperationReply(now, frame)
                                                                  : OnLinkReply(now, frame);
@@ -292,8 +289,7 @@ bool SessionFsm::OnPush(LocalTime now, const FrameView& frame) {
     case Opcode::kNotLeader: {
       pb::NotLeader not_leader;
       if (!Parse(frame, &not_leader)) return false;
-      if (not_leader.leader().client_address().empty()) return false;
-      link_.Redirect(now, not_leader.leader().client_address());
+      link_.Retry(now, not_leader.leader().client_address());
       return true;
     }
     default:

@@ -27,8 +27,9 @@
 //   - Whatever bytes a server sends, it answers by closing the link, never by crashing.
 //
 // Bounds: at most kSequenceWindow requests are unanswered at a time; acquires beyond wait here, at
-// most SessionConfig::pending_operations_max of them. One link at a time exists between Dial and
-// Close/OnDisconnected; bytes for a link that is no longer the current one are ignored.
+// most SessionConfig::pending_operations_max of them. A link exists between Dial and
+// Close/OnDisconnected, and its later events are ignored. Several links can be dialling
+// (leader_finder.h), but only one carries the session.
 //
 // Threading: pure value.
 #ifndef LOCKD_CLIENT_SESSION_SESSION_FSM_H_
@@ -97,14 +98,12 @@ class SessionFsm {
   void Close(LocalTime now);
 
   // -- the link --
-  // For a driver that dials later than the actions ask: the time between these two is not the
-  // node's fault. It then dials server_address(), which is `leader` if it has learned of one.
-  void PutOffDial(LinkId link) { link_.PutOffDial(link); }
-  void BeginDial(LocalTime now, LinkId link, absl::string_view leader) {
-    link_.BeginDial(now, link, leader);
-  }
-  void OnConnected(LocalTime now, LinkId link, const LinkIdentity& identity = {});
-  // Instead of BeginDial and OnConnected: the link is a connection that was parked at `address`.
+  // A driver that dials later than the actions ask calls PutOff and Begin on the finder.
+  [[nodiscard]] LeaderFinder& finder() { return link_.finder(); }
+  // Returns the hello, which the driver must send on this link.
+  [[nodiscard]] std::string OnConnected(LocalTime now, LinkId link,
+                                        const LinkIdentity& identity = {});
+  // Instead of Begin and OnConnected: the link is a connection that was parked at `address`.
   void OnStandbyTaken(LocalTime now, LinkId link, absl::string_view address,
                       const LinkIdentity& identity = {}) {
     link_.OnStandbyTaken(now, link, address, identity);
@@ -117,13 +116,8 @@ class SessionFsm {
   void OnBytes(LocalTime now, LinkId link, absl::string_view bytes);
   // After OnBytes: the message of a denial that calls for other credentials (LinkIdentity).
   [[nodiscard]] std::optional<std::string> TakeDenial() { return link_.TakeDenial(); }
-  // Returns the leader's address if the session is attached through a follower, and otherwise an
-  // empty string. The driver probes that address, and calls OnLeaderReachable if the leader replies.
-  [[nodiscard]] absl::string_view relayed_to() const { return link_.relayed_to(); }
-  void OnLeaderReachable(LocalTime now);
-  [[nodiscard]] const std::string& responsive_endpoint() const {
-    return link_.responsive_endpoint();
-  }
+  // Returns the leader's address if a follower relays the session, and otherwise an empty string.
+  [[nodiscard]] const std::string& relayed_to() const { return link_.relayed_to(); }
 
   // -- time --
   void OnTime(LocalTime now) { Advance(now); }
@@ -152,6 +146,7 @@ class SessionFsm {
   [[nodiscard]] const SessionConfig& config() const { return context_.config; }
   [[nodiscard]] bool is_over() const { return context_.is_over(); }
   [[nodiscard]] bool is_attached() const { return link_.is_attached(); }
+  [[nodiscard]] bool IsAttachedOn(LinkId link) const { return is_attached() && link == link_.id(); }
   [[nodiscard]] Attachment attachment() const { return link_.attachment(); }
   // Where the current link leads to; empty without one.
   [[nodiscard]] const std::string& server_address() const { return link_.server_address(); }

@@ -52,11 +52,20 @@ struct LinkIdentity {
 // kOtherCluster is permanent only for a caller that insists on its cluster.
 enum class Permanence : uint8_t { kTransient, kPermanent, kOtherCluster };
 
-struct SessionConfig {
+// See LeaderFinder.
+struct FinderOptions {
   std::vector<std::string> endpoints;  // host:port of nodes; not empty
+  std::string first_endpoint;          // if this is not an endpoint, a random one comes first
+  Greeting greeting;
+  int64_t connect_timeout_ms = 2'000;  // from the dial to the hello
+  int64_t backoff_ms_min = 20;
+  int64_t backoff_ms_max = 1'000;
+  bool any_node = false;  // accept every node of the cluster, and ask for no relay
+};
+
+struct SessionConfig : FinderOptions {
   // The session uses only nodes of this cluster. If zero, it adopts the cluster of the first node.
   ClusterId cluster_id{};
-  Greeting greeting;
   std::string owner_id;  // a human-readable label, at most 256 bytes
   int64_t ttl_ms = 10'000;
   int64_t grace_ms = 0;       // grace period after a disconnect: 0 for none, or at least 3,000
@@ -66,9 +75,6 @@ struct SessionConfig {
   // After the wait of a timed acquire has passed, the client allows this much time, plus the
   // measured round trip, for the server to report the timeout.
   int64_t answer_slack_ms = 500;
-  int64_t connect_timeout_ms = 2'000;  // from dialing to attached
-  int64_t backoff_ms_min = 20;
-  int64_t backoff_ms_max = 1'000;
   size_t pending_operations_max = 65'536;
   bool has_standbys = false;  // whether the driver keeps standby connections (standby_plan.h)
   // If true, the open fails without waiting for its timeout once every endpoint has reported an
@@ -76,7 +82,6 @@ struct SessionConfig {
   bool fails_fast = false;
   // Whether the caller has chosen cluster_id, so that another open would not accept another one.
   bool insists_on_cluster = false;
-  std::string first_endpoint{};  // if empty, a random one is dialled first
   // If not 0, the session is a lease with this TTL, and `ttl_ms` is its confirm_within_ms. Only a
   // user of its ticket confirms it. Needs feature level 4.
   int64_t confirmed_ttl_ms = 0;
@@ -178,6 +183,17 @@ struct Dial {
   std::string address;
 };
 
+// The driver first closes links, and then dials. Several dials can be open at once.
+struct LinkActions {
+  std::vector<LinkId> close;  // no more events are expected from these links
+  std::vector<Dial> dial;
+
+  void Close(LinkId link) {
+    const auto is_unseen = [link](const Dial& pending) { return pending.link == link; };
+    if (std::erase_if(dial, is_unseen) == 0) close.push_back(link);
+  }
+};
+
 // The node that a session is attached to.
 struct Attachment {
   std::string address;
@@ -188,9 +204,7 @@ struct Attachment {
 // A session keeps a buffer for reuse only up to this size.
 inline constexpr size_t kRecycledBytesMax = 128 * 1024;
 
-struct SessionActions {
-  std::vector<LinkId> close;  // links to close; SessionFsm expects no more events from them
-  std::optional<Dial> dial;
+struct SessionActions : LinkActions {
   // The driver writes `send` to `send_link`, the current link, in a single write.
   LinkId send_link;
   std::string send;

@@ -11,7 +11,6 @@
 #include "client/driver/operation_map.h"
 #include "client/driver/validity.h"
 #include "client/session/lease.h"
-#include "client/session/link/leader_finder.h"
 #include "client/session/link/session_timeouts.h"
 #include "client/session/operations/operation_table.h"
 #include "client/session/operations/request_window.h"
@@ -97,15 +96,14 @@ TEST(SessionTimeouts, FollowsFromTheSessionsTimes) {
     int64_t ttl_ms, grace_ms;
     int64_t keep_alive_ms, grace_ping_ms, quiet_ping_ms;
     int64_t silence_ms, silence_ms_max, answer_ms;
-    int64_t open_ms, connect_ms;
   };
   const Row rows[] = {
-      {1'000, 0, 333, 0, 100, 250, 250, 750, 333, 100},
-      {3'000, 0, 1'000, 0, 300, 500, 750, 2'250, 1'000, 150},
-      {10'000, 0, 3'333, 0, 500, 500, 2'000, 6'000, 2'000, 250},
+      {1'000, 0, 333, 0, 100, 250, 250, 750},
+      {3'000, 0, 1'000, 0, 300, 500, 750, 2'250},
+      {10'000, 0, 3'333, 0, 500, 500, 2'000, 6'000},
       // The shorter of the two is what can be lost.
-      {10'000, 3'000, 3'333, 300, 300, 500, 2'000, 6'000, 2'000, 150},
-      {3'000, 30'000, 1'000, 3'000, 300, 500, 750, 2'250, 1'000, 150},
+      {10'000, 3'000, 3'333, 300, 300, 500, 2'000, 6'000},
+      {3'000, 30'000, 1'000, 3'000, 300, 500, 750, 2'250},
   };
   for (const Row& row : rows) {
     SCOPED_TRACE(testing::Message() << row.ttl_ms << " " << row.grace_ms);
@@ -116,8 +114,6 @@ TEST(SessionTimeouts, FollowsFromTheSessionsTimes) {
     EXPECT_EQ(patience.silence_ns, row.silence_ms * kMs);
     EXPECT_EQ(patience.silence_ns_max, row.silence_ms_max * kMs);
     EXPECT_EQ(patience.answer_ns, row.answer_ms * kMs);
-    EXPECT_EQ(patience.open_ns, row.open_ms * kMs);
-    EXPECT_EQ(patience.connect_ns, row.connect_ms * kMs);
     EXPECT_EQ(patience.connect_ns_max, 2'000 * kMs);
   }
 }
@@ -129,7 +125,7 @@ TEST(SessionTimeouts, LeavesTimeForTheNextLeaderBeforeHalfOfTheWindow) {
     for (const int64_t grace_ms : {0, 3'000, 30'000, 3'600'000}) {
       const SessionTimeouts patience(WithTimes(ttl_ms, grace_ms));
       const int64_t window_ms = grace_ms > 0 ? std::min(ttl_ms, grace_ms) : ttl_ms;
-      const int64_t dead_dial_ns = std::min(2 * patience.connect_ns, patience.connect_ns_max);
+      const int64_t dead_dial_ns = 250 * kMs;
       EXPECT_LT(patience.quiet_ping_ns + patience.silence_ns + dead_dial_ns,
                 window_ms * kMs * 4 / 10)
           << ttl_ms << " " << grace_ms;
@@ -147,46 +143,7 @@ TEST(SessionTimeouts, ATimeWithoutEndIsNoOverflow) {
   SessionConfig config = WithTimes(10'000, 0);
   config.connect_timeout_ms = std::numeric_limits<int64_t>::max();
   const SessionTimeouts patience(config);
-  EXPECT_EQ(patience.open_ns, 3'333 * kMs);
-  EXPECT_GT(patience.connect_ns_max, patience.connect_ns);
-}
-
-TEST(LeaderFinder, TheSameSeedDialsTheSameWay) {
-  const std::vector<std::string> endpoints = {"a:1", "b:1", "c:1"};
-  LeaderFinder one(endpoints, 20, 1'000, 7);
-  LeaderFinder two(endpoints, 20, 1'000, 7);
-  for (int i = 0; i < 10; ++i) {
-    EXPECT_EQ(one.Next(), two.Next());
-    EXPECT_EQ(one.OnFailureNs(), two.OnFailureNs());
-  }
-}
-
-TEST(LeaderFinder, DoesNotTakeTheOneThatHasJustFailed) {
-  LeaderFinder finder({"a:1", "b:1"}, 20, 1'000, 1);
-  for (int i = 0; i < 10; ++i) {
-    EXPECT_TRUE(finder.OnHint("b:1"));
-    EXPECT_EQ(finder.Next(), "b:1");
-    (void)finder.OnFailureNs();
-    EXPECT_EQ(finder.Next(), "a:1");
-  }
-}
-
-TEST(LeaderFinder, ComesBackToTheLastLeaderThatWasNamed) {
-  LeaderFinder finder({"removed:1"}, 20, 1'000, 1);
-  EXPECT_TRUE(finder.OnHint("earlier:1"));
-  EXPECT_TRUE(finder.OnHint("leader:1"));
-  for (int i = 0; i < 3; ++i) {
-    EXPECT_EQ(finder.Next(), "leader:1");
-    EXPECT_EQ(finder.Next(), "removed:1");
-  }
-  finder.OnMembers({"member:1"});
-  for (int i = 0; i < 4; ++i) EXPECT_NE(finder.Next(), "leader:1");
-}
-
-TEST(LeaderFinder, RefusesHintsThatAreNoAddress) {
-  LeaderFinder finder({"a:1"}, 20, 1'000, 1);
-  EXPECT_FALSE(finder.OnHint(""));
-  EXPECT_FALSE(finder.OnHint(std::string(1'000, 'x')));
+  EXPECT_EQ(patience.connect_ns_max, kDurationMsMax * kMs);
 }
 
 TEST(RequestWindow, MovesOverAnsweredPrefixesOnly) {

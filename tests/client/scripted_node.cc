@@ -99,6 +99,7 @@ struct ScriptedNode::Impl {
         hello.set_version(kProtocolVersionMax);
         hello.set_cluster_id(1);
         hello.set_node_id(1);
+        hello.mutable_leader()->set_node_id(1);
         hello.set_requests_in_flight_max(1'000);
         FrameHeader header = frame.header;
         header.flags = kFlagReply;

@@ -103,7 +103,7 @@ class HostileServer {
           Disconnect();
         } else if (!is_connected_) {
           is_connected_ = true;
-          fsm_->OnConnected(now_, *link_);
+          Receive(fsm_->OnConnected(now_, *link_));
         }
         return;
       case 8:
@@ -323,13 +323,12 @@ class HostileServer {
   void Turn() {
     const SessionActions actions = fsm_->TakeActions(now_);
     for (const LinkId link : actions.close) {
-      LOCKD_CHECK(link_ == link, "closes a link that is not there");
-      CloseLink();
+      LOCKD_CHECK(link_ == link || later_links_.erase(link) == 1, "closes an unknown link");
+      if (link_ == link) CloseLink();
     }
-    if (actions.dial) {
-      LOCKD_CHECK(!link_, "dials a second link");
-      link_ = actions.dial->link;
-    }
+    for (const Dial& dial : actions.dial) later_links_.insert(dial.link);
+    LOCKD_CHECK(later_links_.size() <= 4, "too many dials");
+    if (!link_ && !later_links_.empty()) link_ = later_links_.extract(later_links_.begin()).value();
     if (!actions.send.empty()) {
       LOCKD_CHECK(link_ == actions.send_link && is_connected_, "sends without a link");
       Receive(actions.send);
@@ -407,7 +406,8 @@ class HostileServer {
   LocalTime next_wakeup_ = kNeverLocal;
   int wakeups_at_once_ = 0;
 
-  std::optional<LinkId> link_;
+  std::optional<LinkId> link_;  // the oldest
+  std::set<LinkId> later_links_;
   bool is_connected_ = false;
   FrameDecoder decoder_{kClientFrameBytesMax};
   std::vector<Request> requests_;  // unanswered, the newest few

@@ -246,11 +246,10 @@ void SimClient::CarryOut(client::SessionActions actions) {
     fsm_links_.erase(found->second);
     links_.erase(found);
   }
-  if (actions.dial) {
-    const LinkId link = network_->Dial(options_.host, HostOf(actions.dial->address), false);
-    links_.emplace(actions.dial->link, link);
-    fsm_links_.emplace(link, actions.dial->link);
-    sent_.clear();
+  for (const client::Dial& dial : actions.dial) {
+    const LinkId link = network_->Dial(options_.host, HostOf(dial.address), false);
+    links_.emplace(dial.link, link);
+    fsm_links_.emplace(link, dial.link);
   }
   if (!actions.send.empty()) {
     const auto found = links_.find(actions.send_link);
@@ -558,7 +557,8 @@ void SimClient::OnDialed(LinkId link) {
   InProcess([this, link] {
     const auto found = fsm_links_.find(link);
     if (found == fsm_links_.end()) return;
-    fsm_->OnConnected(clock_.Now(), found->second);
+    sent_ = fsm_->OnConnected(clock_.Now(), found->second);
+    if (!sent_.empty()) network_->Send(link, options_.host, sent_);
     ScheduleTurn();
   });
 }

@@ -23,7 +23,8 @@ namespace lockd::lockctl {
 
 // The values of the flags that every command accepts.
 struct Arguments {
-  ClientOptions client;
+  // A job is stopped after half of the TTL, so lockctl must notice the end of an outage soon.
+  ClientOptions client{.backoff_max = std::chrono::milliseconds(250)};
   ReadOptions read{.timeout = std::chrono::seconds(5)};
   bool has_timeout = false;  // whether the command line has --timeout
   bool json = false;

@@ -39,8 +39,8 @@ struct ClientOptions {
   // host:port of one or more nodes, through which the client finds the leader.
   std::vector<std::string> endpoints = {kDefaultEndpoint};
   std::string client_name{};  // for the servers' logs, at most 64 bytes
-  // If a node does not serve the client this long after the dial, the client tries another node.
-  // Each completed step of the handshake extends this time, to allow for a distant node.
+  // How long a node may take from the dial to its first reply, plus three round trips. The client
+  // does not wait for that: after 250 ms it also dials the next node.
   std::chrono::milliseconds connect_timeout{2'000};
   // Pause before the next dial. It doubles with each failure, with jitter.
   std::chrono::milliseconds backoff_min{20};

@@ -30,6 +30,10 @@ std::string OtherVersion(uint32_t protocol_version) {
                       " only (this client is too old or too new for it)");
 }
 
+std::string WrongCluster(ClusterId found, ClusterId wanted) {
+  return absl::StrCat("this node belongs to cluster ", found, ", but the client expects ", wanted);
+}
+
 Permanence PermanenceOf(const pb::Reason& reason, bool is_before_hello) {
   if (reason.code() == pb::ERROR_CODE_WRONG_CLUSTER) return Permanence::kOtherCluster;
   return is_before_hello && reason.code() == pb::ERROR_CODE_PROTOCOL ? Permanence::kPermanent

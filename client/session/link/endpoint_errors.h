@@ -33,8 +33,10 @@ inline constexpr char kSlowNode[] =
     "did not respond in time (the node is overloaded, or cannot reach the other nodes)";
 inline constexpr char kClosedByNode[] = "closed the connection";
 inline constexpr char kNotLockd[] = "this is not the client port of a lockd node";
-inline constexpr char kOtherCluster[] = "belongs to another cluster";
+inline constexpr char kNoLeader[] = "knows of no leader";
 [[nodiscard]] std::string OtherVersion(uint32_t protocol_version);
+// A node that refuses a hello for this reason uses the same words.
+[[nodiscard]] std::string WrongCluster(ClusterId found, ClusterId wanted);
 
 // Starts the message of a call that has failed because all endpoints gave permanent errors.
 inline constexpr char kCannotConnect[] = "cannot connect with these settings";
@@ -52,12 +54,13 @@ class EndpointErrors {
  public:
   void Note(absl::string_view address, absl::string_view what,
             Permanence permanence = Permanence::kTransient);
-  // Records a timeout, unless the address already has an error, which is more informative.
+  // Records a timeout or the like, unless the address already has an error, which is more informative.
   void NoteSilence(absl::string_view address, absl::string_view what);
   // Records that the node is a follower, and which leader it named.
   void NoteLeaderElsewhere(absl::string_view address, absl::string_view leader_address);
   // Call this when the cluster has been reached.
   void Clear() { errors_.clear(); }
+  [[nodiscard]] bool empty() const { return errors_.empty(); }
 
   // Returns true if the last error of each of these addresses is of this kind.
   [[nodiscard]] bool AreAllPermanent(const std::vector<std::string>& addresses,

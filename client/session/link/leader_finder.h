@@ -1,18 +1,13 @@
-// LeaderFinder: which address to dial next, and when.
+// LeaderFinder dials nodes until one of them leads, or relays to the leader. It follows the rule
+// "Finding the cluster" of docs/reference/protocol.md, for sessions (link.h) and for calls without
+// a session (client/calls/node_reader.h).
 //
-// The configured endpoints in turn, starting at a random one. Members of the cluster that are not
-// among them are taken in between, once a node has named them: so a client outlives the replacement
-// of all its endpoints, and loses one dial at most to an address that only other nodes can reach.
+//          Start, OnFailure             a usable hello            Approach
+//   idle ───────────────────► searching ──────────────► idle ──────────────► approaching
+//                                                        ▲                        │
+//                                                        └── the leader's hello ──┘
 //
-//   endpoints a b c, members c d e:    a d b e c
-//
-// A hint of a server ("the leader is at ...") is tried next, without delay, but only a few times in
-// a row: servers whose hints form a circle meet the back-off like a server that is down. Delays
-// double from backoff_ms_min to backoff_ms_max and are drawn uniformly from [delay / 2, delay], so
-// that clients that lost one server together do not come back together.
-//
-// If a hinted address does not lead to the leader, or the leader falls silent, the finder marks it
-// as unreachable. The client then asks for a relay, and stays at a follower that names this leader.
+// The finder owns a link from its dial to its hello, and then passes it to the caller.
 //
 // Threading: pure value.
 #ifndef LOCKD_CLIENT_SESSION_LINK_LEADER_FINDER_H_
@@ -20,98 +15,146 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "absl/strings/string_view.h"
+#include "client/session/link/endpoint_errors.h"
+#include "client/session/types.h"
 #include "protocol/base/ids.h"
 #include "protocol/base/random.h"
 #include "protocol/base/time.h"
-
-namespace lockd::pb {
-class ServerHello;
-}
+#include "protocol/frame_decoder.h"
+#include "protocol/limits.h"
 
 namespace lockd::client {
 
+// A longer time comes from a slow node or a paused process, and not from the network.
+inline constexpr int64_t kRoundTripNsMax = 600 * kNanosPerMilli;
+
+// The content of a ServerHello.
+struct NodeHello {
+  uint32_t version = 0;
+  ClusterId cluster_id;  // zero if the cluster has not formed yet
+  NodeId node;
+  NodeId leader;               // zero if the node knows none
+  std::string leader_address;  // empty unless another node leads
+  bool offers_relay = false;
+  bool is_parked = false;  // the hello belongs to a standby connection
+  uint32_t requests_in_flight_max = 0;
+
+  [[nodiscard]] bool leads() const { return leader == node; }
+};
+// Returns nullopt if the frame is not the hello of a lockd node.
+[[nodiscard]] std::optional<NodeHello> ParseHello(const FrameView& frame);
+
 class LeaderFinder {
  public:
-  // `endpoints` is not empty.
-  LeaderFinder(std::vector<std::string> endpoints, int64_t backoff_ms_min, int64_t backoff_ms_max,
-               uint64_t seed);
-
-  // Makes `endpoint` the first to dial. Any other address is ignored.
-  void StartAt(absl::string_view endpoint);
-
-  // The address to dial now.
-  [[nodiscard]] std::string Next();
-  // In the place of what Next() has said.
-  void OnDialledInstead(absl::string_view address);
-
-  // Returns true if the cluster has supplied the current address. This client may have no route to
-  // it, so its dial gets a short timeout, which doubles timeouts() times.
-  [[nodiscard]] bool is_learned() const { return is_hinted_ || !IsEndpoint(last_); }
-  [[nodiscard]] int timeouts() const;
-  // Records that the current address has sent no hello in time.
-  void OnDialTimeout();
-
-  enum class Route : uint8_t {
-    kDirect,  // the node leads, or knows of no leader
-    kRelayed,
-    kRedirected,  // the caller passes the leader's address to OnHint
+  struct Found {
+    LinkId link;
+    std::string address;
+    NodeHello hello;
+    FrameDecoder decoder;      // has the bytes that followed the hello
+    int64_t handshake_ns = 0;  // from the dial to the hello
+    int64_t hello_ns = 0;      // from the connect to the hello
+    LinkIdentity identity;
   };
-  // Decides what to do with a valid hello from the current address.
-  [[nodiscard]] Route OnHello(const pb::ServerHello& hello);
-  // Records that the leader at the current address has stopped replying after its hello.
-  void OnLeaderSilent(NodeId node);
-  void OnLeaderReachable();
-  [[nodiscard]] const std::string& unreachable() const { return unreachable_; }
-  void set_unreachable(const std::string& address) { unreachable_ = address; }
-  [[nodiscard]] bool wants_relay() const { return !unreachable_.empty(); }
-  // Returns the configured endpoint that has last sent a hello, or an empty string.
-  [[nodiscard]] const std::string& responsive_endpoint() const { return responsive_endpoint_; }
 
-  // The addresses of all members, as a node knows them.
+  // The references must outlive the finder.
+  LeaderFinder(const FinderOptions& options, uint64_t seed, LinkActions& actions,
+               EndpointErrors& errors);
+
+  // -- The search --
+  void Start(LocalTime now);
+  // Continues the search after a backoff. `hint` is the leader's address, or empty.
+  void OnFailure(LocalTime now, absl::string_view hint = {}, int64_t at_least_ms = 0);
+  // Records that the node that was found has served a request, which resets the backoff.
+  void OnServed() { backoff_ms_ = 0; }
+  // Dials the leader now and then, while the caller uses a relay.
+  void Approach(LocalTime now, const std::string& leader);
+  void Stop();  // closes all dials
   void OnMembers(const std::vector<std::string>& addresses);
-  // A server named the leader's address. True: dial it at once (Next() returns it). False: too many
-  // hints in a row; treat it as a failure.
-  [[nodiscard]] bool OnHint(absl::string_view address);
-  // The last dial did not lead to a session: how long to wait before the next one.
-  [[nodiscard]] int64_t OnFailureNs();
-  // The last dial led to the leader. The next Next() after a disconnect starts afresh.
-  void OnAttached();
+  void OnTime(LocalTime now) {
+    if (mode_ != Mode::kIdle) Advance(now);
+  }
+  [[nodiscard]] LocalTime NextWakeup() const { return mode_ == Mode::kIdle ? kNeverLocal : Due(); }
+
+  // -- The dials. Events of other links are ignored. --
+  // From PutOff to Begin, the dial has no deadline and no further dial starts. Begin returns the
+  // address to dial: `leader` if that is set, and an empty string if the dial is no longer wanted.
+  void PutOff(LinkId link);
+  [[nodiscard]] std::string Begin(LocalTime now, LinkId link, absl::string_view leader);
+  // Returns the hello to send.
+  [[nodiscard]] std::string OnConnected(LocalTime now, LinkId link, const LinkIdentity& identity);
+  [[nodiscard]] std::optional<Found> OnBytes(LocalTime now, LinkId link, absl::string_view bytes);
+  void OnClosed(LocalTime now, LinkId link, absl::string_view why, Permanence permanence);
+  // Ends the search with this link, which leads to `address`. Returns false if it is not a dial.
+  bool Choose(LinkId link, absl::string_view address);
+  // Records a timeout as the error of each address that is being dialled.
+  void NoteSilence();
+
+  // Returns nullopt, and records the error of `address`, unless the frame is a valid hello.
+  [[nodiscard]] std::optional<NodeHello> ReadHello(const std::string& address,
+                                                   const FrameView& frame);
+
+  // The only cluster to use. If it is zero, the first hello sets it.
+  [[nodiscard]] ClusterId cluster_id() const { return cluster_id_; }
+  void set_cluster_id(ClusterId cluster_id) { cluster_id_ = cluster_id; }
+  void set_round_trip_ns(int64_t ns) { round_trip_ns_ = ns; }
+  // Returns the endpoint at which a search has last ended, or an empty string.
+  [[nodiscard]] const std::string& found_endpoint() const { return found_endpoint_; }
 
  private:
-  static constexpr size_t kMembersMax = 32;
+  enum class Mode : uint8_t { kIdle, kSearching, kApproaching };
+  enum class Slot : uint8_t { kLong, kShortEndpoint, kShortLearned };
+  struct OpenDial {
+    LinkId link;
+    std::string address;
+    Slot slot;
+    LocalTime began_at{};
+    LocalTime deadline = kNeverLocal;  // kNeverLocal while the dial is put off
+    std::optional<LocalTime> connected_at{};
+    LinkIdentity identity{};
+    FrameDecoder decoder{kHelloFrameBytesMax};
+  };
 
-  // A new leader may not serve at the first dial, and the node that named it may be gone by the
-  // second. So its address takes turns with the others until the members are known.
-  void KeepHinted(absl::string_view address);
-  [[nodiscard]] bool IsEndpoint(absl::string_view address) const;
+  void Advance(LocalTime now);
+  [[nodiscard]] LocalTime Due() const;
+  void StartRound(LocalTime now);
+  // Takes a long slot, or else `short_slot`. Returns false if none is free.
+  bool StartDial(LocalTime now, const std::string& address, Slot short_slot);
+  void StartClock(LocalTime now, OpenDial& dial) const;
+  [[nodiscard]] bool IsPutOff() const;
+  [[nodiscard]] bool IsUsable(const NodeHello& hello) const;
+  void Fail(LocalTime now, LinkId link, absl::string_view hint = {});
+  void Learn(absl::string_view address);
+  void NoteSilence(const OpenDial& dial);
+  [[nodiscard]] OpenDial* Find(LinkId link);
+  void Forget(LinkId link);
+  [[nodiscard]] int64_t JitteredNs(int64_t ms);
 
-  const std::vector<std::string> endpoints_;
-  std::vector<std::string> addresses_;  // endpoints and members, in the order of their turns
-  bool has_hinted_ = false;             // the last of them is known only from a hint
-  int64_t backoff_ms_min_;
-  int64_t backoff_ms_max_;
+  const FinderOptions& options_;
   Random random_;
-  size_t next_ = 0;   // of addresses_
-  std::string hint_;  // to be dialled next; empty: none
-  std::string last_;  // dialled last
-  int hints_in_a_row_ = 0;
-  int64_t backoff_ms_ = 0;  // of the last failure
+  LinkActions& actions_;
+  EndpointErrors& errors_;
+  ClusterId cluster_id_;
+  int64_t round_trip_ns_ = 0;
 
-  // The current connection.
-  bool is_hinted_ = false;
-  bool is_greeted_ = false;
-  bool is_at_leader_ = false;
-
-  std::string hinted_by_;    // the address that gave the last hint
-  std::string unreachable_;  // an address of the unreachable leader, or empty
-  NodeId unreachable_node_;  // its id, or zero if only this address has failed
-  std::string responsive_endpoint_;
-  std::map<std::string, int> timeouts_;  // for each address, since the last attach
+  Mode mode_ = Mode::kIdle;
+  std::vector<std::string> learned_;
+  size_t next_endpoint_ = 0;
+  size_t next_learned_ = 0;
+  std::vector<OpenDial> dials_;
+  LinkId last_link_;
+  std::string found_endpoint_;
+  LocalTime search_began_at_;
+  LocalTime round_at_;
+  bool has_head_start_ = false;  // the next round dials only one address
+  int64_t backoff_ms_ = 0;       // zero until the first failure since a node has served
+  std::string hint_;             // until it is dialled
+  std::string approached_;       // the leader's address
+  int64_t approach_ms_ = 0;
 };
 
 }  // namespace lockd::client

@@ -13,11 +13,9 @@ namespace lockd::client {
 namespace {
 
 constexpr int kGiveUpsMax = 6;  // enough doublings for every timeout to reach its maximum
-// Measured round trips are capped at this value. A longer time comes from a slow node or a paused
-// process, and not from the network.
-constexpr int64_t kRoundTripNsMax = 600 * kNanosPerMilli;
 constexpr int64_t kRelayedRoundTripNsMax = kRoundTripNsMax + 1'000 * kNanosPerMilli;
 constexpr int64_t kMembersAgeNs = 60'000 * kNanosPerMilli;
+constexpr uint32_t kInFlightMin = 16;
 
 }  // namespace
 
@@ -27,15 +25,13 @@ Link::Link(SessionContext& context, std::string nonce, uint64_t seed, LocalTime 
       nonce_(std::move(nonce)),
       timeouts_(context.config),
       random_(seed),
-      finder_(context.config.endpoints, context.config.backoff_ms_min,
-              context.config.backoff_ms_max, random_.Next()),
-      decoder_(kHelloFrameBytesMax),
-      cluster_id_(context.config.cluster_id.value()),
-      dial_at_(now),
+      finder_(context.config, random_.Next(), context.actions, context.endpoint_errors),
+      decoder_(kClientFrameBytesMax),
       next_transmission_(used.transmission + 1),
       last_control_id_(used.control_id) {
   LOCKD_CHECK(nonce_.size() == kNonceBytes, "a nonce of ", nonce_.size(), " bytes");
-  finder_.StartAt(context.config.first_endpoint);
+  finder_.set_cluster_id(context.config.cluster_id);
+  finder_.Start(now);
 }
 
 void Link::TakeOver(const pb::SessionTicket& ticket) {
@@ -45,7 +41,7 @@ void Link::TakeOver(const pb::SessionTicket& ticket) {
 }
 
 void Link::WriteTo(pb::SessionTicket* ticket) const {
-  ticket->set_cluster_id(cluster_id_);
+  ticket->set_cluster_id(finder_.cluster_id().value());
   ticket->set_nonce(nonce_);
   ticket->set_attaches(attaches_sent_);
   ticket->set_transmission(next_transmission_ - 1);
@@ -53,43 +49,25 @@ void Link::WriteTo(pb::SessionTicket* ticket) const {
 
 // ---- Time
 
-// Sends the requests that are due, and leaves the node if it has timed out.
+// Leaves the node if it has timed out, and starts the requests and dials that are due.
 void Link::OnTime(LocalTime now, const Stake& stake) {
-  switch (state_) {
-    case State::kNone:
-      if (now >= dial_at_) StartDial(now);
-      return;
-    case State::kDialing:
-    case State::kGreeting:
-    case State::kOpening:
-      if (now >= connect_deadline_) GiveUp(now);
-      if (now >= early_ping_at_) SendEarlyPing();
-      return;
-    case State::kAttached:
-      if (now >= SilentAt(stake)) {
-        LOCKD_REACH(kClientGivesUpSilentNode);
-        GiveUp(now);
-        return;
-      }
-      if (now >= keep_alive_at_) SendKeepAlive(now);
-      if (now >= PingAt(stake)) SendPing(now);
-      if (stake.needs_feature_level && members_request_id_ == 0) AskForMembers(now);
-      return;
+  if (state_ != State::kSearching && now >= SilentAt(stake)) {
+    LOCKD_REACH(kClientGivesUpSilentNode);
+    context_.endpoint_errors.NoteSilence(server_address_, kSlowNode);
+    give_ups_ = std::min(give_ups_ + 1, kGiveUpsMax);
+    silent_leader_ = leader_;
+    Retry(now);
   }
+  finder_.OnTime(now);
+  if (state_ == State::kSearching) return;
+  if (now >= keep_alive_at_) SendKeepAlive(now);
+  if (now >= PingAt(stake)) SendPing(now);
+  if (stake.needs_feature_level && is_attached() && members_request_id_ == 0) AskForMembers(now);
 }
 
 LocalTime Link::NextWakeup(const Stake& stake) const {
-  switch (state_) {
-    case State::kNone:
-      return dial_at_;
-    case State::kDialing:
-    case State::kGreeting:
-    case State::kOpening:
-      return std::min(connect_deadline_, early_ping_at_);
-    case State::kAttached:
-      return std::min({keep_alive_at_, PingAt(stake), SilentAt(stake)});
-  }
-  LOCKD_UNREACHABLE("link state");
+  if (state_ == State::kSearching) return finder_.NextWakeup();
+  return std::min({keep_alive_at_, PingAt(stake), SilentAt(stake), finder_.NextWakeup()});
 }
 
 // Returns when the next ping is due, or kNeverLocal. Pings write nothing to the log. They keep the
@@ -97,14 +75,14 @@ LocalTime Link::NextWakeup(const Stake& stake) const {
 // the failure of an idle node. While a reply is late, they tell a slow commit from a silent node.
 LocalTime Link::PingAt(const Stake& stake) const {
   LocalTime at = kNeverLocal;
-  if (timeouts_.grace_ping_ns > 0) at = pinged_at_ + timeouts_.grace_ping_ns;
+  if (timeouts_.grace_ping_ns > 0 && is_attached()) at = pinged_at_ + timeouts_.grace_ping_ns;
   const LocalTime since = WaitingSince(stake);
   const auto is_ping = [](const Control& control) { return control.opcode == Opcode::kPing; };
   if (since != kNeverLocal && std::none_of(controls_.begin(), controls_.end(), is_ping)) {
     const int64_t half_ns = timeouts_.silence_ns / 2;
     at = std::min(at, std::max(since + half_ns, busy_until_ - half_ns));
   }
-  if (stake.can_be_lost) {
+  if (stake.can_be_lost && is_attached()) {
     const LocalTime quiet_since = since == kNeverLocal ? heard_at_ : since;
     const int64_t every_ns =
         relies_on_standbys_ ? timeouts_.standby_ping_ns : timeouts_.quiet_ping_ns;
@@ -117,7 +95,7 @@ LocalTime Link::PingAt(const Stake& stake) const {
 // Returns the time since which the node has owed a reply and has sent nothing. Returns kNeverLocal
 // if no reply is outstanding.
 LocalTime Link::WaitingSince(const Stake& stake) const {
-  LocalTime since = stake.unanswered_since;
+  LocalTime since = is_attached() ? stake.unanswered_since : kNeverLocal;
   if (!controls_.empty()) since = std::min(since, controls_.front().sent_at);
   return since == kNeverLocal ? kNeverLocal : std::max(since, heard_at_);
 }
@@ -126,12 +104,14 @@ LocalTime Link::SilentAt(const Stake& stake) const {
   const LocalTime since = WaitingSince(stake);
   if (since == kNeverLocal) return kNeverLocal;
   int64_t silence_ns = std::min(timeouts_.silence_ns << give_ups_, timeouts_.silence_ns_max);
-  if (relies_on_standbys_ && stake.unanswered_since == kNeverLocal) {
+  if (!is_attached()) {
+    silence_ns *= 2;  // The node has just replied, and a relay has yet to dial the leader.
+  } else if (relies_on_standbys_ && stake.unanswered_since == kNeverLocal) {
     silence_ns = std::max(silence_ns, timeouts_.standby_silence_ns);
   }
   const LocalTime at = std::max(busy_until_, since + silence_ns + context_.round_trip_ns);
   // Other frames prove only that the node is alive, so the oldest request has a limit of its own.
-  LocalTime oldest = stake.oldest_sent_at;
+  LocalTime oldest = is_attached() ? stake.oldest_sent_at : kNeverLocal;
   if (!controls_.empty()) oldest = std::min(oldest, controls_.front().sent_at);
   if (oldest == kNeverLocal) return at;
   return std::min(at, oldest + timeouts_.answer_ns + context_.round_trip_ns);
@@ -139,54 +119,57 @@ LocalTime Link::SilentAt(const Stake& stake) const {
 
 // ---- The connection
 
-void Link::StartDial(LocalTime now) {
-  ++id_;
-  state_ = State::kDialing;
-  is_closed_ = false;
-  was_standby_ = false;
-  server_address_ = finder_.Next();
-  // The silent node may be listed twice: by a host name, and by the address that it advertises.
-  for (int i = 0; i < 2 && WasJustSilent(now, server_address_); ++i) {
-    server_address_ = finder_.Next();
+void Link::OnBytes(LocalTime now, LinkId link, absl::string_view bytes) {
+  if (link == id_) {
+    if (state_ != State::kSearching) decoder_.Feed(bytes);
+    return;
   }
-  decoder_ = FrameDecoder(kHelloFrameBytesMax);
-  BeginDial(now, id_, "");
-  context_.actions.dial = Dial{.link = id_, .address = server_address_};
+  std::optional<LeaderFinder::Found> found = finder_.OnBytes(now, link, bytes);
+  if (!found) return FailIfMisconfigured();
+  Use(now, link, found->address, found->identity);
+  decoder_ = std::move(found->decoder);
+  // A relay's hello covers only a part of the path.
+  if (found->hello.leader_address.empty()) fastest_step_ns_ = found->hello_ns;
+  SetRoundTrip(std::max(context_.round_trip_ns, std::min(found->hello_ns, kRoundTripNsMax)));
+  OnHello(now, found->hello);
+  SendOpenOrAttach(now);
 }
 
-void Link::PutOffDial(LinkId link) {
-  if (link == id_ && state_ == State::kDialing) connect_deadline_ = kNeverLocal;
+// The cluster id is known and the node has announced that it leads, so the attach does not wait for
+// its hello.
+void Link::OnStandbyTaken(LocalTime now, LinkId link, absl::string_view address,
+                          const LinkIdentity& identity) {
+  const std::string hello = finder_.OnConnected(now, link, identity);
+  if (!finder_.Choose(link, address)) return;
+  Use(now, link, address, identity);
+  was_standby_ = awaits_standby_hello_ = true;
+  busy_until_ = now + timeouts_.standby_busy_ns;
+  context_.actions.send = hello;
+  SendOpenOrAttach(now);
 }
 
-void Link::BeginDial(LocalTime now, LinkId link, absl::string_view leader) {
-  if (link != id_ || state_ != State::kDialing) return;
-  if (!leader.empty()) {
-    server_address_ = std::string(leader);
-    finder_.OnDialledInstead(leader);
-  }
-  const int64_t timeout_ns =
-      finder_.is_learned() ? timeouts_.connect_ns << finder_.timeouts() : HandshakeTimeoutNs();
-  connect_deadline_ = now + std::min(timeout_ns, timeouts_.connect_ns_max) + context_.round_trip_ns;
-  step_began_at_ = now;
+void Link::Use(LocalTime now, LinkId link, absl::string_view address,
+               const LinkIdentity& identity) {
+  Disconnect();
+  state_ = State::kAttaching;
+  id_ = link;
+  server_address_ = std::string(address);
+  has_fallback_ = identity.has_fallback;
+  heard_at_ = now;
+  fastest_step_ns_ = INT64_MAX;
 }
 
-int64_t Link::HandshakeTimeoutNs() const {
-  const int64_t first_ns =
-      context_.life == Life::kOpening ? timeouts_.open_ns : timeouts_.connect_ns;
-  return std::min(first_ns << give_ups_, timeouts_.connect_ns_max);
+void Link::OnHello(LocalTime now, const NodeHello& hello) {
+  node_ = hello.node;
+  leader_ = hello.leader;
+  in_flight_max_ = std::max(hello.requests_in_flight_max, kInFlightMin) - kInFlightMin / 2;
+  SetRelayedTo(now, hello.leader_address);
 }
 
-void Link::AwaitAttach(LocalTime now, LocalTime deadline) {
-  connect_deadline_ = std::max(connect_deadline_, deadline);
-  early_ping_at_ = now + (connect_deadline_ - now) / 2;
-}
-
-// A new session has not measured a round trip yet, so the duration of the step that has just ended
-// serves as the estimate if it is longer.
-void Link::BeginNextStep(LocalTime now, int round_trips) {
-  const int64_t step_ns = std::min(now - std::exchange(step_began_at_, now), kRoundTripNsMax);
-  if (connect_deadline_ == kNeverLocal) return;
-  connect_deadline_ += round_trips * std::max(step_ns, context_.round_trip_ns);
+void Link::SetRelayedTo(LocalTime now, const std::string& leader) {
+  relayed_to_ = leader;
+  if (leader.empty()) return finder_.Stop();
+  finder_.Approach(now, leader);
 }
 
 // The estimate is the fastest exchange on this connection, because slower ones include the time
@@ -194,160 +177,75 @@ void Link::BeginNextStep(LocalTime now, int round_trips) {
 void Link::MeasureRoundTrip(LocalTime now, LocalTime sent_at) {
   const int64_t limit_ns = relayed_to_.empty() ? kRoundTripNsMax : kRelayedRoundTripNsMax;
   fastest_step_ns_ = std::min({fastest_step_ns_, now - sent_at, limit_ns});
-  context_.round_trip_ns = fastest_step_ns_;
+  SetRoundTrip(fastest_step_ns_);
 }
 
-void Link::OnConnected(LocalTime now, LinkId link, const LinkIdentity& identity) {
-  if (link != id_ || state_ != State::kDialing) return;
-  state_ = State::kGreeting;
-  BeginNextStep(now, 3);  // a proxy's own connect, TLS and the hello
-  // The address has a route, and a new session can afford to wait for a busy node.
-  if (context_.life == Life::kOpening && finder_.is_learned()) {
-    connect_deadline_ = std::max(connect_deadline_, now + timeouts_.open_ns / 2);
-  }
-  heard_at_ = now;
-  has_fallback_ = identity.has_fallback;
-  context_.encoder->Hello(context_.actions.send, context_.config.greeting, cluster_id_,
-                          identity.access_token, finder_.wants_relay());
-}
-
-void Link::OnStandbyTaken(LocalTime now, LinkId link, absl::string_view address,
-                          const LinkIdentity& identity) {
-  if (link != id_ || state_ != State::kDialing) return;
-  BeginDial(now, link, address);
-  connect_deadline_ = std::max(connect_deadline_, now + timeouts_.standby_busy_ns);
-  was_standby_ = true;
-  OnConnected(now, link, identity);
-  // The cluster id is known and the node has announced that it leads, so do not wait for its hello.
-  SendOpenOrAttach(now);
+void Link::SetRoundTrip(int64_t ns) {
+  context_.round_trip_ns = ns;
+  finder_.set_round_trip_ns(std::min(ns, kRoundTripNsMax));
 }
 
 void Link::OnDisconnected(LocalTime now, LinkId link, absl::string_view why,
                           Permanence permanence) {
-  if (link != id_ || state_ == State::kNone) return;
-  NoteClose(why, permanence);
-  is_closed_ = true;
-  Retry(now);
+  if (link != id_) {
+    finder_.OnClosed(now, link, why, permanence);
+  } else if (state_ != State::kSearching) {
+    context_.endpoint_errors.Note(server_address_, why, permanence);
+    state_ = State::kSearching;  // There is nothing left to close.
+    Retry(now);
+  }
+  FailIfMisconfigured();
 }
 
 // A session from a ticket may hold locks, so it keeps trying although it is still opening.
-void Link::NoteClose(absl::string_view why, Permanence permanence) {
-  EndpointErrors& errors = context_.endpoint_errors;
-  errors.Note(server_address_, why, permanence);
-  if (context_.config.fails_fast && context_.session_id.is_zero() &&
+void Link::FailIfMisconfigured() {
+  const EndpointErrors& errors = context_.endpoint_errors;
+  if (context_.config.fails_fast && context_.session_id.is_zero() && !context_.is_over() &&
       errors.AreAllPermanent(context_.config.endpoints)) {
     context_.FailOpen(OpenStatus::kMisconfigured, errors.Because(kCannotConnect));
   }
 }
 
-void Link::OnBytes(LinkId link, absl::string_view bytes) {
-  if (link != id_ || state_ == State::kNone || state_ == State::kDialing) return;
-  decoder_.Feed(bytes);
-}
-
 bool Link::NextFrame(LocalTime now, FrameView* frame) {
-  if (state_ == State::kNone || state_ == State::kDialing) return false;
+  if (state_ == State::kSearching) return false;
   const FrameDecoder::Result result = decoder_.Next(frame);
   if (result == FrameDecoder::Result::kNeedMore) return false;
   // Only complete frames count. After a corrupt length field, bytes arrive but no frame ever does.
   heard_at_ = now;
   if (result == FrameDecoder::Result::kFrame) return true;
-  context_.endpoint_errors.Note(server_address_,
-                                is_greeting() ? kNotLockd : decoder_.status().message());
+  context_.endpoint_errors.Note(server_address_, decoder_.status().message());
   Retry(now);
   return false;
 }
 
-void Link::Drop() {
-  if (state_ == State::kNone) return;
-  state_ = State::kNone;
-  dial_at_ = kNeverLocal;
-  if (context_.actions.dial.has_value()) {
-    context_.actions.dial.reset();  // the driver has not seen this dial yet
-  } else if (!is_closed_) {
-    context_.actions.close.push_back(id_);
-  }
+void Link::Disconnect() {
+  if (state_ != State::kSearching) context_.actions.Close(id_);
+  state_ = State::kSearching;
   context_.actions.send.clear();
   controls_.clear();
   members_request_id_ = 0;
-  early_ping_id_ = 0;
-  early_ping_at_ = kNeverLocal;
+  keep_alive_at_ = kNeverLocal;
+  busy_until_ = LocalTime();
+  was_standby_ = awaits_standby_hello_ = false;
   relayed_to_.clear();
   server_address_.clear();
-  decoder_ = FrameDecoder(kHelloFrameBytesMax);
+  decoder_ = FrameDecoder(kClientFrameBytesMax);
 }
 
-void Link::Retry(LocalTime now, int64_t at_least_ms) {
-  Drop();
-  dial_at_ = now + std::max(finder_.OnFailureNs(), at_least_ms * kNanosPerMilli);
+void Link::Drop() {
+  Disconnect();
+  finder_.Stop();
+}
+
+void Link::Retry(LocalTime now, std::string hint, int64_t at_least_ms) {
+  if (hint == server_address_) hint.clear();
+  Disconnect();
+  finder_.OnFailure(now, hint, at_least_ms);
 }
 
 void Link::NoteSilence() {
-  if (state_ == State::kNone) return;
-  if (state_ == State::kDialing && connect_deadline_ == kNeverLocal) return;  // still queued
-  context_.endpoint_errors.NoteSilence(server_address_, state_ == State::kDialing ? kNoAnswer
-                                                        : state_ == State::kGreeting
-                                                            ? kSilentProcess
-                                                            : kSlowNode);
-}
-
-// Leaves a node that has timed out.
-void Link::GiveUp(LocalTime now) {
-  NoteSilence();
-  const bool is_greeted = state_ == State::kOpening || state_ == State::kAttached;
-  const bool is_unreached = !is_greeted && finder_.is_learned();
-  if (is_unreached) {
-    finder_.OnDialTimeout();
-  } else if (give_ups_ < kGiveUpsMax) {
-    ++give_ups_;
-  }
-  const auto found = node_at_.find(server_address_);
-  const NodeId node = found == node_at_.end() ? NodeId{0} : found->second;
-  if (is_greeted && relayed_to_.empty()) finder_.OnLeaderSilent(node);
-  if (state_ == State::kAttached || IsSilentNode(server_address_)) {
-    silent_address_ = server_address_;
-    silent_node_ = node;
-    silent_until_ = now + timeouts_.silence_ns + 2 * context_.round_trip_ns;
-  }
-  Retry(now);
-  if (is_unreached) dial_at_ = now;  // The timeout has served as the backoff.
-}
-
-bool Link::IsSilentNode(absl::string_view address) const {
-  if (address == silent_address_) return true;
-  const auto node = node_at_.find(std::string(address));
-  return !silent_node_.is_zero() && node != node_at_.end() && node->second == silent_node_;
-}
-
-Attachment Link::attachment() const {
-  const auto node = node_at_.find(server_address_);
-  return {.address = server_address_,
-          .node = node == node_at_.end() ? NodeId{0} : node->second,
-          .cluster_id = ClusterId(cluster_id_)};
-}
-
-void Link::NoteNode(const std::string& address, NodeId node) {
-  if (node_at_.size() >= 2 * kMembersMax) node_at_.clear();
-  node_at_[address] = node;
-}
-
-void Link::Redirect(LocalTime now, absl::string_view address) {
-  context_.endpoint_errors.NoteLeaderElsewhere(server_address_, address);
-  if (!WasJustSilent(now, address) && finder_.OnHint(address)) {
-    Drop();
-    dial_at_ = now;
-  } else {
-    Retry(now);
-  }
-}
-
-void Link::OnLeaderReachable(LocalTime now) {
-  if (relayed_to().empty() || context_.life != Life::kLive) return;
-  // The dial, TLS, the hello and the attach each take at most as long as a relayed commit.
-  if (now + 4 * commit_ns_ >= context_.lease.jeopardy()) return;
-  finder_.OnLeaderReachable();
-  silent_until_ = now;
-  Redirect(now, std::exchange(relayed_to_, {}));
+  if (state_ != State::kSearching) context_.endpoint_errors.NoteSilence(server_address_, kSlowNode);
+  finder_.NoteSilence();
 }
 
 // ---- The link's own requests
@@ -406,20 +304,14 @@ void Link::AskForMembers(LocalTime now) {
   context_.encoder->Status(context_.actions.send, members_request_id_);
 }
 
+// Before the attach is answered, the ping has epoch 0 and no transmission. Its reply is an error,
+// which still shows that the leader lives.
 void Link::SendPing(LocalTime now) {
-  const uint64_t transmission = next_transmission_++;
+  const uint64_t transmission = is_attached() ? next_transmission_++ : 0;
   const uint32_t request_id = NewControl(now, Opcode::kPing, transmission);
-  context_.encoder->Ping(context_.actions.send, request_id, context_.session_id, epoch_,
-                         transmission);
+  context_.encoder->Ping(context_.actions.send, request_id, context_.session_id,
+                         is_attached() ? epoch_ : ConnectionEpoch{0}, transmission);
   pinged_at_ = now;
-}
-
-// Epoch 0 is never valid, so this ping cannot succeed.
-void Link::SendEarlyPing() {
-  early_ping_id_ = NextControlId();
-  early_ping_at_ = kNeverLocal;
-  context_.encoder->Ping(context_.actions.send, early_ping_id_, context_.session_id,
-                         ConnectionEpoch{0}, 0);
 }
 
 void Link::SendClose(LocalTime now) {

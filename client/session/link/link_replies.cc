@@ -11,7 +11,6 @@
 namespace lockd::client {
 namespace {
 
-constexpr uint32_t kInFlightMin = 16;
 // An open that meets a quota or a limit of the cluster is repeated for this long. That is enough
 // for a session or connection that is just closing, and it paces callers that open in a loop.
 constexpr int64_t kLimitRetryMs = 500;
@@ -20,60 +19,22 @@ constexpr int64_t kLimitRetryMs = 500;
 
 void Link::OnReason(const FrameView& frame) {
   pb::Reason reason;
-  if (Parse(frame, &reason)) NoteClose(reason.message(), PermanenceOf(reason, is_greeting()));
+  if (!Parse(frame, &reason)) return;
+  context_.endpoint_errors.Note(server_address_, reason.message(),
+                                PermanenceOf(reason, awaits_standby_hello_));
 }
 
-bool Link::OnHello(LocalTime now, const FrameView& frame) {
-  pb::ServerHello hello;
-  if (frame.header.opcode != Opcode::kHello || !Parse(frame, &hello) ||
-      hello.magic() != kClientMagic) {
-    context_.endpoint_errors.Note(server_address_, kNotLockd);
-    return false;
-  }
-  // This hello was sent while the connection was still parked. The reply to ours follows it.
-  if (was_standby_ && (hello.features() & kClientFeatureStandby) != 0) return true;
-  if (hello.version() < kProtocolVersionMin || hello.version() > kProtocolVersionMax) {
-    context_.endpoint_errors.Note(server_address_, OtherVersion(hello.version()));
-    return false;
-  }
-  if (cluster_id_ != 0 && hello.cluster_id() != 0 && hello.cluster_id() != cluster_id_) {
-    context_.endpoint_errors.Note(server_address_, kOtherCluster, Permanence::kOtherCluster);
-    return false;
-  }
-  if (cluster_id_ == 0) cluster_id_ = hello.cluster_id();
-  NoteNode(server_address_, NodeId{hello.node_id()});
-  decoder_.set_frame_bytes_max(kClientFrameBytesMax);
-  in_flight_max_ = std::max(hello.requests_in_flight_max(), kInFlightMin) - kInFlightMin / 2;
-  may_be_relayed_ = (hello.features() & kClientFeatureRelay) != 0;
-  fastest_step_ns_ = now - step_began_at_;
-  const LeaderFinder::Route route = finder_.OnHello(hello);
-  if (route == LeaderFinder::Route::kRedirected) {
-    if (context_.life == Life::kOpening) MeasureRoundTrip(now, step_began_at_);
-    Redirect(now, hello.leader().client_address());
-    return true;
-  }
-  state_ = State::kOpening;
-  BeginNextStep(now, 1);
-  if (route == LeaderFinder::Route::kRelayed) {
-    relayed_to_ = hello.leader().client_address();
-    fastest_step_ns_ = INT64_MAX;  // The hello has covered only a part of the path.
-    // The follower has yet to dial the leader.
-    AwaitAttach(now, now + 2 * HandshakeTimeoutNs() + 3 * context_.round_trip_ns);
-    early_ping_at_ = now;
-  } else {
-    AwaitAttach(now, finder_.is_learned() ? now + HandshakeTimeoutNs() : now);
-  }
-  if (!was_standby_) SendOpenOrAttach(now);
+bool Link::OnStandbyHello(LocalTime now, const FrameView& frame) {
+  const std::optional<NodeHello> hello = finder_.ReadHello(server_address_, frame);
+  if (!hello) return false;
+  if (hello->is_parked) return true;  // The reply to our hello follows.
+  awaits_standby_hello_ = false;
+  OnHello(now, *hello);
   return true;
 }
 
 bool Link::OnReply(LocalTime now, const FrameView& frame, pb::AttachSessionReply* update) {
-  if (frame.header.opcode == Opcode::kStatus) return OnMembers(frame);
-  if (frame.header.opcode == Opcode::kPing && early_ping_id_ != 0 &&
-      frame.header.request_id == early_ping_id_) {
-    OnEarlyPingReply(now);
-    return true;
-  }
+  if (frame.header.opcode == Opcode::kStatus) return OnMembers(now, frame);
   const auto found = std::find_if(controls_.begin(), controls_.end(), [&](const Control& control) {
     return control.request_id == frame.header.request_id;
   });
@@ -81,7 +42,7 @@ bool Link::OnReply(LocalTime now, const FrameView& frame, pb::AttachSessionReply
   const Control control = *found;
   controls_.erase(found);
   MeasureRoundTrip(now, control.sent_at);
-  if (control.opcode != Opcode::kPing) commit_ns_ = now - control.sent_at;
+  if (control.opcode == Opcode::kPing && control.transmission == 0) return true;
 
   if ((frame.header.flags & kFlagError) != 0) {
     pb::Error error;
@@ -90,7 +51,7 @@ bool Link::OnReply(LocalTime now, const FrameView& frame, pb::AttachSessionReply
   // The cluster has formed since the hello, and only another hello reveals its id. The repeated
   // request then finds the same session. The first one was sent because its error would have
   // explained what the cluster waits for.
-  if (cluster_id_ == 0) return false;
+  if (finder_.cluster_id().is_zero()) return false;
   switch (control.opcode) {
     case Opcode::kOpenSession: {
       pb::OpenSessionReply reply;
@@ -140,6 +101,8 @@ bool Link::OnOpenReply(LocalTime now, const Control& control, const pb::OpenSess
   context_.lease.CreditRenewal(control.sent_at, ClusterTime(reply.stamp().cluster_time_ms()));
   context_.lease.CreditPing(control.sent_at);
   OnAttached(now, control.sent_at, ConnectionEpoch(reply.epoch()));
+  // With several endpoints, a short session need not ask at all.
+  if (context_.config.endpoints.size() == 1) AskForMembers(now);
   return true;
 }
 
@@ -174,8 +137,8 @@ bool Link::OnAttachReply(LocalTime now, const Control& control,
 void Link::OnAttached(LocalTime now, LocalTime sent_at, ConnectionEpoch epoch) {
   state_ = State::kAttached;
   epoch_ = epoch;
-  if (!IsSilentNode(server_address_)) give_ups_ = 0;  // the timeouts were those of another node
-  finder_.OnAttached();
+  if (leader_ != silent_leader_) give_ups_ = 0;
+  finder_.OnServed();
   context_.endpoint_errors.Clear();
   ScheduleKeepAlive(sent_at);
   pinged_at_ = sent_at;
@@ -184,18 +147,7 @@ void Link::OnAttached(LocalTime now, LocalTime sent_at, ConnectionEpoch epoch) {
   if (context_.config.grace_ms > 0 && epoch.value() > 1) SendPing(now);
 }
 
-void Link::OnEarlyPingReply(LocalTime now) {
-  early_ping_id_ = 0;
-  if (state_ != State::kOpening || controls_.empty()) return;
-  // The time that the request has taken so far is at least one round trip.
-  const LocalTime sent_at = controls_.front().sent_at;
-  const LocalTime deadline = now + timeouts_.silence_ns + 2 * (now - sent_at);
-  const LocalTime limit = sent_at + timeouts_.answer_ns + context_.round_trip_ns;
-  AwaitAttach(now, std::min(deadline, limit));
-  if (connect_deadline_ >= limit) early_ping_at_ = kNeverLocal;
-}
-
-bool Link::OnMembers(const FrameView& frame) {
+bool Link::OnMembers(LocalTime now, const FrameView& frame) {
   if (members_request_id_ == 0 || frame.header.request_id != members_request_id_) return false;
   members_request_id_ = 0;
   // A node that reports no feature level is older than feature levels, and counts as level 1.
@@ -209,16 +161,15 @@ bool Link::OnMembers(const FrameView& frame) {
   }
   std::vector<std::string> addresses;
   addresses.reserve(static_cast<size_t>(status.members_size()));
+  std::string relayed_to = status.leader_id() == status.node_id() ? "" : relayed_to_;
   for (const pb::MemberRecord& member : status.members()) {
     addresses.push_back(member.client_address());
-    NoteNode(member.client_address(), NodeId{member.node_id()});
-    // The node may have learned of the leader only after its hello.
-    if (may_be_relayed_ && member.node_id() == status.leader_id() &&
-        member.node_id() != status.node_id()) {
-      relayed_to_ = member.client_address();
+    if (member.node_id() == status.leader_id() && member.node_id() != status.node_id()) {
+      relayed_to = member.client_address();
     }
   }
   finder_.OnMembers(addresses);
+  SetRelayedTo(now, relayed_to);  // The leader may have changed between the hello and the attach.
   return true;
 }
 
@@ -241,7 +192,7 @@ bool Link::OnError(LocalTime now, const Control& control, const pb::Error& error
       if (control.opcode == Opcode::kKeepAlive) {
         keep_alive_at_ = std::min(keep_alive_at_, AddMs(now, retry_after_ms));
       } else if (control.opcode != Opcode::kPing) {  // the next ping is due soon anyway
-        Retry(now, retry_after_ms);
+        Retry(now, relayed_to_, retry_after_ms);
       }
       return true;
     }
@@ -290,11 +241,9 @@ bool Link::OnStaleEpoch() {
 
 void Link::OnLeaderError(LocalTime now, const pb::Error& error) {
   const std::string& leader = error.leader().client_address();
-  if (leader.empty()) {
-    Retry(now, std::min<int64_t>(error.retry_after_ms(), context_.config.backoff_ms_max));
-  } else {
-    Redirect(now, leader);
-  }
+  if (!leader.empty()) context_.endpoint_errors.NoteLeaderElsewhere(server_address_, leader);
+  const int64_t retry_after_ms = leader.empty() ? error.retry_after_ms() : 0;
+  Retry(now, leader, std::min(retry_after_ms, context_.config.backoff_ms_max));
 }
 
 }  // namespace lockd::client

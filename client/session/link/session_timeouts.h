@@ -5,16 +5,15 @@
 // half of the window, so by then the client must have detected a dead leader, found its successor,
 // and attached the session there:
 //
-//   last reply    ping          disconnect    dial, perhaps the dead node again   attached   half
-//       ├── 1/10 ────┼────── 1/6 ──────┼──────────────── 1/10 ───────────────────────┼────────┤
+//   last reply    ping          disconnect    search (leader_finder.h)   attached   half
+//       ├── 1/10 ────┼────── 1/6 ──────┼─────────────────────────────────────┼────────┤
 //
 // The first two steps take at most 500 ms each, even in a long window, because the session's
 // requests are stalled meanwhile. The two steps together leave the other nodes enough time to elect
 // a leader. A session that relies on standbys has no requests, and takes longer for both.
 //
-// The silence and connect timeouts double each time that one expires, because the node may only be
-// slow. Clients that repeatedly reconnect to an overloaded leader, all at once, would keep it
-// overloaded.
+// The silence timeout doubles each time that it expires, because the node may only be slow. Clients
+// that repeatedly reconnect to an overloaded leader, all at once, would keep it overloaded.
 //
 // These times exclude the network. Link adds the round trips that it has measured.
 //
@@ -44,10 +43,7 @@ struct SessionTimeouts {
   // How long a single reply may take, even if other frames arrive.
   int64_t answer_ns;
 
-  // The limit from the dial until the session is attached: open_ns for a new session, and
-  // connect_ns for a reconnect. Both double up to the maximum.
-  int64_t open_ns;
-  int64_t connect_ns;
+  // The limit from the dial of a standby to its hello.
   int64_t connect_ns_max;
 
   // How long to wait for a standby's node to announce that it leads, before dialling instead.

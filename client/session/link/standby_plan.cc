@@ -3,10 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "client/session/link/leader_finder.h"
 #include "client/session/link/session_timeouts.h"
-#include "client/session/replies.h"
 #include "client/session/request_encoder.h"
-#include "protocol/lock.pb.h"
 
 namespace lockd::client {
 
@@ -106,16 +105,14 @@ bool StandbyPlan::OnBytes(LocalTime now, size_t place, absl::string_view bytes) 
 }
 
 bool StandbyPlan::OnFrame(LocalTime now, Place& place, const FrameView& frame) {
-  pb::ServerHello hello;
-  const bool is_hello = frame.header.opcode == Opcode::kHello && Parse(frame, &hello) &&
-                        hello.magic() == kClientMagic;
-  if (!is_hello || (hello.features() & kClientFeatureStandby) == 0) {
-    Vacate(now, place, is_hello ? kOldNodePauseMs : kPauseMs);
+  const std::optional<NodeHello> hello = ParseHello(frame);
+  if (!hello || !hello->is_parked) {
+    Vacate(now, place, hello ? kOldNodePauseMs : kPauseMs);
     return false;
   }
   place.state = State::kParked;
-  place.node = NodeId{hello.node_id()};
-  place.leader_notice = hello.leader().node_id() == hello.node_id() ? ++last_notice_ : 0;
+  place.node = hello->node;
+  place.leader_notice = hello->leads() ? ++last_notice_ : 0;
   return true;
 }
 

@@ -113,7 +113,7 @@ TEST(EndpointErrors, AnOpenSaysWhatTheEndpointSaid) {
 
 TEST(EndpointErrors, NobodyIsBlamedForADialThatNeverBegan) {
   SessionHarness harness;
-  harness.fsm().PutOffDial(harness.dialed()->link);
+  harness.fsm().finder().PutOff(harness.dialed()->link);
   harness.Advance(SessionHarness::Config().operation_timeout_ms);
   ASSERT_TRUE(harness.opened().has_value());
   EXPECT_EQ(harness.opened()->message, "no leader was reached within 5s");

@@ -17,6 +17,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -40,17 +41,19 @@ class ClusterClient {
     bool happened = false;
     const LocalTime now = env_.now();
     if (is_cut_) return false;
-    if (link_.has_value() && node_ != 0 && node_ != mute_node_) {
+    for (const auto& [link, to] : std::map(links_)) {
+      if (mute_nodes_.contains(to.node)) continue;
       std::string bytes;
-      for (const node::Received& received : env_.TakeReceived(node_, connection_)) {
+      for (const node::Received& received : env_.TakeReceived(to.node, to.connection)) {
         AppendFrame(bytes, received.header, received.payload);
       }
       if (!bytes.empty()) {
-        fsm_.OnBytes(now, *link_, bytes);
+        fsm_.OnBytes(now, link, bytes);
         happened = true;
       }
-      if (link_.has_value() && env_.WasClosed(node_, connection_)) {
-        fsm_.OnDisconnected(now, *std::exchange(link_, std::nullopt));
+      if (env_.WasClosed(to.node, to.connection)) {
+        links_.erase(link);
+        fsm_.OnDisconnected(now, link);
         happened = true;
       }
     }
@@ -60,19 +63,20 @@ class ClusterClient {
 
   // Nothing passes between this client and the nodes; nobody learns of it.
   void Cut() { is_cut_ = true; }
-  // The same for one node: it accepts connections and never says a word.
-  void Mute(int node) { mute_node_ = node; }
+  // The same for these nodes: they accept connections and never say a word.
+  void Mute(std::set<int> nodes) { mute_nodes_ = std::move(nodes); }
   // Its connection breaks, and what was on the way to it is lost.
   void BreakLink() {
-    if (!link_.has_value() || node_ == 0) return;
-    env_.Disconnect(node_, connection_);
-    fsm_.OnDisconnected(env_.now(), *std::exchange(link_, std::nullopt));
+    for (const auto& [link, to] : std::exchange(links_, {})) {
+      env_.Disconnect(to.node, to.connection);
+      fsm_.OnDisconnected(env_.now(), link);
+    }
   }
   // The process ends.
   void Crash() {
     is_cut_ = true;
-    if (link_.has_value() && node_ != 0) env_.Disconnect(node_, connection_);
-    link_.reset();
+    for (const auto& [link, to] : std::exchange(links_, {}))
+      env_.Disconnect(to.node, to.connection);
   }
   // Only time passes for a client that is cut off.
   void OnTimeAlone() {
@@ -114,29 +118,31 @@ class ClusterClient {
   }
 
   bool Carry(SessionActions actions) {
-    bool happened = !actions.close.empty() || actions.dial.has_value() || !actions.send.empty();
+    bool happened = !actions.close.empty() || !actions.dial.empty() || !actions.send.empty();
     for (const LinkId link : actions.close) {
-      if (link_ != link) continue;
-      if (node_ != 0) env_.Disconnect(node_, connection_);
-      link_.reset();
+      const auto closed = links_.extract(link);
+      if (!closed.empty()) env_.Disconnect(closed.mapped().node, closed.mapped().connection);
     }
-    if (actions.dial.has_value()) {
-      link_ = actions.dial->link;
-      node_ = 0;
+    for (const Dial& dial : actions.dial) {
+      int node = 0;
       for (int id = 1; id <= env_.count(); ++id) {
-        if (env_.options(id).client_address == actions.dial->address && env_.IsUp(id)) node_ = id;
+        if (env_.options(id).client_address == dial.address && env_.IsUp(id)) node = id;
       }
-      if (node_ == 0) {
-        fsm_.OnDisconnected(env_.now(), *std::exchange(link_, std::nullopt));
+      if (node == 0) {
+        fsm_.OnDisconnected(env_.now(), dial.link);
       } else {
-        connection_ = env_.Connect(node_);
-        fsm_.OnConnected(env_.now(), *link_);
+        links_[dial.link] = {node, env_.Connect(node)};
+        Send(dial.link, fsm_.OnConnected(env_.now(), dial.link));
       }
     }
-    if (!actions.send.empty() && link_.has_value() && node_ != mute_node_) {
-      env_.SendBytes(node_, connection_, actions.send);
-    }
+    Send(actions.send_link, actions.send);
     return Collect(std::move(actions)) || happened;
+  }
+
+  void Send(LinkId link, const std::string& bytes) {
+    const auto to = links_.find(link);
+    if (bytes.empty() || to == links_.end() || mute_nodes_.contains(to->second.node)) return;
+    env_.SendBytes(to->second.node, to->second.connection, bytes);
   }
 
   bool Collect(SessionActions actions) {
@@ -150,10 +156,12 @@ class ClusterClient {
 
   node::NodeEnv& env_;
   SessionFsm fsm_;
-  std::optional<LinkId> link_;
-  int node_ = 0;
-  int mute_node_ = 0;
-  node::ConnectionId connection_;
+  struct Peer {
+    int node = 0;
+    node::ConnectionId connection;
+  };
+  std::map<LinkId, Peer> links_;
+  std::set<int> mute_nodes_;
   bool is_cut_ = false;
   bool opened_ = false;
   bool session_lost_ = false;

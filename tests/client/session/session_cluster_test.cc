@@ -78,7 +78,7 @@ TEST_F(SessionCluster, ALeaderThatFallsSilentPutsNoHoldAndNoWaitInJeopardy) {
     RunFor(5'000 + 37 * round);  // another moment between two pings each time
     const int silent = env().AwaitLeader();
     env().Isolate(silent);
-    for (ClusterClient* client : clients) client->Mute(silent);
+    for (ClusterClient* client : clients) client->Mute({silent});
     ASSERT_FALSE(RunUntil(
         [&] {
           return std::any_of(clients.begin(), clients.end(), [&](ClusterClient* client) {
@@ -87,7 +87,7 @@ TEST_F(SessionCluster, ALeaderThatFallsSilentPutsNoHoldAndNoWaitInJeopardy) {
         },
         5'000))
         << "round " << round;
-    for (ClusterClient* client : clients) client->Mute(0);
+    for (ClusterClient* client : clients) client->Mute({});
     env().Rejoin(silent);
   }
   for (size_t i = 0; i < holds.size(); ++i) EXPECT_TRUE(clients[i]->IsHeld(holds[i])) << i;

@@ -53,7 +53,7 @@ TEST_P(SessionDistance, AShortWaitGetsAFreeLock) {
   ASSERT_NO_FATAL_FAILURE(Open(harness));
   const OperationId acquire = harness.Acquire("a", 1);
   ASSERT_TRUE(AwaitReply(harness));
-  harness.Grant(harness.Take<pb::AcquireRequest>(), 7);
+  harness.Grant(harness.TakeNext<pb::AcquireRequest>(), 7);
   EXPECT_EQ(harness.Done(acquire).status, AcquireStatus::kGranted);
 }
 

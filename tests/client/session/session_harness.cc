@@ -30,23 +30,22 @@ SessionHarness::SessionHarness(const pb::SessionTicket& ticket)
   Turn();
 }
 
-void SessionHarness::Turn() {
-  SessionActions actions = fsm_.TakeActions(now_);
-  for (const LinkId link : actions.close) {
-    EXPECT_TRUE(dial_.has_value() && dial_->link == link) << "closes a link that is not there";
-    dial_.reset();
-    std::erase_if(frames_, [](const Frame& frame) { return frame.header.opcode == Opcode::kPing; });
-    decoder_ = FrameDecoder(kPeerFrameBytesMax);
-  }
-  if (actions.dial.has_value()) {
-    EXPECT_FALSE(dial_.has_value()) << "dials a second link";
-    dial_ = actions.dial;
-    ++dials_;
-  }
-  if (!actions.send.empty()) {
-    EXPECT_TRUE(dial_.has_value() && dial_->link == actions.send_link);
-  }
-  decoder_.Feed(actions.send);
+void SessionHarness::Forget(LinkId link) {
+  const auto is_it = [link](const Dial& dial) { return dial.link == link; };
+  EXPECT_EQ(std::erase_if(links_, is_it), 1u) << "closes a link that is not there";
+  if (!dial_.has_value() || dial_->link != link) return;
+  dial_.reset();
+  std::erase_if(frames_, [](const Frame& frame) { return frame.header.opcode == Opcode::kPing; });
+  decoder_ = FrameDecoder(kPeerFrameBytesMax);
+}
+
+void SessionHarness::Focus(const Dial& dial) {
+  dial_ = dial;
+  frames_.clear();
+}
+
+void SessionHarness::OnSent(absl::string_view bytes) {
+  decoder_.Feed(bytes);
   FrameView frame;
   while (decoder_.Next(&frame) == FrameDecoder::Result::kFrame) {
     EXPECT_LE(frame.payload.size() + kFrameHeaderBytes, kClientFrameBytesMax);
@@ -56,6 +55,18 @@ void SessionHarness::Turn() {
     }
     frames_.push_back({frame.header, std::string(frame.payload)});
   }
+}
+
+void SessionHarness::Turn() {
+  SessionActions actions = fsm_.TakeActions(now_);
+  for (const LinkId link : actions.close) Forget(link);
+  links_.insert(links_.end(), actions.dial.begin(), actions.dial.end());
+  dials_ += actions.dial.size();
+  if (!dial_.has_value() && !links_.empty()) dial_ = links_.front();
+  if (!actions.send.empty()) {
+    EXPECT_THAT(links_, testing::Contains(testing::Field(&Dial::link, actions.send_link)));
+  }
+  OnSent(actions.send);
   for (AcquireDone& done : actions.acquires) {
     EXPECT_EQ(acquires_.count(done.operation), 0u) << "completes twice";
     acquires_[done.operation] = std::move(done);
@@ -108,15 +119,14 @@ void SessionHarness::AdvanceToWakeup() {
 
 void SessionHarness::Connect() {
   ASSERT_TRUE(dial_.has_value());
-  fsm_.OnConnected(now_, dial_->link);
+  OnSent(fsm_.OnConnected(now_, dial_->link));
   Turn();
 }
 
 void SessionHarness::Disconnect(Permanence permanence) {
   ASSERT_TRUE(dial_.has_value());
   const LinkId link = dial_->link;
-  dial_.reset();
-  decoder_ = FrameDecoder(kPeerFrameBytesMax);
+  Forget(link);
   frames_.clear();
   fsm_.OnDisconnected(now_, link, kClosedByNode, permanence);
   Turn();

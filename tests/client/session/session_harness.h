@@ -74,10 +74,11 @@ class SessionHarness {
   void AdvanceToWakeup();  // to the time that the machine asked for
 
   // -- the link --
-  void Connect();                                                   // the last dial succeeds
+  void Connect();                                                   // dialed() succeeds
   void Disconnect(Permanence permanence = Permanence::kTransient);  // from the server's side
   void Hello(uint64_t node_id = 1, uint64_t leader_id = 1, const std::string& leader = {});
   void OpenReply(uint64_t epoch = 1, bool found = false);
+  void Focus(const Dial& dial);  // makes this open link the one that the verbs use
   // All of the above, with a fresh session.
   void Open();
   // After a disconnect: dial, connect, hello, and the attach is taken. Not yet answered.
@@ -186,8 +187,9 @@ class SessionHarness {
   [[nodiscard]] bool session_lost() const { return session_lost_; }
   [[nodiscard]] const std::optional<OpenDone>& opened() const { return opened_; }
   [[nodiscard]] const std::optional<CloseDone>& closed() const { return closed_; }
-  // The address dialled last, if its link is still wanted.
+  // The link that the verbs use. Without Focus, it is the oldest open one.
   [[nodiscard]] const std::optional<Dial>& dialed() const { return dial_; }
+  [[nodiscard]] const std::vector<Dial>& links() const { return links_; }  // all open ones
   [[nodiscard]] size_t dials() const { return dials_; }
   [[nodiscard]] LocalTime next_wakeup() const { return next_wakeup_; }
   [[nodiscard]] SessionState state() const { return fsm_.state(now_); }
@@ -202,6 +204,9 @@ class SessionHarness {
     std::string payload;
   };
 
+  void OnSent(absl::string_view bytes);
+  void Forget(LinkId link);
+
   LocalTime now_{1'000'000'000};
   SessionFsm fsm_;
   pb::Stamp stamp_;
@@ -209,6 +214,7 @@ class SessionHarness {
   std::deque<Frame> frames_;
   uint32_t members_request_id_ = 0;
   std::optional<Dial> dial_;
+  std::vector<Dial> links_;
   size_t dials_ = 0;
   std::map<OperationId, AcquireDone> acquires_;
   std::map<OperationId, ReleaseStatus> releases_;

@@ -173,8 +173,7 @@ TEST(SessionHostile, SurvivesMutatedFrames) {
         continue;
       }
       if (harness.fsm().server_address().empty() || random.Chance(1, 4)) {
-        harness.fsm().OnConnected(harness.now(), harness.dialed()->link);
-        harness.Turn();
+        harness.Connect();
         if (harness.dialed().has_value() && random.Chance(3, 4)) harness.Hello();
       }
       if (!harness.dialed().has_value()) continue;

@@ -32,8 +32,8 @@ TEST(SessionLease, CrossingTheEndOfItsRequestIdsBeginsAgainAtOne) {
     harness.KeepAliveReply(keep_alive);
     return keep_alive.request_id;
   };
-  EXPECT_EQ(take(), 0x3ffffffeu);
-  EXPECT_EQ(harness.members_request_id(), 0x3fffffffu);
+  EXPECT_EQ(harness.members_request_id(), 0x3ffffffeu);
+  EXPECT_EQ(take(), 0x3fffffffu);
   EXPECT_EQ(take(), 1u);
   EXPECT_EQ(take(), 2u);
 }

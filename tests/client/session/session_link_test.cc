@@ -1,5 +1,4 @@
 // How a session finds the leader, opens, comes back, and ends.
-#include "client/session/link/leader_finder.h"
 #include "protocol/base/bytes.h"
 #include "tests/client/session/session_harness.h"
 
@@ -36,20 +35,15 @@ TEST(SessionLink, ADialThatIsPutOffHasAllItsTimeAndGoesToTheLeaderFoundMeanwhile
   harness.Disconnect();
   while (!harness.dialed().has_value()) harness.AdvanceToWakeup();
   const LinkId link = harness.dialed()->link;
-  harness.fsm().PutOffDial(link);
+  harness.fsm().finder().PutOff(link);
   harness.Advance(2'000);
-  harness.fsm().BeginDial(harness.now(), link, "node-z:1");
-  harness.Advance(50);
-  EXPECT_EQ(harness.fsm().server_address(), "node-z:1");
-  harness.Advance(1'000);
-  EXPECT_NE(harness.fsm().server_address(), "node-z:1") << "given up as any other";
-}
-
-TEST(LeaderFinder, DoesNotGoBackAtOnceToWhatWasDialledInstead) {
-  LeaderFinder finder({"a:1", "b:1"}, 10, 100, /*seed=*/1);
-  const std::string first = finder.Next();
-  finder.OnDialledInstead(first == "a:1" ? "b:1" : "a:1");
-  EXPECT_EQ(finder.Next(), first);
+  EXPECT_EQ(harness.fsm().finder().Begin(harness.now(), link, "node-z:1"), "node-z:1");
+  harness.Advance(249);
+  EXPECT_EQ(harness.links().size(), 1u);
+  harness.Advance(1'750);
+  EXPECT_EQ(harness.dialed()->link, link);
+  harness.Advance(1);
+  EXPECT_NE(harness.dialed()->link, link) << "given up as any other";
 }
 
 TEST(SessionLink, FollowsTheHintOfAnError) {
@@ -65,15 +59,12 @@ TEST(SessionLink, FollowsTheHintOfAnError) {
 
 TEST(SessionLink, HintsInACircleMeetTheBackOff) {
   SessionHarness harness;
-  for (int i = 0; i < 3; ++i) {
-    harness.Connect();
-    harness.Hello(1, 2, "node-b:1");
-    ASSERT_TRUE(harness.dialed().has_value()) << i;
-  }
   harness.Connect();
   harness.Hello(1, 2, "node-b:1");
+  harness.Connect();
+  harness.Hello(2, 1, "node-a:1");
   EXPECT_FALSE(harness.dialed().has_value());
-  harness.Advance(20);
+  harness.Advance(40);
   EXPECT_TRUE(harness.dialed().has_value());
 }
 
@@ -106,17 +97,6 @@ TEST(SessionLink, BackOffGrowsAndEndsAtItsMaximum) {
     EXPECT_LE(pause_ns, 1'000 * kNanosPerMilli);
   }
   EXPECT_GE(pause_ns, 500 * kNanosPerMilli);
-}
-
-TEST(SessionLink, GivesUpANodeThatDoesNotAnswerTheConnectTimeout) {
-  SessionHarness harness;
-  harness.Advance(1'999);
-  EXPECT_EQ(harness.dials(), 1u);
-  EXPECT_TRUE(harness.dialed().has_value());
-  harness.Advance(1);
-  EXPECT_FALSE(harness.dialed().has_value());
-  harness.Advance(20);
-  EXPECT_EQ(harness.dials(), 2u);
 }
 
 TEST(SessionLink, OpenWithoutALeaderIsUnavailableAfterTheOperationTimeout) {
@@ -152,7 +132,7 @@ TEST(SessionLink, ARepeatedOpenHasTheSameNonceAndCountsFromItsOwnTransmission) {
   harness.Take<pb::ClientHello>();
   harness.Hello();
   const auto first = harness.Take<pb::OpenSessionRequest>();
-  harness.Advance(1'000);
+  harness.Advance(900);
   harness.Disconnect();
   harness.AdvanceToWakeup();
   harness.Connect();
@@ -261,29 +241,6 @@ TEST(SessionLink, ASilentServerIsLeftWhileSomethingIsUnanswered) {
   EXPECT_FALSE(harness.dialed().has_value());
 }
 
-// They do not know yet that it is dead, or that another one leads.
-TEST(SessionLink, TheOthersCannotSendItBackAtOnceToANodeThatWasSilent) {
-  SessionConfig config = SessionHarness::Config();
-  config.endpoints = {"node-a:1", "node-b:1"};
-  SessionHarness harness(config);
-  harness.Open();
-  const std::string silent = harness.dialed()->address;
-  harness.Acquire("a", 0);
-  harness.Advance(500);
-  harness.AdvanceToWakeup();
-  harness.Connect();
-  harness.Hello(2, 1, silent);
-  EXPECT_FALSE(harness.dialed().has_value());
-  harness.AdvanceToWakeup();
-  ASSERT_TRUE(harness.dialed().has_value());
-  EXPECT_NE(harness.dialed()->address, silent);
-  harness.Connect();
-  harness.Advance(490);  // it was only slow
-  harness.Hello(2, 1, silent);
-  ASSERT_TRUE(harness.dialed().has_value());
-  EXPECT_EQ(harness.dialed()->address, silent);
-}
-
 // Else an overloaded leader would be left, and met again, by all its clients for ever.
 TEST(SessionLink, AServerThatWasSlowBeforeGetsMoreTimeUntilItHasRenewedTheSession) {
   SessionHarness harness;
@@ -385,7 +342,7 @@ TEST(SessionLink, BytesAndEventsOfAnOldLinkAreIgnored) {
   ASSERT_TRUE(harness.dialed().has_value());
   harness.fsm().OnDisconnected(harness.now(), old);
   harness.fsm().OnBytes(harness.now(), old, "garbage of another time");
-  harness.fsm().OnConnected(harness.now(), old);
+  EXPECT_EQ(harness.fsm().OnConnected(harness.now(), old), "");
   harness.Turn();
   EXPECT_TRUE(harness.dialed().has_value());
   EXPECT_TRUE(harness.NothingSent());

@@ -20,7 +20,7 @@ TEST(SessionMarks, TheHelloSaysThatTheyAreUnderstood) {
   SessionHarness harness;
   harness.Connect();
   EXPECT_EQ(harness.Take<pb::ClientHello>().message.features(),
-            kClientFeatureMarks | kClientFeatureDenials);
+            kClientFeatureMarks | kClientFeatureDenials | kClientFeatureRelay);
 }
 
 TEST(SessionMarks, ARevokedHoldIsLostAtOnceAndConfirmedByItsAcquire) {

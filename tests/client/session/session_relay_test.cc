@@ -1,5 +1,4 @@
 // Tests sessions whose leader is unreachable or slow.
-#include "client/session/link/leader_finder.h"
 #include "tests/client/session/session_harness.h"
 
 namespace lockd::client {
@@ -8,35 +7,25 @@ namespace {
 // The only endpoint is node 1. Node 2 leads.
 class SessionRelay : public ::testing::Test, protected SessionHarness {
  protected:
-  // Connects, and replies as a follower. Returns true if the client has asked for a relay.
-  bool Greet(uint64_t leader_id = 2, const std::string& leader = "leader:1",
+  // Connects, and replies as a follower.
+  void Greet(uint64_t leader_id = 2, const std::string& leader = "leader:1",
              uint64_t supported = kClientFeatureRelay) {
     if (!dialed().has_value()) AdvanceToWakeup();
     Connect();
-    const uint64_t features = TakeNext<pb::ClientHello>().message.features();
     pb::ServerHello hello;
     hello.set_magic(kClientMagic);
     hello.set_version(1);
-    hello.set_features(features & supported);
+    hello.set_features(TakeNext<pb::ClientHello>().message.features() & supported);
     hello.set_cluster_id(kCluster);
     hello.set_node_id(1);
     hello.mutable_leader()->set_node_id(leader_id);
     hello.mutable_leader()->set_client_address(leader);
     Reply(Opcode::kHello, 0, hello);
-    return (features & kClientFeatureRelay) != 0;
-  }
-  void MissLeader() {
-    EXPECT_FALSE(Greet());
-    EXPECT_EQ(fsm().server_address(), "leader:1");
-    Advance(250);
-    EXPECT_EQ(fsm().server_address(), "node-a:1");
   }
   void OpenRelayed(int64_t commit_ms = 0) {
-    MissLeader();
-    EXPECT_TRUE(Greet());
+    Greet();
     Advance(commit_ms);
     OpenReply();
-    RefusePing();
     EXPECT_EQ(fsm().relayed_to(), "leader:1");
   }
   void RefusePing() {
@@ -50,57 +39,55 @@ class SessionRelay : public ::testing::Test, protected SessionHarness {
   }
 };
 
-TEST_F(SessionRelay, ReturnsToALeaderThatIsReachableAgain) {
+TEST_F(SessionRelay, MovesToTheLeaderWithItsUnansweredRequests) {
   OpenRelayed();
-  fsm().OnLeaderReachable(now());
-  Turn();
-  EXPECT_EQ(fsm().server_address(), "leader:1");
+  Advance(999);
+  const OperationId acquire = Acquire("a", 0);
+  const uint64_t sequence = Take<pb::AcquireRequest>().message.mutation().sequence();
+  Advance(1);
+  ASSERT_EQ(links().size(), 2u);
+  EXPECT_EQ(links().back().address, "leader:1");
+  EXPECT_TRUE(fsm().is_attached());
+  Focus(links().back());
   AttachReply(Redial(2), 2);
+  EXPECT_EQ(links().size(), 1u);
   EXPECT_EQ(fsm().relayed_to(), "");
-  Disconnect();
-  EXPECT_FALSE(Greet());
+  const auto again = TakeNext<pb::AcquireRequest>();
+  EXPECT_EQ(again.message.mutation().sequence(), sequence);
+  Grant(again, 9);
+  EXPECT_TRUE(IsHeld(acquire));
 }
 
-TEST_F(SessionRelay, KeepsTheRelayIfAnAttachWouldTakeTooLong) {
-  OpenRelayed(/*commit_ms=*/2'000);
-  fsm().OnLeaderReachable(now());
-  EXPECT_EQ(fsm().relayed_to(), "leader:1");
+TEST_F(SessionRelay, IsKeptIfTheLeadersAddressLeadsToAFollower) {
+  OpenRelayed();
+  const LinkId relay = dialed()->link;
+  Advance(1'000);
+  Focus(links().back());
+  Greet();
+  EXPECT_TRUE(fsm().IsAttachedOn(relay));
+  EXPECT_EQ(links().size(), 1u);
 }
 
-TEST_F(SessionRelay, DialsANewLeaderDirectly) {
+TEST_F(SessionRelay, IfItClosesTheLeaderIsDialledAtOnce) {
   OpenRelayed();
   Disconnect();
-  Greet(3, "next:1");
-  EXPECT_EQ(fsm().server_address(), "next:1");
+  EXPECT_EQ(dialed()->address, "leader:1");
 }
 
 TEST_F(SessionRelay, LeavesAFollowerThatCannotRelay) {
-  MissLeader();
   Greet(2, "leader:1", /*supported=*/0);
-  Advance(499);
-  EXPECT_EQ(fsm().server_address(), "leader:1");
-}
-
-TEST_F(SessionRelay, RecognizesASilentLeaderUnderItsAdvertisedAddress) {
-  Open();
-  Disconnect();
-  AttachReply(Redial(2), 2);
-  AcquireAndGrant("a", 9);
-  while (dialed().has_value()) AdvanceToWakeup();
-  EXPECT_TRUE(Greet());
-  AttachReply(Take<pb::AttachSessionRequest>(), 3);
-  EXPECT_EQ(fsm().relayed_to(), "leader:1");
+  EXPECT_TRUE(NothingSent());
+  EXPECT_EQ(dialed()->address, "leader:1");
 }
 
 TEST_F(SessionRelay, IsUsedIfTheLeaderAdvertisesTheLoadBalancer) {
   Greet(2, "node-a:1");
-  EXPECT_TRUE(Greet(2, "node-a:1"));
   OpenReply();
   EXPECT_EQ(fsm().relayed_to(), "node-a:1");
 }
 
 TEST_F(SessionRelay, IsNoticedIfTheFollowerLearnsOfTheLeaderAfterItsHello) {
-  OpenRelayed();
+  Open();
   Disconnect();
   Greet(0, "");
   AttachReply(Take<pb::AttachSessionRequest>(), 2);
@@ -114,9 +101,9 @@ TEST_F(SessionRelay, IsNoticedIfTheFollowerLearnsOfTheLeaderAfterItsHello) {
 }
 
 TEST_F(SessionRelay, AllowsForTheWayFromTheFollowerToTheLeader) {
-  OpenRelayed(/*commit_ms=*/2'000);
+  OpenRelayed(/*commit_ms=*/900);
   Acquire("a", kWaitForever);
-  Advance(1'900);
+  Advance(1'300);
   EXPECT_TRUE(fsm().is_attached());
 }
 
@@ -149,16 +136,6 @@ TEST_F(SessionRelay, ASlowGrantIsAwaitedWhileTheLeaderAnswersPings) {
   }
   Grant(request, 9);
   EXPECT_TRUE(IsHeld(acquire));
-}
-
-TEST(LeaderFinder, DialsAnEndpointAfterEachMember) {
-  LeaderFinder finder({"balancer:1"}, 20, 1'000, 1);
-  finder.OnMembers({"a:1", "b:1", "c:1"});
-  for (const char* member : {"a:1", "b:1", "c:1"}) {
-    EXPECT_EQ(finder.Next(), "balancer:1");
-    EXPECT_EQ(finder.Next(), member);
-    EXPECT_EQ(finder.OnFailureNs(), 20 * kNanosPerMilli);
-  }
 }
 
 }  // namespace

@@ -60,7 +60,8 @@ TEST_F(SessionCluster, ACrowdComesBackAfterARestartOfAllNodes) {
   ASSERT_NE(env().AwaitLeader(), 0);
   ASSERT_TRUE(RunUntil([&] {
     return std::all_of(clients.begin(), clients.end(), [](ClusterClient* client) {
-      return client->fsm().IsIdle() && !client->fsm().server_address().empty();
+      return client->fsm().IsIdle() && client->fsm().is_attached() &&
+             client->fsm().relayed_to().empty();
     });
   }));
   const int leader = env().leader();
@@ -77,7 +78,7 @@ TEST_F(SessionCluster, ACrowdComesBackAfterARestartOfAllNodes) {
   EXPECT_EQ(env().node(leader).database().lock_count(), size_t{kClients});
 }
 
-// L-20: the holder is cut off together with the only node that it knows, which leads no more. It
+// L-20: the holder is cut off together with the only node that it reaches, which leads no more. It
 // stops by its own clock before the lock has gone on.
 TEST_F(SessionCluster, AHolderCutOffWithItsNodeStopsBeforeTheLockGoesOn) {
   Start(3);
@@ -92,6 +93,7 @@ TEST_F(SessionCluster, AHolderCutOffWithItsNodeStopsBeforeTheLockGoesOn) {
   const OperationId wait = next.Acquire("a");
   RunFor(100);
   env().Isolate(old_leader);
+  cut_off.Mute({old_leader % 3 + 1, (old_leader + 1) % 3 + 1});
   bool overlapped = false;
   bool stopped_first = false;
   ASSERT_TRUE(RunUntil([&] {

@@ -189,22 +189,24 @@ TEST(TakenStandby, IsLeftInPeaceForATenthOfTheSessionsTime) {
 TEST(TakenStandby, ToleratesASlowHelloAndSkipsLateUpdates) {
   SessionHarness harness;
   harness.Open();
+  const uint32_t first_request = harness.members_request_id();
   MoveToStandby(harness);
   EXPECT_EQ(harness.Take<pb::ClientHello>().message.features() & kClientFeatureStandby, 0u);
   const auto attach = harness.Take<pb::AttachSessionRequest>();
   harness.Reply(Opcode::kHello, 0, ParkedAt(2, 2));
   harness.Advance(900);
-  ASSERT_TRUE(harness.dialed().has_value());
+  const auto ping = harness.Take<pb::PingRequest>();  // because the reply is late
   harness.Hello(2, 2);
   EXPECT_TRUE(harness.NothingSent());
+  harness.Error(Opcode::kPing, ping.request_id, pb::ERROR_CODE_NOT_ATTACHED);
   harness.AttachReply(attach, 2);
   EXPECT_EQ(harness.fsm().attachment().address, "b:1");
   EXPECT_EQ(harness.fsm().attachment().node, NodeId{2});
 
   // The members are asked for with the next keep-alive.
-  EXPECT_EQ(harness.members_request_id(), 0u);
+  EXPECT_EQ(harness.members_request_id(), first_request);
   harness.AdvanceToWakeup();
-  EXPECT_NE(harness.members_request_id(), 0u);
+  EXPECT_NE(harness.members_request_id(), first_request);
 }
 
 }  // namespace

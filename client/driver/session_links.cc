@@ -1,0 +1,152 @@
+#include "client/driver/session_links.h"
+
+#include <utility>
+
+#include <lockd/boot_clock.h>
+
+namespace lockd::client {
+
+SessionLinks::SessionLinks(const Loop& loop, SessionFsm& session, Owner& owner, uint64_t seed)
+    : loop_(loop), session_(session), owner_(owner), credentials_(loop.tls.get(), &session) {
+  if (!session.config().has_standbys) return;
+  standbys_ =
+      std::make_unique<Standbys>(loop, session.config(), seed, [this] { owner_.ScheduleFlush(); });
+}
+
+SessionLinks::~SessionLinks() {
+  for (const auto& [link, entry] : entries_) {
+    if (entry.connection != nullptr) entry.connection->Close();
+  }
+}
+
+void SessionLinks::CarryOut(const SessionActions& actions) {
+  for (const LinkId link : actions.close) Close(link);
+  for (const Dial& dial : actions.dial) Enqueue(dial);
+  if (std::exchange(send_link_, actions.send_link) != actions.send_link) to_send_.clear();
+  to_send_ += actions.send;
+}
+
+void SessionLinks::Send() {
+  if (to_send_.empty()) return;
+  if (const auto found = entries_.find(send_link_); found != entries_.end()) {
+    found->second.connection->Send(to_send_);
+  }
+  to_send_.clear();
+  if (to_send_.capacity() > kRecycledBytesMax) to_send_.shrink_to_fit();
+}
+
+void SessionLinks::Close(LinkId link) {
+  const auto closed = entries_.extract(link);
+  if (closed.empty()) return;
+  if (closed.mapped().connection != nullptr) closed.mapped().connection->Close();
+  closed.mapped().turn = nullptr;
+  loop_.dials->Schedule();
+}
+
+// ---- Dials
+
+// After a failure, the next dial goes first, so that one session soon finds the leader for all. A
+// dial beside an open one goes last: if all dials are slow, more of them would not help.
+void SessionLinks::Enqueue(const Dial& dial) {
+  session_.finder().PutOff(dial.link);
+  finds_ = loop_.leader->finds;
+  const auto on_turn = [this, link = dial.link] { OnTurn(link); };
+  const bool is_spare = session_.is_attached();
+  const bool is_continuation = !is_spare && std::exchange(is_searching_, true) && entries_.empty();
+  entries_[dial.link].turn = is_spare ? loop_.dials->AddSpare(dial.address, on_turn)
+                                      : loop_.dials->Add(on_turn, is_continuation);
+}
+
+// If another session has found the leader meanwhile, this one need not look for it.
+void SessionLinks::OnTurn(LinkId link) {
+  const bool is_found = std::exchange(finds_, loop_.leader->finds) != loop_.leader->finds;
+  const std::string leader = is_found ? loop_.leader->address : "";
+  if (!process_.IsInherited() && !TakeOrAwaitStandby(link, leader)) {
+    const std::string address = session_.finder().Begin(BootClock::Read(), link, leader);
+    if (!address.empty()) {
+      const auto connection = std::make_shared<Connection>(loop_, this, link);
+      entries_.at(link).connection = connection;
+      credentials_.BeforeDial(*connection);
+      connection->Dial(address);
+    }
+  }
+  owner_.Flush(BootClock::Read());
+}
+
+bool SessionLinks::TakeOrAwaitStandby(LinkId link, absl::string_view leader) {
+  // A standby may be dead without a sign, so a session does not leave a relay for one.
+  if (standbys_ == nullptr || !session_.server_address().empty()) return false;
+  const LocalTime now = BootClock::Read();
+  Entry& entry = entries_.at(link);
+  std::string address;
+  entry.connection = standbys_->Take(now, leader, &address);
+  if (entry.connection == nullptr) {
+    entry.awaits_standby = leader.empty() && standbys_->IsWorthWaiting(now);
+    return entry.awaits_standby;
+  }
+  entry.connection->PassTo(this, link);
+  loop_.dials->OnStandbyTaken(entry.turn);
+  session_.OnStandbyTaken(now, link, address, credentials_.IdentityOfStandby(*entry.connection));
+  return true;
+}
+
+LocalTime SessionLinks::TendStandbys() {
+  if (standbys_ == nullptr) return kNeverLocal;
+  if (session_.is_over()) {
+    std::exchange(standbys_, nullptr)->CloseAll();
+    return kNeverLocal;
+  }
+  const LocalTime now = BootClock::Read();
+  const LocalTime next = standbys_->Follow(now, session_);
+  for (auto& [link, entry] : entries_) {
+    if (!entry.awaits_standby || standbys_->IsWorthWaiting(now)) continue;
+    entry.awaits_standby = false;
+    entry.turn = loop_.dials->Add([this, waiting = link] { OnTurn(waiting); });
+  }
+  return next;
+}
+
+// ---- Events
+
+void SessionLinks::OnConnected(Connection& connection) {
+  was_connected_ = true;
+  const LocalTime now = BootClock::Read();
+  const std::string hello =
+      session_.OnConnected(now, connection.link(), credentials_.IdentityOf(connection));
+  if (!process_.IsInherited()) connection.Send(hello);
+  owner_.Flush(now);
+}
+
+void SessionLinks::OnBytes(Connection& connection, absl::string_view bytes) {
+  const LinkId link = connection.link();
+  Entry& entry = entries_.at(link);
+  const LocalTime now = BootClock::Read();
+  session_.OnBytes(now, link, bytes);
+  if (entry.turn == nullptr) return owner_.Flush(now);
+  const bool is_attached = session_.IsAttachedOn(link);
+  credentials_.Follow(connection, is_attached);
+  if (is_attached) OnAttached(entry);
+  owner_.Flush(BootClock::Read());
+}
+
+void SessionLinks::OnAttached(Entry& entry) {
+  is_searching_ = false;
+  if (session_.relayed_to().empty()) {
+    *loop_.leader = {.address = session_.server_address(), .finds = loop_.leader->finds + 1};
+  }
+  loop_.cluster->set_first_endpoint(session_.finder().found_endpoint());
+  loop_.cluster->OnReply(session_.server_address(), session_.attachment().cluster_id);
+  entry.connection->ShareWithCallers();
+  entry.turn = nullptr;
+  loop_.dials->Schedule();
+}
+
+void SessionLinks::OnClosed(Connection& connection) {
+  const LinkId link = connection.link();
+  const LocalTime now = BootClock::Read();
+  session_.OnDisconnected(now, link, connection.failure(), connection.failure_permanence());
+  Close(link);
+  owner_.Flush(now);
+}
+
+}  // namespace lockd::client
