@@ -45,8 +45,12 @@ class Proxy:
         """Delivers the data that was held back, and resumes forwarding."""
         self._call("restore")
 
+    def balance(self, *targets: str) -> None:
+        """Forwards new connections to each of `targets` in turn."""
+        self._call("balance", targets)
+
     def reconnect(self, *targets: str) -> None:
-        """Closes the current connections, and forwards new ones to each of `targets` in turn."""
+        """Like `balance`, but also closes the current connections."""
         self._call("reconnect", targets)
 
     def close(self) -> None:

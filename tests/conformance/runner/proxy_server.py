@@ -40,8 +40,11 @@ class Forwarder:
     async def restore(self) -> None:
         self._is_open.set()
 
-    async def reconnect(self, targets: list[str]) -> None:
+    async def balance(self, targets: list[str]) -> None:
         self._targets = itertools.cycle(targets)
+
+    async def reconnect(self, targets: list[str]) -> None:
+        await self.balance(targets)
         for connection in self._connections:
             connection.cancel()
         await asyncio.gather(*self._connections, return_exceptions=True)

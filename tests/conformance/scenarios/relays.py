@@ -58,7 +58,24 @@ def hidden_leader(run: Run) -> None:
 
 @scenario(cluster=PrivateCluster, own_cluster=True)
 def load_balancer(run: Run) -> None:
-    """The only endpoint is a TCP load balancer that alternates between the followers. Then the leader dies."""
+    """The only endpoint is a TCP load balancer that uses all nodes in turn, from a follower on. The leader dies."""
     balancer = run.proxy()
-    balancer.reconnect(*followers(run))
+    balancer.balance(*run.cluster.addresses((run.cluster.leader() + 1) % 3))
     expect_full_service(run, [balancer.address], lambda: run.cluster.kill(run.cluster.leader()))
+
+
+@scenario(cluster=PrivateCluster, own_cluster=True)
+def frozen_node_behind_balancer(run: Run) -> None:
+    """The client's node freezes, and gets the next ten connections too. A client that waits for each one is too late."""
+    victim = run.group.together(run.cluster.leader)
+    frozen, *others = run.cluster.addresses(victim)
+    balancer = run.proxy()
+    balancer.balance(frozen)
+    hold = run.client([balancer.address]).acquire(run.new_lock())
+    balancer.balance(*[frozen] * 10, *others)
+    run.group.together(lambda: run.cluster.freeze(victim))
+    time.sleep(TTL + 1)
+
+    hold.expect_held()
+    balancer.balance(*others)
+    run.hand_over(hold, run.queue_all(run.rival(), [hold.lock]))
