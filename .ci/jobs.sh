@@ -122,13 +122,35 @@ job_fencing() {
   PYTHONPATH=$root/build/fencing/lib/python3.11/site-packages python_test tests/fencing/page_test.py MySqlTest MySqlOrmTest S3Test
 }
 
-# Workers of all languages move money in PostgreSQL for ten minutes, while they are paused and nodes fail.
-job_bank() {
+build_adapters() {
   stage_packages
-  build_programs conformance_cpp_blocking lockd_c_library
+  build_programs conformance_cpp_blocking lockd_c_library disk_shim
   tests/client/go/run build
   client/java/build.sh
+}
+
+# Workers of all languages move money in PostgreSQL for ten minutes, while they are paused and nodes fail.
+job_bank() {
+  build_adapters
   PYTHONPATH=$root/tests/conformance test_with_adapters tests/fencing/bank_test.py
+}
+
+# The random fault test for ten minutes, with another seed each day.
+job_faults() {
+  build_adapters
+  random_faults --seed="$(date -u +%Y%m%d)" --episodes=32
+}
+
+# Behind HAProxy, no holder loses its lock in 20 failures of each kind.
+job_balancer() {
+  build_adapters
+  random_faults --each=20 --holders=16 --route=balancer --route=balancer-only
+}
+
+# Prints the pause that each failure causes, for docs/operations/sizing.md.
+job_pauses() {
+  build_adapters
+  random_faults --each=5 --pauses --route=direct --route=balancer
 }
 
 # Tests against the real programs of version 0.2.0. In the default job, a lower feature level stands in for them.

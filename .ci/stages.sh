@@ -48,7 +48,7 @@ test_with_adapters() {
   local adapters=tests/conformance/adapters
   python_test "$1" cpp=build/release/bin/conformance_cpp_blocking \
     "c=$adapters/c_ffi.py build/release/lib/liblockd-c.so" python=$adapters/python_blocking.py lockctl=$adapters/lockctl.py \
-    "javascript=node $adapters/javascript.mjs" go=build/go/bin/conformance_go java=$adapters/java.sh
+    "javascript=node $adapters/javascript.mjs" go=build/go/bin/conformance_go java=$adapters/java.sh "${@:2}"
 }
 
 # Scheduled jobs in all languages. The stages go and java have built their replicas.
@@ -59,6 +59,10 @@ stage_once() {
 
 # Clients of all languages share one counter.
 stage_languages() { test_with_adapters tests/conformance/counter_test.py; }
+
+# Clients of all languages keep their locks under random faults. This seed has every kind of fault, and excuses few losses.
+random_faults() { test_with_adapters tests/conformance/random_faults.py --logs="build/ci/$step-logs" "$@"; }
+stage_faults() { random_faults --seed=42415 --episodes=10; }
 
 # The code of docs/fencing.md, against PostgreSQL, MariaDB, SQLite, Redis and files.
 stage_fencing() {
