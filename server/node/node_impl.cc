@@ -237,7 +237,6 @@ void Node::Impl::DoChoresBeforePump() {
   proposer_.ScheduleMemberCheck();
   if (snapshots_.ContinueReceiving(now_)) OnStateReplaced();
   log_writer_.CheckDisk();
-  leader_choice_.set_is_hidden(health_.addresses().IsHidden());
   MeasureDelays();
   hand_over_.FollowChoice(now_);
   feature_levels_.OnTime(now_);

@@ -155,7 +155,7 @@ class Node::Impl {
   LastEnds last_ends_{history_};
   Watches watches_{history_};
   Reads reads_{context, connections, gate_, last_ends_};
-  LeaderChoice leader_choice_{context, peer_links};
+  LeaderChoice leader_choice_{context, peer_links, health_.addresses()};
   HandOver hand_over_{context, connections, peer_links.delays(), timing_, leader_choice_};
   MemberChanges member_changes_{context, connections, peer_links, hand_over_};
   FeatureLevels feature_levels_{context, connections};

@@ -1,5 +1,6 @@
 """Real nodes on a network that only half works. Each test has its own network namespace, which needs root."""
 import ctypes
+import os
 import subprocess
 import tempfile
 import time
@@ -10,6 +11,7 @@ from nodes import BIN, TIMEOUT, Cluster, eventually
 from problems_test import SMALL, ProblemTestCase, connect, problems
 
 CLONE_NEWNET = 0x40000000
+FIREWALLED_GROUP = 4242
 
 
 def run(*words):
@@ -48,6 +50,35 @@ class NetworkTest(ProblemTestCase):
             heal()
         for node in range(3):
             self.expect_none(cluster, node)
+
+    def put_behind_firewall(self, cluster, node):
+        """Restarts the node behind a firewall that passes only the peer ports, in both directions."""
+        cluster.stop(node)
+        drop(f"tcp dport {port(cluster.endpoints[node])}")
+        run("nft", "add chain inet faults output { type filter hook output priority 0; }; add rule inet faults output "
+                   f"meta skgid {FIREWALLED_GROUP} tcp dport {{ {', '.join(map(port, cluster.endpoints))} }} drop")
+        group = os.getgid()
+        os.setgid(FIREWALLED_GROUP)
+        try:
+            cluster.start(node)
+        finally:
+            os.setgid(group)
+
+    def test_the_leadership_does_not_go_to_a_tie_breaker_behind_a_firewall(self):
+        cluster = Cluster(self, 3, SMALL, "--election-timeout-min=2s", "--election-timeout-max=3s")
+        leader = cluster.leader()
+        hidden, other = (node for node in range(3) if node != leader)
+        self.put_behind_firewall(cluster, hidden)
+        self.assertTrue(eventually(
+            lambda: cluster.endpoints[leader] in problems(cluster, hidden)[1].get("address_unreachable", "")))
+        client = self.enterContext(lockd.Client([cluster.endpoints[leader]]))
+        with client.lock("job") as job:
+            cluster.stop(other)
+            self.expect(cluster, leader, "member_down", 200, False)
+            cluster.start(other)
+            self.expect(cluster, other, "address_unreachable", 200, False)
+            self.assertNotIn("transferring leadership", cluster.log(leader))
+            self.assertTrue(job.held)
 
     def test_an_address_leads_back_to_the_node_that_dials_it(self):
         """Between machines, 127.0.0.1 has this effect."""

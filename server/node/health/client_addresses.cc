@@ -22,7 +22,6 @@ std::vector<ProbeTarget> ClientAddresses::Targets() const {
 }
 
 void ClientAddresses::OnProbed(NodeId member, std::string error) {
-  if (error.empty()) has_any_worked_ = true;
   if (Reaches(member) != error.empty()) results_[member].since = context_.now;
   results_[member].error = std::move(error);
 }
@@ -33,10 +32,22 @@ void ClientAddresses::OnOverload() {
 
 void ClientAddresses::Update() {
   std::erase_if(results_, [this](const auto& each) { return !peer_links_.HasAnyLink(each.first); });
+  const bool is_overloaded = overloaded_at_ && context_.now < AddMs(*overloaded_at_, kOverloadMs);
+  bool works = false;
+  bool fails = false;
+  bool has_stopped_working = false;
   for (const state::Member& peer : context_.formation.peers()) {
-    if (peer_links_.FeedbackFrom(peer.node_id).address_works) has_any_worked_ = true;
+    const PeerLinks::Feedback feedback = peer_links_.FeedbackFrom(peer.node_id);
+    if (feedback.address_works) {
+      works = true;
+      reached_by_.insert(peer.node_id);
+    } else if (feedback.address_fails && !is_overloaded) {
+      fails = true;
+      has_stopped_working |= reached_by_.contains(peer.node_id);
+    }
   }
-  if (!IsHidden()) {
+  if (has_stopped_working && !works) reached_by_.clear();
+  if (is_reachable() || !fails) {
     hidden_since_.reset();
   } else if (!hidden_since_) {
     hidden_since_ = context_.now;
@@ -47,18 +58,6 @@ std::optional<bool> ClientAddresses::Reaches(NodeId member) const {
   const auto found = results_.find(member);
   if (found == results_.end()) return std::nullopt;
   return found->second.error.empty();
-}
-
-bool ClientAddresses::IsHidden() const {
-  if (!has_any_worked_) return false;
-  if (overloaded_at_ && context_.now < AddMs(*overloaded_at_, kOverloadMs)) return false;
-  bool has_failed = false;
-  for (const state::Member& peer : context_.formation.peers()) {
-    const PeerLinks::Feedback feedback = peer_links_.FeedbackFrom(peer.node_id);
-    if (feedback.address_works) return false;
-    if (feedback.address_fails) has_failed = true;
-  }
-  return has_failed;
 }
 
 std::string ClientAddresses::Problem() const {

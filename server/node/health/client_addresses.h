@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -48,8 +49,10 @@ class ClientAddresses {
   void Update();
   // Returns whether this node reaches the client address of `member`, or nullopt if it is unknown.
   [[nodiscard]] std::optional<bool> Reaches(NodeId member) const;
-  // Returns true if some peer has probed this node's client address, and none reaches it.
-  [[nodiscard]] bool IsHidden() const;
+  // What the peers have found out about this node's client address. Until one of them has a
+  // result, the node is neither reachable nor hidden.
+  [[nodiscard]] bool is_reachable() const { return !reached_by_.empty(); }
+  [[nodiscard]] bool is_hidden() const { return hidden_since_.has_value(); }
   // Returns the message of the problem `address_unreachable`, or an empty string.
   [[nodiscard]] std::string Problem() const;
 
@@ -68,9 +71,9 @@ class ClientAddresses {
   std::map<NodeId, Result> results_;
   std::optional<LocalTime> hidden_since_;
   std::optional<LocalTime> overloaded_at_;
-  // Until a probe from or of this node succeeds, it does not count as hidden: the nodes may be kept
-  // out of the clients' network, and then no other leader would be better.
-  bool has_any_worked_ = false;
+  // The peers that have reached this node. Only a failure of one of them shows that the address has
+  // stopped working, because any other peer may itself be behind a firewall.
+  std::set<NodeId> reached_by_;
 };
 
 }  // namespace lockd::node

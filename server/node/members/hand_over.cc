@@ -35,8 +35,7 @@ pb::TransferResult WireOf(TransferOutcome outcome) {
 void HandOver::On(const RequestRef& request, const pb::TransferLeadershipRequest& wire) {
   const NodeId to{wire.to_node_id()};
   // Only of a leader that knows its cluster: another one is about to become one, or is none.
-  const TransferOutcome outcome =
-      context_.is_serving ? context_.raft->TransferLeadership(to) : TransferOutcome::kNotLeader;
+  const TransferOutcome outcome = context_.is_serving ? Transfer(to) : TransferOutcome::kNotLeader;
   switch (outcome) {
     case TransferOutcome::kNotLeader:
       connections_.ReplyNotServing(request);
@@ -54,10 +53,15 @@ void HandOver::On(const RequestRef& request, const pb::TransferLeadershipRequest
   }
 }
 
+TransferOutcome HandOver::Transfer(NodeId to) {
+  // Without a target, a transfer in progress is as good as a new one.
+  if (to.is_zero()) to = context_.raft->transfer_target();
+  if (to.is_zero()) to = choice_.BestSuccessor();
+  return to.is_zero() ? TransferOutcome::kNobody : context_.raft->TransferLeadership(to);
+}
+
 bool HandOver::Begin() {
-  // One that is under way is as good as another.
-  const NodeId to = is_under_way() ? NodeId{0} : choice_.BestSuccessor();
-  if (context_.raft->TransferLeadership(to) != TransferOutcome::kStarted) return false;
+  if (Transfer(NodeId{0}) != TransferOutcome::kStarted) return false;
   Started();
   return true;
 }

@@ -19,6 +19,7 @@
 #include <string>
 #include <vector>
 
+#include "consensus/raft/transfer.h"
 #include "protocol/base/ids.h"
 #include "protocol/base/time.h"
 #include "protocol/lock.pb.h"
@@ -64,6 +65,8 @@ class HandOver {
     NodeId to;  // zero: anybody
   };
 
+  // Asks the core for a transfer to `to`, or to the best successor if `to` is zero.
+  [[nodiscard]] raft::TransferOutcome Transfer(NodeId to);
   void Started();
   // Returns the extra time that `to_` needs to catch up and to ask for votes.
   [[nodiscard]] int64_t TargetDelayMs() const;

@@ -18,7 +18,7 @@ bool LeaderChoice::IsClearlyWorse(const Fitness& a, const Fitness& b) const {
 }
 
 Handicap LeaderChoice::OwnHandicap(bool has_slow_disk) const {
-  if (is_hidden_) return Handicap::kHidden;
+  if (addresses_.is_hidden() && IsAnyVoterReachable()) return Handicap::kHidden;
   if (context_.disk_space.is_low()) return Handicap::kFullDisk;
   return has_slow_disk ? Handicap::kSlowDisk : Handicap::kNone;
 }
@@ -28,17 +28,36 @@ Fitness LeaderChoice::FitnessOf(NodeId peer) const {
   if (peer_links_.HasSlowDisk(peer)) fitness.handicap = Handicap::kSlowDisk;
   if (!peer_links_.HasDiskSpace(peer)) fitness.handicap = Handicap::kFullDisk;
   if (const pb::PeerProbe* probe = peer_links_.delays().LastProbeOf(peer)) {
-    if (probe->is_hidden()) fitness.handicap = Handicap::kHidden;
     fitness.majority_ms = probe->majority_ms();
   }
   return fitness;
 }
 
-std::vector<NodeId> LeaderChoice::Candidates() const {
+// A node behind a firewall reaches no other node itself, so it relies on their reports.
+bool LeaderChoice::IsKnownToBeReachable(NodeId node) const {
+  if (node == context_.options.node_id) return addresses_.is_reachable();
+  const pb::PeerProbe* probe = peer_links_.delays().LastProbeOf(node);
+  return addresses_.Reaches(node) == true || (probe != nullptr && probe->is_reachable());
+}
+
+bool LeaderChoice::IsAnyVoterReachable() const {
+  const std::vector<NodeId>& voters = context_.raft->configuration().voters;
+  return std::any_of(voters.begin(), voters.end(),
+                     [this](NodeId id) { return IsKnownToBeReachable(id); });
+}
+
+std::vector<NodeId> LeaderChoice::ReachableVoters() const {
   std::vector<NodeId> voters = context_.raft->configuration().voters;
-  std::erase_if(voters, [this](NodeId id) {
-    return id == context_.options.node_id || FitnessOf(id).handicap >= Handicap::kFullDisk;
-  });
+  std::erase(voters, context_.options.node_id);
+  if (IsAnyVoterReachable()) {
+    std::erase_if(voters, [this](NodeId id) { return !IsKnownToBeReachable(id); });
+  }
+  return voters;
+}
+
+std::vector<NodeId> LeaderChoice::Candidates() const {
+  std::vector<NodeId> voters = ReachableVoters();
+  std::erase_if(voters, [this](NodeId id) { return !peer_links_.HasDiskSpace(id); });
   return voters;
 }
 
@@ -107,7 +126,8 @@ bool LeaderChoice::IsSlowerThanAnother() const {
 void LeaderChoice::Report(NodeId peer, pb::PeerProbe* probe) const {
   const int64_t floor_ms = context_.now < remembered_until_ ? remembered_ms_ : 0;
   probe->set_majority_ms(static_cast<uint32_t>(std::max(majority_ms_, floor_ms)));
-  probe->set_is_hidden(is_hidden_);
+  probe->set_is_reachable(addresses_.is_reachable());
+  probe->set_is_hidden(!addresses_.is_reachable());
   if (peer == chosen_) probe->set_chosen_for_term(chosen_term_.value());
 }
 
@@ -118,6 +138,11 @@ bool LeaderChoice::GivesWay() const {
       CandidatesBetterThan({.handicap = OwnHandicap(context_.slow_disk.is_suspect())});
   return std::any_of(better.begin(), better.end(),
                      [this](NodeId id) { return id != context_.raft->leader_id(); });
+}
+
+NodeId LeaderChoice::BestSuccessor() const {
+  const NodeId prepared = BestAmong(Candidates());
+  return prepared.is_zero() ? context_.raft->BestSuccessor(ReachableVoters()) : prepared;
 }
 
 NodeId LeaderChoice::BetterLeader() const {

@@ -19,6 +19,7 @@
 #include "protocol/base/time.h"
 #include "protocol/raft.pb.h"
 #include "server/node/context.h"
+#include "server/node/health/client_addresses.h"
 #include "server/node/peers/peer_links.h"
 
 namespace lockd::node {
@@ -34,11 +35,10 @@ struct Fitness {
 
 class LeaderChoice {
  public:
-  // Both must outlive this object.
-  LeaderChoice(NodeContext& context, const PeerLinks& peer_links)
-      : context_(context), peer_links_(peer_links) {}
+  // All must outlive this object.
+  LeaderChoice(NodeContext& context, const PeerLinks& peer_links, const ClientAddresses& addresses)
+      : context_(context), peer_links_(peer_links), addresses_(addresses) {}
 
-  void set_is_hidden(bool is_hidden) { is_hidden_ = is_hidden; }
   // Call when an operator has asked that `node` lead `term`.
   void OnOperatorChoice(NodeId node, raft::Term term);
   // Call when the measured delays may have changed.
@@ -50,8 +50,8 @@ class LeaderChoice {
 
   // Returns true if other nodes should campaign before this one.
   [[nodiscard]] bool GivesWay() const;
-  // Returns the best successor for a leader that has to leave, or zero if none is prepared.
-  [[nodiscard]] NodeId BestSuccessor() const { return BestAmong(Candidates()); }
+  // Returns the best successor for a leader that has to leave, or zero if there is none.
+  [[nodiscard]] NodeId BestSuccessor() const;
   // Returns the node to which this leader should transfer the leadership now, or zero.
   [[nodiscard]] NodeId BetterLeader() const;
   // Call when that transfer has begun. Logs the reason.
@@ -70,7 +70,12 @@ class LeaderChoice {
   [[nodiscard]] bool IsClearlyWorse(const Fitness& a, const Fitness& b) const;
   [[nodiscard]] Fitness::Handicap OwnHandicap(bool has_slow_disk) const;
   [[nodiscard]] Fitness FitnessOf(NodeId peer) const;
-  // Returns the other voters that could serve clients, in ascending order.
+  [[nodiscard]] bool IsKnownToBeReachable(NodeId node) const;
+  // Returns false if the nodes cannot test each other's client addresses, which then decide nothing.
+  [[nodiscard]] bool IsAnyVoterReachable() const;
+  // Returns the other voters that clients can reach, in ascending order.
+  [[nodiscard]] std::vector<NodeId> ReachableVoters() const;
+  // Returns those of them that have disk space.
   [[nodiscard]] std::vector<NodeId> Candidates() const;
   [[nodiscard]] std::vector<NodeId> CandidatesBetterThan(const Fitness& own) const;
   [[nodiscard]] NodeId BestAmong(std::vector<NodeId> nodes) const;
@@ -79,7 +84,7 @@ class LeaderChoice {
 
   NodeContext& context_;
   const PeerLinks& peer_links_;
-  bool is_hidden_ = false;
+  const ClientAddresses& addresses_;
   int64_t majority_ms_ = 0;  // as in Fitness
   LocalTime measured_at_;
   int64_t evidence_ns_ =

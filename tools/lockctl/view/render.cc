@@ -364,7 +364,7 @@ std::string Explanation(TransferStatus status) {
     case TransferStatus::kNotVoter:
       return "that node is a learner, which cannot lead";
     case TransferStatus::kNobody:
-      return "the leader has had no recent contact with another node";
+      return "the leader has had no recent contact with another node that clients can reach";
     case TransferStatus::kBusy:
       return "another leadership transfer is in progress; try again";
     case TransferStatus::kTimedOut:

@@ -99,5 +99,71 @@ TEST_F(ChoiceOfLeader, ATransferWaitsForSlowDisksAndLinks) {
   EXPECT_EQ(Elections(), 1u);
 }
 
+// A firewall passes only the peer port of one follower, in both directions.
+class FirewalledFollower : public ChoiceOfLeader {
+ protected:
+  FirewalledFollower() {
+    Probe(first_, other_, "");
+    Probe(other_, first_, "");
+    for (const int id : {first_, other_}) {
+      Probe(id, hidden_, "timed out");
+      Probe(hidden_, id, "timed out");
+    }
+    env_.RunFor(2'000);
+  }
+  void Probe(int from, int to, const char* error) {
+    env_.node(from).OnAddressProbed(env_.options(to).node_id, error);
+  }
+
+  const int hidden_ = OtherThan(first_);
+  const int other_ = OtherThan(first_, hidden_);
+};
+
+TEST_F(FirewalledFollower, GetsNoLeadershipWhileTheOtherFollowerIsDown) {
+  env_.Crash(other_);
+  env_.RunFor(30'000);
+  TestClient admin(env_, first_);
+  const auto reply = admin.Call<pb::TransferLeadershipReply>(Opcode::kTransferLeadership,
+                                                             pb::TransferLeadershipRequest());
+  EXPECT_EQ(reply.result(), pb::TRANSFER_RESULT_NOBODY);
+  EXPECT_EQ(Elections(), 0u);
+}
+
+TEST_F(FirewalledFollower, DoesNotSucceedAStoppingLeader) {
+  env_.node(first_).OnStop();
+  env_.RunFor(1'000);
+  EXPECT_EQ(env_.leader(), other_);
+  EXPECT_FALSE(env_.Noted(hidden_, "elected leader"));
+}
+
+TEST_F(FirewalledFollower, PassesTheLeadershipOnEvenIfTheOnlyWitnessIsDown) {
+  TransferTo(hidden_);
+  env_.Crash(first_);
+  env_.RunFor(2'000);
+  EXPECT_EQ(env_.leader(), other_);
+}
+
+TEST_F(ChoiceOfLeader, AFarLeaderLeavesOnlyForANodeThatIsKnownToBeReachable) {
+  const int other = OtherThan(first_);
+  env_.node(other).OnAddressProbed(env_.options(first_).node_id, "");
+  env_.SetDistanceMs(first_, 75);
+  env_.RunFor(30'000);
+  EXPECT_EQ(Elections(), 0u);
+  env_.node(first_).OnAddressProbed(env_.options(other).node_id, "");
+  env_.RunFor(10'000);
+  EXPECT_EQ(env_.leader(), other);
+}
+
+TEST_F(ChoiceOfLeader, AFarLeaderLeavesIfTheNodesAreKeptOutOfTheClientsNetwork) {
+  for (int id = 1; id <= 3; ++id) {
+    for (const state::Member& peer : env_.node(id).peers()) {
+      env_.node(id).OnAddressProbed(peer.node_id, "timed out");
+    }
+  }
+  env_.SetDistanceMs(first_, 75);
+  env_.RunFor(30'000);
+  EXPECT_EQ(Elections(), 1u);
+}
+
 }  // namespace
 }  // namespace lockd::node
