@@ -106,7 +106,12 @@ void LeaderChoice::OnMeasured() {
   const int64_t passed_ns = context_.now - std::exchange(measured_at_, context_.now);
   if (!context_.is_serving) {
     evidence_ns_ = 0;
+    followed_at_ = context_.now;
     return;
+  }
+  if (context_.now >= AddMs(followed_at_, kRecoveryMs) &&
+      IsClearlyWorse({.majority_ms = remembered_ms_}, {.majority_ms = majority_ms_})) {
+    memory_ms_ = 0;
   }
   evidence_ns_ =
       std::clamp<int64_t>(evidence_ns_ + (IsSlowerThanAnother() ? passed_ns : -passed_ns), 0,
@@ -164,7 +169,8 @@ void LeaderChoice::OnLeaving(NodeId successor) {
   if (evidence_ns_ == 0) return;
   // If leading is what makes a node slow, it must not look better again as a follower.
   remembered_ms_ = majority_ms_;
-  remembered_until_ = AddMs(context_.now, kMemoryMs);
+  memory_ms_ = std::clamp(4 * memory_ms_, kMemoryMsMin, kMemoryMsMax);
+  remembered_until_ = AddMs(context_.now, memory_ms_);
 }
 
 std::string LeaderChoice::WhyLeaving(NodeId successor) const {

@@ -60,8 +60,11 @@ class LeaderChoice {
  private:
   // How long a leader must have been slower. It gives the peers time to notice a common slowdown.
   static constexpr int64_t kEvidenceMs = 5'000;
-  // For this long, a node that left because it was slow reports the delay that it had as the leader.
-  static constexpr int64_t kMemoryMs = 600'000;
+  // A node that left because it was slow reports for a while the delay that it had as the leader.
+  // That time grows with each departure, until the node has led for kRecoveryMs without the delay.
+  static constexpr int64_t kMemoryMsMin = 40'000;
+  static constexpr int64_t kMemoryMsMax = 600'000;
+  static constexpr int64_t kRecoveryMs = 20'000;
   // Several times the longest loop iteration, so that the load of clients stays below it.
   static constexpr int64_t kMarginMsMin = 20;
   // A node that lacks only this many committed entries can take over at once.
@@ -87,9 +90,11 @@ class LeaderChoice {
   const ClientAddresses& addresses_;
   int64_t majority_ms_ = 0;  // as in Fitness
   LocalTime measured_at_;
+  LocalTime followed_at_;  // the last measurement at which this node was not the leader
   int64_t evidence_ns_ =
       0;  // grows while this leader is slower than another node, and else shrinks
   int64_t remembered_ms_ = 0;
+  int64_t memory_ms_ = 0;  // for how long it is reported
   LocalTime remembered_until_;
   // An operator's latest choice. If it is this node, the operator has accepted its delay of that time.
   NodeId chosen_;

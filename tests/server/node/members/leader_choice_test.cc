@@ -60,12 +60,41 @@ TEST_F(ChoiceOfLeader, AFarLeaderStaysIfEveryMajorityNeedsIt) {
   EXPECT_EQ(Elections(), 0u);
 }
 
-TEST_F(ChoiceOfLeader, ADelayThatFollowsTheLeadershipTriesEachNodeOnce) {
-  for (int second = 0; second < 120; ++second) {
-    for (int id = 1; id <= 3; ++id) env_.SetDistanceMs(id, id == env_.leader() ? 40 : 0);
-    env_.RunFor(1'000);
+TEST_F(ChoiceOfLeader, ADelayThatFollowsTheLeadershipMovesItLessAndLessOften) {
+  const auto elections_in = [this](int seconds) {
+    const uint64_t before = Elections();
+    for (int second = 0; second < seconds; ++second) {
+      for (int id = 1; id <= 3; ++id) env_.SetDistanceMs(id, id == env_.leader() ? 40 : 0);
+      env_.RunFor(1'000);
+    }
+    return Elections() - before;
+  };
+  EXPECT_EQ(elections_in(40), 2u);
+  EXPECT_LE(elections_in(260), 6u);
+  EXPECT_LE(elections_in(600), 3u);
+}
+
+TEST_F(ChoiceOfLeader, ANearNodeLeadsAgainWithinAMinuteOfItsSlowLinks) {
+  const int far = OtherThan(first_);
+  env_.SetDistanceMs(far, 25);
+  const auto slow_down_the_leader = [this] {
+    const int leader = env_.leader();
+    env_.SetDistanceMs(leader, 150);
+    env_.RunFor(12'000);
+    env_.SetDistanceMs(leader, 0);
+  };
+  for (int round = 0; round < 2; ++round) {
+    env_.RunFor(20'000);
+    slow_down_the_leader();
+    env_.RunFor(10'000);
+    ASSERT_NE(env_.leader(), far);
+    slow_down_the_leader();
+    ASSERT_EQ(env_.leader(), far);
+    const uint64_t before = Elections();
+    env_.RunFor(45'000);
+    EXPECT_NE(env_.leader(), far);
+    EXPECT_EQ(Elections() - before, 1u);
   }
-  EXPECT_EQ(Elections(), 2u);
 }
 
 TEST_F(ChoiceOfLeader, AnOperatorsChoiceStandsUntilItGetsClearlyWorse) {
