@@ -38,6 +38,7 @@ inline constexpr uint64_t kClientFeatureRelay = 16;
 inline constexpr uint64_t kPeerFeatureDigests = 1;  // digest-report, digest-verdict
 inline constexpr uint64_t kPeerFeatureOnlyTls = 2;  // it refuses plain connections
 inline constexpr uint64_t kPeerFeatureProbes = 4;   // probe
+inline constexpr uint64_t kPeerFeatureRelays = 8;   // its peer port accepts relays
 
 // A request and its reply have the same opcode; a reply carries kFlagReply. Numbers never change
 // meaning and are never re-used.

@@ -125,6 +125,10 @@ void LimitUnacknowledgedTime(int socket, int limit_ms) {
   SetOption(socket, IPPROTO_TCP, TCP_USER_TIMEOUT, limit_ms);
 }
 
+void DeferAccept(int listener, int silence_s) {
+  SetOption(listener, IPPROTO_TCP, TCP_DEFER_ACCEPT, silence_s);
+}
+
 int OpenPollSet() {
   return epoll_create1(EPOLL_CLOEXEC);
 }

@@ -60,6 +60,8 @@ void CloseDescriptorsFrom(int first);
 void ProbeIdleSocket(int socket, int idle_s, int interval_s, std::optional<int> count = {});
 // Fails the connection if data or a probe stays unacknowledged for this long.
 void LimitUnacknowledgedTime(int socket, int limit_ms);
+// Lets a listener accept a connection only when it has sent data, or has been silent for this long.
+void DeferAccept(int listener, int silence_s);
 
 // ---- Sets of descriptors. A set is itself readable while one of its descriptors is ready.
 

@@ -20,15 +20,17 @@ ClientConnections::~ClientConnections() {
   CloseAll();
 }
 
-void ClientConnections::Accept(tcp::socket socket) {
+void ClientConnections::Accept(tcp::socket socket, bool wants_node) {
   if (*open_sockets_ >= limits_.connections_max + limits_.lingering_max)
     return;  // closed by its destructor
   if (handshakes_ == nullptr) {
     Admit({std::move(socket)});
     return;
   }
-  handshakes_->Accept(std::move(socket), {},
-                      [this](SecuredSocket secured) { Admit(std::move(secured)); });
+  handshakes_->Accept(
+      std::move(socket),
+      {.wants_node = wants_node, .cluster_name = handshakes_->settings().node.cluster_name},
+      [this](SecuredSocket secured) { Admit(std::move(secured)); });
 }
 
 void ClientConnections::Admit(SecuredSocket socket) {

@@ -48,7 +48,8 @@ class ClientConnections final : public FrameConnectionHandler {
   void Secure(Handshakes* handshakes) { handshakes_ = handshakes; }
   ~ClientConnections();
 
-  void Accept(boost::asio::ip::tcp::socket socket);
+  // With TLS, `wants_node` admits only a node of this cluster.
+  void Accept(boost::asio::ip::tcp::socket socket, bool wants_node = false);
   // Delivers the input of paused connections, as far as the node admits it in this iteration.
   void ResumePaused();
   void Carry(const node::ClientOutput& output);

@@ -23,6 +23,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -107,6 +108,9 @@ class FrameConnection : public std::enable_shared_from_this<FrameConnection> {
 
   [[nodiscard]] uint64_t id() const { return id_; }
   [[nodiscard]] std::string remote_address() const;
+  [[nodiscard]] std::optional<boost::asio::ip::tcp::endpoint> remote_endpoint() const {
+    return socket_.remote_endpoint();
+  }
   // Who the other side is, by its certificate. Null: plain TCP.
   [[nodiscard]] const tls::TlsPeer* tls_peer() const {
     return codec_ == nullptr ? nullptr : &codec_->peer();

@@ -90,6 +90,7 @@ class Handshakes::Attempt : public std::enable_shared_from_this<Attempt> {
     (void)TryForConnection([&] { on_done(std::move(result)); });
   }
   void Abandon() {
+    address_.clear();  // It is not a failure.
     on_done_ = [](const absl::StatusOr<SecuredSocket>&) {};
     End(absl::CancelledError());
   }
@@ -298,11 +299,16 @@ void Handshakes::Accept(tcp::socket socket, tls::TlsRules rules,
         });
 }
 
-void Handshakes::Connect(tcp::socket socket, tls::TlsRules rules, OnDone on_done) {
-  Begin(std::move(socket), std::move(rules), true, std::move(on_done));
+uint64_t Handshakes::Connect(tcp::socket socket, tls::TlsRules rules, OnDone on_done) {
+  return Begin(std::move(socket), std::move(rules), true, std::move(on_done));
 }
 
-void Handshakes::Begin(tcp::socket socket, tls::TlsRules rules, bool is_client, OnDone on_done) {
+void Handshakes::Cancel(uint64_t id) {
+  if (const auto found = attempts_.find(id); found != attempts_.end()) found->second->Abandon();
+}
+
+uint64_t Handshakes::Begin(tcp::socket socket, tls::TlsRules rules, bool is_client,
+                           OnDone on_done) {
   // Established connections and handshakes share `under_way_max` slots. If the handshakes fill the
   // slots that are left, one is evicted. The exception is when established connections use all
   // slots: no new client can be served then, so eviction starts only at `under_way_max` handshakes.
@@ -313,13 +319,14 @@ void Handshakes::Begin(tcp::socket socket, tls::TlsRules rules, bool is_client, 
   }
   if (attempts_.size() >= limits_.under_way_max) {
     Refuse(std::move(socket), std::move(on_done));
-    return;
+    return 0;
   }
   const uint64_t id = ++last_id_;
   const auto attempt = std::make_shared<Attempt>(this, id, std::move(socket), std::move(rules),
                                                  is_client, std::move(on_done));
   attempts_.emplace(id, attempt);
   attempt->Start();
+  return id;
 }
 
 void Handshakes::Dispatch() {
@@ -358,10 +365,7 @@ void Handshakes::Refuse(tcp::socket socket, OnDone on_done) {
 
 void Handshakes::CloseAll() {
   is_open_ = nullptr;
-  while (!attempts_.empty()) {
-    const std::shared_ptr<Attempt> attempt = attempts_.begin()->second;
-    attempt->Abandon();
-  }
+  while (!attempts_.empty()) Cancel(attempts_.begin()->first);
 }
 
 void Handshakes::Count(const absl::StatusOr<SecuredSocket>& result) {

@@ -74,7 +74,10 @@ class Handshakes {
   // not TLS, the socket is passed on without a codec, and the caller decides whether to serve it.
   void Accept(boost::asio::ip::tcp::socket socket, tls::TlsRules rules,
               std::function<void(SecuredSocket)> on_admitted);
-  void Connect(boost::asio::ip::tcp::socket socket, tls::TlsRules rules, OnDone on_done);
+  // Starts an outbound handshake, and returns its id.
+  uint64_t Connect(boost::asio::ip::tcp::socket socket, tls::TlsRules rules, OnDone on_done);
+  // Closes the socket of a handshake without a callback. Does nothing if the handshake has ended.
+  void Cancel(uint64_t id);
   // Closes all sockets. No callback runs afterwards.
   void CloseAll();
 
@@ -89,8 +92,9 @@ class Handshakes {
  private:
   class Attempt;
 
-  void Begin(boost::asio::ip::tcp::socket socket, tls::TlsRules rules, bool is_client,
-             OnDone on_done);
+  // Returns the id of the handshake, or zero if it is refused.
+  uint64_t Begin(boost::asio::ip::tcp::socket socket, tls::TlsRules rules, bool is_client,
+                 OnDone on_done);
   // Passes queued handshakes to the workers while they have capacity.
   void Dispatch();
   // Evicts one handshake. Returns false if none can be evicted.

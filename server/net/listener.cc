@@ -9,6 +9,7 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "protocol/base/shortage.h"
+#include "protocol/base/system.h"
 #include "protocol/net/names.h"
 #include "server/net/connection_errors.h"
 
@@ -125,6 +126,10 @@ absl::Status Listener::Open(const HostPort& address, Mode mode) {
   }
   if (IsShortage(error.value())) return absl::FailedPreconditionError(what + error.message());
   return absl::InvalidArgumentError(what + error.message());
+}
+
+void Listener::AwaitFirstBytes() {
+  sys::DeferAccept(acceptor_.native_handle(), /*silence_s=*/3);
 }
 
 void Listener::Start(OnAccepted on_accepted) {

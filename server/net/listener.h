@@ -47,6 +47,8 @@ class Listener {
   // interface has the address or the system lacks resources, and InvalidArgument for other errors. If the host is a name, the
   // call can block and fail as Resolve does.
   [[nodiscard]] absl::Status Open(const HostPort& address, Mode mode = Mode::kListen);
+  // From now on, a connection is accepted when its first bytes have arrived, or after 3 s.
+  void AwaitFirstBytes();
   // Calls `on_accepted` for each connection, from the loop, until Close.
   void Start(OnAccepted on_accepted);
   void Close();

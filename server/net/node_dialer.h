@@ -11,8 +11,11 @@
 #include <boost/asio/io_context.hpp>
 #include <boost/system/error_code.hpp>
 #include <chrono>
+#include <cstdint>
 #include <functional>
 #include <memory>
+#include <string>
+#include <utility>
 
 #include "protocol/base/text.h"
 #include "protocol/net/dialer.h"
@@ -34,6 +37,8 @@ class NodeDialer : public std::enable_shared_from_this<NodeDialer> {
 
   // See DialOptions::rounds.
   void set_rounds(int rounds) { rounds_ = rounds; }
+  // Sets a few bytes that are sent unencrypted before anything else.
+  void set_preface(std::string preface) { preface_ = std::move(preface); }
   // See Dialer::Start.
   void Start(const HostPort& address, const Dialer::Endpoint& after, OnDone on_done);
   void Cancel();
@@ -43,9 +48,8 @@ class NodeDialer : public std::enable_shared_from_this<NodeDialer> {
   [[nodiscard]] const Dialer::Endpoint& endpoint() const { return endpoint_; }
 
  private:
-  std::shared_ptr<Dialer> MakeDialer();
-  void OnConnected(boost::asio::ip::tcp::socket socket);
-  void DialPlain();
+  void Dial(const HostPort& address, const Dialer::Endpoint& after, bool uses_tls);
+  void Secure(boost::asio::ip::tcp::socket socket);
   void Finish(const boost::system::error_code& error, SecuredSocket socket);
   void Fail(const boost::system::error_code& error);
 
@@ -56,7 +60,9 @@ class NodeDialer : public std::enable_shared_from_this<NodeDialer> {
   const tls::TlsRules rules_;
 
   int rounds_ = 1;
+  std::string preface_;
   std::shared_ptr<Dialer> dialer_;
+  uint64_t handshake_ = 0;
   Dialer::Endpoint endpoint_;
   OnDone on_done_;  // empty after completion or Cancel
 };

@@ -112,10 +112,11 @@ void NodeRunner::Start(std::unique_ptr<node::Node> node, storage::FileSystem* fi
   clients_ = std::make_unique<ClientConnections>(options_.client_limits, node_.get(), &read_buffer_,
                                                  on_input);
   inner_client_ = std::make_unique<InnerClient>(node_.get(), on_input);
-  relays_ = std::make_unique<RelayConnections>(
-      io_, options_.client_limits, clients_->open_sockets(), node_.get(), &read_buffer_, on_input);
   peers_ = std::make_unique<PeerTransport>(io_, options_.peer_limits, node_.get(), &read_buffer_,
                                            on_input);
+  relays_ =
+      std::make_unique<RelayConnections>(io_, options_.client_limits, clients_->open_sockets(),
+                                         node_.get(), peers_.get(), &read_buffer_, on_input);
   probes_ = std::make_unique<AddressProbes>(io_, client_listener_.endpoint(),
                                             [this](NodeId member, std::string error) {
                                               node_->OnAddressProbed(member, std::move(error));
@@ -125,7 +126,14 @@ void NodeRunner::Start(std::unique_ptr<node::Node> node, storage::FileSystem* fi
     ++accepted_;
     clients_->Accept(std::move(socket));
   });
-  peer_listener_.Start([this](asio::ip::tcp::socket socket) { peers_->Accept(std::move(socket)); });
+  peer_listener_.AwaitFirstBytes();
+  peer_listener_.Start([this](asio::ip::tcp::socket socket) {
+    if (TakeRelayPreface(socket)) {
+      clients_->Accept(std::move(socket), /*wants_node=*/true);
+    } else {
+      peers_->Accept(std::move(socket));
+    }
+  });
   ScheduleTurn();
 }
 

@@ -177,8 +177,8 @@ class NodeRunner {
   std::unique_ptr<DiskWatch> disk_watch_;
   std::unique_ptr<ClientConnections> clients_;
   std::unique_ptr<InnerClient> inner_client_;
-  std::unique_ptr<RelayConnections> relays_;
   std::unique_ptr<PeerTransport> peers_;
+  std::unique_ptr<RelayConnections> relays_;
   std::unique_ptr<TrustSweep> trust_sweep_;  // null without TLS
   std::unique_ptr<AddressProbes> probes_;
 

@@ -157,6 +157,14 @@ void PeerTransport::AppendTo(FrameConnections* all) const {
   for (const auto& [link, connection] : links_) all->emplace_back(connection);
 }
 
+std::optional<HostPort> PeerTransport::RemoteOf(PeerLinkId link) const {
+  const auto found = links_.find(link);
+  if (found == links_.end()) return std::nullopt;
+  const std::optional<tcp::endpoint> remote = found->second->remote_endpoint();
+  if (!remote) return std::nullopt;
+  return HostPort{remote->address().to_string(), remote->port()};
+}
+
 void PeerTransport::OnConnectionFrame(FrameConnection& connection, const FrameView& frame) {
   if (frame.header.opcode == Opcode::kHello && IsImpostor(connection.tls_peer(), frame)) {
     OnConnectionGarbage(connection,

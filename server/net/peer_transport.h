@@ -16,9 +16,11 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "absl/container/flat_hash_map.h"
+#include "protocol/base/text.h"
 #include "protocol/net/dialer.h"
 #include "server/net/frame_connection.h"
 #include "server/net/handshakes.h"
@@ -49,6 +51,8 @@ class PeerTransport final : public FrameConnectionHandler {
   void Carry(const node::PeerOutput& output);
   void CloseAll();
   void AppendTo(FrameConnections* all) const;
+  // Returns the other end of a link, or nullopt if the link is gone.
+  [[nodiscard]] std::optional<HostPort> RemoteOf(node::PeerLinkId link) const;
 
  private:
   // The way to one other node.

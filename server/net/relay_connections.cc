@@ -1,5 +1,9 @@
 #include "server/net/relay_connections.h"
 
+#include <array>
+#include <boost/asio/buffer.hpp>
+#include <optional>
+#include <string_view>
 #include <utility>
 
 #include "protocol/base/text.h"
@@ -10,13 +14,31 @@ namespace lockd::net {
 using boost::system::error_code;
 using node::RelayId;
 
+namespace {
+
+// Neither a TLS record nor a frame begins like this.
+constexpr std::string_view kRelayPreface = "LOCKDRL1";
+
+}  // namespace
+
+bool TakeRelayPreface(boost::asio::ip::tcp::socket& socket) {
+  std::array<char, kRelayPreface.size()> first{};
+  error_code error;
+  if (socket.available(error) < first.size()) return false;
+  socket.receive(boost::asio::buffer(first), boost::asio::socket_base::message_peek, error);
+  if (std::string_view(first.data(), first.size()) != kRelayPreface) return false;
+  return socket.read_some(boost::asio::buffer(first), error) == first.size();
+}
+
 RelayConnections::RelayConnections(boost::asio::io_context* io, const ClientLimits& limits,
                                    std::shared_ptr<size_t> open_sockets, node::Node* node,
-                                   std::vector<char>* read_buffer, std::function<void()> on_input)
+                                   const PeerTransport* peers, std::vector<char>* read_buffer,
+                                   std::function<void()> on_input)
     : io_(io),
       limits_(limits),
       open_sockets_(std::move(open_sockets)),
       node_(node),
+      peers_(peers),
       read_buffer_(read_buffer),
       on_input_(std::move(on_input)) {}
 
@@ -25,7 +47,7 @@ RelayConnections::~RelayConnections() {
 }
 
 void RelayConnections::Carry(const node::RelayOutput& output) {
-  if (!output.address.empty()) Dial(output.relay, output.address);
+  if (!output.address.empty()) Dial(output);
   const auto found = relays_.find(output.relay);
   if (found == relays_.end()) return;  // closed earlier in this loop iteration
   Relay& relay = found->second;
@@ -38,9 +60,12 @@ void RelayConnections::Carry(const node::RelayOutput& output) {
   }
 }
 
-void RelayConnections::Dial(RelayId id, const std::string& address) {
+void RelayConnections::Dial(const node::RelayOutput& output) {
+  const RelayId id = output.relay;
   Relay& relay = relays_[id];
-  const absl::StatusOr<HostPort> parsed = ParseHostPort(address);
+  // The address of a working link needs no name server.
+  const std::optional<HostPort> peer_port = peers_->RemoteOf(output.beside);
+  const absl::StatusOr<HostPort> parsed = peer_port ? *peer_port : ParseHostPort(output.address);
   if (!parsed.ok() || *open_sockets_ >= limits_.connections_max) {
     Lose(id);
     return;
@@ -50,6 +75,7 @@ void RelayConnections::Dial(RelayId id, const std::string& address) {
   ++*open_sockets_;  // counts the dial; the connection later counts itself
   relay.dialer =
       std::make_shared<NodeDialer>(io_, names_, kDialTimeout, handshakes_, std::move(rules));
+  if (peer_port) relay.dialer->set_preface(std::string(kRelayPreface));
   relay.dialer->Start(*parsed, {}, [this, id](const error_code& error, SecuredSocket socket) {
     OnDialled(id, error, std::move(socket));
   });

@@ -1,6 +1,10 @@
 // RelayConnections holds the connections on which this node forwards the requests of clients
-// to the leader's client port, one connection per client. The node decides when to open and close
-// them (server/node/requests/relays.h).
+// to the leader, one connection per client. The node decides when to open and close them
+// (server/node/requests/relays.h).
+//
+// A relay to the peer port begins with a preface, before TLS. The leader then treats it as a client
+// connection from the start, so no crowd of relays takes the places or the handshake thread of the
+// links between nodes.
 //
 // Relay connections and client connections count towards the same limit.
 //
@@ -9,6 +13,7 @@
 #define LOCKD_SERVER_NET_RELAY_CONNECTIONS_H_
 
 #include <boost/asio/io_context.hpp>
+#include <boost/asio/ip/tcp.hpp>
 #include <boost/system/error_code.hpp>
 #include <chrono>
 #include <cstddef>
@@ -23,17 +28,23 @@
 #include "server/net/frame_connection.h"
 #include "server/net/handshakes.h"
 #include "server/net/node_dialer.h"
+#include "server/net/peer_transport.h"
 #include "server/net/secured_socket.h"
 #include "server/node/node.h"
 
 namespace lockd::net {
+
+// Returns true, and consumes the preface, if a new connection to the peer port is a relay. Its first
+// bytes must have arrived (Listener::AwaitFirstBytes).
+[[nodiscard]] bool TakeRelayPreface(boost::asio::ip::tcp::socket& socket);
 
 class RelayConnections final : public FrameConnectionHandler {
  public:
   // `open_sockets` is the counter that `limits` applies to. All pointers must outlive this object.
   RelayConnections(boost::asio::io_context* io, const ClientLimits& limits,
                    std::shared_ptr<size_t> open_sockets, node::Node* node,
-                   std::vector<char>* read_buffer, std::function<void()> on_input);
+                   const PeerTransport* peers, std::vector<char>* read_buffer,
+                   std::function<void()> on_input);
   ~RelayConnections();
   // Enables TLS for relays that are opened from now on.
   void Secure(Handshakes* handshakes) { handshakes_ = handshakes; }
@@ -55,7 +66,7 @@ class RelayConnections final : public FrameConnectionHandler {
   void OnConnectionClosed(FrameConnection& connection) override;
   size_t FrameBytesMax(FrameConnection& connection) override;
 
-  void Dial(node::RelayId id, const std::string& address);
+  void Dial(const node::RelayOutput& output);
   void OnDialled(node::RelayId id, const boost::system::error_code& error, SecuredSocket socket);
   void Close(node::RelayId id);
   // Closes the relay and notifies the node.
@@ -68,6 +79,7 @@ class RelayConnections final : public FrameConnectionHandler {
   const ClientLimits limits_;
   const std::shared_ptr<size_t> open_sockets_;
   node::Node* const node_;
+  const PeerTransport* const peers_;
   std::vector<char>* const read_buffer_;
   const std::function<void()> on_input_;
 

@@ -80,7 +80,7 @@ class Node {
   [[nodiscard]] bool AdmitsClientInput(ConnectionId connection);
   [[nodiscard]] std::optional<ConnectionId> NextClientToResume();
 
-  // -- connections to the leader's client port, as NodeActions::relays asks for --
+  // -- connections to the leader, as NodeActions::relays asks for --
   void OnRelayFrame(RelayId relay, const FrameView& frame);
   // It could not be made, or is broken or closed. Not called for those that the node itself closed.
   void OnRelayClosed(RelayId relay);

@@ -93,8 +93,8 @@ class Node::Impl {
   NodeContext context;
   ClientLinks connections{context};
   Intake intake{context.budget};
-  Relays relays{context, connections};
   PeerLinks peer_links{context.options, context.formation, context.outbox};
+  Relays relays{context, connections, peer_links};
 
  private:
   [[nodiscard]] raft::Raft& raft() { return *context.raft; }

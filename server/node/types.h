@@ -91,7 +91,7 @@ struct NodeOptions {
   std::string version;  // shown in status
   // Bits of PeerHello.features: what this node names in its hellos, sends and understands. Without
   // the newest one it behaves as a node of the version before that, for tests of upgrades.
-  uint64_t peer_features = kPeerFeatureDigests | kPeerFeatureProbes;
+  uint64_t peer_features = kPeerFeatureDigests | kPeerFeatureProbes | kPeerFeatureRelays;
   // The highest feature level that this node's cluster may have, at most state::kFeatureLevelMax. A
   // lower one holds the cluster back, as an older version of lockd does.
   uint32_t feature_level_max = state::kFeatureLevelMax;
@@ -196,6 +196,8 @@ struct PeerOutput {
 struct RelayOutput {
   RelayId relay;
   std::string address;  // not empty: it is to be dialled; what is sent waits until it is made
+  // If not zero, the relay goes to the peer port at the other end of this link, and not to `address`.
+  PeerLinkId beside{};
   std::string bytes;
   bool close = false;
 };

@@ -158,6 +158,7 @@ TEST(HostileFlood, MoreConnectionsThanDescriptorsDoNotStopTheLog) {
   for (int i = 0; i < 400; ++i) {
     flood.push_back(std::make_unique<RawConnection>(i % 2 == 0 ? cluster.client_port(0)
                                                                : cluster.peer_port(0)));
+    flood.back()->Send("\x40");  // The peer port does not accept a silent connection at once.
   }
   for (int i = 0; i < 100; ++i) {
     AcquireResult result = session->Acquire(absl::StrCat(i, std::string(1'000, '.')));
@@ -193,6 +194,7 @@ TEST(HostileFlood, StrangersOnThePeerPortDoNotKeepAMemberOut) {
   std::vector<std::unique_ptr<RawConnection>> strangers;
   for (int i = 0; i < 200; ++i) {
     strangers.push_back(std::make_unique<RawConnection>(cluster.peer_port(leader)));
+    strangers.back()->Send("\x40");  // The port does not accept a silent connection at once.
   }
   cluster.Kill(other);
   cluster.Start(follower);

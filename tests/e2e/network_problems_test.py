@@ -7,7 +7,7 @@ import time
 import unittest
 
 import lockd
-from nodes import BIN, TIMEOUT, Cluster, eventually
+from nodes import BIN, TIMEOUT, Cluster, SecureCluster, eventually, free_address
 from problems_test import SMALL, ProblemTestCase, connect, problems
 
 CLONE_NEWNET = 0x40000000
@@ -79,6 +79,19 @@ class NetworkTest(ProblemTestCase):
             self.expect(cluster, other, "address_unreachable", 200, False)
             self.assertNotIn("transferring leadership", cluster.log(leader))
             self.assertTrue(job.held)
+
+    def test_a_leader_behind_a_firewall_serves_through_its_peer_port(self):
+        """No node reaches a client port, so the leadership cannot move."""
+        for kind in (Cluster, SecureCluster):
+            with self.subTest(kind.__name__):
+                cluster = kind(self, 3, SMALL, "--election-timeout-min=2s", "--election-timeout-max=3s")
+                for node in range(3):
+                    cluster.stop(node)
+                for node in range(3):
+                    cluster.start(node, f"--client-advertise={free_address(self)}")
+                leader = cluster.leader()
+                drop(f"tcp dport {port(cluster.endpoints[leader])}")
+                cluster.ask(f"--endpoints={cluster.endpoints[(leader + 1) % 3]}", "lock", "a", "--", "true")
 
     def test_an_address_leads_back_to_the_node_that_dials_it(self):
         """Between machines, 127.0.0.1 has this effect."""

@@ -87,6 +87,16 @@ class UnauthenticatedPeersTest(WithGoodClient):
         self.assertRaises(OSError, greet_as_node_of, "other")
         self.assertTrue(eventually(lambda: "for nodes of cluster other, but this cluster is lockd" in self.cluster.log(0)))
 
+    def test_only_a_node_can_open_a_relay_to_the_peer_port(self) -> None:
+        def open_relay(who: str) -> None:
+            with dial(self.cluster.peers[0]) as plain:
+                plain.sendall(b"LOCKDRL1")
+                RawConnection(plain, self.cluster.tls(who)).close()
+
+        open_relay("node")
+        for who in ("admin", "anonymous"):
+            self.assertRaises(OSError, open_relay, who)
+
     def test_an_oversized_policy_is_refused_by_the_node(self) -> None:
         request = pb.SetPolicyRequest()
         request.policy.rules.add(who=[b"admin"], may=[b"policy"], names=[b"x" * 1000] * 60)

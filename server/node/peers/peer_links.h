@@ -98,6 +98,8 @@ class PeerLinks {
   // Of this node and those that it has a link with; zero: all have this bit of PeerHello.features.
   [[nodiscard]] NodeId FirstWithout(uint64_t feature) const;
   [[nodiscard]] bool IsLinked(NodeId peer) const { return LinkTo(peer) != links_.end(); }
+  // Returns the link that this node has dialled to `peer`, if that port accepts relays, or zero.
+  [[nodiscard]] PeerLinkId LinkForRelaysTo(NodeId peer) const;
 
   // -- For health reports --
   // Returns true if a link with `peer`, in either direction, has passed the hello.

@@ -122,7 +122,7 @@ Relays::Place Relays::PlaceOf(ConnectionId client, const pb::LeaderHint& leader)
   hello.set_relayed_address(credentials.address);
   hello.set_relayed_is_encrypted(credentials.is_encrypted);
   hello.set_trace_id(links_.TraceIdOf(client));
-  context_.outbox.DialRelay(id, leader.client_address());
+  context_.outbox.DialRelay(id, leader.client_address(), peer_links_.LinkForRelaysTo(leader_));
   context_.outbox.SendToRelay(id, {.opcode = Opcode::kHello}, hello.SerializeAsString());
   return relays_.emplace(id, Relay{.client = client, .held = {}, .requests = {}}).first;
 }

@@ -1,8 +1,11 @@
 // Relays forwards the requests of clients to the leader while this node is not the leader. A client
 // asks for that in its hello, with kClientFeatureSimple or kClientFeatureRelay.
 //
-//   client ── this node ── the leader's client port
+//   client ── this node ── the leader
 //              one connection for each client
+//
+// A relay dials the leader's peer port, because no other address is sure to work between nodes. It
+// dials the client address only if the leader is too old for that, or has no link with this node.
 //
 // Requests that need the leader, their replies and pushes are forwarded unchanged. If the leader
 // changes or disconnects, pending requests fail with NOT_LEADER, and the client must attach its
@@ -26,6 +29,7 @@
 #include "protocol/frame.h"
 #include "protocol/lock.pb.h"
 #include "server/node/context.h"
+#include "server/node/peers/peer_links.h"
 #include "server/node/requests/client_links.h"
 #include "server/node/requests/pending_requests.h"
 #include "server/node/types.h"
@@ -37,8 +41,9 @@ namespace lockd::node {
 
 class Relays {
  public:
-  // Both arguments must outlive this object.
-  Relays(NodeContext& context, ClientLinks& links) : context_(context), links_(links) {}
+  // All arguments must outlive this object.
+  Relays(NodeContext& context, ClientLinks& links, const PeerLinks& peer_links)
+      : context_(context), links_(links), peer_links_(peer_links) {}
 
   // Returns true if the request was forwarded or refused. Returns false if the caller must handle
   // it, for example because no relay was requested, no leader is known, or any node can serve it.
@@ -73,6 +78,7 @@ class Relays {
 
   NodeContext& context_;
   ClientLinks& links_;
+  const PeerLinks& peer_links_;
   absl::btree_map<RelayId, Relay> relays_;
   absl::btree_map<ConnectionId, RelayId> relay_of_;
   NodeId leader_;  // the target of all relays

@@ -13,6 +13,7 @@
 
 #include "gtest/gtest.h"
 #include "server/certificates/certificates.h"
+#include "server/net/node_dialer.h"
 #include "tests/server/net/loop_fixture.h"
 
 namespace lockd::net {
@@ -80,6 +81,21 @@ TEST_F(HandshakesTest, InACrowdTheNewestGoesFirstAndAllGetTheirTurn) {
   EXPECT_TRUE(results[30].ok());
   while (*open_sockets_ > 0) io_.run_one();
   EXPECT_FALSE(results[30].ok());
+}
+
+// The kernel of a frozen leader accepts connections, and its followers need their places back.
+TEST_F(HandshakesTest, ACancelledDialFreesItsPlaceAtOnce) {
+  OpenWithCertificates({});
+  const tcp::acceptor frozen(io_, {boost::asio::ip::address_v4::loopback(), 0});
+  const auto dialer =
+      std::make_shared<NodeDialer>(&io_, std::make_shared<Names>(), std::chrono::minutes(1),
+                                   handshakes_.get(), tls::TlsRules{.wants_node = true});
+  dialer->Start({"127.0.0.1", frozen.local_endpoint().port()}, {},
+                [](const boost::system::error_code&, SecuredSocket) { ADD_FAILURE(); });
+  while (*open_sockets_ == 0) io_.run_one();
+  dialer->Cancel();
+  EXPECT_EQ(*open_sockets_, 0u);
+  EXPECT_EQ(handshakes_->counts().failed, 0u);
 }
 
 TEST_F(HandshakesTest, TimeInTheQueueDoesNotCount) {
