@@ -3,17 +3,13 @@
 // A probe sends nothing. The member's kernel completes it, so the result does not depend on the
 // member's load, its connection limit or its TLS settings.
 //
-// After each failure, the probe dials the member's peer address as a control. If that fails too, the
-// whole member or the network is down, which proves nothing about the client address. The control
-// also measures the round trip, so the timeout can be short without mistaking a slow network for a
-// firewall. It has to be short, because holders that cannot reach the leader give up in seconds.
-//
 // Threading: loop only.
 #ifndef LOCKD_SERVER_NET_ADDRESS_PROBES_H_
 #define LOCKD_SERVER_NET_ADDRESS_PROBES_H_
 
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/tcp.hpp>
+#include <chrono>
 #include <functional>
 #include <map>
 #include <memory>
@@ -28,12 +24,12 @@ namespace lockd::net {
 
 class AddressProbes {
  public:
-  // `error` is empty if the address works.
+  // Receives the result of each dial. `error` is empty if the address works.
   using OnResult = std::function<void(NodeId member, std::string error)>;
 
   // `own` is where this node listens for clients. `io` must outlive this object.
   AddressProbes(boost::asio::io_context* io, boost::asio::ip::tcp::endpoint own,
-                OnResult on_result);
+                std::chrono::milliseconds timeout, OnResult on_result);
   ~AddressProbes();
   AddressProbes(const AddressProbes&) = delete;
   AddressProbes& operator=(const AddressProbes&) = delete;
@@ -46,6 +42,7 @@ class AddressProbes {
 
   boost::asio::io_context* const io_;
   const boost::asio::ip::tcp::endpoint own_;
+  const std::chrono::milliseconds timeout_;
   const OnResult on_result_;
   const std::shared_ptr<Names> names_ = std::make_shared<Names>();
   std::map<NodeId, std::shared_ptr<Probe>> probes_;

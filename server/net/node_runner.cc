@@ -117,10 +117,12 @@ void NodeRunner::Start(std::unique_ptr<node::Node> node, storage::FileSystem* fi
   relays_ =
       std::make_unique<RelayConnections>(io_, options_.client_limits, clients_->open_sockets(),
                                          node_.get(), peers_.get(), &read_buffer_, on_input);
-  probes_ = std::make_unique<AddressProbes>(io_, client_listener_.endpoint(),
-                                            [this](NodeId member, std::string error) {
-                                              node_->OnAddressProbed(member, std::move(error));
-                                            });
+  probes_ = std::make_unique<AddressProbes>(
+      io_, client_listener_.endpoint(),
+      std::chrono::milliseconds(options_.peer_limits.connection.silence_ms_max),
+      [this](NodeId member, std::string error) {
+        node_->OnAddressProbed(member, std::move(error));
+      });
   if (identity_ != nullptr) StartTls();
   client_listener_.Start([this](asio::ip::tcp::socket socket) {
     ++accepted_;

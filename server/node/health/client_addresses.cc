@@ -1,5 +1,6 @@
 #include "server/node/health/client_addresses.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -13,17 +14,16 @@ std::vector<ProbeTarget> ClientAddresses::Targets() const {
   std::vector<ProbeTarget> targets;
   for (const state::Member& peer : context_.formation.peers()) {
     if (!peer_links_.HasAnyLink(peer.node_id)) continue;
-    targets.push_back({.node_id = peer.node_id,
-                       .client_address = context_.formation.ClientAddressOf(peer.node_id),
-                       .peer_address = peer.peer_address,
-                       .is_leader = peer.node_id == context_.raft->leader_id()});
+    targets.push_back({peer.node_id, context_.formation.ClientAddressOf(peer.node_id)});
   }
   return targets;
 }
 
 void ClientAddresses::OnProbed(NodeId member, std::string error) {
-  if (Reaches(member) != error.empty()) results_[member].since = context_.now;
-  results_[member].error = std::move(error);
+  Result& result = results_[member];
+  result.failures = error.empty() ? 0 : std::min(result.failures + 1, kFailuresMax);
+  if (error.empty() || result.failures == kFailuresMax) result.works = error.empty();
+  result.error = std::move(error);
 }
 
 void ClientAddresses::OnOverload() {
@@ -47,27 +47,22 @@ void ClientAddresses::Update() {
     }
   }
   if (has_stopped_working && !works) reached_by_.clear();
-  if (is_reachable() || !fails) {
-    hidden_since_.reset();
-  } else if (!hidden_since_) {
-    hidden_since_ = context_.now;
-  }
+  is_hidden_ = fails && !is_reachable();
 }
 
 std::optional<bool> ClientAddresses::Reaches(NodeId member) const {
   const auto found = results_.find(member);
-  if (found == results_.end()) return std::nullopt;
-  return found->second.error.empty();
+  return found == results_.end() ? std::nullopt : found->second.works;
 }
 
 std::string ClientAddresses::Problem() const {
   const std::string& own = context_.options.client_address;
   std::vector<std::string> failures;
-  if (hidden_since_ && context_.now >= AddMs(*hidden_since_, kReportAfterMs)) {
+  if (is_hidden_) {
     failures.push_back("no peer can connect to this node's client address " + own);
   }
   for (const auto& [member, result] : results_) {
-    if (result.error.empty() || context_.now < AddMs(result.since, kReportAfterMs)) continue;
+    if (result.works.value_or(true)) continue;
     const std::string address = context_.formation.ClientAddressOf(member);
     failures.push_back(absl::StrCat("cannot connect to node ", member, " at its client address ",
                                     address, ": ", result.error));

@@ -23,11 +23,11 @@ namespace lockd::node {
 struct NodeContext;
 class PeerLinks;
 
+inline constexpr int64_t kAddressProbeIntervalMs = 1'000;
+
 struct ProbeTarget {
   NodeId node_id;
   std::string client_address;
-  std::string peer_address;
-  bool is_leader = false;
 };
 
 class ClientAddresses {
@@ -39,7 +39,8 @@ class ClientAddresses {
   // -- For the driver --
   // Returns the members that are connected to this node.
   [[nodiscard]] std::vector<ProbeTarget> Targets() const;
-  // `error` is empty if the address works.
+  // Takes the result of one dial, which has the timeout of a silent link. `error` is empty if the
+  // address works.
   void OnProbed(NodeId member, std::string error);
   // Reports that the queue of this node's client port may overflow. Clients can cause that, so this
   // node does not count as hidden for a while.
@@ -52,24 +53,26 @@ class ClientAddresses {
   // What the peers have found out about this node's client address. Until one of them has a
   // result, the node is neither reachable nor hidden.
   [[nodiscard]] bool is_reachable() const { return !reached_by_.empty(); }
-  [[nodiscard]] bool is_hidden() const { return hidden_since_.has_value(); }
+  [[nodiscard]] bool is_hidden() const { return is_hidden_; }
   // Returns the message of the problem `address_unreachable`, or an empty string.
   [[nodiscard]] std::string Problem() const;
 
  private:
-  // A shorter failure may be packet loss, and is not shown to operators.
-  static constexpr int64_t kReportAfterMs = 2'000;
+  // Fewer failures in a row may be packet loss. If the whole member is down or cut off, its links
+  // break before this many, so it gets no verdict.
+  static constexpr int kFailuresMax = 3;
   static constexpr int64_t kOverloadMs = 10'000;
 
   struct Result {
+    std::optional<bool> works;
+    int failures = 0;  // in a row, up to kFailuresMax
     std::string error;
-    LocalTime since;  // when the address began to work or to fail
   };
 
   const NodeContext& context_;
   const PeerLinks& peer_links_;
   std::map<NodeId, Result> results_;
-  std::optional<LocalTime> hidden_since_;
+  bool is_hidden_ = false;
   std::optional<LocalTime> overloaded_at_;
   // The peers that have reached this node. Only a failure of one of them shows that the address has
   // stopped working, because any other peer may itself be behind a firewall.

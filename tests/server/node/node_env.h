@@ -85,6 +85,10 @@ class NodeEnv {
   void Rejoin(int id);
   // Peer frames from and to this node take this much longer from now on.
   void SetDistanceMs(int id, int64_t ms) { machines_.at(id).distance_ms = ms; }
+  // Gives node `from` so many equal results for the client address of `to` that it believes them.
+  void ProbeThrice(int from, int to, const std::string& error) {
+    for (int i = 0; i < 3; ++i) node(from).OnAddressProbed(options(to).node_id, error);
+  }
 
   // -- disks --
   // Before the first Start: log and snapshots of this node are on `disk`, which must outlive the

@@ -53,7 +53,7 @@ class NodeProblems : public ::testing::Test {
   // Reports the same result for the client address of `member` on both other nodes.
   void Probe(int member, const std::string& error) {
     for (int id = 1; id <= 3; ++id) {
-      if (id != member) env_.node(id).OnAddressProbed(env_.options(member).node_id, error);
+      if (id != member) env_.ProbeThrice(id, member, error);
     }
   }
   // Returns in how many of 100 looks, over 20 s, the node reports the problem.
@@ -227,11 +227,23 @@ TEST_F(NodeProblems, AHiddenLeaderLeavesForAReachableNodeUnlessClientsFloodIt) {
 
 TEST_F(NodeProblems, ALeaderStaysIfOnePeerReachesItsClientAddress) {
   for (int id = 1; id <= 3; ++id) Probe(id, "");
-  env_.node(first_).OnAddressProbed(env_.options(leader_).node_id, "refused");
+  env_.ProbeThrice(first_, leader_, "refused");
   env_.RunFor(kNoticedMs);
   EXPECT_THAT(Codes(first_), ElementsAre("address_unreachable"));
   EXPECT_THAT(Codes(leader_), IsEmpty());
   EXPECT_EQ(env_.leader(), leader_);
+}
+
+TEST_F(NodeProblems, TwoFailedProbesInARowMayBePacketLoss) {
+  for (int round = 0; round < 2; ++round) {
+    for (int id = 1; id <= 3; ++id) Probe(id, "");
+    for (const int id : {first_, second_, first_, second_}) {
+      env_.node(id).OnAddressProbed(env_.options(leader_).node_id, "timed out");
+    }
+    env_.RunFor(kNoticedMs);
+    EXPECT_THAT(Codes(first_), IsEmpty());
+    EXPECT_EQ(env_.leader(), leader_);
+  }
 }
 
 TEST_F(NodeProblems, NodesThatNeverReachAnyClientAddressReportItAndKeepTheirLeader) {

@@ -132,16 +132,13 @@ TEST_F(ChoiceOfLeader, ATransferWaitsForSlowDisksAndLinks) {
 class FirewalledFollower : public ChoiceOfLeader {
  protected:
   FirewalledFollower() {
-    Probe(first_, other_, "");
-    Probe(other_, first_, "");
+    env_.ProbeThrice(first_, other_, "");
+    env_.ProbeThrice(other_, first_, "");
     for (const int id : {first_, other_}) {
-      Probe(id, hidden_, "timed out");
-      Probe(hidden_, id, "timed out");
+      env_.ProbeThrice(id, hidden_, "timed out");
+      env_.ProbeThrice(hidden_, id, "timed out");
     }
     env_.RunFor(2'000);
-  }
-  void Probe(int from, int to, const char* error) {
-    env_.node(from).OnAddressProbed(env_.options(to).node_id, error);
   }
 
   const int hidden_ = OtherThan(first_);
@@ -185,9 +182,8 @@ TEST_F(ChoiceOfLeader, AFarLeaderLeavesOnlyForANodeThatIsKnownToBeReachable) {
 
 TEST_F(ChoiceOfLeader, AFarLeaderLeavesIfTheNodesAreKeptOutOfTheClientsNetwork) {
   for (int id = 1; id <= 3; ++id) {
-    for (const state::Member& peer : env_.node(id).peers()) {
-      env_.node(id).OnAddressProbed(peer.node_id, "timed out");
-    }
+    env_.ProbeThrice(id, OtherThan(id), "timed out");
+    env_.ProbeThrice(id, OtherThan(id, OtherThan(id)), "timed out");
   }
   env_.SetDistanceMs(first_, 75);
   env_.RunFor(30'000);
