@@ -43,7 +43,7 @@ void ClientAddresses::Update() {
       reached_by_.insert(peer.node_id);
     } else if (feedback.address_fails && !is_overloaded) {
       fails = true;
-      has_stopped_working |= reached_by_.contains(peer.node_id);
+      has_stopped_working |= reached_by_.erase(peer.node_id) > 0;
     }
   }
   if (has_stopped_working && !works) reached_by_.clear();

@@ -74,7 +74,7 @@ class ClientAddresses {
   std::map<NodeId, Result> results_;
   bool is_hidden_ = false;
   std::optional<LocalTime> overloaded_at_;
-  // The peers that have reached this node. Only a failure of one of them shows that the address has
+  // The peers whose last probe reached this node. Only a failure of one of them shows that the address has
   // stopped working, because any other peer may itself be behind a firewall.
   std::set<NodeId> reached_by_;
 };

@@ -155,6 +155,20 @@ TEST_F(FirewalledFollower, GetsNoLeadershipWhileTheOtherFollowerIsDown) {
   EXPECT_EQ(Elections(), 0u);
 }
 
+TEST_F(FirewalledFollower, IsNoWitnessAlthoughItHasOnceReachedTheLeader) {
+  for (const char* error : {"", "timed out"}) {
+    env_.ProbeThrice(hidden_, first_, error);
+    env_.RunFor(1'000);
+  }
+  env_.Crash(other_);
+  env_.RunFor(1'000);
+  env_.Start(other_);
+  env_.RunFor(1'000);
+  env_.ProbeThrice(first_, other_, "");
+  env_.RunFor(2'000);
+  EXPECT_EQ(Elections(), 0u);
+}
+
 TEST_F(FirewalledFollower, DoesNotSucceedAStoppingLeader) {
   env_.node(first_).OnStop();
   env_.RunFor(1'000);
