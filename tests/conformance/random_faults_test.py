@@ -64,7 +64,8 @@ class BrokenClients(unittest.TestCase):
                  ("ReusesToken", silence, "FAILED: token"),
                  ("ShortensTtl", silence, r"FAILED: .*subject \(direct\)"),
                  # The first episode of this seed stalls the balancer for longer than the TTL.
-                 ("ReportsLossLate", ("--seed=68", "--episodes=1", "--route=direct", "--route=balancer"), "FAILED: overlap")]
+                 ("ReportsLossLate", ("--seed=68", "--episodes=1", "--route=direct", "--route=balancer-only"),
+                  "FAILED: overlap")]
         runs = [self.enterContext(start(f"adapters/broken.py {fault}", *flags)) for fault, flags, _ in cases]
         for run, (fault, _, expected) in zip(runs, cases):
             with self.subTest(fault):
