@@ -14,6 +14,7 @@
 
 #include "protocol/base/random.h"
 #include "tests/sim/client_process.h"
+#include "tests/sim/fault_book.h"
 #include "tests/sim/log_checker.h"
 #include "tests/sim/scheduler.h"
 #include "tests/sim/sim_client.h"
@@ -32,6 +33,7 @@ class Convergence {
     Random& random;
     Scheduler& scheduler;
     SimNetwork& network;
+    FaultBook& faults;
     const std::vector<std::unique_ptr<SimNode>>& nodes;
     const std::vector<std::unique_ptr<SimClient>>& clients;
     const std::vector<std::unique_ptr<SimSimpleClient>>& simple_clients;

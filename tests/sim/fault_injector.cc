@@ -105,6 +105,12 @@ FaultInjector::Effect FaultInjector::InjectNetwork(Fault fault) {
     case Fault::kPathFlapping:
       Flap(from, to, random_.Between(3, 12));
       return Effect::kStruck;
+    case Fault::kFirewall: {
+      const HostId host = AnyNode().host();
+      network.SetFirewall(host, true);
+      After(Pick(kSeconds, 10 * kSeconds), [&network, host] { network.SetFirewall(host, false); });
+      return Effect::kStruck;
+    }
     default:
       return Effect::kOther;
   }

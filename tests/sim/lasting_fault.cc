@@ -16,6 +16,13 @@ constexpr Time kStarvationPeriod = 100 * kMillis;
 constexpr size_t kSmallFrameBytes = 64;
 // The time within which the leadership must leave a slow node.
 constexpr Time kLeadershipMoveTime = 30 * kSeconds;
+constexpr Fault kPassingFaults[] = {
+    Fault::kConnectionReset,    Fault::kPathClogged, Fault::kFirewall,
+    Fault::kNodeCrash,          Fault::kLeaderCrash, Fault::kOrderlyRestart,
+    Fault::kLeadershipTransfer, Fault::kSyncStall,   Fault::kReconnectCrowd,
+};
+constexpr Time kPassingFaultsTime = 30 * kSeconds;
+constexpr Time kLongestPassingFault = 10 * kSeconds;
 
 }  // namespace
 
@@ -57,6 +64,8 @@ Swarm LastingFault::SwarmOf(uint64_t seed) {
   swarm.ttl_ms = 4'000 + 8 * PlanOf(seed).step() / kMillis;
   // A simple client waits a sixth of its TTL for a reply, and a new relay needs four round trips.
   swarm.simple_ttl_ms = swarm.ttl_ms + 24 * PlanOf(seed).round_trip / kMillis;
+  Random random(seed + 1);
+  for (const Fault fault : kPassingFaults) swarm.DrawRate(&random, fault, random.Chance(1, 2));
   return swarm;
 }
 
@@ -64,6 +73,7 @@ LastingFault::LastingFault(Convergence::Run run, uint64_t seed)
     : run_(std::move(run)), plan_(PlanOf(seed)) {}
 
 void LastingFault::Demand() {
+  run_.faults.set_on(false);
   Wait(2 * kSeconds);
   SimNode* const first = Leader();
   LOCKD_CHECK(first != nullptr, "Liveness: no leader before the fault");
@@ -86,6 +96,7 @@ void LastingFault::Demand() {
                          plan_.kind == Kind::kAllStarved;
   LOCKD_CHECK(HighestTerm() <= term + (is_uneven ? 1 : 0), "LeaderStays: the term went from ", term,
               " to ", HighestTerm(), " although nothing changed");
+  DemandRecovery();
   is_over_ = true;
   // Convergence expects that slow writes and packets are no longer in flight.
   for (const auto& node : run_.nodes) node->Heal();
@@ -185,6 +196,18 @@ void LastingFault::DemandExpiry() {
   Await(ttl + kExpirySlack + 6 * plan_.step(),
         "the end of a dead holder's session during the fault",
         [&] { return !run_.log.reference().SessionIsLive(session); });
+}
+
+void LastingFault::DemandRecovery() {
+  run_.clients.front()->Start();
+  run_.faults.set_on(true);
+  Wait(kPassingFaultsTime);
+  run_.faults.set_on(false);
+  Wait(kLongestPassingFault);
+  // The leadership may be back at the node that has the lasting fault.
+  Await(kLeadershipMoveTime + 12 * plan_.step(), "a leader after the passing faults",
+        [this] { return Leader() != nullptr; });
+  DemandGrants();
 }
 
 void LastingFault::Await(Time time, const char* what, const std::function<bool()>& done) const {

@@ -1,7 +1,8 @@
 // LastingFault: a fault that does not heal, during which the cluster must make progress.
 //
-// Each seed from kFirstSeed on has one such fault and no others, and uses the default timeouts. The
-// seeds take the kinds in turn, and draw the delays. All bounds follow from those delays.
+// Each seed from kFirstSeed on has one such fault, and uses the default timeouts. The seeds take the
+// kinds in turn, and draw the delays. All bounds follow from those delays. At first the fault is the
+// only one. Then passing faults join it, from which the cluster must recover while it lasts.
 //
 // Threading: one thread.
 #ifndef LOCKD_TESTS_SIM_LASTING_FAULT_H_
@@ -62,6 +63,7 @@ class LastingFault {
   void DemandFailover();
   void DemandGrants();
   void DemandExpiry();
+  void DemandRecovery();
   void Await(Time time, const char* what, const std::function<bool()>& done) const;
   void Wait(Time time) const;
   // Returns the serving leader, or null.

@@ -108,6 +108,7 @@ LinkId SimNetwork::Dial(HostId from, HostId to, bool is_peer_port, Time patience
   link.sides[0].host = from;
   link.sides[1].host = to;
   link.is_peer = is_peer_port;
+  link.uses_client_port = !is_peer_port;
   if (PathOf(from, to).latency + PathOf(to, from).latency > rounds * patience) {
     link.sides[1].hears = false;
     scheduler_->After(rounds * patience, [this, id] { FailDial(id, false); });
@@ -122,7 +123,8 @@ LinkId SimNetwork::Dial(HostId from, HostId to, bool is_peer_port, Time patience
     }
     const HostId dialer = found->second.sides[0].host;
     const HostId target = found->second.sides[1].host;
-    if (IsBlocked(dialer, target) || IsBlocked(target, dialer)) {
+    if (IsBlocked(dialer, target) || IsBlocked(target, dialer) ||
+        (found->second.uses_client_port && IsFiltered(dialer, target))) {
       scheduler_->After(patience, [this, id] { FailDial(id, false); });
     } else if (!IsUp(target) || !found->second.sides[1].hears) {
       scheduler_->After(DelayTo(found->second, 0), [this, id] { FailDial(id, true); });
@@ -135,6 +137,26 @@ LinkId SimNetwork::Dial(HostId from, HostId to, bool is_peer_port, Time patience
     }
   });
   return id;
+}
+
+LinkId SimNetwork::DialRelay(HostId from, HostId to) {
+  const LinkId id = Dial(from, to, /*is_peer_port=*/false, /*patience=*/3 * kSeconds);
+  links_.at(id).uses_client_port = false;
+  return id;
+}
+
+void SimNetwork::Probe(HostId from, HostId to, Time timeout,
+                       std::function<void(const char*)> on_done) {
+  const Time round_trip = kMillis + PathOf(from, to).latency + PathOf(to, from).latency;
+  const bool is_lost =
+      IsBlocked(from, to) || IsBlocked(to, from) || IsFiltered(from, to) || round_trip > timeout;
+  const char* const error = is_lost ? "timed out" : IsUp(to) ? "" : "refused";
+  scheduler_->After(is_lost ? timeout : round_trip,
+                    [error, on_done = std::move(on_done)] { on_done(error); });
+}
+
+bool SimNetwork::IsFiltered(HostId dialer, HostId target) const {
+  return firewalled_.contains(dialer) || firewalled_.contains(target);
 }
 
 void SimNetwork::Establish(LinkId id) {
@@ -436,6 +458,22 @@ void SimNetwork::BlockBothWays(HostId a, HostId b) {
   Block(b, a);
 }
 
+void SimNetwork::Isolate(HostId host) {
+  for (uint64_t other = 1; other <= hosts_.size(); ++other) BlockBothWays(host, HostId(other));
+}
+
+void SimNetwork::SetFirewall(HostId host, bool is_on) {
+  if (is_on ? !firewalled_.insert(host).second : firewalled_.erase(host) == 0) return;
+  std::vector<LinkId> broken;
+  for (auto& [id, link] : links_) {
+    const bool is_of = link.sides[0].host == host || link.sides[1].host == host;
+    if (!is_of || !link.uses_client_port || !link.is_established || link.is_mute) continue;
+    if (is_on) link.is_dead = true;
+    if (!is_on && link.is_dead) broken.push_back(id);
+  }
+  for (const LinkId id : broken) Break(id);
+}
+
 void SimNetwork::Unblock(HostId from, HostId to) {
   Path& path = PathOf(from, to);
   if (!std::exchange(path.blocked, false)) return;
@@ -470,6 +508,7 @@ void SimNetwork::SetBandwidth(HostId from, HostId to, uint64_t bytes_per_second)
 
 void SimNetwork::Heal() {
   UnblockAll();
+  firewalled_.clear();
   std::vector<LinkId> broken;
   for (auto& [id, link] : links_) {
     if (link.is_mute) continue;

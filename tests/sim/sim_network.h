@@ -32,6 +32,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -76,6 +77,10 @@ class SimNetwork {
   // The link id is known at once; OnDialed or OnDialFailed follows, into a partition after
   // `patience`. The dial also fails if the round trip is longer than `rounds` times that.
   LinkId Dial(HostId from, HostId to, bool is_peer_port, Time patience = kSeconds, int rounds = 1);
+  // Dials a stream that goes to the peer port, and that the other host takes for a client's.
+  LinkId DialRelay(HostId from, HostId to);
+  // Tests a client port without a connection. `on_done` receives an error, or an empty string.
+  void Probe(HostId from, HostId to, Time timeout, std::function<void(const char*)> on_done);
   void Send(LinkId link, HostId from, std::string bytes);
   // The same for what need not be frames; arrives as it is.
   void SendRaw(LinkId link, HostId from, std::string bytes);
@@ -91,6 +96,10 @@ class SimNetwork {
   // -- faults --
   void Block(HostId from, HostId to) { PathOf(from, to).blocked = true; }
   void BlockBothWays(HostId a, HostId b);
+  // Blocks every path from and to this host.
+  void Isolate(HostId host);
+  // A firewall passes only peer ports, in both directions. Other connections fall silent.
+  void SetFirewall(HostId host, bool is_on);
   // Ends blocks: what waited in streams arrives.
   void Unblock(HostId from, HostId to);
   void UnblockAll();
@@ -136,6 +145,7 @@ class SimNetwork {
   struct Link {
     Side sides[2];  // 0 dialled, 1 accepted
     bool is_peer = false;
+    bool uses_client_port = false;
     bool is_established = false;
     bool is_dead = false;  // half open
     bool is_mute = false;  // the same, and no healing of the network mends or ends it
@@ -145,6 +155,8 @@ class SimNetwork {
     return paths_[(from.value() - 1) * hosts_.size() + (to.value() - 1)];
   }
   [[nodiscard]] bool IsBlocked(HostId from, HostId to) { return PathOf(from, to).blocked; }
+  // Returns true if packets between these hosts are dropped on their way to or from a client port.
+  [[nodiscard]] bool IsFiltered(HostId dialer, HostId target) const;
   [[nodiscard]] Host* HostAt(HostId id) { return hosts_[id.value() - 1]; }
   [[nodiscard]] bool IsUp(HostId id) const { return up_[id.value() - 1]; }
   Time Delay();
@@ -179,6 +191,7 @@ class SimNetwork {
   std::vector<bool> up_;
   std::vector<Time> peer_silence_;
   std::vector<Path> paths_;
+  std::set<HostId> firewalled_;
   uint64_t next_link_ = 1;
   std::map<LinkId, Link> links_;
   // Peer frames of the past, by path, to come again.

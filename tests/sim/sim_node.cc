@@ -134,6 +134,7 @@ void SimNode::Start() {
     log_.Arm(Fault::kCrashAfterGap);
   }
   MeasureDisk();
+  if (version_ != kVersionBefore) ProbeAddresses();
 }
 
 void SimNode::Join(std::string contact_address) {
@@ -235,6 +236,7 @@ void SimNode::EndProcess(storage::MemFileSystem::Unsynced unsynced) {
   log_.Close();
   snapshots_.reset();
   connections_.clear();
+  probed_.clear();
   snapshot_jobs_.clear();
   snapshot_job_has_begun_ = false;
   failed_drafts_.clear();

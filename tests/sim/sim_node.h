@@ -47,7 +47,8 @@ struct Version {
 };
 inline const Version kThisVersion{};
 inline const Version kVersionBefore{
-    kThisVersion.peer_features & ~(kPeerFeatureDigests | kPeerFeatureProbes), 1};
+    kThisVersion.peer_features & ~(kPeerFeatureDigests | kPeerFeatureProbes | kPeerFeatureRelays),
+    1};
 
 class SimNode : public Host {
  public:
@@ -223,6 +224,8 @@ class SimNode : public Host {
   void CarryOut(node::NodeActions actions);
   void ArmTimer(LocalTime wakeup);
   void Dial(const node::PeerDial& dial);
+  // Tests the peers' client addresses from now on, as server/net/address_probes.h does.
+  void ProbeAddresses();
   void CarryRelay(node::RelayOutput output);
   void DeliverFrames(LinkId link);
   void DeliverRelayed(LinkId link);
@@ -285,6 +288,7 @@ class SimNode : public Host {
   SimLog log_{scheduler_, faults_, &random_, &timing_, LogListeners()};
   std::unique_ptr<storage::SnapshotStore> snapshots_;
   std::map<LinkId, Connection> connections_;
+  std::set<NodeId> probed_;                         // the peers whose probe has no result yet
   std::deque<storage::SnapshotJob> snapshot_jobs_;  // the front one is under way
   bool snapshot_job_has_begun_ = false;
   std::set<uint64_t> failed_drafts_;

@@ -28,9 +28,27 @@ void SimNode::Dial(const node::PeerDial& dial) {
   connection.is_dialling = true;
 }
 
+void SimNode::ProbeAddresses() {
+  const Time timeout = node::LinkTimeoutsFor(options_.swarm.election_ms_max).silence_ms * kMillis;
+  for (const node::ProbeTarget& target : node_->ProbeTargets()) {
+    if (target.client_address.empty() || !probed_.insert(target.node_id).second) continue;
+    network_->Probe(options_.host, HostOf(target.client_address), timeout,
+                    [this, life = life_, peer = target.node_id](const char* error) {
+                      if (life != life_) return;
+                      InProcess([this, peer, error] {
+                        probed_.erase(peer);
+                        node_->OnAddressProbed(peer, error);
+                      });
+                    });
+  }
+  InProcessAfter(node::kAddressProbeIntervalMs * kMillis, [this] { ProbeAddresses(); });
+}
+
 void SimNode::CarryRelay(node::RelayOutput output) {
   if (!output.address.empty()) {
-    const LinkId link = network_->Dial(options_.host, HostOf(output.address), false);
+    const HostId leader = HostOf(output.address);
+    const LinkId link = output.beside.is_zero() ? network_->Dial(options_.host, leader, false)
+                                                : network_->DialRelay(options_.host, leader);
     Connection& connection = connections_[link];
     connection.relay = output.relay;
     connection.is_dialling = true;

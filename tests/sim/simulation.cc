@@ -469,6 +469,7 @@ Convergence::Run Simulation::Parts() {
       .random = random_,
       .scheduler = scheduler_,
       .network = network_,
+      .faults = faults_,
       .nodes = nodes_,
       .clients = clients_,
       .simple_clients = simple_clients_,

@@ -41,6 +41,7 @@ constexpr std::array<FaultSpec, kFaultCount> kSpecs = {{
     {"partition-ring", kTimed, 5_s, 40_s},
     {"partition-client", kTimed, 3_s, 20_s},
     {"long-cut", kTimed, 15_s, 60_s},
+    {"firewall", kTimed, 10_s, 40_s},
     {"connection-stalled", kOccasion, 10, 100},
     {"death-untold", kOccasion, 20, 80},
     {"accept-unanswered", kOccasion, 5, 40},
@@ -127,12 +128,13 @@ constexpr uint64_t kApartForTickets = 0x7469636b65747321ULL;
 constexpr uint64_t kApartForElections = 0x656c656374656421ULL;
 constexpr uint64_t kApartForTokenFloors = 0x666c6f6f72732121ULL;
 constexpr uint64_t kApartForLogFaults = 0x666f726d61742033ULL;
+constexpr uint64_t kApartForRoutes = 0x726f757465732121ULL;
 constexpr Fault kDrawnApart[] = {
     Fault::kNodeUpgraded,     Fault::kBackupSaved,       Fault::kClusterRestored,
     Fault::kLongCut,          Fault::kConnectionStalled, Fault::kDeathUntold,
     Fault::kAcceptUnanswered, Fault::kSimpleClientCrash, Fault::kHoldRevoked,
     Fault::kSessionRevoked,   Fault::kSessionHandedOver, Fault::kHoldFreedNow,
-    Fault::kTokenFloorRaised,
+    Fault::kTokenFloorRaised, Fault::kFirewall,
 };
 
 bool IsDrawnApart(Fault fault) {
@@ -258,6 +260,11 @@ void Swarm::DrawLogFaults(uint64_t seed) {
   DrawRate(&random, Fault::kBatchDestroyed, random.Chance(1, 5));
 }
 
+void Swarm::DrawRoutes(uint64_t seed) {
+  Random random(seed ^ kApartForRoutes);
+  DrawRate(&random, Fault::kFirewall, random.Chance(1, 5));
+}
+
 Time Swarm::LongestSession() const {
   return std::max(ttl_ms * 101 / 100 + grace_ms, simple_ttl_ms * 101 / 100) * kMillis;
 }
@@ -315,6 +322,7 @@ Swarm Swarm::Draw(Random* random, uint64_t seed) {
   swarm.DrawElections(seed);
   swarm.DrawTokenFloors(seed);
   swarm.DrawLogFaults(seed);
+  swarm.DrawRoutes(seed);
   return swarm;
 }
 

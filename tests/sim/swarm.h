@@ -38,6 +38,7 @@ enum class Fault : uint8_t {
   kPartitionRing,    // every node sees its two neighbours only
   kPartitionClient,  // a client apart from all nodes
   kLongCut,          // most nodes lose each other, for many seconds
+  kFirewall,         // only the peer port of one node passes
   // Network: connections that look alive.
   kConnectionStalled,  // bytes that met a cut come long after its end (sim_network.h)
   kDeathUntold,        // a machine is gone, and no connection is closed, even when it is back
@@ -148,6 +149,9 @@ struct Swarm {
   [[nodiscard]] uint64_t rate(Fault fault) const { return rates[static_cast<size_t>(fault)]; }
   [[nodiscard]] bool has(Fault fault) const { return rate(fault) != 0; }
 
+  // Turns a kind of fault on or off, and draws its rate.
+  void DrawRate(Random* random, Fault fault, bool is_on);
+
   // Only then.
   [[nodiscard]] bool changes_members() const { return spares != 0; }
   [[nodiscard]] bool is_restored() const { return has(Fault::kClusterRestored); }
@@ -191,7 +195,6 @@ struct Swarm {
   [[nodiscard]] static Swarm Draw(Random* random, uint64_t seed);
 
  private:
-  void DrawRate(Random* random, Fault fault, bool is_on);
   void DrawApart(uint64_t seed);
   void DrawSilence(uint64_t seed);
   void DrawSimpleClients(uint64_t seed);
@@ -202,6 +205,7 @@ struct Swarm {
   void DrawElections(uint64_t seed);
   void DrawTokenFloors(uint64_t seed);
   void DrawLogFaults(uint64_t seed);
+  void DrawRoutes(uint64_t seed);
 };
 
 }  // namespace lockd::sim
