@@ -9,6 +9,32 @@
 
 namespace lockd::sim {
 
+void Convergence::Run::Await(Time time, const char* what, const std::function<bool()>& done) const {
+  await(scheduler.now() + time, what, done);
+}
+
+void Convergence::Run::Wait(Time time) const {
+  const Time end = scheduler.now() + time;
+  Await(time, "the end of a wait", [&] { return scheduler.now() >= end; });
+}
+
+SimNode* Convergence::Run::Leader() const {
+  for (const auto& node : nodes) {
+    if (node->is_up() && node->node().is_serving() && node->node().raft().term() == HighestTerm()) {
+      return node.get();
+    }
+  }
+  return nullptr;
+}
+
+raft::Term Convergence::Run::HighestTerm() const {
+  raft::Term term;
+  for (const auto& node : nodes) {
+    if (node->is_up()) term = std::max(term, node->node().raft().term());
+  }
+  return term;
+}
+
 // Heals all clients and a majority of the nodes with intact disks. The other nodes keep their
 // faults and are isolated.
 void Convergence::HealCore() {

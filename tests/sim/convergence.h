@@ -43,6 +43,13 @@ class Convergence {
     std::function<void(Time deadline, const char* what, const std::function<bool()>& done)> await;
     std::function<void(SimNode&)> put_up_to_date;
     std::function<void(const std::string&)> trace;
+
+    // Like `await`, with a deadline that is `time` from now.
+    void Await(Time time, const char* what, const std::function<bool()>& done) const;
+    void Wait(Time time) const;
+    // Returns the node that serves in the highest term, or null.
+    [[nodiscard]] SimNode* Leader() const;
+    [[nodiscard]] raft::Term HighestTerm() const;
   };
 
   explicit Convergence(Run run) : run_(std::move(run)) {}

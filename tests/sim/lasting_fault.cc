@@ -74,8 +74,8 @@ LastingFault::LastingFault(Convergence::Run run, uint64_t seed)
 
 void LastingFault::Demand() {
   run_.faults.set_on(false);
-  Wait(2 * kSeconds);
-  SimNode* const first = Leader();
+  run_.Wait(2 * kSeconds);
+  SimNode* const first = run_.Leader();
   LOCKD_CHECK(first != nullptr, "Liveness: no leader before the fault");
   run_.trace(absl::StrCat("lasting fault ", static_cast<int>(plan_.kind), ": syncs of ",
                           plan_.sync / kMillis, " ms, round trips of ", plan_.round_trip / kMillis,
@@ -84,24 +84,24 @@ void LastingFault::Demand() {
   if (plan_.kind < Kind::kStarvedLeader) {
     DemandFailover();
   } else if (plan_.kind != Kind::kClientsCutOff) {
-    Await(kLeadershipMoveTime, "a better leader",
-          [&] { return Leader() != nullptr && Leader() != first; });
+    run_.Await(kLeadershipMoveTime, "a better leader",
+               [&] { return run_.Leader() != nullptr && run_.Leader() != first; });
   }
-  const raft::Term term = HighestTerm();
+  const raft::Term term = run_.HighestTerm();
   DemandGrants();
   DemandExpiry();
-  Wait(10 * kSeconds);
+  run_.Wait(10 * kSeconds);
   // If the nodes differ, the winner of the election need not be the best one.
   const bool is_uneven = plan_.kind == Kind::kUnevenDisks || plan_.kind == Kind::kUnevenLinks ||
                          plan_.kind == Kind::kAllStarved;
-  LOCKD_CHECK(HighestTerm() <= term + (is_uneven ? 1 : 0), "LeaderStays: the term went from ", term,
-              " to ", HighestTerm(), " although nothing changed");
+  LOCKD_CHECK(run_.HighestTerm() <= term + (is_uneven ? 1 : 0), "LeaderStays: the term went from ",
+              term, " to ", run_.HighestTerm(), " although nothing changed");
   DemandRecovery();
   is_over_ = true;
   // Convergence expects that slow writes and packets are no longer in flight.
   for (const auto& node : run_.nodes) node->Heal();
   run_.network.Heal();
-  Wait(kSeconds + plan_.step());
+  run_.Wait(kSeconds + plan_.step());
 }
 
 // ---- Faults
@@ -156,32 +156,33 @@ Time LastingFault::DrawUpTo(Time most) {
 // In some seeds the leader dies before any node has measured the delays, or links must be redialled.
 void LastingFault::DemandFailover() {
   const Time bound = 3 * run_.swarm.election_ms_max * kMillis + 12 * plan_.step();
-  const auto has_leader = [this] { return Leader() != nullptr; };
+  const auto has_leader = [this] { return run_.Leader() != nullptr; };
   const bool is_measured = run_.random.Chance(2, 3);
   if (is_measured) {
-    Wait(2 * kSeconds + 2 * plan_.step());
-    Await(bound, "a leader of the slow cluster", has_leader);
+    run_.Wait(2 * kSeconds + 2 * plan_.step());
+    run_.Await(bound, "a leader of the slow cluster", has_leader);
   }
-  const raft::Term term = HighestTerm();
+  const raft::Term term = run_.HighestTerm();
   const Time crashed_at = run_.scheduler.now();
-  Leader()->Crash();
+  run_.Leader()->Crash();
   if (run_.random.Chance(1, 3)) {
     for (const auto& node : run_.nodes) run_.network.ResetAllOf(node->host());
   }
-  Await(bound, "a failover in the slow cluster", has_leader);
-  run_.trace(absl::StrCat("lasting fault: the failover took ", HighestTerm() - term, " terms and ",
-                          (run_.scheduler.now() - crashed_at) / kMillis, " ms of ",
+  run_.Await(bound, "a failover in the slow cluster", has_leader);
+  run_.trace(absl::StrCat("lasting fault: the failover took ", run_.HighestTerm() - term,
+                          " terms and ", (run_.scheduler.now() - crashed_at) / kMillis, " ms of ",
                           bound / kMillis));
-  LOCKD_CHECK(HighestTerm() <= term + 4, "FewWastedTerms: the failover took from term ", term,
-              " to ", HighestTerm());
+  LOCKD_CHECK(run_.HighestTerm() <= term + 4, "FewWastedTerms: the failover took from term ", term,
+              " to ", run_.HighestTerm());
 }
 
 // A client may have to open a new session, and wait for the end of its old one.
 void LastingFault::DemandGrants() {
   for (const ClientProcess* client : run_.all_clients) {
     const uint64_t before = client->counts().grants;
-    Await(kAnswerTime + 2 * run_.swarm.LongestSession(), "a grant to each client during the fault",
-          [&] { return client->counts().grants > before; });
+    run_.Await(kAnswerTime + 2 * run_.swarm.LongestSession(),
+               "a grant to each client during the fault",
+               [&] { return client->counts().grants > before; });
   }
 }
 
@@ -189,51 +190,25 @@ void LastingFault::DemandGrants() {
 void LastingFault::DemandExpiry() {
   SimClient& client = *run_.clients.front();
   const Time ttl = run_.swarm.ttl_ms * 101 / 100 * kMillis;
-  Await(kAnswerTime + 2 * run_.swarm.LongestSession(), "a hold during the fault",
-        [&] { return client.IsHolding(); });
+  run_.Await(kAnswerTime + 2 * run_.swarm.LongestSession(), "a hold during the fault",
+             [&] { return client.IsHolding(); });
   const SessionId session = client.session_id();
   client.Crash();
-  Await(ttl + kExpirySlack + 6 * plan_.step(),
-        "the end of a dead holder's session during the fault",
-        [&] { return !run_.log.reference().SessionIsLive(session); });
+  run_.Await(ttl + kExpirySlack + 6 * plan_.step(),
+             "the end of a dead holder's session during the fault",
+             [&] { return !run_.log.reference().SessionIsLive(session); });
 }
 
 void LastingFault::DemandRecovery() {
   run_.clients.front()->Start();
   run_.faults.set_on(true);
-  Wait(kPassingFaultsTime);
+  run_.Wait(kPassingFaultsTime);
   run_.faults.set_on(false);
-  Wait(kLongestPassingFault);
+  run_.Wait(kLongestPassingFault);
   // The leadership may be back at the node that has the lasting fault.
-  Await(kLeadershipMoveTime + 12 * plan_.step(), "a leader after the passing faults",
-        [this] { return Leader() != nullptr; });
+  run_.Await(kLeadershipMoveTime + 12 * plan_.step(), "a leader after the passing faults",
+             [this] { return run_.Leader() != nullptr; });
   DemandGrants();
-}
-
-void LastingFault::Await(Time time, const char* what, const std::function<bool()>& done) const {
-  run_.await(run_.scheduler.now() + time, what, done);
-}
-
-void LastingFault::Wait(Time time) const {
-  const Time end = run_.scheduler.now() + time;
-  Await(time, "the end of a wait", [&] { return run_.scheduler.now() >= end; });
-}
-
-SimNode* LastingFault::Leader() const {
-  for (const auto& node : run_.nodes) {
-    if (node->is_up() && node->node().is_serving() && node->node().raft().term() == HighestTerm()) {
-      return node.get();
-    }
-  }
-  return nullptr;
-}
-
-raft::Term LastingFault::HighestTerm() const {
-  raft::Term term;
-  for (const auto& node : run_.nodes) {
-    if (node->is_up()) term = std::max(term, node->node().raft().term());
-  }
-  return term;
 }
 
 }  // namespace lockd::sim

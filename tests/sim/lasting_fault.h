@@ -1,6 +1,6 @@
 // LastingFault: a fault that does not heal, during which the cluster must make progress.
 //
-// Each seed from kFirstSeed on has one such fault, and uses the default timeouts. The seeds take the
+// Each of the billion seeds from kFirstSeed on has one such fault, and uses the default timeouts. The seeds take the
 // kinds in turn, and draw the delays. All bounds follow from those delays. At first the fault is the
 // only one. Then passing faults join it, from which the cluster must recover while it lasts.
 //
@@ -9,7 +9,6 @@
 #define LOCKD_TESTS_SIM_LASTING_FAULT_H_
 
 #include <cstdint>
-#include <functional>
 
 #include "tests/sim/convergence.h"
 #include "tests/sim/scheduler.h"
@@ -64,11 +63,6 @@ class LastingFault {
   void DemandGrants();
   void DemandExpiry();
   void DemandRecovery();
-  void Await(Time time, const char* what, const std::function<bool()>& done) const;
-  void Wait(Time time) const;
-  // Returns the serving leader, or null.
-  [[nodiscard]] SimNode* Leader() const;
-  [[nodiscard]] raft::Term HighestTerm() const;
 
   const Convergence::Run run_;
   const Plan plan_;

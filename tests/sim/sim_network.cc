@@ -156,6 +156,8 @@ void SimNetwork::Probe(HostId from, HostId to, Time timeout,
 }
 
 bool SimNetwork::IsFiltered(HostId dialer, HostId target) const {
+  const auto balancer = balancer_of_.find(dialer);
+  if (balancer != balancer_of_.end()) return target != balancer->second;
   return firewalled_.contains(dialer) || firewalled_.contains(target);
 }
 

@@ -90,6 +90,9 @@ class SimNetwork {
   // Hears of every whole frame that a node sends to a peer, as it is sent.
   std::function<void(HostId from, HostId to, absl::string_view frame)> on_peer_frame;
 
+  // From now on this host reaches no host but the balancer. Heal does not change that.
+  void PutBehindBalancer(HostId host, HostId balancer) { balancer_of_[host] = balancer; }
+
   // Frames from and to this host do not come again.
   void ForgetFramesOf(HostId host);
 
@@ -192,6 +195,7 @@ class SimNetwork {
   std::vector<Time> peer_silence_;
   std::vector<Path> paths_;
   std::set<HostId> firewalled_;
+  std::map<HostId, HostId> balancer_of_;
   uint64_t next_link_ = 1;
   std::map<LinkId, Link> links_;
   // Peer frames of the past, by path, to come again.

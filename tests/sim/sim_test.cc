@@ -6,6 +6,7 @@
 
 #include "tests/sim/failing_seed.h"
 #include "tests/sim/lasting_fault.h"
+#include "tests/sim/single_faults.h"
 
 namespace lockd::sim {
 namespace {
@@ -23,6 +24,11 @@ TEST(Simulation, SlowProgressDuringLastingFaults) {
   for (uint64_t i = 0; i < 3 * static_cast<uint64_t>(LastingFault::Kind::kCount); ++i) {
     EXPECT_GT(RunSeed(LastingFault::kFirstSeed + i).grants, 10u) << i;
   }
+}
+
+TEST(Simulation, SlowNoSingleFaultCostsALock) {
+  for (uint64_t i = 0; i < 12; ++i)
+    EXPECT_GT(RunSeed(SingleFaults::kFirstSeed + i).grants, 100u) << i;
 }
 
 // A fault that no run ever sees proves nothing.

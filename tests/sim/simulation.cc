@@ -19,12 +19,14 @@
 #include "tests/sim/ledgers.h"
 #include "tests/sim/log_checker.h"
 #include "tests/sim/restorer.h"
+#include "tests/sim/sim_balancer.h"
 #include "tests/sim/sim_client.h"
 #include "tests/sim/sim_network.h"
 #include "tests/sim/sim_node.h"
 #include "tests/sim/sim_reader.h"
 #include "tests/sim/sim_simple_client.h"
 #include "tests/sim/sim_watcher.h"
+#include "tests/sim/single_faults.h"
 #include "tests/sim/stranger.h"
 
 namespace lockd::sim {
@@ -34,6 +36,11 @@ constexpr size_t kOpcodeAt = 8;  // in a frame
 constexpr Time kFormationTime = 10 * kSeconds;
 // More, when a restored cluster must not go on in the minute of its backup's last number.
 constexpr Time kClocksMinute = 61 * kSeconds;
+
+Swarm SwarmOfSeed(Random* random, uint64_t seed) {
+  if (seed >= SingleFaults::kFirstSeed) return SingleFaults::SwarmOf(seed);
+  return seed >= LastingFault::kFirstSeed ? LastingFault::SwarmOf(seed) : Swarm::Draw(random, seed);
+}
 
 class Simulation {
  public:
@@ -45,6 +52,7 @@ class Simulation {
   void BuildNodes();
   void BuildClients();
   void BuildWatcher();
+  [[nodiscard]] HostId BalancerHost() const;
   void RunUntil(Time deadline);
   // Runs until `done` says so; a bug if it does not by `deadline`.
   template <typename Done>
@@ -89,6 +97,7 @@ class Simulation {
   std::unique_ptr<Stranger> stranger_;
   std::unique_ptr<SimReader> reader_;
   std::unique_ptr<SimWatcher> watcher_;  // null: this run has none
+  std::optional<SimBalancer> balancer_;
   std::unique_ptr<Restorer> restorer_;
   std::unique_ptr<FaultInjector> injector_;
   ClientChecks client_checks_;
@@ -108,8 +117,7 @@ class Simulation {
 Simulation::Simulation(const SimOptions& options)
     : options_(options),
       random_(options.seed),
-      swarm_(options.seed < LastingFault::kFirstSeed ? Swarm::Draw(&random_, options.seed)
-                                                     : LastingFault::SwarmOf(options.seed)),
+      swarm_(SwarmOfSeed(&random_, options.seed)),
       faults_(swarm_, random_.Next(), options.omit_faults),
       network_(&scheduler_, random_.Next(), &faults_),
       client_checks_(&scheduler_, &all_clients_) {
@@ -165,6 +173,7 @@ Simulation::Simulation(const SimOptions& options)
                                        .trace = Tracer()});
   for (const auto& client : simple_clients_) all_clients_.push_back(client.get());
   if (swarm_.caches_and_elects) BuildWatcher();
+  balancer_.emplace(&network_, BalancerHost(), nodes_.size());
   injector_ = std::make_unique<FaultInjector>(
       FaultInjector::World{
           &scheduler_, &network_, &faults_, &nodes_, &clients_, &simple_clients_, stranger_.get(),
@@ -253,6 +262,10 @@ void Simulation::BuildClients() {
     client.seed = random_.Next();
     client.swarm = swarm_;
     client.endpoints = endpoints;
+    if (i <= swarm_.balanced_clients) {
+      client.endpoints = {absl::StrCat("node-", BalancerHost(), ":7420")};
+      network_.PutBehindBalancer(client.host, BalancerHost());
+    }
     client.listener = &client_checks_;
     client.holds = &holds_;
     client.omitted_operations = options_.omit_operations;
@@ -264,7 +277,13 @@ void Simulation::BuildClients() {
   }
 }
 
-// The last host: after the clients, the stranger, the reader and the operator.
+// The last host.
+HostId Simulation::BalancerHost() const {
+  return HostId(nodes_.size() + swarm_.clients + swarm_.simple_clients + 4 +
+                (swarm_.caches_and_elects ? 1 : 0));
+}
+
+// Its host comes after the clients, the stranger, the reader and the operator.
 void Simulation::BuildWatcher() {
   const SimWatcher::Options watcher{.host = HostId(nodes_.size() + all_clients_.size() + 4),
                                     .seed = random_.Next(),
@@ -291,8 +310,10 @@ SimReport Simulation::Run() {
   reader_->Start();
   if (options_.seed < LastingFault::kFirstSeed) {
     RunWithFaults();
-  } else {
+  } else if (options_.seed < SingleFaults::kFirstSeed) {
     lasting_fault_.emplace(Parts(), options_.seed).Demand();
+  } else {
+    SingleFaults(Parts(), options_.seed).Demand();
   }
   injector_->Stop();
   faults_.set_on(false);

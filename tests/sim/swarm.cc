@@ -263,6 +263,7 @@ void Swarm::DrawLogFaults(uint64_t seed) {
 void Swarm::DrawRoutes(uint64_t seed) {
   Random random(seed ^ kApartForRoutes);
   DrawRate(&random, Fault::kFirewall, random.Chance(1, 5));
+  if (random.Chance(1, 4)) balanced_clients = random.Between(1, clients);
 }
 
 Time Swarm::LongestSession() const {

@@ -1,0 +1,148 @@
+#include "tests/sim/single_faults.h"
+
+#include <array>
+#include <cstddef>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "protocol/base/check.h"
+
+namespace lockd::sim {
+namespace {
+
+constexpr int kFaultsPerSeed = 6;
+constexpr std::array kSingleFaultNames = {
+    "crash", "freeze", "silence", "restart", "cluster freeze", "cluster silence", "slow leaders"};
+// Longer than the TTL, so a client cannot wait for the node to return.
+constexpr Time kNodeOutage = 12 * kSeconds;
+constexpr Time kClusterOutage = 3 * kSeconds;
+constexpr Time kFarLatency = 25 * kMillis;
+constexpr Time kSlowLatency = 150 * kMillis;
+constexpr Time kSettlingTime = 25 * kSeconds;
+
+}  // namespace
+
+Swarm SingleFaults::SwarmOf(uint64_t seed) {
+  Swarm swarm;
+  swarm.nodes = Random(seed).Chance(3, 4) ? 3 : 5;
+  swarm.clients = 6;
+  swarm.balanced_clients = 3;
+  swarm.locks = 8;
+  swarm.think_mean = 2 * kSeconds;
+  swarm.hold_mean = kSeconds;
+  // The defaults of the libraries, and the grace of lockctl.
+  swarm.ttl_ms = 10'000;
+  swarm.grace_ms = 10'000;
+  swarm.rates[static_cast<size_t>(Fault::kConnectionStalled)] = 100;
+  return swarm;
+}
+
+SingleFaults::SingleFaults(Convergence::Run run, uint64_t seed)
+    : run_(std::move(run)),
+      special_(static_cast<Special>((seed - kFirstSeed) % static_cast<uint64_t>(Special::kCount))),
+      special_node_(*run_.nodes[run_.random.Below(run_.nodes.size())]) {}
+
+void SingleFaults::Demand() {
+  run_.trace(absl::StrCat("single faults: node ", special_node_.node_id(), " is special in way ",
+                          static_cast<int>(special_)));
+  SetLatencies(nullptr);
+  run_.network.SetFirewall(special_node_.host(), special_ == Special::kFirewalled);
+  AwaitGoodLeader();
+  for (int i = 0; i < kFaultsPerSeed; ++i) {
+    Survive(static_cast<Kind>(run_.random.Below(static_cast<uint64_t>(Kind::kCount))));
+  }
+}
+
+void SingleFaults::Survive(Kind kind) {
+  std::vector<SessionId> sessions;
+  for (const auto& client : run_.clients) sessions.push_back(client->session_id());
+  SimNode& leader = *run_.Leader();
+  SimNode& victim =
+      run_.random.Chance(1, 2) ? leader : *run_.nodes[run_.random.Below(run_.nodes.size())];
+  const raft::Term term = run_.HighestTerm();
+  const char* const name = kSingleFaultNames.at(static_cast<size_t>(kind));
+  run_.trace(absl::StrCat("single fault: ", name, ", victim ", victim.node_id()));
+  Inject(kind, victim);
+  AwaitGoodLeader();
+
+  int losses = 0;
+  for (size_t i = 0; i < sessions.size(); ++i) {
+    if (run_.clients[i]->session_id() != sessions[i] || !run_.clients[i]->BelievesInSession())
+      ++losses;
+  }
+  LOCKD_CHECK(losses == 0, "NoNeedlessLoss: a ", name, " cost ", losses, " of ", sessions.size(),
+              " clients their sessions");
+  if (kind > Kind::kRestart) return;
+  const uint64_t elections = run_.HighestTerm() - term;
+  LOCKD_CHECK(&victim == &leader || elections == 0, "LeaderStays: the ", name,
+              " of a follower caused ", elections, " elections");
+  LOCKD_CHECK(kind != Kind::kRestart || elections <= 1,
+              "SuccessorStays: the restart of the leader caused ", elections, " elections");
+}
+
+void SingleFaults::Inject(Kind kind, SimNode& victim) {
+  Time duration = kNodeOutage;
+  switch (kind) {
+    case Kind::kCrash:
+      victim.Crash();
+      break;
+    case Kind::kFreeze:
+      victim.Pause(/*suspended=*/false);
+      break;
+    case Kind::kSilence:
+      run_.network.Isolate(victim.host());
+      break;
+    case Kind::kRestart:
+      victim.Stop();
+      break;
+    case Kind::kClusterFreeze:
+      for (const auto& node : run_.nodes) node->Pause(/*suspended=*/false);
+      duration = kClusterOutage;
+      break;
+    case Kind::kClusterSilence:
+      for (const auto& node : run_.nodes) run_.network.Isolate(node->host());
+      duration = kClusterOutage;
+      break;
+    case Kind::kSlowLeaders:
+      SetLatencies(run_.Leader());
+      run_.Wait(kNodeOutage);
+      SetLatencies(nullptr);
+      run_.Wait(kNodeOutage);
+      SetLatencies(run_.Leader());
+      break;
+    case Kind::kCount:
+      LOCKD_UNREACHABLE();
+  }
+  run_.Wait(duration);
+  SetLatencies(nullptr);
+  run_.network.UnblockAll();
+  for (const auto& node : run_.nodes) node->Heal();
+}
+
+void SingleFaults::SetLatencies(const SimNode* slow) {
+  const auto latency_of = [&](const SimNode& node) -> Time {
+    if (&node == slow) return kSlowLatency;
+    return special_ == Special::kFar && &node == &special_node_ ? kFarLatency : 0;
+  };
+  for (const auto& from : run_.nodes) {
+    for (const auto& to : run_.nodes) {
+      run_.network.SetLatency(from->host(), to->host(), latency_of(*from) + latency_of(*to));
+    }
+  }
+}
+
+void SingleFaults::AwaitGoodLeader() {
+  const auto has_good_leader = [this] {
+    const SimNode* const leader = run_.Leader();
+    return leader != nullptr && (special_ == Special::kNone || leader != &special_node_);
+  };
+  // The end of an outage of the whole cluster can cause an election.
+  run_.Wait(2 * kSeconds);
+  run_.Await(special_ == Special::kFar ? 58 * kSeconds : 8 * kSeconds,
+             "a near and reachable leader", has_good_leader);
+  run_.Wait(kSettlingTime);
+  LOCKD_CHECK(has_good_leader(), "LeaderStays: the leadership has left a good node");
+}
+
+}  // namespace lockd::sim

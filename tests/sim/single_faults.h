@@ -1,0 +1,59 @@
+// SingleFaults: one fault at a time, none of which may cost a client its locks.
+//
+// Each seed from kFirstSeed on uses the default timeouts. Half of its clients are behind a balancer.
+// In turn, the seeds have no special node, a distant one, or one behind a firewall, throughout.
+//
+// Threading: one thread.
+#ifndef LOCKD_TESTS_SIM_SINGLE_FAULTS_H_
+#define LOCKD_TESTS_SIM_SINGLE_FAULTS_H_
+
+#include <cstdint>
+
+#include "tests/sim/convergence.h"
+#include "tests/sim/scheduler.h"
+#include "tests/sim/sim_node.h"
+#include "tests/sim/swarm.h"
+
+namespace lockd::sim {
+
+class SingleFaults {
+ public:
+  static constexpr uint64_t kFirstSeed = 2'000'000'000;
+
+  [[nodiscard]] static Swarm SwarmOf(uint64_t seed);
+
+  SingleFaults(Convergence::Run run, uint64_t seed);
+
+  // Injects the faults and checks the cluster after each. Fails through LOCKD_CHECK.
+  void Demand();
+
+ private:
+  enum class Special : uint8_t { kNone, kFar, kFirewalled, kCount };
+  enum class Kind : uint8_t {
+    kCrash,
+    kFreeze,
+    kSilence,
+    kRestart,
+    // The remaining kinds choose their own victims.
+    kClusterFreeze,
+    kClusterSilence,
+    kSlowLeaders,
+    kCount,
+  };
+
+  void Survive(Kind kind);
+  // Returns when the fault is over.
+  void Inject(Kind kind, SimNode& victim);
+  // Slows down all links of one node, or of none if `slow` is null.
+  void SetLatencies(const SimNode* slow);
+  // Waits for a leader that is not the special node, and then until the cluster has settled.
+  void AwaitGoodLeader();
+
+  const Convergence::Run run_;
+  const Special special_;
+  SimNode& special_node_;  // unless special_ is kNone
+};
+
+}  // namespace lockd::sim
+
+#endif  // LOCKD_TESTS_SIM_SINGLE_FAULTS_H_
