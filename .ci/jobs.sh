@@ -30,9 +30,19 @@ job_mutants() {
   build/release/bin/sim_mutants --all --jobs "$cores"
 }
 
+# simulate_fresh BASE COUNT: runs COUNT seeds above BASE, at most 1,000, that no other day has.
+simulate_fresh() {
+  local first=$(($1 + 10#$(date -u +%y%j) * 1000))
+  local seeds=$first..$((first + $2 - 1))
+  say "today's seeds: sim --seeds $seeds"
+  build/release/bin/sim --seeds "$seeds" --jobs "$cores"
+}
+
+# build_and_simulate FIRST_SEED LAST_SEED [FLAG...]
 build_and_simulate() {
   build release sim
   simulate "$@"
+  simulate_fresh $((100000000 + $1 / 4)) 125
 }
 job_simulation() { build_and_simulate 1 "${LOCKD_CI_SIM_SEEDS:-500}" --coverage; }
 job_simulation2() { build_and_simulate 501 1000; }
@@ -189,10 +199,14 @@ job_failover() {
   unshare --net tools/lockbench/failover/measure.py build/release/bin
 }
 
-# Progress during faults that do not heal.
+# Progress during faults that do not heal, and no loss from a single fault.
 job_lasting() {
   build release sim
-  build/release/bin/sim --seeds 1000000000..1000000299 --jobs "$cores"
+  local base
+  for base in 1000000000 2000000000; do
+    build/release/bin/sim --seeds "$base..$((base + 299))" --jobs "$cores"
+    simulate_fresh "$base" 200
+  done
 }
 
 # 10,000 sessions with TLS and standby connections lose their leader, and none loses its lock. Prints how long it took.
