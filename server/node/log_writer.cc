@@ -29,8 +29,8 @@ void LogWriter::Start(raft::WriteRequest write) {
   }
   context_.snapshots.log_disk_bytes += storage::BytesOnDisk(
       job, job.needs_format_3 ? storage::WalFormat::k3 : storage::WalFormat::k2);
-  in_flight_.push_back(
-      {write.id, std::move(write.messages_once_durable), depth_.OnStart(context_.now)});
+  in_flight_.push_back({write.id, std::move(write.messages_once_durable),
+                        depth_.OnStart(context_.now), context_.now});
   context_.outbox.StartDisk(std::move(job));
 }
 
@@ -71,7 +71,8 @@ void LogWriter::CheckDisk() {
   const raft::Core& core = context_.raft->core();
   const std::optional<raft::Tick> began = core.log().oldest_write_began();
   const bool is_hanging = began && core.now() - *began > core.options().write_stall_ticks_max / 2;
-  context_.slow_disk.OnTime(context_.now, is_hanging);
+  const int64_t in_flight_ns = is_idle() ? 0 : context_.now - in_flight_.front().began;
+  context_.slow_disk.OnTime(context_.now, in_flight_ns, is_hanging);
   const bool is_slow = context_.slow_disk.is_slow();
   if (std::exchange(is_logged_as_slow_, is_slow) == is_slow) return;
   if (is_slow) {

@@ -56,6 +56,7 @@ class LogWriter {
     uint64_t id = 0;
     std::vector<raft::Message> messages_once_durable;
     WriteDepth::Start start;
+    LocalTime began;
   };
 
   [[nodiscard]] bool uses_format_3() const;

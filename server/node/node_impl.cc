@@ -386,7 +386,7 @@ void Node::Impl::PublishProgress() {
   peer_links.SetOwnProgress(raft().last_index() > (backup ? backup->base.index : raft::Index{0}),
                             is_untouched ? raft::Term{0} : raft().term(), raft().last_index());
   peer_links.SetHasDiskSpace(context.disk_space.is_known_to_suffice());
-  peer_links.SetHasSlowDisk(context.slow_disk.is_suspect());
+  peer_links.SetHasSlowDisk(!context.slow_disk.is_fast());
 }
 
 // Logs why this node is not an active member yet, whenever the reason changes.

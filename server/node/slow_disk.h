@@ -3,11 +3,12 @@
 // It judges periods of at least kPeriodMs. A period is slow if the disk spent most of its busy time
 // on writes that took longer than the threshold, and there were several of them.
 //
+//   a write exceeds the threshold        not fast until one does not: this node is no successor
 //   one slow period, or a write hangs    suspect for kMemoryMs: other nodes should lead
 //   two in a row, or a write hangs       slow: reported, and a leader transfers leadership
 //
-// Hellos report a suspect disk. If all disks slow down together, the followers therefore report it
-// a period before the leader looks for a successor, and leadership stays where it is.
+// Hellos report a disk that is suspect or not fast. If all disks slow down together, the followers
+// therefore report it before the leader looks for a successor, and leadership stays where it is.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_NODE_SLOW_DISK_H_
@@ -28,11 +29,13 @@ class SlowDisk {
   explicit SlowDisk(int64_t threshold_ms) : threshold_ns_(threshold_ms * kNanosPerMilli) {}
 
   void OnWriteDone(LocalTime now, int64_t took_ns);
-  // Call regularly. `is_hanging` is true if a write has been in flight for too long.
-  void OnTime(LocalTime now, bool is_hanging);
+  // Call regularly. `in_flight_ns` is the age of the oldest write in flight, or zero.
+  // `is_hanging` is true if that is too long for a leader.
+  void OnTime(LocalTime now, int64_t in_flight_ns, bool is_hanging);
 
   [[nodiscard]] bool is_slow() const { return has_hung_ || slow_periods_ == kSlowPeriods; }
   [[nodiscard]] bool is_suspect() const { return suspect_until_.has_value(); }
+  [[nodiscard]] bool is_fast() const { return !is_last_write_slow_ && !is_suspect(); }
 
  private:
   static constexpr int kSlowPeriods = 2;
@@ -49,6 +52,7 @@ class SlowDisk {
   Period period_;
   int slow_periods_ = 0;   // in a row, up to kSlowPeriods
   bool has_hung_ = false;  // and no write has been fast since
+  bool is_last_write_slow_ = false;
   std::optional<LocalTime> suspect_until_;
 };
 

@@ -223,6 +223,15 @@ TEST_F(SlowDisks, LeadershipGoesToAGoodDiskAndDoesNotReturn) {
   EXPECT_EQ(env_->CountNotes(leader_, "elected leader"), 1);
 }
 
+// Only the leader's first write takes long enough to count as hanging.
+TEST_F(SlowDisks, LeadershipStaysIfTheOtherDisksAreHardlyFaster) {
+  Start(3);
+  SetAllWritesMs(1'100);
+  env_->SetWriteMs(leader_, 1'400);
+  AcquireEvery(2'000, 5);
+  EXPECT_EQ(RaftOf(leader_).term(), term_);
+}
+
 TEST_F(SlowDisks, LeadershipStaysIfAllDisksAreSlow) {
   Start(3);
   SetAllWritesMs(150);

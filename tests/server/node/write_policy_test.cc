@@ -147,7 +147,7 @@ class SlowDiskVerdict : public testing::Test {
   }
   void Wait(int64_t ms, bool is_hanging = false) {
     now_ = AddMs(now_, ms);
-    disk_.OnTime(now_, is_hanging);
+    disk_.OnTime(now_, /*in_flight_ns=*/0, is_hanging);
   }
 
   SlowDisk disk_{100};
