@@ -69,7 +69,10 @@ bool Core::AwaitsElection() const {
 }
 
 bool Core::Yield() {
-  if (delays_.round_trip_ticks == 0 || yielded_at_.has_value()) return false;
+  // A rival's vote requests wait for its disk, and then cross the network.
+  const bool is_slow =
+      delays_.round_trip_ticks > 0 || delays_.sync_ticks >= options_.heartbeat_ticks;
+  if (!is_slow || yielded_at_.has_value()) return false;
   yielded_at_ = now_;
   return true;
 }

@@ -81,7 +81,7 @@ class Core {
   // Returns true while the election in which this member voted needs more time because disks or
   // links are slow. The member then neither starts nor supports another one.
   [[nodiscard]] bool AwaitsElection() const;
-  // Lets a rival campaign first. Returns false if the links are so fast that random timeouts
+  // Lets a rival campaign first. Returns false if links and disks are so fast that random timeouts
   // separate rivals, or if this member has already yielded in this term: the rival may be unable to
   // win.
   [[nodiscard]] bool Yield();

@@ -223,6 +223,19 @@ TEST_F(SlowDisks, LeadershipGoesToAGoodDiskAndDoesNotReturn) {
   EXPECT_EQ(env_->CountNotes(leader_, "elected leader"), 1);
 }
 
+TEST_F(SlowDisks, NoRivalCampaignsWhileACandidateWritesItsVote) {
+  Start(5);
+  SetAllWritesMs(1'000);
+  AcquireEvery(2'000, 4);
+  env_->Crash(leader_);
+  env_->RunFor(950);
+  int candidates = 0;
+  for (int id = 1; id <= 5; ++id) {
+    if (id != leader_ && RaftOf(id).role() == raft::Role::kCandidate) ++candidates;
+  }
+  EXPECT_EQ(candidates, 1);
+}
+
 // Only the leader's first write takes long enough to count as hanging.
 TEST_F(SlowDisks, LeadershipStaysIfTheOtherDisksAreHardlyFaster) {
   Start(3);
