@@ -15,7 +15,7 @@ lockd_library(lockd_client
           calls/call.cc net/background_loop.cc net/callback_thread.cc net/client_tls.cc net/connection.cc net/credential_versions.cc net/forks.cc calls/node_reader.cc calls/operator_calls.cc net/pause.cc calls/read_calls.cc
           driver/held_locks.cc driver/session_core.cc driver/session_handles.cc calls/snapshot_calls.cc driver/standbys.cc calls/cluster_id_probe.cc calls/unlock_calls.cc calls/watch_core.cc
           api/period.cc calls/lease_calls.cc calls/principal_calls.cc calls/watch_progress.cc driver/session_links.cc net/environment.cc
-          driver/session_opening.cc net/caller_io.cc
+          driver/session_opening.cc net/caller_io.cc net/handler_queue.cc
   DEPS lockd_session_fsm lockd_dial lockd_tls absl::any_invocable absl::cleanup absl::status absl::statusor Threads::Threads)
 
 # lockd::client, for the programs of others: all of the client in one library, static or shared as

@@ -77,18 +77,17 @@ absl::Status CallSink(Client::SnapshotSink& sink, absl::string_view content) {
   }
 }
 
-// A BlockingClient runs the sink on its callback thread, so that a slow disk delays no keep-alive.
+// The sink runs outside the strand, so that a slow disk delays no keep-alive.
 // NOLINTBEGIN(clang-analyzer-core.NullDereference): clang 14 treats Asio's promise as uninitialized
 asio::awaitable<absl::Status> FeedSink(const client::Loop& loop, Client::SnapshotSink& sink,
                                        absl::string_view content) {
-  if (loop.background == nullptr) co_return CallSink(sink, content);
   const auto start = [&](auto resume) {
-    PostCallback(*loop.background, [loop, anchor = loop.anchor.lock(), &sink, content,
-                                    resume = std::move(resume)]() mutable {
-      loop.Post([status = CallSink(sink, content), resume = std::move(resume)]() mutable {
-        resume(std::move(status));
-      });
-    });
+    loop.PostCallback(
+        [loop, anchor = loop.anchor.lock(), &sink, content, resume = std::move(resume)]() mutable {
+          loop.Post([status = CallSink(sink, content), resume = std::move(resume)]() mutable {
+            resume(std::move(status));
+          });
+        });
   };
   absl::Status status =
       co_await asio::async_initiate<const asio::use_awaitable_t<>&, void(absl::Status)>(

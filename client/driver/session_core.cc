@@ -1,7 +1,6 @@
 #include "client/driver/session_core.h"
 
 #include <algorithm>
-#include <boost/asio/dispatch.hpp>
 #include <boost/asio/post.hpp>
 #include <utility>
 
@@ -44,6 +43,22 @@ SessionCore::~SessionCore() {
 }
 
 // ---- Callers
+
+void SessionCore::ScheduleInbox() {
+  asio::post(loop_.strand, [self = shared_from_this()] { self->TakeInbox(); });
+}
+
+void SessionCore::TakeInbox() {
+  {
+    const MutexLock lock(&inbox_mutex_);
+    taken_.swap(inbox_);
+  }
+  const bool was_scheduled = std::exchange(flush_scheduled_, true);  // The flush follows here.
+  for (SubmittedCall& call : taken_) std::visit([this](auto& each) { each(*this); }, call);
+  taken_.clear();
+  flush_scheduled_ = was_scheduled;
+  Flush();
+}
 
 void SessionCore::WriteTicket(Completion<absl::StatusOr<std::string>> done) {
   pb::SessionTicket ticket;
@@ -183,6 +198,11 @@ void SessionCore::OnShutdown() {
   open_done_ = nullptr;
   resume_done_ = nullptr;
   close_done_.clear();
+  {
+    const MutexLock lock(&inbox_mutex_);
+    taken_.swap(inbox_);
+  }
+  taken_.clear();
   waiting_acquires_.clear();
   waiting_releases_.clear();
   acquires_.TakeAll();
@@ -302,10 +322,7 @@ void SessionCore::CarryOut(LocalTime now, SessionActions& actions) {
   }
   for (const client::DeadlockSeen& seen : actions.deadlocks) {
     const AcquireCall* const call = acquires_.Find(seen.operation);
-    if (call == nullptr || call->on_deadlock == nullptr) continue;
-    // As a completion is called: it may do anything with the session, and throw.
-    asio::dispatch(loop_.strand.get_inner_executor(),
-                   [tell = *call->on_deadlock, circle = seen.circle] { tell(circle); });
+    if (call != nullptr && call->on_deadlock != nullptr) (*call->on_deadlock)(seen.circle);
   }
   // After all completions: a program may end with its lock what they use.
   holds_.ReportLost(actions);
@@ -417,6 +434,7 @@ std::shared_ptr<SessionOwner> SessionCore::Owner() {
 
 void SessionCore::CloseIfUnowned() {
   if (open_done_ || resume_done_ || !owner_.expired()) return;
+  if (const MutexLock lock(&inbox_mutex_); !inbox_.empty()) return;
   const LocalTime now = CatchUp();
   if (!acquires_.empty() || !releases_.empty() || !values_.empty() || !conversions_.empty()) return;
   const SessionState state = fsm_.state(now);

@@ -5,7 +5,7 @@
 //                                                                      completions
 //
 // All that happens in one turn of the loop leaves in one write: inputs from callers only note that
-// a flush is due. Completions run inside a flush; what they ask for joins the same flush.
+// a flush is due. The program's handlers run after the flush, outside the strand (handler_queue.h).
 //
 // Acquires and releases wait for the next round of the flush, so that they share one reading of the
 // clock. That reading is later than the calls, so no timeout ends early. It is also earlier than
@@ -19,7 +19,7 @@
 // nothing left to wait for. Nothing that sits in the io_context holds an owner: an owner may hold
 // what the io_context lives in.
 //
-// Threading: loop only, but for SessionOwner.
+// Threading: loop only, but for Submit and SessionOwner.
 #ifndef LOCKD_CLIENT_DRIVER_SESSION_CORE_H_
 #define LOCKD_CLIENT_DRIVER_SESSION_CORE_H_
 
@@ -29,6 +29,7 @@
 #include <memory>
 #include <string>
 #include <utility>
+#include <variant>
 #include <vector>
 
 #include <lockd/boot_clock.h>
@@ -78,11 +79,29 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
     bool is_blocking = false;         // `done` only wakes a thread
   };
   struct ReleaseCall {
+    void operator()(SessionCore& core) { core.Release(std::move(*this)); }
     Completion<ReleaseStatus> done;  // may be null
     client::OperationId hold;
     bool is_unused = false;
     bool is_blocking = false;
   };
+  struct StartAcquire {
+    void operator()(SessionCore& core) { core.Acquire(std::move(call), std::move(cancellation)); }
+    AcquireCall call;
+    std::shared_ptr<Cancellation> cancellation;
+  };
+  struct OtherCall {
+    void operator()(SessionCore& core) { function(core); }
+    absl::AnyInvocable<void(SessionCore&)> function;
+  };
+  // Runs call(*this) on the loop, after the earlier calls, and flushes them together. Any thread may
+  // call it. Unlike a post to the strand, it allocates nothing for an acquire or a release.
+  template <typename Call>
+  void Submit(Call&& call) ABSL_LOCKS_EXCLUDED(inbox_mutex_) {
+    const MutexLock lock(&inbox_mutex_);
+    inbox_.emplace_back(std::forward<Call>(call));
+    if (inbox_.size() == 1) ScheduleInbox();
+  }
   void Acquire(AcquireCall&& call, std::shared_ptr<Cancellation> cancellation);
   void Convert(client::OperationId hold, LockMode mode, ConvertOptions options,
                const std::shared_ptr<Cancellation>& cancellation, Completion<ConvertResult> done);
@@ -113,6 +132,11 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
     client::OperationId hold;
     LocalTime long_at;
   };
+
+  using SubmittedCall = std::variant<StartAcquire, ReleaseCall, OtherCall>;
+
+  void ScheduleInbox();
+  void TakeInbox() ABSL_LOCKS_EXCLUDED(inbox_mutex_);
 
   // Reads the clock, passes the waiting acquires and releases to fsm_, and returns the time.
   LocalTime CatchUp();
@@ -154,6 +178,10 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
   bool flush_again_ = false;
   bool is_in_jeopardy_ = false;
   bool is_end_reported_ = false;
+
+  Mutex inbox_mutex_;
+  std::vector<SubmittedCall> inbox_ ABSL_GUARDED_BY(inbox_mutex_);
+  std::vector<SubmittedCall> taken_;  // empty between batches, but keeps its memory
 
   std::weak_ptr<SessionOwner> owner_;
   OpenCompletion open_done_;

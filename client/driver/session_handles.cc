@@ -28,6 +28,8 @@ const CompletionContext& ContextOf(const SessionOwner& session) {
 
 namespace {
 
+using OtherCall = SessionCore::OtherCall;
+
 // Returns a Cancellation that `slot` triggers. Returns null if the slot is not connected, in which
 // case the call cannot be cancelled.
 std::shared_ptr<SessionCore::Cancellation> CancellationBy(
@@ -43,11 +45,11 @@ std::shared_ptr<SessionCore::Cancellation> CancellationBy(
   return cancellation;
 }
 
-// Runs call(SessionCore&) on the loop. From a completion handler, this is a plain function call.
+// Runs call(SessionCore&) on the loop. The calls of a BlockingClient go straight to the strand, so
+// that they stay in order with those that a blocking caller runs itself.
 template <typename Call>
 void CallCore(const std::shared_ptr<SessionCore>& core, Call&& call) {
-  if (core->loop().strand.running_in_this_thread() && !core->loop().IsRunByCaller())
-    return call(*core);
+  if (core->loop().background == nullptr) return core->Submit(std::forward<Call>(call));
   core->loop().Dispatch([core, call = std::forward<Call>(call)]() mutable { call(*core); });
 }
 
@@ -58,7 +60,7 @@ bool CallCoreHere(const std::shared_ptr<SessionCore>& core, size_t own_operation
   if (io != nullptr)
     return io->Run([core, call = std::forward<Call>(call)]() mutable { call(*core); },
                    own_operations);
-  CallCore(core, std::forward<Call>(call));
+  core->loop().Dispatch([core, call = std::forward<Call>(call)]() mutable { call(*core); });
   return false;
 }
 
@@ -95,10 +97,7 @@ void AcquireWithSpec(const SessionOwner& session, client::AcquireSpec&& spec, bo
   if (on_deadlock) {
     acquire.on_deadlock = std::make_unique<SessionCore::OnDeadlock>(std::move(on_deadlock));
   }
-  auto start = [call = std::move(acquire),
-                cancellation = CancellationBy(slot, core)](SessionCore& target) mutable {
-    target.Acquire(std::move(call), std::move(cancellation));
-  };
+  SessionCore::StartAcquire start{std::move(acquire), CancellationBy(slot, core)};
   if (!is_blocking) return CallCore(core, std::move(start));
   CallCoreHere(core, /*own_operations=*/0, std::move(start));
 }
@@ -113,10 +112,11 @@ void AcquireLock(const SessionOwner& session, std::string name, AcquireOptions o
 
 void AcquireLocks(const SessionOwner& session, LockRequest request, asio::cancellation_slot slot,
                   Completion<AcquireResult> done) {
-  BackgroundLoop* const background = session.context().background;
-  if (request.on_deadlock && background != nullptr) {
-    request.on_deadlock = [background, callback = request.on_deadlock](const std::string& cycle) {
-      PostCallback(*background, [callback, cycle] { callback(cycle); });
+  if (request.on_deadlock) {
+    // Only the core calls this function, so its loop still exists then.
+    request.on_deadlock = [loop = &session.core()->loop(),
+                           callback = request.on_deadlock](const std::string& cycle) {
+      loop->PostCallback([callback, cycle] { callback(cycle); });
     };
   }
   SessionCore::OnDeadlock on_deadlock = request.on_deadlock;
@@ -135,11 +135,8 @@ void ReleaseHold(const std::shared_ptr<HoldState>& hold, bool is_unused,
                  Completion<ReleaseStatus> done) {
   if (!BeginRelease(*hold, done)) return;
   CallCore(hold->session->core(),
-           [call = SessionCore::ReleaseCall{.done = std::move(done),
-                                            .hold = hold->operation,
-                                            .is_unused = is_unused}](SessionCore& target) mutable {
-             target.Release(std::move(call));
-           });
+           SessionCore::ReleaseCall{
+               .done = std::move(done), .hold = hold->operation, .is_unused = is_unused});
 }
 
 bool StartBlockingRelease(HoldState& hold, Completion<ReleaseStatus> done) {
@@ -176,10 +173,10 @@ void SetHoldValue(const HoldState& hold, std::string value, asio::cancellation_s
     return;
   }
   done = UntilCancelled(slot, core->loop(), SetValueStatus::kCancelled, std::move(done));
-  core->loop().Dispatch([core, operation = hold.operation, value = std::move(value),
-                         done = std::move(done)]() mutable {
-    core->SetValue(operation, std::move(value), std::move(done));
-  });
+  CallCore(core, OtherCall{[operation = hold.operation, value = std::move(value),
+                            done = std::move(done)](SessionCore& target) mutable {
+             target.SetValue(operation, std::move(value), std::move(done));
+           }});
 }
 
 void ConvertHold(const HoldState& hold, LockMode mode, ConvertOptions options,
@@ -189,11 +186,11 @@ void ConvertHold(const HoldState& hold, LockMode mode, ConvertOptions options,
     done({.status = ConvertStatus::kSessionLost, .message = {}});
     return;
   }
-  core->loop().Dispatch([core, operation = hold.operation, mode, options = std::move(options),
-                         cancellation = CancellationBy(slot, core),
-                         done = std::move(done)]() mutable {
-    core->Convert(operation, mode, std::move(options), cancellation, std::move(done));
-  });
+  CallCore(core, OtherCall{[operation = hold.operation, mode, options = std::move(options),
+                            cancellation = CancellationBy(slot, core),
+                            done = std::move(done)](SessionCore& target) mutable {
+             target.Convert(operation, mode, std::move(options), cancellation, std::move(done));
+           }});
 }
 
 void WriteTicket(SessionOwner& session, Completion<absl::StatusOr<std::string>> done) {
@@ -201,9 +198,9 @@ void WriteTicket(SessionOwner& session, Completion<absl::StatusOr<std::string>> 
     done(absl::FailedPreconditionError("the session belongs to the parent of this process"));
     return;
   }
-  session.core()->loop().Dispatch([core = session.core(), done = std::move(done)]() mutable {
-    core->WriteTicket(std::move(done));
-  });
+  CallCore(session.core(), OtherCall{[done = std::move(done)](SessionCore& target) mutable {
+             target.WriteTicket(std::move(done));
+           }});
 }
 
 void CloseSession(SessionOwner& session, asio::cancellation_slot slot,
@@ -216,8 +213,9 @@ void CloseSession(SessionOwner& session, asio::cancellation_slot slot,
       slot, session.core()->loop(),
       absl::CancelledError("the call was cancelled; the session is still being closed"),
       std::move(done));
-  session.core()->loop().Dispatch(
-      [core = session.core(), done = std::move(done)]() mutable { core->Close(std::move(done)); });
+  CallCore(session.core(), OtherCall{[done = std::move(done)](SessionCore& target) mutable {
+             target.Close(std::move(done));
+           }});
 }
 
 }  // namespace lockd::internal

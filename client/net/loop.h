@@ -17,12 +17,14 @@
 #include <utility>
 
 #include <lockd/completion.h>
+#include "absl/cleanup/cleanup.h"
 #include "client/net/background_loop.h"
 #include "client/net/caller_io.h"
 #include "client/net/client_tls.h"
 #include "client/net/dial_queue.h"
 #include "client/net/environment.h"
 #include "client/net/forks.h"
+#include "client/net/handler_queue.h"
 #include "client/net/known_cluster.h"
 #include "protocol/net/names.h"
 #include "protocol/net/socket_poller.h"
@@ -56,6 +58,7 @@ struct Loop {
       : strand(context.get_executor()),
         background(owner.get()),
         anchor(owner),
+        handlers(owner ? nullptr : &boost::asio::use_service<internal::HandlerQueue>(context)),
         names(std::make_shared<net::Names>()),
         tls(std::move(with_tls)) {
     if (Environment* environment = Environment::Get(); environment != nullptr)
@@ -78,17 +81,25 @@ struct Loop {
     boost::asio::post(strand, std::move(handler));
     if (background != nullptr) background->RunIfStopped();
   }
-  // Requests a stop on `source`, whose token may have callbacks of the program. A BlockingClient
-  // does this on its callback thread, so that those callbacks cannot block the I/O thread.
+  // Runs code of the program outside the strand, so that it cannot block the client. A
+  // BlockingClient uses its callback thread.
+  void PostCallback(absl::AnyInvocable<void()> callback) const {
+    if (background != nullptr) return internal::PostCallback(*background, std::move(callback));
+    handlers->Add(std::move(callback));
+  }
+  // The same for a stop request, because the token may have callbacks of the program. The stop is
+  // requested even if the io_context is destroyed first.
   void RequestStop(std::stop_source source) const {
     if (background != nullptr) return background->callbacks().RequestStop(std::move(source));
-    source.request_stop();
+    absl::Cleanup request = [stop = std::move(source)]() mutable { stop.request_stop(); };
+    handlers->Add([stop = std::move(request)]() mutable { std::move(stop).Invoke(); });
   }
   // For a BlockingClient, the result shares ownership of the BackgroundLoop. A handler in that
   // loop's own io_context must therefore not keep it for long.
   [[nodiscard]] internal::CompletionContext MakeCompletionContext() const {
     return {.io = {anchor.lock(), &strand.get_inner_executor().context()},
-            .background = background};
+            .background = background,
+            .handlers = handlers};
   }
 
   Strand strand;
@@ -96,6 +107,7 @@ struct Loop {
   // Both are null if the io_context belongs to the program.
   internal::BackgroundLoop* background;
   std::weak_ptr<internal::BackgroundLoop> anchor;
+  internal::HandlerQueue* handlers;  // null for a BlockingClient
   std::shared_ptr<net::Names> names;
   std::shared_ptr<ClientTls> tls;  // null for plain TCP
   // Null if only the io_context does I/O.

@@ -424,12 +424,6 @@ bool FakeEnvironment::Drain(asio::io_context& context) {
 void FakeEnvironment::CheckThread() {
   LOCKD_CHECK(std::this_thread::get_id() == thread_,
               "a FakeCluster must be used only by the thread that created it");
-  const MutexLock lock(&mutex_);
-  for (const auto& [connection, client] : clients_) {
-    LOCKD_CHECK(!client.loop.running_in_this_thread(),
-                "a completion handler called the FakeCluster, but its client cannot continue until "
-                "the handler returns; make the call from asio::post instead");
-  }
 }
 
 }  // namespace lockd::testing

@@ -22,8 +22,9 @@
 // cancellation. Any call fails with FailedPrecondition if the endpoints belong to several clusters.
 //
 // The io_context must outlive the client and everything that comes from it. Any number of threads
-// may run it. It also sends the keep-alives, so its handlers and the stop callbacks of locks must
-// not block. If they may block, use BlockingClient::async(), which has a thread for callbacks.
+// may run it, and handlers and stop callbacks then run concurrently. It also sends the keep-alives,
+// so they must not block all its threads. If they may, use BlockingClient::async(), which has a
+// thread for callbacks.
 //
 // Threading: any. Handlers run on their own executor, by default on the io_context.
 #ifndef LOCKD_CLIENT_INCLUDE_LOCKD_CLIENT_H_

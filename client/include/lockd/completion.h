@@ -15,6 +15,7 @@
 #include <boost/asio/prefer.hpp>
 #include <boost/asio/system_executor.hpp>
 #include <memory>
+#include <optional>
 #include <type_traits>
 #include <utility>
 
@@ -25,6 +26,7 @@
 namespace lockd::internal {
 
 class BackgroundLoop;
+class HandlerQueue;
 
 template <typename Result>
 using Completion = absl::AnyInvocable<void(Result)>;
@@ -35,9 +37,12 @@ struct CompletionContext {
   std::shared_ptr<boost::asio::io_context> io;
   // Set for a BlockingClient, whose handlers run on its callback thread instead of on `io`.
   BackgroundLoop* background = nullptr;
+  // Set for any other client. Its handlers leave the client's strand through this queue.
+  HandlerQueue* handlers = nullptr;
 };
 
 void PostCallback(BackgroundLoop& background, absl::AnyInvocable<void()> callback);
+void PostCallback(HandlerQueue& handlers, absl::AnyInvocable<void()>&& callback);
 
 // Returns true if the BlockingClient has ended and one of its own handlers is starting this call.
 // The call fails at once, so a handler that retries would never stop. Its handler is therefore
@@ -55,23 +60,46 @@ BackgroundLoop* CallbackLoopFor(const Executor& executor, const CompletionContex
   return nullptr;
 }
 
-// The completion runs the handler on the handler's executor, inline if that executor allows it.
-// Until then it counts as outstanding work of the executor.
+// A handler on its way to its executor. It is allocated once, and then only its pointer moves.
+template <typename Result, typename Handler, typename Executor>
+struct PendingHandler {
+  static void Dispatch(std::unique_ptr<PendingHandler> self) {
+    const Executor tracked = std::move(self->executor);
+    BackgroundLoop* const loop = self->background;
+    auto call = [pending = std::move(self)] {
+      boost::asio::get_associated_cancellation_slot(pending->handler).clear();
+      if (!pending->is_discarded) std::move(pending->handler)(*std::move(pending->result));
+    };
+    if (loop != nullptr) return PostCallback(*loop, std::move(call));
+    boost::asio::dispatch(tracked, std::move(call));
+  }
+
+  Handler handler;
+  Executor executor;
+  BackgroundLoop* background;
+  HandlerQueue* queue;
+  bool is_discarded;
+  std::optional<Result> result{};
+};
+
+// The completion runs the handler on the handler's executor. Until then it counts as outstanding
+// work of the executor.
 template <typename Result, typename Handler>
 Completion<Result> MakeCompletion(Handler handler, const CompletionContext& context) {
   namespace asio = boost::asio;
   const auto executor = asio::get_associated_executor(handler, context.io->get_executor());
   BackgroundLoop* const background = CallbackLoopFor(executor, context);
-  return [handler = std::move(handler), background,
-          is_discarded = DiscardsHandler(context, background != nullptr),
-          tracked = asio::prefer(executor, asio::execution::outstanding_work.tracked)](
-             Result result) mutable {
-    auto call = [handler = std::move(handler), result = std::move(result), is_discarded]() mutable {
-      asio::get_associated_cancellation_slot(handler).clear();
-      if (!is_discarded) std::move(handler)(std::move(result));
-    };
-    if (background != nullptr) return PostCallback(*background, std::move(call));
-    asio::dispatch(tracked, std::move(call));
+  auto tracked = asio::prefer(executor, asio::execution::outstanding_work.tracked);
+  using Pending = PendingHandler<Result, Handler, decltype(tracked)>;
+  std::unique_ptr<Pending> made(new Pending{std::move(handler), std::move(tracked), background,
+                                            context.handlers,
+                                            DiscardsHandler(context, background != nullptr)});
+  return [pending = std::move(made)](Result&& result) mutable {
+    pending->result.emplace(std::move(result));
+    HandlerQueue* const queue = pending->queue;
+    if (queue == nullptr) return Pending::Dispatch(std::move(pending));
+    PostCallback(*queue,
+                 [ready = std::move(pending)]() mutable { Pending::Dispatch(std::move(ready)); });
   };
 }
 

@@ -327,6 +327,20 @@ TEST_F(AsyncCallbacks, AnExceptionFromAHandlerLeavesTheSessionAlive) {
   EXPECT_TRUE(lock.held());
 }
 
+TEST_F(AsyncCallbacks, HandlersOfOneReadRunInOrderEvenIfOneThrows) {
+  std::string order;
+  for (const char* const name : {"a", "b", "c"}) {
+    session_.Acquire(name, {}, [&order, name](const AcquireResult&) {
+      order += name;
+      if (order == "a") throw std::runtime_error("expected");
+    });
+  }
+  context_->restart();
+  EXPECT_THROW(context_->poll(), std::runtime_error);
+  cluster_.Advance({});
+  EXPECT_EQ(order, "abc");
+}
+
 TEST_F(AsyncCallbacks, HandlersMayBeMoveOnly) {
   int count = 0;
   const auto move_only = [&count] {

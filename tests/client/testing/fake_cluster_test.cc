@@ -394,14 +394,18 @@ TEST(FakeClusterAsync, ACoroutineIsTheTestItself) {
   EXPECT_FALSE(is_held);
 }
 
-TEST(FakeClusterDeathTest, ACompletionOfAClientCannotLetTimePass) {
-  GTEST_FLAG_SET(death_test_style, "threadsafe");
+TEST(FakeClusterAsync, TheClientContinuesWhileItsHandlerLetsTimePass) {
   FakeCluster cluster;
   asio::io_context context;
   cluster.Drive(context);
   Client client(context, cluster.client_options());
-  client.OpenSession({}, [&](const absl::StatusOr<Session>&) { cluster.Advance(1s); });
-  EXPECT_DEATH(cluster.Advance(1s), "make the call from asio::post");
+  SessionState state = SessionState::kOpening;
+  client.OpenSession({}, [&](const absl::StatusOr<Session>& session) {
+    cluster.Advance(1min);
+    state = session->state();
+  });
+  cluster.Advance(1s);
+  EXPECT_EQ(state, SessionState::kHealthy);
 }
 
 TEST(FakeClusterAsync, WaitsForTheThreadThatRunsTheIoContext) {
@@ -426,8 +430,7 @@ TEST(FakeClusterAsync, WaitsForTheThreadThatRunsTheIoContext) {
   thread.join();
 }
 
-// A thread that is preempted while it starts a call also occupies the client's strand, with no
-// ready handler in the io_context. A slow handler causes that state on demand.
+// A slow handler occupies the client, with no ready handler in the io_context.
 TEST(FakeClusterAndThreads, TimeStandsStillWhileAnotherThreadOccupiesAClient) {
   FakeCluster cluster;
   asio::io_context context;

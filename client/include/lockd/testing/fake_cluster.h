@@ -21,8 +21,7 @@
 // BlockingClient, unless they are blocked in lockd or take more than 3 s of real time.
 //
 // The io_context of a lockd::Client must be run by a thread of the program, or by the cluster (see
-// Drive). A completion handler must not call the FakeCluster, because the client cannot continue
-// until the handler returns. In a coroutine, first `co_await asio::post(asio::use_awaitable)`.
+// Drive).
 //
 // Only one FakeCluster can exist at a time, and all clients of the process use it. Create it before
 // the clients, so that it is destroyed after them.
