@@ -13,7 +13,7 @@ namespace lockd::node {
 std::vector<ProbeTarget> ClientAddresses::Targets() const {
   std::vector<ProbeTarget> targets;
   for (const state::Member& peer : context_.formation.peers()) {
-    if (!peer_links_.HasAnyLink(peer.node_id)) continue;
+    if (!peer_links_.IsLinked(peer.node_id)) continue;
     targets.push_back({peer.node_id, context_.formation.ClientAddressOf(peer.node_id)});
   }
   return targets;
@@ -31,7 +31,7 @@ void ClientAddresses::OnOverload() {
 }
 
 void ClientAddresses::Update() {
-  std::erase_if(results_, [this](const auto& each) { return !peer_links_.HasAnyLink(each.first); });
+  std::erase_if(results_, [this](const auto& each) { return !peer_links_.IsLinked(each.first); });
   const bool is_overloaded = overloaded_at_ && context_.now < AddMs(*overloaded_at_, kOverloadMs);
   bool works = false;
   bool fails = false;

@@ -37,7 +37,8 @@ class ClientAddresses {
       : context_(context), peer_links_(peer_links) {}
 
   // -- For the driver --
-  // Returns the members that are connected to this node.
+  // Returns the members to which this node has dialled a link. Such a link always carries data, so it
+  // breaks soon if the member is silent.
   [[nodiscard]] std::vector<ProbeTarget> Targets() const;
   // Takes the result of one dial, which has the timeout of a silent link. `error` is empty if the
   // address works.

@@ -72,6 +72,7 @@ void HandOver::FollowChoice(LocalTime now) {
   const NodeId to = choice_.BetterLeader();
   if (to.is_zero() || context_.raft->TransferLeadership(to) != TransferOutcome::kStarted) return;
   choice_.OnLeaving(to);
+  retry_at_ = AddMs(now, kReportsSettleMs);
   Started();
 }
 

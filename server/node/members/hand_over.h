@@ -59,6 +59,8 @@ class HandOver {
  private:
   // After a hand-over that was given up: each attempt holds up requests.
   static constexpr int64_t kRetryPauseMs = 10'000;
+  // Until their reports have arrived, two nodes can each take the other for the better one.
+  static constexpr int64_t kReportsSettleMs = 2'000;
 
   struct Waiting {
     RequestRef request;

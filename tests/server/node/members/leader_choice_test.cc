@@ -183,6 +183,20 @@ TEST_F(FirewalledFollower, PassesTheLeadershipOnEvenIfTheOnlyWitnessIsDown) {
   EXPECT_EQ(env_.leader(), other_);
 }
 
+TEST_F(ChoiceOfLeader, NodesThatBecomeHiddenTogetherDoNotPassTheLeadershipBackAndForth) {
+  const int other = OtherThan(first_);
+  env_.Crash(OtherThan(first_, other));
+  for (int round = 0; round < 10; ++round) {
+    for (const char* error : {"", "timed out"}) {
+      const uint64_t before = Elections();
+      env_.ProbeThrice(first_, other, error);
+      env_.ProbeThrice(other, first_, error);
+      env_.RunFor(3'130);
+      EXPECT_LE(Elections() - before, 2u);
+    }
+  }
+}
+
 TEST_F(ChoiceOfLeader, AFarLeaderLeavesOnlyForANodeThatIsKnownToBeReachable) {
   const int other = OtherThan(first_);
   env_.node(other).OnAddressProbed(env_.options(first_).node_id, "");
