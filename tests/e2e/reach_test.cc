@@ -84,11 +84,6 @@ TEST(Reach, NoCommandFollowsAnAdvertisedAddressIntoAnotherCluster) {
                    ", but the client expects ", own_node->cluster_id);
 
   const std::vector<std::pair<testing::Words, int>> commands = {
-      {{"get", "a"}, kExitUnavailable},
-      {{"unlock", "a", "--now"}, kExitUnavailable},
-      {{"member", "remove", "1"}, kExitUnavailable},
-      {{"settings", "set", "sessions_max=5"}, kExitUnavailable},
-      {{"snapshot", "take"}, kExitUnavailable},
       {{"health"}, kExitUnavailable},
       {{"status"}, kExitRefused},
       {{"member", "list"}, kExitRefused},
@@ -101,6 +96,24 @@ TEST(Reach, NoCommandFollowsAnAdvertisedAddressIntoAnotherCluster) {
     EXPECT_EQ(result.exit_status, exit_status) << command.front();
     EXPECT_THAT(result.output + result.error, HasSubstr(message)) << command.front();
   }
+  // The follower relays the other commands to its own leader.
+  const uint64_t third = 6 - own_node->node_id.value() - own_node->leader_id.value();
+  const std::vector<std::pair<testing::Words, std::string>> relayed = {
+      {{"get", "a"}, "free"},
+      {{"unlock", "a", "--now"}, "a is free"},
+      {{"snapshot", "take"}, absl::StrCat("id ", own_node->cluster_id)},
+      {{"settings", "set", "sessions_max=5"}, "sessions_max=5\n"},
+      {{"member", "remove", absl::StrCat(third)}, "has been removed"},
+  };
+  for (const auto& [command, text] : relayed) {
+    testing::Words words = command;
+    words.insert(words.end(), {"--endpoints", follower, "--timeout", "30s"});
+    const testing::ProcessResult result = testing::RunProcess("lockctl", words);
+    EXPECT_THAT(result.output + result.error, HasSubstr(text)) << command.front();
+  }
+  EXPECT_THAT(
+      testing::RunProcess("lockctl", {"settings", "get", "--endpoints", other.endpoint(0)}).output,
+      HasSubstr("sessions_max=200000\n"));
   EXPECT_TRUE(held.lock.held());
 }
 

@@ -4,7 +4,7 @@ import unittest
 from unittest import mock
 
 import lockd
-from fake_node import SILENT, FakeNode
+from fake_node import SILENT, FakeNode, hello
 from lockd.core.wire import HELLO
 from nodes import TIMEOUT, Cluster, eventually, free_address
 
@@ -41,13 +41,14 @@ class TwoClustersTest(unittest.TestCase):
     def test_reports_a_leader_address_that_leads_to_another_cluster(self) -> None:
         other = Cluster(self, 1, "--segment-bytes=1MiB")
         address = other.endpoints[0]
-        cluster = Cluster(self, 2, "--segment-bytes=1MiB", f"--client-advertise={address}")
-        cause = f"{address}: this node belongs to another cluster, but the client expects {cluster_id(cluster)}"
+        follower = FakeNode(lambda opcode, request: hello(cluster_id=5, leader=address))  # It cannot relay.
+        self.addCleanup(follower.close)
+        cause = f"{address}: this node belongs to another cluster, but the client expects 5"
         errors: list[str] = []
 
         def reports_cause() -> bool:
-            """Tries again on each call, because a loaded machine may change the leader or delay the probe."""
-            with lockd.Client(cluster.endpoints[1 - cluster.leader()], timeout=1) as client:
+            """Tries again on each call, because a loaded machine may delay the probe."""
+            with lockd.Client(follower.endpoint, timeout=1) as client:
                 try:
                     client.lock("a", wait=0).release()
                 except lockd.Unavailable as error:

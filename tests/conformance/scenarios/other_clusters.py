@@ -5,7 +5,7 @@ import unittest
 from runner.clients import Request
 from runner.clusters import Cluster, TunnelledNode
 from runner.scenario import SHORT_CALL_TIMEOUT, SHORT_TTL, Run, scenario
-from runner.verdicts import Inconclusive, Rule, Violation, poll, sleep_until
+from runner.verdicts import Rule, Violation, poll, sleep_until
 
 
 def start_other_cluster(run: Run) -> Cluster:
@@ -52,16 +52,15 @@ class MisdirectingCluster(Cluster):
 
 @scenario(cluster=MisdirectingCluster, own_cluster=True)
 def redirect_to_other_cluster(run: Run) -> None:
-    """A client does not lock in another cluster to which a follower redirects it."""
+    """A client does not lock in another cluster that the leader advertises. The follower relays it instead."""
     assert isinstance(run.cluster, MisdirectingCluster)
     follower = 1 - run.cluster.leader()
-    client = run.client([run.cluster.endpoints[follower]], timeout=SHORT_CALL_TIMEOUT)
-    request = client.request(run.new_lock(), wait=0)
-    if request.await_result() == "granted":
-        expect_not_granted_by(run.cluster.other, request)
-        run.expect_recorded(request)
-        raise Inconclusive("the follower became the leader")
-    request.expect_failed("unavailable", "invalid", "error")
+    request = run.client([run.cluster.endpoints[follower]]).request(run.new_lock(), wait=0)
+    request.expect_granted()
+    time.sleep(2)  # Meanwhile, the client tries the leader's address.
+    expect_not_granted_by(run.cluster.other, request)
+    run.expect_recorded(request)
+    request.release()
 
 
 @scenario(needs=["cluster-id"])
