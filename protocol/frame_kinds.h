@@ -36,6 +36,8 @@ inline constexpr std::tuple kClientRequests{
                                                               "close-session"},
     FrameKind<pb::PingRequest, pb::PingReply>{Opcode::kPing, "ping"},
     FrameKind<pb::ReconcileRequest, pb::ReconcileReply>{Opcode::kReconcile, "reconcile"},
+    FrameKind<pb::AbandonSessionRequest, pb::AbandonSessionReply>{Opcode::kAbandonSession,
+                                                                  "abandon-session"},
     FrameKind<pb::AcquireRequest, pb::AcquireReply>{Opcode::kAcquire, "acquire"},
     FrameKind<pb::ReleaseRequest, pb::ReleaseReply>{Opcode::kRelease, "release"},
     FrameKind<pb::CancelRequest, pb::CancelReply>{Opcode::kCancel, "cancel"},

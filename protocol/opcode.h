@@ -54,6 +54,7 @@ enum class Opcode : uint8_t {
   kPing = 20,
   // After an attach: what the client still owns; the server cancels and releases the rest.
   kReconcile = 21,
+  kAbandonSession = 22,
   // Client port: locks.
   kAcquire = 32,
   kRelease = 33,

@@ -91,6 +91,7 @@
   MARK(kDeadlockFound, "deadlock_found")                                           \
   MARK(kDeadlockOfSeveral, "deadlock_of_several")                                  \
   MARK(kHoldFreedNow, "hold_freed_now")                                            \
+  MARK(kSessionAbandoned, "session_abandoned")                                     \
   MARK(kSessionTakenOver, "session_taken_over")                                    \
   /* server/node */                                                                \
   MARK(kSuppressedTimeAfterStall, "suppressed_time_after_stall")                   \

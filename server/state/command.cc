@@ -25,6 +25,7 @@ enum class CommandKind : uint8_t {
   kCloseSession = 4,
   kDisconnect = 5,
   kTakeOverSession = 6,
+  kAbandonSession = 7,
   kAcquire = 16,
   kRelease = 17,
   kCancel = 18,
@@ -126,6 +127,10 @@ struct CommandFields {
       io.Number(c.session);
       io.Bytes(c.nonce);
       io.Bytes(c.new_nonce);
+    } else if constexpr (std::is_same_v<C, AbandonSession>) {
+      io.Number(c.session);
+      io.Bytes(c.nonce);
+      io.Number(c.grace_ms);
     } else if constexpr (std::is_same_v<C, KeepAlives>) {
       io.List(c.sessions, [&io](auto& one) {
         io.Number(one.session);
@@ -212,6 +217,9 @@ CommandKind KindOf(const AttachSession&) {
 CommandKind KindOf(const TakeOverSession&) {
   return CommandKind::kTakeOverSession;
 }
+CommandKind KindOf(const AbandonSession&) {
+  return CommandKind::kAbandonSession;
+}
 CommandKind KindOf(const KeepAlives&) {
   return CommandKind::kKeepAlives;
 }
@@ -296,6 +304,8 @@ const Command* DecodePayload(CommandKind kind, absl::string_view payload, Comman
       return DecodeAs<AttachSession>(payload, room);
     case CommandKind::kTakeOverSession:
       return DecodeAs<TakeOverSession>(payload, room);
+    case CommandKind::kAbandonSession:
+      return DecodeAs<AbandonSession>(payload, room);
     case CommandKind::kKeepAlives:
       return DecodeAs<KeepAlives>(payload, room);
     case CommandKind::kCloseSession:

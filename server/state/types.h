@@ -30,7 +30,7 @@ namespace lockd::state {
 // cluster's feature level once all members support it; apply ends the process on a command above
 // the level it knows and never skips one.
 inline constexpr uint16_t kCommandVersion = 1;
-inline constexpr uint32_t kFeatureLevelMax = 4;
+inline constexpr uint32_t kFeatureLevelMax = 5;
 
 inline constexpr int64_t kEndedSessionKeptMs = 60'000;
 // How long, and of how many names, it is known that their last exclusive hold was not released.
@@ -192,6 +192,13 @@ struct Disconnect {
   SessionId session;
   ConnectionEpoch epoch;
 };
+// The session's client is dead. The session gets a grace deadline of `grace_ms` from now, unless it
+// has no grace, a shorter one, or an earlier grace deadline. Needs feature level 5.
+struct AbandonSession {
+  SessionId session;
+  std::string nonce;
+  int64_t grace_ms = 0;
+};
 
 // The head of what takes effect exactly once.
 struct Mutation {
@@ -327,7 +334,7 @@ using Command =
     std::variant<OpenSession, AttachSession, KeepAlives, CloseSession, Disconnect, Acquire, Release,
                  Cancel, Reconcile, Bootstrap, RegisterMember, SetSettings, SetFeatureLevel,
                  ChangeMembers, Refound, SetValue, TakeOverSession, Unlock, EndSession, SetPolicy,
-                 StagePolicy, CommitPolicy, RaiseTokenFloor>;
+                 StagePolicy, CommitPolicy, RaiseTokenFloor, AbandonSession>;
 
 // ---- Results
 

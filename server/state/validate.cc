@@ -119,6 +119,11 @@ void Check(Checker& check, const TakeOverSession& c, const Settings&) {
   check.Size("nonce", c.nonce.size(), kNonceBytes, kNonceBytes);
   check.Size("new_nonce", c.new_nonce.size(), kNonceBytes, kNonceBytes);
 }
+void Check(Checker& check, const AbandonSession& c, const Settings&) {
+  check.Id("session_id", c.session.value());
+  check.Size("nonce", c.nonce.size(), kNonceBytes, kNonceBytes);
+  check.Range("grace_ms", c.grace_ms, 0, kDurationMsMax);
+}
 void Check(Checker& check, const KeepAlives& c, const Settings&) {
   for (const KeepAlives::One& one : c.sessions) {
     check.Size("acknowledged_acquire_ids", one.acknowledged_acquires.size(), 0,
@@ -298,6 +303,9 @@ uint32_t NeededLevel(const OpenSession& c) {
 }
 uint32_t NeededLevel(const AttachSession& c) {
   return c.skips_confirmation ? 4 : 1;
+}
+uint32_t NeededLevel(const AbandonSession& /*command*/) {
+  return 5;
 }
 uint32_t NeededLevel(const SetPolicy& c) {
   return HasLevel3Limits(c.policy) ? 3 : 2;

@@ -34,12 +34,12 @@ constexpr int kStepsMax = 300;
 constexpr uint64_t kClients = 3;
 constexpr int kNestingMax = 2;
 
-constexpr std::array<Opcode, 18> kRequests = {
-    Opcode::kOpenSession, Opcode::kAttachSession,   Opcode::kKeepAlive, Opcode::kCloseSession,
-    Opcode::kPing,        Opcode::kReconcile,       Opcode::kAcquire,   Opcode::kRelease,
-    Opcode::kCancel,      Opcode::kGetLock,         Opcode::kListLocks, Opcode::kListSessions,
-    Opcode::kStatus,      Opcode::kSetValue,        Opcode::kWatch,     Opcode::kUnlock,
-    Opcode::kEndSession,  Opcode::kRaiseTokenFloor,
+constexpr std::array<Opcode, 19> kRequests = {
+    Opcode::kOpenSession, Opcode::kAttachSession,   Opcode::kKeepAlive,      Opcode::kCloseSession,
+    Opcode::kPing,        Opcode::kReconcile,       Opcode::kAcquire,        Opcode::kRelease,
+    Opcode::kCancel,      Opcode::kGetLock,         Opcode::kListLocks,      Opcode::kListSessions,
+    Opcode::kStatus,      Opcode::kSetValue,        Opcode::kWatch,          Opcode::kUnlock,
+    Opcode::kEndSession,  Opcode::kRaiseTokenFloor, Opcode::kAbandonSession,
 };
 
 std::unique_ptr<Message> RequestOf(Opcode opcode) {
@@ -52,6 +52,8 @@ std::unique_ptr<Message> RequestOf(Opcode opcode) {
       return std::make_unique<pb::KeepAliveRequest>();
     case Opcode::kCloseSession:
       return std::make_unique<pb::CloseSessionRequest>();
+    case Opcode::kAbandonSession:
+      return std::make_unique<pb::AbandonSessionRequest>();
     case Opcode::kPing:
       return std::make_unique<pb::PingRequest>();
     case Opcode::kReconcile:

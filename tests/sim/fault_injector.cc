@@ -506,7 +506,12 @@ FaultInjector::Effect FaultInjector::InjectClient(Fault fault) {
         if (fault == Fault::kClientCrashHolding && each->IsHolding()) victim = each.get();
       }
       if (victim == nullptr || !victim->is_up()) return Effect::kNone;
+      const SessionId session = victim->session_id();
       victim->Crash();
+      for (const auto& node : *world_.nodes) {
+        if (session.value() % 2 == 0 || !Leads(*node)) continue;  // half of them have no guard
+        world_.stranger->ReportDeath(node->host(), session, victim->nonce());
+      }
       After(Pick(10 * kMillis, 3 * kSeconds), [victim] {
         if (!victim->is_up()) victim->Start();
       });

@@ -97,6 +97,7 @@ void SimClient::StartMachine(client::SessionConfig config) {
   std::string nonce;
   AppendLittle(nonce, random_.Next());
   AppendLittle(nonce, random_.Next());
+  nonce_ = nonce;
   ++session_;
   timer_at_ = SimClock::kNever;
   lease_deadline_ = LocalTime(0);

@@ -73,6 +73,7 @@ class SimClient : public ClientProcess {
   [[nodiscard]] const std::string& sent() const { return sent_; }
   [[nodiscard]] HostId host() const override { return options_.host; }
   [[nodiscard]] SessionId session_id() const override;
+  [[nodiscard]] const std::string& nonce() const { return nonce_; }  // of the latest session
   [[nodiscard]] std::vector<FencingToken> BelievedHolds(const std::string& lock) const override;
   [[nodiscard]] std::vector<Claimed> BelievedClaims() const override;
   [[nodiscard]] bool BelievesInSession() const override;
@@ -194,7 +195,8 @@ class SimClient : public ClientProcess {
   std::string sent_;
   std::vector<Task> tasks_;
   std::map<client::OperationId, Proclaimed> proclaimed_;  // not answered yet
-  std::string ticket_;          // of the process before; empty: it left none
+  std::string ticket_;  // of the process before; empty: it left none
+  std::string nonce_;
   bool is_taken_over_ = false;  // the session, by such a ticket
   std::deque<std::function<void()>> waiting_;
   LocalTime lease_deadline_;  // as noted last

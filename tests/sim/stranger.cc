@@ -89,6 +89,14 @@ void Stranger::AskToRaiseTokenFloor(HostId node, uint64_t token) {
   Ask(node, Opcode::kRaiseTokenFloor, request);
 }
 
+void Stranger::ReportDeath(HostId node, SessionId session, const std::string& nonce) {
+  pb::AbandonSessionRequest request;
+  request.set_session_id(session.value());
+  request.set_nonce(nonce);
+  request.set_grace_ms(static_cast<int64_t>(random_.Below(1'000)));
+  Ask(node, Opcode::kAbandonSession, request);
+}
+
 void Stranger::Ask(HostId node, Opcode opcode, const google::protobuf::MessageLite& request) {
   const auto header = [](Opcode kind, uint32_t request_id) -> FrameHeader {
     return {.opcode = kind, .flags = 0, .group = {}, .request_id = request_id};

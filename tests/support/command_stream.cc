@@ -237,6 +237,10 @@ Command CommandStream::SessionCommand() {
       return CloseSession{client.session, SomeEpoch(client)};
     case 3:
     case 4:
+      if (OneIn(feature_level_ >= 5 ? 3 : 40)) {
+        return AbandonSession{client.session, OneIn(6) ? NonceOf(choose_(4)) : client.nonce,
+                              Duration({0, 1, 5, 20, 2'000})};
+      }
       return Disconnect{client.session, SomeEpoch(client)};
     default: {
       KeepAlives keep_alives;

@@ -184,6 +184,10 @@ std::string Text(const TakeOverSession& c) {
   return StrCat("take-over s", c.session.value(), " nonce ", EscapeName(c.nonce), " new ",
                 EscapeName(c.new_nonce));
 }
+std::string Text(const AbandonSession& c) {
+  return StrCat("abandon s", c.session.value(), " nonce ", EscapeName(c.nonce), " grace ",
+                c.grace_ms);
+}
 std::string Text(const KeepAlives& c) {
   std::string text = "keep-alive";
   for (const KeepAlives::One& one : c.sessions) {

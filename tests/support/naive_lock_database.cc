@@ -361,6 +361,17 @@ CommandResult NaiveLockDatabase::Do(const Disconnect& command) {
   return Gives(Done{});
 }
 
+CommandResult NaiveLockDatabase::Do(const AbandonSession& command) {
+  Session* session = Find(command.session);
+  if (session == nullptr || !IsLive(*session)) return Refused(Refusal::kSessionEnded);
+  if (session->nonce != command.nonce) return Refused(Refusal::kWrongSecret);
+  if (session->grace_ms != 0) {
+    session->grace_deadline = std::min(session->grace_deadline.value_or(After(session->grace_ms)),
+                                       After(command.grace_ms));
+  }
+  return Gives(Done{});
+}
+
 CommandResult NaiveLockDatabase::Do(const EndSession& command) {
   using Kind = EndSessionResult::Kind;
   Session* session = Find(command.session);

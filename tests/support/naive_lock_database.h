@@ -180,6 +180,7 @@ class NaiveLockDatabase {
   CommandResult Do(const TakeOverSession& command);
   CommandResult Do(const KeepAlives& command);
   CommandResult Do(const CloseSession& command);
+  CommandResult Do(const AbandonSession& command);
   CommandResult Do(const Disconnect& command);
   CommandResult Do(const EndSession& command);
   CommandResult Do(const Unlock& command);

@@ -39,6 +39,9 @@ inline Need NeedOf(const pb::OpenSessionRequest&) {
 inline Need NeedOf(const pb::AttachSessionRequest& wire) {
   return {.of = Need::Of::kSession, .session = SessionId{wire.session_id()}};
 }
+inline Need NeedOf(const pb::AbandonSessionRequest& wire) {
+  return {.of = Need::Of::kSession, .session = SessionId{wire.session_id()}};
+}
 inline Need NeedOf(const pb::Mutation& wire) {
   return {.of = Need::Of::kSession, .session = SessionId{wire.session_id()}};
 }

@@ -303,6 +303,10 @@ void Answers::Answer(const RequestRef& request, const state::CommandResult& resu
     FillStamp(context_, reply.mutable_stamp());
     reply.set_token_floor(context_.database->last_number());
     links_.Reply(request, reply);
+  } else if (request.opcode == Opcode::kAbandonSession) {
+    pb::AbandonSessionReply reply;
+    FillStamp(context_, reply.mutable_stamp());
+    links_.Reply(request, reply);
   } else if (request.opcode == Opcode::kChangeSettings) {
     pb::ChangeSettingsReply reply;
     FillStamp(context_, reply.mutable_stamp());

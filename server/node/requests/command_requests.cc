@@ -90,6 +90,13 @@ void CommandRequests::On(const RequestRef& request, const pb::CloseSessionReques
   Submit(request, CommandOf(wire, *epoch), bytes, Admission::kWindDown, CleanUpBytesOf(session));
 }
 
+void CommandRequests::On(const RequestRef& request, const pb::AbandonSessionRequest& wire,
+                         size_t bytes) {
+  Submit(request,
+         state::AbandonSession{SessionId{wire.session_id()}, wire.nonce(), wire.grace_ms()}, bytes,
+         Admission::kWindDown);
+}
+
 size_t CommandRequests::CleanUpBytesOf(SessionId session) const {
   const uint64_t units = context_.database->UnitsOfEnding(session);
   context_.budget.Spend(kWeighingInstructions * units);

@@ -40,6 +40,7 @@ class CommandRequests {
   void On(const RequestRef& request, const pb::AttachSessionRequest& wire, size_t bytes);
   void On(RequestRef request, const pb::KeepAliveRequest& wire, size_t bytes);
   void On(const RequestRef& request, const pb::CloseSessionRequest& wire, size_t bytes);
+  void On(const RequestRef& request, const pb::AbandonSessionRequest& wire, size_t bytes);
   void On(const RequestRef& request, const pb::PingRequest& wire, size_t bytes);
   void On(const RequestRef& request, const pb::ReconcileRequest& wire, size_t bytes);
   void On(RequestRef request, const pb::AcquireRequest& wire, size_t bytes);

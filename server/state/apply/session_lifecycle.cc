@@ -180,6 +180,19 @@ CommandResult SessionLifecycle::Apply(const Disconnect& command) {
   return {};
 }
 
+CommandResult SessionLifecycle::Apply(const AbandonSession& command) {
+  const SessionSlot slot = tables_.sessions.Find(command.session);
+  if (slot == kNoRecord || !tables_.IsLive(slot)) return Refused(Refusal::kSessionEnded);
+  const Session& session = tables_.sessions[slot];
+  if (!HasNonce(session, command.nonce)) return Refused(Refusal::kWrongSecret);
+  const ClusterTime deadline = tables_.LeaseFromNow(std::min(command.grace_ms, session.grace_ms));
+  if (session.grace_ms == 0 || session.grace_deadline <= deadline) return {};
+  LOCKD_REACH(kSessionAbandoned);
+  tables_.sessions.ArmGrace(slot, deadline);
+  tables_.deadlines.Move(session.deadline_handle, session.effective_deadline());
+  return {};
+}
+
 Refusal SessionLifecycle::CheckConnection(SessionSlot slot, ConnectionEpoch epoch) const {
   if (slot == kNoRecord || !tables_.IsLive(slot)) return Refusal::kSessionEnded;
   if (tables_.sessions[slot].epoch != epoch) return Refusal::kStaleEpoch;

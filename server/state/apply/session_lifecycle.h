@@ -40,6 +40,7 @@ class SessionLifecycle {
   CommandResult Apply(const CloseSession& command);
   CommandResult Apply(const EndSession& command);
   CommandResult Apply(const Disconnect& command);
+  CommandResult Apply(const AbandonSession& command);
 
   // Handles a session's deadline: ends a live session, continues the clean-up of an ended one, or
   // forgets a settled one. If the budget runs out, the deadline stays due, and the next entry

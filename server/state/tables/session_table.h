@@ -76,7 +76,7 @@ struct Session {
   int64_t confirm_within_ms = 0;  // as in OpenSession; 0 once the session is confirmed
   ConnectionEpoch epoch;
   ClusterTime deadline;                        // by TTL
-  ClusterTime grace_deadline = kNeverCluster;  // armed by a Disconnect
+  ClusterTime grace_deadline = kNeverCluster;  // armed by Disconnect and AbandonSession
   Sequence acknowledged_through;               // X: every reply is known to the client up to here
 
   bool ended = false;

@@ -99,7 +99,9 @@ TEST(Batch, OfEveryKindComesBackFieldByField) {
   const std::vector<Command> commands = OneOfEach();
   constexpr size_t kOfLevelTwo = 5;    // SetValue, TakeOverSession, Unlock, EndSession, SetPolicy
   constexpr size_t kOfLevelThree = 3;  // StagePolicy, CommitPolicy, RaiseTokenFloor
-  ASSERT_EQ(commands.size() + kOfLevelTwo + kOfLevelThree, std::variant_size_v<Command>);
+  constexpr size_t kOfLevelFive = 1;   // AbandonSession
+  ASSERT_EQ(commands.size() + kOfLevelTwo + kOfLevelThree + kOfLevelFive,
+            std::variant_size_v<Command>);
   const std::string bytes = Encode(commands);
   const auto batch = DecodeBatch(bytes);
   ASSERT_TRUE(batch.ok()) << batch.status();

@@ -154,6 +154,9 @@ TEST(Oracle, StreamsReachEveryKindOfResultAndEvent) {
         if (std::holds_alternative<TakeOverSession>(entry.batch->commands[at])) {
           ++seen[Text("take over", result.refusal)];
         }
+        if (std::holds_alternative<AbandonSession>(entry.batch->commands[at])) {
+          ++seen[Text("abandon", result.refusal)];
+        }
         if (const auto* r = std::get_if<ReconcileResult>(&result.value)) {
           if (r->cancelled > 0) ++seen["reconcile cancelled"];
           if (r->released > 0) ++seen["reconcile released"];
@@ -234,6 +237,10 @@ TEST(Oracle, StreamsReachEveryKindOfResultAndEvent) {
                              "free lock with waiters",
                              "raise floor 0",
                              "raise floor 6",
+                             "abandon 0",
+                             "abandon 1",
+                             "abandon 4",
+                             "abandon 6",
                              "set value 1",
                              "set value 2",
                              "at once conversion 1",

@@ -2400,6 +2400,117 @@ func (x *CloseSessionReply) GetStamp() *Stamp {
 	return nil
 }
 
+// From feature level 5 on: reports that the session's client is dead, which shortens the disconnect grace. Needs no attach.
+type AbandonSessionRequest struct {
+	state         protoimpl.MessageState
+	sizeCache     protoimpl.SizeCache
+	unknownFields protoimpl.UnknownFields
+
+	SessionId uint64 `protobuf:"varint,1,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
+	Nonce     []byte `protobuf:"bytes,2,opt,name=nonce,proto3" json:"nonce,omitempty"`
+	GraceMs   int64  `protobuf:"varint,3,opt,name=grace_ms,json=graceMs,proto3" json:"grace_ms,omitempty"` // the session ends at most this long from now; 0: at once
+}
+
+func (x *AbandonSessionRequest) Reset() {
+	*x = AbandonSessionRequest{}
+	if protoimpl.UnsafeEnabled {
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[16]
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		ms.StoreMessageInfo(mi)
+	}
+}
+
+func (x *AbandonSessionRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AbandonSessionRequest) ProtoMessage() {}
+
+func (x *AbandonSessionRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[16]
+	if protoimpl.UnsafeEnabled && x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AbandonSessionRequest.ProtoReflect.Descriptor instead.
+func (*AbandonSessionRequest) Descriptor() ([]byte, []int) {
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *AbandonSessionRequest) GetSessionId() uint64 {
+	if x != nil {
+		return x.SessionId
+	}
+	return 0
+}
+
+func (x *AbandonSessionRequest) GetNonce() []byte {
+	if x != nil {
+		return x.Nonce
+	}
+	return nil
+}
+
+func (x *AbandonSessionRequest) GetGraceMs() int64 {
+	if x != nil {
+		return x.GraceMs
+	}
+	return 0
+}
+
+type AbandonSessionReply struct {
+	state         protoimpl.MessageState
+	sizeCache     protoimpl.SizeCache
+	unknownFields protoimpl.UnknownFields
+
+	Stamp *Stamp `protobuf:"bytes,1,opt,name=stamp,proto3" json:"stamp,omitempty"`
+}
+
+func (x *AbandonSessionReply) Reset() {
+	*x = AbandonSessionReply{}
+	if protoimpl.UnsafeEnabled {
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[17]
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		ms.StoreMessageInfo(mi)
+	}
+}
+
+func (x *AbandonSessionReply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AbandonSessionReply) ProtoMessage() {}
+
+func (x *AbandonSessionReply) ProtoReflect() protoreflect.Message {
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[17]
+	if protoimpl.UnsafeEnabled && x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AbandonSessionReply.ProtoReflect.Descriptor instead.
+func (*AbandonSessionReply) Descriptor() ([]byte, []int) {
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *AbandonSessionReply) GetStamp() *Stamp {
+	if x != nil {
+		return x.Stamp
+	}
+	return nil
+}
+
 // Not logged: shows a session with a disconnect grace that its connection lives. Counts only on the connection of that epoch.
 type PingRequest struct {
 	state         protoimpl.MessageState
@@ -2414,7 +2525,7 @@ type PingRequest struct {
 func (x *PingRequest) Reset() {
 	*x = PingRequest{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[16]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[18]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -2427,7 +2538,7 @@ func (x *PingRequest) String() string {
 func (*PingRequest) ProtoMessage() {}
 
 func (x *PingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[16]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[18]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2440,7 +2551,7 @@ func (x *PingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PingRequest.ProtoReflect.Descriptor instead.
 func (*PingRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{16}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *PingRequest) GetSessionId() uint64 {
@@ -2477,7 +2588,7 @@ type PingReply struct {
 func (x *PingReply) Reset() {
 	*x = PingReply{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[17]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[19]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -2490,7 +2601,7 @@ func (x *PingReply) String() string {
 func (*PingReply) ProtoMessage() {}
 
 func (x *PingReply) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[17]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[19]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2503,7 +2614,7 @@ func (x *PingReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PingReply.ProtoReflect.Descriptor instead.
 func (*PingReply) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{17}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *PingReply) GetStamp() *Stamp {
@@ -2540,7 +2651,7 @@ type SessionEnded struct {
 func (x *SessionEnded) Reset() {
 	*x = SessionEnded{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[18]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[20]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -2553,7 +2664,7 @@ func (x *SessionEnded) String() string {
 func (*SessionEnded) ProtoMessage() {}
 
 func (x *SessionEnded) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[18]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[20]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2566,7 +2677,7 @@ func (x *SessionEnded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionEnded.ProtoReflect.Descriptor instead.
 func (*SessionEnded) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{18}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *SessionEnded) GetStamp() *Stamp {
@@ -2602,7 +2713,7 @@ type NotLeader struct {
 func (x *NotLeader) Reset() {
 	*x = NotLeader{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[19]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[21]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -2615,7 +2726,7 @@ func (x *NotLeader) String() string {
 func (*NotLeader) ProtoMessage() {}
 
 func (x *NotLeader) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[19]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[21]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2628,7 +2739,7 @@ func (x *NotLeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotLeader.ProtoReflect.Descriptor instead.
 func (*NotLeader) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{19}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *NotLeader) GetStamp() *Stamp {
@@ -2661,7 +2772,7 @@ type Mutation struct {
 func (x *Mutation) Reset() {
 	*x = Mutation{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[20]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[22]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -2674,7 +2785,7 @@ func (x *Mutation) String() string {
 func (*Mutation) ProtoMessage() {}
 
 func (x *Mutation) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[20]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[22]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2687,7 +2798,7 @@ func (x *Mutation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Mutation.ProtoReflect.Descriptor instead.
 func (*Mutation) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{20}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Mutation) GetSessionId() uint64 {
@@ -2733,7 +2844,7 @@ type Claim struct {
 func (x *Claim) Reset() {
 	*x = Claim{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[21]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[23]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -2746,7 +2857,7 @@ func (x *Claim) String() string {
 func (*Claim) ProtoMessage() {}
 
 func (x *Claim) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[21]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[23]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2759,7 +2870,7 @@ func (x *Claim) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Claim.ProtoReflect.Descriptor instead.
 func (*Claim) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{21}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Claim) GetName() []byte {
@@ -2821,7 +2932,7 @@ type AcquireRequest struct {
 func (x *AcquireRequest) Reset() {
 	*x = AcquireRequest{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[22]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[24]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -2834,7 +2945,7 @@ func (x *AcquireRequest) String() string {
 func (*AcquireRequest) ProtoMessage() {}
 
 func (x *AcquireRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[22]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[24]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2847,7 +2958,7 @@ func (x *AcquireRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireRequest.ProtoReflect.Descriptor instead.
 func (*AcquireRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{22}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *AcquireRequest) GetMutation() *Mutation {
@@ -2974,7 +3085,7 @@ type AcquireName struct {
 func (x *AcquireName) Reset() {
 	*x = AcquireName{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[23]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[25]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -2987,7 +3098,7 @@ func (x *AcquireName) String() string {
 func (*AcquireName) ProtoMessage() {}
 
 func (x *AcquireName) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[23]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[25]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3000,7 +3111,7 @@ func (x *AcquireName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireName.ProtoReflect.Descriptor instead.
 func (*AcquireName) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{23}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *AcquireName) GetSessionId() uint64 {
@@ -3032,7 +3143,7 @@ type CycleStep struct {
 func (x *CycleStep) Reset() {
 	*x = CycleStep{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[24]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[26]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -3045,7 +3156,7 @@ func (x *CycleStep) String() string {
 func (*CycleStep) ProtoMessage() {}
 
 func (x *CycleStep) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[24]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[26]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3058,7 +3169,7 @@ func (x *CycleStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CycleStep.ProtoReflect.Descriptor instead.
 func (*CycleStep) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{24}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *CycleStep) GetSessionId() uint64 {
@@ -3099,7 +3210,7 @@ type Grant struct {
 func (x *Grant) Reset() {
 	*x = Grant{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[25]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[27]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -3112,7 +3223,7 @@ func (x *Grant) String() string {
 func (*Grant) ProtoMessage() {}
 
 func (x *Grant) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[25]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[27]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3125,7 +3236,7 @@ func (x *Grant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Grant.ProtoReflect.Descriptor instead.
 func (*Grant) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{25}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Grant) GetToken() uint64 {
@@ -3195,7 +3306,7 @@ type AcquireReply struct {
 func (x *AcquireReply) Reset() {
 	*x = AcquireReply{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[26]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[28]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -3208,7 +3319,7 @@ func (x *AcquireReply) String() string {
 func (*AcquireReply) ProtoMessage() {}
 
 func (x *AcquireReply) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[26]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[28]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3221,7 +3332,7 @@ func (x *AcquireReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireReply.ProtoReflect.Descriptor instead.
 func (*AcquireReply) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{26}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *AcquireReply) GetStamp() *Stamp {
@@ -3298,7 +3409,7 @@ type AcquireOutcome struct {
 func (x *AcquireOutcome) Reset() {
 	*x = AcquireOutcome{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[27]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[29]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -3311,7 +3422,7 @@ func (x *AcquireOutcome) String() string {
 func (*AcquireOutcome) ProtoMessage() {}
 
 func (x *AcquireOutcome) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[27]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[29]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3324,7 +3435,7 @@ func (x *AcquireOutcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireOutcome.ProtoReflect.Descriptor instead.
 func (*AcquireOutcome) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{27}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *AcquireOutcome) GetStamp() *Stamp {
@@ -3399,7 +3510,7 @@ type ReleaseRequest struct {
 func (x *ReleaseRequest) Reset() {
 	*x = ReleaseRequest{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[28]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[30]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -3412,7 +3523,7 @@ func (x *ReleaseRequest) String() string {
 func (*ReleaseRequest) ProtoMessage() {}
 
 func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[28]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[30]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3425,7 +3536,7 @@ func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{28}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ReleaseRequest) GetMutation() *Mutation {
@@ -3475,7 +3586,7 @@ type ReleaseReply struct {
 func (x *ReleaseReply) Reset() {
 	*x = ReleaseReply{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[29]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[31]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -3488,7 +3599,7 @@ func (x *ReleaseReply) String() string {
 func (*ReleaseReply) ProtoMessage() {}
 
 func (x *ReleaseReply) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[29]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[31]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3501,7 +3612,7 @@ func (x *ReleaseReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseReply.ProtoReflect.Descriptor instead.
 func (*ReleaseReply) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{29}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ReleaseReply) GetStamp() *Stamp {
@@ -3532,7 +3643,7 @@ type SetValueRequest struct {
 func (x *SetValueRequest) Reset() {
 	*x = SetValueRequest{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[30]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[32]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -3545,7 +3656,7 @@ func (x *SetValueRequest) String() string {
 func (*SetValueRequest) ProtoMessage() {}
 
 func (x *SetValueRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[30]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[32]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3558,7 +3669,7 @@ func (x *SetValueRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetValueRequest.ProtoReflect.Descriptor instead.
 func (*SetValueRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{30}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *SetValueRequest) GetMutation() *Mutation {
@@ -3595,7 +3706,7 @@ type SetValueReply struct {
 func (x *SetValueReply) Reset() {
 	*x = SetValueReply{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[31]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[33]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -3608,7 +3719,7 @@ func (x *SetValueReply) String() string {
 func (*SetValueReply) ProtoMessage() {}
 
 func (x *SetValueReply) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[31]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[33]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3621,7 +3732,7 @@ func (x *SetValueReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetValueReply.ProtoReflect.Descriptor instead.
 func (*SetValueReply) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{31}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *SetValueReply) GetStamp() *Stamp {
@@ -3658,7 +3769,7 @@ type CancelRequest struct {
 func (x *CancelRequest) Reset() {
 	*x = CancelRequest{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[32]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[34]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -3671,7 +3782,7 @@ func (x *CancelRequest) String() string {
 func (*CancelRequest) ProtoMessage() {}
 
 func (x *CancelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[32]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[34]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3684,7 +3795,7 @@ func (x *CancelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelRequest.ProtoReflect.Descriptor instead.
 func (*CancelRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{32}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *CancelRequest) GetMutation() *Mutation {
@@ -3714,7 +3825,7 @@ type CancelReply struct {
 func (x *CancelReply) Reset() {
 	*x = CancelReply{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[33]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[35]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -3727,7 +3838,7 @@ func (x *CancelReply) String() string {
 func (*CancelReply) ProtoMessage() {}
 
 func (x *CancelReply) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[33]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[35]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3740,7 +3851,7 @@ func (x *CancelReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelReply.ProtoReflect.Descriptor instead.
 func (*CancelReply) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{33}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *CancelReply) GetStamp() *Stamp {
@@ -3781,7 +3892,7 @@ type ReconcileRequest struct {
 func (x *ReconcileRequest) Reset() {
 	*x = ReconcileRequest{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[34]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[36]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -3794,7 +3905,7 @@ func (x *ReconcileRequest) String() string {
 func (*ReconcileRequest) ProtoMessage() {}
 
 func (x *ReconcileRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[34]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[36]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3807,7 +3918,7 @@ func (x *ReconcileRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReconcileRequest.ProtoReflect.Descriptor instead.
 func (*ReconcileRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{34}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ReconcileRequest) GetMutation() *Mutation {
@@ -3851,7 +3962,7 @@ type ReconcileReply struct {
 func (x *ReconcileReply) Reset() {
 	*x = ReconcileReply{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[35]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[37]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -3864,7 +3975,7 @@ func (x *ReconcileReply) String() string {
 func (*ReconcileReply) ProtoMessage() {}
 
 func (x *ReconcileReply) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[35]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[37]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3877,7 +3988,7 @@ func (x *ReconcileReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReconcileReply.ProtoReflect.Descriptor instead.
 func (*ReconcileReply) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{35}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ReconcileReply) GetStamp() *Stamp {
@@ -3918,7 +4029,7 @@ type GetLockRequest struct {
 func (x *GetLockRequest) Reset() {
 	*x = GetLockRequest{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[36]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[38]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -3931,7 +4042,7 @@ func (x *GetLockRequest) String() string {
 func (*GetLockRequest) ProtoMessage() {}
 
 func (x *GetLockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[36]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[38]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3944,7 +4055,7 @@ func (x *GetLockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLockRequest.ProtoReflect.Descriptor instead.
 func (*GetLockRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{36}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *GetLockRequest) GetName() []byte {
@@ -4010,7 +4121,7 @@ type HoldRecord struct {
 func (x *HoldRecord) Reset() {
 	*x = HoldRecord{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[37]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[39]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -4023,7 +4134,7 @@ func (x *HoldRecord) String() string {
 func (*HoldRecord) ProtoMessage() {}
 
 func (x *HoldRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[37]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[39]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4036,7 +4147,7 @@ func (x *HoldRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldRecord.ProtoReflect.Descriptor instead.
 func (*HoldRecord) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{37}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *HoldRecord) GetSessionId() uint64 {
@@ -4134,7 +4245,7 @@ type WaiterRecord struct {
 func (x *WaiterRecord) Reset() {
 	*x = WaiterRecord{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[38]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[40]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -4147,7 +4258,7 @@ func (x *WaiterRecord) String() string {
 func (*WaiterRecord) ProtoMessage() {}
 
 func (x *WaiterRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[38]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[40]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4160,7 +4271,7 @@ func (x *WaiterRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaiterRecord.ProtoReflect.Descriptor instead.
 func (*WaiterRecord) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{38}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *WaiterRecord) GetSessionId() uint64 {
@@ -4242,7 +4353,7 @@ type LockRecord struct {
 func (x *LockRecord) Reset() {
 	*x = LockRecord{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[39]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[41]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -4255,7 +4366,7 @@ func (x *LockRecord) String() string {
 func (*LockRecord) ProtoMessage() {}
 
 func (x *LockRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[39]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[41]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4268,7 +4379,7 @@ func (x *LockRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockRecord.ProtoReflect.Descriptor instead.
 func (*LockRecord) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{39}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *LockRecord) GetLockId() []byte {
@@ -4374,7 +4485,7 @@ type GetLockReply struct {
 func (x *GetLockReply) Reset() {
 	*x = GetLockReply{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[40]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[42]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -4387,7 +4498,7 @@ func (x *GetLockReply) String() string {
 func (*GetLockReply) ProtoMessage() {}
 
 func (x *GetLockReply) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[40]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[42]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4400,7 +4511,7 @@ func (x *GetLockReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLockReply.ProtoReflect.Descriptor instead.
 func (*GetLockReply) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{40}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *GetLockReply) GetStamp() *Stamp {
@@ -4481,7 +4592,7 @@ type FolderEntry struct {
 func (x *FolderEntry) Reset() {
 	*x = FolderEntry{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[41]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[43]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -4494,7 +4605,7 @@ func (x *FolderEntry) String() string {
 func (*FolderEntry) ProtoMessage() {}
 
 func (x *FolderEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[41]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[43]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4507,7 +4618,7 @@ func (x *FolderEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FolderEntry.ProtoReflect.Descriptor instead.
 func (*FolderEntry) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{41}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *FolderEntry) GetName() []byte {
@@ -4553,7 +4664,7 @@ type FolderPage struct {
 func (x *FolderPage) Reset() {
 	*x = FolderPage{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[42]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[44]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -4566,7 +4677,7 @@ func (x *FolderPage) String() string {
 func (*FolderPage) ProtoMessage() {}
 
 func (x *FolderPage) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[42]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[44]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4579,7 +4690,7 @@ func (x *FolderPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FolderPage.ProtoReflect.Descriptor instead.
 func (*FolderPage) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{42}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *FolderPage) GetEntries() []*FolderEntry {
@@ -4631,7 +4742,7 @@ type ListLocksRequest struct {
 func (x *ListLocksRequest) Reset() {
 	*x = ListLocksRequest{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[43]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[45]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -4644,7 +4755,7 @@ func (x *ListLocksRequest) String() string {
 func (*ListLocksRequest) ProtoMessage() {}
 
 func (x *ListLocksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[43]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[45]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4657,7 +4768,7 @@ func (x *ListLocksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLocksRequest.ProtoReflect.Descriptor instead.
 func (*ListLocksRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{43}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ListLocksRequest) GetPrefix() []byte {
@@ -4753,7 +4864,7 @@ type ListLocksReply struct {
 func (x *ListLocksReply) Reset() {
 	*x = ListLocksReply{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[44]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[46]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -4766,7 +4877,7 @@ func (x *ListLocksReply) String() string {
 func (*ListLocksReply) ProtoMessage() {}
 
 func (x *ListLocksReply) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[44]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[46]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4779,7 +4890,7 @@ func (x *ListLocksReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLocksReply.ProtoReflect.Descriptor instead.
 func (*ListLocksReply) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{44}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ListLocksReply) GetStamp() *Stamp {
@@ -4845,7 +4956,7 @@ type SessionRecord struct {
 func (x *SessionRecord) Reset() {
 	*x = SessionRecord{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[45]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[47]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -4858,7 +4969,7 @@ func (x *SessionRecord) String() string {
 func (*SessionRecord) ProtoMessage() {}
 
 func (x *SessionRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[45]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[47]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4871,7 +4982,7 @@ func (x *SessionRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionRecord.ProtoReflect.Descriptor instead.
 func (*SessionRecord) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{45}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *SessionRecord) GetSessionId() uint64 {
@@ -4964,7 +5075,7 @@ type ListSessionsRequest struct {
 func (x *ListSessionsRequest) Reset() {
 	*x = ListSessionsRequest{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[46]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[48]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -4977,7 +5088,7 @@ func (x *ListSessionsRequest) String() string {
 func (*ListSessionsRequest) ProtoMessage() {}
 
 func (x *ListSessionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[46]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[48]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4990,7 +5101,7 @@ func (x *ListSessionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSessionsRequest.ProtoReflect.Descriptor instead.
 func (*ListSessionsRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{46}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ListSessionsRequest) GetCursor() uint64 {
@@ -5029,7 +5140,7 @@ type ListSessionsReply struct {
 func (x *ListSessionsReply) Reset() {
 	*x = ListSessionsReply{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[47]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[49]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -5042,7 +5153,7 @@ func (x *ListSessionsReply) String() string {
 func (*ListSessionsReply) ProtoMessage() {}
 
 func (x *ListSessionsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[47]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[49]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5055,7 +5166,7 @@ func (x *ListSessionsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSessionsReply.ProtoReflect.Descriptor instead.
 func (*ListSessionsReply) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{47}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ListSessionsReply) GetStamp() *Stamp {
@@ -5116,7 +5227,7 @@ type LockEvent struct {
 func (x *LockEvent) Reset() {
 	*x = LockEvent{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[48]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[50]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -5129,7 +5240,7 @@ func (x *LockEvent) String() string {
 func (*LockEvent) ProtoMessage() {}
 
 func (x *LockEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[48]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[50]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5142,7 +5253,7 @@ func (x *LockEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockEvent.ProtoReflect.Descriptor instead.
 func (*LockEvent) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{48}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *LockEvent) GetIndex() uint64 {
@@ -5253,7 +5364,7 @@ type WatchRequest struct {
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[49]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[51]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -5266,7 +5377,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[49]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[51]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5279,7 +5390,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{49}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *WatchRequest) GetName() []byte {
@@ -5332,7 +5443,7 @@ type WatchReply struct {
 func (x *WatchReply) Reset() {
 	*x = WatchReply{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[50]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[52]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -5345,7 +5456,7 @@ func (x *WatchReply) String() string {
 func (*WatchReply) ProtoMessage() {}
 
 func (x *WatchReply) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[50]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[52]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5358,7 +5469,7 @@ func (x *WatchReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchReply.ProtoReflect.Descriptor instead.
 func (*WatchReply) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{50}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *WatchReply) GetStamp() *Stamp {
@@ -5405,7 +5516,7 @@ type StatusRequest struct {
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[51]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[53]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -5418,7 +5529,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[51]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[53]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5431,7 +5542,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{51}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{53}
 }
 
 type StatusReply struct {
@@ -5473,7 +5584,7 @@ type StatusReply struct {
 func (x *StatusReply) Reset() {
 	*x = StatusReply{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[52]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[54]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -5486,7 +5597,7 @@ func (x *StatusReply) String() string {
 func (*StatusReply) ProtoMessage() {}
 
 func (x *StatusReply) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[52]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[54]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5499,7 +5610,7 @@ func (x *StatusReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusReply.ProtoReflect.Descriptor instead.
 func (*StatusReply) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{52}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *StatusReply) GetStamp() *Stamp {
@@ -5719,7 +5830,7 @@ type Problem struct {
 func (x *Problem) Reset() {
 	*x = Problem{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[53]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[55]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -5732,7 +5843,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[53]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[55]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5745,7 +5856,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{53}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Problem) GetCode() []byte {
@@ -5781,7 +5892,7 @@ type MetricReading struct {
 func (x *MetricReading) Reset() {
 	*x = MetricReading{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[54]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[56]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -5794,7 +5905,7 @@ func (x *MetricReading) String() string {
 func (*MetricReading) ProtoMessage() {}
 
 func (x *MetricReading) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[54]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[56]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5807,7 +5918,7 @@ func (x *MetricReading) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MetricReading.ProtoReflect.Descriptor instead.
 func (*MetricReading) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{54}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *MetricReading) GetName() []byte {
@@ -5841,7 +5952,7 @@ type MemberRecord struct {
 func (x *MemberRecord) Reset() {
 	*x = MemberRecord{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[55]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[57]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -5854,7 +5965,7 @@ func (x *MemberRecord) String() string {
 func (*MemberRecord) ProtoMessage() {}
 
 func (x *MemberRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[55]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[57]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5867,7 +5978,7 @@ func (x *MemberRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberRecord.ProtoReflect.Descriptor instead.
 func (*MemberRecord) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{55}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *MemberRecord) GetNodeId() uint64 {
@@ -5933,7 +6044,7 @@ type QuotaUsage struct {
 func (x *QuotaUsage) Reset() {
 	*x = QuotaUsage{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[56]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[58]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -5946,7 +6057,7 @@ func (x *QuotaUsage) String() string {
 func (*QuotaUsage) ProtoMessage() {}
 
 func (x *QuotaUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[56]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[58]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5959,7 +6070,7 @@ func (x *QuotaUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaUsage.ProtoReflect.Descriptor instead.
 func (*QuotaUsage) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{56}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *QuotaUsage) GetName() []byte {
@@ -6002,7 +6113,7 @@ type PrincipalUsage struct {
 func (x *PrincipalUsage) Reset() {
 	*x = PrincipalUsage{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[57]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[59]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -6015,7 +6126,7 @@ func (x *PrincipalUsage) String() string {
 func (*PrincipalUsage) ProtoMessage() {}
 
 func (x *PrincipalUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[57]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[59]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6028,7 +6139,7 @@ func (x *PrincipalUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrincipalUsage.ProtoReflect.Descriptor instead.
 func (*PrincipalUsage) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{57}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *PrincipalUsage) GetPrincipal() []byte {
@@ -6058,7 +6169,7 @@ type WhoAmIRequest struct {
 func (x *WhoAmIRequest) Reset() {
 	*x = WhoAmIRequest{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[58]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[60]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -6071,7 +6182,7 @@ func (x *WhoAmIRequest) String() string {
 func (*WhoAmIRequest) ProtoMessage() {}
 
 func (x *WhoAmIRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[58]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[60]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6084,7 +6195,7 @@ func (x *WhoAmIRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WhoAmIRequest.ProtoReflect.Descriptor instead.
 func (*WhoAmIRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{58}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *WhoAmIRequest) GetStale() bool {
@@ -6114,7 +6225,7 @@ type Right struct {
 func (x *Right) Reset() {
 	*x = Right{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[59]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[61]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -6127,7 +6238,7 @@ func (x *Right) String() string {
 func (*Right) ProtoMessage() {}
 
 func (x *Right) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[59]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[61]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6140,7 +6251,7 @@ func (x *Right) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Right.ProtoReflect.Descriptor instead.
 func (*Right) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{59}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *Right) GetVerb() []byte {
@@ -6184,7 +6295,7 @@ type WhoAmIReply struct {
 func (x *WhoAmIReply) Reset() {
 	*x = WhoAmIReply{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[60]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[62]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -6197,7 +6308,7 @@ func (x *WhoAmIReply) String() string {
 func (*WhoAmIReply) ProtoMessage() {}
 
 func (x *WhoAmIReply) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[60]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[62]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6210,7 +6321,7 @@ func (x *WhoAmIReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WhoAmIReply.ProtoReflect.Descriptor instead.
 func (*WhoAmIReply) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{60}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *WhoAmIReply) GetStamp() *Stamp {
@@ -6297,7 +6408,7 @@ type ListUsageRequest struct {
 func (x *ListUsageRequest) Reset() {
 	*x = ListUsageRequest{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[61]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[63]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -6310,7 +6421,7 @@ func (x *ListUsageRequest) String() string {
 func (*ListUsageRequest) ProtoMessage() {}
 
 func (x *ListUsageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[61]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[63]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6323,7 +6434,7 @@ func (x *ListUsageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsageRequest.ProtoReflect.Descriptor instead.
 func (*ListUsageRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{61}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *ListUsageRequest) GetStale() bool {
@@ -6361,7 +6472,7 @@ type ListUsageReply struct {
 func (x *ListUsageReply) Reset() {
 	*x = ListUsageReply{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[62]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[64]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -6374,7 +6485,7 @@ func (x *ListUsageReply) String() string {
 func (*ListUsageReply) ProtoMessage() {}
 
 func (x *ListUsageReply) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[62]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[64]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6387,7 +6498,7 @@ func (x *ListUsageReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsageReply.ProtoReflect.Descriptor instead.
 func (*ListUsageReply) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{62}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *ListUsageReply) GetStamp() *Stamp {
@@ -6430,7 +6541,7 @@ type TransferLeadershipRequest struct {
 func (x *TransferLeadershipRequest) Reset() {
 	*x = TransferLeadershipRequest{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[63]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[65]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -6443,7 +6554,7 @@ func (x *TransferLeadershipRequest) String() string {
 func (*TransferLeadershipRequest) ProtoMessage() {}
 
 func (x *TransferLeadershipRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[63]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[65]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6456,7 +6567,7 @@ func (x *TransferLeadershipRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadershipRequest.ProtoReflect.Descriptor instead.
 func (*TransferLeadershipRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{63}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *TransferLeadershipRequest) GetToNodeId() uint64 {
@@ -6479,7 +6590,7 @@ type TransferLeadershipReply struct {
 func (x *TransferLeadershipReply) Reset() {
 	*x = TransferLeadershipReply{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[64]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[66]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -6492,7 +6603,7 @@ func (x *TransferLeadershipReply) String() string {
 func (*TransferLeadershipReply) ProtoMessage() {}
 
 func (x *TransferLeadershipReply) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[64]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[66]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6505,7 +6616,7 @@ func (x *TransferLeadershipReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadershipReply.ProtoReflect.Descriptor instead.
 func (*TransferLeadershipReply) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{64}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *TransferLeadershipReply) GetStamp() *Stamp {
@@ -6544,7 +6655,7 @@ type ChangeMembersRequest struct {
 func (x *ChangeMembersRequest) Reset() {
 	*x = ChangeMembersRequest{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[65]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[67]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -6557,7 +6668,7 @@ func (x *ChangeMembersRequest) String() string {
 func (*ChangeMembersRequest) ProtoMessage() {}
 
 func (x *ChangeMembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[65]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[67]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6570,7 +6681,7 @@ func (x *ChangeMembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembersRequest.ProtoReflect.Descriptor instead.
 func (*ChangeMembersRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{65}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *ChangeMembersRequest) GetAction() MemberAction {
@@ -6609,7 +6720,7 @@ type ChangeMembersReply struct {
 func (x *ChangeMembersReply) Reset() {
 	*x = ChangeMembersReply{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[66]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[68]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -6622,7 +6733,7 @@ func (x *ChangeMembersReply) String() string {
 func (*ChangeMembersReply) ProtoMessage() {}
 
 func (x *ChangeMembersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[66]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[68]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6635,7 +6746,7 @@ func (x *ChangeMembersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembersReply.ProtoReflect.Descriptor instead.
 func (*ChangeMembersReply) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{66}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *ChangeMembersReply) GetStamp() *Stamp {
@@ -6688,7 +6799,7 @@ type TakeSnapshotRequest struct {
 func (x *TakeSnapshotRequest) Reset() {
 	*x = TakeSnapshotRequest{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[67]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[69]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -6701,7 +6812,7 @@ func (x *TakeSnapshotRequest) String() string {
 func (*TakeSnapshotRequest) ProtoMessage() {}
 
 func (x *TakeSnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[67]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[69]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6714,7 +6825,7 @@ func (x *TakeSnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TakeSnapshotRequest.ProtoReflect.Descriptor instead.
 func (*TakeSnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{67}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *TakeSnapshotRequest) GetIndex() uint64 {
@@ -6743,7 +6854,7 @@ type SnapshotDescription struct {
 func (x *SnapshotDescription) Reset() {
 	*x = SnapshotDescription{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[68]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[70]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -6756,7 +6867,7 @@ func (x *SnapshotDescription) String() string {
 func (*SnapshotDescription) ProtoMessage() {}
 
 func (x *SnapshotDescription) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[68]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[70]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6769,7 +6880,7 @@ func (x *SnapshotDescription) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotDescription.ProtoReflect.Descriptor instead.
 func (*SnapshotDescription) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{68}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *SnapshotDescription) GetIndex() uint64 {
@@ -6843,7 +6954,7 @@ type TakeSnapshotReply struct {
 func (x *TakeSnapshotReply) Reset() {
 	*x = TakeSnapshotReply{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[69]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[71]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -6856,7 +6967,7 @@ func (x *TakeSnapshotReply) String() string {
 func (*TakeSnapshotReply) ProtoMessage() {}
 
 func (x *TakeSnapshotReply) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[69]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[71]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6869,7 +6980,7 @@ func (x *TakeSnapshotReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TakeSnapshotReply.ProtoReflect.Descriptor instead.
 func (*TakeSnapshotReply) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{69}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *TakeSnapshotReply) GetStamp() *Stamp {
@@ -6922,7 +7033,7 @@ type ReadSnapshotRequest struct {
 func (x *ReadSnapshotRequest) Reset() {
 	*x = ReadSnapshotRequest{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[70]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[72]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -6935,7 +7046,7 @@ func (x *ReadSnapshotRequest) String() string {
 func (*ReadSnapshotRequest) ProtoMessage() {}
 
 func (x *ReadSnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[70]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[72]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6948,7 +7059,7 @@ func (x *ReadSnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadSnapshotRequest.ProtoReflect.Descriptor instead.
 func (*ReadSnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{70}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *ReadSnapshotRequest) GetIndex() uint64 {
@@ -6992,7 +7103,7 @@ type ReadSnapshotReply struct {
 func (x *ReadSnapshotReply) Reset() {
 	*x = ReadSnapshotReply{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[71]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[73]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -7005,7 +7116,7 @@ func (x *ReadSnapshotReply) String() string {
 func (*ReadSnapshotReply) ProtoMessage() {}
 
 func (x *ReadSnapshotReply) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[71]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[73]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7018,7 +7129,7 @@ func (x *ReadSnapshotReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadSnapshotReply.ProtoReflect.Descriptor instead.
 func (*ReadSnapshotReply) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{71}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *ReadSnapshotReply) GetStamp() *Stamp {
@@ -7053,7 +7164,7 @@ type RaiseFeatureLevelRequest struct {
 func (x *RaiseFeatureLevelRequest) Reset() {
 	*x = RaiseFeatureLevelRequest{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[72]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[74]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -7066,7 +7177,7 @@ func (x *RaiseFeatureLevelRequest) String() string {
 func (*RaiseFeatureLevelRequest) ProtoMessage() {}
 
 func (x *RaiseFeatureLevelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[72]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[74]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7079,7 +7190,7 @@ func (x *RaiseFeatureLevelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaiseFeatureLevelRequest.ProtoReflect.Descriptor instead.
 func (*RaiseFeatureLevelRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{72}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{74}
 }
 
 type RaiseFeatureLevelReply struct {
@@ -7095,7 +7206,7 @@ type RaiseFeatureLevelReply struct {
 func (x *RaiseFeatureLevelReply) Reset() {
 	*x = RaiseFeatureLevelReply{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[73]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[75]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -7108,7 +7219,7 @@ func (x *RaiseFeatureLevelReply) String() string {
 func (*RaiseFeatureLevelReply) ProtoMessage() {}
 
 func (x *RaiseFeatureLevelReply) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[73]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[75]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7121,7 +7232,7 @@ func (x *RaiseFeatureLevelReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaiseFeatureLevelReply.ProtoReflect.Descriptor instead.
 func (*RaiseFeatureLevelReply) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{73}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *RaiseFeatureLevelReply) GetStamp() *Stamp {
@@ -7159,7 +7270,7 @@ type RaiseTokenFloorRequest struct {
 func (x *RaiseTokenFloorRequest) Reset() {
 	*x = RaiseTokenFloorRequest{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[74]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[76]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -7172,7 +7283,7 @@ func (x *RaiseTokenFloorRequest) String() string {
 func (*RaiseTokenFloorRequest) ProtoMessage() {}
 
 func (x *RaiseTokenFloorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[74]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[76]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7185,7 +7296,7 @@ func (x *RaiseTokenFloorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaiseTokenFloorRequest.ProtoReflect.Descriptor instead.
 func (*RaiseTokenFloorRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{74}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *RaiseTokenFloorRequest) GetToken() uint64 {
@@ -7207,7 +7318,7 @@ type RaiseTokenFloorReply struct {
 func (x *RaiseTokenFloorReply) Reset() {
 	*x = RaiseTokenFloorReply{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[75]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[77]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -7220,7 +7331,7 @@ func (x *RaiseTokenFloorReply) String() string {
 func (*RaiseTokenFloorReply) ProtoMessage() {}
 
 func (x *RaiseTokenFloorReply) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[75]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[77]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7233,7 +7344,7 @@ func (x *RaiseTokenFloorReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaiseTokenFloorReply.ProtoReflect.Descriptor instead.
 func (*RaiseTokenFloorReply) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{75}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *RaiseTokenFloorReply) GetStamp() *Stamp {
@@ -7268,7 +7379,7 @@ type UnlockRequest struct {
 func (x *UnlockRequest) Reset() {
 	*x = UnlockRequest{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[76]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[78]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -7281,7 +7392,7 @@ func (x *UnlockRequest) String() string {
 func (*UnlockRequest) ProtoMessage() {}
 
 func (x *UnlockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[76]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[78]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7294,7 +7405,7 @@ func (x *UnlockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlockRequest.ProtoReflect.Descriptor instead.
 func (*UnlockRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{76}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *UnlockRequest) GetName() []byte {
@@ -7345,7 +7456,7 @@ type UnlockReply struct {
 func (x *UnlockReply) Reset() {
 	*x = UnlockReply{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[77]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[79]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -7358,7 +7469,7 @@ func (x *UnlockReply) String() string {
 func (*UnlockReply) ProtoMessage() {}
 
 func (x *UnlockReply) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[77]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[79]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7371,7 +7482,7 @@ func (x *UnlockReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlockReply.ProtoReflect.Descriptor instead.
 func (*UnlockReply) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{77}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *UnlockReply) GetStamp() *Stamp {
@@ -7410,7 +7521,7 @@ type EndSessionRequest struct {
 func (x *EndSessionRequest) Reset() {
 	*x = EndSessionRequest{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[78]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[80]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -7423,7 +7534,7 @@ func (x *EndSessionRequest) String() string {
 func (*EndSessionRequest) ProtoMessage() {}
 
 func (x *EndSessionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[78]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[80]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7436,7 +7547,7 @@ func (x *EndSessionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndSessionRequest.ProtoReflect.Descriptor instead.
 func (*EndSessionRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{78}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *EndSessionRequest) GetSessionId() uint64 {
@@ -7480,7 +7591,7 @@ type EndSessionReply struct {
 func (x *EndSessionReply) Reset() {
 	*x = EndSessionReply{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[79]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[81]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -7493,7 +7604,7 @@ func (x *EndSessionReply) String() string {
 func (*EndSessionReply) ProtoMessage() {}
 
 func (x *EndSessionReply) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[79]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[81]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7506,7 +7617,7 @@ func (x *EndSessionReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndSessionReply.ProtoReflect.Descriptor instead.
 func (*EndSessionReply) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{79}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *EndSessionReply) GetStamp() *Stamp {
@@ -7543,7 +7654,7 @@ type Setting struct {
 func (x *Setting) Reset() {
 	*x = Setting{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[80]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[82]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -7556,7 +7667,7 @@ func (x *Setting) String() string {
 func (*Setting) ProtoMessage() {}
 
 func (x *Setting) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[80]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[82]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7569,7 +7680,7 @@ func (x *Setting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Setting.ProtoReflect.Descriptor instead.
 func (*Setting) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{80}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *Setting) GetName() []byte {
@@ -7596,7 +7707,7 @@ type GetSettingsRequest struct {
 func (x *GetSettingsRequest) Reset() {
 	*x = GetSettingsRequest{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[81]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[83]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -7609,7 +7720,7 @@ func (x *GetSettingsRequest) String() string {
 func (*GetSettingsRequest) ProtoMessage() {}
 
 func (x *GetSettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[81]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[83]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7622,7 +7733,7 @@ func (x *GetSettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSettingsRequest.ProtoReflect.Descriptor instead.
 func (*GetSettingsRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{81}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{83}
 }
 
 type GetSettingsReply struct {
@@ -7637,7 +7748,7 @@ type GetSettingsReply struct {
 func (x *GetSettingsReply) Reset() {
 	*x = GetSettingsReply{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[82]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[84]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -7650,7 +7761,7 @@ func (x *GetSettingsReply) String() string {
 func (*GetSettingsReply) ProtoMessage() {}
 
 func (x *GetSettingsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[82]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[84]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7663,7 +7774,7 @@ func (x *GetSettingsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSettingsReply.ProtoReflect.Descriptor instead.
 func (*GetSettingsReply) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{82}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *GetSettingsReply) GetStamp() *Stamp {
@@ -7693,7 +7804,7 @@ type ChangeSettingsRequest struct {
 func (x *ChangeSettingsRequest) Reset() {
 	*x = ChangeSettingsRequest{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[83]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[85]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -7706,7 +7817,7 @@ func (x *ChangeSettingsRequest) String() string {
 func (*ChangeSettingsRequest) ProtoMessage() {}
 
 func (x *ChangeSettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[83]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[85]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7719,7 +7830,7 @@ func (x *ChangeSettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeSettingsRequest.ProtoReflect.Descriptor instead.
 func (*ChangeSettingsRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{83}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *ChangeSettingsRequest) GetSettings() []*Setting {
@@ -7741,7 +7852,7 @@ type ChangeSettingsReply struct {
 func (x *ChangeSettingsReply) Reset() {
 	*x = ChangeSettingsReply{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[84]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[86]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -7754,7 +7865,7 @@ func (x *ChangeSettingsReply) String() string {
 func (*ChangeSettingsReply) ProtoMessage() {}
 
 func (x *ChangeSettingsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[84]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[86]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7767,7 +7878,7 @@ func (x *ChangeSettingsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeSettingsReply.ProtoReflect.Descriptor instead.
 func (*ChangeSettingsReply) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{84}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *ChangeSettingsReply) GetStamp() *Stamp {
@@ -7797,7 +7908,7 @@ type PolicyRule struct {
 func (x *PolicyRule) Reset() {
 	*x = PolicyRule{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[85]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[87]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -7810,7 +7921,7 @@ func (x *PolicyRule) String() string {
 func (*PolicyRule) ProtoMessage() {}
 
 func (x *PolicyRule) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[85]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[87]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7823,7 +7934,7 @@ func (x *PolicyRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyRule.ProtoReflect.Descriptor instead.
 func (*PolicyRule) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{85}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *PolicyRule) GetWho() [][]byte {
@@ -7866,7 +7977,7 @@ type PolicyQuota struct {
 func (x *PolicyQuota) Reset() {
 	*x = PolicyQuota{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[86]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[88]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -7879,7 +7990,7 @@ func (x *PolicyQuota) String() string {
 func (*PolicyQuota) ProtoMessage() {}
 
 func (x *PolicyQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[86]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[88]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7892,7 +8003,7 @@ func (x *PolicyQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyQuota.ProtoReflect.Descriptor instead.
 func (*PolicyQuota) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{86}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *PolicyQuota) GetWho() [][]byte {
@@ -7956,7 +8067,7 @@ type PolicyToken struct {
 func (x *PolicyToken) Reset() {
 	*x = PolicyToken{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[87]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[89]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -7969,7 +8080,7 @@ func (x *PolicyToken) String() string {
 func (*PolicyToken) ProtoMessage() {}
 
 func (x *PolicyToken) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[87]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[89]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7982,7 +8093,7 @@ func (x *PolicyToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyToken.ProtoReflect.Descriptor instead.
 func (*PolicyToken) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{87}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *PolicyToken) GetPrincipal() []byte {
@@ -8013,7 +8124,7 @@ type Policy struct {
 func (x *Policy) Reset() {
 	*x = Policy{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[88]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[90]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -8026,7 +8137,7 @@ func (x *Policy) String() string {
 func (*Policy) ProtoMessage() {}
 
 func (x *Policy) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[88]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[90]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8039,7 +8150,7 @@ func (x *Policy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policy.ProtoReflect.Descriptor instead.
 func (*Policy) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{88}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *Policy) GetRules() []*PolicyRule {
@@ -8074,7 +8185,7 @@ type GetPolicyRequest struct {
 func (x *GetPolicyRequest) Reset() {
 	*x = GetPolicyRequest{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[89]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[91]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -8087,7 +8198,7 @@ func (x *GetPolicyRequest) String() string {
 func (*GetPolicyRequest) ProtoMessage() {}
 
 func (x *GetPolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[89]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[91]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8100,7 +8211,7 @@ func (x *GetPolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPolicyRequest.ProtoReflect.Descriptor instead.
 func (*GetPolicyRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{89}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{91}
 }
 
 type GetPolicyReply struct {
@@ -8115,7 +8226,7 @@ type GetPolicyReply struct {
 func (x *GetPolicyReply) Reset() {
 	*x = GetPolicyReply{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[90]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[92]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -8128,7 +8239,7 @@ func (x *GetPolicyReply) String() string {
 func (*GetPolicyReply) ProtoMessage() {}
 
 func (x *GetPolicyReply) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[90]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[92]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8141,7 +8252,7 @@ func (x *GetPolicyReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPolicyReply.ProtoReflect.Descriptor instead.
 func (*GetPolicyReply) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{90}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *GetPolicyReply) GetStamp() *Stamp {
@@ -8173,7 +8284,7 @@ type SetPolicyRequest struct {
 func (x *SetPolicyRequest) Reset() {
 	*x = SetPolicyRequest{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[91]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[93]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -8186,7 +8297,7 @@ func (x *SetPolicyRequest) String() string {
 func (*SetPolicyRequest) ProtoMessage() {}
 
 func (x *SetPolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[91]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[93]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8199,7 +8310,7 @@ func (x *SetPolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPolicyRequest.ProtoReflect.Descriptor instead.
 func (*SetPolicyRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{91}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *SetPolicyRequest) GetPolicy() *Policy {
@@ -8234,7 +8345,7 @@ type SetPolicyReply struct {
 func (x *SetPolicyReply) Reset() {
 	*x = SetPolicyReply{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[92]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[94]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -8247,7 +8358,7 @@ func (x *SetPolicyReply) String() string {
 func (*SetPolicyReply) ProtoMessage() {}
 
 func (x *SetPolicyReply) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[92]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[94]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8260,7 +8371,7 @@ func (x *SetPolicyReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPolicyReply.ProtoReflect.Descriptor instead.
 func (*SetPolicyReply) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{92}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *SetPolicyReply) GetStamp() *Stamp {
@@ -8286,7 +8397,7 @@ type StagePolicyRequest struct {
 func (x *StagePolicyRequest) Reset() {
 	*x = StagePolicyRequest{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[93]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[95]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -8299,7 +8410,7 @@ func (x *StagePolicyRequest) String() string {
 func (*StagePolicyRequest) ProtoMessage() {}
 
 func (x *StagePolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[93]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[95]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8312,7 +8423,7 @@ func (x *StagePolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StagePolicyRequest.ProtoReflect.Descriptor instead.
 func (*StagePolicyRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{93}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *StagePolicyRequest) GetUploadId() uint64 {
@@ -8347,7 +8458,7 @@ type StagePolicyReply struct {
 func (x *StagePolicyReply) Reset() {
 	*x = StagePolicyReply{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[94]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[96]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -8360,7 +8471,7 @@ func (x *StagePolicyReply) String() string {
 func (*StagePolicyReply) ProtoMessage() {}
 
 func (x *StagePolicyReply) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[94]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[96]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8373,7 +8484,7 @@ func (x *StagePolicyReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StagePolicyReply.ProtoReflect.Descriptor instead.
 func (*StagePolicyReply) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{94}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *StagePolicyReply) GetStamp() *Stamp {
@@ -8395,7 +8506,7 @@ type GetPolicyChunkRequest struct {
 func (x *GetPolicyChunkRequest) Reset() {
 	*x = GetPolicyChunkRequest{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[95]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[97]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -8408,7 +8519,7 @@ func (x *GetPolicyChunkRequest) String() string {
 func (*GetPolicyChunkRequest) ProtoMessage() {}
 
 func (x *GetPolicyChunkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[95]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[97]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8421,7 +8532,7 @@ func (x *GetPolicyChunkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPolicyChunkRequest.ProtoReflect.Descriptor instead.
 func (*GetPolicyChunkRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{95}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *GetPolicyChunkRequest) GetNumber() uint64 {
@@ -8445,7 +8556,7 @@ type GetPolicyChunkReply struct {
 func (x *GetPolicyChunkReply) Reset() {
 	*x = GetPolicyChunkReply{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[96]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[98]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -8458,7 +8569,7 @@ func (x *GetPolicyChunkReply) String() string {
 func (*GetPolicyChunkReply) ProtoMessage() {}
 
 func (x *GetPolicyChunkReply) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[96]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[98]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8471,7 +8582,7 @@ func (x *GetPolicyChunkReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPolicyChunkReply.ProtoReflect.Descriptor instead.
 func (*GetPolicyChunkReply) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{96}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *GetPolicyChunkReply) GetStamp() *Stamp {
@@ -8519,7 +8630,7 @@ type PolicyOverride struct {
 func (x *PolicyOverride) Reset() {
 	*x = PolicyOverride{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_lockd_internal_pb_lock_proto_msgTypes[97]
+		mi := &file_lockd_internal_pb_lock_proto_msgTypes[99]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -8532,7 +8643,7 @@ func (x *PolicyOverride) String() string {
 func (*PolicyOverride) ProtoMessage() {}
 
 func (x *PolicyOverride) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_internal_pb_lock_proto_msgTypes[97]
+	mi := &file_lockd_internal_pb_lock_proto_msgTypes[99]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8545,7 +8656,7 @@ func (x *PolicyOverride) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyOverride.ProtoReflect.Descriptor instead.
 func (*PolicyOverride) Descriptor() ([]byte, []int) {
-	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{97}
+	return file_lockd_internal_pb_lock_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *PolicyOverride) GetPolicy() *Policy {
@@ -8754,6 +8865,17 @@ var file_lockd_internal_pb_lock_proto_rawDesc = []byte{
 	0x12, 0x1d, 0x0a, 0x0a, 0x73, 0x65, 0x73, 0x73, 0x69, 0x6f, 0x6e, 0x5f, 0x69, 0x64, 0x18, 0x01,
 	0x20, 0x01, 0x28, 0x04, 0x52, 0x09, 0x73, 0x65, 0x73, 0x73, 0x69, 0x6f, 0x6e, 0x49, 0x64, 0x22,
 	0x43, 0x0a, 0x11, 0x43, 0x6c, 0x6f, 0x73, 0x65, 0x53, 0x65, 0x73, 0x73, 0x69, 0x6f, 0x6e, 0x52,
+	0x65, 0x70, 0x6c, 0x79, 0x12, 0x2e, 0x0a, 0x05, 0x73, 0x74, 0x61, 0x6d, 0x70, 0x18, 0x01, 0x20,
+	0x01, 0x28, 0x0b, 0x32, 0x18, 0x2e, 0x6c, 0x6f, 0x63, 0x6b, 0x64, 0x2e, 0x69, 0x6e, 0x74, 0x65,
+	0x72, 0x6e, 0x61, 0x6c, 0x2e, 0x70, 0x62, 0x2e, 0x53, 0x74, 0x61, 0x6d, 0x70, 0x52, 0x05, 0x73,
+	0x74, 0x61, 0x6d, 0x70, 0x22, 0x67, 0x0a, 0x15, 0x41, 0x62, 0x61, 0x6e, 0x64, 0x6f, 0x6e, 0x53,
+	0x65, 0x73, 0x73, 0x69, 0x6f, 0x6e, 0x52, 0x65, 0x71, 0x75, 0x65, 0x73, 0x74, 0x12, 0x1d, 0x0a,
+	0x0a, 0x73, 0x65, 0x73, 0x73, 0x69, 0x6f, 0x6e, 0x5f, 0x69, 0x64, 0x18, 0x01, 0x20, 0x01, 0x28,
+	0x04, 0x52, 0x09, 0x73, 0x65, 0x73, 0x73, 0x69, 0x6f, 0x6e, 0x49, 0x64, 0x12, 0x14, 0x0a, 0x05,
+	0x6e, 0x6f, 0x6e, 0x63, 0x65, 0x18, 0x02, 0x20, 0x01, 0x28, 0x0c, 0x52, 0x05, 0x6e, 0x6f, 0x6e,
+	0x63, 0x65, 0x12, 0x19, 0x0a, 0x08, 0x67, 0x72, 0x61, 0x63, 0x65, 0x5f, 0x6d, 0x73, 0x18, 0x03,
+	0x20, 0x01, 0x28, 0x03, 0x52, 0x07, 0x67, 0x72, 0x61, 0x63, 0x65, 0x4d, 0x73, 0x22, 0x45, 0x0a,
+	0x13, 0x41, 0x62, 0x61, 0x6e, 0x64, 0x6f, 0x6e, 0x53, 0x65, 0x73, 0x73, 0x69, 0x6f, 0x6e, 0x52,
 	0x65, 0x70, 0x6c, 0x79, 0x12, 0x2e, 0x0a, 0x05, 0x73, 0x74, 0x61, 0x6d, 0x70, 0x18, 0x01, 0x20,
 	0x01, 0x28, 0x0b, 0x32, 0x18, 0x2e, 0x6c, 0x6f, 0x63, 0x6b, 0x64, 0x2e, 0x69, 0x6e, 0x74, 0x65,
 	0x72, 0x6e, 0x61, 0x6c, 0x2e, 0x70, 0x62, 0x2e, 0x53, 0x74, 0x61, 0x6d, 0x70, 0x52, 0x05, 0x73,
@@ -9930,7 +10052,7 @@ func file_lockd_internal_pb_lock_proto_rawDescGZIP() []byte {
 }
 
 var file_lockd_internal_pb_lock_proto_enumTypes = make([]protoimpl.EnumInfo, 21)
-var file_lockd_internal_pb_lock_proto_msgTypes = make([]protoimpl.MessageInfo, 98)
+var file_lockd_internal_pb_lock_proto_msgTypes = make([]protoimpl.MessageInfo, 100)
 var file_lockd_internal_pb_lock_proto_goTypes = []interface{}{
 	(ErrorCode)(0),                    // 0: lockd.internal.pb.ErrorCode
 	(ErrorCause)(0),                   // 1: lockd.internal.pb.ErrorCause
@@ -9969,88 +10091,90 @@ var file_lockd_internal_pb_lock_proto_goTypes = []interface{}{
 	(*KeepAliveReply)(nil),            // 34: lockd.internal.pb.KeepAliveReply
 	(*CloseSessionRequest)(nil),       // 35: lockd.internal.pb.CloseSessionRequest
 	(*CloseSessionReply)(nil),         // 36: lockd.internal.pb.CloseSessionReply
-	(*PingRequest)(nil),               // 37: lockd.internal.pb.PingRequest
-	(*PingReply)(nil),                 // 38: lockd.internal.pb.PingReply
-	(*SessionEnded)(nil),              // 39: lockd.internal.pb.SessionEnded
-	(*NotLeader)(nil),                 // 40: lockd.internal.pb.NotLeader
-	(*Mutation)(nil),                  // 41: lockd.internal.pb.Mutation
-	(*Claim)(nil),                     // 42: lockd.internal.pb.Claim
-	(*AcquireRequest)(nil),            // 43: lockd.internal.pb.AcquireRequest
-	(*AcquireName)(nil),               // 44: lockd.internal.pb.AcquireName
-	(*CycleStep)(nil),                 // 45: lockd.internal.pb.CycleStep
-	(*Grant)(nil),                     // 46: lockd.internal.pb.Grant
-	(*AcquireReply)(nil),              // 47: lockd.internal.pb.AcquireReply
-	(*AcquireOutcome)(nil),            // 48: lockd.internal.pb.AcquireOutcome
-	(*ReleaseRequest)(nil),            // 49: lockd.internal.pb.ReleaseRequest
-	(*ReleaseReply)(nil),              // 50: lockd.internal.pb.ReleaseReply
-	(*SetValueRequest)(nil),           // 51: lockd.internal.pb.SetValueRequest
-	(*SetValueReply)(nil),             // 52: lockd.internal.pb.SetValueReply
-	(*CancelRequest)(nil),             // 53: lockd.internal.pb.CancelRequest
-	(*CancelReply)(nil),               // 54: lockd.internal.pb.CancelReply
-	(*ReconcileRequest)(nil),          // 55: lockd.internal.pb.ReconcileRequest
-	(*ReconcileReply)(nil),            // 56: lockd.internal.pb.ReconcileReply
-	(*GetLockRequest)(nil),            // 57: lockd.internal.pb.GetLockRequest
-	(*HoldRecord)(nil),                // 58: lockd.internal.pb.HoldRecord
-	(*WaiterRecord)(nil),              // 59: lockd.internal.pb.WaiterRecord
-	(*LockRecord)(nil),                // 60: lockd.internal.pb.LockRecord
-	(*GetLockReply)(nil),              // 61: lockd.internal.pb.GetLockReply
-	(*FolderEntry)(nil),               // 62: lockd.internal.pb.FolderEntry
-	(*FolderPage)(nil),                // 63: lockd.internal.pb.FolderPage
-	(*ListLocksRequest)(nil),          // 64: lockd.internal.pb.ListLocksRequest
-	(*ListLocksReply)(nil),            // 65: lockd.internal.pb.ListLocksReply
-	(*SessionRecord)(nil),             // 66: lockd.internal.pb.SessionRecord
-	(*ListSessionsRequest)(nil),       // 67: lockd.internal.pb.ListSessionsRequest
-	(*ListSessionsReply)(nil),         // 68: lockd.internal.pb.ListSessionsReply
-	(*LockEvent)(nil),                 // 69: lockd.internal.pb.LockEvent
-	(*WatchRequest)(nil),              // 70: lockd.internal.pb.WatchRequest
-	(*WatchReply)(nil),                // 71: lockd.internal.pb.WatchReply
-	(*StatusRequest)(nil),             // 72: lockd.internal.pb.StatusRequest
-	(*StatusReply)(nil),               // 73: lockd.internal.pb.StatusReply
-	(*Problem)(nil),                   // 74: lockd.internal.pb.Problem
-	(*MetricReading)(nil),             // 75: lockd.internal.pb.MetricReading
-	(*MemberRecord)(nil),              // 76: lockd.internal.pb.MemberRecord
-	(*QuotaUsage)(nil),                // 77: lockd.internal.pb.QuotaUsage
-	(*PrincipalUsage)(nil),            // 78: lockd.internal.pb.PrincipalUsage
-	(*WhoAmIRequest)(nil),             // 79: lockd.internal.pb.WhoAmIRequest
-	(*Right)(nil),                     // 80: lockd.internal.pb.Right
-	(*WhoAmIReply)(nil),               // 81: lockd.internal.pb.WhoAmIReply
-	(*ListUsageRequest)(nil),          // 82: lockd.internal.pb.ListUsageRequest
-	(*ListUsageReply)(nil),            // 83: lockd.internal.pb.ListUsageReply
-	(*TransferLeadershipRequest)(nil), // 84: lockd.internal.pb.TransferLeadershipRequest
-	(*TransferLeadershipReply)(nil),   // 85: lockd.internal.pb.TransferLeadershipReply
-	(*ChangeMembersRequest)(nil),      // 86: lockd.internal.pb.ChangeMembersRequest
-	(*ChangeMembersReply)(nil),        // 87: lockd.internal.pb.ChangeMembersReply
-	(*TakeSnapshotRequest)(nil),       // 88: lockd.internal.pb.TakeSnapshotRequest
-	(*SnapshotDescription)(nil),       // 89: lockd.internal.pb.SnapshotDescription
-	(*TakeSnapshotReply)(nil),         // 90: lockd.internal.pb.TakeSnapshotReply
-	(*ReadSnapshotRequest)(nil),       // 91: lockd.internal.pb.ReadSnapshotRequest
-	(*ReadSnapshotReply)(nil),         // 92: lockd.internal.pb.ReadSnapshotReply
-	(*RaiseFeatureLevelRequest)(nil),  // 93: lockd.internal.pb.RaiseFeatureLevelRequest
-	(*RaiseFeatureLevelReply)(nil),    // 94: lockd.internal.pb.RaiseFeatureLevelReply
-	(*RaiseTokenFloorRequest)(nil),    // 95: lockd.internal.pb.RaiseTokenFloorRequest
-	(*RaiseTokenFloorReply)(nil),      // 96: lockd.internal.pb.RaiseTokenFloorReply
-	(*UnlockRequest)(nil),             // 97: lockd.internal.pb.UnlockRequest
-	(*UnlockReply)(nil),               // 98: lockd.internal.pb.UnlockReply
-	(*EndSessionRequest)(nil),         // 99: lockd.internal.pb.EndSessionRequest
-	(*EndSessionReply)(nil),           // 100: lockd.internal.pb.EndSessionReply
-	(*Setting)(nil),                   // 101: lockd.internal.pb.Setting
-	(*GetSettingsRequest)(nil),        // 102: lockd.internal.pb.GetSettingsRequest
-	(*GetSettingsReply)(nil),          // 103: lockd.internal.pb.GetSettingsReply
-	(*ChangeSettingsRequest)(nil),     // 104: lockd.internal.pb.ChangeSettingsRequest
-	(*ChangeSettingsReply)(nil),       // 105: lockd.internal.pb.ChangeSettingsReply
-	(*PolicyRule)(nil),                // 106: lockd.internal.pb.PolicyRule
-	(*PolicyQuota)(nil),               // 107: lockd.internal.pb.PolicyQuota
-	(*PolicyToken)(nil),               // 108: lockd.internal.pb.PolicyToken
-	(*Policy)(nil),                    // 109: lockd.internal.pb.Policy
-	(*GetPolicyRequest)(nil),          // 110: lockd.internal.pb.GetPolicyRequest
-	(*GetPolicyReply)(nil),            // 111: lockd.internal.pb.GetPolicyReply
-	(*SetPolicyRequest)(nil),          // 112: lockd.internal.pb.SetPolicyRequest
-	(*SetPolicyReply)(nil),            // 113: lockd.internal.pb.SetPolicyReply
-	(*StagePolicyRequest)(nil),        // 114: lockd.internal.pb.StagePolicyRequest
-	(*StagePolicyReply)(nil),          // 115: lockd.internal.pb.StagePolicyReply
-	(*GetPolicyChunkRequest)(nil),     // 116: lockd.internal.pb.GetPolicyChunkRequest
-	(*GetPolicyChunkReply)(nil),       // 117: lockd.internal.pb.GetPolicyChunkReply
-	(*PolicyOverride)(nil),            // 118: lockd.internal.pb.PolicyOverride
+	(*AbandonSessionRequest)(nil),     // 37: lockd.internal.pb.AbandonSessionRequest
+	(*AbandonSessionReply)(nil),       // 38: lockd.internal.pb.AbandonSessionReply
+	(*PingRequest)(nil),               // 39: lockd.internal.pb.PingRequest
+	(*PingReply)(nil),                 // 40: lockd.internal.pb.PingReply
+	(*SessionEnded)(nil),              // 41: lockd.internal.pb.SessionEnded
+	(*NotLeader)(nil),                 // 42: lockd.internal.pb.NotLeader
+	(*Mutation)(nil),                  // 43: lockd.internal.pb.Mutation
+	(*Claim)(nil),                     // 44: lockd.internal.pb.Claim
+	(*AcquireRequest)(nil),            // 45: lockd.internal.pb.AcquireRequest
+	(*AcquireName)(nil),               // 46: lockd.internal.pb.AcquireName
+	(*CycleStep)(nil),                 // 47: lockd.internal.pb.CycleStep
+	(*Grant)(nil),                     // 48: lockd.internal.pb.Grant
+	(*AcquireReply)(nil),              // 49: lockd.internal.pb.AcquireReply
+	(*AcquireOutcome)(nil),            // 50: lockd.internal.pb.AcquireOutcome
+	(*ReleaseRequest)(nil),            // 51: lockd.internal.pb.ReleaseRequest
+	(*ReleaseReply)(nil),              // 52: lockd.internal.pb.ReleaseReply
+	(*SetValueRequest)(nil),           // 53: lockd.internal.pb.SetValueRequest
+	(*SetValueReply)(nil),             // 54: lockd.internal.pb.SetValueReply
+	(*CancelRequest)(nil),             // 55: lockd.internal.pb.CancelRequest
+	(*CancelReply)(nil),               // 56: lockd.internal.pb.CancelReply
+	(*ReconcileRequest)(nil),          // 57: lockd.internal.pb.ReconcileRequest
+	(*ReconcileReply)(nil),            // 58: lockd.internal.pb.ReconcileReply
+	(*GetLockRequest)(nil),            // 59: lockd.internal.pb.GetLockRequest
+	(*HoldRecord)(nil),                // 60: lockd.internal.pb.HoldRecord
+	(*WaiterRecord)(nil),              // 61: lockd.internal.pb.WaiterRecord
+	(*LockRecord)(nil),                // 62: lockd.internal.pb.LockRecord
+	(*GetLockReply)(nil),              // 63: lockd.internal.pb.GetLockReply
+	(*FolderEntry)(nil),               // 64: lockd.internal.pb.FolderEntry
+	(*FolderPage)(nil),                // 65: lockd.internal.pb.FolderPage
+	(*ListLocksRequest)(nil),          // 66: lockd.internal.pb.ListLocksRequest
+	(*ListLocksReply)(nil),            // 67: lockd.internal.pb.ListLocksReply
+	(*SessionRecord)(nil),             // 68: lockd.internal.pb.SessionRecord
+	(*ListSessionsRequest)(nil),       // 69: lockd.internal.pb.ListSessionsRequest
+	(*ListSessionsReply)(nil),         // 70: lockd.internal.pb.ListSessionsReply
+	(*LockEvent)(nil),                 // 71: lockd.internal.pb.LockEvent
+	(*WatchRequest)(nil),              // 72: lockd.internal.pb.WatchRequest
+	(*WatchReply)(nil),                // 73: lockd.internal.pb.WatchReply
+	(*StatusRequest)(nil),             // 74: lockd.internal.pb.StatusRequest
+	(*StatusReply)(nil),               // 75: lockd.internal.pb.StatusReply
+	(*Problem)(nil),                   // 76: lockd.internal.pb.Problem
+	(*MetricReading)(nil),             // 77: lockd.internal.pb.MetricReading
+	(*MemberRecord)(nil),              // 78: lockd.internal.pb.MemberRecord
+	(*QuotaUsage)(nil),                // 79: lockd.internal.pb.QuotaUsage
+	(*PrincipalUsage)(nil),            // 80: lockd.internal.pb.PrincipalUsage
+	(*WhoAmIRequest)(nil),             // 81: lockd.internal.pb.WhoAmIRequest
+	(*Right)(nil),                     // 82: lockd.internal.pb.Right
+	(*WhoAmIReply)(nil),               // 83: lockd.internal.pb.WhoAmIReply
+	(*ListUsageRequest)(nil),          // 84: lockd.internal.pb.ListUsageRequest
+	(*ListUsageReply)(nil),            // 85: lockd.internal.pb.ListUsageReply
+	(*TransferLeadershipRequest)(nil), // 86: lockd.internal.pb.TransferLeadershipRequest
+	(*TransferLeadershipReply)(nil),   // 87: lockd.internal.pb.TransferLeadershipReply
+	(*ChangeMembersRequest)(nil),      // 88: lockd.internal.pb.ChangeMembersRequest
+	(*ChangeMembersReply)(nil),        // 89: lockd.internal.pb.ChangeMembersReply
+	(*TakeSnapshotRequest)(nil),       // 90: lockd.internal.pb.TakeSnapshotRequest
+	(*SnapshotDescription)(nil),       // 91: lockd.internal.pb.SnapshotDescription
+	(*TakeSnapshotReply)(nil),         // 92: lockd.internal.pb.TakeSnapshotReply
+	(*ReadSnapshotRequest)(nil),       // 93: lockd.internal.pb.ReadSnapshotRequest
+	(*ReadSnapshotReply)(nil),         // 94: lockd.internal.pb.ReadSnapshotReply
+	(*RaiseFeatureLevelRequest)(nil),  // 95: lockd.internal.pb.RaiseFeatureLevelRequest
+	(*RaiseFeatureLevelReply)(nil),    // 96: lockd.internal.pb.RaiseFeatureLevelReply
+	(*RaiseTokenFloorRequest)(nil),    // 97: lockd.internal.pb.RaiseTokenFloorRequest
+	(*RaiseTokenFloorReply)(nil),      // 98: lockd.internal.pb.RaiseTokenFloorReply
+	(*UnlockRequest)(nil),             // 99: lockd.internal.pb.UnlockRequest
+	(*UnlockReply)(nil),               // 100: lockd.internal.pb.UnlockReply
+	(*EndSessionRequest)(nil),         // 101: lockd.internal.pb.EndSessionRequest
+	(*EndSessionReply)(nil),           // 102: lockd.internal.pb.EndSessionReply
+	(*Setting)(nil),                   // 103: lockd.internal.pb.Setting
+	(*GetSettingsRequest)(nil),        // 104: lockd.internal.pb.GetSettingsRequest
+	(*GetSettingsReply)(nil),          // 105: lockd.internal.pb.GetSettingsReply
+	(*ChangeSettingsRequest)(nil),     // 106: lockd.internal.pb.ChangeSettingsRequest
+	(*ChangeSettingsReply)(nil),       // 107: lockd.internal.pb.ChangeSettingsReply
+	(*PolicyRule)(nil),                // 108: lockd.internal.pb.PolicyRule
+	(*PolicyQuota)(nil),               // 109: lockd.internal.pb.PolicyQuota
+	(*PolicyToken)(nil),               // 110: lockd.internal.pb.PolicyToken
+	(*Policy)(nil),                    // 111: lockd.internal.pb.Policy
+	(*GetPolicyRequest)(nil),          // 112: lockd.internal.pb.GetPolicyRequest
+	(*GetPolicyReply)(nil),            // 113: lockd.internal.pb.GetPolicyReply
+	(*SetPolicyRequest)(nil),          // 114: lockd.internal.pb.SetPolicyRequest
+	(*SetPolicyReply)(nil),            // 115: lockd.internal.pb.SetPolicyReply
+	(*StagePolicyRequest)(nil),        // 116: lockd.internal.pb.StagePolicyRequest
+	(*StagePolicyReply)(nil),          // 117: lockd.internal.pb.StagePolicyReply
+	(*GetPolicyChunkRequest)(nil),     // 118: lockd.internal.pb.GetPolicyChunkRequest
+	(*GetPolicyChunkReply)(nil),       // 119: lockd.internal.pb.GetPolicyChunkReply
+	(*PolicyOverride)(nil),            // 120: lockd.internal.pb.PolicyOverride
 }
 var file_lockd_internal_pb_lock_proto_depIdxs = []int32{
 	23,  // 0: lockd.internal.pb.ServerHello.leader:type_name -> lockd.internal.pb.LeaderHint
@@ -10062,120 +10186,121 @@ var file_lockd_internal_pb_lock_proto_depIdxs = []int32{
 	1,   // 6: lockd.internal.pb.Error.cause:type_name -> lockd.internal.pb.ErrorCause
 	25,  // 7: lockd.internal.pb.OpenSessionReply.stamp:type_name -> lockd.internal.pb.Stamp
 	25,  // 8: lockd.internal.pb.AttachSessionReply.stamp:type_name -> lockd.internal.pb.Stamp
-	48,  // 9: lockd.internal.pb.AttachSessionReply.outcomes:type_name -> lockd.internal.pb.AcquireOutcome
+	50,  // 9: lockd.internal.pb.AttachSessionReply.outcomes:type_name -> lockd.internal.pb.AcquireOutcome
 	31,  // 10: lockd.internal.pb.AttachSessionReply.marks:type_name -> lockd.internal.pb.HoldMarks
 	25,  // 11: lockd.internal.pb.HoldMarked.stamp:type_name -> lockd.internal.pb.Stamp
 	31,  // 12: lockd.internal.pb.HoldMarked.marks:type_name -> lockd.internal.pb.HoldMarks
 	25,  // 13: lockd.internal.pb.KeepAliveReply.stamp:type_name -> lockd.internal.pb.Stamp
 	31,  // 14: lockd.internal.pb.KeepAliveReply.marks:type_name -> lockd.internal.pb.HoldMarks
 	25,  // 15: lockd.internal.pb.CloseSessionReply.stamp:type_name -> lockd.internal.pb.Stamp
-	25,  // 16: lockd.internal.pb.PingReply.stamp:type_name -> lockd.internal.pb.Stamp
-	25,  // 17: lockd.internal.pb.SessionEnded.stamp:type_name -> lockd.internal.pb.Stamp
-	2,   // 18: lockd.internal.pb.SessionEnded.reason:type_name -> lockd.internal.pb.SessionEndReason
-	25,  // 19: lockd.internal.pb.NotLeader.stamp:type_name -> lockd.internal.pb.Stamp
-	23,  // 20: lockd.internal.pb.NotLeader.leader:type_name -> lockd.internal.pb.LeaderHint
-	3,   // 21: lockd.internal.pb.Claim.mode:type_name -> lockd.internal.pb.LockMode
-	41,  // 22: lockd.internal.pb.AcquireRequest.mutation:type_name -> lockd.internal.pb.Mutation
-	3,   // 23: lockd.internal.pb.AcquireRequest.mode:type_name -> lockd.internal.pb.LockMode
-	42,  // 24: lockd.internal.pb.AcquireRequest.also:type_name -> lockd.internal.pb.Claim
-	44,  // 25: lockd.internal.pb.AcquireRequest.waited_for_by:type_name -> lockd.internal.pb.AcquireName
-	3,   // 26: lockd.internal.pb.Grant.mode:type_name -> lockd.internal.pb.LockMode
-	5,   // 27: lockd.internal.pb.Grant.previous:type_name -> lockd.internal.pb.HoldEnd
-	25,  // 28: lockd.internal.pb.AcquireReply.stamp:type_name -> lockd.internal.pb.Stamp
-	4,   // 29: lockd.internal.pb.AcquireReply.result:type_name -> lockd.internal.pb.AcquireResult
-	46,  // 30: lockd.internal.pb.AcquireReply.grant:type_name -> lockd.internal.pb.Grant
-	45,  // 31: lockd.internal.pb.AcquireReply.cycle:type_name -> lockd.internal.pb.CycleStep
-	25,  // 32: lockd.internal.pb.AcquireOutcome.stamp:type_name -> lockd.internal.pb.Stamp
-	4,   // 33: lockd.internal.pb.AcquireOutcome.result:type_name -> lockd.internal.pb.AcquireResult
-	46,  // 34: lockd.internal.pb.AcquireOutcome.grant:type_name -> lockd.internal.pb.Grant
-	45,  // 35: lockd.internal.pb.AcquireOutcome.cycle:type_name -> lockd.internal.pb.CycleStep
-	41,  // 36: lockd.internal.pb.ReleaseRequest.mutation:type_name -> lockd.internal.pb.Mutation
-	25,  // 37: lockd.internal.pb.ReleaseReply.stamp:type_name -> lockd.internal.pb.Stamp
-	6,   // 38: lockd.internal.pb.ReleaseReply.result:type_name -> lockd.internal.pb.ReleaseResult
-	41,  // 39: lockd.internal.pb.SetValueRequest.mutation:type_name -> lockd.internal.pb.Mutation
-	25,  // 40: lockd.internal.pb.SetValueReply.stamp:type_name -> lockd.internal.pb.Stamp
-	7,   // 41: lockd.internal.pb.SetValueReply.result:type_name -> lockd.internal.pb.SetValueResult
-	41,  // 42: lockd.internal.pb.CancelRequest.mutation:type_name -> lockd.internal.pb.Mutation
-	25,  // 43: lockd.internal.pb.CancelReply.stamp:type_name -> lockd.internal.pb.Stamp
-	8,   // 44: lockd.internal.pb.CancelReply.result:type_name -> lockd.internal.pb.CancelResult
-	48,  // 45: lockd.internal.pb.CancelReply.outcome:type_name -> lockd.internal.pb.AcquireOutcome
-	41,  // 46: lockd.internal.pb.ReconcileRequest.mutation:type_name -> lockd.internal.pb.Mutation
-	25,  // 47: lockd.internal.pb.ReconcileReply.stamp:type_name -> lockd.internal.pb.Stamp
-	3,   // 48: lockd.internal.pb.HoldRecord.mode:type_name -> lockd.internal.pb.LockMode
-	3,   // 49: lockd.internal.pb.WaiterRecord.mode:type_name -> lockd.internal.pb.LockMode
-	9,   // 50: lockd.internal.pb.LockRecord.status:type_name -> lockd.internal.pb.LockStatus
-	3,   // 51: lockd.internal.pb.LockRecord.mode:type_name -> lockd.internal.pb.LockMode
-	58,  // 52: lockd.internal.pb.LockRecord.holds:type_name -> lockd.internal.pb.HoldRecord
-	5,   // 53: lockd.internal.pb.LockRecord.previous:type_name -> lockd.internal.pb.HoldEnd
-	25,  // 54: lockd.internal.pb.GetLockReply.stamp:type_name -> lockd.internal.pb.Stamp
-	60,  // 55: lockd.internal.pb.GetLockReply.lock:type_name -> lockd.internal.pb.LockRecord
-	59,  // 56: lockd.internal.pb.GetLockReply.queue:type_name -> lockd.internal.pb.WaiterRecord
-	69,  // 57: lockd.internal.pb.GetLockReply.last_ends:type_name -> lockd.internal.pb.LockEvent
-	69,  // 58: lockd.internal.pb.GetLockReply.events:type_name -> lockd.internal.pb.LockEvent
-	60,  // 59: lockd.internal.pb.FolderEntry.lock:type_name -> lockd.internal.pb.LockRecord
-	62,  // 60: lockd.internal.pb.FolderPage.entries:type_name -> lockd.internal.pb.FolderEntry
-	25,  // 61: lockd.internal.pb.ListLocksReply.stamp:type_name -> lockd.internal.pb.Stamp
-	60,  // 62: lockd.internal.pb.ListLocksReply.locks:type_name -> lockd.internal.pb.LockRecord
-	63,  // 63: lockd.internal.pb.ListLocksReply.folder:type_name -> lockd.internal.pb.FolderPage
-	10,  // 64: lockd.internal.pb.SessionRecord.transport:type_name -> lockd.internal.pb.Transport
-	25,  // 65: lockd.internal.pb.ListSessionsReply.stamp:type_name -> lockd.internal.pb.Stamp
-	66,  // 66: lockd.internal.pb.ListSessionsReply.sessions:type_name -> lockd.internal.pb.SessionRecord
-	11,  // 67: lockd.internal.pb.LockEvent.kind:type_name -> lockd.internal.pb.LockEventKind
-	3,   // 68: lockd.internal.pb.LockEvent.mode:type_name -> lockd.internal.pb.LockMode
-	5,   // 69: lockd.internal.pb.LockEvent.reason:type_name -> lockd.internal.pb.HoldEnd
-	25,  // 70: lockd.internal.pb.WatchReply.stamp:type_name -> lockd.internal.pb.Stamp
-	69,  // 71: lockd.internal.pb.WatchReply.events:type_name -> lockd.internal.pb.LockEvent
-	25,  // 72: lockd.internal.pb.StatusReply.stamp:type_name -> lockd.internal.pb.Stamp
-	76,  // 73: lockd.internal.pb.StatusReply.members:type_name -> lockd.internal.pb.MemberRecord
-	75,  // 74: lockd.internal.pb.StatusReply.metrics:type_name -> lockd.internal.pb.MetricReading
-	74,  // 75: lockd.internal.pb.StatusReply.problems:type_name -> lockd.internal.pb.Problem
-	12,  // 76: lockd.internal.pb.MemberRecord.role:type_name -> lockd.internal.pb.MemberRole
-	13,  // 77: lockd.internal.pb.MemberRecord.liveness:type_name -> lockd.internal.pb.Liveness
-	77,  // 78: lockd.internal.pb.PrincipalUsage.quotas:type_name -> lockd.internal.pb.QuotaUsage
-	25,  // 79: lockd.internal.pb.WhoAmIReply.stamp:type_name -> lockd.internal.pb.Stamp
-	14,  // 80: lockd.internal.pb.WhoAmIReply.authentication:type_name -> lockd.internal.pb.Authentication
-	80,  // 81: lockd.internal.pb.WhoAmIReply.rights:type_name -> lockd.internal.pb.Right
-	78,  // 82: lockd.internal.pb.WhoAmIReply.usage:type_name -> lockd.internal.pb.PrincipalUsage
-	25,  // 83: lockd.internal.pb.ListUsageReply.stamp:type_name -> lockd.internal.pb.Stamp
-	78,  // 84: lockd.internal.pb.ListUsageReply.principals:type_name -> lockd.internal.pb.PrincipalUsage
-	25,  // 85: lockd.internal.pb.TransferLeadershipReply.stamp:type_name -> lockd.internal.pb.Stamp
-	15,  // 86: lockd.internal.pb.TransferLeadershipReply.result:type_name -> lockd.internal.pb.TransferResult
-	16,  // 87: lockd.internal.pb.ChangeMembersRequest.action:type_name -> lockd.internal.pb.MemberAction
-	25,  // 88: lockd.internal.pb.ChangeMembersReply.stamp:type_name -> lockd.internal.pb.Stamp
-	17,  // 89: lockd.internal.pb.ChangeMembersReply.result:type_name -> lockd.internal.pb.ChangeMembersResult
-	76,  // 90: lockd.internal.pb.ChangeMembersReply.members:type_name -> lockd.internal.pb.MemberRecord
-	25,  // 91: lockd.internal.pb.TakeSnapshotReply.stamp:type_name -> lockd.internal.pb.Stamp
-	89,  // 92: lockd.internal.pb.TakeSnapshotReply.snapshot:type_name -> lockd.internal.pb.SnapshotDescription
-	25,  // 93: lockd.internal.pb.ReadSnapshotReply.stamp:type_name -> lockd.internal.pb.Stamp
-	18,  // 94: lockd.internal.pb.ReadSnapshotReply.result:type_name -> lockd.internal.pb.ReadSnapshotResult
-	25,  // 95: lockd.internal.pb.RaiseFeatureLevelReply.stamp:type_name -> lockd.internal.pb.Stamp
-	25,  // 96: lockd.internal.pb.RaiseTokenFloorReply.stamp:type_name -> lockd.internal.pb.Stamp
-	25,  // 97: lockd.internal.pb.UnlockReply.stamp:type_name -> lockd.internal.pb.Stamp
-	19,  // 98: lockd.internal.pb.UnlockReply.result:type_name -> lockd.internal.pb.UnlockResult
-	25,  // 99: lockd.internal.pb.EndSessionReply.stamp:type_name -> lockd.internal.pb.Stamp
-	20,  // 100: lockd.internal.pb.EndSessionReply.result:type_name -> lockd.internal.pb.EndSessionResult
-	25,  // 101: lockd.internal.pb.GetSettingsReply.stamp:type_name -> lockd.internal.pb.Stamp
-	101, // 102: lockd.internal.pb.GetSettingsReply.settings:type_name -> lockd.internal.pb.Setting
-	101, // 103: lockd.internal.pb.ChangeSettingsRequest.settings:type_name -> lockd.internal.pb.Setting
-	25,  // 104: lockd.internal.pb.ChangeSettingsReply.stamp:type_name -> lockd.internal.pb.Stamp
-	101, // 105: lockd.internal.pb.ChangeSettingsReply.settings:type_name -> lockd.internal.pb.Setting
-	106, // 106: lockd.internal.pb.Policy.rules:type_name -> lockd.internal.pb.PolicyRule
-	107, // 107: lockd.internal.pb.Policy.quotas:type_name -> lockd.internal.pb.PolicyQuota
-	108, // 108: lockd.internal.pb.Policy.tokens:type_name -> lockd.internal.pb.PolicyToken
-	25,  // 109: lockd.internal.pb.GetPolicyReply.stamp:type_name -> lockd.internal.pb.Stamp
-	109, // 110: lockd.internal.pb.GetPolicyReply.policy:type_name -> lockd.internal.pb.Policy
-	109, // 111: lockd.internal.pb.SetPolicyRequest.policy:type_name -> lockd.internal.pb.Policy
-	25,  // 112: lockd.internal.pb.SetPolicyReply.stamp:type_name -> lockd.internal.pb.Stamp
-	109, // 113: lockd.internal.pb.StagePolicyRequest.chunk:type_name -> lockd.internal.pb.Policy
-	25,  // 114: lockd.internal.pb.StagePolicyReply.stamp:type_name -> lockd.internal.pb.Stamp
-	25,  // 115: lockd.internal.pb.GetPolicyChunkReply.stamp:type_name -> lockd.internal.pb.Stamp
-	109, // 116: lockd.internal.pb.GetPolicyChunkReply.chunk:type_name -> lockd.internal.pb.Policy
-	109, // 117: lockd.internal.pb.PolicyOverride.policy:type_name -> lockd.internal.pb.Policy
-	118, // [118:118] is the sub-list for method output_type
-	118, // [118:118] is the sub-list for method input_type
-	118, // [118:118] is the sub-list for extension type_name
-	118, // [118:118] is the sub-list for extension extendee
-	0,   // [0:118] is the sub-list for field type_name
+	25,  // 16: lockd.internal.pb.AbandonSessionReply.stamp:type_name -> lockd.internal.pb.Stamp
+	25,  // 17: lockd.internal.pb.PingReply.stamp:type_name -> lockd.internal.pb.Stamp
+	25,  // 18: lockd.internal.pb.SessionEnded.stamp:type_name -> lockd.internal.pb.Stamp
+	2,   // 19: lockd.internal.pb.SessionEnded.reason:type_name -> lockd.internal.pb.SessionEndReason
+	25,  // 20: lockd.internal.pb.NotLeader.stamp:type_name -> lockd.internal.pb.Stamp
+	23,  // 21: lockd.internal.pb.NotLeader.leader:type_name -> lockd.internal.pb.LeaderHint
+	3,   // 22: lockd.internal.pb.Claim.mode:type_name -> lockd.internal.pb.LockMode
+	43,  // 23: lockd.internal.pb.AcquireRequest.mutation:type_name -> lockd.internal.pb.Mutation
+	3,   // 24: lockd.internal.pb.AcquireRequest.mode:type_name -> lockd.internal.pb.LockMode
+	44,  // 25: lockd.internal.pb.AcquireRequest.also:type_name -> lockd.internal.pb.Claim
+	46,  // 26: lockd.internal.pb.AcquireRequest.waited_for_by:type_name -> lockd.internal.pb.AcquireName
+	3,   // 27: lockd.internal.pb.Grant.mode:type_name -> lockd.internal.pb.LockMode
+	5,   // 28: lockd.internal.pb.Grant.previous:type_name -> lockd.internal.pb.HoldEnd
+	25,  // 29: lockd.internal.pb.AcquireReply.stamp:type_name -> lockd.internal.pb.Stamp
+	4,   // 30: lockd.internal.pb.AcquireReply.result:type_name -> lockd.internal.pb.AcquireResult
+	48,  // 31: lockd.internal.pb.AcquireReply.grant:type_name -> lockd.internal.pb.Grant
+	47,  // 32: lockd.internal.pb.AcquireReply.cycle:type_name -> lockd.internal.pb.CycleStep
+	25,  // 33: lockd.internal.pb.AcquireOutcome.stamp:type_name -> lockd.internal.pb.Stamp
+	4,   // 34: lockd.internal.pb.AcquireOutcome.result:type_name -> lockd.internal.pb.AcquireResult
+	48,  // 35: lockd.internal.pb.AcquireOutcome.grant:type_name -> lockd.internal.pb.Grant
+	47,  // 36: lockd.internal.pb.AcquireOutcome.cycle:type_name -> lockd.internal.pb.CycleStep
+	43,  // 37: lockd.internal.pb.ReleaseRequest.mutation:type_name -> lockd.internal.pb.Mutation
+	25,  // 38: lockd.internal.pb.ReleaseReply.stamp:type_name -> lockd.internal.pb.Stamp
+	6,   // 39: lockd.internal.pb.ReleaseReply.result:type_name -> lockd.internal.pb.ReleaseResult
+	43,  // 40: lockd.internal.pb.SetValueRequest.mutation:type_name -> lockd.internal.pb.Mutation
+	25,  // 41: lockd.internal.pb.SetValueReply.stamp:type_name -> lockd.internal.pb.Stamp
+	7,   // 42: lockd.internal.pb.SetValueReply.result:type_name -> lockd.internal.pb.SetValueResult
+	43,  // 43: lockd.internal.pb.CancelRequest.mutation:type_name -> lockd.internal.pb.Mutation
+	25,  // 44: lockd.internal.pb.CancelReply.stamp:type_name -> lockd.internal.pb.Stamp
+	8,   // 45: lockd.internal.pb.CancelReply.result:type_name -> lockd.internal.pb.CancelResult
+	50,  // 46: lockd.internal.pb.CancelReply.outcome:type_name -> lockd.internal.pb.AcquireOutcome
+	43,  // 47: lockd.internal.pb.ReconcileRequest.mutation:type_name -> lockd.internal.pb.Mutation
+	25,  // 48: lockd.internal.pb.ReconcileReply.stamp:type_name -> lockd.internal.pb.Stamp
+	3,   // 49: lockd.internal.pb.HoldRecord.mode:type_name -> lockd.internal.pb.LockMode
+	3,   // 50: lockd.internal.pb.WaiterRecord.mode:type_name -> lockd.internal.pb.LockMode
+	9,   // 51: lockd.internal.pb.LockRecord.status:type_name -> lockd.internal.pb.LockStatus
+	3,   // 52: lockd.internal.pb.LockRecord.mode:type_name -> lockd.internal.pb.LockMode
+	60,  // 53: lockd.internal.pb.LockRecord.holds:type_name -> lockd.internal.pb.HoldRecord
+	5,   // 54: lockd.internal.pb.LockRecord.previous:type_name -> lockd.internal.pb.HoldEnd
+	25,  // 55: lockd.internal.pb.GetLockReply.stamp:type_name -> lockd.internal.pb.Stamp
+	62,  // 56: lockd.internal.pb.GetLockReply.lock:type_name -> lockd.internal.pb.LockRecord
+	61,  // 57: lockd.internal.pb.GetLockReply.queue:type_name -> lockd.internal.pb.WaiterRecord
+	71,  // 58: lockd.internal.pb.GetLockReply.last_ends:type_name -> lockd.internal.pb.LockEvent
+	71,  // 59: lockd.internal.pb.GetLockReply.events:type_name -> lockd.internal.pb.LockEvent
+	62,  // 60: lockd.internal.pb.FolderEntry.lock:type_name -> lockd.internal.pb.LockRecord
+	64,  // 61: lockd.internal.pb.FolderPage.entries:type_name -> lockd.internal.pb.FolderEntry
+	25,  // 62: lockd.internal.pb.ListLocksReply.stamp:type_name -> lockd.internal.pb.Stamp
+	62,  // 63: lockd.internal.pb.ListLocksReply.locks:type_name -> lockd.internal.pb.LockRecord
+	65,  // 64: lockd.internal.pb.ListLocksReply.folder:type_name -> lockd.internal.pb.FolderPage
+	10,  // 65: lockd.internal.pb.SessionRecord.transport:type_name -> lockd.internal.pb.Transport
+	25,  // 66: lockd.internal.pb.ListSessionsReply.stamp:type_name -> lockd.internal.pb.Stamp
+	68,  // 67: lockd.internal.pb.ListSessionsReply.sessions:type_name -> lockd.internal.pb.SessionRecord
+	11,  // 68: lockd.internal.pb.LockEvent.kind:type_name -> lockd.internal.pb.LockEventKind
+	3,   // 69: lockd.internal.pb.LockEvent.mode:type_name -> lockd.internal.pb.LockMode
+	5,   // 70: lockd.internal.pb.LockEvent.reason:type_name -> lockd.internal.pb.HoldEnd
+	25,  // 71: lockd.internal.pb.WatchReply.stamp:type_name -> lockd.internal.pb.Stamp
+	71,  // 72: lockd.internal.pb.WatchReply.events:type_name -> lockd.internal.pb.LockEvent
+	25,  // 73: lockd.internal.pb.StatusReply.stamp:type_name -> lockd.internal.pb.Stamp
+	78,  // 74: lockd.internal.pb.StatusReply.members:type_name -> lockd.internal.pb.MemberRecord
+	77,  // 75: lockd.internal.pb.StatusReply.metrics:type_name -> lockd.internal.pb.MetricReading
+	76,  // 76: lockd.internal.pb.StatusReply.problems:type_name -> lockd.internal.pb.Problem
+	12,  // 77: lockd.internal.pb.MemberRecord.role:type_name -> lockd.internal.pb.MemberRole
+	13,  // 78: lockd.internal.pb.MemberRecord.liveness:type_name -> lockd.internal.pb.Liveness
+	79,  // 79: lockd.internal.pb.PrincipalUsage.quotas:type_name -> lockd.internal.pb.QuotaUsage
+	25,  // 80: lockd.internal.pb.WhoAmIReply.stamp:type_name -> lockd.internal.pb.Stamp
+	14,  // 81: lockd.internal.pb.WhoAmIReply.authentication:type_name -> lockd.internal.pb.Authentication
+	82,  // 82: lockd.internal.pb.WhoAmIReply.rights:type_name -> lockd.internal.pb.Right
+	80,  // 83: lockd.internal.pb.WhoAmIReply.usage:type_name -> lockd.internal.pb.PrincipalUsage
+	25,  // 84: lockd.internal.pb.ListUsageReply.stamp:type_name -> lockd.internal.pb.Stamp
+	80,  // 85: lockd.internal.pb.ListUsageReply.principals:type_name -> lockd.internal.pb.PrincipalUsage
+	25,  // 86: lockd.internal.pb.TransferLeadershipReply.stamp:type_name -> lockd.internal.pb.Stamp
+	15,  // 87: lockd.internal.pb.TransferLeadershipReply.result:type_name -> lockd.internal.pb.TransferResult
+	16,  // 88: lockd.internal.pb.ChangeMembersRequest.action:type_name -> lockd.internal.pb.MemberAction
+	25,  // 89: lockd.internal.pb.ChangeMembersReply.stamp:type_name -> lockd.internal.pb.Stamp
+	17,  // 90: lockd.internal.pb.ChangeMembersReply.result:type_name -> lockd.internal.pb.ChangeMembersResult
+	78,  // 91: lockd.internal.pb.ChangeMembersReply.members:type_name -> lockd.internal.pb.MemberRecord
+	25,  // 92: lockd.internal.pb.TakeSnapshotReply.stamp:type_name -> lockd.internal.pb.Stamp
+	91,  // 93: lockd.internal.pb.TakeSnapshotReply.snapshot:type_name -> lockd.internal.pb.SnapshotDescription
+	25,  // 94: lockd.internal.pb.ReadSnapshotReply.stamp:type_name -> lockd.internal.pb.Stamp
+	18,  // 95: lockd.internal.pb.ReadSnapshotReply.result:type_name -> lockd.internal.pb.ReadSnapshotResult
+	25,  // 96: lockd.internal.pb.RaiseFeatureLevelReply.stamp:type_name -> lockd.internal.pb.Stamp
+	25,  // 97: lockd.internal.pb.RaiseTokenFloorReply.stamp:type_name -> lockd.internal.pb.Stamp
+	25,  // 98: lockd.internal.pb.UnlockReply.stamp:type_name -> lockd.internal.pb.Stamp
+	19,  // 99: lockd.internal.pb.UnlockReply.result:type_name -> lockd.internal.pb.UnlockResult
+	25,  // 100: lockd.internal.pb.EndSessionReply.stamp:type_name -> lockd.internal.pb.Stamp
+	20,  // 101: lockd.internal.pb.EndSessionReply.result:type_name -> lockd.internal.pb.EndSessionResult
+	25,  // 102: lockd.internal.pb.GetSettingsReply.stamp:type_name -> lockd.internal.pb.Stamp
+	103, // 103: lockd.internal.pb.GetSettingsReply.settings:type_name -> lockd.internal.pb.Setting
+	103, // 104: lockd.internal.pb.ChangeSettingsRequest.settings:type_name -> lockd.internal.pb.Setting
+	25,  // 105: lockd.internal.pb.ChangeSettingsReply.stamp:type_name -> lockd.internal.pb.Stamp
+	103, // 106: lockd.internal.pb.ChangeSettingsReply.settings:type_name -> lockd.internal.pb.Setting
+	108, // 107: lockd.internal.pb.Policy.rules:type_name -> lockd.internal.pb.PolicyRule
+	109, // 108: lockd.internal.pb.Policy.quotas:type_name -> lockd.internal.pb.PolicyQuota
+	110, // 109: lockd.internal.pb.Policy.tokens:type_name -> lockd.internal.pb.PolicyToken
+	25,  // 110: lockd.internal.pb.GetPolicyReply.stamp:type_name -> lockd.internal.pb.Stamp
+	111, // 111: lockd.internal.pb.GetPolicyReply.policy:type_name -> lockd.internal.pb.Policy
+	111, // 112: lockd.internal.pb.SetPolicyRequest.policy:type_name -> lockd.internal.pb.Policy
+	25,  // 113: lockd.internal.pb.SetPolicyReply.stamp:type_name -> lockd.internal.pb.Stamp
+	111, // 114: lockd.internal.pb.StagePolicyRequest.chunk:type_name -> lockd.internal.pb.Policy
+	25,  // 115: lockd.internal.pb.StagePolicyReply.stamp:type_name -> lockd.internal.pb.Stamp
+	25,  // 116: lockd.internal.pb.GetPolicyChunkReply.stamp:type_name -> lockd.internal.pb.Stamp
+	111, // 117: lockd.internal.pb.GetPolicyChunkReply.chunk:type_name -> lockd.internal.pb.Policy
+	111, // 118: lockd.internal.pb.PolicyOverride.policy:type_name -> lockd.internal.pb.Policy
+	119, // [119:119] is the sub-list for method output_type
+	119, // [119:119] is the sub-list for method input_type
+	119, // [119:119] is the sub-list for extension type_name
+	119, // [119:119] is the sub-list for extension extendee
+	0,   // [0:119] is the sub-list for field type_name
 }
 
 func init() { file_lockd_internal_pb_lock_proto_init() }
@@ -10377,7 +10502,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[16].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*PingRequest); i {
+			switch v := v.(*AbandonSessionRequest); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -10389,7 +10514,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[17].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*PingReply); i {
+			switch v := v.(*AbandonSessionReply); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -10401,7 +10526,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[18].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*SessionEnded); i {
+			switch v := v.(*PingRequest); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -10413,7 +10538,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[19].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*NotLeader); i {
+			switch v := v.(*PingReply); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -10425,7 +10550,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[20].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*Mutation); i {
+			switch v := v.(*SessionEnded); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -10437,7 +10562,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[21].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*Claim); i {
+			switch v := v.(*NotLeader); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -10449,7 +10574,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[22].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*AcquireRequest); i {
+			switch v := v.(*Mutation); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -10461,7 +10586,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[23].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*AcquireName); i {
+			switch v := v.(*Claim); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -10473,7 +10598,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[24].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*CycleStep); i {
+			switch v := v.(*AcquireRequest); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -10485,7 +10610,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[25].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*Grant); i {
+			switch v := v.(*AcquireName); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -10497,7 +10622,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[26].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*AcquireReply); i {
+			switch v := v.(*CycleStep); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -10509,7 +10634,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[27].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*AcquireOutcome); i {
+			switch v := v.(*Grant); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -10521,7 +10646,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[28].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*ReleaseRequest); i {
+			switch v := v.(*AcquireReply); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -10533,7 +10658,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[29].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*ReleaseReply); i {
+			switch v := v.(*AcquireOutcome); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -10545,7 +10670,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[30].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*SetValueRequest); i {
+			switch v := v.(*ReleaseRequest); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -10557,7 +10682,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[31].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*SetValueReply); i {
+			switch v := v.(*ReleaseReply); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -10569,7 +10694,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[32].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*CancelRequest); i {
+			switch v := v.(*SetValueRequest); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -10581,7 +10706,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[33].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*CancelReply); i {
+			switch v := v.(*SetValueReply); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -10593,7 +10718,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[34].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*ReconcileRequest); i {
+			switch v := v.(*CancelRequest); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -10605,7 +10730,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[35].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*ReconcileReply); i {
+			switch v := v.(*CancelReply); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -10617,7 +10742,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[36].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*GetLockRequest); i {
+			switch v := v.(*ReconcileRequest); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -10629,7 +10754,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[37].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*HoldRecord); i {
+			switch v := v.(*ReconcileReply); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -10641,7 +10766,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[38].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*WaiterRecord); i {
+			switch v := v.(*GetLockRequest); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -10653,7 +10778,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[39].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*LockRecord); i {
+			switch v := v.(*HoldRecord); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -10665,7 +10790,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[40].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*GetLockReply); i {
+			switch v := v.(*WaiterRecord); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -10677,7 +10802,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[41].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*FolderEntry); i {
+			switch v := v.(*LockRecord); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -10689,7 +10814,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[42].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*FolderPage); i {
+			switch v := v.(*GetLockReply); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -10701,7 +10826,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[43].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*ListLocksRequest); i {
+			switch v := v.(*FolderEntry); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -10713,7 +10838,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[44].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*ListLocksReply); i {
+			switch v := v.(*FolderPage); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -10725,7 +10850,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[45].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*SessionRecord); i {
+			switch v := v.(*ListLocksRequest); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -10737,7 +10862,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[46].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*ListSessionsRequest); i {
+			switch v := v.(*ListLocksReply); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -10749,7 +10874,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[47].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*ListSessionsReply); i {
+			switch v := v.(*SessionRecord); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -10761,7 +10886,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[48].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*LockEvent); i {
+			switch v := v.(*ListSessionsRequest); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -10773,7 +10898,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[49].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*WatchRequest); i {
+			switch v := v.(*ListSessionsReply); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -10785,7 +10910,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[50].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*WatchReply); i {
+			switch v := v.(*LockEvent); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -10797,7 +10922,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[51].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*StatusRequest); i {
+			switch v := v.(*WatchRequest); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -10809,7 +10934,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[52].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*StatusReply); i {
+			switch v := v.(*WatchReply); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -10821,7 +10946,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[53].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*Problem); i {
+			switch v := v.(*StatusRequest); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -10833,7 +10958,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[54].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*MetricReading); i {
+			switch v := v.(*StatusReply); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -10845,7 +10970,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[55].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*MemberRecord); i {
+			switch v := v.(*Problem); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -10857,7 +10982,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[56].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*QuotaUsage); i {
+			switch v := v.(*MetricReading); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -10869,7 +10994,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[57].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*PrincipalUsage); i {
+			switch v := v.(*MemberRecord); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -10881,7 +11006,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[58].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*WhoAmIRequest); i {
+			switch v := v.(*QuotaUsage); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -10893,7 +11018,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[59].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*Right); i {
+			switch v := v.(*PrincipalUsage); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -10905,7 +11030,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[60].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*WhoAmIReply); i {
+			switch v := v.(*WhoAmIRequest); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -10917,7 +11042,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[61].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*ListUsageRequest); i {
+			switch v := v.(*Right); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -10929,7 +11054,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[62].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*ListUsageReply); i {
+			switch v := v.(*WhoAmIReply); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -10941,7 +11066,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[63].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*TransferLeadershipRequest); i {
+			switch v := v.(*ListUsageRequest); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -10953,7 +11078,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[64].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*TransferLeadershipReply); i {
+			switch v := v.(*ListUsageReply); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -10965,7 +11090,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[65].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*ChangeMembersRequest); i {
+			switch v := v.(*TransferLeadershipRequest); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -10977,7 +11102,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[66].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*ChangeMembersReply); i {
+			switch v := v.(*TransferLeadershipReply); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -10989,7 +11114,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[67].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*TakeSnapshotRequest); i {
+			switch v := v.(*ChangeMembersRequest); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -11001,7 +11126,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[68].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*SnapshotDescription); i {
+			switch v := v.(*ChangeMembersReply); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -11013,7 +11138,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[69].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*TakeSnapshotReply); i {
+			switch v := v.(*TakeSnapshotRequest); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -11025,7 +11150,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[70].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*ReadSnapshotRequest); i {
+			switch v := v.(*SnapshotDescription); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -11037,7 +11162,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[71].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*ReadSnapshotReply); i {
+			switch v := v.(*TakeSnapshotReply); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -11049,7 +11174,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[72].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*RaiseFeatureLevelRequest); i {
+			switch v := v.(*ReadSnapshotRequest); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -11061,7 +11186,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[73].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*RaiseFeatureLevelReply); i {
+			switch v := v.(*ReadSnapshotReply); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -11073,7 +11198,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[74].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*RaiseTokenFloorRequest); i {
+			switch v := v.(*RaiseFeatureLevelRequest); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -11085,7 +11210,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[75].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*RaiseTokenFloorReply); i {
+			switch v := v.(*RaiseFeatureLevelReply); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -11097,7 +11222,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[76].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*UnlockRequest); i {
+			switch v := v.(*RaiseTokenFloorRequest); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -11109,7 +11234,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[77].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*UnlockReply); i {
+			switch v := v.(*RaiseTokenFloorReply); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -11121,7 +11246,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[78].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*EndSessionRequest); i {
+			switch v := v.(*UnlockRequest); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -11133,7 +11258,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[79].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*EndSessionReply); i {
+			switch v := v.(*UnlockReply); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -11145,7 +11270,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[80].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*Setting); i {
+			switch v := v.(*EndSessionRequest); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -11157,7 +11282,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[81].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*GetSettingsRequest); i {
+			switch v := v.(*EndSessionReply); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -11169,7 +11294,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[82].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*GetSettingsReply); i {
+			switch v := v.(*Setting); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -11181,7 +11306,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[83].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*ChangeSettingsRequest); i {
+			switch v := v.(*GetSettingsRequest); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -11193,7 +11318,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[84].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*ChangeSettingsReply); i {
+			switch v := v.(*GetSettingsReply); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -11205,7 +11330,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[85].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*PolicyRule); i {
+			switch v := v.(*ChangeSettingsRequest); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -11217,7 +11342,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[86].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*PolicyQuota); i {
+			switch v := v.(*ChangeSettingsReply); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -11229,7 +11354,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[87].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*PolicyToken); i {
+			switch v := v.(*PolicyRule); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -11241,7 +11366,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[88].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*Policy); i {
+			switch v := v.(*PolicyQuota); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -11253,7 +11378,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[89].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*GetPolicyRequest); i {
+			switch v := v.(*PolicyToken); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -11265,7 +11390,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[90].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*GetPolicyReply); i {
+			switch v := v.(*Policy); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -11277,7 +11402,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[91].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*SetPolicyRequest); i {
+			switch v := v.(*GetPolicyRequest); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -11289,7 +11414,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[92].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*SetPolicyReply); i {
+			switch v := v.(*GetPolicyReply); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -11301,7 +11426,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[93].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*StagePolicyRequest); i {
+			switch v := v.(*SetPolicyRequest); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -11313,7 +11438,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[94].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*StagePolicyReply); i {
+			switch v := v.(*SetPolicyReply); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -11325,7 +11450,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[95].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*GetPolicyChunkRequest); i {
+			switch v := v.(*StagePolicyRequest); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -11337,7 +11462,7 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[96].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*GetPolicyChunkReply); i {
+			switch v := v.(*StagePolicyReply); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -11349,6 +11474,30 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 		file_lockd_internal_pb_lock_proto_msgTypes[97].Exporter = func(v interface{}, i int) interface{} {
+			switch v := v.(*GetPolicyChunkRequest); i {
+			case 0:
+				return &v.state
+			case 1:
+				return &v.sizeCache
+			case 2:
+				return &v.unknownFields
+			default:
+				return nil
+			}
+		}
+		file_lockd_internal_pb_lock_proto_msgTypes[98].Exporter = func(v interface{}, i int) interface{} {
+			switch v := v.(*GetPolicyChunkReply); i {
+			case 0:
+				return &v.state
+			case 1:
+				return &v.sizeCache
+			case 2:
+				return &v.unknownFields
+			default:
+				return nil
+			}
+		}
+		file_lockd_internal_pb_lock_proto_msgTypes[99].Exporter = func(v interface{}, i int) interface{} {
 			switch v := v.(*PolicyOverride); i {
 			case 0:
 				return &v.state
@@ -11361,18 +11510,18 @@ func file_lockd_internal_pb_lock_proto_init() {
 			}
 		}
 	}
-	file_lockd_internal_pb_lock_proto_msgTypes[22].OneofWrappers = []interface{}{}
-	file_lockd_internal_pb_lock_proto_msgTypes[26].OneofWrappers = []interface{}{}
+	file_lockd_internal_pb_lock_proto_msgTypes[24].OneofWrappers = []interface{}{}
 	file_lockd_internal_pb_lock_proto_msgTypes[28].OneofWrappers = []interface{}{}
-	file_lockd_internal_pb_lock_proto_msgTypes[29].OneofWrappers = []interface{}{}
-	file_lockd_internal_pb_lock_proto_msgTypes[86].OneofWrappers = []interface{}{}
+	file_lockd_internal_pb_lock_proto_msgTypes[30].OneofWrappers = []interface{}{}
+	file_lockd_internal_pb_lock_proto_msgTypes[31].OneofWrappers = []interface{}{}
+	file_lockd_internal_pb_lock_proto_msgTypes[88].OneofWrappers = []interface{}{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: file_lockd_internal_pb_lock_proto_rawDesc,
 			NumEnums:      21,
-			NumMessages:   98,
+			NumMessages:   100,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
