@@ -23,15 +23,26 @@ AcquireOptions RunAtMostOnce(milliseconds period) {
 }
 
 // With `until_done`, the job holds one permit of one, which becomes free no matter how the job
-// ends. After a success, MarkAsDone takes a second permit with `at_least`. That permit counts as
+// ends. After a success, the run takes a second permit with `at_least`. That permit counts as
 // used for the rest of the period, so later runs, which ask for the only permit, find the semaphore
 // full.
 constexpr AcquireOptions kRunUntilDone{.wait = kTry, .permits = 1, .of = 1};
 
-bool MarkAsDone(const BlockingSession& session, const std::string& name, milliseconds rest) {
-  if (rest <= milliseconds(0)) return true;
-  const AcquireOptions mark{.wait = kTry, .permits = 1, .of = 2, .at_least = rest};
-  return session.Acquire(name, mark).status == AcquireStatus::kGranted;
+AcquireOptions MarkAsDone(milliseconds rest) {
+  return {.wait = kTry, .permits = 1, .of = 2, .at_least = rest};
+}
+
+// Tries the marker, and keeps trying during an outage for as long as `lock` is held.
+absl::Status WriteMarker(const BlockingSession& session, const DistributedLock& lock,
+                         const std::string& marker, AcquireOptions options) {
+  while (lock.held()) {
+    const AcquireResult result = session.Acquire(marker, options);
+    if (result.status != AcquireStatus::kUnavailable) return result.ToStatus();
+    // The next request must wait, because this one may still be granted and then given back.
+    const SessionValidity validity = session.validity();
+    options.wait = std::chrono::ceil<milliseconds>(validity.safe_until - validity.last_answer);
+  }
+  return absl::AbortedError("the lock was lost");
 }
 
 RunOnceResult Unavailable(const absl::Status& why) {
@@ -70,8 +81,8 @@ RunOnceResult RunIn(const BlockingSession& session, BlockingClient& client, cons
   if (!job(turn.lock)) return {.status = RunOnceStatus::kFailed, .message = "the job failed"};
   const auto taken = std::chrono::duration_cast<milliseconds>(BootClock::now() - begin);
   // After a loss, another process may already be running the job, so it is not marked as done.
-  const bool is_marked =
-      turn.lock.held() && (!until_done || MarkAsDone(session, name, period - taken));
+  const bool is_marked = !until_done || taken >= period ||
+                         WriteMarker(session, turn.lock, name, MarkAsDone(period - taken)).ok();
   if (!is_marked || !turn.lock.held()) {
     return {.status = RunOnceStatus::kCutOff,
             .message = "the lock was lost before the end of the job"};
@@ -100,9 +111,7 @@ PeriodResult RunIfDue(const BlockingSession& session, const AcquireResult& turn,
   if (!turn.lock.held()) return {PeriodStatus::kUnavailable, "the lock was lost before the job"};
 
   if (!job(turn.lock, period.key)) return {PeriodStatus::kFailed, "the job failed"};
-  const absl::Status marked = turn.lock.held()
-                                  ? session.Acquire(period.marker, period.MarkOptions()).ToStatus()
-                                  : absl::AbortedError("the lock was lost");
+  const absl::Status marked = WriteMarker(session, turn.lock, period.marker, period.MarkOptions());
   if (marked.ok()) return {PeriodStatus::kRan, "done"};
   return {
       PeriodStatus::kUnmarked,

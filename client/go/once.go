@@ -63,13 +63,29 @@ func (c *Client) Once(ctx context.Context, name string, period Period, job Job, 
 		return true, lock.addLoss(err)
 	}
 	if err = lock.Err(); err == nil {
-		err = c.touch(Detach(ctx), marker, AtLeast(period.Keep)) // The work is done, even if ctx has ended.
+		err = c.mark(Detach(ctx), lock, marker, period.Keep) // The work is done, even if ctx has ended.
 	}
 	if err != nil {
 		return true, fail(ErrLost, "the job ran, but period %s is not marked as done and may run again: %s",
 			period.Key, strings.TrimPrefix(err.Error(), "lockd: ")).because(err)
 	}
 	return true, nil
+}
+
+// mark writes the marker. During an outage, it keeps trying for as long as the lock is held.
+func (c *Client) mark(ctx context.Context, lock *Lock, marker string, keep time.Duration) error {
+	err := c.touch(ctx, marker, AtLeast(keep))
+	if !errors.Is(err, ErrUnavailable) {
+		return err
+	}
+	// This request must wait, because the try may still be granted and then given back.
+	wait, cancel := context.WithTimeout(lock.newContext(ctx), c.config.TTL)
+	defer cancel()
+	mark, err := c.Lock(wait, marker, AtLeast(keep))
+	if err == nil {
+		mark.Unlock()
+	}
+	return err
 }
 
 // touch tries a name and unlocks it.

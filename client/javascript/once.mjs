@@ -27,6 +27,21 @@ async function touch(client, name, options) {
   return lock !== null;
 }
 
+/**
+ * Writes the marker. During an outage, it keeps trying for as long as the lock is held.
+ * @type {(client: Client, lock: Lock, marker: string, keep: number) => Promise<boolean>}
+ */
+async function mark(client, lock, marker, keep) {
+  while (lock.held()) {
+    try {
+      return await touch(client, marker, {atLeastMs: keep, waitMs: STALE_PROBE_MS});
+    } catch (/** @type {any} */ error) {
+      if (error?.code !== "unavailable") throw error;
+    }
+  }
+  throw lock.signal.reason;
+}
+
 /** @type {(client: Client, name: string, job: (lock: Lock, key: string) => unknown, options: OnceOptions) => Promise<boolean>} */
 export async function once(client, name, job, options) {
   checkOptions(options, [...HOLD_OPTIONS, "everyMs", "period", "keepMs", "waitMs"]);
@@ -44,8 +59,7 @@ export async function once(client, name, job, options) {
     if (!lock.held()) throw lock.signal.reason;
     hasStarted = true;
     await job(lock, key);
-    const marked = lock.held() ? await touch(client, marker, {atLeastMs: keep, waitMs: STALE_PROBE_MS}).catch((error) => error)
-      : lock.signal.reason;
+    const marked = await mark(client, lock, marker, keep).catch((error) => error);
     if (marked === true) return true;
     throw failure("lost", `the job ran, but the period ${key} is not marked as done, and may run again`, marked);
   };

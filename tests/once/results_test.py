@@ -1,5 +1,6 @@
 """Every interface gives the results that docs/scheduled-jobs.md describes. The arguments select the languages."""
 import json
+import signal
 import sys
 import time
 import unittest
@@ -17,7 +18,8 @@ class Results(unittest.TestCase):
             self.language, self.cluster = language, Cluster(self, 1, "--segment-bytes=1MiB")
             self.client = self.enterContext(lockd.Client(self.cluster.endpoints, ttl=TIMEOUT, timeout=TIMEOUT))
             self.replica = Replica(self, self.cluster, language)
-            for step in (self.keys, self.failures, self.long_waits, self.missing_marker, self.crash, self.outage):
+            for step in (self.keys, self.failures, self.long_waits, self.missing_marker, self.crash, self.outage,
+                         self.end_in_outage):
                 step()
         finally:
             self.doCleanups()
@@ -80,6 +82,17 @@ class Results(unittest.TestCase):
         victim.send("ok").expect("unmarked")
         self.replica.expect("start").send("ok").expect("ran")
         self.replica.fire("lost").expect("start").send("ok").expect("ran")
+
+    def end_in_outage(self):
+        """The job ends during an outage that outlasts each client's timeout, but not the lock."""
+        replica = Replica(self, self.cluster, self.language, ttl=300_000)
+        replica.fire("stalled").expect("start")
+        self.cluster.nodes[0].send_signal(signal.SIGSTOP)
+        replica.send("ok")
+        time.sleep(23)
+        self.cluster.nodes[0].send_signal(signal.SIGCONT)
+        replica.expect("ran")
+        self.replica.fire("stalled").expect("done")
 
 
 with ThreadPoolExecutor(len(COMMANDS)) as pool:

@@ -10,7 +10,7 @@ from .async_lock import AsyncLock, current_task, perform, wait_for_callbacks
 from .base import CURRENT_LOCK, BaseClient, BaseWatch
 from .core import reads
 from .driver import Close
-from .errors import LockLost, TimedOut
+from .errors import LockLost, TimedOut, Unavailable
 from .once import Period
 from .records import Event, Holder, LockInfo
 from .rlock import AsyncRLock
@@ -91,8 +91,12 @@ class AsyncClient(BaseClient):
         due.check_start(lock)
         lazy.check_result(job, await job(lock, due.key), is_blocking=False)
         with due.marking(lock):
-            async with self.lock(due.marker, wait=0, at_least=due.keep):
-                return True
+            try:
+                async with self.lock(due.marker, wait=0, at_least=due.keep):
+                    return True
+            except Unavailable:
+                async with self.lock(due.marker, wait=due.outage_wait(lock, self._config.ttl), at_least=due.keep):
+                    return True
 
     def election(self, name: Name) -> "AsyncElection":
         return AsyncElection(self, arguments.name_bytes(name))

@@ -9,7 +9,7 @@ from .arguments import Duration, Name, Names, Value
 from .base import CURRENT_LOCK, BaseClient, BaseWatch
 from .core import reads
 from .driver import Close
-from .errors import LockLost, TimedOut
+from .errors import LockLost, TimedOut, Unavailable
 from .holds import Hold
 from .lock import Lock, current_thread
 from .once import Period
@@ -122,12 +122,15 @@ class Client(BaseClient):
         due.check_start(lock)
         lazy.check_result(job, job(lock, due.key), is_blocking=True)
         with due.marking(lock):
-            self._touch(due.marker, at_least=due.keep)
+            try:
+                self._touch(due.marker, at_least=due.keep)
+            except Unavailable:
+                self._touch(due.marker, wait=due.outage_wait(lock, self._config.ttl), at_least=due.keep)
         return True
 
-    def _touch(self, marker: bytes, shared: bool = False, at_least: float = 0) -> None:
+    def _touch(self, marker: bytes, wait: float = 0, shared: bool = False, at_least: float = 0) -> None:
         """Tries a name and releases it, even if a signal handler raises an exception."""
-        self.locked(marker, wait=0, shared=shared, at_least=at_least)(lambda: None)()
+        self.locked(marker, wait=wait, shared=shared, at_least=at_least)(lambda: None)()
 
     def election(self, name: Name) -> "Election":
         return Election(self, arguments.name_bytes(name))

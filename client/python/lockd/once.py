@@ -17,6 +17,11 @@ def key_of(start_ms: int) -> str:
     return time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(seconds)) + (f".{rest:03}Z" if rest else "Z")
 
 
+def _check_held(lock: BaseLock) -> None:
+    if not lock.held:
+        raise lock._loss(lock._acquired_hold())
+
+
 class Period:
     def __init__(self, name: Name, every: Duration | None, key: str | None, keep: Duration | None,
                  wait: Duration | None) -> None:
@@ -51,12 +56,20 @@ class Period:
         if not self._has_started:
             raise Unavailable(f"the job did not run: {loss}") from loss
 
+    @staticmethod
+    def outage_wait(lock: BaseLock, ttl: float) -> float:
+        """Returns how long to wait for the marker after a try has met an outage. The lock survives none that is longer.
+
+        Another try would not do, because the first one may still be granted and then given back.
+        """
+        _check_held(lock)
+        return ttl
+
     @contextlib.contextmanager
     def marking(self, lock: BaseLock) -> Iterator[None]:
         """Surrounds the writing of the marker, and turns each failure into LockLost."""
         try:
-            if not lock.held:
-                raise lock._loss(lock._acquired_hold())
+            _check_held(lock)
             yield
         except LockdError as error:
             raise LockLost(f"the job ran, but period {self.key} is not marked as done and may run again: {error}") from error

@@ -142,7 +142,7 @@ public final class LockdClient implements AutoCloseable {
    */
   public boolean once(LockRequest request, Once once, Once.Job job)
       throws ExecutionException, InterruptedException, TimeoutException {
-    return once.run(acquirer, engine.settings.clock(), request, Objects.requireNonNull(job));
+    return once.run(acquirer, engine.settings, request, Objects.requireNonNull(job));
   }
 
   /**

@@ -90,8 +90,9 @@ public final class Once {
     return key != null ? key : Instant.ofEpochMilli(nowMs - nowMs % everyMs).toString();
   }
 
-  boolean run(Acquirer acquirer, Clock clock, LockRequest request, Job job)
+  boolean run(Acquirer acquirer, Settings settings, LockRequest request, Job job)
       throws ExecutionException, InterruptedException, TimeoutException {
+    Clock clock = settings.clock();
     if (request.claims.size() > 1 || request.claims.get(0).mode() != LockInfo.Mode.EXCLUSIVE || request.atLeastMs != 0) {
       throw new IllegalArgumentException("once needs a request for one exclusive name, without withAtLeast");
     }
@@ -104,7 +105,7 @@ public final class Once {
 
     Hold hold = acquirer.interruptibly(request, Clock.nanos(wait != null ? wait : keep));
     try {
-      if (!touch(acquirer, probe)) return false;
+      if (!touch(acquirer, probe, 0)) return false;
       if (Thread.interrupted()) throw new InterruptedException();
       if (clock.now() >= deadline) {
         throw new TooLateException("the job did not run, because the marker '" + marker
@@ -115,7 +116,7 @@ public final class Once {
             "the job did not run, because " + request + " was lost");
       }
       call(job, hold, period);
-      mark(acquirer, hold, marker);
+      mark(acquirer, hold, marker, settings.ttl());
       return true;
     } finally {
       release(hold);
@@ -132,20 +133,26 @@ public final class Once {
     }
   }
 
-  private void mark(Acquirer acquirer, Hold hold, String marker) {
-    String cause;
-    try {
-      if (hold.isHeld() && touch(acquirer, LockRequest.exclusive(marker).withAtLeast(keep))) return;
-      cause = hold.isHeld() ? "the marker is busy" : "its lock has ended";
-    } catch (LockdException e) {
-      cause = e.getMessage();
+  /** During an outage, keeps trying for as long as the lock is held. */
+  private void mark(Acquirer acquirer, Hold hold, String marker, long ttl) {
+    String cause = "its lock has ended";
+    // After an outage the request must wait, because the try may still be granted and then given back.
+    for (long nanos = 0; hold.isHeld(); nanos = ttl) {
+      try {
+        if (touch(acquirer, LockRequest.exclusive(marker).withAtLeast(keep), nanos)) return;
+        cause = hold.isHeld() ? "the marker is busy" : "its lock has ended";
+        break;
+      } catch (LockdException e) {
+        cause = e.getMessage();
+        if (e.reason() != LockdException.Reason.UNAVAILABLE) break;
+      }
     }
     throw new LockLostException("the job ran, but may run again, because '" + marker + "' was not written: " + cause);
   }
 
-  /** Tries a name and releases it. Returns false if it is busy. */
-  private static boolean touch(Acquirer acquirer, LockRequest request) {
-    Hold hold = acquirer.uninterruptibly(request, 0);
+  /** Takes a name and releases it. Returns false if it stays busy. */
+  private static boolean touch(Acquirer acquirer, LockRequest request, long waitNanos) {
+    Hold hold = acquirer.uninterruptibly(request, waitNanos);
     if (hold != null) release(hold);
     return hold != null;
   }
