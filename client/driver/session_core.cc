@@ -383,8 +383,8 @@ void SessionCore::Publish(LocalTime now, const SessionActions& actions) {
       if (actions.opened.has_value()) {
         validity_->cluster_id = fsm_.attachment().cluster_id;
         validity_->OnAnswer(fsm_.lease().last_answer());
-        validity_->deadline.Open(fsm_.lease().deadline());
-      } else if (!validity_->deadline.Renew(fsm_.lease().deadline())) {
+        validity_->deadline.Open(fsm_.lost_at());
+      } else if (!validity_->deadline.Renew(fsm_.lost_at())) {
         fsm_.OnLost(BootClock::Read());
         flush_again_ = true;
       }

@@ -55,6 +55,11 @@ struct SessionContext {
   [[nodiscard]] bool is_over() const {
     return life == Life::kClosed || life == Life::kLost || life == Life::kOpenFailed;
   }
+  // Returns when the session is given up unless it is renewed. Only with SessionConfig::linger_ms
+  // is that later than the lease's deadline.
+  [[nodiscard]] LocalTime lost_at() const {
+    return AddMs(lease.deadline(), life == Life::kLive ? config.linger_ms : 0);
+  }
   void FailOpen(OpenStatus status, absl::string_view message);
   void Lose(absl::string_view message);
   void FinishClose(bool acknowledged);

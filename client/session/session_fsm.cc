@@ -96,7 +96,7 @@ void SessionFsm::CheckDeadlines(LocalTime now) {
                                                           FormatDurationMs(open_timeout_ms_))));
   } else if (context_.life == Life::kClosing) {
     if (now >= std::min(context_.lease.deadline(), close_deadline_)) context_.FinishClose(false);
-  } else if (now >= context_.lease.deadline()) {
+  } else if (now >= context_.lost_at()) {
     LOCKD_REACH(kClientLossByOwnDeadline);
     context_.Lose("the session was not renewed in time: the cluster did not respond");
   }
@@ -139,7 +139,7 @@ SessionState SessionFsm::state(LocalTime now) const {
     case Life::kOpening:
       return SessionState::kOpening;
     case Life::kLive:
-      if (now >= context_.lease.deadline()) return SessionState::kLost;
+      if (now >= context_.lost_at()) return SessionState::kLost;
       return now >= context_.lease.jeopardy() ? SessionState::kJeopardy : SessionState::kHealthy;
     case Life::kClosing:
       return SessionState::kClosing;
@@ -182,7 +182,7 @@ LocalTime SessionFsm::NextWakeup() const {
   if (context_.is_over()) return kNeverLocal;
   const bool is_opening = context_.life == Life::kOpening;
   const LocalTime next =
-      std::min({is_opening ? open_deadline_ : context_.lease.deadline(), close_deadline_,
+      std::min({is_opening ? open_deadline_ : context_.lost_at(), close_deadline_,
                 operations_.next_timer(), link_.NextWakeup(operations_.stake())});
   return link_.is_attached() ? std::min(next, operations_.resume_at()) : next;
 }

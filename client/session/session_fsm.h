@@ -141,6 +141,7 @@ class SessionFsm {
 
   [[nodiscard]] SessionId session_id() const { return context_.session_id; }
   [[nodiscard]] const Lease& lease() const { return context_.lease; }
+  [[nodiscard]] LocalTime lost_at() const { return context_.lost_at(); }
   // Why the session was lost or could not be opened, for people; empty while it lives.
   [[nodiscard]] const std::string& end_message() const { return context_.end_message; }
   [[nodiscard]] const SessionConfig& config() const { return context_.config; }

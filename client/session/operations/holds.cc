@@ -88,7 +88,8 @@ bool Holds::Release(LocalTime now, OperationId hold, bool is_unused) {
   StartRelease(*operation, {.hold = *operation->as<Holding>(),
                             .target = operation->acquire_id,
                             .caller_waits = true,
-                            .is_unused = is_unused});
+                            .is_unused = is_unused,
+                            .needs_id = operation->as<Holding>()->is_revoked});
   return true;
 }
 
@@ -99,7 +100,9 @@ bool Holds::IsHeld(OperationId hold, LocalTime now) const {
 LocalTime Holds::SafeUntil(OperationId hold) const {
   const Operation* const operation = table_.Find(hold);
   const Holding* const holding = operation == nullptr ? nullptr : operation->as<Holding>();
-  if (context_.life != Life::kLive || holding == nullptr) return LocalTime(0);
+  if (context_.life != Life::kLive || holding == nullptr || holding->is_revoked) {
+    return LocalTime(0);
+  }
   return std::min(context_.lease.deadline(), holding->deadline);
 }
 
@@ -180,9 +183,11 @@ void Holds::OnRevoked(Sequence acquire_id) {
   // A release in progress needs nothing more: either it or a later mark confirms the loss.
   if (auto* const acquiring = operation->as<Acquiring>()) {
     acquiring->is_revoked = true;
-  } else if (const auto* const hold = operation->as<Holding>()) {
+  } else if (auto* const hold = operation->as<Holding>()) {
+    if (std::exchange(hold->is_revoked, true)) return;
     context_.actions.lost.push_back({.hold = operation->id, .is_revoked = true});
     table_.SetTimer(*operation, kNeverLocal);
+    if (context_.config.confirms_revocation_at_release) return;
     StartRelease(*operation, {.hold = *hold, .target = acquire_id, .needs_id = true});
   }
 }

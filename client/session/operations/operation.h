@@ -56,6 +56,7 @@ struct Holding {
   ClusterTime ends_at{};             // the end of `max_hold` at the server; zero if there is none
   LocalTime deadline = kNeverLocal;  // the end of `max_hold` on this client's clock
   bool is_wanted = false;
+  bool is_revoked = false;          // The caller knows, and has yet to confirm it by a release.
   OperationId conversion{};         // the conversion in progress, if any
   OperationId last_value_change{};  // may have ended
 };

@@ -23,6 +23,25 @@ TEST(SessionMarks, TheHelloSaysThatTheyAreUnderstood) {
             kClientFeatureMarks | kClientFeatureDenials | kClientFeatureRelay);
 }
 
+TEST(SessionMarks, TheConfirmationCanWaitForTheRelease) {
+  SessionConfig config = SessionHarness::Config();
+  config.confirms_revocation_at_release = true;
+  SessionHarness harness(config);
+  harness.Open();
+  const OperationId hold = harness.AcquireAndGrant("a", 42);
+  harness.Marked(SessionHarness::Revoked(1));
+  EXPECT_FALSE(harness.IsHeld(hold));
+  EXPECT_TRUE(harness.HoldIsRevoked(hold));
+  EXPECT_TRUE(harness.NothingSent());
+
+  harness.Disconnect();
+  harness.AttachReply(harness.Redial(), 2, {}, SessionHarness::Revoked(1));
+  EXPECT_EQ(harness.Take<pb::ReconcileRequest>().message.live_acquire_ids_size(), 1);
+  EXPECT_TRUE(harness.NothingSent());
+  harness.Release(hold);
+  EXPECT_EQ(harness.TakeNext<pb::ReleaseRequest>().message.acquire_id(), 1u);
+}
+
 TEST(SessionMarks, ARevokedHoldIsLostAtOnceAndConfirmedByItsAcquire) {
   const auto push = [](SessionHarness& harness) { harness.Marked(SessionHarness::Revoked(1)); };
   const auto keep_alive = [](SessionHarness& harness) {
