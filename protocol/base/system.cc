@@ -272,8 +272,14 @@ std::string SignalName(int signal) {
 
 namespace {
 
+struct ProcessDetails {
+  char state = 'X';
+  uint64_t faults_of_reaped_children = 0;
+};
+
 // Parses "PID (NAME) STATE PARENT GROUP ...", in which the name may contain any character.
-std::optional<ProcessEntry> ReadProcessEntry(const char* folder) {
+std::optional<ProcessEntry> ReadProcessEntry(const char* folder,
+                                             ProcessDetails* details = nullptr) {
   const int file = open(absl::StrCat("/proc/", folder, "/stat").c_str(), O_RDONLY | O_CLOEXEC);
   if (file < 0) return std::nullopt;
   std::array<char, 1024> buffer{};
@@ -285,8 +291,10 @@ std::optional<ProcessEntry> ReadProcessEntry(const char* folder) {
   if (name_end == absl::string_view::npos) return std::nullopt;
   const std::vector<absl::string_view> fields = absl::StrSplit(line.substr(name_end + 2), ' ');
   constexpr size_t kThreadsField = 17;
+  constexpr size_t kIgnoredField = 30;
   ProcessEntry process;
-  if (fields.size() <= kThreadsField ||
+  if (fields.size() <= kIgnoredField || fields[0].empty() ||
+      !absl::SimpleAtoi(fields[kIgnoredField], &process.ignored_signals) ||
       !absl::SimpleAtoi(line.substr(0, name_start), &process.pid) ||
       !absl::SimpleAtoi(fields[1], &process.parent) ||
       !absl::SimpleAtoi(fields[2], &process.group)) {
@@ -295,6 +303,12 @@ std::optional<ProcessEntry> ReadProcessEntry(const char* folder) {
   process.name = std::string(line.substr(name_start + 1, name_end - name_start - 1));
   // A process whose main thread has exited has the state Z too, but its other threads still run.
   process.is_zombie = fields[0] == "Z" && fields[kThreadsField] == "1";
+  if (details == nullptr) return process;
+  constexpr size_t kChildFaultsField = 8;
+  details->state = fields[0].front();
+  if (!absl::SimpleAtoi(fields[kChildFaultsField], &details->faults_of_reaped_children)) {
+    return std::nullopt;
+  }
   return process;
 }
 
@@ -314,6 +328,32 @@ std::vector<ProcessEntry> VisibleProcesses() {
   }
   closedir(folder);
   return processes;
+}
+
+Activity ActivityOf(pid_t pid) {
+  Activity activity = Activity::kGone;
+  DIR* const folder = opendir(absl::StrCat("/proc/", pid, "/task").c_str());
+  if (folder == nullptr) return activity;
+  while (const dirent* const entry = readdir(folder)) {
+    ProcessDetails details;
+    if (entry->d_name[0] == '.') continue;
+    ReadProcessEntry(absl::StrCat(pid, "/task/", entry->d_name).c_str(), &details);
+    const char state = details.state;
+    if (state == 'X' || state == 'Z') continue;
+    const bool is_blocked = state == 'D' || state == 't';
+    activity = std::max(activity, state == 'T' ? Activity::kStopped
+                                  : is_blocked ? Activity::kBlocked
+                                               : Activity::kRunning);
+  }
+  closedir(folder);
+  return activity;
+}
+
+// Every new process has page faults, and reaping adds them to its parent's sum.
+uint64_t ReapingCounterOf(pid_t pid) {
+  ProcessDetails details;
+  ReadProcessEntry(absl::StrCat(pid).c_str(), &details);
+  return details.faults_of_reaped_children;
 }
 
 }  // namespace lockd::sys

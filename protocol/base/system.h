@@ -156,10 +156,19 @@ struct ProcessEntry {
   pid_t parent = 0;
   pid_t group = 0;
   std::string name;
-  bool is_zombie = false;  // All its threads have exited, and its parent has not reaped it.
+  bool is_zombie = false;        // All its threads have exited, and its parent has not reaped it.
+  uint64_t ignored_signals = 0;  // Signal N is bit N-1.
 };
 // Lists the processes. The system may hide some or all of them.
 [[nodiscard]] std::vector<ProcessEntry> VisibleProcesses();
+
+// In ascending order. A thread is kBlocked while a debugger or an uninterruptible system call holds
+// it, so that it has not acted on its signals yet. A thread that merely sleeps is kRunning.
+enum class Activity : uint8_t { kGone, kStopped, kBlocked, kRunning };
+// Returns the activity of the process's most active thread.
+[[nodiscard]] Activity ActivityOf(pid_t pid);
+// Returns a number that grows whenever the process reaps a child, or 0 if it is unknown.
+[[nodiscard]] uint64_t ReapingCounterOf(pid_t pid);
 
 }  // namespace lockd::sys
 

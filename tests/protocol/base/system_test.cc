@@ -73,8 +73,8 @@ TEST(System, FindsAZombieInItsGroup) {
   using ::testing::Contains;
   using ::testing::FieldsAre;
   const std::vector<ProcessEntry> processes = VisibleProcesses();
-  EXPECT_THAT(processes, Contains(FieldsAre(child, getpid(), child, "a) R 1 (b", true)));
-  EXPECT_THAT(processes, Contains(FieldsAre(getpid(), getppid(), getpgrp(), _, false)));
+  EXPECT_THAT(processes, Contains(FieldsAre(child, getpid(), child, "a) R 1 (b", true, _)));
+  EXPECT_THAT(processes, Contains(FieldsAre(getpid(), getppid(), getpgrp(), _, false, _)));
   waitpid(child, nullptr, 0);
 }
 
