@@ -14,7 +14,7 @@ lockd_library(lockd_client
   SOURCES api/blocking_call.cc api/blocking_client.cc api/boot_clock.cc api/cached_lock.cc api/client.cc api/distributed_lock.cc api/lock_deadline.cc api/lock_owners.cc api/lock_request.cc api/lock_tree.cc api/lockable.cc api/locking_thread.cc api/multi_lock.cc api/mutex_errors.cc api/options.cc api/run_while_held.cc api/same_build.cc api/session.cc api/session_source.cc api/process_exit.cc driver/thread_holds.cc driver/wait_monitor.cc driver/warnings.cc api/leader_election.cc api/run_once.cc
           calls/call.cc net/background_loop.cc net/callback_thread.cc net/client_tls.cc net/connection.cc net/credential_versions.cc net/forks.cc calls/node_reader.cc calls/operator_calls.cc net/pause.cc calls/read_calls.cc
           driver/held_locks.cc driver/session_core.cc driver/session_handles.cc calls/snapshot_calls.cc driver/standbys.cc calls/cluster_id_probe.cc calls/unlock_calls.cc calls/watch_core.cc
-          api/period.cc calls/lease_calls.cc calls/principal_calls.cc calls/watch_progress.cc driver/session_links.cc net/environment.cc
+          api/period.cc calls/abandon_session.cc calls/lease_calls.cc calls/principal_calls.cc calls/watch_progress.cc driver/session_links.cc net/environment.cc
           driver/session_opening.cc net/caller_io.cc net/handler_queue.cc
   DEPS lockd_session_fsm lockd_dial lockd_tls absl::any_invocable absl::cleanup absl::status absl::statusor Threads::Threads)
 

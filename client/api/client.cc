@@ -90,10 +90,11 @@ client::SessionConfig MakeConfig(const ClientShared& shared, const SessionOption
   return config;
 }
 
-std::shared_ptr<internal::SessionCore> NewCore(ClientShared& shared, client::SessionConfig config) {
-  auto core = std::make_shared<internal::SessionCore>(shared.loop, std::move(config),
-                                                      sys::RandomBytes(kNonceBytes),
-                                                      shared.random.Next(), shared.waits);
+std::shared_ptr<internal::SessionCore> NewCore(ClientShared& shared, client::SessionConfig config,
+                                               std::string nonce = {}) {
+  if (nonce.empty()) nonce = sys::RandomBytes(kNonceBytes);
+  auto core = std::make_shared<internal::SessionCore>(
+      shared.loop, std::move(config), std::move(nonce), shared.random.Next(), shared.waits);
   core->validity()->is_quiet = shared.options.quiet;
   if (!shared.options.quiet) shared.waits->Add(core);
   internal::AddWeak(shared.sessions, core);
@@ -203,18 +204,18 @@ template <>
 void internal::OpenStarter::Start(std::shared_ptr<ClientShared> shared, SessionOptions options,
                                   asio::cancellation_slot slot,
                                   Completion<absl::StatusOr<Session>> done) {
-  OpenLeaseStarter::Start(std::move(shared), std::move(options), {}, slot, std::move(done));
+  OpenWithTermsStarter::Start(std::move(shared), std::move(options), {}, slot, std::move(done));
 }
 
 template <>
-void internal::OpenLeaseStarter::Start(std::shared_ptr<ClientShared> shared, SessionOptions options,
-                                       std::chrono::milliseconds confirm_within,
-                                       asio::cancellation_slot slot,
-                                       Completion<absl::StatusOr<Session>> done) {
+void internal::OpenWithTermsStarter::Start(std::shared_ptr<ClientShared> shared,
+                                           SessionOptions options, OpenTerms terms,
+                                           asio::cancellation_slot slot,
+                                           Completion<absl::StatusOr<Session>> done) {
   using Done = Completion<absl::StatusOr<Session>>;
   const auto cancellation = internal::CancellationBy(slot, shared->loop);
   OnLoop(std::move(shared), std::move(done),
-         [options = std::move(options), confirm_within, cancellation](
+         [options = std::move(options), terms = std::move(terms), cancellation](
              const std::shared_ptr<ClientShared>& on_loop, Done open_done) {
            const absl::Status checked = CheckSessionOptions(options);
            if (!checked.ok()) {
@@ -222,12 +223,14 @@ void internal::OpenLeaseStarter::Start(std::shared_ptr<ClientShared> shared, Ses
              return;
            }
            client::SessionConfig config = MakeConfig(*on_loop, options);
-           if (confirm_within.count() != 0) {
-             config.confirmed_ttl_ms = std::exchange(config.ttl_ms, confirm_within.count());
+           if (terms.confirm_within.count() != 0) {
+             config.confirmed_ttl_ms = std::exchange(config.ttl_ms, terms.confirm_within.count());
            }
+           config.linger_ms = terms.linger.count();
+           config.confirms_revocation_at_release = terms.confirms_revocation_at_release;
            config.cluster_id =
                options.cluster_id.is_zero() ? on_loop->loop.cluster->id() : options.cluster_id;
-           const auto core = NewCore(*on_loop, std::move(config));
+           const auto core = NewCore(*on_loop, std::move(config), terms.nonce);
            core->Open(Keeping(cancellation, std::move(open_done)));
            cancellation->Attach(core);
          });

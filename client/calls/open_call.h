@@ -8,6 +8,7 @@
 #include <boost/asio/cancellation_signal.hpp>
 #include <chrono>
 #include <memory>
+#include <string>
 
 #include <lockd/client.h>
 #include "absl/status/statusor.h"
@@ -22,17 +23,28 @@ void OpenStarter::Start(std::shared_ptr<ClientShared> shared, SessionOptions opt
                         boost::asio::cancellation_slot slot,
                         Completion<absl::StatusOr<Session>> done);
 
-// Like OpenCall. Unless `confirm_within` is zero, it takes the place of the longer TTL until the
-// first RenewLease (lease_calls.h). A cluster that cannot do that refuses with InvalidArgument.
-struct OpenLeaseCall;
-using OpenLeaseStarter =
-    CallStarter<OpenLeaseCall, absl::StatusOr<Session>, SessionOptions, std::chrono::milliseconds>;
+// What lockctl needs beyond SessionOptions.
+struct OpenTerms {
+  // Unless zero, it takes the place of the longer TTL until the first RenewLease (lease_calls.h). A
+  // cluster that cannot do that refuses with InvalidArgument.
+  std::chrono::milliseconds confirm_within{0};
+  // The session's secret, for AbandonSession. If empty, a random one is drawn.
+  std::string nonce{};
+  // The session tries to renew itself for this long after its deadline. Its handles then report a
+  // deadline that is too late by this much, so the caller must subtract it and stop its work in time.
+  std::chrono::milliseconds linger{0};
+  // A revoked hold is lost at once, but the cluster learns that only from its release or the close.
+  bool confirms_revocation_at_release = false;
+};
+
+struct OpenWithTermsCall;
+using OpenWithTermsStarter =
+    CallStarter<OpenWithTermsCall, absl::StatusOr<Session>, SessionOptions, OpenTerms>;
 
 template <>
-void OpenLeaseStarter::Start(std::shared_ptr<ClientShared> shared, SessionOptions options,
-                             std::chrono::milliseconds confirm_within,
-                             boost::asio::cancellation_slot slot,
-                             Completion<absl::StatusOr<Session>> done);
+void OpenWithTermsStarter::Start(std::shared_ptr<ClientShared> shared, SessionOptions options,
+                                 OpenTerms terms, boost::asio::cancellation_slot slot,
+                                 Completion<absl::StatusOr<Session>> done);
 
 }  // namespace lockd::internal
 

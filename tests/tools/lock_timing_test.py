@@ -18,7 +18,7 @@ class LockTimingTest(LockctlTest):
         by_ttl = self.start("elect", "b", "--ttl=8s", "--grace=0s", *command).expect("up\n")
         advised = self.hold("c", "--ttl=1m", "--grace=1m")
         self.cluster.nodes[0].send_signal(signal.SIGSTOP)
-        by_grace.expect("half of --grace 5s; --grace 1m would")
+        by_grace.expect("half of --grace 10s; --grace 1m would")
         by_ttl.expect("half of --ttl 8s; --ttl 32s would")
         self.cluster.nodes[0].send_signal(signal.SIGCONT)
         by_grace.exits(122)

@@ -1,4 +1,7 @@
 """What only lockctl once has: flags, signals and exit statuses. tests/once has the rules of all interfaces."""
+import signal
+import time
+
 from lockctl_runs import HOLD, STEADY, LockctlTest, run_side_by_side
 from nodes import SecureCluster, free_address
 
@@ -22,6 +25,28 @@ class OnceTest(LockctlTest):
         self.cluster.ask("unlock", "job", "--now")
         job.exits(122)
         self.start(*ONCE, "--", "false").exits(1)
+
+    def end_in_outage(self, *words):
+        job = self.start(*words, "--timeout=2s", "--wait=1m", *HOLD).expect("up\n")
+        self.cluster.nodes[0].send_signal(signal.SIGSTOP)
+        job.close_input()
+        time.sleep(3)
+        return job
+
+    def test_the_marker_is_tried_for_as_long_as_the_lock_is_held(self):
+        for words in (ONCE, ("lock", "other", "--until-done", "--at-least=1h", *STEADY)):
+            job = self.end_in_outage(*words)
+            self.cluster.nodes[0].send_signal(signal.SIGCONT)
+            self.assertEqual(job.exits(0).err, "")
+            self.start(*words, "--try", "-E0", "--", "false").exits(0)
+
+    def test_a_marker_that_is_given_up_is_no_success(self):
+        job = self.end_in_outage(*ONCE)
+        job.process.terminate()
+        job.exits(123).expect("may run again")
+
+    def test_a_loss_before_the_marker_gives_122(self):
+        self.end_in_outage(*ONCE[:4]).exits(122).expect("may run again")
 
     def test_the_wait_ends_with_keep(self):
         self.hold("job")

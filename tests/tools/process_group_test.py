@@ -7,6 +7,7 @@ import os
 import signal
 import subprocess
 import sys
+import time
 import unittest
 from pathlib import Path
 
@@ -234,15 +235,37 @@ class ProcessGroupTest(unittest.TestCase):
                 os.kill(pids["guard"], signal.SIGRTMAX)
                 self.assertEqual(holder.wait(TIMEOUT), count)
 
-    def test_a_reload_or_a_broken_pipe_spares_a_daemon(self) -> None:
-        for (number, exit_status), at_terminal in itertools.product(((signal.SIGHUP, 0), (signal.SIGPIPE, 141)), (False, True)):
-            with self.subTest(number, at_terminal=at_terminal):
-                holder = self.start(f"trap 'exit 0' HUP; setsid --fork {RUN_TOOL}; {IDLE}", at_terminal=at_terminal)
+    def test_every_stop_reaches_other_groups(self) -> None:
+        for (number, exit_status), tool in itertools.product(((signal.SIGHUP, 0), (signal.SIGPIPE, 141)),
+                                                             ("setsid --fork", "timeout 300")):
+            with self.subTest(number, tool=tool):
+                holder = self.start(f"trap 'exit 0' HUP; {tool} {RUN_TOOL} & {IDLE}")
                 holder.send_signal(number)
-                self.assertEqual(holder.wait(TIMEOUT), exit_status)
-                (self.folder / "finish").touch()
-                self.await_file("done")
-                self.assertFalse((self.folder / "cleaning").exists())
+                self.await_file("cleaning")
+                self.assert_waits_for_the_tool(holder, exit_status)
+
+    def test_a_process_that_ignores_the_signal_gets_term(self) -> None:
+        for prefix, at_terminal in itertools.product(("", "setsid"), (False, True)):
+            with self.subTest(prefix, at_terminal=at_terminal):
+                # A script's background jobs ignore INT. The KILL would come before the TERM for handlers.
+                holder = self.start(f"{prefix} sh -c \"trap ': >done; exit' TERM; echo \\$\\$ >id; mv id pid; {IDLE}\" & wait",
+                                    "--ttl=120s", "--grace=0s", "--kill-after=9s", at_terminal=at_terminal)
+                if at_terminal:
+                    os.write(self.keyboard, CTRL_C)
+                else:
+                    holder.send_signal(signal.SIGINT)
+                self.assertIn(holder.wait(TIMEOUT), (130, -signal.SIGINT))
+                self.assertTrue((self.folder / "done").exists())
+                self.assertEqual(self.status(), "free")
+
+    def test_a_process_that_handles_the_signal_has_time_to_clean_up_before_term(self) -> None:
+        (self.folder / "tool.py").write_text(TOOL.replace(", signal.SIGTERM", ""))
+        holder = self.start(JOB)
+        began = time.monotonic()
+        holder.send_signal(signal.SIGINT)
+        self.assertEqual(holder.wait(TIMEOUT), 130)
+        self.assertGreaterEqual(time.monotonic() - began, 10)
+        self.assertEqual(state_of(self.tool), "Z")
 
     def test_a_fatal_hup_stops_a_daemon(self) -> None:
         holder = self.start(f"setsid --fork {RUN_TOOL}; {IDLE}")

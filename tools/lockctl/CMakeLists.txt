@@ -9,7 +9,7 @@ lockd_library(lockd_lockctl
     lock/acquirer.cc lock/boot_alarm.cc lock/child.cc lock/command_environment.cc lock/descriptors.cc lock/guard.cc
     lock/holds_around.cc lock/job.cc lock/job_control.cc lock/lock_run.cc lock/messages.cc lock/nested_wait.cc
     lock/descendants.cc lock/releaser.cc lock/signal_witness.cc lock/signals.cc lock/stop_advice.cc lock/supervisor.cc
-    lock/wait_report.cc
+    lock/freezer.cc lock/wait_report.cc
     snapshot/backup_rotation.cc snapshot/backup_stream.cc snapshot/snapshot_answer.cc snapshot/snapshot_command.cc
     view/lock_list.cc view/lock_view.cc view/render.cc view/start_line.cc view/table.cc view/top_view.cc
     view/policy_review.cc view/unlock_view.cc view/usage_view.cc

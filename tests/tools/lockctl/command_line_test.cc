@@ -90,7 +90,8 @@ TEST_F(LockctlCommandLine, LockHasDefaults) {
   EXPECT_EQ(lock.acquire.wait, kWaitWithoutLimit);
   EXPECT_EQ(lock.acquire.max_hold, 0s);
   EXPECT_EQ(lock.session.ttl, 10s);
-  EXPECT_EQ(lock.session.grace, 5s);
+  EXPECT_EQ(lock.session.grace, 10s);
+  EXPECT_EQ(lock.pause, 0s);
   EXPECT_EQ(lock.kill_after, 0s);
   EXPECT_THAT(lock.command, ElementsAre("true"));
 }

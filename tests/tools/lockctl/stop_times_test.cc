@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "tools/lockctl/call.h"
+#include "tools/lockctl/lock/lock_arguments.h"
 
 namespace lockd::lockctl {
 namespace {
@@ -59,6 +60,20 @@ TEST(StopTimes, MaxHoldSignalsComeInOrderAndWithinTheHold) {
       EXPECT_GT(times.term, At(0));
       EXPECT_LE(times.term, times.kill);
       EXPECT_LE(times.kill, At(0) + hold);
+    }
+  }
+}
+
+TEST(StopTimes, TheDefaultsOutlastThreeSecondsOfSilenceAndAFailoverAtEveryPhase) {
+  using std::chrono::milliseconds;
+  const SessionOptions defaults = LockArguments().session;
+  const BootClock::time_point renewed = At(100);
+  const BootClock::time_point deadline = renewed + std::min(defaults.ttl, defaults.grace);
+  for (milliseconds phase(0); phase <= KeepAliveInterval(defaults.ttl); ++phase) {
+    // The last answered ping is as old as the renewal, or as new as the silence.
+    for (const BootClock::time_point last_answer : {renewed, renewed + phase}) {
+      ASSERT_GE(ComputeStopTimes(last_answer, deadline).term, renewed + phase + milliseconds(4'500))
+          << phase.count();
     }
   }
 }

@@ -109,8 +109,12 @@ void HeldCommand::AddHoldFlags(CLI::App& app) {
       ->group(kTimingGroup);
   cli::AddDuration(app, "--grace", &lock.session.grace, {3'000, kSessionTimeMax.count(), true},
                    "how long the lock survives after the connection closes, where 0s leaves it to "
-                   "--ttl; default 5s")
+                   "--ttl; default 10s, or 5s once a killed lockctl's job is known to be dead")
       ->each([this](const std::string&) { lock.has_grace = true; })
+      ->group(kTimingGroup);
+  cli::AddDuration(app, "--pause", &lock.pause, {1, kDayMs, true},
+                   "during an outage, freeze the job for up to this long instead of stopping it; "
+                   "it continues if the cluster confirms the lock; default 0s")
       ->group(kTimingGroup);
   cli::AddDuration(app, "--max-hold", &lock.acquire.max_hold, {1, kYearMs, true},
                    "longest time to hold the lock; the command gets KILL just before the end, and "

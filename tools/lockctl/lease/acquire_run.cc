@@ -107,7 +107,7 @@ AcquireRun::AcquireRun(const Arguments& arguments, const LockArguments& lock,
       acquirer_(
           context_, client_, arguments, lock,
           [this](Hold hold, std::optional<int> failure) { OnAcquired(std::move(hold), failure); }),
-      releaser_(context_, client_, arguments, lock, [this](bool) { Exit(exit_status_); }) {}
+      releaser_(context_, client_, arguments, lock, [this] { Exit(exit_status_); }) {}
 
 int AcquireRun::Run() {
   const absl::StatusOr<std::optional<LeaseRecord>> old = file_.Reserve();

@@ -9,7 +9,9 @@
 #include "client/calls/open_call.h"
 #include "client/session/link/endpoint_errors.h"
 #include "protocol/base/exit_status.h"
+#include "protocol/base/system.h"
 #include "protocol/base/text.h"
+#include "protocol/limits.h"
 #include "tools/lockctl/call.h"
 #include "tools/lockctl/lock/holds_around.h"
 #include "tools/lockctl/lock/messages.h"
@@ -71,9 +73,14 @@ void Acquirer::OpenSession() {
   options.keep_alive_interval = KeepAliveInterval(options.ttl);
   options.operation_timeout = arguments_.read.timeout;
   options.cluster_id = cluster_id_;
-  client_.InitiateCall<internal::OpenLeaseCall, absl::StatusOr<Session>>(
-      [this](absl::StatusOr<Session> opened) { OnOpened(std::move(opened)); }, options,
-      confirm_within_);
+  hold_.nonce = sys::RandomBytes(kNonceBytes);
+  hold_.linger = lock_.pause;
+  const internal::OpenTerms terms{.confirm_within = confirm_within_,
+                                  .nonce = hold_.nonce,
+                                  .linger = hold_.linger,
+                                  .confirms_revocation_at_release = !lock_.command.empty()};
+  client_.InitiateCall<internal::OpenWithTermsCall, absl::StatusOr<Session>>(
+      [this](absl::StatusOr<Session> opened) { OnOpened(std::move(opened)); }, options, terms);
 }
 
 void Acquirer::OnOpened(absl::StatusOr<Session> opened) {
@@ -215,10 +222,12 @@ void Acquirer::TryAgainLater() {
 // A grant can arrive after a long silence, for example when this process has been paused. If the
 // command started before the next reply has renewed the session, it would get TERM at once.
 void Acquirer::FinishWhenHealthy() {
-  const SessionState state = hold_.session.state();
-  if (state == SessionState::kJeopardy) {
+  const SessionValidity session = hold_.validity();
+  const bool is_lost = hold_.session.state() == SessionState::kLost;
+  if (!is_lost &&
+      BootClock::now() >= ComputeStopTimes(session.last_answer, session.safe_until).term) {
     After(kHealthPollInterval, &Acquirer::FinishWhenHealthy);
-  } else if (state == SessionState::kLost && TimeLeft() != kTry) {
+  } else if (is_lost && TimeLeft() != kTry) {
     OnSessionLost();
   } else {
     Finish(std::nullopt);

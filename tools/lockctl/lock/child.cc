@@ -85,12 +85,13 @@ void SignalAndContinue(const std::set<pid_t>& recipients, int signal) {
 absl::StatusOr<Child> Child::Start(
     const std::vector<std::string>& command,
     const std::vector<std::pair<std::string, std::string>>& variables, bool has_terminal,
-    int terminal, const sigset_t& mask) {
+    int terminal, const sigset_t& mask, DeathReport report) {
   // Everything that allocates comes before fork.
   const std::vector<std::string> environment = EnvironmentWith(variables);
   const std::vector<char*> argv = Pointers(command);
   const std::vector<char*> envp = Pointers(environment);
   Child child;
+  child.report_ = std::move(report);
   if (HasChildren()) child.unrelated_ = Descendants(getpid());
   int pipe_ends[2];
   if (!sys::OpenNonBlockingPipe(pipe_ends)) {
@@ -100,7 +101,9 @@ absl::StatusOr<Child> Child::Start(
   const pid_t parent = getpid();
   const pid_t pid = fork();
   const int fork_error = errno;
-  if (pid == 0) BecomeGuard(parent, pipe_ends[1], {argv.data(), envp.data(), terminal, mask});
+  if (pid == 0) {
+    BecomeGuard(parent, pipe_ends[1], {argv.data(), envp.data(), terminal, mask}, child.report_);
+  }
   close(pipe_ends[1]);
   child.reports_ = pipe_ends[0];
   if (pid < 0) return absl::ErrnoToStatus(fork_error, "cannot start another process");
@@ -132,7 +135,10 @@ Child::Child(Child&& other) noexcept
       unrelated_(std::move(other.unrelated_)),
       witness_(std::move(other.witness_)),
       was_asked_to_end_(other.was_asked_to_end_),
-      has_signalled_other_groups_(other.has_signalled_other_groups_),
+      group_signals_(std::move(other.group_signals_)),
+      job_signals_(std::move(other.job_signals_)),
+      terminated_(std::move(other.terminated_)),
+      report_(std::move(other.report_)),
       stopped_by_(other.stopped_by_),
       exec_error_(other.exec_error_),
       end_(other.end_) {}
@@ -158,15 +164,26 @@ int Child::Signal(int signal) {
   SignalAndContinue(others, signal);
   if (signal == SIGKILL && guard_ != 0) KillDescendants(guard_);
   was_asked_to_end_ = true;
+  group_signals_.insert(signal);
   if (signal != SIGHUP) {
-    has_signalled_other_groups_ = true;
+    job_signals_.insert(signal);
     witness_.Finish();  // It has nothing more to report.
   }
   return SignalCommand(0);
 }
 
-void Child::TerminateOtherGroups() {
-  if (!std::exchange(has_signalled_other_groups_, true)) SignalAndContinue(OtherGroups(), SIGTERM);
+void Child::TerminateRest(bool spares_handlers) {
+  if (guard_ == 0 || job_signals_.contains(SIGTERM)) return;
+  const std::vector<sys::ProcessEntry> rest = SignalledDescendants(guard_);
+  if (rest.empty() && !spares_handlers) SignalGroup(SIGTERM);  // There may be no /proc.
+  for (const sys::ProcessEntry& process : rest) {
+    const std::set<int>& received = process.group == group_ ? group_signals_ : job_signals_;
+    const auto handles = [&process](int signal) {
+      return (process.ignored_signals >> (signal - 1) & 1) == 0;
+    };
+    if (spares_handlers && std::ranges::any_of(received, handles)) continue;
+    if (terminated_.insert(process.pid).second) SignalAndContinue({process.pid}, SIGTERM);
+  }
 }
 
 int Child::SignalCommand(int signal) const {
@@ -184,7 +201,7 @@ std::set<pid_t> Child::OtherGroups() const {
 }
 
 std::set<pid_t> Child::Recipients() const {
-  std::set<pid_t> recipients = has_signalled_other_groups_ ? OtherGroups() : std::set<pid_t>();
+  std::set<pid_t> recipients = OtherGroups();
   if (group_ != 0) recipients.insert(-group_);
   return recipients;
 }
@@ -217,7 +234,25 @@ void Child::OnReaped(pid_t pid, int wait_status) {
   // To the command, the guard stands for lockctl, as in `kill -9 $PPID`.
   SignalGroup(SIGKILL);
   KillDescendants(getpid(), unrelated_);
+  witness_.Finish();
+  if (report_ && AwaitOrphans() && fork() == 0) {
+    setpgid(0, 0);
+    sys::SetProcessName(kGuardName);
+    ReportDeathAndExit(report_);
+  }
   DieBy(SIGKILL);
+}
+
+bool Child::AwaitOrphans() const {
+  constexpr int kPollMs = 10;
+  for (int waited_ms = 0; waited_ms < 1'000; waited_ms += kPollMs) {
+    while (waitpid(-1, nullptr, WNOHANG) > 0) {
+    }
+    if (unrelated_.empty() ? !HasChildren() : Descendants(getpid(), unrelated_).empty())
+      return true;
+    poll(nullptr, 0, kPollMs);
+  }
+  return false;
 }
 
 // Makes `kill -STOP $PPID` pause lockctl. If it stopped itself instead, it could miss the SIGCONT.
@@ -248,9 +283,7 @@ void Child::OnEnded(int wait_status) {
   end.exit_status = end.killed_by != 0 ? kExitSignalBase + end.killed_by : WEXITSTATUS(wait_status);
   const int witnessed = witness_.Finish();
   end.was_interrupted = witnessed != 0 || was_asked_to_end_ || end.killed_by != 0;
-  const bool is_ordinary = end.exit_status == 0 || end.killed_by == SIGPIPE;
-  end.stops_job = has_signalled_other_groups_ || (witnessed != 0 && witnessed != SIGHUP) ||
-                  (end.was_interrupted && !is_ordinary);
+  if (witnessed != 0) group_signals_.insert(witnessed);
   end.exec_error = exec_error_;
   end_ = end;
   stopped_by_ = 0;

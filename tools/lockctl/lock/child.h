@@ -1,7 +1,8 @@
 // Child: the command that runs under a lock, in a process group of its own.
 //
 // The command and all its descendants form the job. They run below a guard process (guard.h). If
-// either this process or the guard is killed, the other one kills the job.
+// either this process or the guard is killed, the other one kills the job, and then sends the
+// DeathReport.
 //
 // Threading: the thread that starts it must live as long as the child may: its end counts as this
 // process's death.
@@ -18,6 +19,8 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "tools/lockctl/lock/freezer.h"
+#include "tools/lockctl/lock/guard.h"
 #include "tools/lockctl/lock/signal_witness.h"
 
 namespace lockd::lockctl {
@@ -31,7 +34,7 @@ class Child {
   static absl::StatusOr<Child> Start(
       const std::vector<std::string>& command,
       const std::vector<std::pair<std::string, std::string>>& variables, bool has_terminal,
-      int terminal, const sigset_t& mask);
+      int terminal, const sigset_t& mask, DeathReport report);
 
   Child(Child&& other) noexcept;
   Child& operator=(Child&&) = delete;
@@ -41,8 +44,12 @@ class Child {
   // command's group. The others mean something only to the command, and would end its children.
   // Returns errno, which is EPERM if the command belongs to another user.
   [[nodiscard]] int Signal(int signal);
-  // Sends TERM to the processes outside the command's group, unless they have been signalled.
-  void TerminateOtherGroups();
+  // After the command's end, sends TERM to the processes that have not had it yet. With
+  // `spares_handlers`, it omits those that have received another terminating signal and do not
+  // ignore it, because they may be cleaning up.
+  void TerminateRest(bool spares_handlers);
+  // The command must be running.
+  [[nodiscard]] absl::StatusOr<Freezer> Freeze() const { return Freezer::Freeze(guard_, group_); }
 
   // Returns 0 once the group is empty, because the kernel may then reuse its id.
   [[nodiscard]] pid_t group() const { return group_; }
@@ -50,13 +57,10 @@ class Child {
   // command's end, it reports on the processes that are left in the group.
   [[nodiscard]] int TakeStop() { return std::exchange(stopped_by_, 0); }
 
-  // Other groups count only once they have been told to end.
-  [[nodiscard]] bool has_job_ended() const {
-    return guard_ == 0 || (group_ == 0 && !has_signalled_other_groups_);
-  }
+  [[nodiscard]] bool has_job_ended() const { return guard_ == 0; }
   // Returns true if processes are left, but this process may signal none of them.
   [[nodiscard]] bool HasOnlyOtherUsers() const;
-  // Returns the arguments for kill() that reach what has_job_ended() waits for.
+  // Returns the arguments for kill() that reach the whole job.
   [[nodiscard]] std::set<pid_t> Recipients() const;
 
   struct End {
@@ -65,8 +69,6 @@ class Child {
     int exec_error = 0;   // errno; 0: the command ran
     // A signal has killed the command, or its group has received a terminating signal.
     bool was_interrupted = false;
-    // The same, except for two ordinary ends: by SIGPIPE, and with status 0 after a HUP (a reload).
-    bool stops_job = false;
   };
   // How the command has ended, or nullopt while it runs. Its group may outlive it.
   [[nodiscard]] const std::optional<End>& end() const { return end_; }
@@ -83,6 +85,8 @@ class Child {
   int SignalCommand(int signal) const;
   int SignalGroup(int signal) const;
   void OnReaped(pid_t pid, int wait_status);
+  // Returns true if all processes of the job have ended within a short time.
+  [[nodiscard]] bool AwaitOrphans() const;
   void WaitWhileGuardIsStopped() const;
   void ReadReports();
   void OnEnded(int wait_status);
@@ -94,7 +98,11 @@ class Child {
   std::set<pid_t> unrelated_;
   SignalWitness witness_;
   bool was_asked_to_end_ = false;
-  bool has_signalled_other_groups_ = false;
+  // The terminating signals that the command's group, and the other groups, have received.
+  std::set<int> group_signals_;
+  std::set<int> job_signals_;
+  std::set<pid_t> terminated_;  // by TerminateRest
+  DeathReport report_;
   int stopped_by_ = 0;
   int exec_error_ = 0;
   std::optional<End> end_;

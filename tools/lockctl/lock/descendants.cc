@@ -39,6 +39,15 @@ std::set<pid_t> Descendants(pid_t root, const std::set<pid_t>& spared) {
   return found;
 }
 
+std::vector<sys::ProcessEntry> DescendantsInOrder(pid_t root) {
+  std::vector<sys::ProcessEntry> found;
+  VisitDescendants(root, [&](const sys::ProcessEntry& process) {
+    found.push_back(process);
+    return true;
+  });
+  return found;
+}
+
 void KillDescendants(pid_t root, const std::set<pid_t>& spared) {
   // A process of another user could start new ones for ever.
   constexpr int kRoundsMax = 100;
@@ -52,12 +61,25 @@ void KillDescendants(pid_t root, const std::set<pid_t>& spared) {
   }
 }
 
-std::set<pid_t> RecipientsOutside(pid_t group, pid_t root) {
-  std::map<pid_t, pid_t> groups;
+void KillFrozenDescendants(pid_t root) {
+  const std::vector<sys::ProcessEntry> job = DescendantsInOrder(root);
+  for (auto process = job.rbegin(); process != job.rend(); ++process) kill(process->pid, SIGKILL);
+}
+
+std::vector<sys::ProcessEntry> SignalledDescendants(pid_t root) {
+  std::vector<sys::ProcessEntry> found;
   VisitDescendants(root, [&](const sys::ProcessEntry& process) {
-    if (process.group != group) groups.emplace(process.pid, process.group);
+    found.push_back(process);
     return process.name != "lockctl";
   });
+  return found;
+}
+
+std::set<pid_t> RecipientsOutside(pid_t group, pid_t root) {
+  std::map<pid_t, pid_t> groups;
+  for (const sys::ProcessEntry& process : SignalledDescendants(root)) {
+    if (process.group != group) groups.emplace(process.pid, process.group);
+  }
   // A signal to a group also reaches members that have just started. However, a group may include
   // unrelated processes unless its leader is a descendant.
   std::set<pid_t> recipients;

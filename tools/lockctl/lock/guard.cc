@@ -40,15 +40,17 @@ class Guard {
   Guard(pid_t lockctl, int pipe, pid_t command)
       : lockctl_(lockctl), pipe_(pipe), command_(command) {}
 
-  void Run(const sigset_t& signals) {
+  // Returns false if lockctl has died. In either case, the job has ended.
+  bool Run(const sigset_t& signals) {
     for (;;) {
       siginfo_t info{};
       const int signal = sigwaitinfo(&signals, &info);
       if (getppid() != lockctl_) break;
       if (signal > 0 && signal != SIGCHLD) sigqueue(lockctl_, signal, {.sival_int = info.si_pid});
-      if (signal == SIGCHLD && !Reap()) return;
+      if (signal == SIGCHLD && !Reap()) return getppid() == lockctl_;
     }
     KillJob();
+    return false;
   }
 
  private:
@@ -74,6 +76,12 @@ class Guard {
   }
 
   void KillJob() {
+    const auto is_running = [](const sys::ProcessEntry& process) {
+      return sys::ActivityOf(process.pid) == sys::Activity::kRunning;
+    };
+    if (std::ranges::none_of(DescendantsInOrder(getpid()), is_running)) {
+      KillFrozenDescendants(getpid());
+    }
     // This works without a list of processes. A child in the group proves that its id is still ours.
     siginfo_t info{};
     if (waitid(P_PGID, static_cast<id_t>(command_), &info, WEXITED | WNOHANG | WNOWAIT) == 0) {
@@ -93,13 +101,14 @@ class Guard {
 
 }  // namespace
 
-void BecomeGuard(pid_t lockctl, int pipe, const GuardedCommand& command) {
+void BecomeGuard(pid_t lockctl, int pipe, const GuardedCommand& command,
+                 const DeathReport& report) {
   sigset_t all;
   sigfillset(&all);
   sigprocmask(SIG_SETMASK, &all, nullptr);
   // In a new session, the guard would orphan the command's group, which would then ignore Ctrl-Z.
   setpgid(0, 0);
-  sys::SetProcessName("lock-guard");
+  sys::SetProcessName(kGuardName);
   sys::AdoptOrphans();
   sys::SignalAtParentDeath(SIGCONT);  // This signal also wakes a stopped guard.
   if (getppid() != lockctl) _exit(0);
@@ -115,7 +124,27 @@ void BecomeGuard(pid_t lockctl, int pipe, const GuardedCommand& command) {
   // the end of the command's output.
   dup2(pipe, STDIN_FILENO);
   sys::CloseDescriptorsFrom(STDIN_FILENO + 1);
-  Guard(lockctl, STDIN_FILENO, pid).Run(all);
+  if (Guard(lockctl, STDIN_FILENO, pid).Run(all)) _exit(0);
+  ReportDeathAndExit(report);
+}
+
+void ReportDeathAndExit(const DeathReport& report) {
+  if (!report) _exit(0);
+  // The report has a timeout of its own, but a lock that another thread held at the fork could block
+  // it for ever.
+  constexpr unsigned kReportSecondsMax = 10;
+  std::signal(SIGALRM, SIG_DFL);
+  sigset_t all_but_alarm;
+  sigfillset(&all_but_alarm);
+  sigdelset(&all_but_alarm, SIGALRM);
+  sigprocmask(SIG_SETMASK, &all_but_alarm, nullptr);
+  alarm(kReportSecondsMax);
+  sys::CloseDescriptorsFrom(0);
+  // Otherwise a warning for stderr would go to a socket.
+  for (int descriptor = 0; descriptor <= STDERR_FILENO; ++descriptor) {
+    if (sys::OpenPlaceholder() < 0) _exit(0);
+  }
+  report();
   _exit(0);
 }
 

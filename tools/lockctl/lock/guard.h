@@ -5,7 +5,7 @@
 //
 // It adopts the job's orphans, so the job consists of exactly the guard's descendants. It exits
 // when the last of them has ended. If lockctl dies (`kill -9`, the OOM killer), it kills them all,
-// except those of other users.
+// except those of other users. Once all are dead, it reports that to the cluster.
 //
 // Scripts use $PPID to signal lockctl, so the guard forwards all signals to it, with the sender's id
 // as their value. Child handles the two that cannot be forwarded, KILL and STOP.
@@ -20,8 +20,14 @@
 #include <sys/types.h>
 
 #include <csignal>
+#include <functional>
 
 namespace lockd::lockctl {
+
+inline constexpr char kGuardName[] = "lock-guard";
+
+// Tells the cluster that lockctl and its job are dead. May be empty.
+using DeathReport = std::function<void()>;
 
 // A message to lockctl. The first is kStarted or kForkFailed. SIGCHLD follows kStopped and kEnded.
 struct GuardReport {
@@ -44,7 +50,11 @@ struct GuardedCommand {
 };
 
 // Turns a forked child of `lockctl` into the guard, which starts the command and reports to `pipe`.
-[[noreturn]] void BecomeGuard(pid_t lockctl, int pipe, const GuardedCommand& command);
+[[noreturn]] void BecomeGuard(pid_t lockctl, int pipe, const GuardedCommand& command,
+                              const DeathReport& report);
+
+// Runs `report` in a forked child of lockctl, and exits.
+[[noreturn]] void ReportDeathAndExit(const DeathReport& report);
 
 }  // namespace lockd::lockctl
 

@@ -4,6 +4,9 @@
 #ifndef LOCKD_TOOLS_LOCKCTL_LOCK_HOLD_H_
 #define LOCKD_TOOLS_LOCKCTL_LOCK_HOLD_H_
 
+#include <chrono>
+#include <string>
+
 #include <lockd/boot_clock.h>
 #include <lockd/distributed_lock.h>
 #include <lockd/session.h>
@@ -11,9 +14,21 @@
 namespace lockd::lockctl {
 
 struct Hold {
+  // With --pause, the handles outlive the session's deadline by `linger`. These two do not.
+  [[nodiscard]] SessionValidity validity() const {
+    SessionValidity validity = session.validity();
+    if (validity.safe_until != BootClock::time_point()) validity.safe_until -= linger;
+    return validity;
+  }
+  [[nodiscard]] bool is_safe() const {
+    return lock.held() && BootClock::now() < validity().safe_until;
+  }
+
   Session session;                   // Empty if the cluster was not reached.
   DistributedLock lock;              // Empty if the lock was not granted.
   BootClock::time_point granted_at;  // when the grant arrived
+  std::string nonce;                 // the secret of the session
+  std::chrono::milliseconds linger{0};
 };
 
 }  // namespace lockd::lockctl

@@ -142,9 +142,19 @@ bool Job::OnStopSignal(pid_t command, int signal) {
 
 void Job::OnContinued(pid_t command) {
   if (command == 0) return;
-  if (command_had_terminal_ && Foreground() == group_) tcsetpgrp(terminal_, command);
+  ReturnTerminalTo(command);
   command_had_terminal_ = false;
   kill(-command, SIGCONT);
+}
+
+void Job::TakeTerminalFrom(pid_t command) {
+  if (OnCommandEnded(command)) command_had_terminal_ = true;
+}
+
+void Job::ReturnTerminalTo(pid_t command) {
+  if (!command_had_terminal_ || Foreground() != group_) return;
+  tcsetpgrp(terminal_, command);
+  command_had_terminal_ = false;
 }
 
 bool Job::OnCommandStopped(pid_t command, int signal) {

@@ -49,6 +49,9 @@ class Job {
   bool OnCommandStopped(pid_t command, int signal);
   // Whether the command had the terminal, so that Ctrl-C has reached nobody else.
   bool OnCommandEnded(pid_t command);
+  // While the command is frozen, the job has the terminal, so that Ctrl-C reaches lockctl.
+  void TakeTerminalFrom(pid_t command);
+  void ReturnTerminalTo(pid_t command);
 
   // To the other programs of the job, such as the script that has started lockctl: a key of the
   // terminal that only the command has got. The front ignores it.

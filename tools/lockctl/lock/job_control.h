@@ -33,6 +33,9 @@ class JobControl {
 
   void OnCommandStarted(pid_t group) { command_group_ = group; }
   void OnCommandStopped(int signal);
+  // Between these two, OnSignal and OnCommandStopped must not be called, because they send SIGCONT.
+  void BeforeFreeze();
+  void BeforeThaw();
   // Returns true if the command was in the terminal's foreground, where a Ctrl-C does not reach
   // lockctl.
   bool OnCommandEnded();
@@ -44,6 +47,7 @@ class JobControl {
   boost::asio::steady_timer continue_timer_;
   pid_t command_group_ = 0;  // 0 while no command runs
   bool is_suspended_ = false;
+  bool will_continue_again_ = false;
 };
 
 }  // namespace lockd::lockctl

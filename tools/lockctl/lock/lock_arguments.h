@@ -22,9 +22,10 @@ inline constexpr std::chrono::milliseconds kSessionTimeMax = std::chrono::hours(
 struct LockArguments {
   std::vector<Claim> claims;  // Not empty, and in the order of the command line.
   std::string value;
-  SessionOptions session{.ttl = std::chrono::seconds(10), .grace = std::chrono::seconds(5)};
+  SessionOptions session{.ttl = std::chrono::seconds(10), .grace = std::chrono::seconds(10)};
   AcquireOptions acquire;                   // The mode and the permits are in `claims` instead.
   std::chrono::milliseconds kill_after{0};  // If zero, KILL is sent only to protect the lock.
+  std::chrono::milliseconds pause{0};       // If not zero, an outage freezes the job this long.
   bool verbose = false;                     // Reports progress even if stderr is not a terminal.
   bool quiet = false;                       // Reports neither progress nor that the lock is busy.
   bool again = false;                       // After a loss, acquires the lock and runs again.

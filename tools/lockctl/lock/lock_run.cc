@@ -4,9 +4,11 @@
 
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/steady_timer.hpp>
+#include <chrono>
 #include <csignal>
 #include <cstdint>
 #include <iostream>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -14,6 +16,8 @@
 
 #include <lockd/client.h>
 #include "absl/strings/str_cat.h"
+#include "client/calls/abandon_session.h"
+#include "client/calls/client_shared.h"
 #include "protocol/base/exit_status.h"
 #include "protocol/base/text.h"
 #include "tools/lockctl/lock/acquirer.h"
@@ -30,6 +34,9 @@
 
 namespace lockd::lockctl {
 namespace {
+
+// Unless --grace is given, the lock of a killed lockctl passes on this long after its job's death.
+constexpr std::chrono::seconds kGraceAfterDeath{5};
 
 // LockRun moves through the phases of one run, and routes each signal to the current phase.
 //
@@ -52,15 +59,17 @@ class LockRun {
   enum class Phase : uint8_t { kAcquiring, kProbing, kGranted, kRunning, kReleasing };
 
   void OnSignal(int signal);
+  void OnThawed();
   void Acquire();
   void OnAcquired(Hold hold, std::optional<int> failure);
   void OnProbed(AcquireResult probe);
   void StartCommand();
+  [[nodiscard]] DeathReport MakeDeathReport() const;
   void PrintGrant() const;
   void OnCommandEnded(const Supervisor::Outcome& outcome);
-  void OnLost(bool was_told_to_end, Releaser::Mode mode);
+  void OnLost(const Supervisor::Outcome& outcome, Releaser::Mode mode);
   void Release(int exit_status, Releaser::Mode mode);
-  void OnReleased(bool ok);
+  void OnReleased();
   void AcquireAgain();
   // Exits after kLastWait, even if the cluster has not confirmed the cancellation or release by
   // then.
@@ -70,6 +79,7 @@ class LockRun {
   const Arguments& arguments_;
   const LockArguments& lock_;
   boost::asio::io_context context_{1};
+  const std::shared_ptr<internal::ClientShared> shared_;
   Client client_;
   SignalReader signals_;
   JobControl job_;
@@ -80,7 +90,8 @@ class LockRun {
   Interrupt interrupt_;
   std::optional<boost::asio::steady_timer> exit_timer_;
   Phase phase_ = Phase::kAcquiring;
-  bool runs_again_ = false;  // after the release
+  std::vector<int> deferred_signals_;  // until the job is thawed
+  bool runs_again_ = false;            // after the release
   int exit_status_ = kExitFailure;
 };
 
@@ -88,15 +99,17 @@ LockRun::LockRun(const Arguments& arguments, const LockArguments& lock, const Ta
                  std::optional<Job> job)
     : arguments_(arguments),
       lock_(lock),
-      client_(context_, arguments.client),
+      shared_(internal::MakeClientShared(context_, arguments.client, nullptr)),
+      client_(shared_),
       signals_(context_, signals, [this](int signal) { OnSignal(signal); }),
       job_(context_, job),
       acquirer_(
           context_, client_, arguments, lock,
           [this](Hold hold, std::optional<int> failure) { OnAcquired(std::move(hold), failure); }),
-      supervisor_(context_, lock, job_, signals.mask_at_start,
-                  [this](const Supervisor::Outcome& outcome) { OnCommandEnded(outcome); }),
-      releaser_(context_, client_, arguments, lock, [this](bool ok) { OnReleased(ok); }) {}
+      supervisor_(
+          context_, lock, job_, signals.mask_at_start, [this] { OnThawed(); },
+          [this](const Supervisor::Outcome& outcome) { OnCommandEnded(outcome); }),
+      releaser_(context_, client_, arguments, lock, [this] { OnReleased(); }) {}
 
 int LockRun::Run() {
   if (ReportsProgress(arguments_, lock_)) {
@@ -108,6 +121,12 @@ int LockRun::Run() {
 }
 
 void LockRun::OnSignal(int signal) {
+  const bool kills_frozen_job = signal == SIGTERM || signal == SIGINT || signal == SIGQUIT;
+  if (supervisor_.is_frozen() && signal != SIGCHLD && !kills_frozen_job) {
+    std::erase(deferred_signals_, signal);
+    deferred_signals_.push_back(signal);
+    return;
+  }
   interrupt_.OnSignal(signal, phase_ == Phase::kRunning);
   if (job_.OnSignal(signal)) {
     if (phase_ == Phase::kGranted) StartCommand();
@@ -137,6 +156,10 @@ void LockRun::OnSignal(int signal) {
       ExitSoon(exit_status_);
       return;
   }
+}
+
+void LockRun::OnThawed() {
+  for (const int signal : std::exchange(deferred_signals_, {})) OnSignal(signal);
 }
 
 void LockRun::Acquire() {
@@ -188,20 +211,29 @@ void LockRun::OnProbed(AcquireResult probe) {
 
 void LockRun::StartCommand() {
   if (job_.is_suspended()) return;
-  if (!hold_.lock.held()) {
+  if (!hold_.is_safe()) {
     PrintMessage(absl::StrCat("lost ", ShownNames(lock_.claims), " (token ", hold_.lock.token(),
                               ") before the command was started"));
-    OnLost(/*was_told_to_end=*/false, Releaser::Mode::kUnused);
+    OnLost({}, Releaser::Mode::kUnused);
     return;
   }
   if (arguments_.json) PrintGrant();
-  const absl::Status started = supervisor_.Start(hold_);
+  deferred_signals_.clear();
+  const absl::Status started = supervisor_.Start(hold_, MakeDeathReport());
   if (!started.ok()) {
     PrintMessage(std::string(started.message()));
     Release(kExitFailure, Releaser::Mode::kUnused);
     return;
   }
   phase_ = Phase::kRunning;
+}
+
+DeathReport LockRun::MakeDeathReport() const {
+  if (lock_.has_grace) return nullptr;
+  return [this, session = hold_.session.id(), nonce = hold_.nonce] {
+    // After a failure, such as in an older cluster, the session's own grace applies.
+    internal::AbandonSession(*shared_, session, nonce, kGraceAfterDeath).IgnoreError();
+  };
 }
 
 void LockRun::PrintGrant() const {
@@ -214,8 +246,7 @@ void LockRun::OnCommandEnded(const Supervisor::Outcome& outcome) {
   const Releaser::Mode mode =
       end.exec_error != 0 ? Releaser::Mode::kUnused : Releaser::Mode::kRelease;
   if (outcome.loss != Supervisor::Loss::kNone) {
-    OnLost(outcome.was_told_to_end,
-           outcome.loss == Supervisor::Loss::kMaxHold ? Releaser::Mode::kExpire : mode);
+    OnLost(outcome, outcome.loss == Supervisor::Loss::kMaxHold ? Releaser::Mode::kExpire : mode);
     return;
   }
   // A command that handles TERM and exits with 0 has probably not finished its work.
@@ -224,13 +255,18 @@ void LockRun::OnCommandEnded(const Supervisor::Outcome& outcome) {
   Release(end.exit_status, is_done ? Releaser::Mode::kMarkDone : mode);
 }
 
-void LockRun::OnLost(bool was_told_to_end, Releaser::Mode mode) {
-  const bool must_exit = was_told_to_end || interrupt_.signal() != 0;
+void LockRun::OnLost(const Supervisor::Outcome& outcome, Releaser::Mode mode) {
+  // The close of the session confirms a revocation, which has no lock-delay.
+  const bool is_revoked = outcome.loss == Supervisor::Loss::kRevoked;
+  const bool must_not_close =
+      is_revoked ? outcome.has_survivors : lock_.acquire.lock_delay.count() > 0;
+  const bool must_exit =
+      outcome.was_told_to_end || interrupt_.signal() != 0 || (is_revoked && outcome.has_survivors);
   runs_again_ = lock_.again && !must_exit;
   const bool expires = mode == Releaser::Mode::kExpire;
   if (runs_again_ && !expires) {
     AcquireAgain();
-  } else if (expires ? must_exit : lock_.acquire.lock_delay.count() > 0) {
+  } else if (expires ? must_exit : must_not_close) {
     // lockctl exits without closing the session. A close would count as a regular release: the next
     // holder would see "released", and the lock-delay would not apply.
     phase_ = Phase::kReleasing;
@@ -246,11 +282,11 @@ void LockRun::Release(int exit_status, Releaser::Mode mode) {
   releaser_.Start(std::exchange(hold_, {}), mode);
 }
 
-void LockRun::OnReleased(bool ok) {
+void LockRun::OnReleased() {
   if (runs_again_) {
     AcquireAgain();
   } else {
-    Exit(ok ? exit_status_ : kExitFailure);
+    Exit(releaser_.failure().value_or(exit_status_));
   }
 }
 
@@ -265,8 +301,10 @@ void LockRun::ExitSoon(int exit_status) {
   runs_again_ = false;
   if (exit_timer_.has_value()) return;
   exit_timer_.emplace(context_, kLastWait);
-  exit_timer_->async_wait(
-      [this, exit_status](const boost::system::error_code& /*error*/) { Exit(exit_status); });
+  exit_timer_->async_wait([this, exit_status](const boost::system::error_code& /*error*/) {
+    if (releaser_.failure().has_value()) PrintUnmarked(lock_, "a signal ended the attempt");
+    Exit(releaser_.failure().value_or(exit_status));
+  });
 }
 
 void LockRun::Exit(int exit_status) {

@@ -23,6 +23,11 @@ void PrintUnconfirmedRelease(const LockArguments& lock) {
                             FormatDurationMs(lock.session.ttl.count()), " at the latest"));
 }
 
+void PrintUnmarked(const LockArguments& lock, const std::string& why) {
+  PrintMessage(absl::StrCat("the command has succeeded, but ", ShownNames(lock.claims),
+                            " could not be marked as done, so the job may run again: ", why));
+}
+
 bool ReportsProgress(const Arguments& arguments, const LockArguments& lock) {
   return lock.verbose || (isatty(STDERR_FILENO) == 1 && !lock.quiet && !arguments.json);
 }

@@ -18,6 +18,7 @@ namespace lockd::lockctl {
 // Writes "lockctl: MESSAGE" as one line to stderr.
 void PrintMessage(const std::string& message);
 void PrintUnconfirmedRelease(const LockArguments& lock);
+void PrintUnmarked(const LockArguments& lock, const std::string& why);
 // Returns true with --verbose, and at a terminal unless --quiet or --json is given.
 [[nodiscard]] bool ReportsProgress(const Arguments& arguments, const LockArguments& lock);
 

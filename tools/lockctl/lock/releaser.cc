@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "client/calls/principal_calls.h"
+#include "protocol/base/exit_status.h"
 #include "protocol/base/text.h"
 #include "protocol/base/time.h"
 #include "tools/lockctl/lock/messages.h"
@@ -28,8 +29,9 @@ Releaser::Releaser(boost::asio::io_context& context, Client& client, const Argum
 
 void Releaser::Start(Hold hold, Mode mode) {
   hold_ = std::move(hold);
+  failure_.reset();
   if (!hold_.session) {
-    done_(true);
+    done_();
   } else if (mode == Mode::kMarkDone && lock_.period.has_value()) {
     Mark({.claims = {{.name = lock_.period->marker}}, .options = lock_.period->MarkOptions()},
          "another client holds its marker");
@@ -38,9 +40,9 @@ void Releaser::Start(Hold hold, Mode mode) {
   } else if (mode == Mode::kExpire) {
     AwaitExpiry();
   } else if (mode == Mode::kUnused && hold_.lock.held() && lock_.acquire.at_least.count() > 0) {
-    hold_.lock.ReleaseUnused([this](ReleaseStatus) { CloseSession(true); });
+    hold_.lock.ReleaseUnused([this](ReleaseStatus) { CloseSession(); });
   } else {
-    CloseSession(true);
+    CloseSession();
   }
 }
 
@@ -53,26 +55,34 @@ void Releaser::MarkDone() {
   const auto elapsed =
       std::chrono::floor<std::chrono::milliseconds>(BootClock::now() - hold_.granted_at);
   if (elapsed >= lock_.acquire.at_least) {
-    CloseSession(true);
+    CloseSession();
     return;
   }
   LockRequest request{.claims = lock_.claims,
                       .options = {.wait = kTry, .at_least = lock_.acquire.at_least - elapsed}};
   for (Claim& claim : request.claims) claim.of = 2;
-  Mark(std::move(request), "another client uses the lock without --until-done; add the flag there");
+  Mark(request, "another client uses the lock without --until-done; add the flag there");
 }
 
-void Releaser::Mark(LockRequest request, const char* why_busy) {
-  hold_.session.Acquire(std::move(request), [this, why_busy](AcquireResult result) {
+void Releaser::Mark(const LockRequest& request, const char* why_busy) {
+  failure_ = kExitFailure;
+  hold_.session.Acquire(request, [this, request, why_busy](AcquireResult result) {
+    if (result.status == AcquireStatus::kUnavailable && hold_.lock.held()) {
+      // This request must wait, because the last one may still be granted and then given back.
+      LockRequest again = request;
+      again.options.wait = lock_.session.ttl + lock_.pause;
+      Mark(again, why_busy);
+      return;
+    }
     done_mark_ = std::move(result.lock);
     if (!result.granted()) {
-      PrintMessage(absl::StrCat("the command has succeeded, but ", ShownNames(lock_.claims),
-                                " could not be marked as done, so the job may run again: ",
-                                result.status == AcquireStatus::kBusy
-                                    ? why_busy
-                                    : EscapeName(result.ToStatus().message())));
+      const bool is_busy =
+          result.status == AcquireStatus::kBusy || result.status == AcquireStatus::kTimedOut;
+      PrintUnmarked(lock_, is_busy ? why_busy : EscapeName(result.ToStatus().message()));
     }
-    CloseSession(result.granted());
+    if (!hold_.lock.held()) failure_ = kExitLockLost;
+    if (result.granted()) failure_.reset();
+    CloseSession();
   });
 }
 
@@ -107,14 +117,14 @@ void Releaser::OnLockRead(const absl::StatusOr<LockRecord>& lock) {
   if (lock.ok() && std::any_of(lock->holders.begin(), lock->holders.end(), is_ours)) {
     CheckExpiryIn(kExpiryPollInterval);
   } else {
-    CloseSession(true);
+    CloseSession();
   }
 }
 
-void Releaser::CloseSession(bool ok) {
-  hold_.session.Close([this, ok](const absl::Status& closed) {
+void Releaser::CloseSession() {
+  hold_.session.Close([this](const absl::Status& closed) {
     if (!closed.ok()) PrintUnconfirmedRelease(lock_);
-    done_(ok);
+    done_();
   });
 }
 

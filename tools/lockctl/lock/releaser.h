@@ -8,6 +8,7 @@
 #include <boost/asio/steady_timer.hpp>
 #include <cstdint>
 #include <functional>
+#include <optional>
 
 #include <lockd/boot_clock.h>
 #include <lockd/client.h>
@@ -30,22 +31,24 @@ class Releaser {
     // release the next holder would see "released" instead of "max_hold".
     kExpire,
   };
-  // `ok` is false if kMarkDone has failed.
-  using Done = std::function<void(bool ok)>;
+  using Done = std::function<void()>;
 
   Releaser(boost::asio::io_context& context, Client& client, const Arguments& arguments,
            const LockArguments& lock, Done done);
 
   // May be called again after `done` has run.
   void Start(Hold hold, Mode mode);
+  // Returns an exit status while kMarkDone has not succeeded.
+  [[nodiscard]] std::optional<int> failure() const { return failure_; }
 
  private:
   void MarkDone();
-  void Mark(LockRequest request, const char* why_busy);
+  // Keeps trying during an outage, for as long as the lock is held.
+  void Mark(const LockRequest& request, const char* why_busy);
   void AwaitExpiry();
   void CheckExpiryIn(BootClock::duration delay);
   void OnLockRead(const absl::StatusOr<LockRecord>& lock);
-  void CloseSession(bool ok);
+  void CloseSession();
 
   Client& client_;
   const Arguments& arguments_;
@@ -54,6 +57,7 @@ class Releaser {
   boost::asio::steady_timer timer_;
   Hold hold_;
   DistributedLock done_mark_;
+  std::optional<int> failure_;
 };
 
 }  // namespace lockd::lockctl

@@ -64,7 +64,7 @@ std::string OutageAdvice(const SessionOptions& session) {
       absl::StrCat("the cluster did not reply within half of ", LimitingFlag(session));
   if (better == window) return cause;
   return absl::StrCat(cause, "; ", FlagsForWindow(session, better), " would allow up to ",
-                      FormatDurationMs(better.count() / 2));
+                      FormatDurationMs(better.count() / 2), ", and --pause even more");
 }
 
 std::string PauseAdvice(const SessionOptions& session, std::chrono::nanoseconds pause) {

@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <boost/asio/post.hpp>
 #include <cerrno>
 #include <chrono>
 #include <cstring>
@@ -22,23 +23,27 @@ namespace {
 // While draining, lockctl checks this often what is left of the job.
 constexpr std::chrono::milliseconds kJobPollInterval{100};
 constexpr std::chrono::milliseconds kJobNoticeDelay{1'000};
+// After the command's end, processes that handle INT, QUIT or HUP have this long until TERM.
+constexpr std::chrono::milliseconds kCleanUpTime{10'000};
+constexpr std::chrono::milliseconds kFreezePollInterval{20};
 
 }  // namespace
 
 Supervisor::Supervisor(boost::asio::io_context& context, const LockArguments& lock, JobControl& job,
-                       const sigset_t& command_mask, Done done)
+                       const sigset_t& command_mask, std::function<void()> thawed, Done done)
     : lock_(lock),
       job_(job),
       command_mask_(command_mask),
+      thawed_(std::move(thawed)),
       done_(std::move(done)),
       alarm_(context, [this] { EnforceDeadlines(); }),
       job_poll_(context) {}
 
-absl::Status Supervisor::Start(const Hold& hold) {
+absl::Status Supervisor::Start(const Hold& hold, DeathReport report) {
   last_check_ = BootClock::now();  // A pause can begin before Child::Start returns.
   absl::StatusOr<Child> child =
       Child::Start(lock_.command, CommandEnvironment(lock_, hold), job_.has_terminal(),
-                   job_.TerminalForCommand(), command_mask_);
+                   job_.TerminalForCommand(), command_mask_, std::move(report));
   if (!child.ok()) return child.status();
   hold_ = &hold;
   child_.emplace(*std::move(child));
@@ -48,15 +53,17 @@ absl::Status Supervisor::Start(const Hold& hold) {
   had_terminal_ = false;
   pause_.reset();
   first_term_.reset();
+  why_killed_frozen_.clear();
   job_.OnCommandStarted(child_->group());
   EnforceDeadlines();
-  // An operator can revoke the lock at any time. The next holder gets it as soon as this client has
-  // confirmed the loss, which it does after the callback.
+  // An operator can revoke the lock at any time. The next holder gets it when lockctl closes the
+  // session, which it does after the job has ended.
   on_lost_.emplace(hold.lock.lost(), [this] { EnforceDeadlines(); });
   return absl::OkStatus();
 }
 
 void Supervisor::Forward(int signal) {
+  if (is_frozen()) KillFrozen(Loss::kOutage, absl::StrCat("lockctl got ", sys::SignalName(signal)));
   SignalCommand(signal);
   // SIGHUP does not count, because many programs only reload their settings.
   if (signal == SIGTERM || signal == SIGINT || signal == SIGQUIT) was_told_to_end_ = true;
@@ -70,12 +77,19 @@ void Supervisor::EnforceDeadlines() {
   if (!child_.has_value()) return;
   const BootClock::time_point now = BootClock::now();
   if (loss_ == Loss::kNone) TrackPauses(now);
+  if (is_frozen()) {
+    CheckFreeze(now);
+    return;
+  }
   StopTimes times = CurrentStopTimes();
   if (now >= times.term && loss_ == Loss::kNone) {
-    loss_ = CauseOfLoss(now);
+    const Loss cause = CauseOfLoss(now);
+    if (Freeze(now, cause)) return;
+    loss_ = cause;
     if (!first_term_.has_value()) first_term_ = now;
     SignalCommand(SIGTERM);
   }
+  if (!why_killed_frozen_.empty()) times.kill = now;
   if (first_term_.has_value() && lock_.kill_after.count() > 0) {
     times.kill = std::min(times.kill, *first_term_ + lock_.kill_after);
   }
@@ -96,13 +110,68 @@ void Supervisor::TrackPauses(BootClock::time_point now) {
   const BootClock::duration gap = now - std::exchange(last_check_, now);
   if (gap >= OutageWindow(lock_.session) / 4) {
     pause_ = Pause{.end = now, .length = gap};
-  } else if (pause_.has_value() && hold_->session.validity().last_answer >= pause_->end) {
+  } else if (pause_.has_value() && hold_->validity().last_answer >= pause_->end) {
     pause_.reset();
   }
 }
 
+bool Supervisor::Freeze(BootClock::time_point now, Loss cause) {
+  const bool is_outage = hold_->lock.held() && (cause == Loss::kOutage || cause == Loss::kPause);
+  const bool is_ending = was_told_to_end_ || child_->end().has_value();
+  if (lock_.pause.count() == 0 || !is_outage || is_ending) return false;
+  absl::StatusOr<Freezer> freezer = child_->Freeze();
+  if (!freezer.ok()) {
+    PrintMessage(absl::StrCat("cannot freeze the command, because ", freezer.status().message()));
+    return false;
+  }
+  job_.BeforeFreeze();
+  const SessionValidity session = hold_->validity();
+  // After a pause of lockctl itself, the time for KILL may be over before a process can have stopped.
+  const BootClock::time_point kill_at =
+      std::max(CurrentStopTimes().kill, now + 10 * kFreezePollInterval);
+  freeze_ = Frozen{*std::move(freezer), now, kill_at, session.safe_until};
+  alarm_.Set(now);
+  if (!lock_.quiet) {
+    PrintMessage(absl::StrCat("froze the command for up to ", FormatDurationMs(lock_.pause.count()),
+                              ", until the cluster confirms ", ShownNames(lock_.claims)));
+  }
+  return true;
+}
+
+void Supervisor::CheckFreeze(BootClock::time_point now) {
+  const SessionValidity session = hold_->validity();
+  const bool is_renewed = session.safe_until > freeze_->safe_until &&
+                          now < ComputeStopTimes(session.last_answer, session.safe_until).term;
+  const absl::Status is_still = freeze_->freezer.Check(/*must_rest=*/now >= freeze_->kill_at);
+  if (!is_still.ok()) {
+    KillFrozen(Loss::kOutage, std::string(is_still.message()));
+  } else if (now >= freeze_->since + lock_.pause) {
+    KillFrozen(Loss::kOutage, absl::StrCat("the cluster did not reply within --pause ",
+                                           FormatDurationMs(lock_.pause.count())));
+  } else if (!hold_->lock.held() || (is_renewed && now >= CurrentStopTimes().term)) {
+    loss_ = CauseOfLoss(now);
+    const bool is_gone = loss_ == Loss::kOutage || loss_ == Loss::kPause;
+    KillFrozen(loss_, is_gone ? "the session has ended" : DescribeLoss());
+  } else if (is_renewed) {
+    job_.BeforeThaw();
+    std::exchange(freeze_, std::nullopt)->freezer.Thaw();
+    if (!lock_.quiet) PrintMessage("the cluster has confirmed the lock; the command continues");
+    thawed_();
+  }
+  alarm_.Set(is_frozen() ? now + kFreezePollInterval : now);
+  // The command may have ended just before the freeze.
+  if (!is_frozen()) boost::asio::post(job_poll_.get_executor(), [this] { OnChildChanged(); });
+}
+
+void Supervisor::KillFrozen(Loss loss, std::string why) {
+  std::exchange(freeze_, std::nullopt)->freezer.Kill();
+  SignalCommand(SIGKILL);
+  loss_ = loss;
+  why_killed_frozen_ = std::move(why);
+}
+
 StopTimes Supervisor::CurrentStopTimes() {
-  const SessionValidity session = hold_->session.validity();
+  const SessionValidity session = hold_->validity();
   const BootClock::time_point deadline = hold_->lock.safe_until();
   if (!hold_->lock.held()) return {};  // Both are overdue.
   StopTimes outage = ComputeStopTimes(session.last_answer, session.safe_until);
@@ -111,7 +180,7 @@ StopTimes Supervisor::CurrentStopTimes() {
   // max_hold_end_ starts as an estimate. The lock's deadline is the earlier of the session's
   // deadline and the end of --max-hold, so it reveals the exact end only once that comes first.
   // Until then, the alarm rings before the session's deadline anyway.
-  if (deadline < session.safe_until) max_hold_end_ = deadline;
+  if (deadline < hold_->session.validity().safe_until) max_hold_end_ = deadline;
   const StopTimes max_hold = MaxHoldTimes();
   return {std::min(outage.term, max_hold.term), std::min(outage.kill, max_hold.kill)};
 }
@@ -120,13 +189,13 @@ StopTimes Supervisor::MaxHoldTimes() const {
   // If the cluster's last reply is older than `oldest`, the outage stops the command before
   // --max-hold does. Clamping the time keeps such a stop from being blamed on --max-hold.
   const BootClock::time_point oldest = max_hold_end_ - OutageWindow(lock_.session);
-  const BootClock::time_point last_answer = std::max(hold_->session.validity().last_answer, oldest);
+  const BootClock::time_point last_answer = std::max(hold_->validity().last_answer, oldest);
   return MaxHoldStopTimes(last_answer, max_hold_end_, lock_.acquire.max_hold, lock_.kill_after);
 }
 
 Supervisor::Loss Supervisor::CauseOfLoss(BootClock::time_point now) const {
   if (lock_.acquire.max_hold.count() > 0 && now >= MaxHoldTimes().term) return Loss::kMaxHold;
-  const SessionValidity session = hold_->session.validity();
+  const SessionValidity session = hold_->validity();
   const BootClock::duration window = OutageWindow(lock_.session);
   if (!hold_->lock.held() && now - session.last_answer < window / 2) return Loss::kRevoked;
   return pause_.has_value() && pause_->end == now ? Loss::kPause : Loss::kOutage;
@@ -152,8 +221,13 @@ void Supervisor::OnChildChanged() {
   Child::ReapAll(child_);
   if (!child_.has_value()) return;
   const std::optional<Child::End> end = child_->end();
-  const bool is_in_danger = loss_ != Loss::kNone || !hold_->lock.held();
-  if (end.has_value() && (end->stops_job || is_in_danger)) child_->TerminateOtherGroups();
+  if (child_->has_job_ended()) freeze_.reset();
+  if (is_frozen()) {
+    // The rest of an interrupted job cannot clean up. A regular end waits for the thaw.
+    if (!end.has_value() || end->killed_by == 0) return;
+    KillFrozen(Loss::kOutage, absl::StrCat("it got ", sys::SignalName(end->killed_by)));
+  }
+  const bool is_in_danger = loss_ != Loss::kNone || !hold_->is_safe();
   if (end.has_value() && !draining_.has_value() && (end->was_interrupted || is_in_danger)) {
     StartDraining();
   }
@@ -169,7 +243,8 @@ void Supervisor::OnChildChanged() {
 
 void Supervisor::StartDraining() {
   const BootClock::time_point now = BootClock::now();
-  draining_ = Draining{.notice_at = now + kJobNoticeDelay};
+  draining_ = Draining{.notice_at = now + kJobNoticeDelay, .term_at = now + kCleanUpTime};
+  child_->TerminateRest(/*spares_handlers=*/true);
   if (!first_term_.has_value()) first_term_ = now;  // --kill-after also follows other signals.
   SignalCommand(SIGCONT);  // A signal from the terminal is still pending in stopped processes.
   EnforceDeadlines();
@@ -181,6 +256,10 @@ void Supervisor::PollJob() {
   job_poll_.async_wait([this](const boost::system::error_code& error) {
     if (error || !draining_.has_value()) return;
     PollJob();
+    if (BootClock::now() >= draining_->term_at) {
+      draining_->term_at = BootClock::time_point::max();
+      child_->TerminateRest(/*spares_handlers=*/false);
+    }
     EnforceDeadlines();  // Repeats a KILL that a new process has escaped.
     OnChildChanged();
   });
@@ -204,15 +283,17 @@ bool Supervisor::MustWaitForJob() {
 }
 
 void Supervisor::Finish(const Child::End& end) {
+  const bool has_survivors = draining_.has_value() && !child_->has_job_ended();
   child_.reset();
   draining_.reset();
   alarm_.Stop();
   on_lost_.reset();
-  if (loss_ == Loss::kNone && !hold_->lock.held()) loss_ = CauseOfLoss(BootClock::now());
+  if (loss_ == Loss::kNone && !hold_->is_safe()) loss_ = CauseOfLoss(BootClock::now());
   const Outcome outcome{.end = end,
                         .loss = loss_,
                         .was_told_to_end = was_told_to_end_,
-                        .had_terminal = job_.OnCommandEnded() || had_terminal_};
+                        .had_terminal = job_.OnCommandEnded() || had_terminal_,
+                        .has_survivors = has_survivors};
   ReportEnd(end);
   done_(outcome);
 }
@@ -228,9 +309,11 @@ std::string Supervisor::DescribeLoss() const {
 void Supervisor::ReportEnd(const Child::End& end) const {
   const std::string subject =
       absl::StrCat(ShownNames(lock_.claims), " (token ", hold_->lock.token(), ")");
-  if (loss_ != Loss::kNone) {
+  if (!why_killed_frozen_.empty()) {
+    PrintMessage(absl::StrCat("killed the frozen command of ", subject, ": ", why_killed_frozen_));
+  } else if (loss_ != Loss::kNone) {
     PrintMessage(
-        hold_->lock.held()
+        hold_->is_safe()
             ? absl::StrCat("stopped the command because ", subject,
                            " was about to be lost: ", DescribeLoss())
             : absl::StrCat("lost ", subject, " before the command had ended: ", DescribeLoss()));

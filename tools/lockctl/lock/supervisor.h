@@ -6,6 +6,9 @@
 // draining. It ends early only if the remaining processes belong to another user, so that lockctl
 // has failed to kill them after a loss.
 //
+// With --pause, an outage freezes the job at the time for TERM (freezer.h). The job runs again only
+// if the session is renewed with its hold intact. In every other case it is killed while frozen.
+//
 // Threading: loop only.
 #ifndef LOCKD_TOOLS_LOCKCTL_LOCK_SUPERVISOR_H_
 #define LOCKD_TOOLS_LOCKCTL_LOCK_SUPERVISOR_H_
@@ -23,6 +26,7 @@
 #include "absl/status/status.h"
 #include "tools/lockctl/lock/boot_alarm.h"
 #include "tools/lockctl/lock/child.h"
+#include "tools/lockctl/lock/freezer.h"
 #include "tools/lockctl/lock/hold.h"
 #include "tools/lockctl/lock/job_control.h"
 #include "tools/lockctl/lock/lock_arguments.h"
@@ -45,19 +49,23 @@ class Supervisor {
     Loss loss = Loss::kNone;
     bool was_told_to_end = false;  // lockctl has forwarded TERM, INT or QUIT.
     bool had_terminal = false;
+    bool has_survivors = false;  // lockctl could not kill all processes of the job.
   };
   using Done = std::function<void(const Outcome& outcome)>;
 
-  // The command starts with the signal mask `command_mask`.
+  // The command starts with the signal mask `command_mask`. `thawed` runs after each freeze that the
+  // job survives.
   Supervisor(boost::asio::io_context& context, const LockArguments& lock, JobControl& job,
-             const sigset_t& command_mask, Done done);
+             const sigset_t& command_mask, std::function<void()> thawed, Done done);
 
   // Starts the command. On success, `hold` must stay valid until `done` runs. After `done` has run,
   // Start may be called again.
-  [[nodiscard]] absl::Status Start(const Hold& hold);
+  [[nodiscard]] absl::Status Start(const Hold& hold, DeathReport report);
 
-  // Forwards a signal that lockctl has received. The command must be running.
+  // Forwards a signal that lockctl has received. The command must be running. While the job is
+  // frozen, only TERM, INT and QUIT may be passed, and they kill it.
   void Forward(int signal);
+  [[nodiscard]] bool is_frozen() const { return freeze_.has_value(); }
   // Must be called after each SIGCHLD, even if no command is running.
   void OnChildChanged();
 
@@ -65,6 +73,11 @@ class Supervisor {
   // Sends the signals that are due, and sets the alarm for the next one.
   void EnforceDeadlines();
   void TrackPauses(BootClock::time_point now);
+  // Returns false if the job must be stopped instead.
+  [[nodiscard]] bool Freeze(BootClock::time_point now, Loss cause);
+  // Thaws or kills the frozen job if that is due.
+  void CheckFreeze(BootClock::time_point now);
+  void KillFrozen(Loss loss, std::string why);
   // Returns the earlier of the stop times for an outage and for --max-hold.
   [[nodiscard]] StopTimes CurrentStopTimes();
   [[nodiscard]] StopTimes MaxHoldTimes() const;
@@ -83,6 +96,7 @@ class Supervisor {
   const LockArguments& lock_;
   JobControl& job_;
   const sigset_t command_mask_;
+  const std::function<void()> thawed_;
   const Done done_;
   BootAlarm alarm_;
   boost::asio::steady_timer job_poll_;
@@ -104,8 +118,17 @@ class Supervisor {
   };
   std::optional<Pause> pause_;
   std::optional<BootClock::time_point> first_term_;
+  struct Frozen {
+    Freezer freezer;
+    BootClock::time_point since;
+    BootClock::time_point kill_at;     // From then on, no process of the job may be running.
+    BootClock::time_point safe_until;  // the session's deadline at the time of the freeze
+  };
+  std::optional<Frozen> freeze_;
+  std::string why_killed_frozen_;  // not empty once the job has been killed while frozen
   struct Draining {
     BootClock::time_point notice_at;
+    BootClock::time_point term_at;  // when the processes that were cleaning up get TERM
     BootClock::time_point kill_at = BootClock::time_point::max();
     bool was_killed = false;
   };

@@ -1,0 +1,224 @@
+"""--pause: an outage freezes the job, which runs again only if its hold is confirmed."""
+import contextlib
+import os
+import select
+import signal
+import socket
+import socketserver
+import subprocess
+import threading
+import time
+from pathlib import Path
+
+from lockctl_runs import STEADY, LockctlTest, run_side_by_side
+from nodes import BIN, TIMEOUT, Cluster, eventually, free_address
+
+# Each writer appends lines to the file "log" until the file "finish" exists, and forks for each line.
+WRITER = """echo $$ >>pids
+trap 'echo signal >>log' TERM INT HUP
+until [ -e finish ]; do sh -c 'echo old >>log'; sleep 0.01; done
+"""
+JOB = "sh writer & setsid sh writer & timeout 600 sh writer & until [ $(wc -l <pids) = 3 ]; do sleep 0.02; done; echo up; wait"
+
+
+def state_of(pid):
+    try:
+        return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0]
+    except (FileNotFoundError, ProcessLookupError):
+        return "Z"
+
+
+class Link(socketserver.ThreadingTCPServer):
+    """The only way from one lockctl to the node. While it is cut, it drops all bytes."""
+    daemon_threads = True
+    block_on_close = False
+
+    def __init__(self, address, node):
+        self.node, self.is_cut = node, False
+        super().__init__(self.split(address), None)
+        threading.Thread(target=self.serve_forever, daemon=True).start()
+
+    @staticmethod
+    def split(address):
+        host, port = address.split(":")
+        return host, int(port)
+
+    def finish_request(self, request, _):
+        with contextlib.suppress(OSError), socket.create_connection(self.split(self.node)) as node:
+            is_broken = False
+            while data := (source := select.select([request, node], [], [])[0][0]).recv(65536):
+                is_broken = is_broken or self.is_cut
+                if not is_broken:
+                    (node if source is request else request).sendall(data)
+
+
+class PauseTest(LockctlTest):
+    def setUp(self):
+        self.address = free_address(self)
+        self.cluster = Cluster(self, 1, f"--client-advertise={self.address}")
+        self.link = self.enterContext(Link(self.address, self.cluster.endpoints[0]))
+        self.addCleanup(self.link.shutdown)
+
+    def start_job(self, *words, script=JOB):
+        (self.cluster.folder / "writer").write_text(WRITER)
+        for name in ("pids", "log"):
+            (self.cluster.folder / name).touch()
+        return self.start(*(words or ("lock", "a", "--pause=10m")), "--wait=1m", "-c", script,
+                          **({"LOCKD_ENDPOINTS": self.address} if len(self.cluster.nodes) == 1 else {})).expect("up\n")
+
+    def writers(self):
+        return [int(pid) for pid in (self.cluster.folder / "pids").read_text().split()]
+
+    def log(self):
+        return (self.cluster.folder / "log").read_text()
+
+    def await_freeze(self, job, count=1):
+        """Returns the log of the frozen job."""
+        self.assertTrue(eventually(lambda: job.err.count("froze the command") == count), job.err)
+        time.sleep(1)
+        # A writer that waits for a child of vfork cannot stop.
+        self.assertLessEqual({state_of(pid) for pid in self.writers()}, {"T", "D"})
+        return self.log()
+
+    def freeze_by_outage(self, job):
+        self.cluster.nodes[0].send_signal(signal.SIGSTOP)
+        return self.await_freeze(job)
+
+    def assert_killed_without_running(self, job, log, why):
+        job.exits(122).expect(why)
+        self.assertEqual({state_of(pid) for pid in self.writers()}, {"Z"})
+        self.assertEqual(self.log(), log)
+
+    def finish(self, job, thaws=1):
+        self.assertTrue(eventually(lambda: job.process.poll() is not None or job.err.count("continues") == thaws))
+        (self.cluster.folder / "finish").touch()
+        job.exits(0)
+
+    def ride_through(self, begin, end):
+        self.cluster = Cluster(self, 3)
+        job = self.start_job("once", "a", "--period=p", "--keep=1h", "--pause=5m")
+        waiter = self.start("once", "a", "--period=p", "--keep=1h", "--", "false")
+        began = time.monotonic()
+        for node in range(3):
+            begin(node)
+        log = self.await_freeze(job)
+        time.sleep(max(0, began + 60 - time.monotonic()))
+        self.assertEqual(self.log(), log)
+        for node in range(3):
+            end(node)
+        self.finish(job)
+        waiter.exits(0)
+        self.assertNotIn("signal", self.log())
+
+    def test_a_forking_job_completes_after_all_nodes_were_down_for_a_minute(self):
+        self.ride_through(lambda node: self.cluster.nodes[node].kill(), lambda node: self.cluster.start(node))
+
+    def test_a_forking_job_completes_after_all_nodes_were_frozen_for_a_minute(self):
+        self.ride_through(lambda node: self.cluster.nodes[node].send_signal(signal.SIGSTOP),
+                          lambda node: self.cluster.nodes[node].send_signal(signal.SIGCONT))
+
+    def test_a_job_that_alone_is_cut_off_never_writes_after_the_next_grant(self):
+        job = self.start_job()
+        self.link.is_cut = True
+        self.start("lock", "a", *STEADY, "-c", "echo new >>log").exits(0)
+        job.process.send_signal(signal.SIGCONT)
+        time.sleep(0.5)
+        log = self.log()
+        self.assertTrue(log.endswith("old\nnew\n"))
+        self.link.is_cut = False
+        self.assert_killed_without_running(job, log, "the session has ended")
+
+    def test_a_hold_that_was_revoked_meanwhile_does_not_continue(self):
+        job = self.start_job("elect", "a", "--pause=10m", "--ttl=2m", "--grace=24s")
+        self.link.is_cut = True
+        log = self.await_freeze(job)
+        self.cluster.ask("unlock", "a", "--now")
+        self.link.is_cut = False
+        self.assert_killed_without_running(job, log, "unlocked by an operator")
+
+    def test_processes_that_fork_and_exit_in_new_sessions_do_not_escape(self):
+        (self.cluster.folder / "chain").write_text("echo old >>log; [ -e finish ] || [ $1 = 20000 ] || setsid sh chain $(($1 + 1)) &")
+        self.addCleanup((self.cluster.folder / "finish").touch)
+        job = self.start_job(script="sh chain 0; sh chain 0; echo up; exec cat")
+        self.freeze_by_outage(job)
+        time.sleep(2)  # until the time for KILL
+        log = self.log()
+        time.sleep(1)
+        self.assertEqual(len(self.log()), len(log))
+
+    def test_the_pause_ends(self):
+        job = self.start_job("lock", "a", "--pause=8s")
+        self.assert_killed_without_running(job, self.freeze_by_outage(job), "--pause 8s")
+
+    def test_max_hold_ends_a_frozen_job(self):
+        job = self.start_job("lock", "a", "--pause=10m", "--max-hold=25s")
+        self.assert_killed_without_running(job, self.freeze_by_outage(job), "--max-hold 25s")
+
+    def test_term_kills_a_frozen_job(self):
+        job = self.start_job()
+        log = self.freeze_by_outage(job)
+        job.process.terminate()
+        self.assert_killed_without_running(job, log, "TERM")
+
+    def test_a_frozen_job_dies_with_lockctl(self):
+        job = self.start_job()
+        log = self.freeze_by_outage(job)
+        job.process.kill()
+        self.assertTrue(eventually(lambda: {state_of(pid) for pid in self.writers()} == {"Z"}))
+        self.assertEqual(self.log(), log)
+
+    def test_a_job_that_another_process_continues_is_killed(self):
+        job = self.start_job()
+        self.freeze_by_outage(job)
+        os.kill(next(pid for pid in self.writers() if state_of(pid) == "T"), signal.SIGCONT)
+        job.exits(122).expect("continued process")
+        self.assertEqual({state_of(pid) for pid in self.writers()}, {"Z"})
+
+    def test_other_signals_wait_for_the_thaw_and_a_stopped_process_stays_stopped(self):
+        job = self.start_job(script="trap 'echo reloaded' HUP; setsid sleep 600 & echo $!; sleep 0.5; kill -STOP $!; "
+                                    "echo up; exec 2>&-; until [ -e finish ]; do sleep 0.02; done")
+        sleeper = int(job.out.split()[0])
+        self.freeze_by_outage(job)
+        for number in (signal.SIGCONT, signal.SIGHUP):
+            job.process.send_signal(number)
+        time.sleep(0.5)
+        self.assertNotIn("reloaded", job.out)
+        self.cluster.nodes[0].send_signal(signal.SIGCONT)
+        job.expect("reloaded")
+        self.assertEqual(state_of(sleeper), "T")
+        self.finish(job)
+
+    def test_a_job_that_cannot_be_frozen_is_stopped(self):
+        job = self.start_job(script="lockctl lock b --ttl=2m --grace=2m -- sh -c 'trap \"echo stopped; exit\" TERM; echo up; "
+                                    "while :; do sleep 0.02; done'")
+        self.cluster.nodes[0].send_signal(signal.SIGSTOP)
+        job.exits(122).expect("cannot freeze the command").expect("stopped\n")
+
+    def test_a_terminal_returns_to_a_thawed_job_and_ctrl_c_kills_a_frozen_one(self):
+        keyboard, terminal = os.openpty()
+        self.addCleanup(os.close, keyboard)
+        self.addCleanup(os.close, terminal)
+        output = self.cluster.folder / "output"
+        with open(output, "wb") as file:
+            holder = self.enterContext(subprocess.Popen(
+                ["env", "--default-signal", "setsid", "--ctty", BIN / "lockctl", "lock", "a", "--pause=10m", "--wait=1m",
+                 f"--endpoints={self.address}", "-c", "trap '' TTIN; echo up; exec cat"], stdin=terminal, stdout=file, stderr=file))
+        self.addCleanup(holder.kill)
+
+        def expect(text, count=1):
+            self.assertTrue(eventually(lambda: output.read_text().count(text) == count), output.read_text())
+
+        expect("up\n")
+        self.cluster.nodes[0].send_signal(signal.SIGSTOP)
+        expect("froze")
+        self.cluster.nodes[0].send_signal(signal.SIGCONT)
+        expect("continues")
+        os.write(keyboard, b"typed\n")
+        expect("typed")
+        self.cluster.nodes[0].send_signal(signal.SIGSTOP)
+        expect("froze", 2)
+        os.write(keyboard, b"\x03")
+        self.assertEqual(holder.wait(TIMEOUT), 122)
+
+
+run_side_by_side(PauseTest)
