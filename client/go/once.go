@@ -74,8 +74,9 @@ func (c *Client) Once(ctx context.Context, name string, period Period, job Job, 
 
 // mark writes the marker. During an outage, it keeps trying for as long as the lock is held.
 func (c *Client) mark(ctx context.Context, lock *Lock, marker string, keep time.Duration) error {
+	start := time.Now()
 	err := c.touch(ctx, marker, AtLeast(keep))
-	if !errors.Is(err, ErrUnavailable) {
+	if !errors.Is(err, ErrUnavailable) || time.Since(start) < c.config.Timeout { // A quota fails sooner.
 		return err
 	}
 	// This request must wait, because the try may still be granted and then given back.

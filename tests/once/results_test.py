@@ -58,6 +58,10 @@ class Results(unittest.TestCase):
     def missing_marker(self):
         with self.client.lock("job/done/probed", shared=True):
             self.replica.fire("probed").expect("start").send("ok").expect("unmarked")
+        self.replica.fire("limited").expect("start")
+        self.cluster.ask("settings", "set", "locks_max=1")
+        self.replica.send("ok").expect("unmarked")
+        self.cluster.ask("settings", "set", "locks_max=1000")
 
     def start_with_short_ttl(self, key):
         replica = Replica(self, self.cluster, self.language, ttl=3000)

@@ -144,7 +144,7 @@ public final class Once {
         break;
       } catch (LockdException e) {
         cause = e.getMessage();
-        if (e.reason() != LockdException.Reason.UNAVAILABLE) break;
+        if (e.reason() != LockdException.Reason.UNAVAILABLE || nanos > 0) break; // A quota would fail for ever.
       }
     }
     throw new LockLostException("the job ran, but may run again, because '" + marker + "' was not written: " + cause);
