@@ -2,7 +2,7 @@
 # The jobs of `.ci/run --full`. Each installs and builds what it needs. Split a job before it takes an hour on two cores.
 jobs=(default long searches mutants simulation simulation2 simulation3 simulation4 hashes
   asan asan_sim asan_e2e tsan fuzz analyzer analyzer_tests analyzer_client_tests workflow
-  go java http python fencing bank upgrades browser compare failover pauses lasting crowd overload manifests
+  go java http python fencing bank faults balancer upgrades browser compare failover pauses lasting crowd overload manifests
   checkout alone newest versions debian debian12 debian13 release)
 
 # build PRESET [TARGET...]
