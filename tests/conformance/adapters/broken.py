@@ -19,6 +19,7 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from types import SimpleNamespace
 from typing import Any
+from unittest import mock
 
 import lockd
 from lockd.lock_pb2 import ServerHello
@@ -240,7 +241,10 @@ def is_leader(endpoint: str) -> bool:
 
 
 class UsesOnlyLeader(Client):
+    """Drops the followers from its endpoints, and does not learn them from the leader."""
+
     def __init__(self, **options: Any) -> None:
+        mock.patch("lockd.core.finder.LeaderFinder.on_members").start()
         super().__init__(**options | {"endpoints": list(filter(is_leader, options["endpoints"].split(",")))})
 
 
