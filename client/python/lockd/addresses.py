@@ -1,6 +1,9 @@
 """Resolves the host name of a node, and connects to it."""
+import itertools
+import random
 import socket
 import threading
+from collections import deque
 from typing import Any
 
 from .endpoints import Endpoint
@@ -16,7 +19,8 @@ class Addresses:
 
     def __init__(self, endpoint: Endpoint) -> None:
         self._endpoint = endpoint
-        self._known: list[Any] = []  # as socket.getaddrinfo returns them
+        self._known: list[Any] = []  # from socket.getaddrinfo; sorted, because name servers rotate them
+        self._turns = itertools.count(random.SystemRandom().getrandbits(16))
         self._last_error = ""
         self._is_idle = threading.Event()
         self._is_idle.set()
@@ -37,13 +41,16 @@ class Addresses:
 
         It looks the host name up again, and uses the cached addresses only if the name server is slow or fails.
         `timeout` applies to each address, so every old address of a node that has moved could cost that much time.
+        Each call begins at the next address, because a frozen node still accepts connections.
         """
         self.look_up()
         is_resolved = self._is_idle.wait(min(timeout, _REFRESH_TIMEOUT) if self._known else timeout)
         if not is_resolved and not self._known:
             raise TimeoutError("the name server does not answer")
         failure = OSError(self._last_error)
-        for address in self._known:
+        addresses = deque(self._known)
+        addresses.rotate(next(self._turns))
+        for address in addresses:
             try:
                 return _connect(address, timeout)
             except OSError as error:
@@ -52,7 +59,7 @@ class Addresses:
 
     def _look_up(self) -> None:
         try:
-            self._known = socket.getaddrinfo(self._endpoint.host, self._endpoint.port, type=socket.SOCK_STREAM)
+            self._known = sorted(socket.getaddrinfo(self._endpoint.host, self._endpoint.port, type=socket.SOCK_STREAM))
         except Exception as error:  # includes UnicodeError, which is not an OSError
             self._last_error = getattr(error, "strerror", None) or str(error)
         self._is_idle.set()

@@ -208,8 +208,7 @@ class Driver:
                 if not (hold := self._revoked.popleft()[1]).block:  # The application may never release it.
                     machine.submit(Release(hold), now)
             wake_at = machine.step(now)
-            if not network.execute(now):
-                wake_at = now
+            network.execute(now)
             if self._report(now):
                 wake_at = now
             for timers in (self._waits, self._revoked):

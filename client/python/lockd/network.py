@@ -9,7 +9,7 @@ from collections import deque
 from .addresses import Addresses
 from .core.machine import Machine
 from .endpoints import Endpoint
-from .identity import Credentials, Identity
+from .identity import Identity
 from .transport import Transport, explain, is_plain_node, is_wrong_host
 
 _CONNECT_TIMEOUT = 2.0  # seconds for each address of a node
@@ -20,12 +20,11 @@ class Network:
 
     def __init__(self, machine: Machine, endpoints: list[Endpoint], identity: Identity) -> None:
         self._machine, self._identity = machine, identity
-        self._addresses = {endpoint: Addresses(endpoint) for endpoint in endpoints}
+        self._addresses: dict[Endpoint, Addresses] = {}
         self._configured_hosts = list(dict.fromkeys(endpoint.host for endpoint in endpoints))
         # For each dialed host, the hosts that its certificate may cover. A handshake can check only the first.
         self._tls_hosts = {host: deque([host]) for host in self._configured_hosts}
         self._transports: dict[int, Transport] = {}
-        self._credentials: dict[int, Credentials] = {}  # has the same keys
         self._dialed: deque[tuple[int, socket.socket | OSError]] = deque()
         self._is_closed = False
         # Unlike epoll, these selectors need no descriptor, which a forked process would share. Windows and eventlet
@@ -70,14 +69,13 @@ class Network:
             else:
                 self._machine.receive(link_id, data, now)
 
-    def execute(self, now: float) -> bool:
-        """Executes the core's outputs. Returns False if a connection has failed, so that the core must step again."""
+    def execute(self, now: float) -> None:
+        """Executes the core's outputs."""
         outputs = self._machine.outputs
         if outputs.accepted or outputs.denied:
             self._report_verdicts(now)
-        is_intact = True
         for link_id, endpoint in outputs.dial:
-            is_intact &= self._dial(link_id, endpoint, now)
+            self._dial(link_id, endpoint, now)
         for link_id, data in outputs.send:
             if link_id in self._transports:
                 self._transports[link_id].write(data)
@@ -89,14 +87,12 @@ class Network:
                 events = selectors.EVENT_READ | (selectors.EVENT_WRITE if transport.flush() else 0)
             except OSError as error:
                 self._fail(link_id, error, now)
-                is_intact = False
                 continue
             if transport.socket and events != transport.events:
                 (self._selector.modify if transport.events else self._selector.register)(transport.socket, events, link_id)
                 transport.events = events
         while self._identity.warnings:
             outputs.warnings.append(self._identity.warnings.pop())
-        return is_intact
 
     def close(self) -> None:
         self._is_closed = True
@@ -116,26 +112,24 @@ class Network:
     def _report_verdicts(self, now: float) -> None:
         outputs = self._machine.outputs
         for link_id in outputs.accepted:
-            if used := self._credentials.get(link_id):
-                self._identity.on_accepted(used)
+            if transport := self._transports.get(link_id):
+                self._identity.on_accepted(transport.credentials)
         for link_id, why in outputs.denied:
-            if used := self._credentials.get(link_id):
-                self._identity.on_denied(used, why, now)
+            if transport := self._transports.get(link_id):
+                self._identity.on_denied(transport.credentials, why, now)
         outputs.accepted, outputs.denied = [], []
 
-    def _dial(self, link_id: int, endpoint: Endpoint, now: float) -> bool:
-        """Connects in a short-lived thread, because a name lookup can block. Returns False if the dial has failed."""
+    def _dial(self, link_id: int, endpoint: Endpoint, now: float) -> None:
+        """Connects in a short-lived thread, because a name lookup can block."""
         used = self._identity.choose(endpoint, now)
         try:
             context = self._identity.context(used)
         except (OSError, ValueError) as error:
             self._identity.on_certificate_refused(used, str(error), now)
-            self._machine.disconnected(link_id, str(error), now)
-            return False
+            self._fail(link_id, OSError(error), now)
+            return
         self._machine.greet(link_id, self._identity.describe(used))
-        if endpoint not in self._addresses:
-            self._addresses[endpoint] = Addresses(endpoint)
-        addresses = self._addresses[endpoint]
+        addresses = self._addresses.setdefault(endpoint, Addresses(endpoint))
 
         def connect() -> None:
             try:
@@ -147,13 +141,11 @@ class Network:
                 self._discard_dialed()
 
         hosts = self._tls_hosts.setdefault(endpoint.host, deque([endpoint.host, *self._configured_hosts]))
-        self._transports[link_id], self._credentials[link_id] = Transport(hosts[0], context), used
+        self._transports[link_id] = Transport(hosts[0], context, used)
         try:
             threading.Thread(target=connect, name="lockd dial", daemon=True).start()
         except RuntimeError as error:  # The process cannot start another thread.
-            self._machine.disconnected(link_id, str(error), now)
-            return False
-        return True
+            self._fail(link_id, OSError(error), now)
 
     def _discard_dialed(self) -> None:
         try:
@@ -176,17 +168,18 @@ class Network:
                 self._fail(link_id, error, now)
 
     def _fail(self, link_id: int, error: OSError, now: float) -> None:
-        is_permanent = link_id in self._transports and self._blame(link_id, error, now)
+        is_permanent = link_id in self._transports and self._blame(self._transports[link_id], error, now)
         self._close(link_id)
         self._machine.disconnected(link_id, explain(error), now, is_permanent)
+        self.wake()  # The core must step again.
 
-    def _blame(self, link_id: int, error: OSError, now: float) -> bool:
+    def _blame(self, transport: Transport, error: OSError, now: float) -> bool:
         """Reports a failed handshake to the identity. Returns whether no retry can fix it.
 
         In TLS 1.3, the client has verified the node before the node sees the client's certificate. So the time of a
         failure shows which side has refused the other.
         """
-        transport, used = self._transports[link_id], self._credentials[link_id]
+        used = transport.credentials
         if transport.has_plaintext:
             return False
         if not isinstance(error, ssl.SSLError):
@@ -204,7 +197,6 @@ class Network:
 
     def _close(self, link_id: int) -> None:
         transport = self._transports.pop(link_id, None)
-        self._credentials.pop(link_id, None)
         if transport and transport.socket:
             if transport.events:
                 self._selector.unregister(transport.socket)

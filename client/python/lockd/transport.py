@@ -2,6 +2,8 @@
 import socket
 import ssl
 
+from .identity import Credentials
+
 _READ_BYTES = 65536
 _HOST_MISMATCHES = (62, 64)  # X509_V_ERR_HOSTNAME_MISMATCH and X509_V_ERR_IP_ADDRESS_MISMATCH
 _NO_TLS = "does not use TLS (start that node with a certificate, or connect without tls= and LOCKD_AUTHORITY)"
@@ -36,10 +38,10 @@ class Transport:
     TLS runs on memory buffers, so it behaves the same with the sockets of gevent and eventlet.
     """
 
-    def __init__(self, host: str, tls: ssl.SSLContext | None) -> None:
+    def __init__(self, host: str, tls: ssl.SSLContext | None, credentials: Credentials) -> None:
         self.socket: socket.socket | None = None  # None while the dial is in progress
         self.events = 0  # what the driver's selector is waiting for
-        self.host, self._context = host, tls
+        self.host, self._context, self.credentials = host, tls, credentials
         self._unencrypted = bytearray()
         self._outgoing = bytearray()
         self._tls: ssl.SSLObject | None = None

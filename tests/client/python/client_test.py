@@ -303,5 +303,14 @@ class AddressesTest(unittest.TestCase):
                 with node.connect(TIMEOUT) as connection:
                     self.assertEqual(connection.getpeername(), place.getsockname())
 
+    def test_dials_reach_each_address_of_a_name_although_the_name_server_rotates_them(self) -> None:
+        places = [self.enterContext(socket.create_server(("127.0.0.1", 0))).getsockname() for _ in range(2)]
+        for step in (1, -1):
+            records = [(socket.AF_INET, socket.SOCK_STREAM, 0, "", place) for place in places]
+            node = Addresses(Endpoint("node.test", 7420))
+            with mock.patch("socket.getaddrinfo", side_effect=[records, records[::step]]):
+                with node.connect(TIMEOUT) as first, node.connect(TIMEOUT) as second:
+                    self.assertCountEqual([first.getpeername(), second.getpeername()], places)
+
 
 unittest.main()

@@ -441,6 +441,15 @@ class CoreTest(unittest.TestCase):
         self.run_for(2.1)
         self.assertEqual(len(self.sent(wire.ATTACH)), 1)
 
+    def test_one_slow_hello_does_not_slow_down_the_next_search(self) -> None:
+        self.start("balancer")
+        self.hello_times, self.nodes["frozen"], self.backends = {"a": 2}, FROZEN, itertools.repeat("a")
+        self.acquire(3)
+        self.hello_times, self.backends = {}, itertools.chain(["frozen"] * 7, self.backends)
+        self.break_links()
+        self.run_for(3)
+        self.assertEqual(len(self.sent(wire.ATTACH)), 1)
+
     def test_a_holder_finds_the_members_if_its_only_endpoint_freezes(self) -> None:
         self.nodes["a"] |= members("a", "b")
         hold = self.acquire()

@@ -32,7 +32,6 @@ class LeaderFinder:
     def __init__(self, config: Config, random: Random, outputs: Outputs) -> None:
         self.cluster_id = 0
         self.dials: dict[int, Link] = {}
-        self.found: Link | None = None  # the result of a search or a move; the caller takes it
         self._random, self._outputs = random, outputs
         self._link_ids = itertools.count(1)
         self._endpoints = deque(dict.fromkeys(config.endpoints))  # In both lists, the first address is dialed next.
@@ -40,42 +39,51 @@ class LeaderFinder:
         self._learned: deque[Endpoint] = deque(maxlen=_LEARNED_MAX)
         self._leader: Endpoint | None = None  # as a node has last named it
         self._hint: Endpoint | None = None  # until it is dialed
-        self._started_at = self._round_at = self._probe_ends_at = self._simple_at = self._move_at = NEVER
+        self._started_at = self._round_at = self._simple_at = self._move_at = NEVER
         self._backoff, self._move_pause, self._round_trip = _BACKOFF_MIN, _MOVE_PAUSE_MIN, 0.0
         self._errors: dict[Endpoint, str] = {}  # since a leader last served a request
         self._failures: dict[Endpoint, str] = {}  # in this search: "transient", "permanent" or "foreign"
         self._warned: set[Endpoint] = set()
 
+    @property
+    def is_searching(self) -> bool:
+        return self._started_at != NEVER
+
+    def due_at(self) -> float:
+        """Returns when the search or the move needs its next step."""
+        return min([self._round_at if self.is_searching else self._move_at, *(dial.ends_at for dial in self.dials.values())])
+
     def describe_errors(self) -> str:
         errors = {dial.endpoint: "no response" for dial in self.dials.values()} | self._errors
         return "; ".join(f"{address}: {error}" for address, error in sorted(errors.items()))
 
-    def search(self, now: float) -> float:
-        """Starts the dials that are due, and returns the time of the next step. Raises LockdError if waiting cannot help."""
+    def search(self, now: float) -> Link | None:
+        """Starts the dials that are due, or returns the link to use. Raises LockdError if waiting cannot help."""
+        self._started_at = min(self._started_at, now)
         self._end_overdue_dials(now)
         self._check_failures()
-        if replied := [dial for dial in self.dials.values() if dial.hello]:
-            return self._probe(replied, now)
-        self._probe_ends_at = NEVER
-        if self._round_at == NEVER or now >= self._round_at:
+        if not self.cluster_id:
+            self._probe(now)
+        found = self._choose(now) if self.cluster_id else None
+        if not found and (self._round_at == NEVER or now >= self._round_at):
             self._start_round(now)
-        return min([self._round_at, *(dial.ends_at for dial in self.dials.values())])
+        return found
 
-    def move_to_leader(self, now: float) -> float:
-        """Dials the leader now and then while a follower relays. Returns the time of the next step."""
+    def move_to_leader(self, now: float) -> Link | None:
+        """Dials the leader now and then while a follower relays. Returns a link to the leader, if there is one."""
         self._end_overdue_dials(now)
         if self._leader and now >= self._move_at:
             self._move_pause = min(2 * self._move_pause, _MOVE_PAUSE_MAX)
             self._move_at = now + self._jitter(self._move_pause)
             self._dial(self._leader, "learned", now)
-        return min([self._move_at, *(dial.ends_at for dial in self.dials.values())])
+        return self._choose(now)
 
     def stop(self) -> None:
         for dial in list(self.dials.values()):
             self._close(dial)
         self._hint = None
         self._failures.clear()
-        self._started_at = self._round_at = self._probe_ends_at = self._simple_at = NEVER
+        self._started_at = self._round_at = self._simple_at = NEVER
 
     def back_off(self, now: float) -> None:
         """Plans the next round after a failure."""
@@ -95,7 +103,9 @@ class LeaderFinder:
 
     def on_lost(self, link: Link, error: str, now: float, leader: Any = None) -> None:
         """Handles the end or the silence of a link that was found. `leader` is the pb.LeaderHint of the node's error."""
-        self._errors[link.endpoint] = error
+        if not self.is_searching:
+            self.stop()  # ends a move
+        self._errors[link.endpoint], self._round_trip = error, link.round_trip
         self._follow(_address_of(leader) if leader is not None else self._leader if link.is_relay else None)
         self.back_off(now)
 
@@ -114,11 +124,12 @@ class LeaderFinder:
             raise wire.ProtocolError("this is not the client port of a lockd node")
         elif not message.cluster_id:
             self.on_failure(dial, "the cluster has not formed yet", now)
+        elif self.cluster_id not in (0, message.cluster_id):  # The dial began before the cluster id was known.
+            self._reject_foreign(dial, f"its cluster id is {message.cluster_id}", now)
         else:
-            dial.hello, dial.heard_at, dial.ends_at = message, now, NEVER
-            self._round_trip = dial.round_trip = min((now - dial.dialed_at) / 2, _ROUND_TRIP_MAX)
-            if self.cluster_id:
-                self._evaluate(dial, now)
+            dial.hello, dial.ends_at = message, NEVER
+            dial.is_relay = dial.is_simple or message.leader.node_id != message.node_id
+            dial.round_trip = min((now - dial.dialed_at) / 2, _ROUND_TRIP_MAX)
 
     def _jitter(self, seconds: float) -> float:
         return seconds * self._random.uniform(0.5, 1)
@@ -134,8 +145,7 @@ class LeaderFinder:
             self._leader, self._move_pause, self._simple_at = leader, _MOVE_PAUSE_MIN, NEVER
 
     def _start_round(self, now: float) -> None:
-        is_first = self._started_at == NEVER
-        self._started_at, self._round_at = min(self._started_at, now), now + _ROUND
+        is_first, self._round_at = not (self.dials or self._failures), now + _ROUND
         if not self.cluster_id:
             for endpoint in self._endpoints:
                 self._dial(endpoint, "endpoint", now)
@@ -183,40 +193,40 @@ class LeaderFinder:
             raise Unavailable("all endpoints now belong to another cluster, as after a restore; create a new client to "
                               f"use it ({self.describe_errors()})")
 
-    def _probe(self, replied: list[Link], now: float) -> float:
+    def _probe(self, now: float) -> None:
+        """Sets the cluster id once some endpoints have replied, and the others have had their time."""
+        replied = [dial for dial in self.dials.values() if dial.hello]
+        if not replied:
+            return
         heard = {dial.endpoint for dial in replied}
         # Clients with the same endpoints cannot find majorities in two clusters, so the rest matters less.
         grace = _PROBE_GRACE / 3 if 2 * len(heard) > len(self._endpoints) else _PROBE_GRACE
-        self._probe_ends_at = min(self._probe_ends_at, now + max(grace, now - max(dial.dialed_at for dial in replied)))
-        if now < self._probe_ends_at and any(dial.endpoint not in heard for dial in self.dials.values()):
-            return self._probe_ends_at
-        if conflict := _describe_conflict(replied):
-            raise Refused(conflict)
-        self.cluster_id = replied[0].hello.cluster_id
-        for dial in sorted(replied, key=lambda each: bool(each.hello.leader.node_id != each.hello.node_id)):
-            if not self.found:
-                self._evaluate(dial, now)
-        return now
-
-    def _evaluate(self, dial: Link, now: float) -> None:
-        hello, leader = dial.hello, _address_of(dial.hello.leader)
-        if hello.cluster_id != self.cluster_id:  # The dial began before the cluster id was known.
-            self._reject_foreign(dial, f"its cluster id is {hello.cluster_id}", now)
+        self._round_at = min(dial.heard_at + max(grace, dial.heard_at - dial.dialed_at) for dial in replied)
+        if now < self._round_at and any(dial.endpoint not in heard for dial in self.dials.values()):
             return
-        # A simple relay costs waiters their places in the queues, so a new leader gets its own chance first.
-        may_relay = self._started_at != NEVER and (leader == self._leader or not dial.is_simple)
-        self._follow(leader)
-        dial.is_relay = dial.is_simple or hello.leader.node_id != hello.node_id
-        if not dial.is_relay or (may_relay and leader and hello.features & dial.relay_feature):
-            self.found = self.dials.pop(dial.id)
-            self._move_at = now + self._jitter(self._move_pause)
-            self.stop()
-        elif leader:
-            if self._started_at != NEVER:  # Followers up to 0.3.0 relay only for simple clients.
+        if (count := len({dial.hello.cluster_id for dial in replied})) > 1:
+            members = "; ".join(sorted({f"cluster {dial.hello.cluster_id}: {dial.endpoint}" for dial in replied}))
+            raise Refused(f"the endpoints belong to {count} clusters, each of which would grant the same lock: {members}; "
+                          "give endpoints of one cluster only (if they should be one cluster, check whether a node was "
+                          "first started without --peers)")
+        self.cluster_id = replied[0].hello.cluster_id
+
+    def _choose(self, now: float) -> Link | None:
+        """Returns a dial whose hello shows that it is usable, if possible the leader's. It closes the unusable ones."""
+        for dial in sorted((each for each in self.dials.values() if each.hello), key=lambda each: each.is_relay):
+            leader = _address_of(dial.hello.leader)
+            # A simple relay costs waiters their places in the queues, so a new leader gets its own chance first.
+            may_relay = self.is_searching and leader and (leader == self._leader or not dial.is_simple)
+            self._follow(leader)
+            if not dial.is_relay or (may_relay and dial.hello.features & dial.relay_feature):
+                del self.dials[dial.id]
+                self._move_at = now + self._jitter(self._move_pause)
+                self.stop()
+                return dial
+            if leader and self.is_searching:  # Followers up to 0.3.0 relay only for simple clients.
                 self._simple_at = min(self._simple_at, now + _SIMPLE_AFTER + 4 * dial.round_trip)
-            self.on_failure(dial, f"redirects to the leader at {leader}", now)
-        else:
-            self.on_failure(dial, "the node knows no leader", now)
+            self.on_failure(dial, f"redirects to the leader at {leader}" if leader else "the node knows no leader", now)
+        return None
 
     def _reject_foreign(self, dial: Link, detail: str, now: float) -> None:
         error = f"this node belongs to another cluster, but the client expects {self.cluster_id} ({detail})"
@@ -235,16 +245,3 @@ def _address_of(node: Any) -> Endpoint | None:
     except ValueError:
         return None
     return address
-
-
-def _describe_conflict(links: list[Link]) -> str:
-    """Returns an error message if the nodes belong to several clusters, and an empty string otherwise."""
-    clusters: dict[int, list[str]] = {}
-    for endpoint, cluster_id in sorted({(link.endpoint, link.hello.cluster_id) for link in links}):
-        clusters.setdefault(cluster_id, []).append(str(endpoint))
-    if len(clusters) < 2:
-        return ""
-    members = "; ".join(f"cluster {cluster_id}: {', '.join(names)}" for cluster_id, names in clusters.items())
-    return (f"the endpoints belong to {len(clusters)} clusters, each of which would grant the same lock: {members}; "
-            "give endpoints of one cluster only (if they should be one cluster, check whether a node was first started "
-            "without --peers)")

@@ -39,7 +39,7 @@ class Link:
         self.hello: Any = None
         self.identity = LinkIdentity()
         self.is_accepted = False
-        self.round_trip = 0.0  # an estimate, from the time that the hello took
+        self.round_trip = 0.0  # an upper estimate, from the times that the hello and Status took
         self.checked_at = -NEVER  # when the node was last asked for its status
         self.decoder = wire.Decoder()
         self.pending: dict[int, Pending] = {}

@@ -38,7 +38,6 @@ class Machine:
         self._numbers = itertools.count()
         self._finder = LeaderFinder(config, Random(self._draw()), self.outputs)
         self._link: Link | None = None
-        self._is_searching = False
         self._sessions: list[Session] = []  # Only the last one can take new requests.
         self._calls: set[Call] = set()
         self._unsent_calls: OrderedDict[Call, None] = OrderedDict()
@@ -109,7 +108,6 @@ class Machine:
                     self._on_message(link, opcode, request_id, message, now)
                 elif link_id in self._finder.dials:
                     self._finder.on_message(link, opcode, message, now)
-                    self._adopt_found_link()
         except wire.ProtocolError as error:
             self.disconnected(link_id, str(error), now, is_misconfigured=True)
 
@@ -238,7 +236,7 @@ class Machine:
 
     def _on_acquire_timeout(self, acquire: Acquire, cause: str, now: float) -> None:
         session = self._session_of(acquire)
-        is_served = session is not None and session.is_attached and not self._is_searching
+        is_served = session is not None and session.is_attached and not self._finder.is_searching
         is_waiting = is_served and acquire.was_queued
         # Even a short wait gets the whole timeout for its first reply: the client may have to connect first.
         timeout_at = acquire.submitted_at + self._config.timeout
@@ -275,13 +273,6 @@ class Machine:
         self._finder.on_lost(link, error, now, leader)
         self._set_link(None)
 
-    def _adopt_found_link(self) -> None:
-        if found := self._finder.found:
-            self._finder.found = None
-            if self._is_searching and self._link and self._link.hello.leader == found.hello.leader:
-                self._slowdown = min(2 * self._slowdown, _SLOWDOWN_MAX)
-            self._set_link(found)
-
     def _maintain_link(self, now: float) -> float:
         """Searches for the leader if work is pending and there is no link, or the link's node is silent.
 
@@ -293,27 +284,30 @@ class Machine:
         if link:
             timeout = self._ping_timeout * self._slowdown + link.round_trip
             suspect_at = link.check_liveness(2 * timeout if link.is_relay else timeout, now)  # A relay has two hops.
-            if now < suspect_at and not (self._is_searching or link.is_relay):
+            if now < suspect_at and not (finder.is_searching or link.is_relay):
                 return suspect_at
         has_work = bool(self._calls) or any(not session.has_expired for session in self._sessions)
-        was_searching, self._is_searching = self._is_searching, has_work and now >= suspect_at
-        if not self._is_searching:
-            if was_searching:
-                finder.stop()
-            wake_at = suspect_at if now < suspect_at else NEVER
-            is_moving = link and link.is_relay and (has_work or finder.dials)
-            return min(wake_at, finder.move_to_leader(now)) if is_moving else wake_at
-        if link and not was_searching:
+        must_search = has_work and now >= suspect_at
+        wake_at = suspect_at if now < suspect_at else NEVER
+        if link and must_search and not finder.is_searching:
             finder.on_lost(link, "no response", now)
+        elif finder.is_searching and not must_search:
+            finder.stop()
+        if not (must_search or (link and link.is_relay and (has_work or finder.dials))):
+            return wake_at
         try:
-            wake_at = finder.search(now)
+            found = finder.search(now) if must_search else finder.move_to_leader(now)
         except LockdError as error:
             finder.stop()
             finder.back_off(now)
             self._fail_all(type(error), str(error))
             return now
-        self._adopt_found_link()
-        return wake_at
+        if not found:
+            return min(wake_at, finder.due_at())
+        if link and must_search and link.hello.leader == found.hello.leader:
+            self._slowdown = min(2 * self._slowdown, _SLOWDOWN_MAX)
+        self._set_link(found)
+        return now
 
     def _fail_all(self, kind: type[LockdError], cause: str) -> None:
         for call in list(self._calls):
@@ -426,6 +420,7 @@ class Machine:
             link.send(wire.STATUS, b"", now, self._on_status, link)
 
     def _on_status(self, link: Link, reply: Any, now: float) -> None:
+        link.round_trip = min(link.round_trip, now - link.checked_at)
         if isinstance(reply, pb.StatusReply):
             self._finder.on_members(reply.members)
             if not reply.leader_id:
