@@ -225,7 +225,7 @@ func (s *session) flushMutations(l *link) {
 			break
 		}
 		s.unsent.Remove(a.place)
-		a.request.WaitedForBy = namesIn(l.clusterID, a.outer)
+		a.request.WaitedForBy = namesIn(l.hello.ClusterId, a.outer)
 		m := &mutation{op: opAcquire, acquire: a, request: a.request}
 		a.request.Mutation = &m.head
 		w.add(s.id, m)

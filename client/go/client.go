@@ -128,7 +128,7 @@ func (c *Client) supervise() {
 		}
 		c.flush()
 		c.maintainLink()
-		if c.finder.isSearching {
+		if c.finder.isSearching() {
 			wait = clamp(c.finder.roundAt-c.clock(), 0, wait)
 		}
 		c.warnOfOutage()
@@ -186,17 +186,14 @@ func (c *Client) maintainLink() {
 		// A search outlasts its callers. Otherwise calls with short deadlines might never get a link.
 		f.stop()
 	case c.isLinkHealthy():
-		if f.isSearching {
-			f.stop()
-		}
 		if l.isSilent(c.silenceMax() / 3) {
 			l.testLiveness()
 		}
-		if !l.isLeader {
+		if !l.isLeader() {
 			f.moveToLeader(c.clock())
 		}
-	case hasWork || f.isSearching:
-		if l != nil && !f.isSearching {
+	case hasWork || f.isSearching():
+		if l != nil && !f.isSearching() {
 			f.onLost(l, "no response", l.leader, c.clock())
 		}
 		c.adopt(f.search(c.clock()))
@@ -206,21 +203,21 @@ func (c *Client) maintainLink() {
 // connect performs a dial of the finder in the background.
 func (c *Client) connect(ctx context.Context, d dial) {
 	go func() {
-		result := c.dialer.dial(ctx, d)
+		l, err := c.dialer.dial(ctx, d)
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		if ctx.Err() == nil {
-			c.adopt(c.finder.onResult(d, result, c.clock()), nil)
+			c.adopt(c.finder.onResult(d, l, err, c.clock()), nil)
 			notify(c.wake)
-		} else if result.link != nil {
-			result.link.socket.Close()
+		} else if l != nil {
+			l.socket.Close()
 		}
 	}()
 }
 
 func (c *Client) silenceMax() time.Duration {
 	timeout := clamp(c.config.outageMax()/6, 250*time.Millisecond, 500*time.Millisecond) * c.slowdown
-	if !c.link.isLeader { // A relay has two hops.
+	if !c.link.isLeader() { // A relay has two hops.
 		return 2 * timeout
 	}
 	return timeout
@@ -232,7 +229,7 @@ func (c *Client) isLinkHealthy() bool {
 
 // isReachable reports whether the client has a link that is not known to be silent.
 func (c *Client) isReachable() bool {
-	return c.link != nil && !c.finder.isSearching
+	return c.link != nil && !c.finder.isSearching()
 }
 
 func (c *Client) warnOfOutage() {
@@ -263,7 +260,7 @@ func (c *Client) adopt(found *link, err error) {
 			}
 		}
 	} else if found != nil {
-		if c.link != nil && !c.isLinkHealthy() && c.link.leaderID == found.leaderID && c.slowdown < slowdownMax {
+		if c.link != nil && !c.isLinkHealthy() && proto.Equal(c.link.hello.Leader, found.hello.Leader) && c.slowdown < slowdownMax {
 			c.slowdown *= 2
 		}
 		c.announce(nil)
@@ -358,6 +355,7 @@ func (c *Client) onReply(l *link, f frame) {
 }
 
 func (c *Client) onStatus(reply proto.Message) {
+	c.link.roundTrip = clamp(time.Since(c.link.membersAt), 0, c.link.roundTrip)
 	if status, ok := reply.(*pb.StatusReply); ok {
 		c.finder.learned = nil
 		for _, member := range status.Members {

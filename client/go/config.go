@@ -140,19 +140,12 @@ func setDefault[T comparable](field *T, value T) {
 	}
 }
 
-// appendNew appends the values that the list does not contain yet, except "".
-func appendNew(list []string, values ...string) []string {
-	for _, value := range values {
-		if value != "" && !contains(list, value) {
-			list = append(list, value)
-		}
+// appendNew appends the value unless it is "" or the list contains it.
+func appendNew(list []string, value string) []string {
+	if value == "" || contains(list, value) {
+		return list
 	}
-	return list
-}
-
-// rotated returns a copy of the list that begins at this index.
-func rotated(list []string, first int) []string {
-	return appendNew(appendNew(nil, list[first:]...), list[:first]...)
+	return append(list, value)
 }
 
 func contains(list []string, value string) bool {

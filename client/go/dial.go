@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"sort"
 	"time"
 
 	"lockd/internal/pb"
@@ -18,27 +19,24 @@ const (
 	featureMarks   = 2
 	featureDenials = 4
 	featureRelay   = 16
+	// A longer time comes from a slow node or a paused process, and not from the network.
+	roundTripMax = 600 * time.Millisecond
 )
 
-var (
-	errOtherCluster = errors.New("the node belongs to another cluster")
-	errNoResponse   = errors.New("no response")
-)
+var errOtherCluster = errors.New("the node belongs to another cluster")
+
+// A permanentError is the failure of a dial that a retry cannot fix.
+type permanentError struct{ error }
 
 // A dialer connects to nodes. Any goroutine may use it.
 type dialer struct {
 	config                 *Config
+	lookUp                 func(ctx context.Context, host string) ([]string, error) // DNS, except in tests
 	ca, certificate, token *credential
 }
 
-type dialResult struct {
-	link        *link
-	err         error
-	isPermanent bool // A retry cannot fix err.
-}
-
 func newDialer(config *Config) (d *dialer, err error) {
-	d = &dialer{config: config}
+	d = &dialer{config: config, lookUp: net.DefaultResolver.LookupHost}
 	if d.ca, err = newCredential(config, "CA file", parseCA, config.CAFile); err != nil {
 		return nil, err
 	}
@@ -53,20 +51,21 @@ func newDialer(config *Config) (d *dialer, err error) {
 type dial struct {
 	address   string
 	clusterID uint64 // 0 accepts any cluster
+	turn      int    // selects the first IP address to try
 	slot      string
 	limit     time.Duration
 }
 
 // dial connects to a node. Its certificate must have the host of the address. If only the cluster
 // has named that host, the host of any endpoint is accepted too.
-func (d *dialer) dial(ctx context.Context, to dial) dialResult {
+func (d *dialer) dial(ctx context.Context, to dial) (*link, error) {
 	ctx, cancel := context.WithTimeout(ctx, to.limit)
 	defer cancel()
-	result := d.dialAs(ctx, to, hostOf(to.address))
-	if host := d.otherHost(to.address, result.err); host != "" {
+	l, err := d.dialAs(ctx, to, hostOf(to.address))
+	if host := d.otherHost(to.address, err); host != "" {
 		return d.dialAs(ctx, to, host)
 	}
-	return result
+	return l, err
 }
 
 // otherHost returns the endpoint's host under which a rejected certificate may pass, or "".
@@ -91,44 +90,48 @@ func hostOf(address string) string {
 	return host
 }
 
+// connect opens a socket to the first IP address of the host that accepts it.
+func (d *dialer) connect(ctx context.Context, to dial) (socket net.Conn, err error) {
+	host, port, _ := net.SplitHostPort(to.address)
+	ips, err := d.lookUp(ctx, host)
+	sort.Strings(ips) // Name servers rotate them.
+	for i := 0; i < len(ips) && socket == nil; i++ {
+		socket, err = new(net.Dialer).DialContext(ctx, "tcp", net.JoinHostPort(ips[(to.turn+i)%len(ips)], port))
+	}
+	return socket, err
+}
+
 // dialAs connects to a node whose certificate has this host.
-func (d *dialer) dialAs(ctx context.Context, to dial, host string) dialResult {
-	address := to.address
-	used := identity{d.ca.choose(address), d.certificate.choose(address), d.token.choose(address)}
-	socket, err := new(net.Dialer).DialContext(ctx, "tcp", address)
-	if timeout := net.Error(nil); errors.As(err, &timeout) && timeout.Timeout() {
-		return dialResult{err: errNoResponse}
-	} else if err != nil {
-		return dialResult{err: err}
+func (d *dialer) dialAs(ctx context.Context, to dial, host string) (*link, error) {
+	used := identity{d.ca.choose(to.address), d.certificate.choose(to.address), d.token.choose(to.address)}
+	socket, err := d.connect(ctx, to)
+	if err != nil {
+		return nil, err
 	}
-	l := &link{address: address, identity: used, socket: socket, stream: socket}
-	done := make(chan dialResult, 1)
-	go func() {
-		isPermanent, err := d.greet(l, to, host)
-		done <- dialResult{l, err, isPermanent}
-	}()
-	result := dialResult{err: errNoResponse}
+	l, done := &link{address: to.address, identity: used, socket: socket, stream: socket}, make(chan error, 1)
+	go func() { done <- d.greet(l, to, host) }()
 	select {
-	case result = <-done:
+	case err = <-done:
 	case <-ctx.Done():
+		err = ctx.Err()
 	}
-	if result.err != nil {
+	if err != nil {
 		socket.Close()
-		result.link = nil
+		return nil, err
 	}
-	return result
+	return l, nil
 }
 
 // greet performs the TLS handshake and exchanges the hellos.
-func (d *dialer) greet(l *link, to dial, host string) (isPermanent bool, err error) {
+func (d *dialer) greet(l *link, to dial, host string) error {
 	if config := l.identity.tlsConfig(d.config.TLS, host); config != nil {
 		secure := tls.Client(l.socket, config)
 		if err := secure.Handshake(); errors.As(err, new(tls.RecordHeaderError)) {
-			return true, errors.New("the node does not use TLS")
-		} else if d.otherHost(l.address, err) != "" {
-			return false, err
+			return permanentError{errors.New("the node does not use TLS")}
+		} else if isBroken(err) || d.otherHost(l.address, err) != "" {
+			return err
 		} else if err != nil {
-			return !isBroken(err) && blame(l.identity.ca, l.address, err), err
+			return blame(l.identity.ca, l.address, err)
 		}
 		l.stream = secure
 	}
@@ -147,41 +150,37 @@ func (d *dialer) greet(l *link, to dial, host string) (isPermanent bool, err err
 	}
 	switch {
 	case err == nil:
-		// A longer time comes from a slow node or a paused process, and not from the network.
-		l.roundTrip = clamp(time.Since(sent), 0, 600*time.Millisecond)
+		l.roundTrip = clamp(time.Since(sent), 0, roundTripMax)
 		return l.onHello(reply)
 	case errors.Is(err, errProtocol):
-		return true, err
+		return permanentError{err}
 	case !isBroken(err): // In TLS 1.3, a node checks the client's certificate after the handshake.
-		return blame(l.identity.certificate, l.address, err), err
+		return blame(l.identity.certificate, l.address, err)
 	case !errors.Is(err, net.ErrClosed): // A proxy can lose the node's TLS alert.
 		l.identity.certificate.refuse(l.address, nil)
 	}
-	return false, err
+	return err
 }
 
-func (l *link) onHello(reply frame) (isPermanent bool, err error) {
-	if reason, ok := reply.message.(*pb.Reason); ok {
-		if reason.Code == pb.ErrorCode_ERROR_CODE_WRONG_CLUSTER {
-			return false, fmt.Errorf("%w (%s)", errOtherCluster, reason.Message)
-		}
-		return reason.Code == pb.ErrorCode_ERROR_CODE_PROTOCOL, errors.New(string(reason.Message))
-	}
+func (l *link) onHello(reply frame) error {
+	reason, _ := reply.message.(*pb.Reason)
 	hello, _ := reply.message.(*pb.ServerHello)
-	if hello.GetMagic() != magic || hello.GetVersion() != 1 {
-		return true, errors.New("this is not the client port of a lockd node")
+	switch {
+	case reason.GetCode() == pb.ErrorCode_ERROR_CODE_WRONG_CLUSTER:
+		return fmt.Errorf("%w (%s)", errOtherCluster, reason.Message)
+	case reason.GetCode() == pb.ErrorCode_ERROR_CODE_PROTOCOL:
+		return permanentError{errors.New(string(reason.Message))}
+	case reason != nil:
+		return errors.New(string(reason.Message))
+	case hello.GetMagic() != magic || hello.GetVersion() != 1:
+		return permanentError{errors.New("this is not the client port of a lockd node")}
+	case hello.ClusterId == 0:
+		return errors.New("the cluster has not formed yet")
 	}
-	if hello.ClusterId == 0 {
-		return false, errors.New("the cluster has not formed yet")
-	}
-	l.clusterID = hello.ClusterId
-	l.leaderID = hello.Leader.GetNodeId()
-	l.isLeader = l.leaderID == hello.NodeId
-	l.canRelay = hello.Features&featureRelay != 0
-	if !l.isLeader {
+	if l.hello = hello; !l.isLeader() {
 		l.leader = addressOf(hello.Leader)
 	}
-	return false, nil
+	return nil
 }
 
 // addressOf returns the address in a pb.LeaderHint or pb.MemberRecord, or "" if it has none.
@@ -189,11 +188,13 @@ func addressOf(node interface{ GetClientAddress() []byte }) string {
 	return parseAddress(string(node.GetClientAddress()))
 }
 
-// blame records that a credential has failed, and reports whether there is no other one to try.
-func blame(v *version, address string, reason error) bool {
+// blame records that a credential has failed. The error is permanent if there is no other one to try.
+func blame(v *version, address string, reason error) error {
 	v.refuse(address, reason)
-	_, hasOther := v.status()
-	return !hasOther
+	if _, hasOther := v.status(); hasOther {
+		return reason
+	}
+	return permanentError{reason}
 }
 
 // isBroken reports whether err comes from the connection, and not from TLS.

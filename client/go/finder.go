@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand"
+	"os"
 	"sort"
 	"strings"
 	"time"
@@ -33,29 +34,34 @@ type finder struct {
 	endpoints, learned []string          // The first address of each is dialed next.
 	leader             string            // as a node has last named it
 	errors             map[string]string // by address, since a leader last served a request
+	turns              map[string]int    // by address; see dial.turn
 	hasWarned          bool
 
 	backoff, roundTrip, movePause, moveAt time.Duration
 
 	// stop resets these fields.
-	ctx         context.Context
-	cancel      context.CancelFunc
-	isSearching bool
-	hint        string                // until it is dialed
-	dials       map[string]string     // the address in each slot that is taken
-	failures    map[string]dialResult // by address
-	probed      []*link
+	ctx      context.Context
+	cancel   context.CancelFunc
+	hint     string            // until it is dialed
+	dials    map[string]string // the address in each slot that is taken
+	failures map[string]error  // by address
+	probed   []*link
 
 	startedAt, roundAt, probeEndsAt time.Duration
 }
 
 func newFinder(config *Config, connect func(context.Context, dial)) finder {
 	f := finder{config: config, connect: connect, random: rand.New(rand.NewSource(time.Now().UnixNano())),
-		backoff: backoffMin, movePause: movePauseMin, errors: map[string]string{}, cancel: func() {}}
-	f.endpoints = rotated(config.Endpoints, f.random.Intn(len(config.Endpoints)))
+		backoff: backoffMin, movePause: movePauseMin, errors: map[string]string{}, turns: map[string]int{}, cancel: func() {}}
+	for _, i := range f.random.Perm(len(config.Endpoints)) { // Clients spread over the endpoints and their IP addresses.
+		f.endpoints = append(f.endpoints, config.Endpoints[i])
+		f.turns[config.Endpoints[i]] = f.random.Intn(1 << 16)
+	}
 	f.stop()
 	return f
 }
+
+func (f *finder) isSearching() bool { return f.startedAt != never }
 
 func (f *finder) describeErrors() string {
 	var lines []string
@@ -72,17 +78,15 @@ func (f *finder) describeErrors() string {
 // search starts the dials that are due. It returns an error if waiting cannot help, and a link if
 // the probe has found one.
 func (f *finder) search(now time.Duration) (*link, error) {
-	f.isSearching = true
-	if err := f.checkFailures(); err != nil {
-		return nil, err
-	}
+	f.startedAt = clamp(now, 0, f.startedAt)
 	if len(f.probed) > 0 {
 		return f.probe(now)
 	}
-	if f.roundAt == never || now >= f.roundAt {
+	err := f.checkFailures()
+	if err == nil && (f.roundAt == never || now >= f.roundAt) {
 		f.startRound(now)
 	}
-	return nil, nil
+	return nil, err
 }
 
 // moveToLeader dials the leader now and then while a follower relays.
@@ -100,8 +104,8 @@ func (f *finder) stop() {
 		l.socket.Close()
 	}
 	f.ctx, f.cancel = context.WithCancel(context.Background())
-	f.isSearching, f.hint, f.probed = false, "", nil
-	f.dials, f.failures = map[string]string{}, map[string]dialResult{}
+	f.hint, f.probed = "", nil
+	f.dials, f.failures = map[string]string{}, map[string]error{}
 	f.startedAt, f.roundAt, f.probeEndsAt = never, never, never
 }
 
@@ -122,37 +126,40 @@ func (f *finder) onProgress() {
 
 // onLost handles the end or the silence of a link that was found. hint may be empty.
 func (f *finder) onLost(l *link, reason, hint string, now time.Duration) {
-	f.errors[l.address] = reason
+	if !f.isSearching() {
+		f.stop() // ends a move
+	}
+	f.errors[l.address], f.roundTrip = reason, l.roundTrip
 	f.follow(hint)
 	f.backOff(now)
 }
 
 // onResult returns the link of a dial if the client should use it.
-func (f *finder) onResult(d dial, r dialResult, now time.Duration) *link {
+func (f *finder) onResult(d dial, l *link, err error, now time.Duration) *link {
 	delete(f.dials, d.slot)
 	switch {
-	case r.err == errNoResponse:
-		if _, hasFailed := f.failures[d.address]; !hasFailed { // An earlier error explains more.
-			f.errors[d.address], f.failures[d.address] = r.err.Error(), r
+	case os.IsTimeout(err):
+		if f.failures[d.address] == nil { // An earlier error explains more.
+			f.errors[d.address], f.failures[d.address] = "no response", err
 		}
 		f.roundAt = now
-	case r.err != nil:
-		f.onFailure(d.address, r, now)
+	case err != nil:
+		f.onFailure(d.address, err, now)
 	case f.clusterID == 0:
-		f.probed = append(f.probed, r.link)
-		f.probeEndsAt = clamp(now+clamp(3*r.link.roundTrip, probeGrace, never), 0, f.probeEndsAt)
+		f.probed = append(f.probed, l)
+		f.probeEndsAt = clamp(now+clamp(3*l.roundTrip, probeGrace, never), 0, f.probeEndsAt)
 	default:
-		return f.evaluate(r.link, now)
+		return f.evaluate(l, now)
 	}
 	return nil
 }
 
-func (f *finder) onFailure(address string, r dialResult, now time.Duration) {
-	if errors.Is(r.err, errOtherCluster) && !f.hasWarned {
+func (f *finder) onFailure(address string, err error, now time.Duration) {
+	if errors.Is(err, errOtherCluster) && !f.hasWarned {
 		f.hasWarned = true
-		f.config.warn("skipping %s: %v; check the endpoints and the nodes' --client-advertise", address, r.err)
+		f.config.warn("skipping %s: %v; check the endpoints and the nodes' --client-advertise", address, err)
 	}
-	f.errors[address], f.failures[address] = describeNetworkError(r.err), r
+	f.errors[address], f.failures[address] = describeNetworkError(err), err
 	f.backOff(now)
 }
 
@@ -178,8 +185,8 @@ func (f *finder) follow(leader string) {
 }
 
 func (f *finder) startRound(now time.Duration) {
-	isFirst := f.startedAt == never
-	f.startedAt, f.roundAt = clamp(now, 0, f.startedAt), now+round
+	isFirst := len(f.dials) == 0 && len(f.failures) == 0
+	f.roundAt = now + round
 	if f.clusterID == 0 {
 		for _, address := range f.endpoints {
 			f.dial(address, "endpoint", now)
@@ -189,14 +196,14 @@ func (f *finder) startRound(now time.Duration) {
 	if isFirst && f.hint != "" { // A near relay that does not work must not hide a distant leader.
 		f.roundAt += f.backoff
 	} else if f.dial(f.endpoints[0], "endpoint", now) {
-		f.endpoints = rotated(f.endpoints, 1)
+		f.endpoints = append(f.endpoints[1:], f.endpoints[0])
 	}
 	if f.hint != "" {
 		if f.dial(f.hint, "learned", now) {
 			f.hint = ""
 		}
 	} else if !isFirst && len(f.learned) > 0 && f.dial(f.learned[0], "learned", now) {
-		f.learned = rotated(f.learned, 1)
+		f.learned = append(f.learned[1:], f.learned[0])
 	}
 }
 
@@ -212,7 +219,8 @@ func (f *finder) dial(address, shortSlot string, now time.Duration) bool {
 		}
 		if f.dials[slot] == "" {
 			f.dials[slot] = address
-			f.connect(f.ctx, dial{address, f.clusterID, slot, limit + 3*f.roundTrip})
+			f.turns[address]++
+			f.connect(f.ctx, dial{address, f.clusterID, f.turns[address], slot, limit + 3*f.roundTrip})
 			return true
 		}
 	}
@@ -222,12 +230,11 @@ func (f *finder) dial(address, shortSlot string, now time.Duration) bool {
 func (f *finder) checkFailures() error {
 	isMisconfigured, isReplaced := f.clusterID == 0, true
 	for _, address := range f.endpoints {
-		isMisconfigured = isMisconfigured && f.failures[address].isPermanent
-		isReplaced = isReplaced && errors.Is(f.failures[address].err, errOtherCluster)
+		isMisconfigured = isMisconfigured && errors.As(f.failures[address], new(permanentError))
+		isReplaced = isReplaced && errors.Is(f.failures[address], errOtherCluster)
 	}
 	for _, address := range f.learned {
-		_, hasFailed := f.failures[address]
-		isReplaced = isReplaced && hasFailed
+		isReplaced = isReplaced && f.failures[address] != nil
 	}
 	if isMisconfigured {
 		return fail(ErrUnavailable, "cannot connect with these settings: %s", f.describeErrors())
@@ -241,9 +248,9 @@ func (f *finder) checkFailures() error {
 func (f *finder) probe(now time.Duration) (found *link, err error) {
 	probed, first, isHeard := f.probed, f.probed[0], map[string]bool{}
 	for _, l := range probed {
-		if isHeard[l.address] = true; l.clusterID != first.clusterID {
-			return nil, fail(ErrInvalid, "%s belongs to cluster %d and %s to cluster %d, and each would grant "+
-				"the same lock; give endpoints of one cluster only", first.address, first.clusterID, l.address, l.clusterID)
+		if isHeard[l.address] = true; l.hello.ClusterId != first.hello.ClusterId {
+			return nil, fail(ErrInvalid, "%s belongs to cluster %d and %s to cluster %d, and each would grant the same lock; "+
+				"give endpoints of one cluster only", first.address, first.hello.ClusterId, l.address, l.hello.ClusterId)
 		}
 	}
 	for _, address := range f.dials {
@@ -252,8 +259,8 @@ func (f *finder) probe(now time.Duration) (found *link, err error) {
 			return nil, nil
 		}
 	}
-	f.clusterID = first.clusterID
-	sort.SliceStable(probed, func(i, j int) bool { return probed[i].isLeader && !probed[j].isLeader })
+	f.clusterID = first.hello.ClusterId
+	sort.SliceStable(probed, func(i, j int) bool { return probed[i].isLeader() && !probed[j].isLeader() })
 	for len(f.probed) > 0 { // If a link is found, stop closes the rest.
 		f.probed, first = f.probed[1:], f.probed[0]
 		found = f.evaluate(first, now)
@@ -264,16 +271,16 @@ func (f *finder) probe(now time.Duration) (found *link, err error) {
 // evaluate returns the link if the client should use it, and otherwise closes it.
 func (f *finder) evaluate(l *link, now time.Duration) *link {
 	err := errors.New("the node knows no leader")
-	if l.clusterID != f.clusterID { // The dial began before the cluster id was known.
-		err = fmt.Errorf("%w (%d instead of %d)", errOtherCluster, l.clusterID, f.clusterID)
-	} else if f.follow(l.leader); l.isLeader || (f.isSearching && l.canRelay && l.leader != "") {
-		f.roundTrip, f.moveAt = l.roundTrip, now+f.jitter(f.movePause)
+	if l.hello.ClusterId != f.clusterID { // The dial began before the cluster id was known.
+		err = fmt.Errorf("%w (%d instead of %d)", errOtherCluster, l.hello.ClusterId, f.clusterID)
+	} else if f.follow(l.leader); l.isLeader() || (f.isSearching() && l.leader != "" && l.hello.Features&featureRelay != 0) {
+		f.moveAt = now + f.jitter(f.movePause)
 		f.stop()
 		return l
 	} else if l.leader != "" {
 		err = fmt.Errorf("redirects to the leader at %s", l.leader)
 	}
 	l.socket.Close()
-	f.onFailure(l.address, dialResult{err: err}, now)
+	f.onFailure(l.address, err, now)
 	return nil
 }

@@ -48,6 +48,14 @@ func TestRelayServesUntilTheLeaderIsReachable(t *testing.T) {
 	received[*pb.ReleaseRequest](t, leader, 1)
 }
 
+func leaderLink() *link {
+	return &link{hello: &pb.ServerHello{ClusterId: 5, NodeId: 1, Leader: &pb.LeaderHint{NodeId: 1}}}
+}
+
+func relayLink(leader string) *link {
+	return &link{hello: follower(leader, featureRelay)(&pb.ClientHello{Features: featureRelay}).(*pb.ServerHello), leader: leader}
+}
+
 // A network plays the dials of a finder in simulated time.
 type network struct {
 	finder
@@ -63,17 +71,18 @@ type openDial struct {
 	dial
 	ctx    context.Context
 	endsAt time.Duration
-	result dialResult
+	link   *link
+	err    error
 }
 
 func newNetwork(reach func(string) *link, endpoints ...string) *network {
 	n := &network{reach: reach, helloTime: time.Millisecond}
 	n.finder = newFinder(&Config{Endpoints: endpoints}, func(ctx context.Context, d dial) {
-		open := openDial{d, ctx, n.now + d.limit, dialResult{err: errNoResponse}}
+		open := openDial{d, ctx, n.now + d.limit, nil, context.DeadlineExceeded}
 		if l := n.reach(d.address); l != nil && n.helloTime < d.limit {
-			l.address, l.clusterID, l.roundTrip = d.address, 5, n.helloTime/3
+			l.address, l.roundTrip = d.address, n.helloTime/3
 			l.socket, _ = net.Pipe()
-			open.endsAt, open.result = n.now+n.helloTime, dialResult{link: l}
+			open.endsAt, open.link, open.err = n.now+n.helloTime, l, nil
 		}
 		n.open, n.dialed = append(n.open, open), append(n.dialed, d.address)
 	})
@@ -87,7 +96,7 @@ func (n *network) run(limit time.Duration, step func() *link) (found *link) {
 		n.open = nil
 		for _, d := range open {
 			if d.ctx.Err() == nil && n.now >= d.endsAt {
-				found = n.onResult(d.dial, d.result, n.now)
+				found = n.onResult(d.dial, d.link, d.err, n.now)
 			} else if d.ctx.Err() == nil {
 				n.open = append(n.open, d)
 			}
@@ -123,7 +132,7 @@ func balancer(frozen int) func(string) *link {
 		} else if frozen--; frozen >= 0 {
 			return nil
 		}
-		return &link{canRelay: true, leader: "hidden"}
+		return relayLink("hidden")
 	}
 }
 
@@ -133,7 +142,7 @@ func TestFirstContactRedialsASilentEndpoint(t *testing.T) {
 
 func TestFirstContactPrefersTheLeaderAndHardlyWaitsForAFrozenNode(t *testing.T) {
 	for i := 0; i < 20; i++ { // The order of the endpoints is random.
-		nodes := map[string]*link{"relay": {canRelay: true, leader: "leader"}, "leader": {isLeader: true}}
+		nodes := map[string]*link{"relay": relayLink("leader"), "leader": leaderLink()}
 		n := newNetwork(func(address string) *link { return nodes[address] }, "frozen", "relay", "leader")
 		if n.find(t, 250*time.Millisecond) != nodes["leader"] || len(n.dialed) != 3 {
 			t.Fatal("the client does not use the probe's connection to the leader:", n.dialed)
@@ -158,7 +167,7 @@ func TestHeadStartOfAHintGrowsWithTheBackoff(t *testing.T) {
 		relay := n.find(t, 2*time.Second)
 		n.onLost(relay, "reset", relay.leader, n.now)
 	}
-	n.helloTime, n.reach = 600*time.Millisecond, func(string) *link { return &link{isLeader: true} }
+	n.helloTime, n.reach = 600*time.Millisecond, func(string) *link { return leaderLink() }
 	n.dialed = nil
 	if n.find(t, 2*time.Second); len(n.dialed) != 1 {
 		t.Error("a near relay that does not work would hide the leader:", n.dialed)
@@ -175,13 +184,13 @@ func TestBusyNodeMayTakeSecondsForAHello(t *testing.T) {
 func TestDistantClientPassesFrozenNodesBehindABalancer(t *testing.T) {
 	n := newNetwork(balancer(0), "balancer")
 	n.helloTime = 1500 * time.Millisecond
-	n.find(t, 1600*time.Millisecond)
+	n.onLost(n.find(t, 1600*time.Millisecond), "reset", "", n.now)
 	n.reach = balancer(2)
 	n.find(t, 2100*time.Millisecond)
 }
 
 func TestRelayedClientMovesOnlyToTheLeaderAndTriesEverMoreRarely(t *testing.T) {
-	n := newNetwork(func(string) *link { return &link{canRelay: true, leader: "leader"} }, "relay")
+	n := newNetwork(func(string) *link { return relayLink("leader") }, "relay")
 	n.find(t, time.Second)
 	move := func() *link {
 		n.moveToLeader(n.now)
@@ -190,7 +199,7 @@ func TestRelayedClientMovesOnlyToTheLeaderAndTriesEverMoreRarely(t *testing.T) {
 	if found := n.run(2*time.Minute, move); found != nil || len(n.dialed) < 1+7 || len(n.dialed) > 1+13 {
 		t.Error("the client has found", found, "after dials to", n.dialed)
 	}
-	n.reach = func(string) *link { return &link{isLeader: true} }
+	n.reach = func(string) *link { return leaderLink() }
 	if n.run(movePauseMax+time.Second, move) == nil {
 		t.Error("the client does not move")
 	}
@@ -210,6 +219,38 @@ func TestHolderPassesFrozenNodesBehindABalancer(t *testing.T) {
 			t.Fatal("a hello does not ask for a relay")
 		}
 	}
+}
+
+func TestFrozenAddressOfANameDoesNotHideTheOthers(t *testing.T) {
+	t.Parallel()
+	for _, ips := range [][]string{{"127.0.0.1", "127.0.0.2"}, {"127.0.0.2", "127.0.0.1"}} {
+		_, port, _ := net.SplitHostPort(freeAddress(t))
+		for i, script := range []script{always[*pb.ClientHello](silence), usual} {
+			listener, err := net.Listen("tcp", net.JoinHostPort(ips[i], port))
+			expect(t, err)
+			newFakeNodeAt(t, listener, script)
+		}
+		client, first, second := newClient(t, Config{Endpoints: []string{"nodes.test:" + port}}), ips[0], ips[1]
+		client.dialer.lookUp = func(context.Context, string) ([]string, error) { return []string{first, second}, nil }
+		hold(t, client, "a")
+	}
+}
+
+func TestOneSlowHelloDoesNotSlowDownTheNextSearch(t *testing.T) {
+	t.Parallel()
+	client := newFakeNode(t, func(request proto.Message) proto.Message {
+		if _, isHello := request.(*pb.ClientHello); isHello {
+			time.Sleep(roundTripMax)
+		}
+		return nil
+	}).client
+	hold(t, client, "a")
+	await(t, "the estimate of the round trip falls", func() bool {
+		client.mu.Lock()
+		defer client.mu.Unlock()
+		client.link.membersAt = time.Time{} // On a busy machine, one Status can be slow too.
+		return client.link.roundTrip < roundTripMax
+	})
 }
 
 func TestHolderFindsTheMembersIfItsOnlyEndpointFreezes(t *testing.T) {
@@ -305,7 +346,7 @@ func TestAdvertisedAddressMayHaveTheCertificateOfAnEndpoint(t *testing.T) {
 
 	expectRefusal := func(client *Client, address, text string) {
 		await(t, "the dial fails with: "+text, func() bool {
-			return strings.Contains(fmt.Sprint(client.dialer.dial(background, dial{address: address, limit: testTimeout}).err), text)
+			return strings.Contains(fmt.Sprint(errorOf(client.dialer.dial(background, dial{address: address, limit: testTimeout}))), text)
 		})
 	}
 	expectRefusal(client, listen("127.0.0.2:0", newCertificates(t), usual), "unknown authority")

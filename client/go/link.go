@@ -17,11 +17,8 @@ type link struct {
 	socket    net.Conn // closed instead of stream, because closing a TLS connection can block
 	stream    net.Conn
 	reader    frameReader
-	roundTrip time.Duration // an estimate
-	clusterID uint64
-	isLeader  bool
-	canRelay  bool
-	leaderID  uint64 // 0 if the node knows no leader
+	roundTrip time.Duration // an upper estimate, from the times that the hello and Status took
+	hello     *pb.ServerHello
 	leader    string // the address that a follower has named, or ""
 
 	// Client.mu guards these fields.
@@ -44,6 +41,8 @@ type request struct {
 	op      opcode
 	onReply func(proto.Message)
 }
+
+func (l *link) isLeader() bool { return l.hello.Leader.GetNodeId() == l.hello.NodeId }
 
 func (l *link) send(op opcode, message proto.Message, onReply func(proto.Message)) {
 	for isUsed := true; isUsed; {
@@ -129,7 +128,7 @@ func (c *Client) readLoop(l *link) {
 		if err != nil {
 			c.disconnect(l, describeNetworkError(err), l.leader)
 		}
-		if c.finder.isSearching && c.isLinkHealthy() { // The node was only slow.
+		if c.finder.isSearching() && c.isLinkHealthy() { // The node was only slow.
 			c.finder.stop()
 		}
 		c.flush()

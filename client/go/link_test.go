@@ -102,7 +102,7 @@ func TestReplyOfASlowLeaderEndsTheSearch(t *testing.T) {
 	hold(t, client, "a")
 	client.mu.Lock()
 	defer client.mu.Unlock()
-	if client.finder.isSearching && client.isLinkHealthy() {
+	if client.finder.isSearching() && client.isLinkHealthy() {
 		t.Error("the search continues")
 	}
 }
