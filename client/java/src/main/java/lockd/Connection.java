@@ -7,16 +7,14 @@ import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.net.Proxy;
 import java.net.Socket;
-import java.net.UnknownHostException;
 import java.security.GeneralSecurityException;
 import java.security.cert.CertificateException;
 import java.security.cert.X509Certificate;
-import java.util.ArrayList;
 import java.util.Collection;
-import java.util.Collections;
 import java.util.List;
 import java.util.concurrent.locks.LockSupport;
 import java.util.concurrent.locks.ReentrantLock;
+import java.util.function.Consumer;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.SSLException;
 import javax.net.ssl.SSLParameters;
@@ -28,36 +26,12 @@ import javax.net.ssl.SSLSocket;
  * only in {@link #tryWrite}, so they never block on it, and interrupting them cannot close it.
  */
 final class Connection {
-  private static final int CONNECT_TIMEOUT_MS = 2000;
   private static final int DIRECT_BYTES_MAX = 2048; // fits into the smallest send buffer, even with TLS
   private static final int DNS_NAME = 2; // a type of subject alternative name
 
-  /** Called on the connection's threads, possibly after {@link #close}. */
-  interface Listener {
-    void onFrames(List<Frame> frames);
-
-    void onFailure(Exception error);
-  }
-
-  /** The IP addresses of an endpoint. If DNS fails, the last known ones are used. */
-  static final class Addresses {
-    private volatile List<InetAddress> known;
-
-    List<InetAddress> lookUp(String host) throws UnknownHostException {
-      try {
-        known = List.of(InetAddress.getAllByName(host));
-      } catch (UnknownHostException e) {
-        if (known == null) throw e;
-      }
-      List<InetAddress> addresses = new ArrayList<>(known);
-      Collections.shuffle(addresses); // One name may stand for several nodes, and the first may be frozen.
-      return addresses;
-    }
-  }
-
-  private final Listener listener;
   private final ByteArrayOutputStream unsent = new ByteArrayOutputStream();
   private final ReentrantLock writeMutex = new ReentrantLock();
+  private volatile Consumer<Exception> onFailure;
   private volatile OutputStream out;
   private volatile boolean isIdle;
   private volatile boolean isClosed;
@@ -66,23 +40,21 @@ final class Connection {
   /** Set once the TCP connection exists. */
   volatile Credentials.Choice credentials;
 
-  Connection(Listener listener) {
-    this.listener = listener;
-  }
-
-  /** Connects, and sends the hello. */
-  void start(LeaderFinder.Address address, Settings settings, int refusals, long clusterId) {
+  /** Connects, and sends the hello. The callbacks run on the connection's threads, possibly after {@link #close}. */
+  void start(Link dial, Settings settings, long clusterId, Consumer<List<Frame>> onFrames,
+      Consumer<Exception> onFailure) {
+    this.onFailure = onFailure;
     Threads.NEW.execute(() -> {
       try {
-        Credentials.Choice choice = settings.credentials().choose(refusals);
-        Socket stream = open(address, settings.certifiedHosts(address.endpoint), choice);
+        Credentials.Choice choice = settings.credentials().choose(dial.refusals);
+        Socket stream = open(dial.address, settings.certifiedHosts(dial.address.endpoint), choice);
         out = stream.getOutputStream();
         out.write(Frame.encode(Frame.HELLO, 0, Requests.hello(clusterId, choice.token())));
         Threads.NEW.execute(this::runWriter);
         Frame.Reader reader = new Frame.Reader(stream.getInputStream());
-        while (!isClosed) listener.onFrames(reader.read());
+        while (!isClosed) onFrames.accept(reader.read());
       } catch (IOException | GeneralSecurityException | RuntimeException e) {
-        listener.onFailure(e);
+        onFailure.accept(e);
       } finally {
         close();
       }
@@ -142,7 +114,7 @@ final class Connection {
       isIdle = false;
       out.write(batch);
     } catch (IOException e) {
-      listener.onFailure(e);
+      onFailure.accept(e);
     } catch (Error e) { // The batch may be lost, and only a new connection repeats it.
       close();
       throw e;
@@ -162,9 +134,10 @@ final class Connection {
   /** A handshake verifies one host, so each further host that the certificate may have takes another connection. */
   private Socket open(LeaderFinder.Address address, List<String> hosts, Credentials.Choice choice)
       throws IOException, GeneralSecurityException {
+    List<InetAddress> ips = address.lookUp();
     SSLException first = null;
     for (String host : hosts) {
-      connect(address.resolved.lookUp(address.endpoint.host()), address.endpoint.port());
+      connect(ips, address.endpoint.port());
       credentials = choice;
       try {
         return choice.tls() == null ? socket : secure(choice.tls(), new Endpoint(host, address.endpoint.port()));
@@ -184,7 +157,7 @@ final class Connection {
       if (isClosed) break;
       try {
         socket.setTcpNoDelay(true);
-        socket.connect(new InetSocketAddress(address, port), CONNECT_TIMEOUT_MS);
+        socket.connect(new InetSocketAddress(address, port)); // The finder closes a dial that takes too long.
         return;
       } catch (IOException e) {
         socket.close();

@@ -29,7 +29,6 @@ final class Engine {
   private static final long REOPEN_PAUSE = 50 * MILLISECOND;
   private static final long IDLE_MAX = 10 * SECOND;
   private static final long WARNING_INTERVAL = 60 * SECOND;
-  private static final long MEMBERS_AGE_MAX = 60 * SECOND;
   private static final int SLOWDOWN_MAX = 8;
 
   final Settings settings;
@@ -56,7 +55,7 @@ final class Engine {
 
   Engine(Settings settings) {
     this.settings = settings;
-    finder = new LeaderFinder(settings.endpoints(), address -> new Link(this, address, now).dial());
+    finder = new LeaderFinder(settings.endpoints(), this::connect);
   }
 
   void submit(Waiter waiter) {
@@ -149,7 +148,11 @@ final class Engine {
     if (current != null) current.connection.write();
   }
 
-  void onFrames(Link from, List<Frame> frames) {
+  private void connect(Link dial) {
+    dial.connection.start(dial, settings, finder.clusterId, frames -> onFrames(dial, frames), e -> onFailure(dial, e));
+  }
+
+  private void onFrames(Link from, List<Frame> frames) {
     update(() -> {
       try {
         for (Frame frame : frames) {
@@ -168,7 +171,7 @@ final class Engine {
     });
   }
 
-  void onFailure(Link from, Exception error) {
+  private void onFailure(Link from, Exception error) {
     String message = error.getMessage() == null ? error.toString() : error.getMessage();
     update(() -> {
       if (from == link) {
@@ -312,7 +315,7 @@ final class Engine {
   }
 
   private void expire(Waiter waiter, Session session) {
-    boolean isQueued = waiter.wasQueued && session.isAttached && !finder.isSearching;
+    boolean isQueued = waiter.wasQueued && session.isAttached && !finder.isSearching();
     // Even a short wait gets the whole timeout for its first reply, because the client may have to connect first.
     long timeoutAt = waiter.submittedAt + settings.timeout();
     if (now >= waiter.waitUntil + REPLY_SLACK && (waiter.wasQueued || now >= timeoutAt)) {
@@ -370,24 +373,16 @@ final class Engine {
     long timeout = Math.min(Math.max(settings.outageMax() / 6, 250 * MILLISECOND), 500 * MILLISECOND) * slowdown;
     if (link != null && !link.hello.isLeader()) timeout *= 2; // A relay has two hops.
     boolean isHealthy = link != null && now < link.silentSince() + timeout + link.roundTrip;
-    if (finder.isSearching && (isHealthy || !hasWork())) finder.stop();
-    if (isHealthy) {
-      if (now >= link.silentSince() + timeout / 3) link.testLiveness(now);
-      Link found = link.hello.isLeader() ? null : finder.moveToLeader(now);
-      if (found != null) setLink(found);
-    } else if (hasWork()) {
-      search();
-    }
-  }
-
-  private void search() {
-    if (link != null && !finder.isSearching) finder.onLost(link, "no response", link.relayedTo(), now);
+    boolean mustSearch = !isHealthy && hasWork();
+    if (isHealthy && now >= link.silentSince() + timeout / 3) link.testLiveness(now);
+    if (mustSearch && link != null && !finder.isSearching()) finder.onLost(link, "no response", link.relayedTo(), now);
+    if (!mustSearch && finder.isSearching()) finder.stop();
+    if (!mustSearch && (!isHealthy || link.hello.isLeader())) return;
     try {
-      Link found = finder.search(now);
+      Link found = mustSearch ? finder.search(now) : finder.moveToLeader(now);
       if (found == null) return;
-      if (link != null && link.hello.leaderId() == found.hello.leaderId()) {
-        slowdown = Math.min(2 * slowdown, SLOWDOWN_MAX);
-      }
+      boolean wasOnlySlow = mustSearch && link != null && link.hello.leaderId() == found.hello.leaderId();
+      if (wasOnlySlow) slowdown = Math.min(2 * slowdown, SLOWDOWN_MAX);
       setLink(found);
     } catch (LockdException e) {
       finder.stop();
@@ -429,10 +424,7 @@ final class Engine {
     link.dispatch(frame, now);
     if (reply instanceof Reply.Failure) return;
     if (reply instanceof Reply.Members members) finder.onMembers(members.addresses());
-    if (reply instanceof Reply.Renewal && now >= link.membersDueAt) {
-      link.membersDueAt = now + MEMBERS_AGE_MAX;
-      link.send(Frame.STATUS, new byte[0], now, (status, time) -> {});
-    }
+    if (reply instanceof Reply.Renewal) link.requestMembers(now);
     if (frame.opcode() == Frame.KEEP_ALIVE) {
       slowdown = 1;
       stall = 0;

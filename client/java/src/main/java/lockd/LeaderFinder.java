@@ -4,12 +4,14 @@ import static lockd.Clock.MILLISECOND;
 import static lockd.Clock.NEVER;
 import static lockd.Clock.SECOND;
 
+import java.net.InetAddress;
+import java.net.UnknownHostException;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.Comparator;
 import java.util.List;
 import java.util.concurrent.ThreadLocalRandom;
-import java.util.function.Function;
+import java.util.function.Consumer;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
@@ -36,40 +38,61 @@ final class LeaderFinder {
 
   enum Failure { TRANSIENT, PERMANENT, FOREIGN }
 
+  /** What the client knows about an endpoint or a learned address. */
   static final class Address {
     final Endpoint endpoint;
-    final Connection.Addresses resolved = new Connection.Addresses();
     int refusals; // selects the credentials of the next dial
     private String error; // since a leader last served a request, or null
     private Failure failure; // in this search, or null
+    private volatile List<InetAddress> known;
+    private int turn = ThreadLocalRandom.current().nextInt();
 
     Address(Endpoint endpoint) {
       this.endpoint = endpoint;
     }
+
+    /** Returns the IP addresses to try, or the last known ones if DNS fails. It blocks, so a dial's thread calls it. */
+    List<InetAddress> lookUp() throws UnknownHostException {
+      try {
+        known = List.of(InetAddress.getAllByName(endpoint.host()));
+      } catch (UnknownHostException e) {
+        if (known == null) throw e;
+      }
+      return inTurn(new ArrayList<>(known));
+    }
+
+    /** Each call puts the next address first, because a frozen node still accepts connections. */
+    synchronized List<InetAddress> inTurn(List<InetAddress> ips) {
+      ips.sort(Comparator.comparing(InetAddress::getHostAddress)); // Name servers rotate them.
+      Collections.rotate(ips, turn++);
+      return ips;
+    }
   }
 
   long clusterId;
-  boolean isSearching;
   final List<Link> dials = new ArrayList<>();
 
-  private final Function<Address, Link> connect;
+  private final Consumer<Link> connect;
   private final List<Address> endpoints = new ArrayList<>(); // In both lists, the first address is dialed next.
   private final List<Address> learned = new ArrayList<>();
   private Address leader; // as a node has last named it
   private Address hint; // until it is dialed
   private long startedAt = NEVER;
   private long roundAt = NEVER;
-  private long probeEndsAt = NEVER;
   private long moveAt;
   private long movePause = MOVE_PAUSE_MIN;
   private long backoff = BACKOFF_MIN;
   private long roundTrip;
 
   /** {@code connect} starts a dial, which ends in {@link #onReply} or {@link #onFailure}. */
-  LeaderFinder(List<Endpoint> configured, Function<Address, Link> connect) {
+  LeaderFinder(List<Endpoint> configured, Consumer<Link> connect) {
     this.connect = connect;
     for (Endpoint endpoint : configured) endpoints.add(new Address(endpoint));
     Collections.rotate(endpoints, ThreadLocalRandom.current().nextInt());
+  }
+
+  boolean isSearching() {
+    return startedAt != NEVER;
   }
 
   /** Returns the nanoseconds until the next round or the end of the probe. */
@@ -85,11 +108,10 @@ final class LeaderFinder {
 
   /** Starts the dials that are due. Returns the link that the client should use, or null. Throws if none can come. */
   Link search(long now) {
-    isSearching = true;
+    startedAt = Math.min(startedAt, now);
     endOverdueDials(now);
     checkFailures();
-    if (clusterId == 0 && isProbing(now)) return null;
-    Link found = evaluate(now);
+    Link found = clusterId == 0 ? probe(now) : choose(now);
     if (found == null && (roundAt == NEVER || now >= roundAt)) startRound(now);
     return found;
   }
@@ -102,15 +124,14 @@ final class LeaderFinder {
       moveAt = now + jitter(movePause);
       dial(leader, Slot.LEARNED, now);
     }
-    return evaluate(now);
+    return dials.isEmpty() ? null : choose(now); // Each request passes here.
   }
 
   void stop() {
     while (!dials.isEmpty()) close(dials.get(0));
     addresses().forEach(each -> each.failure = null);
-    isSearching = false;
     hint = null;
-    startedAt = roundAt = probeEndsAt = NEVER;
+    startedAt = roundAt = NEVER;
   }
 
   /** Plans the next round after a failure. */
@@ -132,7 +153,9 @@ final class LeaderFinder {
 
   /** Handles the end or the silence of a link that was found. The hint may be empty. */
   void onLost(Link link, String error, String leaderAddress, long now) {
+    if (!isSearching()) stop(); // ends a move
     link.address.error = error;
+    roundTrip = link.roundTrip;
     follow(leaderAddress);
     backOff(now);
   }
@@ -145,20 +168,20 @@ final class LeaderFinder {
   }
 
   void onReply(Link dial, Reply reply, long now) {
-    if (reply instanceof Reply.Failure failure && failure.code() == Reply.Failure.WRONG_CLUSTER) {
-      onOtherCluster(dial, now);
-    } else if (reply instanceof Reply.Failure failure) {
+    if (reply instanceof Reply.Failure failure && failure.code() != Reply.Failure.WRONG_CLUSTER) {
       boolean isPermanent = failure.code() == Reply.Failure.PROTOCOL;
       onFailure(dial, failure.message(), isPermanent ? Failure.PERMANENT : Failure.TRANSIENT, now);
-    } else if (!(reply instanceof Reply.Hello hello) || dial.hello != null) {
-      onFailure(dial, Frame.NOT_LOCKD, Failure.PERMANENT, now);
-    } else if (hello.clusterId() == 0) {
+    } else if (reply instanceof Reply.Hello hello && hello.clusterId() == 0) {
       onFailure(dial, "the cluster has not formed yet", Failure.TRANSIENT, now);
-    } else {
+    } else if (reply instanceof Reply.Hello hello && (clusterId == 0 || hello.clusterId() == clusterId)) {
       dial.hello = hello;
       dial.endsAt = NEVER;
-      roundTrip = dial.roundTrip = Math.min((now - dial.dialedAt) / 2, ROUND_TRIP_MAX);
-      probeEndsAt = Math.min(probeEndsAt, now + Math.max(PROBE_GRACE, now - dial.dialedAt));
+      dial.roundTrip = Math.min((now - dial.dialedAt) / 2, ROUND_TRIP_MAX);
+    } else if (reply instanceof Reply.Hello || reply instanceof Reply.Failure) {
+      onFailure(dial, "the node is not in cluster " + Long.toUnsignedString(clusterId)
+          + "; check the endpoints and --client-advertise", Failure.FOREIGN, now);
+    } else {
+      onFailure(dial, Frame.NOT_LOCKD, Failure.PERMANENT, now);
     }
   }
 
@@ -188,8 +211,7 @@ final class LeaderFinder {
   }
 
   private void startRound(long now) {
-    boolean isFirst = startedAt == NEVER;
-    startedAt = Math.min(startedAt, now);
+    boolean isFirst = dials.isEmpty() && addresses().allMatch(each -> each.failure == null);
     roundAt = now + ROUND;
     if (clusterId == 0) {
       for (Address endpoint : endpoints) dial(endpoint, Slot.ENDPOINT, now);
@@ -209,9 +231,10 @@ final class LeaderFinder {
     for (Slot slot : List.of(Slot.FIRST, Slot.SECOND, shortSlot)) {
       if (dials.stream().anyMatch(dial -> dial.slot == slot && (clusterId != 0 || dial.address == address))) continue;
       long limit = slot == shortSlot ? Math.min(Math.max((now - startedAt) / 4, ROUND), DIAL_TIMEOUT) : DIAL_TIMEOUT;
-      Link dial = connect.apply(address);
+      Link dial = new Link(address, now);
       dial.slot = slot;
       dial.endsAt = now + limit + 3 * roundTrip;
+      connect.accept(dial);
       dials.add(dial);
       return true;
     }
@@ -245,16 +268,14 @@ final class LeaderFinder {
     }
   }
 
-  /** Returns whether some endpoints have replied, and the others still have time. After that, it sets the cluster id. */
-  private boolean isProbing(long now) {
-    List<Link> replied = dials.stream().filter(dial -> dial.hello != null).toList();
-    if (replied.isEmpty()) {
-      probeEndsAt = NEVER;
-      return false;
-    }
+  /** Once some endpoints have replied and the others have had their time, sets the cluster id and chooses a dial. */
+  private Link probe(long now) {
+    List<Link> replied = replied();
+    if (replied.isEmpty()) return null;
     List<Address> heard = replied.stream().map(dial -> dial.address).toList();
-    roundAt = probeEndsAt;
-    if (now < probeEndsAt && dials.stream().anyMatch(dial -> !heard.contains(dial.address))) return true;
+    roundAt = Collections.min(replied.stream()
+        .map(dial -> dial.heardAt + Math.max(PROBE_GRACE, dial.heardAt - dial.dialedAt)).toList());
+    if (now < roundAt && dials.stream().anyMatch(dial -> !heard.contains(dial.address))) return null;
     if (replied.stream().mapToLong(dial -> dial.hello.clusterId()).distinct().count() > 1) {
       throw new LockdException(LockdException.Reason.REFUSED, replied.stream()
           .map(dial -> dial.address.endpoint + " is in cluster " + Long.toUnsignedString(dial.hello.clusterId()))
@@ -263,20 +284,20 @@ final class LeaderFinder {
               "; give endpoints of one cluster only")));
     }
     clusterId = replied.get(0).hello.clusterId();
-    dials.sort(Comparator.comparing(dial -> dial.hello == null || !dial.hello.isLeader()));
-    return false;
+    return choose(now);
   }
 
-  /** Returns the first dial that the client should use, or null. It closes the other dials that have a hello. */
-  private Link evaluate(long now) {
-    for (Link dial : List.copyOf(dials)) {
-      if (dial.hello == null) continue;
-      if (dial.hello.clusterId() != clusterId) { // The dial began before the cluster id was known.
-        onOtherCluster(dial, now);
-        continue;
-      }
+  /** Returns the dials that have a hello, beginning with the leader's. */
+  private List<Link> replied() {
+    return dials.stream().filter(dial -> dial.hello != null)
+        .sorted(Comparator.comparing(dial -> !dial.hello.isLeader())).toList();
+  }
+
+  /** Returns the first dial whose hello shows that it is usable, or null. It closes the unusable ones. */
+  private Link choose(long now) {
+    for (Link dial : replied()) {
       follow(dial.hello.leaderAddress());
-      if (dial.hello.isLeader() || (isSearching && dial.hello.canRelay() && hint != null)) {
+      if (dial.hello.isLeader() || (isSearching() && dial.hello.canRelay() && hint != null)) {
         dials.remove(dial);
         moveAt = now + jitter(movePause);
         stop();
@@ -286,10 +307,5 @@ final class LeaderFinder {
           Failure.TRANSIENT, now);
     }
     return null;
-  }
-
-  private void onOtherCluster(Link dial, long now) {
-    onFailure(dial, "the node is not in cluster " + Long.toUnsignedString(clusterId)
-        + "; check the endpoints and --client-advertise", Failure.FOREIGN, now);
   }
 }

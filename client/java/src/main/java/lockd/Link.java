@@ -2,11 +2,12 @@ package lockd;
 
 import java.net.ProtocolException;
 import java.util.HashMap;
-import java.util.List;
 import java.util.Map;
 
 /** The protocol state of one connection: it matches replies to requests, and knows since when a reply is due. */
-final class Link implements Connection.Listener {
+final class Link {
+  private static final long MEMBERS_AGE_MAX = 60 * Clock.SECOND;
+
   interface Handler {
     void onReply(Reply reply, long now);
   }
@@ -14,34 +15,27 @@ final class Link implements Connection.Listener {
   private record Pending(int opcode, Handler handler) {}
 
   final LeaderFinder.Address address;
-  final Connection connection = new Connection(this);
+  final Connection connection = new Connection();
   final long dialedAt;
+  final int refusals; // of the address, when the dial began
   LeaderFinder.Slot slot;
   long endsAt; // of the dial, unless the hello has arrived
   Reply.Hello hello;
   long heardAt;
-  long roundTrip; // an estimate, from the time that the hello took
-  long membersDueAt; // when the node is next asked for the members
+  long roundTrip; // an upper estimate, from the times that the hello and Status took
   boolean isAccepted; // The node has accepted the credentials.
 
-  private final Engine engine;
   private final Map<Integer, Pending> pending = new HashMap<>();
+  private long membersDueAt;
   private int requestId;
   private long owedSince;
   private int owed; // the pending requests, except watches
   private int testId; // of the unanswered ping of testLiveness, or 0
-  private int refusals; // of the address, when the dial began
 
-  Link(Engine engine, LeaderFinder.Address address, long now) {
-    this.engine = engine;
+  Link(LeaderFinder.Address address, long now) {
     this.address = address;
-    dialedAt = heardAt = now;
-  }
-
-  Link dial() {
     refusals = address.refusals;
-    connection.start(address, engine.settings, refusals, engine.finder.clusterId);
-    return this;
+    dialedAt = heardAt = now;
   }
 
   /** Makes the next dial use other credentials. Overlapping dials with the same credentials count once. */
@@ -76,6 +70,13 @@ final class Link implements Connection.Listener {
     request.handler.onReply(frame.reply(), now);
   }
 
+  /** Sends a Status request, at most once a minute. */
+  void requestMembers(long now) {
+    if (now < membersDueAt) return;
+    membersDueAt = now + MEMBERS_AGE_MAX;
+    send(Frame.STATUS, new byte[0], now, (reply, time) -> roundTrip = Math.min(roundTrip, time - now));
+  }
+
   /** Tells a leader with a slow disk from a dead one: a leader refuses a ping without a session at once. */
   void testLiveness(long now) {
     if (testId != 0) return;
@@ -90,15 +91,5 @@ final class Link implements Connection.Listener {
   /** Returns the time since which the node should have sent something, or NEVER if it owes no reply. */
   long silentSince() {
     return owed == 0 ? Clock.NEVER : Math.max(heardAt, owedSince);
-  }
-
-  @Override
-  public void onFrames(List<Frame> frames) {
-    engine.onFrames(this, frames);
-  }
-
-  @Override
-  public void onFailure(Exception error) {
-    engine.onFailure(this, error);
   }
 }

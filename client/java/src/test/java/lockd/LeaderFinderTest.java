@@ -4,12 +4,15 @@ import static lockd.LockRequest.exclusive;
 import static lockd.LockdClientTest.assertFails;
 import static lockd.TestNode.eventually;
 import static org.junit.Assert.assertEquals;
+import static org.junit.Assert.assertNotEquals;
 import static org.junit.Assert.assertNotNull;
 import static org.junit.Assert.assertNull;
 import static org.junit.Assert.assertTrue;
 
+import java.net.InetAddress;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.List;
 import java.util.concurrent.Future;
 import java.util.concurrent.atomic.AtomicLong;
@@ -40,10 +43,8 @@ public class LeaderFinderTest {
 
     Network(Function<String, Reply.Hello> reach, String... hosts) {
       this.reach = reach;
-      finder = new LeaderFinder(Stream.of(hosts).map(Endpoint::parse).toList(), address -> {
-        dialed.add(address.endpoint.host());
-        return new Link(null, address, now);
-      });
+      finder = new LeaderFinder(Stream.of(hosts).map(Endpoint::parse).toList(),
+          dial -> dialed.add(dial.address.endpoint.host()));
     }
 
     /** Calls {@code step} every millisecond. Returns the first link that is found in time, or null. */
@@ -52,7 +53,9 @@ public class LeaderFinderTest {
         for (Link dial : List.copyOf(finder.dials)) {
           if (now != dial.dialedAt + helloMs * Clock.MILLISECOND) continue;
           Reply.Hello hello = reach.apply(dial.address.endpoint.host());
-          if (hello != null) finder.onReply(dial, hello, now);
+          if (hello == null) continue;
+          dial.heardAt = now;
+          finder.onReply(dial, hello, now);
         }
         Link found = step.apply(now);
         openMax = Math.max(openMax, finder.dials.size());
@@ -131,9 +134,36 @@ public class LeaderFinderTest {
   public void aDistantClientPassesFrozenNodesBehindABalancer() {
     Network network = new Network(balancer(0), "balancer");
     network.helloMs = 2000;
-    network.find(2100);
+    Link relay = network.find(2100);
+    network.finder.onLost(relay, "reset", "", network.now);
     network.reach = balancer(2);
     network.find(2600);
+  }
+
+  @Test
+  public void oneSlowHelloDoesNotSlowDownTheNextSearch() throws Exception {
+    Network network = new Network(balancer(0), "balancer");
+    network.helloMs = 2000;
+    Link relay = network.find(2100);
+    relay.requestMembers(network.now);
+    relay.dispatch(new Frame(Frame.STATUS, 1, new Reply.Members(List.of())), network.now + Clock.MILLISECOND);
+    network.helloMs = 1;
+    network.reach = balancer(7);
+    network.finder.onLost(relay, "reset", "", network.now);
+    network.find(3000);
+  }
+
+  @Test
+  public void dialsReachEachAddressOfANameAlthoughTheNameServerRotatesThem() throws Exception {
+    InetAddress a = InetAddress.getByName("127.0.0.1");
+    InetAddress b = InetAddress.getByName("127.0.0.2");
+    LeaderFinder.Address name = new LeaderFinder.Address(Endpoint.parse("nodes.test"));
+    InetAddress previous = null;
+    for (int i = 0; i < 20; i++) {
+      InetAddress first = name.inTurn(i % 3 == 0 ? Arrays.asList(a, b) : Arrays.asList(b, a)).get(0);
+      assertNotEquals(previous, first);
+      previous = first;
+    }
   }
 
   @Test
