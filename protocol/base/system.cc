@@ -356,4 +356,18 @@ uint64_t ReapingCounterOf(pid_t pid) {
   return details.faults_of_reaped_children;
 }
 
+bool HasTerminalMaster(pid_t pid) {
+  DIR* const folder = opendir(absl::StrCat("/proc/", pid, "/fd").c_str());
+  if (folder == nullptr) return false;
+  bool is_found = false;
+  while (const dirent* const entry = readdir(folder)) {
+    std::array<char, 32> target{};
+    if (readlinkat(dirfd(folder), entry->d_name, target.data(), target.size() - 1) < 0) continue;
+    const absl::string_view path = target.data();
+    is_found = is_found || path == "/dev/ptmx" || path == "/dev/pts/ptmx";
+  }
+  closedir(folder);
+  return is_found;
+}
+
 }  // namespace lockd::sys

@@ -169,6 +169,8 @@ enum class Activity : uint8_t { kGone, kStopped, kBlocked, kRunning };
 [[nodiscard]] Activity ActivityOf(pid_t pid);
 // Returns a number that grows whenever the process reaps a child, or 0 if it is unknown.
 [[nodiscard]] uint64_t ReapingCounterOf(pid_t pid);
+// Returns true if the process is known to have the master side of a pseudo-terminal open.
+[[nodiscard]] bool HasTerminalMaster(pid_t pid);
 
 }  // namespace lockd::sys
 
