@@ -167,6 +167,56 @@ class PauseTest(LockctlTest):
         self.assertTrue(eventually(lambda: {state_of(pid) for pid in self.writers()} == {"Z"}))
         self.assertEqual(self.log(), log)
 
+    def test_a_frozen_job_dies_with_the_guard(self):
+        # The kernel continues the group of `timeout` if the shell above it dies first.
+        job = self.start_job(script="for i in 1 2 3 4; do setsid sh -c 'timeout 600 sh writer; true' & done; "
+                                    "until [ $(wc -l <pids) = 4 ]; do sleep 0.02; done; echo $PPID up; wait")
+        log = self.freeze_by_outage(job)
+        os.kill(int(job.out.split()[0]), signal.SIGKILL)
+        job.exits(-signal.SIGKILL)
+        self.assertTrue(eventually(lambda: {state_of(pid) for pid in self.writers()} == {"Z"}))
+        self.assertEqual(self.log()[len(log):], "")
+
+    def test_a_shell_with_job_control_does_not_see_its_step_as_suspended(self):
+        (self.cluster.folder / "step").write_text("echo $$ >>pids; until [ -e finish ]; do sleep 0.5; done")
+        # The scheduler lets the step react to a signal sooner than its shell.
+        job = self.start_job(script="for i in 1 2 3 4; do chrt -b 0 bash -c 'set -m; chrt -o 0 sh step; echo $?' & done; "
+                                    "until [ $(wc -l <pids) = 4 ]; do sleep 0.02; done; echo up; wait")
+        self.freeze_by_outage(job)
+        self.cluster.nodes[0].send_signal(signal.SIGCONT)
+        self.finish(job)
+        self.assertEqual(job.out.split(), ["up"] + ["0"] * 4)
+
+    def test_a_job_under_script_is_stopped(self):
+        job = self.start_job(script="SHELL=/bin/sh script -qec 'stty -onlcr; echo up; exec sleep 600' /dev/null")
+        self.cluster.nodes[0].send_signal(signal.SIGSTOP)
+        job.exits(122).expect("(script) relays a terminal")
+
+    def start_with_unread_errors(self, *wrapper):
+        """Returns the id of a command that has filled the pipe which it shares with lockctl, as in `lockctl ... 2>&1 | less`."""
+        reader, writer = os.pipe()
+        self.addCleanup(os.close, reader)
+        self.addCleanup(os.close, writer)
+        holder = self.enterContext(subprocess.Popen(
+            [BIN / "lockctl", "lock", "a", "--pause=10m", "--wait=1m", f"--endpoints={self.address}", "--", *wrapper,
+             "sh", "-c", "echo $$ >pids; exec yes"], cwd=self.cluster.folder, stdout=writer, stderr=writer, start_new_session=True))
+        self.addCleanup(holder.kill)
+        self.assertTrue(eventually(lambda: not select.select([], [writer], [], 0)[1]))
+        return self.writers()[0]
+
+    def test_an_unread_message_does_not_delay_the_thaw(self):
+        command = self.start_with_unread_errors()
+        self.cluster.nodes[0].send_signal(signal.SIGSTOP)
+        self.assertTrue(eventually(lambda: state_of(command) == "T"))
+        self.cluster.nodes[0].send_signal(signal.SIGCONT)
+        self.assertTrue(eventually(lambda: state_of(command) == "S"))
+
+    def test_an_unread_message_does_not_delay_the_stop(self):
+        command = self.start_with_unread_errors(BIN / "lockctl", "lock", "b", *STEADY, f"--endpoints={self.address}", "--")
+        self.link.is_cut = True
+        self.start("lock", "a", *STEADY, "--", "true").exits(0)
+        self.assertEqual(state_of(command), "Z")
+
     def test_a_job_that_another_process_continues_is_killed(self):
         job = self.start_job()
         self.freeze_by_outage(job)

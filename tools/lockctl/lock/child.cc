@@ -232,8 +232,8 @@ void Child::OnReaped(pid_t pid, int wait_status) {
   guard_ = 0;
   if (wait_status == 0) return;
   // To the command, the guard stands for lockctl, as in `kill -9 $PPID`.
-  SignalGroup(SIGKILL);
   KillDescendants(getpid(), unrelated_);
+  SignalGroup(SIGKILL);
   witness_.Finish();
   if (report_ && AwaitOrphans() && fork() == 0) {
     setpgid(0, 0);

@@ -49,7 +49,9 @@ class Child {
   // ignore it, because they may be cleaning up.
   void TerminateRest(bool spares_handlers);
   // The command must be running.
-  [[nodiscard]] absl::StatusOr<Freezer> Freeze() const { return Freezer::Freeze(guard_, group_); }
+  [[nodiscard]] absl::StatusOr<Freezer> Freeze(BootClock::time_point until) const {
+    return Freezer::Freeze(guard_, group_, until);
+  }
 
   // Returns 0 once the group is empty, because the kernel may then reuse its id.
   [[nodiscard]] pid_t group() const { return group_; }

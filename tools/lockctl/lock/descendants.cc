@@ -27,16 +27,21 @@ void VisitDescendants(pid_t root, absl::FunctionRef<bool(const sys::ProcessEntry
   }
 }
 
-}  // namespace
-
-std::set<pid_t> Descendants(pid_t root, const std::set<pid_t>& spared) {
-  std::set<pid_t> found;
+std::vector<pid_t> RunningInOrder(pid_t root, const std::set<pid_t>& spared) {
+  std::vector<pid_t> found;
   VisitDescendants(root, [&](const sys::ProcessEntry& process) {
     if (spared.contains(process.pid)) return false;
-    if (!process.is_zombie) found.insert(process.pid);
+    if (!process.is_zombie) found.push_back(process.pid);
     return true;
   });
   return found;
+}
+
+}  // namespace
+
+std::set<pid_t> Descendants(pid_t root, const std::set<pid_t>& spared) {
+  const std::vector<pid_t> found = RunningInOrder(root, spared);
+  return {found.begin(), found.end()};
 }
 
 std::vector<sys::ProcessEntry> DescendantsInOrder(pid_t root) {
@@ -54,16 +59,15 @@ void KillDescendants(pid_t root, const std::set<pid_t>& spared) {
   std::set<pid_t> killed;
   for (int round = 0; round < kRoundsMax; ++round) {
     const size_t count_before = killed.size();
-    for (const pid_t pid : Descendants(root, spared)) {
-      if (kill(pid, SIGKILL) == 0) killed.insert(pid);
+    // Children die first, because the kernel continues a stopped process group that loses its parent.
+    // The STOP keeps a script from starting its next step meanwhile.
+    const std::vector<pid_t> job = RunningInOrder(root, spared);
+    for (const pid_t pid : job) kill(pid, SIGSTOP);
+    for (auto pid = job.rbegin(); pid != job.rend(); ++pid) {
+      if (kill(*pid, SIGKILL) == 0) killed.insert(*pid);
     }
     if (killed.size() == count_before) return;
   }
-}
-
-void KillFrozenDescendants(pid_t root) {
-  const std::vector<sys::ProcessEntry> job = DescendantsInOrder(root);
-  for (auto process = job.rbegin(); process != job.rend(); ++process) kill(process->pid, SIGKILL);
 }
 
 std::vector<sys::ProcessEntry> SignalledDescendants(pid_t root) {

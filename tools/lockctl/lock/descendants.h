@@ -19,12 +19,9 @@ namespace lockd::lockctl {
 // Returns the descendants of `root`, including zombies, parents before their children.
 [[nodiscard]] std::vector<sys::ProcessEntry> DescendantsInOrder(pid_t root);
 
-// Kills the processes that Descendants returns, and any that they start meanwhile.
+// Kills the processes that Descendants returns, and any that they start meanwhile. A process that is
+// stopped does not run again.
 void KillDescendants(pid_t root, const std::set<pid_t>& spared = {});
-
-// Kills stopped descendants without letting them run. Children die first, because the kernel
-// continues a stopped process group that loses its parent.
-void KillFrozenDescendants(pid_t root);
 
 // Returns the descendants, except the job of a nested lockctl, which forwards signals itself.
 [[nodiscard]] std::vector<sys::ProcessEntry> SignalledDescendants(pid_t root);

@@ -1,5 +1,7 @@
 #include "tools/lockctl/lock/freezer.h"
 
+#include <poll.h>
+
 #include <algorithm>
 #include <cerrno>
 #include <csignal>
@@ -14,11 +16,22 @@
 namespace lockd::lockctl {
 namespace {
 
+// These programs share the code that relays a pseudo-terminal. If their child is stopped and
+// continued, they stop relaying, and can miss its exit.
+bool HangsAfterThaw(const sys::ProcessEntry& process) {
+  return (process.name == "script" || process.name == "su" || process.name == "runuser") &&
+         sys::HasTerminalMaster(process.pid);
+}
+
 absl::Status CheckFreezable(const sys::ProcessEntry& process) {
   if (process.is_zombie) return absl::OkStatus();
   // At the thaw, its command would run before it could learn whether its own lock has survived.
   if (process.name == kGuardName) {
     return absl::FailedPreconditionError("a nested lockctl holds another lock");
+  }
+  if (HangsAfterThaw(process)) {
+    return absl::FailedPreconditionError(absl::StrCat("process ", process.pid, " (", process.name,
+                                                      ") relays a terminal and would hang"));
   }
   if (kill(process.pid, 0) == 0 || errno != EPERM) return absl::OkStatus();
   return absl::PermissionDeniedError(absl::StrCat(
@@ -27,9 +40,10 @@ absl::Status CheckFreezable(const sys::ProcessEntry& process) {
 
 }  // namespace
 
-absl::StatusOr<Freezer> Freezer::Freeze(pid_t guard, pid_t command) {
+absl::StatusOr<Freezer> Freezer::Freeze(pid_t guard, pid_t command, BootClock::time_point until) {
   const std::vector<sys::ProcessEntry> job = DescendantsInOrder(guard);
-  if (std::ranges::count(job, command, &sys::ProcessEntry::pid) == 0) {
+  const bool has_just_ended = kill(command, 0) != 0 && errno == ESRCH;
+  if (!has_just_ended && std::ranges::count(job, command, &sys::ProcessEntry::pid) == 0) {
     return absl::NotFoundError("the command is not listed in /proc");
   }
   Freezer freezer(guard, command);
@@ -38,10 +52,16 @@ absl::StatusOr<Freezer> Freezer::Freeze(pid_t guard, pid_t command) {
     freezer.members_[process.pid].was_stopped_before =
         sys::ActivityOf(process.pid) == sys::Activity::kStopped;
   }
-  // A signal to the group also reaches a child that is being forked. Parents stop first and continue
-  // last, so that a shell does not see its children as suspended.
-  kill(-command, SIGSTOP);
-  for (const sys::ProcessEntry& process : job) kill(process.pid, SIGSTOP);
+  // Parents stop first and continue last. A shell that saw its child as suspended would go on with the
+  // next step.
+  for (const sys::ProcessEntry& process : job) {
+    while (process.parent != guard && BootClock::now() < until &&
+           sys::ActivityOf(process.parent) == sys::Activity::kRunning) {
+      poll(nullptr, 0, 1);
+    }
+    kill(process.pid, SIGSTOP);
+  }
+  kill(-command, SIGSTOP);  // This also reaches a child that is being forked.
   return freezer;
 }
 
@@ -100,7 +120,7 @@ void Freezer::Thaw() const {
 }
 
 void Freezer::Kill() const {
-  KillFrozenDescendants(guard_);
+  KillDescendants(guard_);
 }
 
 }  // namespace lockd::lockctl

@@ -11,6 +11,7 @@
 
 #include <map>
 
+#include <lockd/boot_clock.h>
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 
@@ -19,8 +20,8 @@ namespace lockd::lockctl {
 class Freezer {
  public:
   // Freezes the descendants of `guard`, among which `command` leads a process group. If one of them
-  // cannot be frozen, returns the reason and sends no signal.
-  static absl::StatusOr<Freezer> Freeze(pid_t guard, pid_t command);
+  // cannot be frozen, returns the reason and sends no signal. Blocks at most until `until`.
+  static absl::StatusOr<Freezer> Freeze(pid_t guard, pid_t command, BootClock::time_point until);
 
   // Stops processes that have appeared since the last call. Fails if a process was continued, or if
   // `must_rest` is set and a process has not stopped yet. The job must then be killed.

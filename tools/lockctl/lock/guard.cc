@@ -76,19 +76,14 @@ class Guard {
   }
 
   void KillJob() {
-    const auto is_running = [](const sys::ProcessEntry& process) {
-      return sys::ActivityOf(process.pid) == sys::Activity::kRunning;
-    };
-    if (std::ranges::none_of(DescendantsInOrder(getpid()), is_running)) {
-      KillFrozenDescendants(getpid());
-    }
+    KillDescendants(getpid());  // It allocates, which glibc and musl allow after a fork.
     // This works without a list of processes. A child in the group proves that its id is still ours.
     siginfo_t info{};
     if (waitid(P_PGID, static_cast<id_t>(command_), &info, WEXITED | WNOHANG | WNOWAIT) == 0) {
       kill(-command_, SIGKILL);
     }
     for (int pause_ms = 1; Reap(); pause_ms = std::min(2 * pause_ms, 1'000)) {
-      KillDescendants(getpid());  // It allocates, which glibc and musl allow after a fork.
+      KillDescendants(getpid());
       poll(nullptr, 0, pause_ms);
     }
   }

@@ -1,5 +1,6 @@
 #include "tools/lockctl/lock/messages.h"
 
+#include <poll.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -15,6 +16,11 @@ namespace lockd::lockctl {
 void PrintMessage(const std::string& message) {
   // A single write keeps the line apart from the command's own output.
   std::cerr << absl::StrCat("lockctl: ", message, "\n");
+}
+
+void PrintWithoutWaiting(const std::string& message) {
+  pollfd output{.fd = STDERR_FILENO, .events = POLLOUT, .revents = 0};
+  if (poll(&output, 1, 0) == 1 && output.revents == POLLOUT) PrintMessage(message);
 }
 
 void PrintUnconfirmedRelease(const LockArguments& lock) {

@@ -17,6 +17,9 @@ namespace lockd::lockctl {
 
 // Writes "lockctl: MESSAGE" as one line to stderr.
 void PrintMessage(const std::string& message);
+// Drops the message if stderr is full, as in `lockctl ... 2>&1 | less`. The loop must not block while
+// a job is alive.
+void PrintWithoutWaiting(const std::string& message);
 void PrintUnconfirmedRelease(const LockArguments& lock);
 void PrintUnmarked(const LockArguments& lock, const std::string& why);
 // Returns true with --verbose, and at a terminal unless --quiet or --json is given.

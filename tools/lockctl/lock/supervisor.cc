@@ -119,21 +119,22 @@ bool Supervisor::Freeze(BootClock::time_point now, Loss cause) {
   const bool is_outage = hold_->lock.held() && (cause == Loss::kOutage || cause == Loss::kPause);
   const bool is_ending = was_told_to_end_ || child_->end().has_value();
   if (lock_.pause.count() == 0 || !is_outage || is_ending) return false;
-  absl::StatusOr<Freezer> freezer = child_->Freeze();
-  if (!freezer.ok()) {
-    PrintMessage(absl::StrCat("cannot freeze the command, because ", freezer.status().message()));
-    return false;
-  }
-  job_.BeforeFreeze();
-  const SessionValidity session = hold_->validity();
   // After a pause of lockctl itself, the time for KILL may be over before a process can have stopped.
   const BootClock::time_point kill_at =
       std::max(CurrentStopTimes().kill, now + 10 * kFreezePollInterval);
-  freeze_ = Frozen{*std::move(freezer), now, kill_at, session.safe_until};
+  absl::StatusOr<Freezer> freezer = child_->Freeze(now + (kill_at - now) / 2);
+  if (!freezer.ok()) {
+    PrintWithoutWaiting(
+        absl::StrCat("cannot freeze the command, because ", freezer.status().message()));
+    return false;
+  }
+  job_.BeforeFreeze();
+  freeze_ = Frozen{*std::move(freezer), now, kill_at, hold_->validity().safe_until};
   alarm_.Set(now);
   if (!lock_.quiet) {
-    PrintMessage(absl::StrCat("froze the command for up to ", FormatDurationMs(lock_.pause.count()),
-                              ", until the cluster confirms ", ShownNames(lock_.claims)));
+    PrintWithoutWaiting(absl::StrCat("froze the command for up to ",
+                                     FormatDurationMs(lock_.pause.count()),
+                                     ", until the cluster confirms ", ShownNames(lock_.claims)));
   }
   return true;
 }
@@ -155,7 +156,9 @@ void Supervisor::CheckFreeze(BootClock::time_point now) {
   } else if (is_renewed) {
     job_.BeforeThaw();
     std::exchange(freeze_, std::nullopt)->freezer.Thaw();
-    if (!lock_.quiet) PrintMessage("the cluster has confirmed the lock; the command continues");
+    if (!lock_.quiet) {
+      PrintWithoutWaiting("the cluster has confirmed the lock; the command continues");
+    }
     thawed_();
   }
   alarm_.Set(is_frozen() ? now + kFreezePollInterval : now);
@@ -211,10 +214,11 @@ void Supervisor::SignalCommand(int signal) {
 
 void Supervisor::WarnOfOtherUser(const std::string& problem) {
   if (std::exchange(has_warned_of_other_user_, true)) return;
-  PrintMessage(absl::StrCat(problem,
-                            ", which runs as another user and will continue without the lock. To "
-                            "let lockctl stop it, run lockctl itself as that user, for example "
-                            "with sudo -E"));
+  PrintWithoutWaiting(
+      absl::StrCat(problem,
+                   ", which runs as another user and will continue without the lock. To "
+                   "let lockctl stop it, run lockctl itself as that user, for example "
+                   "with sudo -E"));
 }
 
 void Supervisor::OnChildChanged() {
@@ -274,10 +278,10 @@ bool Supervisor::MustWaitForJob() {
   }
   if (BootClock::now() >= draining_->notice_at) {
     draining_->notice_at = BootClock::time_point::max();
-    PrintMessage(absl::StrCat(command, " has ended; keeping ", ShownNames(lock_.claims),
-                              " until all that it has started has ended too (to force that: "
-                              "kill -KILL ",
-                              absl::StrJoin(child_->Recipients(), " "), ")"));
+    PrintWithoutWaiting(absl::StrCat(command, " has ended; keeping ", ShownNames(lock_.claims),
+                                     " until all that it has started has ended too (to force that: "
+                                     "kill -KILL ",
+                                     absl::StrJoin(child_->Recipients(), " "), ")"));
   }
   return true;
 }
