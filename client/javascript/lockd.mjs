@@ -1,10 +1,14 @@
 // Locks through lockd's HTTP API, for Node.js 18.17 or newer. This is the core of the npm package, and also works when
 // copied alone. docs/javascript.md explains both.
 import {randomUUID} from "node:crypto";
+import {lookup} from "node:dns/promises";
 import {setMaxListeners} from "node:events";
+import http from "node:http";
+import {text} from "node:stream/consumers";
 import {setTimeout as sleep} from "node:timers/promises";
 
-/** @typedef {{endpoints: string[], ttl_ms: number, timeout_ms?: number, init?: RequestInit, last?: number, problem?: string}} Cluster */
+/** @typedef {{last?: number, problem?: string, unanswered?: number}} State what the calls to one cluster share */
+/** @typedef {{endpoints: string[], ttl_ms: number, timeout_ms?: number, init?: RequestInit} & State} Cluster */
 /** @typedef {{wait_ms?: number, [member: string]: unknown}} LockRequest */
 /** @typedef {{token: string, signal: AbortSignal, held: () => boolean}} Lock */
 /** @typedef {Lock & {fenceFloor: string, previous: string, release: () => Promise<void>}} Hold */
@@ -12,7 +16,8 @@ import {setTimeout as sleep} from "node:timers/promises";
 
 const USABLE = 0.9; // The part of the TTL that a holder may use, because NTP can slow both clocks by up to a tenth.
 const CONFIRM_MS = 10_000; // how long a caller that vanishes during its wait can block the lock
-const RENEWAL_RETRY_MS = 500; // Behind a load balancer, several attempts in a row can reach one frozen node.
+const RETRY_MS = 500; // Behind a load balancer, several attempts in a row can reach one frozen node.
+const CONNECT_MS = 100; // Each overlapping attempt opens a connection. A TLS handshake can take this long on a busy machine.
 const OPTIONAL = ["confirm_within_ms", "poll_ms"]; // An older cluster refuses these by name.
 
 /** @type {(code: string, message: string, cause?: unknown) => Error} */
@@ -32,8 +37,27 @@ async function send(url, init) {
   if (!dispatcher?.request) return fetch(url, init);
   const {origin, pathname, search} = new URL(url);
   const request = {origin, path: pathname + search, method, headers: Object.fromEntries(headers), body, signal};
-  const response = await dispatcher.request(request), status = response.statusCode, text = await response.body.text();
-  return status >= 300 && status < 400 ? fetch(url, init) : new Response(text || null, {status});
+  const response = await dispatcher.request(request), status = response.statusCode, content = await response.body.text();
+  return status >= 300 && status < 400 ? fetch(url, init) : new Response(content || null, {status});
+}
+
+/**
+ * Like `send`, but uses the host's address number `index`. `fetch` always takes the first address that accepts a
+ * connection, even a frozen one. HTTPS stays with `fetch`, because only `fetch` knows which CAs the program trusts.
+ * @type {(url: string, init: RequestInit & {headers: Headers}, index: number) => Promise<Response>}
+ */
+async function sendToAddress(url, init, index) {
+  const {dispatcher, method, headers, body, signal} = /** @type {any} */ (init), {protocol, host, hostname} = new URL(url);
+  const all = protocol === "http:" && !dispatcher ? await lookup(hostname, {all: true}).catch(() => []) : [];
+  const addresses = all.filter(({family}) => family === all[0].family);
+  if (addresses.length < 2) return send(url, init);
+  const {address} = addresses[index % addresses.length];
+  const options = {hostname: address, method, headers: {...Object.fromEntries(headers), host}, signal, agent: false};
+  const response = await new Promise((resolve, reject) => http.request(url, options, resolve).on("error", reject).end(body));
+  const status = response.statusCode, content = await text(response);
+  // The program's `fetch` may add credentials, so only its refusal is final.
+  if (status === 401 || status === 403) throw new Error(`status ${status} from ${address}`);
+  return new Response(content || null, {status});
 }
 
 /**
@@ -51,14 +75,18 @@ export async function call(cluster, path, body, limit, stop) {
   for (let node = cluster.last ?? 0; !signal.aborted && elapsed() < limit; node++) {
     const number = ++attempts, age = stopwatch(); // A lease counts from the moment at which its request was sent.
     const url = `${cluster.endpoints[node % cluster.endpoints.length]}/v1/${path}`;
-    const attempt = send(url, {...init, body: JSON.stringify(body)}).then(async (response) => {
-      const {status, ok} = response, isTemporary = status >= 500 || status === 408 || (status === 429 && body?.lease);
+    const request = {...init, body: JSON.stringify(body)}, round = Math.ceil(number / cluster.endpoints.length);
+    const attempt = (round % 2 === 1 ? send(url, request) : sendToAddress(url, request, round / 2)).then(async (response) => {
+      const {status, ok} = response;
+      // A holder does not give up its lease because of the limits or the settings of one node or proxy.
+      const isTemporary = status >= 500 || status === 408 || (body?.lease && [404, 421, 429].includes(status));
       if (isTemporary) throw new Error(`${url}: ${await response.text()}`);
       const json = await response.json().catch((cause) => Promise.reject(new Error(`status ${status}: ${cause.message}`)));
       if (status === 202 && number < attempts) return; // A later attempt has taken over the wait.
       reply ??= {...json, ok, age};
       cluster.last = node;
       cluster.problem = undefined;
+      cluster.unanswered = 0;
       done.abort();
     }).catch((error) => {
       lastError = error;
@@ -66,8 +94,10 @@ export async function call(cluster, path, body, limit, stop) {
       if (!signal.aborted) cluster.problem = `${url}: ${error.cause?.message || error.cause?.code || error.message}`;
       return sleep(100);
     });
-    // Attempts to renew do not disturb each other. Any other attempt takes the session away from the previous one.
-    const overlap = path === "leases/renew" ? Math.max(RENEWAL_RETRY_MS, elapsed() / 4) : Infinity;
+    // Reads and renewals do not disturb each other. Any other attempt takes the session away from the previous one.
+    const mayOverlap = !body || path === "leases/renew";
+    if (mayOverlap) cluster.unanswered = (cluster.unanswered ?? 0) + 1;
+    const overlap = mayOverlap ? Math.max(RETRY_MS, elapsed() / 4, Number(cluster.unanswered) * CONNECT_MS) : Infinity;
     const timeout = Math.max(0, Math.min(patience, overlap, limit - elapsed()));
     await Promise.race([attempt, sleep(timeout, null, {signal}).catch(() => {})]);
   }
@@ -113,6 +143,10 @@ async function acquire(cluster, {wait_ms = 0, ...request}, cancel) {
   const limit = () => (wait_ms === -1 ? Infinity : wait_ms + timeout_ms - waited());
   if (window < ttl_ms) request.confirm_within_ms ??= window;
   if (wait_ms !== 0) request.poll_ms ??= Math.ceil(window / 5);
+  // An acquire leaves a silent node only after seconds, so a new client first finds a live one with a read.
+  if (cluster.last === undefined && cluster.endpoints.length > 1) {
+    await call(cluster, "openapi.json", undefined, Math.min(timeout_ms, window) / 4, cancel).catch(() => {});
+  }
   for (;;) {
     cancel?.throwIfAborted();
     const body = {...request, ttl_ms, secret: randomUUID(), get wait_ms() { return left(); }};
@@ -161,7 +195,7 @@ export async function hold(cluster, request, cancel, {onJeopardy, onLost} = {}) 
   };
   (async () => {
     for (;;) {
-      await sleep(Math.max(0, Math.min(cluster.ttl_ms / 3 - grant.age(), left() + 2)), null, {signal: ended.signal});
+      await sleep(Math.max(0, Math.min(cluster.ttl_ms / 4 - grant.age(), left() + 2)), null, {signal: ended.signal});
       if (!held()) return;
       const warning = setTimeout(() => held() && onJeopardy?.(), left() / 2);
       const renewal = await call(cluster, "leases/renew", {lease}, left(), ended.signal).finally(() => clearTimeout(warning));

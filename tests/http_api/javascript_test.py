@@ -1,6 +1,7 @@
 """What the JavaScript example promises beyond the conformance scenarios. It needs Node.js."""
 import shutil
 import signal
+import socket
 import subprocess
 import unittest
 from pathlib import Path
@@ -9,14 +10,21 @@ from api import Cluster, SharedClusterTest
 from nodes import TIMEOUT, free_address
 
 EXAMPLE = Path(__file__).resolve().parents[2] / "client/examples/javascript/lockd.mjs"
+TWO_ADDRESSES = """
+    import dns from "node:dns";
+    import {syncBuiltinESMExports} from "node:module";
+    const {lookup} = dns, addresses = ["127.0.0.2", "127.0.0.1"].map((address) => ({address, family: 4}));
+    dns.lookup = (host, ...words) => lookup(host.replace("lockd.test", addresses[0].address), ...words);
+    dns.promises.lookup = async () => addresses;
+    syncBuiltinESMExports();"""
 
 
 class Example(SharedClusterTest):
     def start(self, program, ttl_ms=60_000, endpoints=()):
-        """Runs a program that can use `withLock`, `cluster`, `name`, `once` and `assert`."""
+        """Runs a program that can use `withLock`, `call`, `cluster`, `name`, `once` and `assert`."""
         urls = [f"http://{address}" for address in endpoints or self.cluster.apis]
         copy = Path(shutil.copy(EXAMPLE, self.cluster.folder))
-        head = (f'import {{withLock}} from "{copy.as_uri()}"; import assert from "node:assert/strict";'
+        head = (f'import {{call, withLock}} from "{copy.as_uri()}"; import assert from "node:assert/strict";'
                 'import {once} from "node:events";'
                 f'const cluster = {{endpoints: {urls}, ttl_ms: {ttl_ms}}}, name = "{self.name}";')
         process = self.enterContext(subprocess.Popen(["node", "--input-type=module", "-e", head + program], text=True,
@@ -70,9 +78,9 @@ class Example(SharedClusterTest):
             }), {code: "lost"});
         """, ttl_ms=4000))
 
-    def test_a_renewal_is_repeated_after_408_and_429_but_an_acquire_reports_a_limit(self):
+    def test_a_renewal_is_repeated_after_the_refusal_of_one_node_or_proxy_but_an_acquire_reports_a_limit(self):
         self.finish(self.start("""
-            const {fetch} = globalThis, refusals = [408, 429];
+            const {fetch} = globalThis, refusals = [404, 408, 421, 429];
             await withLock(cluster, {name}, (lock) => new Promise((resolve) => {
               lock.signal.onabort = resolve;
               globalThis.fetch = async (url, init) => refusals.length > 0
@@ -93,6 +101,46 @@ class Example(SharedClusterTest):
             }));
         """, ttl_ms=10_000))
 
+    def test_a_crowd_of_renewals_is_repeated_less_often_until_any_node_responds(self):
+        """Each further attempt opens a connection, and the TLS handshakes would delay the responses when an outage ends."""
+        self.finish(self.start("""
+            import timers from "node:timers/promises";
+            import {syncBuiltinESMExports} from "node:module";
+            const {setTimeout} = timers, pauses = [];
+            timers.setTimeout = (ms, ...words) => pauses.push(ms) && setTimeout(ms / 100, ...words);
+            syncBuiltinESMExports();
+            for (const clock of [Date, performance]) Object.defineProperty(clock, "now", {value: () => 0});
+            for (let outage = 0; outage < 2; outage++) {
+              globalThis.fetch = () => new Promise(() => {});
+              pauses.length = 0;
+              const renewals = Array.from({length: 16}, () => call(cluster, "leases/renew", {lease: "x"}, 9000));
+              while (pauses.length < 32) await setTimeout(1);
+              assert.deepEqual([pauses[0], pauses[15], pauses[31]], [500, 1600, 2000]);
+              globalThis.fetch = async () => new Response("{}");
+              await Promise.all(renewals);
+            }
+        """, ttl_ms=10_000))
+
+    def test_a_lock_survives_an_outage_of_six_seconds_that_begins_with_a_renewal(self):
+        """After 3 s of silence, TCP can take as long again to resend. Only the timers and the outage move the clocks."""
+        self.finish(self.start("""
+            import timers from "node:timers/promises";
+            import {syncBuiltinESMExports} from "node:module";
+            const {fetch} = globalThis, {setTimeout} = timers;
+            let time = 0;
+            for (const clock of [Date, performance]) Object.defineProperty(clock, "now", {value: () => time});
+            timers.setTimeout = (ms, ...words) => setTimeout(ms, ...words).then(() => void (time += ms));
+            syncBuiltinESMExports();
+            await withLock(cluster, {name}, (lock) => new Promise((resolve) => {
+              lock.signal.onabort = resolve;
+              globalThis.fetch = async () => {
+                time += 6400;
+                globalThis.fetch = (url, init) => (resolve(), fetch(url, init));
+                return new Response('{"ttl_ms": 10000}');
+              };
+            }));
+        """, ttl_ms=10_000))
+
     def test_a_wait_is_repeated_before_fetch_hangs_up(self):
         """The program makes every timer a thousand times as fast. fetch hangs up after 300 s without a response."""
         self.finish(self.start("""
@@ -105,7 +153,42 @@ class Example(SharedClusterTest):
               ? new Response('{"error": "busy"}', {status: 409}) : new Promise(() => {});
             await assert.rejects(withLock(cluster, {name, wait_ms: -1}, assert.fail), {code: "busy"});
             assert.equal(pauses[0], 4000);
-        """, ttl_ms=1_800_000))
+        """, ttl_ms=1_800_000, endpoints=self.cluster.apis[:1]))
+
+    def test_a_new_client_sends_its_acquire_only_to_a_node_that_has_responded(self):
+        self.finish(self.start("""
+            const {fetch} = globalThis, ignored = [], served = [];
+            globalThis.fetch = (url, init) => url.startsWith(`${cluster.endpoints[0]}/`)
+              ? new Promise(() => ignored.push(init.method)) : (served.push(init.method), fetch(url, init));
+            await withLock(cluster, {name, wait_ms: -1}, () => {});
+            assert.deepEqual(ignored, ["GET"]);
+            served.length = 0;
+            await withLock(cluster, {name}, () => {});
+            assert(!served.includes("GET"));
+        """))
+
+    def test_a_lock_is_acquired_renewed_and_released_although_the_first_address_of_the_name_is_frozen(self):
+        cluster = Cluster(self, 1, "--http-hosts=lockd.test")
+        port = int(cluster.apis[0].split(":")[1])
+        self.enterContext(socket.create_server(("127.0.0.2", port)))
+        self.finish(self.start(TWO_ADDRESSES + """
+            await withLock(cluster, {name}, (lock) => once(AbortSignal.timeout(cluster.ttl_ms), "abort"));
+        """, ttl_ms=10_000, endpoints=[f"lockd.test:{port}"]))
+        self.assertEqual(self.caller(cluster, 0).holders(self.name), [])
+
+    def test_another_address_gets_the_same_headers_and_its_refusal_is_not_final(self):
+        """The caller's own fetch may add credentials, which a request to another address lacks."""
+        self.finish(self.start(TWO_ADDRESSES + """
+            import {createServer} from "node:http";
+            const seen = [], proxy = createServer(({headers}, response) => {
+              response.writeHead(seen.push([headers.host, headers["x-caller"]]) === 1 ? 401 : 403).end('{"error": "denied"}');
+            });
+            await once(proxy.listen(0, "127.0.0.1").unref(), "listening");
+            const host = `lockd.test:${proxy.address().port}`, init = {headers: {"X-Caller": "shop"}};
+            globalThis.fetch = async () => new Response('{"error": "busy"}', {status: seen.length < 2 ? 503 : 409});
+            await assert.rejects(withLock({...cluster, endpoints: [`http://${host}`], init}, {name}, assert.fail), {code: "busy"});
+            assert.deepEqual(seen.slice(0, 2), [[host, "shop"], [host, "shop"]]);
+        """))
 
     def test_a_wrong_request_is_refused_at_once(self):
         self.finish(self.start("""
