@@ -275,6 +275,12 @@ void WorstInput::MeasureEnds() {
   LoadSession closed = WithBulkyHolds("closed/");
   pb::CloseSessionRequest close;
   close.set_session_id(closed.id);
+  pb::AbandonSessionRequest abandon;
+  abandon.set_session_id(closed.id);
+  abandon.set_nonce(closed.nonce);
+  abandon.set_grace_ms(5'000);
+  Commands("abandon-session, largest holds", closed, 200,
+           [&](size_t) { Send(*closed.client, Opcode::kAbandonSession, abandon); });
   Commands("close-session, largest holds", closed, 1,
            [&](size_t) { Send(*closed.client, Opcode::kCloseSession, close); });
 

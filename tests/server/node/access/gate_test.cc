@@ -101,9 +101,9 @@ TEST_F(Access, AStrangerLearnsOnlyAboutTheClusterAndItself) {
   std::apply([&](const auto&... kinds) { (ask(kinds), ...); }, kClientRequests);
   // The session requests in this list pass the gate, but have no effect without a session.
   EXPECT_THAT(passed,
-              ::testing::ElementsAre("attach-session", "cancel", "close-session", "get-settings",
-                                     "keep-alive", "list-usage", "ping", "reconcile", "release",
-                                     "set-value", "status", "who-am-i"));
+              ::testing::ElementsAre("abandon-session", "attach-session", "cancel", "close-session",
+                                     "get-settings", "keep-alive", "list-usage", "ping",
+                                     "reconcile", "release", "set-value", "status", "who-am-i"));
   EXPECT_EQ(env_.log(leader_).size(), entries);
   EXPECT_EQ(stranger.Call<pb::StatusReply>(Opcode::kStatus, pb::StatusRequest()).digest(), "");
 }
