@@ -42,8 +42,8 @@ class Callers {
         session = *std::move(opened);
         --busy_;
       });
+      Await(1);  // A crowd's slow handshakes would cause further dials.
     }
-    Await(sessions);
   }
 
   void Run(size_t cycles) {
