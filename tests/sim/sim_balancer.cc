@@ -32,6 +32,7 @@ void SimBalancer::OnBytes(LinkId link, std::string bytes) {
 }
 
 void SimBalancer::OnLinkClosed(LinkId link) {
+  if (!other_.contains(link)) return;  // The client gave up before its dial was accepted.
   const LinkId other = other_.at(link);
   network_->Close(other, host_);
   for (const LinkId each : {link, other}) {
