@@ -42,7 +42,8 @@ void ClientAddresses::Update() {
       works = true;
       reached_by_.insert(peer.node_id);
     } else if (feedback.address_fails && !is_overloaded) {
-      fails = true;
+      // A peer that nobody reaches may fail because of its own firewall.
+      fails |= IsKnownToBeReachable(peer.node_id);
       has_stopped_working |= reached_by_.erase(peer.node_id) > 0;
     }
   }
@@ -53,6 +54,13 @@ void ClientAddresses::Update() {
 std::optional<bool> ClientAddresses::Reaches(NodeId member) const {
   const auto found = results_.find(member);
   return found == results_.end() ? std::nullopt : found->second.works;
+}
+
+// A node behind a firewall reaches no other node itself, so it relies on their reports.
+bool ClientAddresses::IsKnownToBeReachable(NodeId member) const {
+  if (member == context_.options.node_id) return is_reachable();
+  const pb::PeerProbe* probe = peer_links_.delays().LastProbeOf(member);
+  return Reaches(member) == true || (probe != nullptr && probe->is_reachable());
 }
 
 std::string ClientAddresses::Problem() const {

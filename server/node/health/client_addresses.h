@@ -51,6 +51,8 @@ class ClientAddresses {
   void Update();
   // Returns whether this node reaches the client address of `member`, or nullopt if it is unknown.
   [[nodiscard]] std::optional<bool> Reaches(NodeId member) const;
+  // Returns true if some other node is known to reach the client address of `member`.
+  [[nodiscard]] bool IsKnownToBeReachable(NodeId member) const;
   // What the peers have found out about this node's client address. Until one of them has a
   // result, the node is neither reachable nor hidden.
   [[nodiscard]] bool is_reachable() const { return !reached_by_.empty(); }

@@ -33,24 +33,17 @@ Fitness LeaderChoice::FitnessOf(NodeId peer) const {
   return fitness;
 }
 
-// A node behind a firewall reaches no other node itself, so it relies on their reports.
-bool LeaderChoice::IsKnownToBeReachable(NodeId node) const {
-  if (node == context_.options.node_id) return addresses_.is_reachable();
-  const pb::PeerProbe* probe = peer_links_.delays().LastProbeOf(node);
-  return addresses_.Reaches(node) == true || (probe != nullptr && probe->is_reachable());
-}
-
 bool LeaderChoice::IsAnyVoterReachable() const {
   const std::vector<NodeId>& voters = context_.raft->configuration().voters;
   return std::any_of(voters.begin(), voters.end(),
-                     [this](NodeId id) { return IsKnownToBeReachable(id); });
+                     [this](NodeId id) { return addresses_.IsKnownToBeReachable(id); });
 }
 
 std::vector<NodeId> LeaderChoice::ReachableVoters() const {
   std::vector<NodeId> voters = context_.raft->configuration().voters;
   std::erase(voters, context_.options.node_id);
   if (IsAnyVoterReachable()) {
-    std::erase_if(voters, [this](NodeId id) { return !IsKnownToBeReachable(id); });
+    std::erase_if(voters, [this](NodeId id) { return !addresses_.IsKnownToBeReachable(id); });
   }
   return voters;
 }

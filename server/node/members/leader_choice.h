@@ -73,7 +73,6 @@ class LeaderChoice {
   [[nodiscard]] bool IsClearlyWorse(const Fitness& a, const Fitness& b) const;
   [[nodiscard]] Fitness::Handicap OwnHandicap(bool has_slow_disk) const;
   [[nodiscard]] Fitness FitnessOf(NodeId peer) const;
-  [[nodiscard]] bool IsKnownToBeReachable(NodeId node) const;
   // Returns false if the nodes cannot test each other's client addresses, which then decide nothing.
   [[nodiscard]] bool IsAnyVoterReachable() const;
   // Returns the other voters that clients can reach, in ascending order.

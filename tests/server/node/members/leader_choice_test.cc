@@ -169,6 +169,19 @@ TEST_F(FirewalledFollower, IsNoWitnessAlthoughItHasOnceReachedTheLeader) {
   EXPECT_EQ(Elections(), 0u);
 }
 
+TEST_F(FirewalledFollower, IsNoWitnessIfItBeginsToFailWhileTheOtherFollowerIsDown) {
+  env_.ProbeThrice(hidden_, first_, "");
+  env_.RunFor(1'000);
+  env_.Crash(other_);
+  env_.ProbeThrice(hidden_, first_, "timed out");
+  env_.RunFor(1'000);
+  env_.Start(other_);
+  env_.RunFor(1'000);
+  env_.ProbeThrice(first_, other_, "");
+  env_.RunFor(2'000);
+  EXPECT_EQ(Elections(), 0u);
+}
+
 TEST_F(FirewalledFollower, DoesNotSucceedAStoppingLeader) {
   env_.node(first_).OnStop();
   env_.RunFor(1'000);
