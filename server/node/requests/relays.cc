@@ -1,5 +1,6 @@
 #include "server/node/requests/relays.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "absl/status/status.h"
@@ -141,6 +142,7 @@ void Relays::OnFrame(RelayId id, const FrameView& frame) {
              request != relay.requests.end()) {
     links_.Forward(request->second, frame);
     relay.requests.erase(request);
+    if (relay.is_leader_replaced && !relay.AwaitsTransfer()) End(place);
   }
 }
 
@@ -198,10 +200,19 @@ void Relays::End(Place place) {
   links_.Push(relay.client, Opcode::kNotLeader, push);
 }
 
+bool Relays::Relay::AwaitsTransfer() const {
+  return std::any_of(requests.begin(), requests.end(), [](const auto& each) {
+    return each.second.opcode == Opcode::kTransferLeadership;
+  });
+}
+
 void Relays::EndAll() {
-  while (!relays_.empty()) {
-    if (!relays_.begin()->second.requests.empty()) LOCKD_REACH(kRelayMeetsLeaderChange);
-    End(relays_.begin());
+  for (Place place = relays_.begin(); place != relays_.end();) {
+    const RelayId id = place->first;
+    if (!place->second.requests.empty()) LOCKD_REACH(kRelayMeetsLeaderChange);
+    place->second.is_leader_replaced = true;
+    if (!place->second.AwaitsTransfer()) End(place);
+    place = relays_.upper_bound(id);
   }
 }
 

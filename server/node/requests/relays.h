@@ -63,6 +63,9 @@ class Relays {
     size_t early_bytes = 0;                          // the size of the requests before that
     std::string held;                                // those requests, if the client is simple
     absl::btree_map<uint32_t, RequestRef> requests;  // pending, by request id
+    bool is_leader_replaced = false;                 // only a transfer keeps the relay open
+
+    [[nodiscard]] bool AwaitsTransfer() const;
   };
   using Place = absl::btree_map<RelayId, Relay>::iterator;
 
@@ -74,6 +77,8 @@ class Relays {
   void OnReason(Place place, const FrameView& frame);
   // Closes a relay, fails its pending requests with NOT_LEADER, and pushes NotLeader.
   void End(Place place);
+  // Spares the relays that await the result of a leadership transfer. Only the old leader knows it,
+  // and a repeated request would move the leadership again.
   void EndAll();
 
   NodeContext& context_;

@@ -219,6 +219,21 @@ TEST_F(RelayedClients, MustAttachAgainWhenTheRelayHasEnded) {
   client_.Call<pb::PingReply>(Opcode::kPing, PingOf(session));
 }
 
+// After an error, the client would repeat the request and move the leadership again.
+TEST_F(RelayedClients, GetTheResultOfALeadershipTransfer) {
+  for (const int step : {1, 2}) {
+    const int old_leader = env_.AwaitLeader();
+    TestClient admin(env_, (old_leader + step - 1) % 3 + 1,
+                     TestClient::Features{kClientFeatureRelay});
+    const auto reply = admin.Call<pb::TransferLeadershipReply>(Opcode::kTransferLeadership,
+                                                               pb::TransferLeadershipRequest());
+    EXPECT_EQ(reply.result(), pb::TRANSFER_RESULT_TRANSFERRED);
+    env_.RunFor(200);
+    EXPECT_NE(env_.leader(), old_leader);
+    EXPECT_EQ(admin.Get("a").status(), pb::LOCK_STATUS_FREE) << "the new leader replies";
+  }
+}
+
 TEST_F(RelayedClients, HaveRoomForAKeepAlive) {
   const Session session = client_.Open();
   for (uint32_t i = 0; i < env_.options(follower_).requests_in_flight_max; ++i) {
