@@ -79,6 +79,8 @@ std::string Connection::access_token() const {
 net::Dialer* Connection::MakeDialer() {
   net::DialOptions options;
   options.head_start = kHeadStart;
+  // One name may stand for several nodes, and the first may know no leader.
+  if (!link_.is_zero()) options.rotation = link_.value() - 1;
   options.timeout = std::chrono::hours(1);
   options.open = [](const Tcp& protocol, Tcp::socket& socket) {
     OpenSocket(protocol, &socket);

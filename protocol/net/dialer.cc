@@ -72,6 +72,8 @@ void Dialer::Start(const HostPort& address, const Endpoint& after, OnDone on_don
 void Dialer::Start(std::vector<Endpoint> endpoints, const Endpoint& after, OnDone on_done) {
   endpoints_ = std::move(endpoints);
   on_done_ = std::move(on_done);
+  const auto rotation = static_cast<ptrdiff_t>(options_.rotation % endpoints_.size());
+  std::rotate(endpoints_.begin(), endpoints_.begin() + rotation, endpoints_.end());
   const auto place = std::find(endpoints_.begin(), endpoints_.end(), after);
   if (place != endpoints_.end()) std::rotate(endpoints_.begin(), place + 1, endpoints_.end());
   if (endpoints_.size() > kTriesMax) endpoints_.resize(kTriesMax);

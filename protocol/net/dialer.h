@@ -51,6 +51,8 @@ struct DialOptions {
   // The dial lasts this many timeouts. After each, the addresses are tried again while the earlier
   // attempts stay open, so a lost packet costs one timeout, and a longer round trip still succeeds.
   int rounds = 1;
+  // How many addresses move to the end of the list, so that a retry reaches another host.
+  size_t rotation = 0;
 };
 
 class Dialer : public std::enable_shared_from_this<Dialer> {

@@ -80,8 +80,8 @@ class ConnectionTest : public ::testing::Test, public Connection::Listener {
     return acceptor.local_endpoint();
   }
   // Until the first bytes come, or the connection has failed.
-  std::shared_ptr<Connection> Dial(std::vector<tcp::endpoint> addresses) {
-    auto connection = std::make_shared<Connection>(Loop(context_), this);
+  std::shared_ptr<Connection> Dial(std::vector<tcp::endpoint> addresses, LinkId link = LinkId{1}) {
+    auto connection = std::make_shared<Connection>(Loop(context_), this, link);
     connection->Dial(std::move(addresses));
     context_.run_for(std::chrono::seconds(10));
     return connection;
@@ -129,6 +129,14 @@ TEST_F(ConnectionTest, TakesTheFirstAddressWhenItAnswers) {
   Dial({first.endpoint(), second.endpoint()})->Close();
   EXPECT_EQ(received_, "first");
   EXPECT_EQ(second.heard(), "");
+}
+
+// The first address may belong to a node that answers but knows no leader.
+TEST_F(ConnectionTest, TheNextDialBeginsAtTheNextAddress) {
+  Answerer first(context_, "first");
+  Answerer second(context_, "second");
+  Dial({first.endpoint(), second.endpoint()}, LinkId{2})->Close();
+  EXPECT_EQ(received_, "second");
 }
 
 TEST_F(ConnectionTest, TakesTheNextAddressWhenTheFirstRefuses) {
