@@ -111,7 +111,8 @@ void NodeReader::SendPing() {
 }
 
 std::string NodeReader::SourceOf(uint64_t term) const {
-  return absl::StrCat(address_, " ", hello_.node, " ", is_relayed() ? term : 0);
+  // A node that led at its hello relays once it is replaced.
+  return absl::StrCat(address_, " ", hello_.node, " ", options_.any_node ? 0 : term);
 }
 
 void NodeReader::Cancel() {
@@ -263,8 +264,6 @@ void NodeReader::OnFound(LeaderFinder::Found found) {
     Fail(WrongCluster(cluster, wanted));
     finder_.set_cluster_id(wanted);
     SearchAgain("");
-  } else if (options_.prefers_leader && is_relayed() && !std::exchange(has_tried_leader_, true)) {
-    SearchAgain(hello_.leader_address);
   }
 }
 

@@ -47,9 +47,6 @@ namespace lockd::client {
 
 struct NodeReaderOptions : FinderOptions {
   std::chrono::milliseconds timeout{5'000};
-  // Try the leader's own address before using a relay. A request that replaces the leader or
-  // removes the relay would lose its reply there.
-  bool prefers_leader = false;
   // Stop at the first failure instead of trying until the timeout.
   bool once = false;
   // The node replies without delay, so silence for 500 ms plus the network's time ends an attempt.

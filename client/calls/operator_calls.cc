@@ -51,7 +51,8 @@ asio::awaitable<absl::StatusOr<Policy>> ReadPolicyChunks(NodeReader& reader) {
 
 NodeReader& NewDirectReader(CallContext& call, const ReadOptions& options) {
   client::NodeReaderOptions reader = ReaderOptionsOf(call.shared(), options);
-  reader.prefers_leader = true;
+  // A request that replaces the leader or removes the relay can lose its reply there.
+  reader.relay_after_ms = std::min<int64_t>(reader.connect_timeout_ms, reader.timeout.count() / 2);
   return call.NewReader(std::move(reader));
 }
 

@@ -60,7 +60,8 @@ struct FinderOptions {
   int64_t connect_timeout_ms = 2'000;  // from the dial to the hello
   int64_t backoff_ms_min = 20;
   int64_t backoff_ms_max = 1'000;
-  bool any_node = false;  // accept every node of the cluster, and ask for no relay
+  bool any_node = false;       // accept every node of the cluster, and ask for no relay
+  int64_t relay_after_ms = 0;  // for this long, a search accepts only the leader itself
 };
 
 struct SessionConfig : FinderOptions {

@@ -13,6 +13,7 @@ import threading
 import unittest
 from pathlib import Path
 
+import lockd
 from nodes import BIN, TIMEOUT, Cluster, SecureCluster, eventually
 
 NETLINK_SOCK_DIAG, SOCK_DIAG_BY_FAMILY, NLM_F_REQUEST, INODE_OFFSET = 4, 20, 1, 84
@@ -32,6 +33,7 @@ class Forwarder(socketserver.ThreadingTCPServer):
         self.is_cut = False
         self.clients = set()
         self.accepted = 0
+        self.after_long_reply = []  # functions to call before a request that follows a long reply
         threading.Thread(target=self.serve_forever, args=[0.05], daemon=True).start()
         test.addCleanup(self.server_close)
         test.addCleanup(self.shutdown)
@@ -60,7 +62,11 @@ class Forwarder(socketserver.ThreadingTCPServer):
             other = {request: upstream, upstream: request}
             for end in other:
                 end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            replied = 0
             while data := (source := select.select(list(other), [], [])[0][0]).recv(65536):
+                replied += len(data) if source is upstream else 0
+                if source is request and replied > 10_000 and self.after_long_reply:
+                    self.after_long_reply.pop()()
                 if not (self.is_cut and request in self.clients):
                     other[source].sendall(data)
         self.clients.discard(request)
@@ -150,6 +156,32 @@ class RelayTest(unittest.TestCase):
         self.assertEqual(len(json.loads(cluster.ask(balancer, "list", "--json"))), 1)
         cluster.ask(balancer, "snapshot", "save", "backup")
         self.finish(holder)
+
+    def test_a_list_is_complete_if_its_node_stops_leading_between_two_pages(self):
+        cluster = Cluster(self, 3)
+        leader = cluster.leader()
+        successor = (leader + 1) % 3
+        with lockd.Client(cluster.endpoints, ttl=TIMEOUT) as client:
+            locks = [client.lock(f"{number:04}") for number in range(1500)]
+            for lock in locks[:300]:
+                lock.release()
+            # A node that starts from a snapshot closes the gaps in its table, so its cursors differ.
+            cluster.ask(f"--endpoints={cluster.endpoints[successor]}", "snapshot", "save", "--stale", "backup")
+            cluster.stop(successor)
+            cluster.start(successor)
+            forwarder = Forwarder(self, cluster, [cluster.endpoints[cluster.leader()]])
+            forwarder.after_long_reply.append(lambda: cluster.ask("transfer-leadership", str(successor + 1)))
+            self.assertEqual(len(cluster.ask(through(forwarder), "list").splitlines()[1:]), 1200)
+            self.assertEqual(forwarder.after_long_reply, [])
+
+    def test_a_removal_is_not_relayed_by_the_node_that_it_removes(self):
+        cluster = Forwarded(self, 3)
+        leader = cluster.leader()
+        removed = (leader + 1) % 3
+        balancer = Forwarder(self, cluster, [cluster.endpoints[node] for node in (removed, removed, removed, leader)])
+        for forwarder in cluster.forwarders:
+            forwarder.is_cut = True
+        cluster.ask(through(balancer), "member", "remove", str(removed + 1))
 
     def test_only_the_probe_dials_a_frozen_follower(self):
         cluster = Cluster(self, 3)

@@ -226,7 +226,7 @@ std::optional<LeaderFinder::Found> LeaderFinder::OnBytes(LocalTime now, LinkId l
   if (result == FrameDecoder::Result::kError) errors_.Note(dial->address, kNotLockd);
   const std::optional<NodeHello> hello =
       result == FrameDecoder::Result::kFrame ? ReadHello(dial->address, frame) : std::nullopt;
-  if (hello && IsUsable(*hello)) {
+  if (hello && IsUsable(now, *hello)) {
     Found found{.link = link,
                 .address = std::move(dial->address),
                 .hello = *hello,
@@ -246,9 +246,10 @@ std::optional<LeaderFinder::Found> LeaderFinder::OnBytes(LocalTime now, LinkId l
   return std::nullopt;
 }
 
-bool LeaderFinder::IsUsable(const NodeHello& hello) const {
+bool LeaderFinder::IsUsable(LocalTime now, const NodeHello& hello) const {
   if (options_.any_node || hello.leads()) return true;
   if (mode_ == Mode::kApproaching) return false;
+  if (now < AddMs(search_began_at_, options_.relay_after_ms)) return false;
   return hello.leader_address.empty() ? dials_.size() == 1 : hello.offers_relay;
 }
 

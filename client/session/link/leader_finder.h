@@ -126,7 +126,7 @@ class LeaderFinder {
   bool StartDial(LocalTime now, const std::string& address, Slot short_slot);
   void StartClock(LocalTime now, OpenDial& dial) const;
   [[nodiscard]] bool IsPutOff() const;
-  [[nodiscard]] bool IsUsable(const NodeHello& hello) const;
+  [[nodiscard]] bool IsUsable(LocalTime now, const NodeHello& hello) const;
   void Fail(LocalTime now, LinkId link, absl::string_view hint = {});
   void Learn(absl::string_view address);
   void NoteSilence(const OpenDial& dial);
