@@ -21,7 +21,7 @@ std::vector<ProbeTarget> ClientAddresses::Targets() const {
 
 void ClientAddresses::OnProbed(NodeId member, std::string error) {
   Result& result = results_[member];
-  result.failures = error.empty() ? 0 : std::min(result.failures + 1, kFailuresMax);
+  result.failures = error.empty() ? 0 : std::min(result.failures + 1, kFailuresMax + 1);
   if (error.empty() || result.failures == kFailuresMax) result.works = error.empty();
   result.error = std::move(error);
 }
@@ -56,11 +56,16 @@ std::optional<bool> ClientAddresses::Reaches(NodeId member) const {
   return found == results_.end() ? std::nullopt : found->second.works;
 }
 
-// A node behind a firewall reaches no other node itself, so it relies on their reports.
+// A node behind a firewall reaches no other node itself, so it relies on their reports. But a report
+// may rest on this node's earlier probes, until the member has learned that they now fail.
 bool ClientAddresses::IsKnownToBeReachable(NodeId member) const {
   if (member == context_.options.node_id) return is_reachable();
+  const auto own = results_.find(member);
+  if (own != results_.end() && own->second.failures <= kFailuresMax) {
+    return own->second.failures == 0;
+  }
   const pb::PeerProbe* probe = peer_links_.delays().LastProbeOf(member);
-  return Reaches(member) == true || (probe != nullptr && probe->is_reachable());
+  return probe != nullptr && probe->is_reachable();
 }
 
 std::string ClientAddresses::Problem() const {

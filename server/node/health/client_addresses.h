@@ -68,7 +68,7 @@ class ClientAddresses {
 
   struct Result {
     std::optional<bool> works;
-    int failures = 0;  // in a row, up to kFailuresMax
+    int failures = 0;  // in a row, up to kFailuresMax + 1
     std::string error;
   };
 

@@ -137,6 +137,7 @@ class FirewalledFollower : public ChoiceOfLeader {
     for (const int id : {first_, other_}) {
       env_.ProbeThrice(id, hidden_, "timed out");
       env_.ProbeThrice(hidden_, id, "timed out");
+      env_.ProbeThrice(hidden_, id, "timed out");
     }
     env_.RunFor(2'000);
   }
@@ -194,6 +195,20 @@ TEST_F(FirewalledFollower, PassesTheLeadershipOnEvenIfTheOnlyWitnessIsDown) {
   env_.Crash(first_);
   env_.RunFor(2'000);
   EXPECT_EQ(env_.leader(), other_);
+}
+
+TEST_F(ChoiceOfLeader, DoesNotFallOnAFollowerThatNoticesItsNewFirewallFirst) {
+  const int hidden = OtherThan(first_);
+  env_.Crash(OtherThan(first_, hidden));
+  env_.ProbeThrice(first_, hidden, "");
+  env_.ProbeThrice(hidden, first_, "");
+  env_.RunFor(1'000);
+  env_.ProbeThrice(hidden, first_, "timed out");
+  for (int probe = 0; probe < 6; ++probe) {
+    env_.node(first_).OnAddressProbed(env_.options(hidden).node_id, "timed out");
+    env_.RunFor(kAddressProbeIntervalMs);
+  }
+  EXPECT_EQ(Elections(), 0u);
 }
 
 TEST_F(ChoiceOfLeader, NodesThatBecomeHiddenTogetherDoNotPassTheLeadershipBackAndForth) {
