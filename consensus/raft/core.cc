@@ -68,11 +68,13 @@ bool Core::AwaitsElection() const {
          now_ < *votes_due_at_ + 2 * (delays_.round_trip_ticks + delays_.sync_ticks);
 }
 
-bool Core::Yield() {
+bool Core::IsSlow() const {
   // A rival's vote requests wait for its disk, and then cross the network.
-  const bool is_slow =
-      delays_.round_trip_ticks > 0 || delays_.sync_ticks >= options_.heartbeat_ticks;
-  if (!is_slow || yielded_at_.has_value()) return false;
+  return delays_.round_trip_ticks > 0 || delays_.sync_ticks >= options_.heartbeat_ticks;
+}
+
+bool Core::Yield() {
+  if (yielded_at_.has_value()) return false;
   yielded_at_ = now_;
   return true;
 }

@@ -81,9 +81,10 @@ class Core {
   // Returns true while the election in which this member voted needs more time because disks or
   // links are slow. The member then neither starts nor supports another one.
   [[nodiscard]] bool AwaitsElection() const;
-  // Lets a rival campaign first. Returns false if links and disks are so fast that random timeouts
-  // separate rivals, or if this member has already yielded in this term: the rival may be unable to
-  // win.
+  // Returns false if links and disks are so fast that random timeouts usually separate rivals.
+  [[nodiscard]] bool IsSlow() const;
+  // Lets a rival campaign first. Returns false if this member has already yielded in this term: the
+  // rival may be unable to win.
   [[nodiscard]] bool Yield();
   [[nodiscard]] bool PostponesCampaign() const;
 

@@ -262,12 +262,14 @@ void Raft::AnswerPreVote(NodeId from, const VoteRequest& request) {
   const bool granted = request.campaign_term > term() &&
                        core_.log().IsNoNewerThan(request.last_index, request.last_term);
   core_.Send(from, VoteReply{true, request.campaign_term, granted});
-  // On slow links, pre-votes cross. Both rivals would win theirs, and then split the votes.
+  // If pre-votes cross, both rivals would win theirs, and then split the votes.
   const bool has_same_log =
       request.last_index == last_index() && request.last_term == log().last_term();
-  const bool goes_first = role() == Role::kFollower ||
-                          (role() == Role::kPreCandidate && (!has_same_log || from < id()));
-  if (granted && goes_first && core_.Yield()) Become(Transition::kFollow);
+  const bool have_crossed = role() == Role::kPreCandidate;
+  const bool goes_first = have_crossed ? !has_same_log || from < id() : !is_leader();
+  if (granted && goes_first && (have_crossed || core_.IsSlow()) && core_.Yield()) {
+    Become(Transition::kFollow);
+  }
 }
 
 bool Raft::IsStickyAgainst(NodeId from, const VoteRequest& request) const {

@@ -92,6 +92,27 @@ TEST(Election, OnSlowLinksAPreCandidateYieldsToALowerIdOnceATerm) {
   EXPECT_EQ(member.raft.role(), Role::kPreCandidate);
 }
 
+// Processes that get CPU time at the same moments also time out together.
+TEST(Election, OnFastLinksAPreCandidateYieldsToo) {
+  Member member(2, {1});
+  member.raft.Campaign();
+  member.Receive(1, 1, MakePreVote(2, 1, 1));
+  EXPECT_EQ(member.raft.role(), Role::kFollower);
+}
+
+// After a split vote, its own next pre-vote would cross the rival's, and split the votes again.
+TEST(Election, OnSlowLinksACandidateYieldsToAPreVote) {
+  Member member(1, {1});
+  member.raft.SetDelays({.round_trip_ticks = 1});
+  member.raft.Campaign();
+  member.Receive(3, 1, VoteReply{true, Term{2}, true});
+  member.Take();
+  member.raft.Tick(3);
+  ASSERT_EQ(member.raft.role(), Role::kCandidate);
+  member.Receive(3, 2, MakePreVote(3, 1, 1));
+  EXPECT_EQ(member.raft.role(), Role::kFollower);
+}
+
 // neither at the one who asks nor at the one who answers.
 TEST(Election, APreVoteChangesNoPersistentState) {
   Member asks(1, {1});
