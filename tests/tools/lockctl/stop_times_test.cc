@@ -78,6 +78,13 @@ TEST(StopTimes, TheDefaultsOutlastThreeSecondsOfSilenceAndAFailoverAtEveryPhase)
   }
 }
 
+TEST(StopTimes, ALongerTtlOutlastsALongerOutageAtEveryPhase) {
+  for (const std::chrono::seconds ttl : {std::chrono::seconds(24), std::chrono::seconds(600)}) {
+    EXPECT_GE(ComputeStopTimes(At(100), At(100) + ttl).term - KeepAliveInterval(ttl),
+              At(100) + ttl * 4 / 10);
+  }
+}
+
 TEST(StopTimes, ALostLockIsOverdue) {
   const StopTimes times = ComputeStopTimes(At(100), BootClock::time_point());
   EXPECT_LT(times.kill, At(1));

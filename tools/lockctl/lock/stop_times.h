@@ -37,12 +37,10 @@ struct StopTimes {
 }
 
 // Returns how often to renew a session. An outage may begin just before a renewal, so only half of
-// the TTL minus this interval is left until TERM. If the TTL allows it, that is enough for 3 s of
+// the TTL minus this interval is left until TERM. With the default TTL, that is enough for 3 s of
 // silence and the failover that may follow.
 [[nodiscard]] constexpr std::chrono::milliseconds KeepAliveInterval(std::chrono::milliseconds ttl) {
-  constexpr std::chrono::milliseconds kOutage{3'000 + 1'500};
-  constexpr std::chrono::milliseconds kShortest{200};
-  return std::min(ttl / 3, std::max({ttl / 2 - kOutage, ttl / 20, kShortest}));
+  return std::min(ttl / 3, std::max(ttl / 20, std::chrono::milliseconds(200)));
 }
 
 // Returns how long before the end of --max-hold the command gets KILL, if --kill-after fits.
