@@ -62,7 +62,7 @@ class TcpBalancer:
             text = re.sub(r"(?m)^ *(default-server|use_backend) .*\n", "", text)
         if checks == "none":
             text = re.sub(r" (check port|track) .*", "", text)
-        words = {"0.0.0.0:7420": address, "0.0.0.0:7423": api_address, "maxconn 8000": "maxconn 1000"}
+        words = {"0.0.0.0:7420": address, "0.0.0.0:7423": api_address, "maxconn 8000": "maxconn 2000"}
         for number, (endpoint, api, site) in enumerate(zip(endpoints, apis, sites, strict=True), 1):
             words |= {f"10.0.0.{number}:7420 check port 7422": f"{endpoint} check port {site.split(':')[1]}",
                       f"10.0.0.{number}:7420": endpoint, f"10.0.0.{number}:7423": api}
