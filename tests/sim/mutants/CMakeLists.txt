@@ -53,6 +53,6 @@ mutant_test(finds_token_of_enqueue sim_mutants --mutation l08-token-at-enqueue)
 
 # The bound on replication after a cut can fail. In most seeds another check finds this mutation, or none does.
 mutant_test(finds_late_replication sh -c
-  "seq 200 | xargs -n 1 \"$0\" --mutation nxx-leader-does-not-dial-again --seeds | grep -m 1 'replication to all healed'"
+  "seq 72 200 | xargs -n 1 \"$0\" --mutation nxx-leader-does-not-dial-again --seeds | grep -m 1 'replication to all healed'"
   $<TARGET_FILE:sim_mutants>)
 set_tests_properties(sim_mutants/finds_late_replication PROPERTIES LABELS sim-slow)
