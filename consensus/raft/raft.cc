@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/algorithm/container.h"
 #include "consensus/raft/message_validation.h"
 #include "protocol/base/check.h"
 #include "protocol/base/reach.h"
@@ -262,11 +263,15 @@ void Raft::AnswerPreVote(NodeId from, const VoteRequest& request) {
   const bool granted = request.campaign_term > term() &&
                        core_.log().IsNoNewerThan(request.last_index, request.last_term);
   core_.Send(from, VoteReply{true, request.campaign_term, granted});
+  // A follower counts no late votes, so a candidate does not give up those that it has.
+  const auto* candidate = std::get_if<Candidate>(&role_);
+  if (candidate != nullptr && absl::c_linear_search(candidate->supporters(), from)) return;
   // If pre-votes cross, both rivals would win theirs, and then split the votes.
   const bool has_same_log =
       request.last_index == last_index() && request.last_term == log().last_term();
   const bool have_crossed = role() == Role::kPreCandidate;
-  const bool goes_first = have_crossed ? !has_same_log || from < id() : !is_leader();
+  const bool goes_first =
+      have_crossed ? !has_same_log || from == core_.voted_for() || from < id() : !is_leader();
   if (granted && goes_first && (have_crossed || core_.IsSlow()) && core_.Yield()) {
     Become(Transition::kFollow);
   }

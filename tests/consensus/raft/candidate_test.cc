@@ -100,6 +100,31 @@ TEST(Election, OnFastLinksAPreCandidateYieldsToo) {
   EXPECT_EQ(member.raft.role(), Role::kFollower);
 }
 
+// A fast voter times out while the slow ones still write their votes.
+TEST(Election, ACandidateDoesNotYieldToItsOwnVoter) {
+  Member member(5, {1}, 5);
+  member.raft.Campaign();
+  member.Receive(1, 1, PreGranted(2));
+  member.Receive(2, 1, PreGranted(2));
+  member.Take();
+  member.Receive(1, 2, Granted(2));
+  for (int i = 0; i < 3; ++i) member.raft.Tick(60);
+  ASSERT_EQ(member.raft.role(), Role::kPreCandidate);
+  member.Receive(1, 2, MakePreVote(3, 1, 1));
+  member.Receive(2, 2, Granted(2));
+  EXPECT_TRUE(member.raft.is_leader());
+}
+
+TEST(Election, AVoterYieldsToItsCandidateWhateverTheirIds) {
+  Member member(1, {1});
+  member.Receive(3, 2, MakeVote(2, 1, 1));
+  member.Take();
+  for (int i = 0; i < 3; ++i) member.raft.Tick(60);
+  ASSERT_EQ(member.raft.role(), Role::kPreCandidate);
+  member.Receive(3, 2, MakePreVote(3, 1, 1));
+  EXPECT_EQ(member.raft.role(), Role::kFollower);
+}
+
 // After a split vote, its own next pre-vote would cross the rival's, and split the votes again.
 TEST(Election, OnSlowLinksACandidateYieldsToAPreVote) {
   Member member(1, {1});
