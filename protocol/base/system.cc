@@ -216,11 +216,6 @@ size_t ThreadStackBytes() {
   return bytes;
 }
 
-void LowerThreadPriority(int niceness) {
-  const auto self = static_cast<id_t>(syscall(SYS_gettid));
-  setpriority(PRIO_PROCESS, self, getpriority(PRIO_PROCESS, self) + niceness);
-}
-
 void SetProcessName(const char* name) {
   prctl(PR_SET_NAME, name);
 }

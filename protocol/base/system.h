@@ -125,8 +125,6 @@ void DropCachedPages(int file);
 [[nodiscard]] std::string OwnProgram();
 // Returns the size of the calling thread's stack, or 0 if it is unknown.
 [[nodiscard]] size_t ThreadStackBytes();
-// Adds `niceness` to the calling thread only.
-void LowerThreadPriority(int niceness);
 // Sets the name that `ps` shows, of at most 15 bytes.
 void SetProcessName(const char* name);
 void DisableCoreDump();

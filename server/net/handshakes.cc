@@ -4,17 +4,14 @@
 
 #include <algorithm>
 #include <array>
-#include <atomic>
 #include <boost/asio/buffer.hpp>
 #include <boost/asio/error.hpp>
 #include <boost/asio/post.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <boost/asio/write.hpp>
-#include <iterator>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "protocol/base/system.h"
 #include "server/net/connection_errors.h"
 #include "server/net/listener.h"
 
@@ -72,7 +69,6 @@ class Handshakes::Attempt : public std::enable_shared_from_this<Attempt> {
   void End(absl::StatusOr<SecuredSocket> result) {
     if (owner_ == nullptr) return;
     Handshakes* const owner = std::exchange(owner_, nullptr);
-    is_over_ = true;
     const std::shared_ptr<Attempt> self = shared_from_this();
     --*owner->open_sockets_;
     timer_.cancel();
@@ -85,7 +81,7 @@ class Handshakes::Attempt : public std::enable_shared_from_this<Attempt> {
     error_code ignored;
     if (!result.ok()) socket_.close(ignored);
     owner->attempts_.erase(id_);
-    owner->queue_.erase({is_begun(), id_});
+    owner->workers_.Remove(rank_);
     const OnDone on_done = std::move(on_done_);
     (void)TryForConnection([&] { on_done(std::move(result)); });
   }
@@ -93,25 +89,6 @@ class Handshakes::Attempt : public std::enable_shared_from_this<Attempt> {
     address_.clear();  // It is not a failure.
     on_done_ = [](const absl::StatusOr<SecuredSocket>&) {};
     End(absl::CancelledError());
-  }
-
-  // Runs the next step on a worker. `on_back` then runs on the loop, even if the handshake has
-  // ended.
-  void GoToWorker(std::function<void()> on_back) {
-    asio::post(owner_->work_,
-               [self = shared_from_this(), codec = std::move(codec_),
-                bytes = std::exchange(received_, {}), on_back = std::move(on_back)]() mutable {
-                 Step step{std::move(codec)};
-                 if (!self->is_over_) self->Advance(bytes, &step);
-                 // Move `self` into the handler, so that the last reference is released on the
-                 // loop.
-                 const asio::any_io_executor loop = self->loop_;
-                 asio::post(loop, [attempt = std::move(self), done = std::move(step),
-                                   back = std::move(on_back)]() mutable {
-                   back();
-                   attempt->OnComputed(std::move(done));
-                 });
-               });
   }
 
  private:
@@ -199,8 +176,17 @@ class Handshakes::Attempt : public std::enable_shared_from_this<Attempt> {
     EndWaiting();
     if (!is_begun()) WatchForEnd();
     if (address_.empty()) address_ = RemoteAddressOf(socket_);
-    owner_->queue_.emplace(is_begun(), id_);
-    owner_->Dispatch();
+    rank_ = {is_begun(), id_};
+    owner_->workers_.Add(rank_, [self = shared_from_this(), codec = std::move(codec_),
+                                 bytes = std::exchange(received_, {})]() mutable {
+      Step step{std::move(codec)};
+      self->Advance(bytes, &step);
+      // Move `self` into the handler, so that the last reference is released on the loop.
+      const asio::any_io_executor loop = self->loop_;
+      asio::post(loop, [attempt = std::move(self), done = std::move(step)]() mutable {
+        attempt->OnComputed(std::move(done));
+      });
+    });
   }
 
   // Runs on a worker.
@@ -251,9 +237,6 @@ class Handshakes::Attempt : public std::enable_shared_from_this<Attempt> {
   const tls::TlsRules rules_;
   const bool is_client_;
 
-  // -- any thread --
-  std::atomic<bool> is_over_ = false;  // mirrors `owner_ == nullptr`, so workers can skip it
-
   // -- loop only --
   const uint64_t id_;
   Handshakes* owner_;  // null after the handshake has ended
@@ -262,6 +245,7 @@ class Handshakes::Attempt : public std::enable_shared_from_this<Attempt> {
   asio::steady_timer timer_;
   std::chrono::steady_clock::duration timeout_;  // the remaining time to wait for the peer
   OnDone on_done_;
+  RankedWorkers::Rank rank_;              // of the latest step
   bool is_waiting_ = false;               // waiting for the peer, and not for a worker
   std::string address_;                   // the peer's address, for log messages
   std::unique_ptr<tls::TlsCodec> codec_;  // null before the first step and during a step
@@ -276,19 +260,10 @@ Handshakes::Handshakes(const TlsIdentity* identity, const HandshakeLimits& limit
       limits_(limits),
       open_sockets_(std::move(open_sockets)),
       on_note_(std::move(on_note)),
-      has_work_(work_.get_executor()) {
-  for (size_t i = 0; i < limits_.threads; ++i) {
-    threads_.emplace_back([this] {
-      sys::LowerThreadPriority(limits_.niceness);
-      work_.run();
-    });
-  }
-}
+      workers_(limits.threads) {}
 
 Handshakes::~Handshakes() {
   CloseAll();
-  work_.stop();
-  for (std::thread& thread : threads_) thread.join();
 }
 
 void Handshakes::Accept(tcp::socket socket, tls::TlsRules rules,
@@ -327,20 +302,6 @@ uint64_t Handshakes::Begin(tcp::socket socket, tls::TlsRules rules, bool is_clie
   attempts_.emplace(id, attempt);
   attempt->Start();
   return id;
-}
-
-void Handshakes::Dispatch() {
-  // Enough to keep a worker busy for one loop iteration.
-  constexpr size_t kStepsPerThread = 16;
-  while (!queue_.empty() && with_workers_ < kStepsPerThread * limits_.threads) {
-    const uint64_t id = queue_.extract(std::prev(queue_.end())).value().second;
-    ++with_workers_;
-    attempts_.at(id)->GoToWorker([this, is_open = std::weak_ptr<bool>(is_open_)] {
-      if (is_open.expired()) return;
-      --with_workers_;
-      Dispatch();
-    });
-  }
 }
 
 bool Handshakes::MakeRoom() {

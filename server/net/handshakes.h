@@ -12,7 +12,8 @@
 //
 // Workers first serve outbound handshakes and those that are past their first message. Among the
 // new inbound handshakes, they take the newest first. Under overload the oldest client is about to
-// time out, so in FIFO order every reply would come just too late and no client would connect.
+// time out, so in FIFO order every reply would come just too late and no client would connect. The
+// workers have the loop's priority, because a holder that reconnects loses its lock if they starve.
 //
 // At the limit, the oldest inbound handshake that waits for its peer is evicted, so idle
 // connections cannot lock other clients out. Outbound handshakes are never evicted. If none can be
@@ -22,8 +23,6 @@
 #ifndef LOCKD_SERVER_NET_HANDSHAKES_H_
 #define LOCKD_SERVER_NET_HANDSHAKES_H_
 
-#include <boost/asio/executor_work_guard.hpp>
-#include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/tcp.hpp>
 #include <chrono>
 #include <cstddef>
@@ -31,14 +30,11 @@
 #include <functional>
 #include <map>
 #include <memory>
-#include <set>
 #include <string>
-#include <thread>
-#include <utility>
-#include <vector>
 
 #include "absl/status/statusor.h"
 #include "protocol/tls/tls_codec.h"
+#include "server/net/ranked_workers.h"
 #include "server/net/secured_socket.h"
 #include "server/net/tls_identity.h"
 
@@ -49,9 +45,6 @@ struct HandshakeLimits {
   std::chrono::milliseconds timeout{5'000};       // for inbound connections
   std::chrono::milliseconds dial_timeout{5'000};  // for outbound connections
   size_t threads = 1;
-  // Added to the process's nice value for the workers, so that a burst of handshakes does not slow
-  // down established connections.
-  int niceness = 0;
 };
 
 class Handshakes {
@@ -95,8 +88,6 @@ class Handshakes {
   // Returns the id of the handshake, or zero if it is refused.
   uint64_t Begin(boost::asio::ip::tcp::socket socket, tls::TlsRules rules, bool is_client,
                  OnDone on_done);
-  // Passes queued handshakes to the workers while they have capacity.
-  void Dispatch();
   // Evicts one handshake. Returns false if none can be evicted.
   bool MakeRoom();
   void Refuse(boost::asio::ip::tcp::socket socket, OnDone on_done);
@@ -114,17 +105,10 @@ class Handshakes {
   std::shared_ptr<bool> is_open_ = std::make_shared<bool>(true);  // null after CloseAll
   uint64_t last_id_ = 0;
   std::map<uint64_t, std::shared_ptr<Attempt>> attempts_;  // oldest first
-  // The handshakes that wait for a worker, as (has priority, id). A handshake has priority unless
-  // it is at an inbound peer's first message. The last element is served next.
-  std::set<std::pair<bool, uint64_t>> queue_;
-  size_t with_workers_ = 0;
   std::chrono::steady_clock::time_point silent_until_;
   uint64_t untold_failures_ = 0;
   Counts counts_;
-
-  boost::asio::io_context work_;
-  boost::asio::executor_work_guard<boost::asio::io_context::executor_type> has_work_;
-  std::vector<std::thread> threads_;
+  RankedWorkers workers_;
 };
 
 }  // namespace lockd::net

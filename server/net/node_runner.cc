@@ -140,15 +140,14 @@ void NodeRunner::Start(std::unique_ptr<node::Node> node, storage::FileSystem* fi
 }
 
 void NodeRunner::StartTls() {
-  // Half of the processors, and after those who are served already.
+  // Half of the processors remain for the clients that are connected.
   const size_t threads = std::clamp<size_t>(std::thread::hardware_concurrency() / 2, 1, 4);
   client_handshakes_ = std::make_unique<Handshakes>(
       identity_.get(),
       HandshakeLimits{.under_way_max = options_.client_limits.connections_max,
                       .timeout = options_.handshake_patience,
                       .dial_timeout = options_.handshake_patience,
-                      .threads = threads,
-                      .niceness = 5},
+                      .threads = threads},
       clients_->open_sockets(), callbacks_.on_note);
   // A peer that this node dials is given up as soon as one that falls silent on a link.
   const std::chrono::milliseconds silence(options_.peer_limits.connection.silence_ms_max);

@@ -7,7 +7,7 @@ import sys
 import unittest
 from pathlib import Path
 
-from nodes import SecureCluster, eventually
+from nodes import SecureCluster
 
 SYSTEMD_ANALYZE = sys.argv.pop()
 UNIT = Path(__file__).parents[2] / "tools/package/lockd.service"
@@ -45,19 +45,12 @@ def allow_only(calls: set[str]) -> None:
 
 
 class SystemCallsTest(unittest.TestCase):
-    def test_a_node_serves_and_its_handshakes_give_way(self) -> None:
-        own = os.nice(1)  # as with Nice=1 in the unit
+    def test_a_node_serves(self) -> None:
         allow_only(allowed_calls())
         self.assertRaises(PermissionError, os.sched_setaffinity, 0, os.sched_getaffinity(0))
         cluster = SecureCluster(self, 1)
         cluster.ask("lock", "a", "--", "true")
         cluster.ask("snapshot", "take")
-
-        def niceness() -> set[int]:
-            threads = os.listdir(f"/proc/{cluster.nodes[0].pid}/task")
-            return {os.getpriority(os.PRIO_PROCESS, int(thread)) for thread in threads}
-
-        self.assertTrue(eventually(lambda: niceness() == {own, min(own + 5, 19)}), niceness())
         cluster.stop(0)
 
 

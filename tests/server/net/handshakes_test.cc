@@ -5,7 +5,9 @@
 
 #include <unistd.h>
 
+#include <boost/asio/executor_work_guard.hpp>
 #include <filesystem>
+#include <latch>
 #include <memory>
 #include <string>
 #include <utility>
@@ -73,14 +75,29 @@ TEST_F(HandshakesTest, StrangersDoNotEndWhatThisNodeHasDialled) {
   EXPECT_EQ(*open_sockets_, 1u);
 }
 
-TEST_F(HandshakesTest, InACrowdTheNewestGoesFirstAndAllGetTheirTurn) {
+TEST_F(HandshakesTest, InACrowdAllGetTheirTurn) {
   OpenWithCertificates({});
   std::vector<absl::Status> results(60);
   for (absl::Status& result : results) Dial(&result);
-  while (results.back().ok()) io_.run_one();
-  EXPECT_TRUE(results[30].ok());
+  const auto work = boost::asio::make_work_guard(io_);
   while (*open_sockets_ > 0) io_.run_one();
-  EXPECT_FALSE(results[30].ok());
+  for (const absl::Status& result : results) EXPECT_FALSE(result.ok());
+}
+
+// If a slow worker had a queue of its own, all that it began would be about to time out.
+TEST(RankedWorkers, AFreeWorkerTakesUrgentJobsAndThenTheNewest) {
+  std::vector<uint64_t> order;
+  std::latch may_continue(1);
+  {
+    RankedWorkers workers(1);
+    workers.Add({true, 9}, [&] { may_continue.wait(); });
+    for (uint64_t id = 1; id <= 4; ++id) {
+      workers.Add({id == 2, id}, [&order, id] { order.push_back(id); });
+    }
+    workers.Remove({false, 3});
+    may_continue.count_down();
+  }
+  EXPECT_EQ(order, (std::vector<uint64_t>{2, 4, 1}));
 }
 
 // The kernel of a frozen leader accepts connections, and its followers need their places back.
