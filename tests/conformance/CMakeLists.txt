@@ -14,7 +14,7 @@ add_test(NAME conformance/clients WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}
     python=adapters/python_blocking.py
     asyncio=adapters/python_asyncio.py
     lockctl=adapters/lockctl.py)
-set_tests_properties(conformance/clients PROPERTIES LABELS e2e-slow TIMEOUT 600
+set_tests_properties(conformance/clients PROPERTIES LABELS e2e-slow TIMEOUT 600 PROCESSORS 2
   ENVIRONMENT "PYTHONDONTWRITEBYTECODE=1;LOCKD_BIN=$<TARGET_FILE_DIR:lockd>")
 
 lockd_python_test(broken_adapters e2e-slow)

@@ -85,12 +85,12 @@ def main() -> int:
     finally:
         scope.doCleanups()
 
-    for result in results:
-        if arguments.verbose or result.status is not Status.PASSED:
-            print(result)
     for name in sorted({result.adapter for result in results if result.status is Status.FAILED}):
         if tail := suite.adapters[name].log_tail():
             print(f"the log of {name} ends with:{tail}", file=sys.stderr)
+    for result in sorted(results, key=lambda result: result.status is Status.FAILED):
+        if arguments.verbose or result.status is not Status.PASSED:
+            print(result)
     counts = Counter(result.status for result in results)
     print(", ".join(f"{counts[status]} {status.value.lower()}" for status in Status))
     return 1 if counts[Status.FAILED] or counts[Status.INCONCLUSIVE] else 0

@@ -6,7 +6,7 @@ import signal
 import time
 
 from lockctl_runs import HOLD, STEADY, LockctlTest, Run, run_side_by_side
-from nodes import Cluster, SecureCluster, eventually
+from nodes import TIMEOUT, Cluster, SecureCluster, eventually
 
 PREVIOUS = ("--", "sh", "-c", "echo previous=$LOCKD_PREVIOUS")
 # Only the grace can end this session in time.
@@ -15,22 +15,32 @@ PTRACE_DETACH, PTRACE_SEIZE, PTRACE_INTERRUPT = 17, 0x4206, 0x4207
 
 
 class OutagesTest(LockctlTest):
-    def test_jobs_survive_three_seconds_of_silence_at_every_phase_of_their_renewals(self):
-        self.cluster = Cluster(self, 3)
+    def freeze_the_cluster_under_jobs(self):
+        """Returns the errors of the jobs, and the seconds from the freeze until a new client has had a lock."""
         jobs = []
         for number in range(20):  # The starts are spread over a third of the TTL.
             jobs.append(self.start("lock", f"job{number}", "--wait=1m", *HOLD))
             time.sleep(0.17)
         for job in jobs:
             job.expect("up\n")
+        began = time.monotonic()
         for node in self.cluster.nodes.values():
             node.send_signal(signal.SIGSTOP)
         time.sleep(3)
         for node in self.cluster.nodes.values():
             node.send_signal(signal.SIGCONT)
+        self.cluster.ask("lock", "probe", "--", "true")
+        outage = time.monotonic() - began
         time.sleep(3)
-        for job in jobs:
-            job.close_input().exits(0)
+        return [job.err for job in jobs if job.close_input().process.wait(TIMEOUT) != 0], outage
+
+    def test_jobs_survive_three_seconds_of_silence_at_every_phase_of_their_renewals(self):
+        self.cluster = Cluster(self, 3)
+        for _ in range(5):
+            errors, outage = self.freeze_the_cluster_under_jobs()
+            if not errors or outage < 3.7:  # Otherwise a slow disk or machine has made the silence longer.
+                break
+        self.assertEqual(errors, [], f"after an outage of {outage:.1f} s")
 
     def seconds_until_the_next_holder(self, name, victim):
         began = time.monotonic()

@@ -14,7 +14,7 @@ from .scenario import ClusterFactory, Group, Run, Scenario
 from .verdicts import Inconclusive, Rule, Violation
 
 _ATTEMPTS = 3
-_START_INTERVAL = 1.0  # Spreads the CPU time of starting processes.
+_START_INTERVAL = 0.4  # For each adapter, but a second at least. Spreads the CPU time of starting processes.
 
 
 class Status(enum.Enum):
@@ -59,7 +59,7 @@ class Suite:
             futures = []
             for job in jobs:
                 futures.append(threads.submit(self._run_job, job))
-                time.sleep(_START_INTERVAL)
+                time.sleep(max(1.0, _START_INTERVAL * len(job.subjects)))
         return [result for future in futures for result in future.result()]
 
     def _run_job(self, job: Job) -> list[Result]:
