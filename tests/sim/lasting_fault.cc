@@ -16,6 +16,9 @@ constexpr Time kStarvationPeriod = 100 * kMillis;
 constexpr size_t kSmallFrameBytes = 64;
 // The time within which the leadership must leave a slow node.
 constexpr Time kLeadershipMoveTime = 30 * kSeconds;
+// A third of the probes reach a starved node in time, so its median looks good now and then. It
+// usually leaves after 10 s, but needs more than 30 s in about one of 400 runs.
+constexpr Time kStarvedLeaderMoveTime = 60 * kSeconds;
 constexpr Fault kPassingFaults[] = {
     Fault::kConnectionReset,    Fault::kPathClogged, Fault::kFirewall,
     Fault::kNodeCrash,          Fault::kLeaderCrash, Fault::kOrderlyRestart,
@@ -84,7 +87,8 @@ void LastingFault::Demand() {
   if (plan_.kind < Kind::kStarvedLeader) {
     DemandFailover();
   } else if (plan_.kind != Kind::kClientsCutOff) {
-    run_.Await(kLeadershipMoveTime, "a better leader",
+    const bool is_starved = plan_.kind == Kind::kStarvedLeader;
+    run_.Await(is_starved ? kStarvedLeaderMoveTime : kLeadershipMoveTime, "a better leader",
                [&] { return run_.Leader() != nullptr && run_.Leader() != first; });
   }
   const raft::Term term = run_.HighestTerm();
