@@ -11,11 +11,18 @@ lockd_library(lockd_session_fsm
 
 # What programs link: the machine above on sockets, clock and timers.
 lockd_library(lockd_client
-  SOURCES api/blocking_call.cc api/blocking_client.cc api/boot_clock.cc api/cached_lock.cc api/client.cc api/distributed_lock.cc api/lock_deadline.cc api/lock_owners.cc api/lock_request.cc api/lock_tree.cc api/lockable.cc api/locking_thread.cc api/multi_lock.cc api/mutex_errors.cc api/options.cc api/run_while_held.cc api/same_build.cc api/session.cc api/session_source.cc api/process_exit.cc driver/thread_holds.cc driver/wait_monitor.cc driver/warnings.cc api/leader_election.cc api/run_once.cc
-          calls/call.cc net/background_loop.cc net/callback_thread.cc net/client_tls.cc net/connection.cc net/credential_versions.cc net/forks.cc calls/node_reader.cc calls/operator_calls.cc net/pause.cc calls/read_calls.cc
-          driver/held_locks.cc driver/session_core.cc driver/session_handles.cc calls/snapshot_calls.cc driver/standbys.cc calls/cluster_id_probe.cc calls/unlock_calls.cc calls/watch_core.cc
-          api/period.cc calls/abandon_session.cc calls/lease_calls.cc calls/principal_calls.cc calls/watch_progress.cc driver/session_links.cc net/environment.cc
-          driver/session_opening.cc net/caller_io.cc net/handler_queue.cc
+  SOURCES api/async_election.cc api/blocking_call.cc api/blocking_client.cc api/boot_clock.cc api/client.cc
+          api/distributed_lock.cc api/leader_election.cc api/lock_request.cc api/lock_tree.cc api/options.cc api/period.cc
+          api/process_exit.cc api/run_once.cc api/run_while_held.cc api/same_build.cc api/session.cc api/state_callback.cc
+          calls/abandon_session.cc calls/call.cc calls/cluster_id_probe.cc calls/lease_calls.cc calls/lock_wait.cc
+          calls/node_reader.cc calls/operator_calls.cc calls/principal_calls.cc calls/read_calls.cc calls/session_source.cc
+          calls/snapshot_calls.cc calls/unlock_calls.cc calls/watch_core.cc calls/watch_progress.cc
+          driver/held_locks.cc driver/session_core.cc driver/session_handles.cc driver/session_links.cc
+          driver/session_opening.cc driver/standbys.cc driver/wait_monitor.cc
+          mutex/cached_lock.cc mutex/lock_deadline.cc mutex/lock_owners.cc mutex/lockable.cc mutex/locking_thread.cc
+          mutex/mutex_errors.cc mutex/mutex_sessions.cc
+          net/background_loop.cc net/callback_thread.cc net/client_tls.cc net/connection.cc net/credential_versions.cc
+          net/environment.cc net/forks.cc net/handler_queue.cc net/kept_connections.cc net/pause.cc net/warnings.cc
   DEPS lockd_session_fsm lockd_dial lockd_tls absl::any_invocable absl::cleanup absl::status absl::statusor Threads::Threads)
 
 # lockd::client, for the programs of others: all of the client in one library, static or shared as

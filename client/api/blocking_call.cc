@@ -3,6 +3,7 @@
 #include <chrono>
 
 #include "absl/cleanup/cleanup.h"
+#include "client/api/process_exit.h"
 #include "client/driver/session_core.h"
 #include "client/net/environment.h"
 
@@ -13,7 +14,7 @@ void CallWaiter::Finish() {
     const MutexLock lock(&mutex_);
     is_finished_ = true;
   }
-  parker_.Wake();
+  woken_.Post();
 }
 
 void CallWaiter::Interrupt(std::function<void()> task) {
@@ -21,14 +22,13 @@ void CallWaiter::Interrupt(std::function<void()> task) {
     const MutexLock lock(&mutex_);
     task_ = std::move(task);
   }
-  parker_.Wake();
+  woken_.Post();
 }
 
-bool CallWaiter::Wait(BackgroundLoop& loop, client::CallerIo* io,
-                      boost::asio::cancellation_signal& signal, const std::stop_token& stop,
-                      OnStop on_stop) {
+bool CallWaiter::Wait(BackgroundLoop& loop, boost::asio::cancellation_signal& signal,
+                      const std::stop_token& stop, OnStop on_stop) {
   constexpr std::chrono::milliseconds kCallbackWait{500};
-  const auto wake = [this] { parker_.Wake(); };
+  const auto wake = [this] { woken_.Post(); };
   const auto cancel = [&signal] { signal.emit(boost::asio::cancellation_type::terminal); };
   const std::stop_token ended = loop.ended();
   const std::stop_callback when_stopped(stop, wake);
@@ -40,7 +40,10 @@ bool CallWaiter::Wait(BackgroundLoop& loop, client::CallerIo* io,
       return is_finished_ || task_ || ended.stop_requested() ||
              (stop.stop_requested() && !is_cancelled);
     };
-    WaitUntil(is_over, io);
+    if (client::Environment* environment = client::Environment::Get(); environment != nullptr) {
+      environment->OnWait(is_over, kNeverLocal);
+    }
+    while (!is_over()) woken_.Wait();
     std::function<void()> task;
     bool is_finished = false;
     {
@@ -67,25 +70,14 @@ bool CallWaiter::Wait(BackgroundLoop& loop, client::CallerIo* io,
   }
 }
 
-void CallWaiter::WaitUntil(absl::FunctionRef<bool()> is_over, client::CallerIo* io) {
-  if (client::Environment* environment = client::Environment::Get(); environment != nullptr) {
-    environment->OnWait(is_over, kNeverLocal);
-  }
-  if (io != nullptr) return io->Wait(is_over, parker_);
-  while (!is_over()) parker_.Park();
-}
-
 ReleaseStatus ReleaseAndWait(BackgroundLoop& loop, const std::shared_ptr<HoldState>& hold,
                              const std::stop_token& stop) {
   if (hold == nullptr) return ReleaseStatus::kNotHeld;
-  client::CallerIo* const io = hold->validity->process.IsInherited()
-                                   ? nullptr
-                                   : hold->session->core()->loop().caller_io.get();
   bool has_started = false;
   const std::optional<ReleaseStatus> status =
-      BlockingCall<ReleaseStatus>(loop, OnStop::kLeave, io).Run(stop, [&](auto, auto done) {
+      BlockingCall<ReleaseStatus>(loop, OnStop::kLeave).Run(stop, [&](auto, auto done) {
         has_started = true;
-        StartBlockingRelease(*hold, std::move(done));
+        ReleaseHold(hold, false, std::move(done));
       });
   if (status.has_value()) return *status;
   if (!has_started) ReleaseHold(hold, false, nullptr);  // it may belong to another client
@@ -93,14 +85,37 @@ ReleaseStatus ReleaseAndWait(BackgroundLoop& loop, const std::shared_ptr<HoldSta
                                               : ReleaseStatus::kSessionLost;
 }
 
-void ReleaseAndSend(DistributedLock lock) {
-  const std::shared_ptr<HoldState> hold = TakeState(lock);
-  if (hold != nullptr && !StartBlockingRelease(*hold, nullptr))
-    AwaitSent(hold->session->core()->loop());
+ConvertResult ConvertAndWait(BackgroundLoop& loop, const DistributedLock& lock, LockMode mode,
+                             ConvertOptions options, const std::stop_token& stop) {
+  if (StateOf(lock) == nullptr) return {.status = ConvertStatus::kNoHold, .message = {}};
+  if (stop.stop_requested())
+    return {.status = ConvertStatus::kCancelled, .message = kStoppedBefore};
+  const auto start = [&](auto slot, auto done) {
+    ConvertHold(*StateOf(lock), mode, std::move(options), slot, std::move(done));
+  };
+  return BlockingCall<ConvertResult>(loop)
+      .Run(stop, start)
+      .value_or(ConvertResult{.status = ConvertStatus::kSessionLost, .message = kClientEnded});
 }
 
-AcquireResult ResultOf(AcquireStatus status, std::string message) {
-  return {.status = status, .lock = {}, .message = std::move(message)};
+WaitResult WaitForLock(const std::shared_ptr<SessionSource>& source, LockRequest request,
+                       WaitTerms terms, const std::stop_token& stop) {
+  if (stop.stop_requested())
+    return {.acquired = ResultOf(AcquireStatus::kCancelled, kStoppedBefore)};
+  if (!source->has_opened()) WatchForExit();
+  BlockingCall<WaitResult> call(*source->shared()->loop.background);
+  if (request.on_deadlock) request.on_deadlock = call.InWaitingThread(request.on_deadlock);
+  std::optional<WaitResult> result = call.Run(stop, [&](auto slot, auto done) {
+    StartWait(source, std::move(request), std::move(terms), slot, std::move(done));
+  });
+  WatchForExitOncePerThread();
+  if (!result.has_value()) return ClientHasEnded();
+  if (const auto& hold = StateOf(result->acquired.lock)) hold->is_blocking = true;
+  return *std::move(result);
+}
+
+std::shared_ptr<SessionSource> NewSource(BlockingClient& client, SessionOptions options) {
+  return std::make_shared<SessionSource>(Internals::SharedOf(client.async()), std::move(options));
 }
 
 }  // namespace lockd::internal

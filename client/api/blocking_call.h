@@ -21,10 +21,10 @@
 
 #include <lockd/completion.h>
 #include <lockd/distributed_lock.h>
+#include "client/calls/lock_wait.h"
 #include "client/net/background_loop.h"
-#include "client/net/caller_io.h"
-#include "client/net/parker.h"
 #include "protocol/base/mutex.h"
+#include "protocol/base/system.h"
 
 namespace lockd::internal {
 
@@ -42,15 +42,12 @@ class CallWaiter {
   void Interrupt(std::function<void()> task) ABSL_LOCKS_EXCLUDED(mutex_);
   // Blocks until Finish is called, and returns true. Returns false if the loop ends first, or if
   // `stop` is requested with OnStop::kLeave. With OnStop::kCancel, a stop request emits `signal`.
-  bool Wait(BackgroundLoop& loop, client::CallerIo* io, boost::asio::cancellation_signal& signal,
+  bool Wait(BackgroundLoop& loop, boost::asio::cancellation_signal& signal,
             const std::stop_token& stop, OnStop on_stop) ABSL_LOCKS_EXCLUDED(mutex_);
 
  private:
-  void WaitUntil(absl::FunctionRef<bool()> is_over, client::CallerIo* io)
-      ABSL_LOCKS_EXCLUDED(mutex_);
-
   Mutex mutex_;
-  client::Parker parker_;
+  sys::Semaphore woken_;
   bool is_finished_ ABSL_GUARDED_BY(mutex_) = false;
   std::function<void()> task_ ABSL_GUARDED_BY(mutex_);
 };
@@ -58,19 +55,16 @@ class CallWaiter {
 template <typename Result>
 class BlockingCall {
  public:
-  // With `io`, the waiting thread tries to read the reply itself.
-  explicit BlockingCall(BackgroundLoop& loop, OnStop on_stop = OnStop::kCancel,
-                        client::CallerIo* io = nullptr)
-      : loop_(loop), io_(io), on_stop_(on_stop) {}
+  explicit BlockingCall(BackgroundLoop& loop, OnStop on_stop = OnStop::kCancel)
+      : loop_(loop.shared_from_this()), on_stop_(on_stop) {}
 
   // Calls start(cancellation_slot, Completion<Result>) and returns the result. Returns nullopt if
   // the client has been destroyed, in a forked child, or after a stop request with OnStop::kLeave.
   template <typename Start>
   std::optional<Result> Run(const std::stop_token& stop, const Start& start) {
-    if (loop_.IsInherited() || loop_.ended().stop_requested()) return std::nullopt;
-    // A signal handler has called exit() while this thread occupies the loop.
-    if (client::CallerIo::IsRunning(loop_)) return std::nullopt;
-    loop_.CheckMayBlock("a blocking call");
+    if (loop_->IsInherited() || loop_->ended().stop_requested()) return std::nullopt;
+    if (client::HandOver::IsInterrupted()) return std::nullopt;
+    loop_->CheckMayBlock("a blocking call");
     boost::asio::cancellation_signal signal;
     const bool may_cancel = stop.stop_possible() || may_be_interrupted_;
     start(may_cancel ? signal.slot() : boost::asio::cancellation_slot(),
@@ -78,7 +72,7 @@ class BlockingCall {
             state->result = std::move(result);
             state->waiter.Finish();
           }));
-    if (!state_->waiter.Wait(loop_, io_, signal, stop, on_stop_)) return std::nullopt;
+    if (!state_->waiter.Wait(*loop_, signal, stop, on_stop_)) return std::nullopt;
     return std::move(state_->result);
   }
 
@@ -98,8 +92,7 @@ class BlockingCall {
     std::optional<Result> result;  // written before waiter.Finish()
   };
 
-  BackgroundLoop& loop_;
-  client::CallerIo* const io_;
+  const std::shared_ptr<BackgroundLoop> loop_;  // Another thread may destroy the client.
   const OnStop on_stop_;
   const std::shared_ptr<State> state_ = std::make_shared<State>();
   bool may_be_interrupted_ = false;
@@ -111,12 +104,18 @@ class BlockingCall {
 ReleaseStatus ReleaseAndWait(BackgroundLoop& loop, const std::shared_ptr<HoldState>& hold,
                              const std::stop_token& stop);
 
-// Releases `lock`, which may be empty. On a healthy connection, the request has then left the
-// process, so it survives an exec or _exit. Does not wait for the reply.
-void ReleaseAndSend(DistributedLock lock);
+// The blocking forms of DistributedLock::Convert and StartWait. The request's on_deadlock runs in
+// the calling thread.
+ConvertResult ConvertAndWait(BackgroundLoop& loop, const DistributedLock& lock, LockMode mode,
+                             ConvertOptions options, const std::stop_token& stop);
+WaitResult WaitForLock(const std::shared_ptr<SessionSource>& source, LockRequest request,
+                       WaitTerms terms, const std::stop_token& stop);
 
-// Returns a result without a lock.
-[[nodiscard]] AcquireResult ResultOf(AcquireStatus status, std::string message = {});
+// Returns a source of sessions that is separate from the client's own.
+[[nodiscard]] std::shared_ptr<SessionSource> NewSource(BlockingClient& client,
+                                                       SessionOptions options);
+
+inline constexpr char kStoppedBefore[] = "a stop was requested before the call";
 
 }  // namespace lockd::internal
 

@@ -8,7 +8,6 @@
 
 #include "client/api/blocking_call.h"
 #include "client/api/process_exit.h"
-#include "client/api/session_source.h"
 #include "client/calls/client_shared.h"
 #include "client/net/background_loop.h"
 #include "client/net/forks.h"
@@ -18,10 +17,10 @@ namespace lockd {
 using internal::BackgroundLoop;
 using internal::BlockingCall;
 using internal::kClientEnded;
+using internal::kStoppedBefore;
 
 namespace {
 
-constexpr char kStoppedBefore[] = "a stop was requested before the call";
 // Longer than for other calls, because programs destroy the state of their handlers after Close.
 constexpr std::chrono::seconds kCallbackWaitAfterClose{5};
 
@@ -34,7 +33,8 @@ template <typename Value, typename Start>
 absl::StatusOr<Value> WaitForValue(BackgroundLoop& loop, const std::stop_token& stop,
                                    const Start& start) {
   if (stop.stop_requested()) return absl::CancelledError(kStoppedBefore);
-  auto result = BlockingCall<absl::StatusOr<Value>>(loop).Run(stop, start);
+  BlockingCall<absl::StatusOr<Value>> call(loop);
+  auto result = call.Run(stop, start);
   // The destructor of the client also cancels calls.
   const bool has_ended = !result.has_value() || (absl::IsCancelled(result->status()) &&
                                                  loop.is_stopping() && !stop.stop_requested());
@@ -52,20 +52,30 @@ absl::StatusOr<Value> WaitForCall(const std::shared_ptr<internal::ClientShared>&
   });
 }
 
-BlockingCall<AcquireResult> AcquireCallOf(const internal::SessionOwner& session) {
-  const client::Loop& loop = session.core()->loop();
-  return BlockingCall<AcquireResult>(*loop.background, internal::OnStop::kCancel,
-                                     loop.caller_io.get());
+AcquireResult WaitForGrant(const std::shared_ptr<internal::SessionOwner>& session,
+                           client::AcquireSpec&& spec,
+                           internal::SessionCore::OnDeadlock on_deadlock,
+                           const std::stop_token& stop) {
+  if (stop.stop_requested()) return internal::ResultOf(AcquireStatus::kCancelled, kStoppedBefore);
+  BlockingCall<AcquireResult> call(LoopOf(session));
+  if (on_deadlock) on_deadlock = call.InWaitingThread(std::move(on_deadlock));
+  std::optional<AcquireResult> result = call.Run(stop, [&](auto slot, auto done) {
+    internal::AcquireWithSpec(*session, std::move(spec), std::move(on_deadlock), slot,
+                              std::move(done));
+  });
+  internal::WatchForExitOncePerThread();
+  if (!result.has_value()) return internal::ResultOf(AcquireStatus::kSessionLost, kClientEnded);
+  if (const auto& hold = internal::StateOf(result->lock)) hold->is_blocking = true;
+  return *std::move(result);
 }
 
-template <typename Start>
-AcquireResult WaitForGrant(BlockingCall<AcquireResult>& call, const std::stop_token& stop,
-                           const Start& start) {
-  if (stop.stop_requested()) return internal::ResultOf(AcquireStatus::kCancelled, kStoppedBefore);
-  std::optional<AcquireResult> result = call.Run(stop, start);
-  internal::WatchForExitOncePerThread();
-  if (result.has_value()) return *std::move(result);
-  return internal::ResultOf(AcquireStatus::kSessionLost, kClientEnded);
+SetValueStatus WaitForSetValue(BackgroundLoop& loop, const DistributedLock& lock, std::string value,
+                               const std::stop_token& stop) {
+  if (internal::StateOf(lock) == nullptr) return SetValueStatus::kNotHeld;
+  const auto start = [&](auto slot, auto done) {
+    internal::SetHoldValue(*internal::StateOf(lock), std::move(value), slot, std::move(done));
+  };
+  return BlockingCall<SetValueStatus>(loop).Run(stop, start).value_or(SetValueStatus::kSessionLost);
 }
 
 }  // namespace
@@ -76,7 +86,6 @@ BlockingClient::BlockingClient(ClientOptions options)
     : loop_(BackgroundLoop::Start()),
       shared_(internal::MakeClientShared(loop_->context(), std::move(options), loop_)),
       client_(std::make_shared<Client>(shared_)),
-      mutex_sessions_(internal::SessionSource::Of(*this, {})),
       on_exit_(std::make_shared<std::stop_callback<std::function<void()>>>(
           internal::ExitToken(), [shared = shared_] { internal::AwaitSent(shared->loop); })) {
   internal::WatchForExit();
@@ -84,14 +93,14 @@ BlockingClient::BlockingClient(ClientOptions options)
 
 BlockingClient::~BlockingClient() {
   const bool is_exit = internal::IsRunningExit();
-  if (is_exit || loop_->IsInherited()) {
+  const bool must_not_post = loop_->IsInherited() || client::HandOver::IsInterrupted();
+  if (is_exit || must_not_post) {
     client::NeverDestroy(loop_);
     client::NeverDestroy(shared_);
     client::NeverDestroy(client_);
-    client::NeverDestroy(mutex_sessions_);
     client::NeverDestroy(on_exit_);
   }
-  if (loop_->IsInherited()) return;
+  if (must_not_post) return;
   const auto close = [shared = shared_, is_exit](std::function<void()> done) {
     boost::asio::post(shared->loop.strand, [shared, is_exit, done = std::move(done)] {
       shared->CloseAll(/*keeps_holds=*/is_exit, done);
@@ -109,6 +118,22 @@ const std::vector<std::string>& BlockingClient::endpoints() const {
 
 Client& BlockingClient::async() {
   return *client_;
+}
+
+AcquireResult BlockingClient::Acquire(LockRequest request, const std::stop_token& stop) {
+  return internal::WaitForLock(internal::Internals::SourceOf(*client_), std::move(request),
+                               {.confirms_revocation_at_release = true}, stop)
+      .acquired;
+}
+
+SetValueStatus BlockingClient::SetValue(const DistributedLock& lock, std::string value,
+                                        const std::stop_token& stop) {
+  return WaitForSetValue(*loop_, lock, std::move(value), stop);
+}
+
+ConvertResult BlockingClient::Convert(const DistributedLock& lock, LockMode mode,
+                                      ConvertOptions options, const std::stop_token& stop) {
+  return internal::ConvertAndWait(*loop_, lock, mode, std::move(options), stop);
 }
 
 absl::StatusOr<BlockingSession> BlockingClient::OpenSessionOrStop(SessionOptions options,
@@ -129,6 +154,7 @@ absl::StatusOr<BlockingResumedSession> BlockingClient::ResumeSessionOrStop(
         internal::StartResume(shared_, std::move(ticket), slot, std::move(done));
       });
   if (!resumed.ok()) return resumed.status();
+  for (const DistributedLock& lock : resumed->locks) internal::StateOf(lock)->is_blocking = true;
   return BlockingResumedSession{.session = BlockingSession(std::move(resumed->session)),
                                 .locks = std::move(resumed->locks)};
 }
@@ -189,22 +215,14 @@ absl::StatusOr<LockEvent> BlockingWatch::NextOrStop(std::chrono::milliseconds wa
 
 AcquireResult BlockingSession::Acquire(std::string name, AcquireOptions options,
                                        const std::stop_token& stop) const {
-  BlockingCall<AcquireResult> call = AcquireCallOf(*session_.owner());
-  return WaitForGrant(call, stop, [&](auto slot, auto done) {
-    internal::StartBlockingAcquire(*session_.owner(),
-                                   client::MakeAcquireSpec(std::move(name), options), {}, slot,
-                                   std::move(done));
-  });
+  return WaitForGrant(session_.owner(), client::MakeAcquireSpec(std::move(name), options), {},
+                      stop);
 }
 
 AcquireResult BlockingSession::Acquire(LockRequest request, const std::stop_token& stop) const {
-  BlockingCall<AcquireResult> call = AcquireCallOf(*session_.owner());
-  internal::SessionCore::OnDeadlock on_deadlock;
-  if (request.on_deadlock) on_deadlock = call.InWaitingThread(request.on_deadlock);
-  return WaitForGrant(call, stop, [&](auto slot, auto done) {
-    internal::StartBlockingAcquire(*session_.owner(), client::MakeAcquireSpec(std::move(request)),
-                                   std::move(on_deadlock), slot, std::move(done));
-  });
+  internal::SessionCore::OnDeadlock on_deadlock = request.on_deadlock;
+  return WaitForGrant(session_.owner(), client::MakeAcquireSpec(std::move(request)),
+                      std::move(on_deadlock), stop);
 }
 
 ReleaseStatus BlockingSession::ReleaseOrStop(DistributedLock lock,
@@ -215,27 +233,13 @@ ReleaseStatus BlockingSession::ReleaseOrStop(DistributedLock lock,
 
 SetValueStatus BlockingSession::SetValueOrStop(const DistributedLock& lock, std::string value,
                                                const std::stop_token& stop) const {
-  BlockingCall<SetValueStatus> call(LoopOf(session_.owner()));
-  if (lock.hold_ == nullptr) return SetValueStatus::kNotHeld;
-  const auto start = [&](auto slot, auto done) {
-    internal::SetHoldValue(*lock.hold_, std::move(value), slot, std::move(done));
-  };
-  return call.Run(stop, start).value_or(SetValueStatus::kSessionLost);
+  return WaitForSetValue(LoopOf(session_.owner()), lock, std::move(value), stop);
 }
 
 ConvertResult BlockingSession::ConvertOrStop(const DistributedLock& lock, LockMode mode,
                                              ConvertOptions options,
                                              const std::stop_token& stop) const {
-  BlockingCall<ConvertResult> call(LoopOf(session_.owner()));
-  if (lock.hold_ == nullptr) return {.status = ConvertStatus::kNoHold, .message = {}};
-  if (stop.stop_requested()) {
-    return {.status = ConvertStatus::kCancelled, .message = kStoppedBefore};
-  }
-  const auto start = [&](auto slot, auto done) {
-    internal::ConvertHold(*lock.hold_, mode, std::move(options), slot, std::move(done));
-  };
-  return call.Run(stop, start)
-      .value_or(ConvertResult{.status = ConvertStatus::kSessionLost, .message = kClientEnded});
+  return internal::ConvertAndWait(LoopOf(session_.owner()), lock, mode, std::move(options), stop);
 }
 
 absl::StatusOr<std::string> BlockingSession::WriteTicket() const {

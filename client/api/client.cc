@@ -8,7 +8,8 @@
 #include "absl/strings/str_cat.h"
 #include "client/calls/call.h"
 #include "client/calls/client_shared.h"
-#include "client/calls/open_call.h"
+#include "client/calls/lock_wait.h"
+#include "client/calls/session_source.h"
 #include "client/driver/session_core.h"
 #include "client/driver/session_registry.h"
 #include "client/net/boot_timer.h"
@@ -87,15 +88,14 @@ client::SessionConfig MakeConfig(const ClientShared& shared, const SessionOption
   config.fails_fast = !shared.loop.cluster->was_reached();
   config.insists_on_cluster = !session.cluster_id.is_zero();
   config.pending_operations_max = session.pending_operations_max;
+  config.confirms_revocation_at_release = session.confirms_revocation_at_release;
   return config;
 }
 
-std::shared_ptr<internal::SessionCore> NewCore(ClientShared& shared, client::SessionConfig config,
-                                               std::string nonce = {}) {
-  if (nonce.empty()) nonce = sys::RandomBytes(kNonceBytes);
-  auto core = std::make_shared<internal::SessionCore>(
-      shared.loop, std::move(config), std::move(nonce), shared.random.Next(), shared.waits);
-  core->validity()->is_quiet = shared.options.quiet;
+std::shared_ptr<internal::SessionCore> NewCore(ClientShared& shared, client::SessionConfig config) {
+  auto core = std::make_shared<internal::SessionCore>(shared.loop, std::move(config),
+                                                      sys::RandomBytes(kNonceBytes),
+                                                      shared.random.Next(), shared.waits);
   if (!shared.options.quiet) shared.waits->Add(core);
   internal::AddWeak(shared.sessions, core);
   asio::use_service<internal::SessionRegistry>(shared.loop.strand.get_inner_executor().context())
@@ -150,6 +150,7 @@ void ClientShared::CloseAll(bool keeps_holds, absl::AnyInvocable<void()> done) {
     absl::AnyInvocable<void()> run;
   };
   has_ended = true;
+  kept->CloseAll();
   const auto last = std::make_shared<Last>(std::move(done));
   for (const std::weak_ptr<SessionCore>& weak : sessions) {
     const std::shared_ptr<SessionCore> core = weak.lock();
@@ -176,11 +177,20 @@ Client::Client(asio::io_context& context, ClientOptions options)
     : Client(internal::MakeClientShared(context, std::move(options), {})) {}
 
 Client::Client(std::shared_ptr<ClientShared> shared)
-    : context_(shared->loop.MakeCompletionContext()), shared_(std::move(shared)) {}
+    : context_(shared->loop.MakeCompletionContext()),
+      shared_(std::move(shared)),
+      source_(std::make_shared<internal::SessionSource>(shared_, shared_->options.session)) {}
 
 Client::~Client() = default;
 Client::Client(Client&&) noexcept = default;
-Client& Client::operator=(Client&&) noexcept = default;
+
+// The members go in reverse order, because the context may own the io_context.
+Client& Client::operator=(Client&& other) noexcept {
+  source_ = std::move(other.source_);
+  shared_ = std::move(other.shared_);
+  context_ = std::move(other.context_);
+  return *this;
+}
 
 const std::vector<std::string>& Client::endpoints() const {
   return shared()->options.endpoints;
@@ -191,31 +201,30 @@ const std::shared_ptr<ClientShared>& Client::shared() const {
   return shared_;
 }
 
+void internal::StartAcquire(std::shared_ptr<SessionSource> source, LockRequest request,
+                            asio::cancellation_slot slot, Completion<AcquireResult> done) {
+  request.on_deadlock = OutsideStrand(source->shared()->loop, std::move(request.on_deadlock));
+  StartWait(
+      std::move(source), std::move(request), {.confirms_revocation_at_release = true}, slot,
+      [done = std::move(done)](WaitResult result) mutable { done(std::move(result.acquired)); });
+}
+
 void internal::StartOpen(std::shared_ptr<ClientShared> shared, SessionOptions options,
                          asio::cancellation_slot slot, Completion<absl::StatusOr<Session>> done) {
-  OpenStarter::Start(std::move(shared), std::move(options), slot,
-                     [done = std::move(done)](absl::StatusOr<Session> opened) mutable {
-                       if (!opened.ok()) opened = client::WithoutPermanence(opened.status());
-                       done(std::move(opened));
-                     });
+  OpenSession(std::move(shared), std::move(options), {}, slot,
+              [done = std::move(done)](absl::StatusOr<Session> opened) mutable {
+                if (!opened.ok()) opened = client::WithoutPermanence(opened.status());
+                done(std::move(opened));
+              });
 }
 
-template <>
-void internal::OpenStarter::Start(std::shared_ptr<ClientShared> shared, SessionOptions options,
-                                  asio::cancellation_slot slot,
-                                  Completion<absl::StatusOr<Session>> done) {
-  OpenWithTermsStarter::Start(std::move(shared), std::move(options), {}, slot, std::move(done));
-}
-
-template <>
-void internal::OpenWithTermsStarter::Start(std::shared_ptr<ClientShared> shared,
-                                           SessionOptions options, OpenTerms terms,
-                                           asio::cancellation_slot slot,
-                                           Completion<absl::StatusOr<Session>> done) {
+std::weak_ptr<internal::CallCancellation> internal::OpenSession(
+    std::shared_ptr<ClientShared> shared, SessionOptions options, OpenTerms terms,
+    asio::cancellation_slot slot, Completion<absl::StatusOr<Session>> done) {
   using Done = Completion<absl::StatusOr<Session>>;
   const auto cancellation = internal::CancellationBy(slot, shared->loop);
   OnLoop(std::move(shared), std::move(done),
-         [options = std::move(options), terms = std::move(terms), cancellation](
+         [options = std::move(options), terms, cancellation](
              const std::shared_ptr<ClientShared>& on_loop, Done open_done) {
            const absl::Status checked = CheckSessionOptions(options);
            if (!checked.ok()) {
@@ -227,13 +236,13 @@ void internal::OpenWithTermsStarter::Start(std::shared_ptr<ClientShared> shared,
              config.confirmed_ttl_ms = std::exchange(config.ttl_ms, terms.confirm_within.count());
            }
            config.linger_ms = terms.linger.count();
-           config.confirms_revocation_at_release = terms.confirms_revocation_at_release;
            config.cluster_id =
                options.cluster_id.is_zero() ? on_loop->loop.cluster->id() : options.cluster_id;
-           const auto core = NewCore(*on_loop, std::move(config), terms.nonce);
+           const auto core = NewCore(*on_loop, std::move(config));
            core->Open(Keeping(cancellation, std::move(open_done)));
            cancellation->Attach(core);
          });
+  return cancellation;
 }
 
 void internal::StartResume(std::shared_ptr<ClientShared> shared, std::string ticket,

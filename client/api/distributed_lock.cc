@@ -9,10 +9,6 @@
 
 namespace lockd {
 
-std::shared_ptr<internal::HoldState> internal::TakeState(DistributedLock& lock) {
-  return std::exchange(lock.hold_, nullptr);
-}
-
 bool DistributedLock::held() const {
   return hold_ != nullptr && hold_->IsHeld(BootClock::Read());
 }
@@ -32,15 +28,15 @@ std::stop_token DistributedLock::jeopardy() const {
   return hold_ == nullptr ? lost() : hold_->validity->JeopardyToken(BootClock::Read());
 }
 
+SessionState DistributedLock::state() const {
+  const LocalTime now = BootClock::Read();
+  return hold_ != nullptr && hold_->IsHeld(now) ? hold_->validity->StateAt(now)
+                                                : SessionState::kLost;
+}
+
 absl::Status DistributedLock::ToStatus() const {
   if (hold_ == nullptr) return absl::FailedPreconditionError("no lock is held");
-  const LocalTime now = BootClock::Read();
-  if (hold_->IsHeld(now)) return absl::OkStatus();
-  if (hold_->is_revoked.load(std::memory_order_relaxed)) {
-    return absl::AbortedError(client::kUnlockedByOperator);
-  }
-  return absl::AbortedError(hold_->validity->IsValid(now) ? "the maximum hold time has passed"
-                                                          : "the session was lost or closed");
+  return held() ? absl::OkStatus() : absl::AbortedError(hold_->WhyLost());
 }
 
 std::stop_token DistributedLock::wanted() const {
@@ -106,7 +102,9 @@ void DistributedLock::Reset() noexcept {
   if (hold_ == nullptr) return;
   const std::shared_ptr<internal::HoldState> hold = std::exchange(hold_, nullptr);
   internal::ReleaseHold(hold, false, nullptr);
-  if (internal::IsRunningExit()) internal::AwaitSent(hold->session->core()->loop());
+  if (hold->is_blocking || internal::IsRunningExit()) {
+    internal::AwaitSent(hold->session->core()->loop());
+  }
 }
 
 absl::Status ConvertResult::ToStatus() const {

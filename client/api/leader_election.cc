@@ -6,18 +6,12 @@
 #include <lockd/lock_request.h>
 #include <lockd/run_while_held.h>
 #include "absl/cleanup/cleanup.h"
+#include "client/api/blocking_call.h"
+#include "client/api/campaign.h"
 #include "client/net/pause.h"
 #include "protocol/limits.h"
 
 namespace lockd {
-namespace {
-
-bool CanNeverSucceed(const absl::Status& status) {
-  return absl::IsInvalidArgument(status) || absl::IsFailedPrecondition(status) ||
-         absl::IsPermissionDenied(status);
-}
-
-}  // namespace
 
 LeaderElection::LeaderElection(BlockingClient& client, std::string name, ElectionOptions options)
     : client_(client),
@@ -28,40 +22,39 @@ LeaderElection::LeaderElection(BlockingClient& client, std::string name, Electio
 absl::Status LeaderElection::Run(std::chrono::milliseconds pause, const Step& step,
                                  const std::stop_token& stop) {
   while (!stop.stop_requested()) {
-    const absl::StatusOr<BlockingSession> session =
-        client_.OpenSessionOrStop(options_.session, stop);
-    absl::Status ended = session.status();
-    if (session.ok()) {
+    LockRequest request{.claims = {{name_}}};
+    {
+      const std::scoped_lock guard(value_mutex_);
+      request.value = value_;
+    }
+    internal::WaitResult campaign = internal::WaitForLock(
+        internal::NewSource(client_, options_.session), request, internal::CampaignTerms(), stop);
+    absl::Status ended = campaign.ToStatus();
+    if (campaign.session) {
+      const BlockingSession session = internal::Internals::Blocking(campaign.session);
       // This also runs if a step throws. If the close fails, the session expires after its TTL.
-      const absl::Cleanup resign = [&session] { session->Close().IgnoreError(); };
-      ended = Campaign(*session, pause, step, stop);
+      const absl::Cleanup resign = [&session] { session.Close().IgnoreError(); };
+      if (ended.ok()) {
+        ended = Lead(std::make_shared<const Term>(Term{session, std::move(campaign.acquired.lock)}),
+                     request.value, pause, step, stop);
+      }
     }
     if (ended.ok() || stop.stop_requested()) break;
-    if (CanNeverSucceed(ended)) return ended;
+    if (campaign.is_final) return internal::FinalError(campaign);
     if (options_.on_retry) options_.on_retry(ended);
     client::PauseFor(options_.retry_pause, stop);
   }
   return absl::OkStatus();
 }
 
-absl::Status LeaderElection::Campaign(const BlockingSession& session,
-                                      std::chrono::milliseconds pause, const Step& step,
-                                      const std::stop_token& stop) {
-  LockRequest request{.claims = {{name_}}};
-  {
-    const std::scoped_lock guard(value_mutex_);
-    request.value = value_;
-  }
-  const std::string value = request.value;
-  AcquireResult elected = session.Acquire(std::move(request), stop);
-  if (!elected.granted()) return elected.ToStatus();
-
-  const auto term = std::make_shared<const Term>(Term{session, std::move(elected.lock)});
+absl::Status LeaderElection::Lead(const std::shared_ptr<const Term>& term, const std::string& value,
+                                  std::chrono::milliseconds pause, const Step& step,
+                                  const std::stop_token& stop) {
   const absl::Cleanup end_term = [this] { set_term(nullptr); };
   Begin(term, value);
   const bool has_resigned = RunWhileHeld(
       term->lead, pause, [&](const std::stop_token& over) { return step(term->lead, over); }, stop);
-  return has_resigned ? absl::OkStatus() : absl::AbortedError("the leadership was lost");
+  return has_resigned ? absl::OkStatus() : internal::LeadershipLost();
 }
 
 // Starts a term. `value` was sent with the acquire request. If Proclaim has set another value while

@@ -3,7 +3,7 @@
 #include <atomic>
 #include <utility>
 
-#include "client/driver/warnings.h"
+#include "client/net/warnings.h"
 #include "protocol/limits.h"
 
 namespace lockd {

@@ -7,6 +7,13 @@
 
 namespace lockd {
 
+ClientOptions ClientOptions::FromEnvironment() {
+  const char* const trace_id = std::getenv("LOCKD_TRACE_ID");
+  return {.endpoints = EndpointsFrom(""),
+          .tls = TlsFrom(),
+          .trace_id = trace_id == nullptr ? "" : trace_id};
+}
+
 std::vector<std::string> EndpointsFrom(const std::string& list) {
   const char* variable = std::getenv("LOCKD_ENDPOINTS");
   const std::string text = !list.empty() ? list : variable != nullptr ? variable : "";

@@ -6,8 +6,8 @@
 
 #include <lockd/boot_clock.h>
 #include "absl/strings/str_cat.h"
+#include "client/api/blocking_call.h"
 #include "client/api/period.h"
-#include "client/session/link/endpoint_errors.h"
 #include "protocol/limits.h"
 
 namespace lockd {
@@ -126,26 +126,17 @@ PeriodResult RunOncePerPeriod(BlockingClient& client, const std::string& name,
   const absl::StatusOr<internal::Period> period =
       internal::Period::Make(name, options.every, options.period, options.keep);
   if (!period.ok()) return PeriodNotStarted(period.status());
-  const auto time_left = [wait = options.wait.value_or(period->keep), begin = BootClock::now()] {
-    if (wait == kWaitWithoutLimit) return wait;
-    return std::max(wait - std::chrono::floor<milliseconds>(BootClock::now() - begin), kTry);
-  };
-  // The wait continues in a new session after an outage.
-  for (SessionOptions session_options = options.session;;) {
-    const absl::StatusOr<BlockingSession> session = client.OpenSessionOrStop(session_options, stop);
-    if (!session.ok()) {
-      if (client::IsTransient(session.status()) && time_left() != kTry) continue;
-      return PeriodNotStarted(session.status());
-    }
-    session_options.cluster_id = session->cluster_id();
-    const AcquireOptions acquire{
-        .wait = time_left(), .max_hold = options.max_hold, .lock_delay = options.lock_delay};
-    const AcquireResult turn = session->Acquire(name, acquire, stop);
-    if (turn.status == AcquireStatus::kSessionLost && time_left() != kTry) continue;
-    PeriodResult result = RunIfDue(*session, turn, *period, job);
-    session->Close().IgnoreError();  // If this fails, the session expires after its TTL.
-    return result;
-  }
+  const AcquireOptions acquire{.wait = std::max(options.wait.value_or(period->keep), kTry),
+                               .max_hold = options.max_hold,
+                               .lock_delay = options.lock_delay};
+  const internal::WaitResult turn =
+      internal::WaitForLock(internal::NewSource(client, options.session),
+                            LockRequest::For(name, acquire), {.trusts_endpoints = true}, stop);
+  if (!turn.session) return PeriodNotStarted(turn.ToStatus());
+  const BlockingSession session = internal::Internals::Blocking(turn.session);
+  PeriodResult result = RunIfDue(session, turn.acquired, *period, job);
+  session.Close().IgnoreError();  // If this fails, the session expires after its TTL.
+  return result;
 }
 
 RunOnceResult RunOnce(BlockingClient& client, const std::string& name, milliseconds period,

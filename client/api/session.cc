@@ -17,13 +17,7 @@ ClusterId Session::cluster_id() const {
 SessionState Session::state() const {
   internal::SessionValidityState& validity = *owner()->core()->validity();
   const SessionState state = validity.state.load(std::memory_order_acquire);
-  if (state != SessionState::kHealthy) return state;
-  const LocalTime now = BootClock::Read();
-  if (!validity.IsValid(now)) return SessionState::kLost;
-  const SessionValidity current = this->validity();
-  const BootClock::time_point jeopardy =
-      current.last_answer + (current.safe_until - current.last_answer) / 2;
-  return BootClock::ToTimePoint(now) < jeopardy ? SessionState::kHealthy : SessionState::kJeopardy;
+  return state == SessionState::kHealthy ? validity.StateAt(BootClock::Read()) : state;
 }
 
 SessionValidity Session::validity() const {

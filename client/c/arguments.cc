@@ -89,8 +89,7 @@ Outcome CheckSessionFields(const lockd_client_options& options) {
 
 }  // namespace
 
-Outcome ReadClientOptions(const lockd_client_options* given, ClientOptions* client,
-                          SessionOptions* session) {
+Outcome ReadClientOptions(const lockd_client_options* given, ClientOptions* client) {
   lockd_client_options options;
   if (Outcome copied = CopyOptions(given, kClientOptionsSizeMin, &options); !copied.ok()) {
     return copied;
@@ -106,6 +105,12 @@ Outcome ReadClientOptions(const lockd_client_options* given, ClientOptions* clie
                  .certificate = TextOr(options.certificate, environment.certificate),
                  .key = TextOr(options.key, environment.key),
                  .token_file = TextOr(options.token_file, environment.token_file)};
+  if (options.on_warning != nullptr) {
+    client->on_warning = [warn = options.on_warning, context = options.warning_context](
+                             const std::string& text) { warn(text.c_str(), context); };
+  }
+  SessionOptions* const session = &client->session;
+  session->confirms_revocation_at_release = options.confirms_revocation_at_release != 0;
   session->owner_id = TextOr(options.owner, "");
   session->grace = milliseconds(options.grace_ms);
   if (options.ttl_ms != 0) session->ttl = milliseconds(options.ttl_ms);

@@ -15,8 +15,7 @@
 
 namespace lockd::c {
 
-Outcome ReadClientOptions(const lockd_client_options* given, ClientOptions* client,
-                          SessionOptions* session);
+Outcome ReadClientOptions(const lockd_client_options* given, ClientOptions* client);
 // Copies the options of a program that may have been compiled for another version.
 Outcome ReadAcquireOptions(const lockd_acquire_options* given, lockd_acquire_options* options);
 // Ignores `mode`, `permits` and `of` in the options.

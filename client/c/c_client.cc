@@ -5,8 +5,8 @@
 
 #include "absl/status/status.h"
 #include "client/api/blocking_call.h"
-#include "client/api/lock_deadline.h"
 #include "client/api/process_exit.h"
+#include "client/mutex/lock_deadline.h"
 #include "protocol/base/blocked_signals.h"
 
 namespace lockd::c {
@@ -20,17 +20,19 @@ std::unique_ptr<BlockingClient> StartWithoutSignals(ClientOptions options) {
 
 }  // namespace
 
-CClient::CClient(ClientOptions options, SessionOptions session_options)
-    : client_(StartWithoutSignals(std::move(options))),
-      sessions_(internal::SessionSource::Of(*client_, std::move(session_options))) {}
+CClient::CClient(ClientOptions options)
+    : client_(StartWithoutSignals(std::move(options))), sessions_(*client_) {}
 
 Outcome CClient::CheckOptions() const {
-  const absl::Status& status = sessions_->client_options_status();
+  const absl::Status& status = sessions_.source()->shared()->options_status;
   return {status.ok() ? LOCKD_OK : LOCKD_INVALID, std::string(status.message())};
 }
 
 Outcome CClient::Connect(const std::stop_token& stop) {
-  const AcquireResult opened = sessions_->Open(internal::LockDeadline(kTry, stop));
+  const AcquireResult opened =
+      internal::WaitForLock(sessions_.source(), {.claims = {}, .options = {.wait = kTry}},
+                            {.only_opens = true}, stop)
+          .acquired;
   return opened.granted() ? Outcome() : FailureOf(opened);
 }
 
@@ -38,28 +40,23 @@ Outcome CClient::Acquire(const LockRequest& request, const std::stop_token& stop
                          std::shared_ptr<CLock>* lock) {
   const internal::LockDeadline deadline(request.options.wait, stop);
   ClusterId cluster;
-  for (;;) {
-    AcquireResult result = sessions_->Acquire(request, deadline, &cluster);
-    if (!result.granted()) return FailureOf(result);
-    if (result.lock.held()) {
-      *lock = std::make_shared<CLock>(sessions_, std::move(result.lock));
-      return {};
-    }
-    // The grant has ended already, for example during a pause of the process. With a maximum hold
-    // time, every further grant might end the same way.
-    if (request.options.max_hold.count() != 0) {
-      return {LOCKD_LOST, std::string(result.lock.ToStatus().message())};
-    }
-    if (deadline.has_passed()) return FailureOf(internal::ResultOf(deadline.missed_status()));
+  AcquireResult result = sessions_.Acquire(request, deadline, &cluster);
+  if (!result.granted()) return FailureOf(result);
+  if (request.options.max_hold.count() != 0 && !result.lock.held()) {
+    return {LOCKD_LOST, std::string(result.lock.ToStatus().message())};
   }
+  *lock = std::make_shared<CLock>(sessions_, std::move(result.lock));
+  return {};
 }
 
 void CClient::Close() {
   is_closed_ = true;
   // During exit(), the destructor would keep the locks, but the program has asked for their end.
-  if (internal::IsRunningExit()) {
-    const BlockingSession session = sessions_->LastSession();
-    if (session.async()) session.async().Close([](const absl::Status&) {});
+  if (const auto& source = sessions_.source();
+      internal::IsRunningExit() && !source->shared()->process.IsInherited()) {
+    source->shared()->loop.Post([source] {
+      if (const auto session = source->Find()) session->Close(nullptr);
+    });
   }
   client_.reset();
 }

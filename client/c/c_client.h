@@ -9,10 +9,10 @@
 #include <stop_token>
 
 #include <lockd/blocking_client.h>
-#include "client/api/session_source.h"
 #include "client/c/c_lock.h"
 #include "client/c/handles.h"
 #include "client/c/outcome.h"
+#include "client/mutex/mutex_sessions.h"
 
 namespace lockd::c {
 
@@ -20,7 +20,7 @@ class CClient {
  public:
   static constexpr HandleKind kKind = HandleKind::kClient;
 
-  CClient(ClientOptions options, SessionOptions session_options);
+  explicit CClient(ClientOptions options);
 
   // Reports wrong options, and TLS files that could not be loaded.
   Outcome CheckOptions() const;
@@ -33,7 +33,7 @@ class CClient {
   Outcome FailureOf(const AcquireResult& result) const;
 
   std::unique_ptr<BlockingClient> client_;  // After the constructor, only Close uses it.
-  const std::shared_ptr<internal::SessionSource> sessions_;
+  const internal::MutexSessions sessions_;
   std::atomic<bool> is_closed_{false};
 };
 

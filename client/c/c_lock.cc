@@ -6,7 +6,8 @@
 
 #include <lockd/time_to_wait.h>
 #include "absl/status/status.h"
-#include "client/api/locking_thread.h"
+#include "client/api/blocking_call.h"
+#include "client/mutex/locking_thread.h"
 
 namespace lockd::c {
 namespace {
@@ -18,7 +19,7 @@ Outcome OutcomeOf(const DistributedLock& lock) {
 
 }  // namespace
 
-CLock::CLock(std::shared_ptr<internal::SessionSource> sessions, DistributedLock lock)
+CLock::CLock(internal::MutexSessions sessions, DistributedLock lock)
     : sessions_(std::move(sessions)), lost_(lock.lost()), lock_(std::move(lock)) {}
 
 void CLock::Read(absl::FunctionRef<void(const DistributedLock&)> read) const {
@@ -40,11 +41,12 @@ Outcome CLock::Convert(LockMode mode, std::chrono::milliseconds wait, const std:
   if (Outcome held = OutcomeOf(lock_); !held.ok()) return held;
 
   const auto convert = [&](std::chrono::milliseconds limit) {
-    return sessions_->LastSession().ConvertOrStop(lock_, mode, {.wait = limit}, either.get_token());
+    return internal::ConvertAndWait(*sessions_.source()->shared()->loop.background, lock_, mode,
+                                    {.wait = limit}, either.get_token());
   };
   internal::HoldState& hold = *internal::StateOf(lock_);
   const auto is_blocked_by_caller = [&] {
-    return sessions_->FindOwnHold({Claim{.name = lock_.name(), .mode = mode}}, &hold) != nullptr;
+    return sessions_.FindOwnHold({Claim{.name = lock_.name(), .mode = mode}}, &hold) != nullptr;
   };
   wait = TimeToWait(wait);
   const bool may_deadlock = wait == kWaitWithoutLimit && is_blocked_by_caller();
@@ -66,6 +68,7 @@ Outcome CLock::Release() {
   released_.request_stop();
   on_loss_.Close();
   on_jeopardy_.Close();
+  on_change_.Close();
   DistributedLock lock;
   {
     const std::scoped_lock guard(lock_mutex_);
@@ -88,6 +91,12 @@ void CLock::OnJeopardy(std::function<void()> callback) {
   std::stop_token jeopardy;
   Read([&](const DistributedLock& lock) { jeopardy = lock.jeopardy(); });
   on_jeopardy_.Set(jeopardy, std::move(callback));
+}
+
+void CLock::OnChange(StateCallback::Function callback) {
+  std::shared_ptr<internal::HoldState> hold;
+  Read([&](const DistributedLock& lock) { hold = internal::StateOf(lock); });
+  on_change_.Set(hold, std::move(callback));
 }
 
 }  // namespace lockd::c

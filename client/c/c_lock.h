@@ -13,10 +13,10 @@
 
 #include <lockd/distributed_lock.h>
 #include "absl/functional/function_ref.h"
-#include "client/api/session_source.h"
 #include "client/c/handles.h"
 #include "client/c/notifier.h"
 #include "client/c/outcome.h"
+#include "client/mutex/mutex_sessions.h"
 
 namespace lockd::c {
 
@@ -28,7 +28,7 @@ class CLock {
  public:
   static constexpr HandleKind kKind = HandleKind::kLock;
 
-  CLock(std::shared_ptr<internal::SessionSource> sessions, DistributedLock lock);
+  CLock(internal::MutexSessions sessions, DistributedLock lock);
 
   // Calls `read`, which must not block. After Release, the lock that it receives is empty.
   void Read(absl::FunctionRef<void(const DistributedLock&)> read) const;
@@ -41,14 +41,16 @@ class CLock {
 
   void OnLoss(std::function<void()> callback);
   void OnJeopardy(std::function<void()> callback);
+  void OnChange(StateCallback::Function callback);
 
  private:
-  const std::shared_ptr<internal::SessionSource> sessions_;
+  const internal::MutexSessions sessions_;
   // DistributedLock::lost() may run callbacks, so it must not be called under lock_mutex_.
   const std::stop_token lost_;
   std::stop_source released_;
   Notifier on_loss_;
   Notifier on_jeopardy_;
+  Notifier on_change_;
   mutable std::shared_mutex lock_mutex_;  // Only Release locks it exclusively.
   DistributedLock lock_;
 };

@@ -138,10 +138,9 @@ lockd_status lockd_cancel_free(lockd_cancel* cancel) {
 lockd_status lockd_client_new(const lockd_client_options* options, lockd_client** client) {
   const auto create = [&](std::shared_ptr<CClient>* object) {
     ClientOptions client_options;
-    SessionOptions session_options;
-    Outcome read = ReadClientOptions(options, &client_options, &session_options);
+    Outcome read = ReadClientOptions(options, &client_options);
     if (!read.ok()) return read;
-    *object = std::make_shared<CClient>(std::move(client_options), std::move(session_options));
+    *object = std::make_shared<CClient>(std::move(client_options));
     return (*object)->CheckOptions();
   };
   return CallToCreate<CClient, lockd_client>(__func__, client, create);
@@ -253,6 +252,18 @@ lockd_status lockd_on_loss(lockd_lock* lock, lockd_callback callback, void* cont
 lockd_status lockd_on_jeopardy(lockd_lock* lock, lockd_callback callback, void* context) {
   return CallOn<CLock>(__func__, lock, [&](CLock& object) {
     object.OnJeopardy(BindCallback(callback, lock, context));
+    return Outcome();
+  });
+}
+
+lockd_status lockd_on_change(lockd_lock* lock, lockd_state_callback callback, void* context) {
+  const auto report = [=](SessionState state) {
+    const lockd_state held =
+        state == SessionState::kHealthy ? LOCKD_STATE_HEALTHY : LOCKD_STATE_JEOPARDY;
+    callback(lock, state == SessionState::kLost ? LOCKD_STATE_LOST : held, context);
+  };
+  return CallOn<CLock>(__func__, lock, [&](CLock& object) {
+    object.OnChange(callback == nullptr ? StateCallback::Function() : report);
     return Outcome();
   });
 }

@@ -22,6 +22,13 @@ class Notifier::Subscription : public std::enable_shared_from_this<Subscription>
       if (const std::shared_ptr<Subscription> self = weak.lock()) self->Run(callback);
     });
   }
+  void Start(const std::shared_ptr<internal::HoldState>& hold, StateCallback::Function callback) {
+    when_changed_.emplace(
+        hold, [weak = weak_from_this(), callback = std::move(callback)](SessionState state) {
+          if (const std::shared_ptr<Subscription> self = weak.lock())
+            self->Run([&] { callback(state); });
+        });
+  }
 
   void End() ABSL_LOCKS_EXCLUDED(mutex_) {
     const MutexLock lock(&mutex_);
@@ -60,18 +67,28 @@ class Notifier::Subscription : public std::enable_shared_from_this<Subscription>
   bool has_ended_ ABSL_GUARDED_BY(mutex_) = false;
   bool is_running_ ABSL_GUARDED_BY(mutex_) = false;
   std::optional<std::stop_callback<std::function<void()>>> when_stopped_;
+  std::optional<StateCallback> when_changed_;
 };
 
 void Notifier::Set(const std::stop_token& event, std::function<void()> callback) {
-  const auto fresh = callback ? std::make_shared<Subscription>() : nullptr;
+  if (const auto fresh = Replace(callback != nullptr)) fresh->Start(event, std::move(callback));
+}
+
+void Notifier::Set(const std::shared_ptr<internal::HoldState>& hold,
+                   StateCallback::Function callback) {
+  if (const auto fresh = Replace(callback != nullptr)) fresh->Start(hold, std::move(callback));
+}
+
+std::shared_ptr<Notifier::Subscription> Notifier::Replace(bool is_wanted) {
+  auto fresh = is_wanted ? std::make_shared<Subscription>() : nullptr;
   std::shared_ptr<Subscription> old;
   {
     const MutexLock lock(&mutex_);
-    if (is_closed_) return;
+    if (is_closed_) return nullptr;
     old = std::exchange(current_, fresh);
   }
   if (old != nullptr) old->End();
-  if (fresh != nullptr) fresh->Start(event, std::move(callback));
+  return fresh;
 }
 
 void Notifier::Close() {

@@ -10,6 +10,7 @@
 #include <exception>
 #include <optional>
 
+#include "client/net/uncancellable.h"
 #include "protocol/base/check.h"
 
 namespace lockd::c {
@@ -101,8 +102,7 @@ const char* NameOf(lockd_status status) {
 }
 
 lockd_status RunCall(const char* function, absl::FunctionRef<Outcome()> body) {
-  int cancel_state = 0;
-  pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &cancel_state);
+  const client::Uncancellable uncancellable;
   lockd_status status = LOCKD_SYSTEM;
   try {
     const Outcome outcome = body();
@@ -113,7 +113,6 @@ lockd_status RunCall(const char* function, absl::FunctionRef<Outcome()> body) {
   } catch (const std::exception& error) {
     SetLastError(function, error.what());
   }
-  pthread_setcancelstate(cancel_state, &cancel_state);
   return status;
 }
 

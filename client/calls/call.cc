@@ -21,7 +21,8 @@ void WhenProbed(ClientShared& shared, client::ClusterIdProbe::Done then) {
   if (probe == nullptr || probe->is_over()) {
     probe = std::make_shared<client::ClusterIdProbe>(shared.loop);
     shared.probe = probe;
-    probe->Start(shared.options.endpoints, shared.options.client_name);
+    probe->Start(shared.options.endpoints,
+                 {.client_name = shared.options.client_name, .trace_id = shared.options.trace_id});
   }
   probe->Await(std::move(then));
 }
@@ -48,6 +49,7 @@ std::shared_ptr<NodeReader> MakeReader(const client::Loop& loop, NodeReaderOptio
 }
 
 NodeReader& CallContext::NewReader(NodeReaderOptions options) {
+  if (is_read_) options.kept = shared_->kept;
   reader_ = MakeReader(shared_->loop, std::move(options), cluster_id_);
   cancellation_->Attach(reader_);
   return *reader_;

@@ -26,6 +26,7 @@
 #include <cstdint>
 #include <memory>
 #include <string>
+#include <type_traits>
 #include <utility>
 
 #include <lockd/client.h>
@@ -62,6 +63,11 @@ class CallCancellation {
   // been called, Attach cancels that reader or session immediately.
   void Attach(const std::shared_ptr<client::NodeReader>& reader);
   void Attach(const std::shared_ptr<SessionCore>& opening);
+  // Returns why the attached session has not been opened yet, or an empty string.
+  [[nodiscard]] std::string DescribeOpen() const {
+    const std::shared_ptr<SessionCore> opening = opening_.lock();
+    return opening == nullptr ? "" : opening->DescribeOpen();
+  }
   // Forgets the reader, so that a late Request cannot cancel a reader that outlives the call.
   void Detach() { reader_.reset(); }
 
@@ -148,8 +154,9 @@ boost::asio::awaitable<absl::Status> ReadMonotonic(ClientShared& shared, client:
 // CallContext gives one call its readers. They can be cancelled, and all use the same cluster.
 class CallContext {
  public:
-  CallContext(std::shared_ptr<ClientShared> shared, std::shared_ptr<CallCancellation> cancellation)
-      : shared_(std::move(shared)), cancellation_(std::move(cancellation)) {}
+  CallContext(std::shared_ptr<ClientShared> shared, std::shared_ptr<CallCancellation> cancellation,
+              bool is_read = false)
+      : shared_(std::move(shared)), cancellation_(std::move(cancellation)), is_read_(is_read) {}
 
   // Returns a new reader, which is valid until the next call of NewReader or Ask.
   client::NodeReader& NewReader(client::NodeReaderOptions options);
@@ -157,6 +164,11 @@ class CallContext {
   boost::asio::awaitable<absl::Status> Ask(const ReadOptions& options, Opcode opcode,
                                            const google::protobuf::MessageLite& request,
                                            google::protobuf::MessageLite* reply);
+
+  // Leaves the reader's connection to a later call.
+  void KeepConnection() {
+    if (reader_ != nullptr && !shared_->has_ended) reader_->KeepConnection();
+  }
 
   [[nodiscard]] ClientShared& shared() const { return *shared_; }
   [[nodiscard]] const std::shared_ptr<CallCancellation>& cancellation() const {
@@ -166,6 +178,7 @@ class CallContext {
  private:
   const std::shared_ptr<ClientShared> shared_;
   const std::shared_ptr<CallCancellation> cancellation_;
+  const bool is_read_;
   const std::shared_ptr<ClusterId> cluster_id_ = std::make_shared<ClusterId>();
   std::shared_ptr<client::NodeReader> reader_;
 };
@@ -174,6 +187,8 @@ class CallContext {
 struct ClusterCall {
   static constexpr Asks kAsks = Asks::kCluster;
 };
+// It leaves no state on its connection, and is safe to repeat early, so it uses KeptConnections.
+struct ReadCall : ClusterCall {};
 struct NodeCall {
   static constexpr Asks kAsks = Asks::kNode;
 };
@@ -184,9 +199,11 @@ template <typename Call, typename Result, typename... Args>
 boost::asio::awaitable<void> RunCall(std::shared_ptr<ClientShared> shared,
                                      std::shared_ptr<CallCancellation> cancellation,
                                      Completion<Result> done, Args... args) {
-  CallContext context(std::move(shared), std::move(cancellation));
+  CallContext context(std::move(shared), std::move(cancellation),
+                      std::is_base_of_v<ReadCall, Call>);
   boost::asio::awaitable<Result> run = Call::Run(context, std::move(args)...);
   Result result = co_await std::move(run);
+  context.KeepConnection();
   done(std::move(result));
 }
 

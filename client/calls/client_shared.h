@@ -4,18 +4,22 @@
 #ifndef LOCKD_CLIENT_CALLS_CLIENT_SHARED_H_
 #define LOCKD_CLIENT_CALLS_CLIENT_SHARED_H_
 
+#include <boost/asio/cancellation_signal.hpp>
 #include <boost/asio/io_context.hpp>
+#include <chrono>
 #include <memory>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include <lockd/blocking_client.h>
 #include <lockd/client.h>
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
 #include "client/calls/cluster_id_probe.h"
 #include "client/driver/session_core.h"
 #include "client/net/client_tls.h"
+#include "client/net/kept_connections.h"
 #include "client/net/loop.h"
 #include "protocol/base/random.h"
 
@@ -27,7 +31,7 @@ struct ClientShared {
   ClientShared(boost::asio::io_context& the_context, ClientOptions the_options,
                std::shared_ptr<client::ClientTls> tls, absl::Status checked,
                const std::shared_ptr<BackgroundLoop>& background, uint64_t seed)
-      : loop(the_context, std::move(tls), background),
+      : loop(the_context, std::move(tls), background, the_options, kept),
         options(std::move(the_options)),
         options_status(std::move(checked)),
         random(seed) {}
@@ -48,12 +52,14 @@ struct ClientShared {
   }
 
   // -- constant --
+  const client::ProcessMark process;
+  const std::shared_ptr<client::KeptConnections> kept = std::make_shared<client::KeptConnections>();
   const client::Loop loop;
   const ClientOptions options;
   const absl::Status options_status;  // every call fails with it
 
   // -- any thread --
-  ThreadHolds thread_holds;  // of the mutexes that were made from this client
+  MutexScopeSlot mutexes;
 
   // -- loop --
   const std::shared_ptr<WaitMonitor> waits = std::make_shared<WaitMonitor>();
@@ -67,6 +73,34 @@ struct ClientShared {
   uint64_t seen_term = 0;
   uint64_t seen_applied_index = 0;
 };
+
+// The private parts of the public handles.
+struct Internals {
+  static const std::shared_ptr<SessionOwner>& OwnerOf(const Session& of) { return of.owner(); }
+  static const std::shared_ptr<ClientShared>& SharedOf(const Client& of) { return of.shared(); }
+  static const std::shared_ptr<SessionSource>& SourceOf(const Client& of) { return of.source_; }
+  static const std::shared_ptr<BackgroundLoop>& LoopOf(const BlockingClient& of) {
+    return of.loop_;
+  }
+  static BlockingSession Blocking(Session session) { return BlockingSession(std::move(session)); }
+};
+
+// What lockctl needs beyond SessionOptions.
+struct OpenTerms {
+  // Unless zero, it takes the place of the longer TTL until the first RenewLease (lease_calls.h). A
+  // cluster that cannot do that refuses with InvalidArgument.
+  std::chrono::milliseconds confirm_within{0};
+  // The session tries to renew itself for this long after its deadline. Its handles then report a
+  // deadline that is too late by this much, so the caller must subtract it and stop its work in time.
+  std::chrono::milliseconds linger{0};
+};
+
+// Unlike the status of Client::OpenSession, this one keeps the payload that IsTransient reads. Any
+// thread may call it. The result lives until the open completes.
+std::weak_ptr<CallCancellation> OpenSession(std::shared_ptr<ClientShared> shared,
+                                            SessionOptions options, OpenTerms terms,
+                                            boost::asio::cancellation_slot slot,
+                                            Completion<absl::StatusOr<Session>> done);
 
 // Who this process is, for people: host name and number.
 [[nodiscard]] std::string DefaultOwnerId();

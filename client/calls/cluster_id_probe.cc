@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "client/net/connection.h"
+#include "client/net/kept_connections.h"
 #include "client/session/link/leader_finder.h"
 #include "client/session/request_encoder.h"
 #include "protocol/frame_decoder.h"
@@ -36,21 +37,27 @@ absl::Status CheckOneCluster(const std::vector<ProbeReply>& answers) {
 
 class ClusterIdProbe::Visit final : public Connection::Listener {
  public:
-  Visit(ClusterIdProbe& probe, std::string endpoint, const std::string& client_name)
+  Visit(ClusterIdProbe& probe, std::string endpoint, Greeting greeting)
       : probe_(probe),
         endpoint_(std::move(endpoint)),
-        client_name_(client_name),
+        greeting_(std::move(greeting)),
         connection_(std::make_shared<Connection>(probe.loop_, this)) {
     connection_->Dial(endpoint_);
   }
-  ~Visit() { connection_->Close(); }
+  ~Visit() {
+    if (connection_ != nullptr) connection_->Close();
+  }
   Visit(const Visit&) = delete;
   Visit& operator=(const Visit&) = delete;
+
+  void KeepIfAt(const std::string& endpoint, KeptConnections& kept) {
+    if (endpoint == endpoint_ && has_hello_) kept.Keep(std::move(connection_), true);
+  }
 
  private:
   void OnConnected(Connection& connection) override {
     std::string hello;
-    RequestEncoder().Hello(hello, {.client_name = client_name_}, 0);
+    RequestEncoder().Hello(hello, greeting_, 0, connection.access_token(), /*wants_relay=*/true);
     connection.Send(hello);
     probe_.OnConnected();
   }
@@ -60,18 +67,20 @@ class ClusterIdProbe::Visit final : public Connection::Listener {
     FrameView frame;
     const FrameDecoder::Result result = decoder_.Next(&frame);
     if (result == FrameDecoder::Result::kNeedMore) return;
-    connection.Close();
+    connection.Suspend();
     const std::optional<NodeHello> hello =
         result == FrameDecoder::Result::kFrame ? ParseHello(frame) : std::nullopt;
     if (!hello) return probe_.OnVisited();
+    has_hello_ = true;
     probe_.OnReply({endpoint_, hello->node, hello->cluster_id, hello->leads()});
   }
   void OnClosed(Connection&) override { probe_.OnVisited(); }
 
   ClusterIdProbe& probe_;
   const std::string endpoint_;
-  const std::string client_name_;
-  const std::shared_ptr<Connection> connection_;
+  const Greeting greeting_;
+  std::shared_ptr<Connection> connection_;
+  bool has_hello_ = false;
   FrameDecoder decoder_{kHelloFrameBytesMax};
 };
 
@@ -79,13 +88,12 @@ ClusterIdProbe::ClusterIdProbe(const Loop& loop) : loop_(loop), timer_(loop.stra
 
 ClusterIdProbe::~ClusterIdProbe() = default;
 
-void ClusterIdProbe::Start(const std::vector<std::string>& endpoints,
-                           const std::string& client_name) {
+void ClusterIdProbe::Start(const std::vector<std::string>& endpoints, const Greeting& greeting) {
   endpoints_ = endpoints;
   pending_ = endpoints.size();
   visits_.reserve(endpoints.size());
   for (const std::string& endpoint : endpoints) {
-    visits_.push_back(std::make_unique<Visit>(*this, endpoint, client_name));
+    visits_.push_back(std::make_unique<Visit>(*this, endpoint, greeting));
   }
   FinishAfter(kConnectTimeout + loop_.cluster->handshake().value_or(BootClock::duration::zero()));
 }
@@ -118,7 +126,6 @@ void ClusterIdProbe::FinishAfter(BootClock::duration timeout) {
 
 void ClusterIdProbe::Finish() {
   if (std::exchange(is_over_, true)) return;
-  visits_.clear();
   const absl::Status status = CheckOneCluster(answers_);
   if (status.ok()) {
     std::vector<std::string> members;
@@ -130,7 +137,11 @@ void ClusterIdProbe::Finish() {
       found = answer.cluster_id;
     }
     loop_.cluster->OnProbe(endpoints_, members, found);
+    if (const auto kept = loop_.kept.lock(); kept != nullptr && !members.empty()) {
+      for (const auto& visit : visits_) visit->KeepIfAt(loop_.cluster->first_endpoint(), *kept);
+    }
   }
+  visits_.clear();
   for (Done& done : std::exchange(waiting_, {})) done(status);
 }
 

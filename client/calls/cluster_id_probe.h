@@ -26,6 +26,7 @@
 #include "absl/status/status.h"
 #include "client/net/boot_timer.h"
 #include "client/net/loop.h"
+#include "client/session/types.h"
 #include "protocol/base/ids.h"
 
 namespace lockd::client {
@@ -57,8 +58,8 @@ class ClusterIdProbe final : public std::enable_shared_from_this<ClusterIdProbe>
   ClusterIdProbe& operator=(const ClusterIdProbe&) = delete;
 
   // Starts the probe, which keeps itself alive until it ends. Unless it finds several clusters, it
-  // records the result in loop.cluster.
-  void Start(const std::vector<std::string>& endpoints, const std::string& client_name);
+  // records the result in loop.cluster, and keeps the connection to the first endpoint.
+  void Start(const std::vector<std::string>& endpoints, const Greeting& greeting);
   [[nodiscard]] bool is_over() const { return is_over_; }
   // Calls `done` when the probe ends. Requires !is_over().
   void Await(Done done) { waiting_.push_back(std::move(done)); }

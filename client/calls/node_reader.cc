@@ -90,7 +90,10 @@ void NodeReader::AwaitReply() {
   constexpr int kDoublingsMax = 6;
   BootClock::duration timeout = attempt_timeout();
   const std::optional<BootClock::duration> handshake = loop_.cluster->handshake();
-  if (options_.expects_prompt_reply && handshake.has_value()) {
+  // A kept connection may be dead without a sign.
+  const bool is_prompt =
+      options_.expects_prompt_reply || (connection_ != nullptr && connection_->was_resumed());
+  if (is_prompt && handshake.has_value()) {
     const int factor = 1 << std::min(timeouts_, kDoublingsMax);
     timeout = std::min<BootClock::duration>(timeout, kPromptTimeout * factor + *handshake);
   }
@@ -119,6 +122,12 @@ void NodeReader::Cancel() {
   is_cancelled_ = true;
   Close();
   news_.cancel();
+}
+
+void NodeReader::KeepConnection() {
+  // The hello of a node without a leader would make the next reader look elsewhere.
+  if (options_.kept == nullptr || connection_ == nullptr || hello_.leader.is_zero()) return;
+  options_.kept->Keep(std::exchange(connection_, nullptr), !options_.any_node);
 }
 
 bool NodeReader::IsMisconfigured() const {
@@ -255,7 +264,8 @@ void NodeReader::OnFound(LeaderFinder::Found found) {
   ClusterId& wanted = *options_.cluster_id;
   if (!options_.once) {
     loop_.cluster->OnReply(address_, cluster);
-    loop_.cluster->set_handshake(std::chrono::nanoseconds(found.handshake_ns));
+    if (!connection_->was_resumed())
+      loop_.cluster->set_handshake(std::chrono::nanoseconds(found.handshake_ns));
     if (wanted.is_zero()) wanted = loop_.cluster->id();
   }
   if (wanted.is_zero()) wanted = cluster;
@@ -268,18 +278,28 @@ void NodeReader::OnFound(LeaderFinder::Found found) {
 }
 
 void NodeReader::SearchAgain(const std::string& hint) {
+  if (options_.kept != nullptr) options_.kept->CloseAll();  // They probably lead to the same node.
   Close();
   is_searching_ = true;
   finder_.OnFailure(BootClock::Read(), hint == address_ ? "" : hint);
 }
 
 void NodeReader::CarryOut() {
+  constexpr std::chrono::minutes kIdleMax{
+      1};  // Firewalls forget connections that are idle for long.
   const LinkActions actions = std::exchange(actions_, {});
   for (const LinkId link : actions.close) dials_.extract(link).mapped()->Close();
   for (const Dial& dial : actions.dial) {
-    const auto connection = dials_[dial.link] =
-        std::make_shared<Connection>(loop_, this, dial.link);
-    connection->Dial(dial.address);
+    std::shared_ptr<Connection>& connection = dials_[dial.link];
+    if (options_.kept != nullptr) {
+      connection = options_.kept->Take(dial.address, !options_.any_node, kIdleMax);
+    }
+    if (connection != nullptr) {
+      connection->Resume(this, dial.link);
+    } else {
+      connection = std::make_shared<Connection>(loop_, this, dial.link);
+      connection->Dial(dial.address);
+    }
   }
 }
 

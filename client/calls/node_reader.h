@@ -6,7 +6,7 @@
 // Asks the node that LeaderFinder has found, and searches again until the reply is not "go
 // elsewhere", or until the deadline. Asking again is always right: reads change nothing, and what
 // operators ask for may be done twice. A connection that has answered is kept for the next Read of
-// the same reader (the pages of a list).
+// the same reader (the pages of a list), and with KeepConnection for another reader.
 //
 // A leader that is slow to reply gets up to three connect timeouts, if it answers pings meanwhile.
 //
@@ -28,6 +28,7 @@
 #include "absl/status/status.h"
 #include "client/net/boot_timer.h"
 #include "client/net/connection.h"
+#include "client/net/kept_connections.h"
 #include "client/net/loop.h"
 #include "client/session/link/endpoint_errors.h"
 #include "client/session/link/leader_finder.h"
@@ -54,6 +55,7 @@ struct NodeReaderOptions : FinderOptions {
   // The cluster to talk to. If it is zero, the first hello that names a cluster sets it. The
   // readers of one call share it.
   std::shared_ptr<ClusterId> cluster_id = std::make_shared<ClusterId>();
+  std::shared_ptr<KeptConnections> kept;  // null unless the reader only reads
   uint64_t seed = 0;
 };
 
@@ -78,6 +80,8 @@ class NodeReader final : public std::enable_shared_from_this<NodeReader>,
   void set_news_wait(std::chrono::milliseconds wait) { news_wait_ = wait; }
   // The Read that is under way ends soon, with Cancelled, and so does every later one.
   void Cancel();
+  // Passes the connection to `options.kept`, if that is set.
+  void KeepConnection();
   // The last answer is not good enough (it goes backwards): close, and try another node next time.
   void Reject() { Close(); }
   [[nodiscard]] const std::string& address() const { return address_; }

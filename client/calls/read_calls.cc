@@ -104,7 +104,7 @@ pb::ListLocksRequest LocksWithPrefix(std::string prefix) {
 
 }  // namespace
 
-struct GetLockCall : ClusterCall {
+struct GetLockCall : ReadCall {
   static Async<LockRecord> Run(CallContext& call, std::string name, ReadOptions options) {
     pb::GetLockRequest request;
     request.set_name(std::move(name));
@@ -121,7 +121,7 @@ struct GetLockCall : ClusterCall {
 };
 template struct CallStarter<GetLockCall, absl::StatusOr<LockRecord>, std::string, ReadOptions>;
 
-struct ListLocksCall : ClusterCall {
+struct ListLocksCall : ReadCall {
   static Async<std::vector<LockRecord>> Run(CallContext& call, std::string prefix,
                                             ReadOptions options) {
     return ReadList<LockList>(call, LocksWithPrefix(std::move(prefix)), options);
@@ -130,7 +130,7 @@ struct ListLocksCall : ClusterCall {
 template struct CallStarter<ListLocksCall, absl::StatusOr<std::vector<LockRecord>>, std::string,
                             ReadOptions>;
 
-struct ListSessionsCall : ClusterCall {
+struct ListSessionsCall : ReadCall {
   static Async<std::vector<SessionRecord>> Run(CallContext& call, ReadOptions options) {
     return ReadList<SessionList>(call, {}, options);
   }
@@ -138,7 +138,7 @@ struct ListSessionsCall : ClusterCall {
 template struct CallStarter<ListSessionsCall, absl::StatusOr<std::vector<SessionRecord>>,
                             ReadOptions>;
 
-struct LockPagesCall : ClusterCall {
+struct LockPagesCall : ReadCall {
   static asio::awaitable<absl::Status> Run(CallContext& call, std::string prefix,
                                            PageTaker<LockRecord>* taker, ReadOptions options) {
     return ReadPages<LockList>(call, LocksWithPrefix(std::move(prefix)), options, taker);
@@ -147,7 +147,7 @@ struct LockPagesCall : ClusterCall {
 template struct CallStarter<LockPagesCall, absl::Status, std::string, PageTaker<LockRecord>*,
                             ReadOptions>;
 
-struct ContendedPagesCall : ClusterCall {
+struct ContendedPagesCall : ReadCall {
   static asio::awaitable<absl::Status> Run(CallContext& call, PageTaker<LockRecord>* taker,
                                            ReadOptions options) {
     pb::ListLocksRequest request;
@@ -161,7 +161,7 @@ struct ContendedPagesCall : ClusterCall {
 };
 template struct CallStarter<ContendedPagesCall, absl::Status, PageTaker<LockRecord>*, ReadOptions>;
 
-struct SessionPagesCall : ClusterCall {
+struct SessionPagesCall : ReadCall {
   static asio::awaitable<absl::Status> Run(CallContext& call, PageTaker<SessionRecord>* taker,
                                            ReadOptions options) {
     return ReadPages<SessionList>(call, {}, options, taker);

@@ -1,11 +1,58 @@
 #include "client/driver/held_locks.h"
 
 #include <atomic>
+#include <cstdint>
 
-#include "client/driver/warnings.h"
+#include "absl/strings/str_cat.h"
 #include "protocol/base/mutex.h"
+#include "protocol/base/text.h"
 
 namespace lockd::internal {
+
+void WarnOfLoss(const Warnings& warnings, HoldState& hold) {
+  constexpr uint64_t kLinesPerSessionMax = 10;
+  SessionValidityState& session = *hold.validity;
+  if (session.is_ended_by_program || hold.is_loss_logged.exchange(true)) return;
+  const char* cause = hold.WhyLost();
+  if (!hold.is_revoked && session.deadline.Get().is_zero()) {
+    const uint64_t earlier = session.holds_lost_with_session++;
+    if (earlier == kLinesPerSessionMax)
+      warnings.WarnUnlessQuiet("lost more locks of the same session");
+    if (earlier >= kLinesPerSessionMax) return;
+    cause = "its session was not renewed in time, or was ended by the cluster";
+  }
+  warnings.WarnUnlessQuiet(
+      absl::StrCat("lost the lock ", QuoteForLog(hold.asked.name), ": ", cause));
+}
+
+void HeldLocks::Observe(client::OperationId hold, std::shared_ptr<HoldObserver> observer) {
+  if (holds_.Find(hold) == nullptr) return observer->OnState(SessionState::kLost);
+  if (is_in_jeopardy_) observer->OnState(SessionState::kJeopardy);
+  std::vector<std::shared_ptr<HoldObserver>>& all = observers_[hold];
+  if (all.size() == all.capacity()) {
+    std::erase_if(all, [](const auto& each) { return each->is_over(); });
+    all.reserve(2 * all.size());
+  }
+  all.push_back(std::move(observer));
+}
+
+void HeldLocks::EndObservers(client::OperationId hold, SessionState state) {
+  const auto ended = observers_.extract(hold);
+  if (ended.empty()) return;
+  for (const std::shared_ptr<HoldObserver>& observer : ended.mapped()) observer->OnState(state);
+}
+
+void HeldLocks::ShowJeopardy(bool is_in_jeopardy) {
+  if (std::exchange(is_in_jeopardy_, is_in_jeopardy) == is_in_jeopardy) return;
+  for (const auto& [id, all] : observers_) {
+    // A hold that has just ended must not seem to recover.
+    const std::shared_ptr<HoldState> hold = Find(id);
+    if (hold == nullptr || hold->WasLost()) continue;
+    for (const std::shared_ptr<HoldObserver>& observer : all) {
+      observer->OnState(is_in_jeopardy ? SessionState::kJeopardy : SessionState::kHealthy);
+    }
+  }
+}
 
 void HeldLocks::ShowRevocationsAndConversions(const client::SessionActions& actions) {
   for (const client::HoldLost& lost : actions.lost) {
@@ -41,11 +88,17 @@ void HeldLocks::ShowValueError(const client::SetValueDone& done) {
 }
 
 void HeldLocks::ReportLost(const client::SessionActions& actions) {
-  for (const client::HoldLost& lost : actions.lost) Report(holds_.Take(lost.hold));
+  for (const client::HoldLost& lost : actions.lost) {
+    Report(holds_.Take(lost.hold));
+    EndObservers(lost.hold, SessionState::kLost);
+  }
 }
 
 void HeldLocks::ReportAllLost() {
   for (const std::weak_ptr<HoldState>& lost : holds_.TakeAll()) Report(lost);
+  for (const auto& [hold, all] : std::exchange(observers_, {})) {
+    for (const auto& observer : all) observer->OnState(SessionState::kLost);
+  }
 }
 
 std::shared_ptr<HoldState> HeldLocks::Find(client::OperationId hold) {
@@ -56,7 +109,7 @@ std::shared_ptr<HoldState> HeldLocks::Find(client::OperationId hold) {
 void HeldLocks::Report(const std::weak_ptr<HoldState>& lost) {
   const std::shared_ptr<HoldState> hold = lost.lock();
   if (hold == nullptr) return;
-  WarnOfLoss(*hold);
+  WarnOfLoss(*loop_.warnings, *hold);
   loop_.RequestStop(hold->lost.Get());
 }
 

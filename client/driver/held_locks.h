@@ -6,7 +6,10 @@
 #define LOCKD_CLIENT_DRIVER_HELD_LOCKS_H_
 
 #include <memory>
+#include <utility>
+#include <vector>
 
+#include "absl/container/flat_hash_map.h"
 #include "client/driver/operation_map.h"
 #include "client/driver/validity.h"
 #include "client/net/loop.h"
@@ -14,16 +17,33 @@
 
 namespace lockd::internal {
 
+// Receives the changes of one hold on the loop. The last is kLost, or kClosed for a release.
+class HoldObserver {
+ public:
+  virtual ~HoldObserver() = default;
+  virtual void OnState(SessionState state) = 0;
+  // Returns true if the observer needs no further calls.
+  [[nodiscard]] virtual bool is_over() = 0;
+};
+
+// Warns once about each hold. Of a session that has ended, it reports only the first few.
+void WarnOfLoss(const Warnings& warnings, HoldState& hold);
+
 class HeldLocks {
  public:
   // `loop` must outlive this object.
   explicit HeldLocks(const client::Loop& loop) : loop_(loop) {}
 
   void Add(const std::shared_ptr<HoldState>& hold) { holds_.Add(hold->operation, hold); }
-  void Remove(client::OperationId hold) { holds_.Take(hold); }
+  void Remove(client::OperationId hold) {
+    holds_.Take(hold);
+    if (!observers_.empty()) EndObservers(hold, SessionState::kClosed);
+  }
+  void Observe(client::OperationId hold, std::shared_ptr<HoldObserver> observer);
+  // Destroys the observers without calling them.
+  void DropObservers() { std::exchange(observers_, {}); }
   [[nodiscard]] std::shared_ptr<HoldState> Find(client::OperationId hold);
   [[nodiscard]] bool empty() const { return holds_.empty(); }
-  [[nodiscard]] size_t size() const { return holds_.size(); }
   template <typename Function>
   void ForEach(const Function& function) const {
     holds_.ForEach([&](client::OperationId, const std::weak_ptr<HoldState>& weak) {
@@ -35,6 +55,7 @@ class HeldLocks {
   void ShowRevocationsAndConversions(const client::SessionActions& actions);
   // Ends the lost holds, and stops the tokens of the wanted ones.
   void ShowLostAndWanted(const client::SessionActions& actions);
+  void ShowJeopardy(bool is_in_jeopardy);
   void ShowValueError(const client::SetValueDone& done);
   // These log the losses, stop the `lost` tokens, and remove the holds.
   void ReportLost(const client::SessionActions& actions);
@@ -42,9 +63,12 @@ class HeldLocks {
 
  private:
   void Report(const std::weak_ptr<HoldState>& lost);
+  void EndObservers(client::OperationId hold, SessionState state);
 
   const client::Loop& loop_;
   OperationMap<std::weak_ptr<HoldState>> holds_;
+  absl::flat_hash_map<client::OperationId, std::vector<std::shared_ptr<HoldObserver>>> observers_;
+  bool is_in_jeopardy_ = false;
 };
 
 }  // namespace lockd::internal

@@ -19,24 +19,18 @@ namespace {
 // Rounds of completions and what they ask for, before the loop gets a chance to read again.
 constexpr int kFlushRoundsMax = 16;
 
-// Returns true if the actions only send, and complete acquires and releases.
-bool IsRoutine(const SessionActions& actions) {
-  return actions.close.empty() && actions.dial.empty() && !actions.opened &&
-         actions.values.empty() && actions.changed.empty() && actions.conversions.empty() &&
-         actions.deadlocks.empty() && actions.lost.empty() && actions.wanted.empty() &&
-         !actions.closed;
-}
-
 }  // namespace
 
 SessionCore::SessionCore(const client::Loop& loop, client::SessionConfig config, std::string nonce,
                          uint64_t seed, std::shared_ptr<WaitMonitor> waits)
     : loop_(loop),
-      fsm_(std::move(config), std::move(nonce), seed, BootClock::Read()),
+      fsm_(std::move(config), nonce, seed, BootClock::Read()),
       validity_(std::make_shared<SessionValidityState>()),
       waits_(std::move(waits)),
       links_(loop_, fsm_, *this, seed),
-      timer_(loop.strand) {}
+      timer_(loop.strand) {
+  validity_->nonce = std::move(nonce);
+}
 
 SessionCore::~SessionCore() {
   validity_->Lose();
@@ -77,13 +71,14 @@ void SessionCore::WriteTicket(Completion<absl::StatusOr<std::string>> done) {
 
 void SessionCore::Acquire(AcquireCall&& call, std::shared_ptr<Cancellation> cancellation) {
   waiting_acquires_.emplace_back(std::move(call), std::move(cancellation));
-  FlushForCall();
+  unused_since_ = kNeverLocal;
+  ScheduleFlush();
 }
 
 void SessionCore::Release(ReleaseCall&& call) {
   holds_.Remove(call.hold);
   waiting_releases_.push_back(std::move(call));
-  FlushForCall();
+  ScheduleFlush();
 }
 
 LocalTime SessionCore::CatchUp() {
@@ -194,6 +189,7 @@ void SessionCore::OnShutdown() {
   if (validity_->process.IsInherited()) return;
   validity_->is_ended_by_program = true;
   validity_->Lose();
+  holds_.DropObservers();
   ReportEnd();
   open_done_ = nullptr;
   resume_done_ = nullptr;
@@ -225,25 +221,6 @@ void SessionCore::ScheduleFlush() {
   }
 }
 
-// A caller has no further calls to batch with its own.
-void SessionCore::FlushForCall() {
-  if (loop_.IsRunByCaller()) return Flush();
-  ScheduleFlush();
-}
-
-bool SessionCore::MayCallerCarryOut(LocalTime now, const SessionActions& due) {
-  const auto is_blocking = [](const auto* call) { return call == nullptr || call->is_blocking; };
-  return fsm_.state(now) == SessionState::kHealthy && fsm_.is_attached() && IsRoutine(due) &&
-         std::all_of(due.acquires.begin(), due.acquires.end(),
-                     [&](const client::AcquireDone& done) {
-                       return is_blocking(acquires_.Find(done.operation));
-                     }) &&
-         std::all_of(due.releases.begin(), due.releases.end(),
-                     [&](const client::ReleaseDone& done) {
-                       return is_blocking(releases_.Find(done.hold));
-                     });
-}
-
 void SessionCore::Flush(LocalTime now) {
   if (is_flushing_) {
     flush_again_ = true;
@@ -258,29 +235,23 @@ void SessionCore::Flush(LocalTime now) {
     fsm_.OnLost(now);
     fsm_.Close(now);
   }
-  const bool is_caller = loop_.IsRunByCaller();
   for (int round = 1;; ++round) {
     flush_again_ = false;
     StartWaitingCalls(now);
     // The next leader may be a node without a standby, which must not delay a waiter.
     fsm_.RelyOnStandbys(links_.AwaitsNotice() && acquires_.empty() && conversions_.empty());
-    const SessionActions& due = fsm_.PeekActions(now);
-    if (is_caller && !MayCallerCarryOut(now, due)) {
-      flush_again_ = true;
-      break;
-    }
-    SessionActions actions = fsm_.TakePeekedActions();
+    SessionActions actions = fsm_.TakeActions(now);
     next_wakeup = actions.next_wakeup;
     CarryOut(now, actions);
     fsm_.Recycle(actions);
-    CloseIfUnowned();
+    next_wakeup = std::min(next_wakeup, CloseIfUnused(now));
     if (!flush_again_ || round == kFlushRoundsMax) break;
     now = BootClock::Read();
   }
   is_flushing_ = false;
   if (std::exchange(flush_again_, false)) ScheduleFlush();
   links_.Send();
-  if (!is_caller) next_wakeup = std::min(next_wakeup, links_.TendStandbys());
+  next_wakeup = std::min(next_wakeup, links_.TendStandbys());
   if (validity_->state == SessionState::kHealthy && !is_in_jeopardy_) {
     next_wakeup = std::min(next_wakeup, fsm_.lease().jeopardy());
   }
@@ -288,9 +259,6 @@ void SessionCore::Flush(LocalTime now) {
     next_wakeup = std::min(next_wakeup, waits_->Poll(now));
   }
   ArmTimer(next_wakeup);
-  if (loop_.caller_io == nullptr) return;
-  const size_t operations = holds_.size() + acquires_.size() + releases_.size();
-  loop_.caller_io->CountOperations(std::exchange(counted_operations_, operations), operations);
 }
 
 void SessionCore::CarryOut(LocalTime now, SessionActions& actions) {
@@ -390,6 +358,7 @@ void SessionCore::Publish(LocalTime now, const SessionActions& actions) {
       }
       validity_->OnAnswer(fsm_.lease().last_answer());
       validity_->state.store(SessionState::kHealthy, std::memory_order_release);
+      holds_.ShowJeopardy(state == SessionState::kJeopardy);
       return;
     case SessionState::kClosing:
     case SessionState::kClosed:
@@ -432,15 +401,34 @@ std::shared_ptr<SessionOwner> SessionCore::Owner() {
   return owner;
 }
 
-void SessionCore::CloseIfUnowned() {
-  if (open_done_ || resume_done_ || !owner_.expired()) return;
-  if (const MutexLock lock(&inbox_mutex_); !inbox_.empty()) return;
-  const LocalTime now = CatchUp();
-  if (!acquires_.empty() || !releases_.empty() || !values_.empty() || !conversions_.empty()) return;
+void SessionCore::OnUnowned(std::shared_ptr<SessionCore> core) {
+  if (core->validity_->process.IsInherited() || client::HandOver::IsInterrupted()) {
+    return client::NeverDestroy(std::move(core));
+  }
+  if (core->kept_for_.load() == kWaitWithoutLimit) return;
+  const client::Strand strand = core->loop_.strand;
+  const client::HandOver hand_over;
+  asio::post(strand, [self = std::move(core)] { self->ScheduleFlush(); });
+}
+
+bool SessionCore::IsUnused() {
+  if (open_done_ || resume_done_ || !owner_.expired()) return false;
+  if (const MutexLock lock(&inbox_mutex_); !inbox_.empty()) return false;
+  return waiting_acquires_.empty() && waiting_releases_.empty() && acquires_.empty() &&
+         releases_.empty() && values_.empty() && conversions_.empty();
+}
+
+LocalTime SessionCore::CloseIfUnused(LocalTime now) {
+  const std::chrono::milliseconds kept_for = kept_for_.load();
+  if (kept_for == kWaitWithoutLimit || !IsUnused()) return unused_since_ = kNeverLocal;
   const SessionState state = fsm_.state(now);
-  if (state != SessionState::kHealthy && state != SessionState::kJeopardy) return;
+  if (state != SessionState::kHealthy && state != SessionState::kJeopardy) return kNeverLocal;
+  unused_since_ = std::min(unused_since_, now);
+  if (const LocalTime at = AddMs(unused_since_, kept_for.count()); now < at) return at;
+  validity_->Lose();  // A wait must not find the session before the next round has published that.
   fsm_.Close(now);
   flush_again_ = true;
+  return kNeverLocal;
 }
 
 // A timer that is due earlier than needed stays: waking up too early costs less than setting the

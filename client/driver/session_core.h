@@ -11,22 +11,21 @@
 // clock. That reading is later than the calls, so no timeout ends early. It is also earlier than
 // the send, as the session's deadline requires. Every other call first starts the waiting ones.
 //
-// A thread in a blocking call may run a flush too (caller_io.h), but only one that sends requests
-// and completes blocking calls. Losses, reconnects and the program's handlers go to the I/O thread.
-//
 // Lifetime: handles share a SessionOwner. When the last of them goes and nothing is pending, the
-// session is closed in the background. The core lives on by its own timer until the machine has
+// session is closed in the background, but see KeepWhileUnused. The core lives on by its own timer until the machine has
 // nothing left to wait for. Nothing that sits in the io_context holds an owner: an owner may hold
 // what the io_context lives in.
 //
-// Threading: loop only, but for Submit and SessionOwner.
+// Threading: loop only, but for Submit, KeepWhileUnused, OnUnowned and SessionOwner.
 #ifndef LOCKD_CLIENT_DRIVER_SESSION_CORE_H_
 #define LOCKD_CLIENT_DRIVER_SESSION_CORE_H_
 
+#include <atomic>
 #include <boost/asio/cancellation_signal.hpp>
 #include <chrono>
 #include <functional>
 #include <memory>
+#include <mutex>
 #include <string>
 #include <utility>
 #include <variant>
@@ -40,7 +39,6 @@
 #include "client/driver/held_locks.h"
 #include "client/driver/operation_map.h"
 #include "client/driver/session_links.h"
-#include "client/driver/thread_holds.h"
 #include "client/driver/validity.h"
 #include "client/driver/wait_monitor.h"
 #include "client/net/boot_timer.h"
@@ -64,6 +62,7 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
   void Resume(const pb::SessionTicket& ticket, Completion<absl::StatusOr<ResumedSession>> done);
   // Gives up either, where that is still possible (client.h).
   void CancelOpen();
+  [[nodiscard]] std::string DescribeOpen() { return fsm_.DescribeSearch(); }
   void WriteTicket(Completion<absl::StatusOr<std::string>> done);
   // The identity of an acquire for its cancellation, before and after it has got its number.
   struct Cancellation {
@@ -76,14 +75,12 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
     std::shared_ptr<HoldState> hold;  // has the request, and becomes the lock if it is granted
     std::unique_ptr<OnDeadlock> on_deadlock{};
     LocalTime long_at = kNeverLocal;  // see WaitMonitor
-    bool is_blocking = false;         // `done` only wakes a thread
   };
   struct ReleaseCall {
     void operator()(SessionCore& core) { core.Release(std::move(*this)); }
     Completion<ReleaseStatus> done;  // may be null
     client::OperationId hold;
     bool is_unused = false;
-    bool is_blocking = false;
   };
   struct StartAcquire {
     void operator()(SessionCore& core) { core.Acquire(std::move(call), std::move(cancellation)); }
@@ -98,9 +95,14 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
   // call it. Unlike a post to the strand, it allocates nothing for an acquire or a release.
   template <typename Call>
   void Submit(Call&& call) ABSL_LOCKS_EXCLUDED(inbox_mutex_) {
-    const MutexLock lock(&inbox_mutex_);
-    inbox_.emplace_back(std::forward<Call>(call));
-    if (inbox_.size() == 1) ScheduleInbox();
+    if (client::HandOver::IsInterrupted()) return;
+    {
+      const client::HandOver hand_over;
+      const MutexLock lock(&inbox_mutex_);
+      inbox_.emplace_back(std::forward<Call>(call));
+      if (inbox_.size() == 1) ScheduleInbox();
+    }
+    if (loop_.background != nullptr) loop_.background->RunIfStopped();
   }
   void Acquire(AcquireCall&& call, std::shared_ptr<Cancellation> cancellation);
   void Convert(client::OperationId hold, LockMode mode, ConvertOptions options,
@@ -116,13 +118,17 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
   void Abandon();
   // Called when the io_context shuts down. Destroys the pending handlers without calling them.
   void OnShutdown();
-  // The last handle has gone.
-  void OnUnowned() { ScheduleFlush(); }
+  // Keeps the session open for this long after it has become unused, or for ever with
+  // kWaitWithoutLimit. After shortening the time, call OnUnowned.
+  void KeepWhileUnused(std::chrono::milliseconds time) { kept_for_ = time; }
+  // Makes the loop check whether the session is still used.
+  static void OnUnowned(std::shared_ptr<SessionCore> core);
+  // Returns the owner that the handles share, or a new one if they have all gone.
+  std::shared_ptr<SessionOwner> Owner();
 
   [[nodiscard]] const client::Loop& loop() const { return loop_; }
   [[nodiscard]] const std::shared_ptr<SessionValidityState>& validity() const { return validity_; }
-  [[nodiscard]] bool is_flush_scheduled() const { return flush_scheduled_; }
-  [[nodiscard]] const HeldLocks& holds() const { return holds_; }
+  [[nodiscard]] HeldLocks& holds() { return holds_; }
   // Calls `function` for each pending acquire and conversion.
   void ForEachWait(absl::FunctionRef<void(const HoldState& request, LocalTime long_at)> function);
 
@@ -145,8 +151,6 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
   void OnStarted(LocalTime now, client::OperationId operation, Cancellation* cancellation);
 
   void ScheduleFlush() override;
-  void FlushForCall();
-  [[nodiscard]] bool MayCallerCarryOut(LocalTime now, const client::SessionActions& due);
   void Flush() { Flush(BootClock::Read()); }
   // No code of the program may have run since `now` was read.
   void Flush(LocalTime now) override;
@@ -160,8 +164,9 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
   void CompleteResume(const client::OpenDone& opened);
   void CompleteAcquire(client::AcquireDone& acquired);
   void CompleteClose(bool acknowledged);
-  void CloseIfUnowned();
-  std::shared_ptr<SessionOwner> Owner();
+  [[nodiscard]] bool IsUnused() ABSL_LOCKS_EXCLUDED(inbox_mutex_);
+  // Returns the time for the next call.
+  LocalTime CloseIfUnused(LocalTime now);
   void ArmTimer(LocalTime at);
 
   const client::Loop loop_;
@@ -172,7 +177,8 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
   client::SessionLinks links_;
   client::BootTimer timer_;
   LocalTime armed_for_ = kNeverLocal;
-  size_t counted_operations_ = 0;  // as reported to Loop::caller_io
+  std::atomic<std::chrono::milliseconds> kept_for_{kTry};
+  LocalTime unused_since_ = kNeverLocal;
   bool flush_scheduled_ = false;
   bool is_flushing_ = false;
   bool flush_again_ = false;
@@ -197,6 +203,13 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
   HeldLocks holds_{loop_};
 };
 
+// Has what the mutexes of a client or a session share (client/mutex). The first of them sets it.
+class MutexScope;
+struct MutexScopeSlot {
+  std::once_flag is_set;
+  std::shared_ptr<MutexScope> scope;
+};
+
 // What handles hold. Threading: any.
 class SessionOwner {
  public:
@@ -208,26 +221,31 @@ class SessionOwner {
 
   [[nodiscard]] const std::shared_ptr<SessionCore>& core() const { return core_; }
   [[nodiscard]] const CompletionContext& context() const { return context_; }
-  // Returns the holds of the mutexes that were made from this session.
-  [[nodiscard]] ThreadHolds& thread_holds() { return thread_holds_; }
+  [[nodiscard]] MutexScopeSlot& mutexes() { return mutexes_; }
 
  private:
   const CompletionContext context_;  // may own the io_context, so it is destroyed last
   const std::shared_ptr<SessionCore> core_;
-  ThreadHolds thread_holds_;
+  MutexScopeSlot mutexes_;
 };
 
 // Blocks until the I/O thread of a BlockingClient has passed all earlier requests to its sockets, but
 // at most for a second. Does nothing on that thread, in a forked child, or for another Client.
 void AwaitSent(const client::Loop& loop);
 
-// These start the request of a blocking call, if possible in the calling thread. `on_deadlock` and
-// `done` run on the loop, and must do no more than wake a thread.
-void StartBlockingAcquire(const SessionOwner& session, client::AcquireSpec&& spec,
-                          SessionCore::OnDeadlock on_deadlock, boost::asio::cancellation_slot slot,
-                          Completion<AcquireResult> done);
-// Returns true if AwaitSent is unnecessary.
-bool StartBlockingRelease(HoldState& hold, Completion<ReleaseStatus> done);
+// Starts an acquire in this session. `on_deadlock` and `done` run on the loop.
+void AcquireWithSpec(const SessionOwner& session, client::AcquireSpec&& spec,
+                     SessionCore::OnDeadlock on_deadlock, boost::asio::cancellation_slot slot,
+                     Completion<AcquireResult> done);
+// Wraps a callback of the program so that the loop can call it. `loop` must exist by then.
+[[nodiscard]] SessionCore::OnDeadlock OutsideStrand(const client::Loop& loop,
+                                                    SessionCore::OnDeadlock callback);
+void ObserveHold(const HoldState& hold, std::shared_ptr<HoldObserver> observer);
+
+// Returns a result without a lock.
+[[nodiscard]] inline AcquireResult ResultOf(AcquireStatus status, std::string message = {}) {
+  return {.status = status, .lock = {}, .message = std::move(message)};
+}
 
 }  // namespace lockd::internal
 

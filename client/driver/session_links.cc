@@ -1,10 +1,14 @@
 #include "client/driver/session_links.h"
 
+#include <chrono>
 #include <utility>
 
 #include <lockd/boot_clock.h>
+#include "client/net/kept_connections.h"
 
 namespace lockd::client {
+
+constexpr std::chrono::seconds kKeptIdleMax{1};
 
 SessionLinks::SessionLinks(const Loop& loop, SessionFsm& session, Owner& owner, uint64_t seed)
     : loop_(loop), session_(session), owner_(owner), credentials_(loop.tls.get(), &session) {
@@ -64,10 +68,19 @@ void SessionLinks::OnTurn(LinkId link) {
   if (!process_.IsInherited() && !TakeOrAwaitStandby(link, leader)) {
     const std::string address = session_.finder().Begin(BootClock::Read(), link, leader);
     if (!address.empty()) {
-      const auto connection = std::make_shared<Connection>(loop_, this, link);
-      entries_.at(link).connection = connection;
-      credentials_.BeforeDial(*connection);
-      connection->Dial(address);
+      // Only a new session has the credentials of a kept connection. It takes that of the probe, but
+      // no older one, which may be dead without a sign.
+      const bool is_new = !was_connected_ && session_.session_id().is_zero();
+      const std::shared_ptr<KeptConnections> kept = is_new ? loop_.kept.lock() : nullptr;
+      std::shared_ptr<Connection>& connection = entries_.at(link).connection;
+      if (kept != nullptr) connection = kept->Take(address, /*wants_relay=*/true, kKeptIdleMax);
+      if (connection != nullptr) {
+        connection->Resume(this, link);
+      } else {
+        connection = std::make_shared<Connection>(loop_, this, link);
+        credentials_.BeforeDial(*connection);
+        connection->Dial(address);
+      }
     }
   }
   owner_.Flush(BootClock::Read());
@@ -111,8 +124,8 @@ LocalTime SessionLinks::TendStandbys() {
 void SessionLinks::OnConnected(Connection& connection) {
   was_connected_ = true;
   const LocalTime now = BootClock::Read();
-  const std::string hello =
-      session_.OnConnected(now, connection.link(), credentials_.IdentityOf(connection));
+  const std::string hello = session_.OnConnected(now - connection.replayed_ns(), connection.link(),
+                                                 credentials_.IdentityOf(connection));
   if (!process_.IsInherited()) connection.Send(hello);
   owner_.Flush(now);
 }
@@ -136,7 +149,6 @@ void SessionLinks::OnAttached(Entry& entry) {
   }
   loop_.cluster->set_first_endpoint(session_.finder().found_endpoint());
   loop_.cluster->OnReply(session_.server_address(), session_.attachment().cluster_id);
-  entry.connection->ShareWithCallers();
   entry.turn = nullptr;
   loop_.dials->Schedule();
 }

@@ -20,7 +20,7 @@ void SessionCore::Resume(const pb::SessionTicket& ticket,
 }
 
 // An open that may have been sent goes on: only its answer names the session that is to be closed.
-// That session has no owner, so CloseIfUnowned closes it.
+// That session has no owner, so CloseIfUnused closes it.
 void SessionCore::CancelOpen() {
   if (!open_done_ && (!resume_done_ || links_.was_connected())) return;
   if (!links_.was_connected()) fsm_.Close(BootClock::Read());

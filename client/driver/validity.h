@@ -97,6 +97,14 @@ struct SessionValidityState {
     return deadline.IsBefore(now);
   }
 
+  // Returns kHealthy, kJeopardy or kLost. The session must have been opened.
+  SessionState StateAt(LocalTime now) {
+    if (!IsValid(now)) return SessionState::kLost;
+    const int64_t answered_ns = last_answer_ns.load(std::memory_order_relaxed);
+    const int64_t jeopardy_ns = answered_ns + (deadline.Get().value() - answered_ns) / 2;
+    return now.value() < jeopardy_ns ? SessionState::kHealthy : SessionState::kJeopardy;
+  }
+
   // Of a transmission that moves the deadline. Only the loop calls this.
   void OnAnswer(LocalTime sent_at) ABSL_LOCKS_EXCLUDED(mutex) {
     if (last_answer_ns.load(std::memory_order_relaxed) == sent_at.value()) return;
@@ -124,8 +132,8 @@ struct SessionValidityState {
   std::atomic<int64_t> last_answer_ns{0};
   std::atomic<SessionState> state{SessionState::kOpening};
   std::atomic<uint64_t> session_id{0};
-  ClusterId cluster_id;   // set before the first handle is made
-  bool is_quiet = false;  // ClientOptions::quiet; set before the first handle is made
+  ClusterId cluster_id;                          // set before the first handle is made
+  std::string nonce;                             // the session's secret; constant
   std::atomic<bool> is_ended_by_program{false};  // its holds then end without a warning
   std::atomic<uint64_t> holds_lost_with_session{0};
   std::stop_source lost;
@@ -154,6 +162,16 @@ struct HoldState {
   }
 
   bool IsHeld(LocalTime now) { return validity->IsValid(now) && hold_deadline.IsBefore(now); }
+  // Returns whether any thread has seen the end of the hold. It does not read the clock.
+  [[nodiscard]] bool WasLost() const {
+    return hold_deadline.Get().is_zero() || validity->deadline.Get().is_zero();
+  }
+  // Requires WasLost().
+  [[nodiscard]] const char* WhyLost() const {
+    if (is_revoked.load(std::memory_order_relaxed)) return client::kUnlockedByOperator;
+    return validity->deadline.Get().is_zero() ? "the session was lost or closed"
+                                              : "the maximum hold time has passed";
+  }
   // The token first: whoever sees a mode that keeps out more others finds the token for it.
   void Show(LockMode now_held_in, const client::Grant& grant) {
     acquire.store(grant.acquire.value(), std::memory_order_relaxed);
@@ -180,6 +198,7 @@ struct HoldState {
   SessionValidityState* validity = nullptr;  // `session` keeps it alive
   client::OperationId operation;
   HoldEnd previous = HoldEnd::kReleased;
+  bool is_blocking = false;  // set by the blocking call that returns the hold
 
   std::atomic<LockMode> mode{LockMode::kExclusive};
   std::atomic<uint64_t> token{0};

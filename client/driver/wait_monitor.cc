@@ -6,7 +6,7 @@
 #include "absl/container/flat_hash_map.h"
 #include "client/driver/session_core.h"
 #include "client/driver/session_registry.h"
-#include "client/driver/warnings.h"
+#include "client/net/warnings.h"
 
 namespace lockd::internal {
 
@@ -50,7 +50,7 @@ LocalTime WaitMonitor::Poll(LocalTime now) {
         // A conversion does not wait for the hold that it converts.
         if (found == wanted.end() || found->second == &hold) return;
         wanted.erase(found);
-        if (!is_reported) WarnOfLongWait(name);
+        if (!is_reported) session->loop().warnings->WarnOfLongWait(name);
         is_reported = true;
       });
     });

@@ -8,7 +8,6 @@
 #include <cstdio>
 #include <cstdlib>
 #include <string>
-#include <vector>
 
 #include <lockd/options.h>
 
@@ -30,10 +29,10 @@ struct Arguments {
         Usage(argv[0]);
       }
     }
-    endpoints = lockd::EndpointsFrom(list);
+    client.endpoints = lockd::EndpointsFrom(list);
   }
 
-  std::vector<std::string> endpoints;
+  lockd::ClientOptions client = lockd::ClientOptions::FromEnvironment();
   std::string lock = "resource1";
   std::chrono::milliseconds wait{10'000};
 

@@ -24,17 +24,17 @@ constexpr int kRounds = 2;
 // party that sees this releases its permit and requests a shared lock, which waits for the
 // remaining permits. A party that looks later no longer sees all permits taken, but it sees that
 // waiting request, and so knows that all have arrived. Each round needs a name of its own.
-bool PassBarrier(lockd::BlockingClient& client, const lockd::BlockingSession& session,
-                 const std::string& name, std::chrono::milliseconds wait) {
-  lockd::AcquireResult place = session.Acquire(name, {.wait = wait, .permits = 1, .of = kParties});
+bool PassBarrier(lockd::BlockingClient& client, const std::string& name,
+                 std::chrono::milliseconds wait) {
+  lockd::AcquireResult place = client.Acquire(name, {.wait = wait, .permits = 1, .of = kParties});
   const lockd::BlockingWatch watch = client.Watch({.name = name});
   for (;;) {
     const absl::StatusOr<lockd::LockRecord> barrier = client.GetLock(name);
     if (barrier.ok() && (barrier->holds == kParties || barrier->waiters > 0)) break;
     if (!watch.Next(wait).ok() || !place.lock.held()) return false;
   }
-  session.Release(std::move(place.lock));
-  return session.Acquire(name, {.wait = wait, .mode = lockd::LockMode::kShared}).status ==
+  place.lock.Release();
+  return client.Acquire(name, {.wait = wait, .mode = lockd::LockMode::kShared}).status ==
          lockd::AcquireStatus::kGranted;
 }
 
@@ -42,12 +42,10 @@ std::atomic<int> arrived{0};
 std::atomic<int> errors{0};
 
 void TakePart(lockd::BlockingClient& client, const examples::Arguments& arguments, int party) {
-  const absl::StatusOr<lockd::BlockingSession> session =
-      client.OpenSession({.owner_id = "party-" + std::to_string(party)});
   for (int round = 1; round <= kRounds; ++round) {
     ++arrived;
     const std::string name = arguments.lock + "/round-" + std::to_string(round);
-    const bool has_passed = session.ok() && PassBarrier(client, *session, name, arguments.wait);
+    const bool has_passed = PassBarrier(client, name, arguments.wait);
     if (!has_passed || arrived < round * static_cast<int>(kParties)) ++errors;
     std::printf("party %d begins round %d\n", party, round);
   }
@@ -57,7 +55,7 @@ void TakePart(lockd::BlockingClient& client, const examples::Arguments& argument
 
 int main(int argc, char** argv) {
   const examples::Arguments arguments(argc, argv);
-  lockd::BlockingClient client({.endpoints = arguments.endpoints});
+  lockd::BlockingClient client(arguments.client);
   std::vector<std::jthread> parties;
   parties.reserve(kParties);
   for (int i = 1; i <= static_cast<int>(kParties); ++i) {

@@ -30,9 +30,9 @@ void Fail(const std::string& what) {
   ++failures;
 }
 
-// Holds of one session exclude each other: the unit of ownership is the hold, not the process.
-asio::awaitable<void> Worker(lockd::Session session, std::string lock, std::string name) {
-  lockd::AcquireResult result = co_await session.Acquire(lock, {.wait = 10s}, use_awaitable);
+// Holds of one client exclude each other: the unit of ownership is the hold, not the process.
+asio::awaitable<void> Worker(lockd::Client& client, std::string lock, std::string name) {
+  lockd::AcquireResult result = co_await client.Acquire(lock, {.wait = 10s}, use_awaitable);
   if (!result.granted()) {
     Fail(name + ": " + result.ToStatus().ToString());
     co_return;
@@ -47,8 +47,8 @@ asio::awaitable<void> Worker(lockd::Session session, std::string lock, std::stri
   if (!was_certain || released != lockd::ReleaseStatus::kReleased) Fail(name + " lost the lock");
 }
 
-asio::awaitable<void> ImpatientWorker(lockd::Session session, std::string lock) {
-  lockd::AcquireResult held = co_await session.Acquire(lock, {.wait = 10s}, use_awaitable);
+asio::awaitable<void> ImpatientWorker(lockd::Client& client, std::string lock) {
+  lockd::AcquireResult held = co_await client.Acquire(lock, {.wait = 10s}, use_awaitable);
   if (!held.granted()) {
     Fail(held.ToStatus().ToString());
     co_return;
@@ -60,25 +60,16 @@ asio::awaitable<void> ImpatientWorker(lockd::Session session, std::string lock) 
   };
   patience.async_wait(give_up);
   auto token = asio::bind_cancellation_slot(signal.slot(), use_awaitable);
-  lockd::AcquireResult second = co_await session.Acquire(lock, {}, token);
+  lockd::AcquireResult second = co_await client.Acquire(lock, {}, token);
   std::printf("result of the cancelled wait: %s\n", std::string(ToString(second.status)).c_str());
   if (second.status != lockd::AcquireStatus::kCancelled) Fail("the wait was not cancelled");
 }
 
 asio::awaitable<void> Run(lockd::Client& client, std::string lock) {
-  lockd::SessionOptions options{.owner_id = "coroutine-example"};
-  absl::StatusOr<lockd::Session> session =
-      co_await client.OpenSession(std::move(options), use_awaitable);
-  if (!session.ok()) {
-    Fail(std::string(session.status().message()));
-    co_return;
-  }
   auto executor = co_await asio::this_coro::executor;
-  asio::co_spawn(executor, Worker(*session, lock, "first"), asio::detached);
-  co_await Worker(*session, lock, "second");
-  co_await ImpatientWorker(*session, lock);
-  const absl::Status closed = co_await session->Close(use_awaitable);
-  if (!closed.ok()) Fail(std::string(closed.message()));
+  asio::co_spawn(executor, Worker(client, lock, "first"), asio::detached);
+  co_await Worker(client, lock, "second");
+  co_await ImpatientWorker(client, lock);
 }
 
 }  // namespace
@@ -86,7 +77,7 @@ asio::awaitable<void> Run(lockd::Client& client, std::string lock) {
 int main(int argc, char** argv) {
   const examples::Arguments arguments(argc, argv);
   asio::io_context context;
-  lockd::Client client(context, {.endpoints = arguments.endpoints});
+  lockd::Client client(context, arguments.client);
   asio::co_spawn(context, Run(client, arguments.lock), asio::detached);
   context.run();
   return failures == 0 ? 0 : 1;

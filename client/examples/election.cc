@@ -1,5 +1,5 @@
 // A leader election: each candidate offers its address, and any client can look up the leader's.
-// leader.cc shows how to lead without LeaderElection, including in a coroutine.
+// server.cc has an election in a coroutine.
 //
 //   election [--endpoints host:port,...] [--lock NAME]
 #include <chrono>
@@ -25,7 +25,7 @@ std::string FindLeader(const lockd::LeaderElection& election) {
 
 int main(int argc, char** argv) {
   const examples::Arguments arguments(argc, argv);
-  lockd::BlockingClient client({.endpoints = arguments.endpoints});
+  lockd::BlockingClient client(arguments.client);
   lockd::LeaderElection election(client, arguments.lock, {.value = "10.0.0.1:8080"});
   std::cout << FindLeader(election) << '\n';
 

@@ -122,18 +122,15 @@ int Fail(const std::string& what) {
 }
 
 int WriteAsTwoHolders(const examples::Arguments& arguments, const FencedFile& file) {
-  lockd::BlockingClient client({.endpoints = arguments.endpoints});
-  const absl::StatusOr<lockd::BlockingSession> session =
-      client.OpenSession({.owner_id = "fenced-file-example"});
-  if (!session.ok()) return Fail(std::string(session.status().message()));
+  lockd::BlockingClient client(arguments.client);
 
-  const lockd::AcquireResult first = session->Acquire(
+  const lockd::AcquireResult first = client.Acquire(
       arguments.lock, {.wait = arguments.wait, .max_hold = std::chrono::milliseconds(200)});
   if (!first.granted()) return Fail(first.ToStatus().ToString());
   absl::Status written = file.Write("by the first", first.lock.token());
   if (!written.ok()) return Fail(written.ToString());
   // Suppose that the first holder is paused here. Its max_hold ends, and the lock is granted again.
-  const lockd::AcquireResult second = session->Acquire(arguments.lock, {.wait = arguments.wait});
+  const lockd::AcquireResult second = client.Acquire(arguments.lock, {.wait = arguments.wait});
   if (!second.granted()) return Fail(second.ToStatus().ToString());
   written = file.Write("by the second", second.lock.token());
   if (!written.ok()) return Fail(written.ToString());

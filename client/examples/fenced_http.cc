@@ -93,17 +93,15 @@ unsigned Put(const tcp::endpoint& service, const std::string& text, lockd::Fenci
 
 int main(int argc, char** argv) {
   const examples::Arguments arguments(argc, argv);
-  lockd::BlockingClient client({.endpoints = arguments.endpoints});
-  const absl::StatusOr<lockd::BlockingSession> session = client.OpenSession();
-  if (!session.ok()) return 1;
+  lockd::BlockingClient client(arguments.client);
   const Service service;
 
-  const lockd::AcquireResult first = session->Acquire(
+  const lockd::AcquireResult first = client.Acquire(
       arguments.lock, {.wait = arguments.wait, .max_hold = std::chrono::milliseconds(200)});
   if (!first.granted()) return 1;
   if (Put(service.address(), "by the first", first.lock.token()) != 200) return 1;
   // Suppose that the first holder is paused here. Its max_hold ends, and the lock is granted again.
-  const lockd::AcquireResult second = session->Acquire(arguments.lock, {.wait = arguments.wait});
+  const lockd::AcquireResult second = client.Acquire(arguments.lock, {.wait = arguments.wait});
   if (!second.granted()) return 1;
   if (Put(service.address(), "by the second", second.lock.token()) != 200) return 1;
   // The first holder resumes, unaware that it has lost the lock.

@@ -66,17 +66,15 @@ absl::Status TransferAsTwoHolders(const examples::Arguments& arguments) {
   absl::Status status = Execute(db.get(), "SET idle_in_transaction_session_timeout = '10s'");
   if (!status.ok()) return status;
 
-  lockd::BlockingClient client({.endpoints = arguments.endpoints});
-  const absl::StatusOr<lockd::BlockingSession> session = client.OpenSession();
-  if (!session.ok()) return session.status();
+  lockd::BlockingClient client(arguments.client);
 
-  const lockd::AcquireResult first = session->Acquire(
-      arguments.lock, {.wait = arguments.wait, .max_hold = std::chrono::seconds(2)});
+  const lockd::AcquireResult first =
+      client.Acquire(arguments.lock, {.wait = arguments.wait, .max_hold = std::chrono::seconds(2)});
   if (!first.granted()) return first.ToStatus();
   status = Transfer(db.get(), arguments.lock, first.lock.token(), 10);
   if (!status.ok()) return status;
   // Suppose that the first holder is paused here. Its max_hold ends, and the lock is granted again.
-  const lockd::AcquireResult second = session->Acquire(arguments.lock, {.wait = arguments.wait});
+  const lockd::AcquireResult second = client.Acquire(arguments.lock, {.wait = arguments.wait});
   if (!second.granted()) return second.ToStatus();
   status = Transfer(db.get(), arguments.lock, second.lock.token(), 20);
   if (!status.ok()) return status;

@@ -81,18 +81,15 @@ int Fail(const std::string& what) {
 
 int main(int argc, char** argv) {
   const examples::Arguments arguments(argc, argv);
-  lockd::BlockingClient client({.endpoints = arguments.endpoints});
-  const absl::StatusOr<lockd::BlockingSession> session =
-      client.OpenSession({.owner_id = "fenced-sqlite-example"});
-  if (!session.ok()) return Fail(std::string(session.status().message()));
+  lockd::BlockingClient client(arguments.client);
   Database database(arguments.lock);
 
-  const lockd::AcquireResult first = session->Acquire(
+  const lockd::AcquireResult first = client.Acquire(
       arguments.lock, {.wait = arguments.wait, .max_hold = std::chrono::milliseconds(200)});
   if (!first.granted()) return Fail(first.ToStatus().ToString());
   if (!database.SetBalance(90, first.lock.token())) return Fail("the first write was refused");
   // Suppose that the first holder is paused here. Its max_hold ends, and the lock is granted again.
-  const lockd::AcquireResult second = session->Acquire(arguments.lock, {.wait = arguments.wait});
+  const lockd::AcquireResult second = client.Acquire(arguments.lock, {.wait = arguments.wait});
   if (!second.granted()) return Fail(second.ToStatus().ToString());
   if (!database.SetBalance(50, second.lock.token())) return Fail("the second was refused");
   // The first holder resumes, unaware that it has lost the lock.

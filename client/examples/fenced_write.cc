@@ -47,26 +47,22 @@ int Fail(const std::string& what) {
 
 int main(int argc, char** argv) {
   const examples::Arguments arguments(argc, argv);
-  lockd::BlockingClient client({.endpoints = arguments.endpoints});
-  absl::StatusOr<lockd::BlockingSession> one = client.OpenSession({.owner_id = "writer-1"});
-  absl::StatusOr<lockd::BlockingSession> two = client.OpenSession({.owner_id = "writer-2"});
-  if (!one.ok()) return Fail(std::string(one.status().message()));
-  if (!two.ok()) return Fail(std::string(two.status().message()));
+  lockd::BlockingClient client(arguments.client);
 
   Storage storage;
-  lockd::AcquireResult first = one->Acquire(arguments.lock, {.wait = arguments.wait});
+  lockd::AcquireResult first = client.Acquire(arguments.lock, {.wait = arguments.wait});
   if (!first.granted()) return Fail(first.ToStatus().ToString());
   const lockd::FencingToken first_token = first.lock.token();
   if (!storage.Write("by the first", first_token)) return Fail("the first write was refused");
-  one->Release(std::move(first.lock));
+  first.lock.Release();
 
-  lockd::AcquireResult second = two->Acquire(arguments.lock, {.wait = arguments.wait});
+  lockd::AcquireResult second = client.Acquire(arguments.lock, {.wait = arguments.wait});
   if (!second.granted()) return Fail(second.ToStatus().ToString());
   if (!storage.Write("by the second", second.lock.token())) {
     return Fail("the second write was refused");
   }
   if (storage.Write("too late", first_token)) return Fail("a late write got through");
   std::printf("the storage holds \"%s\"\n", storage.text().c_str());
-  two->Release(std::move(second.lock));
+  second.lock.Release();
   return 0;
 }

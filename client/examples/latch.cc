@@ -25,11 +25,11 @@ int Fail(const std::string& what) {
 
 // A finished part takes one permit. Because of `at_least`, the permit counts as taken for an hour,
 // although it is released at once.
-void CountDown(const lockd::BlockingSession& session, const std::string& latch) {
-  lockd::AcquireResult done = session.Acquire(
+void CountDown(lockd::BlockingClient& client, const std::string& latch) {
+  lockd::AcquireResult done = client.Acquire(
       latch, {.wait = lockd::kTry, .permits = 1, .of = kParts, .at_least = std::chrono::hours(1)});
   std::printf("a part is done: %s\n", done.ToStatus().ToString().c_str());
-  session.Release(std::move(done.lock));
+  done.lock.Release();
 }
 
 // Reads the latch again after each of its events, and returns true once all permits are taken.
@@ -49,15 +49,12 @@ bool AwaitAll(lockd::BlockingClient& client, const std::string& latch,
 int main(int argc, char** argv) {
   const examples::Arguments arguments(argc, argv);
   const std::string latch = arguments.lock + "/parts";
-  lockd::BlockingClient client({.endpoints = arguments.endpoints});
-  const absl::StatusOr<lockd::BlockingSession> session =
-      client.OpenSession({.owner_id = "latch-example"});
-  if (!session.ok()) return Fail(std::string(session.status().message()));
+  lockd::BlockingClient client(arguments.client);
 
   std::vector<std::jthread> parts;
   parts.reserve(kParts);
   for (uint64_t i = 0; i < kParts; ++i) {
-    parts.emplace_back([&] { CountDown(*session, latch); });
+    parts.emplace_back([&] { CountDown(client, latch); });
   }
 
   if (!AwaitAll(client, latch, arguments.wait)) return Fail("not all parts are done in time");

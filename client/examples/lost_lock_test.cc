@@ -22,9 +22,7 @@ class Sender {
 
   // Acquires the lock. Returns an empty string on success, and otherwise the error.
   std::string Start() {
-    absl::StatusOr<lockd::BlockingSession> session = client_.OpenSession({.ttl = 10s});
-    if (!session.ok()) return "no cluster";
-    lockd::AcquireResult result = session->Acquire("invoices", {.wait = 30s});
+    lockd::AcquireResult result = client_.Acquire("invoices", {.wait = 30s});
     if (!result.granted()) return "lock is busy";
     lock_ = std::move(result.lock);
     return "";

@@ -11,7 +11,7 @@
 
 int main(int argc, char** argv) {
   const examples::Arguments arguments(argc, argv);
-  lockd::BlockingClient client({.endpoints = arguments.endpoints});
+  lockd::BlockingClient client(arguments.client);
   const auto job = [](const lockd::DistributedLock& lock, const std::string& period) {
     std::cout << "writing today's report (" << period << "), token " << lock.token() << '\n';
     return true;  // false reports a failure

@@ -24,7 +24,7 @@ int Fail(const std::string& what) {
 
 int main(int argc, char** argv) {
   const examples::Arguments arguments(argc, argv);
-  lockd::BlockingClient client({.endpoints = arguments.endpoints});
+  lockd::BlockingClient client(arguments.client);
   lockd::SharedLockable reader(client, arguments.lock);
   lockd::SharedLockable other_reader(client, arguments.lock);
   lockd::SharedLockable writer(client, arguments.lock);

@@ -67,7 +67,7 @@ class Accounts {
 
 int main(int argc, char** argv) {
   const examples::Arguments arguments(argc, argv);
-  lockd::BlockingClient client({.endpoints = arguments.endpoints});
+  lockd::BlockingClient client(arguments.client);
   ReentrantLock lock(client, arguments.lock);
   Accounts accounts(&lock);
   std::vector<std::jthread> threads;

@@ -37,34 +37,27 @@ void UseAConnection(lockd::BlockingClient& client, const std::string& pool, int 
   ++served;
 }
 
-void Work(lockd::BlockingClient& client, const lockd::BlockingSession& session,
-          const examples::Arguments& arguments, int worker) {
+void Work(lockd::BlockingClient& client, const examples::Arguments& arguments, int worker) {
   // A worker that needs two connections at once would request `.permits = 2`.
   lockd::AcquireResult result =
-      session.Acquire(arguments.lock, {.wait = arguments.wait, .permits = 1, .of = kConnections});
+      client.Acquire(arguments.lock, {.wait = arguments.wait, .permits = 1, .of = kConnections});
   if (!result.granted()) {
     std::fprintf(stderr, "semaphore: %s\n", result.ToStatus().ToString().c_str());
     return;
   }
   UseAConnection(client, arguments.lock, worker);
-  session.Release(std::move(result.lock));
+  result.lock.Release();
 }
 
 }  // namespace
 
 int main(int argc, char** argv) {
   const examples::Arguments arguments(argc, argv);
-  lockd::BlockingClient client({.endpoints = arguments.endpoints});
-  const absl::StatusOr<lockd::BlockingSession> session =
-      client.OpenSession({.owner_id = "semaphore-example"});
-  if (!session.ok()) {
-    std::fprintf(stderr, "semaphore: %s\n", std::string(session.status().message()).c_str());
-    return 1;
-  }
+  lockd::BlockingClient client(arguments.client);
   std::vector<std::thread> workers;
   workers.reserve(kWorkers);
   for (int i = 1; i <= kWorkers; ++i) {
-    workers.emplace_back([&, i] { Work(client, *session, arguments, i); });
+    workers.emplace_back([&, i] { Work(client, arguments, i); });
   }
   for (std::thread& worker : workers) worker.join();
   std::printf("%d workers served, never more than %llu at a time: %s\n", served.load(),

@@ -58,20 +58,17 @@ class JobTable {
 
 void Work(lockd::BlockingClient& client, const examples::Arguments& arguments, JobTable& table,
           int worker, bool dies) {
-  const absl::StatusOr<lockd::BlockingSession> session =
-      client.OpenSession({.owner_id = "worker-" + std::to_string(worker)});
-  if (!session.ok()) return;
   // The first pass takes the jobs that are free. The second waits for the jobs that other workers
   // are running, because those workers may die.
   for (const std::chrono::milliseconds wait : {lockd::kTry, arguments.wait}) {
     for (size_t job = 0; job < kJobs; ++job) {
       if (table.IsDone(job)) continue;
       const lockd::AcquireResult mine =
-          session->Acquire(arguments.lock + "/job-" + std::to_string(job), {.wait = wait});
+          client.Acquire(arguments.lock + "/job-" + std::to_string(job), {.wait = wait});
       // Check again, because the previous holder may have just finished the job.
       if (!mine.granted() || !table.Start(job, mine.lock.token())) continue;
       std::printf("worker %d has job %zu\n", worker, job);
-      if (dies) return;  // ends the session, which releases the lock
+      if (dies) return;  // releases the lock, as the end of its session would
       table.Finish(job, mine.lock.token());
     }
   }
@@ -81,7 +78,7 @@ void Work(lockd::BlockingClient& client, const examples::Arguments& arguments, J
 
 int main(int argc, char** argv) {
   const examples::Arguments arguments(argc, argv);
-  lockd::BlockingClient client({.endpoints = arguments.endpoints});
+  lockd::BlockingClient client(arguments.client);
   JobTable table;
   std::vector<std::jthread> workers;
   workers.reserve(3);

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include <lockd/completion.h>
+#include "absl/cleanup/cleanup.h"
 #include "client/net/boot_timer.h"
 #include "client/net/environment.h"
 #include "protocol/base/blocked_signals.h"
@@ -23,8 +24,7 @@ asio::io_context& WithReactor(asio::io_context& context) {
   return context;
 }
 
-// While a caller blocks signals (caller_io.h), the system delivers them to any other thread. On the
-// I/O thread, a handler would delay keep-alives, and could not call exit().
+// On the I/O thread, a signal handler would delay keep-alives, and could not call exit().
 std::thread StartIoThread(asio::io_context& context) {
   const BlockedSignals blocked;
   return std::thread([&context] { context.run(); });
@@ -53,8 +53,12 @@ std::shared_ptr<BackgroundLoop> BackgroundLoop::Start() {
 
 BackgroundLoop::BackgroundLoop()
     : callbacks_(std::make_shared<client::CallbackThread>()),
-      work_(asio::make_work_guard(WithReactor(context_))),
-      thread_(StartIoThread(context_)) {}
+      work_(asio::make_work_guard(WithReactor(context_))) {
+  absl::Cleanup if_it_throws = [this] { callbacks_->Finish(); };
+  callbacks_->Start();
+  thread_ = StartIoThread(context_);
+  std::move(if_it_throws).Cancel();
+}
 
 BackgroundLoop::~BackgroundLoop() {
   LOCKD_CHECK(!thread_.joinable(), "destroyed before Stop");

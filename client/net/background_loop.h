@@ -22,7 +22,7 @@ namespace lockd::internal {
 inline constexpr char kClientEnded[] =
     "the client was destroyed, or belongs to the parent of this process";
 
-class BackgroundLoop {
+class BackgroundLoop : public std::enable_shared_from_this<BackgroundLoop> {
  public:
   [[nodiscard]] static std::shared_ptr<BackgroundLoop> Start();
   BackgroundLoop();

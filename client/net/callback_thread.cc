@@ -4,6 +4,7 @@
 #include <chrono>
 #include <cstdio>
 #include <exception>
+#include <system_error>
 #include <thread>
 #include <utility>
 
@@ -35,13 +36,20 @@ void RunAndReport(CallbackThread::Callback callback) {
 
 }  // namespace
 
+void CallbackThread::Start() {
+  const MutexLock lock(&mutex_);
+  Spawn(&CallbackThread::Work);
+  Spawn(&CallbackThread::StandBy);
+  has_worker_ = has_standby_ = true;
+}
+
 void CallbackThread::Post(Callback callback) {
   // A forked child has no callback thread, and the mutex may be locked for ever.
   if (process_.IsInherited()) return RunAndReport(std::move(callback));
   const MutexLock lock(&mutex_);
   queue_.push_back(std::move(callback));
   ++callbacks_posted_;
-  if (!std::exchange(has_worker_, true)) Spawn(&CallbackThread::Work);
+  if (!has_worker_) has_worker_ = TrySpawn(&CallbackThread::Work);
   posted_.NotifyOne();
 }
 
@@ -50,7 +58,8 @@ void CallbackThread::RequestStop(std::stop_source source) {
   {
     const MutexLock lock(&mutex_);
     stops_.push_back(source);
-    if (!std::exchange(has_standby_, true)) Spawn(&CallbackThread::StandBy);
+    if (!has_standby_) has_standby_ = TrySpawn(&CallbackThread::StandBy);
+    stop_queued_.NotifyOne();
   }
   Post([source = std::move(source)]() mutable { source.request_stop(); });
 }
@@ -96,13 +105,13 @@ void CallbackThread::Finish() {
   const MutexLock lock(&mutex_);
   is_finishing_ = true;
   posted_.NotifyOne();
+  stop_queued_.NotifyOne();
   changed_.NotifyAll();
   while (may_wait && threads_ > 0) changed_.Wait(&mutex_);
 }
 
 // The threads are detached, because a callback may destroy the client that would join them.
 void CallbackThread::Spawn(void (CallbackThread::*body)()) {
-  ++threads_;
   const BlockedSignals blocked;
   std::thread([self = shared_from_this(), body] {
     current_callbacks = self.get();
@@ -111,6 +120,16 @@ void CallbackThread::Spawn(void (CallbackThread::*body)()) {
     --self->threads_;
     self->changed_.NotifyAll();
   }).detach();
+  ++threads_;
+}
+
+bool CallbackThread::TrySpawn(void (CallbackThread::*body)()) {
+  try {
+    Spawn(body);
+    return true;
+  } catch (const std::system_error&) {
+    return false;
+  }
 }
 
 void CallbackThread::Work() {
@@ -131,21 +150,20 @@ void CallbackThread::Work() {
 
 void CallbackThread::StandBy() {
   const MutexLock lock(&mutex_);
-  for (bool is_stuck = false; !is_stuck;) {
-    const bool was_pending = HasPendingStops();
+  for (;;) {
+    while (!HasPendingStops() && !is_finishing_) stop_queued_.Wait(&mutex_);
+    if (!HasPendingStops()) break;
     const uint64_t delivered = stops_delivered_;
     const RealClock::time_point until = RealClock::now() + kStopDelayMax;
-    while (RealClock::now() < until && parked_.empty() && (!is_finishing_ || HasPendingStops())) {
+    while (RealClock::now() < until && parked_.empty() && HasPendingStops()) {
       changed_.WaitUntil(&mutex_, until);
     }
-    if (!HasPendingStops()) {
-      has_standby_ = false;
-      return;
-    }
-    is_stuck = was_pending && stops_delivered_ == delivered;
+    if (!HasPendingStops() || stops_delivered_ != delivered) continue;
+    has_standby_ = TrySpawn(&CallbackThread::StandBy);  // The next callback may block this one too.
+    while (HasPendingStops()) Run([source = stops_.front()]() mutable { source.request_stop(); });
+    if (std::exchange(has_standby_, true)) return;
   }
-  Spawn(&CallbackThread::StandBy);  // the next callback may block this thread too
-  while (HasPendingStops()) Run([source = stops_.front()]() mutable { source.request_stop(); });
+  has_standby_ = false;
 }
 
 void CallbackThread::Run(Callback callback) {

@@ -1,9 +1,9 @@
 // CallbackThread runs the program's callbacks for a BlockingClient, so that they cannot delay the
-// I/O thread. Callbacks run in order, on a thread that starts with the first of them.
+// I/O thread. Callbacks run in order.
 //
 // A stop request may report a lost lock, so it must not wait for an unrelated slow callback. While
 // stop requests are pending, a standby thread watches them, and delivers them itself if they make
-// no progress.
+// no progress. Both threads start with the client, because it may be unable to start one at a loss.
 //
 // The threads block signals while they are idle. A callback, and any process that it starts, has
 // the signal mask of the thread that created this object.
@@ -32,6 +32,8 @@ class CallbackThread : public std::enable_shared_from_this<CallbackThread> {
  public:
   using Callback = absl::AnyInvocable<void()>;
 
+  // Throws std::system_error if a thread cannot be started. Call Finish in any case.
+  void Start() ABSL_LOCKS_EXCLUDED(mutex_);
   void Post(Callback callback) ABSL_LOCKS_EXCLUDED(mutex_);
   void RequestStop(std::stop_source source) ABSL_LOCKS_EXCLUDED(mutex_);
   // Blocks until the tokens of all earlier RequestStop calls are stopped. Their callbacks may still
@@ -59,6 +61,7 @@ class CallbackThread : public std::enable_shared_from_this<CallbackThread> {
 
  private:
   void Spawn(void (CallbackThread::*body)()) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  bool TrySpawn(void (CallbackThread::*body)()) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void Work() ABSL_LOCKS_EXCLUDED(mutex_);
   void StandBy() ABSL_LOCKS_EXCLUDED(mutex_);
   // Releases the mutex while the callback runs and is destroyed.
@@ -71,8 +74,9 @@ class CallbackThread : public std::enable_shared_from_this<CallbackThread> {
   const ProcessMark process_;
   const sigset_t program_mask_ = BlockedSignals::Current();
   Mutex mutex_;
-  CondVar posted_;   // wakes the worker
-  CondVar changed_;  // wakes all other threads
+  CondVar posted_;       // wakes the worker
+  CondVar stop_queued_;  // wakes the standby
+  CondVar changed_;      // wakes all other threads
   std::deque<Callback> queue_ ABSL_GUARDED_BY(mutex_);
   std::deque<std::stop_source> stops_ ABSL_GUARDED_BY(mutex_);
   uint64_t stops_delivered_ ABSL_GUARDED_BY(mutex_) = 0;
@@ -83,7 +87,7 @@ class CallbackThread : public std::enable_shared_from_this<CallbackThread> {
   size_t running_ ABSL_GUARDED_BY(mutex_) = 0;  // callbacks in progress
   bool has_worker_ ABSL_GUARDED_BY(mutex_) = false;
   bool is_worker_busy_ ABSL_GUARDED_BY(mutex_) = false;
-  bool has_standby_ ABSL_GUARDED_BY(mutex_) = false;
+  bool has_standby_ ABSL_GUARDED_BY(mutex_) = false;  // one that does not run a callback
   bool is_finishing_ ABSL_GUARDED_BY(mutex_) = false;
 
   std::vector<const std::function<bool()>*> parked_ ABSL_GUARDED_BY(mutex_);

@@ -1,7 +1,6 @@
 #include "client/net/client_tls.h"
 
 #include <algorithm>
-#include <cstdio>
 #include <filesystem>
 #include <system_error>
 #include <utility>
@@ -33,10 +32,6 @@ std::string AbsolutePath(const std::string& path) {
 bool IsSpecialFile(const std::string& path) {
   std::error_code ignored;
   return std::filesystem::is_other(path, ignored);
-}
-
-void WarnOfCredential(const std::string& message) {
-  std::fprintf(stderr, "lockd: %s\n", EscapeName(message).c_str());
 }
 
 }  // namespace
@@ -105,8 +100,9 @@ void ClientTls::Reload(CredentialKind kind, LocalTime now) {
     if (status.ok()) source.versions.Add(content);
   }
   if (!status.ok() && (status.message() != source.error || content != source.rejected)) {
-    WarnOfCredential(absl::StrCat("cannot reload the ", kKindNames[kind],
-                                  ", so the previous one stays in use: ", status.message()));
+    warnings_->Warn(
+        EscapeName(absl::StrCat("cannot reload the ", kKindNames[kind],
+                                ", so the previous one stays in use: ", status.message())));
   }
   source.error = std::string(status.message());
   source.rejected = status.ok() ? CredentialText{} : content;
@@ -181,9 +177,10 @@ bool ClientTls::OnRefused(const DialCredentials& dial, CredentialKind kind, absl
   const bool is_new =
       used == source.versions.newest() && source.versions.HasOtherThan(used, dial.own[kind]);
   if (is_new && !why.empty() && !std::exchange(used->is_refusal_reported, true)) {
-    WarnOfCredential(absl::StrCat(
-        "the new ", kKindNames[kind], " ", source.path,
-        " does not work, so the client falls back to the previous one: ", dial.address, ": ", why));
+    warnings_->Warn(EscapeName(
+        absl::StrCat("the new ", kKindNames[kind], " ", source.path,
+                     " does not work, so the client falls back to the previous one: ", dial.address,
+                     ": ", why)));
   }
   return source.versions.OnRefused(BootClock::Read(), dial.address, used, dial.own[kind]);
 }

@@ -3,7 +3,7 @@
 // It reads the files again before each dial. The three credentials change independently, so a wrong
 // CA file does not block the renewal of the certificate. A file that cannot be loaded is ignored,
 // and one that a node refuses gives way to its predecessor (credential_versions.h). Both are
-// reported once on stderr.
+// reported once.
 //
 // For a configured endpoint, the node's certificate must match that host. The cluster also reports
 // the addresses of other nodes, often as IP addresses. The certificate of such a node must match
@@ -18,6 +18,7 @@
 #include <cstdint>
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include <lockd/options.h>
@@ -25,6 +26,7 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
 #include "client/net/credential_versions.h"
+#include "client/net/warnings.h"
 #include "protocol/base/time.h"
 #include "protocol/tls/tls_codec.h"
 #include "protocol/tls/tls_context.h"
@@ -48,6 +50,10 @@ class ClientTls {
   // Returns null if the options name no TLS files; the client then uses plain TCP. Fails if a file
   // cannot be loaded, or if there is an access token without TLS.
   static absl::StatusOr<std::shared_ptr<ClientTls>> Make(const ClientOptions& options);
+
+  void set_warnings(std::shared_ptr<const internal::Warnings> warnings) {
+    warnings_ = std::move(warnings);
+  }
 
   // Loads the files that have changed.
   void Reload();
@@ -98,6 +104,7 @@ class ClientTls {
 
   std::array<Source, kCredentialKinds> sources_;
   std::vector<std::string> typed_hosts_;
+  std::shared_ptr<const internal::Warnings> warnings_ = std::make_shared<internal::Warnings>();
 };
 
 // Returns the error message for a failed TLS connection.

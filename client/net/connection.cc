@@ -5,11 +5,13 @@
 #include <boost/asio/post.hpp>
 #include <utility>
 
+#include <lockd/boot_clock.h>
 #include "client/net/client_tls.h"
 #include "client/net/forks.h"
 #include "protocol/base/check.h"
 #include "protocol/base/system.h"
 #include "protocol/base/text.h"
+#include "protocol/limits.h"
 
 namespace lockd::client {
 
@@ -58,8 +60,8 @@ void Connection::Dial(std::vector<Tcp::endpoint> addresses) {
 }
 
 bool Connection::ChooseCredentials(const std::string& address) {
-  if (loop_.tls == nullptr) return true;
   credentials_.address = address;
+  if (loop_.tls == nullptr) return true;
   absl::StatusOr<std::shared_ptr<tls::TlsContext>> context = loop_.tls->Choose(&credentials_);
   if (!context.ok()) {
     OnRefused(kCertificateFile, context.status().message());
@@ -129,33 +131,41 @@ void Connection::OnDialled(const error_code& error, Tcp::socket socket) {
 // ---- From then on
 
 void Connection::ReadWhenReadable() {
-  socket_->Wait(net::Readiness::kReadable, [self = shared_from_this()](error_code error) {
-    if (self->listener_ == nullptr) return;
-    size_t count = 0;
-    if (!error) count = self->socket_->ReadSome(asio::buffer(self->read_buffer_), error);
-    if (error && error != asio::error::would_block) return self->OnBroken(error);
-    if (count > 0) self->Receive(absl::string_view(self->read_buffer_.data(), count));
-    if (self->listener_ != nullptr) self->ReadWhenReadable();
-  });
+  socket_->Wait(net::Readiness::kReadable,
+                [self = shared_from_this(), suspensions = suspensions_](error_code error) {
+                  if (self->listener_ == nullptr || self->suspensions_ != suspensions) return;
+                  size_t count = 0;
+                  if (!error)
+                    count = self->socket_->ReadSome(asio::buffer(self->read_buffer_), error);
+                  if (error && error != asio::error::would_block) return self->OnBroken(error);
+                  if (count > 0) self->Receive(absl::string_view(self->read_buffer_.data(), count));
+                  if (self->listener_ != nullptr) self->ReadWhenReadable();
+                });
 }
 
 void Connection::Receive(absl::string_view bytes) {
-  if (codec_ == nullptr) {
-    listener_->OnBytes(*this, bytes);
-    return;
-  }
+  if (codec_ == nullptr) return Deliver(bytes);
   std::string plaintext;
   const absl::Status status = codec_->Feed(bytes, &plaintext);
   Transmit(codec_->TakeOutput());
   if (!plaintext.empty()) {
     has_plaintext_ = true;
-    listener_->OnBytes(*this, plaintext);
+    Deliver(plaintext);
   }
   if (!status.ok() && listener_ != nullptr) OnTlsFailure(status);
 }
 
+void Connection::Deliver(absl::string_view plaintext) {
+  if (sends_ == 1 && hello_.size() < kHelloFrameBytesMax) {
+    hello_.append(plaintext.data(), plaintext.size());
+    hello_ns_ = BootClock::Read() - greeted_at_;
+  }
+  listener_->OnBytes(*this, plaintext);
+}
+
 void Connection::Send(absl::string_view bytes) {
-  if (listener_ == nullptr || bytes.empty()) return;
+  if (listener_ == nullptr || bytes.empty() || is_replaying_) return;
+  if (sends_ < 2 && ++sends_ == 1) greeted_at_ = BootClock::Read();
   if (wire_ != nullptr) {
     wire_->Send(std::string(bytes));
   } else if (codec_ != nullptr) {
@@ -182,7 +192,7 @@ void Connection::Transmit(absl::string_view bytes) {
     if (bytes.empty()) return;
     WriteWhenWritable();
   } else if (unsent_.size() + bytes.size() > kPendingBytesMax) {
-    CloseSocket();  // The listener is called later: it is in the middle of sending.
+    socket_->Close();  // The listener is called later: it is in the middle of sending.
     return;
   }
   unsent_.append(bytes.data(), bytes.size());
@@ -204,22 +214,12 @@ void Connection::ProbeWhileIdle() {
   sys::ProbeIdleSocket(socket_->descriptor(), /*idle_s=*/30, /*interval_s=*/10, /*count=*/3);
 }
 
-void Connection::ShareWithCallers() {
-  if (loop_.caller_io == nullptr || !socket_.has_value() || is_shared_) return;
-  is_shared_ = loop_.caller_io->Add(socket_->descriptor());
-}
-
 void Connection::Close() {
   listener_ = nullptr;
+  is_suspended_ = false;
   wire_ = nullptr;
   if (dialer_ != nullptr) dialer_->Cancel();
-  CloseSocket();
-}
-
-void Connection::CloseSocket() {
-  if (!socket_.has_value()) return;
-  if (std::exchange(is_shared_, false)) loop_.caller_io->Remove(socket_->descriptor());
-  socket_->Close();
+  if (socket_.has_value()) socket_->Close();
 }
 
 // A node may refuse a certificate without an alert, and a proxy may lose the alert.
@@ -262,6 +262,40 @@ void Connection::Fail(std::string why) {
   if (listener != nullptr) listener->OnClosed(*this);
 }
 
+// ---- While it is kept
+
+void Connection::Suspend() {
+  listener_ = nullptr;
+  is_suspended_ = true;
+  ++suspensions_;
+  if (socket_.has_value()) socket_->CancelWaits();
+}
+
+bool Connection::IsResumable() {
+  if (!is_suspended_) return false;
+  if (loop_.tls != nullptr) {
+    DialCredentials now{.address = credentials_.address};
+    if (!loop_.tls->Choose(&now).ok() || now.used != credentials_.used) return false;
+  }
+  if (!socket_.has_value()) return true;
+  error_code error;
+  socket_->ReadSome(asio::buffer(read_buffer_), error);
+  return error == asio::error::would_block;
+}
+
+void Connection::Resume(Listener* listener, LinkId link) {
+  PassTo(listener, link);
+  is_suspended_ = false;
+  was_resumed_ = true;
+  asio::post(loop_.strand, [self = shared_from_this()] {
+    self->is_replaying_ = true;
+    if (self->listener_ != nullptr) self->listener_->OnConnected(*self);
+    self->is_replaying_ = false;
+    if (self->listener_ != nullptr) self->listener_->OnBytes(*self, self->hello_);
+    if (self->listener_ != nullptr && self->socket_.has_value()) self->ReadWhenReadable();
+  });
+}
+
 // ---- In the world of a test
 
 void Connection::OnWireConnected() {
@@ -269,11 +303,12 @@ void Connection::OnWireConnected() {
 }
 
 void Connection::OnWireBytes(absl::string_view bytes) {
-  if (listener_ != nullptr) listener_->OnBytes(*this, bytes);
+  if (listener_ == nullptr) return Close();
+  Deliver(bytes);
 }
 
 void Connection::OnWireClosed(const std::string& why) {
-  if (listener_ != nullptr) Fail(why);
+  Fail(why);
 }
 
 }  // namespace lockd::client

@@ -27,6 +27,7 @@
 #include <boost/system/error_code.hpp>
 #include <chrono>
 #include <cstddef>
+#include <cstdint>
 #include <memory>
 #include <optional>
 #include <string>
@@ -84,8 +85,21 @@ class Connection final : public std::enable_shared_from_this<Connection>, public
   // Of one that has had bytes and will be idle: TCP's keep-alive finds out if the other machine has
   // gone without a word, within about a minute.
   void ProbeWhileIdle();
-  // From now on, the listener may also be called by a thread in a blocking call (caller_io.h).
-  void ShareWithCallers();
+
+  // -- For KeptConnections --
+  // Removes the listener and stops reading. The node's hello must have been received.
+  void Suspend();
+  // Returns false if the node has closed the connection or sent something since, or if a dial would
+  // now use other credentials.
+  [[nodiscard]] bool IsResumable();
+  // Repeats OnConnected and the node's hello for a new listener, whose own hello is not sent.
+  void Resume(Listener* listener, LinkId link);
+  // After Resume, returns how long that hello originally took. Otherwise returns zero.
+  [[nodiscard]] int64_t replayed_ns() const { return was_resumed_ ? hello_ns_ : 0; }
+  [[nodiscard]] bool was_resumed() const { return was_resumed_; }
+  [[nodiscard]] const std::string& address() const { return credentials_.address; }
+  [[nodiscard]] const Loop& loop() const { return loop_; }
+
   // Why it was closed, for people; for OnClosed.
   [[nodiscard]] const std::string& failure() const { return failure_; }
   [[nodiscard]] Permanence failure_permanence() const { return permanence_; }
@@ -103,10 +117,10 @@ class Connection final : public std::enable_shared_from_this<Connection>, public
   void OnDialled(const boost::system::error_code& error, Tcp::socket socket);
   void ReadWhenReadable();
   void Receive(absl::string_view bytes);
+  void Deliver(absl::string_view plaintext);
   // As it goes over the network.
   void Transmit(absl::string_view bytes);
   void WriteWhenWritable();
-  void CloseSocket();
   void OnBroken(const boost::system::error_code& error);
   void OnTlsFailure(const absl::Status& status);
   void OnRefused(CredentialKind kind, absl::string_view why);
@@ -118,7 +132,7 @@ class Connection final : public std::enable_shared_from_this<Connection>, public
   void OnWireClosed(const std::string& why) override;
 
   const Loop loop_;
-  Listener* listener_;  // null once closed
+  Listener* listener_;  // null once closed, and while suspended
   LinkId link_;
   std::string failure_;
   Permanence permanence_ = Permanence::kTransient;
@@ -135,9 +149,18 @@ class Connection final : public std::enable_shared_from_this<Connection>, public
 
   // -- from then on --
   std::optional<net::PolledSocket> socket_;
-  bool is_shared_ = false;
+  uint64_t suspensions_ = 0;  // A wait from before the last one is void.
   std::array<char, 16 * 1024> read_buffer_;
   std::string unsent_;  // if not empty, the connection waits until it can write
+
+  // -- the first exchange, for Resume --
+  int sends_ = 0;  // counts up to two
+  LocalTime greeted_at_;
+  std::string hello_;
+  int64_t hello_ns_ = 0;
+  bool is_suspended_ = false;
+  bool was_resumed_ = false;
+  bool is_replaying_ = false;
 
   std::unique_ptr<Wire> wire_;  // in the world of a test, instead of all the above
 };

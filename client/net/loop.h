@@ -7,7 +7,6 @@
 #ifndef LOCKD_CLIENT_NET_LOOP_H_
 #define LOCKD_CLIENT_NET_LOOP_H_
 
-#include <boost/asio/dispatch.hpp>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/post.hpp>
 #include <cstdint>
@@ -19,13 +18,14 @@
 #include <lockd/completion.h>
 #include "absl/cleanup/cleanup.h"
 #include "client/net/background_loop.h"
-#include "client/net/caller_io.h"
 #include "client/net/client_tls.h"
 #include "client/net/dial_queue.h"
 #include "client/net/environment.h"
 #include "client/net/forks.h"
+#include "client/net/hand_over.h"
 #include "client/net/handler_queue.h"
 #include "client/net/known_cluster.h"
+#include "client/net/warnings.h"
 #include "protocol/net/names.h"
 #include "protocol/net/socket_poller.h"
 
@@ -52,33 +52,34 @@ class ClientPoller {
   std::shared_ptr<net::SocketPoller> poller_;
 };
 
+class KeptConnections;
+
 struct Loop {
   explicit Loop(boost::asio::io_context& context, std::shared_ptr<ClientTls> with_tls = {},
-                const std::shared_ptr<internal::BackgroundLoop>& owner = {})
+                const std::shared_ptr<internal::BackgroundLoop>& owner = {},
+                const ClientOptions& options = {}, std::weak_ptr<KeptConnections> with_kept = {})
       : strand(context.get_executor()),
         background(owner.get()),
         anchor(owner),
         handlers(owner ? nullptr : &boost::asio::use_service<internal::HandlerQueue>(context)),
         names(std::make_shared<net::Names>()),
-        tls(std::move(with_tls)) {
+        warnings(std::make_shared<internal::Warnings>(options, MakeCompletionContext())),
+        tls(std::move(with_tls)),
+        kept(std::move(with_kept)) {
+    if (tls != nullptr) tls->set_warnings(warnings);
     if (Environment* environment = Environment::Get(); environment != nullptr)
       registration = environment->Enter(strand);
   }
 
-  [[nodiscard]] bool IsRunByCaller() const {
-    return caller_io != nullptr && CallerIo::IsRunning(*background);
-  }
-  // These run `handler` on the strand, even if the BlockingClient has been destroyed. The caller
-  // must hold a handle of the client.
-  template <typename Handler>
-  void Dispatch(Handler handler) const {
-    if (IsRunByCaller()) return Post(std::move(handler));
-    boost::asio::dispatch(strand, std::move(handler));
-    if (background != nullptr) background->RunIfStopped();
-  }
+  // Runs `handler` on the strand, even if the BlockingClient has been destroyed. The caller must
+  // hold a handle of the client.
   template <typename Handler>
   void Post(Handler handler) const {
-    boost::asio::post(strand, std::move(handler));
+    if (HandOver::IsInterrupted()) return;
+    {
+      const HandOver hand_over;
+      boost::asio::post(strand, std::move(handler));
+    }
     if (background != nullptr) background->RunIfStopped();
   }
   // Runs code of the program outside the strand, so that it cannot block the client. A
@@ -109,12 +110,11 @@ struct Loop {
   std::weak_ptr<internal::BackgroundLoop> anchor;
   internal::HandlerQueue* handlers;  // null for a BlockingClient
   std::shared_ptr<net::Names> names;
-  std::shared_ptr<ClientTls> tls;  // null for plain TCP
-  // Null if only the io_context does I/O.
-  std::shared_ptr<CallerIo> caller_io =
-      background == nullptr ? nullptr : CallerIo::Open(strand, *background);
-  std::shared_ptr<ClientPoller> poller = std::make_shared<ClientPoller>(
-      caller_io != nullptr ? caller_io->poller() : std::make_shared<net::SocketPoller>(strand));
+  std::shared_ptr<const internal::Warnings> warnings;
+  std::shared_ptr<ClientTls> tls;       // null for plain TCP
+  std::weak_ptr<KeptConnections> kept;  // weak, because each connection has a copy of the Loop
+  std::shared_ptr<ClientPoller> poller =
+      std::make_shared<ClientPoller>(std::make_shared<net::SocketPoller>(strand));
   // The dials of sessions. Several start in each iteration, because an iteration of a busy loop is
   // long. With TLS only one does, because the handshake is expensive.
   std::shared_ptr<DialQueue> dials = std::make_shared<DialQueue>(strand, tls == nullptr ? 8 : 1);

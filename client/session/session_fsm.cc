@@ -154,11 +154,6 @@ SessionState SessionFsm::state(LocalTime now) const {
 }
 
 SessionActions SessionFsm::TakeActions(LocalTime now) {
-  PeekActions(now);
-  return TakePeekedActions();
-}
-
-const SessionActions& SessionFsm::PeekActions(LocalTime now) {
   Advance(now);
   if (link_.is_attached() && (context_.life == Life::kLive || close_waits_)) {
     operations_.SendDue(now);
@@ -169,7 +164,7 @@ const SessionActions& SessionFsm::PeekActions(LocalTime now) {
   }
   context_.actions.send_link = link_.id();
   context_.actions.next_wakeup = NextWakeup();
-  return context_.actions;
+  return std::exchange(context_.actions, {});
 }
 
 void SessionFsm::Recycle(SessionActions& done) {

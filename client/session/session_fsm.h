@@ -119,15 +119,19 @@ class SessionFsm {
   // Returns the leader's address if a follower relays the session, and otherwise an empty string.
   [[nodiscard]] const std::string& relayed_to() const { return link_.relayed_to(); }
 
+  // Returns the errors of the addresses that an open has tried so far.
+  [[nodiscard]] std::string DescribeSearch() {
+    link_.NoteSilence();
+    return context_.open_refusal.empty() ? context_.endpoint_errors.ToString()
+                                         : context_.open_refusal;
+  }
+
   // -- time --
   void OnTime(LocalTime now) { Advance(now); }
   // Another thread looked at its clock and saw the deadline pass before this machine did.
   void OnLost(LocalTime now);
 
   [[nodiscard]] SessionActions TakeActions(LocalTime now);
-  // The same in two steps. Actions that are not taken stay pending.
-  const SessionActions& PeekActions(LocalTime now);
-  [[nodiscard]] SessionActions TakePeekedActions() { return std::exchange(context_.actions, {}); }
   // Optional: takes the memory of actions that have been carried out, for the next ones.
   void Recycle(SessionActions& done);
 

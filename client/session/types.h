@@ -86,7 +86,7 @@ struct SessionConfig : FinderOptions {
   // If not 0, the session is a lease with this TTL, and `ttl_ms` is its confirm_within_ms. Only a
   // user of its ticket confirms it. Needs feature level 4.
   int64_t confirmed_ttl_ms = 0;
-  // These two are for lockctl, which stops its job by itself (OpenTerms in open_call.h).
+  // See OpenTerms (client_shared.h) and SessionOptions.
   int64_t linger_ms = 0;
   bool confirms_revocation_at_release = false;
 };

@@ -138,17 +138,13 @@ bool ChangePollSet(int set, int descriptor, unsigned old_events, unsigned new_ev
   if ((new_events & kPollRead) != 0) event.events |= EPOLLIN;
   if ((new_events & kPollWrite) != 0) event.events |= EPOLLOUT;
   event.data.fd = descriptor;
-  if ((new_events & kPollExclusive) != 0) {  // EPOLL_CTL_MOD refuses this flag
-    event.events |= EPOLLEXCLUSIVE;
-    if (std::exchange(old_events, 0) != 0) epoll_ctl(set, EPOLL_CTL_DEL, descriptor, nullptr);
-  }
   const int change = new_events == 0 ? EPOLL_CTL_DEL : EPOLL_CTL_MOD;
   return epoll_ctl(set, old_events == 0 ? EPOLL_CTL_ADD : change, descriptor, &event) == 0;
 }
 
-size_t PollReady(int set, ReadyDescriptors* ready, int wait_ms) {
+size_t PollReady(int set, ReadyDescriptors* ready) {
   std::array<epoll_event, std::tuple_size_v<ReadyDescriptors>> events;
-  const int found = epoll_wait(set, events.data(), static_cast<int>(events.size()), wait_ms);
+  const int found = epoll_wait(set, events.data(), static_cast<int>(events.size()), 0);
   const auto count = static_cast<size_t>(std::max(found, 0));
   for (size_t i = 0; i < count; ++i) {
     const bool may_read = (events[i].events & (EPOLLIN | EPOLLERR | EPOLLHUP)) != 0;
@@ -156,19 +152,6 @@ size_t PollReady(int set, ReadyDescriptors* ready, int wait_ms) {
     (*ready)[i] = {events[i].data.fd, (may_read ? kPollRead : 0) | (may_write ? kPollWrite : 0)};
   }
   return count;
-}
-
-int OpenEvent() {
-  return eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-}
-
-void SetEvent(int event) {
-  eventfd_write(event, 1);
-}
-
-void ClearEvent(int event) {
-  eventfd_t count = 0;
-  eventfd_read(event, &count);
 }
 
 void Semaphore::WaitAtMost(int seconds) {
@@ -205,15 +188,6 @@ std::string OwnProgram() {
   std::array<char, PATH_MAX> path;
   const ssize_t size = readlink("/proc/self/exe", path.data(), path.size());
   return size < 0 ? "" : std::string(path.data(), static_cast<size_t>(size));
-}
-
-size_t ThreadStackBytes() {
-  pthread_attr_t attributes;
-  if (pthread_getattr_np(pthread_self(), &attributes) != 0) return 0;
-  size_t bytes = 0;
-  pthread_attr_getstacksize(&attributes, &bytes);
-  pthread_attr_destroy(&attributes);
-  return bytes;
 }
 
 void SetProcessName(const char* name) {

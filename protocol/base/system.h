@@ -67,9 +67,6 @@ void DeferAccept(int listener, int silence_s);
 
 inline constexpr unsigned kPollRead = 1;
 inline constexpr unsigned kPollWrite = 2;
-// If several sets have a descriptor with this flag, input may go unnoticed by the others when it
-// wakes a thread that is blocked in PollReady. A set always notices it when the descriptor is added.
-inline constexpr unsigned kPollExclusive = 4;
 struct ReadyDescriptor {
   int descriptor;
   unsigned events;  // both, if the descriptor has failed or hung up
@@ -79,16 +76,11 @@ using ReadyDescriptors = std::array<ReadyDescriptor, 128>;
 [[nodiscard]] int OpenPollSet();
 // Changes the events that the set reports for `descriptor`. Zero means that it is not in the set.
 bool ChangePollSet(int set, int descriptor, unsigned old_events, unsigned new_events);
-// Waits up to `wait_ms`, and returns how many descriptors it has stored. A descriptor is reported
+// Returns how many ready descriptors it has stored, without waiting. A descriptor is reported
 // for as long as it is ready. If more are ready than fit, they take turns.
-[[nodiscard]] size_t PollReady(int set, ReadyDescriptors* ready, int wait_ms = 0);
+[[nodiscard]] size_t PollReady(int set, ReadyDescriptors* ready);
 
 // ---- Waking other threads
-
-// Returns a descriptor that is readable from SetEvent until ClearEvent.
-[[nodiscard]] int OpenEvent();
-void SetEvent(int event);
-void ClearEvent(int event);
 
 // std::counting_semaphore of GCC 12 calls sched_yield several times before it blocks.
 class Semaphore {
@@ -123,8 +115,6 @@ void DropCachedPages(int file);
 [[nodiscard]] uint64_t ResidentBytes();
 // Returns the path of the running executable, or an empty string if it is unknown.
 [[nodiscard]] std::string OwnProgram();
-// Returns the size of the calling thread's stack, or 0 if it is unknown.
-[[nodiscard]] size_t ThreadStackBytes();
 // Sets the name that `ps` shows, of at most 15 bytes.
 void SetProcessName(const char* name);
 void DisableCoreDump();

@@ -41,6 +41,12 @@ size_t PolledSocket::WriteSome(absl::string_view bytes, boost::system::error_cod
   return BytesOrError(send(descriptor_, bytes.data(), bytes.size(), MSG_NOSIGNAL), error);
 }
 
+void PolledSocket::CancelWaits() {
+  if (polled_ >= 0) return poller_->Remove(polled_);
+  boost::system::error_code ignored;
+  socket_.cancel(ignored);
+}
+
 void PolledSocket::ShutDownSending() {
   shutdown(descriptor_, SHUT_WR);
 }

@@ -48,6 +48,8 @@ class PolledSocket {
   size_t ReadSome(boost::asio::mutable_buffer buffer, boost::system::error_code& error);
   size_t WriteSome(absl::string_view bytes, boost::system::error_code& error);
 
+  // Completes the pending waits with operation_aborted.
+  void CancelWaits();
   void ShutDownSending();
   void Close();
 

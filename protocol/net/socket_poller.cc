@@ -52,32 +52,9 @@ void SocketPoller::Remove(int socket) {
   FailWaits(entry, boost::asio::error::operation_aborted);
 }
 
-bool SocketPoller::Share(int socket) {
-  const auto found = entries_.find(socket);
-  if (found == entries_.end()) return false;
-  found->second.is_shared = true;
-  Recheck(socket);
-  return true;
-}
-
-void SocketPoller::ServeShared(int socket) {
-  const auto found = entries_.find(socket);
-  if (found != entries_.end() && found->second.is_shared) Serve(socket, Readiness::kReadable);
-}
-
-void SocketPoller::Recheck(int socket) {
-  const auto found = entries_.find(socket);
-  if (found == entries_.end()) return;
-  Entry& entry = found->second;
-  if (entry.is_shared && entry.registered != 0) Register(socket, entry, entry.registered);
-}
-
 void SocketPoller::Register(int socket, Entry& entry, unsigned events) {
   const int set = set_->native_handle();
-  const unsigned flags = entry.is_shared && events != 0 ? sys::kPollExclusive : 0;
-  if (sys::ChangePollSet(set, socket, std::exchange(entry.registered, events), events | flags)) {
-    return;
-  }
+  if (sys::ChangePollSet(set, socket, std::exchange(entry.registered, events), events)) return;
   const boost::system::error_code error(errno, boost::system::system_category());
   sys::ChangePollSet(set, socket, sys::kPollRead, 0);
   entry.registered = 0;

@@ -51,19 +51,10 @@ class SocketPoller : public std::enable_shared_from_this<SocketPoller> {
   // Completes the pending waits with operation_aborted. Call this before closing the socket.
   void Remove(int socket);
 
-  // Lets another set take the socket's input (sys::kPollExclusive). Returns false if the poller has
-  // not waited for this socket.
-  [[nodiscard]] bool Share(int socket);
-  // The user of the other set calls one of these when a socket is readable. The first completes the
-  // wait at once, and the second leaves that to the loop. They ignore a socket that is not shared.
-  void ServeShared(int socket);
-  void Recheck(int socket);
-
  private:
   struct Entry {
     std::array<Handler, 2> handlers;  // by Readiness
     unsigned registered = 0;          // sys::kPollRead and sys::kPollWrite
-    bool is_shared = false;
   };
 
   // If the system refuses, completes the pending waits with its error.

@@ -11,7 +11,7 @@ lockd_test(client_cluster_test LABEL scenario EXTRA
   SOURCES session/session_cluster_test.cc session/session_scenario_test.cc
           testing/cancellation_test.cc testing/fake_cluster_test.cc testing/mutex_threads_test.cc testing/standbys_test.cc
           testing/blocking_calls_test.cc testing/callbacks_test.cc testing/misuse_property_test.cc testing/mutex_sessions_test.cc testing/client_rules_test.cc
-          testing/released_api_test.cc testing/distant_cluster_test.cc testing/c_api_test.cc
+          testing/released_api_test.cc testing/distant_cluster_test.cc testing/c_api_test.cc testing/acquire_test.cc
   DEPS lockd_c_api lockd_node_env lockd_testing)
 add_dependencies(threaded_tests client_cluster_test)
 
@@ -29,7 +29,7 @@ lockd_test(client_e2e_test LABEL e2e EXTRA TIMEOUT 300
   SOURCES loopback_node.cc other_process.cc scripted_node.cc
           api/blocking_test.cc api/cached_lock_test.cc api/handler_threads_test.cc api/handles_test.cc api/leader_election_test.cc api/modes_test.cc
           api/processes_test.cc api/rim_test.cc api/run_once_test.cc api/run_while_held_test.cc api/together_test.cc
-          api/watch_test.cc net/caller_io_test.cc net/connection_test.cc net/fork_test.cc
+          api/watch_test.cc net/client_threads_test.cc net/connection_test.cc net/fork_test.cc
   DEPS lockd_e2e lockd_node_env)
 add_dependencies(client_e2e_test lockd)
 

@@ -14,7 +14,11 @@ add_test(NAME conformance/clients WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}
     python=adapters/python_blocking.py
     asyncio=adapters/python_asyncio.py
     lockctl=adapters/lockctl.py)
-set_tests_properties(conformance/clients PROPERTIES LABELS e2e-slow TIMEOUT 600 PROCESSORS 2
+add_test(NAME conformance/cpp_acquire WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}
+  COMMAND ./run.py --partial blocking --partial async
+    "blocking='$<TARGET_FILE:conformance_cpp_blocking>' acquire" "async='$<TARGET_FILE:conformance_cpp_blocking>' async")
+set_tests_properties(conformance/clients PROPERTIES PROCESSORS 2)
+set_tests_properties(conformance/clients conformance/cpp_acquire PROPERTIES LABELS e2e-slow TIMEOUT 600
   ENVIRONMENT "PYTHONDONTWRITEBYTECODE=1;LOCKD_BIN=$<TARGET_FILE_DIR:lockd>")
 
 lockd_python_test(broken_adapters e2e-slow)

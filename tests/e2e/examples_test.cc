@@ -26,7 +26,6 @@ TEST(Examples, EachRunsAgainstThreeNodes) {
       {"example_fenced_sqlite", "the late write was refused, the balance is 50"},
       {"example_fenced_write", "refused"},
       {"example_latch", "all parts are done"},
-      {"example_leader", "coroutine leads: step 3"},
       {"example_once_a_day", "writing today's report"},
       {"example_once_a_day", "already done"},
       {"example_readers_writer", "the writer is alone"},

@@ -133,7 +133,11 @@ FOLDERS = {
     "server/certificates/": Folder(("protocol/",), ("absl", "openssl", "posix")),
     PUBLIC: Folder(("protocol/base/", "protocol/view/records.h", PUBLIC), ("absl", "asio")),
     "client/api/": Folder(("protocol/", PUBLIC, *CLIENT_INTERNALS), CLIENT_LIBRARIES),
-    "client/c/": Folder(("protocol/", PUBLIC, "client/api/", "client/net/forks.h"), ("absl", "posix")),
+    # The mutexes and their rules about threads. The C API has the same rules; nothing else may depend on them.
+    "client/mutex/": Folder(("protocol/", PUBLIC, "client/api/", *CLIENT_INTERNALS), CLIENT_LIBRARIES),
+    "client/c/": Folder(
+        ("protocol/", PUBLIC, "client/api/", "client/mutex/", "client/net/forks.h", "client/net/uncancellable.h"), ("absl", "posix")
+    ),
     PUBLIC + "lockd.h": Folder((), ("posix",), own_folder=False),
     "client/calls/": Folder(("protocol/", PUBLIC, *CLIENT_INTERNALS), CLIENT_LIBRARIES),
     "client/driver/": Folder(("protocol/", PUBLIC, "client/net/", "client/session/"), CLIENT_LIBRARIES),
@@ -437,7 +441,7 @@ def no_throw(tree: Tree) -> Findings:
     """Our functions do not throw: absl::Status for the world, LOCKD_CHECK for bugs."""
     for file in tree.cpp():
         # std::unique_lock demands of a Lockable that lock() reports failure by throwing.
-        if file.path.startswith("tests/") or file.path == "client/api/mutex_errors.cc":
+        if file.path.startswith("tests/") or file.path == "client/mutex/mutex_errors.cc":
             continue
         for number, line in enumerate(file.code(), 1):
             if re.search(r"\bthrow\b(?! CLI::)", line):  # how a CLI11 callback reports a bad value

@@ -88,6 +88,12 @@ std::string CheckCached(const Arguments& arguments, IsGiven is_given) {
 }
 
 std::string CheckAnyWorkload(const Arguments& arguments, IsGiven is_given) {
+  if (arguments.uses_acquire && (!is_given("--threads") || arguments.connections > 1 ||
+                                 arguments.workload == Workload::kCached)) {
+    return "--acquire needs --threads, and uses the client's one session; it cannot be combined "
+           "with "
+           "more --connections, or with --workload cached";
+  }
   if (is_given("--backlog") && arguments.rate == 0) {
     return "--backlog needs --rate: a closed loop has no backlog";
   }

@@ -31,6 +31,7 @@ struct Arguments {
   // 0 for the asynchronous API. Otherwise each logical client is a thread, and after Complete this
   // equals `in_flight`.
   uint64_t threads = 0;
+  bool uses_acquire = false;  // The threads call BlockingClient::Acquire.
   // After Complete succeeds, there are enough keys for one request. With kUncontended, there are
   // enough for one request per logical client.
   uint64_t keys = 0;

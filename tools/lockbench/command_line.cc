@@ -113,6 +113,8 @@ void AddLoadFlags(CLI::App& app, Arguments& arguments) {
                 "use the blocking API: this many threads share a BlockingClient, and each locks "
                 "and unlocks a Lockable; not with --in-flight, --rate, --readers, "
                 "--locks-per-request or --timeline");
+  app.add_flag("--acquire", arguments.uses_acquire,
+               "with --threads, call BlockingClient::Acquire instead of locking a Lockable");
   cli::AddCount(
       app, "--connections", &arguments.connections, 1, kConnectionsMax,
       "number of sessions, each with its own connection; those beyond --in-flight stay "

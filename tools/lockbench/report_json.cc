@@ -114,6 +114,7 @@ void AddDetails(const Arguments& arguments, const Measurement& measurement, Json
   };
   const bool has_readers = arguments.readers_percent > 0;
   add_if("threads", arguments.threads > 0, arguments.threads);
+  add_if("acquire", arguments.uses_acquire, true);
   add_if("zipf", arguments.zipf > 0, arguments.zipf);
   add_if("first_error", !measurement.first_error.empty(), EscapeName(measurement.first_error));
   add_if("two_owners", arguments.workload != Workload::kUncontended, measurement.two_owners);

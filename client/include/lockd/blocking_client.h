@@ -1,22 +1,18 @@
 // BlockingClient is the client for programs without an event loop. A background thread sends the
 // keep-alives and detects losses, so the program may compute or block for any length of time.
 //
-//   lockd::BlockingClient client({.endpoints = {"node-a:7420"}});
-//   absl::StatusOr<lockd::BlockingSession> session = client.OpenSession({.ttl = 10s});
-//   lockd::AcquireResult result = session->Acquire("resource1", 5s);
+//   lockd::BlockingClient client(lockd::ClientOptions::FromEnvironment());
+//   lockd::AcquireResult result = client.Acquire("resource1", {.wait = 5s});
 //   if (!result) return result.ToStatus();
-//   ...
-//   result.lock.Release();
-//
-// The mutex types (lockable.h) need less code, and open their sessions themselves.
+//   storage.Write(data, result.lock.token());        // the result's destructor releases the lock
 //
 // Cancellation. Acquire takes a std::stop_token as its last argument. Every other call that waits
 // has a second form for that, such as CloseOrStop. A stop request has the effect that session.h and
 // client.h describe for the cancellation of the asynchronous call. In particular, a cancelled
 // Acquire returns kCancelled and leaves nothing held or queued.
 //
-// Callbacks. Stop callbacks on lost(), wanted() and jeopardy(), and the completion handlers of
-// async(), run in order on a separate callback thread. They may block, make blocking calls and
+// Callbacks. Stop callbacks on lost(), wanted() and jeopardy(), StateCallbacks, and the completion
+// handlers of async() run in order on a separate callback thread. They may block, make blocking calls and
 // destroy the client; keep-alives continue. If a callback delays a stop request for more than about
 // 0.1 s, another thread delivers that request. An exception from a completion handler is reported
 // on stderr. An exception from a stop callback ends the process, as the C++ standard specifies.
@@ -55,10 +51,6 @@
 #include <lockd/watch.h>
 
 namespace lockd {
-
-namespace internal {
-class SessionSource;
-}
 
 class BlockingSession {
  public:
@@ -137,7 +129,7 @@ class BlockingSession {
 
  private:
   friend class BlockingClient;
-  friend class internal::SessionSource;
+  friend struct internal::Internals;
   explicit BlockingSession(Session session) : session_(std::move(session)) {}
   Session session_;
 };
@@ -175,10 +167,25 @@ class BlockingWatch {
 // Each function is the blocking form of the function of Client with the same name.
 class BlockingClient {
  public:
+  // Throws std::system_error if the process cannot start three more threads.
   explicit BlockingClient(ClientOptions options = {});
   ~BlockingClient();
   BlockingClient(const BlockingClient&) = delete;
   BlockingClient& operator=(const BlockingClient&) = delete;
+
+  // Blocks for at most `options.wait`, plus 0.5 s each for the replies to the open and to the request.
+  // With kTry, each of those may take the operation timeout. The session stays open until the client
+  // is destroyed.
+  [[nodiscard]] AcquireResult Acquire(internal::NameRef name, AcquireOptions options = {},
+                                      const std::stop_token& stop = {}) {
+    return Acquire(LockRequest::For(name, options), stop);
+  }
+  [[nodiscard]] AcquireResult Acquire(LockRequest request, const std::stop_token& stop = {});
+  // These two work as those of BlockingSession.
+  SetValueStatus SetValue(const DistributedLock& lock, std::string value,
+                          const std::stop_token& stop = {});
+  ConvertResult Convert(const DistributedLock& lock, LockMode mode, ConvertOptions options = {},
+                        const std::stop_token& stop = {});
 
   [[nodiscard]] absl::StatusOr<BlockingSession> OpenSession(SessionOptions options = {}) {
     return OpenSessionOrStop(std::move(options), {});
@@ -234,12 +241,11 @@ class BlockingClient {
   [[nodiscard]] Client& async();
 
  private:
-  friend class internal::SessionSource;
+  friend struct internal::Internals;
 
   std::shared_ptr<internal::BackgroundLoop> loop_;  // first, because the others live in it
   std::shared_ptr<internal::ClientShared> shared_;
   std::shared_ptr<Client> client_;
-  std::shared_ptr<internal::SessionSource> mutex_sessions_;
   std::shared_ptr<void> on_exit_;  // sends the pending releases
 };
 

@@ -1,8 +1,13 @@
-// Client gives asynchronous access to a lockd cluster: it opens sessions, reads the state of locks,
-// and makes admin calls.
+// Client gives asynchronous access to a lockd cluster: it acquires locks, reads their state, and
+// makes admin calls.
+//
+//   asio::awaitable<void> Work(lockd::Client& client) {
+//     lockd::AcquireResult result = co_await client.Acquire("a", {.wait = 5s}, asio::use_awaitable);
+//     if (result) co_await Write(result.lock.token());
+//   }
 //
 //   asio::io_context context;
-//   lockd::Client client(context, {.endpoints = {"node-a:7420", "node-b:7420", "node-c:7420"}});
+//   lockd::Client client(context, lockd::ClientOptions::FromEnvironment());
 //   asio::co_spawn(context, Work(client), asio::detached);
 //   context.run();
 //
@@ -46,6 +51,8 @@
 
 #include <lockd/base/policy.h>
 #include <lockd/completion.h>
+#include <lockd/distributed_lock.h>
+#include <lockd/lock_request.h>
 #include <lockd/options.h>
 #include <lockd/records.h>
 #include <lockd/session.h>
@@ -55,7 +62,10 @@ namespace lockd {
 
 namespace internal {
 struct ClientShared;
+class SessionSource;
 
+void StartAcquire(std::shared_ptr<SessionSource> source, LockRequest request,
+                  boost::asio::cancellation_slot slot, Completion<AcquireResult> done);
 void StartOpen(std::shared_ptr<ClientShared> shared, SessionOptions options,
                boost::asio::cancellation_slot slot, Completion<absl::StatusOr<Session>> done);
 void StartResume(std::shared_ptr<ClientShared> shared, std::string ticket,
@@ -95,6 +105,32 @@ class Client {
   ~Client();
   Client(Client&&) noexcept;
   Client& operator=(Client&&) noexcept;
+
+  // void(AcquireResult). Acquires the lock in the client's own session (ClientOptions::session).
+  // The client opens that session when it needs one, and opens another after a loss. It closes the
+  // session a second after its last hold or wait, so that io_context::run can return.
+  //
+  // A wait survives outages: if the session is lost, it queues again within its original limit. Until
+  // the client has opened its first session, the endpoints may be wrong, so a wait without a limit
+  // then ends with kUnavailable after the operation timeout.
+  //
+  // Locks are not re-entrant: two acquires of one name exclude each other, as those of two processes
+  // do. A cancellation completes with kCancelled, and leaves nothing held or queued.
+  template <typename CompletionToken>
+  auto Acquire(internal::NameRef name, AcquireOptions options, CompletionToken&& token) {
+    return Acquire(LockRequest::For(name, options), std::forward<CompletionToken>(token));
+  }
+  // The general form, for several names, a value or deadlock detection.
+  template <typename CompletionToken>
+  auto Acquire(LockRequest request, CompletionToken&& token) {
+    return Initiate<AcquireResult>(
+        [source = source_](const std::shared_ptr<internal::ClientShared>&, LockRequest wanted,
+                           boost::asio::cancellation_slot slot,
+                           internal::Completion<AcquireResult> done) {
+          internal::StartAcquire(source, std::move(wanted), slot, std::move(done));
+        },
+        std::forward<CompletionToken>(token), std::move(request));
+  }
 
   // void(absl::StatusOr<Session>). Fails with Unavailable if no leader replies within the operation
   // timeout or if a quota or limit is reached, and with InvalidArgument for an invalid option.
@@ -281,11 +317,14 @@ class Client {
   }
 
  private:
+  friend struct internal::Internals;
+
   // Aborts the process if the client was moved from.
   [[nodiscard]] const std::shared_ptr<internal::ClientShared>& shared() const;
 
   internal::CompletionContext context_;
   std::shared_ptr<internal::ClientShared> shared_;
+  std::shared_ptr<internal::SessionSource> source_;
 };
 
 }  // namespace lockd

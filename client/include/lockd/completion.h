@@ -27,6 +27,7 @@ namespace lockd::internal {
 
 class BackgroundLoop;
 class HandlerQueue;
+struct Internals;
 
 template <typename Result>
 using Completion = absl::AnyInvocable<void(Result)>;
@@ -41,8 +42,13 @@ struct CompletionContext {
   HandlerQueue* handlers = nullptr;
 };
 
+// These run code of the program outside the client's strand.
 void PostCallback(BackgroundLoop& background, absl::AnyInvocable<void()> callback);
 void PostCallback(HandlerQueue& handlers, absl::AnyInvocable<void()>&& callback);
+inline void PostCallback(const CompletionContext& context, absl::AnyInvocable<void()> callback) {
+  if (context.background != nullptr) return PostCallback(*context.background, std::move(callback));
+  PostCallback(*context.handlers, std::move(callback));
+}
 
 // Returns true if the BlockingClient has ended and one of its own handlers is starting this call.
 // The call fails at once, so a handler that retries would never stop. Its handler is therefore

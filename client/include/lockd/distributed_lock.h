@@ -1,7 +1,7 @@
 // A DistributedLock is one hold, from its grant to its release. It covers one name, or several that
 // were requested together (lock_request.h).
 //
-//   lockd::AcquireResult result = co_await session.Acquire("resource1", 5s, asio::use_awaitable);
+//   lockd::AcquireResult result = co_await client.Acquire("a", {.wait = 5s}, asio::use_awaitable);
 //   if (!result) ...                                  // result.status gives the reason
 //   storage.Write(data, result.lock.token());         // the resource checks it, see fence_gate.h
 //   co_await result.lock.Release(asio::use_awaitable);
@@ -9,7 +9,7 @@
 // A hold ends in one of three ways:
 //
 //   Release
-//   the destructor     starts the release in the background, and returns at once
+//   the destructor     starts the release, and does not wait for the reply (see Reset)
 //   loss               the session ends, the maximum hold time passes, or an operator unlocks it
 //
 // held(), safe_until() and lost() check the clock at every call. After the deadline they report the
@@ -69,11 +69,11 @@ namespace internal {
 struct HoldState;
 // Returns null for an empty lock.
 inline const std::shared_ptr<HoldState>& StateOf(const DistributedLock& lock);
-// Empties the lock without releasing it.
-std::shared_ptr<HoldState> TakeState(DistributedLock& lock);
 // Hands the release to the session. `done` may be null.
 void ReleaseHold(const std::shared_ptr<HoldState>& hold, bool is_unused,
                  Completion<ReleaseStatus> done);
+void WaitForLoss(const std::shared_ptr<HoldState>& hold, boost::asio::cancellation_slot slot,
+                 Completion<absl::Status> done);
 void SetHoldValue(const HoldState& hold, std::string value, boost::asio::cancellation_slot slot,
                   Completion<SetValueStatus> done);
 void ConvertHold(const HoldState& hold, LockMode mode, ConvertOptions options,
@@ -113,10 +113,32 @@ class DistributedLock {
   // checks the clock. A token from an earlier call is stopped by a thread of the client, which may
   // happen shortly after held() starts to return false.
   [[nodiscard]] std::stop_token lost() const;
-  // Returns Session::jeopardy() of the lock's session. For an empty lock, the token is stopped.
+  // Returns Session::jeopardy() of the lock's session, which reports only the next jeopardy. A
+  // StateCallback (state_callback.h) reports every change. For an empty lock, the token is stopped.
   [[nodiscard]] std::stop_token jeopardy() const;
+  // Returns kHealthy, kJeopardy or kLost, as of this moment. An empty lock counts as lost.
+  [[nodiscard]] SessionState state() const;
   // Returns OK while the lock is held, and otherwise the reason, such as "unlocked by an operator".
   [[nodiscard]] absl::Status ToStatus() const;
+
+  // void(absl::Status). Completes with the reason when the lock is lost, with OK when it is released
+  // or destroyed, and with Cancelled after a cancellation. The lock may be moved meanwhile.
+  template <typename CompletionToken>
+  auto WaitForLoss(CompletionToken&& token) const {
+    return boost::asio::async_initiate<CompletionToken, void(absl::Status)>(
+        [](auto handler, const internal::CompletionContext& context,
+           const std::shared_ptr<internal::HoldState>& hold) {
+          if (hold == nullptr) {
+            internal::PostResult(std::move(handler), DistributedLock().ToStatus(), context);
+            return;
+          }
+          const boost::asio::cancellation_slot slot =
+              boost::asio::get_associated_cancellation_slot(handler);
+          internal::WaitForLoss(
+              hold, slot, internal::MakeCompletion<absl::Status>(std::move(handler), context));
+        },
+        token, context_, hold_);
+  }
 
   // With AcquireOptions::wants_notice, the token is stopped when this lock blocks another request.
   // The lock stays held. Without that option, the token is never stopped.
@@ -215,12 +237,13 @@ class DistributedLock {
   auto ReleaseUnused(CompletionToken&& token) {
     return StartRelease(true, std::forward<CompletionToken>(token));
   }
-  // Releases the lock in the background.
+  // Releases the lock without waiting for the reply. If the lock is from a blocking call, this returns
+  // when the request has left the process, so that the release survives an exec or _exit. For a lock
+  // from an asynchronous call, it returns at once.
   void Reset() noexcept;
 
  private:
   friend class BlockingSession;
-  friend std::shared_ptr<internal::HoldState> internal::TakeState(DistributedLock& lock);
   friend const std::shared_ptr<internal::HoldState>& internal::StateOf(const DistributedLock& lock);
 
   template <typename CompletionToken>
@@ -247,7 +270,7 @@ inline const std::shared_ptr<internal::HoldState>& internal::StateOf(const Distr
 }
 
 // The result owns the lock, so keep it for as long as the lock is needed. Testing a temporary, as
-// in `if (session.Acquire("a"))`, causes a compiler warning. To only find out whether a lock was
+// in `if (client.Acquire("a"))`, causes a compiler warning. To only find out whether a lock was
 // available, call granted().
 struct AcquireResult {
   AcquireStatus status = AcquireStatus::kUnavailable;

@@ -1,4 +1,5 @@
 // LeaderElection elects one leader among several candidates, and lets any client look it up.
+// async_election.h has the same election for coroutines.
 //
 //   lockd::BlockingClient client({.endpoints = {"node-a:7420", "node-b:7420", "node-c:7420"}});
 //   lockd::LeaderElection election(client, "db/primary", {.value = "10.0.0.1:5432"});
@@ -79,7 +80,8 @@ class LeaderElection {
   // calls. After a loss of the lock or the session, it campaigns again.
   //
   // Returns OK, after resigning, if a step returns false or `stop` is requested. Returns
-  // InvalidArgument, FailedPrecondition or PermissionDenied if the campaign can never succeed. If a
+  // InvalidArgument, FailedPrecondition or PermissionDenied if the campaign can never succeed, as with
+  // an untrusted CA, or with a client that was created before a fork or daemon(). If a
   // step throws, Run resigns and the exception propagates. If the cluster does not reply, resigning
   // takes up to the operation timeout. For a pause of another duration type, see time_to_wait.h.
   absl::Status Run(std::chrono::milliseconds pause, const Step& step,
@@ -107,8 +109,8 @@ class LeaderElection {
     DistributedLock lead;
   };
 
-  absl::Status Campaign(const BlockingSession& session, std::chrono::milliseconds pause,
-                        const Step& step, const std::stop_token& stop);
+  absl::Status Lead(const std::shared_ptr<const Term>& term, const std::string& value,
+                    std::chrono::milliseconds pause, const Step& step, const std::stop_token& stop);
   void Begin(const std::shared_ptr<const Term>& term, const std::string& value);
   void set_term(std::shared_ptr<const Term> term);
   [[nodiscard]] std::shared_ptr<const Term> term() const;

@@ -1,14 +1,14 @@
 // LockRequest asks for several locks at once. The cluster grants all of them together, or none.
 //
-//   lockd::AcquireResult both = session->Acquire({"account/1", "account/2"}, {.wait = 5s});
+//   auto both = client.Acquire(lockd::LockRequest::For({"account/1", "account/2"}, {.wait = 5s}));
 //
 //   lockd::LockRequest request = lockd::LockRequest::For("leader", {.wait = 5s});
 //   request.value = "10.0.0.1:8080";
-//   lockd::AcquireResult elected = session->Acquire(std::move(request));
+//   lockd::AcquireResult elected = client.Acquire(std::move(request));
 //
 // The result is one DistributedLock with one token. Its names cannot be released separately.
 //
-// A list in Acquire takes literals, character arrays, strings and string views, but no plain
+// The Acquire of a session also takes a list of names. That list takes literals, character arrays, strings and string views, but no plain
 // pointers. Acquire({p, q}) takes two pointers as the ends of ONE name, as std::string does. Write
 // LockRequest::For({p, q}) for two names.
 //
@@ -140,7 +140,7 @@ struct LockRequest {
   std::vector<HoldId> waited_for_by{};
   // If set together with `waited_for_by`, a deadlock does not fail the request. The request
   // keeps waiting. The callback runs at most once, and only for a cycle at the request's first name
-  // in byte order. BlockingSession::Acquire runs the callback in the calling thread.
+  // in byte order. A blocking Acquire runs the callback in the calling thread.
   std::function<void(const std::string& cycle)> on_deadlock{};
   // As ClientOptions::trace_id, for this request only. Nodes of version 0.1.0 reject it.
   std::string trace_id{};

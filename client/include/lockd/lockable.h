@@ -38,8 +38,8 @@ class LockOwners;
 
 class Lockable : public internal::TimedLockable<Lockable> {
  public:
-  // Uses a session with default options, which all such mutexes of the client share. If it is
-  // lost, a waiting call continues in a new one.
+  // Uses the client's own session (ClientOptions::session). If it is lost, a waiting call continues
+  // in a new one.
   Lockable(BlockingClient& client, std::string name);
   // Uses a session of its own, with these options.
   Lockable(BlockingClient& client, std::string name, SessionOptions options);

@@ -81,6 +81,9 @@ lockd_status lockd_cancel_free(lockd_cancel* cancel);
 
 // ---- Clients
 
+// Receives one line without a line break, which is valid during the call.
+typedef void (*lockd_warning_callback)(const char* text, void* context);
+
 typedef struct lockd_client_options {
   size_t size;
   // "host:port,host:port,...". The default is $LOCKD_ENDPOINTS, or else 127.0.0.1:7420.
@@ -99,6 +102,14 @@ typedef struct lockd_client_options {
   int64_t grace_ms;
   // How long a call that does not wait for a lock waits for its reply; default 5 s.
   int64_t timeout_ms;
+  // The remaining fields exist since version 0.5.0.
+  // Receives the warnings that would otherwise go to stderr, such as that of a lost lock. It runs on a
+  // thread of the library, as the notifications below do, and lockd_client_close waits for it.
+  lockd_warning_callback on_warning;
+  void* warning_context;
+  // If not zero and an operator revokes a lock, its next holder waits until lockd_release, for at most
+  // the TTL. Otherwise the client confirms the loss at once, while the old work may still run.
+  int64_t confirms_revocation_at_release;
 } lockd_client_options;
 
 // Creates a client and loads its TLS files, without using the network. Sets `*client` to NULL on
@@ -227,9 +238,17 @@ typedef void (*lockd_callback)(lockd_lock* lock, void* context);
 LOCKD_MUST_CHECK lockd_status lockd_on_loss(lockd_lock* lock, lockd_callback callback,
                                             void* context);
 // The callback runs when half of the time to the session's deadline has passed without a reply from
-// the cluster, or when the session ends. If the session recovers, set the callback again.
+// the cluster, or when the session ends. It does not report a recovery or a later jeopardy.
 LOCKD_MUST_CHECK lockd_status lockd_on_jeopardy(lockd_lock* lock, lockd_callback callback,
                                                 void* context);
+
+typedef int lockd_state;
+enum { LOCKD_STATE_HEALTHY = 0, LOCKD_STATE_JEOPARDY = 1, LOCKD_STATE_LOST = 2 };
+typedef void (*lockd_state_callback)(lockd_lock* lock, lockd_state state, void* context);
+// Unlike the others, this callback runs at every change, in order and one call at a time: jeopardy,
+// healthy after each recovery, and lost as the last. Since version 0.5.0.
+LOCKD_MUST_CHECK lockd_status lockd_on_change(lockd_lock* lock, lockd_state_callback callback,
+                                              void* context);
 
 // NOLINTEND(readability-identifier-naming)
 #ifdef __cplusplus

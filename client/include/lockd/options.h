@@ -12,6 +12,7 @@
 #include <compare>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -26,33 +27,13 @@ inline constexpr char kDefaultEndpoint[] = "127.0.0.1:7420";
 // It accepts only nodes with a certificate from that CA for the host in `endpoints`.
 //
 // The client reads the files again before each dial, so they can be renewed while it runs. If a new
-// file cannot be loaded or is refused, the client keeps the previous one and warns on stderr.
+// file cannot be loaded or is refused, the client keeps the previous one and warns.
 struct TlsOptions {
   std::string authority{};    // the CA certificate; `lockd certificates` creates all three
   std::string certificate{};  // identifies the client
   std::string key{};          // the private key of that certificate
   // A text file with an access token of the policy. It takes precedence over the certificate.
   std::string token_file{};
-};
-
-struct ClientOptions {
-  // host:port of one or more nodes, through which the client finds the leader.
-  std::vector<std::string> endpoints = {kDefaultEndpoint};
-  std::string client_name{};  // for the servers' logs, at most 64 bytes
-  // How long a node may take from the dial to its first reply, plus three round trips. The client
-  // does not wait for that: after 250 ms it also dials the next node.
-  std::chrono::milliseconds connect_timeout{2'000};
-  // Pause before the next dial. It doubles with each failure, with jitter.
-  std::chrono::milliseconds backoff_min{20};
-  std::chrono::milliseconds backoff_max{1'000};
-  TlsOptions tls{};  // the default is plain TCP
-  // If set, nodes log each request and reply of this client with this id. At most 64 bytes.
-  std::string trace_id{};
-  // Each session keeps an idle connection to every other endpoint, so that a failover needs no TLS
-  // handshake. Each follower then has as many connections as the leader.
-  bool standby_connections = false;
-  // Suppresses the warnings on stderr about lost locks, long waits and failed calls of try_lock().
-  bool quiet = false;
 };
 
 struct SessionOptions {
@@ -74,6 +55,39 @@ struct SessionOptions {
   // If positive, the session is renewed at least this often, and not only after a third of its TTL.
   // More of a short TTL is then left when an outage begins. Each renewal is a write to the log.
   std::chrono::milliseconds keep_alive_interval{0};
+  // If an operator revokes a hold, the next holder waits until this one is released or destroyed,
+  // for at most the TTL. Otherwise the client confirms the loss at once, while the old work may still
+  // run. The holds from Acquire of a client always behave as if this were true.
+  bool confirms_revocation_at_release = false;
+};
+
+struct ClientOptions {
+  // Returns options with the variables that lockctl reads: LOCKD_ENDPOINTS, LOCKD_TRACE_ID, and those
+  // of TlsFrom. Default options ignore the environment.
+  [[nodiscard]] static ClientOptions FromEnvironment();
+
+  // host:port of one or more nodes, through which the client finds the leader.
+  std::vector<std::string> endpoints = {kDefaultEndpoint};
+  std::string client_name{};  // for the servers' logs, at most 64 bytes
+  // How long a node may take from the dial to its first reply, plus three round trips. The client
+  // does not wait for that: after 250 ms it also dials the next node.
+  std::chrono::milliseconds connect_timeout{2'000};
+  // Pause before the next dial. It doubles with each failure, with jitter.
+  std::chrono::milliseconds backoff_min{20};
+  std::chrono::milliseconds backoff_max{1'000};
+  TlsOptions tls{};  // the default is plain TCP
+  // If set, nodes log each request and reply of this client with this id. At most 64 bytes.
+  std::string trace_id{};
+  // Each session keeps an idle connection to every other endpoint, so that a failover needs no TLS
+  // handshake. Each follower then has as many connections as the leader.
+  bool standby_connections = false;
+  // Suppresses the warnings about lost locks, long waits and failed calls of try_lock().
+  bool quiet = false;
+  // If set, it receives this client's warnings instead of stderr. It runs where completion handlers run by
+  // default, or inside the call that has caused the warning, and so perhaps in several threads.
+  std::function<void(const std::string& text)> on_warning{};
+  // The client's own session, which its Acquire and the mutexes without options use.
+  SessionOptions session{};
 };
 
 // Special values of AcquireOptions::wait: do not wait, and wait without a limit.

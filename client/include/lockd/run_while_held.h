@@ -1,6 +1,6 @@
 // RunWhileHeld repeats a step of work for as long as a lock is held.
 //
-//   lockd::AcquireResult result = session->Acquire("compaction");
+//   lockd::AcquireResult result = client.Acquire("compaction");
 //   lockd::RunWhileHeld(result.lock, 1s, [&](const std::stop_token& over) {
 //     storage.Compact(next, result.lock.token());
 //     return true;                                                    // false ends the loop
@@ -12,7 +12,7 @@
 // fencing token with every write.
 //
 // LeaderElection (leader_election.h) works in the same way. With coroutines, check `lock.held()`
-// after each wait, as examples/leader.cc does.
+// after each wait, as examples/server.cc does.
 //
 // Threading: any. The steps run in the calling thread.
 #ifndef LOCKD_CLIENT_INCLUDE_LOCKD_RUN_WHILE_HELD_H_

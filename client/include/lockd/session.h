@@ -1,5 +1,6 @@
 // A Session is the cluster's record of this process. Every lock belongs to a session, and ends with
-// it.
+// it. Client::Acquire opens and replaces a session by itself. Open one only to hand it to another
+// process, or to give some locks their own options.
 //
 //   const lockd::SessionOptions options{.ttl = 10s};
 //   absl::StatusOr<lockd::Session> session =
@@ -61,7 +62,6 @@ namespace lockd {
 
 namespace internal {
 class SessionOwner;
-class SessionSource;
 const CompletionContext& ContextOf(const SessionOwner& session);
 void AcquireLock(const SessionOwner& session, std::string name, AcquireOptions options,
                  boost::asio::cancellation_slot slot, Completion<AcquireResult> done);
@@ -187,7 +187,7 @@ class Session {
 
  private:
   friend class BlockingSession;
-  friend class internal::SessionSource;
+  friend struct internal::Internals;
 
   // Aborts the process if the handle is empty.
   [[nodiscard]] const std::shared_ptr<internal::SessionOwner>& owner() const;

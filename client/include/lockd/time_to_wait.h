@@ -1,7 +1,7 @@
 // TimeToWait converts any duration or deadline into the milliseconds that the options take.
 //
-//   session.Acquire("resource1", {.wait = lockd::TimeToWait(1.5s), .max_hold = 1min});
-//   session.Acquire("resource1", {.wait = lockd::TimeToWait(deadline)});
+//   client.Acquire("resource1", {.wait = lockd::TimeToWait(1.5s), .max_hold = 1min});
+//   client.Acquire("resource1", {.wait = lockd::TimeToWait(deadline)});
 //
 // The result is rounded up, and never overflows. It is kTry if the duration is not positive or the
 // deadline has passed, and kWaitWithoutLimit for a year or more.

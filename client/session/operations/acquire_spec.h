@@ -27,6 +27,7 @@ struct AcquireSpec {
   std::vector<HoldId> waited_for_by{};  // ascending
   bool may_deadlock = false;            // on a deadlock, report the cycle and keep waiting
   std::string trace_id{};
+  bool confirms_revocation_at_release = false;  // as in SessionOptions, for this hold
 
   // Returns true for an exclusive lock on one name that uses no feature of level 2. Every server
   // version supports such a request.

@@ -187,7 +187,10 @@ void Holds::OnRevoked(Sequence acquire_id) {
     if (std::exchange(hold->is_revoked, true)) return;
     context_.actions.lost.push_back({.hold = operation->id, .is_revoked = true});
     table_.SetTimer(*operation, kNeverLocal);
-    if (context_.config.confirms_revocation_at_release) return;
+    if (context_.config.confirms_revocation_at_release ||
+        operation->spec.confirms_revocation_at_release) {
+      return;
+    }
     StartRelease(*operation, {.hold = *hold, .target = acquire_id, .needs_id = true});
   }
 }

@@ -53,7 +53,7 @@ class Holds {
 
   // -- Marks. Every keep-alive reply repeats them, so a mark may be ignored for the moment. --
   // An operator has ended the hold. Reports the loss, and confirms it to the server by a release.
-  // With SessionConfig::confirms_revocation_at_release, that is left to Release or to the close.
+  // With `confirms_revocation_at_release`, that is left to Release or to the close.
   void OnRevoked(Sequence acquire_id);
   // Another request waits for the hold. Notifies the holder, unless it has been notified before.
   void OnWanted(Sequence acquire_id);

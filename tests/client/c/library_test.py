@@ -72,10 +72,10 @@ class InFolder(unittest.TestCase):
 class SharedObject(InFolder):
     def test_exports_the_functions_of_the_header_with_a_version(self):
         header = re.sub("//.*", "", (prefix / "include/lockd/lockd.h").read_text())
-        later = {"lockd_hand_on": "1.1"}
+        later = {"lockd_hand_on": "1.1", "lockd_on_change": "1.2"}
         declared = {f"{name}@@lockd_{later.get(name, '1.0')}" for name in re.findall(r"\b(lockd_\w+)\(", header)}
         exported = self.succeed("nm", "--dynamic", "--defined-only", "--format=just-symbols", library).split()
-        self.assertEqual(set(exported) - {"lockd_1.0", "lockd_1.1"}, declared)
+        self.assertEqual(set(exported) - {"lockd_1.0", "lockd_1.1", "lockd_1.2"}, declared)
 
     def test_needs_only_the_documented_libraries(self):
         dynamic = self.succeed("readelf", "--dynamic", library)

@@ -20,7 +20,7 @@ class Exit(unittest.TestCase):
         return json.loads(shared_cluster().ask("list", prefix, "--json"))
 
     def test_what_has_ended_is_released(self):
-        for case in ("exit", "exec", "dropped-handle", "static-handle", "static-mutex", "idle-cache"):
+        for case in ("exit", "exec", "exec-after-hold", "dropped-handle", "static-handle", "static-mutex", "idle-cache"):
             with self.subTest(case):
                 for attempt in range(10):  # A release that is merely started is sometimes in time.
                     self.run_case(case, f"{case}/{attempt}")
@@ -39,6 +39,12 @@ class Exit(unittest.TestCase):
 
     def test_a_destructor_may_close_a_session_and_join_its_waiter(self):
         self.run_case("joined-waiter", "joined")
+
+    def test_a_client_from_before_a_fork_fails_at_once_with_the_cause(self):
+        self.run_case("daemon", "daemon")
+
+    def test_a_loss_is_signalled_when_no_thread_can_be_started(self):
+        self.run_case("no-threads", "no-threads")
 
     def test_threads_may_keep_locking(self):
         for attempt in range(5):

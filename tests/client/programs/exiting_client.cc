@@ -1,17 +1,23 @@
 // exiting_client ENDPOINT CASE NAME locks the name, and ends as the case says. See exit_test.py.
+#include <pthread.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include <atomic>
 #include <chrono>
 #include <csignal>
 #include <cstdlib>
+#include <future>
 #include <mutex>
+#include <stop_token>
 #include <string>
 #include <system_error>
 #include <thread>
 
 #include <lockd/cached_lock.h>
+#include <lockd/leader_election.h>
 #include <lockd/lockable.h>
+#include <lockd/run_once.h>
 
 namespace {
 
@@ -103,6 +109,42 @@ void JoinWaiterAtExit() {
   while (StaticClient().GetLock(name, {.timeout = 1min})->waiters == 0) std::this_thread::yield();
 }
 
+// The client's threads stay in the parent, as with daemon().
+int CampaignInChild() {
+  lockd::BlockingClient& client = LeakedClient();
+  if (const pid_t child = fork(); child != 0) {
+    int status = 1;
+    waitpid(child, &status, 0);
+    return status == 0 ? 0 : 1;
+  }
+  alarm(60);
+  const absl::Status ended =
+      lockd::LeaderElection(client, name).Run(1s, [](auto&&...) { return false; });
+  const lockd::PeriodResult job =
+      lockd::RunOncePerPeriod(client, name, {.every = 1h}, [](auto&&...) { return true; });
+  const auto names_cause = [](const std::string& text) {
+    return text.find("parent") != std::string::npos;
+  };
+  std::_Exit(absl::IsFailedPrecondition(ended) && names_cause(ended.ToString()) &&
+                     names_cause(job.message)
+                 ? 0
+                 : 1);
+}
+
+int LoseLockWithoutNewThreads() {
+  lockd::BlockingClient client({.endpoints = {endpoint}, .quiet = true});
+  const lockd::AcquireResult result = client.Acquire(name, {.max_hold = 2s});
+  // No new thread can get its stack.
+  pthread_attr_t attributes;
+  pthread_attr_init(&attributes);
+  pthread_attr_setstacksize(&attributes, size_t{1} << 60);
+  if (pthread_setattr_default_np(&attributes) != 0) return 1;
+  std::promise<void> lost;
+  const std::stop_callback on_loss(result.lock.lost(), [&lost] { lost.set_value(); });
+  lost.get_future().get();
+  return result ? 0 : 1;
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
@@ -114,6 +156,14 @@ int main(int argc, char** argv) {
     lockd::Lockable mutex(LeakedClient(), name, LongSession());
     { const std::unique_lock guard(mutex); }
     std::exit(how == "exec" ? execlp("true", "true", nullptr) : 0);
+  } else if (how == "exec-after-hold") {
+    const auto session = LeakedClient().OpenSession(LongSession());
+    const bool is_granted = session->Acquire(name).granted();
+    return is_granted ? execlp("true", "true", nullptr) : 1;
+  } else if (how == "daemon") {
+    return CampaignInChild();
+  } else if (how == "no-threads") {
+    return LoseLockWithoutNewThreads();
   } else if (how == "dropped-handle") {
     const auto session = LeakedClient().OpenSession(LongSession());
     const bool is_granted = session->Acquire(name).granted();

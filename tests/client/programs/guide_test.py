@@ -5,7 +5,7 @@ import subprocess
 import unittest
 from pathlib import Path
 
-from nodes import BIN, eventually, shared_cluster
+from nodes import BIN, SecureCluster, eventually, shared_cluster
 
 
 class Guide(unittest.TestCase):
@@ -27,6 +27,16 @@ class Guide(unittest.TestCase):
                 program = self.start(name)
                 self.assertRegex(program.communicate(timeout=60)[0], output)
                 self.assertEqual(program.returncode, 0)
+
+    def test_a_lock_needs_one_tls_connection_for_each_endpoint(self):
+        cluster = SecureCluster(self, 3)
+        environment = os.environ | cluster.identity("admin") | {"LOCKD_ENDPOINTS": ",".join(cluster.endpoints)}
+
+        def dials():
+            return subprocess.run(["strace", "-f", "-e", "trace=connect", BIN / "guide_main"], env=environment, check=True,
+                                  capture_output=True, text=True, timeout=60).stderr.count("connect(")
+
+        self.assertIn(3, (dials() for _ in range(10)))  # On a slow machine, the probe gives up early.
 
     def test_the_second_candidate_takes_over(self):
         first = self.start("leader")

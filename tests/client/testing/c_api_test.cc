@@ -406,5 +406,43 @@ TEST_F(CApi, AcceptsTheOptionsOfALaterVersionUnlessTheyAreUsed) {
   ExpectError(Fail("b", LOCKD_TRY, later.known), LOCKD_INVALID, "does not know");
 }
 
+TEST_F(CApi, ReportsEveryChangeAndWarnsThroughTheProgramsFunction) {
+  std::vector<lockd_state> states;
+  std::string warning;
+  lockd_client_options options = ClientDefaults();
+  options.on_warning = [](const char* text, void* to) { *static_cast<std::string*>(to) = text; };
+  options.warning_context = &warning;
+  lockd_client_close(c_);
+  ASSERT_EQ(lockd_client_new(&options, &c_), LOCKD_OK);
+  const auto record = [](lockd_lock*, lockd_state state, void* to) {
+    static_cast<std::vector<lockd_state>*>(to)->push_back(state);
+  };
+  ASSERT_EQ(lockd_on_change(Lock("a"), record, &states), LOCKD_OK);
+  for (const auto outage : {6s, 20s}) {
+    cluster_.SetUnreachable(true);
+    cluster_.Advance(outage);
+    cluster_.SetUnreachable(false);
+    cluster_.Advance(2s);
+  }
+  lockd_client_close(std::exchange(c_, nullptr));
+  EXPECT_THAT(states, ::testing::ElementsAre(LOCKD_STATE_JEOPARDY, LOCKD_STATE_HEALTHY,
+                                             LOCKD_STATE_JEOPARDY, LOCKD_STATE_LOST));
+  EXPECT_THAT(warning, ::testing::HasSubstr("lost the lock"));
+}
+
+TEST_F(CApi, ARevokedLockCanWaitForItsRelease) {
+  lockd_client_options options = ClientDefaults();
+  options.confirms_revocation_at_release = 1;
+  lockd_client_close(c_);
+  ASSERT_EQ(lockd_client_new(&options, &c_), LOCKD_OK);
+  lockd_lock* const lock = Lock("a");
+  ASSERT_TRUE(observer_.Unlock("a").ok());
+  cluster_.Advance(5s);
+  EXPECT_EQ(lockd_held(lock), 0);
+  EXPECT_FALSE(IsUnused("a"));
+  EXPECT_EQ(lockd_release(lock), LOCKD_LOST);
+  EXPECT_TRUE(IsUnused("a"));
+}
+
 }  // namespace
 }  // namespace lockd

@@ -44,9 +44,37 @@ class DistantCluster : public ::testing::Test {
 TEST_F(DistantCluster, IsProbedOnlyOnce) {
   cluster_.DelayAnswers(1'500ms);
   EXPECT_EQ(Read(), absl::OkStatus());
+  cluster_.Advance(2min);  // The kept connections are too old by then.
   const size_t dials = environment_.dials();
   EXPECT_EQ(Read(), absl::OkStatus());
   EXPECT_EQ(environment_.dials(), dials + 3);  // One search. A probe would dial three more.
+}
+
+TEST_F(DistantCluster, ReadsAndTheFirstSessionUseTheConnectionOfTheProbe) {
+  cluster_.DelayAnswers(100ms);
+  int done = 0;
+  for (int i = 1; i <= 100; ++i) {
+    client_.GetLock("a", {}, [&](const absl::StatusOr<LockRecord>& lock) { done += lock.ok(); });
+    ASSERT_TRUE(cluster_.AdvanceUntil([&] { return done == i; }, 5s));
+  }
+  client_.Acquire("a", {}, [&](const AcquireResult& result) { done += result.granted(); });
+  ASSERT_TRUE(cluster_.AdvanceUntil([&] { return done == 101; }, 5s));
+  EXPECT_EQ(environment_.dials(), 3u);
+}
+
+TEST_F(DistantCluster, AReadLeavesAKeptConnectionThatHasFallenSilentOrBroken) {
+  const auto read = [this] {
+    bool is_ok = false;
+    client_.GetLock("a", {}, [&](const absl::StatusOr<LockRecord>& lock) { is_ok = lock.ok(); });
+    return cluster_.AdvanceUntil([&] { return is_ok; }, 1s);
+  };
+  for (int i = 0; i < 8; ++i) client_.GetLock("a", {}, [](const auto&) {});
+  cluster_.Advance(1s);
+  ASSERT_GE(environment_.Open().size(), 4u);
+  for (const auto& kept : environment_.Open()) kept.tap->is_muted = true;
+  ASSERT_TRUE(read());
+  WatchedEnvironment::Break(environment_.Open().back());
+  EXPECT_TRUE(read());
 }
 
 TEST_F(DistantCluster, AQuietWatchKeepsItsConnection) {

@@ -1,7 +1,19 @@
-// The conformance adapter for the mutex types of the blocking C++ client. Each request is a thread
-// that locks a mutex made from a BlockingClient. Lock options need a session instead.
+// The conformance adapter for the C++ client. Each request is a thread, which takes its lock in the
+// way that the argument selects:
+//
+//   (none)    a mutex made from a BlockingClient; lock options need a session instead
+//   acquire   BlockingClient::Acquire
+//   async     Client::Acquire, on an io_context with two threads
+//
 // docs/internals/conformance.md describes the line protocol.
 #include <algorithm>
+#include <boost/asio/bind_cancellation_slot.hpp>
+#include <boost/asio/bind_executor.hpp>
+#include <boost/asio/cancellation_signal.hpp>
+#include <boost/asio/executor_work_guard.hpp>
+#include <boost/asio/io_context.hpp>
+#include <boost/asio/post.hpp>
+#include <boost/asio/strand.hpp>
 #include <chrono>
 #include <condition_variable>
 #include <cstdint>
@@ -25,6 +37,7 @@
 #include <lockd/leader_election.h>
 #include <lockd/lockable.h>
 #include <lockd/multi_lock.h>
+#include <lockd/state_callback.h>
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
@@ -37,6 +50,13 @@ using std::chrono::milliseconds;
 using Fields = std::vector<std::string>;
 // A SharedLockable is always locked in shared mode.
 using AnyMutex = std::variant<Lockable, SharedLockable, MultiLock>;
+
+enum class Way : uint8_t { kMutex, kAcquire, kAsync };
+
+boost::asio::io_context& AsyncContext() {
+  static auto* const context = new boost::asio::io_context;
+  return *context;
+}
 
 void Emit(std::string line) {
   static std::mutex output_mutex;
@@ -147,6 +167,29 @@ class Request {
     RunWithHold(result.lock);
   }
 
+  void RunWithAcquire(BlockingClient& client, const LockRequest& request) {
+    RunWithResult(client.Acquire(request, stop_.get_token()));
+  }
+
+  void RunWithAcquire(Client& client, const LockRequest& request) {
+    namespace asio = boost::asio;
+    const auto strand = asio::make_strand(AsyncContext());
+    const auto cancel = std::make_shared<asio::cancellation_signal>();
+    std::promise<AcquireResult> promise;
+    std::future<AcquireResult> result = promise.get_future();
+    auto done = [cancel, promise = std::move(promise)](AcquireResult acquired) mutable {
+      promise.set_value(std::move(acquired));
+    };
+    asio::post(strand, [&client, request, strand, cancel, done = std::move(done)]() mutable {
+      client.Acquire(request, asio::bind_cancellation_slot(
+                                  cancel->slot(), asio::bind_executor(strand, std::move(done))));
+    });
+    const std::stop_callback when_stopped(stop_.get_token(), [strand, cancel] {
+      asio::post(strand, [cancel] { cancel->emit(asio::cancellation_type::all); });
+    });
+    RunWithResult(result.get());
+  }
+
   // Returns whether the hold has lasted. The caller releases it.
   bool RunWithHold(const DistributedLock& lock) {
     Emit(absl::StrCat("granted ", id_, " ", lock.token().value()));
@@ -160,6 +203,19 @@ class Request {
   }
 
  private:
+  void RunWithResult(const AcquireResult& result) {
+    if (!result) return Fail(result.ToStatus());
+    Emit(absl::StrCat("granted ", id_, " ", result.lock.token().value()));
+    {
+      const StateCallback on_change(result.lock, [this](SessionState state) {
+        if (state == SessionState::kJeopardy) Emit("jeopardy " + id_);
+        if (state == SessionState::kLost) Emit("lost " + id_);
+      });
+      while (NextVerb() == "check") Emit("checked " + id_ + (result.lock ? " held" : " lost"));
+    }
+    EmitReleased(result.lock.held());
+  }
+
   template <typename Holder>
   bool Work(Holder& holder, const DistributedLock& lock) {
     const std::stop_callback on_jeopardy(lock.jeopardy(), [this] { Emit("jeopardy " + id_); });
@@ -210,13 +266,20 @@ SessionOptions ParseSessionOptions(const Fields& fields) {
 class OpenClient {
  public:
   // `fields` are those of the command "open".
-  explicit OpenClient(const Fields& fields)
-      : session_options_(ParseSessionOptions(fields)),
-        client_({.endpoints = EndpointsFrom(fields[2]),
-                 .tls = {.authority = ParsePath(fields[5]),
-                         .certificate = ParsePath(fields[6]),
-                         .key = ParsePath(fields[7]),
-                         .token_file = ParsePath(fields[8])}}) {}
+  OpenClient(const Fields& fields, Way way)
+      : way_(way), session_options_(ParseSessionOptions(fields)) {
+    const ClientOptions options{.endpoints = EndpointsFrom(fields[2]),
+                                .tls = {.authority = ParsePath(fields[5]),
+                                        .certificate = ParsePath(fields[6]),
+                                        .key = ParsePath(fields[7]),
+                                        .token_file = ParsePath(fields[8])},
+                                .session = session_options_};
+    if (way == Way::kAsync) {
+      async_client_.emplace(AsyncContext(), options);
+    } else {
+      client_.emplace(options);
+    }
+  }
 
   // `fields` are those of the command "acquire". Adds its requests to `by_id`.
   void Start(const Fields& fields, std::map<std::string, Request*>* by_id) {
@@ -230,14 +293,16 @@ class OpenClient {
                                  .max_hold = FindDuration(fields, "max-hold"),
                                  .at_least = FindDuration(fields, "at-least"),
                                  .lock_delay = FindDuration(fields, "lock-delay")};
-    if (Request* const next_term = add(FindOption(fields, "next-term"))) {
+    const LockRequest wanted{.claims = ParseClaims(absl::StrSplit(fields[3], ','), fields[4]),
+                             .options = options};
+    if (way_ == Way::kAsync) {
+      Spawn([=, this] { request->RunWithAcquire(*async_client_, wanted); });
+    } else if (way_ == Way::kAcquire) {
+      Spawn([=, this] { request->RunWithAcquire(*client_, wanted); });
+    } else if (Request* const next_term = add(FindOption(fields, "next-term"))) {
       Spawn([=, this] { Campaign(fields[3], request, next_term); });
     } else if ((options.max_hold + options.at_least + options.lock_delay).count() != 0) {
-      Spawn([=, this] {
-        request->RunInSession(
-            client_.OpenSession(session_options_),
-            {.claims = ParseClaims(absl::StrSplit(fields[3], ','), fields[4]), .options = options});
-      });
+      Spawn([=, this] { request->RunInSession(client_->OpenSession(session_options_), wanted); });
     } else {
       AnyMutex* const mutex = &FindMutex(fields[3], fields[4]);
       Request* const nested = add(FindOption(fields, "nested"));
@@ -260,7 +325,7 @@ class OpenClient {
   }
 
   void Campaign(const std::string& name, Request* term, Request* next_term) {
-    LeaderElection election(client_, name, {.session = session_options_});
+    LeaderElection election(*client_, name, {.session = session_options_});
     const auto step = [&](const DistributedLock& lead, const std::stop_token&) {
       const bool has_resigned = term->RunWithHold(lead);
       return !has_resigned && std::exchange(term, next_term) != next_term;
@@ -274,34 +339,43 @@ class OpenClient {
     if (mutex.has_value()) return *mutex;
     const Fields names = absl::StrSplit(name_list, ',');
     if (names.size() == 1 && mode == "exclusive") {
-      return mutex.emplace(std::in_place_type<Lockable>, client_, names[0], session_options_);
+      return mutex.emplace(std::in_place_type<Lockable>, *client_, names[0], session_options_);
     }
     if (names.size() == 1 && mode == "shared") {
-      return mutex.emplace(std::in_place_type<SharedLockable>, client_, names[0], session_options_);
+      return mutex.emplace(std::in_place_type<SharedLockable>, *client_, names[0],
+                           session_options_);
     }
-    return mutex.emplace(std::in_place_type<MultiLock>, client_, ParseClaims(names, mode),
+    return mutex.emplace(std::in_place_type<MultiLock>, *client_, ParseClaims(names, mode),
                          session_options_);
   }
 
+  const Way way_;
   const SessionOptions session_options_;
-  BlockingClient client_;
+  std::optional<BlockingClient> client_;
+  std::optional<Client> async_client_;
   std::map<std::string, std::optional<AnyMutex>> mutexes_;
   std::deque<Request> requests_;
   std::vector<std::future<void>> threads_;  // Declared last, because they use the other members.
 };
 
-[[noreturn]] void Serve() {
+[[noreturn]] void Serve(Way way) {
   std::map<std::string, std::unique_ptr<OpenClient>> clients;
   std::map<std::string, Request*> requests;  // The runner does not name those of closed clients.
   std::cin.tie(nullptr);                     // Reading must not flush the output of other threads.
-  Emit("ready");
+  // These holds belong to no thread, and an asynchronous release may not be sent before an exit.
+  Emit(way == Way::kMutex     ? "ready"
+       : way == Way::kAcquire ? "ready election ownership"
+                              : "ready election exit ownership");
+  const auto work = boost::asio::make_work_guard(AsyncContext());
+  for (int i = 0; i < 2 && way == Way::kAsync; ++i)
+    std::thread([] { AsyncContext().run(); }).detach();
   for (std::string line; std::getline(std::cin, line);) {
     const Fields fields = absl::StrSplit(line, ' ');
     LOCKD_CHECK(fields.size() >= 2, "unknown command: ", line);
     const std::string& verb = fields[0];
     const std::string& id = fields[1];
     if (verb == "open" && fields.size() >= 9) {
-      clients[id] = std::make_unique<OpenClient>(fields);
+      clients[id] = std::make_unique<OpenClient>(fields, way);
     } else if (verb == "acquire" && fields.size() >= 7) {
       clients.at(fields[2])->Start(fields, &requests);
     } else if (verb == "exit") {
@@ -324,6 +398,10 @@ class OpenClient {
 }  // namespace
 }  // namespace lockd::conformance
 
-int main() {
-  lockd::conformance::Serve();
+int main(int argc, char** argv) {
+  using lockd::conformance::Way;
+  const std::string way = argc > 1 ? argv[1] : "";
+  lockd::conformance::Serve(way == "async"     ? Way::kAsync
+                            : way == "acquire" ? Way::kAcquire
+                                               : Way::kMutex);
 }

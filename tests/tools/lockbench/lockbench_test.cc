@@ -138,6 +138,7 @@ TEST(LockbenchCommandLine, MistakesAreExplainedInOneLine) {
       {{"--workload", "cached", "--timeline"}, {"--timeline", "cached"}},
       {{"--workload", "cached", "--in-flight", "257"}, {"--in-flight", "1..256"}},
       {{"--workload", "cached", "--keys", "1001"}, {"--keys", "1..1000"}},
+      {{"--acquire"}, {"--acquire", "--threads"}},
       {{"--threads", "0"}, {"--threads", "1..1024"}},
       {{"--threads", "2", "--in-flight", "2"}, {"--in-flight", "--threads"}},
       {{"--threads", "2", "--rate", "5"}, {"--rate", "--threads"}},

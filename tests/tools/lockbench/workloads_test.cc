@@ -139,6 +139,14 @@ TEST_F(Workloads, ThreadsHandALockOver) {
   EXPECT_EQ(report["two_owners"], 0);
 }
 
+TEST_F(Workloads, ThreadsHandALockOverWithAcquire) {
+  const Json report =
+      Measure({"--threads", "4", "--acquire", "--workload", "contended", "--hold", "1ms"});
+  EXPECT_EQ(report["acquire"], true);
+  EXPECT_GT(report["hand_overs"], 0);
+  EXPECT_EQ(report["two_owners"], 0);
+}
+
 TEST_F(Workloads, ACachedLockNeedsTheClusterOnlyWhenItIsWanted) {
   const Json alone = Measure({"--workload", "cached", "--in-flight", "2"});
   EXPECT_LE(alone["cached_grants"], 1);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <boost/asio/bind_executor.hpp>
+#include <boost/asio/post.hpp>
 #include <system_error>
 #include <utility>
 
@@ -16,11 +17,20 @@ namespace {
 constexpr std::chrono::milliseconds kReportEvery{5};
 constexpr std::chrono::milliseconds kCollectEvery{10};
 
+ClientOptions WithLoadSession(ClientOptions options) {
+  options.session = LoadSessionOptions();
+  return options;
+}
+
 template <typename Lock>
 absl::Status TryToLock(Lock& lock) {
   try {
-    lock.lock();
-    return absl::OkStatus();
+    if constexpr (requires { lock.Acquire(); }) {
+      return lock.Acquire();
+    } else {
+      lock.lock();
+      return absl::OkStatus();
+    }
   } catch (const std::system_error& error) {
     const bool is_denied = error.code() == std::errc::permission_denied;
     return {is_denied ? absl::StatusCode::kPermissionDenied : absl::StatusCode::kUnavailable,
@@ -30,6 +40,26 @@ absl::Status TryToLock(Lock& lock) {
 
 }  // namespace
 
+// One cycle of --acquire.
+class ThreadLoad::Acquired {
+ public:
+  Acquired(ThreadLoad& load, std::string name) : load_(load), name_(std::move(name)) {}
+
+  absl::Status Acquire() {
+    result_ = load_.client_.Acquire(name_, {}, load_.stop_acquires_.get_token());
+    if (result_ && result_.lock.id().session_id != load_.first_own_session_) {
+      load_.has_lost_own_session_ = true;
+    }
+    return result_.ToStatus();
+  }
+  void unlock() { result_.lock.Reset(); }  // NOLINT(readability-identifier-naming): as in a mutex
+
+ private:
+  ThreadLoad& load_;
+  const std::string name_;
+  AcquireResult result_;
+};
+
 ThreadLoad::ThreadLoad(boost::asio::io_context& context, const Arguments& arguments, Meter& meter,
                        std::string prefix, uint64_t seed)
     : context_(context),
@@ -37,7 +67,7 @@ ThreadLoad::ThreadLoad(boost::asio::io_context& context, const Arguments& argume
       meter_(meter),
       prefix_(std::move(prefix)),
       seed_(seed),
-      client_(arguments.client),
+      client_(WithLoadSession(arguments.client)),
       resources_(std::min(arguments.keys, KeyLedger::kKeysMax)),
       collect_timer_(context) {}
 
@@ -47,6 +77,12 @@ ThreadLoad::~ThreadLoad() {
 }
 
 void ThreadLoad::Open(absl::AnyInvocable<void(absl::Status)> done) {
+  if (arguments_.uses_acquire) {
+    const AcquireResult first = client_.Acquire(LockName(prefix_, 0));
+    first_own_session_ = first.lock.id().session_id;
+    done(first.ToStatus());
+    return;
+  }
   while (sessions_.size() < arguments_.connections) {
     absl::StatusOr<BlockingSession> session = client_.OpenSession(LoadSessionOptions());
     if (!session.ok()) {
@@ -76,6 +112,11 @@ void ThreadLoad::Stop(absl::AnyInvocable<void()> done) {
     is_running_ = false;
   }
   stop_.NotifyAll();
+  stop_acquires_.request_stop();
+  if (sessions_.empty()) {
+    boost::asio::post(context_, std::move(done));
+    return;
+  }
   stopped_ = std::move(done);
   closing_ = sessions_.size();
   for (const BlockingSession& session : sessions_) {
@@ -137,6 +178,9 @@ void ThreadLoad::Work(uint32_t client) {
         const FencingToken token = cached.lock.token();
         if (std::exchange(cached.token, token) != token) ++sections.grants;
       });
+    } else if (arguments_.uses_acquire) {
+      Acquired acquired(*this, LockName(prefix_, key));
+      now = RunCycle(acquired, key, now, sections, [] {});
     } else {
       Lockable lockable(sessions_[session], LockName(prefix_, key));
       now = RunCycle(lockable, key, now, sections, [] {});
@@ -165,6 +209,7 @@ void ThreadLoad::Pause(Clock::duration time) {
 }
 
 bool ThreadLoad::AreAllSessionsAlive() const {
+  if (has_lost_own_session_) return false;
   return std::all_of(sessions_.begin(), sessions_.end(), [](const BlockingSession& session) {
     return session.state() == SessionState::kHealthy || session.state() == SessionState::kJeopardy;
   });

@@ -1,5 +1,5 @@
-// ThreadLoad: each logical client is a thread that locks and unlocks a Lockable. In the workload
-// kCached, each session instead represents a process and has its own CachedLock for every key.
+// ThreadLoad: each logical client is a thread that locks and unlocks a Lockable, or with --acquire
+// calls BlockingClient::Acquire. In the workload kCached, each session instead represents a process and has its own CachedLock for every key.
 //
 // Waking the event loop would distort the cost of a cycle, so each thread keeps its own counts, and
 // the loop collects them every few milliseconds. Lost sessions are not replaced.
@@ -13,6 +13,7 @@
 #include <boost/asio/steady_timer.hpp>
 #include <cstdint>
 #include <deque>
+#include <stop_token>
 #include <string>
 #include <thread>
 #include <utility>
@@ -44,6 +45,7 @@ class ThreadLoad final : public Load {
     CachedLock lock;
     FencingToken token;
   };
+  class Acquired;
   // The resource that a lock protects. It has its own cache line to avoid false sharing.
   struct alignas(64) Resource {
     std::atomic<uint32_t> users{0};
@@ -70,6 +72,10 @@ class ThreadLoad final : public Load {
 
   BlockingClient client_;
   std::vector<BlockingSession> sessions_;
+  // With --acquire, the client replaces a lost session by itself.
+  uint64_t first_own_session_ = 0;
+  std::atomic<bool> has_lost_own_session_{false};
+  std::stop_source stop_acquires_;
   std::deque<Cached> cached_;        // by session, then by key
   std::vector<Resource> resources_;  // by key, for the first KeyLedger::kKeysMax keys
   boost::asio::steady_timer collect_timer_;

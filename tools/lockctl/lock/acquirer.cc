@@ -6,12 +6,8 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "client/calls/open_call.h"
-#include "client/session/link/endpoint_errors.h"
 #include "protocol/base/exit_status.h"
-#include "protocol/base/system.h"
 #include "protocol/base/text.h"
-#include "protocol/limits.h"
 #include "tools/lockctl/call.h"
 #include "tools/lockctl/lock/holds_around.h"
 #include "tools/lockctl/lock/messages.h"
@@ -25,8 +21,6 @@ using std::chrono::milliseconds;
 constexpr milliseconds kRetryPauseMin{100};
 constexpr milliseconds kRetryPauseMax{2'000};
 constexpr milliseconds kHealthPollInterval{20};
-// No further open is started if less than this remains of --timeout.
-constexpr milliseconds kOpenTimeMin{250};
 // Until `lockctl acquire` has written its file, its death blocks the lock for only this long.
 constexpr milliseconds kConfirmWithin{10'000};
 
@@ -46,8 +40,7 @@ Acquirer::Acquirer(boost::asio::io_context& context, Client& client, const Argum
       lock_(lock),
       done_(std::move(done)),
       wait_report_(context, client, lock.claims, ReportsProgress(arguments, lock)),
-      pause_(context),
-      connect_deadline_(context) {
+      pause_(context) {
   if (lock.command.empty() && lock.session.ttl > kConfirmWithin) confirm_within_ = kConfirmWithin;
 }
 
@@ -55,8 +48,8 @@ void Acquirer::Start() {
   const bool wait_covers_connecting =
       !arguments_.has_timeout && (lock_.again || lock_.acquire.wait != kWaitWithoutLimit);
   if (waits_since_.has_value() || wait_covers_connecting) waits_since_ = BootClock::now();
-  timeout_at_ = BootClock::now() + arguments_.read.timeout;
-  OpenSession();
+  MakeSource();
+  Wait();
 }
 
 std::optional<int> Acquirer::Cancel(int signal) {
@@ -68,78 +61,14 @@ std::optional<int> Acquirer::Cancel(int signal) {
   return std::nullopt;
 }
 
-void Acquirer::OpenSession() {
+void Acquirer::MakeSource() {
   SessionOptions options = lock_.session;
   options.keep_alive_interval = KeepAliveInterval(options.ttl);
   options.operation_timeout = arguments_.read.timeout;
-  options.cluster_id = cluster_id_;
-  hold_.nonce = sys::RandomBytes(kNonceBytes);
-  hold_.linger = lock_.pause;
-  const internal::OpenTerms terms{.confirm_within = confirm_within_,
-                                  .nonce = hold_.nonce,
-                                  .linger = hold_.linger,
-                                  .confirms_revocation_at_release = !lock_.command.empty()};
-  client_.InitiateCall<internal::OpenWithTermsCall, absl::StatusOr<Session>>(
-      [this](absl::StatusOr<Session> opened) { OnOpened(std::move(opened)); }, options, terms);
-}
-
-void Acquirer::OnOpened(absl::StatusOr<Session> opened) {
-  if (has_connect_timed_out_) return;
-  // The cluster may be below feature level 4, or have a higher minimum TTL.
-  if (absl::IsInvalidArgument(opened.status()) && confirm_within_ != milliseconds(0)) {
-    confirm_within_ = milliseconds(0);
-    OpenSession();
-    return;
-  }
-  connect_deadline_.cancel();
-  const bool may_pass = client::IsTransient(opened.status());
-  if (may_pass && waits_since_.has_value() && TimeLeft() != kTry) {
-    ReportRetry(opened.status());
-    Reconnect(opened.status());
-    return;
-  }
-  // An open fails before its timeout if it meets a quota or a limit, which may pass soon.
-  if (may_pass && !waits_since_.has_value() && lock_.acquire.wait != kTry &&
-      BootClock::now() + kOpenTimeMin < timeout_at_) {
-    ReportRetry(opened.status());
-    connect_error_ = opened.status();
-    OpenSession();
-    return;
-  }
-  connect_error_ = absl::OkStatus();
-  if (!opened.ok()) {
-    Fail(opened.status(), OpenFailureExitStatus(opened.status(), lock_));
-    return;
-  }
-  hold_.session = *std::move(opened);
-  // Later sessions must be in the same cluster, because in another one the lock would be free while
-  // its holder still runs. With --again, lockctl accepts whichever cluster the endpoints reach, as
-  // LeaderElection does, so that an election survives a restore from a backup.
-  if (!lock_.again) cluster_id_ = hold_.session.cluster_id();
-  if (!waits_since_.has_value()) waits_since_ = BootClock::now();
-  Acquire();
-}
-
-void Acquirer::ReportRetry(const absl::Status& status) const {
-  if (!lock_.quiet && !IsSameFailure(status, connect_error_)) {
-    PrintMessage(absl::StrCat(EscapeName(status.message()), "; trying again"));
-  }
-}
-
-void Acquirer::Reconnect(const absl::Status& cause) {
-  connect_error_ = cause;
-  OpenSession();
-  if (lock_.acquire.wait == kWaitWithoutLimit) return;
-  // The new attempt must not outlast the wait.
-  connect_deadline_.expires_after(TimeLeft());
-  connect_deadline_.async_wait([this](const boost::system::error_code& error) {
-    if (error || connect_error_.ok()) return;
-    has_connect_timed_out_ = true;
-    PrintMessage(absl::StrCat("cannot lock ", ShownNames(lock_.claims), " within ",
-                              FormatDurationMs(lock_.acquire.wait.count()), ": ",
-                              EscapeName(connect_error_.message())));
-    Finish(kExitFailure);
-  });
+  options.confirms_revocation_at_release = !lock_.command.empty();
+  source_ = std::make_shared<internal::SessionSource>(
+      internal::Internals::SharedOf(client_), std::move(options),
+      internal::OpenTerms{.confirm_within = confirm_within_, .linger = lock_.pause});
 }
 
 milliseconds Acquirer::TimeLeft() const {
@@ -148,45 +77,105 @@ milliseconds Acquirer::TimeLeft() const {
   return std::max(lock_.acquire.wait - waited, kTry);
 }
 
-void Acquirer::Acquire() {
+void Acquirer::Wait() {
+  const bool only_opens = !waits_since_.has_value();
   LockRequest request{.claims = lock_.claims,
                       .options = lock_.acquire,
                       .value = lock_.value,
                       .waited_for_by = HoldsAround()};
-  // A request in the queue would prevent the holder from marking the job as done (releaser.cc), so
-  // --until-done polls instead of queueing.
-  request.options.wait = lock_.until_done ? kTry : TimeLeft();
+  if (!only_opens) request.options.wait = TimeLeft();
+  if (only_opens && lock_.acquire.wait != kTry) request.options.wait = kWaitWithoutLimit;
   if (lock_.until_done) request.options.at_least = milliseconds(0);
   request.on_deadlock = [this](const std::string& cycle) {
     PrintMessage(absl::StrCat(ShownNames(lock_.claims), " may never be free: ", cycle));
   };
+  internal::WaitTerms terms{
+      .cluster = cluster_id_,
+      .may_change_cluster = lock_.again,  // so that an election survives a restore from a backup
+      .trusts_endpoints = !only_opens,
+      // A request in the queue would prevent the holder from marking the job as done (releaser.cc).
+      .is_poll = lock_.until_done,
+      .only_opens = only_opens,
+      .on_setback = [this](const absl::Status& why) { return OnSetback(why); },
+      .on_request = [this](const Session& session) { OnRequest(session); }};
   is_request_pending_ = true;
-  const auto on_acquired = [this](AcquireResult result) { OnAcquired(std::move(result)); };
-  hold_.session.Acquire(std::move(request),
-                        boost::asio::bind_cancellation_slot(cancel_acquire_.slot(), on_acquired));
-  wait_report_.Begin(hold_.session.id());
+  const auto start = [&](const auto& /*shared*/, boost::asio::cancellation_slot slot, auto done) {
+    internal::StartWait(source_, std::move(request), std::move(terms), slot, std::move(done));
+  };
+  const auto on_waited = [this](internal::WaitResult result) { OnWaited(std::move(result)); };
+  client_.Initiate<internal::WaitResult>(
+      start, boost::asio::bind_cancellation_slot(cancel_acquire_.slot(), on_waited));
 }
 
-void Acquirer::OnAcquired(AcquireResult result) {
+// A session is usually lost because this machine was asleep or cut off for too long.
+bool Acquirer::OnSetback(const absl::Status& why) {
+  if (waits_since_.has_value() && TimeLeft() == kTry) return false;
+  if (!absl::IsAborted(why)) {
+    if (!lock_.quiet && !IsSameFailure(why, connect_error_)) {
+      PrintMessage(absl::StrCat(EscapeName(why.message()), "; trying again"));
+    }
+    connect_error_ = why;
+    return true;
+  }
+  if (!lock_.quiet) {
+    PrintMessage(absl::StrCat("lost the place in the queue for ", ShownNames(lock_.claims),
+                              ": waiting again"));
+  }
+  wait_report_.End();
+  hold_ = {};
+  connect_error_ =
+      absl::UnavailableError("the session was lost, and the cluster has not replied since");
+  return true;
+}
+
+void Acquirer::OnRequest(const Session& session) {
+  connect_error_ = absl::OkStatus();
+  hold_.session = session;
+  hold_.linger = lock_.pause;
+  wait_report_.Begin(session.id());
+}
+
+void Acquirer::OnWaited(internal::WaitResult result) {
   is_request_pending_ = false;
-  hold_.lock = std::move(result.lock);
+  cluster_id_ = result.cluster;
+  hold_.lock = std::move(result.acquired.lock);
   hold_.granted_at = BootClock::now();
   if (cancelled_by_ != 0) {
     Finish(kExitSignalBase + cancelled_by_);  // The grant may have arrived just before the signal.
-    return;
+  } else if (!result.open_error.ok()) {
+    OnUnopened(result);
+  } else if (!waits_since_.has_value()) {
+    waits_since_ = BootClock::now();
+    Wait();
+  } else {
+    OnAcquired(result.acquired);
   }
-  const bool is_busy = result.status == AcquireStatus::kBusy;
-  if (is_busy && TimeLeft() != kTry) {
+}
+
+void Acquirer::OnUnopened(const internal::WaitResult& result) {
+  // The cluster may be below feature level 4, or have a higher minimum TTL.
+  if (absl::IsInvalidArgument(result.open_error) && confirm_within_ != milliseconds(0)) {
+    confirm_within_ = milliseconds(0);
+    MakeSource();
+    Wait();
+  } else if (result.is_final || connect_error_.ok() || !waits_since_.has_value()) {
+    Fail(result.open_error, OpenFailureExitStatus(result.open_error, lock_));
+  } else {
+    PrintMessage(absl::StrCat("cannot lock ", ShownNames(lock_.claims), " within ",
+                              FormatDurationMs(lock_.acquire.wait.count()), ": ",
+                              EscapeName(connect_error_.message())));
+    Finish(kExitFailure);
+  }
+}
+
+void Acquirer::OnAcquired(const AcquireResult& result) {
+  const bool may_pass =
+      result.status == AcquireStatus::kBusy || result.status == AcquireStatus::kUnavailable;
+  if (may_pass && TimeLeft() != kTry) {
     TryAgainLater();
     return;
   }
   wait_report_.End();
-  const bool is_cut_off = result.status == AcquireStatus::kSessionLost ||
-                          (result.status == AcquireStatus::kUnavailable && TimeLeft() != kTry);
-  if (is_cut_off && lock_.acquire.wait != kTry) {
-    OnSessionLost();
-    return;
-  }
   switch (result.status) {
     case AcquireStatus::kGranted:
       FinishWhenHealthy();
@@ -216,7 +205,7 @@ void Acquirer::OnAcquired(AcquireResult result) {
 
 void Acquirer::TryAgainLater() {
   retry_pause_ = std::clamp(2 * retry_pause_, kRetryPauseMin, kRetryPauseMax);
-  After(std::min(retry_pause_, TimeLeft()), &Acquirer::Acquire);
+  After(std::min(retry_pause_, TimeLeft()), &Acquirer::Wait);
 }
 
 // A grant can arrive after a long silence, for example when this process has been paused. If the
@@ -227,26 +216,11 @@ void Acquirer::FinishWhenHealthy() {
   if (!is_lost &&
       BootClock::now() >= ComputeStopTimes(session.last_answer, session.safe_until).term) {
     After(kHealthPollInterval, &Acquirer::FinishWhenHealthy);
-  } else if (is_lost && TimeLeft() != kTry) {
-    OnSessionLost();
+  } else if (is_lost && OnSetback(absl::AbortedError("the session was lost"))) {
+    Wait();
   } else {
     Finish(std::nullopt);
   }
-}
-
-// Queues again in a new session, unless --wait is over. A session is usually lost because this
-// machine was asleep or cut off from the cluster for too long.
-void Acquirer::OnSessionLost() {
-  if (TimeLeft() == kTry) {
-    GiveUp();
-    return;
-  }
-  if (!lock_.quiet) {
-    PrintMessage(absl::StrCat("lost the place in the queue for ", ShownNames(lock_.claims),
-                              ": waiting again"));
-  }
-  hold_ = {};
-  Reconnect(absl::UnavailableError("the session was lost, and the cluster has not replied since"));
 }
 
 void Acquirer::GiveUp() {
@@ -279,6 +253,7 @@ void Acquirer::Fail(const absl::Status& status, int exit_status) {
 
 void Acquirer::Finish(std::optional<int> failure) {
   wait_report_.End();
+  source_ = nullptr;
   done_(std::exchange(hold_, {}), failure);
 }
 

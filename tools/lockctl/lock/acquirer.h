@@ -1,5 +1,5 @@
-// Acquirer opens a session and waits for the lock. If the session is lost during the wait, it opens
-// another one and queues again, until the time given by --wait is over.
+// Acquirer waits for the lock (client/calls/lock_wait.h), reports on that wait, and turns its result
+// into an exit status.
 //
 // The first connection must succeed within --timeout. If --timeout is not given, but --wait or
 // --again is, Acquirer instead keeps trying to connect for as long as it may wait for the lock.
@@ -13,10 +13,12 @@
 #include <boost/asio/steady_timer.hpp>
 #include <chrono>
 #include <functional>
+#include <memory>
 #include <optional>
 
 #include <lockd/boot_clock.h>
 #include <lockd/client.h>
+#include "client/calls/lock_wait.h"
 #include "tools/lockctl/command.h"
 #include "tools/lockctl/lock/hold.h"
 #include "tools/lockctl/lock/lock_arguments.h"
@@ -41,19 +43,19 @@ class Acquirer {
   [[nodiscard]] bool is_cancelling() const { return cancelled_by_ != 0; }
 
  private:
-  void OpenSession();
-  void OnOpened(absl::StatusOr<Session> opened);
-  void ReportRetry(const absl::Status& status) const;
-  // Opens another session. If --wait ends before the session is open, prints `cause` and finishes.
-  void Reconnect(const absl::Status& cause);
+  void MakeSource();
+  // Only connects while `waits_since_` is not set.
+  void Wait();
+  bool OnSetback(const absl::Status& why);
+  void OnRequest(const Session& session);
+  void OnWaited(internal::WaitResult result);
+  void OnUnopened(const internal::WaitResult& result);
   // Returns what remains of --wait: kTry if the time is over, or kWaitWithoutLimit if there is no
   // limit.
   [[nodiscard]] std::chrono::milliseconds TimeLeft() const;
-  void Acquire();
-  void OnAcquired(AcquireResult result);
+  void OnAcquired(const AcquireResult& result);
   void TryAgainLater();
   void FinishWhenHealthy();
-  void OnSessionLost();
   // Finishes without the lock. Unless --quiet is given, it first reports who holds the lock.
   void GiveUp();
   void Fail(const absl::Status& status, int exit_status);
@@ -68,18 +70,16 @@ class Acquirer {
   WaitReport wait_report_;
   boost::asio::cancellation_signal cancel_acquire_;
   boost::asio::steady_timer pause_;
-  boost::asio::steady_timer connect_deadline_;
 
+  std::shared_ptr<internal::SessionSource> source_;
   Hold hold_;
   ClusterId cluster_id_;  // If not zero, later sessions must be in this cluster.
   // The time from which --wait is counted. Nullopt while the first connection is in progress and is
   // limited by --timeout instead.
   std::optional<BootClock::time_point> waits_since_;
-  BootClock::time_point timeout_at_;  // the end of --timeout for the first session
-  absl::Status connect_error_;        // OK unless a failed open is being repeated
+  absl::Status connect_error_;  // OK unless a failed open is being repeated
   std::chrono::milliseconds retry_pause_{0};
   std::chrono::milliseconds confirm_within_{0};  // zero unless a lease asks for a confirmation
-  bool has_connect_timed_out_ = false;
   bool is_request_pending_ = false;
   int cancelled_by_ = 0;  // a signal
   bool is_giving_up_ = false;

@@ -5,7 +5,6 @@
 #define LOCKD_TOOLS_LOCKCTL_LOCK_HOLD_H_
 
 #include <chrono>
-#include <string>
 
 #include <lockd/boot_clock.h>
 #include <lockd/distributed_lock.h>
@@ -27,7 +26,6 @@ struct Hold {
   Session session;                   // Empty if the cluster was not reached.
   DistributedLock lock;              // Empty if the lock was not granted.
   BootClock::time_point granted_at;  // when the grant arrived
-  std::string nonce;                 // the secret of the session
   std::chrono::milliseconds linger{0};
 };
 

@@ -6,8 +6,8 @@
 // Threads that are not owners see the first owner's hold. It is kept until the last owner unlocks.
 //
 // Threading: any (locked).
-#ifndef LOCKD_CLIENT_API_LOCK_OWNERS_H_
-#define LOCKD_CLIENT_API_LOCK_OWNERS_H_
+#ifndef LOCKD_CLIENT_MUTEX_LOCK_OWNERS_H_
+#define LOCKD_CLIENT_MUTEX_LOCK_OWNERS_H_
 
 #include <cstdint>
 #include <list>
@@ -18,8 +18,8 @@
 #include <vector>
 
 #include <lockd/distributed_lock.h>
-#include "client/api/lock_deadline.h"
-#include "client/api/session_source.h"
+#include "client/mutex/lock_deadline.h"
+#include "client/mutex/mutex_sessions.h"
 #include "client/net/forks.h"
 #include "protocol/base/mutex.h"
 
@@ -27,7 +27,7 @@ namespace lockd::internal {
 
 class LockOwners {
  public:
-  LockOwners(std::shared_ptr<SessionSource> sessions, std::vector<Claim> claims)
+  LockOwners(MutexSessions sessions, std::vector<Claim> claims)
       : sessions_(std::move(sessions)), claims_(std::move(claims)) {}
   // For the destructor of the mutex. During exit(), keeps the object for the other threads.
   static void Retire(const std::shared_ptr<LockOwners>& owners);
@@ -73,7 +73,7 @@ class LockOwners {
   bool HasOwnerEnded() { return threads_[owners_.front().thread].lifetime.expired(); }
   const DistributedLock& VisibleHold();
 
-  const std::shared_ptr<SessionSource> sessions_;
+  const MutexSessions sessions_;
   const std::vector<Claim> claims_;
   const DistributedLock no_hold_{};
   const client::ProcessMark process_;  // a forked child must not take mutex_
@@ -93,4 +93,4 @@ class LockOwners {
 
 }  // namespace lockd::internal
 
-#endif  // LOCKD_CLIENT_API_LOCK_OWNERS_H_
+#endif  // LOCKD_CLIENT_MUTEX_LOCK_OWNERS_H_

@@ -1,4 +1,4 @@
-#include "client/api/mutex_errors.h"
+#include "client/mutex/mutex_errors.h"
 
 #include <array>
 #include <chrono>

@@ -8,15 +8,14 @@
 #include <vector>
 
 #include "client/api/blocking_call.h"
-#include "client/api/lock_deadline.h"
-#include "client/api/lock_slot.h"
-#include "client/api/locking_thread.h"
-#include "client/api/mutex_errors.h"
 #include "client/api/process_exit.h"
-#include "client/api/session_source.h"
 #include "client/driver/validity.h"
-#include "client/driver/warnings.h"
+#include "client/mutex/lock_deadline.h"
+#include "client/mutex/locking_thread.h"
+#include "client/mutex/mutex_errors.h"
+#include "client/mutex/mutex_sessions.h"
 #include "client/net/environment.h"
+#include "client/net/warnings.h"
 #include "protocol/base/check.h"
 #include "protocol/base/mutex.h"
 #include "protocol/base/system.h"
@@ -38,6 +37,40 @@ int64_t QuickNowNs() {
 
 namespace internal {
 
+// The current hold of a CachedLock. One thread can call held() or token() while another replaces it.
+//
+// Threading: any (locked), except for get().
+class LockSlot {
+ public:
+  [[nodiscard]] bool held() const {
+    if (is_inherited()) return false;
+    const MutexLock guard(&mutex_);
+    return lock_.held();
+  }
+  [[nodiscard]] FencingToken token() const {
+    if (is_inherited()) return lock_.token();
+    const MutexLock guard(&mutex_);
+    return lock_.token();
+  }
+  // The caller must ensure that no thread calls Exchange while it uses the result.
+  [[nodiscard]] const DistributedLock& get() const { return lock_; }
+
+  // Stores `next` and returns the previous lock, which is released when the caller drops it.
+  DistributedLock Exchange(DistributedLock next) {
+    const MutexLock guard(&mutex_);
+    return std::exchange(lock_, std::move(next));
+  }
+
+  // Returns true in a forked child. The child must not take a mutex of the parent, because a thread
+  // that does not exist in the child may have held it at the time of the fork.
+  [[nodiscard]] bool is_inherited() const { return process_.IsInherited(); }
+
+ private:
+  const client::ProcessMark process_;
+  mutable Mutex mutex_;
+  DistributedLock lock_;
+};
+
 // The state of a CachedLock: the cached hold, and the section in progress, if any. Only the thread
 // that has set kTaken may use or change the hold. Usually that is a thread of the program. If
 // another client requests the lock between sections, it is the callback thread.
@@ -45,7 +78,7 @@ namespace internal {
 // Threading: any.
 class CachedHold {
  public:
-  CachedHold(std::shared_ptr<SessionSource> sessions, std::string name)
+  CachedHold(MutexSessions sessions, std::string name)
       : sessions_(std::move(sessions)), name_(std::move(name)) {}
   ~CachedHold() {
     LOCKD_CHECK(owner_.load(std::memory_order_relaxed) == 0, "the CachedLock for ",
@@ -77,12 +110,12 @@ class CachedHold {
     if (owner_.load(std::memory_order_relaxed) == thread.id()) return AlreadyOwned();
     return thread.Lock(this, deadline, [&] {
       if (!Take(deadline.AtMost(kLongWait))) {
-        if (!deadline.has_passed() && owner_ != 0 && !sessions_->is_quiet()) WarnOfLongWait(name_);
+        if (!deadline.has_passed() && owner_ != 0) sessions_.warnings().WarnOfLongWait(name_);
         if (deadline.has_passed() || !Take(deadline)) return ResultOf(deadline.missed_status());
       }
       if (!std::exchange(was_used_, true)) WatchForExit();
       AcquireResult result = MakeUsable(deadline);
-      if (deadline.has_limit()) sessions_->LogAttempt({Claim{name_}}, result);
+      if (deadline.has_limit()) sessions_.LogAttempt({Claim{name_}}, result);
       if (result.granted()) {
         SetOwner(thread.id());
       } else {
@@ -183,7 +216,7 @@ class CachedHold {
       if (!slot_.get().held()) {
         GiveBack();
         AcquireResult acquired =
-            sessions_->Acquire(LockRequest::For(name_, {.wants_notice = true}), deadline, &cluster);
+            sessions_.Acquire(LockRequest::For(name_, {.wants_notice = true}), deadline, &cluster);
         if (!acquired.granted()) return acquired;
         slot_.Exchange(std::move(acquired.lock));
         SetOwner(0);
@@ -215,10 +248,10 @@ class CachedHold {
   void GiveBack() {
     on_wanted_.reset();  // waits for the callback, unless called from it
     fresh_until_ns_ = 0;
-    ReleaseAndSend(slot_.Exchange({}));
+    slot_.Exchange({});
   }
 
-  const std::shared_ptr<SessionSource> sessions_;
+  const MutexSessions sessions_;
   const std::string name_;
 
   std::atomic<uint32_t> word_{kLook};
@@ -238,17 +271,17 @@ class CachedHold {
 
 using internal::CachedHold;
 using internal::LockDeadline;
-using internal::SessionSource;
+using internal::MutexSessions;
 
 CachedLock::CachedLock(BlockingClient& client, std::string name)
-    : hold_(std::make_shared<CachedHold>(SessionSource::Of(client), std::move(name))) {}
+    : hold_(std::make_shared<CachedHold>(MutexSessions(client), std::move(name))) {}
 
 CachedLock::CachedLock(BlockingClient& client, std::string name, SessionOptions options)
-    : hold_(std::make_shared<CachedHold>(SessionSource::Of(client, std::move(options)),
+    : hold_(std::make_shared<CachedHold>(MutexSessions(client, std::move(options)),
                                          std::move(name))) {}
 
 CachedLock::CachedLock(BlockingSession session, std::string name)
-    : hold_(std::make_shared<CachedHold>(SessionSource::Of(std::move(session)), std::move(name))) {}
+    : hold_(std::make_shared<CachedHold>(MutexSessions(std::move(session)), std::move(name))) {}
 
 CachedLock::~CachedLock() {
   const bool is_inherited = hold_->slot().is_inherited();

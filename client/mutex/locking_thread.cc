@@ -1,4 +1,4 @@
-#include "client/api/locking_thread.h"
+#include "client/mutex/locking_thread.h"
 
 #include <algorithm>
 #include <atomic>

@@ -1,8 +1,8 @@
 // Reports the failures of the mutex types: by an exception from lock(), and by LastLockError().
 //
 // Threading: any.
-#ifndef LOCKD_CLIENT_API_MUTEX_ERRORS_H_
-#define LOCKD_CLIENT_API_MUTEX_ERRORS_H_
+#ifndef LOCKD_CLIENT_MUTEX_MUTEX_ERRORS_H_
+#define LOCKD_CLIENT_MUTEX_MUTEX_ERRORS_H_
 
 #include <stop_token>
 
@@ -22,4 +22,4 @@ bool GrantedOrThrow(const AcquireResult& result, const std::stop_token& stop);
 
 }  // namespace lockd::internal
 
-#endif  // LOCKD_CLIENT_API_MUTEX_ERRORS_H_
+#endif  // LOCKD_CLIENT_MUTEX_MUTEX_ERRORS_H_

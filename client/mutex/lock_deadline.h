@@ -3,8 +3,8 @@
 // BootClock, and so the simulated time of a FakeCluster.
 //
 // Threading: pure value.
-#ifndef LOCKD_CLIENT_API_LOCK_DEADLINE_H_
-#define LOCKD_CLIENT_API_LOCK_DEADLINE_H_
+#ifndef LOCKD_CLIENT_MUTEX_LOCK_DEADLINE_H_
+#define LOCKD_CLIENT_MUTEX_LOCK_DEADLINE_H_
 
 #include <chrono>
 #include <stop_token>
@@ -21,9 +21,6 @@ class LockDeadline {
   // A negative wait counts as kTry. A wait of a year or more has no limit.
   explicit LockDeadline(std::chrono::milliseconds wait, std::stop_token stop = {});
 
-  // Returns a deadline that is 0.5 s later, to leave time for the cluster's reply. The result has
-  // no limit if this deadline has none, or is a try, which the operation timeout limits instead.
-  [[nodiscard]] LockDeadline WithTimeForReply() const;
   // Returns this deadline, or the one after `wait` if that is earlier.
   [[nodiscard]] LockDeadline AtMost(std::chrono::milliseconds wait) const {
     return left() <= wait ? *this : LockDeadline(wait, stop_);
@@ -56,4 +53,4 @@ class LockDeadline {
 
 }  // namespace lockd::internal
 
-#endif  // LOCKD_CLIENT_API_LOCK_DEADLINE_H_
+#endif  // LOCKD_CLIENT_MUTEX_LOCK_DEADLINE_H_

@@ -1,4 +1,4 @@
-#include "client/api/lock_deadline.h"
+#include "client/mutex/lock_deadline.h"
 
 #include <algorithm>
 #include <utility>
@@ -20,12 +20,6 @@ LockDeadline::LockDeadline(milliseconds wait, std::stop_token stop)
                                                : kNoLimit),
       is_try_(wait <= kTry),
       stop_(std::move(stop)) {}
-
-LockDeadline LockDeadline::WithTimeForReply() const {
-  LockDeadline later = *this;
-  later.until_ = is_try_ || !has_limit() ? kNoLimit : until_ + milliseconds(500);
-  return later;
-}
 
 // A timed call gets at least 1 ms. Zero would mean a try, which may wait for its reply for the
 // whole operation timeout.

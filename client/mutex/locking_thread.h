@@ -7,8 +7,8 @@
 // holds nothing during the pause, and other uses of try_lock() are not delayed.
 //
 // Threading: each thread uses its own instance.
-#ifndef LOCKD_CLIENT_API_LOCKING_THREAD_H_
-#define LOCKD_CLIENT_API_LOCKING_THREAD_H_
+#ifndef LOCKD_CLIENT_MUTEX_LOCKING_THREAD_H_
+#define LOCKD_CLIENT_MUTEX_LOCKING_THREAD_H_
 
 #include <chrono>
 #include <cstdint>
@@ -17,7 +17,7 @@
 
 #include <lockd/distributed_lock.h>
 #include "absl/functional/function_ref.h"
-#include "client/api/lock_deadline.h"
+#include "client/mutex/lock_deadline.h"
 
 namespace lockd::internal {
 
@@ -57,4 +57,4 @@ class LockingThread {
 
 }  // namespace lockd::internal
 
-#endif  // LOCKD_CLIENT_API_LOCKING_THREAD_H_
+#endif  // LOCKD_CLIENT_MUTEX_LOCKING_THREAD_H_

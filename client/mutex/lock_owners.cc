@@ -1,14 +1,14 @@
-#include "client/api/lock_owners.h"
+#include "client/mutex/lock_owners.h"
 
 #include <algorithm>
 #include <atomic>
 
 #include "absl/strings/str_cat.h"
 #include "client/api/blocking_call.h"
-#include "client/api/locking_thread.h"
-#include "client/api/mutex_errors.h"
 #include "client/api/process_exit.h"
-#include "client/driver/warnings.h"
+#include "client/mutex/locking_thread.h"
+#include "client/mutex/mutex_errors.h"
+#include "client/net/warnings.h"
 #include "protocol/base/check.h"
 #include "protocol/base/text.h"
 
@@ -61,7 +61,7 @@ AcquireResult LockOwners::Lock(const LockDeadline& deadline, LockMode mode) {
   if (process_.IsInherited()) return ResultOf(AcquireStatus::kSessionLost, kClientEnded);
   AcquireResult result =
       LockingThread::Current().Lock(this, deadline, [&] { return Acquire(deadline, mode); });
-  if (deadline.has_limit()) sessions_->LogAttempt(claims_, result);
+  if (deadline.has_limit()) sessions_.LogAttempt(claims_, result);
   const MarkedLock guard(&mutex_);
   // The message of a deadlock asks for an unlock(), so that must work.
   if (!result.granted() && result.status != AcquireStatus::kDeadlock)
@@ -89,8 +89,7 @@ AcquireResult LockOwners::Acquire(const LockDeadline& deadline, LockMode mode) {
     if (first_hold_.held()) {
       has_several_users_ |= !is_owner;
       if (!deadline.has_limit() && stuck_ == first_hold_.token()) stuck = stuck_;
-    } else if (!sessions_->reopens() && owners_.size() == 1 &&
-               owners_.front().thread != kHandedOn) {
+    } else if (!sessions_.reopens() && owners_.size() == 1 && owners_.front().thread != kHandedOn) {
       // With a session of the program, `if (!mutex.held()) mutex.lock();` replaces a lost hold.
       lost = first_hold_.token();
       const bool is_same_task =
@@ -114,13 +113,13 @@ AcquireResult LockOwners::Acquire(const LockDeadline& deadline, LockMode mode) {
   LockRequest request{.claims = claims_};
   if (mode != LockMode::kExclusive) request.claims.front().mode = mode;
   for (ClusterId cluster;;) {
-    AcquireResult result = sessions_->Acquire(request, deadline, &cluster);
+    AcquireResult result = sessions_.Acquire(request, deadline, &cluster);
     if (!result.granted()) return result;
     owner.hold = std::move(result.lock);
     if (Admit(&owner, is_shared, replaced, deadline.AtMost(kLongWait))) return result;
     if (owner.hold->held() && !deadline.has_passed()) {
       if (remains(lost)) return ResultOf(AcquireStatus::kDeadlock, kOwnerRemains);
-      if (!sessions_->is_quiet()) WarnOfLongWait(owner.hold->name());
+      sessions_.warnings().WarnOfLongWait(owner.hold->name());
       if (Admit(&owner, is_shared, replaced, deadline)) return result;
     }
     if (deadline.has_passed()) return ResultOf(deadline.missed_status());
@@ -157,6 +156,7 @@ bool LockOwners::Admit(Owner* owner, bool is_shared, FencingToken replaced,
 void LockOwners::Unlock() {
   if (process_.IsInherited()) return;
   LockingThread::Current().OnUnlock();
+  // These release their holds after the mutex is unlocked.
   DistributedLock own;
   DistributedLock first;
   {
@@ -175,8 +175,6 @@ void LockOwners::Unlock() {
     if (owners_.empty()) first = std::move(first_hold_);
     unlocked_.NotifyAll();
   }
-  ReleaseAndSend(std::move(own));
-  ReleaseAndSend(std::move(first));
 }
 
 bool LockOwners::MayUnlockForOwner() {
@@ -185,9 +183,10 @@ bool LockOwners::MayUnlockForOwner() {
   if (is_stale && !has_several_users_) stuck_ = first_hold_.token();
   if (owners_.empty()) return false;
   if (is_stale || Caller().failed_at >= owners_.front().attempt) {
-    PrintWarning(absl::StrCat("ignored an unlock() of ", QuoteForLog(first_hold_.name()),
-                              " by a thread that does not own it; unlock only after locking, or "
-                              "let the owner call hand_on()"));
+    sessions_.warnings().Warn(
+        absl::StrCat("ignored an unlock() of ", QuoteForLog(first_hold_.name()),
+                     " by a thread that does not own it; unlock only after locking, or "
+                     "let the owner call hand_on()"));
     return false;
   }
   LOCKD_CHECK(owners_.size() == 1,

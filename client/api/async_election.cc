@@ -1,0 +1,117 @@
+#include <lockd/async_election.h>
+
+#include <boost/asio/append.hpp>
+#include <boost/asio/as_tuple.hpp>
+#include <boost/asio/bind_cancellation_slot.hpp>
+#include <boost/asio/bind_executor.hpp>
+#include <boost/asio/co_spawn.hpp>
+#include <boost/asio/deferred.hpp>
+#include <boost/asio/experimental/parallel_group.hpp>
+#include <boost/asio/post.hpp>
+#include <boost/asio/strand.hpp>
+#include <boost/asio/this_coro.hpp>
+#include <boost/asio/use_awaitable.hpp>
+#include <exception>
+#include <memory>
+#include <tuple>
+#include <utility>
+
+#include "client/api/campaign.h"
+#include "client/net/boot_timer.h"
+
+namespace lockd {
+namespace {
+
+namespace asio = boost::asio;
+
+asio::awaitable<internal::WaitResult> AwaitElection(Client& client, const std::string& name,
+                                                    const ElectionOptions& options) {
+  const auto start = [&](std::shared_ptr<internal::ClientShared> shared,
+                         asio::cancellation_slot slot,
+                         internal::Completion<internal::WaitResult> done) {
+    internal::WaitTerms terms = internal::CampaignTerms();
+    terms.confirms_revocation_at_release = true;
+    internal::StartWait(
+        std::make_shared<internal::SessionSource>(std::move(shared), options.session),
+        {.claims = {{name}}, .value = options.value}, std::move(terms), slot, std::move(done));
+  };
+  return client.Initiate<internal::WaitResult>(start, asio::use_awaitable);
+}
+
+asio::awaitable<void> RunTask(const LeaderTask& task, const DistributedLock& lead) {
+  if (lead.held()) co_await task(lead);
+}
+
+// Runs the task until it ends, and cancels it at a loss. Returns its exception.
+asio::awaitable<std::exception_ptr> RunTerm(const LeaderTask& task, const DistributedLock& lead) {
+  const asio::any_io_executor executor = co_await asio::this_coro::executor;
+  auto group = asio::experimental::make_parallel_group(
+      asio::co_spawn(executor, RunTask(task, lead), asio::deferred),
+      lead.WaitForLoss(asio::bind_executor(executor, asio::deferred)));
+  const auto ended =
+      co_await group.async_wait(asio::experimental::wait_for_one(), asio::use_awaitable);
+  co_return std::get<std::exception_ptr>(ended);
+}
+
+asio::awaitable<absl::Status> RunCampaigns(Client& client, const std::string& name,
+                                           const ElectionOptions& options, const LeaderTask& task) {
+  co_await asio::this_coro::throw_if_cancelled(false);
+  const asio::cancellation_state state = co_await asio::this_coro::cancellation_state;
+  const auto is_cancelled = [&state] { return state.cancelled() != asio::cancellation_type::none; };
+  client::BootTimer pause(co_await asio::this_coro::executor);
+  while (!is_cancelled()) {
+    const internal::WaitResult campaign = co_await AwaitElection(client, name, options);
+    if (campaign.is_final) co_return internal::FinalError(campaign);
+    const DistributedLock& lead = campaign.acquired.lock;
+    std::exception_ptr error;
+    if (lead.held() && !is_cancelled()) error = co_await RunTerm(task, lead);
+    const bool has_resigned = lead.held();
+    // If the close fails, the session expires after its TTL.
+    if (campaign.session) std::ignore = co_await campaign.session.Close(asio::use_awaitable);
+    if (is_cancelled()) break;
+    if (has_resigned && error) std::rethrow_exception(error);
+    if (has_resigned) break;
+    if (options.on_retry) {
+      options.on_retry(campaign.acquired.granted() ? internal::LeadershipLost()
+                                                   : campaign.ToStatus());
+    }
+    if (is_cancelled()) break;
+    pause.expires_after(client::Saturated(options.retry_pause));
+    co_await pause.async_wait(asio::as_tuple(asio::use_awaitable));
+  }
+  co_return absl::OkStatus();
+}
+
+// Asio's cancellation is not thread-safe, so the loss must reach the task on its own strand. This
+// forwards the caller's cancellation by itself, because the signal of co_spawn may be gone by the
+// time that it reaches the strand.
+asio::awaitable<absl::Status> RunOnStrand(const asio::any_io_executor& executor,
+                                          asio::awaitable<absl::Status> coroutine) {
+  const auto start = [](auto handler, const auto& strand, asio::awaitable<absl::Status> run) {
+    const auto cancel = std::make_shared<asio::cancellation_signal>();
+    if (auto slot = asio::get_associated_cancellation_slot(handler); slot.is_connected()) {
+      slot.assign([strand, cancel](asio::cancellation_type type) {
+        asio::post(strand, [cancel, type] { cancel->emit(type); });
+      });
+    }
+    auto on_end = [cancel, done = std::move(handler)](std::exception_ptr error,
+                                                      absl::Status status) mutable {
+      asio::post(asio::append(std::move(done), std::move(error), std::move(status)));
+    };
+    asio::co_spawn(strand, std::move(run),
+                   asio::bind_cancellation_slot(cancel->slot(), std::move(on_end)));
+  };
+  return asio::async_initiate<const asio::use_awaitable_t<>&,
+                              void(std::exception_ptr, absl::Status)>(
+      start, asio::use_awaitable, asio::make_strand(executor), std::move(coroutine));
+}
+
+}  // namespace
+
+asio::awaitable<absl::Status> RunElection(Client& client, std::string name, ElectionOptions options,
+                                          LeaderTask task) {
+  const asio::any_io_executor executor = co_await asio::this_coro::executor;
+  co_return co_await RunOnStrand(executor, RunCampaigns(client, name, options, task));
+}
+
+}  // namespace lockd

@@ -1,0 +1,30 @@
+// What the blocking and the asynchronous election share.
+//
+// Threading: pure value.
+#ifndef LOCKD_CLIENT_API_CAMPAIGN_H_
+#define LOCKD_CLIENT_API_CAMPAIGN_H_
+
+#include "absl/status/status.h"
+#include "client/calls/lock_wait.h"
+
+namespace lockd::internal {
+
+// A campaign ends at its first setback, so that the election can report it and pause.
+inline WaitTerms CampaignTerms() {
+  return {.on_setback = [](const absl::Status&) { return false; }};
+}
+
+inline absl::Status LeadershipLost() {
+  return absl::AbortedError("the leadership was lost");
+}
+
+// Returns the result of an election that can never succeed.
+inline absl::Status FinalError(const WaitResult& campaign) {
+  absl::Status why = campaign.ToStatus();
+  const bool looks_transient = absl::IsUnavailable(why) || absl::IsAborted(why);
+  return looks_transient ? absl::FailedPreconditionError(why.message()) : why;
+}
+
+}  // namespace lockd::internal
+
+#endif  // LOCKD_CLIENT_API_CAMPAIGN_H_

@@ -1,0 +1,43 @@
+// RunElection is the election of leader_election.h for coroutines.
+//
+//   asio::awaitable<void> Lead(const lockd::DistributedLock& lead) {
+//     while (lead.held()) co_await Compact(lead.token());
+//   }
+//
+//   const lockd::ElectionOptions options{.value = "10.0.0.1:5432"};
+//   absl::Status ended = co_await lockd::RunElection(client, "db/primary", options, Lead);
+//
+// It waits until this process is elected, and then runs `task`. If the leadership is lost, it
+// cancels the task, waits for its end, and campaigns again. An exception of that task is ignored.
+//
+// If the task ends while it still leads, the election resigns, and returns OK or rethrows the
+// task's exception. A cancellation of the election cancels the task and resigns too. Other results
+// are those of LeaderElection::Run.
+//
+// With g++ 12, store the options in a variable before the co_await, as above (session.h).
+//
+// Threading: the task and ElectionOptions::on_retry run on a strand of the caller's executor. The
+// client must outlive the election.
+#ifndef LOCKD_CLIENT_INCLUDE_LOCKD_ASYNC_ELECTION_H_
+#define LOCKD_CLIENT_INCLUDE_LOCKD_ASYNC_ELECTION_H_
+
+#include <boost/asio/awaitable.hpp>
+#include <functional>
+#include <string>
+
+#include "absl/status/status.h"
+
+#include <lockd/client.h>
+#include <lockd/distributed_lock.h>
+#include <lockd/leader_election.h>
+
+namespace lockd {
+
+using LeaderTask = std::function<boost::asio::awaitable<void>(const DistributedLock& lead)>;
+
+boost::asio::awaitable<absl::Status> RunElection(Client& client, std::string name,
+                                                 ElectionOptions options, LeaderTask task);
+
+}  // namespace lockd
+
+#endif  // LOCKD_CLIENT_INCLUDE_LOCKD_ASYNC_ELECTION_H_

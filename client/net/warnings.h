@@ -1,0 +1,46 @@
+// Warnings passes a client's warnings to ClientOptions::on_warning, or else prints them on stderr.
+//
+// Threading: any.
+#ifndef LOCKD_CLIENT_NET_WARNINGS_H_
+#define LOCKD_CLIENT_NET_WARNINGS_H_
+
+#include <chrono>
+#include <functional>
+#include <string>
+
+#include <lockd/completion.h>
+#include <lockd/options.h>
+#include "absl/strings/string_view.h"
+
+namespace lockd::internal {
+
+// How long a call waits for a hold of its own client before it warns or reports a deadlock.
+inline constexpr std::chrono::milliseconds kLongWait{10'000};
+
+// Prints one line. Drops it if stderr is full or closed, because keep-alives must not wait for it.
+void PrintWarning(absl::string_view text);
+
+class Warnings {
+ public:
+  Warnings() = default;
+  // `context` says where `on_warning` runs. This object does not keep it alive.
+  Warnings(const ClientOptions& options, const CompletionContext& context)
+      : is_quiet_(options.quiet),
+        on_warning_(options.on_warning),
+        context_{.io = {}, .background = context.background, .handlers = context.handlers} {}
+
+  void Warn(const std::string& text) const;
+  void WarnUnlessQuiet(const std::string& text) const {
+    if (!is_quiet_) Warn(text);
+  }
+  void WarnOfLongWait(absl::string_view name) const;
+
+ private:
+  bool is_quiet_ = false;
+  std::function<void(const std::string&)> on_warning_;
+  CompletionContext context_;
+};
+
+}  // namespace lockd::internal
+
+#endif  // LOCKD_CLIENT_NET_WARNINGS_H_
