@@ -27,7 +27,7 @@ lockd_library(lockd_client
 
 # lockd::client, for the programs of others: all of the client in one library, static or shared as
 # BUILD_SHARED_LIBS says. Our own programs link the parts above.
-set(parts lockd_base lockd_proto lockd_protocol lockd_asio lockd_dial lockd_tls lockd_records lockd_session_fsm lockd_client)
+set(parts lockd_base lockd_client_proto lockd_protocol lockd_asio lockd_dial lockd_tls lockd_records lockd_session_fsm lockd_client)
 set(objects ${parts})
 list(TRANSFORM objects REPLACE "(.+)" "$<TARGET_OBJECTS:\\1>")
 add_library(lockd_client_library ${objects})

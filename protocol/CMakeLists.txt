@@ -6,25 +6,47 @@ lockd_library(lockd_base
 # How all programs end.
 lockd_library(lockd_output SOURCES base/output.cc)
 
-# Generated code has its own target, without our warnings. Protocol Buffers registers a file under the path that it is
-# compiled with: "protocol/lock.proto", since a program that uses our client may well have a lock.proto itself.
-foreach(proto lock.proto raft.proto ticket.proto)
-  cmake_path(GET proto STEM name)
-  set(generated ${PROJECT_BINARY_DIR}/protocol/${name}.pb.cc ${PROJECT_BINARY_DIR}/protocol/${name}.pb.h)
+# Generates the code of a file, and adds it to `proto_sources`. Protocol Buffers knows a file by its path from `root`:
+# "protocol/lock.proto", since a program that tests with our node may well have a lock.proto itself.
+macro(lockd_generate_messages root name)
+  set(generated ${PROJECT_BINARY_DIR}/${name}.pb.cc ${PROJECT_BINARY_DIR}/${name}.pb.h)
   add_custom_command(OUTPUT ${generated} VERBATIM
-    COMMAND protobuf::protoc --cpp_out=${PROJECT_BINARY_DIR} -I${PROJECT_SOURCE_DIR} protocol/${proto}
-    DEPENDS ${proto} WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
+    COMMAND protobuf::protoc --cpp_out=${PROJECT_BINARY_DIR} -I${root} ${name}.proto
+    DEPENDS ${root}/${name}.proto WORKING_DIRECTORY ${root})
   list(APPEND proto_sources ${generated})
-endforeach()
+endmacro()
+
+# The node's messages. Generated code has its own targets, without our warnings.
+lockd_generate_messages(${PROJECT_SOURCE_DIR} protocol/lock)
+lockd_generate_messages(${PROJECT_SOURCE_DIR} protocol/raft)
 add_library(lockd_proto STATIC ${proto_sources})
-target_link_libraries(lockd_proto PRIVATE lockd_options PUBLIC protobuf::libprotobuf)
+set(node_sources ${proto_sources})
+
+# The client's copy, which client_messages.h explains.
+set(proto_sources)
+foreach(name lock ticket)
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${name}.proto)
+  file(READ ${name}.proto text)
+  string(REPLACE "package lockd.pb;" "package lockd.client.pb;" text "${text}")
+  string(REPLACE "optimize_for = SPEED;" "optimize_for = LITE_RUNTIME;" text "${text}")
+  string(REPLACE "import \"protocol/" "import \"protocol/lite/" text "${text}")
+  file(CONFIGURE OUTPUT lite/${name}.proto CONTENT "@text@" @ONLY)
+  lockd_generate_messages(${PROJECT_BINARY_DIR} protocol/lite/${name})
+endforeach()
+add_library(lockd_client_proto STATIC ${proto_sources})
+
+add_custom_target(lockd_messages DEPENDS ${node_sources} ${proto_sources})
+foreach(library lockd_proto lockd_client_proto)
+  add_dependencies(${library} lockd_messages)
+  target_link_libraries(${library} PRIVATE lockd_options PUBLIC protobuf::libprotobuf)
+endforeach()
 
 lockd_library(lockd_protocol
-  SOURCES metrics.cc opcode.cc frame.cc frame_decoder.cc policy_wire.cc lease.cc ticket_text.cc
-  DEPS lockd_base lockd_proto absl::status absl::statusor)
+  SOURCES opcode.cc frame.cc frame_decoder.cc lease.cc ticket_text.cc
+  DEPS lockd_base lockd_client_proto absl::status absl::statusor)
 
 # Converts replies to the records that reads return.
-lockd_library(lockd_records SOURCES view/from_wire.cc view/record_wire.cc DEPS lockd_protocol)
+lockd_library(lockd_records SOURCES view/record_wire.cc DEPS lockd_protocol)
 
 if(LOCKD_BUILD_PROGRAMS)
   # The records as JSON, for lockctl and the HTTP port.

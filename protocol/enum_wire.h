@@ -1,44 +1,44 @@
-// Converts lock modes and end reasons to and from their values in lock.proto.
+// Converts lock modes and end reasons to and from their values in the client's messages.
 //
-// A newer peer may send a value that this build does not know. The parsers return nullopt for it,
-// and the caller decides: a server refuses the request, and a client substitutes a safe value.
+// A newer node may send a value that this build does not know. It gets a safe substitute.
 //
 // Threading: pure value.
 #ifndef LOCKD_PROTOCOL_ENUM_WIRE_H_
 #define LOCKD_PROTOCOL_ENUM_WIRE_H_
 
 #include <cstdint>
-#include <optional>
 
 #include "protocol/base/hold_end.h"
 #include "protocol/base/lock_mode.h"
-#include "protocol/lock.pb.h"
+#include "protocol/client_messages.h"
 
 namespace lockd {
 
-[[nodiscard]] constexpr pb::LockMode WireOf(LockMode mode) {
-  return static_cast<pb::LockMode>(EncodeLockMode(mode));
+[[nodiscard]] constexpr client::pb::LockMode WireOf(LockMode mode) {
+  return static_cast<client::pb::LockMode>(EncodeLockMode(mode));
 }
 
-[[nodiscard]] constexpr pb::HoldEnd WireOf(HoldEnd end) {
-  return static_cast<pb::HoldEnd>(end);
+[[nodiscard]] constexpr client::pb::HoldEnd WireOf(HoldEnd end) {
+  return static_cast<client::pb::HoldEnd>(end);
 }
 
-static_assert(WireOf(kLockModes.front().mode) == pb::LOCK_MODE_EXCLUSIVE &&
-                  WireOf(kLockModes.back().mode) == pb::LockMode_MAX,
+static_assert(WireOf(kLockModes.front().mode) == client::pb::LOCK_MODE_EXCLUSIVE &&
+                  WireOf(kLockModes.back().mode) == client::pb::LockMode_MAX,
               "kLockModes and LockMode in lock.proto must list the same modes");
-static_assert(WireOf(kHoldEnds.front().end) == pb::HoldEnd_MIN &&
-                  WireOf(kHoldEnds.back().end) == pb::HoldEnd_MAX,
+static_assert(WireOf(kHoldEnds.front().end) == client::pb::HoldEnd_MIN &&
+                  WireOf(kHoldEnds.back().end) == client::pb::HoldEnd_MAX,
               "kHoldEnds and HoldEnd in lock.proto must list the same reasons");
 
-[[nodiscard]] constexpr std::optional<LockMode> ParseWire(pb::LockMode wire) {
-  if (wire < pb::LOCK_MODE_EXCLUSIVE || wire > pb::LockMode_MAX) return std::nullopt;
-  return DecodeLockMode(static_cast<uint8_t>(wire));
+// An unknown mode becomes kExclusive, so that the client assumes no sharing.
+[[nodiscard]] constexpr LockMode FromWire(client::pb::LockMode wire) {
+  const bool is_known = wire >= client::pb::LOCK_MODE_EXCLUSIVE && wire <= client::pb::LockMode_MAX;
+  return is_known ? DecodeLockMode(static_cast<uint8_t>(wire)) : LockMode::kExclusive;
 }
 
-[[nodiscard]] constexpr std::optional<HoldEnd> ParseWire(pb::HoldEnd wire) {
-  if (wire < pb::HoldEnd_MIN || wire > pb::HoldEnd_MAX) return std::nullopt;
-  return static_cast<HoldEnd>(wire);
+// An unknown reason becomes kUnknown, so that the client does not assume a clean release.
+[[nodiscard]] constexpr HoldEnd FromWire(client::pb::HoldEnd wire) {
+  const bool is_known = wire >= client::pb::HoldEnd_MIN && wire <= client::pb::HoldEnd_MAX;
+  return is_known ? static_cast<HoldEnd>(wire) : HoldEnd::kUnknown;
 }
 
 }  // namespace lockd

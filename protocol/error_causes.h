@@ -5,19 +5,19 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/match.h"
-#include "protocol/lock.pb.h"
+#include "protocol/client_messages.h"
 
 namespace lockd {
 
-[[nodiscard]] inline bool IsUnknownToken(const pb::Error& denial) {
-  return denial.cause() == pb::ERROR_CAUSE_UNKNOWN_TOKEN ||
+[[nodiscard]] inline bool IsUnknownToken(const client::pb::Error& denial) {
+  return denial.cause() == client::pb::ERROR_CAUSE_UNKNOWN_TOKEN ||
          absl::StartsWith(denial.message(),
                           "permission denied: a client with an unknown token may not");
 }
 
-[[nodiscard]] inline bool IsUnknownOpcode(const pb::Reason& reason) {
-  return reason.cause() == pb::ERROR_CAUSE_UNKNOWN_OPCODE ||
-         (reason.code() == pb::ERROR_CODE_PROTOCOL &&
+[[nodiscard]] inline bool IsUnknownOpcode(const client::pb::Reason& reason) {
+  return reason.cause() == client::pb::ERROR_CAUSE_UNKNOWN_OPCODE ||
+         (reason.code() == client::pb::ERROR_CODE_PROTOCOL &&
           absl::StartsWith(reason.message(), "opcode "));
 }
 

@@ -23,7 +23,7 @@ bool HasValidTimes(const LeaseHandle& lease) {
          lease.max_hold_ms >= 0 && lease.max_hold_ms <= kDurationMsMax;
 }
 
-int64_t HeldMs(const LeaseHandle& lease, const pb::Stamp& stamp) {
+int64_t HeldMs(const LeaseHandle& lease, const client::pb::Stamp& stamp) {
   return std::max(stamp.cluster_time_ms(), lease.granted_time_ms) - lease.granted_time_ms;
 }
 
@@ -58,7 +58,7 @@ std::optional<LeaseHandle> ParseHandle(absl::string_view text) {
   return lease;
 }
 
-std::optional<LeaseHandle> ParseLease(absl::string_view text, pb::SessionTicket* ticket) {
+std::optional<LeaseHandle> ParseLease(absl::string_view text, client::pb::SessionTicket* ticket) {
   text = absl::StripAsciiWhitespace(text);
   if (!absl::ConsumePrefix(&text, kLeasePrefix)) return ParseHandle(text);
   if (!ReadTicketText(text, ticket) || ticket->holds_size() != 1 || ticket->grace_ms() != 0) {
@@ -74,23 +74,23 @@ std::optional<LeaseHandle> ParseLease(absl::string_view text, pb::SessionTicket*
   return lease;
 }
 
-pb::AttachSessionRequest AttachRequestFor(const LeaseHandle& lease) {
-  pb::AttachSessionRequest request;
+client::pb::AttachSessionRequest AttachRequestFor(const LeaseHandle& lease) {
+  client::pb::AttachSessionRequest request;
   request.set_session_id(lease.session_id);
   request.set_nonce(lease.nonce);
   return request;
 }
 
-pb::CloseSessionRequest CloseRequestFor(const LeaseHandle& lease) {
-  pb::CloseSessionRequest request;
+client::pb::CloseSessionRequest CloseRequestFor(const LeaseHandle& lease) {
+  client::pb::CloseSessionRequest request;
   request.set_session_id(lease.session_id);
   return request;
 }
 
 // The acknowledgement discards the stored grant in the same step, so that a retry of the acquire
 // cannot report it.
-pb::ReconcileRequest GiveBackRequestFor(const LeaseHandle& lease) {
-  pb::ReconcileRequest request;
+client::pb::ReconcileRequest GiveBackRequestFor(const LeaseHandle& lease) {
+  client::pb::ReconcileRequest request;
   request.mutable_mutation()->set_session_id(lease.session_id);
   request.mutable_mutation()->set_sequence(lease.last_sequence + 1);
   request.mutable_mutation()->set_acknowledged_through(lease.last_sequence);
@@ -98,7 +98,7 @@ pb::ReconcileRequest GiveBackRequestFor(const LeaseHandle& lease) {
   return request;
 }
 
-LeaseState StateOfLease(const LeaseHandle& lease, const pb::AttachSessionReply& attached) {
+LeaseState StateOfLease(const LeaseHandle& lease, const client::pb::AttachSessionReply& attached) {
   if (!attached.marks().revoked_acquire_ids().empty()) return LeaseState::kRevoked;
   if (LeaseValidMs(lease, attached.stamp()) > 0) return LeaseState::kHeld;
   return HeldMs(lease, attached.stamp()) < ServerDurationMs(lease.max_hold_ms) ? LeaseState::kEnding
@@ -107,7 +107,7 @@ LeaseState StateOfLease(const LeaseHandle& lease, const pb::AttachSessionReply& 
 
 // When the caller sent its request, cluster time was at most the stamp. The cluster's margin for the
 // whole hold covers the drift during the rest of it.
-int64_t LeaseValidMs(const LeaseHandle& lease, const pb::Stamp& stamp) {
+int64_t LeaseValidMs(const LeaseHandle& lease, const client::pb::Stamp& stamp) {
   if (lease.max_hold_ms == 0) return lease.ttl_ms;
   return std::clamp<int64_t>(lease.max_hold_ms - HeldMs(lease, stamp), 0, lease.ttl_ms);
 }

@@ -16,8 +16,7 @@
 #include <string>
 
 #include "absl/strings/string_view.h"
-#include "protocol/lock.pb.h"
-#include "protocol/ticket.pb.h"
+#include "protocol/client_messages.h"
 
 namespace lockd {
 
@@ -46,13 +45,13 @@ struct LeaseHandle {
 [[nodiscard]] std::optional<LeaseHandle> ParseHandle(absl::string_view text);
 // Accepts both forms, with white space around them. Sets `ticket` only if the text has one.
 [[nodiscard]] std::optional<LeaseHandle> ParseLease(absl::string_view text,
-                                                    pb::SessionTicket* ticket);
+                                                    client::pb::SessionTicket* ticket);
 
-[[nodiscard]] pb::AttachSessionRequest AttachRequestFor(const LeaseHandle& lease);
-[[nodiscard]] pb::CloseSessionRequest CloseRequestFor(const LeaseHandle& lease);
+[[nodiscard]] client::pb::AttachSessionRequest AttachRequestFor(const LeaseHandle& lease);
+[[nodiscard]] client::pb::CloseSessionRequest CloseRequestFor(const LeaseHandle& lease);
 // Returns the request that cancels the acquire, or releases its hold as unused. Unlike after a
 // close, `at_least` does not apply, and the next holder learns how the previous one ended.
-[[nodiscard]] pb::ReconcileRequest GiveBackRequestFor(const LeaseHandle& lease);
+[[nodiscard]] client::pb::ReconcileRequest GiveBackRequestFor(const LeaseHandle& lease);
 
 // The state of the hold of a lease whose session lives.
 enum class LeaseState : uint8_t {
@@ -65,10 +64,10 @@ enum class LeaseState : uint8_t {
 };
 
 [[nodiscard]] LeaseState StateOfLease(const LeaseHandle& lease,
-                                      const pb::AttachSessionReply& attached);
+                                      const client::pb::AttachSessionReply& attached);
 // Returns how long the caller may rely on the lease, counted from when it sent the renewal whose
 // reply has `stamp`. Returns 0 after the maximum hold.
-[[nodiscard]] int64_t LeaseValidMs(const LeaseHandle& lease, const pb::Stamp& stamp);
+[[nodiscard]] int64_t LeaseValidMs(const LeaseHandle& lease, const client::pb::Stamp& stamp);
 
 }  // namespace lockd
 

@@ -13,16 +13,13 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <iterator>
+#include <optional>
+#include <string>
 
 #include "absl/strings/string_view.h"
 
 namespace lockd {
-
-namespace pb {
-class StatusReply;
-}
 
 enum class MetricKind : uint8_t {
   kGauge,    // goes up and down
@@ -145,10 +142,75 @@ class MetricValues {
   std::array<uint64_t, kMetricCount> values_{};
 };
 
-void FillMetrics(const MetricValues& values, pb::StatusReply* status);
+// Some metrics are older than the table: they have a field of their own in a StatusReply, where
+// released clients look for them.
+template <typename Status>
+struct MetricField {
+  MetricId id;
+  uint64_t (Status::*get)() const;
+  void (Status::*set)(uint64_t);
+};
+template <typename Status>
+inline constexpr MetricField<Status> kMetricFields[] = {
+    {"commit_index", &Status::commit_index, &Status::set_commit_index},
+    {"snapshot_index", &Status::snapshot_index, &Status::set_snapshot_index},
+    {"sessions", &Status::sessions, &Status::set_sessions},
+    {"locks", &Status::locks, &Status::set_locks},
+    {"waiters", &Status::waiters, &Status::set_waiters},
+    {"rss_bytes", &Status::rss_bytes, &Status::set_rss_bytes},
+    {"disk_free_bytes", &Status::disk_free_bytes, &Status::set_disk_free_bytes},
+    {"longest_turn_cpu_us", &Status::longest_turn_cpu_us, &Status::set_longest_turn_cpu_us},
+    {"longest_turn_wall_us", &Status::longest_turn_wall_us, &Status::set_longest_turn_wall_us},
+    {"process_cpu_us", &Status::process_cpu_us, &Status::set_process_cpu_us},
+    {"first_index", &Status::first_index, &Status::set_first_index},
+    {"last_index", &Status::last_index, &Status::set_last_index},
+    {"snapshots_taken", &Status::snapshots_taken, &Status::set_snapshots_taken},
+    {"snapshots_received", &Status::snapshots_received, &Status::set_snapshots_received},
+    {"digest_alarms", &Status::digest_alarms, &Status::set_digest_alarms},
+};
+
+// Returns the field of the metric in this row, or null if it has none.
+template <typename Status>
+[[nodiscard]] const MetricField<Status>* FindMetricField(size_t row) {
+  for (const MetricField<Status>& field : kMetricFields<Status>) {
+    if (field.id.row() == row) return &field;
+  }
+  return nullptr;
+}
+
+// Returns the value of the metric in this row if the stamp has it.
+[[nodiscard]] std::optional<uint64_t> MetricInStamp(const auto& stamp, size_t row) {
+  if (row == MetricId("term").row()) return stamp.term();
+  if (row == MetricId("applied_index").row()) return stamp.applied_index();
+  if (row != MetricId("cluster_time_ms").row()) return std::nullopt;
+  return static_cast<uint64_t>(stamp.cluster_time_ms());
+}
+
+template <typename Status>
+void FillMetrics(const MetricValues& values, Status* status) {
+  for (size_t row = 0; row < kMetricCount; ++row) {
+    if (const auto* const field = FindMetricField<Status>(row)) {
+      (status->*field->set)(values.all()[row]);
+    } else if (!MetricInStamp(status->stamp(), row)) {
+      auto& reading = *status->add_metrics();
+      reading.set_name(std::string(kMetrics[row].name));
+      reading.set_value(values.all()[row]);
+    }
+  }
+}
+
 // Calls `take(name, value)` for each metric in the reply, those without a row here too.
-void ReadMetrics(const pb::StatusReply& status,
-                 const std::function<void(absl::string_view, uint64_t)>& take);
+template <typename Status>
+void ReadMetrics(const Status& status, const auto& take) {
+  for (size_t row = 0; row < kMetricCount; ++row) {
+    if (const auto* const field = FindMetricField<Status>(row)) {
+      take(kMetrics[row].name, (status.*field->get)());
+    } else if (const std::optional<uint64_t> value = MetricInStamp(status.stamp(), row)) {
+      take(kMetrics[row].name, *value);
+    }
+  }
+  for (const auto& reading : status.metrics()) take(reading.name(), reading.value());
+}
 
 }  // namespace lockd
 

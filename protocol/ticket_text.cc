@@ -19,7 +19,7 @@ constexpr absl::string_view kTicketPrefix = "lockd1.";
 using AcquireIds = google::protobuf::RepeatedField<uint64_t>;
 
 // A ticket is untrusted input, so its fields are validated even if the checksum matches.
-bool IsSane(const pb::SessionTicket& ticket) {
+bool IsSane(const client::pb::SessionTicket& ticket) {
   const auto is_id = [](uint64_t value) { return value != 0 && value <= kIdMax; };
   const auto was_used = [&](uint64_t acquire) {
     return acquire != 0 && acquire <= ticket.sequence();
@@ -27,8 +27,8 @@ bool IsSane(const pb::SessionTicket& ticket) {
   const auto were_used = [&](const AcquireIds& acquires) {
     return std::all_of(acquires.begin(), acquires.end(), was_used);
   };
-  const bool has_sane_holds =
-      std::all_of(ticket.holds().begin(), ticket.holds().end(), [&](const pb::TicketHold& hold) {
+  const bool has_sane_holds = std::all_of(
+      ticket.holds().begin(), ticket.holds().end(), [&](const client::pb::TicketHold& hold) {
         return was_used(hold.request().mutation().sequence()) && is_id(hold.grant().token());
       });
   return has_sane_holds && were_used(ticket.released_acquire_ids()) &&
@@ -40,7 +40,7 @@ bool IsSane(const pb::SessionTicket& ticket) {
 
 }  // namespace
 
-std::string TicketText(const pb::SessionTicket& ticket) {
+std::string TicketText(const client::pb::SessionTicket& ticket) {
   const std::string content = ticket.SerializeAsString();
   std::string bytes;
   AppendLittle(bytes, Crc32c(content));
@@ -48,7 +48,7 @@ std::string TicketText(const pb::SessionTicket& ticket) {
   return absl::StrCat(kTicketPrefix, absl::WebSafeBase64Escape(bytes));
 }
 
-bool ReadTicketText(absl::string_view text, pb::SessionTicket* ticket) {
+bool ReadTicketText(absl::string_view text, client::pb::SessionTicket* ticket) {
   std::string bytes;
   if (!absl::StartsWith(text, kTicketPrefix) ||
       !absl::WebSafeBase64Unescape(text.substr(kTicketPrefix.size()), &bytes)) {

@@ -1,6 +1,6 @@
 // Encodes and decodes session tickets. The text form is:
 //
-//   lockd1.<checksum and pb::SessionTicket, in URL-safe base64>
+//   lockd1.<checksum and client::pb::SessionTicket, in URL-safe base64>
 //
 // Threading: pure value.
 #ifndef LOCKD_PROTOCOL_TICKET_TEXT_H_
@@ -9,13 +9,13 @@
 #include <string>
 
 #include "absl/strings/string_view.h"
-#include "protocol/ticket.pb.h"
+#include "protocol/client_messages.h"
 
 namespace lockd {
 
-[[nodiscard]] std::string TicketText(const pb::SessionTicket& ticket);
+[[nodiscard]] std::string TicketText(const client::pb::SessionTicket& ticket);
 // Returns false if `text` is not a ticket, or is damaged.
-[[nodiscard]] bool ReadTicketText(absl::string_view text, pb::SessionTicket* ticket);
+[[nodiscard]] bool ReadTicketText(absl::string_view text, client::pb::SessionTicket* ticket);
 
 }  // namespace lockd
 

@@ -19,8 +19,8 @@
 #include "protocol/base/check.h"
 #include "protocol/base/system.h"
 #include "protocol/base/text.h"
+#include "protocol/client_messages.h"
 #include "protocol/limits.h"
-#include "protocol/ticket.pb.h"
 #include "protocol/ticket_text.h"
 
 namespace lockd {
@@ -253,7 +253,7 @@ void internal::StartResume(std::shared_ptr<ClientShared> shared, std::string tic
   OnLoop(std::move(shared), std::move(done),
          [text = std::move(ticket), cancellation](const std::shared_ptr<ClientShared>& on_loop,
                                                   Done resume_done) {
-           pb::SessionTicket read;
+           client::pb::SessionTicket read;
            if (!ReadTicketText(text, &read)) {
              resume_done(absl::InvalidArgumentError("the session ticket is invalid or truncated"));
              return;

@@ -7,7 +7,7 @@
 
 #include "client/calls/call.h"
 #include "protocol/base/system.h"
-#include "protocol/lock.pb.h"
+#include "protocol/client_messages.h"
 
 namespace lockd::internal {
 namespace {

@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "client/net/boot_timer.h"
-#include "protocol/lock.pb.h"
+#include "protocol/client_messages.h"
 
 namespace lockd::internal {
 

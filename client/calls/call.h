@@ -39,7 +39,7 @@
 #include "client/driver/session_registry.h"
 #include "client/net/loop.h"
 
-namespace lockd::pb {
+namespace lockd::client::pb {
 class Stamp;
 }
 
@@ -125,7 +125,7 @@ void OnLoop(std::shared_ptr<ClientShared> shared, Completion<Result> done, Start
 // cluster. Otherwise records the stamp in `shared` and returns true. If `options.stale` is set,
 // returns true and records nothing.
 [[nodiscard]] bool Accept(ClientShared& shared, const client::NodeReader& reader,
-                          const ReadOptions& options, const pb::Stamp& stamp);
+                          const ReadOptions& options, const client::pb::Stamp& stamp);
 
 // Repeats a read until it fails or Accept accepts the reply, so that reads never go back in time.
 template <typename Reply>

@@ -8,16 +8,15 @@
 #include "client/session/operations/ticket.h"
 #include "protocol/base/check.h"
 #include "protocol/base/time.h"
+#include "protocol/client_messages.h"
+#include "protocol/enum_wire.h"
 #include "protocol/lease.h"
-#include "protocol/lock.pb.h"
-#include "protocol/ticket.pb.h"
-#include "protocol/view/from_wire.h"
 #include "protocol/view/record_wire.h"
 
 namespace lockd {
 
 std::optional<LeaseRecord> LeaseOfText(std::string text) {
-  pb::SessionTicket read;
+  client::pb::SessionTicket read;
   const std::optional<LeaseHandle> handle = ParseLease(text, &read);
   if (!handle) return std::nullopt;
   LeaseRecord lease;
@@ -33,7 +32,7 @@ std::optional<LeaseRecord> LeaseOfText(std::string text) {
                     .of = spec.options.of});
   std::sort(claims.begin(), claims.end(),
             [](const Claim& a, const Claim& b) { return a.name < b.name; });
-  const pb::Grant& grant = read.holds(0).grant();
+  const client::pb::Grant& grant = read.holds(0).grant();
   lease.claims = std::move(claims);
   lease.token = FencingToken(grant.token());
   lease.fence_floor = FencingToken(grant.fence_floor());
@@ -70,7 +69,7 @@ class LeaseRequests {
 
   // Renews the session, and updates loss() and valid_until(). NotFound: the session is gone.
   AsyncStatus Attach() {
-    const pb::AttachSessionRequest request = AttachRequestFor(lease_);
+    const client::pb::AttachSessionRequest request = AttachRequestFor(lease_);
     const absl::Status status = co_await reader_.Read(Opcode::kAttachSession, request, &attached_);
     if (absl::IsNotFound(status)) {
       co_return absl::NotFoundError("the lease has expired, or was released or revoked");
@@ -95,12 +94,12 @@ class LeaseRequests {
   // Until it is acknowledged, the outcome of a queued acquire counts as a waiter.
   AsyncStatus AcknowledgeOutcomes() {
     if (attached_.outcomes().empty()) co_return absl::OkStatus();
-    pb::KeepAliveRequest request;
+    client::pb::KeepAliveRequest request;
     request.set_session_id(lease_.session_id);
-    for (const pb::AcquireOutcome& outcome : attached_.outcomes()) {
+    for (const client::pb::AcquireOutcome& outcome : attached_.outcomes()) {
       request.add_acknowledged_acquire_ids(outcome.acquire_id());
     }
-    pb::KeepAliveReply reply;
+    client::pb::KeepAliveReply reply;
     const absl::Status status = co_await reader_.Read(Opcode::kKeepAlive, request, &reply);
     co_return absl::IsAborted(status) ? absl::OkStatus() : status;  // The next renewal repeats it.
   }
@@ -108,13 +107,13 @@ class LeaseRequests {
   // Aborted: the session must be attached again, after a failover or a concurrent call.
   AsyncStatus Close(LeaseUse use) {
     if (use == LeaseUse::kUnused) {
-      const pb::ReconcileRequest give_back = GiveBackRequestFor(lease_);
-      pb::ReconcileReply given;
+      const client::pb::ReconcileRequest give_back = GiveBackRequestFor(lease_);
+      client::pb::ReconcileReply given;
       const absl::Status status = co_await reader_.Read(Opcode::kReconcile, give_back, &given);
       if (!status.ok()) co_return status;
     }
-    const pb::CloseSessionRequest request = CloseRequestFor(lease_);
-    pb::CloseSessionReply reply;
+    const client::pb::CloseSessionRequest request = CloseRequestFor(lease_);
+    client::pb::CloseSessionReply reply;
     const absl::Status status = co_await reader_.Read(Opcode::kCloseSession, request, &reply);
     co_return status;
   }
@@ -122,7 +121,7 @@ class LeaseRequests {
   // An attach with a wrong secret shows whether the session lives. It needs no right, and does not
   // renew the session, which would let a job that restarts in a loop keep its old lease for ever.
   Async<bool> MaySessionLive() {
-    pb::AttachSessionRequest request = AttachRequestFor(lease_);
+    client::pb::AttachSessionRequest request = AttachRequestFor(lease_);
     request.mutable_nonce()->front() ^= 1;
     const absl::Status status = co_await reader_.Read(Opcode::kAttachSession, request, &attached_);
     if (absl::IsNotFound(status)) co_return false;
@@ -133,9 +132,9 @@ class LeaseRequests {
 
   Async<bool> MayHoldLive() {
     if (ticket_.holds().empty()) co_return true;
-    pb::GetLockRequest request;
+    client::pb::GetLockRequest request;
     request.set_name(hold().request().name());
-    pb::GetLockReply reply;
+    client::pb::GetLockReply reply;
     absl::Status status = co_await CheckMayRead(reader_, request.name());
     if (status.ok()) status = co_await reader_.Read(Opcode::kGetLock, request, &reply);
     if (absl::IsPermissionDenied(status)) co_return true;
@@ -149,13 +148,13 @@ class LeaseRequests {
   }
 
  private:
-  [[nodiscard]] const pb::TicketHold& hold() const { return ticket_.holds(0); }
+  [[nodiscard]] const client::pb::TicketHold& hold() const { return ticket_.holds(0); }
 
   ClientShared& shared_;
   client::NodeReader& reader_;
-  pb::SessionTicket ticket_;  // empty for a handle
+  client::pb::SessionTicket ticket_;  // empty for a handle
   LeaseHandle lease_;
-  pb::AttachSessionReply attached_;
+  client::pb::AttachSessionReply attached_;
   BootClock::time_point valid_until_;
 };
 

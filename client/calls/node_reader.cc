@@ -10,9 +10,9 @@
 #include "client/session/replies.h"
 #include "client/session/request_encoder.h"
 #include "protocol/base/text.h"
+#include "protocol/client_messages.h"
 #include "protocol/error_causes.h"
 #include "protocol/frame.h"
-#include "protocol/lock.pb.h"
 
 namespace lockd::client {
 

@@ -11,8 +11,8 @@
 #include "client/calls/call.h"
 #include "client/calls/token_floor_call.h"
 #include "protocol/base/policy_chunks.h"
+#include "protocol/client_messages.h"
 #include "protocol/error_causes.h"
-#include "protocol/lock.pb.h"
 #include "protocol/policy_wire.h"
 #include "protocol/view/record_wire.h"
 

@@ -5,7 +5,7 @@
 
 #include "client/calls/call.h"
 #include "protocol/base/policy.h"
-#include "protocol/lock.pb.h"
+#include "protocol/client_messages.h"
 #include "protocol/view/record_wire.h"
 
 namespace lockd::internal {

@@ -10,7 +10,7 @@
 #include "client/calls/call.h"
 #include "client/calls/lock_pages.h"
 #include "protocol/base/text.h"
-#include "protocol/lock.pb.h"
+#include "protocol/client_messages.h"
 #include "protocol/view/record_wire.h"
 
 namespace lockd::internal {

@@ -11,7 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "client/calls/call.h"
 #include "protocol/base/crc32c.h"
-#include "protocol/lock.pb.h"
+#include "protocol/client_messages.h"
 #include "protocol/view/record_wire.h"
 
 namespace lockd::internal {

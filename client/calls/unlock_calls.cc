@@ -9,7 +9,7 @@
 #include "absl/status/statusor.h"
 #include "client/calls/call.h"
 #include "client/calls/client_shared.h"
-#include "protocol/lock.pb.h"
+#include "protocol/client_messages.h"
 #include "protocol/view/record_wire.h"
 
 namespace lockd::internal {

@@ -9,7 +9,7 @@
 #include "client/net/boot_timer.h"
 #include "protocol/base/check.h"
 #include "protocol/base/text.h"
-#include "protocol/lock.pb.h"
+#include "protocol/client_messages.h"
 
 namespace lockd::internal {
 

@@ -21,7 +21,7 @@
 #include <vector>
 
 #include <lockd/watch.h>
-#include "protocol/lock.pb.h"
+#include "protocol/client_messages.h"
 #include "protocol/view/records.h"
 
 namespace lockd::client {

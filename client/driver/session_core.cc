@@ -4,7 +4,7 @@
 #include <boost/asio/post.hpp>
 #include <utility>
 
-#include "protocol/ticket.pb.h"
+#include "protocol/client_messages.h"
 #include "protocol/ticket_text.h"
 
 namespace lockd::internal {

@@ -59,7 +59,8 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
 
   void Open(OpenCompletion done);
   // Instead of that.
-  void Resume(const pb::SessionTicket& ticket, Completion<absl::StatusOr<ResumedSession>> done);
+  void Resume(const client::pb::SessionTicket& ticket,
+              Completion<absl::StatusOr<ResumedSession>> done);
   // Gives up either, where that is still possible (client.h).
   void CancelOpen();
   [[nodiscard]] std::string DescribeOpen() { return fsm_.DescribeSearch(); }

@@ -12,7 +12,7 @@ void SessionCore::Open(OpenCompletion done) {
   ScheduleFlush();
 }
 
-void SessionCore::Resume(const pb::SessionTicket& ticket,
+void SessionCore::Resume(const client::pb::SessionTicket& ticket,
                          Completion<absl::StatusOr<ResumedSession>> done) {
   resume_done_ = std::move(done);
   fsm_.TakeOver(BootClock::Read(), ticket);

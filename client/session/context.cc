@@ -4,7 +4,7 @@
 
 #include "client/session/replies.h"
 #include "client/session/request_encoder.h"
-#include "protocol/lock.pb.h"
+#include "protocol/client_messages.h"
 
 namespace lockd::client {
 namespace {

@@ -25,7 +25,7 @@
 #include "protocol/base/ids.h"
 #include "protocol/base/time.h"
 
-namespace lockd::pb {
+namespace lockd::client::pb {
 class Stamp;
 }
 

@@ -13,7 +13,7 @@
 #include "client/session/operations/acquire_spec.h"
 #include "client/session/types.h"
 #include "protocol/base/ids.h"
-#include "protocol/lock.pb.h"
+#include "protocol/client_messages.h"
 
 namespace lockd::client {
 

@@ -9,8 +9,7 @@
 #include "protocol/base/check.h"
 #include "protocol/base/reach.h"
 #include "protocol/base/text.h"
-#include "protocol/lock.pb.h"
-#include "protocol/ticket.pb.h"
+#include "protocol/client_messages.h"
 
 namespace lockd::client {
 namespace {

@@ -52,7 +52,7 @@
 #include "protocol/base/time.h"
 #include "protocol/frame.h"
 
-namespace lockd::pb {
+namespace lockd::client::pb {
 class SessionTicket;
 }
 

@@ -9,8 +9,8 @@
 #include "absl/strings/str_cat.h"
 #include "protocol/base/check.h"
 #include "protocol/base/ids.h"
+#include "protocol/enum_wire.h"
 #include "protocol/metrics.h"
-#include "protocol/view/from_wire.h"
 
 namespace lockd {
 namespace {
@@ -20,70 +20,70 @@ absl::Status UnknownValue(absl::string_view what) {
                                           " that this client does not know; upgrade the client"));
 }
 
-absl::StatusOr<TransferStatus> ToStatus(pb::TransferResult result) {
+absl::StatusOr<TransferStatus> ToStatus(client::pb::TransferResult result) {
   switch (result) {
-    case pb::TRANSFER_RESULT_TRANSFERRED:
+    case client::pb::TRANSFER_RESULT_TRANSFERRED:
       return TransferStatus::kTransferred;
-    case pb::TRANSFER_RESULT_NO_SUCH_MEMBER:
+    case client::pb::TRANSFER_RESULT_NO_SUCH_MEMBER:
       return TransferStatus::kNoSuchMember;
-    case pb::TRANSFER_RESULT_NOT_VOTER:
+    case client::pb::TRANSFER_RESULT_NOT_VOTER:
       return TransferStatus::kNotVoter;
-    case pb::TRANSFER_RESULT_NOBODY:
+    case client::pb::TRANSFER_RESULT_NOBODY:
       return TransferStatus::kNobody;
-    case pb::TRANSFER_RESULT_BUSY:
+    case client::pb::TRANSFER_RESULT_BUSY:
       return TransferStatus::kBusy;
-    case pb::TRANSFER_RESULT_TIMED_OUT:
+    case client::pb::TRANSFER_RESULT_TIMED_OUT:
       return TransferStatus::kTimedOut;
-    case pb::TRANSFER_RESULT_ANOTHER_LEADS:
+    case client::pb::TRANSFER_RESULT_ANOTHER_LEADS:
       return TransferStatus::kAnotherLeads;
     default:
       return UnknownValue("result");
   }
 }
 
-absl::StatusOr<ChangeMembersStatus> ToStatus(pb::ChangeMembersResult result) {
+absl::StatusOr<ChangeMembersStatus> ToStatus(client::pb::ChangeMembersResult result) {
   switch (result) {
-    case pb::CHANGE_MEMBERS_RESULT_DONE:
+    case client::pb::CHANGE_MEMBERS_RESULT_DONE:
       return ChangeMembersStatus::kDone;
-    case pb::CHANGE_MEMBERS_RESULT_NO_SUCH_MEMBER:
+    case client::pb::CHANGE_MEMBERS_RESULT_NO_SUCH_MEMBER:
       return ChangeMembersStatus::kNoSuchMember;
-    case pb::CHANGE_MEMBERS_RESULT_LAST_VOTER:
+    case client::pb::CHANGE_MEMBERS_RESULT_LAST_VOTER:
       return ChangeMembersStatus::kLastVoter;
-    case pb::CHANGE_MEMBERS_RESULT_NOT_JOINED:
+    case client::pb::CHANGE_MEMBERS_RESULT_NOT_JOINED:
       return ChangeMembersStatus::kNotJoined;
-    case pb::CHANGE_MEMBERS_RESULT_ID_USED:
+    case client::pb::CHANGE_MEMBERS_RESULT_ID_USED:
       return ChangeMembersStatus::kIdUsed;
-    case pb::CHANGE_MEMBERS_RESULT_ADDRESS_USED:
+    case client::pb::CHANGE_MEMBERS_RESULT_ADDRESS_USED:
       return ChangeMembersStatus::kAddressUsed;
-    case pb::CHANGE_MEMBERS_RESULT_TOO_MANY:
+    case client::pb::CHANGE_MEMBERS_RESULT_TOO_MANY:
       return ChangeMembersStatus::kTooMany;
     default:
       return UnknownValue("result");
   }
 }
 
-absl::StatusOr<MemberRole> ToRole(pb::MemberRole role) {
+absl::StatusOr<MemberRole> ToRole(client::pb::MemberRole role) {
   switch (role) {
     // A server from before there were roles has only voters.
-    case pb::MEMBER_ROLE_UNSPECIFIED:
-    case pb::MEMBER_ROLE_VOTER:
+    case client::pb::MEMBER_ROLE_UNSPECIFIED:
+    case client::pb::MEMBER_ROLE_VOTER:
       return MemberRole::kVoter;
-    case pb::MEMBER_ROLE_LEARNER:
+    case client::pb::MEMBER_ROLE_LEARNER:
       return MemberRole::kLearner;
-    case pb::MEMBER_ROLE_INCOMING:
+    case client::pb::MEMBER_ROLE_INCOMING:
       return MemberRole::kIncoming;
-    case pb::MEMBER_ROLE_OUTGOING:
+    case client::pb::MEMBER_ROLE_OUTGOING:
       return MemberRole::kOutgoing;
     default:
       return UnknownValue("role of a member");
   }
 }
 
-using WireMembers = google::protobuf::RepeatedPtrField<pb::MemberRecord>;
+using WireMembers = google::protobuf::RepeatedPtrField<client::pb::MemberRecord>;
 
 absl::StatusOr<std::vector<MemberRecord>> ToRecords(const WireMembers& members) {
   std::vector<MemberRecord> records;
-  for (const pb::MemberRecord& member : members) {
+  for (const client::pb::MemberRecord& member : members) {
     const absl::StatusOr<MemberRole> role = ToRole(member.role());
     if (!role.ok()) return role.status();
     records.push_back({.node_id = NodeId(member.node_id()),
@@ -95,31 +95,31 @@ absl::StatusOr<std::vector<MemberRecord>> ToRecords(const WireMembers& members) 
   return records;
 }
 
-std::optional<LockEventKind> ToKind(pb::LockEventKind kind) {
+std::optional<LockEventKind> ToKind(client::pb::LockEventKind kind) {
   switch (kind) {
-    case pb::LOCK_EVENT_KIND_QUEUED:
+    case client::pb::LOCK_EVENT_KIND_QUEUED:
       return LockEventKind::kQueued;
-    case pb::LOCK_EVENT_KIND_LEFT:
+    case client::pb::LOCK_EVENT_KIND_LEFT:
       return LockEventKind::kLeft;
-    case pb::LOCK_EVENT_KIND_GRANTED:
+    case client::pb::LOCK_EVENT_KIND_GRANTED:
       return LockEventKind::kGranted;
-    case pb::LOCK_EVENT_KIND_CONVERTED:
+    case client::pb::LOCK_EVENT_KIND_CONVERTED:
       return LockEventKind::kConverted;
-    case pb::LOCK_EVENT_KIND_VALUE:
+    case client::pb::LOCK_EVENT_KIND_VALUE:
       return LockEventKind::kValue;
-    case pb::LOCK_EVENT_KIND_RELEASED:
+    case client::pb::LOCK_EVENT_KIND_RELEASED:
       return LockEventKind::kReleased;
-    case pb::LOCK_EVENT_KIND_ENDED:
+    case client::pb::LOCK_EVENT_KIND_ENDED:
       return LockEventKind::kEnded;
     default:
       return std::nullopt;
   }
 }
 
-std::vector<HoldRecord> HoldersOf(const pb::LockRecord& lock) {
+std::vector<HoldRecord> HoldersOf(const client::pb::LockRecord& lock) {
   std::vector<HoldRecord> holders;
   holders.reserve(static_cast<size_t>(lock.holds_size()) + 1);
-  for (const pb::HoldRecord& hold : lock.holds()) {
+  for (const client::pb::HoldRecord& hold : lock.holds()) {
     holders.push_back({.session_id = SessionId(hold.session_id()),
                        .owner_id = hold.owner_id(),
                        .token = FencingToken(hold.token()),
@@ -133,7 +133,7 @@ std::vector<HoldRecord> HoldersOf(const pb::LockRecord& lock) {
                        .is_revoked = hold.is_revoked(),
                        .of = hold.of()});
   }
-  if (holders.empty() && lock.status() == pb::LOCK_STATUS_HELD) {
+  if (holders.empty() && lock.status() == client::pb::LOCK_STATUS_HELD) {
     // A server that knows no others.
     holders.push_back({.session_id = SessionId(lock.session_id()),
                        .owner_id = lock.owner_id(),
@@ -145,16 +145,16 @@ std::vector<HoldRecord> HoldersOf(const pb::LockRecord& lock) {
   return holders;
 }
 
-pb::MemberAction ToWire(MemberAction action) {
+client::pb::MemberAction ToWire(MemberAction action) {
   switch (action) {
     case MemberAction::kAdd:
-      return pb::MEMBER_ACTION_ADD;
+      return client::pb::MEMBER_ACTION_ADD;
     case MemberAction::kRemove:
-      return pb::MEMBER_ACTION_REMOVE;
+      return client::pb::MEMBER_ACTION_REMOVE;
     case MemberAction::kPromote:
-      return pb::MEMBER_ACTION_PROMOTE;
+      return client::pb::MEMBER_ACTION_PROMOTE;
     case MemberAction::kUpdate:
-      return pb::MEMBER_ACTION_UPDATE;
+      return client::pb::MEMBER_ACTION_UPDATE;
   }
   LOCKD_UNREACHABLE("action ", static_cast<int>(action));
 }
@@ -166,10 +166,11 @@ Age AgeOf(bool is_stale, int64_t age_ms) {
   return {.is_stale = true, .ms = age_ms < 0 ? std::nullopt : std::optional(age_ms)};
 }
 
-LockRecord ToRecord(const pb::LockRecord& lock, const pb::Stamp& stamp, const Age& age) {
+LockRecord ToRecord(const client::pb::LockRecord& lock, const client::pb::Stamp& stamp,
+                    const Age& age) {
   LockRecord record;
   record.lock_id = lock.lock_id();
-  record.held = lock.status() == pb::LOCK_STATUS_HELD;
+  record.held = lock.status() == client::pb::LOCK_STATUS_HELD;
   record.owner_id = lock.owner_id();
   record.timestamp = lock.timestamp();
   record.expiration_time = lock.expiration_time();
@@ -184,10 +185,10 @@ LockRecord ToRecord(const pb::LockRecord& lock, const pb::Stamp& stamp, const Ag
   return record;
 }
 
-LockRecord ToRecord(const pb::GetLockReply& reply, bool is_stale) {
+LockRecord ToRecord(const client::pb::GetLockReply& reply, bool is_stale) {
   LockRecord record = ToRecord(reply.lock(), reply.stamp(), AgeOf(is_stale, reply.age_ms()));
   record.queue.reserve(static_cast<size_t>(reply.queue_size()));
-  for (const pb::WaiterRecord& waiter : reply.queue()) {
+  for (const client::pb::WaiterRecord& waiter : reply.queue()) {
     record.queue.push_back({.session_id = SessionId(waiter.session_id()),
                             .owner_id = waiter.owner_id(),
                             .acquire_id = waiter.acquire_id(),
@@ -198,7 +199,7 @@ LockRecord ToRecord(const pb::GetLockReply& reply, bool is_stale) {
                             .is_convert = waiter.is_convert()});
   }
   record.last_ends.reserve(static_cast<size_t>(reply.last_ends_size()));
-  for (const pb::LockEvent& end : reply.last_ends()) {
+  for (const client::pb::LockEvent& end : reply.last_ends()) {
     record.last_ends.push_back({.index = end.index(),
                                 .session_id = SessionId(end.session_id()),
                                 .owner_id = end.owner_id(),
@@ -211,7 +212,8 @@ LockRecord ToRecord(const pb::GetLockReply& reply, bool is_stale) {
   return record;
 }
 
-SessionRecord ToRecord(const pb::SessionRecord& session, const pb::Stamp& stamp, const Age& age) {
+SessionRecord ToRecord(const client::pb::SessionRecord& session, const client::pb::Stamp& stamp,
+                       const Age& age) {
   SessionRecord record;
   record.session_id = SessionId(session.session_id());
   record.owner_id = session.owner_id();
@@ -223,15 +225,15 @@ SessionRecord ToRecord(const pb::SessionRecord& session, const pb::Stamp& stamp,
   record.epoch = session.epoch();
   record.principal = session.principal();
   record.address = session.address();
-  if (session.transport() != pb::TRANSPORT_UNSPECIFIED) {
-    record.tls = session.transport() == pb::TRANSPORT_TLS;
+  if (session.transport() != client::pb::TRANSPORT_UNSPECIFIED) {
+    record.tls = session.transport() == client::pb::TRANSPORT_TLS;
   }
   record.applied_index = stamp.applied_index();
   record.age = age;
   return record;
 }
 
-absl::StatusOr<NodeStatus> ToRecord(const pb::StatusReply& status) {
+absl::StatusOr<NodeStatus> ToRecord(const client::pb::StatusReply& status) {
   absl::StatusOr<std::vector<MemberRecord>> members = ToRecords(status.members());
   if (!members.ok()) return members.status();
   NodeStatus record;
@@ -266,27 +268,27 @@ absl::StatusOr<NodeStatus> ToRecord(const pb::StatusReply& status) {
     record.metrics.push_back({std::string(name), value});
   });
   for (const std::string& notice : status.notices()) record.notices.push_back(notice);
-  for (const pb::Problem& problem : status.problems()) {
+  for (const client::pb::Problem& problem : status.problems()) {
     record.problems.push_back({problem.code(), problem.message(), problem.is_unusable()});
   }
   record.members = *std::move(members);
   for (size_t i = 0; i < record.members.size(); ++i) {
-    const pb::MemberRecord& wire = status.members(static_cast<int>(i));
+    const client::pb::MemberRecord& wire = status.members(static_cast<int>(i));
     MemberRecord& member = record.members[i];
-    if (wire.liveness() == pb::LIVENESS_UP) member.liveness = Liveness::kUp;
-    if (wire.liveness() == pb::LIVENESS_DOWN) member.liveness = Liveness::kDown;
+    if (wire.liveness() == client::pb::LIVENESS_UP) member.liveness = Liveness::kUp;
+    if (wire.liveness() == client::pb::LIVENESS_DOWN) member.liveness = Liveness::kDown;
     member.liveness_age_ms = wire.liveness_age_ms();
   }
   return record;
 }
 
-absl::StatusOr<TransferRecord> ToRecord(const pb::TransferLeadershipReply& reply) {
+absl::StatusOr<TransferRecord> ToRecord(const client::pb::TransferLeadershipReply& reply) {
   const absl::StatusOr<TransferStatus> result = ToStatus(reply.result());
   if (!result.ok()) return result.status();
   return TransferRecord{*result, NodeId(reply.leader_id())};
 }
 
-absl::StatusOr<ChangeMembersRecord> ToRecord(const pb::ChangeMembersReply& reply) {
+absl::StatusOr<ChangeMembersRecord> ToRecord(const client::pb::ChangeMembersReply& reply) {
   const absl::StatusOr<ChangeMembersStatus> result = ToStatus(reply.result());
   if (!result.ok()) return result.status();
   absl::StatusOr<std::vector<MemberRecord>> members = ToRecords(reply.members());
@@ -297,38 +299,38 @@ absl::StatusOr<ChangeMembersRecord> ToRecord(const pb::ChangeMembersReply& reply
                              .cluster_name = reply.cluster_name()};
 }
 
-absl::StatusOr<UnlockRecord> ToRecord(const pb::UnlockReply& reply) {
+absl::StatusOr<UnlockRecord> ToRecord(const client::pb::UnlockReply& reply) {
   switch (reply.result()) {
-    case pb::UNLOCK_RESULT_NOT_HELD:
+    case client::pb::UNLOCK_RESULT_NOT_HELD:
       return UnlockRecord{.status = UnlockStatus::kNotHeld};
-    case pb::UNLOCK_RESULT_SEVERAL:
+    case client::pb::UNLOCK_RESULT_SEVERAL:
       return UnlockRecord{.status = UnlockStatus::kSeveral};
-    case pb::UNLOCK_RESULT_REVOKED:
+    case client::pb::UNLOCK_RESULT_REVOKED:
       return UnlockRecord{.status = UnlockStatus::kRevoked, .free_in_ms = reply.free_in_ms()};
-    case pb::UNLOCK_RESULT_FREED:
+    case client::pb::UNLOCK_RESULT_FREED:
       return UnlockRecord{.status = UnlockStatus::kFreed};
-    case pb::UNLOCK_RESULT_TOO_MANY:
+    case client::pb::UNLOCK_RESULT_TOO_MANY:
       return UnlockRecord{.status = UnlockStatus::kTooMany};
     default:
       return UnknownValue("result");
   }
 }
 
-absl::StatusOr<EndSessionRecord> ToRecord(const pb::EndSessionReply& reply) {
+absl::StatusOr<EndSessionRecord> ToRecord(const client::pb::EndSessionReply& reply) {
   switch (reply.result()) {
-    case pb::END_SESSION_RESULT_NO_SUCH_SESSION:
+    case client::pb::END_SESSION_RESULT_NO_SUCH_SESSION:
       return EndSessionRecord{.status = EndSessionStatus::kNoSuchSession};
-    case pb::END_SESSION_RESULT_REVOKED:
+    case client::pb::END_SESSION_RESULT_REVOKED:
       return EndSessionRecord{.status = EndSessionStatus::kRevoked,
                               .ends_in_ms = reply.free_in_ms()};
-    case pb::END_SESSION_RESULT_ENDED:
+    case client::pb::END_SESSION_RESULT_ENDED:
       return EndSessionRecord{.status = EndSessionStatus::kEnded};
     default:
       return UnknownValue("result");
   }
 }
 
-std::optional<LockEvent> ToRecord(const pb::LockEvent& event) {
+std::optional<LockEvent> ToRecord(const client::pb::LockEvent& event) {
   const std::optional<LockEventKind> kind = ToKind(event.kind());
   if (!kind.has_value()) return std::nullopt;
   return LockEvent{.index = event.index(),
@@ -348,12 +350,13 @@ std::optional<LockEvent> ToRecord(const pb::LockEvent& event) {
 std::vector<Setting> ToRecords(const WireSettings& settings) {
   std::vector<Setting> records;
   records.reserve(static_cast<size_t>(settings.size()));
-  for (const pb::Setting& setting : settings) records.push_back({setting.name(), setting.value()});
+  for (const client::pb::Setting& setting : settings)
+    records.push_back({setting.name(), setting.value()});
   return records;
 }
 
-SnapshotRecord ToRecord(const pb::TakeSnapshotReply& reply) {
-  const pb::SnapshotDescription& snapshot = reply.snapshot();
+SnapshotRecord ToRecord(const client::pb::TakeSnapshotReply& reply) {
+  const client::pb::SnapshotDescription& snapshot = reply.snapshot();
   return {.index = snapshot.index(),
           .term = snapshot.term(),
           .cluster_time_ms = snapshot.cluster_time_ms(),
@@ -367,21 +370,21 @@ SnapshotRecord ToRecord(const pb::TakeSnapshotReply& reply) {
           .cluster_name = reply.cluster_name()};
 }
 
-absl::Status ToStatus(const pb::ReadSnapshotReply& reply) {
+absl::Status ToStatus(const client::pb::ReadSnapshotReply& reply) {
   switch (reply.result()) {
-    case pb::READ_SNAPSHOT_RESULT_READ:
+    case client::pb::READ_SNAPSHOT_RESULT_READ:
       return absl::OkStatus();
-    case pb::READ_SNAPSHOT_RESULT_NO_SUCH:
+    case client::pb::READ_SNAPSHOT_RESULT_NO_SUCH:
       return absl::NotFoundError("the node has taken newer snapshots and dropped this one");
-    case pb::READ_SNAPSHOT_RESULT_UNREADABLE:
+    case client::pb::READ_SNAPSHOT_RESULT_UNREADABLE:
       return absl::DataLossError("the node cannot read its snapshot; see its log for the reason");
     default:
       return UnknownValue("result of reading a snapshot");
   }
 }
 
-pb::ReadSnapshotRequest ToWire(const SnapshotRecord& snapshot, uint64_t offset) {
-  pb::ReadSnapshotRequest request;
+client::pb::ReadSnapshotRequest ToWire(const SnapshotRecord& snapshot, uint64_t offset) {
+  client::pb::ReadSnapshotRequest request;
   request.set_index(snapshot.index);
   request.set_term(snapshot.term);
   request.set_checksum(snapshot.checksum);
@@ -389,18 +392,18 @@ pb::ReadSnapshotRequest ToWire(const SnapshotRecord& snapshot, uint64_t offset) 
   return request;
 }
 
-pb::ChangeSettingsRequest ToWire(const std::vector<Setting>& changes) {
-  pb::ChangeSettingsRequest request;
+client::pb::ChangeSettingsRequest ToWire(const std::vector<Setting>& changes) {
+  client::pb::ChangeSettingsRequest request;
   for (const Setting& change : changes) {
-    pb::Setting* const setting = request.add_settings();
+    client::pb::Setting* const setting = request.add_settings();
     setting->set_name(change.name);
     setting->set_value(change.value);
   }
   return request;
 }
 
-pb::ChangeMembersRequest ToWire(const MemberChange& change) {
-  pb::ChangeMembersRequest request;
+client::pb::ChangeMembersRequest ToWire(const MemberChange& change) {
+  client::pb::ChangeMembersRequest request;
   request.set_action(ToWire(change.action));
   request.set_node_id(change.node_id.value());
   request.set_peer_address(change.peer_address);

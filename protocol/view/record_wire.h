@@ -15,7 +15,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "protocol/lock.pb.h"
+#include "protocol/client_messages.h"
 #include "protocol/view/records.h"
 
 namespace lockd {
@@ -23,29 +23,32 @@ namespace lockd {
 // Of a reply to a read that was `is_stale` or not.
 [[nodiscard]] Age AgeOf(bool is_stale, int64_t age_ms);
 
-[[nodiscard]] LockRecord ToRecord(const pb::LockRecord& lock, const pb::Stamp& stamp,
-                                  const Age& age);
+[[nodiscard]] LockRecord ToRecord(const client::pb::LockRecord& lock,
+                                  const client::pb::Stamp& stamp, const Age& age);
 // With those that wait, and the last ends.
-[[nodiscard]] LockRecord ToRecord(const pb::GetLockReply& reply, bool is_stale);
-[[nodiscard]] SessionRecord ToRecord(const pb::SessionRecord& session, const pb::Stamp& stamp,
-                                     const Age& age);
-[[nodiscard]] absl::StatusOr<NodeStatus> ToRecord(const pb::StatusReply& status);
-[[nodiscard]] absl::StatusOr<TransferRecord> ToRecord(const pb::TransferLeadershipReply& reply);
-[[nodiscard]] absl::StatusOr<ChangeMembersRecord> ToRecord(const pb::ChangeMembersReply& reply);
-[[nodiscard]] absl::StatusOr<UnlockRecord> ToRecord(const pb::UnlockReply& reply);
-[[nodiscard]] absl::StatusOr<EndSessionRecord> ToRecord(const pb::EndSessionReply& reply);
+[[nodiscard]] LockRecord ToRecord(const client::pb::GetLockReply& reply, bool is_stale);
+[[nodiscard]] SessionRecord ToRecord(const client::pb::SessionRecord& session,
+                                     const client::pb::Stamp& stamp, const Age& age);
+[[nodiscard]] absl::StatusOr<NodeStatus> ToRecord(const client::pb::StatusReply& status);
+[[nodiscard]] absl::StatusOr<TransferRecord> ToRecord(
+    const client::pb::TransferLeadershipReply& reply);
+[[nodiscard]] absl::StatusOr<ChangeMembersRecord> ToRecord(
+    const client::pb::ChangeMembersReply& reply);
+[[nodiscard]] absl::StatusOr<UnlockRecord> ToRecord(const client::pb::UnlockReply& reply);
+[[nodiscard]] absl::StatusOr<EndSessionRecord> ToRecord(const client::pb::EndSessionReply& reply);
 // Nullopt: an event of a kind that came later.
-[[nodiscard]] std::optional<LockEvent> ToRecord(const pb::LockEvent& event);
-using WireSettings = google::protobuf::RepeatedPtrField<pb::Setting>;
+[[nodiscard]] std::optional<LockEvent> ToRecord(const client::pb::LockEvent& event);
+using WireSettings = google::protobuf::RepeatedPtrField<client::pb::Setting>;
 [[nodiscard]] std::vector<Setting> ToRecords(const WireSettings& settings);
-[[nodiscard]] SnapshotRecord ToRecord(const pb::TakeSnapshotReply& reply);
+[[nodiscard]] SnapshotRecord ToRecord(const client::pb::TakeSnapshotReply& reply);
 // Whether it has what was asked for. NotFound: the node has that snapshot no more. DataLoss: it
 // cannot read it.
-[[nodiscard]] absl::Status ToStatus(const pb::ReadSnapshotReply& reply);
+[[nodiscard]] absl::Status ToStatus(const client::pb::ReadSnapshotReply& reply);
 
-[[nodiscard]] pb::ChangeMembersRequest ToWire(const MemberChange& change);
-[[nodiscard]] pb::ChangeSettingsRequest ToWire(const std::vector<Setting>& changes);
-[[nodiscard]] pb::ReadSnapshotRequest ToWire(const SnapshotRecord& snapshot, uint64_t offset);
+[[nodiscard]] client::pb::ChangeMembersRequest ToWire(const MemberChange& change);
+[[nodiscard]] client::pb::ChangeSettingsRequest ToWire(const std::vector<Setting>& changes);
+[[nodiscard]] client::pb::ReadSnapshotRequest ToWire(const SnapshotRecord& snapshot,
+                                                     uint64_t offset);
 
 }  // namespace lockd
 

@@ -21,7 +21,7 @@ constexpr int64_t kFirstKeepAliveMs = 1'000;
 constexpr int64_t kKeepAliveGridNs = 20 * kNanosPerMilli;
 
 http::Response GrantedResponse(const LeaseHandle& lease, const pb::Grant& grant, int64_t valid_ms) {
-  const HoldEnd previous = ParseWire(grant.previous()).value_or(HoldEnd::kUnknown);
+  const HoldEnd previous = FromWire(grant.previous());
   return {
       .status = 201,
       .content_type = http::kJsonText,

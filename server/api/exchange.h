@@ -25,8 +25,8 @@
 #include "protocol/base/ids.h"
 #include "protocol/base/random.h"
 #include "protocol/base/time.h"
+#include "protocol/client_messages.h"
 #include "protocol/frame.h"
-#include "protocol/lock.pb.h"
 #include "server/http/response.h"
 
 namespace lockd::api {

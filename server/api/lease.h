@@ -9,8 +9,8 @@
 #include <string>
 
 #include "absl/strings/string_view.h"
+#include "protocol/client_messages.h"
 #include "protocol/lease.h"
-#include "protocol/lock.pb.h"
 
 namespace lockd::api {
 

@@ -10,7 +10,7 @@
 #include <optional>
 #include <string>
 
-#include "protocol/lock.pb.h"
+#include "protocol/client_messages.h"
 
 namespace lockd::http {
 

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "absl/strings/string_view.h"
-#include "protocol/lock.pb.h"
+#include "protocol/client_messages.h"
 #include "server/http/response.h"
 
 namespace lockd::http {

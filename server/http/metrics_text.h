@@ -10,7 +10,7 @@
 
 #include <string>
 
-#include "protocol/lock.pb.h"
+#include "protocol/client_messages.h"
 #include "protocol/metrics.h"
 #include "server/http/api_metrics.h"
 #include "server/node/diagnostics.h"

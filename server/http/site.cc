@@ -8,7 +8,7 @@
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
 #include "protocol/base/text.h"
-#include "protocol/lock.pb.h"
+#include "protocol/client_messages.h"
 #include "protocol/problems.h"
 #include "protocol/tls/token.h"
 #include "protocol/view/event_json.h"

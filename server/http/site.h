@@ -15,7 +15,7 @@
 #include <utility>
 #include <vector>
 
-#include "protocol/lock.pb.h"
+#include "protocol/client_messages.h"
 #include "server/http/allowed_hosts.h"
 #include "server/http/api_metrics.h"
 #include "server/http/node_querier.h"

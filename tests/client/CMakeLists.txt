@@ -3,7 +3,7 @@ lockd_test(client_test LABEL unit
           session/session_lease_test.cc session/session_link_test.cc session/session_marks_test.cc session/session_convert_test.cc session/session_ticket_test.cc session/session_reconnect_test.cc api/fence_gate_test.cc
           session/acquire_spec_test.cc session/leader_finder_test.cc session/members_test.cc session/session_values_test.cc session/endpoint_errors_test.cc
           net/client_tls_test.cc net/dial_queue_test.cc session/standby_plan_test.cc session/session_distance_test.cc session/session_relay_test.cc
-  DEPS lockd_certificates lockd_client lockd_session_fsm)
+  DEPS lockd_certificates lockd_client lockd_proto lockd_session_fsm)
 
 # The client and real nodes, without sockets and real time: the session machine, and the test kit for users.
 lockd_test(client_cluster_test LABEL scenario EXTRA
@@ -40,7 +40,7 @@ find_package(benchmark QUIET)
 if(benchmark_FOUND)
   lockd_program(cached_lock_bench
     SOURCES api/cached_lock_bench.cc scripted_node.cc
-    DEPS lockd_client benchmark::benchmark)
+    DEPS lockd_client lockd_proto benchmark::benchmark)
 endif()
 
 # What a release promised: each table in compat/ is a test, see compat_test.py. Those files are never edited.

@@ -81,7 +81,7 @@ class Embedding : public ::testing::Test {
   }
   void BuildAndRunAll() const {
     Build();
-    for (const char* program : {"/header_only_asio", "/own_asio", "/with_plugin"}) {
+    for (const char* program : {"/header_only_asio", "/own_asio", "/with_plugin", "/two_plugins"}) {
       RunsAgainstTheNode(build_ + program);
     }
   }

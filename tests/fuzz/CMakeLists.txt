@@ -19,7 +19,7 @@ lockd_fuzzer(fuzz_command_line RUNS 500 SOURCES fuzz_command_line.cc DEPS lockd_
 lockd_fuzzer(fuzz_snapshot_loader RUNS 5000 SOURCES fuzz_snapshot_loader.cc DEPS lockd_state)
 lockd_fuzzer(fuzz_session_fsm RUNS 3000 SOURCES fuzz_session_fsm.cc DEPS lockd_session_fsm)
 lockd_fuzzer(fuzz_tls_codec RUNS 8000 SOURCES fuzz_tls_codec.cc DEPS lockd_tls lockd_certificates)
-lockd_fuzzer(fuzz_policy RUNS 10000 SOURCES fuzz_policy.cc DEPS lockd_policy_file lockd_protocol)
+lockd_fuzzer(fuzz_policy RUNS 10000 SOURCES fuzz_policy.cc DEPS lockd_policy_file lockd_proto)
 lockd_fuzzer(fuzz_http_request RUNS 10000 SOURCES fuzz_http_request.cc DEPS lockd_http)
 lockd_fuzzer(fuzz_api_request RUNS 3000 SOURCES fuzz_api_request.cc DEPS lockd_api)
 lockd_fuzzer(fuzz_api_body RUNS 5000 SOURCES fuzz_api_body.cc DEPS lockd_api)

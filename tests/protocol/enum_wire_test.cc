@@ -1,6 +1,5 @@
 #include "protocol/enum_wire.h"
 
-#include <optional>
 #include <string>
 
 #include "absl/strings/ascii.h"
@@ -16,25 +15,26 @@ std::string AsProtoName(absl::string_view name) {
 
 TEST(EnumWire, EachModeIsSentAsTheProtoValueOfTheSameName) {
   for (const LockModeRow& row : kLockModes) {
-    EXPECT_EQ(pb::LockMode_Name(WireOf(row.mode)), "LOCK_MODE_" + AsProtoName(ToString(row.mode)));
-    EXPECT_EQ(ParseWire(WireOf(row.mode)), row.mode);
+    EXPECT_EQ(client::pb::LockMode_Name(WireOf(row.mode)),
+              "LOCK_MODE_" + AsProtoName(ToString(row.mode)));
+    EXPECT_EQ(FromWire(WireOf(row.mode)), row.mode);
   }
 }
 
 TEST(EnumWire, EachEndReasonIsSentAsTheProtoValueOfTheSameName) {
   for (const HoldEndRow& row : kHoldEnds) {
     const absl::string_view name = row.end == HoldEnd::kReleased ? "unspecified" : row.name;
-    EXPECT_EQ(pb::HoldEnd_Name(WireOf(row.end)), "HOLD_END_" + AsProtoName(name));
-    EXPECT_EQ(ParseWire(WireOf(row.end)), row.end);
+    EXPECT_EQ(client::pb::HoldEnd_Name(WireOf(row.end)), "HOLD_END_" + AsProtoName(name));
+    EXPECT_EQ(FromWire(WireOf(row.end)), row.end);
   }
 }
 
-TEST(EnumWire, RejectsUnknownNumbers) {
-  for (const int number : {-1, 0, pb::LockMode_MAX + 1, 256 + 1}) {
-    EXPECT_EQ(ParseWire(static_cast<pb::LockMode>(number)), std::nullopt) << number;
+TEST(EnumWire, UnknownNumbersGetASafeSubstitute) {
+  for (const int number : {-1, 0, client::pb::LockMode_MAX + 1, 256 + 1}) {
+    EXPECT_EQ(FromWire(static_cast<client::pb::LockMode>(number)), LockMode::kExclusive) << number;
   }
-  for (const int number : {-1, pb::HoldEnd_MAX + 1, 256 + 1}) {
-    EXPECT_EQ(ParseWire(static_cast<pb::HoldEnd>(number)), std::nullopt) << number;
+  for (const int number : {-1, client::pb::HoldEnd_MAX + 1, 256 + 1}) {
+    EXPECT_EQ(FromWire(static_cast<client::pb::HoldEnd>(number)), HoldEnd::kUnknown) << number;
   }
 }
 
@@ -42,7 +42,7 @@ TEST(LockModeEncoding, KeepsEveryByteAndAcceptsOnlyTheProtoValues) {
   for (int number = 0; number < 256; ++number) {
     SCOPED_TRACE(number);
     const LockMode mode = DecodeLockMode(static_cast<uint8_t>(number));
-    const bool is_valid = number != 0 && pb::LockMode_IsValid(number);
+    const bool is_valid = number != 0 && client::pb::LockMode_IsValid(number);
     EXPECT_EQ(EncodeLockMode(mode), number);
     EXPECT_EQ(FindLockMode(mode) != nullptr, is_valid);
     if (is_valid) continue;

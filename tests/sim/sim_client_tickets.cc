@@ -3,7 +3,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "protocol/base/check.h"
-#include "protocol/ticket.pb.h"
+#include "protocol/client_messages.h"
 #include "protocol/ticket_text.h"
 #include "tests/sim/sim_client.h"
 
@@ -21,7 +21,7 @@ bool SimClient::WriteTicket() {
     held[i].is_awaited = true;
     held[i].awaits_inner = false;
   }
-  pb::SessionTicket ticket;
+  client::pb::SessionTicket ticket;
   if (!fsm_->WriteTicket(clock_.Now(), &ticket).empty()) {
     ScheduleTurn();
     return false;
@@ -35,7 +35,7 @@ bool SimClient::WriteTicket() {
 }
 
 void SimClient::TakeOverSession() {
-  pb::SessionTicket ticket;
+  client::pb::SessionTicket ticket;
   LOCKD_CHECK(ReadTicketText(std::exchange(ticket_, {}), &ticket), "a ticket cannot be read");
   Trace(absl::StrCat("goes on with session ", ticket.session_id()));
   client::SessionConfig config = MakeConfig(ticket.ttl_ms(), ticket.grace_ms());

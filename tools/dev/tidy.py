@@ -270,7 +270,8 @@ def include_paths(tree: Tree) -> Findings:
                     yield file.path, number, f"there is no public header <{name}>"
             elif is_quoted and library_of(name, is_quoted) == "ours":
                 generated = name.endswith(".pb.h")
-                source = name[: -len(".pb.h")] + ".proto" if generated else source_of(name, file.path)
+                proto = name.replace("/lite/", "/").replace(".pb.h", ".proto")
+                source = proto if generated else source_of(name, file.path)
                 if source not in tree.files:
                     yield file.path, number, f"{name} is not a path from the repository root"
 

@@ -19,7 +19,7 @@
 #include "absl/strings/string_view.h"
 #include "client/session/types.h"
 
-namespace lockd::pb {
+namespace lockd::client::pb {
 class Reason;
 }
 

@@ -6,7 +6,7 @@
 #include "client/session/replies.h"
 #include "client/session/request_encoder.h"
 #include "protocol/base/check.h"
-#include "protocol/lock.pb.h"
+#include "protocol/client_messages.h"
 #include "protocol/opcode.h"
 
 namespace lockd::client {

@@ -6,8 +6,8 @@
 #include "client/session/request_encoder.h"
 #include "protocol/base/check.h"
 #include "protocol/base/reach.h"
+#include "protocol/client_messages.h"
 #include "protocol/limits.h"
-#include "protocol/ticket.pb.h"
 
 namespace lockd::client {
 namespace {

@@ -35,12 +35,12 @@
 #include "protocol/frame.h"
 #include "protocol/frame_decoder.h"
 
-namespace lockd::pb {
+namespace lockd::client::pb {
 class AttachSessionReply;
 class Error;
 class OpenSessionReply;
 class SessionTicket;
-}  // namespace lockd::pb
+}  // namespace lockd::client::pb
 
 namespace lockd::client {
 

@@ -5,8 +5,8 @@
 #include "client/session/link/link.h"
 #include "client/session/replies.h"
 #include "protocol/base/check.h"
+#include "protocol/client_messages.h"
 #include "protocol/limits.h"
-#include "protocol/lock.pb.h"
 
 namespace lockd::client {
 namespace {

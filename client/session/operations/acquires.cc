@@ -9,8 +9,8 @@
 #include "protocol/base/check.h"
 #include "protocol/base/reach.h"
 #include "protocol/base/text.h"
+#include "protocol/client_messages.h"
 #include "protocol/limits.h"
-#include "protocol/lock.pb.h"
 
 namespace lockd::client {
 namespace {

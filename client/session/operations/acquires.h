@@ -28,13 +28,13 @@
 #include "protocol/base/ids.h"
 #include "protocol/base/time.h"
 
-namespace lockd::pb {
+namespace lockd::client::pb {
 class AcquireOutcome;
 class AcquireReply;
 class CancelReply;
 class Error;
 class Grant;
-}  // namespace lockd::pb
+}  // namespace lockd::client::pb
 
 namespace lockd::client {
 

@@ -6,7 +6,7 @@
 #include <variant>
 #include <vector>
 
-#include "protocol/lock.pb.h"
+#include "protocol/client_messages.h"
 
 namespace lockd::client {
 

@@ -9,11 +9,9 @@
 #include "client/session/operations/ticket.h"
 #include "client/session/request_encoder.h"
 #include "protocol/base/reach.h"
+#include "protocol/client_messages.h"
 #include "protocol/enum_wire.h"
 #include "protocol/limits.h"
-#include "protocol/lock.pb.h"
-#include "protocol/ticket.pb.h"
-#include "protocol/view/from_wire.h"
 
 namespace lockd::client {
 namespace {

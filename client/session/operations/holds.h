@@ -14,10 +14,10 @@
 #include "protocol/base/ids.h"
 #include "protocol/base/time.h"
 
-namespace lockd::pb {
+namespace lockd::client::pb {
 class Grant;
 class SessionTicket;
-}  // namespace lockd::pb
+}  // namespace lockd::client::pb
 
 namespace lockd::client {
 

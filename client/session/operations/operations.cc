@@ -3,7 +3,7 @@
 #include "absl/strings/str_cat.h"
 #include "client/session/replies.h"
 #include "protocol/base/check.h"
-#include "protocol/ticket.pb.h"
+#include "protocol/client_messages.h"
 
 namespace lockd::client {
 

@@ -38,10 +38,10 @@
 #include "client/session/types.h"
 #include "protocol/base/ids.h"
 #include "protocol/base/time.h"
+#include "protocol/client_messages.h"
 #include "protocol/frame.h"
-#include "protocol/lock.pb.h"
 
-namespace lockd::pb {
+namespace lockd::client::pb {
 class SessionTicket;
 }
 

@@ -1,7 +1,7 @@
 #include "client/session/operations/ticket.h"
 
-#include "protocol/lock.pb.h"
-#include "protocol/view/from_wire.h"
+#include "protocol/client_messages.h"
+#include "protocol/enum_wire.h"
 
 namespace lockd::client {
 

@@ -6,9 +6,9 @@
 
 #include "client/session/operations/acquire_spec.h"
 
-namespace lockd::pb {
+namespace lockd::client::pb {
 class AcquireRequest;
-}  // namespace lockd::pb
+}  // namespace lockd::client::pb
 
 namespace lockd::client {
 

@@ -6,7 +6,6 @@
 #include <vector>
 
 #include "protocol/base/check.h"
-#include "protocol/enum_wire.h"
 
 namespace lockd::node {
 namespace {
@@ -32,7 +31,16 @@ void ReadMutation(const pb::Mutation& wire, ConnectionEpoch epoch, state::Mutati
 
 // An unknown number becomes an invalid mode, which validation refuses.
 LockMode ModeOf(pb::LockMode wire) {
-  return ParseWire(wire).value_or(DecodeLockMode(pb::LOCK_MODE_UNSPECIFIED));
+  const bool is_known = wire >= pb::LOCK_MODE_EXCLUSIVE && wire <= pb::LockMode_MAX;
+  return DecodeLockMode(static_cast<uint8_t>(is_known ? wire : pb::LOCK_MODE_UNSPECIFIED));
+}
+
+pb::LockMode WireOf(LockMode mode) {
+  return static_cast<pb::LockMode>(EncodeLockMode(mode));
+}
+
+pb::HoldEnd WireOf(HoldEnd end) {
+  return static_cast<pb::HoldEnd>(end);
 }
 
 pb::AcquireResult WireOf(state::AcquireOutcomeKind kind) {

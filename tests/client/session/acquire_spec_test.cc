@@ -16,6 +16,7 @@
 #include "protocol/frame.h"
 #include "protocol/frame_decoder.h"
 #include "protocol/limits.h"
+#include "protocol/lock.pb.h"
 
 namespace lockd::client {
 namespace {
@@ -72,9 +73,11 @@ TEST(AcquireSpec, OnlyAnExclusiveLockWithNothingElseIsPlain) {
 }
 
 // Returns the value or the first element of a field, or "" if the field is not set.
-std::string TextOfField(const pb::AcquireRequest& wire,
+std::string TextOfField(const pb::AcquireRequest& lite,
                         const google::protobuf::FieldDescriptor* field) {
-  const auto* const reflection = pb::AcquireRequest::GetReflection();
+  lockd::pb::AcquireRequest wire;
+  EXPECT_TRUE(wire.ParseFromString(lite.SerializeAsString()));
+  const auto* const reflection = lockd::pb::AcquireRequest::GetReflection();
   std::string text;
   if (field->is_repeated() ? reflection->FieldSize(wire, field) > 0
                            : reflection->HasField(wire, field)) {
@@ -107,8 +110,8 @@ TEST(AcquireSpec, EveryFieldOfTheRequestIsSentClassifiedAndReadFromATicket) {
   const std::set<std::string> unused_after_grant = {"wait_ms", "value", "waited_for_by",
                                                     "is_inherited", "trace_id"};
 
-  for (int i = 0; i < pb::AcquireRequest::descriptor()->field_count(); ++i) {
-    const auto* const field = pb::AcquireRequest::descriptor()->field(i);
+  for (int i = 0; i < lockd::pb::AcquireRequest::descriptor()->field_count(); ++i) {
+    const auto* const field = lockd::pb::AcquireRequest::descriptor()->field(i);
     const std::string name(field->name());
     if (not_options.contains(name)) continue;
     SCOPED_TRACE(name);
@@ -124,7 +127,7 @@ TEST(AcquireSpec, EveryFieldOfTheRequestIsSentClassifiedAndReadFromATicket) {
     EXPECT_EQ(TextOfField(resumed, field),
               unused_after_grant.contains(name) ? "" : TextOfField(sent, field));
   }
-  EXPECT_EQ(pb::Claim::descriptor()->field_count(), 4)
+  EXPECT_EQ(lockd::pb::Claim::descriptor()->field_count(), 4)
       << "set the new field in the example for `also`";
 }
 

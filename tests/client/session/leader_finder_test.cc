@@ -12,8 +12,8 @@
 #include <utility>
 #include <vector>
 
+#include "protocol/client_messages.h"
 #include "protocol/frame.h"
-#include "protocol/lock.pb.h"
 
 namespace lockd::client {
 namespace {

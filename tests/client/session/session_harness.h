@@ -23,9 +23,9 @@
 #include <vector>
 
 #include "client/session/session_fsm.h"
+#include "protocol/client_messages.h"
 #include "protocol/frame.h"
 #include "protocol/frame_decoder.h"
-#include "protocol/lock.pb.h"
 #include "tests/support/acquire_options.h"
 
 namespace lockd::client {

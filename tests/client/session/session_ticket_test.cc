@@ -5,7 +5,7 @@
 #include <string>
 
 #include "client/session/operations/ticket.h"
-#include "protocol/ticket.pb.h"
+#include "protocol/client_messages.h"
 #include "protocol/ticket_text.h"
 #include "tests/client/session/session_harness.h"
 

@@ -25,11 +25,15 @@ endif()
 add_executable(header_only_asio main.cc)
 target_link_libraries(header_only_asio PRIVATE lockd::client)
 target_include_directories(header_only_asio PRIVATE .)
-# Its own messages; the file has the name of one of lockd's.
+# Its own messages, in files with the paths of lockd's. protocol/lock.proto also has one of its names.
 find_package(Protobuf REQUIRED)
-protobuf_generate_cpp(sources headers lock.proto)
+set(protos lock.proto protocol/lock.proto protocol/ticket.proto)
+list(TRANSFORM protos REPLACE "(.+)proto$" "${PROJECT_BINARY_DIR}/\\1pb.cc" OUTPUT_VARIABLE sources)
+add_custom_command(OUTPUT ${sources} DEPENDS ${protos} WORKING_DIRECTORY ${PROJECT_SOURCE_DIR}
+  COMMAND protobuf::protoc --cpp_out=${PROJECT_BINARY_DIR} ${protos})
 set_source_files_properties(${sources} PROPERTIES COMPILE_OPTIONS -w)
 target_sources(header_only_asio PRIVATE ${sources})
+target_include_directories(header_only_asio PRIVATE ${PROJECT_BINARY_DIR})
 target_link_libraries(header_only_asio PRIVATE protobuf::libprotobuf)
 
 # Asio compiled once, by the program itself.
@@ -46,3 +50,9 @@ target_link_options(plugin PRIVATE -Wl,--no-undefined)
 target_include_directories(plugin PRIVATE .)
 add_executable(with_plugin with_plugin.cc)
 target_link_libraries(with_plugin PRIVATE plugin)
+
+# A host that loads the plugin, and then a copy of it.
+add_executable(two_plugins two_plugins.cc)
+target_compile_definitions(two_plugins PRIVATE PLUGIN="$<TARGET_FILE:plugin>")
+target_link_libraries(two_plugins PRIVATE ${CMAKE_DL_LIBS})
+add_dependencies(two_plugins plugin)

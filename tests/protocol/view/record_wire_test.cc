@@ -8,26 +8,27 @@
 #include <optional>
 #include <set>
 
+#include "protocol/lock.pb.h"
 #include "protocol/metrics.h"
 
 namespace lockd {
 namespace {
 
-pb::ChangeMembersReply DoneReply() {
-  pb::ChangeMembersReply reply;
-  reply.set_result(pb::CHANGE_MEMBERS_RESULT_DONE);
+client::pb::ChangeMembersReply DoneReply() {
+  client::pb::ChangeMembersReply reply;
+  reply.set_result(client::pb::CHANGE_MEMBERS_RESULT_DONE);
   reply.set_node_id(4);
   reply.set_cluster_name("demo");
-  pb::MemberRecord* const voter = reply.add_members();
+  client::pb::MemberRecord* const voter = reply.add_members();
   voter->set_node_id(1);
   voter->set_peer_address("a:1");
   voter->set_client_address("a:2");
   voter->set_incarnation(77);
-  voter->set_role(pb::MEMBER_ROLE_VOTER);
-  pb::MemberRecord* const learner = reply.add_members();
+  voter->set_role(client::pb::MEMBER_ROLE_VOTER);
+  client::pb::MemberRecord* const learner = reply.add_members();
   learner->set_node_id(4);
   learner->set_peer_address("d:1");
-  learner->set_role(pb::MEMBER_ROLE_LEARNER);
+  learner->set_role(client::pb::MEMBER_ROLE_LEARNER);
   return reply;
 }
 
@@ -51,8 +52,8 @@ TEST(RecordWire, EveryResultAndRoleOfTheProtocolHasAValueOfItsOwn) {
   std::set<ChangeMembersStatus> statuses;
   const auto* const results = pb::ChangeMembersResult_descriptor();
   for (int i = 1; i < results->value_count(); ++i) {
-    pb::ChangeMembersReply reply = DoneReply();
-    reply.set_result(static_cast<pb::ChangeMembersResult>(results->value(i)->number()));
+    client::pb::ChangeMembersReply reply = DoneReply();
+    reply.set_result(static_cast<client::pb::ChangeMembersResult>(results->value(i)->number()));
     const auto record = ToRecord(reply);
     ASSERT_TRUE(record.ok()) << results->value(i)->name();
     EXPECT_TRUE(statuses.insert(record->status).second) << results->value(i)->name();
@@ -60,8 +61,9 @@ TEST(RecordWire, EveryResultAndRoleOfTheProtocolHasAValueOfItsOwn) {
   std::set<MemberRole> known;
   const auto* const roles = pb::MemberRole_descriptor();
   for (int i = 1; i < roles->value_count(); ++i) {
-    pb::ChangeMembersReply reply = DoneReply();
-    reply.mutable_members(0)->set_role(static_cast<pb::MemberRole>(roles->value(i)->number()));
+    client::pb::ChangeMembersReply reply = DoneReply();
+    reply.mutable_members(0)->set_role(
+        static_cast<client::pb::MemberRole>(roles->value(i)->number()));
     const auto record = ToRecord(reply);
     ASSERT_TRUE(record.ok()) << roles->value(i)->name();
     EXPECT_TRUE(known.insert(record->members[0].role).second) << roles->value(i)->name();
@@ -83,62 +85,62 @@ void ExpectAStatusForEachResult(const google::protobuf::EnumDescriptor& results)
 }
 
 TEST(RecordWire, EveryResultForAnOperatorHasAStatusOfItsOwn) {
-  ExpectAStatusForEachResult<UnlockStatus, pb::UnlockReply>(*pb::UnlockResult_descriptor());
-  ExpectAStatusForEachResult<EndSessionStatus, pb::EndSessionReply>(
+  ExpectAStatusForEachResult<UnlockStatus, client::pb::UnlockReply>(*pb::UnlockResult_descriptor());
+  ExpectAStatusForEachResult<EndSessionStatus, client::pb::EndSessionReply>(
       *pb::EndSessionResult_descriptor());
-  pb::UnlockReply unlock;
-  unlock.set_result(pb::UNLOCK_RESULT_REVOKED);
+  client::pb::UnlockReply unlock;
+  unlock.set_result(client::pb::UNLOCK_RESULT_REVOKED);
   unlock.set_free_in_ms(7);
   EXPECT_EQ(ToRecord(unlock)->free_in_ms, 7);
-  pb::EndSessionReply end;
-  end.set_result(pb::END_SESSION_RESULT_REVOKED);
+  client::pb::EndSessionReply end;
+  end.set_result(client::pb::END_SESSION_RESULT_REVOKED);
   end.set_free_in_ms(7);
   EXPECT_EQ(ToRecord(end)->ends_in_ms, 7);
 }
 
 TEST(RecordWire, WhatCameLaterThanThisClientIsAnError) {
-  pb::ChangeMembersReply later = DoneReply();
-  later.set_result(static_cast<pb::ChangeMembersResult>(99));
+  client::pb::ChangeMembersReply later = DoneReply();
+  later.set_result(static_cast<client::pb::ChangeMembersResult>(99));
   EXPECT_TRUE(absl::IsInternal(ToRecord(later).status()));
-  later.set_result(pb::CHANGE_MEMBERS_RESULT_UNSPECIFIED);
+  later.set_result(client::pb::CHANGE_MEMBERS_RESULT_UNSPECIFIED);
   EXPECT_TRUE(absl::IsInternal(ToRecord(later).status()));
-  pb::StatusReply status;
-  status.add_members()->set_role(static_cast<pb::MemberRole>(99));
+  client::pb::StatusReply status;
+  status.add_members()->set_role(static_cast<client::pb::MemberRole>(99));
   EXPECT_TRUE(absl::IsInternal(ToRecord(status).status()));
-  pb::TransferLeadershipReply transfer;
-  transfer.set_result(static_cast<pb::TransferResult>(99));
+  client::pb::TransferLeadershipReply transfer;
+  transfer.set_result(static_cast<client::pb::TransferResult>(99));
   EXPECT_TRUE(absl::IsInternal(ToRecord(transfer).status()));
-  pb::ReadSnapshotReply read;
-  read.set_result(static_cast<pb::ReadSnapshotResult>(99));
+  client::pb::ReadSnapshotReply read;
+  read.set_result(static_cast<client::pb::ReadSnapshotResult>(99));
   EXPECT_TRUE(absl::IsInternal(ToStatus(read)));
 }
 
 TEST(RecordWire, ALockShowsAllItsHoldersAndThoseWhoWait) {
-  pb::GetLockReply reply;
+  client::pb::GetLockReply reply;
   reply.mutable_stamp()->set_applied_index(9);
-  pb::LockRecord& lock = *reply.mutable_lock();
+  client::pb::LockRecord& lock = *reply.mutable_lock();
   lock.set_lock_id("a");
-  lock.set_status(pb::LOCK_STATUS_HELD);
+  lock.set_status(client::pb::LOCK_STATUS_HELD);
   lock.set_token(3);
   lock.set_hold_count(5);
-  pb::HoldRecord& held = *lock.add_holds();
+  client::pb::HoldRecord& held = *lock.add_holds();
   held.set_session_id(1);
   held.set_owner_id("me");
   held.set_token(3);
-  held.set_mode(pb::LOCK_MODE_PERMITS);
+  held.set_mode(client::pb::LOCK_MODE_PERMITS);
   held.set_permits(2);
   held.set_timestamp(10);
   held.set_expiration_time(20);
   held.set_value("here");
-  pb::HoldRecord& closed = *lock.add_holds();
+  client::pb::HoldRecord& closed = *lock.add_holds();
   closed.set_token(4);
   closed.set_is_closed(true);
-  lock.add_holds()->set_mode(pb::LOCK_MODE_SHARED);
-  pb::WaiterRecord& waiter = *reply.add_queue();
+  lock.add_holds()->set_mode(client::pb::LOCK_MODE_SHARED);
+  client::pb::WaiterRecord& waiter = *reply.add_queue();
   waiter.set_session_id(6);
   waiter.set_owner_id("you");
   waiter.set_acquire_id(7);
-  waiter.set_mode(pb::LOCK_MODE_UPDATE);
+  waiter.set_mode(client::pb::LOCK_MODE_UPDATE);
   waiter.set_permits(8);
   waiter.set_of(9);
   waiter.set_waiting_ms(10);
@@ -169,14 +171,14 @@ TEST(RecordWire, ALockShowsAllItsHoldersAndThoseWhoWait) {
 }
 
 TEST(RecordWire, ALockOfAServerThatKnowsOneHolderHasOne) {
-  pb::LockRecord lock;
-  EXPECT_TRUE(ToRecord(lock, pb::Stamp(), Age()).holders.empty());
-  lock.set_status(pb::LOCK_STATUS_HELD);
+  client::pb::LockRecord lock;
+  EXPECT_TRUE(ToRecord(lock, client::pb::Stamp(), Age()).holders.empty());
+  lock.set_status(client::pb::LOCK_STATUS_HELD);
   lock.set_session_id(1);
   lock.set_owner_id("me");
   lock.set_token(3);
   lock.set_expiration_time(20);
-  const LockRecord record = ToRecord(lock, pb::Stamp(), Age());
+  const LockRecord record = ToRecord(lock, client::pb::Stamp(), Age());
   EXPECT_EQ(record.holds, 1u);
   ASSERT_EQ(record.holders.size(), 1u);
   EXPECT_EQ(record.holders[0].session_id, SessionId(1));
@@ -190,16 +192,16 @@ TEST(RecordWire, EveryModeOfTheProtocolHasAValueOfItsOwn) {
   std::set<LockMode> known;
   const auto* const modes = pb::LockMode_descriptor();
   for (int i = 1; i < modes->value_count(); ++i) {
-    pb::LockRecord lock;
-    lock.add_holds()->set_mode(static_cast<pb::LockMode>(modes->value(i)->number()));
-    const LockMode mode = ToRecord(lock, pb::Stamp(), Age()).holders.at(0).mode;
+    client::pb::LockRecord lock;
+    lock.add_holds()->set_mode(static_cast<client::pb::LockMode>(modes->value(i)->number()));
+    const LockMode mode = ToRecord(lock, client::pb::Stamp(), Age()).holders.at(0).mode;
     EXPECT_TRUE(known.insert(mode).second) << modes->value(i)->name();
   }
 }
 
 TEST(RecordWire, ALockSaysWhatOperatorsAndConversionsHaveDone) {
-  pb::GetLockReply reply;
-  reply.mutable_lock()->set_previous(pb::HOLD_END_DISCONNECTED);
+  client::pb::GetLockReply reply;
+  reply.mutable_lock()->set_previous(client::pb::HOLD_END_DISCONNECTED);
   reply.mutable_lock()->add_holds()->set_is_revoked(true);
   reply.add_queue()->set_is_convert(true);
   const LockRecord record = ToRecord(reply, false);
@@ -209,19 +211,19 @@ TEST(RecordWire, ALockSaysWhatOperatorsAndConversionsHaveDone) {
 }
 
 TEST(RecordWire, AnEventHasAllThatTheNodeSaysOfIt) {
-  pb::LockEvent event;
+  client::pb::LockEvent event;
   event.set_index(1);
-  event.set_kind(pb::LOCK_EVENT_KIND_ENDED);
+  event.set_kind(client::pb::LOCK_EVENT_KIND_ENDED);
   event.set_lock_id("a");
   event.set_session_id(2);
   event.set_acquire_id(3);
   event.set_converts_acquire_id(6);
   event.set_token(4);
-  event.set_mode(pb::LOCK_MODE_PERMITS);
+  event.set_mode(client::pb::LOCK_MODE_PERMITS);
   event.set_permits(5);
   event.set_owner_id("me");
   event.set_value("here");
-  event.set_reason(pb::HOLD_END_MAX_HOLD);
+  event.set_reason(client::pb::HOLD_END_MAX_HOLD);
   const std::optional<LockEvent> record = ToRecord(event);
   ASSERT_TRUE(record.has_value());
   EXPECT_EQ(record->index, 1u);
@@ -239,23 +241,23 @@ TEST(RecordWire, AnEventHasAllThatTheNodeSaysOfIt) {
   std::set<LockEventKind> kinds;
   const auto* const known = pb::LockEventKind_descriptor();
   for (int i = 1; i < known->value_count(); ++i) {
-    event.set_kind(static_cast<pb::LockEventKind>(known->value(i)->number()));
+    event.set_kind(static_cast<client::pb::LockEventKind>(known->value(i)->number()));
     ASSERT_TRUE(ToRecord(event).has_value()) << known->value(i)->name();
     EXPECT_TRUE(kinds.insert(ToRecord(event)->kind).second) << known->value(i)->name();
   }
   // One that came later was no release either.
-  event.set_reason(static_cast<pb::HoldEnd>(99));
+  event.set_reason(static_cast<client::pb::HoldEnd>(99));
   EXPECT_EQ(ToRecord(event)->reason, HoldEnd::kUnknown);
 }
 
 TEST(RecordWire, AMetricIsFoundWhereverTheReplyHasIt) {
   MetricValues values;
   values.Set("rss_bytes", 5);
-  pb::StatusReply status;
+  client::pb::StatusReply status;
   status.mutable_stamp()->set_term(3);
   FillMetrics(values, &status);
   EXPECT_EQ(status.rss_bytes(), 5u) << "released clients look for it there";
-  pb::MetricReading& later = *status.add_metrics();
+  client::pb::MetricReading& later = *status.add_metrics();
   later.set_name("later_things");
   later.set_value(7);
   const auto record = ToRecord(status);
@@ -272,8 +274,17 @@ TEST(RecordWire, AMetricIsFoundWhereverTheReplyHasIt) {
   EXPECT_EQ(record->metrics.size(), kMetricCount + 1);
 }
 
-TEST(RecordWire, AMemberOfAServerWithoutRolesIsAVoter) {
+TEST(RecordWire, EveryMetricWithAFieldOfItsNameIsSentInThatField) {
   pb::StatusReply status;
+  FillMetrics(MetricValues(), &status);
+  for (const pb::MetricReading& reading : status.metrics()) {
+    EXPECT_EQ(pb::StatusReply::descriptor()->FindFieldByName(reading.name()), nullptr);
+    EXPECT_EQ(pb::Stamp::descriptor()->FindFieldByName(reading.name()), nullptr);
+  }
+}
+
+TEST(RecordWire, AMemberOfAServerWithoutRolesIsAVoter) {
+  client::pb::StatusReply status;
   status.add_members()->set_node_id(1);
   const auto record = ToRecord(status);
   ASSERT_TRUE(record.ok()) << record.status();
@@ -281,8 +292,8 @@ TEST(RecordWire, AMemberOfAServerWithoutRolesIsAVoter) {
 }
 
 TEST(RecordWire, ASnapshotIsNamedByWhatItsNodeSaidOfIt) {
-  pb::TakeSnapshotReply reply;
-  pb::SnapshotDescription& snapshot = *reply.mutable_snapshot();
+  client::pb::TakeSnapshotReply reply;
+  client::pb::SnapshotDescription& snapshot = *reply.mutable_snapshot();
   snapshot.set_index(1);
   snapshot.set_term(2);
   snapshot.set_cluster_time_ms(3);
@@ -303,7 +314,7 @@ TEST(RecordWire, ASnapshotIsNamedByWhatItsNodeSaidOfIt) {
   EXPECT_EQ(record.node_id, NodeId(9));
   EXPECT_EQ(record.cluster_id, ClusterId(10));
   EXPECT_EQ(record.cluster_name, "11");
-  const pb::ReadSnapshotRequest request = ToWire(record, 12);
+  const client::pb::ReadSnapshotRequest request = ToWire(record, 12);
   EXPECT_EQ(request.index(), 1u);
   EXPECT_EQ(request.term(), 2u);
   EXPECT_EQ(request.checksum(), 5u);
@@ -311,24 +322,24 @@ TEST(RecordWire, ASnapshotIsNamedByWhatItsNodeSaidOfIt) {
 }
 
 TEST(RecordWire, WhatBecameOfAReadOfASnapshotIsAStatus) {
-  pb::ReadSnapshotReply reply;
-  reply.set_result(pb::READ_SNAPSHOT_RESULT_READ);
+  client::pb::ReadSnapshotReply reply;
+  reply.set_result(client::pb::READ_SNAPSHOT_RESULT_READ);
   EXPECT_TRUE(ToStatus(reply).ok());
-  reply.set_result(pb::READ_SNAPSHOT_RESULT_NO_SUCH);
+  reply.set_result(client::pb::READ_SNAPSHOT_RESULT_NO_SUCH);
   EXPECT_TRUE(absl::IsNotFound(ToStatus(reply)));
-  reply.set_result(pb::READ_SNAPSHOT_RESULT_UNREADABLE);
+  reply.set_result(client::pb::READ_SNAPSHOT_RESULT_UNREADABLE);
   EXPECT_TRUE(absl::IsDataLoss(ToStatus(reply)));
 }
 
 TEST(RecordWire, AWishSaysWhatIsToBeDoneToWhom) {
-  const pb::ChangeMembersRequest add =
+  const client::pb::ChangeMembersRequest add =
       ToWire({.action = MemberAction::kAdd, .node_id = NodeId(7), .peer_address = "d:1"});
-  EXPECT_EQ(add.action(), pb::MEMBER_ACTION_ADD);
+  EXPECT_EQ(add.action(), client::pb::MEMBER_ACTION_ADD);
   EXPECT_EQ(add.node_id(), 7u);
   EXPECT_EQ(add.peer_address(), "d:1");
-  EXPECT_EQ(ToWire({.action = MemberAction::kRemove}).action(), pb::MEMBER_ACTION_REMOVE);
-  EXPECT_EQ(ToWire({.action = MemberAction::kPromote}).action(), pb::MEMBER_ACTION_PROMOTE);
-  EXPECT_EQ(ToWire({.action = MemberAction::kUpdate}).action(), pb::MEMBER_ACTION_UPDATE);
+  EXPECT_EQ(ToWire({.action = MemberAction::kRemove}).action(), client::pb::MEMBER_ACTION_REMOVE);
+  EXPECT_EQ(ToWire({.action = MemberAction::kPromote}).action(), client::pb::MEMBER_ACTION_PROMOTE);
+  EXPECT_EQ(ToWire({.action = MemberAction::kUpdate}).action(), client::pb::MEMBER_ACTION_UPDATE);
 }
 
 TEST(RecordWire, SettingsKeepTheirOrderThereAndBack) {

@@ -11,6 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "gtest/gtest.h"
 #include "protocol/limits.h"
+#include "protocol/lock.pb.h"
 #include "server/api/lease.h"
 #include "server/api/request_body.h"
 #include "server/api/routes.h"
@@ -126,8 +127,8 @@ TEST(ApiLease, EveryFieldOfAnAcquireChangesTheNonceOrIsNotInTheApi) {
       {"max_hold_ms", {base, base + R"(,"max_hold_ms":1)"}},
       {"value", {base, base + R"(,"value":"v")"}},
   };
-  for (int i = 0; i < pb::AcquireRequest::descriptor()->field_count(); ++i) {
-    const std::string name(pb::AcquireRequest::descriptor()->field(i)->name());
+  for (int i = 0; i < lockd::pb::AcquireRequest::descriptor()->field_count(); ++i) {
+    const std::string name(lockd::pb::AcquireRequest::descriptor()->field(i)->name());
     if (const auto bodies = differing_bodies.find(name); bodies != differing_bodies.end()) {
       EXPECT_NE(NonceOf(bodies->second.first), NonceOf(bodies->second.second)) << name;
     } else if (name != "wait_ms") {  // A retry may send what remains of it.

@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "gtest/gtest.h"
-#include "protocol/lock.pb.h"
+#include "protocol/client_messages.h"
 
 namespace lockd::http {
 namespace {

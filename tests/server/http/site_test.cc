@@ -18,7 +18,7 @@
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
 #include "gtest/gtest.h"
-#include "protocol/lock.pb.h"
+#include "protocol/client_messages.h"
 #include "server/http/samples.h"
 
 namespace lockd::http {

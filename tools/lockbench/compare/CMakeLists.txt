@@ -13,7 +13,7 @@ lockd_library(lockd_compare_drivers
   SOURCES drivers/bare_driver.cc drivers/callers.cc drivers/ceiling_driver.cc drivers/driver.cc drivers/etcd_driver.cc
           drivers/lockd_driver.cc drivers/lockd_raw_driver.cc drivers/redis_driver.cc
           drivers/zookeeper_driver.cc
-  DEPS lockd_client lockd_compare_system absl::flat_hash_map)
+  DEPS lockd_client lockd_compare_system lockd_proto absl::flat_hash_map)
 
 lockd_library(lockd_compare
   SOURCES ceiling/log.cc ceiling/node.cc command_line.cc comparison.cc folder.cc

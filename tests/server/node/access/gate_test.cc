@@ -227,15 +227,19 @@ TEST_F(Access, OnlyTheDenialOfAnUnknownTokenHasACause) {
     hello.set_token(token);
     pb::GetLockRequest request;
     request.set_name("secret");
-    return As("", OtherThan(leader_), hello).CallError(Opcode::kGetLock, request);
+    client::pb::Error error;
+    EXPECT_TRUE(error.ParseFromString(As("", OtherThan(leader_), hello)
+                                          .CallError(Opcode::kGetLock, request)
+                                          .SerializeAsString()));
+    return error;
   };
-  EXPECT_EQ(denial("secret").code(), pb::ERROR_CODE_PERMISSION_DENIED);
+  EXPECT_EQ(denial("secret").code(), client::pb::ERROR_CODE_PERMISSION_DENIED);
   EXPECT_FALSE(IsUnknownToken(denial("secret")));
-  pb::Error cause_only = denial("wrong");
+  client::pb::Error cause_only = denial("wrong");
   cause_only.clear_message();
   EXPECT_TRUE(IsUnknownToken(cause_only));
   // A 0.3.0 node sends only the text, and its HTTP API relies on the text of a newer leader.
-  pb::Error text_only = denial("wrong");
+  client::pb::Error text_only = denial("wrong");
   text_only.clear_cause();
   EXPECT_TRUE(IsUnknownToken(text_only));
 }
