@@ -63,7 +63,9 @@ Json LostToJson(const node::Diagnostics& diagnostics) {
   Json lost = Json::array();
   for (auto event = diagnostics.last_lost.rbegin(); event != diagnostics.last_lost.rend();
        ++event) {
-    const auto record = ToRecord(*event);
+    pb::LockEvent copy;  // Records are made from the client's messages.
+    const auto record =
+        copy.ParseFromString(event->SerializeAsString()) ? ToRecord(copy) : std::nullopt;
     if (!record) continue;
     lost.push_back(ToJson(*record));
     lost.back()["timestamp"] = event->timestamp();

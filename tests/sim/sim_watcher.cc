@@ -131,11 +131,11 @@ bool SimWatcher::OnFrame(const FrameView& frame) {
   if ((frame.header.flags & kFlagError) != 0) return false;
   const Opcode opcode = frame.header.opcode;
   if (opcode == Opcode::kWatch) {
-    if (!progress_->OnEvents(WatcherReply<pb::WatchReply>(frame))) return false;
+    if (!progress_->OnEvents(WatcherReply<client::pb::WatchReply>(frame))) return false;
   } else if (opcode == Opcode::kGetLock) {
-    progress_->OnLock(WatcherReply<pb::GetLockReply>(frame));
+    progress_->OnLock(WatcherReply<client::pb::GetLockReply>(frame));
   } else if (opcode == Opcode::kListLocks) {
-    progress_->OnPage(WatcherReply<pb::ListLocksReply>(frame));
+    progress_->OnPage(WatcherReply<client::pb::ListLocksReply>(frame));
   } else {
     return opcode == Opcode::kHello;
   }

@@ -9,6 +9,7 @@
 #include "protocol/base/policy_chunks.h"
 #include "protocol/base/policy_index.h"
 #include "protocol/base/random.h"
+#include "protocol/lock.pb.h"
 #include "protocol/policy_wire.h"
 #include "tests/support/teams_policy.h"
 

@@ -108,12 +108,12 @@ class ApiCluster {
     for (int i = 0; i < 1'000 && call.status() == 0; ++i) Pass(10);
     return call.status();
   }
-  pb::LockRecord Lock() { return node::TestClient(env_, env_.AwaitLeader()).Get("a"); }
+  lockd::pb::LockRecord Lock() { return node::TestClient(env_, env_.AwaitLeader()).Get("a"); }
   uint64_t Sessions() { return env_.node(env_.AwaitLeader()).database().session_count(); }
   void Revoke() {
-    pb::UnlockRequest unlock;
+    lockd::pb::UnlockRequest unlock;
     unlock.set_name("a");
-    node::TestClient(env_, leader_).Call<pb::UnlockReply>(Opcode::kUnlock, unlock);
+    node::TestClient(env_, leader_).Call<lockd::pb::UnlockReply>(Opcode::kUnlock, unlock);
   }
 
   node::NodeEnv env_{3};
@@ -153,7 +153,7 @@ TEST_F(ApiExchanges, ALeaseOutlivesItsConnectionButNotItsTtl) {
   call.client.Disconnect();
   call.is_frozen = true;
   Pass(2'900);
-  EXPECT_EQ(Lock().status(), pb::LOCK_STATUS_HELD);
+  EXPECT_EQ(Lock().status(), lockd::pb::LOCK_STATUS_HELD);
   Pass(700);
   EXPECT_EQ(Await(Use(leader_, "renew", call)), 410);
   EXPECT_EQ(Sessions(), 0u);
@@ -174,9 +174,9 @@ TEST_F(ApiExchanges, ARevokedHoldIsLostAndPassesOnOnlyAtItsRelease) {
   Revoke();
   EXPECT_EQ(Await(Use(follower_, "renew", call)), 410);
   EXPECT_EQ(Await(Idempotent(leader_, 0)), 410);
-  EXPECT_EQ(Lock().status(), pb::LOCK_STATUS_HELD);
+  EXPECT_EQ(Lock().status(), lockd::pb::LOCK_STATUS_HELD);
   EXPECT_EQ(Await(Use(follower_, "release", call)), 410);
-  EXPECT_EQ(Lock().status(), pb::LOCK_STATUS_FREE);
+  EXPECT_EQ(Lock().status(), lockd::pb::LOCK_STATUS_FREE);
 }
 
 TEST_F(ApiExchanges, AReleaseSurvivesAConcurrentRenewal) {
@@ -221,7 +221,8 @@ TEST_F(ApiExchanges, AHangUpAtAnyStepLeavesNothingBehind) {
       Step(call);
       env_.RunFor(10);
     }
-    EXPECT_EQ(Lock().status(), steps == 2 ? pb::LOCK_STATUS_HELD : pb::LOCK_STATUS_FREE);
+    EXPECT_EQ(Lock().status(),
+              steps == 2 ? lockd::pb::LOCK_STATUS_HELD : lockd::pb::LOCK_STATUS_FREE);
     HangUp(call);
     EXPECT_EQ(Await(call), 400);
     EXPECT_EQ(Sessions(), 0u) << steps;
@@ -266,7 +267,7 @@ TEST_F(ApiExchanges, ATryThatAFailoverDelaysIsWithdrawnByAHangUp) {
     Pass(10);
   }
   EXPECT_EQ(call.status(), 400);
-  EXPECT_EQ(Lock().status(), pb::LOCK_STATUS_FREE);
+  EXPECT_EQ(Lock().status(), lockd::pb::LOCK_STATUS_FREE);
 }
 
 TEST_F(ApiExchanges, NeitherAWaitNorAFailoverConfirmsALease) {
@@ -279,7 +280,7 @@ TEST_F(ApiExchanges, NeitherAWaitNorAFailoverConfirmsALease) {
   EXPECT_EQ(Await(Use(follower_, "release", blocker)), 200);
   ASSERT_EQ(Await(call), 201);
   Pass(3'600);
-  EXPECT_EQ(Lock().status(), pb::LOCK_STATUS_FREE);
+  EXPECT_EQ(Lock().status(), lockd::pb::LOCK_STATUS_FREE);
 }
 
 TEST_F(ApiExchanges, NoRenewalPromisesMoreThanTheMaximumHold) {
@@ -290,7 +291,7 @@ TEST_F(ApiExchanges, NoRenewalPromisesMoreThanTheMaximumHold) {
   while (Await(Use(leader_, "renew", call)) == 200) ASSERT_LT(env_.now(), AddMs(start, 9'100));
   // Within the cluster's margin, a release must not hide how the hold ended.
   EXPECT_EQ(Await(Use(leader_, "release", call)), 410);
-  EXPECT_EQ(Lock().status(), pb::LOCK_STATUS_HELD);
+  EXPECT_EQ(Lock().status(), lockd::pb::LOCK_STATUS_HELD);
   Pass(700);
   EXPECT_EQ(Blocker().Field("previous"), "max_hold");
 }
