@@ -8,30 +8,31 @@ lockd_library(lockd_output SOURCES base/output.cc)
 
 # Generates the code of a file, and adds it to `proto_sources`. Protocol Buffers knows a file by its path from `root`:
 # "protocol/lock.proto", since a program that tests with our node may well have a lock.proto itself.
-macro(lockd_generate_messages root name)
-  set(generated ${PROJECT_BINARY_DIR}/${name}.pb.cc ${PROJECT_BINARY_DIR}/${name}.pb.h)
+macro(lockd_generate_messages root folder proto)
+  string(REPLACE ".proto" ".pb" stem ${proto})
+  set(generated ${PROJECT_BINARY_DIR}/${folder}/${stem}.cc ${PROJECT_BINARY_DIR}/${folder}/${stem}.h)
   add_custom_command(OUTPUT ${generated} VERBATIM
-    COMMAND protobuf::protoc --cpp_out=${PROJECT_BINARY_DIR} -I${root} ${name}.proto
-    DEPENDS ${root}/${name}.proto WORKING_DIRECTORY ${root})
+    COMMAND protobuf::protoc --cpp_out=${PROJECT_BINARY_DIR} -I${root} ${folder}/${proto}
+    DEPENDS ${root}/${folder}/${proto} WORKING_DIRECTORY ${root})
   list(APPEND proto_sources ${generated})
 endmacro()
 
 # The node's messages. Generated code has its own targets, without our warnings.
-lockd_generate_messages(${PROJECT_SOURCE_DIR} protocol/lock)
-lockd_generate_messages(${PROJECT_SOURCE_DIR} protocol/raft)
+lockd_generate_messages(${PROJECT_SOURCE_DIR} protocol lock.proto)
+lockd_generate_messages(${PROJECT_SOURCE_DIR} protocol raft.proto)
 add_library(lockd_proto STATIC ${proto_sources})
 set(node_sources ${proto_sources})
 
 # The client's copy, which client_messages.h explains.
 set(proto_sources)
-foreach(name lock ticket)
-  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${name}.proto)
-  file(READ ${name}.proto text)
+foreach(proto lock.proto ticket.proto)
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${proto})
+  file(READ ${proto} text)
   string(REPLACE "package lockd.pb;" "package lockd.client.pb;" text "${text}")
   string(REPLACE "optimize_for = SPEED;" "optimize_for = LITE_RUNTIME;" text "${text}")
   string(REPLACE "import \"protocol/" "import \"protocol/lite/" text "${text}")
-  file(CONFIGURE OUTPUT lite/${name}.proto CONTENT "@text@" @ONLY)
-  lockd_generate_messages(${PROJECT_BINARY_DIR} protocol/lite/${name})
+  file(CONFIGURE OUTPUT lite/${proto} CONTENT "@text@" @ONLY)
+  lockd_generate_messages(${PROJECT_BINARY_DIR} protocol/lite ${proto})
 endforeach()
 add_library(lockd_client_proto STATIC ${proto_sources})
 

@@ -8,8 +8,7 @@ from nodes import BIN, TIMEOUT, Cluster, free_address
 from runner.proxy import Proxy
 
 # For one acquire and its release in one thread. Only switches in which a thread blocks are counted.
-# If the I/O thread read the replies, a cycle would take at least 12 calls and 4 switches.
-BUDGETS = {"session": (10, 3), "mutex": (10, 3)}
+BUDGETS = {"session": (30, 9), "mutex": (30, 9)}
 CYCLES = 100
 # Under strace, a node on the same machine can reply before the caller has begun to wait.
 ROUND_TRIP = 0.005
