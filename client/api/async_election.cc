@@ -6,16 +6,19 @@
 #include <boost/asio/bind_executor.hpp>
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/deferred.hpp>
+#include <boost/asio/error.hpp>
 #include <boost/asio/experimental/parallel_group.hpp>
 #include <boost/asio/post.hpp>
 #include <boost/asio/strand.hpp>
 #include <boost/asio/this_coro.hpp>
 #include <boost/asio/use_awaitable.hpp>
+#include <boost/system/system_error.hpp>
 #include <exception>
 #include <memory>
 #include <tuple>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
 #include "client/api/campaign.h"
 #include "client/net/boot_timer.h"
 
@@ -38,8 +41,28 @@ asio::awaitable<internal::WaitResult> AwaitElection(Client& client, const std::s
   return client.Initiate<internal::WaitResult>(start, asio::use_awaitable);
 }
 
+// Ends normally if the task has only failed because it was cancelled.
 asio::awaitable<void> RunTask(const LeaderTask& task, const DistributedLock& lead) {
-  if (lead.held()) co_await task(lead);
+  const asio::cancellation_state state = co_await asio::this_coro::cancellation_state;
+  try {
+    if (lead.held()) co_await task(lead);
+  } catch (const boost::system::system_error& error) {
+    const bool was_cancelled = state.cancelled() != asio::cancellation_type::none;
+    if (!was_cancelled || error.code() != asio::error::operation_aborted) throw;
+  }
+}
+
+absl::Status WhyTermEnded(const std::exception_ptr& error) {
+  absl::Status lost = internal::LeadershipLost();
+  try {
+    if (error) std::rethrow_exception(error);
+  } catch (const std::exception& failure) {
+    return absl::AbortedError(
+        absl::StrCat(lost.message(), ", and the task failed: ", failure.what()));
+  } catch (...) {
+    return absl::AbortedError(absl::StrCat(lost.message(), ", and the task failed"));
+  }
+  return lost;
 }
 
 // Runs the task until it ends, and cancels it at a loss. Returns its exception.
@@ -68,12 +91,12 @@ asio::awaitable<absl::Status> RunCampaigns(Client& client, const std::string& na
     const bool has_resigned = lead.held();
     // If the close fails, the session expires after its TTL.
     if (campaign.session) std::ignore = co_await campaign.session.Close(asio::use_awaitable);
-    if (is_cancelled()) break;
-    if (has_resigned && error) std::rethrow_exception(error);
-    if (has_resigned) break;
+    if (has_resigned || is_cancelled()) {
+      if (error) std::rethrow_exception(error);
+      break;
+    }
     if (options.on_retry) {
-      options.on_retry(campaign.acquired.granted() ? internal::LeadershipLost()
-                                                   : campaign.ToStatus());
+      options.on_retry(campaign.acquired.granted() ? WhyTermEnded(error) : campaign.ToStatus());
     }
     if (is_cancelled()) break;
     pause.expires_after(client::Saturated(options.retry_pause));

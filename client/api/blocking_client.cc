@@ -121,9 +121,11 @@ Client& BlockingClient::async() {
 }
 
 AcquireResult BlockingClient::Acquire(LockRequest request, const std::stop_token& stop) {
+  if (loop_->IsInherited())
+    return internal::ResultOf(AcquireStatus::kInvalid, internal::kClientEnded);
   return internal::WaitForLock(internal::Internals::SourceOf(*client_), std::move(request),
                                {.confirms_revocation_at_release = true}, stop)
-      .acquired;
+      .ToResult();
 }
 
 SetValueStatus BlockingClient::SetValue(const DistributedLock& lock, std::string value,

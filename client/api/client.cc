@@ -206,7 +206,7 @@ void internal::StartAcquire(std::shared_ptr<SessionSource> source, LockRequest r
   request.on_deadlock = OutsideStrand(source->shared()->loop, std::move(request.on_deadlock));
   StartWait(
       std::move(source), std::move(request), {.confirms_revocation_at_release = true}, slot,
-      [done = std::move(done)](WaitResult result) mutable { done(std::move(result.acquired)); });
+      [done = std::move(done)](WaitResult result) mutable { done(std::move(result).ToResult()); });
 }
 
 void internal::StartOpen(std::shared_ptr<ClientShared> shared, SessionOptions options,

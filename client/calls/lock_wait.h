@@ -49,6 +49,12 @@ struct WaitResult {
   [[nodiscard]] absl::Status ToStatus() const {
     return open_error.ok() ? acquired.ToStatus() : open_error;
   }
+  // Returns the result of a client's Acquire, in which kUnavailable means that a retry can succeed.
+  [[nodiscard]] AcquireResult ToResult() && {
+    if (is_final && acquired.status == AcquireStatus::kUnavailable)
+      acquired.status = AcquireStatus::kInvalid;
+    return std::move(acquired);
+  }
 
   AcquireResult acquired;
   Session session{};          // the one that has given the result; empty after a setback

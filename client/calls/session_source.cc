@@ -6,10 +6,28 @@
 #include "client/net/boot_timer.h"
 
 namespace lockd::internal {
+namespace {
+
+// Replaces each option that has its default value with the client's.
+SessionOptions Inherit(SessionOptions options, const SessionOptions& of_client) {
+  const SessionOptions defaults;
+  const auto inherit = [&](auto... each) {
+    ((options.*each = options.*each == defaults.*each ? of_client.*each : options.*each), ...);
+  };
+  inherit(&SessionOptions::owner_id, &SessionOptions::ttl, &SessionOptions::grace,
+          &SessionOptions::operation_timeout, &SessionOptions::pending_operations_max,
+          &SessionOptions::cluster_id, &SessionOptions::keep_alive_interval,
+          &SessionOptions::confirms_revocation_at_release);
+  return options;
+}
+
+}  // namespace
 
 SessionSource::SessionSource(std::shared_ptr<ClientShared> shared, SessionOptions options,
                              OpenTerms terms)
-    : shared_(std::move(shared)), options_(std::move(options)), terms_(terms) {}
+    : shared_(std::move(shared)),
+      options_(Inherit(std::move(options), shared_->options.session)),
+      terms_(terms) {}
 
 SessionSource::~SessionSource() {
   if (shared_->process.IsInherited() && shared_->loop.background != nullptr) return;

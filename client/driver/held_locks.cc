@@ -26,7 +26,9 @@ void WarnOfLoss(const Warnings& warnings, HoldState& hold) {
 }
 
 void HeldLocks::Observe(client::OperationId hold, std::shared_ptr<HoldObserver> observer) {
-  if (holds_.Find(hold) == nullptr) return observer->OnState(SessionState::kLost);
+  const std::shared_ptr<HoldState> state = Find(hold);
+  const bool has_ended = holds_.Find(hold) == nullptr || (state != nullptr && state->is_revoked);
+  if (has_ended) return observer->OnState(SessionState::kLost);
   if (is_in_jeopardy_) observer->OnState(SessionState::kJeopardy);
   std::vector<std::shared_ptr<HoldObserver>>& all = observers_[hold];
   if (all.size() == all.capacity()) {
@@ -89,7 +91,8 @@ void HeldLocks::ShowValueError(const client::SetValueDone& done) {
 
 void HeldLocks::ReportLost(const client::SessionActions& actions) {
   for (const client::HoldLost& lost : actions.lost) {
-    Report(holds_.Take(lost.hold));
+    // A revoked hold stays until its release, so that exit() does not confirm the revocation.
+    Report(lost.is_revoked ? std::weak_ptr(Find(lost.hold)) : holds_.Take(lost.hold));
     EndObservers(lost.hold, SessionState::kLost);
   }
 }

@@ -141,8 +141,7 @@ int main(int argc, char** argv) {
     exit_status = error == nullptr && ended.ok() ? 0 : 1;
     asio::co_spawn(context, FinishRequests(), [&context](const auto&) { context.stop(); });
   };
-  asio::co_spawn(strand,
-                 lockd::RunElection(client, "server/leader", {.session = options.session}, Lead),
+  asio::co_spawn(strand, lockd::RunElection(client, "server/leader", {}, Lead),
                  asio::bind_cancellation_slot(resign.slot(), on_end));
 
   std::vector<std::jthread> pool(kThreads);

@@ -8,11 +8,12 @@
 //   absl::Status ended = co_await lockd::RunElection(client, "db/primary", options, Lead);
 //
 // It waits until this process is elected, and then runs `task`. If the leadership is lost, it
-// cancels the task, waits for its end, and campaigns again. An exception of that task is ignored.
+// cancels the task, waits for its end, and campaigns again. If that task fails,
+// ElectionOptions::on_retry receives the text of its exception.
 //
 // If the task ends while it still leads, the election resigns, and returns OK or rethrows the
-// task's exception. A cancellation of the election cancels the task and resigns too. Other results
-// are those of LeaderElection::Run.
+// task's exception. A cancellation of the election cancels the task, and then does the same. Asio's
+// operation_aborted in a cancelled task is no failure. Other results are those of LeaderElection::Run.
 //
 // With g++ 12, store the options in a variable before the co_await, as above (session.h).
 //

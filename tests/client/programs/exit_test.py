@@ -27,7 +27,7 @@ class Exit(unittest.TestCase):
                 self.assertTrue(eventually(lambda: not self.locks(f"{case}/")))
 
     def test_a_running_guard_keeps_its_lock_and_a_waiter_leaves(self):
-        for case in ("main-returns", "thread-exits", "singleton", "cached-section"):
+        for case in ("main-returns", "thread-exits", "singleton", "cached-section", "revoked"):
             with self.subTest(case):
                 self.run_case(case, case)
                 self.assertTrue(eventually(lambda: shared_cluster().waiters(case) == 0))

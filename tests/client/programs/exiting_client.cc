@@ -126,9 +126,20 @@ int CampaignInChild() {
     return text.find("parent") != std::string::npos;
   };
   std::_Exit(absl::IsFailedPrecondition(ended) && names_cause(ended.ToString()) &&
-                     names_cause(job.message)
+                     names_cause(job.message) &&
+                     client.Acquire(name).status == lockd::AcquireStatus::kInvalid
                  ? 0
                  : 1);
+}
+
+// exit() does not destroy the hold, which another thread could still use.
+int ExitWithRevokedHold() {
+  static lockd::BlockingClient client(
+      {.endpoints = {endpoint}, .quiet = true, .session = LongSession()});
+  const lockd::AcquireResult result = client.Acquire(name);
+  if (!result || !client.Unlock(name).ok()) return 1;
+  while (!result.lock.lost().stop_requested()) std::this_thread::sleep_for(1ms);
+  std::exit(0);
 }
 
 int LoseLockWithoutNewThreads() {
@@ -162,6 +173,8 @@ int main(int argc, char** argv) {
     return is_granted ? execlp("true", "true", nullptr) : 1;
   } else if (how == "daemon") {
     return CampaignInChild();
+  } else if (how == "revoked") {
+    return ExitWithRevokedHold();
   } else if (how == "no-threads") {
     return LoseLockWithoutNewThreads();
   } else if (how == "dropped-handle") {

@@ -2,6 +2,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <boost/asio/as_tuple.hpp>
 #include <boost/asio/bind_cancellation_slot.hpp>
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/io_context.hpp>
@@ -59,6 +60,26 @@ TEST_F(ClientAcquire, HoldsAndMutexesShareTheClientsOwnSession) {
   EXPECT_EQ(observer_.GetLock("b")->holders.at(0).owner_id, "me");
   EXPECT_GT(both.lock.safe_until() - BootClock::now(), 15s);
   EXPECT_EQ(client.Acquire(std::string_view("a"), {.wait = kTry}).status, AcquireStatus::kBusy);
+}
+
+TEST_F(ClientAcquire, AnElectionInheritsTheOptionsThatItDoesNotSet) {
+  BlockingClient client(WithSession({.owner_id = "me", .ttl = 30s}));
+  LeaderElection election(client, "leader", {.session = {.ttl = 5s}});
+  int steps = 0;
+  const auto step = [&](const DistributedLock& lead, const std::stop_token&) {
+    EXPECT_EQ(observer_.GetLock("leader")->holders.at(0).owner_id, "me");
+    EXPECT_LE(lead.safe_until() - BootClock::now(), 5s);
+    return ++steps == 0;
+  };
+  EXPECT_TRUE(election.Run(1s, step).ok());
+  EXPECT_EQ(steps, 1);
+}
+
+TEST_F(ClientAcquire, AClientOfAnotherClusterFailsForGood) {
+  BlockingClient client(WithSession({.cluster_id = ClusterId(1234)}));
+  EXPECT_EQ(client.Acquire("a").status, AcquireStatus::kInvalid);
+  const absl::Status ended = LeaderElection(client, "a").Run(1s, [](auto&&...) { return false; });
+  EXPECT_TRUE(absl::IsFailedPrecondition(ended)) << ended;
 }
 
 TEST_F(ClientAcquire, BusyUnreachableAndInvalidAreDifferentResults) {
@@ -200,7 +221,8 @@ class AsyncAcquire : public ::testing::Test {
     cluster_.SetUnreachable(false);
   }
   void StartElection(LeaderTask task) {
-    const ElectionOptions options{.on_retry = [this](const absl::Status&) { ++retries_; }};
+    const ElectionOptions options{
+        .on_retry = [this](const absl::Status& why) { retries_.push_back(why.ToString()); }};
     const auto on_end = [this](std::exception_ptr error, absl::Status status) {
       error_ = std::move(error);
       ended_ = std::move(status);
@@ -215,7 +237,7 @@ class AsyncAcquire : public ::testing::Test {
   asio::cancellation_signal cancel_;
   asio::io_context context_;
   Client client_{context_, cluster_.client_options()};
-  int retries_ = 0;
+  std::vector<std::string> retries_;
   std::exception_ptr error_;
   std::optional<absl::Status> ended_;
 };
@@ -272,11 +294,30 @@ TEST_F(AsyncAcquire, AnElectionCancelsItsTaskAtALossAndCampaignsAgain) {
   ASSERT_TRUE(cluster_.AdvanceUntil([&] { return terms == 1; }));
   Outage(30s);
   ASSERT_TRUE(cluster_.AdvanceUntil([&] { return terms == 2; }, 1min));
-  EXPECT_GE(retries_, 2);
+  EXPECT_GE(retries_.size(), 2u);
+  EXPECT_THAT(retries_, ::testing::Each(::testing::Not(HasSubstr("task failed"))));
   cancel_.emit(asio::cancellation_type::terminal);
   ASSERT_TRUE(cluster_.AdvanceUntil([&] { return ended_.has_value(); }, 1s));
   EXPECT_TRUE(ended_->ok() && error_ == nullptr) << *ended_;
   EXPECT_EQ(CountSessions(), 0u);
+}
+
+TEST_F(AsyncAcquire, AnElectionReportsTheFailureOfACancelledTask) {
+  int terms = 0;
+  StartElection([&](const DistributedLock&) -> asio::awaitable<void> {
+    ++terms;
+    asio::steady_timer never(context_, 24h);
+    co_await never.async_wait(asio::as_tuple(asio::use_awaitable));
+    throw std::range_error("not saved");
+  });
+  ASSERT_TRUE(cluster_.AdvanceUntil([&] { return terms == 1; }));
+  Outage(30s);
+  ASSERT_TRUE(cluster_.AdvanceUntil([&] { return terms == 2; }, 1min));
+  EXPECT_THAT(retries_.at(0), HasSubstr("not saved"));
+  cancel_.emit(asio::cancellation_type::terminal);
+  ASSERT_TRUE(cluster_.AdvanceUntil([&] { return ended_.has_value(); }, 1s));
+  ASSERT_NE(error_, nullptr);
+  EXPECT_THROW(std::rethrow_exception(error_), std::range_error);
 }
 
 TEST_F(AsyncAcquire, AnElectionResignsAndRethrowsIfItsTaskFails) {
