@@ -131,16 +131,18 @@ void Connection::OnDialled(const error_code& error, Tcp::socket socket) {
 // ---- From then on
 
 void Connection::ReadWhenReadable() {
-  socket_->Wait(net::Readiness::kReadable,
-                [self = shared_from_this(), suspensions = suspensions_](error_code error) {
-                  if (self->listener_ == nullptr || self->suspensions_ != suspensions) return;
-                  size_t count = 0;
-                  if (!error)
-                    count = self->socket_->ReadSome(asio::buffer(self->read_buffer_), error);
-                  if (error && error != asio::error::would_block) return self->OnBroken(error);
-                  if (count > 0) self->Receive(absl::string_view(self->read_buffer_.data(), count));
-                  if (self->listener_ != nullptr) self->ReadWhenReadable();
-                });
+  if (std::exchange(is_waiting_to_read_, true)) return;
+  socket_->Wait(net::Readiness::kReadable, [self = shared_from_this()](error_code error) {
+    self->is_waiting_to_read_ = false;
+    if (self->listener_ == nullptr) return;
+    // Suspend has cancelled this wait, and the connection has been resumed since.
+    if (error == asio::error::operation_aborted && self->socket_->descriptor() >= 0) error = {};
+    size_t count = 0;
+    if (!error) count = self->socket_->ReadSome(asio::buffer(self->read_buffer_), error);
+    if (error && error != asio::error::would_block) return self->OnBroken(error);
+    if (count > 0) self->Receive(absl::string_view(self->read_buffer_.data(), count));
+    if (self->listener_ != nullptr) self->ReadWhenReadable();
+  });
 }
 
 void Connection::Receive(absl::string_view bytes) {
@@ -267,7 +269,6 @@ void Connection::Fail(std::string why) {
 void Connection::Suspend() {
   listener_ = nullptr;
   is_suspended_ = true;
-  ++suspensions_;
   if (socket_.has_value()) socket_->CancelWaits();
 }
 

@@ -149,7 +149,7 @@ class Connection final : public std::enable_shared_from_this<Connection>, public
 
   // -- from then on --
   std::optional<net::PolledSocket> socket_;
-  uint64_t suspensions_ = 0;  // A wait from before the last one is void.
+  bool is_waiting_to_read_ = false;
   std::array<char, 16 * 1024> read_buffer_;
   std::string unsent_;  // if not empty, the connection waits until it can write
 

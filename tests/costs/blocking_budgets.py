@@ -8,7 +8,7 @@ from nodes import BIN, TIMEOUT, Cluster, free_address
 from runner.proxy import Proxy
 
 # For one acquire and its release in one thread. Only switches in which a thread blocks are counted.
-BUDGETS = {"session": (30, 9), "mutex": (30, 9)}
+BUDGETS = {"session": (19, 7), "mutex": (21, 7)}
 CYCLES = 100
 # Under strace, a node on the same machine can reply before the caller has begun to wait.
 ROUND_TRIP = 0.005
