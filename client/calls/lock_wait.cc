@@ -98,13 +98,13 @@ class LockWait : public std::enable_shared_from_this<LockWait> {
     return !failed.has_timed_out && BootClock::now() < first_open_at_ + timeout;
   }
 
-  void FinishUnopened(absl::Status why, bool is_final = false) {
+  void FinishUnopened(const absl::Status& why, bool is_final = false) {
     const AcquireStatus status = absl::IsCancelled(why)          ? AcquireStatus::kCancelled
                                  : absl::IsUnavailable(why)      ? AcquireStatus::kUnavailable
                                  : absl::IsPermissionDenied(why) ? AcquireStatus::kDenied
                                                                  : AcquireStatus::kInvalid;
     Finish({.acquired = ResultOf(status, std::string(why.message())),
-            .open_error = std::move(why),
+            .open_error = why,
             .is_final = is_final});
   }
 
