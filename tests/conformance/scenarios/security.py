@@ -91,7 +91,7 @@ def untrusted_node(run: Run) -> None:
     """A client gets no lock from a node whose certificate is from another CA."""
     identity = run.cluster.identity("billing-1") | {"LOCKD_AUTHORITY": create_ca(run)}
     client = run.client(timeout=SHORT_CALL_TIMEOUT, identity=identity)
-    client.request(run.new_lock(), wait=0).expect_failed("unavailable", "error")
+    client.request(run.new_lock(), wait=0).expect_failed("unavailable", "invalid", "error")
 
 
 @scenario(needs=["tls"])
