@@ -8,6 +8,7 @@
 #include "protocol/base/check.h"
 #include "protocol/base/policy_chunks.h"
 #include "protocol/base/policy_index.h"
+#include "protocol/lock.pb.h"
 #include "protocol/policy_wire.h"
 #include "server/config/policy_file.h"
 

@@ -98,4 +98,4 @@ def untrusted_node(run: Run) -> None:
 def no_fallback_to_plain_tcp(run: Run) -> None:
     """A client that is configured for TLS gets no lock from a node without it."""
     client = run.client(timeout=SHORT_CALL_TIMEOUT, identity={"LOCKD_AUTHORITY": create_ca(run)})
-    client.request(run.new_lock(), wait=0).expect_failed("unavailable", "error")
+    client.request(run.new_lock(), wait=0).expect_failed("unavailable", "invalid", "error")

@@ -53,6 +53,5 @@ target_link_libraries(with_plugin PRIVATE plugin)
 
 # A host that loads the plugin, and then a copy of it.
 add_executable(two_plugins two_plugins.cc)
-target_compile_definitions(two_plugins PRIVATE PLUGIN="$<TARGET_FILE:plugin>")
 target_link_libraries(two_plugins PRIVATE ${CMAKE_DL_LIBS})
 add_dependencies(two_plugins plugin)

@@ -5,10 +5,12 @@
 #include <iostream>
 
 int main(int argc, char** argv) {
-  const char* const copy = PLUGIN ".copy";
-  std::filesystem::copy_file(PLUGIN, copy, std::filesystem::copy_options::overwrite_existing);
-  for (const char* path : {PLUGIN, copy}) {
-    void* const plugin = dlopen(path, RTLD_NOW);
+  const auto folder = std::filesystem::read_symlink("/proc/self/exe").parent_path();
+  const auto original = folder / "libplugin.so";
+  const auto copy = folder / "libplugin_copy.so";
+  std::filesystem::copy_file(original, copy, std::filesystem::copy_options::overwrite_existing);
+  for (const auto& path : {original, copy}) {
+    void* const plugin = dlopen(path.c_str(), RTLD_NOW);
     // int plugin_main(int, char**)
     void* const entry = plugin == nullptr ? nullptr : dlsym(plugin, "_Z11plugin_mainiPPc");
     if (entry == nullptr) {
