@@ -159,6 +159,40 @@ tests:
               summary: "a is unreachable"
               runbook_url: file:///usr/share/doc/lockd/docs/operations/troubleshooting.md#a-node-does-not-start-or-exits
 
+  - name: pods are down in the job that scrapes all annotated pods
+    interval: 1m
+    input_series:
+      - {series: 'up{job="kubernetes-pods", instance="seen"}', values: 1 0x3}
+      - {series: 'lockd_is_leader{job="kubernetes-pods", instance="seen"}', values: 0 stale}
+      - {series: 'up{job="kubernetes-pods", instance="new", app_kubernetes_io_name="lockd"}', values: _ 0x3}
+      - {series: 'up{job="kubernetes-pods", instance="web", app_kubernetes_io_name="web"}', values: 1 0x3}
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: LockdNodeDown
+        exp_alerts:
+          - exp_labels: {severity: warning, job: kubernetes-pods, instance: seen}
+            exp_annotations:
+              summary: "seen is unreachable"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/troubleshooting.md#a-node-does-not-start-or-exits
+          - exp_labels: {severity: warning, job: kubernetes-pods, instance: new, app_kubernetes_io_name: lockd}
+            exp_annotations:
+              summary: "new is unreachable"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/troubleshooting.md#a-node-does-not-start-or-exits
+
+  - name: in that job, a second cluster has never come up
+    interval: 1m
+    input_series:
+      - {series: 'lockd_is_leader{job="kubernetes-pods", namespace="a", instance="a"}', values: 1x3}
+      - {series: 'up{job="kubernetes-pods", namespace="b", instance="b", app_kubernetes_io_name="lockd"}', values: 0x3}
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: LockdNoLeader
+        exp_alerts:
+          - exp_labels: {severity: critical, job: kubernetes-pods, namespace: b}
+            exp_annotations:
+              summary: "kubernetes-pods: the cluster has no leader and cannot grant locks"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/troubleshooting.md#the-cluster-has-no-leader
+
   - name: a follower is disconnected
     interval: 1m
     input_series:

@@ -1,6 +1,6 @@
 # Alert rules for lockd. Each runbook_url leads to the remedy in the installed manual.
-# Use one scrape job per cluster, with a name that starts with "lockd". Clusters may share a job if their targets differ
-# in the label `namespace` or `cluster`.
+# A target counts as a node if its job starts with "lockd", if it has the label of the Kubernetes manifest, or if it has
+# served lockd's metrics in the last day. Clusters may share a job if their targets differ in `namespace` or `cluster`.
 groups:
   - name: lockd
     rules:
@@ -10,17 +10,19 @@ groups:
       - alert: LockdNoLeader
         expr: |
           (
-            group by (job, namespace, cluster) (last_over_time(lockd_is_leader[1d]) or up{job=~"lockd.*"} == 0)
+            group by (job, namespace, cluster) (
+              last_over_time(lockd_is_leader[1d]) or (up{job=~"lockd.*"} or up{app_kubernetes_io_name="lockd"}) == 0
+            )
             unless on (job, namespace, cluster) (lockd_is_leader == 1 unless on (job, namespace, cluster, instance) up == 0)
           )
-          or (absent_over_time(lockd_is_leader[1d]) unless on () up{job=~"lockd.*"} == 0)
+          or (absent_over_time(lockd_is_leader[1d]) unless on () (up{job=~"lockd.*"} or up{app_kubernetes_io_name="lockd"}) == 0)
         for: 15s
         labels: {severity: critical}
         annotations:
           summary: '{{ or $labels.job "lockd" }}: the cluster has no leader and cannot grant locks'
           runbook_url: file:///usr/share/doc/lockd/docs/operations/troubleshooting.md#the-cluster-has-no-leader
       - alert: LockdNodeDown
-        expr: up{job=~"lockd.*"} == 0
+        expr: (up{job=~"lockd.*"} or up{app_kubernetes_io_name="lockd"} or (up and last_over_time(lockd_is_leader[1d]))) == 0
         for: 1m
         labels: {severity: warning}
         annotations:
