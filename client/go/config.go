@@ -98,14 +98,18 @@ func (c *Config) outageMax() time.Duration {
 }
 
 func (c *Config) completeEndpoints() error {
-	list := strings.Join(c.Endpoints, ",")
+	texts := entries(strings.Join(c.Endpoints, ","))
 	if len(c.Endpoints) == 0 {
-		list = os.Getenv("LOCKD_ENDPOINTS")
-		setDefault(&list, "127.0.0.1")
+		if texts = entries(os.Getenv("LOCKD_ENDPOINTS")); len(texts) == 0 {
+			texts = []string{"127.0.0.1"}
+		}
+	}
+	if len(texts) == 0 {
+		return fail(ErrInvalid, "Config.Endpoints must not be empty: give the address of at least one node")
 	}
 	c.Endpoints = nil
-	for _, text := range strings.Split(list, ",") {
-		address := parseAddress(strings.TrimSpace(text))
+	for _, text := range texts {
+		address := parseAddress(text)
 		if address == "" {
 			return fail(ErrInvalid, "the endpoint %q is not an address such as node-a:7420 or [::1]:7420", text)
 		}
@@ -114,7 +118,15 @@ func (c *Config) completeEndpoints() error {
 	return nil
 }
 
-var addressPattern = regexp.MustCompile(`^(?:\[([^\[\]]+)\]|([\w.-]+))(?::([0-9]{1,5}))?$`)
+// entries splits a comma-separated list, and skips its empty entries.
+func entries(list string) (texts []string) {
+	for _, text := range strings.Split(list, ",") {
+		texts = appendNew(texts, strings.TrimSpace(text))
+	}
+	return texts
+}
+
+var addressPattern = regexp.MustCompile(`^(?:\[([\w.:%-]+)\]|([\w.-]+))(?::([0-9]{1,5}))?$`)
 
 // parseAddress returns host:port, or "" if text is not an address.
 func parseAddress(text string) string {
@@ -122,15 +134,15 @@ func parseAddress(text string) string {
 	if match == nil {
 		return ""
 	}
-	ipv6, host, port := match[1], match[2], match[3]
+	host, port := match[1]+match[2], match[3]
 	setDefault(&port, "7420")
-	if _, err := netip.ParseAddr(ipv6); ipv6 != "" && err != nil {
+	if _, err := netip.ParseAddr(host); strings.Contains(host, ":") && err != nil {
 		return ""
 	}
 	if number, _ := strconv.Atoi(port); number < 1 || number > 65535 {
 		return ""
 	}
-	return net.JoinHostPort(ipv6+host, port)
+	return net.JoinHostPort(host, port)
 }
 
 func setDefault[T comparable](field *T, value T) {

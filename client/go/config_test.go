@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -18,11 +19,11 @@ func TestInvalidConfigs(t *testing.T) {
 		"Config.Timeout":     {Timeout: -time.Second},
 		"Config.Grace":       {Grace: 3},
 		"not 257":            {Owner: strings.Repeat("o", 257)},
-		`endpoint ""`:        {Endpoints: []string{""}},
+		"must not be empty":  {Endpoints: []string{""}},
 		`"http://a"`:         {Endpoints: []string{"http://a"}},
 		`"a:70000"`:          {Endpoints: []string{"b", "a:70000"}},
 		`"::1"`:              {Endpoints: []string{"::1"}},
-		`"[a]"`:              {Endpoints: []string{"[a]"}},
+		`"[a:]"`:             {Endpoints: []string{"[a:]"}},
 		"needs TLS":          {TokenFile: short},
 		"needs its cert":     {CAFile: short, KeyFile: short},
 		"cannot be combined": {TLS: &tls.Config{}, CAFile: short},
@@ -34,12 +35,32 @@ func TestInvalidConfigs(t *testing.T) {
 	}
 }
 
+func TestEndpointsFollowTheCommonGrammar(t *testing.T) {
+	table, err := os.ReadFile("../../tests/testdata/setting_cases.txt")
+	expect(t, err)
+	cases := regexp.MustCompile(`(?m)^(?:endpoints|addresses) \| "(.*)" \| (.*)$`).FindAllStringSubmatch(string(table), -1)
+	if len(cases) == 0 {
+		t.Fatal("the table has no cases")
+	}
+	for _, row := range cases {
+		config, result := Config{Endpoints: []string{row[1]}}, "refused"
+		if config.complete() == nil {
+			result = strings.Join(config.Endpoints, ",")
+		}
+		if result != row[2] {
+			t.Errorf("got %s for %s", result, row[0])
+		}
+	}
+}
+
 func TestEndpointsFromTheEnvironment(t *testing.T) {
-	t.Setenv("LOCKD_ENDPOINTS", "a, b:1,[::1],a:7420")
-	var config Config
-	expect(t, config.complete())
-	if list := fmt.Sprint(config.Endpoints); list != "[a:7420 b:1 [::1]:7420]" {
-		t.Error(list)
+	for text, wanted := range map[string]string{"a, b:1,[::1],a:7420": "[a:7420 b:1 [::1]:7420]", " , ": "[127.0.0.1:7420]"} {
+		t.Setenv("LOCKD_ENDPOINTS", text)
+		var config Config
+		expect(t, config.complete())
+		if list := fmt.Sprint(config.Endpoints); list != wanted {
+			t.Error(list)
+		}
 	}
 }
 

@@ -3,7 +3,7 @@ import {AsyncLocalStorage} from "node:async_hooks";
 import {hostname} from "node:os";
 import {call, failure, guard, hold} from "./lockd.mjs";
 import {once} from "./once.mjs";
-import {HOLD_OPTIONS, check, checkOptions, escapeName, toRequest, unescapeText} from "./request.mjs";
+import {HOLD_OPTIONS, check, checkOptions, escapeName, parseEndpoints, toRequest, unescapeText} from "./request.mjs";
 
 /** @import * as api from "./types.js" */
 
@@ -35,10 +35,7 @@ export class Client {
   constructor(options) {
     checkOptions(options, ["endpoints", "ttlMs", "timeoutMs", "owner", "accessToken", "dispatcher", "log"]);
     const {ttlMs = 10_000, owner = `${hostname()}:${process.pid}`, accessToken, dispatcher, log = console.warn} = options;
-    const endpoints = String(options.endpoints).split(",").map((url) => url.trim().replace(/\/+$/, ""));
-    for (const url of endpoints) {
-      check(/^https?:\/\//.test(url) && URL.canParse(url), `endpoints must be URLs such as http://node1:7423, not "${url}"`);
-    }
+    const endpoints = parseEndpoints(options.endpoints);
     check(ttlMs > 0, "ttlMs must be positive, such as 10000");
     const {timeoutMs = Math.min(ttlMs, TIMEOUT_MS)} = options;
     check(timeoutMs > 0, "timeoutMs must be positive, such as 10000");

@@ -7,6 +7,7 @@ from pathlib import Path
 
 from api import Cluster, SharedClusterTest
 from nodes import TIMEOUT, free_address
+from setting_cases import setting_cases
 
 ROOT = Path(__file__).resolve().parents[2]
 MODULES = ROOT / "build/js/node_modules"  # The project finds node-cron and Node's types here.
@@ -30,6 +31,18 @@ class Package(SharedClusterTest):
     def guide(self):
         text = (ROOT / "docs/javascript.md").read_text().replace("127.0.0.1:7423", self.cluster.apis[0])
         return re.findall(r"(?s)```[jt]s\n(.*?)```", text)
+
+    def test_endpoints_follow_the_common_grammar(self):
+        cases = [(re.sub(r"[^,\s][^,]*", r"http://\g<0>", text), result) for text, result in setting_cases("endpoints")]
+        self.node("--input-type=module", "-e", f"""
+            import {{parseEndpoints}} from "./node_modules/lockd-client/request.mjs"; import assert from "node:assert/strict";
+            const address = (url) => `${{new URL(url).hostname}}:${{new URL(url).port || 7420}}`;
+            for (const [text, result] of {json.dumps(cases)}) {{
+              for (const given of [text, text.split(",")]) {{
+                if (result === "refused") assert.throws(() => parseEndpoints(given), {{code: "invalid"}}, text);
+                else assert.equal(parseEndpoints(given).map(address).join(), result);
+              }}
+            }}""")
 
     def test_the_guide_compiles_strictly_and_runs(self):
         (PROJECT / "guide.mts").write_text("".join(self.guide()[:-1]) + "// @ts-expect-error\n() => client.lock('x', {wait: 5});")

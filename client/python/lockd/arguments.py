@@ -8,6 +8,7 @@ import uuid
 from collections.abc import Iterable, Mapping
 from datetime import timedelta
 from decimal import Decimal
+from fractions import Fraction
 from typing import Any
 
 from . import lock_pb2 as pb
@@ -27,7 +28,8 @@ _WAIT_MAX = 100_000_000  # seconds; a longer wait has no limit
 _AT_LEAST_MAX = 31 * 24 * 3600
 _LOCK_DELAY_MAX = 3600
 _MAX_HOLD_MAX = 10**9
-_UNITS = {"ms": 0.001, "s": 1, "m": 60, "h": 3600, None: 1}
+_UNITS_MS = {"d": 86_400_000, "h": 3_600_000, "m": 60_000, "s": 1000, "ms": 1}
+_NUMBER = r"(\d+(?:\.\d+)?)"
 _MODES = {"exclusive": pb.LOCK_MODE_EXCLUSIVE, "shared": pb.LOCK_MODE_SHARED, "update": pb.LOCK_MODE_UPDATE}
 
 
@@ -55,15 +57,25 @@ def time_limit(argument: str, given: object) -> float:
     return NEVER if result > _WAIT_MAX else result
 
 
+def parse_duration(text: str) -> float | None:
+    """Returns the seconds of a text such as 500ms, 1.5h, 1d12h or 10, or None if it is not a duration."""
+    if re.fullmatch(_NUMBER, text):
+        text += "s"
+    match = re.fullmatch("".join(f"(?:{_NUMBER}{unit})?" for unit in _UNITS_MS), text)
+    if not text or not match:
+        return None
+    ms = sum(math.ceil(Fraction(number) * unit) for number, unit in zip(match.groups("0"), _UNITS_MS.values()))
+    return ms / 1000 if ms < 2**63 else None
+
+
 def connect_timeout(given: object) -> float:
     argument = "connect_timeout"
     if given is None:
         argument = "LOCKD_CONNECT_TIMEOUT"
         if not (text := os.environ.get(argument, "").strip()):
             return NEVER
-        if not (match := re.fullmatch(r"(\d+(?:\.\d+)?)(ms|s|m|h)?", text)):
-            raise ValueError(f"{argument} must be a duration such as 500ms, 10s or 5m, not {text!r}")
-        given = float(match[1]) * _UNITS[match[2]]
+        if (given := parse_duration(text)) is None:
+            raise ValueError(f"{argument} must be a duration such as 500ms, 10s or 1.5h, not {text!r}")
     return seconds(argument, given, 0.1)
 
 

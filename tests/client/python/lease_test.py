@@ -1,10 +1,12 @@
-"""Tests of leases with a simulated clock, and of the parsing of addresses."""
+"""Tests of leases with a simulated clock, and of the parsing of addresses and durations."""
 import unittest
 from unittest import mock
 
+from lockd.arguments import connect_timeout, parse_duration
 from lockd.core.lease import Lease
 from lockd.core.wire import crc32c
 from lockd.endpoints import parse_endpoints
+from setting_cases import setting_cases
 
 
 class LeaseTest(unittest.TestCase):
@@ -40,27 +42,37 @@ class LeaseTest(unittest.TestCase):
 
 
 class EndpointsTest(unittest.TestCase):
-    def test_reads_addresses(self) -> None:
-        for given, expected in (
-            ("node-a:7430", "node-a:7430"),
-            ("node-a, node-b:1", "node-a:7420 node-b:1"),
-            ("[::1]:7430,[fe80::1]", "[::1]:7430 [fe80::1]:7420"),
-            (["10.0.0.1"], "10.0.0.1:7420"),
-        ):
-            with self.subTest(given):
-                self.assertEqual(" ".join(map(str, parse_endpoints(given))), expected)
+    def test_follows_the_common_grammar(self) -> None:
+        for text, result in setting_cases("endpoints", "addresses"):
+            for given in (text, [text], text.split(",")):
+                with self.subTest(given):
+                    if result == "refused":
+                        self.assertRaisesRegex(ValueError, "address of", parse_endpoints, given)
+                    else:
+                        self.assertEqual(",".join(map(str, parse_endpoints(given))), result)
 
-    def test_refuses_what_is_none(self) -> None:
-        for given in ("", "a,,b", "a:", "a:0", "a:65536", "::1", "a:b", "http://a:1", [],
-                      "a..b:1", ".a", "a" * 64, "a\0b", "a/b", "[a]:1", "[1.2.3.4]", "[::1::]"):
+    def test_refuses_what_cannot_be_looked_up(self) -> None:
+        for given in ([], "a..b:1", ".a", "a" * 64, "a\0b", "[a\0b]", "[::1::]"):
             with self.subTest(given), self.assertRaisesRegex(ValueError, "address of"):
                 parse_endpoints(given)
 
     def test_asks_the_environment(self) -> None:
         with mock.patch.dict("os.environ", LOCKD_ENDPOINTS="a:1,b:2"):
             self.assertEqual(" ".join(map(str, parse_endpoints(None))), "a:1 b:2")
-        with mock.patch.dict("os.environ", clear=True):
-            self.assertEqual(" ".join(map(str, parse_endpoints(None))), "127.0.0.1:7420")
+        for variables in ({}, {"LOCKD_ENDPOINTS": " , "}):
+            with mock.patch.dict("os.environ", variables, clear=True):
+                self.assertEqual(" ".join(map(str, parse_endpoints(None))), "127.0.0.1:7420")
+
+
+class DurationTest(unittest.TestCase):
+    def test_follows_the_common_grammar(self) -> None:
+        for text, result in setting_cases("duration", "seconds"):
+            with self.subTest(text):
+                self.assertEqual(parse_duration(text), None if result == "refused" else int(result) / 1000)
+
+    def test_the_variable_is_a_duration(self) -> None:
+        with mock.patch.dict("os.environ", LOCKD_CONNECT_TIMEOUT=" 1d1.5s\n"):
+            self.assertEqual(connect_timeout(None), 86401.5)
 
 
 class ChecksumTest(unittest.TestCase):

@@ -4,7 +4,6 @@ import java.net.InetAddress;
 import java.net.UnknownHostException;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -217,7 +216,7 @@ public final class LockdClient implements AutoCloseable {
      * @return this builder
      */
     public Builder endpoints(String addresses) {
-      endpoints = parse(addresses);
+      endpoints = Endpoint.parseList(addresses);
       return this;
     }
 
@@ -321,9 +320,8 @@ public final class LockdClient implements AutoCloseable {
      */
     public LockdClient build() {
       requireProtobuf();
-      String addresses = environment.getOrDefault("LOCKD_ENDPOINTS", "");
       return new LockdClient(new Settings(
-          endpoints != null ? endpoints : parse(addresses.isEmpty() ? "127.0.0.1" : addresses), ttl, grace, timeout,
+          endpoints != null ? endpoints : Endpoint.fromEnvironment(environment), ttl, grace, timeout,
           owner != null ? owner : defaultOwner(), new Credentials(credentialSources()), clock));
     }
 
@@ -357,19 +355,6 @@ public final class LockdClient implements AutoCloseable {
     private Path variable(String name) {
       String value = environment.getOrDefault(name, "");
       return value.isEmpty() ? null : Path.of(value);
-    }
-
-    private static List<Endpoint> parse(String addresses) {
-      List<Endpoint> parsed = new ArrayList<>();
-      for (String address : addresses.split(",", -1)) {
-        Endpoint endpoint = Endpoint.parse(address);
-        if (endpoint == null) {
-          throw new IllegalArgumentException(
-              "'" + address + "' is not the address of a node, such as node-a:7420 or [::1]:7420");
-        }
-        if (!parsed.contains(endpoint)) parsed.add(endpoint);
-      }
-      return List.copyOf(parsed);
     }
 
     private static long positive(String what, Duration duration) {
