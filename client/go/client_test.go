@@ -227,7 +227,7 @@ func TestOnlyAnExclusiveHolderLeads(t *testing.T) {
 	t.Parallel()
 	client := newCluster(t, 1).client()
 	hold(t, client, "shared", Shared, Value("v"))
-	hold(t, client, "z", Also(Exclusive, "a"), Value("v"))
+	hold(t, client, "a", Also(Exclusive, "z", "m"), Value("v"))
 	for name, value := range map[string]string{"shared": "", "z": "v", "a": ""} {
 		leader, err := client.Election(name).Leader(background)
 		if err != nil || leader.Value != value || (leader == Leader{}) != (name == "shared") {

@@ -88,8 +88,8 @@ func Also(mode Mode, names ...string) Option {
 	})
 }
 
-// Value attaches up to 4,096 bytes to the lock, which other clients can read. Names that Also adds
-// get no value.
+// Value attaches up to 4,096 bytes to the lock, which other clients can read. Of several names,
+// the last in byte order gets it.
 func Value(value string) Option {
 	return optionFunc(func(request *pb.AcquireRequest) error {
 		if len(value) > valueBytesMax {

@@ -103,7 +103,7 @@ public final class LockRequest {
 
   /**
    * {@return a copy of this request with a value, which other clients can read while the lock is held} Of
-   * several names, only the first gets the value.
+   * several names, the last in byte order gets the value.
    *
    * @param value at most 4,096 bytes in UTF-8
    */
