@@ -13,7 +13,7 @@ from .base import BaseLock
 from .core.operations import Operation, Release, SetValue
 from .driver import Driver, Flush
 from .errors import LockLost
-from .holds import Block, Callback, Hold, Owner, nobody
+from .holds import Block, Callback, Hold, Owner
 
 _CALLBACK_TASKS: dict["asyncio.Future[Any]", Driver] = {}  # An event loop keeps only weak references to its tasks.
 
@@ -76,8 +76,7 @@ class AsyncLock(BaseLock):
     """
 
     _owner = staticmethod(current_task)
-    # For each task that has failed to acquire the lock, the holds that existed at its last failure.
-    _failures: weakref.WeakKeyDictionary[object, tuple[Hold | None, ...]] | None = None
+    _may_be_helper = staticmethod(_has_ended)
 
     def acquire(self) -> Coroutine[Any, Any, "AsyncLock"]:
         """Acquires the lock, which stays held until `release`. `await lock` does the same.
@@ -105,22 +104,6 @@ class AsyncLock(BaseLock):
             self._driver.discard(hold, is_unused=True)
             self._record_failure(caller)
             raise
-
-    def _record_failure(self, caller: Owner) -> None:
-        if self._failures is None:
-            self._failures = weakref.WeakKeyDictionary()
-        if task := caller():
-            self._failures[task] = (self._explicit, self._latest)
-
-    def _has_failed_to_get(self, hold: Hold) -> bool:
-        """Returns whether the caller has failed to acquire the lock, and `hold` belongs to another task."""
-        if not self._failures or hold.is_given_up:
-            return False
-        caller, block = current_task(), hold.block
-        earlier, user = self._failures.get(caller()), block.owner if block else hold.caller
-        if earlier is None or user in (caller, nobody):
-            return False
-        return hold in earlier or not _has_ended(user)  # A later helper task may have acquired it for the caller.
 
     def _may_take_over(self, hold: Hold, owner: Owner) -> bool:
         # While the task that has awaited the lock is running, it may be working under it.
@@ -208,10 +191,7 @@ class AsyncLock(BaseLock):
         ends. A task that has failed to acquire the lock cannot release another task's hold, unless it was handed on.
         """
         hold = self._acquired_hold()
-        if self._has_failed_to_get(hold):
-            callbacks.LOG.warning("ignored a release() of lock '%s' by a task that has failed to acquire it; release only "
-                                  "after acquiring, or let the owner call hand_on()", self.name)
-        elif self._give_up(hold):
+        if not self._ignores_release(hold) and self._give_up(hold):
             await self._release(hold)
 
     async def __aenter__(self) -> "AsyncLock":

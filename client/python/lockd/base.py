@@ -2,7 +2,9 @@
 import contextvars
 import ssl
 import sys
+import threading
 import warnings
+import weakref
 from collections.abc import Iterable
 from typing import Any, TypeVar
 
@@ -100,6 +102,9 @@ class BaseLock:
     Every block runs under a hold of its own. In a thread or task that has entered a block, the properties and methods
     refer to the hold of its latest block. Elsewhere they refer to the latest hold.
     """
+
+    # For each thread or task that has failed to acquire the lock, the holds that existed at its last failure.
+    _failures: weakref.WeakKeyDictionary[object, tuple[Hold | None, ...]] | None = None
 
     def __init__(self, client: BaseClient, spec: Spec) -> None:
         self._explicit: Hold | None = None  # acquired outside a `with` statement; the next block takes it over
@@ -310,6 +315,30 @@ class BaseLock:
         self._in_block.pop(hold, None)
 
     # ---- Releases
+
+    def _record_failure(self, caller: Owner) -> None:
+        if self._failures is None:
+            self._failures = weakref.WeakKeyDictionary()
+        if key := caller():
+            self._failures[key] = (self._explicit, self._latest)
+
+    @staticmethod
+    def _may_be_helper(owner: Owner) -> bool:
+        """Returns whether `owner` may have acquired a hold for the caller."""
+        return False
+
+    def _ignores_release(self, hold: Hold) -> bool:
+        """If the caller has failed to acquire the lock, and `hold` is not its own, logs that and returns True."""
+        if not self._failures or hold.is_given_up:
+            return False
+        caller, block = self._owner(), hold.block
+        earlier, user = self._failures.get(caller()), block.owner if block else hold.caller
+        if earlier is None or user in (caller, nobody) or (hold not in earlier and self._may_be_helper(user)):
+            return False
+        callbacks.LOG.warning("ignored a release() of lock '%s' by a %s that has failed to acquire it; release only after "
+                              "acquiring, or let the owner call hand_on()", self.name,
+                              "thread" if isinstance(caller(), threading.Thread) else "task")
+        return True
 
     def _give_up(self, hold: Hold) -> bool:
         """Marks the hold as given up, and returns whether the caller may release it now.

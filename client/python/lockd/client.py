@@ -8,7 +8,6 @@ from . import arguments, entry, lazy
 from .arguments import Duration, Name, Names, Value
 from .base import CURRENT_LOCK, BaseClient, BaseWatch
 from .core import reads
-from .driver import Close
 from .errors import LockLost, TimedOut, Unavailable
 from .holds import Hold
 from .lock import Lock, current_thread
@@ -160,14 +159,14 @@ class Client(BaseClient):
 
         It first waits up to 10 seconds for running `on_lost` callbacks, and then up to 5 seconds for the cluster to
         confirm the releases. If another thread is inside a `with` block, its lock counts as lost at once, but is
-        released only when that block ends.
+        released only when that block ends. For a daemon thread, `close` waits up to 10 seconds for that.
         """
         self._is_closed = True
         if not self._driver.is_inherited():
             try:
                 self._driver.wait_for_callbacks()
             finally:
-                self._driver.wait(Close(current_thread()))
+                self._driver.close(current_thread())
 
     def __enter__(self) -> "Client":
         return self

@@ -6,6 +6,7 @@ a blocked event loop does not stop renewals.
 import os
 import sys
 import threading
+import time
 from collections import deque
 from collections.abc import Callable
 
@@ -67,11 +68,11 @@ class Driver:
         self._is_asleep = False
         self._end: Failure | None = None  # set when the thread has ended
         self._thread = threading.Thread(target=self._run, name="lockd", daemon=True)
-        self._holds_by_name: dict[bytes, set[Hold]] = {}  # Only the driver's thread changes it.
+        self._holds: set[Hold] = set()  # Only the driver's thread changes these two.
+        self._holds_by_name: dict[bytes, set[Hold]] = {}
 
         # Only the driver's thread uses the rest.
         self._pending: set[Operation] = set()
-        self._holds: set[Hold] = set()
         self._names_of_parent: set[bytes] = set(parent._holds_by_name) if parent else set()
         self._waits: deque[tuple[float, Hold]] = deque()  # queued requests, each with the time of its next check
         self._revoked: deque[tuple[float, Hold]] = deque()  # each with a time when any `remaining` it reported is over
@@ -158,6 +159,19 @@ class Driver:
         if self.can_wait() and not sys.is_finalizing():
             self.wait(Flush())
             callbacks.join(self, clock.now() + callbacks.WAIT_MAX)
+
+    def close(self, caller: Owner) -> None:
+        """Performs a Close. Then waits up to `callbacks.WAIT_MAX` for the blocks of daemon threads, which an exit cuts off."""
+        def is_awaited(hold: Hold) -> bool:
+            block = hold.block
+            user = block.owner() if block else None
+            return user is not caller() and getattr(user, "daemon", False)
+
+        awaited = set(filter(is_awaited, list(self._holds)))
+        self.wait(Close(caller))
+        deadline = clock.now() + callbacks.WAIT_MAX
+        while self.can_wait() and not self._end and clock.now() < deadline and not awaited.isdisjoint(list(self._holds)):
+            time.sleep(callbacks.POLL_INTERVAL)
 
     def _reject_inbox(self, failure: Failure) -> None:
         while True:

@@ -96,15 +96,15 @@ class Lock(BaseLock):
         """Releases the lock. Raises LockLost if it was lost before. A second call does nothing.
 
         If another thread is inside a `with` block, `held` turns false at once, but the lock is released only when that
-        block ends.
+        block ends. A thread whose own block was refused leaves that hold alone.
         """
         try:
             hold = self._acquired_hold()
-            if self._give_up(hold):
+            if not self._ignores_release(hold) and self._give_up(hold):
                 self._release(hold)
         except BaseException:
             hold = self._acquired_hold()
-            if self._give_up(hold):
+            if not self._ignores_release(hold) and self._give_up(hold):
                 self._driver.discard(hold, is_unused=False)
             raise
 
@@ -128,6 +128,7 @@ class Lock(BaseLock):
             if block:
                 self._abort_block(block)
             self._discard_unclaimed()
+            self._record_failure(current_thread())
             raise
 
     _enter = __enter__

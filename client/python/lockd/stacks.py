@@ -21,7 +21,7 @@ class Place(NamedTuple):
     """Where a function has entered a block."""
     frame: FrameType
     position: int
-    is_by_name: bool  # The function calls one of _ENTERING itself, so the block can outlive it.
+    is_by_name: bool  # The function calls `rlock` or one of _ENTERING itself, so it is no pool that runs a job.
 
     def is_in_with(self) -> bool:
         """Returns whether the function is in the body of a `with` statement, and is not a pool that has called a job.
@@ -50,7 +50,7 @@ def entering_places() -> list[Place]:
             frame = frame.f_back
         name = callee.f_code.co_name
         if name in _ENTERING:
-            is_by_name = name in frame.f_code.co_names
+            is_by_name = not {name, "rlock"}.isdisjoint(frame.f_code.co_names)
             while frame.f_code.co_name in _COMPREHENSIONS and frame.f_back:
                 frame = frame.f_back
             places.append(Place(frame, frame.f_lasti, is_by_name))

@@ -1,10 +1,16 @@
 """A `with lock:` block never runs without the lock, however the Lock object is used. Runs against a real node."""
 import asyncio
+import contextlib
 import json
 import os
+import subprocess
+import sys
+import textwrap
 import threading
+import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
+from unittest import mock
 
 import lockd
 from nodes import TIMEOUT, eventually, shared_cluster
@@ -63,6 +69,62 @@ class WithBlockTest(unittest.TestCase):
         self.assert_entry_raises(lock, lockd.LockLost, "'a' is lost")
         with lock:
             self.assert_protected(lock)
+
+    def test_a_thread_whose_block_was_refused_releases_nothing(self) -> None:
+        def enter_and_release() -> None:
+            try:
+                self.assert_entry_raises(lock, lockd.TimedOut, "'a' is held")
+            finally:
+                lock.release()
+
+        with self.client.lock("a", wait=0) as lock, self.assertLogs("lockd") as log:
+            self.threads.submit(enter_and_release).result(TIMEOUT)
+            self.assert_protected(lock)
+        self.assertIn("by a thread that has failed to acquire it", log.output[0])
+
+    def test_close_waits_for_the_block_of_a_daemon_thread(self) -> None:
+        def lead() -> None:
+            with contextlib.suppress(lockd.LockLost), self.client.lock("a") as lock:
+                is_leading.set()
+                lock.wait_until_lost()
+                time.sleep(0.3)
+                has_cleaned_up.set()
+
+        is_leading, has_cleaned_up = threading.Event(), threading.Event()
+        threading.Thread(target=lead, daemon=True).start()
+        self.assertTrue(is_leading.wait(TIMEOUT))
+        with mock.patch("lockd.callbacks.WAIT_MAX", TIMEOUT):
+            self.client.close()
+        self.assertEqual((has_cleaned_up.is_set(), self.tokens()), (True, []))
+
+    def test_close_stops_waiting_for_a_block_that_hangs_and_keeps_its_lock(self) -> None:
+        def hang() -> None:
+            with contextlib.suppress(lockd.LockLost), self.client.lock("a"):
+                is_in_block.set()
+                may_end.wait()
+
+        is_in_block, may_end = threading.Event(), threading.Event()
+        thread = threading.Thread(target=hang, daemon=True)
+        thread.start()
+        self.addCleanup(thread.join)
+        self.addCleanup(may_end.set)
+        self.assertTrue(is_in_block.wait(TIMEOUT))
+        with mock.patch("lockd.callbacks.WAIT_MAX", 0.05):
+            self.client.close()
+        self.assertEqual(len(self.tokens()), 1)
+
+    def test_a_reentrant_lock_nests_on_one_line_without_debug_ranges(self) -> None:
+        program = textwrap.dedent(f"""
+            import lockd
+            client = lockd.Client({self.cluster.endpoints!r})
+            def inner():
+                with client.rlock("a", wait=0) as lock: return lock
+            def outer():
+                with client.rlock("a") as lock: assert inner() is lock
+            outer()
+            with client.rlock("a"): inner()
+            with client.rlock("a"), client.rlock("a", wait=0): pass""")
+        subprocess.run([sys.executable, "-X", "no_debug_ranges", "-c", program], check=True, timeout=TIMEOUT)
 
     def test_no_block_runs_after_the_client_is_closed(self) -> None:
         lock = self.client.lock("a")
