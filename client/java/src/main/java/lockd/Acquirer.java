@@ -107,7 +107,7 @@ final class Acquirer {
 
   /** A wait without a limit must not depend on the thread's own holds. */
   private Waiter blockingWaiter(LockRequest request, long wait) {
-    List<HoldState> keeps = wait < Clock.NEVER ? List.of() : List.copyOf(THREAD_HOLDS.get());
+    List<HoldState> keeps = wait < Clock.NEVER ? List.of() : threadHolds();
     if (!keeps.isEmpty() && request.isBlockedBy(
         keeps.stream().filter(hold -> hold.engine == engine && hold.isHeld()).map(hold -> hold.request).toList())) {
       throw new LockdException(LockdException.Reason.DEADLOCK,
@@ -124,6 +124,10 @@ final class Acquirer {
     }
     own(hold);
     return true;
+  }
+
+  static List<HoldState> threadHolds() {
+    return List.copyOf(THREAD_HOLDS.get());
   }
 
   /** Makes a hold belong to the calling thread. */

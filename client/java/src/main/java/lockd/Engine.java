@@ -8,7 +8,9 @@ import static lockd.LockdException.Reason.UNAVAILABLE;
 import java.io.IOException;
 import java.net.ProtocolException;
 import java.util.ArrayList;
+import java.util.HashSet;
 import java.util.List;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.locks.LockSupport;
@@ -39,6 +41,7 @@ final class Engine {
   final LeaderFinder finder;
   private final List<Session> sessions = new ArrayList<>(); // Only the last one can take new requests.
   private final List<Read> reads = new ArrayList<>();
+  private final Set<HoldState> holdsOfClosers = new HashSet<>(); // Their threads wait in close(), and cannot close them.
   private final CompletableFuture<Void> drained = new CompletableFuture<>();
   private final Consumer<Waiter> moveWaiter = waiter -> currentSession(this.now + REOPEN_PAUSE).locks.add(waiter);
   private volatile Link link;
@@ -115,11 +118,16 @@ final class Engine {
     }
   }
 
-  /** Returns when the cluster has confirmed the releases and the end of the sessions, or after a timeout. */
+  /**
+   * Returns when other threads have closed their holds, and the cluster has confirmed the releases and the end of the
+   * sessions, or after the timeout.
+   */
   void close() {
+    List<HoldState> own = Acquirer.threadHolds();
     update(() -> {
       isClosed = true;
-      closeReturnsAt = Math.min(closeReturnsAt, now + Math.min(settings.timeout(), CLOSE_TIMEOUT));
+      holdsOfClosers.addAll(own);
+      closeReturnsAt = Math.min(closeReturnsAt, now + settings.timeout());
       failAll(CLOSED, "the client is closed");
       for (Session session : sessions) {
         session.isRetired = true;
@@ -209,7 +217,7 @@ final class Engine {
         int last = dueCallbacks.size() - 1;
         while (last >= 0 && Threads.tryStart(Threads.NEW, dueCallbacks.get(last))) dueCallbacks.remove(last--);
       }
-      if (isClosed && (now >= closeReturnsAt || sessions.stream().allMatch(this::isDrained))) drained.complete(null);
+      if (isClosed && mayCloseReturn()) drained.complete(null);
       if (!isTicking) {
         Threads.NEW.execute(this::tick);
         isTicking = true;
@@ -291,6 +299,13 @@ final class Engine {
       }
       if (session.hasEnded) sessions.remove(i--);
     }
+  }
+
+  private boolean mayCloseReturn() {
+    if (now >= closeReturnsAt) return true;
+    if (sessions.stream().anyMatch(session -> session.locks.open.hasClosableBesides(holdsOfClosers))) return false;
+    closeReturnsAt = Math.min(closeReturnsAt, now + CLOSE_TIMEOUT);
+    return sessions.stream().allMatch(this::isDrained);
   }
 
   /** Without a link, only a release or cancellation in a live session is worth waiting for. */

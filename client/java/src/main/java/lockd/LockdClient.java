@@ -185,7 +185,8 @@ public final class LockdClient implements AutoCloseable {
    * Fails all waiting requests and closes the session, waiting at most 5 seconds for the cluster.
    *
    * <p>Code may still be running under an open hold, so the client does not release it. The hold is reported as lost,
-   * and its lock passes on when the hold is closed, or after the TTL.
+   * and its lock passes on when the hold is closed, or after the TTL. Unless the hold belongs to the calling thread,
+   * this method first waits for that, up to the {@linkplain Builder#timeout timeout}. So it suits a shutdown hook.
    */
   @Override
   public void close() {
@@ -244,7 +245,7 @@ public final class LockdClient implements AutoCloseable {
     }
 
     /**
-     * Limits reads, releases, downgrades, and the wait for the first reply to a limited wait. The default is 10 s.
+     * Limits reads, releases, downgrades, closing, and the first reply to a limited wait. The default is 10 s.
      *
      * @param timeout at least 1 ms
      * @return this builder

@@ -34,6 +34,11 @@ final class OpenHolds {
     return all.isEmpty();
   }
 
+  /** Returns whether the application can still close a hold other than these. */
+  boolean hasClosableBesides(Set<HoldState> holds) {
+    return all.stream().anyMatch(hold -> !holds.contains(hold) && !hold.isDropped());
+  }
+
   void add(HoldState hold) {
     all.add(hold);
     if (hold.request.maxHoldMs > 0) limited.add(hold);

@@ -273,7 +273,7 @@ public class LeaderFinderTest {
         relay.leader = leader;
         relay.features = Frame.FEATURE_RELAY;
         relay.ignoredOpcode = opcode;
-        Future<?> request = opcode == Frame.ACQUIRE ? client.acquireAsync(exclusive("a"))
+        Future<?> request = opcode == Frame.ACQUIRE ? client.acquireAsync(exclusive("a")).thenAccept(Hold::closeAsync)
             : new TestNode.Worker<>(() -> client.read("a"));
         eventually(() -> relay.received.contains(opcode));
         leader.ignoredOpcode = 0;

@@ -93,7 +93,7 @@ public class LockdClientTest {
   @Test
   public void onlyAnExclusiveHolderLeads() throws Exception {
     node.start();
-    try (Hold hold = client.acquire(exclusive("z").and(exclusive("a").withValue("v")))) {
+    try (Hold hold = client.acquire(exclusive("a").withValue("v").and(exclusive("z")).and(exclusive("m")))) {
       assertEquals(Optional.of(new Election.Leader("v", "test", hold.token())), other.election("z").leader());
       assertEquals("", other.election("a").leader().orElseThrow().value());
     }
@@ -145,6 +145,7 @@ public class LockdClientTest {
         brief.acquireAsync(exclusive("nested")).join().close();
         hold.onLost(block);
         block.run();
+        hold.closeAsync();
       });
       blocker.close();
       blocked.acquire();
@@ -152,6 +153,7 @@ public class LockdClientTest {
       blocked.acquire();
       brief.acquireAsync(exclusive("later")).thenCompose(Hold::closeAsync).get();
       assertFalse(bystander.awaitEnd(Duration.ofSeconds(6)));
+      gate.release(2);
     } finally {
       gate.release(2);
     }
@@ -175,6 +177,31 @@ public class LockdClientTest {
     assertTrue(node.lockctl("sessions", "--json").contains("\"test\""));
     other.close();
     eventually(() -> !node.lockctl("sessions", "--json").contains("\"test\""));
+  }
+
+  @Test
+  public void closeWaitsForTheCleanUpOfAnotherThread() throws Exception {
+    node.start();
+    Semaphore isLeading = new Semaphore(0);
+    Worker<String> leader = new Worker<>(() -> assertFails(Reason.CLOSED, () -> client.election("primary").run("v", term -> {
+      isLeading.release();
+      term.awaitEnd(LONG);
+      Thread.sleep(300);
+    })));
+    isLeading.acquire();
+    client.close();
+    assertTrue(isAvailable(other, exclusive("primary")));
+    leader.get();
+  }
+
+  @Test
+  public void closeWaitsAtMostForTheTimeoutAndKeepsTheLock() throws Exception {
+    node.start();
+    LockdClient brief = node.client().timeout(Duration.ofMillis(300)).build();
+    Hold hold = brief.acquire("open").handOn();
+    brief.close();
+    assertFalse(isAvailable(other, exclusive("open")));
+    assertThrows(LockLostException.class, hold::close);
   }
 
   @Test
@@ -241,6 +268,7 @@ public class LockdClientTest {
     eventually(() -> node.lockctl("list", "--json").strip().equals("[]"));
     node.start();
     for (CompletableFuture<Hold> wait : waits) assertTrue(wait.get().isHeld());
+    waits.forEach(wait -> wait.join().closeAsync());
   }
 
   @Test

@@ -63,9 +63,16 @@ public class MisuseTest {
               isAvailable(observer, exclusive(name)));
           assertEquals("seed " + seed, !model.isWriteLocked(), isAvailable(observer, shared(name)));
         }
+        for (ExecutorService thread : threads) thread.submit(() -> unlockAll(client.getReadWriteLock(name))).get();
       }
     } finally {
       threads.forEach(ExecutorService::shutdownNow);
+    }
+  }
+
+  private static void unlockAll(FencedReadWriteLock lock) {
+    for (FencedLock side : List.of(lock.readLock(), lock.writeLock())) {
+      while (side.isLockedByCurrentThread()) side.unlock();
     }
   }
 
