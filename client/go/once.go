@@ -9,12 +9,17 @@ import (
 	"lockd/internal/pb"
 )
 
-const keepPeriods = 3
+const (
+	keepPeriods = 3
+	// Schedulers can fire early. A call this close to the next period, and in the last tenth of its
+	// own, belongs to the next one.
+	earlyMax = 500 * time.Millisecond
+)
 
 // A Period selects the run of a scheduled job. Set either Every, or Key and Keep.
 type Period struct {
 	Every time.Duration // the length of the periods, which are counted in UTC from the epoch
-	Key   string        // a key of your own
+	Key   string        // a key of your own, such as the scheduled date
 	Keep  time.Duration // how long the cluster remembers that the period is done; at most 31 days
 	Wait  time.Duration // how long to wait for another run; the default is Keep
 }
@@ -29,8 +34,23 @@ type Job func(ctx context.Context, lock *Lock, period string) error
 // marker could not be written. Otherwise it matches ErrBusy if another run outlasts the wait, or
 // ErrTooLate, or is another error of Lock.
 //
+// With Every, a call just before a period sleeps until its start, and belongs to it.
+//
 // The options may be Value, MaxHold and LockDelay. They do not apply to the period's marker.
 func (c *Client) Once(ctx context.Context, name string, period Period, job Job, options ...Option) (ran bool, err error) {
+	return c.runOnce(ctx, name, period, job, options, false)
+}
+
+// TryOnce is like Once, but returns ErrBusy instead of waiting for another run, so it does not take
+// over if that run fails. It waits for the cluster for at most Config.Timeout. Wait must be zero.
+func (c *Client) TryOnce(ctx context.Context, name string, period Period, job Job, options ...Option) (ran bool, err error) {
+	if period.Wait != 0 {
+		return false, fail(ErrInvalid, "TryOnce does not wait; remove Wait, or call Once")
+	}
+	return c.runOnce(ctx, name, period, job, options, true)
+}
+
+func (c *Client) runOnce(ctx context.Context, name string, period Period, job Job, options []Option, isTry bool) (bool, error) {
 	start := c.clock()
 	age, err := period.complete(time.Now())
 	if err != nil {
@@ -40,9 +60,15 @@ func (c *Client) Once(ctx context.Context, name string, period Period, job Job, 
 	if err := checkOnce(name, marker, options); err != nil {
 		return false, err
 	}
-	wait, cancel := context.WithTimeout(ctx, period.Wait)
-	defer cancel()
-	lock, err := c.Lock(wait, name, options...)
+	pause(ctx, -age)
+	var lock *Lock
+	if isTry {
+		lock, err = c.TryLock(ctx, name, options...)
+	} else {
+		wait, cancel := context.WithTimeout(ctx, period.Wait)
+		defer cancel()
+		lock, err = c.Lock(wait, name, options...)
+	}
 	if err != nil {
 		return false, err
 	}
@@ -59,9 +85,16 @@ func (c *Client) Once(ctx context.Context, name string, period Period, job Job, 
 	case lock.Err() != nil:
 		return false, fail(ErrUnavailable, "the job did not run, because lock %q was lost", name).because(lock.Err())
 	}
+	hasFailed := true
+	defer func() { // It also runs after a panic.
+		if hasFailed {
+			c.markFailure(Detach(ctx), name, period)
+		}
+	}()
 	if err := job(lock.newContext(ctx), lock, period.Key); err != nil {
 		return true, lock.addLoss(err)
 	}
+	hasFailed = false
 	if err = lock.Err(); err == nil {
 		err = c.mark(Detach(ctx), lock, marker, period.Keep) // The work is done, even if ctx has ended.
 	}
@@ -89,6 +122,19 @@ func (c *Client) mark(ctx context.Context, lock *Lock, marker string, keep time.
 	return err
 }
 
+// markFailure writes a marker that only operators read, so it ignores errors. The second lock makes
+// it leave room in a quota for the marker of a later success.
+func (c *Client) markFailure(ctx context.Context, name string, period Period) {
+	reserve, err := c.TryLock(ctx, name+"/failed", Shared)
+	if err != nil {
+		return
+	}
+	defer reserve.Unlock()
+	length := period.Every
+	setDefault(&length, clamp((period.Keep/keepPeriods).Truncate(time.Millisecond), time.Millisecond, atLeastMax))
+	_ = c.touch(ctx, name+"/failed/"+period.Key, AtLeast(length))
+}
+
 // touch tries a name and unlocks it.
 func (c *Client) touch(ctx context.Context, name string, options ...Option) error {
 	lock, err := c.TryLock(ctx, name, options...)
@@ -99,6 +145,7 @@ func (c *Client) touch(ctx context.Context, name string, options ...Option) erro
 }
 
 // complete fills in the key and the defaults, and returns the time since the start of the period.
+// That time is negative for an early call.
 func (p *Period) complete(now time.Time) (age time.Duration, err error) {
 	if (p.Every == 0) == (p.Key == "") {
 		return 0, fail(ErrInvalid, "a Period needs either Every, or Key and Keep")
@@ -107,7 +154,8 @@ func (p *Period) complete(now time.Time) (age time.Duration, err error) {
 		if p.Every < 0 || p.Every > atLeastMax || p.Every%time.Millisecond != 0 {
 			return 0, fail(ErrInvalid, "Every must be whole milliseconds, from 1ms to %v, not %v", atLeastMax, p.Every)
 		}
-		age = time.Duration(now.UnixNano()) % p.Every
+		early := clamp((p.Every / 10).Truncate(time.Millisecond), 0, earlyMax)
+		age = (time.Duration(now.UnixNano())+early)%p.Every - early
 		p.Key = strings.TrimSuffix(now.Add(-age).UTC().Format("2006-01-02T15:04:05.000"), ".000") + "Z"
 		setDefault(&p.Keep, clamp(keepPeriods*p.Every, 0, atLeastMax))
 	}

@@ -3,7 +3,9 @@ package lockd
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -123,21 +125,27 @@ func TestOnceChecksItsArgumentsFirst(t *testing.T) {
 		{Key: strings.Repeat("p", 1020), Keep: time.Hour}} {
 		expectOnce(t, startOnce(client, period, nil), false, ErrInvalid)
 	}
+	expect(t, errorOf(client.TryOnce(background, "job", Period{Every: time.Hour, Wait: time.Hour}, nil)), ErrInvalid)
 	for _, option := range []Option{Shared, Permits(1, 2), Also(Exclusive, "b"), AtLeast(time.Hour)} {
 		expectOnce(t, startOnce(client, testPeriod, nil, option), false, ErrInvalid)
 	}
 }
 
-func TestPeriodKeysAndDefaults(t *testing.T) {
-	for _, want := range []Period{
-		{Every: time.Second / 4, Key: "2001-09-09T01:46:40.250Z", Keep: 750 * time.Millisecond},
-		{Every: time.Hour, Key: "2001-09-09T01:00:00Z", Keep: 3 * time.Hour},
-		{Every: 14 * 24 * time.Hour, Key: "2001-08-30T00:00:00Z", Keep: atLeastMax},
-	} {
-		got := Period{Every: want.Every}
-		expect(t, errorOf(got.complete(time.UnixMilli(1_000_000_000_300).In(time.FixedZone("", 1800)))))
-		if got.Key != want.Key || got.Keep != want.Keep {
-			t.Errorf("got %v, want %v", got, want)
+func TestPeriodsFollowTheSharedTable(t *testing.T) {
+	table, err := os.ReadFile("../../tests/once/periods.txt")
+	expect(t, err)
+	for _, line := range strings.Split(strings.TrimSpace(string(table)), "\n") {
+		if strings.HasPrefix(line, "#") {
+			continue
+		}
+		var every, now, sleep, keep int64
+		var key string
+		expect(t, errorOf(fmt.Sscan(line, &every, &now, &key, &sleep, &keep)))
+		got := Period{Every: time.Duration(every) * time.Millisecond}
+		age, err := got.complete(time.UnixMilli(now).In(time.FixedZone("", 1800)))
+		expect(t, err)
+		if got.Key != key || clamp(-age, 0, time.Hour).Milliseconds() != sleep || got.Keep.Milliseconds() != keep {
+			t.Errorf("got %v at the age of %v, want %s", got, age, line)
 		}
 	}
 }

@@ -1,4 +1,5 @@
 // Runs a job once for each period. docs/scheduled-jobs.md describes the protocol, which all clients share.
+import {setTimeout as sleep} from "node:timers/promises";
 import {failure, stopwatch} from "./lockd.mjs";
 import {HOLD_OPTIONS, check, checkOptions} from "./request.mjs";
 
@@ -6,13 +7,19 @@ import {HOLD_OPTIONS, check, checkOptions} from "./request.mjs";
 
 const KEEP_PERIODS = 3;
 const KEEP_MS_MAX = 31 * 24 * 3600 * 1000;
+// Schedulers can fire early. A call this close to the next period, and in the last tenth of its own, belongs to the next one.
+const EARLY_MS_MAX = 500;
 const STALE_PROBE_MS = 11_000; // The probe of a dead caller is a lease of its own, which can outlive the job's lock.
 
-/** @type {(options: OnceOptions, now: number) => {key: string, keep: number, age: number}} */
-function periodOf({everyMs, period, keepMs}, now) {
+/**
+ * `age` is the time since the start of the period, and is negative for an early call.
+ * @type {(options: OnceOptions, now: number) => {key: string, keep: number, age: number}}
+ */
+export function periodOf({everyMs, period, keepMs}, now) {
   check(everyMs ? period === undefined : period && typeof period === "string" && keepMs,
     "once needs either everyMs, or period and keepMs");
-  const every = everyMs || 1, keep = keepMs ?? Math.min(KEEP_PERIODS * every, KEEP_MS_MAX), age = now % every;
+  const every = everyMs || 1, keep = keepMs ?? Math.min(KEEP_PERIODS * every, KEEP_MS_MAX);
+  const early = Math.min(EARLY_MS_MAX, Math.floor(every / 10)), age = (now + early) % every - early;
   check(every <= keep && keep <= KEEP_MS_MAX, "keepMs must be at least everyMs, and both at most 31 days");
   return {key: period ?? new Date(now - age).toISOString().replace(".000", ""), keep, age};
 }
@@ -42,12 +49,21 @@ async function mark(client, lock, marker, keep) {
   throw lock.signal.reason;
 }
 
+/**
+ * The second lock makes the marker leave room in a quota for that of a later success.
+ * @type {(client: Client, name: string, key: string, atLeastMs: number) => Promise<unknown>}
+ */
+function markFailure(client, name, key, atLeastMs) {
+  return client.withLock(`${name}/failed`, () => touch(client, `${name}/failed/${key}`, {atLeastMs}), {mode: "shared", waitMs: 0});
+}
+
 /** @type {(client: Client, name: string, job: (lock: Lock, key: string) => unknown, options: OnceOptions) => Promise<boolean>} */
 export async function once(client, name, job, options) {
   checkOptions(options, [...HOLD_OPTIONS, "everyMs", "period", "keepMs", "waitMs"]);
   check(typeof name === "string" && typeof job === "function", "once needs one name and a function");
   const {everyMs, period, keepMs, waitMs, ...holdOptions} = options, elapsed = stopwatch();
   const {key, keep, age} = periodOf({everyMs, period, keepMs}, Date.now()), marker = `${name}/done/${key}`;
+  if (age < 0) await sleep(1 - age); // A timer can end a millisecond early.
 
   let hasStarted = false;
   const runUnlessDone = async (/** @type {Lock} */ lock) => {
@@ -58,7 +74,13 @@ export async function once(client, name, job, options) {
     }
     if (!lock.held()) throw lock.signal.reason;
     hasStarted = true;
-    await job(lock, key);
+    try {
+      await job(lock, key);
+    } catch (error) {
+      const length = everyMs || Math.max(1, Math.floor(keep / KEEP_PERIODS));
+      await markFailure(client, name, key, length).catch(() => {}); // Only operators read this marker.
+      throw error;
+    }
     const marked = await mark(client, lock, marker, keep).catch((error) => error);
     if (marked === true) return true;
     throw failure("lost", `the job ran, but the period ${key} is not marked as done, and may run again`, marked);

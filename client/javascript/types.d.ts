@@ -45,9 +45,9 @@ export interface LockOptions extends HoldOptions, Kind {
 
 /** Set either `everyMs`, or `period` and `keepMs`. */
 export interface OnceOptions extends HoldOptions {
-  /** The length of the periods, which are counted in UTC from the epoch. */
+  /** The length of the periods, which are counted in UTC from the epoch. A call just before a period waits for its start. */
   everyMs?: number;
-  /** A key of your own. */
+  /** A key of your own, such as the scheduled date. */
   period?: string;
   /** How long the cluster remembers that the period is done; by default three periods, and at most 31 days. */
   keepMs?: number;

@@ -1,4 +1,6 @@
 """The asyncio front end. Its methods match those of the blocking `Client`, which documents the arguments."""
+import asyncio
+import contextlib
 import functools
 import inspect
 from collections.abc import AsyncGenerator, Awaitable, Callable, Coroutine
@@ -10,7 +12,7 @@ from .async_lock import AsyncLock, current_task, perform, wait_for_callbacks
 from .base import CURRENT_LOCK, BaseClient, BaseWatch
 from .core import reads
 from .driver import Close
-from .errors import LockLost, TimedOut, Unavailable
+from .errors import LockdError, LockLost, TimedOut, Unavailable
 from .once import Period
 from .records import Event, Holder, LockInfo
 from .rlock import AsyncRLock
@@ -71,6 +73,8 @@ class AsyncClient(BaseClient):
         """Awaits `job(lock, period)` under the lock and returns True, or returns False if the period is already done."""
         due, has_run = Period(name, every, period, keep, wait), None
         lock = self.lock(name, wait=due.wait, value=value, lock_delay=lock_delay, max_hold=max_hold)
+        if due.starts_in:
+            await asyncio.sleep(due.starts_in)
         try:
             async with lock:
                 has_run = await self._run_if_due(due, lock, job)
@@ -89,7 +93,14 @@ class AsyncClient(BaseClient):
         except TimedOut:
             return False
         due.check_start(lock)
-        lazy.check_result(job, await job(lock, due.key), is_blocking=False)
+        try:
+            lazy.check_result(job, await job(lock, due.key), is_blocking=False)
+        except Exception:
+            with contextlib.suppress(LockdError, ValueError):  # Only operators read this marker. Its name can be too long.
+                async with self.lock(due.failure_reserve, wait=0, shared=True):
+                    async with self.lock(due.failure_marker, wait=0, at_least=due.length):
+                        pass
+            raise
         with due.marking(lock):
             try:
                 async with self.lock(due.marker, wait=0, at_least=due.keep):

@@ -1,6 +1,8 @@
 """The blocking front end."""
+import contextlib
 import functools
 import inspect
+import time
 from collections.abc import Callable, Generator
 from typing import ParamSpec, TypeVar
 
@@ -8,7 +10,7 @@ from . import arguments, entry, lazy
 from .arguments import Duration, Name, Names, Value
 from .base import CURRENT_LOCK, BaseClient, BaseWatch
 from .core import reads
-from .errors import LockLost, TimedOut, Unavailable
+from .errors import LockdError, LockLost, TimedOut, Unavailable
 from .holds import Hold
 from .lock import Lock, current_thread
 from .once import Period
@@ -92,8 +94,9 @@ class Client(BaseClient):
              lock_delay: Duration | None = None, max_hold: Duration | None = None) -> bool:
         """Calls `job(lock, period)` under the lock and returns True, or returns False if the period is already done.
 
-        `every`: the length of the periods, which are counted in UTC from the epoch.
-        `period`: a key of your own, instead of `every`. It needs `keep`.
+        `every`: the length of the periods, which are counted in UTC from the epoch. A call just before a period
+            sleeps until its start.
+        `period`: a key of your own, such as the scheduled date, instead of `every`. It needs `keep`.
         `keep`: how long the cluster remembers that the period is done.
         The other arguments are those of `lock`, and do not apply to the period's marker.
 
@@ -102,6 +105,7 @@ class Client(BaseClient):
         """
         due, has_run = Period(name, every, period, keep, wait), None
         lock = Lock(self, arguments.lock_spec(name, due.wait, False, 0, 0, value, None, lock_delay, max_hold))
+        time.sleep(due.starts_in)
         try:
             with lock:
                 has_run = self._run_if_due(due, lock, job)
@@ -119,7 +123,13 @@ class Client(BaseClient):
         except TimedOut:
             return False
         due.check_start(lock)
-        lazy.check_result(job, job(lock, due.key), is_blocking=True)
+        try:
+            lazy.check_result(job, job(lock, due.key), is_blocking=True)
+        except (Exception, SystemExit):
+            with contextlib.suppress(LockdError, ValueError):  # Only operators read this marker. Its name can be too long.
+                mark = self.locked(due.failure_reserve, wait=0, shared=True)(self._touch)
+                mark(due.failure_marker, at_least=due.length)
+            raise
         with due.marking(lock):
             try:
                 self._touch(due.marker, at_least=due.keep)

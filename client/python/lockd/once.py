@@ -1,4 +1,4 @@
-"""The part of `once` that both front ends share: the key of a period, its marker, and its deadline."""
+"""The part of `once` that both front ends share: the key of a period, its markers, and its deadline."""
 import contextlib
 import time
 from collections.abc import Iterator
@@ -10,6 +10,8 @@ from .errors import LockdError, LockLost, TooLate, Unavailable
 
 _KEEP_MAX = 31 * 24 * 3600
 _KEEP_PERIODS = 3
+# Schedulers can fire early. A call this close to the next period, and in the last tenth of its own, belongs to the next one.
+_EARLY_MS_MAX = 500
 
 
 def key_of(start_ms: int) -> str:
@@ -27,18 +29,24 @@ class Period:
                  wait: Duration | None) -> None:
         if (every is None) == (key is None) or (every is None and keep is None):
             raise TypeError("once() needs either every, or period and keep")
-        start, length = clock.now(), 0.001
+        start, length, age_ms = clock.now(), 0.001, 0
         if key is None:
             length = arguments.seconds("every", every, 0.001, _KEEP_MAX)
-            now_ms = time.time_ns() // 1_000_000
-            age_ms = now_ms % round(1000 * length)
+            now_ms, every_ms = time.time_ns() // 1_000_000, round(1000 * length)
+            early_ms = min(_EARLY_MS_MAX, every_ms // 10)
+            age_ms = (now_ms + early_ms) % every_ms - early_ms
             key, start = key_of(now_ms - age_ms), start - age_ms / 1000
         self.key = key
+        self.starts_in = max(0, -age_ms / 1000)
         self.keep = (min(_KEEP_PERIODS * length, _KEEP_MAX) if keep is None
                      else arguments.seconds("keep", keep, length, _KEEP_MAX))
         self.wait = self.keep if wait is None else wait
         self.marker = arguments.name_bytes(arguments.name_bytes(name) + b"/done/" + arguments.name_bytes(key, "period"),
                                            "the marker (name and period)")
+        # A failed run holds the reserve while it writes its marker, which then leaves room in a quota for a later success.
+        self.failure_reserve = arguments.name_bytes(name) + b"/failed"
+        self.failure_marker = self.failure_reserve + b"/" + arguments.name_bytes(key)
+        self.length = max(length, self.keep * 1000 // _KEEP_PERIODS / 1000) if every is None else length
         self._deadline = start + self.keep
         self._has_started = False
 

@@ -2,6 +2,7 @@
 import asyncio
 import unittest
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 from unittest import mock
 
 import lockd
@@ -128,12 +129,12 @@ class AsyncTest(BlockingTest):
 
 
 class PeriodTest(unittest.TestCase):
-    def test_keys_and_defaults(self):
-        for every, key, keep in ((0.25, "2001-09-09T01:46:40.250Z", 0.75), (HOUR, "2001-09-09T01:00:00Z", 3 * HOUR),
-                                 (14 * DAY, "2001-08-30T00:00:00Z", 31 * DAY)):
-            with mock.patch("time.time_ns", return_value=1_000_000_000_300_000_000):
-                period = once.Period("job", every, None, None, None)
-            self.assertEqual((period.key, period.keep), (key, keep))
+    def test_the_shared_table(self):
+        lines = (Path(__file__).parents[2] / "once/periods.txt").read_text().splitlines()
+        for every, now, key, sleep, keep in (line.split() for line in lines if not line.startswith("#")):
+            with mock.patch("time.time_ns", return_value=int(now) * 10**6):
+                period = once.Period("job", int(every) / 1000, None, None, None)
+            self.assertEqual((period.key, round(1000 * period.starts_in), round(1000 * period.keep)), (key, int(sleep), int(keep)))
 
 
 unittest.main()

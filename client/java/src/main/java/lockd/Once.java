@@ -12,6 +12,7 @@ import java.util.concurrent.TimeoutException;
 public final class Once {
   private static final Duration KEEP_MAX = Duration.ofDays(31);
   private static final int KEEP_PERIODS = 3;
+  private static final long EARLY_MS_MAX = 500;
 
   /** The work of one period. */
   @FunctionalInterface
@@ -48,7 +49,8 @@ public final class Once {
   }
 
   /**
-   * {@return the period in which each call starts} Periods are counted in UTC from the epoch.
+   * {@return the period in which each call starts} Periods are counted in UTC from the epoch. Schedulers can fire early,
+   * so a call just before a period sleeps until its start, and belongs to it.
    *
    * @param length 1 ms to 31 days
    */
@@ -60,7 +62,7 @@ public final class Once {
   /**
    * {@return a period with a key of your own}
    *
-   * @param key the same on all replicas
+   * @param key the same on all replicas, such as the scheduled date
    * @param keep how long the cluster remembers that the period is done; at most 31 days
    */
   public static Once period(String key, Duration keep) {
@@ -86,8 +88,14 @@ public final class Once {
     return new Once(everyMs, key, keep, time);
   }
 
+  /** Returns the milliseconds since the start of the period, which are negative for an early call. */
+  long ageAt(long nowMs) {
+    long earlyMs = Math.min(EARLY_MS_MAX, everyMs / 10);
+    return key != null ? 0 : (nowMs + earlyMs) % everyMs - earlyMs;
+  }
+
   String keyAt(long nowMs) {
-    return key != null ? key : Instant.ofEpochMilli(nowMs - nowMs % everyMs).toString();
+    return key != null ? key : Instant.ofEpochMilli(nowMs - ageAt(nowMs)).toString();
   }
 
   boolean run(Acquirer acquirer, Settings settings, LockRequest request, Job job)
@@ -98,11 +106,13 @@ public final class Once {
     }
     long start = clock.now();
     long nowMs = System.currentTimeMillis();
-    long deadline = start + keep.minusMillis(key != null ? 0 : nowMs % everyMs).toNanos();
+    long deadline = start + keep.minusMillis(ageAt(nowMs)).toNanos();
     String period = keyAt(nowMs);
-    String marker = request.claims.get(0).name() + "/done/" + period;
+    String name = request.claims.get(0).name();
+    String marker = name + "/done/" + period;
     LockRequest probe = LockRequest.shared(marker);
 
+    Thread.sleep(Math.max(0, -ageAt(nowMs)));
     Hold hold = acquirer.interruptibly(request, Clock.nanos(wait != null ? wait : keep));
     try {
       if (!touch(acquirer, probe, 0)) return false;
@@ -115,7 +125,12 @@ public final class Once {
         throw new LockdException(LockdException.Reason.UNAVAILABLE,
             "the job did not run, because " + request + " was lost");
       }
-      call(job, hold, period);
+      try {
+        call(job, hold, period);
+      } catch (ExecutionException | InterruptedException | Error e) {
+        markFailure(acquirer, name, period);
+        throw e;
+      }
       mark(acquirer, hold, marker, settings.ttl());
       return true;
     } finally {
@@ -148,6 +163,16 @@ public final class Once {
       }
     }
     throw new LockLostException("the job ran, but may run again, because '" + marker + "' was not written: " + cause);
+  }
+
+  /** The second hold makes the marker leave room in a quota for that of a later success. */
+  private void markFailure(Acquirer acquirer, String name, String period) {
+    Duration length = Duration.ofMillis(key == null ? everyMs : Math.max(1, keep.toMillis() / KEEP_PERIODS));
+    try (Hold reserve = acquirer.uninterruptibly(LockRequest.shared(name + "/failed"), 0)) {
+      if (reserve != null) touch(acquirer, LockRequest.exclusive(name + "/failed/" + period).withAtLeast(length), 0);
+    } catch (LockdException | LockLostException | IllegalArgumentException e) {
+      // Only operators read this marker. Its name can be too long.
+    }
   }
 
   /** Takes a name and releases it. Returns false if it stays busy. */

@@ -10,6 +10,8 @@ import static org.junit.Assert.assertThrows;
 import static org.junit.Assert.assertTrue;
 
 import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CopyOnWriteArrayList;
@@ -116,15 +118,15 @@ public class OnceTest {
   }
 
   @Test
-  public void keysAndDefaults() {
-    assertPeriod(Duration.ofMillis(250), "2001-09-09T01:46:40.250Z", Duration.ofMillis(750));
-    assertPeriod(HOUR, "2001-09-09T01:00:00Z", Duration.ofHours(3));
-    assertPeriod(Duration.ofDays(14), "2001-08-30T00:00:00Z", Duration.ofDays(31));
-  }
-
-  private static void assertPeriod(Duration every, String key, Duration keep) {
-    assertEquals(key, Once.every(every).keyAt(1_000_000_000_300L));
-    assertEquals(keep, Once.every(every).keep);
+  public void periodsFollowTheSharedTable() throws IOException {
+    for (String line : Files.readAllLines(Path.of("../../tests/once/periods.txt"))) {
+      if (line.startsWith("#")) continue;
+      List<String> row = List.of(line.split(" +"));
+      Once once = Once.every(Duration.ofMillis(Long.parseLong(row.get(0))));
+      long now = Long.parseLong(row.get(1));
+      assertEquals(line, row.subList(2, 5),
+          List.of(once.keyAt(now), "" + Math.max(0, -once.ageAt(now)), "" + once.keep.toMillis()));
+    }
   }
 
   private void startWaiter(Once once) throws Exception {
