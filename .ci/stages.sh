@@ -54,7 +54,7 @@ test_with_adapters() {
 # Scheduled jobs in all languages. The stages go and java have built their replicas.
 stage_once() {
   local name
-  for name in results periods schedulers; do python_test "tests/once/${name}_test.py"; done
+  for name in results periods schedulers year; do python_test "tests/once/${name}_test.py"; done
 }
 
 # Clients of all languages share one counter.

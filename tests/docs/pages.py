@@ -82,7 +82,8 @@ class Example:
             program = "python3" if language == "python" else "bash -e"
             self.steps.append(Step("", f"{program} {name} >{name}.log 2>&1 || {{ cat {name}.log; echo failed; }}", -1))
         elif language == "crontab":
-            self.cron_commands += [line.split(None, 5)[5] for line in lines if not re.match(r"\w+=|#|$", line)]
+            self.cron_commands += [line.split(None, 5)[5].replace("\\%", "%") for line in lines
+                                   if not re.match(r"\w+=|#|$", line)]
         elif language != "mermaid":
             raise ValueError(f"{place}: the test cannot run this block; mark it as tests/docs/pages.py describes")
 

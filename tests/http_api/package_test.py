@@ -51,12 +51,22 @@ class Package(SharedClusterTest):
         self.assertRegex(self.node("guide.mjs"), r"^(page \d with token \d+\n){2}locked with token \d+\nthe leader is host-a:8080\n$")
         self.assertEqual(self.leader.holders("prices"), [])
 
+    def test_periods_follow_the_shared_table(self):
+        rows = [line.split() for line in (ROOT / "tests/once/periods.txt").read_text().splitlines() if not line.startswith("#")]
+        output = self.run_program(f"""
+            const {{periodOf}} = await import("./node_modules/lockd-client/once.mjs");
+            for (const [every, now] of {rows}) {{
+              const {{key, age, keep}} = periodOf({{everyMs: Number(every)}}, Number(now));
+              console.log(every, now, key, Math.max(0, -age), keep);
+            }}""")
+        self.assertEqual([line.split() for line in output.splitlines()], rows)
+
     def test_the_recipe_for_node_cron(self):
         recipe = self.guide()[-1]
         frequent = recipe.partition("\n")[2].replace("0 3 * * *", "* * * * * *").rstrip(";\n")
         output = self.run_program(f"let firings = 0; {recipe}{frequent}"
                                   '.on("execution:finished", () => ++firings === 3 && process.exit())', Cluster(self, 1))
-        periods = re.findall(r"report for (\S+T00:00:00Z)\n", output)  # two at midnight
+        periods = re.findall(r"report for (\d{4}-\d\d-\d\d)\n", output)  # two at midnight
         self.assertTrue(periods)
         self.assertEqual(periods, sorted(set(periods)))
 

@@ -241,10 +241,12 @@ class LockFlagsTest(LockctlTest):
                 self.assertEqual(verified.returncode, 0, verified.stderr)
                 self.assertNotIn(file.name, verified.stderr)
             words = shlex.split(unit["Service"]["ExecStart"])
+            if words[0] == "/bin/sh":  # tests/once/year_test.py checks the key that the shell computes.
+                words = shlex.split(words[2])[1:]
             service = self.start(*words[1:words.index("--")], *STEADY, *HOLD).expect("up\n")
             service.process.terminate()
             service.exits(143)
-            self.assertTrue(eventually(lambda: self.read("list") == []))
+            self.assertTrue(eventually(lambda: all("/failed/" in lock["lock_id"] for lock in self.read("list"))))
 
 
 run_side_by_side(LockFlagsTest)

@@ -78,7 +78,7 @@ class Programs(ProgramTest):
             shutil.copy(cluster.folder / name, folder / "tls" / name.replace("-1", ""))
         shutil.copy(ROOT / "build/java/lockd-client.jar", folder)
         program, *fragments = re.findall(r"```java\n(.*?)```", MANUAL, re.DOTALL)
-        fragments = [each for each in fragments if "quartz" not in each]  # schedulers_test.py runs that one.
+        fragments = [each for each in fragments if "Report" not in each]  # schedulers_test.py runs those.
         (folder / "Invoices.java").write_text(program)
         [with_pool] = [fragment for fragment in fragments if "pool" in fragment]
         [downgrade] = [fragment for fragment in fragments if "readLock" in fragment]
