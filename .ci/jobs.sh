@@ -123,13 +123,15 @@ job_python() {
 }
 
 # The code of docs/fencing.md, against MySQL and MinIO. Debian has neither, and its boto3 lacks conditional writes.
+# It also tries every pause behind PgBouncer.
 job_fencing() {
   command -v micromamba >/dev/null || die 2 "micromamba is missing; it installs MySQL, MinIO and boto3 from conda-forge"
   tools/install_packages fencing
   build_programs
   micromamba create --quiet --yes --prefix "$root/build/fencing" --override-channels --channel conda-forge \
     minio-server=2025.01.20.14.49.07 mysql-server=9.6.0 boto3=1.43.107 python=3.11
-  PYTHONPATH=$root/build/fencing/lib/python3.11/site-packages python_test tests/fencing/page_test.py MySqlTest MySqlOrmTest S3Test
+  PYTHONPATH=$root/build/fencing/lib/python3.11/site-packages python_test tests/fencing/page_test.py \
+    MySqlTest MySqlOrmTest S3Test PgBouncerPausesTest
 }
 
 build_adapters() {

@@ -64,7 +64,7 @@ stage_languages() { test_with_adapters tests/conformance/counter_test.py; }
 random_faults() { test_with_adapters tests/conformance/random_faults.py --logs="build/ci/$step-logs" "$@"; }
 stage_faults() { random_faults --seed=42415 --episodes=10; }
 
-# The code of docs/fencing.md, against PostgreSQL, MariaDB, SQLite, Redis and files.
+# The code of docs/fencing.md, against PostgreSQL, PgBouncer, MariaDB, SQLite, Redis, a Redis cluster and files.
 stage_fencing() {
   build_preset release example_fenced_file example_fenced_postgres
   python_test tests/fencing/page_test.py

@@ -4,6 +4,7 @@
 //   fenced_file [--endpoints host:port,...] [--lock NAME] [--wait MS] [FILE]
 #include <fcntl.h>
 #include <sys/file.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -27,7 +28,8 @@ namespace {
 
 // Closes a file descriptor at the end of its scope.
 struct File {
-  File(const std::string& path, int flags) : fd(open(path.c_str(), flags | O_CLOEXEC, 0666)) {}
+  File(const std::string& path, int flags, mode_t mode = 0666)
+      : fd(open(path.c_str(), flags | O_CLOEXEC, mode)) {}
   File(const File&) = delete;
   File& operator=(const File&) = delete;
   ~File() {
@@ -49,7 +51,9 @@ class FencedFile {
     std::string text;
   };
 
-  explicit FencedFile(const std::string& path) : path_(std::filesystem::absolute(path)) {}
+  // A write must replace the target of a symbolic link, and not the link.
+  explicit FencedFile(const std::string& path)
+      : path_(std::filesystem::weakly_canonical(std::filesystem::absolute(path))) {}
 
   // Both return FailedPrecondition if a newer holder has used the file. A read raises the fence too,
   // or else the previous holder could write between this holder's read and its write.
@@ -99,8 +103,15 @@ class FencedFile {
   // bring back the old file, with its old token.
   absl::Status Replace(std::string_view bytes) const {
     const std::string temporary = path_ + ".new";
-    const File file(temporary, O_WRONLY | O_CREAT | O_TRUNC);
+    struct stat old = {};
+    const bool exists = stat(path_.c_str(), &old) == 0;
+    if (!exists && errno != ENOENT) return IoError("inspect", path_);
+    const File file(temporary, O_WRONLY | O_CREAT | O_TRUNC, exists ? 0600 : 0666);
     if (file.fd < 0) return IoError("create", temporary);
+    if (exists &&
+        (fchown(file.fd, old.st_uid, old.st_gid) != 0 || fchmod(file.fd, old.st_mode) != 0)) {
+      return IoError("keep the owner and mode of", path_);
+    }
     while (!bytes.empty()) {
       const ssize_t count = write(file.fd, bytes.data(), bytes.size());
       if (count < 0) return IoError("write", temporary);

@@ -62,16 +62,13 @@ absl::Status Transfer(PGconn* db, const std::string& lock, lockd::FencingToken t
 absl::Status TransferAsTwoHolders(const examples::Arguments& arguments) {
   const std::unique_ptr<PGconn, decltype(&PQfinish)> db(PQconnectdb(""), PQfinish);
   if (PQstatus(db.get()) != CONNECTION_OK) return absl::UnavailableError(PQerrorMessage(db.get()));
-  // Without this, a holder that is paused inside a transaction would block its successors.
-  absl::Status status = Execute(db.get(), "SET idle_in_transaction_session_timeout = '10s'");
-  if (!status.ok()) return status;
 
   lockd::BlockingClient client(arguments.client);
 
   const lockd::AcquireResult first =
       client.Acquire(arguments.lock, {.wait = arguments.wait, .max_hold = std::chrono::seconds(2)});
   if (!first.granted()) return first.ToStatus();
-  status = Transfer(db.get(), arguments.lock, first.lock.token(), 10);
+  absl::Status status = Transfer(db.get(), arguments.lock, first.lock.token(), 10);
   if (!status.ok()) return status;
   // Suppose that the first holder is paused here. Its max_hold ends, and the lock is granted again.
   const lockd::AcquireResult second = client.Acquire(arguments.lock, {.wait = arguments.wait});

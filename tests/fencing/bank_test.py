@@ -43,7 +43,7 @@ MIB = 1 << 20
 
 
 def connect():
-    db = psycopg2.connect(**servers.postgres(), options=f"-c idle_in_transaction_session_timeout={TTL + 2}s")
+    db = psycopg2.connect(**servers.postgres())
     db.autocommit = True
     return db
 
@@ -177,7 +177,7 @@ def usage(pid):
 class BankTest(unittest.TestCase):
     def setUp(self):
         self.assertGreater(len(COMMANDS), 1, __doc__)
-        self.schema = page.blocks("PostgreSQL")[0]
+        self.schema = page.changed(page.blocks("PostgreSQL")[0], "'10s'", f"'{TTL + 2}s'")
         self.samples = defaultdict(list)
 
     def watch(self, bank, seconds):

@@ -5,6 +5,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 PAGE = ROOT / "docs/fencing.md"
 STALE = "stale fencing token"
+NO_TRANSACTION = "call fence inside a transaction"
 
 
 def section(title):

@@ -1,6 +1,6 @@
 """Runs the code of docs/fencing.md with real tokens against real servers.
 
-    page_test.py [CLASS...]      by default all but the MySql and S3 tests, whose servers the job `fencing` installs
+    page_test.py [CLASS...]      by default all but the MySql, S3 and PgBouncerPauses tests, which the job `fencing` runs
 """
 import functools
 import itertools
@@ -13,9 +13,13 @@ import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
+import django.db
 import lockd
+import orms
 import page
+import pymysql
 import servers
+import sqlalchemy
 import stores
 from nodes import BIN, TIMEOUT, eventually, shared_cluster
 
@@ -109,12 +113,31 @@ def wrong_results(store):
             yield f"data {before!r}, {old_steps} steps of the old holder, {new_steps} of the new: {result}"
 
 
-class StoreTests:
+def upgrade_statements(database):
+    """Returns the statements with which the upgrade notes prepare for the new procedure."""
+    notes = (page.ROOT / "docs/operations/upgrades.md").read_text()
+    return re.search(rf"(?m)^ *-- {database}.*\n *(.*;)\n *(.*;)$", notes).groups()
+
+
+class Fixture:
     def open(self, change=None, level=None):
         store = self.STORE(self, lambda code: page.changed(code, *change) if change else code, level or self.STORE.LEVELS[-1])
         store.reset()
         return store
 
+    def open_released(self, file, level="REPEATABLE READ"):
+        store = self.STORE(self, lambda _: (page.ROOT / "tests/client/compat/577785c" / file).read_text(), level)
+        store.reset()
+        return store
+
+    def open_accounts(self):
+        store = self.open()
+        for statement in re.findall(r"(?m)^//   (.*;)$", (page.ROOT / "client/examples/fenced_postgres.cc").read_text()):
+            store.execute("admin", statement)
+        return store
+
+
+class StoreTests(Fixture):
     def assert_caught(self, *change, level=None):
         self.assertTrue(any(wrong_results(self.open(change, level))))
 
@@ -161,40 +184,113 @@ class SqlTests(StoreTests):
         self.assertRaisesRegex(store.ERROR, page.STALE, store.append, "a", str(tokens()[0]), no_pause)
 
 
-class SqlServerTests(SqlTests):
+class CallerTests(Fixture):
+    """How programs call the procedure: directly, and through ORMs with their default settings."""
+
+    def assert_balance(self, store, balance):
+        self.assertEqual(store.execute("admin", "SELECT balance FROM accounts WHERE id = 1"), [balance])
+
     def test_the_idle_timeout_frees_the_successor(self):
         store = self.open()
+        store.shorten_idle_timeout("a")
         store.execute("a", "BEGIN")
         store.execute("a", store.FENCE, "lock", tokens()[0])
         store.execute("a", "INSERT INTO copies VALUES (1, 'a')")
-        store.shorten_idle_timeout("a")
-        new = Holder(store, "b", tokens()[1])
-        new.advance()
-        self.assertEqual(new.outcome(), "written")
+        store.append("b", tokens()[1], no_pause)
         self.assertRaises(store.ERROR, store.execute, "a", "COMMIT")
         self.assertEqual(store.data(), "b")
 
-
-class PostgresTest(SqlServerTests, unittest.TestCase):
-    STORE = stores.Postgres
-
-    def open_accounts(self):
+    def test_autocommit_is_refused(self):
         store = self.open()
-        example = (page.ROOT / "client/examples/fenced_postgres.cc").read_text()
-        store.execute("admin", "".join(re.findall(r"(?m)^//   (.*;)$", example)))
-        return store
+        self.assertRaisesRegex(store.ERROR, page.NO_TRANSACTION, store.execute, "a", store.FENCE, "lock", tokens()[0])
+        self.assertEqual(store.execute("admin", "SELECT token FROM fences"), [])
+
+    def test_the_sqlalchemy_example(self):
+        store, client = self.open_accounts(), self.enterContext(new_client())
+        new_session = orms.sqlalchemy_sessions(self, store.login())
+        session = new_session()
+        orms.run_example(client, session)
+        orms.run_example(client, new_session())
+        orms.run_example(client, session)
+        store.pass_fence("admin", "accounts", 2**63 - 1)
+        self.assertRaisesRegex(sqlalchemy.exc.DBAPIError, page.STALE, orms.run_example, client, session)
+        self.assert_balance(store, 70)
+
+    def test_the_sqlalchemy_example_uses_no_object_from_before_the_lock(self):
+        store, client = self.open_accounts(), self.enterContext(new_client())
+        new_session = orms.sqlalchemy_sessions(self, store.login())
+        session = new_session()
+        account = session.get(orms.Account, 1)
+        orms.run_example(client, new_session())
+        self.assertRaisesRegex(sqlalchemy.exc.InvalidRequestError, "already begun", orms.run_example, client, session)
+        session.commit()
+        orms.run_example(client, session)
+        self.assertEqual(account.balance, 80)
+        self.assert_balance(store, 80)
+
+    def test_django_must_use_atomic(self):
+        store = self.open_accounts()
+        orms.connect_django(self, store.login())
+        old, new = (orms.DjangoAccount.objects.get(id=1) for _ in range(2))
+        withdraw = django.db.transaction.atomic(orms.withdraw_with_django)
+        self.assertRaisesRegex(django.db.Error, page.NO_TRANSACTION, orms.withdraw_with_django, old, tokens()[0])
+        withdraw(old, tokens()[0])
+        withdraw(new, tokens()[1])
+        self.assertRaisesRegex(django.db.Error, page.STALE, withdraw, old, tokens()[0])
+        self.assert_balance(store, 80)
+
+
+class PostgresCallerTests(CallerTests):
+    def test_the_idle_timeout_ends_with_the_transaction(self):
+        store, show = self.open(), "SHOW idle_in_transaction_session_timeout"
+        store.execute("a", "BEGIN")
+        store.execute("a", store.FENCE, "lock", tokens()[0])
+        self.assertEqual(store.execute("a", show), ["10s"])
+        store.execute("a", "COMMIT")
+        self.assertEqual([store.execute(who, show) for who in "ab"], [["0"], ["0"]])
+
+    def test_every_kind_of_transaction_is_accepted(self):
+        store = self.open()
+        for number, script in enumerate(["BEGIN; {}; COMMIT", "{}; SELECT 1", "BEGIN; SAVEPOINT s; {}; COMMIT"], 1):
+            store.execute("a", script.format(store.FENCE), "lock", number)
+            self.assertEqual(store.execute("admin", "SELECT token FROM fences"), [number])
 
     def run_program(self, *command, **variables):
-        login = {f"PG{name.upper().replace('DBNAME', 'DATABASE')}": str(value) for name, value in servers.postgres().items()}
+        login = {f"PG{name.upper().replace('DBNAME', 'DATABASE')}": str(value) for name, value in self.STORE.login().items()}
         return servers.run(*command, LOCKD_ENDPOINTS=shared_cluster().endpoints[0], **login, **variables)
 
-    def test_the_python_program(self):
+
+class PgBouncerTest(PostgresCallerTests, unittest.TestCase):
+    STORE = stores.PgBouncer
+
+    def test_the_cpp_example_changes_no_setting_of_the_pool(self):
         store = self.open_accounts()
-        program = (sys.executable, "-c", page.blocks("PostgreSQL")[1])
-        self.run_program(*program)
-        store.execute("admin", store.FENCE, "accounts", 2**63 - 1)
-        self.assertRaisesRegex(AssertionError, page.STALE, self.run_program, *program)
-        self.assertEqual(store.execute("admin", "SELECT balance FROM accounts ORDER BY id"), [90, 110])
+        self.assertIn("the late transfer was rejected", self.run_program(BIN / "example_fenced_postgres"))
+        self.assertEqual(store.execute("a", "SHOW idle_in_transaction_session_timeout"), ["0"])
+
+
+class PgBouncerPausesTest(SqlTests, unittest.TestCase):
+    STORE = stores.PgBouncer
+
+
+class PostgresTest(SqlTests, PostgresCallerTests, unittest.TestCase):
+    STORE = stores.Postgres
+
+    def test_the_upgrade_from_0_4_0_while_writers_run(self):
+        first, second, third = tokens()
+        for file in ("fence_postgres.sql", "fence_postgres_shared.sql"):
+            with self.subTest(file):
+                store = self.open_released(file)
+                add_column, drop_procedure = upgrade_statements("PostgreSQL")
+                store.append("a", first, no_pause)
+                store.execute("admin", add_column)
+                store.append("a", second, no_pause)  # with the old procedure
+                store.execute("admin", drop_procedure + page.blocks(store.SECTION)[0].partition("\n\n")[2])
+                self.assertRaisesRegex(store.ERROR, page.STALE, store.append, "a", first, no_pause)
+                self.assertRaisesRegex(store.ERROR, page.NO_TRANSACTION, store.execute, "b", store.FENCE, "lock", third)
+                store.append("b", third, no_pause)
+                self.assertRaisesRegex(store.ERROR, page.STALE, store.pass_fence, "a", "lock", second, second)
+                self.assertEqual(store.data(), "aab")
 
     def test_the_cpp_example_repeats_after_a_conflict_and_rejects_the_late_transfer(self):
         store = self.open_accounts()
@@ -207,10 +303,6 @@ class PostgresTest(SqlServerTests, unittest.TestCase):
             store.execute("a", "COMMIT")
         self.assertIn("the late transfer was rejected", output.result())
         self.assertEqual(store.execute("admin", "SELECT balance FROM accounts ORDER BY id"), [70, 130])
-
-
-class SharedLocksTest(StoreTests, unittest.TestCase):
-    STORE = stores.PostgresWithReaders
 
     def test_a_holder_is_rejected_once_a_successor_has_passed(self):
         with new_client() as one, new_client() as two:
@@ -227,24 +319,35 @@ class SharedLocksTest(StoreTests, unittest.TestCase):
             store.reset()
             latest = 0
             for turn, token, floor in order:
-                call = ("a", "CALL fence('shared', %s, %s)", token, floor)
+                call = ("a", "shared", token, floor)
                 if turn < latest:
-                    self.assertRaisesRegex(store.ERROR, page.STALE, store.execute, *call)
+                    self.assertRaisesRegex(store.ERROR, page.STALE, store.pass_fence, *call)
                 else:
-                    store.execute(*call)
+                    store.pass_fence(*call)
                     latest = turn
 
 
-class MariaDbTest(SqlServerTests, unittest.TestCase):
+class MariaDbTest(SqlTests, CallerTests, unittest.TestCase):
     STORE = stores.MariaDb
 
     def test_a_column_of_32_bits_is_caught(self):
         self.assert_caught("token BIGINT", "token INTEGER")
 
-    def test_autocommit_is_refused(self):
+    def test_truncate_ends_the_fenced_transaction_and_needs_the_drop_privilege(self):
         store = self.open()
-        self.assertRaisesRegex(store.ERROR, "SAVEPOINT fence", store.execute, "a", store.FENCE, "lock", tokens()[0])
-        self.assertIn("`SAVEPOINT fence does not exist`", page.section(store.SECTION))
+        store.execute("a", "BEGIN")
+        store.execute("a", store.FENCE, "lock", tokens()[0])
+        store.execute("a", "TRUNCATE copies")
+        store.append("b", tokens()[1], no_pause)  # It does not wait for `a`.
+
+        privileges, = re.findall(r"`(GRANT [A-Z, ]+)`", page.section(store.SECTION))
+        store.run_script(f"CREATE USER writer@localhost; {privileges} ON test.* TO writer@localhost")
+        self.addCleanup(store.run_script, "DROP USER writer@localhost")
+        store.connections["a"] = self.enterContext(pymysql.connect(**store.login() | {"user": "writer"}, database="test"))
+        store.execute("a", store.FENCE, "lock", tokens()[2])
+        self.assertRaisesRegex(store.ERROR, "denied", store.execute, "a", "TRUNCATE copies")
+        store.append("a", tokens()[2], no_pause)
+        self.assertEqual(store.data(), "ba")
 
 
 class MySqlTest(MariaDbTest):
@@ -253,11 +356,6 @@ class MySqlTest(MariaDbTest):
 
 class MariaDbOrmTest(StoreTests, unittest.TestCase):
     STORE = stores.MariaDbWithOrm
-
-    def open_released(self):
-        store = self.STORE(self, lambda _: (page.ROOT / "tests/client/compat/577785c/fence.sql").read_text(), "REPEATABLE READ")
-        store.reset()
-        return store
 
     def test_a_snapshot_from_before_the_lock_is_refused(self):
         store = self.open(level="REPEATABLE READ")
@@ -271,13 +369,12 @@ class MariaDbOrmTest(StoreTests, unittest.TestCase):
         self.assertEqual(store.data(), "aab")
 
     def test_the_procedure_of_0_4_0_is_caught(self):
-        self.assertTrue(any(wrong_results(self.open_released())))
+        self.assertTrue(any(wrong_results(self.open_released("fence.sql"))))
 
     def test_the_upgrade_from_0_4_0_while_writers_run(self):
-        store = self.open_released()
+        store = self.open_released("fence.sql")
         first, second, third = tokens()
-        add_column, drop_procedure = re.findall(r"(?m)^ *((?:ALTER TABLE fences|DROP PROCEDURE fence).*;)$",
-                                                (page.ROOT / "docs/operations/upgrades.md").read_text())
+        add_column, drop_procedure = upgrade_statements("MySQL")
         store.append("a", first, no_pause)
         store.run_script(f"USE test; {add_column}")
         store.read_something("b")
@@ -313,13 +410,29 @@ class RedisTest(StoreTests, unittest.TestCase):
         store, folder = self.open(), stores.folder_in_memory(self)
         script, line = page.blocks("Redis")
         (folder / "fence.lua").write_text(script)
-        line = page.changed(line, "redis-cli", "redis-cli -h {host} -p {port}".format(**servers.redis_server()))
-        run = functools.partial(servers.run, "sh", "-c", f"cd {folder} && {line}", PATH=f"{BIN}:{os.environ['PATH']}",
-                                LOCKD_ENDPOINTS=shared_cluster().endpoints[0])
-        run()
-        self.assertEqual(store.db.get("{stock}:apples"), "12")
-        store.db.set("{stock}:fence", 2**63 - 1)
-        self.assertRaisesRegex(AssertionError, page.STALE, run)
+        for login in store.logins():
+            store.reset()
+            command = page.changed(line, "redis-cli", "redis-cli -h {host} -p {port}".format(**login))
+            run = functools.partial(servers.run, "sh", "-c", f"cd {folder} && {command}", PATH=f"{BIN}:{os.environ['PATH']}",
+                                    LOCKD_ENDPOINTS=shared_cluster().endpoints[0])
+            run()
+            self.assertEqual(store.db.get("{stock}:apples"), "12")
+            store.db.set("{stock}:fence", 2**63 - 1)
+            self.assertRaisesRegex(AssertionError, page.STALE, run)
+
+    def test_a_fence_that_may_have_been_evicted_admits_no_write(self):
+        store = self.open()
+        self.addCleanup(store.set_eviction_policy, "noeviction")
+        store.set_eviction_policy("volatile-lru")
+        store.append("b", tokens()[1], no_pause)
+        store.set_eviction_policy("allkeys-lru")
+        store.db.delete(store.KEYS[0])
+        self.assertRaisesRegex(store.ERROR, "maxmemory-policy", store.append, "a", tokens()[0], no_pause)
+        self.assertEqual(store.data(), "b")
+
+
+class RedisClusterTest(RedisTest):
+    STORE = stores.RedisCluster
 
 
 class FileTest(StoreTests, unittest.TestCase):
@@ -354,6 +467,25 @@ class FileTest(StoreTests, unittest.TestCase):
             self.assertRaises(ValueError, store.access, tokens()[0], "new")
             self.assertEqual(store.path.read_text(), content)
 
+    def test_a_write_keeps_the_owner_the_mode_and_a_link(self):
+        store = self.open()
+        link = store.path.with_name("link")
+        owner = (65534, 65534) if os.geteuid() == 0 else (os.geteuid(), os.getegid())
+        writers = {"Python": lambda: store.fenced(link, tokens()[0], b"new"),
+                   "C++": lambda: servers.run(BIN / "example_fenced_file", "--endpoints", shared_cluster().endpoints[0], link)}
+        for (language, write), mode in itertools.product(writers.items(), (0o600, 0o664)):
+            with self.subTest(language, mode=mode):
+                link.unlink(missing_ok=True)
+                link.symlink_to(store.path)
+                store.path.write_text("1\nold")
+                os.chown(store.path, *owner)
+                store.path.chmod(mode)
+                write()
+                found = store.path.stat()
+                self.assertEqual((found.st_uid, found.st_gid, found.st_mode & 0o777), (*owner, mode))
+                self.assertNotEqual(store.data(), "old")
+                self.assertTrue(link.is_symlink())
+
     def test_the_cpp_example_uses_the_same_format(self):
         store = self.open()
         store.access(tokens()[0], "old")
@@ -374,7 +506,7 @@ class PageTest(unittest.TestCase):
     def test_the_page_has_only_the_blocks_that_run_here(self):
         titles = re.findall(r"(?m)^## (.*)", page.PAGE.read_text())
         self.assertEqual({title: len(page.blocks(title)) for title in titles if page.blocks(title)},
-                         {"PostgreSQL": 2, "MySQL and MariaDB": 1, "SQLite": 2, "Redis": 2, "S3": 1, "Files": 1, "Shared locks": 1})
+                         {"SQL databases": 1, "PostgreSQL": 1, "MySQL and MariaDB": 1, "SQLite": 2, "Redis": 2, "S3": 1, "Files": 1})
 
 
-unittest.main(defaultTest=[name for name in dir() if name.endswith("Test") and not name.startswith(("MySql", "S3"))])
+unittest.main(defaultTest=[name for name in dir() if name.endswith("Test") and not name.startswith(("MySql", "S3", "PgBouncerPauses"))])

@@ -40,12 +40,15 @@ class Server:
         self._scope = unittest.TestCase()
         unittest.addModuleCleanup(self._scope.doCleanups)
         self.folder = Path(self._scope.enterContext(tempfile.TemporaryDirectory()))
-        self.port = int(free_address(self._scope).split(":")[1])
+        self.port = self.free_port()
         self._log = self.folder / "log"
         self._options = {"cwd": self.folder, "user": user, "stderr": subprocess.STDOUT,
                          "stdout": self._scope.enterContext(self._log.open("ab"))}
         if user:
             shutil.chown(self.folder, user)
+
+    def free_port(self):
+        return int(free_address(self._scope).split(":")[1])
 
     def prepare(self, *command):
         status = subprocess.call(command, timeout=5 * TIMEOUT, **self._options)
@@ -67,10 +70,14 @@ class Server:
         assert eventually(answers), self._log.read_text()
 
 
+def _unprivileged_server():
+    """For programs that refuse to run as root. Another user may be unable to reach the checkout, so run them from a copy."""
+    return Server("nobody" if os.geteuid() == 0 else None)
+
+
 @functools.cache
 def postgres():
-    # PostgreSQL refuses to run as root, and another user may be unable to reach the checkout, so it runs from a copy.
-    server = Server("nobody" if os.geteuid() == 0 else None)
+    server = _unprivileged_server()
     for part in ("usr/lib/postgresql", "usr/share/postgresql"):
         shutil.copytree(UNPACKED / part, server.folder / part, symlinks=True, ignore=shutil.ignore_patterns("bitcode", "man"))
     for parent in ("usr", "usr/lib", "usr/share"):
@@ -82,6 +89,21 @@ def postgres():
     server.prepare(programs / "initdb", "-Ddata", "-Utest", "--auth=md5", "--pwfile=password", "--no-sync", "--locale=C", "-EUTF8")
     server.start([programs / "postgres", "-Ddata", f"-h{HOST}", f"-p{server.port}", "--unix_socket_directories=", "--fsync=off",
                   "--jit=off", "--shared_buffers=16MB"], lambda: psycopg2.connect(**login).close(), signal.SIGQUIT)
+    return login
+
+
+@functools.cache
+def pgbouncer():
+    """PgBouncer in front of postgres(). It assigns a server connection to each transaction."""
+    server, behind = _unprivileged_server(), postgres()
+    files = {"users": f'"{behind["user"]}" "{behind["password"]}"\n',
+             "ini": f"[databases]\npostgres = host={HOST} port={behind['port']}\n[pgbouncer]\nlisten_addr = {HOST}\n"
+                    f"listen_port = {server.port}\nunix_socket_dir =\nauth_file = users\npool_mode = transaction\n"}
+    for name, text in files.items():
+        (server.folder / name).write_text(text)
+        (server.folder / name).chmod(0o644)
+    login = behind | {"port": server.port}
+    server.start([shutil.copy(UNPACKED / "usr/sbin/pgbouncer", server.folder), "ini"], lambda: psycopg2.connect(**login).close())
     return login
 
 
@@ -108,15 +130,28 @@ def mysql():
     return _innodb(program, [program, "--initialize-insecure"], "--loose-mysqlx=off", "--skip-log-bin")
 
 
-@functools.cache
-def redis_server():
-    server = Server()
+def _redis(server, *flags):
     # Debian's package redis-server adds only this link and a service to redis-tools.
     (server.folder / "redis-server").symlink_to("/usr/bin/redis-check-rdb")
     login = {"host": HOST, "port": server.port}
-    server.start([server.folder / "redis-server", "--bind", HOST, "--port", str(server.port), "--save", ""],
+    server.start([server.folder / "redis-server", "--bind", HOST, "--port", str(server.port), "--save", "", *flags],
                  lambda: redis.Redis(**login).ping())
     return login
+
+
+@functools.cache
+def redis_server():
+    return _redis(Server())
+
+
+@functools.cache
+def redis_cluster():
+    """Returns the arguments for each of three primaries."""
+    servers = [Server() for _ in range(3)]
+    logins = [_redis(server, "--cluster-enabled", "yes", "--cluster-port", str(server.free_port())) for server in servers]
+    run("redis-cli", "--cluster", "create", *(f"{HOST}:{server.port}" for server in servers), "--cluster-yes")
+    assert eventually(lambda: all(redis.Redis(**login).cluster("info")["cluster_state"] == "ok" for login in logins))
+    return logins
 
 
 @functools.cache

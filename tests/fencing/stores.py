@@ -11,6 +11,7 @@ code, with a replacement that never rejects.
 """
 import fcntl
 import json
+import logging
 import os
 import re
 import sqlite3
@@ -27,6 +28,8 @@ import redis
 import servers
 import sqlalchemy.orm
 
+logging.getLogger("redis.cluster").disabled = True  # It logs each error that it raises.
+
 
 def folder_in_memory(test):
     return Path(test.enterContext(tempfile.TemporaryDirectory(dir="/dev/shm")))
@@ -38,9 +41,10 @@ class Sql:
     LEVELS = ("READ UNCOMMITTED", "READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE")
     CHECK = ("newest > own", "false")
     FENCE = "CALL fence(%s, %s)"
+    begin = "BEGIN"
 
     def __init__(self, test, edit, level):
-        self.connections = {who: test.enterContext(closing(self.connect(level))) for who in ("a", "b", "admin")}
+        self.connections = {who: test.enterContext(closing(self.connect(who, level))) for who in ("a", "b", "admin")}
         self.create(edit(page.blocks(self.SECTION)[0]))
         self.execute("admin", "CREATE TABLE copies (id INTEGER PRIMARY KEY, data TEXT)")
 
@@ -48,6 +52,14 @@ class Sql:
         with closing(self.connections[who].cursor()) as cursor:
             cursor.execute(statement, values)
             return [row[0] for row in cursor.fetchall()] if cursor.description else []
+
+    def pass_fence(self, who, *arguments):
+        """Calls the procedure in a transaction of its own."""
+        self.execute(who, self.begin)
+        try:
+            self.execute(who, f"CALL fence({', '.join(['%s'] * len(arguments))})", *arguments)
+        finally:
+            self.execute(who, "COMMIT")
 
     def reset(self):
         self.execute("admin", "DELETE FROM fences")
@@ -60,7 +72,7 @@ class Sql:
 
         while True:
             try:
-                step("BEGIN")
+                step(self.begin)
                 step(self.FENCE, "lock", token)
                 data = "".join(step("SELECT data FROM copies WHERE id = 1")) + who
                 step("DELETE FROM copies")
@@ -82,11 +94,12 @@ class Sql:
 class Postgres(Sql):
     SECTION = "PostgreSQL"
     ERROR = psycopg2.Error
+    login = staticmethod(servers.postgres)
 
-    def connect(self, level):
-        db = psycopg2.connect(**servers.postgres())
+    def connect(self, who, level):
+        db = psycopg2.connect(**self.login(), application_name=who)
         db.autocommit = True
-        db.cursor().execute("SET default_transaction_isolation = %s", [level])
+        self.begin = f"BEGIN ISOLATION LEVEL {level}"
         return db
 
     def create(self, schema):
@@ -96,15 +109,14 @@ class Postgres(Sql):
         return error.pgcode == "40001"
 
     def is_blocked(self, who):
-        return any(self.execute("admin", "SELECT pg_blocking_pids(%s)", self.connections[who].info.backend_pid))
+        return any(self.execute("admin", "SELECT pg_blocking_pids(pid) FROM pg_stat_activity WHERE application_name = %s", who))
 
     def shorten_idle_timeout(self, who):
-        setting, = re.findall(r'"-c (\w+)=10s"', page.section("PostgreSQL"))
-        self.execute(who, f"SET {setting} = '1s'")
+        self.execute("admin", page.changed(page.blocks(self.SECTION)[0].partition("\n\n")[2], "'10s'", "'1s'"))
 
 
-class PostgresWithReaders(Postgres):
-    SECTION = "Shared locks"
+class PgBouncer(Postgres):
+    login = staticmethod(servers.pgbouncer)
 
 
 class MariaDb(Sql):
@@ -113,7 +125,7 @@ class MariaDb(Sql):
     IDLE_TIMEOUT = "idle_transaction_timeout"
     login = staticmethod(servers.mariadb)
 
-    def connect(self, level):
+    def connect(self, who, level):
         # Without strict mode, a value that does not fit is cut in silence.
         return pymysql.connect(**self.login(), autocommit=True, sql_mode="",
                                init_command=f"SET SESSION TRANSACTION ISOLATION LEVEL {level}")
@@ -216,7 +228,7 @@ class Sqlite(Sql):
         self._busy = set()
         super().__init__(test, edit, level)
 
-    def connect(self, level):
+    def connect(self, who, level):
         db = sqlite3.connect(self._file, timeout=0, isolation_level=None, check_same_thread=False)
         db.execute(f"PRAGMA journal_mode = {level}").fetchall()
         return db
@@ -252,25 +264,42 @@ class Redis:
     LEVELS = (None,)
     CHECK = ("#newest > #own or (#newest == #own and newest > own)", "false")
     ERROR = redis.ResponseError
+    CLIENT = redis.Redis
+    KEYS = ("{lock}:fence", "{lock}:data")
 
     def __init__(self, test, edit, level):
-        self.db = test.enterContext(redis.Redis(**servers.redis_server(), decode_responses=True))
+        self.db = test.enterContext(self.CLIENT(**self.logins()[0], decode_responses=True))
         self._script = edit(page.blocks("Redis")[0])
+
+    def logins(self):
+        return [servers.redis_server()]
+
+    def set_eviction_policy(self, policy):
+        for login in self.logins():
+            with redis.Redis(**login) as node:
+                node.config_set("maxmemory-policy", policy)
 
     def reset(self):
         self.db.flushall()
 
     def append(self, who, token, pause):
         pause()
-        data = self.db.eval(self._script, 2, "fence", "data", str(token), "GET") or ""
+        data = self.db.eval(self._script, 2, *self.KEYS, str(token), "GET") or ""
         pause()
-        self.db.eval(self._script, 2, "fence", "data", str(token), "SET", data + who)
+        self.db.eval(self._script, 2, *self.KEYS, str(token), "SET", data + who)
 
     def data(self):
-        return self.db.get("data")
+        return self.db.get(self.KEYS[1])
 
     def is_blocked(self, who):
         return False
+
+
+class RedisCluster(Redis):
+    CLIENT = redis.RedisCluster
+
+    def logins(self):
+        return servers.redis_cluster()
 
 
 class PythonFunction:
