@@ -99,6 +99,8 @@ inline constexpr Metric kMetrics[] = {
      "Unix time at which the first certificate in this node's chain expires; 0 without TLS"},
     {"authority_expiry_timestamp_seconds", MetricKind::kGauge, MetricUnit::kIndex, "",
      "Unix time at which the trusted CA of this node's certificate expires; 0 without TLS"},
+    {"expiring_client_handshakes", MetricKind::kCounter, MetricUnit::kCount, "",
+     "Number of TLS handshakes in which the client's certificate was due for renewal"},
     {"tls_files_rejected", MetricKind::kGauge, MetricUnit::kCount, "",
      "1 while a changed certificate, key, CA file or revocation list cannot be used, else 0"},
     {"policy_version", MetricKind::kGauge, MetricUnit::kCount, "",

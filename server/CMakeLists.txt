@@ -16,7 +16,7 @@ lockd_library(lockd_config
 target_compile_definitions(lockd_config PRIVATE LOCKD_VERSION="${PROJECT_VERSION}")
 lockd_library(lockd_certificates
   SOURCES certificates/certificate_folder.cc certificates/certificate_maker.cc certificates/certificates.cc certificates/issue_record.cc
-  DEPS lockd_tls OpenSSL::Crypto)
+  DEPS lockd_tls absl::time OpenSSL::Crypto)
 lockd_library(lockd_snapshot_file
   SOURCES recovery/backup_file.cc recovery/restored_log.cc recovery/snapshot_file.cc
   DEPS lockd_storage lockd_state absl::cleanup)

@@ -90,6 +90,12 @@ absl::Status UnverifiedNodeError(int error, const TlsFiles& files) {
   return Faulty(files, Explain(error, files));
 }
 
+bool IsNodeCertificateFile(const std::string& path, const std::vector<std::string>& identities) {
+  const absl::StatusOr<Certificates> chain =
+      ReadCertificates(ReadTlsFile("certificate", path).value_or(""));
+  return chain.ok() && ReadPeer(chain->front().get(), identities).is_node();
+}
+
 bool IsValidForHost(const TlsContext& context, const std::string& host) {
   X509* const own = SSL_CTX_get0_certificate(context.get());
   return own != nullptr && HasAnyName(own, {host});

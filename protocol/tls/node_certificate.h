@@ -21,6 +21,7 @@ struct NodeProfile {
   uint64_t node_id = 0;                   // 0 matches any node
   std::string client_host{};              // the host that the node advertises to clients
   std::vector<std::string> identities{};  // see NodeTrust::node_identities
+  OnClient on_client{};
 };
 
 // Verifies the certificate of `context` against the context's own CAs and revocation lists, which
@@ -31,6 +32,10 @@ struct NodeProfile {
 
 // Returns the error for a node certificate that failed verification with OpenSSL's `error`.
 [[nodiscard]] absl::Status UnverifiedNodeError(int error, const TlsFiles& files);
+
+// Returns true if the file is readable, and its certificate is marked as a node's.
+[[nodiscard]] bool IsNodeCertificateFile(const std::string& path,
+                                         const std::vector<std::string>& identities);
 
 // Returns true if the certificate of `context` is valid for the DNS name or IP address `host`.
 [[nodiscard]] bool IsValidForHost(const TlsContext& context, const std::string& host);

@@ -17,19 +17,14 @@ namespace {
 
 constexpr size_t kCrlBytesMax = 16 * 1024 * 1024;
 
-Validity ValidityOf(const Certificate& certificate) {
-  return {SecondsOf(X509_get0_notBefore(certificate.get())),
-          SecondsOf(X509_get0_notAfter(certificate.get()))};
-}
-
 // A CA that was renewed with the same key may be in the file twice. The later end then counts.
 Validity ValidityOfAuthority(const Certificate& anchor, const Certificates& authorities) {
-  Validity latest = ValidityOf(anchor);
+  Validity latest = ValidityOf(anchor.get());
   for (const Certificate& other : authorities) {
     const bool is_same =
         X509_subject_name_cmp(other.get(), anchor.get()) == 0 &&
         EVP_PKEY_eq(X509_get0_pubkey(other.get()), X509_get0_pubkey(anchor.get())) == 1;
-    if (is_same && ValidityOf(other).end > latest.end) latest = ValidityOf(other);
+    if (is_same && ValidityOf(other.get()).end > latest.end) latest = ValidityOf(other.get());
   }
   return latest;
 }
@@ -100,7 +95,8 @@ class NodeFilesLoader {
         TlsContext::Make(next->texts, files_,
                          {.revocations = next->revocations,
                           .node_identities = node_.identities,
-                          .accepts_own_expiry = keeps_certificate});
+                          .accepts_own_expiry = keeps_certificate,
+                          .on_client = node_.on_client});
     if (!context.ok()) return context.status();
     next->context = *std::move(context);
     if (!keeps_certificate) {
@@ -132,9 +128,9 @@ class NodeFilesLoader {
                                          {.is_server = true, .ignores_time = ignores_time});
     if (verified.error != X509_V_OK) return UnverifiedNodeError(verified.error, files_);
     const Certificates& chain = verified.chain;
-    next->certificate = ValidityOf(chain.front());
+    next->certificate = ValidityOf(chain.front().get());
     for (size_t i = 1; i + 1 < chain.size(); ++i) {
-      const Validity intermediate = ValidityOf(chain[i]);
+      const Validity intermediate = ValidityOf(chain[i].get());
       if (intermediate.end < next->certificate.end) next->certificate = intermediate;
     }
     next->authority = ValidityOfAuthority(chain.back(), *ReadCertificates(next->texts.authority));

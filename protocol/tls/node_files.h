@@ -29,12 +29,6 @@ struct NodeTexts {
 };
 [[nodiscard]] NodeTexts ReadNodeFiles(const TlsFiles& files);
 
-// In seconds since the epoch.
-struct Validity {
-  int64_t begin = 0;
-  int64_t end = 0;
-};
-
 // What a node runs with.
 struct NodeFiles {
   std::shared_ptr<TlsContext> context{};

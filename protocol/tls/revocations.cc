@@ -74,6 +74,25 @@ bool Revocations::List::IsOlderThan(const List& other) const {
   return IsLowerNumber(number, other.number);
 }
 
+bool Revocations::List::IsCompleteWith(const std::vector<List>& lists) const {
+  return !is_delta || std::any_of(lists.begin(), lists.end(), [this](const List& full) {
+    return !full.is_delta && HasSameScope(full) &&
+           (full.number.empty() || !IsLowerNumber(full.number, base_number));
+  });
+}
+
+size_t Revocations::List::CountMissingFrom(const std::vector<List>& lists) const {
+  std::vector<const List*> own;
+  for (const List& list : lists) {
+    if (HasSameIssuer(list)) own.push_back(&list);
+  }
+  const auto is_missing = [&own](const std::string& serial) {
+    return std::none_of(own.begin(), own.end(),
+                        [&serial](const List* list) { return list->serials.contains(serial); });
+  };
+  return static_cast<size_t>(std::count_if(serials.begin(), serials.end(), is_missing));
+}
+
 // RFC 5280, section 5.2.4. If the full list is older than a delta's base, the delta still revokes
 // certificates, but lifts nothing.
 std::vector<Revocations::List> Revocations::Combine(const std::vector<List>& lists) {
@@ -98,14 +117,33 @@ std::vector<Revocations::List> Revocations::Combine(const std::vector<List>& lis
   return current;
 }
 
+// Whoever concatenates two full lists may expect both to apply.
+std::string Revocations::DescribeDropped(const std::vector<List>& all,
+                                         const std::vector<List>& current) {
+  for (const List& list : all) {
+    const auto replaces = [&list](const List& other) {
+      return !list.is_delta && !other.is_delta && list.IsUpdatedBy(other);
+    };
+    if (std::none_of(current.begin(), current.end(), replaces)) continue;
+    if (const size_t count = list.CountMissingFrom(current); count > 0) {
+      return absl::StrCat("contains several full lists of \"", list.issuer,
+                          "\" with the same scope; only the newest applies, and it lacks ", count,
+                          " of the revocations in an older one");
+    }
+  }
+  return "";
+}
+
 absl::Status Revocations::RemoveOutdated(std::vector<List>* lists) const {
   absl::Status status;
   for (const List& old : lists_) {
-    const bool is_replaced = std::any_of(lists->begin(), lists->end(), [&old](const List& list) {
-      return list.HasSameIssuer(old) && !list.IsOlderThan(old);
+    // A newer delta without its base lacks what the CA has revoked up to that base.
+    const bool is_replaced = std::any_of(lists->begin(), lists->end(), [&](const List& list) {
+      return list.HasSameScope(old) && !list.IsOlderThan(old) &&
+             (list.IsCompleteWith(*lists) || old.CountMissingFrom(*lists) == 0);
     });
     if (is_replaced) continue;
-    if (std::erase_if(*lists, [&old](const List& list) { return list.HasSameIssuer(old); }) > 0) {
+    if (std::erase_if(*lists, [&old](const List& list) { return list.HasSameScope(old); }) > 0) {
       status.Update(absl::InvalidArgumentError(
           absl::StrCat("the list of \"", old.issuer,
                        "\" is older than the one in use; install the CA's newest list")));
@@ -121,7 +159,7 @@ absl::Status Revocations::Update(const std::string& file, const std::string& iss
   if (!signers.ok()) return signers.status();
 
   absl::Status status;
-  std::vector<List> lists;
+  std::vector<List> all;
   for (const Crl& crl : *crls) {
     X509* const signer = FindSigner(crl.get(), *signers);
     if (signer == nullptr) {
@@ -131,43 +169,51 @@ absl::Status Revocations::Update(const std::string& file, const std::string& iss
       continue;
     }
     const ASN1_TIME* const due = X509_CRL_get0_nextUpdate(crl.get());
-    lists.push_back({.issuer = absl::AsciiStrToLower(NameText(X509_get_subject_name(signer))),
-                     .key_id = TextOf(X509_get0_subject_key_id(signer)),
-                     .public_key = PublicKeyOf(signer),
-                     .number = NumberOf(crl.get(), NID_crl_number),
-                     .this_update = SecondsOf(X509_CRL_get0_lastUpdate(crl.get())),
-                     .serials = SerialsIn(crl.get(), /*lifted=*/false),
-                     .next_update = due == nullptr ? kNever : SecondsOf(due),
-                     .is_delta = X509_CRL_get_ext_by_NID(crl.get(), NID_delta_crl, -1) >= 0,
-                     .base_number = NumberOf(crl.get(), NID_delta_crl),
-                     .lifted = SerialsIn(crl.get(), /*lifted=*/true),
-                     .scope = ScopeOf(crl.get())});
+    all.push_back({.issuer = absl::AsciiStrToLower(NameText(X509_get_subject_name(signer))),
+                   .key_id = TextOf(X509_get0_subject_key_id(signer)),
+                   .public_key = PublicKeyOf(signer),
+                   .number = NumberOf(crl.get(), NID_crl_number),
+                   .this_update = SecondsOf(X509_CRL_get0_lastUpdate(crl.get())),
+                   .serials = SerialsIn(crl.get(), /*lifted=*/false),
+                   .next_update = due == nullptr ? kNever : SecondsOf(due),
+                   .is_delta = X509_CRL_get_ext_by_NID(crl.get(), NID_delta_crl, -1) >= 0,
+                   .base_number = NumberOf(crl.get(), NID_delta_crl),
+                   .lifted = SerialsIn(crl.get(), /*lifted=*/true),
+                   .scope = ScopeOf(crl.get())});
   }
-  lists = Combine(lists);
-  const auto has_full_list = [&lists](const List& of) {
-    return std::any_of(lists.begin(), lists.end(), [&of](const List& list) {
-      return !list.is_delta && list.HasSameIssuer(of);
-    });
-  };
-  if (!std::all_of(lists.begin(), lists.end(), has_full_list)) {
+  std::vector<List> lists = Combine(all);
+  warning_ = DescribeDropped(all, lists);
+  for (const List& list : lists) {
+    if (list.IsCompleteWith(lists)) continue;
     status.Update(absl::InvalidArgumentError(
-        "contains a delta list without the full list of the same CA; add the full list"));
+        absl::StrCat("contains a delta list without its base; add the newest full list of \"",
+                     list.issuer, "\" with the same scope")));
   }
+  // Such a delta still revokes certificates, but cannot stand for a CA that has no full list.
+  std::erase_if(lists, [&all](const List& list) {
+    return std::none_of(all.begin(), all.end(), [&list](const List& full) {
+      return !full.is_delta && full.HasSameIssuer(list);
+    });
+  });
   status.Update(RemoveOutdated(&lists));
-  for (const List& old : lists_) {
+
+  std::vector<List> omitted = lists_;
+  std::erase_if(omitted, [&lists](const List& old) {
+    return std::any_of(lists.begin(), lists.end(), [&old](const List& list) {
+      return list == old || (!list.is_delta && list.HasSameScope(old));
+    });
+  });
+  for (const List& old : omitted) {
     const bool is_trusted = std::any_of(
         signers->begin(), signers->end(),
         [&old](const Certificate& ca) { return PublicKeyOf(ca.get()) == old.public_key; });
-    if (!is_trusted || old.serials.empty() || has_full_list(old)) continue;
-    status.Update(absl::InvalidArgumentError(
-        absl::StrCat("lacks the list of \"", old.issuer,
-                     "\"; add that list, or remove its CA from --authority")));
+    if (!is_trusted || old.CountMissingFrom(lists) == 0) continue;
+    status.Update(absl::InvalidArgumentError(absl::StrCat(
+        "lacks the list of \"", old.issuer,
+        "\", or a part of it; add that list, or restart the node if the CA no longer issues it")));
   }
-  if (status.ok()) lists_.clear();
-  std::erase_if(lists_, has_full_list);
-  for (const List& list : lists) {
-    if (has_full_list(list)) lists_.push_back(list);
-  }
+  if (!status.ok()) lists.insert(lists.end(), omitted.begin(), omitted.end());
+  lists_ = std::move(lists);
   return status;
 }
 

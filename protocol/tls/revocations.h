@@ -28,9 +28,10 @@ class Revocations {
   static constexpr int64_t kNever = std::numeric_limits<int64_t>::max();
 
   // Replaces the lists with those in `file` (PEM or DER). Each must be signed by one of the CA
-  // certificates in the PEM text `issuers`. After an error, the valid lists of the file are in
-  // effect, and every other CA keeps its previous list. It is also an error if the file has an
-  // older list of a CA, or none of a CA in `issuers` that has revoked something. The error's
+  // certificates in the PEM text `issuers`. A CA may split its list, and each part (scope) is
+  // judged alone. It is also an error if a part is older than the one in use, if a delta lacks its
+  // base, or if omitting a part of a CA in `issuers` would undo a revocation. After an error, the
+  // valid parts of the file are in effect, and the others keep their previous lists. The error's
   // subject is the file.
   [[nodiscard]] absl::Status Update(const std::string& file, const std::string& issuers);
 
@@ -42,6 +43,8 @@ class Revocations {
   [[nodiscard]] size_t size() const;
   // Returns the time at which the first list is due to be replaced, in seconds since the epoch.
   [[nodiscard]] int64_t next_update() const;
+  // Returns a warning if the file has a list whose revocations a newer one drops, or else "".
+  [[nodiscard]] const std::string& warning() const { return warning_; }
 
   friend bool operator==(const Revocations&, const Revocations&) = default;
 
@@ -63,19 +66,30 @@ class Revocations {
     [[nodiscard]] bool HasSameIssuer(const List& other) const {
       return issuer == other.issuer && public_key == other.public_key;
     }
+    [[nodiscard]] bool HasSameScope(const List& other) const {
+      return HasSameIssuer(other) && scope == other.scope;
+    }
     [[nodiscard]] bool IsOlderThan(const List& other) const;
     [[nodiscard]] bool IsUpdatedBy(const List& other) const {
-      return HasSameIssuer(other) && scope == other.scope && IsOlderThan(other);
+      return HasSameScope(other) && IsOlderThan(other);
     }
+    // Returns true if this is a full list, or a delta whose base is among `lists`.
+    [[nodiscard]] bool IsCompleteWith(const std::vector<List>& lists) const;
+    // Returns the number of its serials that no list of the same CA in `lists` has.
+    [[nodiscard]] size_t CountMissingFrom(const std::vector<List>& lists) const;
     friend bool operator==(const List&, const List&) = default;
   };
 
   // Returns the lists that no newer full list replaces, without the serials that a delta lifts.
   [[nodiscard]] static std::vector<List> Combine(const std::vector<List>& lists);
-  // Removes the lists of each CA whose newest list in `lists` is older than one that is in effect.
+  // Returns the warning about the full lists of `all` that Combine has left out of `current`.
+  [[nodiscard]] static std::string DescribeDropped(const std::vector<List>& all,
+                                                   const std::vector<List>& current);
+  // Removes each scope whose newest list in `lists` is older than one that is in effect.
   [[nodiscard]] absl::Status RemoveOutdated(std::vector<List>* lists) const;
 
   std::vector<List> lists_;
+  std::string warning_;
 };
 
 }  // namespace lockd::tls

@@ -244,6 +244,9 @@ absl::Status TlsCodec::OnEstablished() {
     return Fail(absl::UnauthenticatedError("has a certificate that has expired"));
   }
   peer_ = ReadPeer(certificate, context_->node_identities());
+  if (context_->on_client() && peer_.has_certificate && !peer_.is_node()) {
+    context_->on_client()(peer_.name, ValidityOf(certificate));
+  }
   is_established_ = true;
   Write(std::exchange(waiting_, {}));
   return absl::OkStatus();

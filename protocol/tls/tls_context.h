@@ -10,6 +10,7 @@
 #define LOCKD_PROTOCOL_TLS_TLS_CONTEXT_H_
 
 #include <cstddef>
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -20,6 +21,7 @@
 #include "absl/strings/string_view.h"
 #include "protocol/base/mutex.h"
 #include "protocol/tls/revocations.h"
+#include "protocol/tls/validity.h"
 
 extern "C" {
 struct ssl_ctx_st;
@@ -57,6 +59,9 @@ struct TlsTexts {
                                                       const std::string& path,
                                                       size_t bytes_max = size_t{1024} * 1024);
 
+// Receives the name and validity of a client's certificate after each handshake, on any thread.
+using OnClient = std::function<void(const std::string&, const Validity&)>;
+
 // What only nodes add to a context.
 struct NodeTrust {
   std::shared_ptr<const Revocations> revocations{};  // may be null
@@ -64,6 +69,7 @@ struct NodeTrust {
   std::vector<std::string> node_identities{};
   // Set for a certificate that is already in use, because there is no better one.
   bool accepts_own_expiry = false;
+  OnClient on_client{};  // may be empty
 };
 
 // Returns true if the first certificate in the PEM text is valid for `host`.
@@ -86,6 +92,7 @@ class TlsContext {
   [[nodiscard]] const std::vector<std::string>& node_identities() const {
     return trust_.node_identities;
   }
+  [[nodiscard]] const OnClient& on_client() const { return trust_.on_client; }
   // Returns true if the certificate is revoked, or is a trusted CA below a revoked one.
   [[nodiscard]] bool IsRevoked(x509_st* certificate) const;
   // Makes a client connection offer the newest TLS session ticket, provided that the certificate of

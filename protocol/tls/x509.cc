@@ -42,6 +42,10 @@ int64_t SecondsOf(const ASN1_TIME* time) {
   return ASN1_TIME_to_tm(time, &parts) == 1 ? timegm(&parts) : 0;
 }
 
+Validity ValidityOf(const X509* certificate) {
+  return {SecondsOf(X509_get0_notBefore(certificate)), SecondsOf(X509_get0_notAfter(certificate))};
+}
+
 bool HasExpired(const X509* certificate) {
   return X509_cmp_current_time(X509_get0_notAfter(certificate)) < 0;
 }

@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "protocol/tls/validity.h"
 
 namespace lockd::tls {
 
@@ -40,6 +41,7 @@ using Certificates = std::vector<Certificate>;
 [[nodiscard]] std::string TextOf(const ASN1_STRING* string);
 // Returns seconds since the epoch.
 [[nodiscard]] int64_t SecondsOf(const ASN1_TIME* time);
+[[nodiscard]] Validity ValidityOf(const X509* certificate);
 [[nodiscard]] bool HasExpired(const X509* certificate);
 
 // Returns new references to the same certificates. `stack` may be null.

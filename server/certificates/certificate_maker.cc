@@ -201,14 +201,15 @@ std::optional<IssuedCertificate> ReadIssued(const std::string& pem, const Certif
   ERR_clear_error();
   if (!is_issued) return std::nullopt;
   const tls::TlsPeer peer = tls::ReadPeer(certificate.get());
-  const int64_t begin = tls::SecondsOf(X509_get0_notBefore(certificate.get())) + kEarlySeconds;
+  const tls::Validity validity = tls::ValidityOf(certificate.get());
   return IssuedCertificate{
       .serial = HexOf(X509_get0_serialNumber(certificate.get())),
       .request = {.kind = peer.is_node() ? Kind::kNode : Kind::kClient,
                   .common_name = peer.name,
                   .hosts = HostsOf(certificate.get()),
                   .uris = peer.uris,
-                  .valid_seconds = tls::SecondsOf(X509_get0_notAfter(certificate.get())) - begin}};
+                  .valid_seconds = validity.end - validity.begin - kEarlySeconds},
+      .validity = validity};
 }
 
 absl::StatusOr<std::string> MakeRevocationList(const RevokedSerials& revoked,

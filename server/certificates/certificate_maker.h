@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "protocol/tls/validity.h"
 
 namespace lockd {
 
@@ -37,6 +38,7 @@ struct CertificateRequest {
 struct IssuedCertificate {
   std::string serial;          // in hexadecimal
   CertificateRequest request;  // yields a certificate with the same names and lifetime
+  tls::Validity validity{};
 };
 // Returns nullopt unless `pem` starts with a node or client certificate that `authority` signed.
 [[nodiscard]] std::optional<IssuedCertificate> ReadIssued(const std::string& pem,

@@ -6,6 +6,7 @@
 #include <ctime>
 #include <map>
 #include <optional>
+#include <set>
 #include <utility>
 
 #include "absl/strings/ascii.h"
@@ -13,6 +14,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
+#include "absl/time/time.h"
 #include "protocol/base/text.h"
 #include "protocol/tls/tls_context.h"
 #include "protocol/tls/tls_peer.h"
@@ -106,6 +108,7 @@ class CertificatesRun {
     for (const std::string& name : options_.clients) status.Update(AddIfMissing(name));
     if (status.ok()) status = Save();
     if (!status.ok()) return status;
+    NoteExpiring();
     return Report();
   }
 
@@ -211,6 +214,29 @@ class CertificatesRun {
     if (!issued || !record_.revoked().contains(issued->serial)) return;
     absl::StrAppend(&notes_, "warning: ", folder_.PathOf(name + ".crt"),
                     " is revoked; to replace it, run this again with --renew ", name, "\n");
+  }
+
+  // Nodes see a client's certificate only when it connects, which may be too late.
+  void NoteExpiring() {
+    std::set<std::string> names;
+    for (const std::string& text : folder_.ReadCertificateFiles()) {
+      const std::optional<IssuedCertificate> issued = ReadIssued(text, authority_);
+      if (!issued) continue;
+      names.insert(issued->request.kind == Kind::kNode ? "node" : issued->request.common_name);
+    }
+    const int64_t now = std::time(nullptr);
+    for (const std::string& name : names) {
+      const std::optional<IssuedCertificate> issued =
+          ReadIssued(folder_.Read(name + ".crt").value_or(""), authority_);
+      if (!issued || !issued->validity.IsDueForRenewal(now)) continue;
+      if (record_.revoked().contains(issued->serial)) continue;
+      const int64_t end = issued->validity.end;
+      absl::StrAppend(
+          &notes_, "warning: ", folder_.PathOf(name + ".crt"), now < end ? " expires" : " expired",
+          " at ",
+          absl::FormatTime("%Y-%m-%dT%H:%M:%SZ", absl::FromUnixSeconds(end), absl::UTCTimeZone()),
+          "; to replace it, run this again with --renew ", name, "\n");
+    }
   }
 
   // Fails if the existing node.crt does not cover all hosts. Success would wrongly suggest that the

@@ -6,14 +6,18 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "server/net/tls_problems.h"
 
 namespace lockd::net {
 
 namespace asio = boost::asio;
 
 TlsIdentity::TlsIdentity(asio::io_context* io, TlsSettings settings, OnNote on_note)
-    : io_(io), settings_(std::move(settings)), on_note_(std::move(on_note)), timer_(*io) {}
+    : io_(io), settings_(std::move(settings)), on_note_(std::move(on_note)), timer_(*io) {
+  settings_.node.on_client = [clients = expiring_clients_](const std::string& name,
+                                                           const tls::Validity& validity) {
+    clients->OnHandshake(name, validity, std::time(nullptr));
+  };
+}
 
 TlsIdentity::~TlsIdentity() {
   Stop();
@@ -35,6 +39,7 @@ absl::Status TlsIdentity::Load() {
                                  ", which this node advertises; clients reject it unless their "
                                  "endpoints have one of its host names")});
   }
+  LogListWarning();
   LogProblems();
   return absl::OkStatus();
 }
@@ -55,6 +60,7 @@ void TlsIdentity::SetMetrics(MetricValues* metrics) const {
                static_cast<uint64_t>(in_use_->certificate.end));
   metrics->Set("authority_expiry_timestamp_seconds", static_cast<uint64_t>(in_use_->authority.end));
   metrics->Set("tls_files_rejected", reported_error_.empty() ? 0 : 1);
+  metrics->Set("expiring_client_handshakes", expiring_clients_->handshakes());
 }
 
 void TlsIdentity::SetProblems(Problems* problems) const {
@@ -140,6 +146,7 @@ void TlsIdentity::OnRead(std::shared_ptr<const tls::NodeFiles> files, bool is_re
   if (has_new_lists) {
     on_note_({false, absl::StrCat("reloaded the revocation lists ", settings_.files.crl,
                                   "; revoked certificates: ", in_use_->revocations->size())});
+    LogListWarning();
   }
   LogProblems();
   if (has_new_authority || has_new_lists) on_trust_changed_();
@@ -151,7 +158,13 @@ void TlsIdentity::Use(std::shared_ptr<const tls::NodeFiles> files) {
   context_ = in_use_->context;
 }
 
+void TlsIdentity::LogListWarning() {
+  const std::string& warning = in_use_->revocations->warning();
+  if (!warning.empty()) on_note_({true, absl::StrCat("crl ", settings_.files.crl, ": ", warning)});
+}
+
 void TlsIdentity::LogProblems() {
+  for (const std::string& warning : expiring_clients_->TakeWarnings()) on_note_({true, warning});
   constexpr int64_t kRepeatSeconds = 3'600;
   const int64_t now = std::time(nullptr);
   if (now >= repeat_log_at_) logged_ = {};

@@ -25,6 +25,7 @@
 #include "protocol/problems.h"
 #include "protocol/tls/node_files.h"
 #include "protocol/tls/tls_context.h"
+#include "server/net/tls_problems.h"
 #include "server/node/types.h"
 
 namespace lockd::net {
@@ -77,6 +78,7 @@ class TlsIdentity {
   void OnRead(std::shared_ptr<const tls::NodeFiles> files, bool is_requested);
   void LookLater();
   void Use(std::shared_ptr<const tls::NodeFiles> files);
+  void LogListWarning();
   // Logs each new problem, and repeats the others now and then.
   void LogProblems();
 
@@ -85,7 +87,9 @@ class TlsIdentity {
   static constexpr std::chrono::milliseconds kSettleTime{50};
 
   boost::asio::io_context* const io_;
-  const TlsSettings settings_;
+  // Shared with the contexts, which may outlive this object.
+  const std::shared_ptr<ExpiringClients> expiring_clients_ = std::make_shared<ExpiringClients>();
+  TlsSettings settings_;  // constant after the constructor
   const OnNote on_note_;
   std::function<void()> on_trust_changed_;
   boost::asio::steady_timer timer_;

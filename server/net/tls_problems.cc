@@ -1,10 +1,11 @@
 #include "server/net/tls_problems.h"
 
-#include <algorithm>
 #include <string>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "absl/time/time.h"
+#include "protocol/base/text.h"
 
 namespace lockd::net {
 namespace {
@@ -14,13 +15,6 @@ std::string DateOf(int64_t seconds) {
                           absl::UTCTimeZone());
 }
 
-// The warning covers the last fifth of the lifetime. Most tools renew after a half or two thirds,
-// so a working renewal never causes it.
-bool IsDueForRenewal(const tls::Validity& validity, int64_t now) {
-  constexpr int64_t kWarningSecondsMax = int64_t{30} * 86'400;
-  return validity.end - now <= std::min((validity.end - validity.begin) / 5, kWarningSecondsMax);
-}
-
 void SetExpiry(const tls::Validity& validity, int64_t now, absl::string_view what,
                absl::string_view file, ProblemId expiring, ProblemId expired, Problems* problems) {
   problems->Clear(expiring);
@@ -28,7 +22,7 @@ void SetExpiry(const tls::Validity& validity, int64_t now, absl::string_view wha
   if (now >= validity.end) {
     problems->Set(expired, absl::StrCat(what, file, " expired at ", DateOf(validity.end),
                                         ", so new connections fail; renew it"));
-  } else if (IsDueForRenewal(validity, now)) {
+  } else if (validity.IsDueForRenewal(now)) {
     problems->Set(expiring,
                   absl::StrCat(what, file, " expires at ", DateOf(validity.end), "; renew it"));
   }
@@ -51,6 +45,29 @@ void SetTlsProblems(const tls::NodeFiles& in_use, const tls::TlsFiles& files, in
                 now >= due ? absl::StrCat("a revocation list in ", files.crl, " expired at ",
                                           DateOf(due), "; it still applies, but fetch a new one")
                            : "");
+}
+
+void ExpiringClients::OnHandshake(const std::string& name, const tls::Validity& validity,
+                                  int64_t now) {
+  if (!validity.IsDueForRenewal(now)) return;
+  std::string warning = absl::StrCat("the certificate of client ", EscapeName(name), " expires at ",
+                                     DateOf(validity.end), "; renew it");
+  const MutexLock lock(&mutex_);
+  ++handshakes_;
+  if (const int64_t hour = now / 3'600; std::exchange(hour_, hour) != hour) warned_.clear();
+  if (warned_.size() < kWarningsPerHourMax && warned_.insert(warning).second) {
+    pending_.push_back(std::move(warning));
+  }
+}
+
+uint64_t ExpiringClients::handshakes() const {
+  const MutexLock lock(&mutex_);
+  return handshakes_;
+}
+
+std::vector<std::string> ExpiringClients::TakeWarnings() {
+  const MutexLock lock(&mutex_);
+  return std::exchange(pending_, {});
 }
 
 }  // namespace lockd::net

@@ -504,6 +504,21 @@ tests:
               runbook_url: file:///usr/share/doc/lockd/docs/operations/certificates.md#expiry
       - {eval_time: 4m, alertname: LockdCertificateExpiring, exp_alerts: []}
 
+  - name: a client connects once with a certificate that is due
+    interval: 10m
+    input_series:
+      - {series: 'lockd_expiring_client_handshakes_total{job="lockd", instance="a"}', values: 0 0 1x7}
+    alert_rule_test:
+      - {eval_time: 10m, alertname: LockdClientCertificateExpiring, exp_alerts: []}
+      - eval_time: 20m
+        alertname: LockdClientCertificateExpiring
+        exp_alerts:
+          - exp_labels: {severity: warning, job: lockd, instance: a}
+            exp_annotations:
+              summary: "a client's certificate is due for renewal; the log of a names it"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/certificates.md#expiry
+      - {eval_time: 80m, alertname: LockdClientCertificateExpiring, exp_alerts: []}
+
   - name: of two one-hour certificates, only one is renewed
     interval: 1m
     input_series:

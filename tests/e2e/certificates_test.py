@@ -259,7 +259,7 @@ class DeltaListTest(unittest.TestCase):
         empty = ca.crl()
         check(False, held_again, empty)  # The delta is outdated.
         check(True, empty, delta(empty, hold))
-        check(True, held, delta(empty, lift))  # The base of the delta is missing.
+        check(True, ca.crl(client, reason=hold), delta(ca.crl(), lift))  # The base of the delta is missing.
         check(True, ca.crl(client), lifted)
         check(True, part(points[0], client), part(points[1]))
 
@@ -308,6 +308,44 @@ class WrongFilesTest(unittest.TestCase):
         cluster.install_lists(ca.crl())
         cluster.await_problem("tls_files_rejected", False)
         self.assertTrue(is_open(cluster.connect(thief)))
+
+    def test_each_part_of_a_split_list_is_judged_alone(self) -> None:
+        cluster = PkiCluster(self, 1)
+        ca, thief, other = cluster.ca, cluster.ca.client("thief"), cluster.ca.client("other")
+
+        def part(name, *revoked, base=None):
+            scope = x509.IssuingDistributionPoint([x509.UniformResourceIdentifier(f"urn:{name}")], None, False, False, None,
+                                                  False, False)
+            return ca.crl(*revoked, extensions=[(scope, True), *([(x509.DeltaCRLIndicator(base), True)] if base else [])])
+
+        older = part("a")
+        newer = part("a", thief)  # number 3
+        for case, content, why in (("an older part", lambda: older, "is older than the one in use"),
+                                   ("an omitted part", lambda: b"", "lacks the list of"),
+                                   ("a delta of a newer base", lambda: older + part("a", base=3), "a delta list without"),
+                                   ("a delta alone", lambda: part("a", base=3), "a delta list without")):
+            with self.subTest(case):
+                cluster.install_lists(newer + part("b"))
+                cluster.await_problem("tls_files_rejected", False)
+                cluster.install_lists(content() + part("b", other))
+                self.assertRaisesRegex(OSError, "REVOKED", cluster.connect, thief)
+                self.assertRaisesRegex(OSError, "REVOKED", cluster.connect, other)
+                cluster.await_problem("tls_files_rejected")
+                self.assertIn(why, cluster.get(0, "/health")[1])
+
+        # The CA may join its parts again.
+        cluster.install_lists(ca.crl(thief, other))
+        cluster.await_problem("tls_files_rejected", False)
+
+    def test_a_full_list_that_another_in_the_file_replaces_is_reported(self) -> None:
+        cluster = PkiCluster(self, 1)
+        ca, thief = cluster.ca, cluster.ca.client("thief")
+        cluster.install_lists(ca.crl(thief) + ca.crl(thief))
+        self.assertNotIn("several full lists", cluster.log(0))
+        cluster.install("authority.crl", ca.crl(thief) + ca.crl(), "lacks 1 of the revocations")
+        cluster.stop(0)
+        cluster.start(0)
+        self.assertTrue(eventually(lambda: "several full lists" in cluster.log(0).split("stopped")[-1]), cluster.log(0))
 
     def test_a_wrong_certificate_or_ca_file_replaces_nothing_and_blocks_no_other_file(self) -> None:
         cluster = PkiCluster(self, 1)
@@ -385,6 +423,36 @@ class ExpiryTest(unittest.TestCase):
         cluster.nodes[0].send_signal(signal.SIGHUP)
         self.assertTrue(eventually(lambda: cluster.get(0, "/health")[0] == 200))
         cluster.ask("get", "a")
+
+    def test_a_client_that_connects_near_the_end_of_its_certificate_is_reported(self) -> None:
+        cluster = PkiCluster(self, 1)
+
+        def hourly(name, minutes):
+            return cluster.ca.client(name, seconds=60 * minutes, age=3600 - 60 * minutes)
+
+        cluster.connect(hourly("renewed", 20))
+        self.assertEqual(cluster.metric(0, "expiring_client_handshakes_total"), 0)
+        late = hourly("late", 5)
+        self.assertTrue(is_open(cluster.connect(late)))
+        self.assertEqual(cluster.get(0, "/health", cluster.context(hourly("browser", 5)))[0], 200)
+        self.assertTrue(eventually(lambda: cluster.metric(0, "expiring_client_handshakes_total") == 2))
+        cluster.nodes[0].send_signal(signal.SIGHUP)
+        self.assertTrue(eventually(lambda: "client browser expires" in cluster.log(0)), cluster.log(0))
+        end = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(late.expiry))
+        self.assertIn(f"the certificate of client late expires at {end}", cluster.log(0))
+        self.assertNotIn("client renewed", cluster.log(0))
+
+    def test_lockd_certificates_names_the_files_that_are_due(self) -> None:
+        folder, ca = Path(self.enterContext(tempfile.TemporaryDirectory())), pki.Authority()
+        ca.save(folder, "authority")
+        ca.node().save(folder, "node")
+        ca.client("late", seconds=pki.DAY, age=89 * pki.DAY).save(folder, "late")
+
+        def report(*flags) -> str:
+            return subprocess.run([BIN / "lockd", "certificates", folder, *flags], capture_output=True, text=True, check=True).stdout
+
+        self.assertRegex(report(), r"\Awarning: .*/late.crt expires at .* --renew late\n\Z")
+        self.assertNotIn("warning", report("--renew", "late"))
 
     def test_a_ca_that_is_renewed_with_its_key_ends_the_warning(self) -> None:
         cluster = PkiCluster(self, 1, ca=pki.Authority(seconds=10 * pki.DAY, age=3650 * pki.DAY))

@@ -210,6 +210,12 @@ groups:
         annotations:
           summary: "the certificate of {{ $labels.instance }} has expired, or will within 5 minutes"
           runbook_url: file:///usr/share/doc/lockd/docs/operations/certificates.md#renewing-certificates
+      - alert: LockdClientCertificateExpiring
+        expr: increase(lockd_expiring_client_handshakes_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "a client's certificate is due for renewal; the log of {{ $labels.instance }} names it"
+          runbook_url: file:///usr/share/doc/lockd/docs/operations/certificates.md#expiry
       - alert: LockdAuthorityExpiring
         expr: lockd_problem{code="authority_expiring"} == 1
         for: 1m
