@@ -56,7 +56,8 @@ int DoTask(const ParsedCommandLine& command_line) {
   const absl::StatusOr<std::string> report =
       command_line.restore_file
           ? Restore(&file_system, command_line.config, *command_line.restore_file,
-                    Incarnation(DrawId()), RestoredNodeCommand(command_line))
+                    Incarnation(DrawId()), RestoredNodeCommand(command_line),
+                    command_line.moves_data_aside)
           : Salvage(&file_system, command_line.salvage_directory, *command_line.salvage_file,
                     command_line.replaces_salvage_file ? BackupFile::Existing::kReplaced
                                                        : BackupFile::Existing::kRefused);

@@ -269,7 +269,7 @@ absl::Status CheckTask(const ParsedCommandLine& parsed, const Typed& typed) {
   if (parsed.restore_file && parsed.config.join) {
     return Invalid(
         "--join",
-        "cannot be used with restore: a joining node gets its state from the other nodes");
+        "cannot be used with restore; list all nodes of the new cluster in the flag --peers");
   }
   if (parsed.salvage_file && IsStream(*parsed.salvage_file)) {
     return Invalid("salvage",
@@ -352,6 +352,10 @@ ParsedCommandLine ParseCommandLine(int argc, const char* const* argv) {
   }
   absl::Status status = knobs.Settle();
   parsed.warnings = knobs.warnings();
+  // The file of a node that has joined the old cluster needs no change for a restore.
+  if (parsed.restore_file && !typed.peers.empty() && app.count("--peers") > 0 &&
+      app.count("--join") == 0)
+    typed.join = {};
   if (status.ok()) status = Complete(parsed.config, typed, knobs);
   if (status.ok()) status = CheckTask(parsed, typed);
   if (!status.ok()) {

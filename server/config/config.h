@@ -91,9 +91,10 @@ struct Config {
 
 // One that the process runs with.
 struct EffectiveSetting {
-  std::string name;    // "node-id"
-  std::string value;   // as it is written in a file, without quotes; empty: not set
-  std::string source;  // "--node-id", "LOCKD_NODE_ID", "lockd.conf:3", "default"
+  std::string name;       // "node-id"
+  std::string value;      // as it is written in a file, without quotes; empty: not set
+  std::string source;     // "--node-id", "LOCKD_NODE_ID", "lockd.conf:3", "default"
+  std::string in_file{};  // the file's value, even if a flag or a variable overrides it
 };
 
 // What a command line asks for: to run with this configuration, or to print `text` and leave with
@@ -104,6 +105,7 @@ struct ParsedCommandLine {
   bool is_check = false;
   // Not to run, but to make a directory of this backup.
   std::optional<std::string> restore_file{};
+  bool moves_data_aside = false;
   // Not to run, but to save what this directory has in this file.
   std::string salvage_directory{};
   std::optional<std::string> salvage_file{};

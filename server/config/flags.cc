@@ -151,8 +151,10 @@ Usage:
   lockd restore FILE --data-dir DIR --node-id N --cluster-name NAME \
       --peers 1=HOST:PORT,2=HOST:PORT,...
 
-Writes the node's data directory and exits. DIR must be empty or missing.
-Run this with the same file for every node in --peers, then start them all.
+Writes the node's data directory and exits. DIR must be empty or missing,
+unless you add --move-aside. Run this with the same file for every node in
+--peers, then start them all. With --config, the flag --peers overrides both
+`peers` and `join` in the file, which needs no change.
 See lockd --help for the node's flags.
 
 In the new cluster, all sessions have ended. Locks that were held become
@@ -177,6 +179,8 @@ void DeclareTasks(CLI::App& app, ParsedCommandLine& parsed, Typed& typed) {
       ->add_option("FILE", parsed.restore_file,
                    "Backup from lockctl snapshot save or lockd salvage, or - for stdin")
       ->required();
+  restore->add_flag("--move-aside", parsed.moves_data_aside,
+                    "Rename the data directory of a stopped node to DIR.old-<time> first");
   restore->fallthrough();
 
   CLI::App* salvage = app.add_subcommand("salvage", kSalvageHelp);

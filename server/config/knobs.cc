@@ -264,6 +264,7 @@ absl::Status Knobs::SettleOne(Knob& knob, const std::vector<FileSetting>& file) 
   const auto line = std::find_if(file.begin(), file.end(), [&knob](const FileSetting& setting) {
     return setting.name == knob.name;
   });
+  if (line != file.end()) knob.in_file = line->value;
   std::string text;
   if (knob.typed) {
     text = *knob.typed;
@@ -335,7 +336,8 @@ std::vector<EffectiveSetting> Knobs::Effective() const {
   for (const Knob& knob : knobs_) {
     settings.push_back({.name = knob.name,
                         .value = knob.show(),
-                        .source = knob.place.empty() ? "default" : knob.place});
+                        .source = knob.place.empty() ? "default" : knob.place,
+                        .in_file = knob.in_file});
   }
   return settings;
 }

@@ -105,6 +105,7 @@ class Knobs {
     std::string place{};   // "--node-id", "LOCKD_NODE_ID", "lockd.conf:3"; empty: the default
     std::string prefix{};  // the prefix of error messages about this setting
     bool is_left_empty = false;
+    std::string in_file{};
   };
 
   void Add(const std::string& name, const std::string& type, const std::string& help,

@@ -39,15 +39,6 @@ std::optional<storage::Identity> OwnerOfSnapshot(storage::File* file) {
   return outline->head.identity;
 }
 
-// What lockd makes in a data directory; something else must not be moved because of a typing error.
-bool LooksLikeOurs(storage::FileSystem* file_system, const std::string& path) {
-  constexpr std::array<absl::string_view, 3> kOurs = {"members", "snapshots", "wal"};
-  const std::vector<std::string> names = NamesIn(file_system, path);
-  return std::any_of(names.begin(), names.end(), [&](const std::string& name) {
-    return std::find(kOurs.begin(), kOurs.end(), name) != kOurs.end();
-  });
-}
-
 absl::Status CheckIsThere(storage::FileSystem* file_system, const std::string& path) {
   const absl::StatusOr<bool> is_directory = file_system->IsDirectory(path);
   if (absl::IsNotFound(is_directory.status())) {
@@ -121,6 +112,37 @@ storage::Identity OwnerOf(storage::FileSystem* file_system, const std::string& p
   return {};
 }
 
+// What lockd makes in a data directory; something else must not be moved because of a typing error.
+bool LooksLikeOurs(storage::FileSystem* file_system, const std::string& path) {
+  constexpr std::array<absl::string_view, 3> kOurs = {"members", "snapshots", "wal"};
+  const std::vector<std::string> names = NamesIn(file_system, path);
+  return std::any_of(names.begin(), names.end(), [&](const std::string& name) {
+    return std::find(kOurs.begin(), kOurs.end(), name) != kOurs.end();
+  });
+}
+
+absl::StatusOr<std::string> RenameAside(storage::FileSystem* file_system, const std::string& path,
+                                        absl::string_view time, absl::string_view flag) {
+  absl::string_view stem = path;
+  while (stem.size() > 1 && stem.back() == '/') stem.remove_suffix(1);
+  std::string to = FreeName(file_system, absl::StrCat(stem, ".old-", time));
+  absl::Status status = file_system->Rename(path, to);
+  if (!status.ok()) {
+    return MakeFailure(
+        Failure::kUnusable,
+        absl::StrCat(flag, ": ", path, " cannot be moved to ", to, ": ", status.message(),
+                     "; move its contents elsewhere (into a subdirectory if it is a mount point), "
+                     "and start without ",
+                     flag));
+  }
+  status = file_system->SyncDirectory(storage::ParentPath(to));
+  if (!status.ok()) {
+    return MakeFailure(Failure::kUnusable, absl::StrCat("the directory that holds ", to,
+                                                        " cannot be synced: ", status.message()));
+  }
+  return to;
+}
+
 absl::Status CheckMoveAside(storage::FileSystem* file_system, const std::string& path, NodeId id,
                             absl::string_view cluster_name) {
   if (absl::Status s = CheckIsThere(file_system, path); !s.ok()) return s;
@@ -139,25 +161,12 @@ absl::StatusOr<MovedAside> MoveAside(storage::FileSystem* file_system, const std
   const storage::Identity owner = OwnerOf(file_system, path);
   if (absl::Status s = CheckOwner(owner, path, id, cluster_name); !s.ok()) return s;
 
-  absl::string_view stem = path;
-  while (stem.size() > 1 && stem.back() == '/') stem.remove_suffix(1);
-  MovedAside moved{.to = FreeName(file_system, absl::StrCat(stem, ".old-", time)), .owner = {}};
+  const absl::StatusOr<std::string> to = RenameAside(file_system, path, time, "--rejoin");
+  if (!to.ok()) return to.status();
+  MovedAside moved{.to = *to, .owner = {}};
   moved.owner = owner.node_id.is_zero() ? "its owner cannot be read"
                                         : absl::StrCat("it belonged to node ", owner.node_id,
                                                        ", incarnation ", owner.incarnation);
-  absl::Status status = file_system->Rename(path, moved.to);
-  if (!status.ok()) {
-    return MakeFailure(
-        Failure::kUnusable,
-        absl::StrCat("--rejoin: ", path, " cannot be moved to ", moved.to, ": ", status.message(),
-                     "; move its contents elsewhere (into a subdirectory if it is a mount point), "
-                     "and start without --rejoin"));
-  }
-  status = file_system->SyncDirectory(storage::ParentPath(moved.to));
-  if (!status.ok()) {
-    return MakeFailure(Failure::kUnusable, absl::StrCat("the directory that holds ", moved.to,
-                                                        " cannot be synced: ", status.message()));
-  }
   return moved;
 }
 

@@ -33,6 +33,14 @@ struct MovedAside {
 [[nodiscard]] absl::Status CheckMoveAside(storage::FileSystem* file_system, const std::string& path,
                                           NodeId id, absl::string_view cluster_name);
 
+// Returns true if `path` has any of the entries that lockd creates in a data directory.
+[[nodiscard]] bool LooksLikeOurs(storage::FileSystem* file_system, const std::string& path);
+
+// Renames a directory to PATH.old-TIME, durably, and returns the new name. The caller holds the
+// directory's lock. `flag` is the one that asked for it, for the message of a failure.
+absl::StatusOr<std::string> RenameAside(storage::FileSystem* file_system, const std::string& path,
+                                        absl::string_view time, absl::string_view flag);
+
 // `id` and `cluster_name`: what the node is to be from now on. `time` becomes part of the name;
 // `holder` is for people who find the directory in use. Refusals change nothing: InvalidArgument
 // (there is nothing to move, or it is of this very id); storage failures kInUse, kWrongOwner (of

@@ -8,13 +8,19 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/time/clock.h"
+#include "absl/time/time.h"
 #include "consensus/storage/data_directory.h"
 #include "consensus/storage/failure.h"
 #include "consensus/storage/start.h"
+#include "protocol/base/check.h"
 #include "protocol/base/printed_command.h"
 #include "protocol/base/text.h"
+#include "protocol/tls/node_certificate.h"
 #include "server/origin_file.h"
+#include "server/recovery/rejoin.h"
 #include "server/recovery/restored_log.h"
 #include "server/recovery/snapshot_file.h"
 #include "server/state/lock_database.h"
@@ -33,7 +39,29 @@ absl::Status CheckIsEmpty(storage::FileSystem* file_system, const std::string& d
   return MakeFailure(Failure::kUnusable,
                      absl::StrCat(directory,
                                   " is not empty: a restore creates a new data directory; give "
-                                  "another --data-dir, or move this one away first"));
+                                  "another --data-dir, or add --move-aside"));
+}
+
+// Returns a line for the report. Leaves alone a directory that is not lockd's.
+absl::StatusOr<std::string> MoveOldDataAside(storage::FileSystem* file_system,
+                                             const std::string& path) {
+  if (!LooksLikeOurs(file_system, path)) {
+    if (CheckIsEmpty(file_system, path).ok()) return "";
+    return MakeFailure(
+        Failure::kUnusable,
+        absl::StrCat(
+            "--move-aside: ", path,
+            " is not a readable data directory of lockd, and was left alone; check --data-dir"));
+  }
+  // This fails while the node runs.
+  const absl::StatusOr<storage::DataDirectory> held =
+      storage::DataDirectory::Open(file_system, path, absl::StrCat("process ", getpid()));
+  if (!held.ok()) return held.status();
+  const absl::StatusOr<std::string> to = RenameAside(
+      file_system, path, absl::FormatTime("%Y%m%dT%H%M%SZ", absl::Now(), absl::UTCTimeZone()),
+      "--move-aside");
+  if (!to.ok()) return to.status();
+  return absl::StrCat("The old data is now in ", *to, ". Never start a node with it again.\n");
 }
 
 storage::StorageOptions MakeStorageOptions(const storage::DataDirectory& directory,
@@ -72,17 +100,59 @@ std::string Report(const Config& config, const std::string& file, const LoadedSn
 }
 
 std::string StartAdvice(const Config& config, bool has_policy, std::vector<std::string> command) {
-  const bool lacks_tls = has_policy && config.certificate.empty();
+  const bool lacks_tls =
+      (has_policy || !config.certificate.empty()) &&
+      std::find(command.begin(), command.end(), "--certificate") == command.end();
+  std::string note;
   if (lacks_tls) {
     const std::vector<std::string> flags = NodeTlsFlags(kNodeTlsDirectory);
     command.insert(command.end(), flags.begin(), flags.end());
+    note = absl::StrCat(has_policy ? "\nThe backup contains a policy, which needs TLS."
+                                   : "\nLOCKD_CERTIFICATE does not name a node's certificate.",
+                        " Correct the three paths if the\nnode's TLS files are elsewhere.\n");
   }
-  return absl::StrCat(
-      "Start this node with its service, or run as this user:\n\n  ", ForShell(command), "\n",
-      lacks_tls
-          ? "\nThe backup contains a policy, which needs TLS. Correct the three paths if the\n"
-            "node's TLS files are elsewhere.\n"
-          : "");
+  return absl::StrCat("Start this node with its service, or run as this user:\n\n  ",
+                      ForShell(command), "\n", note);
+}
+
+const EffectiveSetting& SettingOf(const ParsedCommandLine& restore, absl::string_view name) {
+  const auto found =
+      std::find_if(restore.settings.begin(), restore.settings.end(),
+                   [name](const EffectiveSetting& each) { return each.name == name; });
+  LOCKD_CHECK(found != restore.settings.end(), "there is no such setting");
+  return *found;
+}
+
+// Removes `flag` and its value.
+void RemoveFlag(const std::string& flag, std::vector<std::string>* words) {
+  std::erase_if(*words,
+                [&flag](const std::string& word) { return absl::StartsWith(word, flag + "="); });
+  const auto found = std::find(words->begin(), words->end(), flag);
+  if (words->end() - found >= 2) words->erase(found, found + 2);
+}
+
+// Clients read the same three variables, so they count only with a node's certificate. If no
+// other certificate is known, this leaves no TLS flag.
+void SetTlsFlags(const ParsedCommandLine& restore, std::vector<std::string>* words) {
+  if (restore.config.certificate.empty()) return;
+  const auto is_variable = [](const EffectiveSetting& setting) {
+    return absl::StartsWith(setting.source, "LOCKD_");
+  };
+  const EffectiveSetting& certificate = SettingOf(restore, "certificate");
+  const bool are_of_node =
+      is_variable(certificate)
+          ? tls::IsNodeCertificateFile(certificate.value, restore.config.node_identities)
+          : certificate.source == "--certificate";
+  const bool is_known = are_of_node || !certificate.in_file.empty();
+  for (const char* const name : {"certificate", "key", "authority"}) {
+    const EffectiveSetting& setting = SettingOf(restore, name);
+    const std::string flag = absl::StrCat("--", name);
+    RemoveFlag(flag, words);
+    if (!is_known) continue;
+    const bool takes_file = is_variable(setting) && !are_of_node && !setting.in_file.empty();
+    const std::string& path = takes_file ? setting.in_file : setting.value;
+    words->insert(words->end(), {flag, absl::StartsWith(path, "-") ? "./" + path : path});
+  }
 }
 
 }  // namespace
@@ -91,6 +161,11 @@ std::vector<std::string> RestoredNodeCommand(const ParsedCommandLine& restore) {
   std::vector<std::string> words = restore.given_flags;
   words.insert(words.begin(), "lockd");
   const Config& config = restore.config;
+  SetTlsFlags(restore, &words);
+  if (SettingOf(restore, "join").source != "default") {
+    // A start refuses the two together, and the restored directory knows its members.
+    for (const char* const flag : {"--join", "--peers"}) RemoveFlag(flag, &words);
+  }
   if (!config.peers_given) return words;
   const auto propose = [&](const std::string& port, const std::string& address) {
     const bool is_given =
@@ -111,7 +186,7 @@ std::vector<std::string> RestoredNodeCommand(const ParsedCommandLine& restore) {
 
 absl::StatusOr<std::string> Restore(storage::FileSystem* file_system, const Config& config,
                                     const std::string& file, Incarnation incarnation_draw,
-                                    std::vector<std::string> start_command) {
+                                    std::vector<std::string> start_command, bool moves_data_aside) {
   std::error_code ignored;
   const bool is_stream = file == "-" || std::filesystem::is_other(file, ignored);
   absl::StatusOr<LoadedSnapshot> backup =
@@ -122,6 +197,9 @@ absl::StatusOr<std::string> Restore(storage::FileSystem* file_system, const Conf
   if (!backup.ok()) return backup.status();
   const ClusterId old_cluster = backup->database->cluster_id();
   if (absl::Status status = CheckIsBackup(*backup, file); !status.ok()) return status;
+  absl::StatusOr<std::string> moved = "";
+  if (moves_data_aside) moved = MoveOldDataAside(file_system, config.data_dir);
+  if (!moved.ok()) return moved.status();
   if (absl::Status status = CheckIsEmpty(file_system, config.data_dir); !status.ok()) return status;
   const absl::StatusOr<storage::DataDirectory> directory = storage::DataDirectory::Open(
       file_system, config.data_dir, absl::StrCat("process ", getpid()));
@@ -136,7 +214,7 @@ absl::StatusOr<std::string> Restore(storage::FileSystem* file_system, const Conf
   if (absl::Status status = WriteMembersFile(file_system, config.data_dir, origin); !status.ok()) {
     return MakeFailure(Failure::kWriteFailed, status.message());
   }
-  return Report(config, file, *backup, old_cluster, delayed_until) +
+  return Report(config, file, *backup, old_cluster, delayed_until) + *moved +
          StartAdvice(config, backup->database->has_policy(), std::move(start_command));
 }
 

@@ -26,7 +26,8 @@
 namespace lockd {
 
 // Returns the command that starts the node that `restore` creates. It repeats the given settings,
-// and derives missing listen addresses from the node's entry in --peers.
+// and derives missing listen addresses from the node's entry in --peers. It names the TLS files in
+// flags, because an operator's shell often has a client's in the same variables.
 [[nodiscard]] std::vector<std::string> RestoredNodeCommand(const ParsedCommandLine& restore);
 
 // What was made, in words for whoever called it. `incarnation_draw` is a random number other than
@@ -35,7 +36,8 @@ namespace lockd {
 [[nodiscard]] absl::StatusOr<std::string> Restore(storage::FileSystem* file_system,
                                                   const Config& config, const std::string& file,
                                                   Incarnation incarnation_draw,
-                                                  std::vector<std::string> start_command);
+                                                  std::vector<std::string> start_command,
+                                                  bool moves_data_aside = false);
 
 }  // namespace lockd
 

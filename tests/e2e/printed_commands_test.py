@@ -163,6 +163,45 @@ class ClusterTest(Operator):
         without_tls = self.succeed("lockd", "restore", "backup", "--data-dir=other", environment={})
         self.assertIn("--certificate /etc/lockd/node.crt", without_tls)
 
+    def test_a_restore_in_the_shell_of_an_administrator(self):
+        self.lockctl("snapshot", "save", "backup")
+        self.stop(self.first)
+        settings = {"node-id": "1", "peers": f"1={self.peers[0]}", **dict(zip(("certificate", "key", "authority"), NODE_TLS[1::2]))}
+        (self.folder / "my.conf").write_text("".join(f'{name} = "{value}"\n' for name, value in settings.items()))
+        for number, environment in enumerate((self.exported, {})):
+            restored = self.succeed("lockd", "restore", "backup", "--config=my.conf", f"--data-dir=new{number}",
+                                    environment=environment)
+            node = self.start_pasted(self.find(r"(?m)^  (lockd .*)$", restored), self.exported)
+            self.await_log(node, "(clients at)")
+            self.lockctl("lock", "a", "--", "true")
+            self.stop(node)
+        without_file = self.succeed("lockd", "restore", "backup", "--data-dir=other")
+        self.assertIn("--certificate /etc/lockd/node.crt", without_file)
+        self.assertNotIn("admin", without_file)
+
+    def test_a_restore_over_a_node_that_had_joined(self):
+        self.lockctl("snapshot", "save", "backup")
+        (self.folder / "my.conf").write_text(f"join = {self.peers[1]}\n")
+        flags = [*self.node_flags(0), *NODE_TLS, "--config=my.conf", f"--peers=1={self.peers[0]}"]
+
+        def refuse(status, why, *words):
+            done = self.attempt("lockd", "restore", *words)
+            self.assertEqual(done.returncode, status, done.stderr)
+            self.assertIn(why, done.stderr)
+            self.assertEqual(list(self.folder.glob("*.old-*")), [])
+
+        refuse(10, "in use", "backup", *flags, "--move-aside")
+        self.stop(self.first)
+        refuse(12, "--move-aside", "backup", *flags)
+        refuse(2, "--peers", "backup", *flags[:-1], "--move-aside")
+        refuse(14, "policy.toml", "policy.toml", *flags, "--move-aside")
+        refuse(12, "left alone", "backup", "--data-dir", TLS, "--move-aside")
+        restored = self.succeed("lockd", "restore", "backup", *flags, "--move-aside")
+        self.assertTrue((self.folder / self.find(r"now in (.*)\. Never", restored) / "wal").is_dir())
+        self.await_log(self.start_pasted(self.find(r"(?m)^  (lockd .*)$", restored)), "(clients at)")
+        self.lockctl("lock", "a", "--", "true")
+        self.assertNotIn("old data", self.succeed("lockd", "restore", "backup", "--data-dir=new", "--move-aside"))
+
     def test_the_hints_of_lockctl(self):
         flags = [f"--{name[6:].lower()}={value}" for name, value in self.exported.items()]
         forgotten = self.attempt("lockctl", "lock", *flags, "a b", "echo", "it's", environment={})
