@@ -1,7 +1,8 @@
 """Machines for the operators' pages, in private namespaces. Needs root.
 
-All machines share one network, in which 10.0.0.N exists. Each has its own /etc, /usr, /var and /root, as overlays of this
-system's. The programs in stand_ins/ replace apt and systemd; they read the package's own scripts and units.
+All machines share one network, in which 10.0.0.N exists. Each has its own /run and home folder, and its own /etc, /usr and
+/var as overlays of this system's. The programs in stand_ins/ replace apt, ssh and systemd; they read the packages' own
+scripts and units.
 """
 import os
 import shutil
@@ -14,13 +15,17 @@ from pathlib import Path
 from nodes import BIN, TIMEOUT
 
 HERE = Path(__file__).resolve().parent
+PROMETHEUS = HERE.parents[1] / "build/prometheus"  # Debian's package, as tools/install_packages unpacks it
 PATH = "/usr/local/sbin:/usr/sbin:/usr/bin:/sbin:/bin"
 SET_UP = """
+mount --no-mtab -t tmpfs -o mode=755 none /run
 for tree in etc usr var; do
   mkdir $tree $tree.work
-  mount -t overlay overlay -o lowerdir=/$tree,upperdir=$PWD/$tree,workdir=$PWD/$tree.work /$tree
+  mount --no-mtab -t overlay overlay -o lowerdir=/$tree,upperdir=$PWD/$tree,workdir=$PWD/$tree.work /$tree
 done
 cp "$1"/* /usr/local/sbin/
+ln -s "$2" /run/prometheus-package
+echo "$3" >machine  # for stand_ins/ssh
 echo ready
 exec sleep infinity
 """
@@ -43,7 +48,8 @@ class Machine:
         self.home = self._folder / "home"
         self.home.mkdir(0o700)
         self._keeper = test.enterContext(subprocess.Popen(
-            ["unshare", "--mount", "sh", "-ec", SET_UP, "-", HERE / "stand_ins"], cwd=self._folder, stdout=subprocess.PIPE))
+            ["unshare", "--mount", "sh", "-ec", SET_UP, "-", HERE / "stand_ins", PROMETHEUS, name],
+            cwd=self._folder, stdout=subprocess.PIPE))
         test.addCleanup(self._keeper.kill)
         test.assertEqual(self._keeper.stdout.readline(), b"ready\n")
         (self._folder / "variables").touch()

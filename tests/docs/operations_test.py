@@ -1,27 +1,28 @@
 """Follows the operators' pages, and runs each of their command blocks as it is written, with TLS and a policy. Needs root.
 
-The test itself does what the pages describe in prose, such as copying a file to a node. It fails if a page has a block that
-it has not run, except for those that need Docker, Kubernetes or a package build.
+The main path comes first. There, the operator does only what the pages say, starts from the shipped samples, and every step
+is counted. The remaining blocks follow on the same cluster. The test fails if a page has a block that it has not run, except
+for those that need Docker, Kubernetes or a package build.
 """
+import collections
 import json
 import re
 import textwrap
 import time
 import unittest
+import urllib.parse
+import urllib.request
 from pathlib import Path
 
 from machines import Machine, enter_namespaces
-from nodes import eventually
+from nodes import TIMEOUT, eventually
 
 PAGES = Path(__file__).resolve().parents[2] / "docs/operations"
 NEEDS_OTHER_TOOLS = re.compile(r"\b(docker|kubectl|cpack)\b|svc\.cluster\.local")
-NODE_SETTINGS = """
-http-listen = 10.0.0.{}:7422
-client-certificates = optional
-audit = /var/log/lockd/audit.jsonl
-segment-bytes = 1MiB
-"""
-BACKUP_RULE = '[[rule]]\nwho = ["backup"]\nmay = ["snapshot"]\n'
+# Each command line and each edit of a file counts once for every machine that it concerns.
+STEPS_MAX = {"set_up": 18, "set_policy": 2, "monitor": 3, "back_up_daily": 5, "renew": 5, "lose_a_node": 5, "restore": 11}
+# These depend on the load of the machine that runs the test.
+LOAD_ALERTS = "LockdSlowDisk|LockdDiskTooSlowToLead|LockdFailoverSlow|LockdManyElections"
 
 
 def read_blocks(page):
@@ -35,6 +36,29 @@ def read_blocks(page):
     return blocks
 
 
+def count_commands(script):
+    count, repeats = 0, 1
+    for line in script.replace("\\\n", " ").splitlines():
+        if loop := re.fullmatch(r"for \w+ in (.*); do", line):
+            repeats = len(loop[1].split())
+        elif line == "done":
+            repeats = 1
+        else:
+            count += repeats
+    return count
+
+
+def query(expression):
+    """Returns the labels of the series that Prometheus has for an expression, or None while it starts."""
+    time.sleep(0.5)  # callers poll
+    url = "http://127.0.0.1:9090/api/v1/query?" + urllib.parse.urlencode({"query": expression})
+    try:
+        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(url, timeout=TIMEOUT) as response:
+            return [series["metric"] for series in json.load(response)["data"]["result"]]
+    except OSError:
+        return None
+
+
 class Operator(unittest.TestCase):
     def setUp(self):
         self.blocks = {page.stem: read_blocks(page) for page in PAGES.glob("*.md")
@@ -43,6 +67,8 @@ class Operator(unittest.TestCase):
                         if language == "sh" and not NEEDS_OTHER_TOOLS.search(text)}
         self.desk = Machine(self, "the workstation")
         self.nodes = {number: Machine(self, f"10.0.0.{number}") for number in (1, 2, 3, 4)}
+        self.members = [self.nodes[number] for number in (1, 2, 3)]
+        self.steps = 0
 
     def block(self, page, part):
         """Returns the shortest block of the page that contains `part`."""
@@ -51,8 +77,29 @@ class Operator(unittest.TestCase):
         self.not_run.discard(found[0])
         return found[0]
 
+    def type(self, script, machine=None):
+        self.steps += count_commands(script)
+        return (machine or self.desk).run(script)
+
     def paste(self, page, part, machine=None):
-        return (machine or self.desk).run(self.block(page, part))
+        return self.type(self.block(page, part), machine)
+
+    def inline(self, page, command):
+        """Returns a command that the page gives in its text."""
+        self.assertIn(f"`{command}`", (PAGES / f"{page}.md").read_text())
+        return command
+
+    def save(self, machine, name, text):
+        self.steps += 1
+        machine.path(name).write_text(text)
+
+    def edit(self, machine, name, lines, delete=None):
+        """Puts each `NAME = VALUE` of `lines` in the place of the file's line for NAME, which may be commented out."""
+        text = machine.path(name).read_text()
+        for line in lines.splitlines():
+            text, found = re.subn(rf"(?m)^#?{line.split('=')[0]}=.*", line, text)
+            self.assertEqual(found, 1, f"{name} has no single place for {line}")
+        self.save(machine, name, re.sub(rf"(?m)^{delete} =.*\n", "", text) if delete else text)
 
     def wait_for(self, script, machine=None):
         machine = machine or self.desk
@@ -64,27 +111,129 @@ class Operator(unittest.TestCase):
 
     def leader(self):
         status = json.loads(self.desk.run("lockctl status --json 2>/dev/null || true"))
-        return self.nodes[next(int(node["node_id"]) for node in status if node.get("role") == "leader")]
+        address = next(node["client_address"] for node in status if node.get("role") == "leader")
+        return next(machine for machine in self.members if address.startswith(machine.name + ":"))
 
     def hold(self, name, who, ttl="15s"):
         """Starts a client that holds a lock until it loses it. Returns the lock."""
-        self.desk.run(f"lockctl lock {name} --certificate tls/{who}.crt --key tls/{who}.key --ttl {ttl} --grace 0s -- sleep 600 &")
+        self.desk.run(f"lockctl lock {name} --certificate tls/{who}.crt --key tls/{who}.key --ttl {ttl} --grace 0s -- sleep 600 &"
+                      f"echo $! >{Path(name).name}.pid")
         self.wait_for(f"lockctl get {name} | grep -w held")
         return self.lock(name)
 
     def lock(self, name):
         return json.loads(self.desk.run(f"lockctl get {name} --json"))
 
+    def take_token(self, name="hello"):
+        return int(self.desk.run(f"lockctl lock {name} --try -- sh -c 'echo $LOCKD_TOKEN'"))
+
+    def expect_no_alert(self):
+        """Waits until Prometheus has evaluated all rules for three healthy nodes, and no alert is even pending."""
+        alerts = f'ALERTS{{alertname!~"{LOAD_ALERTS}"}}'
+        ready = ('count(sum_over_time(up{job="lockd"}[8s]) >= 4) == 3 and on () '
+                 "prometheus_rule_group_last_evaluation_timestamp_seconds > time() - 8 and on () "
+                 "sum(prometheus_rule_evaluation_failures_total) == 0")
+        self.assertTrue(eventually(lambda: query(f"({ready}) unless on () {alerts}")), (query(alerts), query("up == 1")))
+
     def test_all_pages(self):
-        for step in (self.try_on_one_machine, self.set_up, self.set_policy, self.look_around, self.free_a_lock, self.back_up,
-                     self.renew_and_revoke, self.recover_from_lockout, self.upgrade, self.replace_a_node, self.replace_the_ca,
-                     self.lose_the_majority):
+        steps = collections.Counter()
+        for name in STEPS_MAX:
+            self.steps = 0
+            getattr(self, name)()
+            steps[name] = self.steps
+        print(f"the main path takes {steps.total()} steps: {dict(steps)}")
+        self.assertLessEqual(steps, collections.Counter(STEPS_MAX))
+        self.desk.run("systemctl stop prometheus")
+        for step in (self.try_on_one_machine, self.change_policy, self.look_around, self.free_a_lock, self.back_up, self.revoke,
+                     self.recover_from_lockout, self.upgrade, self.replace_a_node, self.replace_the_ca, self.salvage):
             step()
         self.assertFalse(self.not_run, "the test does not run these blocks")
 
+    # ---- The main path
+
+    def initial_settings(self, number):
+        settings = self.block("deployment", "cluster-name = prod").replace("node-id = 1", f"node-id = {number}")
+        return settings.replace("listen = 10.0.0.1", f"listen = 10.0.0.{number}")
+
+    def set_up(self):
+        for machine in (self.desk, *self.members):
+            self.paste("deployment", "apt install ./lockd", machine)
+        self.paste("deployment", "lockd certificates tls")
+        self.paste("deployment", "authority.crl node.crt")
+        for number, node in enumerate(self.members, 1):
+            self.edit(node, "/etc/lockd/lockd.conf", self.initial_settings(number))
+            self.paste("deployment", "systemctl enable", node)
+        self.wait_for("for n in 1 2 3; do curl -sf http://10.0.0.$n:7422/health; done")
+        self.assertIn("it works", self.paste("deployment", "lockctl lock hello"))
+
+    def set_policy(self):
+        self.save(self.desk, "policy.toml", self.block("security", "[[rule]]"))
+        self.paste("security", "policy set")
+        self.token = self.hold("kept", "admin", "10m")["token"]
+
+    def monitor(self):
+        self.paste("monitoring", "apt install prometheus")
+        text = self.desk.path("/etc/prometheus/prometheus.yml").read_text()
+        for key, entries in re.findall(r"(?m)^(\w+:\n)((?: .*\n)+)", self.block("monitoring", "rule_files")):
+            self.assertIn(f"\n{key}", text)
+            text = text.replace(f"\n{key}", f"\n{key}{entries}")
+        # Shorter intervals save time. The rules keep their own.
+        self.save(self.desk, "/etc/prometheus/prometheus.yml", re.sub(r"(?m)^( +\w+: +)1?5s\b", r"\g<1>2s", text))
+        self.assertTrue(eventually(lambda: query("up") is not None))
+        self.paste("monitoring", "reload prometheus")
+
+    def back_up_daily(self):
+        self.edit(self.desk, "/etc/lockd/backup.conf", self.block("backups", "LOCKD_ENDPOINTS="))
+        self.paste("backups", "lockd-backup.timer")
+        self.assertIn("restored, 1 of 1 locks", self.paste("backups", "lockd-restore-drill"))
+        self.expect_no_alert()
+        self.assertTrue(query("max(lockd_last_backup_timestamp_seconds) > time() - 600"))
+
+    def renew(self):
+        self.paste("certificates", "--renew node,admin")
+        for node in self.members:
+            self.wait_for("journalctl -u lockd | grep 'new connections use the certificate'", node)
+            self.assertEqual(node.path("/etc/lockd/node.key").stat().st_mode & 0o077, 0)
+        self.desk.run("cmp tls/backup.crt /etc/lockd/backup.crt; lockctl health --strict")
+
+    def lose_a_node(self):
+        node = self.nodes[3]
+        self.wait_for("lockctl transfer-leadership 3")  # A busy machine can miss the time limit of one attempt.
+        node.run("kill -KILL $(cat /var/log/units/lockd.pid); rm -r /var/lib/lockd/node/wal")
+        for state in ("pending", "firing"):
+            down = f'ALERTS{{alertname="LockdNodeDown", alertstate="{state}", instance="10.0.0.3:7422"}}'
+            self.assertTrue(eventually(lambda: query(down)) or eventually(lambda: query(down)), query("ALERTS"))
+        self.assertEqual(query('ALERTS{severity="critical", alertstate="firing"}'), [])
+        self.assertIn("--node-id 4", self.paste("members", "--peer 10.0.0.3"))
+        self.edit(node, "/etc/lockd/lockd.conf", self.block("members", "node-4"), delete="peers")
+        self.type(self.inline("members", "systemctl restart lockd"), node)
+        self.wait_for_voters(3)
+        self.assertRegex(self.type(self.inline("members", "lockctl member list")), r"(?m)^4 .*voter")
+        self.expect_no_alert()
+        self.assertEqual(self.lock("kept")["token"], self.token, "a client lost its lock on the way")
+        self.desk.run("systemctl start lockd-backup")  # as the timer does
+
+    def restore(self):
+        last = self.take_token()
+        self.desk.run("kill -KILL $(cat kept.pid)")  # The backup still has the lock of this client.
+        for node in self.members:
+            self.paste("backups", "systemctl disable", node)
+        report = self.paste("backups", "lockd restore")
+        for node in self.members:
+            self.paste("backups", "enable --now lockd\n", node)
+        self.wait_for_voters(3)
+        self.assertNotEqual(self.lock("kept")["status"], "free")
+        self.type(re.search(r"lockctl unlock .*", report)[0])
+        self.assertGreater(self.take_token("kept"), last)
+        self.assertIn("billing-*", self.desk.run("lockctl policy get"))
+        self.desk.run("systemctl start lockd-backup")
+        self.expect_no_alert()
+
+    # ---- The other blocks
+
     def try_on_one_machine(self):
         laptop = Machine(self, "a laptop")
-        for machine in (laptop, self.desk, *self.nodes.values()):
+        for machine in (laptop, self.nodes[4]):
             self.paste("deployment", "apt install ./lockd", machine)
         stop = "kill $(jobs -p); wait"
         laptop.run(self.block("deployment", "for n in 1 2 3") +
@@ -92,29 +241,8 @@ class Operator(unittest.TestCase):
         create, start, status = self.block("certificates", "--hosts localhost").splitlines()
         self.assertIn("leader", laptop.run(f"{create}\n{start} &\nuntil {status} | grep leader; do sleep 0.1; done; {stop}"))
 
-    def configure(self, number, settings):
-        node = self.nodes[number]
-        self.desk.copy_to(node, "tls/authority.crt", "tls/authority.crl", "tls/node.crt", "tls/node.key")
-        self.paste("deployment", "install -m 0644", node)
-        node.path("/etc/lockd/lockd.conf").write_text(settings + NODE_SETTINGS.format(number))
-
-    def initial_settings(self, number):
-        settings = self.block("deployment", "cluster-name = prod").replace("node-id = 1", f"node-id = {number}")
-        return settings.replace("listen = 10.0.0.1", f"listen = 10.0.0.{number}")
-
-    def set_up(self):
-        self.paste("deployment", "lockd certificates tls")
-        for number in (1, 2, 3):
-            self.configure(number, self.initial_settings(number))
-            self.paste("deployment", "systemctl enable", self.nodes[number])
-        self.wait_for("curl -sf http://10.0.0.1:7422/health")
-        self.wait_for(self.block("deployment", "lockctl lock hello"))
-        self.wait_for_voters(3)
-        self.nodes[1].run(self.block("deployment", "--check-config").splitlines()[0])  # It also works on a running node.
-
-    def set_policy(self):
+    def change_policy(self):
         self.paste("certificates", "--clients billing-1")
-        self.desk.path("policy.toml").write_text(self.block("security", "[[rule]]") + BACKUP_RULE)
         self.assertIn('who = ["billing-*"]', self.paste("security", "policy validate"))
         self.desk.run("printf '#!/bin/sh\\necho job ran\\n' >job; chmod +x job")
         self.assertIn("job ran", self.paste("security", "policy token"))
@@ -124,6 +252,7 @@ class Operator(unittest.TestCase):
     def look_around(self):
         billing = "LOCKD_CERTIFICATE=tls/billing-1.crt LOCKD_KEY=tls/billing-1.key "
         self.hold("billing/7", "billing-1")
+        self.nodes[1].run("LOCKD_CERTIFICATE=admin.crt " + self.block("deployment", "--check-config"))
         self.assertIn("healthy", self.paste("monitoring", "lockctl health"))
         self.assertIn('"serving":true', self.paste("monitoring", "7422/health"))
         self.assertIn("billing/7", self.paste("monitoring", "Authorization: Bearer"))
@@ -152,12 +281,6 @@ class Operator(unittest.TestCase):
         self.token = self.hold("kept", "admin", "60s")["token"]
         self.paste("backups", "snapshot save backup")
         self.assertIn("verified", self.paste("backups", "snapshot verify"))
-        node = self.nodes[1]
-        self.desk.copy_to(node, "tls/backup.crt", "tls/backup.key")
-        node.run("install -o lockd -m 0600 backup.crt backup.key /etc/lockd/\n"
-                 "sed -i 's/^#LOCKD_/LOCKD_/; s/127.0.0.1/10.0.0.2/' /etc/lockd/backup.conf")
-        self.paste("backups", "lockd-backup.timer", node)
-        self.paste("backups", "lockd-restore-drill", node)
 
     def install(self, files, into):
         """Installs files of the workstation on all running nodes, and waits until they have reloaded them."""
@@ -170,10 +293,7 @@ class Operator(unittest.TestCase):
             node.run("systemctl reload lockd")
             self.wait_for(f"[ $({count}) -gt {before} ]", node)
 
-    def renew_and_revoke(self):
-        self.members = [self.nodes[number] for number in (1, 2, 3)]
-        self.paste("certificates", "--days 90")
-        self.install(["tls/node.crt", "tls/node.key"], ["node.crt", "node.key"])
+    def revoke(self):
         self.desk.run("cp tls/billing-1.crt stolen.crt; cp tls/billing-1.key stolen.key")
         with_stolen = "lockctl get billing/1 --certificate stolen.crt --key stolen.key"
         self.desk.run(with_stolen)
@@ -197,11 +317,14 @@ class Operator(unittest.TestCase):
         self.wait_for(self.block("upgrades", "raise-feature-level"))
 
     def replace_a_node(self):
-        self.assertIn("--node-id 4", self.paste("members", "member add").replace("=", " "))
-        self.configure(4, self.block("members", "node-id = 4"))
+        """The main path has used the id 4, so the ids are one higher than on the page."""
+        self.assertIn("--node-id 5", self.paste("members", "--peer 10.0.0.4"))
+        self.desk.run(self.block("deployment", "authority.crl node.crt").replace("10.0.0.1 10.0.0.2 10.0.0.3", "10.0.0.4"))
+        settings = self.initial_settings(1) + self.block("members", "10.0.0.4:7420").replace("id = 4", "id = 5")
+        self.edit(self.nodes[4], "/etc/lockd/lockd.conf", settings, delete="peers")
         self.nodes[4].run("systemctl enable --now lockd")
         self.wait_for_voters(4)
-        self.paste("members", "member remove 3")
+        self.desk.run(self.block("members", "member remove 3").replace("3", "4"))
         self.nodes[3].run("systemctl disable --now lockd")
         self.members[2] = self.nodes[4]
         self.desk.run("export LOCKD_ENDPOINTS=10.0.0.1:7420,10.0.0.2:7420,10.0.0.4:7420")
@@ -220,20 +343,17 @@ class Operator(unittest.TestCase):
         self.assertEqual(self.lock("kept")["token"], self.token, "a client lost its lock on the way")
         self.assertIn("sleep 600", self.desk.run("cat /proc/[0-9]*/cmdline 2>/dev/null | tr '\\0' ' '"))
 
-    def lose_the_majority(self):
+    def salvage(self):
         for node in self.members:
-            node.run("systemctl stop lockd")
+            self.paste("backups", "systemctl disable", node)
         self.paste("backups", "lockd salvage", self.nodes[1])
-        for number in (2, 3):
-            self.nodes[1].copy_to(self.nodes[number], "backup")
-        for number in (1, 2, 3):
-            self.nodes[number].run("mv /var/lib/lockd/node /var/lib/lockd/node.old")
-            self.configure(number, self.initial_settings(number))
-            self.paste("backups", "lockd restore", self.nodes[number])
-            self.nodes[number].run("systemctl start lockd")
-        self.desk.run("export LOCKD_ENDPOINTS=10.0.0.1:7420,10.0.0.2:7420,10.0.0.3:7420")
+        self.nodes[1].copy_to(self.desk, "backup")
+        restore = self.block("backups", "lockd restore").partition("\n")[2]
+        self.desk.run("backup=backup\n" + restore.replace("4=10.0.0.3", "5=10.0.0.3").replace("10.0.0.3", "10.0.0.4"))
+        for node in self.members:
+            self.paste("backups", "enable --now lockd\n", node)
         self.wait_for_voters(3)
-        self.assertGreater(int(self.desk.run("lockctl lock hello -- sh -c 'echo $LOCKD_TOKEN'")), int(self.token))
+        self.assertGreater(self.take_token(), int(self.token))
         self.assertIn("rescuer", self.desk.run("lockctl policy get"))
 
 
