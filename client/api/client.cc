@@ -17,8 +17,8 @@
 #include "client/net/environment.h"
 #include "client/session/link/endpoint_errors.h"
 #include "protocol/base/check.h"
+#include "protocol/base/endpoints.h"
 #include "protocol/base/system.h"
-#include "protocol/base/text.h"
 #include "protocol/client_messages.h"
 #include "protocol/limits.h"
 #include "protocol/ticket_text.h"
@@ -40,11 +40,6 @@ uint64_t RandomSeed() {
 }
 
 absl::Status CheckClientOptions(const ClientOptions& options) {
-  if (options.endpoints.empty()) return absl::InvalidArgumentError("endpoints must not be empty");
-  for (const std::string& endpoint : options.endpoints) {
-    const absl::StatusOr<HostPort> parsed = ParseHostPort(endpoint);
-    if (!parsed.ok()) return parsed.status();
-  }
   if (options.client_name.size() > kClientNameBytesMax) {
     return absl::InvalidArgumentError(
         absl::StrCat("client_name must have at most ", kClientNameBytesMax, " bytes"));
@@ -126,7 +121,9 @@ std::string DefaultOwnerId() {
 
 std::shared_ptr<ClientShared> MakeClientShared(asio::io_context& context, ClientOptions options,
                                                const std::shared_ptr<BackgroundLoop>& background) {
-  absl::Status checked = CheckClientOptions(options);
+  const absl::StatusOr<std::vector<std::string>> endpoints = ParseEndpoints(options.endpoints);
+  if (endpoints.ok()) options.endpoints = *endpoints;
+  absl::Status checked = endpoints.ok() ? CheckClientOptions(options) : endpoints.status();
   options.connect_timeout = client::Saturated(options.connect_timeout);
   options.backoff_min = client::Saturated(options.backoff_min);
   options.backoff_max = client::Saturated(options.backoff_max);

@@ -7,7 +7,6 @@
 
 #include <lockd/base/hold_end.h>
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_split.h"
 #include "protocol/limits.h"
 
 namespace lockd::c {
@@ -98,7 +97,7 @@ Outcome ReadClientOptions(const lockd_client_options* given, ClientOptions* clie
   if (options.endpoints == nullptr) {
     client->endpoints = EndpointsFrom("");
   } else {  // An empty list is an error, so that it cannot lead to another cluster.
-    client->endpoints = absl::StrSplit(options.endpoints, ',', absl::SkipWhitespace());
+    client->endpoints = {options.endpoints};
   }
   const TlsOptions environment = TlsFrom();
   client->tls = {.authority = TextOr(options.authority, environment.authority),

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "client/net/boot_timer.h"
+#include "protocol/base/endpoints.h"
 #include "protocol/client_messages.h"
 
 namespace lockd::internal {
@@ -31,7 +32,10 @@ NodeReaderOptions ReaderOptionsOf(ClientShared& shared, const ReadOptions& optio
                                   const std::string& endpoint) {
   NodeReaderOptions reader;
   shared.Fill(&reader);
-  if (!endpoint.empty()) reader.endpoints = {endpoint};
+  if (!endpoint.empty()) {
+    const absl::StatusOr<HostPort> address = ParseEndpoint(endpoint);
+    reader.endpoints = {address.ok() ? address->ToString() : endpoint};  // else the dial fails
+  }
   reader.timeout = client::Saturated(options.timeout);
   reader.any_node = options.stale || !endpoint.empty();
   if (reader.any_node) reader.first_endpoint.clear();

@@ -9,7 +9,7 @@
 #include "absl/status/statusor.h"
 #include "client/calls/call.h"
 #include "client/calls/lock_pages.h"
-#include "protocol/base/text.h"
+#include "protocol/base/endpoints.h"
 #include "protocol/client_messages.h"
 #include "protocol/view/record_wire.h"
 
@@ -171,7 +171,7 @@ template struct CallStarter<SessionPagesCall, absl::Status, PageTaker<SessionRec
 
 struct GetStatusCall : NodeCall {
   static Async<NodeStatus> Run(CallContext& call, std::string endpoint, ReadOptions options) {
-    const absl::StatusOr<HostPort> parsed = ParseHostPort(endpoint);
+    const absl::StatusOr<HostPort> parsed = ParseEndpoint(endpoint);
     if (!parsed.ok()) co_return parsed.status();
     NodeReader& reader = call.NewReader(ReaderOptionsOf(call.shared(), options, endpoint));
     const pb::StatusRequest request;

@@ -3,12 +3,14 @@
 #include <algorithm>
 #include <array>
 #include <limits>
+#include <span>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
+#include "absl/strings/strip.h"
 
 namespace lockd {
 namespace {
@@ -18,14 +20,25 @@ struct Unit {
   int64_t ms;
 };
 // Longest first, as durations are written.
-constexpr std::array<Unit, 4> kUnits = {{{"h", 3'600'000}, {"m", 60'000}, {"s", 1'000}, {"ms", 1}}};
+constexpr std::array<Unit, 5> kUnits = {
+    {{"d", 86'400'000}, {"h", 3'600'000}, {"m", 60'000}, {"s", 1'000}, {"ms", 1}}};
+
+// Returns 0.`digits` times `unit_ms`, rounded up. Long multiplication keeps it exact.
+int64_t FractionMs(absl::string_view digits, int64_t unit_ms) {
+  int64_t ms = 0;
+  for (auto digit = digits.rbegin(); digit != digits.rend(); ++digit) {
+    ms = ((*digit - '0') * unit_ms + ms + 9) / 10;
+  }
+  return ms;
+}
 
 }  // namespace
 
 absl::StatusOr<int64_t> ParseDurationMs(absl::string_view text) {
+  if (text == "0") return 0;
   const absl::Status error = absl::InvalidArgumentError(absl::StrCat(
       "\"", EscapeName(text),
-      "\" is not a duration: write a whole number and ms, s, m or h, such as 500ms, 10s or 1h30m"));
+      "\" is not a duration: write a number and ms, s, m, h or d, such as 500ms, 1.5h or 1d12h"));
   // The first length of characters of a kind.
   const auto take = [&text](bool digits) {
     size_t size = 0;
@@ -43,17 +56,21 @@ absl::StatusOr<int64_t> ParseDurationMs(absl::string_view text) {
   do {
     int64_t count = 0;
     const bool is_number = absl::SimpleAtoi(take(true), &count);
+    const absl::string_view fraction = absl::ConsumePrefix(&text, ".") ? take(true) : "0";
     const absl::string_view name = take(false);
     unit = std::find_if(unit, kUnits.end(), [name](const Unit& one) { return one.name == name; });
-    if (!is_number || unit == kUnits.end() || count > (kMax - sum) / unit->ms) return error;
-    sum += count * unit->ms;
+    if (!is_number || fraction.empty() || unit == kUnits.end()) return error;
+    const int64_t fraction_ms = FractionMs(fraction, unit->ms);
+    if (fraction_ms > kMax - sum || count > (kMax - sum - fraction_ms) / unit->ms) return error;
+    sum += count * unit->ms + fraction_ms;
     ++unit;  // each once, the larger ones first
   } while (!text.empty());
   return sum;
 }
 
 std::string FormatDurationMs(int64_t ms) {
-  for (const Unit& unit : kUnits) {
+  // Days are shown as hours, which programs up to 0.4.0 can read back.
+  for (const Unit& unit : std::span(kUnits).subspan(1)) {
     if (ms != 0 && ms % unit.ms == 0) return absl::StrCat(ms / unit.ms, unit.name);
   }
   return absl::StrCat(ms, "ms");

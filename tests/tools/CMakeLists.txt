@@ -1,5 +1,5 @@
 lockd_test(tools_test LABEL unit EXTRA
-  SOURCES cli/cluster_health_test.cc cli/help_test.cc cli/terminal_test.cc lockctl/backup_rotation_test.cc lockctl/command_line_test.cc lockctl/event_view_test.cc lockctl/leader_changes_test.cc lockctl/lock_list_test.cc
+  SOURCES cli/cluster_health_test.cc cli/grammar_test.cc cli/help_test.cc cli/terminal_test.cc lockctl/backup_rotation_test.cc lockctl/command_line_test.cc lockctl/event_view_test.cc lockctl/leader_changes_test.cc lockctl/lock_list_test.cc
     lockctl/lock_view_test.cc lockctl/member_test.cc lockctl/render_test.cc
     lockctl/snapshot_answer_test.cc lockctl/stop_times_test.cc lockctl/top_view_test.cc lockctl/unlock_view_test.cc
     lockbench/load_test.cc lockbench/lockbench_test.cc lockbench/measure_test.cc

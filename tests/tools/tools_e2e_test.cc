@@ -156,7 +156,7 @@ TEST_F(Tools, LockctlExitStatuses) {
       {{"frobnicate"}, 2},
       {{"get"}, 2},
       {{"get", R"(\q)"}, 2},
-      {{"status", "--endpoints", "nonsense"}, 2},
+      {{"status", "--endpoints", "non sense"}, 2},
       {{"member"}, 2},
       {{"snapshot"}, 2},
       {{"snapshot", "save"}, 2},

@@ -12,6 +12,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
+#include "protocol/base/endpoints.h"
 #include "protocol/base/environment.h"
 #include "protocol/base/text.h"
 #include "server/config/help_text.h"
@@ -216,14 +217,15 @@ std::optional<Ending> CompleteClientOptions(const CLI::App& app, ClientOptions* 
   options->tls = TlsFrom(options->tls);
   const char* const trace_id = std::getenv(kEnvTraceId);
   if (options->trace_id.empty() && trace_id != nullptr) options->trace_id = trace_id;
-  for (const std::string& endpoint : options->endpoints) {
-    const absl::StatusOr<HostPort> parsed = ParseHostPort(endpoint);
+  for (std::string& endpoint : options->endpoints) {
+    const absl::StatusOr<HostPort> parsed = ParseEndpoint(endpoint);
     if (!parsed.ok()) {
       return Mistake(app, absl::StrCat(source, ": ", parsed.status().message()));
     }
     if (parsed->port == 0) {
       return Mistake(app, absl::StrCat(source, ": ", endpoint, " has port 0; allowed: 1..65535"));
     }
+    endpoint = parsed->ToString();
   }
   return std::nullopt;
 }

@@ -134,7 +134,8 @@ def lockd_page(program: Path) -> str:
         blocks += [f"## lockd {command}", summary.strip() + ".", table(["argument", "description"], rows)]
     return page("lockd flags",
                 "`lockd` runs one node. Each node flag with a value is also a [variable](variables.md) and, except "
-                "`--config`, a line of the [configuration file](../operations/deployment.md).", *blocks)
+                "`--config`, a line of the [configuration file](../operations/deployment.md). `DURATION` is a "
+                "[duration](variables.md#durations-and-endpoints).", *blocks)
 
 
 def lockctl_page(program: Path) -> str:
@@ -160,7 +161,7 @@ def lockctl_page(program: Path) -> str:
     others = [(", ".join(names), *flag.row()) for flag, names in users.items() if names not in runners.values()]
     return page("lockctl commands and flags",
                 "[Using lockctl](../lockctl.md) has examples, and `lockctl help COMMAND` describes a command's "
-                "arguments. A duration (`DUR`) has a unit, as in `500ms` or `1h30m`.",
+                "arguments. `DUR` is a [duration](variables.md#durations-and-endpoints).",
                 "## Commands", table(["command", "description"], commands),
                 *flag_sections({"Common flags": common, **groups}),
                 "## Other commands", table(["commands", "flag", "description"], others))
@@ -224,7 +225,16 @@ def variables_page() -> str:
     return page("Environment variables",
                 "A flag overrides its variable. A node reads one variable for each [flag](lockd.md) with a value: "
                 "`--node-id` becomes `LOCKD_NODE_ID`.",
-                "The [Python client](../python.md#taking-a-lock) also reads `LOCKD_CONNECT_TIMEOUT`.", *blocks)
+                "The [Python client](../python.md#taking-a-lock) also reads `LOCKD_CONNECT_TIMEOUT`.", *blocks,
+                "## Durations and endpoints",
+                "In flags, variables and the configuration file, a duration is `0`, or a number with the unit `ms`, `s`, "
+                "`m`, `h` or `d` (24 hours): `500ms`, `1.5h`, `31d`. Units can be combined, largest first, as in `1h30m`. "
+                "Fractions of a millisecond are rounded up. `lockctl --wait` and `LOCKD_CONNECT_TIMEOUT` also take plain "
+                "seconds.",
+                "In every client, an endpoint is `HOST` or `HOST:PORT`, and the default port is 7420. An IPv6 address needs "
+                "brackets. Commas separate endpoints, and spaces and empty entries are ignored: "
+                "`node-a, node-b:7430, [::1]`. If `LOCKD_ENDPOINTS` has no entry, it counts as unset. The Node.js client "
+                "takes a list of URLs instead, such as `http://node-a:7423`. A node's own addresses always need a port.")
 
 
 def exit_statuses_page() -> str:

@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
+#include "protocol/base/endpoints.h"
 #include "protocol/base/printed_command.h"
 #include "protocol/base/text.h"
 
@@ -26,7 +27,7 @@ std::string ConnectionFlags(const Arguments& arguments) {
   const TlsOptions& tls = arguments.client.tls;
   const TlsOptions inherited_tls = TlsFrom();
   add("--endpoints", absl::StrJoin(arguments.client.endpoints, ","),
-      absl::StrJoin(EndpointsFrom(""), ","));
+      absl::StrJoin(ParseEndpoints(EndpointsFrom("")).value_or(std::vector<std::string>()), ","));
   add("--authority", tls.authority, inherited_tls.authority);
   add("--certificate", tls.certificate, inherited_tls.certificate);
   add("--key", tls.key, inherited_tls.key);

@@ -206,9 +206,9 @@ TEST_F(ClientRules, AFailedTryHasACauseThatIsLoggedOnce) {
   const AcquireResult held = rival_.Acquire("a");
   expect(Lockable(*client_, "a"), absl::StatusCode::kAlreadyExists, 0);
   expect(CachedLock(*client_, ""), absl::StatusCode::kInvalidArgument, 1);
-  BlockingClient misconfigured({.endpoints = {"a:1,b:2"}});
+  BlockingClient misconfigured({.endpoints = {"a:1 b:2"}});
   expect(MultiLock(misconfigured, {"a", "b"}), absl::StatusCode::kInvalidArgument, 2);
-  EXPECT_THAT(LastLockError().ToString(), ::testing::HasSubstr("a:1,b:2"));
+  EXPECT_THAT(LastLockError().ToString(), ::testing::HasSubstr("a:1 b:2"));
   cluster_.SetUnreachable(true);
   expect(Lockable(*client_, "a"), absl::StatusCode::kUnavailable, 3);
   cluster_.SetUnreachable(false);

@@ -5,29 +5,22 @@
 #include <string>
 #include <vector>
 
+#include "protocol/base/endpoints.h"
 #include "protocol/base/hex.h"
+#include "tests/support/setting_cases.h"
 
 namespace lockd {
 namespace {
 
-TEST(Duration, IsAWholeNumberAndAUnit) {
-  EXPECT_EQ(*ParseDurationMs("0ms"), 0);
-  EXPECT_EQ(*ParseDurationMs("500ms"), 500);
-  EXPECT_EQ(*ParseDurationMs("10s"), 10'000);
-  EXPECT_EQ(*ParseDurationMs("5m"), 300'000);
-  EXPECT_EQ(*ParseDurationMs("1h"), 3'600'000);
+TEST(Duration, FollowsTheCommonGrammar) {
+  for (const auto& [text, result] : testing::SettingCases({"duration"})) {
+    const absl::StatusOr<int64_t> ms = ParseDurationMs(text);
+    EXPECT_EQ(ms.ok() ? std::to_string(*ms) : "refused", result) << text;
+  }
   EXPECT_EQ(*ParseDurationMs("9223372036854775807ms"), INT64_MAX);
-  for (const char* text : {"", "s", "10", "10 s", " 10s", "10s ", "-1s", "+1s", "1.5s", "10S", "1d",
-                           "30m1h", "1h1h", "1h30", "1h 30m", "9223372036854775807ms1ms",
-                           "9223372036854775807s", "99999999999999999999ms"}) {
+  for (const char* text : {"10", " 10s", "10s ", "9223372036854775807ms1ms"}) {
     EXPECT_FALSE(ParseDurationMs(text).ok()) << text;
   }
-}
-
-TEST(Duration, MayHaveSeveralUnitsTheLargestFirst) {
-  EXPECT_EQ(*ParseDurationMs("1h30m"), 5'400'000);
-  EXPECT_EQ(*ParseDurationMs("5m10s"), 310'000);
-  EXPECT_EQ(*ParseDurationMs("1h2m3s4ms"), 3'723'004);
 }
 
 TEST(Duration, IsShownInTheLargestExactUnit) {
@@ -36,6 +29,7 @@ TEST(Duration, IsShownInTheLargestExactUnit) {
   EXPECT_EQ(FormatDurationMs(90'000), "90s");
   EXPECT_EQ(FormatDurationMs(120'000), "2m");
   EXPECT_EQ(FormatDurationMs(7'200'000), "2h");
+  EXPECT_EQ(FormatDurationMs(86'400'000), "24h");
   for (const int64_t ms : {0, 1, 999, 1'000, 61'000, 3'600'000, 3'600'001}) {
     EXPECT_EQ(*ParseDurationMs(FormatDurationMs(ms)), ms);
   }
@@ -62,11 +56,9 @@ TEST(HostPort, AWildcardOrPortZeroCannotBeDialled) {
   }
 }
 
-TEST(HostPort, ListsAreSeparatedByCommas) {
-  ASSERT_TRUE(ParseHostPorts("a:1,b:2").ok());
-  EXPECT_EQ(*ParseHostPorts("a:1,b:2"), (std::vector<HostPort>{{"a", 1}, {"b", 2}}));
-  EXPECT_FALSE(ParseHostPorts("").ok());
-  EXPECT_FALSE(ParseHostPorts("a:1,").ok());
+TEST(Endpoints, AListThatAReleasedClientCouldUseStaysValid) {
+  EXPECT_EQ(*ParseEndpoints({"$A:1", "b:0", "c:+3"}),
+            (std::vector<std::string>{"$A:1", "b:0", "c:3"}));
 }
 
 TEST(Name, EveryByteIsShownAndReadBack) {

@@ -120,7 +120,7 @@ TEST(LockbenchCommandLine, MistakesAreExplainedInOneLine) {
       {{"--keys", "3", "--in-flight", "4"}, {"--keys", "4..", "contended"}},
       {{"--seconds", "0"}, {"--seconds", "1..86400"}},
       {{"--held", "20000000"}, {"--held", "0..10000000"}},
-      {{"--endpoints", "a"}, {"--endpoints", "\"a\""}},
+      {{"--endpoints", "a:"}, {"--endpoints", "\"a:\""}},
       {{"extra"}, {"extra", "lockbench --help"}},
       {{"--rate", "0"}, {"--rate", "1..10000000"}},
       {{"--zipf", "nan"}, {"--zipf", "\"nan\"", "0.01..4"}},

@@ -235,8 +235,8 @@ TEST_F(LockctlCommandLine, EndpointsComeFromTheFlagThenTheEnvironmentThenTheDefa
   EXPECT_THAT(endpoints({"status", "--endpoint", "a:1"}), ElementsAre("a:1"));
   EXPECT_THAT(endpoints({"status", "--endpoints", "a:1,b:2", "--endpoints", "c:3"}),
               ElementsAre("a:1", "b:2", "c:3"));
-  setenv("LOCKD_ENDPOINTS", "nonsense", 1);
-  EXPECT_THAT(EndingOf({"status"}).text, HasSubstr("LOCKD_ENDPOINTS: \"nonsense\""));
+  setenv("LOCKD_ENDPOINTS", "non sense", 1);
+  EXPECT_THAT(EndingOf({"status"}).text, HasSubstr("LOCKD_ENDPOINTS: \"non sense\""));
   unsetenv("LOCKD_ENDPOINTS");
 }
 
@@ -440,7 +440,7 @@ TEST_F(LockctlCommandLine, MistakesAreExplainedInOneLine) {
       {{"snapshot", "save", ""}, {"FILE", "empty"}},
       {{"snapshot", "save", "a", "b"}, {"b"}},
       {{"snapshot", "take", "a"}, {"a"}},
-      {{"status", "--endpoints", "a"}, {"--endpoints", "\"a\"", "host:port"}},
+      {{"status", "--endpoints", "a:"}, {"--endpoints", "\"a:\"", "node-a:7420"}},
       {{"status", "--endpoints", "a:0"}, {"--endpoints", "port 0", "1..65535"}},
       {{"status", "--timeout", "0s"}, {"--timeout", "1ms"}},
   };

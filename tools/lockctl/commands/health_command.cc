@@ -3,6 +3,7 @@
 #include <CLI/CLI.hpp>
 
 #include <lockd/client.h>
+#include "protocol/base/endpoints.h"
 #include "protocol/base/exit_status.h"
 #include "protocol/base/text.h"
 #include "tools/cli/options.h"
@@ -35,12 +36,12 @@ CLI::App& HealthCommand::AddTo(CLI::App& lockctl, Arguments* arguments) {
   cli::AddText(app, "--endpoint", "HOST:PORT",
                "check only this node, which is healthy if it is the leader or follows one",
                [this](const std::string& text) -> std::string {
-                 const absl::StatusOr<HostPort> parsed = ParseHostPort(text);
+                 const absl::StatusOr<HostPort> parsed = ParseEndpoint(text);
                  if (!parsed.ok()) return std::string(parsed.status().message());
                  if (!parsed->is_dialable())
                    return EscapeName(text) +
                           " cannot be dialled; give the client address of a node";
-                 endpoint = text;
+                 endpoint = parsed->ToString();
                  return "";
                });
   app.add_flag("--strict", strict,

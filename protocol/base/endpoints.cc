@@ -1,0 +1,46 @@
+#include "protocol/base/endpoints.h"
+
+#include <algorithm>
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
+
+namespace lockd {
+
+bool IsHost(absl::string_view host) {
+  const absl::string_view punctuation = absl::StrContains(host, ':') ? "-_.:%" : "-_.";
+  return std::ranges::all_of(host, [punctuation](char c) {
+    return absl::ascii_isalnum(static_cast<unsigned char>(c)) || absl::StrContains(punctuation, c);
+  });
+}
+
+absl::StatusOr<HostPort> ParseEndpoint(absl::string_view text) {
+  absl::StatusOr<HostPort> address = ParseHostPort(text);
+  if (address.ok()) return address;
+  address = ParseHostPort(absl::StrCat(text, ":7420"));
+  if (address.ok() && IsHost(address->host)) return address;
+  return absl::InvalidArgumentError(
+      absl::StrCat("\"", EscapeName(text),
+                   "\" is not the address of a node, such as node-a, node-a:7420 or [::1]:7420"));
+}
+
+absl::StatusOr<std::vector<std::string>> ParseEndpoints(const std::vector<std::string>& lists) {
+  std::vector<std::string> endpoints;
+  bool has_port = false;
+  for (const std::string& list : lists) {
+    for (const absl::string_view entry : absl::StrSplit(list, ',', absl::SkipWhitespace())) {
+      const absl::StatusOr<HostPort> address = ParseEndpoint(absl::StripAsciiWhitespace(entry));
+      if (!address.ok()) return address.status();
+      has_port = has_port || address->port != 0;
+      endpoints.push_back(address->ToString());
+    }
+  }
+  if (has_port) return endpoints;
+  return absl::InvalidArgumentError(
+      endpoints.empty() ? "endpoints must not be empty: give the address of at least one node"
+                        : absl::StrCat(endpoints.front(), " has port 0; allowed: 1..65535"));
+}
+
+}  // namespace lockd
