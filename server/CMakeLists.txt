@@ -11,7 +11,7 @@ lockd_library(lockd_policy_file SOURCES config/policy_file.cc DEPS lockd_base)
 target_link_libraries(lockd_policy_file PRIVATE tomlplusplus::tomlplusplus)
 lockd_library(lockd_help SOURCES config/help_text.cc DEPS absl::str_format absl::strings CLI11::CLI11)
 lockd_library(lockd_config
-  SOURCES config/certificates_command.cc config/config.cc config/config_file.cc config/flags.cc config/knobs.cc
+  SOURCES config/certificates_command.cc config/config.cc config/config_file.cc config/doubtful_settings.cc config/flags.cc config/knobs.cc
   DEPS lockd_base lockd_help lockd_policy_file lockd_state lockd_tls absl::str_format CLI11::CLI11)
 target_compile_definitions(lockd_config PRIVATE LOCKD_VERSION="${PROJECT_VERSION}")
 lockd_library(lockd_certificates
@@ -21,7 +21,7 @@ lockd_library(lockd_snapshot_file
   SOURCES recovery/backup_file.cc recovery/restored_log.cc recovery/snapshot_file.cc
   DEPS lockd_storage lockd_state absl::cleanup)
 lockd_library(lockd_server
-  SOURCES logging/audit_log.cc descriptor_budget.cc draw_id.cc known_log.cc origin_file.cc
+  SOURCES logging/audit_log.cc descriptor_budget.cc draw_id.cc ignored_settings.cc known_log.cc origin_file.cc
     program.cc recovery/rejoin.cc config/reload.cc recovery/restore.cc recovery/salvage.cc server.cc service_manager.cc
     monitors/file_monitor.cc monitors/shortage_policy.cc monitors/stop_deadline.cc monitors/tracked_file_system.cc
     start_checks.cc start_retry.cc waiting_port.cc

@@ -19,6 +19,7 @@
 #include "protocol/base/exit_status.h"
 #include "protocol/tls/node_certificate.h"
 #include "server/draw_id.h"
+#include "server/ignored_settings.h"
 #include "server/known_log.h"
 #include "server/logging/log.h"
 #include "server/node/peers/dial_policy.h"
@@ -205,6 +206,7 @@ absl::Status Server::Check() {
   if (status.ok()) status = CheckAuditFile(config_);
   if (status.ok()) status = CheckPorts(config_);
   if (!status.ok()) return status;
+  WarnOfIgnoredSettings(config_);
   // The ports are checked, and may belong to the running node. Port 0 lets the start code load the
   // TLS files all the same.
   net::RunnerOptions options = MakeRunnerOptions(config_, *descriptors);
@@ -246,7 +248,13 @@ net::NodeRunner::Callbacks Server::RunnerCallbacks() {
     if (audit_) audit_->Flush();
     on_fatal_({fatal.exit_status, fatal.message});
   };
-  callbacks.on_check = [this](Problems& problems) { file_monitor_->SetProblems(&problems); };
+  callbacks.on_check = [this, has_compared_limits = false](Problems& problems) mutable {
+    file_monitor_->SetProblems(&problems);
+    // Only a serving leader knows that its limits are current.
+    if (runner_->node().is_serving() && !std::exchange(has_compared_limits, true)) {
+      WarnOfIgnoredLimits(config_.settings, runner_->node().database().settings());
+    }
+  };
   if (audit_ == nullptr) return callbacks;
   callbacks.on_audit = [this](const node::Fields& line) { audit_->Write(line); };
   callbacks.on_measure = [this](MetricValues& metrics) {

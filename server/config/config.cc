@@ -20,6 +20,7 @@
 #include "protocol/limits.h"
 #include "protocol/tls/token.h"
 #include "server/config/config_file.h"
+#include "server/config/doubtful_settings.h"
 #include "server/config/flags.h"
 #include "server/config/knobs.h"
 #include "server/config/policy_file.h"
@@ -369,6 +370,7 @@ ParsedCommandLine ParseCommandLine(int argc, const char* const* argv) {
         "initial members, or remove the setting");
   }
   WarnOfLoopbackAddress(parsed.config, &parsed.warnings);
+  WarnOfDoubtfulSettings(parsed.config, typed, knobs, &parsed.warnings);
   typed.peers = FormatPeers(parsed.config.peers);
   parsed.settings = knobs.Effective();
   parsed.given_flags = knobs.GivenAsFlags();

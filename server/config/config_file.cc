@@ -93,7 +93,7 @@ class ConfigReader {
       begin_ = line_;
       if (IsAtEnd()) continue;
       if (rest_.front() == '[') {
-        if (absl::Status status = ReadSection(); !status.ok()) return status;
+        if (absl::Status status = ReadSection(&settings); !status.ok()) return status;
         continue;
       }
       absl::StatusOr<FileSetting> setting = ReadSetting();
@@ -109,15 +109,28 @@ class ConfigReader {
     rest_ = Trimmed(rest_);
     return rest_.empty() || BeginsComment(rest_.front());
   }
+  // Remembers the rest of the line if it starts with ; and follows other text.
+  void NoteComment() {
+    if (absl::StartsWith(rest_, ";") && rest_ != Trimmed(lines_[line_])) comment_ = Trimmed(rest_);
+  }
   [[nodiscard]] std::string Place() const { return absl::StrCat(path_, ":", begin_ + 1); }
   [[nodiscard]] absl::Status Wrong(absl::string_view what) const {
     return absl::InvalidArgumentError(absl::StrCat(Place(), ": ", what));
   }
 
-  absl::Status ReadSection() {
+  absl::Status ReadSection(std::vector<FileSetting>* settings) {
     const absl::string_view line = TakeBare(/*is_in_list=*/false);
     const std::string name = absl::AsciiStrToLower(Trimmed(line.substr(1, line.find(']') - 1)));
-    if (name == "lockd" || name == "default") return absl::OkStatus();
+    if (name == "lockd" || name == "default") {
+      const std::pair<absl::string_view, absl::string_view> parts =
+          absl::StrSplit(line, absl::MaxSplits(']', 1));
+      if (!parts.second.empty() && !BeginsComment(parts.second.front())) {
+        FileSetting& ignored = settings->emplace_back();
+        ignored.place = Place();
+        ignored.comment = std::string(Trimmed(parts.second));
+      }
+      return absl::OkStatus();
+    }
     return Wrong(absl::StrCat(
         "unknown section [", EscapeName(name),
         "]; remove this line, because the file configures one node and has no sections"));
@@ -133,8 +146,12 @@ class ConfigReader {
                                 "\" is not NAME = VALUE, such as node-id = 1"));
     }
     rest_.remove_prefix(equals + 1);
+    setting.is_quoted = QuoteAt(Trimmed(rest_)) != nullptr;
+    comment_ = "";
     absl::StatusOr<std::string> value = ReadValue();
     if (!value.ok()) return value.status();
+    NoteComment();
+    setting.comment = std::string(comment_);
     setting.value = *std::move(value);
     const bool is_one_peer =
         setting.name == "peers" && std::count(setting.value.begin(), setting.value.end(), '=') == 1;
@@ -161,6 +178,7 @@ class ConfigReader {
     for (;;) {
       if (IsAtEnd()) {
         if (!is_bracketed) break;
+        NoteComment();
         if (++line_ == lines_.size()) return Wrong("the list has no closing ]");
         rest_ = lines_[line_];
         is_separated = true;
@@ -234,6 +252,7 @@ class ConfigReader {
   size_t line_ = 0;
   size_t begin_ = 0;  // the first line of the current setting, which may span several lines
   absl::string_view rest_;
+  absl::string_view comment_;  // see FileSetting::comment
 };
 
 }  // namespace

@@ -27,9 +27,13 @@ struct FileSetting {
   std::string written;  // the name as it is spelled in the file
   std::string value;    // empty if the line sets no value
   std::string place;    // "lockd.conf:3"
+  bool is_quoted = false;
+  // A comment that starts with ; after the value, where it may be meant as a separator.
+  std::string comment{};
 };
 
-// Returns the settings in file order. Error messages start with the path and, if known, the line.
+// Returns the settings in file order. Text after a section header comes as an entry with only
+// `comment` and `place`. Error messages start with the path and, if known, the line.
 [[nodiscard]] absl::StatusOr<std::vector<FileSetting>> ParseConfigText(absl::string_view path,
                                                                        absl::string_view text);
 [[nodiscard]] absl::StatusOr<std::vector<FileSetting>> LoadConfigFile(const std::string& path);

@@ -239,6 +239,11 @@ absl::StatusOr<std::vector<FileSetting>> Knobs::ReadFile() {
         file_path_, " contains no settings; using flags, variables and defaults only"));
   }
   for (auto setting = file->begin(); setting != file->end(); ++setting) {
+    if (setting->name.empty()) {
+      warnings_.push_back(absl::StrCat(setting->place, ": \"", EscapeName(setting->comment),
+                                       "\" after the section is ignored; give it its own line"));
+      continue;
+    }
     const std::string written = EscapeName(setting->written);
     if (std::find(flags_.begin(), flags_.end(), setting->name) != flags_.end()) {
       return absl::InvalidArgumentError(absl::StrCat(
@@ -248,6 +253,15 @@ absl::StatusOr<std::vector<FileSetting>> Knobs::ReadFile() {
       return absl::InvalidArgumentError(
           absl::StrCat(setting->place, ": unknown setting ", written,
                        DidYouMean(NearestName(setting->name, Names()))));
+    }
+    const bool is_list = absl::EndsWith(Find(setting->name)->option->get_type_name(), ",...");
+    const bool has_text = setting->comment.size() > 1;
+    if (has_text && (is_list || absl::StrContains(setting->comment, '='))) {
+      warnings_.push_back(absl::StrCat(
+          setting->place, ": ", written, ": \"", EscapeName(setting->comment),
+          "\" is ignored, because ; starts a comment; ",
+          is_list ? "separate the entries with commas" : "give each setting its own line",
+          ", or start the comment with #"));
     }
     const auto first = std::find_if(file->begin(), setting, [&setting](const FileSetting& other) {
       return other.name == setting->name;
@@ -278,8 +292,13 @@ absl::Status Knobs::SettleOne(Knob& knob, const std::vector<FileSetting>& file) 
     text = line->value;
     knob.place = line->place;
     knob.prefix = absl::StrCat(line->place, ": ", knob.name);
+    knob.is_quoted = line->is_quoted;
   } else {
     knob.is_left_empty = line != file.end();
+    if (knob.is_left_empty && !knob.show().empty()) {
+      warnings_.push_back(absl::StrCat(line->place, ": ", knob.name, " is empty, so the default ",
+                                       knob.show(), " applies; give a value, or remove the line"));
+    }
     return absl::OkStatus();
   }
   knob.is_left_empty = text.empty();
@@ -328,6 +347,11 @@ bool Knobs::IsGiven(const std::string& name) const {
 bool Knobs::IsLeftEmpty(const std::string& name) const {
   const Knob* const knob = Find(name);
   return knob != nullptr && knob->is_left_empty;
+}
+
+bool Knobs::IsQuoted(const std::string& name) const {
+  const Knob* const knob = Find(name);
+  return knob != nullptr && knob->is_quoted;
 }
 
 std::vector<EffectiveSetting> Knobs::Effective() const {

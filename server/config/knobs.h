@@ -75,6 +75,8 @@ class Knobs {
   [[nodiscard]] bool IsGiven(const std::string& name) const;
   // Returns true if a flag or the file names the setting, but with an empty value.
   [[nodiscard]] bool IsLeftEmpty(const std::string& name) const;
+  // Returns true if the value comes from the file, and is in quotes there.
+  [[nodiscard]] bool IsQuoted(const std::string& name) const;
   // Returns the warnings that Settle has collected about input that is probably unintended, such as
   // an unknown LOCKD_ variable.
   [[nodiscard]] const std::vector<std::string>& warnings() const { return warnings_; }
@@ -106,6 +108,7 @@ class Knobs {
     std::string prefix{};  // the prefix of error messages about this setting
     bool is_left_empty = false;
     std::string in_file{};
+    bool is_quoted = false;
   };
 
   void Add(const std::string& name, const std::string& type, const std::string& help,

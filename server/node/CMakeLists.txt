@@ -42,6 +42,7 @@ lockd_library(lockd_node
     members/leader_choice.cc
     members/member_changes.cc
     members/membership.cc
+    members/unknown_peers.cc
     peers/address_book.cc
     peers/dial_policy.cc
     peers/digest_monitor.cc

@@ -75,6 +75,7 @@ lockd_python_test(problems e2e-slow)
 lockd_python_test(network_problems e2e-slow NEEDS namespaces ip nft)
 lockd_python_test(late_certificate e2e-extra)
 lockd_python_test(check_config e2e-extra)
+lockd_python_test(settings e2e-extra)
 lockd_python_test(printed_commands e2e-extra)
 
 if(NOT LOCKD_SANITIZE)  # Sanitizers make system calls that the service may not.

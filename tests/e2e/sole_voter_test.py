@@ -37,6 +37,11 @@ class Machines(Cluster):
         return subprocess.run([BIN / "lockd", SMALL, *words], cwd=self.folder, capture_output=True, text=True, check=False,
                               timeout=TIMEOUT)
 
+    def check_config(self, node):
+        done = self.lockd(*(word for word in self.nodes[node].args[1:] if word != SMALL), "--check-config")
+        self._test.assertEqual(done.returncode, 0, done.stderr)
+        return done.stderr
+
 
 class SoleVoterTest(unittest.TestCase):
     def setUp(self):
@@ -56,10 +61,13 @@ class SoleVoterTest(unittest.TestCase):
             return reason in done.stderr
 
         self.assertTrue(eventually(reports_the_reason))
+        self.assertIn(f"grants no locks: it is the only voter of its cluster, but --peers names nodes that were {reason}",
+                      machines.check_config(node))
 
     def assert_grants(self, node):
         self.machines.at(node, "lock", "free", "--", "true")
         self.assertEqual(self.machines.get(node, "/health")[0], 200)
+        self.assertNotIn("grants no locks", self.machines.check_config(node))
 
     def test_the_member_list_after_a_restart_is_complete_or_marked_as_unconfirmed(self):
         machines = self.machines
@@ -166,7 +174,7 @@ class SoleVoterTest(unittest.TestCase):
         machines = self.machines
         for value, status, message in (("", 0, "peers is empty"), ("1=a:1 ; 2=b:1 ; 3=c:1", 2, "separate the nodes with commas"),
                                        ('"1=a:1"; 2=b:1', 2, "with commas"), ("1=a:1;2=b:1", 2, "not host:port"),
-                                       ("1=a:1 ; 1=Paris", 0, ""), ("1=a:1,2=b:1 ; 3=c:1", 0, ""), ("1=a:1 # 2=b:1", 0, "")):
+                                       ("1=a:1 ; 1=Paris", 0, "is ignored"), ("1=a:1 # 2=b:1", 0, "")):
             (machines.folder / "conf").write_text(f"peers = {value}\n")
             done = machines.lockd("--check-config", "--config=conf", f"--client-listen={machines.endpoints[1]}",
                                   f"--peer-listen={machines.peers[1]}")

@@ -5,10 +5,10 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_join.h"
 #include "protocol/base/check.h"
 #include "protocol/base/exit_status.h"
 #include "server/node/members/configurations.h"
+#include "server/node/members/unknown_peers.h"
 #include "server/state/members.h"
 
 namespace lockd::node {
@@ -20,42 +20,17 @@ const state::Member* MemberWithId(const std::vector<state::Member>& members, Nod
   return found == members.end() ? nullptr : &*found;
 }
 
-// The state has no list of former members, but each added node gets a higher id than all before it.
-// An id that `member add` has skipped therefore counts as that of a former member.
-bool WasNeverMember(const NodeContext& context, NodeId id) {
-  if (MemberWithId(context.database->members(), id) != nullptr) return false;
-  if (id > context.database->last_node_id()) return true;
-  const std::vector<state::Member>& initial = context.options.bootstrap_members;
-  return !initial.empty() && id < initial.back().node_id && MemberWithId(initial, id) == nullptr;
-}
-
-std::string SoleVoterRefusal(const NodeContext& context) {
-  const NodeId self = context.options.node_id;
-  for (const state::Member& member : context.database->members()) {
-    if (member.node_id != self && member.role != state::MemberRole::kLearner) return "";
-  }
-  std::vector<std::string> unknown;
-  for (const state::Member& peer : context.options.address_hints) {
-    if (WasNeverMember(context, peer.node_id)) unknown.push_back(absl::StrCat(peer.node_id));
-  }
-  if (unknown.empty()) return "";
-  return absl::StrCat(
-      "node ", self,
-      " grants no locks: it is the only voter of its cluster, but --peers names "
-      "nodes that were never members (",
-      absl::StrJoin(unknown, ", "),
-      "), which may grant the same locks. To form one cluster, start all nodes with empty data "
-      "directories. To keep this node's data, add the others with lockctl member add. To run "
-      "alone, remove them from --peers");
-}
-
 }  // namespace
 
 bool Membership::AdoptFromState() {
   adopted_ = context_.database->members();
   adopted_last_id_ = context_.database->last_node_id();
   LogChanges();
-  context_.sole_voter_refusal = SoleVoterRefusal(context_);
+  const MemberHistory history{.initial = context_.options.bootstrap_members,
+                              .current = ConfigurationOf(adopted_),
+                              .last_id = adopted_last_id_};
+  context_.sole_voter_refusal =
+      SoleVoterRefusal(context_.options.node_id, history, context_.options.address_hints);
   const Verdict verdict = context_.formation.SetApplied(context_.database->cluster_id(), adopted_,
                                                         context_.database->last_node_id());
   switch (verdict.kind) {

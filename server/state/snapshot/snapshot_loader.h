@@ -45,6 +45,11 @@ class SnapshotLoader {
   // Returns true while the next bytes may be chunks of a policy. Indexing those is about ten times
   // the work per byte of other records.
   [[nodiscard]] bool may_be_in_policy() const { return last_kind_ <= RecordKind::kCluster; }
+  // Once has_members() is true, partial() has the snapshot's members. Its other parts may be missing.
+  [[nodiscard]] bool has_members() const {
+    return !database_->members().empty() && last_kind_ != RecordKind::kMember;
+  }
+  [[nodiscard]] const LockDatabase& partial() const { return *database_; }
   // Once, after all bytes.
   [[nodiscard]] absl::StatusOr<std::unique_ptr<LockDatabase>> Finish();
 
