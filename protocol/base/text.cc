@@ -9,7 +9,6 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
-#include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
 
 namespace lockd {
@@ -107,16 +106,6 @@ absl::StatusOr<HostPort> ParseHostPort(absl::string_view text) {
   if (host.empty() || !absl::SimpleAtoi(text.substr(colon + 1), &port) || port > 65535)
     return error();
   return HostPort{std::string(host), static_cast<uint16_t>(port)};
-}
-
-absl::StatusOr<std::vector<HostPort>> ParseHostPorts(absl::string_view text) {
-  std::vector<HostPort> addresses;
-  for (const absl::string_view part : absl::StrSplit(text, ',')) {
-    absl::StatusOr<HostPort> address = ParseHostPort(part);
-    if (!address.ok()) return address.status();
-    addresses.push_back(*std::move(address));
-  }
-  return addresses;
 }
 
 std::string EscapeName(absl::string_view name) {

@@ -13,10 +13,9 @@
 
 namespace lockd {
 
-// "500ms", "10s", "1h30m": whole numbers with their units h, m, s and ms, each once, the largest
-// first, nothing between. The error says what is allowed.
+// Parses "500ms", "1.5h" or "1d12h". docs/reference/variables.md has the grammar.
 [[nodiscard]] absl::StatusOr<int64_t> ParseDurationMs(absl::string_view text);
-// In the largest unit that is exact: 90000 -> "90s", 1500 -> "1500ms", 0 -> "0ms".
+// In the largest exact unit up to h: 90000 -> "90s", 1500 -> "1500ms", 0 -> "0ms".
 [[nodiscard]] std::string FormatDurationMs(int64_t ms);
 
 struct HostPort {
@@ -33,8 +32,6 @@ struct HostPort {
 
 // "127.0.0.1:7420", "node-a:7420", "[::1]:7420". The host is not empty.
 [[nodiscard]] absl::StatusOr<HostPort> ParseHostPort(absl::string_view text);
-// Comma-separated; at least one.
-[[nodiscard]] absl::StatusOr<std::vector<HostPort>> ParseHostPorts(absl::string_view text);
 
 // Lock names are any bytes. Shown, printable ASCII stands as it is; every other byte, and the
 // backslash, as \xNN. On the command line the same form is read back; a backslash that does not
