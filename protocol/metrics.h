@@ -87,6 +87,8 @@ inline constexpr Metric kMetrics[] = {
      "Number of releases by holders in the log entries that this node has applied"},
     {"locks_lost", MetricKind::kCounter, MetricUnit::kCount, "",
      "Number of locks lost to session expiry, a disconnect, the hold limit or an operator"},
+    {"hold_ends_evicted", MetricKind::kCounter, MetricUnit::kCount, "",
+     "Number of lost locks that the cluster forgot early, because it remembers only 100,000"},
     {"digest_alarms", MetricKind::kCounter, MetricUnit::kCount, "",
      "Number of times that this node, as leader, found differing state digests with no majority"},
     {"tls_handshakes", MetricKind::kCounter, MetricUnit::kCount, "",
@@ -112,7 +114,7 @@ inline constexpr Metric kMetrics[] = {
     {"audit_lines_dropped", MetricKind::kCounter, MetricUnit::kCount, "",
      "Number of audit log lines that could not be written"},
     {"last_backup_timestamp_seconds", MetricKind::kGauge, MetricUnit::kIndex, "",
-     "Unix time at which this node last sent a backup to its end; 0 if none since it started"},
+     "Unix time at which a backup from this node was last saved; 0 if none since it started"},
 };
 inline constexpr size_t kMetricCount = std::size(kMetrics);
 

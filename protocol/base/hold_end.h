@@ -21,7 +21,7 @@ namespace lockd {
 
 // Frames, snapshots and digests contain these numbers.
 enum class HoldEnd : uint8_t {
-  kReleased = 0,      // also reported if no exclusive hold was lost in the last hour
+  kReleased = 0,      // also reported if the cluster has forgotten the last loss
   kExpired = 1,       // its session was not renewed in time
   kDisconnected = 2,  // its session had no connection for longer than its grace period
   kRevoked = 3,       // an operator ended it
