@@ -337,6 +337,7 @@ void Node::Impl::Apply(const raft::Entry& entry) {
     NoteOperators(payload, result, *context.database, &context.outbox);
     connections.journal().OnApplied(entry.index, result.changes);
   }
+  tally_.OnEvicted(entry.index, result.hold_ends_evicted);
   RecordChanges(entry.index, std::move(result.changes));
 }
 

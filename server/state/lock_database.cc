@@ -66,7 +66,7 @@ LockView LockViewOf(const Tables& tables, const HoldRecord& hold) {
   static_cast<HoldView&>(view) = ViewOf(tables, hold);
   view.holds = tables.locks.HoldsOf(lock);
   view.waiters = record.waiter_count;
-  view.previous = tables.hold_ends.Find(view.name, tables.time).end;
+  view.previous = tables.LastEndOf(view.name).end;
   return view;
 }
 
@@ -74,7 +74,7 @@ LockView FreeLockView(const Tables& tables, absl::string_view name, uint64_t wai
   LockView view;
   view.name = std::string(name);
   view.waiters = waiters;
-  view.previous = tables.hold_ends.Find(name, tables.time).end;
+  view.previous = tables.LastEndOf(name).end;
   return view;
 }
 
@@ -165,7 +165,7 @@ ApplyResult LockDatabase::Apply(ClusterTime time, absl::string_view payload) {
   context_.Begin(cluster.settings(), records_changes_, &result);
   if (granter_.has_backlog()) granter_.HandOver();
   CleanUp();
-  if (!tables_.hold_ends.empty()) tables_.hold_ends.ForgetOld(time);
+  if (!tables_.hold_ends.empty()) tables_.hold_ends.ForgetOld(time, cluster.feature_level());
   result.results.reserve(count);
   while (const Command* const command = batch_.Next()) {
     if (!ValidateCommand(*command, cluster.settings(), cluster.feature_level()).ok()) {

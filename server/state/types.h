@@ -34,8 +34,11 @@ inline constexpr uint32_t kFeatureLevelMax = 5;
 
 inline constexpr int64_t kEndedSessionKeptMs = 60'000;
 // How long, and of how many names, it is known that their last exclusive hold was not released.
-inline constexpr int64_t kHoldEndKeptMs = 3'600'000;
+inline constexpr int64_t kHoldEndKeptMs = int64_t{31} * 24 * 3'600'000;
+inline constexpr int64_t kHoldEndKeptBelowLevel5Ms = 3'600'000;
 inline constexpr size_t kHoldEndsMax = 100'000;
+// For so long after an evicted hold has ended, names without a record report kUnknown.
+inline constexpr int64_t kHoldEndUnknownMs = 3'600'000;
 // Of all holds and waiting requests together.
 inline constexpr uint64_t kValuesBytesMax = 256 * 1'024 * 1'024;
 
@@ -524,6 +527,7 @@ struct ApplyResult {
   std::string changes;
   // For measurements: how long those that were granted out of a queue have waited in it.
   std::vector<int64_t> queue_waits_ms{};
+  uint64_t hold_ends_evicted = 0;  // for lack of room (hold_ends.h)
 };
 
 // ---- Reads

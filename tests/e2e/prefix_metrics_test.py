@@ -46,6 +46,20 @@ class PrefixMetricsTest(unittest.TestCase):
         lost = json.loads(cluster.get(0, "/overview")[1])["lost"][0]
         self.assertTrue(started + 1.9 <= lost["timestamp"] / 1000 <= time.time(), (started, lost))
 
+    def test_losses_beyond_those_that_the_cluster_remembers_are_counted(self):
+        cluster = Cluster(self, 1, *FLAGS)
+        with lockd.Client(cluster.endpoints, ttl=TIMEOUT) as client:
+            locks = [client.lock([f"{hold}/{name}" for name in range(125)]) for hold in range(801)]
+            cluster.ask("end-session", str(json.loads(cluster.ask("get", "0/0", "--json"))["session_id"]), "--now")
+            self.assertTrue(eventually(lambda: cluster.metric(0, "locks_lost_total") == 125 * len(locks)))
+        self.assertEqual(cluster.metric(0, "hold_ends_evicted_total"), 125)
+        self.assertEqual([json.loads(cluster.ask("get", name, "--json"))["previous"] for name in ("0/0", "1/0")],
+                         ["unknown", "revoked"])
+        cluster.stop(0)
+        cluster.start(0)
+        cluster.leader()
+        self.assertEqual(cluster.metric(0, "hold_ends_evicted_total"), 0)
+
     def test_the_policy_hides_the_longest_holds_of_others(self):
         cluster = SecureCluster(self, 1, *FLAGS)
         cluster.set_policy()

@@ -4,6 +4,7 @@
 
 #include <ctime>
 #include <string>
+#include <vector>
 
 #include "tests/sim/long_time_world.h"
 
@@ -53,6 +54,36 @@ TEST(LongTime, SlowFourHundredDays) {
   RecordProperty("events", std::to_string(world.events()));
   RecordProperty("grants", std::to_string(world.grants()));
   RecordProperty("cpu_seconds", std::to_string(std::clock() / CLOCKS_PER_SEC));
+}
+
+TEST(LongTime, EveryReplicaKnowsOfACrashForAMonth) {
+  LongTimeOptions options = SlowestCluster();
+  options.swarm.clients = 1;
+  options.swarm.think_mean = 5 * kMinutes;
+  LongTimeWorld world(options);
+  world.CrashHolder();
+  std::vector<state::LockView> held;
+  (void)world.reference().ListLocks("", 0, 1, &held);
+  ASSERT_EQ(held.size(), 1u);
+  const auto replicas_that_know = [&] {
+    world.AwaitAllApplied(10 * kMinutes);
+    world.reference().CheckInvariants();
+    int count = 0;
+    for (size_t i = 0; i < 3; ++i) {
+      const state::LockView lock = world.node(i).node().database().GetLock(held[0].name);
+      count += lock.previous != HoldEnd::kReleased ? 1 : 0;
+    }
+    return count;
+  };
+  for (size_t node = 0; node < 3; ++node) {
+    world.TakeSnapshot(node);  // The first node replays the crash, and the others load it.
+    world.RunFor(10 * kDays);
+    world.ChangeLeader();
+    world.Restart(node, 20 * kMinutes);
+    EXPECT_EQ(replicas_that_know(), 3) << "after the restart of node " << node;
+  }
+  world.RunFor(2 * kDays);
+  EXPECT_EQ(replicas_that_know(), 0);
 }
 
 // ---- Numbers that begin just below a power of two

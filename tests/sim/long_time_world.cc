@@ -121,6 +121,12 @@ void LongTimeWorld::ChangeLeader() {
   old.Resume();
 }
 
+void LongTimeWorld::CrashHolder() {
+  RunUntil(kHours, "a client holds a lock", [this] { return clients_[0]->IsHolding(); });
+  crashed_session_ = clients_[0]->session_id();
+  clients_[0]->Crash();
+}
+
 bool LongTimeWorld::HasLeader() const {
   for (const auto& node : nodes_) {
     if (node->is_up() && !node->is_paused() && node->node().is_serving()) return true;
@@ -210,7 +216,8 @@ void LongTimeWorld::CheckResults(const raft::Entry& entry, const state::ApplyRes
     if (const auto* done = std::get_if<state::AcquireDone>(&event)) {
       CheckGrant(done->session, done->acquire, done->result, last);
     } else if (const auto* ended = std::get_if<state::SessionEnded>(&event)) {
-      LOCKD_UNREACHABLE("SessionsLive: session ", ended->session, " has ended");
+      LOCKD_CHECK(ended->session == crashed_session_, "SessionsLive: session ", ended->session,
+                  " has ended");
     }
   }
   if (result.results.empty()) return;
@@ -238,6 +245,7 @@ void LongTimeWorld::CheckGrant(SessionId session, Sequence acquire,
 
 void LongTimeWorld::CheckSessions() const {
   for (size_t i = 0; i < sessions_.size(); ++i) {
+    if (sessions_[i] == crashed_session_) continue;
     LOCKD_CHECK(clients_[i]->session_id() == sessions_[i] && clients_[i]->BelievesInSession(),
                 "SessionsLive: ", clients_[i]->Describe(), ", once session ", sessions_[i]);
   }

@@ -11,7 +11,7 @@
 //   MonotoneMarks       term, commit and applied index never go back within a life
 //   ClusterTimeBounded  entry times never decrease, nor outrun the fastest clock
 //   TokensIncrease      a grant's token is above all before it; a repeat says the same
-//   SessionsLive        no session ends: nobody here gives a reason
+//   SessionsLive        no session ends, except that of a client which the test has crashed
 //
 // and at the clients what ClientChecks checks. A broken one ends the process (LOCKD_CHECK).
 //
@@ -61,6 +61,9 @@ class LongTimeWorld {
   void Restart(size_t node, Time down_for);
   // The leader stands still until another one serves.
   void ChangeLeader();
+  void TakeSnapshot(size_t node) { nodes_[node]->TakeSnapshot(); }
+  // Waits until the first client holds a lock, and crashes that client for good.
+  void CrashHolder();
 
   [[nodiscard]] size_t leader() const;  // index into nodes; there is one, or the run ends
   [[nodiscard]] const SimNode& node(size_t number) const { return *nodes_[number]; }
@@ -115,6 +118,7 @@ class LongTimeWorld {
   std::vector<std::unique_ptr<SimClient>> clients_;
   std::vector<ClientProcess*> all_clients_;
   std::vector<SessionId> sessions_;  // of the clients, once they are open
+  SessionId crashed_session_;
   ClientChecks checks_;
   uint64_t operations_ = 0;
 

@@ -24,6 +24,9 @@ std::string NonceOf(uint64_t number) {
   return nonce;
 }
 
+constexpr int64_t kAroundHoldEndKeptMs[] = {kHoldEndKeptBelowLevel5Ms, kHoldEndKeptMs,
+                                            kHoldEndKeptBelowLevel5Ms - 1, kHoldEndKeptMs - 1};
+
 }  // namespace
 
 CommandStream::CommandStream(Choose choose) : choose_(std::move(choose)) {}
@@ -39,7 +42,7 @@ LogEntry CommandStream::Next() {
   // ended session, and beyond what is remembered of a hold.
   time_ms_ += Duration({0, 0, 0, 1, 2, 5, 10, 30, 100, OneIn(8) ? 1'000 : 3,
                         OneIn(8) ? kEndedSessionKeptMs : 7, OneIn(4) ? kEndedSessionKeptMs / 2 : 7,
-                        OneIn(20) ? kHoldEndKeptMs - static_cast<int64_t>(choose_(2)) : 0});
+                        OneIn(20) ? kAroundHoldEndKeptMs[choose_(4)] : 0});
   LogEntry entry;
   entry.time = ClusterTime(time_ms_);
   if (OneIn(12)) return entry;

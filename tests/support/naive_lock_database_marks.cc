@@ -182,21 +182,22 @@ void NaiveLockDatabase::RememberEnd(const Request& hold, HoldEnd end, bool is_un
     const auto oldest = std::min_element(
         past_ends_.begin(), past_ends_.end(),
         [](const auto& a, const auto& b) { return a.second.number < b.second.number; });
-    past_ends_unknown_until_ = oldest->second.when + kHoldEndKeptMs;
+    past_ends_unknown_until_ = oldest->second.when + kHoldEndUnknownMs;
     past_ends_.erase(oldest);
   }
 }
 
 void NaiveLockDatabase::ForgetOldEnds() {
+  const int64_t hours = feature_level_ >= 5 ? 31 * 24 : 1;
   std::erase_if(past_ends_,
-                [this](const auto& e) { return e.second.when + kHoldEndKeptMs <= time_; });
+                [&](const auto& e) { return e.second.when + hours * 3'600'000 <= time_; });
 }
 
 HoldEnd NaiveLockDatabase::PreviousEnd(const std::vector<Claim>& claims) const {
   PastEnd last;
   for (const Claim& claim : claims) {
     const auto it = past_ends_.find(claim.name);
-    if (it == past_ends_.end() || it->second.when + kHoldEndKeptMs <= time_) continue;
+    if (it == past_ends_.end()) continue;
     if (it->second.number > last.number) last = it->second;
   }
   if (last.number == 0 && time_ < past_ends_unknown_until_) return HoldEnd::kUnknown;

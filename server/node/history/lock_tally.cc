@@ -13,6 +13,7 @@ void LockTally::FillMetrics(MetricValues* metrics) const {
   metrics->Set("locks_granted", granted_);
   metrics->Set("locks_released", released_);
   metrics->Set("locks_lost", lost_);
+  metrics->Set("hold_ends_evicted", evicted_);
 }
 
 }  // namespace lockd::node

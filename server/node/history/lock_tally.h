@@ -20,6 +20,10 @@ class LockTally {
 
   // Counts a change that the entry at `index` has made.
   void OnChange(raft::Index index, const state::LockChange& change);
+  // Counts the records of lost holds that the entry at `index` has evicted.
+  void OnEvicted(raft::Index index, uint64_t count) {
+    if (index > replayed_through_) evicted_ += count;
+  }
   void FillMetrics(MetricValues* metrics) const;
 
  private:
@@ -27,6 +31,7 @@ class LockTally {
   uint64_t granted_ = 0;
   uint64_t released_ = 0;
   uint64_t lost_ = 0;
+  uint64_t evicted_ = 0;
 };
 
 }  // namespace lockd::node

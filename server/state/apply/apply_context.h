@@ -46,6 +46,7 @@ class ApplyContext {
   }
   void AddQueueWait(int64_t wait_ms) { result_->queue_waits_ms.push_back(wait_ms); }
   void AddCleanedUp(uint64_t units) { result_->cleaned_up += units; }
+  void CountEvictedHoldEnd() { ++result_->hold_ends_evicted; }
 
   [[nodiscard]] ChangeRecorder& changes() { return changes_; }
 

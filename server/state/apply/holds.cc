@@ -163,7 +163,7 @@ HoldEnd Holds::PreviousEnd(HoldSlot hold) const {
   HoldEnds::Known last;
   for (HoldSlot part = hold; part != kNoRecord; part = locks.hold(part).next_part) {
     const LockRecord& lock = locks[locks.hold(part).lock];
-    last = std::max(last, tables_.hold_ends.Find(lock.name.view(), tables_.time));
+    last = std::max(last, tables_.LastEndOf(lock.name.view()));
   }
   return last.end;
 }

@@ -137,8 +137,8 @@ void Releaser::RecordEnd(HoldSlot hold, HoldEnd end) {
   const auto record = [&](absl::string_view name) {
     if (end == HoldEnd::kReleased) {
       tables_.hold_ends.Forget(name);
-    } else {
-      tables_.hold_ends.Remember(name, end, tables_.time);
+    } else if (tables_.hold_ends.Remember(name, end, tables_.time)) {
+      context_.CountEvictedHoldEnd();
     }
   };
   const auto name_of = [&](HoldSlot part) { return locks[locks.hold(part).lock].name.view(); };

@@ -9,8 +9,8 @@ namespace {
 // The limit for one entry, which keeps a loop iteration short.
 constexpr int kForgottenMax = 1'024;
 
-bool IsOld(ClusterTime at, ClusterTime now) {
-  return at + kHoldEndKeptMs <= now;
+bool IsOld(const HoldEnds::Record& record, ClusterTime now, uint32_t feature_level) {
+  return record.at + (feature_level >= 5 ? kHoldEndKeptMs : kHoldEndKeptBelowLevel5Ms) <= now;
 }
 
 Digest DigestOf(absl::string_view name, HoldEnd end, ClusterTime at) {
@@ -26,24 +26,26 @@ Digest DigestOfLost(ClusterTime at) {
 
 }  // namespace
 
-HoldEnds::Known HoldEnds::Find(absl::string_view name, ClusterTime now) const {
+HoldEnds::Known HoldEnds::Find(absl::string_view name, ClusterTime now,
+                               uint32_t feature_level) const {
   const RecordSlot id = FindRecord(name);
-  if (id != kNoRecord && !IsOld(records_[id].at, now)) {
+  if (id != kNoRecord && !IsOld(records_[id], now, feature_level)) {
     return {records_[id].number, records_[id].end};
   }
-  const bool is_certain = !lost_at_.has_value() || IsOld(*lost_at_, now);
+  const bool is_certain = !lost_at_.has_value() || *lost_at_ + kHoldEndUnknownMs <= now;
   return {0, is_certain ? HoldEnd::kReleased : HoldEnd::kUnknown};
 }
 
-void HoldEnds::Remember(absl::string_view name, HoldEnd end, ClusterTime at) {
+bool HoldEnds::Remember(absl::string_view name, HoldEnd end, ClusterTime at) {
   Forget(name);
   const RecordSlot id = records_.Allocate(Record{std::string(name), end, at, ++last_number_});
   AppendToChain(records_, &first_, id);
   names_.Insert(names_.Hash(name), id);
   digest_->Add(DigestOf(records_[id]));
-  if (records_.live_count() <= kHoldEndsMax) return;
+  if (records_.live_count() <= kHoldEndsMax) return false;
   set_lost_at(records_[first_].at);
   Remove(first_);
+  return true;
 }
 
 void HoldEnds::Forget(absl::string_view name) {
@@ -51,12 +53,12 @@ void HoldEnds::Forget(absl::string_view name) {
   if (id != kNoRecord) Remove(id);
 }
 
-void HoldEnds::ForgetOld(ClusterTime now) {
-  for (int i = 0; i < kForgottenMax && first_ != kNoRecord && IsOld(records_[first_].at, now);
-       ++i) {
+void HoldEnds::ForgetOld(ClusterTime now, uint32_t feature_level) {
+  for (int i = 0; i < kForgottenMax; ++i) {
+    if (first_ == kNoRecord || !IsOld(records_[first_], now, feature_level)) break;
     Remove(first_);
   }
-  if (lost_at_.has_value() && IsOld(*lost_at_, now)) set_lost_at(std::nullopt);
+  if (lost_at_.has_value() && *lost_at_ + kHoldEndUnknownMs <= now) set_lost_at(std::nullopt);
 }
 
 void HoldEnds::set_lost_at(std::optional<ClusterTime> at) {

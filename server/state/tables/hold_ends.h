@@ -1,9 +1,11 @@
 // HoldEnds: records how the last exclusive hold of a name ended, unless it was released. The next
 // holder's grant reports that end, because the holder may have to clean up after the previous one.
 //
-// A record is dropped after an hour, when a later exclusive holder uses and releases the lock, or
-// when the table exceeds kHoldEndsMax names. If the oldest record is evicted for space, every name
-// without a record is reported as kUnknown until an hour after the evicted hold ended.
+// A record is dropped after 31 days (below feature level 5, after an hour), when a later exclusive
+// holder uses and releases the lock, or when the table exceeds kHoldEndsMax names. If the oldest
+// record is evicted for space, every name without a record is reported as kUnknown until an hour
+// after the evicted hold ended. With 31 days, one crash of a large client would make all other
+// holders clean up for a month.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_STATE_TABLES_HOLD_ENDS_H_
@@ -52,14 +54,15 @@ class HoldEnds {
 
   // If true, Find() reports kReleased for every name.
   [[nodiscard]] bool empty() const { return first_ == kNoRecord && !lost_at_.has_value(); }
-  [[nodiscard]] Known Find(absl::string_view name, ClusterTime now) const;
+  [[nodiscard]] Known Find(absl::string_view name, ClusterTime now, uint32_t feature_level) const;
 
-  // Records an end, replacing any earlier record of `name`. `at` must never decrease.
-  void Remember(absl::string_view name, HoldEnd end, ClusterTime at);
+  // Records an end, replacing any earlier record of `name`. `at` must never decrease. Returns true
+  // if the oldest record was evicted to make room.
+  bool Remember(absl::string_view name, HoldEnd end, ClusterTime at);
   // Removes the record of `name`, because its last hold was released.
   void Forget(absl::string_view name);
   // Removes a bounded number of expired records.
-  void ForgetOld(ClusterTime now);
+  void ForgetOld(ClusterTime now, uint32_t feature_level);
   // Sets the end time of the last record that was evicted for space.
   void set_lost_at(std::optional<ClusterTime> at);
 

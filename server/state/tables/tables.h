@@ -9,6 +9,7 @@
 
 #include <cstdint>
 
+#include "absl/strings/string_view.h"
 #include "protocol/base/time.h"
 #include "server/state/containers/keyed_hash.h"
 #include "server/state/digest.h"
@@ -44,6 +45,11 @@ struct Tables {
   // Returns the record that represents the whole of a multi-name hold, given any of its records.
   // The hold must not be a reservation.
   [[nodiscard]] HoldSlot WholeOf(HoldSlot hold) const;
+
+  // Returns how the last exclusive hold of `name` ended.
+  [[nodiscard]] HoldEnds::Known LastEndOf(absl::string_view name) const {
+    return hold_ends.Find(name, time, cluster.feature_level());
+  }
 
   // Hashes recently changed records into `running_digest` (young_slots.h).
   void SumYoung();

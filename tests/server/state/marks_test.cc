@@ -8,6 +8,7 @@
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "tests/server/state/driver.h"
+#include "tests/support/snapshot_content.h"
 
 namespace lockd::state {
 namespace {
@@ -454,16 +455,47 @@ TEST_F(Marks, OfSeveralNamesTheLastEndCounts) {
   EXPECT_EQ(Ask(ben_, {{"b"}, {"c"}}).grant.previous, HoldEnd::kMaxHold);
 }
 
-TEST_F(Marks, AnEndIsKnownForAnHour) {
-  d_.Lock(ann_, "a", 1'000);
-  d_.TickAt(5'000);
-  Client later = d_.Open(kHoldEndKeptMs);
-  d_.At(5'000 + kHoldEndKeptMs - 1);
-  EXPECT_EQ(d_.Lock(later, "a").previous, HoldEnd::kMaxHold);
-  Free(later, later.last, /*is_unused=*/true);
-  d_.TickAt(5'000 + kHoldEndKeptMs);
-  EXPECT_EQ(d_.Lock(later, "a").previous, HoldEnd::kReleased);
+constexpr int64_t kHourMs = 3'600'000;
+constexpr int64_t kMonthMs = 31 * 24 * kHourMs;
+
+class HoldEndMemory : public Marks {
+ protected:
+  // Loses a hold of "a" at 5 s.
+  void LoseHoldAtLevel(uint32_t level) {
+    d_.Do(SetFeatureLevel{level});
+    d_.Lock(ann_, "a", 1'000);
+    d_.TickAt(5'000);
+  }
+  HoldEnd PreviousAfter(int64_t ms) {
+    d_.TickAt(5'000 + ms);
+    ben_ = d_.Open(20'000);
+    return Previous("a");
+  }
+};
+
+TEST_F(HoldEndMemory, LastsAnHourBelowLevelFive) {
+  LoseHoldAtLevel(4);
+  EXPECT_EQ(PreviousAfter(kHourMs - 1), HoldEnd::kMaxHold);
+  EXPECT_EQ(PreviousAfter(kHourMs), HoldEnd::kReleased);
   EXPECT_TRUE(d_.db().hold_ends().empty());
+}
+
+TEST_F(HoldEndMemory, LastsAMonthAtLevelFive) {
+  LoseHoldAtLevel(5);
+  EXPECT_EQ(PreviousAfter(kHourMs), HoldEnd::kMaxHold);
+  EXPECT_EQ(PreviousAfter(kMonthMs - 1), HoldEnd::kMaxHold);
+  const auto loaded = LoadSnapshot(WriteSnapshot(d_.db()));
+  ASSERT_TRUE(loaded.ok()) << loaded.status();
+  EXPECT_EQ((*loaded)->GetLock("a").previous, HoldEnd::kMaxHold);
+  EXPECT_EQ(PreviousAfter(kMonthMs), HoldEnd::kReleased);
+  EXPECT_TRUE(d_.db().hold_ends().empty());
+}
+
+TEST_F(HoldEndMemory, ARaiseProlongsWhatIsStillKnown) {
+  LoseHoldAtLevel(4);
+  d_.TickAt(5'000 + kHourMs - 1);
+  d_.Do(SetFeatureLevel{5});
+  EXPECT_EQ(PreviousAfter(kMonthMs - 1), HoldEnd::kMaxHold);
 }
 
 }  // namespace

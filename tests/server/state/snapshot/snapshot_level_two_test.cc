@@ -147,7 +147,7 @@ const std::vector<MarkChange>& MarkChanges() {
          LockDatabaseCorruptor c(w.db());
          c.hold_ends().Remember("sigma", HoldEnd::kExpired, w.db().time());
        }},
-      {"all ends are forgotten", [](W& w) { w.d.TickAt(2'200 + kHoldEndKeptMs); }},
+      {"all ends are forgotten", [](W& w) { w.d.TickAt(2'200 + kHoldEndKeptBelowLevel5Ms); }},
   };
   return *changes;
 }

@@ -11,10 +11,12 @@
 namespace lockd::state {
 namespace {
 
+constexpr uint32_t kLevel = 5;
+
 class HoldEndsTable : public ::testing::Test {
  protected:
   [[nodiscard]] HoldEnd Of(absl::string_view name, int64_t now) const {
-    return ends_.Find(name, ClusterTime(now)).end;
+    return ends_.Find(name, ClusterTime(now), kLevel).end;
   }
   [[nodiscard]] bool IsDigestExact() const {
     DigestSum sum;
@@ -30,9 +32,9 @@ TEST_F(HoldEndsTable, RemembersTheLastEndOfAName) {
   EXPECT_TRUE(ends_.empty());
   ends_.Remember("a", HoldEnd::kExpired, ClusterTime(5));
   ends_.Remember("b", HoldEnd::kMaxHold, ClusterTime(5));
-  EXPECT_LT(ends_.Find("a", ClusterTime(5)), ends_.Find("b", ClusterTime(5)));
+  EXPECT_LT(ends_.Find("a", ClusterTime(5), kLevel), ends_.Find("b", ClusterTime(5), kLevel));
   ends_.Remember("a", HoldEnd::kRevoked, ClusterTime(5));
-  EXPECT_GT(ends_.Find("a", ClusterTime(5)), ends_.Find("b", ClusterTime(5)));
+  EXPECT_GT(ends_.Find("a", ClusterTime(5), kLevel), ends_.Find("b", ClusterTime(5), kLevel));
   EXPECT_EQ(Of("a", 5), HoldEnd::kRevoked);
   EXPECT_EQ(Of("c", 5), HoldEnd::kReleased);
   EXPECT_TRUE(IsDigestExact());
@@ -49,33 +51,41 @@ TEST_F(HoldEndsTable, ForgetsTheOldestFirstAndFewAtATime) {
     ends_.Remember(absl::StrCat("old ", i), HoldEnd::kExpired, ClusterTime(10));
   }
   ends_.Remember("new", HoldEnd::kExpired, ClusterTime(11));
-  ends_.ForgetOld(ClusterTime(kHoldEndKeptMs + 9));
+  ends_.ForgetOld(ClusterTime(kHoldEndKeptMs + 9), kLevel);
   EXPECT_EQ(ends_.name_count(), kEnds + 1U);
   EXPECT_EQ(Of("old 1499", kHoldEndKeptMs + 10), HoldEnd::kReleased) << "removed or not";
-  ends_.ForgetOld(ClusterTime(kHoldEndKeptMs + 10));
+  ends_.ForgetOld(ClusterTime(kHoldEndKeptMs + 10), kLevel);
   EXPECT_EQ(ends_.name_count(), kEnds + 1U - 1'024);
   EXPECT_EQ(ends_[ends_.first()].name, "old 1024");
-  ends_.ForgetOld(ClusterTime(kHoldEndKeptMs + 10));
+  ends_.ForgetOld(ClusterTime(kHoldEndKeptMs + 10), kLevel);
   EXPECT_EQ(ends_.name_count(), 1U);
   EXPECT_EQ(Of("new", kHoldEndKeptMs + 10), HoldEnd::kExpired);
 }
 
 TEST_F(HoldEndsTable, IsUncertainForAnHourWhenOneHadToGo) {
   for (size_t i = 0; i < kHoldEndsMax; ++i) {
-    ends_.Remember(absl::StrCat(i), HoldEnd::kExpired, ClusterTime(i < 2 ? 100 : 200));
+    ASSERT_FALSE(
+        ends_.Remember(absl::StrCat(i), HoldEnd::kExpired, ClusterTime(i < 2 ? 100 : 200)));
   }
   EXPECT_EQ(Of("never held", 300), HoldEnd::kReleased);
-  ends_.Remember("one more", HoldEnd::kMaxHold, ClusterTime(300));
+  EXPECT_TRUE(ends_.Remember("one more", HoldEnd::kMaxHold, ClusterTime(300)));
   EXPECT_EQ(ends_.name_count(), kHoldEndsMax);
   EXPECT_EQ(Of("0", 300), HoldEnd::kUnknown);
   EXPECT_EQ(Of("1", 300), HoldEnd::kExpired);
   EXPECT_EQ(Of("never held", 300), HoldEnd::kUnknown);
-  EXPECT_LT(ends_.Find("never held", ClusterTime(300)), ends_.Find("1", ClusterTime(300)));
+  EXPECT_LT(ends_.Find("never held", ClusterTime(300), kLevel),
+            ends_.Find("1", ClusterTime(300), kLevel));
   EXPECT_TRUE(IsDigestExact());
-  EXPECT_EQ(Of("never held", 100 + kHoldEndKeptMs), HoldEnd::kReleased);
-  ends_.ForgetOld(ClusterTime(100 + kHoldEndKeptMs));
+  EXPECT_EQ(Of("never held", 100 + kHoldEndUnknownMs), HoldEnd::kReleased);
+  ends_.ForgetOld(ClusterTime(100 + kHoldEndUnknownMs), kLevel);
   EXPECT_EQ(ends_.lost_at(), std::nullopt);
-  EXPECT_EQ(ends_.name_count(), kHoldEndsMax - 1);
+  EXPECT_EQ(ends_.name_count(), kHoldEndsMax);
+
+  // The eviction of a record that is over an hour old leaves the other names certain.
+  constexpr int64_t kLater = 200 + kHoldEndUnknownMs;
+  EXPECT_TRUE(ends_.Remember("the last", HoldEnd::kExpired, ClusterTime(kLater)));
+  EXPECT_EQ(Of("never held", kLater), HoldEnd::kReleased);
+  EXPECT_EQ(Of("2", kLater), HoldEnd::kExpired);
   EXPECT_TRUE(IsDigestExact());
 }
 

@@ -15,7 +15,7 @@ import java.util.concurrent.TimeUnit;
 public final class Hold implements AutoCloseable {
   /** How the lock's previous exclusive hold ended. Anything but {@link #RELEASED} means that work may be half done. */
   public enum Previous { // in the order of HoldEnd in lock.proto
-    /** It was released, or it ended more than an hour ago. */
+    /** It was released, or the cluster has forgotten its loss, usually after 31 days. */
     RELEASED,
     /** Its session expired. */
     EXPIRED,
