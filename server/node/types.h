@@ -95,10 +95,6 @@ struct NodeOptions {
   // The highest feature level that this node's cluster may have, at most state::kFeatureLevelMax. A
   // lower one holds the cluster back, as an older version of lockd does.
   uint32_t feature_level_max = state::kFeatureLevelMax;
-  // So long all members must have been able to follow before the leader raises the level by itself.
-  int64_t feature_level_wait_ms = 24 * 3'600'000;
-  // Only an operator raises the level beyond this one.
-  uint32_t automatic_feature_level_max = 3;
   uint64_t seed = 0;
 
   // Becomes the cluster's policy, unless it has been that before.

@@ -246,12 +246,22 @@ bool FaultInjector::ChangeVersion() {
     (Leads(*node) ? others : followers).push_back(node.get());
   }
   const std::vector<SimNode*>& candidates = followers.empty() ? others : followers;
+  After(Pick(2 * kSeconds, 5 * kSeconds), [this] { RaiseFeatureLevel(state::kFeatureLevelMax); });
   if (candidates.empty()) return false;
   upgraded_ = candidates[random_.Below(candidates.size())];
   was_taken_back_ |= goes_back;
   upgraded_->SetVersion(to);
   upgraded_->Stop();
   return true;
+}
+
+// The operator also asks too early, and relies on the leader to refuse.
+void FaultInjector::RaiseFeatureLevel(uint32_t times) {
+  if (times == 0 || !world_.faults->is_on()) return;
+  for (const auto& node : *world_.nodes) {
+    if (Leads(*node)) world_.stranger->AskToRaiseFeatureLevel(node->host());
+  }
+  After(Pick(10 * kMillis, 500 * kMillis), [this, times] { RaiseFeatureLevel(times - 1); });
 }
 
 FaultInjector::Effect FaultInjector::InjectProcess(Fault fault) {

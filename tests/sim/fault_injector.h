@@ -89,6 +89,7 @@ class FaultInjector {
   void After(Time delay, std::function<void()> action);
   // One step of a rolling upgrade, perhaps back.
   bool ChangeVersion();
+  void RaiseFeatureLevel(uint32_t times);
   // These say whether they found something to do.
   bool Crash(SimNode& node, Time down_for);
   bool ChangeSyncLatency();

@@ -13,7 +13,6 @@ namespace lockd::sim {
 namespace {
 
 constexpr size_t kTailBytesMax = 16 * 1024;
-constexpr int64_t kFeatureLevelWaitMs = 5'000;  // instead of a day
 
 }  // namespace
 
@@ -173,8 +172,6 @@ void SimNode::MakeNode(storage::OpenedStorage opened) {
   node_options.snapshot_piece_bytes_max = options_.swarm.snapshot_piece_bytes;
   node_options.peer_features = next_version_.peer_features;
   node_options.feature_level_max = next_version_.feature_level_max;
-  node_options.feature_level_wait_ms = kFeatureLevelWaitMs;
-  node_options.automatic_feature_level_max = state::kFeatureLevelMax;  // instead of an operator
   // What comes again is of the same two programs.
   if (next_version_ != version_) network_->ForgetFramesOf(options_.host);
   version_ = next_version_;

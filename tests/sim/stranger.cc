@@ -89,6 +89,10 @@ void Stranger::AskToRaiseTokenFloor(HostId node, uint64_t token) {
   Ask(node, Opcode::kRaiseTokenFloor, request);
 }
 
+void Stranger::AskToRaiseFeatureLevel(HostId node) {
+  Ask(node, Opcode::kRaiseFeatureLevel, pb::RaiseFeatureLevelRequest());
+}
+
 void Stranger::ReportDeath(HostId node, SessionId session, const std::string& nonce) {
   pb::AbandonSessionRequest request;
   request.set_session_id(session.value());

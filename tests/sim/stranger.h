@@ -37,6 +37,7 @@ class Stranger : public Host {
   void AskToUnlock(HostId node, const std::string& lock, bool is_now);
   void AskToEndSession(HostId node, SessionId session);
   void AskToRaiseTokenFloor(HostId node, uint64_t token);
+  void AskToRaiseFeatureLevel(HostId node);
   // What the guard of a killed lockctl sends.
   void ReportDeath(HostId node, SessionId session, const std::string& nonce);
 

@@ -8,11 +8,6 @@
 #include "protocol/base/reach.h"
 
 namespace lockd::node {
-namespace {
-
-constexpr int64_t kNanosPerHour = 3'600'000 * kNanosPerMilli;
-
-}  // namespace
 
 void FeatureLevels::On(const RequestRef& request, const pb::RaiseFeatureLevelRequest& /*wire*/) {
   if (!context_.is_serving) {
@@ -29,14 +24,10 @@ void FeatureLevels::On(const RequestRef& request, const pb::RaiseFeatureLevelReq
 }
 
 void FeatureLevels::OnTime(LocalTime now) {
-  now_ = now;
   if (now < next_look_) return;
   next_look_ = now + kLookMs * kNanosPerMilli;
-  Remember(now);
   WithholdFromOlder();
   WarnOfOlder();
-  const NextLevelStatus next_status = context_.is_serving ? CheckNextLevel() : NextLevelStatus{};
-  is_due_ = next_status.held_back_by.empty() && next_status.needs_no_request();
 }
 
 // If the level has risen, the log must be withheld from older members now. OnTime() would be too
@@ -48,22 +39,6 @@ void FeatureLevels::OnApplied() {
   // The waiting requests asked for this level, so they must not trigger the next one.
   proposed_ = 0;
   AnswerWaiting("");
-}
-
-void FeatureLevels::Remember(LocalTime now) {
-  const std::vector<state::Member>& members = context_.database->members();
-  std::erase_if(named_, [&members](const auto& named) {
-    return std::none_of(members.begin(), members.end(), [&named](const state::Member& member) {
-      return member.node_id == named.first;
-    });
-  });
-  for (const state::Member& member : members) {
-    const uint32_t level = LevelOf(member.node_id);
-    if (level == 0) continue;
-    Named& named = named_[member.node_id];
-    if (level > named.level) named.since = now;
-    named.level = level;
-  }
 }
 
 uint32_t FeatureLevels::LevelOf(NodeId member) const {
@@ -79,21 +54,10 @@ FeatureLevels::NextLevelStatus FeatureLevels::CheckNextLevel() const {
   const uint32_t next = context_.database->feature_level() + 1;
   if (next > state::kFeatureLevelMax) return next_status;
   next_status.level = next;
-  next_status.is_automatic = next <= context_.options.automatic_feature_level_max;
   std::vector<std::string> obstacles;
   for (const state::Member& member : context_.database->members()) {
     std::string obstacle = Obstacle(member.node_id, next);
-    if (!obstacle.empty()) {
-      obstacles.push_back(std::move(obstacle));
-      continue;
-    }
-    // A hello that arrived after the last check is not in `named_` yet.
-    const auto named = named_.find(member.node_id);
-    const bool is_known = named != named_.end() && named->second.level >= next;
-    const int64_t named_ns = is_known ? now_ - named->second.since : 0;
-    next_status.remaining_ns =
-        std::max(next_status.remaining_ns,
-                 context_.options.feature_level_wait_ms * kNanosPerMilli - named_ns);
+    if (!obstacle.empty()) obstacles.push_back(std::move(obstacle));
   }
   next_status.held_back_by = absl::StrJoin(obstacles, "; ");
   return next_status;
@@ -108,7 +72,7 @@ std::string FeatureLevels::Obstacle(NodeId member, uint32_t level) const {
 }
 
 std::optional<state::SetFeatureLevel> FeatureLevels::Next() {
-  if (!is_due_ && waiting_.empty()) return std::nullopt;
+  if (waiting_.empty()) return std::nullopt;
   if (proposed_ > context_.database->feature_level()) return std::nullopt;  // in flight
   // The log may add a member that is not in the applied state yet.
   const raft::Raft& raft = *context_.raft;
@@ -116,9 +80,6 @@ std::optional<state::SetFeatureLevel> FeatureLevels::Next() {
   const NextLevelStatus next_status = CheckNextLevel();
   if (next_status.level == 0 || !next_status.held_back_by.empty()) {
     AnswerWaiting(next_status.held_back_by);
-  }
-  const bool is_wanted = !waiting_.empty() || next_status.needs_no_request();
-  if (next_status.level == 0 || !next_status.held_back_by.empty() || !is_wanted) {
     return std::nullopt;
   }
   LOCKD_REACH(kFeatureLevelRaised);
@@ -139,7 +100,6 @@ void FeatureLevels::AnswerWaiting(const std::string& held_back_by) {
 void FeatureLevels::FailAll() {
   for (const RequestRef& request : std::exchange(waiting_, {})) links_.ReplyOutcomeUnknown(request);
   proposed_ = 0;
-  is_due_ = false;
 }
 
 // ---- Members that are too old
@@ -182,15 +142,10 @@ std::vector<std::string> FeatureLevels::Notices() const {
   for (const NodeId member : older_) notices.push_back(TooOld(member));
   const NextLevelStatus next_status = CheckNextLevel();
   if (next_status.level == 0) return notices;
-  if (next_status.held_back_by.empty() && !next_status.is_automatic) {
+  if (next_status.held_back_by.empty()) {
     notices.push_back(absl::StrCat("a raise to feature level ", next_status.level,
                                    " is due: upgrade lockctl on the machines that take backups, "
                                    "and then run `lockctl raise-feature-level`"));
-  } else if (next_status.held_back_by.empty()) {
-    notices.push_back(absl::StrCat("feature level ", next_status.level,
-                                   " will be enabled in at most ",
-                                   next_status.remaining_ns / kNanosPerHour + 1,
-                                   " h, or now with `lockctl raise-feature-level`"));
   } else {
     notices.push_back(absl::StrCat("feature level ", next_status.level,
                                    " is blocked: ", next_status.held_back_by));

@@ -4,17 +4,11 @@
 // The feature level determines which commands every member must understand (see "Versions" in
 // docs/internals/architecture.md). It is part of the replicated state and never decreases. A
 // cluster starts at the highest level that all initial members support. Later, the leader proposes
-// the next level (SetFeatureLevel) when both conditions hold:
+// the next level (SetFeatureLevel) when an operator requests it, if every member is reachable and
+// advertises that level in its hello.
 //
-//   - Every member is reachable and advertises that level in its hello.
-//   - An operator requests the level. Up to level 3, it is enough that every member has advertised
-//     it for 24 hours. Higher levels always wait for the operator, because an older lockctl on a
-//     backup machine may be unable to save their snapshots.
-//
-// So an older or unreachable member blocks the level. The 24 hours give the operator time to roll
-// back an upgrade. Each node measures that time for itself, in memory, so a leader whose process
-// started an hour ago waits for another 23 hours. If a member advertises a lower level in between,
-// its time starts again.
+// The level never rises by itself. That would end the chance to roll an upgrade back, and an older
+// lockctl on a backup machine may be unable to save the snapshots of the new level.
 //
 // If a member returns with an older version after the level was raised, the leader sends it no
 // entries or snapshots, because the member would fail to apply them and exit. The leader reports
@@ -26,7 +20,6 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -49,7 +42,7 @@ class FeatureLevels {
   // The maximum number of requests that may wait for the next level.
   static constexpr size_t kWaitingMax = 64;
 
-  // Handles an operator's request to raise the level now. The reply is sent when the next level has
+  // Handles an operator's request to raise the level. The reply is sent when the next level has
   // been applied. If a member blocks that level, the reply gives the reason instead. If this build
   // has no higher level, it just reports the current one.
   void On(const RequestRef& request, const pb::RaiseFeatureLevelRequest& wire);
@@ -72,18 +65,9 @@ class FeatureLevels {
  private:
   static constexpr int64_t kLookMs = 100;
 
-  // The level that a member advertises, and since when.
-  struct Named {
-    uint32_t level = 0;
-    LocalTime since;
-  };
   struct NextLevelStatus {
     uint32_t level = 0;        // 0 if this build supports no higher level
     std::string held_back_by;  // empty if no member blocks the level
-    int64_t remaining_ns = 0;  // the rest of the waiting period
-    bool is_automatic = false;
-
-    [[nodiscard]] bool needs_no_request() const { return is_automatic && remaining_ns <= 0; }
   };
 
   // Returns the highest level that a member supports, or 0 if it has sent no hello.
@@ -91,7 +75,6 @@ class FeatureLevels {
   [[nodiscard]] NextLevelStatus CheckNextLevel() const;
   // Returns why `member` blocks `level`, or "" if it does not.
   [[nodiscard]] std::string Obstacle(NodeId member, uint32_t level) const;
-  void Remember(LocalTime now);
   void WithholdFromOlder();
   void WarnOfOlder();
   [[nodiscard]] std::string TooOld(NodeId member) const;
@@ -99,10 +82,7 @@ class FeatureLevels {
 
   NodeContext& context_;
   ClientLinks& links_;
-  LocalTime now_;
   LocalTime next_look_;
-  std::map<NodeId, Named> named_;
-  bool is_due_ = false;         // as of the last check
   uint32_t proposed_ = 0;       // in this term, but not applied yet
   uint32_t needed_ = 1;         // the level that a member needs to receive the log
   std::vector<NodeId> older_;   // members below that level, ascending

@@ -1,5 +1,5 @@
-// The feature level rises when all members support it, and no member receives a log that it cannot
-// understand.
+// The feature level rises on request if all members support it, and no member receives a log that it
+// cannot understand.
 
 #include "server/node/members/feature_levels.h"
 
@@ -19,8 +19,6 @@ using ::testing::AllOf;
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 using ::testing::IsEmpty;
-
-constexpr int64_t kWaitMs = 20'000;
 
 // Three nodes that support only level 1. A restart simulates an upgrade.
 class FeatureLevelTest : public ::testing::Test {
@@ -52,7 +50,7 @@ class FeatureLevelTest : public ::testing::Test {
   }
   int Follower() { return env_.leader() % 3 + 1; }
 
-  NodeEnv env_{3, [](NodeOptions& options) { options.feature_level_wait_ms = kWaitMs; }};
+  NodeEnv env_{3};
 };
 
 TEST(FeatureLevel, OfANewClusterIsTheHighestOfItsFounders) {
@@ -66,57 +64,27 @@ TEST(FeatureLevel, OfANewClusterIsTheHighestOfItsFounders) {
   }
 }
 
-TEST_F(FeatureLevelTest, IsRaisedOnceAllMembersHaveNamedItForTheWholeTime) {
-  for (const int id : {1, 2, 3}) {
-    EXPECT_EQ(LevelAt(id), 1u);
-    Restart(id, 2);
-    env_.RunFor(1'000);
-  }
-  EXPECT_THAT(Notices(), ElementsAre(HasSubstr("feature level 2 will be enabled in at most 1 h")));
-  env_.RunFor(kWaitMs - 3'000);
-  EXPECT_EQ(LevelAt(1), 1u);
-  env_.RunFor(3'000);
-  for (const int id : {1, 2, 3}) EXPECT_EQ(LevelAt(id), 2u);
-  EXPECT_THAT(Notices(), ElementsAre(HasSubstr("feature level 3 is blocked")));
-  env_.ExpectSameState();
-}
-
-TEST_F(FeatureLevelTest, RisesBeyondThreeOnlyOnRequest) {
+TEST_F(FeatureLevelTest, RisesOnlyOnRequest) {
   for (const int id : {1, 2, 3}) Restart(id, state::kFeatureLevelMax);
-  for (uint32_t level = 4; level <= state::kFeatureLevelMax; ++level) {
-    env_.RunFor(3 * kWaitMs);
+  for (uint32_t level = 2; level <= state::kFeatureLevelMax; ++level) {
+    env_.RunFor(5'000);
     for (const int id : {1, 2, 3}) EXPECT_EQ(LevelAt(id), level - 1);
     EXPECT_THAT(Notices(), ElementsAre(AllOf(HasSubstr(absl::StrCat("level ", level, " is due")),
                                              HasSubstr("`lockctl raise-feature-level`"))));
     EXPECT_EQ(Raise().feature_level(), level);
   }
   EXPECT_THAT(Notices(), IsEmpty());
-}
-
-TEST_F(FeatureLevelTest, IsHeldBackByAMemberOfTheVersionBefore) {
-  Restart(1, 2);
-  Restart(2, 2);
-  env_.RunFor(3 * kWaitMs);
-  EXPECT_EQ(LevelAt(1), 1u);
-  EXPECT_THAT(Notices(), ElementsAre(HasSubstr("is blocked: node 3 is at level 1")));
-  // A rollback during the waiting period restarts that period.
-  Restart(3, 2);
-  env_.RunFor(kWaitMs / 2);
-  Restart(3, 1);
-  Restart(3, 2);
-  env_.RunFor(kWaitMs / 2 + 1'000);
-  EXPECT_EQ(LevelAt(1), 1u);
-  env_.RunFor(kWaitMs / 2);
-  EXPECT_EQ(LevelAt(1), 2u);
+  env_.RunFor(200);
+  env_.ExpectSameState();
 }
 
 TEST_F(FeatureLevelTest, IsHeldBackByAMemberThatIsAwayUntilItIsRemoved) {
   for (const int id : {1, 2, 3}) Restart(id, 2);
   const int away = Follower();
   env_.Crash(away);
-  env_.RunFor(3 * kWaitMs);
+  env_.RunFor(10'000);
   const int leader = env_.AwaitLeader();
-  EXPECT_EQ(LevelAt(leader), 1u);
+  EXPECT_EQ(Raise().feature_level(), 1u);
   EXPECT_THAT(Notices(), ElementsAre(HasSubstr("is unreachable")));
   pb::ChangeMembersRequest remove;
   remove.set_action(pb::MEMBER_ACTION_REMOVE);
@@ -124,15 +92,16 @@ TEST_F(FeatureLevelTest, IsHeldBackByAMemberThatIsAwayUntilItIsRemoved) {
   TestClient admin(env_, leader);
   (void)admin.Call<pb::ChangeMembersReply>(Opcode::kChangeMembers, remove);
   env_.RunFor(500);
-  EXPECT_EQ(LevelAt(leader), 2u);
+  EXPECT_EQ(Raise().feature_level(), 2u);
 }
 
-TEST_F(FeatureLevelTest, AnOperatorsWordSparesTheTimeAndNothingElse) {
+TEST_F(FeatureLevelTest, IsHeldBackByAMemberOfTheVersionBefore) {
   Restart(1, 2);
   Restart(2, 2);
   pb::RaiseFeatureLevelReply reply = Raise();
   EXPECT_EQ(reply.feature_level(), 1u);
   EXPECT_THAT(reply.held_back_by(), HasSubstr("node 3 is at level 1"));
+  EXPECT_THAT(Notices(), ElementsAre(HasSubstr("is blocked: node 3 is at level 1")));
   Restart(3, 2);
   reply = Raise();
   EXPECT_EQ(reply.feature_level(), 2u);
