@@ -96,41 +96,98 @@ asio::awaitable<absl::Status> FeedSink(const client::Loop& loop, Client::Snapsho
 }
 // NOLINTEND(clang-analyzer-core.NullDereference)
 
+class SnapshotDownload {
+ public:
+  SnapshotDownload(CallContext& call, const std::string& endpoint, SnapshotRecord snapshot,
+                   const ReadOptions& options, bool confirms)
+      : loop_(call.shared().loop), snapshot_(std::move(snapshot)), confirms_(confirms) {
+    NodeReaderOptions to_node = ReaderOptionsOf(call.shared(), options, endpoint);
+    *to_node.cluster_id = snapshot_.cluster_id;
+    to_node.once = false;  // the requests are idempotent, so they can be retried
+    reader_ = &call.NewReader(std::move(to_node));
+  }
+
+  asio::awaitable<absl::Status> ReadInto(Client::SnapshotSink& sink) {
+    uint64_t offset = 0;
+    uint32_t checksum = 0;
+    while (offset < snapshot_.bytes) {
+      pb::ReadSnapshotReply reply;
+      absl::Status status = co_await Ask(offset, &reply);
+      if (status.ok()) status = CheckChunk(reply, snapshot_.bytes - offset);
+      if (status.ok()) status = co_await FeedSink(loop_, sink, reply.content());
+      if (!status.ok()) co_return status;
+      offset += reply.content().size();
+      checksum = ExtendCrc32c(checksum, reply.content());
+    }
+    if (checksum == snapshot_.checksum) co_return absl::OkStatus();
+    co_return absl::DataLossError("the downloaded snapshot has a wrong checksum; try again");
+  }
+
+  asio::awaitable<absl::Status> Confirm() {
+    if (!confirms_) co_return absl::OkStatus();
+    pb::ReadSnapshotReply reply;
+    const absl::Status status = co_await Ask(snapshot_.bytes, &reply);
+    co_return status;
+  }
+
+ private:
+  // Reads the chunk at `offset`, or confirms the backup if that is the end.
+  asio::awaitable<absl::Status> Ask(uint64_t offset, pb::ReadSnapshotReply* reply) {
+    pb::ReadSnapshotRequest request = ToWire(snapshot_, offset);
+    for (;;) {
+      request.set_will_confirm(confirms_);
+      request.set_is_saved(confirms_ && offset == snapshot_.bytes);
+      reader_->RenewDeadline();
+      const absl::Status status = co_await reader_->Read(Opcode::kReadSnapshot, request, reply);
+      // Nodes up to 0.4.0 reject these fields, and count the download itself.
+      const bool is_old = confirms_ && absl::IsInvalidArgument(status);
+      const bool is_missing = status.ok() && reply->result() == pb::READ_SNAPSHOT_RESULT_NO_SUCH;
+      // A load balancer may have chosen another node than the one that took the snapshot.
+      if ((is_old || is_missing) && reader_->node_id() != snapshot_.node_id &&
+          ++redials_ <= kSnapshotRedialsMax) {
+        reader_->Reject();
+      } else if (is_old && !request.is_saved()) {
+        confirms_ = false;
+      } else {
+        co_return status;
+      }
+    }
+  }
+
+  const client::Loop& loop_;
+  const SnapshotRecord snapshot_;
+  NodeReader* reader_;
+  bool confirms_;
+  int redials_ = 0;
+};
+
 }  // namespace
 
 struct ReadSnapshotCall : NodeCall {
   static asio::awaitable<absl::Status> Run(CallContext& call, std::string endpoint,
                                            SnapshotRecord snapshot, Client::SnapshotSink sink,
                                            ReadOptions options) {
-    NodeReaderOptions to_node = ReaderOptionsOf(call.shared(), options, endpoint);
-    *to_node.cluster_id = snapshot.cluster_id;
-    to_node.once = false;  // reading a chunk is idempotent, so it can be retried
-    NodeReader& reader = call.NewReader(std::move(to_node));
-    uint64_t offset = 0;
-    uint32_t checksum = 0;
-    int redials = 0;
-    while (offset < snapshot.bytes) {
-      const pb::ReadSnapshotRequest request = ToWire(snapshot, offset);
-      pb::ReadSnapshotReply reply;
-      reader.RenewDeadline();
-      absl::Status status = co_await reader.Read(Opcode::kReadSnapshot, request, &reply);
-      // A load balancer may have chosen another node than the one that took the snapshot.
-      if (status.ok() && reply.result() == pb::READ_SNAPSHOT_RESULT_NO_SUCH &&
-          reader.node_id() != snapshot.node_id && ++redials <= kSnapshotRedialsMax) {
-        reader.Reject();
-        continue;
-      }
-      if (status.ok()) status = CheckChunk(reply, snapshot.bytes - offset);
-      if (status.ok()) status = co_await FeedSink(call.shared().loop, sink, reply.content());
-      if (!status.ok()) co_return status;
-      offset += reply.content().size();
-      checksum = ExtendCrc32c(checksum, reply.content());
-    }
-    if (checksum == snapshot.checksum) co_return absl::OkStatus();
-    co_return absl::DataLossError("the downloaded snapshot has a wrong checksum; try again");
+    SnapshotDownload download(call, endpoint, std::move(snapshot), options, /*confirms=*/false);
+    const absl::Status status = co_await download.ReadInto(sink);
+    co_return status;
   }
 };
 template struct CallStarter<ReadSnapshotCall, absl::Status, std::string, SnapshotRecord,
                             Client::SnapshotSink, ReadOptions>;
+
+struct SaveSnapshotCall : NodeCall {
+  static asio::awaitable<absl::Status> Run(CallContext& call, std::string endpoint,
+                                           SnapshotRecord snapshot, Client::SnapshotSink sink,
+                                           Client::SnapshotCommit commit, ReadOptions options) {
+    SnapshotDownload download(call, endpoint, std::move(snapshot), options, /*confirms=*/true);
+    Client::SnapshotSink finish = [&commit](absl::string_view) { return commit(); };
+    absl::Status status = co_await download.ReadInto(sink);
+    if (status.ok()) status = co_await FeedSink(call.shared().loop, finish, "");
+    if (status.ok()) status = co_await download.Confirm();
+    co_return status;
+  }
+};
+template struct CallStarter<SaveSnapshotCall, absl::Status, std::string, SnapshotRecord,
+                            Client::SnapshotSink, Client::SnapshotCommit, ReadOptions>;
 
 }  // namespace lockd::internal

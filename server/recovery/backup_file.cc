@@ -70,10 +70,10 @@ absl::Status BackupFile::Add(absl::string_view content) {
   return writer_->Add(content);
 }
 
-absl::StatusOr<LoadedSnapshot> BackupFile::Verify() {
+absl::StatusOr<LoadedSnapshot> BackupFile::Verify(NewerContent newer) {
   if (absl::Status status = writer_->Finish(); !status.ok()) return status;
   writer_->file()->DropCache();
-  absl::StatusOr<LoadedSnapshot> loaded = LoadSnapshotFile(file_system_, temp_path_);
+  absl::StatusOr<LoadedSnapshot> loaded = LoadSnapshotFile(file_system_, temp_path_, {}, newer);
   if (loaded.ok() && loaded->id != writer_->id()) {
     return absl::DataLossError(absl::StrCat(
         temp_path_, " failed verification: it differs from the data that was written"));

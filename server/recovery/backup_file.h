@@ -46,7 +46,7 @@ class BackupFile {
   // The next bytes of the snapshot's content.
   absl::Status Add(absl::string_view content);
   // After the last of it.
-  absl::StatusOr<LoadedSnapshot> Verify();
+  absl::StatusOr<LoadedSnapshot> Verify(NewerContent newer = NewerContent::kRefused);
   // After Verify. Nobody may do with it what he may not do with a file that it replaces.
   absl::Status Keep();
 

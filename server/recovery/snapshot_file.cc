@@ -96,27 +96,32 @@ absl::Status RefusedContent(const std::string& path, const absl::Status& status)
 }  // namespace
 
 absl::StatusOr<LoadedSnapshot> LoadSnapshotFile(FileSystem* file_system, const std::string& path,
-                                                const state::HashKey& hash_key) {
+                                                const state::HashKey& hash_key,
+                                                NewerContent newer) {
   const absl::StatusOr<std::unique_ptr<File>> file = Open(file_system, path);
   if (!file.ok()) return file.status();
-  return LoadSnapshot(file->get(), path, hash_key);
+  return LoadSnapshot(file->get(), path, hash_key, newer);
 }
 
 absl::StatusOr<LoadedSnapshot> LoadSnapshot(File* file, const std::string& path,
-                                            const state::HashKey& hash_key) {
+                                            const state::HashKey& hash_key, NewerContent newer) {
   const absl::StatusOr<SnapshotOutline> outline = ReadOutline(file, path);
   if (!outline.ok()) return outline.status();
 
   SnapshotVerifier verifier(file, *outline);
   state::SnapshotLoader loader(hash_key);
+  bool is_skipped = false;
   for (bool is_last = false; !is_last;) {
     const absl::StatusOr<bool> slice = verifier.RunSlice();
     if (!slice.ok()) return Unreadable(path, slice.status());
     if (verifier.damage()) return Damaged(path, *verifier.damage());
-    const absl::Status added = loader.Add(verifier.last_slice());
-    if (!added.ok()) return RefusedContent(path, added);
     is_last = *slice;
+    if (is_skipped) continue;
+    const absl::Status added = loader.Add(verifier.last_slice());
+    is_skipped = absl::IsFailedPrecondition(added) && newer == NewerContent::kChecksumOnly;
+    if (!added.ok() && !is_skipped) return RefusedContent(path, added);
   }
+  if (is_skipped) return LoadedSnapshot{.head = outline->head, .id = outline->id, .database = {}};
   absl::StatusOr<std::unique_ptr<state::LockDatabase>> database = loader.Finish();
   if (!database.ok()) return RefusedContent(path, database.status());
   return LoadedSnapshot{.head = outline->head, .id = outline->id, .database = *std::move(database)};

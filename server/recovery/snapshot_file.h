@@ -5,6 +5,7 @@
 #ifndef LOCKD_SERVER_RECOVERY_SNAPSHOT_FILE_H_
 #define LOCKD_SERVER_RECOVERY_SNAPSHOT_FILE_H_
 
+#include <cstdint>
 #include <memory>
 #include <string>
 
@@ -20,8 +21,12 @@ namespace lockd {
 struct LoadedSnapshot {
   storage::SnapshotHead head;
   raft::SnapshotId id;
-  std::unique_ptr<state::LockDatabase> database;  // never null; its digest is the one in the file
+  // Its digest is the one in the file. Null only with NewerContent::kChecksumOnly.
+  std::unique_ptr<state::LockDatabase> database;
 };
+
+// What to do with content whose version or feature level this build does not know.
+enum class NewerContent : uint8_t { kRefused, kChecksumOnly };
 
 // Everything is checked: the head, each block, the footer, the file's length, each record, and the
 // digest of the state that they make. Whose snapshot it is, is not: any node's of any cluster will
@@ -30,13 +35,13 @@ struct LoadedSnapshot {
 // Errors name the path, and the offset where there is one. Damage is DataLoss
 // (storage::Failure::kDamaged); what cannot be opened, or was written by a newer version, is
 // FailedPrecondition (kUnusable); NotFound: there is no such file.
-[[nodiscard]] absl::StatusOr<LoadedSnapshot> LoadSnapshotFile(storage::FileSystem* file_system,
-                                                              const std::string& path,
-                                                              const state::HashKey& hash_key = {});
+[[nodiscard]] absl::StatusOr<LoadedSnapshot> LoadSnapshotFile(
+    storage::FileSystem* file_system, const std::string& path, const state::HashKey& hash_key = {},
+    NewerContent newer = NewerContent::kRefused);
 // The same for an open file. `path` only names it in errors.
-[[nodiscard]] absl::StatusOr<LoadedSnapshot> LoadSnapshot(storage::File* file,
-                                                          const std::string& path,
-                                                          const state::HashKey& hash_key = {});
+[[nodiscard]] absl::StatusOr<LoadedSnapshot> LoadSnapshot(
+    storage::File* file, const std::string& path, const state::HashKey& hash_key = {},
+    NewerContent newer = NewerContent::kRefused);
 
 // Reads and verifies the backup at `path`, which may be a pipe, or "-" for stdin. Returns NotFound
 // if there is no such file, and InvalidArgument for a terminal.

@@ -1,9 +1,10 @@
-"""Today's lockctl against nodes of version 0.2.0, from the folder LOCKD_RELEASED_BIN. `.ci/run --full upgrades` runs it."""
+"""Today's programs together with those of version 0.2.0, from the folder LOCKD_RELEASED_BIN. `.ci/run --full upgrades` runs it."""
 import os
 
 RELEASED = os.environ["LOCKD_RELEASED_BIN"]  # Importing `nodes` removes the variable.
 
 import http.client
+import subprocess
 import unittest
 from pathlib import Path
 
@@ -39,6 +40,34 @@ class ReleasedNodesTest(unittest.TestCase):
             return names_the_cluster()
 
         self.assertTrue(eventually(raise_level))
+
+    def test_a_backup_from_a_released_node_is_saved_without_a_warning(self):
+        cluster = ReleasedCluster(self, 1)
+        saved = cluster.lockctl("snapshot", "save", "backup")
+        self.assertEqual((saved.returncode, saved.stderr), (0, ""))
+        cluster.ask("snapshot", "verify", "backup")
+
+    def test_the_released_lockctl_saves_backups_until_the_operator_raises_the_level(self):
+        cluster = ReleasedCluster(self, 1)
+        cluster.ask("acquire", "a", "--ttl=1h", "--lease-file=lease")
+
+        def restart():
+            cluster.stop(0)
+            Cluster.start(cluster, 0)
+            cluster.leader()
+
+        def save(file):
+            words = [Path(RELEASED) / "lockctl", "snapshot", "save", file, "--endpoints", cluster.endpoints[0]]
+            status = subprocess.run(words, cwd=cluster.folder, capture_output=True, check=False, timeout=TIMEOUT).returncode
+            return status, cluster.metric(0, "last_backup_timestamp_seconds") > 0
+
+        restart()
+        self.assertIn("is due", cluster.ask("status"))
+        self.assertEqual(save("upgraded"), (0, True))
+        while cluster.metric(0, "feature_level") < 5:
+            cluster.ask("raise-feature-level")
+        restart()
+        self.assertEqual(save("raised"), (4, False))
 
     def test_refusals(self):
         cluster = ReleasedCluster(self, 3)

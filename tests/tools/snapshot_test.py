@@ -5,11 +5,15 @@ import re
 import subprocess
 import unittest
 
+from fake_node import HANG_UP, READ_SNAPSHOT, TAKE_SNAPSHOT, FakeNode
 from lockctl_runs import LockctlTest
-from nodes import BIN, TIMEOUT, free_address
+from lockd import lock_pb2 as pb
+from lockd.core.wire import crc32c
+from nodes import BIN, TIMEOUT, Cluster, free_address
 
 SAVE = "lockctl --timeout 30s snapshot save"
 VERIFY = "lockctl snapshot verify"
+NEWER = b"lockdsnp\x63\x00" + bytes(range(256)) * 400  # Content of version 99.
 
 
 class SnapshotTest(LockctlTest):
@@ -113,6 +117,62 @@ class SnapshotTest(LockctlTest):
         self.fails(f"{SAVE} -", 4, "Broken pipe", stdout=writer)
         self.fails(f"{SAVE} - >/dev/full", 4, "No space left")
         self.fails(f"{SAVE} - --timeout 100ms --endpoints {free_address(self)}", 3, "no snapshot was saved")
+
+    def test_only_a_saved_backup_counts_at_any_feature_level(self):
+        for level, target in ((4, "backup"), (5, "backup"), (5, "- >backup")):
+            self.cluster = Cluster(self, 1, f"--feature-level-max={level}")
+            self.fails(f"{SAVE} - >/dev/full", 4, "No space left")
+            self.fails(f"ulimit -f 0; {SAVE} backup", 4, "File too large")
+            self.assertEqual(self.cluster.metric(0, "last_backup_timestamp_seconds"), 0)
+            self.assertNotIn("warning", self.shell(f"{SAVE} {target} && {VERIFY} backup").stderr)
+            self.assertGreater(self.cluster.metric(0, "last_backup_timestamp_seconds"), 0)
+
+    def node_with(self, content, checksum=None, on_read=lambda request: None):
+        """Returns a node that serves this snapshot content. `on_read` may replace the reply to a read."""
+        described = pb.SnapshotDescription(index=7, term=1, bytes=len(content), checksum=checksum or crc32c(content))
+
+        def script(opcode, request):
+            if opcode == TAKE_SNAPSHOT:
+                return pb.TakeSnapshotReply(snapshot=described, node_id=1, cluster_id=5, cluster_name=b"next")
+            if opcode == READ_SNAPSHOT:
+                return on_read(request) or pb.ReadSnapshotReply(result=pb.READ_SNAPSHOT_RESULT_READ,
+                                                                content=content[request.offset:][:40_000])
+            return None
+
+        node = FakeNode(script)
+        self.addCleanup(node.close)
+        return node
+
+    def test_a_newer_format_is_saved_with_a_warning(self):
+        node = self.node_with(NEWER)
+        save = f"{SAVE} --stale --endpoints {node.endpoint}"
+        saved = self.shell(f"{save} backup")
+        self.assertRegex(saved.stdout, r"^file +backup, \d+ bytes, checksum only\n")
+        self.assertRegex(saved.stderr, "warning: only the backup's checksum was verified.*upgrade lockctl")
+        self.assertIn(NEWER[:1000], (self.cluster.folder / "backup").read_bytes())
+        self.assertEqual([read.is_saved for read in node.asked(READ_SNAPSHOT)], [False, False, False, True])
+        self.fails(f"{VERIFY} backup", 4, "use a newer version")
+        self.assertIn('"checksum_only":true', self.shell(f"{save} - --json >piped").stderr)
+        self.shell(f"{save} --keep 1 rotated && {save} --keep 1 rotated")
+        self.assertEqual(len(os.listdir(self.cluster.folder / "rotated")), 1)
+
+    def test_a_damaged_download_is_neither_saved_nor_confirmed(self):
+        for node, message in ((self.node_with(NEWER, checksum=1), "wrong checksum"),
+                              (self.node_with(b"lockdsnp\x05\x00" + bytes(100)), "does not contain a valid state")):
+            self.fails(f"{SAVE} --stale --endpoints {node.endpoint} backup", 4, message)
+            self.assertEqual(list(self.cluster.folder.glob("backup*")), [])
+            self.assertFalse(any(read.is_saved for read in node.asked(READ_SNAPSHOT)))
+
+    def test_a_backup_whose_confirmation_fails_is_kept(self):
+        node = self.node_with(NEWER, on_read=lambda request: request.is_saved and HANG_UP)
+        saved = self.shell(f"lockctl snapshot save --timeout 3s --stale --endpoints {node.endpoint} backup && test -s backup")
+        self.assertIn("the backup is saved, but the node's metrics may not count it", saved.stderr)
+
+    def test_a_node_that_knows_no_confirmation_gets_none(self):
+        refusal = pb.Error(code=pb.ERROR_CODE_INVALID_ARGUMENT)
+        node = self.node_with(NEWER, on_read=lambda request: (request.will_confirm or request.is_saved) and refusal)
+        self.assertNotIn("may not count", self.shell(f"{SAVE} --stale --endpoints {node.endpoint} backup").stderr)
+        self.assertEqual([read.will_confirm for read in node.asked(READ_SNAPSHOT)], [True, False, False, False])
 
     def test_usage_errors(self):
         master, terminal = os.openpty()

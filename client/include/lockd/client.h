@@ -91,6 +91,7 @@ struct ListLocksCall;
 struct ListSessionsCall;
 struct RaiseFeatureLevelCall;
 struct ReadSnapshotCall;
+struct SaveSnapshotCall;
 struct SetPolicyCall;
 struct TakeSnapshotCall;
 struct TransferCall;
@@ -291,6 +292,19 @@ class Client {
     return InitiateCall<internal::ReadSnapshotCall, absl::Status>(
         std::forward<CompletionToken>(token), std::move(endpoint), std::move(snapshot),
         std::move(sink), options);
+  }
+
+  // Makes the downloaded content durable, for example with fsync and rename. It runs like the sink.
+  using SnapshotCommit = absl::AnyInvocable<absl::Status()>;
+  // void(absl::Status). Makes a backup that the node's metrics count: does what ReadSnapshot does,
+  // calls `commit`, and confirms its success to the node. If the call fails although `commit` has
+  // succeeded, the backup is saved but may not be counted.
+  template <typename CompletionToken>
+  auto SaveSnapshot(std::string endpoint, SnapshotRecord snapshot, SnapshotSink sink,
+                    SnapshotCommit commit, ReadOptions options, CompletionToken&& token) {
+    return InitiateCall<internal::SaveSnapshotCall, absl::Status>(
+        std::forward<CompletionToken>(token), std::move(endpoint), std::move(snapshot),
+        std::move(sink), std::move(commit), options);
   }
 
   [[nodiscard]] const std::vector<std::string>& endpoints() const;

@@ -108,6 +108,11 @@ void SnapshotBackup::Answer(const Take& take, const TakenSnapshot& snapshot) {
 
 void SnapshotBackup::On(const RequestRef& request, const pb::ReadSnapshotRequest& wire) {
   if (!HasState(request)) return;
+  if (wire.is_saved()) {
+    CountBackup();
+    Answer(request, pb::READ_SNAPSHOT_RESULT_READ);
+    return;
+  }
   const std::vector<raft::SnapshotId>& kept = context_.snapshots.kept();
   const auto snapshot = std::find_if(kept.begin(), kept.end(), [&](const raft::SnapshotId& id) {
     return id.base.index.value() == wire.index() && id.base.term.value() == wire.term() &&
@@ -138,7 +143,15 @@ void SnapshotBackup::On(const RequestRef& request, const pb::ReadSnapshotRequest
         context_.options.retry_after_ms);
     return;
   }
-  reads_.push_back({.request = request, .snapshot = *snapshot, .offset = wire.offset()});
+  reads_.push_back({.request = request,
+                    .snapshot = *snapshot,
+                    .offset = wire.offset(),
+                    .will_confirm = wire.will_confirm()});
+}
+
+void SnapshotBackup::CountBackup() {
+  context_.metrics.Set("last_backup_timestamp_seconds",
+                       static_cast<uint64_t>(context_.wall_now.value() / 1'000));
 }
 
 void SnapshotBackup::RunReads(LocalTime now) {
@@ -172,10 +185,8 @@ bool SnapshotBackup::OnJobDone(const storage::SnapshotJobDone& done) {
   const Read read = *place;
   reads_.erase(place);
   if (done.status.ok() && !done.bytes.empty()) {
-    if (read.offset + done.bytes.size() == read.snapshot.bytes) {
-      context_.metrics.Set("last_backup_timestamp_seconds",
-                           static_cast<uint64_t>(context_.wall_now.value() / 1'000));
-    }
+    const bool is_last = read.offset + done.bytes.size() == read.snapshot.bytes;
+    if (is_last && !read.will_confirm && context_.database->feature_level() < 5) CountBackup();
     Answer(read.request, pb::READ_SNAPSHOT_RESULT_READ, done.bytes);
     return true;
   }

@@ -11,11 +11,13 @@ from lockd import lock_pb2 as pb
 from lockd.core import wire
 
 remove_lockd_variables()
+TAKE_SNAPSHOT, READ_SNAPSHOT = 66, 67  # Only lockctl sends these.
 _REQUESTS = {wire.HELLO: pb.ClientHello, wire.OPEN: pb.OpenSessionRequest, wire.ATTACH: pb.AttachSessionRequest,
              wire.KEEP_ALIVE: pb.KeepAliveRequest, wire.CLOSE: pb.CloseSessionRequest, wire.PING: pb.PingRequest,
              wire.ACQUIRE: pb.AcquireRequest, wire.RELEASE: pb.ReleaseRequest, wire.CANCEL: pb.CancelRequest,
              wire.SET_VALUE: pb.SetValueRequest, wire.GET: pb.GetLockRequest, wire.WATCH: pb.WatchRequest,
-             wire.STATUS: pb.StatusRequest, wire.LIST: pb.ListLocksRequest}
+             wire.STATUS: pb.StatusRequest, wire.LIST: pb.ListLocksRequest,
+             TAKE_SNAPSHOT: pb.TakeSnapshotRequest, READ_SNAPSHOT: pb.ReadSnapshotRequest}
 SILENT = object()
 HANG_UP = object()
 

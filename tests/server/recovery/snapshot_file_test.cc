@@ -115,6 +115,26 @@ TEST_F(SnapshotFile, WholeBlocksOfWhatIsNoStateAreRefused) {
   ExpectRefused(Failure::kUnusable, "use a newer version of lockd");
 }
 
+TEST_F(SnapshotFile, NewerContentCanBeCheckedByItsChecksumsAlone) {
+  const auto load = [&] {
+    return LoadSnapshotFile(&disk_, kSnapshotPath, {}, NewerContent::kChecksumOnly);
+  };
+  std::string content = state::WriteSnapshot(world_.db());
+  Write(content);
+  EXPECT_NE(load().value().database, nullptr);
+
+  disk_.Remove(kSnapshotPath);
+  content[8] = 99;                  // the version
+  content.resize(3 * 1024 * 1024);  // several slices
+  Write(content);
+  EXPECT_EQ(load().value().database, nullptr);
+  EXPECT_EQ(load().value().id, id_);
+  std::string damaged = disk_.Contents(kSnapshotPath);
+  damaged[content.size() - 1'000] ^= 1;
+  disk_.SetContents(kSnapshotPath, damaged);
+  EXPECT_EQ(FailureOf(load().status()), Failure::kDamaged);
+}
+
 TEST_F(SnapshotFile, WhatCannotBeReadIsSaidToBeSo) {
   EXPECT_TRUE(absl::IsNotFound(LoadSnapshotFile(&disk_, kSnapshotPath).status()));
   Write(state::WriteSnapshot(world_.db()));

@@ -30,9 +30,9 @@ absl::Status StdoutBackup::CheckStdout() {
 StdoutBackup::StdoutBackup(const storage::SnapshotHead& head)
     : writer_(std::make_unique<StringFile>(&bytes_), head) {}
 
-absl::StatusOr<LoadedSnapshot> StdoutBackup::Verify() {
+absl::StatusOr<LoadedSnapshot> StdoutBackup::Verify(NewerContent newer) {
   if (absl::Status status = writer_.Finish(); !status.ok()) return status;
-  return LoadSnapshot(writer_.file(), "the download");
+  return LoadSnapshot(writer_.file(), "the download", {}, newer);
 }
 
 absl::Status StdoutBackup::Keep() {
@@ -45,6 +45,11 @@ absl::Status StdoutBackup::Keep() {
     }
     if (written < 0) return absl::ErrnoToStatus(errno, "cannot write to stdout");
     rest.remove_prefix(static_cast<size_t>(written));
+  }
+  // A file system may report a full disk only now. Pipes and sockets cannot be synced.
+  struct stat out {};
+  if (fstat(STDOUT_FILENO, &out) == 0 && S_ISREG(out.st_mode) && fsync(STDOUT_FILENO) != 0) {
+    return absl::ErrnoToStatus(errno, "cannot sync stdout");
   }
   return absl::OkStatus();
 }

@@ -25,7 +25,7 @@ class StdoutBackup {
   explicit StdoutBackup(const storage::SnapshotHead& head);
 
   absl::Status Add(absl::string_view content) { return writer_.Add(content); }
-  absl::StatusOr<LoadedSnapshot> Verify();
+  absl::StatusOr<LoadedSnapshot> Verify(NewerContent newer);
   absl::Status Keep();
 
  private:

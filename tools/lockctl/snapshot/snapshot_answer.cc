@@ -25,6 +25,7 @@ nlohmann::ordered_json ToJson(const SnapshotAnswer& answer) {
     json["file"] = EscapeName(answer.file);
     json["file_bytes"] = answer.file_bytes;
   }
+  if (answer.is_checksum_only) json["checksum_only"] = true;
   return json;
 }
 
@@ -33,7 +34,7 @@ std::string ToText(const SnapshotAnswer& answer) {
   std::string text;
   if (!answer.file.empty()) {
     absl::StrAppend(&text, "file      ", EscapeName(answer.file), ", ", answer.file_bytes,
-                    " bytes, verified\n");
+                    answer.is_checksum_only ? " bytes, checksum only\n" : " bytes, verified\n");
   }
   absl::StrAppend(&text, "entry     ", snapshot.index, " of term ", snapshot.term,  //
                   "\nlocks     ", snapshot.locks,                                   //

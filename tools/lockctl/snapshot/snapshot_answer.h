@@ -19,6 +19,7 @@ struct SnapshotAnswer {
   std::string address;  // of the node; empty if no node was involved
   std::string file;     // empty: it was taken, and saved nowhere else
   uint64_t file_bytes = 0;
+  bool is_checksum_only = false;  // the format is too new for this lockctl to load the file
 };
 
 [[nodiscard]] nlohmann::ordered_json ToJson(const SnapshotAnswer& answer);

@@ -168,19 +168,34 @@ Attempt Download(const Arguments& arguments, Attempt attempt, Backup& backup,
     progress.OnBytes(content.size());
     return written = backup.Add(content);
   };
+  bool is_saved = false;
+  Client::SnapshotCommit commit = [&] {
+    const absl::StatusOr<LoadedSnapshot> loaded = backup.Verify(NewerContent::kChecksumOnly);
+    if (!loaded.ok()) return written = loaded.status();
+    attempt.answer.is_checksum_only = loaded->database == nullptr;
+    if (loaded->database != nullptr) {
+      if (absl::Status same = CheckLoaded(*loaded->database, snapshot); !same.ok()) return same;
+    }
+    written = backup.Keep();
+    is_saved = written.ok();
+    return written;
+  };
   attempt.status = Await<absl::Status>(arguments, [&](Client& client, auto done) {
-    client.ReadSnapshot(attempt.answer.address, snapshot, std::move(sink), arguments.read,
-                        std::move(done));
+    client.SaveSnapshot(attempt.answer.address, snapshot, std::move(sink), std::move(commit),
+                        arguments.read, std::move(done));
   });
   if (!written.ok()) return FailedHere(written);
-  if (!attempt.status.ok()) return attempt;
+  if (!is_saved) return attempt;
 
-  const absl::StatusOr<LoadedSnapshot> loaded = backup.Verify();
-  if (!loaded.ok()) return FailedHere(loaded.status());
-  attempt.status = CheckLoaded(*loaded->database, snapshot);
-  if (!attempt.status.ok()) return attempt;
   attempt.answer.file_bytes = storage::SnapshotFileBytes(snapshot.bytes);
-  if (absl::Status status = backup.Keep(); !status.ok()) return FailedHere(std::move(status));
+  if (attempt.answer.is_checksum_only) {
+    std::cerr << "lockctl: warning: only the backup's checksum was verified, because its format is "
+                 "newer than this lockctl; upgrade lockctl\n";
+  }
+  if (const absl::Status confirmed = std::exchange(attempt.status, {}); !confirmed.ok()) {
+    std::cerr << "lockctl: warning: the backup is saved, but the node's metrics may not count it: "
+              << EscapeName(confirmed.message()) << '\n';
+  }
   return attempt;
 }
 

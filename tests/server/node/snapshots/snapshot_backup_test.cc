@@ -87,6 +87,9 @@ class Backup : public testing::Test {
   NodeEnv& env() { return cluster_->env(); }
   void Change() { client_->Acquire(session_, "changed " + std::to_string(++changes_)); }
   uint64_t Applied(int id) { return env().node(id).raft().applied_index().value(); }
+  bool HasBackupTime() {
+    return env().node(leader_).metrics().Get("last_backup_timestamp_seconds") != 0;
+  }
   // The reply, once it is there.
   Received Await(TestClient& client, uint32_t request) {
     std::optional<Received> reply;
@@ -123,6 +126,38 @@ TEST_F(Backup, AnyNodeGivesAllItHasApplied) {
 }
 
 // What the leader has answered already, a follower may not have applied yet.
+TEST_F(Backup, ADownloadCountsOnlyBelowLevelFiveAndFromAClientThatWillNotConfirm) {
+  for (const uint32_t level : {4u, 5u}) {
+    SCOPED_TRACE(level);
+    client_.reset();
+    Begin(1, 2, [level](NodeOptions& options) { options.feature_level_max = level; });
+    const pb::TakeSnapshotReply taken = TakeAt(*client_);
+    pb::ReadSnapshotRequest request = ReadOf(taken, 0);
+    request.set_will_confirm(true);
+    ASSERT_EQ(client_->Call<pb::ReadSnapshotReply>(Opcode::kReadSnapshot, request).content().size(),
+              taken.snapshot().bytes());
+    EXPECT_FALSE(HasBackupTime());
+    ReadAll(*client_, taken);
+    EXPECT_EQ(HasBackupTime(), level < 5);
+  }
+}
+
+TEST_F(Backup, AConfirmationCountsAlsoIfTheSnapshotIsGone) {
+  Begin(1, 2);
+  const pb::TakeSnapshotReply taken = TakeAt(*client_);
+  for (int newer = 0; newer < 2; ++newer) {
+    Change();
+    TakeAt(*client_);
+  }
+  ASSERT_EQ(ReadAt(*client_, taken, 0).result(), pb::READ_SNAPSHOT_RESULT_NO_SUCH);
+  pb::ReadSnapshotRequest request = ReadOf(taken, taken.snapshot().bytes());
+  request.set_is_saved(true);
+  EXPECT_FALSE(HasBackupTime());
+  EXPECT_EQ(client_->Call<pb::ReadSnapshotReply>(Opcode::kReadSnapshot, request).result(),
+            pb::READ_SNAPSHOT_RESULT_READ);
+  EXPECT_TRUE(HasBackupTime());
+}
+
 TEST_F(Backup, AFollowerWaitsForTheEntryThatItIsAskedFor) {
   Begin(3, 20);
   const int follower = leader_ % 3 + 1;
