@@ -718,7 +718,7 @@ tests:
               summary: "a logs to a deleted file"
               runbook_url: file:///usr/share/doc/lockd/docs/operations/troubleshooting.md#files-were-deleted
 
-  - name: the age of a backup outlasts its node, and a cluster without backups is silent
+  - name: the age of a backup outlasts its node
     interval: 1m
     input_series:
       - {series: 'lockd_last_backup_timestamp_seconds{job="lockd", instance="a"}', values: -172700 stale}  # Tests begin at time 0.
@@ -731,6 +731,23 @@ tests:
           - exp_labels: {severity: warning, job: lockd}
             exp_annotations:
               summary: "lockd: the last backup is over two days old"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/backups.md#daily-backups
+
+  - name: a cluster never had a backup, and a short outage does not hide that
+    interval: 4m
+    input_series:
+      - {series: 'lockd_last_backup_timestamp_seconds{job="lockd", instance="a"}', values: 0x300 _x5 0x420}
+      - {series: 'lockd_last_backup_timestamp_seconds{job="saved", instance="b"}', values: 0x730}
+      - {series: 'lockd_last_backup_timestamp_seconds{job="saved", instance="c"}', values: 0x360 86400x370}
+      - {series: 'lockd_last_backup_timestamp_seconds{job="retired", instance="d"}', values: 0x300 stale}
+    alert_rule_test:
+      - {eval_time: 47h, alertname: LockdNoBackup, exp_alerts: []}
+      - eval_time: 48h
+        alertname: LockdNoBackup
+        exp_alerts:
+          - exp_labels: {severity: warning, job: lockd}
+            exp_annotations:
+              summary: "lockd: no node knows of a backup"
               runbook_url: file:///usr/share/doc/lockd/docs/operations/backups.md#daily-backups
 
   - name: problems outlast the counters that first showed them

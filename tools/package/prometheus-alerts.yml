@@ -77,12 +77,20 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} logs to a deleted file"
           runbook_url: file:///usr/share/doc/lockd/docs/operations/troubleshooting.md#files-were-deleted
-      # A node forgets its last backup when it restarts. A cluster without a backup in 30 days is taken to need none.
+      # A node forgets its last backup when it restarts.
       - alert: LockdBackupOld
         expr: time() - max by (job, namespace, cluster) (max_over_time(lockd_last_backup_timestamp_seconds[30d]) != 0) > 2 * 86400
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.job }}: the last backup is over two days old"
+          runbook_url: file:///usr/share/doc/lockd/docs/operations/backups.md#daily-backups
+      # Two days allow for a new cluster or a restart of its nodes. The range bridges failed scrapes.
+      - alert: LockdNoBackup
+        expr: max by (job, namespace, cluster) (max_over_time(lockd_last_backup_timestamp_seconds[1h])) == 0
+        for: 2d
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }}: no node knows of a backup"
           runbook_url: file:///usr/share/doc/lockd/docs/operations/backups.md#daily-backups
       - alert: LockdManyElections
         expr: changes(lockd_term[15m]) > 3
