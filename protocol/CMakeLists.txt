@@ -49,11 +49,14 @@ lockd_library(lockd_protocol
 # Converts replies to the records that reads return.
 lockd_library(lockd_records SOURCES view/record_wire.cc DEPS lockd_protocol)
 
+# The state of scheduled jobs, for nodes and lockctl.
+lockd_library(lockd_jobs SOURCES view/jobs.cc DEPS lockd_base absl::flat_hash_map)
+
 if(LOCKD_BUILD_PROGRAMS)
   # The records as JSON, for lockctl and the HTTP port.
   lockd_library(lockd_view
-    SOURCES view/event_json.cc view/blockers.cc view/lock_json.cc view/node_json.cc view/text_keys.cc
-    DEPS lockd_records nlohmann_json::nlohmann_json)
+    SOURCES view/event_json.cc view/blockers.cc view/job_json.cc view/lock_json.cc view/node_json.cc view/text_keys.cc
+    DEPS lockd_jobs lockd_records nlohmann_json::nlohmann_json)
 endif()
 
 # TLS without sockets.

@@ -418,6 +418,7 @@ node::NodeOptions Server::MakeNodeOptions(const storage::OpenedStorage& opened,
   node::NodeOptions options;
   options.monitors_holds = config_.http_listen.has_value();
   options.metric_prefixes = config_.metric_prefixes;
+  options.metric_jobs = config_.metric_jobs;
   options.node_id = config_.node_id;
   options.cluster_name = config_.cluster_name;
   options.client_address = config_.client_advertise.ToString();

@@ -33,7 +33,8 @@ namespace {
 
 constexpr size_t kPeersMax = 9;
 constexpr size_t kMetricPrefixesMax = 32;
-constexpr size_t kMetricPrefixBytesMax = 128;
+constexpr size_t kMetricJobsMax = 500;
+constexpr size_t kMetricLabelBytesMax = 128;
 
 absl::Status Invalid(absl::string_view flag, absl::string_view wrong) {
   return absl::InvalidArgumentError(absl::StrCat(flag, ": ", wrong));
@@ -105,26 +106,33 @@ absl::Status CompleteHttpHosts(const std::string& typed, Config& config) {
   return absl::OkStatus();
 }
 
-absl::Status CompleteMetricPrefixes(const std::string& typed, Config& config) {
-  constexpr char kFlag[] = "--metric-prefixes";
+// Parses the lock names or prefixes that become labels of metrics.
+absl::Status ParseMetricLabels(const char* flag, const std::string& typed, size_t count_max,
+                               std::vector<std::string>* labels) {
   for (const absl::string_view part : absl::StrSplit(typed, ',', absl::SkipWhitespace())) {
     const absl::string_view text = absl::StripAsciiWhitespace(part);
-    absl::StatusOr<std::string> prefix = UnescapeName(text);
-    if (!prefix.ok()) return Invalid(kFlag, prefix.status().message());
+    absl::StatusOr<std::string> label = UnescapeName(text);
+    if (!label.ok()) return Invalid(flag, label.status().message());
     if (absl::EndsWith(text, "*")) {
-      return Invalid(kFlag,
-                     absl::StrCat("\"", EscapeName(*prefix),
-                                  "\": prefixes have no wildcards; remove the *, or write \\x2a"));
+      return Invalid(flag,
+                     absl::StrCat("\"", EscapeName(*label),
+                                  "\": there are no wildcards; remove the *, or write \\x2a"));
     }
-    if (prefix->size() > kMetricPrefixBytesMax) {
-      return Invalid(kFlag, absl::StrCat("a prefix has ", prefix->size(),
-                                         " bytes; allowed: at most ", kMetricPrefixBytesMax));
+    if (label->size() > kMetricLabelBytesMax) {
+      return Invalid(flag, absl::StrCat("an entry has ", label->size(), " bytes; allowed: at most ",
+                                        kMetricLabelBytesMax));
     }
-    config.metric_prefixes.push_back(*std::move(prefix));
+    labels->push_back(*std::move(label));
   }
-  if (config.metric_prefixes.size() <= kMetricPrefixesMax) return absl::OkStatus();
-  return Invalid(kFlag, absl::StrCat(config.metric_prefixes.size(), " prefixes; allowed: at most ",
-                                     kMetricPrefixesMax));
+  if (labels->size() <= count_max) return absl::OkStatus();
+  return Invalid(flag, absl::StrCat(labels->size(), " entries; allowed: at most ", count_max));
+}
+
+absl::Status CompleteMetrics(const Typed& typed, Config& config) {
+  absl::Status status = ParseMetricLabels("--metric-prefixes", typed.metric_prefixes,
+                                          kMetricPrefixesMax, &config.metric_prefixes);
+  if (!status.ok()) return status;
+  return ParseMetricLabels("--metric-jobs", typed.metric_jobs, kMetricJobsMax, &config.metric_jobs);
 }
 
 absl::Status Complete(Config& config, const Typed& typed, const Knobs& knobs) {
@@ -134,7 +142,7 @@ absl::Status Complete(Config& config, const Typed& typed, const Knobs& knobs) {
   if (!status.ok()) return status;
   status = CompleteAdvertised("--peer-advertise", config.peer_listen, &config.peer_advertise);
   if (status.ok()) status = CompleteHttpHosts(typed.http_hosts, config);
-  if (status.ok()) status = CompleteMetricPrefixes(typed.metric_prefixes, config);
+  if (status.ok()) status = CompleteMetrics(typed, config);
   if (status.ok()) status = CompleteOverride(typed.policy_override, config);
   if (!status.ok()) return status;
   config.peers_given = !typed.peers.empty();

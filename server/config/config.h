@@ -33,6 +33,7 @@ struct Config {
   std::optional<HostPort> api_listen;
   std::vector<std::string> http_hosts;  // further names of these two ports
   std::vector<std::string> metric_prefixes;
+  std::vector<std::string> metric_jobs;
   // How an empty directory comes to a cluster; a used one remembers it (origin_file.h). Founders:
   // ascending by id, with this node, client addresses not known here. This node alone when neither
   // --peers nor --join is given; empty with --join.

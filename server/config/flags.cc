@@ -34,6 +34,8 @@ void DeclareIdentity(Knobs& knobs, Config& config, Typed& typed) {
              "names, such as that of a proxy; * allows all");
   knobs.Text("metric-prefixes", "PREFIX,...", &typed.metric_prefixes,
              "Prefixes of lock names (at most 32) that get their own metrics of waits and holds");
+  knobs.Text("metric-jobs", "NAME,...", &typed.metric_jobs,
+             "Names of scheduled jobs (at most 500) that get metrics of their success and failure");
   knobs.Duration("start-retry", &config.start_retry_ms, 0, int64_t{8'760} * 3'600'000,
                  "How long a script or container waits for a listen address or the TLS files");
 

@@ -24,6 +24,7 @@ struct Typed {
   HostPort api_listen{};   // likewise
   std::string http_hosts{};
   std::string metric_prefixes{};
+  std::string metric_jobs{};
   bool rejoin = false;
   std::string log_format = "text";
   bool accepts_lost_grants = false;

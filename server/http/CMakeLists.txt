@@ -1,8 +1,8 @@
 # Embeds the web UI in the program, by generating a source file with one string for each of the UI's files.
 set(embedded "#include \"server/http/page_files.h\"\n")
 string(APPEND embedded "const char* lockd::http::EmbeddedFile(absl::string_view name) {\n")
-foreach(file page.html page.css page.js api.js chart.js cluster.js dom.js format.js links.js lock_view.js locks_view.js
-    names.js overview_view.js parts.js sessions_view.js spans.js timeline.js)
+foreach(file page.html page.css page.js api.js chart.js cluster.js dom.js format.js jobs.js links.js lock_view.js
+    locks_view.js names.js overview_view.js parts.js sessions_view.js spans.js timeline.js)
   set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS page/${file})
   file(READ page/${file} text)
   string(APPEND embedded "  if (name == \"${file}\") return R\"page(${text})page\";\n")

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <map>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -113,6 +114,42 @@ void AddPrefixes(const node::Diagnostics& diagnostics, std::string* text) {
   }
 }
 
+// Until the node has scanned its holds there are no samples, because 0 would mean "no marker".
+void AddJobs(const node::JobReport& report, std::string* text) {
+  std::map<JobState, size_t> counts;
+  std::string successes;
+  std::string failures;
+  if (report.all != nullptr) {
+    counts = {{JobState::kFailed, 0}, {JobState::kMissing, 0}, {JobState::kDone, 0}};
+    for (const ScheduledJob& job : report.all->jobs()) {
+      const JobState state = job.StateAt(report.now.value());
+      ++counts[state];
+      if (!job.is_expected) continue;
+      const std::string label = absl::StrCat("{name=\"", LabelValue(EscapeName(job.name)), "\"} ");
+      absl::StrAppend(&successes, "lockd_job_last_success_timestamp_seconds", label,
+                      job.last_success ? job.last_success->marker.timestamp / 1'000 : 0, "\n");
+      absl::StrAppend(&failures, "lockd_job_failed", label, state == JobState::kFailed ? 1 : 0,
+                      "\n");
+    }
+  }
+  AddHead("lockd_jobs", "gauge",
+          "Number of scheduled jobs by the label state (done, failed, missing), among those of "
+          "--metric-jobs and up to 1,000 others that have a marker",
+          text);
+  for (const auto& [state, count] : counts) {
+    absl::StrAppend(text, "lockd_jobs{state=\"", ToString(state), "\"} ", count, "\n");
+  }
+  AddHead("lockd_job_last_success_timestamp_seconds", "gauge",
+          "Unix time of the last success of a job of --metric-jobs, or 0 if it has no marker of "
+          "one, by the label name",
+          text);
+  text->append(successes);
+  AddHead("lockd_job_failed", "gauge",
+          "1 if the last run of a job of --metric-jobs has failed, else 0, by the label name",
+          text);
+  text->append(failures);
+}
+
 void AddProblems(const pb::StatusReply& status, std::string* text) {
   AddHead("lockd_problem", "gauge",
           "1 while this node reports the problem that the label code names, else 0", text);
@@ -160,6 +197,7 @@ std::string MetricsText(const pb::StatusReply& status, const node::Diagnostics& 
   AddProblems(status, &text);
   AddFollowers(diagnostics, &text);
   AddPrefixes(diagnostics, &text);
+  AddJobs(diagnostics.jobs, &text);
   for (size_t row = 0; row < kLatencyCount; ++row) {
     AddHistogram(kLatencies[row], diagnostics.latencies.Of(static_cast<Latency>(row)), &text);
   }

@@ -1,8 +1,8 @@
 // Formats a node's metrics in the Prometheus text format.
 //
 // The names come from the tables in protocol/metrics.h and protocol/latencies.h. They get the
-// prefix `lockd_`, and times are converted to seconds. No metric contains a lock name or a session
-// ID.
+// prefix `lockd_`, and times are converted to seconds. No metric contains a session ID, or a lock
+// name other than those in the node's configuration.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_HTTP_METRICS_TEXT_H_

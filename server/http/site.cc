@@ -1,9 +1,12 @@
 #include "server/http/site.h"
 
+#include <algorithm>
 #include <iterator>
 #include <optional>
+#include <tuple>
 #include <utility>
 #include <variant>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
@@ -12,6 +15,7 @@
 #include "protocol/problems.h"
 #include "protocol/tls/token.h"
 #include "protocol/view/event_json.h"
+#include "protocol/view/job_json.h"
 #include "protocol/view/json.h"
 #include "protocol/view/lock_json.h"
 #include "protocol/view/node_json.h"
@@ -27,6 +31,7 @@ namespace {
 namespace asio = boost::asio;
 
 constexpr uint32_t kContendedShown = 20;
+constexpr size_t kJobsShown = 20;
 
 Response HealthResponse(bool is_serving, NodeId leader_id, const std::string& reason,
                         const std::vector<NodeProblem>& problems) {
@@ -85,6 +90,26 @@ Json LongestHoldsToJson(const node::Diagnostics& diagnostics) {
   return holds;
 }
 
+// Counts the jobs that the visitor may read, and lists the most urgent ones.
+Json JobsToJson(const node::JobReport& report) {
+  const int64_t now = report.now.value();
+  std::vector<std::tuple<JobState, absl::string_view, const ScheduledJob*>> jobs;
+  jobs.reserve(report.readable.size());
+  for (const ScheduledJob* job : report.readable)
+    jobs.emplace_back(job->StateAt(now), job->name, job);
+  std::sort(jobs.begin(), jobs.end());
+  Json listed = Json::array();
+  Json counts = {{"failed", 0}, {"missing", 0}, {"done", 0}};
+  for (const auto& [state, name, job] : jobs) {
+    Json& count = counts[std::string(ToString(state))];
+    count = count.get<int>() + 1;
+    if (listed.size() < kJobsShown) listed.push_back(ToJson(*job, now));
+  }
+  return {{"listed", std::move(listed)},
+          {"counts", std::move(counts)},
+          {"is_complete", report.is_complete}};
+}
+
 // A node that cannot list its locks, for example while it loads them, still shows its status.
 Json OverviewToJson(const NodeStatus& node, const node::Diagnostics& diagnostics,
                     const absl::StatusOr<pb::ListLocksReply>& listed) {
@@ -100,6 +125,7 @@ Json OverviewToJson(const NodeStatus& node, const node::Diagnostics& diagnostics
           {"contended", std::move(contended)},
           {"contended_error", TextOrNull(!listed.ok(), EscapeName(listed.status().message()))},
           {"longest_holds", LongestHoldsToJson(diagnostics)},
+          {"jobs", JobsToJson(diagnostics.jobs)},
           {"lost", LostToJson(diagnostics)}};
 }
 

@@ -80,5 +80,5 @@ lockd_library(lockd_node
     watches/watch_page.cc
     watches/watch_requests.cc
     watches/watches.cc
-  DEPS lockd_raft lockd_state lockd_proto lockd_protocol lockd_tls absl::btree absl::flat_hash_map absl::str_format)
+  DEPS lockd_jobs lockd_raft lockd_state lockd_proto lockd_protocol lockd_tls absl::btree absl::flat_hash_map absl::str_format)
 lockd_often_run(lockd_node)

@@ -7,6 +7,7 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -14,6 +15,7 @@
 #include "protocol/base/time.h"
 #include "protocol/latencies.h"
 #include "protocol/lock.pb.h"
+#include "protocol/view/jobs.h"
 
 namespace lockd::node {
 
@@ -56,12 +58,22 @@ struct LongHold {
   uint32_t waiters = 0;
 };
 
+struct JobReport {
+  // Immutable, so another thread may read it. Null before the first scan has ended. It is not
+  // filtered by the policy: show only its totals, and the jobs that the configuration names.
+  std::shared_ptr<const JobTable> all;
+  std::vector<const ScheduledJob*> readable;  // points into `all`
+  bool is_complete = true;                    // false if `readable` may lack a job
+  WallTime now;
+};
+
 struct Diagnostics {
   LatencyValues latencies;
   std::vector<FollowerLag> followers;    // on a leader: the other members, by node id
   std::vector<pb::LockEvent> last_lost;  // holds that ended without a release, oldest first
   std::vector<PrefixMetrics> prefixes{};
   std::vector<LongHold> longest_holds{};  // oldest first
+  JobReport jobs{};
 };
 
 }  // namespace lockd::node

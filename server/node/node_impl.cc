@@ -39,7 +39,8 @@ Node::Impl::Impl(NodeOptions options, raft::RecoveredLog recovered, LocalTime no
       ticked_until_(now) {
   history_.Restart(recovered.applied_index);
   if (context.options.monitors_holds) {
-    hold_monitor_.emplace(context.options.metric_prefixes, recovered.last_index);
+    hold_monitor_.emplace(context.options.metric_prefixes, context.options.metric_jobs,
+                          recovered.last_index);
   }
   // Without this estimate, a node that restarts often would never reach snapshot_disk_bytes. It
   // assumes that each entry since the snapshot had a small write of its own.
@@ -369,7 +370,7 @@ void Node::Impl::DoChoresAfterPump() {
     leader_watch_.OnTime(now_);
     health_.OnTime(now_);
     if (hold_monitor_) {
-      const size_t scanned = hold_monitor_->Scan(now_, context.database->locks());
+      const size_t scanned = hold_monitor_->Scan(now_, context.database->tables());
       context.budget.Spend(kScannedHoldInstructions * scanned);
     }
   }
@@ -507,7 +508,10 @@ LocalTime Node::Impl::NextChore() const {
 Diagnostics Node::Impl::insight(const Credentials& asker) const {
   Diagnostics insight{.latencies = context.latencies, .followers = {}, .last_lost = {}};
   const Caller caller = connections.CallerWith(asker);
-  if (hold_monitor_) hold_monitor_->Report(context.database->tables(), caller.rights(), &insight);
+  if (hold_monitor_) {
+    hold_monitor_->Report(context.database->tables(), caller.rights(), &insight);
+    insight.jobs = hold_monitor_->ReportJobs(caller.rights(), context.wall_now);
+  }
   for (const pb::LockEvent& event : last_ends_.lost()) {
     if (caller.rights().Allow(Verb::kRead, event.lock_id())) insight.last_lost.push_back(event);
   }

@@ -103,6 +103,7 @@ struct NodeOptions {
   // Whether Diagnostics describes waits and holds, and by which prefixes (history/hold_monitor.h).
   bool monitors_holds = false;
   std::vector<std::string> metric_prefixes{};
+  std::vector<std::string> metric_jobs{};
 
   // What the state of a node without a snapshot has drawn from its counter of ids and tokens: alike
   // on all members. Runs that are to cross 2^31 begin below it.

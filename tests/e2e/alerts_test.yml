@@ -771,6 +771,49 @@ tests:
               summary: "a has detected that the replicas have different states"
               runbook_url: file:///usr/share/doc/lockd/docs/operations/troubleshooting.md#replicas-disagree
 
+  - name: a job is missing after 26 hours, and stays so when its marker expires, until it succeeds
+    interval: 5m
+    input_series:
+      # Successes at 1 min and 27 h. The first marker expires at 26.5 h. Node b is down by then, and returns with old state.
+      - {series: 'lockd_job_last_success_timestamp_seconds{job="lockd", instance="a", name="report"}', values: 60x317 0x5 97200x2}
+      - {series: 'lockd_job_last_success_timestamp_seconds{job="lockd", instance="b", name="report"}', values: 60x310 _x13 60x2}
+    alert_rule_test:
+      - {eval_time: 26h, alertname: LockdJobMissing, exp_alerts: []}
+      - eval_time: 26h10m
+        alertname: LockdJobMissing
+        exp_alerts:
+          - exp_labels: {severity: warning, job: lockd, name: report}
+            exp_annotations:
+              summary: "lockd: the job report has no recent success"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/monitoring.md#scheduled-jobs
+      - eval_time: 26h55m
+        alertname: LockdJobMissing
+        exp_alerts:
+          - exp_labels: {severity: warning, job: lockd, name: report}
+            exp_annotations:
+              summary: "lockd: the job report has no recent success"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/monitoring.md#scheduled-jobs
+      - {eval_time: 27h5m, alertname: LockdJobMissing, exp_alerts: []}
+
+  - name: a failed job counts only on the leader, and if no retry succeeds soon
+    interval: 1m
+    input_series:
+      - {series: 'lockd_is_leader{job="lockd", instance="a"}', values: 1x30}
+      - {series: 'lockd_is_leader{job="lockd", instance="b"}', values: 0x30}
+      - {series: 'lockd_job_failed{job="lockd", instance="a", name="report"}', values: 1x20 0x9}
+      - {series: 'lockd_job_failed{job="lockd", instance="a", name="retried"}', values: 1x10 0x19}
+      - {series: 'lockd_job_failed{job="lockd", instance="b", name="report"}', values: 1x30}
+    alert_rule_test:
+      - {eval_time: 10m, alertname: LockdJobFailed, exp_alerts: []}
+      - eval_time: 16m
+        alertname: LockdJobFailed
+        exp_alerts:
+          - exp_labels: {severity: warning, job: lockd, name: report}
+            exp_annotations:
+              summary: "lockd: the last run of the job report has failed"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/monitoring.md#scheduled-jobs
+      - {eval_time: 25m, alertname: LockdJobFailed, exp_alerts: []}
+
   - name: a long hold counts only on the leader, and below a configured prefix
     interval: 1m
     input_series:

@@ -207,6 +207,25 @@ class ClusterTest(PageTest):
         self.assertRegex(browser.texts("[data-label=When]")[0], r"\d:\d\d.*\([\d.]+ (ms|s|min.*) ago\)")
         self.picture("holds")
 
+    def test_scheduled_jobs_and_their_markers_show_how_the_runs_went(self):
+        cluster = Cluster(self, 1, "--metric-jobs=payroll")
+        for name in ("backup/done/2030-01-15", "report/done/2030-01-14", "report/failed/2030-01-15"):
+            cluster.ask("lock", name, "--at-least=72h", "--", "true")
+        browser.open(f"http://{cluster.sites[0]}/")
+        browser.wait_for("1 failed, 1 missing, 1 done")
+        self.assertEqual(browser.texts("tr:has([data-label='Last success']) :is(td.main, .badge)"),
+                         ["report", "failed", "payroll", "missing", "backup", "done"])
+        browser.emulate(1200, 1300)
+        self.picture("jobs")
+        browser.click("backup")
+        browser.wait_for("done/", "td.main")
+        browser.click("done/")
+        browser.wait_for("done", "td .badge.good")
+        browser.click("2030-01-15")
+        browser.wait_for("The job backup finished period 2030-01-15")
+        self.assertEqual(browser.texts(".heading .badge.good"), ["done"])
+        self.picture("marker")
+
     def test_a_visitor_signs_in_and_sees_only_what_the_policy_allows(self):
         cluster = SecureCluster(self, 1)
         cluster.set_policy()

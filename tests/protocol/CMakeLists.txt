@@ -16,8 +16,9 @@ lockd_test(protocol_test LABEL unit
     readme_test.cc
     tls/tls_codec_test.cc
     tls/tls_context_test.cc
+    view/jobs_test.cc
     view/record_wire_test.cc
-  DEPS lockd_certificates lockd_proto lockd_records absl::flat_hash_set)
+  DEPS lockd_certificates lockd_jobs lockd_proto lockd_records absl::flat_hash_set)
 
 lockd_test(dial_test LABEL unit
   SOURCES net/dialer_test.cc net/names_test.cc net/polled_socket_test.cc

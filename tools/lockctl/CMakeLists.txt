@@ -5,6 +5,7 @@ lockd_library(lockd_lockctl
     commands/lock_command.cc commands/member_command.cc commands/policy_command.cc commands/read_command.cc
     commands/settings_command.cc commands/shell_line.cc commands/top_command.cc commands/unlock_command.cc
     commands/doubtful_names.cc commands/once_command.cc commands/token_floor_command.cc commands/usage_command.cc
+    commands/jobs_command.cc
     lease/acquire_run.cc lease/lease_command.cc lease/lease_file.cc lease/lease_view.cc
     lock/acquirer.cc lock/boot_alarm.cc lock/child.cc lock/command_environment.cc lock/descriptors.cc lock/guard.cc
     lock/holds_around.cc lock/job.cc lock/job_control.cc lock/lock_run.cc lock/messages.cc lock/nested_wait.cc

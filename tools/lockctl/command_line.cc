@@ -18,6 +18,7 @@
 #include "tools/cli/usage_errors.h"
 #include "tools/lockctl/commands/election_command.h"
 #include "tools/lockctl/commands/health_command.h"
+#include "tools/lockctl/commands/jobs_command.h"
 #include "tools/lockctl/commands/leader_command.h"
 #include "tools/lockctl/commands/lock_command.h"
 #include "tools/lockctl/commands/member_command.h"
@@ -51,6 +52,7 @@ constexpr char kAbout[] =
     "  lockctl get NAME              show one lock\n"
     "  lockctl list [PREFIX]         list held and delayed locks\n"
     "  lockctl explain [NAME]        show the queue of a lock and what blocks it\n"
+    "  lockctl jobs [NAME]           show how the scheduled jobs went\n"
     "  lockctl watch [NAME]          print lock events as they happen\n"
     "  lockctl observe NAME          follow the leader of an election\n"
     "  lockctl sessions              list the sessions of clients\n\n"
@@ -80,7 +82,7 @@ constexpr char kVersion[] = "lockctl " LOCKD_VERSION;
 constexpr char kStatuses[] =
     "Exit status (`lock`, `once`, `elect` and the lease commands have their own):\n"
     "  0  success\n"
-    "  1  not found\n"
+    "  1  not found, or a job is not done\n"
     "  2  usage error\n"
     "  3  the cluster is unavailable\n"
     "  4  the request was refused or denied, or the output could not be written\n\n"
@@ -102,6 +104,7 @@ std::vector<std::unique_ptr<Command>> MakeCommands() {
   commands.push_back(std::make_unique<GetCommand>());
   commands.push_back(std::make_unique<ExplainCommand>());
   commands.push_back(std::make_unique<ListCommand>());
+  commands.push_back(std::make_unique<JobsCommand>());
   commands.push_back(std::make_unique<WatchCommand>());
   commands.push_back(std::make_unique<UnlockCommand>());
   commands.push_back(std::make_unique<SessionsCommand>());

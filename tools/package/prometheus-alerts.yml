@@ -275,6 +275,26 @@ groups:
         annotations:
           summary: "{{ $labels.job }}: a lock below {{ $labels.prefix }} has been held for {{ $value | humanizeDuration }}"
           runbook_url: file:///usr/share/doc/lockd/docs/operations/troubleshooting.md#a-lock-is-stuck
+      # A sample for daily jobs: adapt the limit to each of your --metric-jobs. If a job has never succeeded, or its last
+      # marker has expired, the metric is 0 and the alert fires too.
+      - alert: LockdJobMissing
+        expr: time() - max by (job, namespace, cluster, name) (lockd_job_last_success_timestamp_seconds) > 26 * 3600
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }}: the job {{ $labels.name }} has no recent success"
+          runbook_url: file:///usr/share/doc/lockd/docs/operations/monitoring.md#scheduled-jobs
+      # The delay gives another host time to repeat the run.
+      - alert: LockdJobFailed
+        expr: |
+          max by (job, namespace, cluster, name) (
+            lockd_job_failed and on (job, namespace, cluster, instance) lockd_is_leader == 1
+          ) == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }}: the last run of the job {{ $labels.name }} has failed"
+          runbook_url: file:///usr/share/doc/lockd/docs/operations/monitoring.md#scheduled-jobs
       - alert: LockdQuotaRefusals
         expr: sum by (job, namespace, cluster) (increase(lockd_quota_refusals_total[10m])) > 0
         labels: {severity: warning}

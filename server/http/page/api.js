@@ -23,8 +23,12 @@
  * @typedef {{node_id: string, role: string, leader_id: string | null, cluster_name: string, version: string,
  *   term: number, locks: number, waiters: number, sessions: number, rss_bytes: number, disk_free_bytes: number,
  *   members: Member[], notices: string[], problems: {message: string, unusable: boolean}[]}} NodeStatus
+ * @typedef {{period: string, timestamp: number}} JobRun
+ * @typedef {{lock_id: string, state: "done" | "failed" | "missing", last_success: JobRun | null,
+ *   last_failure: JobRun | null, deadline: number | null}} Job
  * @typedef {{node: NodeStatus, followers: {node_id: string, lag_entries: number}[], contended: Lock[],
  *   contended_error: string | null, lost: (LockEvent & {timestamp: number})[],
+ *   jobs: {listed: Job[], counts: Record<Job["state"], number>, is_complete: boolean},
  *   longest_holds: (Owner & {lock_id: string, timestamp: number, waiters: number})[]}} Overview
  *
  * @typedef {{now: number, age_ms: number | null}} Stamp

@@ -3,6 +3,7 @@
 import {get} from "./api.js";
 import {h} from "./dom.js";
 import {count, counted, duration, holdEnd, mode} from "./format.js";
+import {jobBadge, markerOf} from "./jobs.js";
 import {breadcrumbs, href, ownerLink} from "./links.js";
 import {readable, shown} from "./names.js";
 import {badge, card, dim, heading, note, table, track} from "./parts.js";
@@ -14,7 +15,8 @@ import {timelineCard} from "./timeline.js";
 const STATUS_TONES = /** @type {const} */ ({free: "good", held: "info", delayed: "warn"});
 
 /** @param {ExplainedLock} lock @param {number} now */
-function summary({status, holds, holders, waiters}, now) {
+function summary(lock, now) {
+  const {status, holds, holders, waiters} = lock;
   if (status === "free") {
     return [waiters === 0 ? "No client holds this lock or waits for it." : "This lock is about to pass to a waiting request."];
   }
@@ -22,6 +24,11 @@ function summary({status, holds, holders, waiters}, now) {
   const [first] = holders;
   if (status === "delayed") {
     const opensIn = duration(Math.max(...holders.map((hold) => hold.expiration_time)) - now);
+    const marker = markerOf(lock);
+    if (marker) {
+      return ["The job ", shown(marker.job), marker.state === "done" ? " finished period " : " failed in period ",
+        shown(marker.period), ` ${duration(now - first.timestamp)} ago. This marker expires in ${opensIn}.`];
+    }
     return [`The hold has ended, but a lock-delay or minimum hold time blocks the name for another ${opensIn}.`, queue];
   }
   if (holds > 1) return [`${count(holds)} holders share this lock.`, queue];
@@ -84,13 +91,14 @@ export async function lockView({name = ""}) {
   const {lock, now} = data;
   const prefix = name.endsWith("/") ? name : name + "/";
   const wasLost = !["released", "unknown"].includes(lock.previous);
+  const marker = markerOf(lock);
   const content = [
     h("div", {class: "heading"},
-      breadcrumbs(name), heading(shown(name)), badge(STATUS_TONES[lock.status], lock.status),
+      breadcrumbs(name), heading(shown(name)), marker ? jobBadge(marker.state) : badge(STATUS_TONES[lock.status], lock.status),
       h("p", {}, summary(lock, now),
         wasLost && ` The last exclusive hold ended without a release: ${holdEnd(lock.previous)}.`,
         lock.status === "free" && [" Locks below ", h("a", {href: href("/locks", {prefix})}, shown(prefix)), " are separate."])),
-    lock.holders.length > 0 && holdersCard(lock, now),
+    lock.holders.length > 0 && !marker && holdersCard(lock, now),
     lock.queue.length > 0 && queueCard(lock),
     timelineCard(lock, data.timeline, now),
   ];

@@ -3,6 +3,7 @@
 import {get, unlessDenied} from "./api.js";
 import {h} from "./dom.js";
 import {count, counted, duration, mode} from "./format.js";
+import {jobBadge, markerOf} from "./jobs.js";
 import {breadcrumbs, href, lockLink, ownerLink} from "./links.js";
 import {readable, shown} from "./names.js";
 import {badge, card, dim, filterForm, heading, pager, partialNotice, table} from "./parts.js";
@@ -19,8 +20,11 @@ const ICONS = {
 const icon = (name) => h("svg", {"class": `icon ${name}`, "viewBox": "0 0 16 16", "aria-hidden": "true"}, h("path", {d: ICONS[name]}));
 
 /** Describes the oldest hold of a lock in a list. @param {Lock} lock */
-export function holderSummary({holders: [first], holds}) {
+export function holderSummary(lock) {
+  const {holders: [first], holds} = lock;
   if (!first) return "no client";
+  const marker = markerOf(lock);
+  if (marker) return jobBadge(marker.state);
   return [
     ownerLink(first),
     first.state !== "held" && [" ", badge("warn", first.state)],

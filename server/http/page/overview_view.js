@@ -5,6 +5,7 @@ import {lineChart} from "./chart.js";
 import {nodesCard} from "./cluster.js";
 import {h} from "./dom.js";
 import {clock, count, duration, holdEnd, latency} from "./format.js";
+import {jobsCard} from "./jobs.js";
 import {href, lockLink, ownerLink} from "./links.js";
 import {holderSummary} from "./locks_view.js";
 import {readable} from "./names.js";
@@ -75,6 +76,7 @@ export async function overviewView(_, overview) {
     ]),
     charts(data, node),
     h("div", {class: "pair"}, contendedCard(overview), longestCard(overview, data.now)),
+    jobsCard(overview, data.now),
     lostCard(overview, data.now),
     nodesCard(overview),
   ];

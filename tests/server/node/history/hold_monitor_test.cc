@@ -2,6 +2,7 @@
 
 #include <gmock/gmock.h>
 
+#include <algorithm>
 #include <string>
 #include <vector>
 
@@ -27,18 +28,45 @@ class MonitoredHolds : public ::testing::Test {
       monitor_.OnChange(raft::Index{1}, change);
     }
   }
-  size_t Step() { return monitor_.Scan(monitor_.NextWakeup(), d_.db().locks()); }
+  size_t Step() { return monitor_.Scan(monitor_.NextWakeup(), d_.db().tables()); }
   Diagnostics Report() {
     Diagnostics diagnostics;
     monitor_.Report(d_.db().tables(), Rights(Policy(), "admin"), &diagnostics);
     return diagnostics;
   }
+  void Pass() {
+    while (Step() >= HoldMonitor::kHoldsPerStep) {
+    }
+  }
+  FencingToken LockWith(const std::string& name, const std::string& value, int64_t at_least_ms) {
+    state::Acquire acquire = state::Driver::AcquireCommand(a_.NextHead(), name);
+    state::HoldExtras extras;
+    extras.value = value;
+    extras.at_least_ms = at_least_ms;
+    acquire.spec.more = extras;
+    return state::Driver::AcquireOf(d_.Do(acquire)).grant.token;
+  }
+  // Leaves a marker for each of `count` jobs.
+  void Mark(const std::string& prefix, size_t count) {
+    for (size_t first = 0; first < count; first += 16) {
+      state::Acquire acquire = state::Driver::AcquireCommand(a_.NextHead(), "");
+      state::HoldExtras extras;
+      extras.at_least_ms = 5'000;
+      acquire.name = absl::StrCat(prefix, 10'000 + first, "/done/1");
+      for (size_t i = first + 1; i < std::min(first + 16, count); ++i) {
+        extras.also.push_back({absl::StrCat(prefix, 10'000 + i, "/done/1")});
+      }
+      acquire.spec.more = extras;
+      d_.Release(a_, acquire.name, state::Driver::AcquireOf(d_.Do(acquire)).grant.token);
+    }
+  }
+  JobReport Jobs() { return monitor_.ReportJobs(Rights(Policy(), "admin"), WallTime()); }
   PrefixMetrics Of(Prefix prefix) { return Report().prefixes.at(prefix); }
 
   state::Driver d_;
   state::Client a_ = d_.Open();
   state::Client b_ = d_.Open();
-  HoldMonitor monitor_{{"jobs/daily/", "jobs/"}, raft::Index{0}};
+  HoldMonitor monitor_{{"jobs/daily/", "jobs/"}, {}, raft::Index{0}};
 };
 
 TEST_F(MonitoredHolds, ANameCountsForItsLongestPrefix) {
@@ -93,7 +121,7 @@ TEST_F(MonitoredHolds, DelayedAndReservedNamesAreNotHeld) {
   d_.Release(a_, "jobs/done", state::Driver::AcquireOf(d_.Do(acquire)).grant.token);
   d_.Ask(b_, {{"jobs/a"}, {"jobs/done"}}, state::kWaitForever);
   d_.TickAt(500);
-  EXPECT_EQ(Step(), 2U);
+  EXPECT_EQ(Step(), 3U);  // Parsing the delayed name counts as one more hold.
   EXPECT_EQ(Of(kJobs).oldest_hold_ms, 0U);
 }
 
@@ -106,12 +134,52 @@ TEST_F(MonitoredHolds, ManyHoldsTakeBoundedStepsAndHideNoOtherPrefix) {
   d_.Lock(a_, "jobs/older");
   d_.Lock(a_, "jobs/newer");
   EXPECT_EQ(Step(), HoldMonitor::kHoldsPerStep);
-  EXPECT_EQ(monitor_.Scan(LocalTime(), d_.db().locks()), 0U);
+  EXPECT_EQ(monitor_.Scan(LocalTime(), d_.db().tables()), 0U);
   EXPECT_EQ(Step(), 2U);
   const std::vector<LongHold> longest = Report().longest_holds;
   ASSERT_EQ(longest.size(), HoldMonitor::kHoldsKept + 1);
   EXPECT_LT(longest.front().name, "10128");
   EXPECT_EQ(longest.back().name, "jobs/older");
+}
+
+TEST_F(MonitoredHolds, LeadersWithAValueHideNoOtherHold) {
+  for (int i = 0; i < 15; ++i) LockWith(absl::StrCat("leader/", i), "10.0.0.1:80", 0);
+  d_.Lock(a_, "backup");
+  Pass();
+  const std::vector<LongHold> longest = Report().longest_holds;
+  ASSERT_EQ(longest.size(), HoldMonitor::kHoldsKept + 1);
+  EXPECT_EQ(longest.back().name, "backup");
+}
+
+TEST_F(MonitoredHolds, NoLeaderHidesAKnownJob) {
+  for (int i = 0; i < 15; ++i) {
+    LockWith(absl::StrCat("leader/", i), "10.0.0.1:80", 0);
+    d_.Lock(a_, absl::StrCat("silent-leader/", i));
+  }
+  Mark("report-", 1);
+  d_.Lock(a_, "report-10000");
+  Pass();
+  Pass();
+  const std::vector<LongHold> longest = Report().longest_holds;
+  ASSERT_EQ(longest.size(), 2 * HoldMonitor::kHoldsKept + 1);
+  EXPECT_EQ(longest.back().name, "report-10000");
+}
+
+TEST_F(MonitoredHolds, ManyJobsTakeBoundedStepsAndMemory) {
+  Mark("job-", HoldMonitor::kJobsKept + 1);
+  EXPECT_LT(Step(), HoldMonitor::kHoldsPerStep + 10);
+  EXPECT_EQ(Jobs().all, nullptr);
+  Pass();
+  EXPECT_EQ(Jobs().readable.size(), HoldMonitor::kJobsKept);
+  EXPECT_FALSE(Jobs().is_complete);
+}
+
+TEST_F(MonitoredHolds, LongMarkersShortenAStep) {
+  Mark(std::string(1'000, '/'), 32);
+  EXPECT_GE(Step(), HoldMonitor::kHoldsPerStep);
+  EXPECT_EQ(Jobs().all, nullptr);
+  Pass();
+  EXPECT_EQ(Jobs().readable.size(), 32U);
 }
 
 }  // namespace

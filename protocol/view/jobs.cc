@@ -1,0 +1,89 @@
+#include "protocol/view/jobs.h"
+
+#include <array>
+
+#include "absl/strings/strip.h"
+
+namespace lockd {
+namespace {
+
+// By default, `once` keeps a success for three periods. A run may end a tenth of a period later
+// than the one before it.
+constexpr int64_t kPeriodsKept = 3;
+constexpr int64_t kLatenessDivisor = 10;
+// `keep` is at most 31 days, so a marker that is kept this long may stand for a single month.
+constexpr int64_t kMonthMs = 30 * int64_t{86'400'000};
+
+}  // namespace
+
+std::optional<MarkerName> ParseMarkerName(absl::string_view name) {
+  for (size_t end = name.size(); end > 1; --end) {
+    if (name[end - 1] != '/') continue;
+    absl::string_view job = name.substr(0, end);
+    const bool is_failure = absl::ConsumeSuffix(&job, "/failed/");
+    if ((is_failure || absl::ConsumeSuffix(&job, "/done/")) && !job.empty() && end < name.size()) {
+      return MarkerName{.job = job, .key = name.substr(end), .is_failure = is_failure};
+    }
+  }
+  return std::nullopt;
+}
+
+absl::string_view ToString(JobState state) {
+  constexpr std::array<absl::string_view, 3> kNames = {"failed", "missing", "done"};
+  return kNames.at(static_cast<size_t>(state));
+}
+
+std::optional<int64_t> ScheduledJob::Deadline(int64_t within_ms) const {
+  if (!last_success) return std::nullopt;
+  const MarkerHold& marker = last_success->marker;
+  if (within_ms > 0) return marker.timestamp + within_ms;
+  const int64_t keep_ms = marker.expiration_time - marker.timestamp;
+  if (keep_ms >= kMonthMs) return marker.expiration_time;
+  const int64_t period_ms = keep_ms / kPeriodsKept;
+  return marker.timestamp + period_ms + period_ms / kLatenessDivisor;
+}
+
+JobState ScheduledJob::StateAt(int64_t now, int64_t within_ms) const {
+  if (!last_success) return last_failure ? JobState::kFailed : JobState::kMissing;
+  // A host that has lost the lock may mark its failure after the next host has finished the period.
+  if (last_failure && last_failure->marker.token > last_success->marker.token &&
+      last_failure->key != last_success->key) {
+    return JobState::kFailed;
+  }
+  return now > Deadline(within_ms) ? JobState::kMissing : JobState::kDone;
+}
+
+void JobTable::Expect(absl::string_view name) {
+  ScheduledJob* const job = Find(name);
+  (job != nullptr ? job : Insert(name))->is_expected = true;
+}
+
+void JobTable::Add(const MarkerName& name, const MarkerHold& marker) {
+  ScheduledJob* job = Find(name.job);
+  if (job == nullptr) {
+    if (room_ == 0) {
+      is_complete_ = false;
+      return;
+    }
+    --room_;
+    job = Insert(name.job);
+  }
+  std::optional<ScheduledJob::Run>& last = name.is_failure ? job->last_failure : job->last_success;
+  if (!last || last->marker.token < marker.token) {
+    last = ScheduledJob::Run{.key = std::string(name.key), .marker = marker};
+  }
+}
+
+ScheduledJob* JobTable::Find(absl::string_view name) {
+  const auto found = by_name_.find(name);
+  return found == by_name_.end() ? nullptr : found->second;
+}
+
+ScheduledJob* JobTable::Insert(absl::string_view name) {
+  ScheduledJob& job = jobs_.emplace_back();
+  job.name = std::string(name);
+  by_name_.emplace(job.name, &job);
+  return &job;
+}
+
+}  // namespace lockd

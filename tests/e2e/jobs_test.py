@@ -1,0 +1,113 @@
+"""How lockctl, the web UI's data and the metrics report scheduled jobs, on real nodes."""
+import json
+import subprocess
+import time
+import unittest
+
+from nodes import BIN, Cluster, SecureCluster, eventually
+
+FLAGS = ("--segment-bytes=1MiB", r'--metric-jobs=report, billing/never, a"\x2c\xff')
+LAST_SUCCESS = 'job_last_success_timestamp_seconds{name="report"}'
+FAILED = 'job_failed{name="report"}'
+
+
+def mark(cluster, name, keep="72h"):
+    cluster.ask("lock", name, "--at-least", keep, "--", "true")
+
+
+def states(jobs):
+    return {job["lock_id"]: job["state"] for job in jobs}
+
+
+def listed(cluster, *words, who="admin"):
+    done = cluster.lockctl("jobs", "--json", *words, who=who)
+    return done.returncode, states(json.loads(done.stdout))
+
+
+def overview(cluster, tls=None):
+    return json.loads(cluster.get(0, "/overview", tls)[1])["jobs"]
+
+
+class JobsTest(unittest.TestCase):
+    def check_report(self, cluster, state):
+        self.assertEqual(listed(cluster, "report"), (0 if state == "done" else 1, {"report": state}))
+        self.assertTrue(eventually(lambda: states(overview(cluster)["listed"]).get("report") == state))
+        self.assertEqual(cluster.metric(0, FAILED), state == "failed")
+
+    def test_a_job_is_missing_then_done_then_failed_also_after_a_restart(self):
+        cluster = Cluster(self, 1, *FLAGS)
+        self.assertEqual(listed(cluster), (1, {}))
+        self.check_report(cluster, "missing")
+        self.assertEqual(cluster.metric(0, LAST_SUCCESS), 0)
+        self.assertEqual(cluster.metric(0, r'job_failed{name="a\",\\xff"}'), 0)
+
+        started = int(time.time())
+        cluster.ask("once", "report", "--period=1", "--keep=72h", "--", "true")
+        self.check_report(cluster, "done")
+        success = cluster.metric(0, LAST_SUCCESS)
+        self.assertTrue(started <= success <= time.time())
+        self.assertEqual(listed(cluster, "report", "--within=1ms"), (1, {"report": "missing"}))
+
+        mark(cluster, "report/failed/2", "24h")
+        self.check_report(cluster, "failed")
+        self.assertRegex(cluster.lockctl("jobs").stdout, r"^JOB +STATE +PERIOD .*\nreport +failed +2( +20\S+Z){3}\n$")
+        self.assertEqual([cluster.metric(0, f'jobs{{state="{state}"}}') for state in ("done", "failed", "missing")], [0, 1, 2])
+
+        cluster.ask("snapshot", "take")
+        cluster.stop(0)
+        cluster.start(0)
+        cluster.leader()
+        self.check_report(cluster, "failed")
+        self.assertEqual(cluster.metric(0, LAST_SUCCESS), success)
+        cluster.ask("once", "report", "--period=2", "--keep=72h", "--", "true")
+        self.check_report(cluster, "done")
+
+    def test_a_job_stays_missing_after_its_last_marker_has_expired(self):
+        cluster = Cluster(self, 1, *FLAGS)
+        mark(cluster, "report/done/1", "1s")
+        self.assertTrue(eventually(lambda: cluster.ask("list", "--json") == "[]\n"))
+        mark(cluster, "later/done/1")
+        self.assertTrue(eventually(lambda: "later" in states(overview(cluster)["listed"])))
+        self.check_report(cluster, "missing")
+        self.assertTrue(eventually(lambda: cluster.metric(0, LAST_SUCCESS) == 0))
+
+    def test_only_the_markers_of_the_selected_jobs_count(self):
+        cluster = Cluster(self, 1, *FLAGS)
+        for name in ("a/done/1", "a/b/failed/1", "ab/done/1"):
+            mark(cluster, name)
+        cluster.ask("acquire", "held/done/1", "--ttl=10m", "--lease-file=lease")
+        cluster.ask("lock", "shared/done/1", "--shared", "--at-least=1h", "--", "true")
+        mark(cluster, "z/done/1")
+        everything = {"a": "done", "a/b": "failed", "ab": "done", "z": "done"}
+        self.assertEqual(listed(cluster), (1, everything))
+        self.assertEqual(listed(cluster, "a"), (0, {"a": "done"}))
+        self.assertEqual(listed(cluster, "a/"), (1, {"a": "done", "a/b": "failed"}))
+        self.assertEqual(listed(cluster, "a/done/"), (1, {}))
+        self.assertTrue(eventually(lambda: "z" in states(overview(cluster)["listed"])))
+        self.assertEqual(overview(cluster)["counts"], {"failed": 1, "missing": 3, "done": 3})
+
+    def test_the_policy_hides_jobs_and_the_metrics_name_only_the_configured_ones(self):
+        cluster = SecureCluster(self, 1, *FLAGS)
+        cluster.set_policy()
+        for name in ("billing/invoices/done/1", "secret/failed/1"):
+            mark(cluster, name)
+        self.assertTrue(eventually(lambda: "secret" in states(overview(cluster, cluster.tls("admin"))["listed"])))
+        seen = overview(cluster, cluster.tls("billing-1"))
+        self.assertEqual(states(seen["listed"]), {"billing/invoices": "done", "billing/never": "missing"})
+        self.assertEqual(seen["counts"], {"failed": 0, "missing": 1, "done": 1})
+        self.assertEqual(listed(cluster, who="billing-1"), (0, {"billing/invoices": "done"}))
+        self.assertIn("only what the policy lets you read", cluster.lockctl("jobs", who="billing-1").stderr)
+        self.assertEqual(cluster.lockctl("jobs", "secret", who="billing-1").returncode, 4)
+        self.assertEqual(cluster.metric(0, FAILED), 0)
+        self.assertNotRegex(cluster.get(0, "/metrics")[1], "secret|invoices")
+
+    def test_bad_names_are_refused(self):
+        for names, reason in (("jobs/*", "no wildcards"), ("n" * 129, "at most 128"),
+                              (",".join(map(str, range(501))), "at most 500")):
+            done = subprocess.run([BIN / "lockd", "--check-config", f"--metric-jobs={names}"], capture_output=True,
+                                  text=True, check=False)
+            self.assertEqual(done.returncode, 2)
+            self.assertRegex(done.stderr, f"--metric-jobs: .*{reason}")
+
+
+unittest.main()
