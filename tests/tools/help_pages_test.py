@@ -66,6 +66,16 @@ class HelpPagesTest(unittest.TestCase):
             groups = re.findall(r"^(\S.*):\n  -", text, re.MULTILINE)
             self.assertEqual([groups[0], *groups[-2:]], ["Options", "Connection", "TLS and authentication"], command)
 
+    def test_advice_names_commands_that_exist(self) -> None:
+        self.assertIn("`lockctl once`", output_of(LOCKCTL, "lock", "--help"))
+        known = {"--version", *commands()}
+        for line in ("version", "endpoint", "endpoint health", "alarm list", "move-leader 2", "backup f", "snapshot status f",
+                     "session list", "lease grant", "ls", "run a", "del a", "release a"):
+            result = subprocess.run([LOCKCTL, *line.split()], capture_output=True, text=True)
+            advised = {words.strip() for words in re.findall(r"`lockctl ([a-z -]+)", result.stderr)}
+            self.assertTrue(result.returncode == 2 and advised, line)
+            self.assertLessEqual(advised, known, line)
+
     def test_client_programs_accept_cacert_and_cert(self) -> None:
         folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
         unused = self.enterContext(socket.socket())

@@ -2,6 +2,7 @@
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
+#include <array>
 #include <memory>
 #include <optional>
 #include <string>
@@ -150,6 +151,43 @@ CommandWord FindCommand(const CLI::App& app, const char* const* word, const char
   return found;
 }
 
+// Commands that users know from etcdctl and other tools. The first match counts.
+struct ForeignCommand {
+  absl::string_view words;
+  absl::string_view advice;
+};
+constexpr char kUseRestore[] =
+    "a backup is restored on a node's machine, with `lockd restore FILE`";
+constexpr char kUseUnlock[] = "to take a lock from its holder, use `lockctl unlock NAME`";
+constexpr auto kForeignCommands = std::to_array<ForeignCommand>({
+    {"version", "use `lockctl --version`, or `lockctl status` for the versions of the nodes"},
+    {"endpoint health", "use `lockctl health`"},
+    {"endpoint", "use `lockctl status` or `lockctl health`"},
+    {"alarm", "use `lockctl health`"},
+    {"move-leader", "use `lockctl transfer-leadership`"},
+    {"backup", "use `lockctl snapshot save FILE`"},
+    {"snapshot status", "use `lockctl snapshot verify FILE`"},
+    {"snapshot restore", kUseRestore},
+    {"restore", kUseRestore},
+    {"session list", "use `lockctl sessions`"},
+    {"lease", "use `lockctl acquire`, `renew` or `release`, or `lockctl sessions` for a list"},
+    {"ls", "use `lockctl list`"},
+    {"run", "use `lockctl lock NAME -- CMD`"},
+    {"del", kUseUnlock},
+    {"delete", kUseUnlock},
+});
+
+// Returns a usage error if the words start with such a command. Otherwise returns an empty string.
+std::string ExplainForeignCommand(const char* const* word, const char* const* end) {
+  const std::string typed = absl::StrCat(absl::StrJoin(word, end, " "), " ");
+  for (const auto& [words, advice] : kForeignCommands) {
+    if (absl::StartsWith(typed, absl::StrCat(words, " "))) {
+      return absl::StrCat("unknown command ", words, "; ", advice);
+    }
+  }
+  return "";
+}
+
 // lockctl help [COMMAND...]
 cli::Ending Help(const CLI::App& app, const char* const* word, const char* const* end) {
   const CLI::App* command = &app;
@@ -223,6 +261,14 @@ std::string CheckLeaseWords(const std::string& command, const char* const* word,
   return "";
 }
 
+// Returns true after the parser has read `renew NAME` or `release NAME`.
+bool IsLeaseNamed(const CLI::App& app, const std::string& command) {
+  if (command != "renew" && command != "release") return false;
+  const CLI::App& parsed = *app.get_subcommand(command);
+  const std::vector<std::string> rest = parsed.remaining();
+  return !rest.empty() && !rest.front().starts_with('-') && parsed.count("--lease-file") == 0;
+}
+
 }  // namespace
 
 ParsedCommandLine ParseCommandLine(int argc, const char* const* argv) {
@@ -243,6 +289,8 @@ ParsedCommandLine ParseCommandLine(int argc, const char* const* argv) {
   const char* const* const end = argv + argc;
   const auto [word, mistyped] = FindCommand(app, std::min(argv + 1, end), end);
   const std::string command_name = word == end ? "" : *word;
+  const std::string foreign = ExplainForeignCommand(std::min(word, mistyped), end);
+  if (!foreign.empty()) return cli::Mistake(app, foreign);
   // Else the parser would take the rest for another command: settings get, mistyped, for get.
   if (word != end && mistyped != end) {
     return cli::Mistake(app, cli::ExplainUnexpected(app, *mistyped));
@@ -281,6 +329,12 @@ ParsedCommandLine ParseCommandLine(int argc, const char* const* argv) {
   if (ending.has_value() && !runs_program && separator != end && word < separator &&
       app.remaining_size(true) > 0) {
     return cli::Mistake(app, "only lock, once and elect take a command after --");
+  }
+  if (ending.has_value() && ending->exit_status != kExitOk && IsLeaseNamed(app, command_name)) {
+    return cli::Mistake(
+        app,
+        absl::StrCat(command_name, " takes no NAME, but --lease-file FILE from `lockctl acquire`",
+                     command_name == "release" ? absl::StrCat("; ", kUseUnlock) : ""));
   }
   if (ending.has_value()) return *std::move(ending);
   if (app.get_subcommands().empty()) {

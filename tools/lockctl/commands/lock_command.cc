@@ -20,10 +20,11 @@ constexpr char kLockAbout[] =
     "  lockctl lock report -- ./report.sh\n"
     "  lockctl lock report --try -- ./report.sh        fail if the lock is busy\n"
     "  lockctl lock report --wait 5m -- ./report.sh    wait at most 5 minutes\n"
-    "  lockctl lock report -nq -E 0 -c 'dump | gzip'   for cron: skip silently\n"
+    "  lockctl lock report -nq -E 0 -c 'dump | gzip'   skip silently if it is busy\n"
     "  lockctl lock catalogue --shared -- ./read.sh    allow other readers\n"
     "  lockctl lock pool --permits 1 --of 5 -- ./tool  at most 5 at once\n"
-    "  lockctl lock account/1 account/2 -- ./move.sh   both locks, or neither";
+    "  lockctl lock account/1 account/2 -- ./move.sh   both locks, or neither\n\n"
+    "For a scheduled job that should run on only one host, use `lockctl once`.";
 
 constexpr char kLockNotes[] =
     "The command runs in its own process group, with these environment variables:\n\n"
@@ -53,7 +54,7 @@ constexpr char kLockNotes[] =
     "command gets TERM twice. For more, see /usr/share/doc/lockd/docs/lockctl.md.\n\n";
 
 constexpr char kModeGroup[] = "Modes and permits";
-constexpr char kPeriodGroup[] = "Periodic jobs";
+constexpr char kRateGroup[] = "Rate limits";
 
 // Permits have flags of their own.
 bool IsChosenByName(const LockModeRow& row) {
@@ -149,12 +150,12 @@ void LockCommand::AddLockFlags(CLI::App& app, Arguments* arguments) {
   cli::AddDuration(app, "--at-least", &lock.acquire.at_least, {1, kAtLeastMsMax, true},
                    "keep other clients out for this long after the grant, even if the lock is "
                    "released earlier; default 0s")
-      ->group(kPeriodGroup);
+      ->group(kRateGroup);
   if (runs_program()) {
     app.add_flag("--until-done", lock.until_done,
-                 "apply --at-least only if the command succeeds, so that a failed job is retried; "
-                 "all clients of the lock need this flag")
-        ->group(kPeriodGroup);
+                 "apply --at-least only if the command succeeds; all clients of the lock need "
+                 "this flag; for a job on a schedule, use lockctl once")
+        ->group(kRateGroup);
   }
   AddValue(
       app,
