@@ -13,6 +13,9 @@ namespace lockd::internal {
 namespace {
 
 constexpr int kKeptPeriods = 3;
+// Schedulers can fire early. A call this close to the next period, and in the last tenth of its
+// own, belongs to the next one.
+constexpr std::chrono::milliseconds kEarlyMax{500};
 
 std::string PeriodKey(std::chrono::milliseconds start) {
   const std::time_t seconds = start.count() / 1000;
@@ -28,18 +31,19 @@ std::string PeriodKey(std::chrono::milliseconds start) {
 }  // namespace
 
 absl::StatusOr<Period> Period::Make(const std::string& name, std::chrono::milliseconds every,
-                                    std::string key, std::chrono::milliseconds keep) {
+                                    std::string key, std::chrono::milliseconds keep,
+                                    std::chrono::system_clock::time_point now) {
   using std::chrono::milliseconds;
   constexpr milliseconds kLongest(kAtLeastMsMax);
   if ((every.count() == 0) == key.empty() || every.count() < 0 || every > kLongest) {
     return absl::InvalidArgumentError("set either every (1 ms to 31 days), or period and keep");
   }
-  BootClock::time_point start = BootClock::now();
+  milliseconds age(0);
   if (key.empty()) {
-    const auto now =
-        std::chrono::floor<milliseconds>(std::chrono::system_clock::now().time_since_epoch());
-    key = PeriodKey(now - now % every);
-    start -= now % every;
+    const auto since_epoch = std::chrono::floor<milliseconds>(now.time_since_epoch());
+    const milliseconds early = std::min(kEarlyMax, every / 10);
+    age = (since_epoch + early) % every - early;
+    key = PeriodKey(since_epoch - age);
     if (keep.count() == 0) keep = std::min(kKeptPeriods * every, kLongest);
   }
   const milliseconds least = std::max(every, milliseconds(1));
@@ -54,7 +58,14 @@ absl::StatusOr<Period> Period::Make(const std::string& name, std::chrono::millis
         absl::StrCat("the marker NAME/done/PERIOD needs a name, and may have at most ",
                      kLockNameBytesMax, " bytes; it has ", marker.size()));
   }
-  return Period{std::move(key), std::move(marker), keep, start + keep};
+  return Period{.key = key,
+                .marker = std::move(marker),
+                .failure_reserve = absl::StrCat(name, "/failed"),
+                .failure_marker = absl::StrCat(name, "/failed/", key),
+                .length = every.count() > 0 ? every : std::max(keep / kKeptPeriods, least),
+                .starts_in = std::max(-age, milliseconds(0)),
+                .keep = keep,
+                .deadline = BootClock::now() - age + keep};
 }
 
 std::string Period::WhyTooLate() const {

@@ -1,4 +1,4 @@
-// Period has what RunOncePerPeriod and `lockctl once` share: the key of a period, its marker, and
+// Period has what RunOncePerPeriod and `lockctl once` share: the key of a period, its markers, and
 // its deadline. docs/scheduled-jobs.md describes the protocol, which all languages follow.
 //
 // Threading: pure value, except that it reads BootClock.
@@ -16,17 +16,28 @@ namespace lockd::internal {
 
 struct Period {
   // Needs either `every`, or `key` and `keep`. A zero or empty argument is absent.
-  static absl::StatusOr<Period> Make(const std::string& name, std::chrono::milliseconds every,
-                                     std::string key, std::chrono::milliseconds keep);
+  static absl::StatusOr<Period> Make(
+      const std::string& name, std::chrono::milliseconds every, std::string key,
+      std::chrono::milliseconds keep,
+      std::chrono::system_clock::time_point now = std::chrono::system_clock::now());
 
+  static constexpr char kSilentCluster[] =
+      "the job did not run here, and the cluster has stopped replying during the wait";
   // The probe is shared, so that the probe of a dead caller does not look like a marker.
   static constexpr AcquireOptions kProbe{.wait = kTry, .mode = LockMode::kShared};
   [[nodiscard]] AcquireOptions MarkOptions() const { return {.wait = kTry, .at_least = keep}; }
+  [[nodiscard]] AcquireOptions FailureOptions() const { return {.wait = kTry, .at_least = length}; }
   // Returns an empty string if a free marker still proves that the job is due.
   [[nodiscard]] std::string WhyTooLate() const;
 
   std::string key;
   std::string marker;
+  // A failed run holds this name like a probe while it writes its marker. At a quota, that marker
+  // then leaves room for the one of a later success.
+  std::string failure_reserve;
+  std::string failure_marker;
+  std::chrono::milliseconds length;     // `every`, or a third of `keep`
+  std::chrono::milliseconds starts_in;  // not zero if the call is early, and must sleep
   std::chrono::milliseconds keep;
   BootClock::time_point deadline;
 };

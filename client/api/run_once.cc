@@ -5,9 +5,11 @@
 #include <utility>
 
 #include <lockd/boot_clock.h>
+#include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "client/api/blocking_call.h"
 #include "client/api/period.h"
+#include "client/net/pause.h"
 #include "protocol/limits.h"
 
 namespace lockd {
@@ -96,6 +98,12 @@ PeriodResult PeriodNotStarted(const absl::Status& why) {
           std::string(why.message())};
 }
 
+// Only operators read this marker, so errors are ignored.
+void MarkFailure(const BlockingSession& session, const internal::Period& period) {
+  const AcquireResult reserve = session.Acquire(period.failure_reserve, internal::Period::kProbe);
+  if (reserve.granted()) (void)session.Acquire(period.failure_marker, period.FailureOptions());
+}
+
 PeriodResult RunIfDue(const BlockingSession& session, const AcquireResult& turn,
                       const internal::Period& period, const PeriodJob& job) {
   if (turn.status == AcquireStatus::kBusy || turn.status == AcquireStatus::kTimedOut) {
@@ -110,7 +118,9 @@ PeriodResult RunIfDue(const BlockingSession& session, const AcquireResult& turn,
     return {PeriodStatus::kTooLate, std::move(why)};
   if (!turn.lock.held()) return {PeriodStatus::kUnavailable, "the lock was lost before the job"};
 
+  absl::Cleanup mark_failure = [&] { MarkFailure(session, period); };  // The job may also throw.
   if (!job(turn.lock, period.key)) return {PeriodStatus::kFailed, "the job failed"};
+  std::move(mark_failure).Cancel();
   const absl::Status marked = WriteMarker(session, turn.lock, period.marker, period.MarkOptions());
   if (marked.ok()) return {PeriodStatus::kRan, "done"};
   return {
@@ -126,6 +136,7 @@ PeriodResult RunOncePerPeriod(BlockingClient& client, const std::string& name,
   const absl::StatusOr<internal::Period> period =
       internal::Period::Make(name, options.every, options.period, options.keep);
   if (!period.ok()) return PeriodNotStarted(period.status());
+  if (period->starts_in.count() > 0) client::PauseFor(period->starts_in, stop);
   const AcquireOptions acquire{.wait = std::max(options.wait.value_or(period->keep), kTry),
                                .max_hold = options.max_hold,
                                .lock_delay = options.lock_delay};
@@ -135,7 +146,11 @@ PeriodResult RunOncePerPeriod(BlockingClient& client, const std::string& name,
   if (!turn.session) return PeriodNotStarted(turn.ToStatus());
   const BlockingSession session = internal::Internals::Blocking(turn.session);
   PeriodResult result = RunIfDue(session, turn.acquired, *period, job);
-  session.Close().IgnoreError();  // If this fails, the session expires after its TTL.
+  const bool has_replied = session.Close().ok();  // Otherwise the session expires after its TTL.
+  // A queued request also times out if the cluster has died, and the other run with it.
+  if (turn.acquired.status == AcquireStatus::kTimedOut && !has_replied) {
+    return {PeriodStatus::kUnavailable, internal::Period::kSilentCluster};
+  }
   return result;
 }
 

@@ -28,9 +28,11 @@ public final class Replica {
       if (!keep.isZero()) once = once.withKeep(keep);
       return client.once(LockRequest.exclusive("job"), once.withWait(wait), (hold, period) -> {
         System.out.println("start " + period + " " + hold.token());
-        if (!IN.next().equals("ok")) throw new Exception("the job failed");
+        String reply = IN.next();
+        if (reply.equals("abort")) throw new AssertionError();
+        if (!reply.equals("ok")) throw new Exception("the job failed");
       }) ? "ran" : "done";
-    } catch (ExecutionException e) {
+    } catch (ExecutionException | AssertionError e) {
       return "failed";
     } catch (LockLostException e) {
       return "unmarked";

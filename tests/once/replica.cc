@@ -3,6 +3,7 @@
 #include <chrono>
 #include <cstdint>
 #include <iostream>
+#include <stdexcept>
 #include <string>
 
 #include <lockd/run_once.h>
@@ -17,6 +18,7 @@ int main(int argc, char** argv) {
     std::cout << "start " << period << ' ' << lock.token() << std::endl;
     std::string reply;
     std::cin >> reply;
+    if (reply == "abort") throw std::runtime_error(reply);
     return reply == "ok";
   };
   std::string key;
@@ -26,7 +28,11 @@ int main(int argc, char** argv) {
                                        .keep = milliseconds(keep),
                                        .wait = milliseconds(wait),
                                        .session = {.ttl = milliseconds(std::stoi(argv[1]))}};
-    const lockd::PeriodResult result = lockd::RunOncePerPeriod(client, "job", options, job);
-    std::cout << kWords.at(static_cast<size_t>(result.status)) << std::endl;
+    try {
+      const lockd::PeriodResult result = lockd::RunOncePerPeriod(client, "job", options, job);
+      std::cout << kWords.at(static_cast<size_t>(result.status)) << std::endl;
+    } catch (const std::runtime_error&) {
+      std::cout << "failed" << std::endl;
+    }
   }
 }

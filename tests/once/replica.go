@@ -17,7 +17,9 @@ var errJob = errors.New("the job failed")
 func job(_ context.Context, lock *lockd.Lock, period string) error {
 	fmt.Println("start", period, lock.Token())
 	var reply string
-	if fmt.Scan(&reply); reply != "ok" {
+	if fmt.Scan(&reply); reply == "abort" {
+		panic(errJob)
+	} else if reply != "ok" {
 		return errJob
 	}
 	return nil
@@ -45,6 +47,18 @@ func word(ran bool, err error) string {
 	return err.Error()
 }
 
+func fire(client *lockd.Client, period lockd.Period) (result string) {
+	defer func() {
+		if cause := recover(); cause != nil {
+			result = word(true, cause.(error))
+		}
+	}()
+	if period.Wait == 0 {
+		return word(client.TryOnce(context.Background(), "job", period, job))
+	}
+	return word(client.Once(context.Background(), "job", period, job))
+}
+
 func main() {
 	ttl, _ := time.ParseDuration(os.Args[1] + "ms")
 	client, err := lockd.New(lockd.Config{TTL: ttl})
@@ -61,6 +75,6 @@ func main() {
 		if every == 0 {
 			period.Key = key
 		}
-		fmt.Println(word(client.Once(context.Background(), "job", period, job)))
+		fmt.Println(fire(client, period))
 	}
 }

@@ -4,14 +4,14 @@ import sys
 
 import lockd
 
-WORDS = {ChildProcessError: "failed", lockd.LockLost: "unmarked", lockd.TimedOut: "busy", lockd.TooLate: "late",
-         lockd.Unavailable: "unavailable", ValueError: "refused"}
+WORDS = {ChildProcessError: "failed", SystemExit: "failed", lockd.LockLost: "unmarked", lockd.TimedOut: "busy",
+         lockd.TooLate: "late", lockd.Unavailable: "unavailable", ValueError: "refused"}
 
 
 def job(lock, period):
     print("start", period, lock.token, flush=True)
-    if input() != "ok":
-        raise ChildProcessError
+    if (reply := input()) != "ok":
+        raise SystemExit if reply == "abort" and not is_async else ChildProcessError
 
 
 async def async_job(lock, period):

@@ -3,7 +3,7 @@
 set -euo pipefail
 exec 3>&1
 # shellcheck disable=SC2016
-job='echo "start $LOCKD_PERIOD $LOCKD_TOKEN"; read -r reply; test "$reply" = ok'
+job='echo "start $LOCKD_PERIOD $LOCKD_TOKEN"; read -r reply; test "$reply" != abort || kill -KILL $$; test "$reply" = ok'
 while read -r key every keep wait; do
   flags=(--wait="${wait}ms" --ttl="${1}ms" --grace=0s --timeout=60s --verbose)
   if ((every)); then flags+=(--every="${every}ms"); else flags+=(--period="$key"); fi
@@ -13,7 +13,7 @@ while read -r key every keep wait; do
   case "$status $messages" in
     0*"already done"*) echo "done" ;;
     0*) echo ran ;;
-    "1 "*) echo failed ;;
+    "1 "* | "137 "*) echo failed ;;
     "2 "*) echo refused ;;
     122* | 123*"may run again"*) echo unmarked ;;
     123*"may have expired"*) echo late ;;

@@ -1,14 +1,17 @@
 """Replicas of the job `job` in all interfaces. The stages go and java of .ci/run build theirs.
 
 The last argument of a replica is its TTL. For each line `KEY EVERY KEEP WAIT`, it calls `once`. Times are milliseconds,
-and 0 means absent. The job writes `start PERIOD TOKEN`, and then reads `ok` or `fail`. The result is one word: ran,
-failed, unmarked, done, busy, late, unavailable or refused.
+and 0 means absent, or for WAIT a try. The job writes `start PERIOD TOKEN`, and then reads `ok`, `fail`, or `abort` for the
+language's other way to fail, such as a panic. The result is one word: ran, failed, unmarked, done, busy, late,
+unavailable or refused.
 """
+import functools
 import os
 import select
 import signal
 import subprocess
 import sys
+import tempfile
 from pathlib import Path
 
 import nodes
@@ -27,6 +30,15 @@ COMMANDS = {
     "java": ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData", "-cp", BUILD / "java/tools.jar",
              "Replica"],
 }
+RELEASED = "0.4.0"  # in place of a language: the Python client of that version
+
+
+@functools.cache
+def released_client():
+    folder = tempfile.TemporaryDirectory()
+    subprocess.run(["sh", "-c", 'git archive 577785c:client/python lockd | tar -x -C "$0"', folder.name],
+                   cwd=HERE.parents[1], check=True)
+    return folder
 
 
 class Cluster(nodes.Cluster):
@@ -41,9 +53,12 @@ class Replica:
     def __init__(self, test, cluster, language, ttl=60_000):
         self._test = test
         urls = ",".join(f"http://{api}" for api in cluster.apis)
+        environment = os.environ | {"LOCKD_ENDPOINTS": ",".join(cluster.endpoints), "API_URLS": urls}
+        if language == RELEASED:
+            language, environment["PYTHONPATH"] = "python", released_client().name
         self._process = test.enterContext(subprocess.Popen(
-            [*COMMANDS[language], str(ttl)], stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0,
-            env=os.environ | {"LOCKD_ENDPOINTS": ",".join(cluster.endpoints), "API_URLS": urls}, start_new_session=True))
+            [*COMMANDS[language], str(ttl)], stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0, env=environment,
+            start_new_session=True))
         test.addCleanup(self.kill)
 
     def fire(self, key="p", every=0, keep=HOUR, wait=HOUR):

@@ -1,4 +1,5 @@
 """Every interface gives the results that docs/scheduled-jobs.md describes. The arguments select the languages."""
+import contextlib
 import json
 import signal
 import sys
@@ -9,7 +10,41 @@ from datetime import datetime
 
 import lockd
 from nodes import TIMEOUT, eventually
-from replicas import COMMANDS, HOUR, Cluster, Replica
+from replicas import COMMANDS, HOUR, RELEASED, Cluster, Replica
+
+LONGEST_KEY = "p" * (1024 - len("job/done/"))
+# Each row is one call. Its situation is a method of Results, which runs before the call, or with the prefix `then` while the
+# job runs. The reply is that of the job, or None if the job must not start. Afterwards, a host of version 0.4.0 must find
+# the period done if and only if it has the marker `done`.
+CASES = [
+    # situation           arguments                 reply    result      markers
+    ("",                  {},                       "ok",    "ran",      "done"),
+    ("",                  {"wait": 0},              "ok",    "ran",      "done"),
+    ("",                  {},                       "fail",  "failed",   "failed"),
+    ("",                  {},                       "abort", "failed",   "failed"),
+    ("done_by_old_host",  {},                       None,    "done",     "done"),
+    ("done_by_old_host",  {"wait": 0},              None,    "done",     "done"),
+    ("failed_before",     {},                       "ok",    "ran",      "done failed"),
+    ("failed_before",     {},                       "fail",  "failed",   "failed"),
+    ("unlocked_marker",   {},                       "ok",    "ran",      "done"),
+    ("running_elsewhere", {"wait": 0},              None,    "busy",     ""),
+    ("running_elsewhere", {"wait": 3000},           None,    "busy",     ""),
+    ("probed_elsewhere",  {},                       "ok",    "unmarked", ""),
+    ("then_room_for_1",   {},                       "ok",    "unmarked", ""),
+    ("then_room_for_1",   {},                       "fail",  "failed",   ""),
+    ("then_room_for_2",   {},                       "ok",    "ran",      "done"),
+    ("then_room_for_2",   {},                       "fail",  "failed",   ""),  # The retry needs the room for its marker.
+    ("then_room_for_3",   {},                       "fail",  "failed",   "failed"),
+    ("",                  {"key": LONGEST_KEY},     "ok",    "ran",      "done"),
+    ("",                  {"key": LONGEST_KEY},     "fail",  "failed",   ""),
+    ("",                  {"key": LONGEST_KEY + "p"}, None,  "refused",  ""),
+    ("",                  {"keep": 745 * HOUR},     None,    "refused",  ""),
+    ("",                  {"every": 2 * HOUR},      None,    "refused",  ""),  # It is longer than `keep`.
+]
+
+
+def now_ms():
+    return time.time_ns() // 10**6
 
 
 class Results(unittest.TestCase):
@@ -17,51 +52,110 @@ class Results(unittest.TestCase):
         try:
             self.language, self.cluster = language, Cluster(self, 1, "--segment-bytes=1MiB")
             self.client = self.enterContext(lockd.Client(self.cluster.endpoints, ttl=TIMEOUT, timeout=TIMEOUT))
-            self.replica = Replica(self, self.cluster, language)
-            for step in (self.keys, self.failures, self.long_waits, self.missing_marker, self.crash, self.outage,
-                         self.end_in_outage):
+            self.replica, self.old_host = Replica(self, self.cluster, language), Replica(self, self.cluster, RELEASED)
+            for case in CASES:
+                step = str(case)[:100]
+                self.run_case(*case)
+            for step in (self.keys, self.early_call, self.late_call, self.crash, self.outage, self.end_in_outage,
+                         self.death_during_wait):
                 step()
+        except AssertionError as error:
+            error.add_note(f"in {language}: {step}")
+            raise
         finally:
             self.doCleanups()
 
+    def markers(self):
+        """Returns for how long each marker is kept, in minutes."""
+        return {lock["lock_id"]: round((hold["expiration_time"] - hold["timestamp"]) / 60_000)
+                for lock in json.loads(self.cluster.ask("list", "job/", "--json")) for hold in lock["holders"]}
+
+    def remove_markers(self):
+        for name in self.markers():
+            self.cluster.ask("unlock", name, "--now")
+
+    # ---- The table
+
+    def run_case(self, situation, arguments, reply, result, markers):
+        key = arguments.get("key", "p")
+        with contextlib.ExitStack() as self.situation:
+            if situation and not situation.startswith("then_"):
+                getattr(self, situation)()
+            self.replica.fire(**arguments)
+            if reply:
+                self.assertEqual(self.replica.expect("start").period, key)
+                if situation.startswith("then_"):
+                    getattr(self, situation)()
+                self.replica.send(reply)
+            self.replica.expect(result)
+        self.assertEqual(self.markers(), {f"job/{kind}/{key}": {"done": 60, "failed": 20}[kind] for kind in markers.split()})
+        if "done" in markers:
+            self.old_host.fire(key).expect("done")
+        elif result != "refused":
+            self.old_host.fire(key).expect("start").send("fail").expect("failed")
+        self.remove_markers()
+
+    def done_by_old_host(self):
+        self.old_host.fire().expect("start").send("ok").expect("ran")
+
+    def failed_before(self):
+        self.replica.fire().expect("start").send("fail").expect("failed")
+
+    def unlocked_marker(self):
+        self.done_by_old_host()
+        self.cluster.ask("unlock", "job/done/p")
+
+    def running_elsewhere(self):
+        self.old_host.fire().expect("start")
+        self.situation.callback(lambda: self.old_host.send("fail").expect("failed"))
+
+    def probed_elsewhere(self):
+        self.situation.enter_context(self.client.lock("job/done/p", shared=True))
+
+    def limit_locks(self, count):
+        self.cluster.ask("settings", "set", f"locks_max={count}")
+        self.situation.callback(self.cluster.ask, "settings", "set", "locks_max=1000")
+
+    def then_room_for_1(self):
+        self.limit_locks(1)
+
+    def then_room_for_2(self):
+        self.limit_locks(2)
+
+    def then_room_for_3(self):
+        self.limit_locks(3)
+
+    # ---- Cases that depend on time
+
     def keys(self):
         for every, keep in ((HOUR, 3 * HOUR), (HOUR + 7, 3 * HOUR + 21), (500 * HOUR, 744 * HOUR)):
-            before = time.time_ns() // 10**6
-            key = self.replica.fire(every=every, keep=0).expect("start").period
-            self.replica.send("ok").expect("ran")
-            self.assertRegex(key, r"^[-\d]{10}T[:\d]{8}(\.(?!000)\d{3})?Z$")
-            self.assertIn(round(datetime.fromisoformat(key).timestamp() * 1000),
-                          [now - now % every for now in (before, time.time_ns() // 10**6)])
-            [marker] = json.loads(self.cluster.ask("get", "job/done/" + key, "--json"))["holders"]
-            self.assertAlmostEqual(marker["expiration_time"] - marker["timestamp"], keep, delta=60_000)
-            self.cluster.ask("unlock", "job/done/" + key)
+            for reply, result, kind, kept in (("ok", "ran", "done", keep), ("fail", "failed", "failed", every)):
+                before = now_ms()
+                key = self.replica.fire(every=every, keep=0).expect("start").period
+                self.assertRegex(key, r"^[-\d]{10}T[:\d]{8}(\.(?!000)\d{3})?Z$")
+                self.assertIn(round(datetime.fromisoformat(key).timestamp() * 1000),
+                              [now - now % every for now in (before, now_ms())])
+                self.replica.send(reply).expect(result)
+                self.assertEqual(self.markers(), {f"job/{kind}/{key}": round(kept / 60_000)})
+                self.remove_markers()
 
-    def failures(self):
-        for arguments in ({"keep": 745 * HOUR}, {"every": 2 * HOUR}, {"key": "p" * 1020}):
-            self.replica.fire(**arguments).expect("refused")
-        self.replica.fire().expect("start").send("fail").expect("failed")
-        self.replica.fire().expect("start").send("ok").expect("ran")
-        self.replica.fire().expect("done")
-        self.cluster.ask("unlock", "job/done/p")
-        self.replica.fire().expect("start").send("ok").expect("ran")
+    def early_call(self):
+        """periods.txt has the exact limits. If the machine is slow, the call is late instead, with the same result."""
+        every = 5000
+        start = (now_ms() + 1000) // every * every + every
+        time.sleep(max(0, start - 450 - now_ms()) / 1000)
+        key = self.replica.fire(every=every).expect("start").period
+        self.assertLessEqual(start, datetime.fromisoformat(key).timestamp() * 1000)
+        self.assertLessEqual(datetime.fromisoformat(key).timestamp() * 1000, now_ms())
+        self.replica.send("ok").expect("ran")
+        self.remove_markers()
 
-    def long_waits(self):
+    def late_call(self):
         with self.client.lock("job"):
             self.replica.fire("late", keep=100)
             self.assertTrue(eventually(lambda: self.client.get("job").waiters))
             time.sleep(0.2)
         self.replica.expect("late")
-        with self.client.lock("job"):
-            results = (self.replica.fire("hung", wait=200).read() for _ in range(100))
-            self.assertEqual(next(each for each in results if each != "unavailable"), "busy")  # The machine may be slow.
-
-    def missing_marker(self):
-        with self.client.lock("job/done/probed", shared=True):
-            self.replica.fire("probed").expect("start").send("ok").expect("unmarked")
-        self.replica.fire("limited").expect("start")
-        self.cluster.ask("settings", "set", "locks_max=1")
-        self.replica.send("ok").expect("unmarked")
-        self.cluster.ask("settings", "set", "locks_max=1000")
 
     def start_with_short_ttl(self, key):
         replica = Replica(self, self.cluster, self.language, ttl=3000)
@@ -97,6 +191,14 @@ class Results(unittest.TestCase):
         self.cluster.nodes[0].send_signal(signal.SIGCONT)
         replica.expect("ran")
         self.replica.fire("stalled").expect("done")
+
+    def death_during_wait(self):
+        replica = Replica(self, self.cluster, self.language, ttl=20_000)
+        self.old_host.fire("dead").expect("start")
+        replica.fire("dead", wait=10_000)
+        self.assertTrue(eventually(lambda: self.client.get("job").waiters))
+        self.cluster.nodes[0].kill()
+        replica.expect("unavailable")
 
 
 with ThreadPoolExecutor(len(COMMANDS)) as pool:

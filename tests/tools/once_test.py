@@ -15,9 +15,27 @@ class OnceTest(LockctlTest):
         interrupted = self.start(*ONCE, "-c", "trap 'exit 0' TERM; echo up; read line").expect("up\n")
         self.start(*ONCE, "--try", "--", "true").exits(124)
         interrupted.process.terminate()
-        interrupted.exits(0)
+        interrupted.exits(123).expect("signal to stop")
         self.assertEqual(self.start(*ONCE, "-c", "echo $LOCKD_PERIOD").exits(0).out, "p\n")
         self.assertEqual(self.start(*ONCE, "--", "false").exits(0).err, "")
+
+    def test_status_0_after_a_signal_is_reported_but_only_once_changes_it(self):
+        for words, status in ((ONCE, 123), (("lock", "a", "--until-done", "--at-least=1h", *STEADY), 0)):
+            job = self.start(*words, "-c", "trap 'echo got' HUP; echo up; until read line; do :; done").expect("up\n")
+            job.process.send_signal(signal.SIGHUP)
+            job.expect("got").process.communicate(b"\n")
+            job.exits(status).expect("may run again")
+
+    def failure_markers(self):
+        return [lock["lock_id"] for lock in self.read("list") if "/failed" in lock["lock_id"]]
+
+    def test_every_kind_of_failure_leaves_a_marker(self):
+        self.start("once", "missing", *ONCE[2:], "--", "no-such-command").exits(127)
+        self.start("once", "hung", *ONCE[2:], "--max-hold=3s", *HOLD).exits(122)
+        revoked = self.start("once", "revoked", *ONCE[2:], *HOLD).expect("up\n")
+        self.cluster.ask("unlock", "revoked")
+        revoked.exits(122)
+        self.assertEqual(self.failure_markers(), ["hung/failed/p", "missing/failed/p", "revoked/failed/p"])
 
     def test_a_lost_run_leaves_no_marker_despite_hold_options(self):
         job = self.start(*ONCE, "--lock-delay=1h", "--max-hold=1h", "--value=v", *HOLD).expect("up\n")
@@ -39,6 +57,25 @@ class OnceTest(LockctlTest):
             self.cluster.nodes[0].send_signal(signal.SIGCONT)
             self.assertEqual(job.exits(0).err, "")
             self.start(*words, "--try", "-E0", "--", "false").exits(0)
+
+    def test_the_marker_is_tried_for_the_ttl_despite_the_default_grace(self):
+        job = self.end_in_outage(*ONCE[:4], "--ttl=2m")
+        time.sleep(11)
+        self.cluster.nodes[0].send_signal(signal.SIGCONT)
+        self.assertEqual(job.exits(0).err, "")
+        self.start(*ONCE, "--", "false").exits(0)
+
+    def test_a_running_job_is_still_stopped_within_the_grace(self):
+        job = self.start(*ONCE[:4], "--ttl=10m", "--timeout=2s", *HOLD).expect("up\n")
+        self.cluster.nodes[0].send_signal(signal.SIGSTOP)
+        job.exits(122)
+
+    def test_a_silent_cluster_is_no_conflict(self):
+        self.hold("job")
+        waiter = self.start(*ONCE, "--wait=10s", "--timeout=5s", "--quiet", "-E0", "--", "true")
+        self.await_waiters(1)
+        self.cluster.nodes[0].send_signal(signal.SIGSTOP)
+        waiter.exits(123).expect("stopped replying")
 
     def test_a_marker_that_is_given_up_is_no_success(self):
         job = self.end_in_outage(*ONCE)

@@ -2,7 +2,7 @@
 // with `lockctl once` and the other languages (docs/scheduled-jobs.md).
 //
 //   const lockd::PeriodResult result = lockd::RunOncePerPeriod(
-//       client, "report", {.every = 24h},
+//       client, "report", {.period = scheduled_date, .keep = 72h},
 //       [](const lockd::DistributedLock& lock, const std::string& period) {
 //         return WriteReport(period, lock.token());  // false means failure
 //       });
@@ -47,8 +47,9 @@ namespace lockd {
 
 // Set either `every`, or `period` and `keep`.
 struct PeriodOptions {
-  std::chrono::milliseconds every{0};  // Periods are counted in UTC from the epoch.
-  std::string period{};                // a key of your own
+  // Periods are counted in UTC from the epoch. A call just before a period sleeps until its start.
+  std::chrono::milliseconds every{0};
+  std::string period{};  // a key of your own, such as the scheduled date
   // How long the cluster remembers that the period is done: by default three periods, at most 31 days.
   std::chrono::milliseconds keep{0};
   // How long to wait for another run or for the cluster. The default is `keep`.
@@ -67,7 +68,7 @@ enum class PeriodStatus : uint8_t {
   kAlreadyDone,
   kRunsElsewhere,  // another run has outlasted `wait`
   kTooLate,        // the marker may have expired during the wait
-  kUnavailable,    // the request failed or was cancelled
+  kUnavailable,    // the request failed or was cancelled, or the cluster stopped replying
   kRefused,        // an argument is invalid, or the policy denies the request
 };
 

@@ -5,11 +5,14 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <fstream>
+#include <sstream>
 #include <stop_token>
 #include <string>
 #include <thread>
 #include <utility>
 
+#include "client/api/period.h"
 #include "tests/client/loopback_node.h"
 #include "tests/client/other_process.h"
 
@@ -123,6 +126,24 @@ TEST_P(OnceThatIsCutOff, RunsAgainUntilItIsDone) {
   EXPECT_EQ(next, RunOnceStatus::kRunsElsewhere);  // as far as the cluster knows
   while (next == RunOnceStatus::kRunsElsewhere) next = run();
   EXPECT_EQ(next, GetParam() ? RunOnceStatus::kDone : RunOnceStatus::kAlreadyDone);
+}
+
+TEST(PeriodOfACall, FollowsTheSharedTable) {
+  using std::chrono::milliseconds;
+  std::ifstream table("tests/once/periods.txt");
+  ASSERT_TRUE(table.is_open());
+  for (std::string line; std::getline(table, line);) {
+    if (line.starts_with('#')) continue;
+    int64_t every = 0, clock = 0, early = 0, keep = 0;
+    std::string key;
+    ASSERT_TRUE(std::istringstream(line) >> every >> clock >> key >> early >> keep) << line;
+    const std::chrono::system_clock::time_point now{milliseconds(clock)};
+    const internal::Period period =
+        internal::Period::Make("job", milliseconds(every), "", 0ms, now).value();
+    EXPECT_EQ(period.key, key) << line;
+    EXPECT_EQ(period.starts_in.count(), early) << line;
+    EXPECT_EQ(period.keep.count(), keep) << line;
+  }
 }
 
 // tests/once has the rules that all languages share.

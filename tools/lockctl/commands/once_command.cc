@@ -13,19 +13,22 @@ namespace {
 constexpr char kOnceAbout[] =
     "Runs a command once in each period, on one of the hosts that start it. The others wait, and "
     "take over if the command fails or its host dies.\n\n"
-    "  lockctl once report --every 24h -- ./report.sh\n"
-    "  lockctl once payroll --period 2030-01 --keep 744h -- ./pay.sh\n"
+    "  lockctl once report --period \"$(date +%F)\" --keep 72h -- ./report.sh\n"
+    "  lockctl once sync --every 10m -- ./sync.sh\n"
     "  lockctl list report/done/          show the periods that are done\n\n"
-    "The command runs as it does under `lockctl lock`, and also gets LOCKD_PERIOD. Only status 0 "
-    "marks the period as done. If it is already done, lockctl exits with 0. If the marker cannot "
-    "be written, or may have expired during the wait, lockctl exits with 123.";
+    "The command runs as it does under `lockctl lock`, and also gets LOCKD_PERIOD. Only status 0, "
+    "without a signal to stop, marks the period as done. If it is already done, lockctl exits with "
+    "0. If the command exits with 0 but the period is not marked, or if the marker may have "
+    "expired "
+    "during the wait, lockctl exits with 123.";
 
 }  // namespace
 
 CLI::App& OnceCommand::AddTo(CLI::App& lockctl, Arguments* arguments) {
   CLI::App& app = *lockctl.add_subcommand("once", kOnceAbout);
   cli::AddDuration(app, "--every", &every, {1, kAtLeastMsMax},
-                   "length of the periods, which are counted in UTC from the epoch");
+                   "length of the periods, which are counted in UTC from the epoch; for a "
+                   "schedule in local time or with uneven gaps, use --period");
   cli::AddText(app, "--period", "KEY", "key of the period, instead of --every; needs --keep",
                [this](const std::string& text) { return TakeName(text, 1, &key); });
   cli::AddDuration(app, "--keep", &keep, {1, kAtLeastMsMax},

@@ -11,6 +11,7 @@
 #include "tools/lockctl/call.h"
 #include "tools/lockctl/lock/holds_around.h"
 #include "tools/lockctl/lock/messages.h"
+#include "tools/lockctl/lock/stop_advice.h"
 #include "tools/lockctl/lock/stop_times.h"
 
 namespace lockd::lockctl {
@@ -29,6 +30,13 @@ int OpenFailureExitStatus(const absl::Status& status, const LockArguments& lock)
   // Scripts retry a lease after kExitFailure. `lock` keeps that status for compatibility.
   const bool is_lease = lock.command.empty();
   return is_lease && absl::IsInvalidArgument(status) ? kExitUsage : kExitFailure;
+}
+
+// Returns for how long the session tries to renew itself after its deadline. A short --grace stops
+// a running job, but the marker of a finished one is still worth trying for the rest of the TTL.
+milliseconds Linger(const LockArguments& lock) {
+  if (!lock.marks_success()) return lock.pause;
+  return std::max(lock.pause, lock.session.ttl - OutageWindow(lock.session));
 }
 
 }  // namespace
@@ -68,7 +76,7 @@ void Acquirer::MakeSource() {
   options.confirms_revocation_at_release = !lock_.command.empty();
   source_ = std::make_shared<internal::SessionSource>(
       internal::Internals::SharedOf(client_), std::move(options),
-      internal::OpenTerms{.confirm_within = confirm_within_, .linger = lock_.pause});
+      internal::OpenTerms{.confirm_within = confirm_within_, .linger = Linger(lock_)});
 }
 
 milliseconds Acquirer::TimeLeft() const {
@@ -131,7 +139,7 @@ bool Acquirer::OnSetback(const absl::Status& why) {
 void Acquirer::OnRequest(const Session& session) {
   connect_error_ = absl::OkStatus();
   hold_.session = session;
-  hold_.linger = lock_.pause;
+  hold_.linger = Linger(lock_);
   wait_report_.Begin(session.id());
 }
 
@@ -181,8 +189,10 @@ void Acquirer::OnAcquired(const AcquireResult& result) {
       FinishWhenHealthy();
       return;
     case AcquireStatus::kBusy:
-    case AcquireStatus::kTimedOut:
       GiveUp();
+      return;
+    case AcquireStatus::kTimedOut:
+      OnTimedOut();
       return;
     case AcquireStatus::kDeadlock:
       // The description of the cycle contains names that are already escaped.
@@ -221,6 +231,21 @@ void Acquirer::FinishWhenHealthy() {
   } else {
     Finish(std::nullopt);
   }
+}
+
+// A queued request also times out if the cluster has died. For `once`, the conflict status claims
+// that the job runs elsewhere, so the cluster must first confirm the close of the session.
+void Acquirer::OnTimedOut() {
+  if (!lock_.period.has_value()) return GiveUp();
+  const auto on_closed = [this](const absl::Status& closed) {
+    if (closed.ok()) return GiveUp();
+    PrintMessage(internal::Period::kSilentCluster);
+    Finish(kExitFailure);
+  };
+  if (!hold_.session || hold_.session.state() == SessionState::kLost) {
+    return on_closed(absl::AbortedError("the session was lost"));
+  }
+  std::exchange(hold_, {}).session.Close(on_closed);
 }
 
 void Acquirer::GiveUp() {

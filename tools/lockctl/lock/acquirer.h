@@ -56,6 +56,7 @@ class Acquirer {
   void OnAcquired(const AcquireResult& result);
   void TryAgainLater();
   void FinishWhenHealthy();
+  void OnTimedOut();
   // Finishes without the lock. Unless --quiet is given, it first reports who holds the lock.
   void GiveUp();
   void Fail(const absl::Status& status, int exit_status);

@@ -13,7 +13,7 @@
 namespace lockd::lockctl {
 
 struct Hold {
-  // With --pause, the handles outlive the session's deadline by `linger`. These two do not.
+  // The handles can outlive the session's deadline by `linger`. These two do not.
   [[nodiscard]] SessionValidity validity() const {
     SessionValidity validity = session.validity();
     if (validity.safe_until != BootClock::time_point()) validity.safe_until -= linger;

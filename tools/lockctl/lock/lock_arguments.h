@@ -20,6 +20,8 @@ namespace lockd::lockctl {
 inline constexpr std::chrono::milliseconds kSessionTimeMax = std::chrono::hours(1);
 
 struct LockArguments {
+  [[nodiscard]] bool marks_success() const { return until_done || period.has_value(); }
+
   std::vector<Claim> claims;  // Not empty, and in the order of the command line.
   std::string value;
   SessionOptions session{.ttl = std::chrono::seconds(10), .grace = std::chrono::seconds(10)};

@@ -18,6 +18,7 @@
 #include "absl/strings/str_cat.h"
 #include "client/calls/abandon_session.h"
 #include "client/calls/client_shared.h"
+#include "client/net/pause.h"
 #include "protocol/base/exit_status.h"
 #include "protocol/base/text.h"
 #include "tools/lockctl/lock/acquirer.h"
@@ -92,6 +93,7 @@ class LockRun {
   Phase phase_ = Phase::kAcquiring;
   std::vector<int> deferred_signals_;  // until the job is thawed
   bool runs_again_ = false;            // after the release
+  bool has_command_failed_ = false;
   int exit_status_ = kExitFailure;
 };
 
@@ -246,14 +248,20 @@ void LockRun::OnCommandEnded(const Supervisor::Outcome& outcome) {
   interrupt_.OnCommandEnded(end.killed_by, outcome.had_terminal);
   const Releaser::Mode mode =
       end.exec_error != 0 ? Releaser::Mode::kUnused : Releaser::Mode::kRelease;
+  // A command that handles TERM and exits with 0 has probably not finished its work.
+  has_command_failed_ = end.exit_status != 0 || end.was_interrupted;
   if (outcome.loss != Supervisor::Loss::kNone) {
     OnLost(outcome, outcome.loss == Supervisor::Loss::kMaxHold ? Releaser::Mode::kExpire : mode);
     return;
   }
-  // A command that handles TERM and exits with 0 has probably not finished its work.
-  const bool is_done = (lock_.until_done || lock_.period.has_value()) && end.exit_status == 0 &&
-                       !end.was_interrupted;
-  Release(end.exit_status, is_done ? Releaser::Mode::kMarkDone : mode);
+  if (!lock_.marks_success() || end.exit_status != 0) {
+    Release(end.exit_status, mode);
+  } else if (end.was_interrupted) {
+    PrintUnmarked(lock_, "it has received a signal to stop, and may not have finished its work");
+    Release(lock_.period.has_value() ? kExitFailure : end.exit_status, mode);
+  } else {
+    Release(end.exit_status, Releaser::Mode::kMarkDone);
+  }
 }
 
 void LockRun::OnLost(const Supervisor::Outcome& outcome, Releaser::Mode mode) {
@@ -280,7 +288,7 @@ void LockRun::OnLost(const Supervisor::Outcome& outcome, Releaser::Mode mode) {
 void LockRun::Release(int exit_status, Releaser::Mode mode) {
   phase_ = Phase::kReleasing;
   exit_status_ = exit_status;
-  releaser_.Start(std::exchange(hold_, {}), mode);
+  releaser_.Start(std::exchange(hold_, {}), mode, has_command_failed_);
 }
 
 void LockRun::OnReleased() {
@@ -316,6 +324,7 @@ void LockRun::Exit(int exit_status) {
 }  // namespace
 
 int RunLock(const Arguments& arguments, const LockArguments& lock) {
+  if (lock.period.has_value()) client::PauseFor(lock.period->starts_in, {});
   const TakenSignals signals = TakenSignals::Take();
   const absl::StatusOr<std::optional<Job>> job = Job::Enter(signals);
   const absl::Status ready = job.ok() ? CheckDescriptors() : job.status();

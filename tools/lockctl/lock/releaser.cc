@@ -27,12 +27,34 @@ Releaser::Releaser(boost::asio::io_context& context, Client& client, const Argum
       done_(std::move(done)),
       timer_(context) {}
 
-void Releaser::Start(Hold hold, Mode mode) {
+void Releaser::Start(Hold hold, Mode mode, bool has_failed) {
   hold_ = std::move(hold);
   failure_.reset();
   if (!hold_.session) {
     done_();
-  } else if (mode == Mode::kMarkDone && lock_.period.has_value()) {
+  } else if (has_failed && lock_.period.has_value()) {
+    MarkFailure(mode);
+  } else {
+    End(mode);
+  }
+}
+
+// Only operators read this marker, so errors are ignored.
+void Releaser::MarkFailure(Mode mode) {
+  const auto on_reserved = [this, mode](AcquireResult reserve) {
+    if (!reserve.granted()) return End(mode);
+    mark_ = std::move(reserve.lock);
+    hold_.session.Acquire(lock_.period->failure_marker, lock_.period->FailureOptions(),
+                          [this, mode](AcquireResult result) {
+                            mark_ = std::move(result.lock);
+                            End(mode);
+                          });
+  };
+  hold_.session.Acquire(lock_.period->failure_reserve, internal::Period::kProbe, on_reserved);
+}
+
+void Releaser::End(Mode mode) {
+  if (mode == Mode::kMarkDone && lock_.period.has_value()) {
     Mark({.claims = {{.name = lock_.period->marker}}, .options = lock_.period->MarkOptions()},
          "another client holds its marker");
   } else if (mode == Mode::kMarkDone) {
@@ -74,7 +96,7 @@ void Releaser::Mark(const LockRequest& request, const char* why_busy) {
       Mark(again, why_busy);
       return;
     }
-    done_mark_ = std::move(result.lock);
+    mark_ = std::move(result.lock);
     if (!result.granted()) {
       const bool is_busy =
           result.status == AcquireStatus::kBusy || result.status == AcquireStatus::kTimedOut;

@@ -37,11 +37,14 @@ class Releaser {
            const LockArguments& lock, Done done);
 
   // May be called again after `done` has run.
-  void Start(Hold hold, Mode mode);
+  // With `has_failed`, `once` first writes the marker of a failed run.
+  void Start(Hold hold, Mode mode, bool has_failed = false);
   // Returns an exit status while kMarkDone has not succeeded.
   [[nodiscard]] std::optional<int> failure() const { return failure_; }
 
  private:
+  void MarkFailure(Mode mode);
+  void End(Mode mode);
   void MarkDone();
   // Keeps trying during an outage, for as long as the lock is held.
   void Mark(const LockRequest& request, const char* why_busy);
@@ -56,7 +59,7 @@ class Releaser {
   const Done done_;
   boost::asio::steady_timer timer_;
   Hold hold_;
-  DistributedLock done_mark_;
+  DistributedLock mark_;  // held until the session is closed
   std::optional<int> failure_;
 };
 
