@@ -71,16 +71,16 @@ bool CallWaiter::Wait(BackgroundLoop& loop, boost::asio::cancellation_signal& si
 }
 
 ReleaseStatus ReleaseAndWait(BackgroundLoop& loop, const std::shared_ptr<HoldState>& hold,
-                             const std::stop_token& stop) {
+                             const std::stop_token& stop, bool is_unused) {
   if (hold == nullptr) return ReleaseStatus::kNotHeld;
   bool has_started = false;
   const std::optional<ReleaseStatus> status =
       BlockingCall<ReleaseStatus>(loop, OnStop::kLeave).Run(stop, [&](auto, auto done) {
         has_started = true;
-        ReleaseHold(hold, false, std::move(done));
+        ReleaseHold(hold, is_unused, std::move(done));
       });
   if (status.has_value()) return *status;
-  if (!has_started) ReleaseHold(hold, false, nullptr);  // it may belong to another client
+  if (!has_started) ReleaseHold(hold, is_unused, nullptr);  // it may belong to another client
   return has_started && stop.stop_requested() ? ReleaseStatus::kUnavailable
                                               : ReleaseStatus::kSessionLost;
 }

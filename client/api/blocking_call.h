@@ -102,7 +102,7 @@ class BlockingCall {
 // Releases `hold` and waits for the result. Returns kNotHeld if `hold` is null, and kSessionLost if
 // the client has ended. A stop request ends the wait with kUnavailable, but the release continues.
 ReleaseStatus ReleaseAndWait(BackgroundLoop& loop, const std::shared_ptr<HoldState>& hold,
-                             const std::stop_token& stop);
+                             const std::stop_token& stop, bool is_unused = false);
 
 // The blocking forms of DistributedLock::Convert and StartWait. The request's on_deadlock runs in
 // the calling thread.

@@ -146,6 +146,15 @@ PeriodResult RunOncePerPeriod(BlockingClient& client, const std::string& name,
   if (!turn.session) return PeriodNotStarted(turn.ToStatus());
   const BlockingSession session = internal::Internals::Blocking(turn.session);
   PeriodResult result = RunIfDue(session, turn.acquired, *period, job);
+  const bool has_run = result.status == PeriodStatus::kRan ||
+                       result.status == PeriodStatus::kFailed ||
+                       result.status == PeriodStatus::kUnmarked;
+  const DistributedLock& lock = turn.acquired.lock;
+  if (!has_run && lock.held() && lock.previous() != HoldEnd::kReleased) {
+    // The caller that runs the job must still learn of the crash.
+    internal::ReleaseAndWait(*internal::Internals::LoopOf(client), internal::StateOf(lock), {},
+                             /*is_unused=*/true);
+  }
   const bool has_replied = session.Close().ok();  // Otherwise the session expires after its TTL.
   // A queued request also times out if the cluster has died, and the other run with it.
   if (turn.acquired.status == AcquireStatus::kTimedOut && !has_replied) {

@@ -56,8 +56,8 @@ class Results(unittest.TestCase):
             for case in CASES:
                 step = str(case)[:100]
                 self.run_case(*case)
-            for step in (self.keys, self.early_call, self.late_call, self.crash, self.outage, self.end_in_outage,
-                         self.death_during_wait):
+            for step in (self.keys, self.early_call, self.late_call, self.skip_after_crash, self.crash, self.outage,
+                         self.end_in_outage, self.death_during_wait):
                 step()
         except AssertionError as error:
             error.add_note(f"in {language}: {step}")
@@ -156,6 +156,14 @@ class Results(unittest.TestCase):
             self.assertTrue(eventually(lambda: self.client.get("job").waiters))
             time.sleep(0.2)
         self.replica.expect("late")
+
+    def skip_after_crash(self):
+        """A call that does not start the job leaves the news of a crash to the next holder."""
+        self.done_by_old_host()
+        self.cluster.lockctl("lock", "job", "--max-hold=500ms", "--", "sleep", "60")
+        self.replica.fire().expect("done")
+        self.assertEqual(self.cluster.ask("lock", "job", "--", "printenv", "LOCKD_PREVIOUS").strip(), "max_hold")
+        self.remove_markers()
 
     def start_with_short_ttl(self, key):
         replica = Replica(self, self.cluster, self.language, ttl=3000)

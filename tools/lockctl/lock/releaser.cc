@@ -61,7 +61,8 @@ void Releaser::End(Mode mode) {
     MarkDone();
   } else if (mode == Mode::kExpire) {
     AwaitExpiry();
-  } else if (mode == Mode::kUnused && hold_.lock.held() && lock_.acquire.at_least.count() > 0) {
+  } else if (mode == Mode::kUnused && hold_.lock.held() &&
+             (lock_.acquire.at_least.count() > 0 || hold_.lock.previous() != HoldEnd::kReleased)) {
     hold_.lock.ReleaseUnused([this](ReleaseStatus) { CloseSession(); });
   } else {
     CloseSession();

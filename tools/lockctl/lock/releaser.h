@@ -22,7 +22,7 @@ class Releaser {
  public:
   enum class Mode : uint8_t {
     kRelease,
-    // The command has not run, so --at-least does not apply.
+    // The command has not run, so --at-least does not apply, and a crash stays on record.
     kUnused,
     // The command has succeeded under `once` or --until-done. Writes the period's marker, or
     // delays the lock for the rest of --at-least.
