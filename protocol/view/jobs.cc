@@ -1,5 +1,6 @@
 #include "protocol/view/jobs.h"
 
+#include <algorithm>
 #include <array>
 
 #include "absl/strings/strip.h"
@@ -12,7 +13,14 @@ namespace {
 constexpr int64_t kPeriodsKept = 3;
 constexpr int64_t kLatenessDivisor = 10;
 // `keep` is at most 31 days, so a marker that is kept this long may stand for a single month.
-constexpr int64_t kMonthMs = 30 * int64_t{86'400'000};
+constexpr int64_t kMonthMs = 732 * int64_t{3'600'000};  // between 30 and 31 days
+constexpr size_t kSuccessTimesMax = 256;                // An hourly job shows its weekends.
+
+int64_t LongestGap(const std::vector<int64_t>& times) {
+  int64_t longest = 0;
+  for (size_t i = 1; i < times.size(); ++i) longest = std::max(longest, times[i] - times[i - 1]);
+  return longest;
+}
 
 }  // namespace
 
@@ -38,8 +46,12 @@ std::optional<int64_t> ScheduledJob::Deadline(int64_t within_ms) const {
   const MarkerHold& marker = last_success->marker;
   if (within_ms > 0) return marker.timestamp + within_ms;
   const int64_t keep_ms = marker.expiration_time - marker.timestamp;
-  if (keep_ms >= kMonthMs) return marker.expiration_time;
-  const int64_t period_ms = keep_ms / kPeriodsKept;
+  int64_t period_ms = keep_ms / kPeriodsKept;
+  if (std::ssize(success_times) > kPeriodsKept) {
+    period_ms = std::min(period_ms, LongestGap(success_times));
+  } else if (keep_ms >= kMonthMs) {
+    return marker.expiration_time;
+  }
   return marker.timestamp + period_ms + period_ms / kLatenessDivisor;
 }
 
@@ -67,6 +79,11 @@ void JobTable::Add(const MarkerName& name, const MarkerHold& marker) {
     }
     --room_;
     job = Insert(name.job);
+  }
+  if (!name.is_failure) {
+    std::vector<int64_t>& times = job->success_times;
+    times.insert(std::ranges::upper_bound(times, marker.timestamp), marker.timestamp);
+    if (times.size() > kSuccessTimesMax) times.erase(times.begin());
   }
   std::optional<ScheduledJob::Run>& last = name.is_failure ? job->last_failure : job->last_success;
   if (!last || last->marker.token < marker.token) {

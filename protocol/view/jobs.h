@@ -12,6 +12,7 @@
 #include <deque>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "absl/container/flat_hash_map.h"
 #include "absl/strings/string_view.h"
@@ -45,7 +46,7 @@ struct ScheduledJob {
   };
 
   // Returns the time after which the last success is no longer recent, or nullopt if there is none.
-  // If `within_ms` is 0, the period of the job is estimated from how long the marker is kept.
+  // If `within_ms` is 0, the period of the job is estimated from its markers.
   [[nodiscard]] std::optional<int64_t> Deadline(int64_t within_ms = 0) const;
   [[nodiscard]] JobState StateAt(int64_t now, int64_t within_ms = 0) const;
 
@@ -53,6 +54,7 @@ struct ScheduledJob {
   bool is_expected = false;  // see JobTable::Expect
   std::optional<Run> last_success{};
   std::optional<Run> last_failure{};
+  std::vector<int64_t> success_times{};  // the newest ones, in ascending order
 };
 
 // Collects the newest success and failure of each job from markers in any order.

@@ -91,6 +91,16 @@ TEST(Jobs, AJobIsMissingSoonAfterItsNextPeriod) {
   EXPECT_EQ(StateOfJob({{"a/done/2030-01", 0, 744}}, 745), "missing");
 }
 
+TEST(Jobs, ALongKeepDoesNotHideAJobThatHasStopped) {
+  std::vector<WrittenMarker> runs = {
+      {"a/done/1", 0, 744}, {"a/done/2", 24, 744}, {"a/done/3", 48, 744}, {"a/done/4", 72, 744}};
+  EXPECT_EQ(StateOfJob(runs, 72 + 26), "done");
+  EXPECT_EQ(StateOfJob(runs, 72 + 27), "missing");
+  runs.push_back({"a/done/5", 144, 744});  // after a weekend
+  EXPECT_EQ(StateOfJob(runs, 144 + 79), "done");
+  EXPECT_EQ(StateOfJob(runs, 144 + 80), "missing");
+}
+
 TEST(Jobs, AFullTableStillUpdatesItsJobs) {
   JobTable table(1);
   table.Expect("expected");
