@@ -38,11 +38,14 @@ absl::string_view DoubtOfText(absl::string_view text, bool is_quoted) {
   return "";
 }
 
-absl::string_view DoubtOfPrefix(absl::string_view prefix) {
-  if (ContainsAny(prefix, " \t\n;")) {
-    return "is one prefix; separate prefixes with commas, or write a space as \\x20 and ; as \\x3b";
+// `what` is "prefix" or "name".
+std::string DoubtOfLabel(absl::string_view label, absl::string_view what) {
+  if (ContainsAny(label, " \t\n;")) {
+    return absl::StrCat("is one ", what,
+                        "; separate several with commas, or write a space as \\x20 and ; as \\x3b");
   }
-  if (ContainsAny(prefix, "*?[]^\"'$")) {
+  if (what == "name" && absl::EndsWith(label, "/")) return "is the name of one job, not a prefix";
+  if (ContainsAny(label, "*?[]^\"'$")) {
     return "is matched literally, with no pattern, quotes or variable; if that is intended, write "
            "the special character as \\xNN";
   }
@@ -93,10 +96,15 @@ void WarnOfDoubtfulSettings(const Config& config, const Typed& typed, const Knob
   report("data-dir", config.data_dir, DoubtOfText(config.data_dir, knobs.IsQuoted("data-dir")));
   report("audit", config.audit, DoubtOfText(config.audit, knobs.IsQuoted("audit")));
   report("audit", config.audit, DoubtOfAuditFile(config.audit));
-  for (absl::string_view prefix : absl::StrSplit(typed.metric_prefixes, ',')) {
-    prefix = absl::StripAsciiWhitespace(prefix);
-    report("metric-prefixes", prefix, DoubtOfPrefix(prefix));
-  }
+  const auto check_labels = [&](const char* name, absl::string_view list, const char* what) {
+    for (absl::string_view label : absl::StrSplit(list, ',')) {
+      label = absl::StripAsciiWhitespace(label);
+      report(name, label, DoubtOfLabel(label, what));
+    }
+    if (!list.empty() && !config.http_listen) warn(name, "has no effect without --http-listen");
+  };
+  check_labels("metric-prefixes", typed.metric_prefixes, "prefix");
+  check_labels("metric-jobs", typed.metric_jobs, "name");
   for (const std::string& name : config.node_identities) {
     report("node-identities", name, DoubtOfIdentity(name, knobs.IsQuoted("node-identities")));
   }
@@ -114,9 +122,6 @@ void WarnOfDoubtfulSettings(const Config& config, const Typed& typed, const Knob
         "has no effect, and TLS is off, without --certificate, --key and --authority";
     if (config.tls == "required") warn("tls", kNoTls);
     if (config.client_certificates == "required") warn("client-certificates", kNoTls);
-  }
-  if (!config.metric_prefixes.empty() && !config.http_listen) {
-    warn("metric-prefixes", "has no effect without --http-listen");
   }
   if (!config.http_hosts.empty() && !config.http_listen && !config.api_listen) {
     warn("http-hosts", "has no effect without --http-listen or --api-listen");

@@ -41,6 +41,9 @@ DOUBTFUL = (
     ("tls = required", "tls: has no effect, and TLS is off"),
     ("client-certificates = required", "client-certificates: has no effect, and TLS is off"),
     ("metric-prefixes = jobs/", "metric-prefixes: has no effect without --http-listen"),
+    ("metric-jobs = report", "metric-jobs: has no effect without --http-listen"),
+    (f"metric-jobs = report billing\n{HTTP}", 'metric-jobs: "report billing" is one name'),
+    (f"metric-jobs = billing/\n{HTTP}", 'metric-jobs: "billing/" is the name of one job'),
     ("http-hosts = a", "http-hosts: has no effect without --http-listen"),
 )
 CLEAR = (
