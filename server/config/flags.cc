@@ -156,7 +156,8 @@ Usage:
 Writes the node's data directory and exits. DIR must be empty or missing,
 unless you add --move-aside. Run this with the same file for every node in
 --peers, then start them all. With --config, the flag --peers overrides both
-`peers` and `join` in the file, which needs no change.
+`peers` and `join` in the file. For a cluster of one node, remove the other
+nodes from the file's `peers` before you start it.
 See lockd --help for the node's flags.
 
 In the new cluster, all sessions have ended. Locks that were held become

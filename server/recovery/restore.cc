@@ -111,6 +111,11 @@ std::string StartAdvice(const Config& config, bool has_policy, std::vector<std::
                                    : "\nLOCKD_CERTIFICATE does not name a node's certificate.",
                         " Correct the three paths if the\nnode's TLS files are elsewhere.\n");
   }
+  if (config.peers.size() == 1) {
+    absl::StrAppend(&note,
+                    "\nIf the configuration file lists other nodes in `peers`, first remove them.\n"
+                    "Otherwise this node grants no locks.\n");
+  }
   return absl::StrCat("Start this node with its service, or run as this user:\n\n  ",
                       ForShell(command), "\n", note);
 }

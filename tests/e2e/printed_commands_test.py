@@ -197,6 +197,7 @@ class ClusterTest(Operator):
         refuse(14, "policy.toml", "policy.toml", *flags, "--move-aside")
         refuse(12, "left alone", "backup", "--data-dir", TLS, "--move-aside")
         restored = self.succeed("lockd", "restore", "backup", *flags, "--move-aside")
+        self.assertIn("lists other nodes in `peers`", restored)
         self.assertTrue((self.folder / self.find(r"now in (.*)\. Never", restored) / "wal").is_dir())
         self.await_log(self.start_pasted(self.find(r"(?m)^  (lockd .*)$", restored)), "(clients at)")
         self.lockctl("lock", "a", "--", "true")
