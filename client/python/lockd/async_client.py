@@ -213,6 +213,7 @@ class AsyncElection:
                 async with lock:
                     try:
                         result = await lead(lock)
+                        lazy.check_coroutine(lead, result, is_blocking=False)
                     except LockLost:
                         is_lost = not lock.held  # Otherwise the exception is about another lock.
                         raise

@@ -240,7 +240,7 @@ class Election:
         If the lock was lost before `lead` ended, its result is discarded, or its exception logged. The client then
         campaigns again, and calls `lead` again.
         """
-        if inspect.iscoroutinefunction(lead) or inspect.isgeneratorfunction(lead):
+        if inspect.iscoroutinefunction(lead) or inspect.isgeneratorfunction(lead) or inspect.isasyncgenfunction(lead):
             raise TypeError(f"lead must be a plain function, not {lead!r}")
         while True:
             lock, is_lost = self.campaign(value), True
@@ -248,6 +248,7 @@ class Election:
                 with lock:
                     try:
                         result = lead(lock)
+                        lazy.check_coroutine(lead, result, is_blocking=True)
                     except LockLost:
                         is_lost = not lock.held  # Otherwise the exception is about another lock.
                         raise

@@ -1,4 +1,4 @@
-"""Keeps `locked` and `once` from returning an object whose code would run after the lock has been released."""
+"""Keeps `locked`, `once` and elections from returning an object whose code would run after the lock has been released."""
 import contextlib
 import inspect
 
@@ -9,15 +9,20 @@ def error(function: object, advice: str = "a `with` block inside that code") -> 
     return TypeError(f"the lock cannot protect {function!r}, whose code runs after the call has returned. Use {advice}")
 
 
+def check_coroutine(function: object, result: object, is_blocking: bool) -> None:
+    """Raises TypeError if `result` is a coroutine, whose code has not run."""
+    if inspect.iscoroutine(result):
+        result.close()
+        raise error(function, "lockd.AsyncClient" if is_blocking else "`await` on the coroutine that it returns")
+
+
 def check_result(function: object, result: object, is_blocking: bool) -> None:
     """Raises TypeError if `result` would run its code later, as a coroutine, a generator or a `map` does.
 
     Inspecting `function` is not enough. If another decorator wraps a generator function, the wrapper may return the
     generator, or it may run the generator to its end.
     """
-    if inspect.iscoroutine(result):
-        result.close()
-        raise error(function, "lockd.AsyncClient" if is_blocking else "`await` on the coroutine that it returns")
+    check_coroutine(function, result, is_blocking)
     if is_blocking and inspect.isawaitable(result):
         raise error(function, "lockd.AsyncClient")
     if inspect.isgenerator(result) or inspect.isasyncgen(result):

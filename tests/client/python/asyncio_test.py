@@ -398,5 +398,12 @@ class AsyncioTest(unittest.IsolatedAsyncioTestCase):
             self.assertEqual((await self.client.election("a").run(lead, "me"), len(terms)), ("done", 2))
         self.assertIsNone(await self.rival.election("a").leader())
 
+    async def test_a_leader_that_only_returns_a_coroutine_is_refused(self) -> None:
+        async def lead(lock: lockd.AsyncLock) -> object:
+            return asyncio.sleep(0)
+
+        with self.assertRaisesRegex(TypeError, "`await`"):
+            await self.client.election("a").run(lead)
+
 
 unittest.main()

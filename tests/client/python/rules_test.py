@@ -6,6 +6,7 @@ import os
 import threading
 import time
 import unittest
+from collections.abc import AsyncIterator
 from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
@@ -79,6 +80,16 @@ class RulesTest(unittest.TestCase):
 
         self.assertRaisesRegex(KeyError, "revoked", self.client.election("failing").run, lead)
         self.assert_logged("campaigning again")
+
+    def test_a_leader_whose_code_would_run_after_its_term_is_refused(self) -> None:
+        async def generate(lock: lockd.Lock) -> AsyncIterator[None]:
+            yield
+
+        election = self.client.election("lazy")
+        for lead in (lambda lock: asyncio.sleep(0), generate):
+            with self.subTest(lead):
+                self.assertRaises(TypeError, election.run, lead)
+        self.assertEqual(list(election.run(lambda lock: (each for each in "ab"))), ["a", "b"])
 
     def test_the_end_of_the_maximum_hold_time_is_a_loss(self):
         lock = self.client.lock("limited", max_hold=0.1).hand_on()
