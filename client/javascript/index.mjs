@@ -3,7 +3,9 @@ import {AsyncLocalStorage} from "node:async_hooks";
 import {hostname} from "node:os";
 import {call, failure, guard, hold} from "./lockd.mjs";
 import {once} from "./once.mjs";
-import {HOLD_OPTIONS, check, checkOptions, escapeName, parseEndpoints, toRequest, unescapeText} from "./request.mjs";
+import {
+  HOLD_OPTIONS, check, checkOptions, escapeName, parseEndpoints, refuseGenerator, toRequest, unescapeText,
+} from "./request.mjs";
 
 /** @import * as api from "./types.js" */
 
@@ -83,6 +85,7 @@ export class Client {
   /** @type {api.Client["withLock"]} */
   async withLock(names, work, options) {
     check(typeof work === "function", "the second argument must be a function; the options come last");
+    refuseGenerator(work);
     const lock = await this.lock(names, options);
     const outer = (guards.getStore() ?? []).filter((each) => each.held());
     return guard(lock, () => guards.run([...outer, lock], work, lock));
@@ -91,6 +94,7 @@ export class Client {
   /** @type {api.Client["elect"]} */
   async elect(name, task, options = {}) {
     checkOptions(options, HOLD_OPTIONS);
+    refuseGenerator(task);
     for (;;) {
       let wasLost = false;
       const term = await this.withLock(name, async (lock) => {

@@ -1,7 +1,7 @@
 // Runs a job once for each period. docs/scheduled-jobs.md describes the protocol, which all clients share.
 import {setTimeout as sleep} from "node:timers/promises";
 import {failure, stopwatch} from "./lockd.mjs";
-import {HOLD_OPTIONS, check, checkOptions} from "./request.mjs";
+import {HOLD_OPTIONS, check, checkOptions, refuseGenerator} from "./request.mjs";
 
 /** @import {Client, Lock, LockOptions, OnceOptions} from "./types.js" */
 
@@ -75,7 +75,7 @@ export async function once(client, name, job, options) {
     if (!lock.held()) throw lock.signal.reason;
     hasStarted = true;
     try {
-      await job(lock, key);
+      refuseGenerator(await job(lock, key));
     } catch (error) {
       const length = everyMs || Math.max(1, Math.floor(keep / KEEP_PERIODS));
       await markFailure(client, name, key, length).catch(() => {}); // Only operators read this marker.

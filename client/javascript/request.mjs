@@ -1,5 +1,5 @@
 // Checks the arguments of the package, and translates them for the HTTP API.
-import {inspect} from "node:util";
+import {inspect, types} from "node:util";
 import {failure} from "./lockd.mjs";
 
 /** @import {Claim, LockOptions, Names} from "./types.js" */
@@ -22,6 +22,12 @@ export function checkOptions(options, known) {
     const isNumber = key === "waitMs" ? typeof value === "number" : Number.isInteger(value);
     check(isNumber && value >= 0, `${key} must be a whole number that is not negative, but is ${inspect(value)}`);
   }
+}
+
+/** @type {(work: unknown) => void} */
+export function refuseGenerator(work) {
+  check(!types.isGeneratorFunction(work) && !types.isGeneratorObject(work),
+    "the lock cannot protect a generator, whose code would run after the release; iterate over it inside the function");
 }
 
 /** @type {(given: string | readonly string[]) => string[]} */

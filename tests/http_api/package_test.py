@@ -186,6 +186,18 @@ class Package(SharedClusterTest):
             assert(await client.once(name, () => setTimeout(probe.release, 300), options));
             await assert.rejects(client.once(name, assert.fail, {...options, period: "q", maxHoldMs: 1}), {code: "unavailable"});""")
 
+    def test_a_generator_does_not_count_as_work(self) -> None:
+        self.run_program("""
+            const options = {period: "p", keepMs: 600_000}, refusal = {code: "invalid", message: /generator/};
+            for (const generate of [function* () {}, async function* () {}]) {
+              await assert.rejects(client.once(name, generate, options), refusal);
+              await assert.rejects(client.once(name, async () => generate(), options), refusal);
+              await assert.rejects(client.withLock(name, generate), refusal);
+              await assert.rejects(client.elect(name, generate), refusal);
+              assert((await client.withLock(name, () => generate())).next); // It may yield what was read under the lock.
+            }
+            assert(await client.once(name, () => {}, options));""")
+
     def test_a_signal_ends_a_term_and_a_campaign(self):
         self.run_program("""
             const end = new AbortController(), {signal} = end;
