@@ -107,7 +107,7 @@ final class Acquirer {
 
   /** A wait without a limit must not depend on the thread's own holds. */
   private Waiter blockingWaiter(LockRequest request, long wait) {
-    List<HoldState> keeps = wait < Clock.NEVER ? List.of() : threadHolds();
+    List<HoldState> keeps = wait < Clock.NEVER ? List.of() : List.copyOf(threadHolds());
     if (!keeps.isEmpty() && request.isBlockedBy(
         keeps.stream().filter(hold -> hold.engine == engine && hold.isHeld()).map(hold -> hold.request).toList())) {
       throw new LockdException(LockdException.Reason.DEADLOCK,
@@ -126,8 +126,9 @@ final class Acquirer {
     return true;
   }
 
+  /** Returns the calling thread's list. Each of its holds refers to this object, even one that no longer fits in it. */
   static List<HoldState> threadHolds() {
-    return List.copyOf(THREAD_HOLDS.get());
+    return THREAD_HOLDS.get();
   }
 
   /** Makes a hold belong to the calling thread. */

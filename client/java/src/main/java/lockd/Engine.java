@@ -8,7 +8,8 @@ import static lockd.LockdException.Reason.UNAVAILABLE;
 import java.io.IOException;
 import java.net.ProtocolException;
 import java.util.ArrayList;
-import java.util.HashSet;
+import java.util.Collections;
+import java.util.IdentityHashMap;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
@@ -41,7 +42,8 @@ final class Engine {
   final LeaderFinder finder;
   private final List<Session> sessions = new ArrayList<>(); // Only the last one can take new requests.
   private final List<Read> reads = new ArrayList<>();
-  private final Set<HoldState> holdsOfClosers = new HashSet<>(); // Their threads wait in close(), and cannot close them.
+  // One list for each thread that waits in close(), and so cannot close its holds.
+  private final Set<List<HoldState>> holdsOfClosers = Collections.newSetFromMap(new IdentityHashMap<>());
   private final CompletableFuture<Void> drained = new CompletableFuture<>();
   private final Consumer<Waiter> moveWaiter = waiter -> currentSession(this.now + REOPEN_PAUSE).locks.add(waiter);
   private volatile Link link;
@@ -126,7 +128,7 @@ final class Engine {
     List<HoldState> own = Acquirer.threadHolds();
     update(() -> {
       isClosed = true;
-      holdsOfClosers.addAll(own);
+      holdsOfClosers.add(own);
       closeReturnsAt = Math.min(closeReturnsAt, now + settings.timeout());
       failAll(CLOSED, "the client is closed");
       for (Session session : sessions) {

@@ -102,6 +102,7 @@ final class HoldState {
 
   void disown() {
     List<HoldState> holds = threadHolds;
+    threadHolds = null;
     if (holds != null) holds.remove(this);
   }
 

@@ -34,9 +34,9 @@ final class OpenHolds {
     return all.isEmpty();
   }
 
-  /** Returns whether the application can still close a hold other than these. */
-  boolean hasClosableBesides(Set<HoldState> holds) {
-    return all.stream().anyMatch(hold -> !holds.contains(hold) && !hold.isDropped());
+  /** Returns whether the application can still close a hold that belongs to none of these threads' lists. */
+  boolean hasClosableBesides(Set<List<HoldState>> lists) {
+    return all.stream().anyMatch(hold -> !lists.contains(hold.threadHolds) && !hold.isDropped());
   }
 
   void add(HoldState hold) {

@@ -195,6 +195,19 @@ public class LockdClientTest {
   }
 
   @Test
+  public void closeWaitsForNoneOfTheCallersManyHolds() throws Exception {
+    node.start();
+    Duration limit = Duration.ofSeconds(20);
+    LockdClient busy = node.client().timeout(limit).build();
+    List<Hold> holds = new ArrayList<>();
+    for (int i = 0; i < 100; i++) holds.add(busy.acquire("own/" + i));
+    long start = System.nanoTime();
+    busy.close();
+    assertTrue(System.nanoTime() - start < limit.toNanos() / 2);
+    holds.forEach(Hold::closeAsync);
+  }
+
+  @Test
   public void closeWaitsAtMostForTheTimeoutAndKeepsTheLock() throws Exception {
     node.start();
     LockdClient brief = node.client().timeout(Duration.ofMillis(300)).build();
