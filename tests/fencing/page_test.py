@@ -228,6 +228,18 @@ class CallerTests(Fixture):
         self.assertEqual(account.balance, 80)
         self.assert_balance(store, 80)
 
+    def test_the_sqlalchemy_example_reloads_objects_that_a_commit_does_not_expire(self) -> None:
+        store, client = self.open_accounts(), self.enterContext(new_client())
+        new_session = orms.sqlalchemy_sessions(self, store.login())
+        session = new_session()
+        session.expire_on_commit = False
+        account = session.get(orms.Account, 1)
+        session.commit()
+        orms.run_example(client, new_session())
+        orms.run_example(client, session)
+        self.assert_balance(store, 80)
+        self.assertEqual(account.balance, 80)
+
     def test_django_must_use_atomic(self):
         store = self.open_accounts()
         orms.connect_django(self, store.login())
