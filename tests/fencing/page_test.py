@@ -7,6 +7,7 @@ import itertools
 import math
 import os
 import re
+import subprocess
 import sys
 import threading
 import time
@@ -497,6 +498,23 @@ class FileTest(StoreTests, unittest.TestCase):
                 self.assertEqual((found.st_uid, found.st_gid, found.st_mode & 0o777), (*owner, mode))
                 self.assertNotEqual(store.data(), "old")
                 self.assertTrue(link.is_symlink())
+
+    @unittest.skipUnless(os.geteuid() == 0, "it writes as several users")
+    def test_a_write_by_one_user_does_not_lock_out_another(self) -> None:
+        owner, colleague, group = 65534, 65533, 65534
+        for first, leaves_temporary_file in ((colleague, False), (0, False), (0, True)):
+            with self.subTest(first=first, leaves_temporary_file=leaves_temporary_file):
+                store = self.open()
+                store.path.write_text("1\nold")
+                for path, mode in ((store.path.parent, 0o770), (store.path, 0o660)):
+                    os.chown(path, owner, group)
+                    path.chmod(mode)
+                for user in (first, owner):
+                    program = page.blocks("Files")[0] + f"fenced(Path('{store.path}'), 2, b'{user}')"
+                    subprocess.run([sys.executable, "-I", "-c", program], user=user, group=group, umask=0o022, check=True)
+                    self.assertEqual((store.data(), store.path.stat().st_mode & 0o777), (str(user), 0o660))
+                    if leaves_temporary_file:
+                        store.path.with_suffix(".new").touch(0o600)
 
     def test_the_cpp_example_uses_the_same_format(self):
         store = self.open()
