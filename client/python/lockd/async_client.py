@@ -95,7 +95,8 @@ class AsyncClient(BaseClient):
         due.check_start(lock)
         try:
             lazy.check_result(job, await job(lock, due.key), is_blocking=False)
-        except Exception:
+        except (Exception, SystemExit) as error:
+            due.log_exit(lock, error)
             with contextlib.suppress(LockdError, ValueError):  # Only operators read this marker. Its name can be too long.
                 async with self.lock(due.failure_reserve, wait=0, shared=True):
                     async with self.lock(due.failure_marker, wait=0, at_least=due.length):

@@ -125,7 +125,8 @@ class Client(BaseClient):
         due.check_start(lock)
         try:
             lazy.check_result(job, job(lock, due.key), is_blocking=True)
-        except (Exception, SystemExit):
+        except (Exception, SystemExit) as error:
+            due.log_exit(lock, error)
             with contextlib.suppress(LockdError, ValueError):  # Only operators read this marker. Its name can be too long.
                 mark = self.locked(due.failure_reserve, wait=0, shared=True)(self._touch)
                 mark(due.failure_marker, at_least=due.length)

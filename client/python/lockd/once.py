@@ -3,7 +3,7 @@ import contextlib
 import time
 from collections.abc import Iterator
 
-from . import arguments, clock, records
+from . import arguments, callbacks, clock, records
 from .arguments import Duration, Name
 from .base import BaseLock
 from .errors import LockdError, LockLost, TooLate, Unavailable
@@ -63,6 +63,12 @@ class Period:
         """Raises Unavailable if the loss came before the job, because LockLost means that the job ran."""
         if not self._has_started:
             raise Unavailable(f"the job did not run: {loss}") from loss
+
+    def log_exit(self, lock: BaseLock, error: BaseException) -> None:
+        """Logs a SystemExit of the job, which has no traceback, and can end the process with status 0."""
+        if isinstance(error, SystemExit):
+            callbacks.LOG.warning("the job '%s' ended with %r, so period %s is not marked as done and may run again; a job "
+                                  "succeeds only by returning", lock.name, error, self.key)
 
     @staticmethod
     def outage_wait(lock: BaseLock, ttl: float) -> float:

@@ -1,5 +1,6 @@
 """`once` of both front ends. Runs against a real node."""
 import asyncio
+import sys
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -19,7 +20,7 @@ class BlockingTest(unittest.TestCase):
         self.settings = {"endpoints": self.cluster.endpoints, "ttl": TIMEOUT, "timeout": TIMEOUT}
         self.threads = self.enterContext(ThreadPoolExecutor())
         self.rival = self.enterContext(lockd.Client(**self.settings))
-        capture_log(self)
+        self.log = capture_log(self)
 
     def call(self, job, **arguments):
         with lockd.Client(**self.settings) as client:
@@ -96,6 +97,11 @@ class BlockingTest(unittest.TestCase):
     def test_a_job_that_only_returns_a_coroutine_is_not_done(self):
         self.assertRaises(TypeError, self.once, lambda lock, period: asyncio.sleep(0))
         self.assertTrue(self.once())
+
+    def test_a_job_that_exits_has_failed_and_that_is_logged(self) -> None:
+        self.assertRaises(SystemExit, self.once, lambda lock, period: sys.exit(0))
+        self.assertEqual([each.name for each in self.rival.list(self.name)], [self.name + "/failed/p"])
+        self.assertIn("period p is not marked as done", "".join(self.log))
 
     def test_invalid_arguments_run_nothing(self):
         for arguments in ({"keep": None}, {"period": None}, {"every": 1}, {"period": 7}, {"shared": True}, {"at_least": 1}):
