@@ -67,7 +67,7 @@ class FencedFile {
  private:
   // The check and the write are atomic, because flock excludes other processes on this machine.
   absl::StatusOr<std::string> Access(lockd::FencingToken token, const std::string* new_text) const {
-    const File mutex(path_ + ".turn", O_RDWR | O_CREAT);
+    const File mutex(path_ + ".turn", O_RDONLY | O_CREAT);
     if (mutex.fd < 0 || flock(mutex.fd, LOCK_EX) != 0) return IoError("lock", path_);
     const absl::StatusOr<Content> last = Load();
     if (!last.ok()) return last.status();
@@ -106,10 +106,11 @@ class FencedFile {
     struct stat old = {};
     const bool exists = stat(path_.c_str(), &old) == 0;
     if (!exists && errno != ENOENT) return IoError("inspect", path_);
+    unlink(temporary.c_str());  // Another user may have left it.
     const File file(temporary, O_WRONLY | O_CREAT | O_TRUNC, exists ? 0600 : 0666);
     if (file.fd < 0) return IoError("create", temporary);
-    if (exists &&
-        (fchown(file.fd, old.st_uid, old.st_gid) != 0 || fchmod(file.fd, old.st_mode) != 0)) {
+    const uid_t owner = geteuid() == 0 ? old.st_uid : geteuid();  // Only root can give a file away.
+    if (exists && (fchown(file.fd, owner, old.st_gid) != 0 || fchmod(file.fd, old.st_mode) != 0)) {
       return IoError("keep the owner and mode of", path_);
     }
     while (!bytes.empty()) {
