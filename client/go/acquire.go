@@ -43,6 +43,7 @@ type acquire struct {
 	endsAt             time.Duration // the end of the maximum hold time, if there is one
 
 	isQueued, isRevoked, isEvicted bool
+	isUnused                       bool // No code of the application has run under it.
 	isOver                         bool // The cluster no longer has it, or the session has ended.
 
 	cancels  []func(cause error) // of the lock's contexts
@@ -150,7 +151,7 @@ func (s *session) claim(a *acquire) bool {
 
 // abandon removes a request from the cluster. A grant that is still in flight is released later.
 func (s *session) abandon(a *acquire) {
-	a.stage = stageAbandoned
+	a.stage, a.isUnused = stageAbandoned, true
 	s.callers--
 	switch {
 	case a.place != nil:
@@ -174,7 +175,7 @@ func (s *session) release(a *acquire) {
 	m := &mutation{op: opRelease, acquire: a}
 	// A cluster at feature level 1 accepts only the name and the token, and never needs more.
 	request := &pb.ReleaseRequest{Mutation: &m.head, Name: a.request.GetName(), Token: a.grant.GetToken(),
-		IsUnused: a.stage == stageAbandoned && (a.grant.GetPrevious() != 0 || a.request.GetAtLeastMs() != 0)}
+		IsUnused: a.isUnused && (a.grant.GetPrevious() != 0 || a.request.GetAtLeastMs() != 0)}
 	if a.isRevoked {
 		request.AcquireId = a.id
 	}

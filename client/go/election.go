@@ -2,6 +2,7 @@ package lockd
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -32,16 +33,19 @@ func (e *Election) Campaign(ctx context.Context, value string) (*Lock, error) {
 }
 
 // Run campaigns and calls lead, whose context is cancelled if ctx or the term ends. After a lost
-// term, Run campaigns again. If lead returns during its term, Run resigns and returns lead's error.
-// It also returns if a campaign fails.
+// term, Run logs lead's error and campaigns again. If lead returns during its term, Run resigns and
+// returns lead's error. It also returns if a campaign fails.
 func (e *Election) Run(ctx context.Context, value string, lead func(context.Context, *Lock) error) error {
 	for {
 		lock, err := e.Campaign(ctx, value)
 		if err != nil {
 			return err
 		}
-		if err := lock.guard(ctx, lead); lock.Err() == ErrUnlocked {
+		if err = lock.guard(ctx, lead); lock.Err() == ErrUnlocked {
 			return err
+		}
+		if err != nil && !errors.Is(err, ErrLost) && !errors.Is(err, context.Canceled) && !errors.Is(err, ctx.Err()) {
+			e.client.config.warn("the leader of %q failed after the end of its term: %v", e.name, err)
 		}
 	}
 }

@@ -241,7 +241,10 @@ func (l *Lock) Context() context.Context {
 //
 // Unlock waits for the cluster's confirmation for at most Config.Timeout. After that, the client
 // keeps trying in the background.
-func (l *Lock) Unlock() error {
+func (l *Lock) Unlock() error { return l.unlock(false) }
+
+// unlock releases the lock. If it is unused, the next holder still learns of an earlier crash.
+func (l *Lock) unlock(isUnused bool) error {
 	l.inheritLoss()
 	l.setNested(false)
 	c, a := l.client, l.acquire
@@ -252,7 +255,7 @@ func (l *Lock) Unlock() error {
 	}
 	s := a.session
 	a.checkDeadlines()
-	a.stage, a.unlockedAt = stageUnlocked, s.checkedAt
+	a.stage, a.unlockedAt, a.isUnused = stageUnlocked, s.checkedAt, isUnused
 	s.holds--
 	s.callers--
 	a.signalJeopardy()

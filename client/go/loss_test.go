@@ -2,6 +2,8 @@ package lockd
 
 import (
 	"context"
+	"fmt"
+	"io"
 	"testing"
 	"time"
 
@@ -57,6 +59,21 @@ func TestMaxHoldEndsOnlyItsLock(t *testing.T) {
 		t.Error("a release waives the lock-delay:", releases)
 	}
 	await(t, "the loss is logged", func() bool { return warnings.Load() == 1 })
+}
+
+func TestRunLogsTheErrorOfALostTermUnlessItIsTheLoss(t *testing.T) {
+	t.Parallel()
+	node := newFakeNode(t, usual)
+	warnings, term := countWarnings(node.client, `the leader of "a" failed`), 0
+	expect(t, node.client.Election("a").Run(background, "", func(ctx context.Context, lock *Lock) error {
+		if term++; term > 4 {
+			return nil
+		}
+		node.suspend(node.client.config.TTL)
+		<-ctx.Done()
+		return []error{nil, fmt.Errorf("stopped: %w", ctx.Err()), lock.Err(), io.EOF}[term-1]
+	}))
+	await(t, "only the last error is logged", func() bool { return warnings.Load() == 1 })
 }
 
 func TestMaxHoldCountsFromTheGrant(t *testing.T) {

@@ -72,7 +72,8 @@ func (c *Client) runOnce(ctx context.Context, name string, period Period, job Jo
 	if err != nil {
 		return false, err
 	}
-	defer lock.Unlock()
+	isUnused := true
+	defer func() { lock.unlock(isUnused) }()
 
 	switch err := c.touch(ctx, marker, Shared); {
 	case errors.Is(err, ErrBusy):
@@ -85,6 +86,7 @@ func (c *Client) runOnce(ctx context.Context, name string, period Period, job Jo
 	case lock.Err() != nil:
 		return false, fail(ErrUnavailable, "the job did not run, because lock %q was lost", name).because(lock.Err())
 	}
+	isUnused = false
 	hasFailed := true
 	defer func() { // It also runs after a panic.
 		if hasFailed {

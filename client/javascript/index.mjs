@@ -2,7 +2,7 @@
 import {AsyncLocalStorage} from "node:async_hooks";
 import {hostname} from "node:os";
 import {call, failure, guard, hold} from "./lockd.mjs";
-import {once} from "./once.mjs";
+import {once, unusedLocks} from "./once.mjs";
 import {
   HOLD_OPTIONS, check, checkOptions, escapeName, parseEndpoints, refuseGenerator, toRequest, unescapeText,
 } from "./request.mjs";
@@ -62,6 +62,7 @@ export class Client {
     const held = await hold(this.#cluster, {...request, owner: this.#owner}, options.signal, {
       onJeopardy: options.onJeopardy,
       onLost: (cause) => this.#log(`lockd: lost ${shown}: ${cause}`),
+      isUnused: () => unusedLocks.has(lock),
     }).finally(() => clearTimeout(warning));
 
     let isReleased = false;
@@ -70,6 +71,7 @@ export class Client {
       isReleased = true;
       await held.release();
     };
+    /** @type {api.Lock} */
     const lock = {...held, release, [Symbol.asyncDispose]: release};
     this.#holds.set(lock, claims);
     lock.signal.addEventListener("abort", () => this.#holds.delete(lock));
@@ -102,9 +104,13 @@ export class Client {
         const result = (async () => task(lock, stop))();
         await result.catch(() => {});
         await lock.release().catch(() => (wasLost = true));
-        return {result};
+        return {result, stop};
       }, options);
       if (!wasLost) return await term.result;
+      await term.result.catch((error) => {
+        if (error?.name === "AbortError" || [error, error?.cause].includes(term.stop.reason)) return;
+        this.#log(`lockd: the leader of ${JSON.stringify(name)} failed after the end of its term: ${error?.stack ?? error}`);
+      });
     }
   }
 

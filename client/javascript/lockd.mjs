@@ -12,7 +12,7 @@ import {setTimeout as sleep} from "node:timers/promises";
 /** @typedef {{wait_ms?: number, [member: string]: unknown}} LockRequest */
 /** @typedef {{token: string, signal: AbortSignal, held: () => boolean}} Lock */
 /** @typedef {Lock & {fenceFloor: string, previous: string, release: () => Promise<void>}} Hold */
-/** @typedef {{onJeopardy?: () => void, onLost?: (cause: string) => void}} Listeners */
+/** @typedef {{onJeopardy?: () => void, onLost?: (cause: string) => void, isUnused?: () => boolean}} Listeners */
 
 const USABLE = 0.9; // The part of the TTL that a holder may use, because NTP can slow both clocks by up to a tenth.
 const CONFIRM_MS = 10_000; // how long a caller that vanishes during its wait can block the lock
@@ -166,22 +166,33 @@ async function acquire(cluster, {wait_ms = 0, ...request}, cancel) {
 }
 
 /**
+ * Releases a lease. If it is unused, its `at_least_ms` is waived, and the next holder still learns of an earlier crash.
+ * @type {(cluster: Cluster, request: LockRequest, grant: {lease: string, previous: string}, isUnused?: boolean) => Promise<any>}
+ */
+function giveBack(cluster, request, {lease, previous}, isUnused) {
+  const release = (/** @type {object} */ flag) => call(cluster, "leases/release", {lease, ...flag}, cluster.ttl_ms);
+  if (!isUnused || (!request.at_least_ms && previous === "released")) return release({});
+  // An older node refuses the flag.
+  return release({unused: true}).catch((error) => (error?.code === "invalid" ? release({}) : Promise.reject(error)));
+}
+
+/**
  * Ends a request. An attempt without a reply may have got the lock, and a retry finds that lease.
- * @type {(cluster: Cluster, body: LockRequest, grant?: {lease: string}) => Promise<void>}
+ * @type {(cluster: Cluster, body: LockRequest, grant?: {lease: string, previous: string}) => Promise<void>}
  */
 async function undo(cluster, body, grant) {
   // The retries keep the process alive. An unconfirmed lease soon expires anyway, but its delay would outlast it.
   const hasDelay = body.at_least_ms || body.lock_delay_ms;
   const limit = hasDelay ? cluster.ttl_ms : Number(body.confirm_within_ms || cluster.ttl_ms);
-  const {lease} = grant ?? await call(cluster, "leases", {...body, wait_ms: 0, poll_ms: undefined}, limit);
-  await call(cluster, "leases/release", body.at_least_ms ? {lease, unused: true} : {lease}, cluster.ttl_ms);
+  const found = grant ?? await call(cluster, "leases", {...body, wait_ms: 0, poll_ms: undefined}, limit);
+  await giveBack(cluster, body, found, true);
 }
 
 /**
  * Acquires a lock, and renews it until `release`, which throws the code "lost" if the lock was lost before.
  * @type {(cluster: Cluster, request: LockRequest, cancel?: AbortSignal, listeners?: Listeners) => Promise<Hold>}
  */
-export async function hold(cluster, request, cancel, {onJeopardy, onLost} = {}) {
+export async function hold(cluster, request, cancel, {onJeopardy, onLost, isUnused} = {}) {
   const grant = await acquire(cluster, request, cancel), {lease} = grant, ended = new AbortController();
   const left = () => USABLE * grant.ttl_ms - grant.age();
   const lose = (/** @type {string | Error} */ cause) => {
@@ -206,7 +217,7 @@ export async function hold(cluster, request, cancel, {onJeopardy, onLost} = {}) 
   const release = async () => {
     const wasHeld = held();
     ended.abort(failure("lost", "the lock was lost", "it was released"));
-    const error = await call(cluster, "leases/release", {lease}, cluster.ttl_ms).catch((error) => error);
+    const error = await giveBack(cluster, request, grant, isUnused?.()).catch((error) => error);
     if (!wasHeld) throw ended.signal.reason;
     // A repeated release also gets "lost" if the first attempt has succeeded.
     if (error.code !== "lost" || error.attempts > 1) return;

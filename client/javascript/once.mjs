@@ -11,6 +11,9 @@ const KEEP_MS_MAX = 31 * 24 * 3600 * 1000;
 const EARLY_MS_MAX = 500;
 const STALE_PROBE_MS = 11_000; // The probe of a dead caller is a lease of its own, which can outlive the job's lock.
 
+/** @type {WeakSet<Lock>} the locks whose job has not started */
+export const unusedLocks = new WeakSet();
+
 /**
  * `age` is the time since the start of the period, and is negative for an early call.
  * @type {(options: OnceOptions, now: number) => {key: string, keep: number, age: number}}
@@ -67,6 +70,7 @@ export async function once(client, name, job, options) {
 
   let hasStarted = false;
   const runUnlessDone = async (/** @type {Lock} */ lock) => {
+    unusedLocks.add(lock);
     // A node that is too old to write the marker refuses atLeastMs here, before the job runs.
     if (!await touch(client, marker, {mode: "shared", atLeastMs: 0, signal: options.signal})) return false;
     if (age + elapsed() >= keep) {
@@ -74,6 +78,7 @@ export async function once(client, name, job, options) {
     }
     if (!lock.held()) throw lock.signal.reason;
     hasStarted = true;
+    unusedLocks.delete(lock);
     try {
       refuseGenerator(await job(lock, key));
     } catch (error) {

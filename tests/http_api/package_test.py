@@ -206,5 +206,40 @@ class Package(SharedClusterTest):
             await assert.rejects(client.elect(name, () => { throw new RangeError(); }), RangeError);
             assert.deepEqual(log, []);""")
 
+    def test_the_error_of_a_lost_term_is_logged_unless_it_is_the_loss(self) -> None:
+        self.run_program("""
+            const {setTimeout: sleep} = await import("node:timers/promises");
+            const terms = [(stop) => sleep(60_000, null, {signal: stop}), (stop) => once(stop, "abort").then(() => stop.throwIfAborted()),
+                           (stop) => once(stop, "abort").then(() => Promise.reject(new RangeError("disk full"))), () => {}];
+            await client.elect(name, (lock, stop) => terms.shift()(stop), {maxHoldMs: 1000});
+            assert.match(log.filter((line) => !line.includes("lockd: lost")).join("|"), /^[^|]*RangeError: disk full[^|]*$/);""")
+
+    def test_a_request_that_is_cancelled_at_the_grant_keeps_the_record_of_a_crash(self) -> None:
+        self.run_program("""
+            await once((await client.lock(name, {maxHoldMs: 1000})).signal, "abort");
+            const {fetch} = globalThis;
+            for (const isReplyLost of [false, true]) {
+              const end = new AbortController();
+              globalThis.fetch = async (url, init) => {
+                const response = await fetch(url, init);
+                if (isReplyLost ? response.status !== 201 : !url.endsWith("/renew")) return response;
+                globalThis.fetch = fetch;
+                end.abort();
+                throw end.signal.reason;
+              };
+              await assert.rejects(client.elect(name, assert.fail, {signal: end.signal}), {name: "AbortError"});
+            }
+            assert.equal(await client.withLock(name, (lock) => lock.previous), "max_hold");""")
+
+    def test_a_node_that_refuses_an_unused_release_gets_a_plain_one(self) -> None:
+        self.run_program("""
+            const options = {period: "p", keepMs: 600_000}, {fetch} = globalThis;
+            await client.once(name, () => {}, options);
+            await once((await client.lock(name, {maxHoldMs: 1000})).signal, "abort");
+            globalThis.fetch = async (url, init) => url.endsWith("/release") && "unused" in JSON.parse(init.body)
+              ? new Response('{"error": "invalid", "message": "unknown member unused"}', {status: 400}) : fetch(url, init);
+            assert(!await client.once(name, assert.fail, options));
+            assert.equal(await client.leader(name), null);""")
+
 
 unittest.main()

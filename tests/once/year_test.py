@@ -254,7 +254,7 @@ class YearTest(unittest.TestCase):
                           ("scheduler.start()", "")), program)
             program["datetime"] = types.SimpleNamespace(now=lambda zone: datetime.fromtimestamp(clock / 1000, zone))
             [job] = program["scheduler"].get_jobs()
-            self.assertIsNone(job.misfire_grace_time)
+            self.assertGreater(job.misfire_grace_time * 1000, max(LATE))
             firing = job.trigger.get_next_fire_time(None, datetime.fromtimestamp(START / 1000, timezone.utc))
             while to_ms(firing) < END:
                 for clock in (to_ms(firing) + offset for offset in LATE):
@@ -267,7 +267,8 @@ class YearTest(unittest.TestCase):
         layouts = {"month": "2006-01", "day": "2006-01-02", "hour": "2006-01-02T15"}
         functions = "".join("func() error {\n%s}, " % replaced(
             recipe("go"), ("Europe/London", variant.zone), (layouts["day"], layouts[variant.unit]),
-            ("0 3 *", f"{variant.minute} {variant.hours} {variant.day}"), ("cron.New", "simulate"), ("cron.", "real."))
+            ("0 3 *", f"{variant.minute} {variant.hours} {variant.day}"), ("cron.New", "simulate"), ("cron.", "real."),
+            ("time.Since", "clock.Sub"))
             for variant in VARIANTS)
         self.check(read_calls(output_of(build_go(self.folder, GO % (START, END, str(EARLY_AND_LATE)[1:-1], functions)))))
 
@@ -295,6 +296,15 @@ class YearTest(unittest.TestCase):
             for variant in VARIANTS)
         self.check(read_calls(output_of("node", "--input-type=module", cwd=ROOT / "build/js",
                                         input=NODE % (json.dumps([START, END, EARLY_AND_LATE]), functions))))
+
+    def test_node_cron_makes_up_only_for_the_last_firing(self) -> None:
+        """Each timer ends more than five days late, and past midnight."""
+        text = replaced(recipe("javascript", "js"), ('import cron from "node-cron";', ""), ("Europe/London", "UTC"))
+        program = NODE % (json.dumps([START, START + 500 * HOUR, [142 * HOUR]]), f"() => {{console.warn = () => {{}}; {text}}}")
+        calls = read_calls(output_of("node", "--input-type=module", cwd=ROOT / "build/js", input=program))
+        self.assertTrue(calls)
+        for _, clock, key, _ in calls:
+            self.assertEqual(key, str(datetime.fromtimestamp((clock - 3 * HOUR) / 1000, timezone.utc).date()))
 
 
 unittest.main()

@@ -73,6 +73,7 @@ class AsyncClient(BaseClient):
         """Awaits `job(lock, period)` under the lock and returns True, or returns False if the period is already done."""
         due, has_run = Period(name, every, period, keep, wait), None
         lock = self.lock(name, wait=due.wait, value=value, lock_delay=lock_delay, max_hold=max_hold)
+        lock._is_unused = True
         if due.starts_in:
             await asyncio.sleep(due.starts_in)
         try:
@@ -80,7 +81,7 @@ class AsyncClient(BaseClient):
                 has_run = await self._run_if_due(due, lock, job)
         except LockLost as loss:
             if has_run is None:
-                due.check_has_started(loss)
+                due.check_has_started(lock, loss)
                 raise
         finally:
             lock._abort()

@@ -215,7 +215,7 @@ class AsyncLock(BaseLock):
         hold = self._hold_of_ending_block()
         self._end_block(hold)
         if kind is GeneratorExit:  # A coroutine that is being closed must not await.
-            self._driver.discard(hold, is_unused=False)
+            self._driver.discard(hold, self._is_unused)
             return
         try:
             await self._release(hold)

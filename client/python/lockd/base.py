@@ -105,6 +105,7 @@ class BaseLock:
 
     # For each thread or task that has failed to acquire the lock, the holds that existed at its last failure.
     _failures: weakref.WeakKeyDictionary[object, tuple[Hold | None, ...]] | None = None
+    _is_unused = False  # set by `once` until its job starts, so that the next holder still learns of an earlier crash
 
     def __init__(self, client: BaseClient, spec: Spec) -> None:
         self._explicit: Hold | None = None  # acquired outside a `with` statement; the next block takes it over
@@ -299,7 +300,7 @@ class BaseLock:
         """
         for hold in list(self._in_block):
             self._end_block(hold)
-            self._driver.discard(hold, is_unused=False)
+            self._driver.discard(hold, self._is_unused)
 
     def _hold_of_ending_block(self) -> Hold:
         # A block can end in another thread or task than it began in, for example in a generator or an ExitStack.
@@ -358,7 +359,7 @@ class BaseLock:
         was_held = hold.remaining(clock.now()) > 0
         hold.is_release_started = True
         self._check_process()
-        return Release(hold), was_held
+        return Release(hold, self._is_unused), was_held
 
     def _finish_release(self, hold: Hold, was_held: bool) -> None:
         # A lease that runs out while the release is in flight is not a loss: the work was already done.

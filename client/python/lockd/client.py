@@ -105,13 +105,14 @@ class Client(BaseClient):
         """
         due, has_run = Period(name, every, period, keep, wait), None
         lock = Lock(self, arguments.lock_spec(name, due.wait, False, 0, 0, value, None, lock_delay, max_hold))
+        lock._is_unused = True
         time.sleep(due.starts_in)
         try:
             with lock:
                 has_run = self._run_if_due(due, lock, job)
         except LockLost as loss:
             if has_run is None:
-                due.check_has_started(loss)
+                due.check_has_started(lock, loss)
                 raise
         finally:
             lock._abort()

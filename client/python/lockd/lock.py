@@ -144,7 +144,7 @@ class Lock(BaseLock):
         except BaseException as failure:
             hold = hold or self._hold_of_ending_block()
             self._end_block(hold)
-            self._driver.discard(hold, is_unused=False)
+            self._driver.discard(hold, self._is_unused)
             if error is None or not isinstance(failure, LockLost):  # The block's own exception takes precedence.
                 raise
 

@@ -48,7 +48,6 @@ class Period:
         self.failure_marker = self.failure_reserve + b"/" + arguments.name_bytes(key)
         self.length = max(length, self.keep * 1000 // _KEEP_PERIODS / 1000) if every is None else length
         self._deadline = start + self.keep
-        self._has_started = False
 
     def check_start(self, lock: BaseLock) -> None:
         """Raises unless the absence of the marker proves that the job is due."""
@@ -57,11 +56,12 @@ class Period:
                           f"during the wait: use a longer keep than {self.keep:g} s")
         if not lock.held:
             raise Unavailable(f"the job did not run, because lock '{lock.name}' was lost")
-        self._has_started = True
+        lock._is_unused = False
 
-    def check_has_started(self, loss: LockLost) -> None:
+    @staticmethod
+    def check_has_started(lock: BaseLock, loss: LockLost) -> None:
         """Raises Unavailable if the loss came before the job, because LockLost means that the job ran."""
-        if not self._has_started:
+        if lock._is_unused:
             raise Unavailable(f"the job did not run: {loss}") from loss
 
     def log_exit(self, lock: BaseLock, error: BaseException) -> None:

@@ -137,7 +137,11 @@ public final class Election {
     FutureTask<Void> result = new FutureTask<>(() -> {
       Acquirer.own(term.state);
       term.onLost(Thread.currentThread()::interrupt);
-      if (term.isHeld()) task.lead(term);
+      if (term.isHeld()) {
+        task.lead(term);
+      } else {
+        term.closeUnused();
+      }
       return null;
     });
     Thread thread = new Thread(result, "lockd-leader");

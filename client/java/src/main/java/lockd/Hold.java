@@ -133,6 +133,13 @@ public final class Hold implements AutoCloseable {
     return state.request + " with token " + token();
   }
 
+  /** Like {@link #close}, but ignores a loss, and lets the next holder learn of an earlier crash. */
+  void closeUnused() {
+    state.engine.releaseUnused(state);
+    Reference.reachabilityFence(this);
+    state.engine.wakeups.awaitUninterruptibly(state.released);
+  }
+
   /** Starts the release. */
   void release() {
     state.engine.release(state);

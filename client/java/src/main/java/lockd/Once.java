@@ -114,6 +114,7 @@ public final class Once {
 
     Thread.sleep(Math.max(0, -ageAt(nowMs)));
     Hold hold = acquirer.interruptibly(request, Clock.nanos(wait != null ? wait : keep));
+    boolean hasStarted = false;
     try {
       if (!touch(acquirer, probe, 0)) return false;
       if (Thread.interrupted()) throw new InterruptedException();
@@ -125,6 +126,7 @@ public final class Once {
         throw new LockdException(LockdException.Reason.UNAVAILABLE,
             "the job did not run, because " + request + " was lost");
       }
+      hasStarted = true;
       try {
         call(job, hold, period);
       } catch (ExecutionException | InterruptedException | Error e) {
@@ -134,7 +136,11 @@ public final class Once {
       mark(acquirer, hold, marker, settings.ttl());
       return true;
     } finally {
-      release(hold);
+      if (hasStarted) {
+        release(hold);
+      } else {
+        hold.closeUnused();
+      }
     }
   }
 

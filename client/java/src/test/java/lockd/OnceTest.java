@@ -18,6 +18,7 @@ import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.concurrent.atomic.AtomicReference;
 import lockd.TestNode.Worker;
 import org.junit.After;
 import org.junit.Before;
@@ -99,6 +100,33 @@ public class OnceTest {
     other.close();
     assertEquals(Once.TooLateException.class, assertThrows(ExecutionException.class, waiter::get).getCause().getClass());
     assertEquals(List.of(), runs);
+  }
+
+  @Test
+  public void aJobOrLeaderThatDoesNotStartKeepsTheRecordOfACrash() throws Exception {
+    assertTrue(client.once(JOB, PERIOD, record));
+    Hold crashed = client.acquire(JOB);
+    node.lockctl("unlock", "job", "--now");
+    assertThrows(LockLostException.class, crashed::close);
+    assertFalse(client.once(JOB, PERIOD, record));
+
+    // The client is closed between the grant and the first check of the leader's thread.
+    AtomicReference<LockdClient> candidate = new AtomicReference<>();
+    Clock clock = new Clock(() -> {
+      if (Thread.currentThread().getName().equals("lockd-leader") && candidate.get() != null) {
+        HoldState term = Acquirer.threadHolds().get(0);
+        new Thread(candidate.getAndSet(null)::close).start();
+        while (!term.isLost()) Thread.yield();
+      }
+      return System.nanoTime();
+    }, () -> System.currentTimeMillis() * Clock.MILLISECOND, () -> -1);
+    candidate.set(node.client(clock).ttl(HOUR).timeout(HOUR).build());
+    assertFails(LockdException.Reason.CLOSED,
+        () -> candidate.get().election("job").runInterruptibly("", term -> runs.add("led")));
+    assertEquals(List.of("p"), runs);
+    try (Hold next = client.acquire(JOB)) {
+      assertEquals(Hold.Previous.REVOKED, next.previous());
+    }
   }
 
   @Test
