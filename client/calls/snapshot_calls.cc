@@ -96,6 +96,8 @@ asio::awaitable<absl::Status> FeedSink(const client::Loop& loop, Client::Snapsho
 }
 // NOLINTEND(clang-analyzer-core.NullDereference)
 
+}  // namespace
+
 class SnapshotDownload {
  public:
   SnapshotDownload(CallContext& call, const std::string& endpoint, SnapshotRecord snapshot,
@@ -160,8 +162,6 @@ class SnapshotDownload {
   bool confirms_;
   int redials_ = 0;
 };
-
-}  // namespace
 
 struct ReadSnapshotCall : NodeCall {
   static asio::awaitable<absl::Status> Run(CallContext& call, std::string endpoint,
