@@ -4,7 +4,7 @@ lockd_library(lockd_testing
   DEPS lockd_client lockd_node)
 
 # lockd::testing, for the tests of others, who link lockd::client: what that has is not in here again.
-set(parts lockd_proto lockd_raft lockd_state lockd_node lockd_testing)
+set(parts lockd_jobs lockd_proto lockd_raft lockd_state lockd_node lockd_testing)
 set(objects ${parts})
 list(TRANSFORM objects REPLACE "(.+)" "$<TARGET_OBJECTS:\\1>")
 add_library(lockd_testing_library STATIC ${objects})
