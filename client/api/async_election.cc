@@ -41,14 +41,18 @@ asio::awaitable<internal::WaitResult> AwaitElection(Client& client, const std::s
   return client.Initiate<internal::WaitResult>(start, asio::use_awaitable);
 }
 
-// Ends normally if the task has only failed because it was cancelled.
 asio::awaitable<void> RunTask(const LeaderTask& task, const DistributedLock& lead) {
-  const asio::cancellation_state state = co_await asio::this_coro::cancellation_state;
+  if (lead.held()) co_await task(lead);
+}
+
+bool IsCancellation(const std::exception_ptr& error) {
   try {
-    if (lead.held()) co_await task(lead);
-  } catch (const boost::system::system_error& error) {
-    const bool was_cancelled = state.cancelled() != asio::cancellation_type::none;
-    if (!was_cancelled || error.code() != asio::error::operation_aborted) throw;
+    if (error) std::rethrow_exception(error);
+    return false;
+  } catch (const boost::system::system_error& failure) {
+    return failure.code() == asio::error::operation_aborted;
+  } catch (...) {
+    return false;
   }
 }
 
@@ -89,6 +93,7 @@ asio::awaitable<absl::Status> RunCampaigns(Client& client, const std::string& na
     std::exception_ptr error;
     if (lead.held() && !is_cancelled()) error = co_await RunTerm(task, lead);
     const bool has_resigned = lead.held();
+    if ((!has_resigned || is_cancelled()) && IsCancellation(error)) error = nullptr;
     // If the close fails, the session expires after its TTL.
     if (campaign.session) std::ignore = co_await campaign.session.Close(asio::use_awaitable);
     if (has_resigned || is_cancelled()) {

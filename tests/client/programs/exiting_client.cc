@@ -132,13 +132,19 @@ int CampaignInChild() {
                  : 1);
 }
 
+void AwaitLoss(const lockd::DistributedLock& lock) {
+  std::promise<void> lost;
+  const std::stop_callback on_loss(lock.lost(), [&lost] { lost.set_value(); });
+  lost.get_future().get();
+}
+
 // exit() does not destroy the hold, which another thread could still use.
 int ExitWithRevokedHold() {
   static lockd::BlockingClient client(
       {.endpoints = {endpoint}, .quiet = true, .session = LongSession()});
   const lockd::AcquireResult result = client.Acquire(name);
   if (!result || !client.Unlock(name).ok()) return 1;
-  while (!result.lock.lost().stop_requested()) std::this_thread::sleep_for(1ms);
+  AwaitLoss(result.lock);
   std::exit(0);
 }
 
@@ -150,9 +156,7 @@ int LoseLockWithoutNewThreads() {
   pthread_attr_init(&attributes);
   pthread_attr_setstacksize(&attributes, size_t{1} << 60);
   if (pthread_setattr_default_np(&attributes) != 0) return 1;
-  std::promise<void> lost;
-  const std::stop_callback on_loss(result.lock.lost(), [&lost] { lost.set_value(); });
-  lost.get_future().get();
+  AwaitLoss(result.lock);
   return result ? 0 : 1;
 }
 

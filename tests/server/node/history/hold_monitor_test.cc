@@ -35,8 +35,11 @@ class MonitoredHolds : public ::testing::Test {
     return diagnostics;
   }
   void Pass() {
-    while (Step() >= HoldMonitor::kHoldsPerStep) {
-    }
+    LocalTime last_step;
+    do {
+      last_step = monitor_.NextWakeup();
+      Step();
+    } while (monitor_.NextWakeup() < AddMs(last_step, HoldMonitor::kPassPauseMs));
   }
   FencingToken LockWith(const std::string& name, const std::string& value, int64_t at_least_ms) {
     state::Acquire acquire = state::Driver::AcquireCommand(a_.NextHead(), name);
