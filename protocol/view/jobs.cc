@@ -22,6 +22,11 @@ int64_t LongestGap(const std::vector<int64_t>& times) {
   return longest;
 }
 
+// Sorts times and numbers alike.
+bool IsLowerKey(absl::string_view a, absl::string_view b) {
+  return a.size() != b.size() ? a.size() < b.size() : a < b;
+}
+
 }  // namespace
 
 std::optional<MarkerName> ParseMarkerName(absl::string_view name) {
@@ -62,6 +67,7 @@ JobState ScheduledJob::StateAt(int64_t now, int64_t within_ms) const {
       last_failure->key != last_success->key) {
     return JobState::kFailed;
   }
+  if (last_failure && IsLowerKey(highest_success_key, last_failure->key)) return JobState::kFailed;
   return now > Deadline(within_ms) ? JobState::kMissing : JobState::kDone;
 }
 
@@ -84,6 +90,9 @@ void JobTable::Add(const MarkerName& name, const MarkerHold& marker) {
     std::vector<int64_t>& times = job->success_times;
     times.insert(std::ranges::upper_bound(times, marker.timestamp), marker.timestamp);
     if (times.size() > kSuccessTimesMax) times.erase(times.begin());
+    if (IsLowerKey(job->highest_success_key, name.key)) {
+      job->highest_success_key = std::string(name.key);
+    }
   }
   std::optional<ScheduledJob::Run>& last = name.is_failure ? job->last_failure : job->last_success;
   if (!last || last->marker.token < marker.token) {

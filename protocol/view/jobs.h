@@ -54,6 +54,7 @@ struct ScheduledJob {
   bool is_expected = false;  // see JobTable::Expect
   std::optional<Run> last_success{};
   std::optional<Run> last_failure{};
+  std::string highest_success_key{};     // A backfill has a lower key than today's period.
   std::vector<int64_t> success_times{};  // the newest ones, in ascending order
 };
 

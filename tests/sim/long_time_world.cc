@@ -172,7 +172,7 @@ void LongTimeWorld::AfterTurn(const SimNode& node) {
   }
   CheckCommits(node, replica);
   LOCKD_CHECK(replica.applied <= last_committed(), "applied what nobody committed");
-  if (replica.applied > options_.log_base.index) {
+  if (replica.applied > options_.log_base.index && !node.node().is_loading()) {
     LOCKD_CHECK(node.node().database().digest() == At(replica.applied).digest,
                 "DigestsAgree: node ", node.node_id(), " differs at index ", replica.applied);
   }

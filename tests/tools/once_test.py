@@ -94,6 +94,7 @@ class OnceTest(LockctlTest):
                       *(f"--every=1h {more}" for more in ("other", "--keep=1m", "--shared", "--mode=update",
                                                           "--permits=1 --of=2", "--at-least=1h", "--until-done"))):
             self.start("once", "job", *flags.split(), "--", "true", LOCKD_ENDPOINTS=free_address(self)).exits(2)
+        self.start("once", "job", "--every=1h", "-c", " ", LOCKD_ENDPOINTS=free_address(self)).exits(2)
 
     def test_the_right_to_lock_a_prefix_covers_the_markers(self):
         cluster = SecureCluster(self, 1)

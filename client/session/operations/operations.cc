@@ -80,7 +80,10 @@ void Operations::EndAllButGrantsOnTheWay() {
   for (Operation& operation : table_.slots()) {
     const bool delays_names = operation.spec.options.at_least.count() > 0;
     const auto* const release = operation.as<Releasing>();
-    if (delays_names && release != nullptr && release->is_unused) continue;
+    if (release != nullptr && release->is_unused &&
+        (delays_names || release->hold.grant.previous != HoldEnd::kReleased)) {
+      continue;
+    }
     if (delays_names && operation.awaits_outcome()) {
       acquires_.Abandon(operation, AcquireStatus::kSessionLost, context_.end_message);
     } else {

@@ -29,8 +29,11 @@ void Encode(RequestKind kind, const Operation& operation, const MutationHead& he
     }
     case RequestKind::kRelease: {
       const auto& release = std::get<Releasing>(operation.state);
-      // Servers below feature level 2 understand only a release by name and token.
-      if (operation.spec.is_plain() && !release.needs_id) {
+      // Servers below feature level 2 understand only a release by name and token. They never
+      // report a crash, whose record an unused release preserves.
+      const bool keeps_crash =
+          release.is_unused && release.hold.grant.previous != HoldEnd::kReleased;
+      if (operation.spec.is_plain() && !release.needs_id && !keeps_crash) {
         encoder.Release(to, head, operation.spec.name, release.hold.grant.token);
       } else {
         encoder.Release(to, head, release.target, release.is_unused);

@@ -81,6 +81,12 @@ TEST(Jobs, ALateFailureDoesNotUndoTheSuccessOfItsPeriod) {
   EXPECT_EQ(StateOfJob({{"a/done/1", 0}, {"a/failed/1", 1}}, 2), "done");
 }
 
+TEST(Jobs, ABackfillDoesNotHideAFailure) {
+  EXPECT_EQ(StateOfJob({{"a/failed/2", 0}, {"a/done/1", 1}}, 2), "failed");
+  EXPECT_EQ(StateOfJob({{"a/failed/2", 0}, {"a/done/2", 1}, {"a/done/1", 2}}, 3), "done");
+  EXPECT_EQ(StateOfJob({{"a/failed/9", 0}, {"a/done/10", 1}}, 2), "done");
+}
+
 TEST(Jobs, AJobIsMissingSoonAfterItsNextPeriod) {
   const std::vector<WrittenMarker> daily = {{"a/done/1", 0}, {"a/done/2", 24}};
   EXPECT_EQ(StateOfJob(daily, 24 + 26), "done");

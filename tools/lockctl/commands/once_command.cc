@@ -3,6 +3,7 @@
 #include <CLI/CLI.hpp>
 #include <utility>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "protocol/limits.h"
 #include "tools/cli/options.h"
@@ -53,7 +54,11 @@ std::string OnceCommand::Complete(const std::optional<std::vector<std::string>>&
   if (!period.ok()) return std::string(period.status().message());
   if (lock.acquire.wait == kWaitWithoutLimit) lock.acquire.wait = period->keep;
   lock.period = *std::move(period);
-  return TakeProgram(program);
+  std::string problem = TakeProgram(program);
+  if (problem.empty() && !program && absl::StripAsciiWhitespace(lock.command.back()).empty()) {
+    return "-c: the command is empty, and would mark the period as done";
+  }
+  return problem;
 }
 
 }  // namespace lockd::lockctl
