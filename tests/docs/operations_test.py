@@ -256,6 +256,8 @@ class Operator(unittest.TestCase):
         self.assertIn("healthy", self.paste("monitoring", "lockctl health"))
         self.assertIn('"serving":true', self.paste("monitoring", "7422/health"))
         self.assertIn("billing/7", self.paste("monitoring", "Authorization: Bearer"))
+        self.desk.run("lockctl once report --period today --keep 72h -- true")
+        self.assertRegex(self.paste("monitoring", "lockctl jobs"), "report +done +today")
         self.assertIn("billing-1", self.desk.run(billing + self.block("quotas", "lockctl whoami")))
         self.assertIn("billing-1", self.paste("quotas", "lockctl usage"))
         self.assertIn("sessions_max", self.paste("sizing", "settings set"))

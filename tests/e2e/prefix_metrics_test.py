@@ -50,7 +50,7 @@ class PrefixMetricsTest(unittest.TestCase):
         cluster = Cluster(self, 1, *FLAGS)
         with lockd.Client(cluster.endpoints, ttl=TIMEOUT) as client:
             locks = [client.lock([f"{hold}/{name}" for name in range(125)]) for hold in range(801)]
-            cluster.ask("end-session", str(json.loads(cluster.ask("get", "0/0", "--json"))["session_id"]), "--now")
+            cluster.ask("session", "end", str(json.loads(cluster.ask("get", "0/0", "--json"))["session_id"]), "--now")
             self.assertTrue(eventually(lambda: cluster.metric(0, "locks_lost_total") == 125 * len(locks)))
         self.assertEqual(cluster.metric(0, "hold_ends_evicted_total"), 125)
         self.assertEqual([json.loads(cluster.ask("get", name, "--json"))["previous"] for name in ("0/0", "1/0")],

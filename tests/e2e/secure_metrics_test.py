@@ -26,7 +26,7 @@ class SecureMetricsTest(unittest.TestCase):
 
     def test_three_nodes_have_what_dashboard_and_load_balancers_ask_for(self) -> None:
         # A stall of the machine must not cause an election before the leader is isolated.
-        cluster = SecureCluster(self, 3, "--election-timeout-min=2s", "--election-timeout-max=3s")
+        cluster = SecureCluster(self, 3, "--election-timeout-min=2s", "--election-timeout-max=3s", "--metric-jobs=report")
         cluster.set_policy()
         tls = cluster.tls("anonymous")
         leader = cluster.leader()
