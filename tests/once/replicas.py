@@ -5,7 +5,6 @@ and 0 means absent, or for WAIT a try. The job writes `start PERIOD TOKEN`, and 
 language's other way to fail, such as a panic. The result is one word: ran, failed, unmarked, done, busy, late,
 unavailable or refused.
 """
-import functools
 import os
 import select
 import signal
@@ -31,14 +30,9 @@ COMMANDS = {
              "Replica"],
 }
 RELEASED = "0.4.0"  # in place of a language: the Python client of that version
-
-
-@functools.cache
-def released_client():
-    folder = tempfile.TemporaryDirectory()
-    subprocess.run(["sh", "-c", 'git archive 577785c:client/python lockd | tar -x -C "$0"', folder.name],
-                   cwd=HERE.parents[1], check=True)
-    return folder
+RELEASED_CLIENT = tempfile.TemporaryDirectory()
+subprocess.run(["sh", "-c", 'git archive 577785c:client/python lockd | tar -x -C "$0"', RELEASED_CLIENT.name],
+               cwd=HERE.parents[1], check=True)
 
 
 class Cluster(nodes.Cluster):
@@ -55,7 +49,7 @@ class Replica:
         urls = ",".join(f"http://{api}" for api in cluster.apis)
         environment = os.environ | {"LOCKD_ENDPOINTS": ",".join(cluster.endpoints), "API_URLS": urls}
         if language == RELEASED:
-            language, environment["PYTHONPATH"] = "python", released_client().name
+            language, environment["PYTHONPATH"] = "python", RELEASED_CLIENT.name
         self._process = test.enterContext(subprocess.Popen(
             [*COMMANDS[language], str(ttl)], stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0, env=environment,
             start_new_session=True))

@@ -58,7 +58,8 @@ TEST(LongTime, SlowFourHundredDays) {
 
 TEST(LongTime, EveryReplicaKnowsOfACrashForAMonth) {
   LongTimeOptions options = SlowestCluster();
-  options.swarm.clients = 1;
+  options.swarm.clients = 2;
+  options.is_last_client_idle = true;  // Without a session, the cluster's clock stands still.
   options.swarm.think_mean = 5 * kMinutes;
   LongTimeWorld world(options);
   world.CrashHolder();

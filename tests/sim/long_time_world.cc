@@ -79,6 +79,7 @@ void LongTimeWorld::Build() {
     client.host = HostId(swarm.nodes + i);
     client.seed = random_.Next();
     client.swarm = swarm;
+    if (options_.is_last_client_idle && i == swarm.clients) client.swarm.think_mean = 3'000 * kDays;
     client.used_numbers = options_.used_numbers;
     client.endpoints = endpoints;
     client.listener = &checks_;

@@ -49,6 +49,7 @@ struct LongTimeOptions {
   storage::LogBase log_base = {};
   uint64_t numbers_drawn = 0;             // session ids, positions and tokens
   client::UsedNumbers used_numbers = {};  // of each client
+  bool is_last_client_idle = false;
 };
 
 class LongTimeWorld {
