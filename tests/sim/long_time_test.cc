@@ -56,7 +56,7 @@ TEST(LongTime, SlowFourHundredDays) {
   RecordProperty("cpu_seconds", std::to_string(std::clock() / CLOCKS_PER_SEC));
 }
 
-TEST(LongTime, EveryReplicaKnowsOfACrashForAMonth) {
+TEST(LongTime, SlowEveryReplicaKnowsOfACrashForAMonth) {
   LongTimeOptions options = SlowestCluster();
   options.swarm.clients = 2;
   options.is_last_client_idle = true;  // Without a session, the cluster's clock stands still.
