@@ -395,7 +395,7 @@ void LogStore::RetireSegmentsBelow(uint64_t life) {
 // A switch may retire a segment, and recycling that is cheaper than preparing a new one.
 std::optional<FileJob> LogStore::TakeFileJob() {
   if (!failed_.ok() || is_switching()) return std::nullopt;
-  return spares_.TakeFileJob();
+  return spares_.TakeFileJob(segments_.size());
 }
 
 uint64_t LogStore::bytes_on_disk() const {

@@ -120,6 +120,8 @@ class LogStore {
   [[nodiscard]] const Identity& identity() const { return identity_; }
   [[nodiscard]] WalFormat format() const { return position_.format; }
   [[nodiscard]] uint64_t bytes_on_disk() const;  // all segment files
+  // Returns how much of the newest segment is still free.
+  [[nodiscard]] uint64_t room_bytes() const { return segments_.back().bytes - position_.offset; }
 
  private:
   struct InFlight {

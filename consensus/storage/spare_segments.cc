@@ -12,27 +12,29 @@
 namespace lockd::storage {
 namespace {
 
-// The most retired segments that are kept for reuse. Further ones are removed, as are those that do
-// not have the normal size.
-constexpr size_t kRetiredKept = 2;
+// Compaction retires the older half of the log, and the log needs as many files again before the
+// next one. So the retired segments that are kept are as many as those in use, plus this margin for
+// partly filled ones. Further ones are removed, as are those that do not have the normal size.
+constexpr size_t kRetiredMargin = 2;
 // After a failed prepare (on a full disk, for example), this many writes pass before the next try.
 constexpr uint64_t kWritesUntilPrepare = 1'000;
 
-absl::StatusOr<bool> RunPrepareSlice(FileSystem* file_system, FileJob* job) {
+absl::StatusOr<bool> RunPrepareSlice(FileSystem* file_system, FileJob* job, size_t bytes_max) {
   const std::string path = JoinPath(job->directory, PreparingName(job->life));
   const FileSystem::OpenMode mode =
       job->done_bytes == 0 ? FileSystem::OpenMode::kCreate : FileSystem::OpenMode::kReadWrite;
   absl::StatusOr<std::unique_ptr<File>> file = file_system->Open(path, mode);
   if (!file.ok()) return file.status();
+  const uint64_t until_sync = kFileJobSliceBytes - job->done_bytes % kFileJobSliceBytes;
   const uint64_t bytes =
-      std::min<uint64_t>(kFileJobSliceBytes, job->segment_bytes - job->done_bytes);
+      std::min<uint64_t>({bytes_max, until_sync, job->segment_bytes - job->done_bytes});
   alignas(4096) static constexpr char kZeros[kFileJobSliceBytes] = {};
   const absl::string_view zeros(kZeros, bytes);
   absl::Status written = job->in_background ? (*file)->WriteAtEnd(job->done_bytes, zeros)
                                             : (*file)->Write(job->done_bytes, zeros);
   if (!written.ok()) return written;
   job->done_bytes += bytes;
-  if (job->in_background || job->done_bytes == job->segment_bytes) {
+  if ((job->in_background && bytes == until_sync) || job->done_bytes == job->segment_bytes) {
     if (absl::Status s = (*file)->Sync(); !s.ok()) return s;
   }
   if (job->done_bytes < job->segment_bytes) return false;
@@ -48,11 +50,11 @@ absl::StatusOr<bool> RunPrepareSlice(FileSystem* file_system, FileJob* job) {
 
 }  // namespace
 
-absl::StatusOr<bool> RunFileJobSlice(FileSystem* file_system, FileJob* job) {
+absl::StatusOr<bool> RunFileJobSlice(FileSystem* file_system, FileJob* job, size_t bytes_max) {
   const std::string old_path = JoinPath(job->directory, SegmentName(job->old_life));
   switch (job->kind) {
     case FileJob::Kind::kPrepare: {
-      absl::StatusOr<bool> done = RunPrepareSlice(file_system, job);
+      absl::StatusOr<bool> done = RunPrepareSlice(file_system, job, bytes_max);
       if (!done.ok()) {
         // Free the space. If that fails too, the next startup removes the file.
         (void)file_system->Unlink(JoinPath(job->directory, PreparingName(job->life)));
@@ -82,6 +84,13 @@ absl::Status RunWholeFileJob(FileSystem* file_system, FileJob job) {
     if (!done.ok()) return done.status();
     if (*done) return absl::OkStatus();
   }
+}
+
+// The job must fill 4 bytes for every 3 that the log writes, and end an eighth of a segment early.
+bool IsAheadOfLog(const FileJob& job, uint64_t log_room_bytes) {
+  const uint64_t left_bytes = job.segment_bytes - job.done_bytes;
+  return job.kind == FileJob::Kind::kPrepare &&
+         log_room_bytes > left_bytes / 4 * 3 + job.segment_bytes / 8;
 }
 
 SpareSegments::SpareSegments(std::string directory, uint64_t segment_bytes, uint64_t life_max,
@@ -135,7 +144,7 @@ void SpareSegments::CountWrite() {
   if (writes_until_prepare_ > 0) --writes_until_prepare_;
 }
 
-std::optional<FileJob> SpareSegments::TakeFileJob() {
+std::optional<FileJob> SpareSegments::TakeFileJob(size_t segments_in_use) {
   FileJob job{.kind = FileJob::Kind::kPrepare,
               .directory = directory_,
               .life = 0,
@@ -152,7 +161,8 @@ std::optional<FileJob> SpareSegments::TakeFileJob() {
     return job;
   }
   auto removed = std::find_if_not(retired_.begin(), retired_.end(), fits);
-  if (removed == retired_.end() && retired_.size() > kRetiredKept) removed = retired_.begin();
+  const bool are_too_many = retired_.size() > segments_in_use + kRetiredMargin;
+  if (removed == retired_.end() && are_too_many) removed = retired_.begin();
   if (removed == retired_.end()) return std::nullopt;
   job.kind = FileJob::Kind::kRemove;
   job.old_life = removed->life;

@@ -1,5 +1,6 @@
 // SpareSegments: manages the segment files that hold no part of the log. These are preallocated
-// future segments and retired segments, which are either renamed for reuse or removed.
+// future segments and retired segments. A retired segment is renamed for reuse, so a log of steady
+// size fills no new files. It is removed only if the log has shrunk.
 //
 // This class only makes decisions. The I/O is slow and must not delay writes, so the file thread
 // runs it as file jobs, in slices (RunFileJobSlice). If a write to the log finds no spare segment,
@@ -36,18 +37,26 @@ struct FileJob {
   uint64_t old_life = 0;       // kRecycle, kRemove: the life of the retired segment
   uint64_t segment_bytes = 0;  // kPrepare
   uint64_t done_bytes = 0;     // kPrepare: zero-filled so far
-  // For kPrepare. If true, each slice is synced, so that a log write never waits behind a long
-  // device queue. It is false if a write waits for this file, because one final sync is faster.
+  // For kPrepare. If true, the file is synced after every kFileJobSliceBytes, so that a log write
+  // never waits behind a long device queue. It is false if a write waits for this file, because one
+  // final sync is faster.
   bool in_background = true;
   std::string head = {};  // kPrepare, first segment of a log: written before the rename
 };
 
 inline constexpr size_t kFileJobSliceBytes = 256 * 1024;
-// Runs one slice of the job. A slice of kPrepare zero-fills at most kFileJobSliceBytes; the other
-// kinds need only one slice. Returns true if the job is complete, false if more slices remain, or
-// the I/O error.
-absl::StatusOr<bool> RunFileJobSlice(FileSystem* file_system, FileJob* job);
+// The log's next sync also flushes a slice. One of this size delays it by little.
+inline constexpr size_t kGentleSliceBytes = 32 * 1024;
+
+// Runs one slice of the job. A slice of kPrepare zero-fills at most `bytes_max`; the other kinds
+// need only one slice. Returns true if the job is complete, false if more slices remain, or the I/O
+// error.
+absl::StatusOr<bool> RunFileJobSlice(FileSystem* file_system, FileJob* job,
+                                     size_t bytes_max = kFileJobSliceBytes);
 absl::Status RunWholeFileJob(FileSystem* file_system, FileJob job);
+// Returns true if `job` fills a file and can afford gentle slices with rests between them, given
+// that the log has `log_room_bytes` left in its newest segment.
+[[nodiscard]] bool IsAheadOfLog(const FileJob& job, uint64_t log_room_bytes);
 
 class SpareSegments {
  public:
@@ -74,7 +83,8 @@ class SpareSegments {
   void CountWrite();
 
   // Returns the next background job, if any. At most one kPrepare or kRecycle job runs at a time.
-  std::optional<FileJob> TakeFileJob();
+  // The log currently consists of `segments_in_use` files.
+  std::optional<FileJob> TakeFileJob(size_t segments_in_use);
   // Records the result of a job. A failure is harmless: preparation is retried later, at the latest
   // by the log write that needs the segment.
   void FileJobDone(const FileJob& job, const absl::Status& status);

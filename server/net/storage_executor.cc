@@ -1,6 +1,7 @@
 #include "server/net/storage_executor.h"
 
 #include <boost/asio/post.hpp>
+#include <chrono>
 #include <system_error>
 
 #include "protocol/base/local_clock.h"
@@ -148,6 +149,7 @@ bool StorageExecutor::ReturnLog(std::optional<storage::LogReadDone> read) {
     if (read) completions_.emplace_back(*std::move(read));
     while (const auto done = store_->TakeAcknowledged()) completions_.emplace_back(*done);
     needs_delivery = !has_delivery && !completions_.empty();
+    log_room_bytes_ = store_->room_bytes();
     while (std::optional<storage::FileJob> file_job = store_->TakeFileJob()) {
       file_queue_.push_back(*std::move(file_job));
       file_wake_.NotifyOne();
@@ -214,13 +216,23 @@ void StorageExecutor::RunSnapshotSlice(const storage::SnapshotJob& job) {
 
 void StorageExecutor::RunFileJob(storage::FileJob job) {
   absl::StatusOr<bool> done = false;
+  std::chrono::nanoseconds took{0};
   while (done.ok() && !*done) {
+    size_t bytes_max = storage::kFileJobSliceBytes;
+    LocalTime began;
     {
       MutexLock lock(&mutex_);
+      if (!stopping_ && snapshot_queue_.empty() && storage::IsAheadOfLog(job, log_room_bytes_)) {
+        bytes_max = storage::kGentleSliceBytes;
+        slice_began_.reset();
+        // The log has the disk to itself for two thirds of the time.
+        file_wake_.WaitUntil(&mutex_, std::chrono::steady_clock::now() + 2 * took);
+      }
       if (stopping_) return;  // a half-made file is made anew at the next start
-      slice_began_ = LocalClock::Now();
+      slice_began_ = began = LocalClock::Now();
     }
-    done = storage::RunFileJobSlice(file_system_, &job);
+    done = storage::RunFileJobSlice(file_system_, &job, bytes_max);
+    took = std::chrono::nanoseconds(LocalClock::Now() - began);
   }
   Push(FileJobDone{std::move(job), done.status()});
 }

@@ -10,8 +10,10 @@
 // turns using the LogStore, and give it up while they write. Writes are reported in order.
 //
 // The file thread works in slices. The log's files come first, between any two slices of a
-// snapshot: a log that has to wait for its next segment holds up commits. When nothing else is to
-// be done it destroys what the node has discarded.
+// snapshot: a log that has to wait for its next segment holds up commits. While the log has
+// room and no snapshot job waits, a new segment is filled in small slices with rests between them,
+// which commits hardly notice. When nothing else is to be done the thread destroys what the node has
+// discarded.
 //
 // While the log threads have nothing to do, the loop may borrow the log and make a write itself.
 //
@@ -130,6 +132,7 @@ class StorageExecutor {
   CondVar file_wake_;
   bool stopping_ ABSL_GUARDED_BY(mutex_) = false;
   bool is_log_taken_ ABSL_GUARDED_BY(mutex_) = false;
+  uint64_t log_room_bytes_ ABSL_GUARDED_BY(mutex_) = 0;  // LogStore::room_bytes()
   std::optional<LocalTime> slice_began_ ABSL_GUARDED_BY(mutex_);
   std::deque<WalJob> wal_queue_
       ABSL_GUARDED_BY(mutex_);  // bounded by the node: a few writes and reads

@@ -173,7 +173,10 @@ class Budgets(unittest.TestCase):
         # A disk that is fast on every machine, and no election while strace slows the nodes down.
         tempfile.tempdir = "/dev/shm"
         self.addCleanup(setattr, tempfile, "tempdir", None)
-        cluster = Cluster(self, 3, "--segment-bytes=8MiB", "--disk-reserve=0", "--election-timeout-min=2s", "--election-timeout-max=3s")
+        cluster = Cluster(self, 3, "--segment-bytes=8MiB", "--disk-reserve=0", "--election-timeout-min=2s", "--election-timeout-max=3s",
+                          "--snapshot-log-bytes=4MiB")
+        # Until the log has reached its steady size, a node also fills new files.
+        subprocess.run([BIN / "client_cycles", cluster.endpoints[0], "1", "1", "2000"], check=True, timeout=5 * TIMEOUT)
         tracers = []
         for node, process in cluster.nodes.items():
             tracers.append(self.trace(process.pid, cluster.folder / f"calls{node}"))

@@ -90,6 +90,37 @@ TEST_F(LogTest, ASegmentIsPreparedInSyncedSlices) {
   }
 }
 
+TEST_F(LogTest, GentleSlicesMixWithOthersAndCostNoFurtherSyncs) {
+  options_.segment_bytes = 4 * kFileJobSliceBytes;
+  Open();
+  const MemFileSystem::Counters before = disk_.counters();
+  FileJob job = opened_.store->TakeFileJob().value();
+  ASSERT_FALSE(RunFileJobSlice(&disk_, &job, kGentleSliceBytes).value());
+  EXPECT_EQ(job.done_bytes, kGentleSliceBytes);
+  ASSERT_FALSE(RunFileJobSlice(&disk_, &job).value());
+  EXPECT_EQ(job.done_bytes, kFileJobSliceBytes);
+  for (bool is_done = false; !is_done;) {
+    is_done = RunFileJobSlice(&disk_, &job, kGentleSliceBytes).value();
+  }
+  EXPECT_EQ(disk_.counters().syncs - before.syncs, 4u);
+  EXPECT_EQ(disk_.counters().bytes_written - before.bytes_written, options_.segment_bytes);
+}
+
+// Here the job works only while it is behind, which is the slowest that it may.
+TEST_F(LogTest, AJobThatRestsWhileItIsAheadEndsBeforeTheLogNeedsItsFile) {
+  options_.segment_bytes = 16 * kFileJobSliceBytes;
+  Open();
+  FileJob job = opened_.store->TakeFileJob().value();
+  EXPECT_TRUE(IsAheadOfLog(job, opened_.store->room_bytes()));
+  bool is_done = false;
+  for (uint64_t i = 1; !is_done; ++i) {
+    Append(i, i, 1, 10'000);
+    ASSERT_GT(opened_.store->room_bytes(), options_.segment_bytes / 10);
+    if (IsAheadOfLog(job, opened_.store->room_bytes())) continue;
+    is_done = RunFileJobSlice(&disk_, &job).value();
+  }
+}
+
 // S-03: the first write into a new file is acknowledged; then the directory has its name on disk.
 TEST_F(LogTest, EverySegmentIsThereAfterThePowerCutThatFollowsItsFirstWrite) {
   for (const bool is_prepared : {false, true}) {
@@ -168,7 +199,10 @@ TEST_F(LogTest, TheClusterIdIsLearnedWithAWriteAndKeptByLaterSegments) {
   EXPECT_EQ(opened_.identity.cluster_id, ClusterId(77));
   for (uint64_t i = 3; i <= 30; ++i) Append(i, i, 1);
   Write({.base = MakeBase(29, 1)});
-  Prepare();
+  for (uint64_t i = 31; i <= 37; ++i) {
+    Append(i, i, 1);
+    Prepare();
+  }
   EXPECT_FALSE(disk_.Exists(Path(2))) << "the segment that held the record should be gone";
   ReopenAndExpectAll();
 }
@@ -343,6 +377,37 @@ TEST_F(LogTest, SegmentsThatAreNotNeededAreRecycledAndDiskUseIsBounded) {
     Prepare();
   }
   EXPECT_LE(opened_.store->bytes_on_disk(), 8 * options_.segment_bytes);
+  ReopenAndExpectAll();
+}
+
+// A budget. As in a node, compaction lags one snapshot behind, and a snapshot is taken a little
+// after the log has grown by a number of segments, which is four by default.
+TEST_F(LogTest, ASmallCommitWritesAtMostNineKiBInTheLongRun) {
+  constexpr uint64_t kCommitsPerSegment = 62;
+  for (const uint64_t segments : {1u, 4u, 9u}) {
+    SCOPED_TRACE(segments);
+    options_.directory = absl::StrCat("/data/", segments);
+    model_ = LogModel();
+    OpenInFormat3(kCommitsPerSegment);
+    const uint64_t interval = segments * kCommitsPerSegment + 7;
+    uint64_t before = 0;
+    for (uint64_t i = 1; i <= 14 * interval; ++i) {
+      Append(i, i, 1);
+      if (i % interval == 0 && i > interval) Write({.base = MakeBase(i - interval, 1)});
+      Prepare();
+      if (i == 10 * interval) before = disk_.counters().bytes_written;
+    }
+    EXPECT_LE((disk_.counters().bytes_written - before) / (4 * interval), 9 * 1024u);
+    EXPECT_LE(opened_.store->bytes_on_disk(), (2 * segments + 3) * options_.segment_bytes);
+  }
+}
+
+TEST_F(LogTest, ALogThatHasShrunkGivesItsSpaceBack) {
+  Open();
+  for (uint64_t i = 1; i <= 200; ++i) Append(i, i, 1);
+  Write({.base = MakeBase(199, 1)});
+  Prepare();
+  EXPECT_LE(opened_.store->bytes_on_disk(), 5 * options_.segment_bytes);
   ReopenAndExpectAll();
 }
 
